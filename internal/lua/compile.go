@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/yuin/gopher-lua"
+	lua "github.com/yuin/gopher-lua"
 	"github.com/yuin/gopher-lua/ast"
 	"github.com/yuin/gopher-lua/parse"
 )
@@ -92,8 +92,12 @@ func compile(text string) (*lua.FunctionProto, error) {
 	if err != nil {
 		return nil, syntaxError(err)
 	}
-	if !bound(reflect.ValueOf(&chunk).Elem(), 0) {
+	b := bounder{constants: make(map[string]bool)}
+	if !b.bound(reflect.ValueOf(&chunk).Elem(), 0) {
 		return nil, errors.New(chunkName + ": chunk has too many syntax levels")
+	}
+	if b.comparisons > comparisonsMax {
+		return nil, errors.New(chunkName + ": chunk has too many constants: pass them as arguments")
 	}
 	proto, err := lua.Compile(chunk, chunkName)
 	if err != nil {
@@ -125,16 +129,43 @@ const (
 
 var exprType = reflect.TypeFor[ast.Expr]()
 
+// comparisonsMax bounds the work of the compiler, which compares each constant with all others before it: about
+// a tenth of a second, or 5,800 different ones.
+const comparisonsMax = 16 << 20
+
+// bounder walks the syntax tree of one script.
+type bounder struct {
+	constants   map[string]bool
+	comparisons int
+}
+
+// count counts a node that may become a constant.
+func (b *bounder) count(node any) {
+	switch node := node.(type) {
+	case *ast.NumberExpr:
+		b.constants[node.Value] = true
+	case *ast.StringExpr:
+		b.constants[node.Value] = true
+	case *ast.IdentExpr:
+		b.constants[node.Value] = true
+	case *ast.FuncCallExpr:
+		b.constants[node.Method] = true
+	default:
+		return
+	}
+	b.comparisons += len(b.constants)
+}
+
 // bound replaces what could take any amount of memory below a node. It returns false if nodes are
 // nested too deeply.
-func bound(v reflect.Value, depth int) bool {
+func (b *bounder) bound(v reflect.Value, depth int) bool {
 	if depth > nestingMax {
 		return false
 	}
 	switch v.Kind() {
 	case reflect.Slice:
 		for i := range v.Len() {
-			if !bound(v.Index(i), depth) {
+			if !b.bound(v.Index(i), depth) {
 				return false
 			}
 		}
@@ -166,10 +197,13 @@ func bound(v reflect.Value, depth int) bool {
 				node.Value = strconv.FormatFloat(n, 'g', -1, 64)
 			}
 		}
-		return bound(v.Elem(), depth+1)
+		if v.Kind() == reflect.Pointer {
+			b.count(v.Interface())
+		}
+		return b.bound(v.Elem(), depth+1)
 	case reflect.Struct:
 		for i := range v.NumField() {
-			if v.Type().Field(i).IsExported() && !bound(v.Field(i), depth) {
+			if v.Type().Field(i).IsExported() && !b.bound(v.Field(i), depth) {
 				return false
 			}
 		}

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/yuin/gopher-lua"
+	lua "github.com/yuin/gopher-lua"
 
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/values"
@@ -133,7 +133,7 @@ func (c *converter) result(v lua.LValue, depth int) values.Value {
 func (c *converter) table(t *lua.LTable, depth int) values.Value {
 	for _, field := range []string{"err", "ok"} {
 		if text, ok := t.RawGetString(field).(lua.LString); ok {
-			return values.Map(values.Bytes(field), values.Bytes(oneLine(string(text))))
+			return values.Map(values.Bytes(field), c.result(lua.LString(oneLine(string(text))), depth))
 		}
 	}
 	if n, ok := t.RawGetString("double").(lua.LNumber); ok {

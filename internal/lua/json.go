@@ -258,7 +258,7 @@ func numberPrefix(text string) int {
 	return end
 }
 
-// numberBytesMax bounds the digits of a number in JSON.
+// numberBytesMax bounds the text of a number, since one call may convert thousands.
 const numberBytesMax = 400
 
 func (d *jsonDecoder) stringToken() jsonToken {

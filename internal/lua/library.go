@@ -8,7 +8,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/yuin/gopher-lua"
+	"github.com/quorate/quorate"
+	lua "github.com/yuin/gopher-lua"
 )
 
 // library is the members of a table such as string, or of the table of globals. Their tables are
@@ -72,7 +73,7 @@ var globals = sync.OnceValue(func() *lua.LTable {
 	base.takeNumbers(2, 2, "error tonumber")
 	base.takeNumbers(2, 3, "unpack")
 	tables := standard(lua.TabLibName, lua.OpenTable, "getn insert maxn remove sort")
-	maps.Copy(tables, functions(l, map[string]lua.LGFunction{"concat": tableConcat, "insert": withIndex(tables["insert"])}))
+	maps.Copy(tables, functions(l, map[string]lua.LGFunction{"concat": tableConcat, "insert": withIndex(tables["insert"]), "sort": withSteps(tables["sort"])}))
 	tables.takeNumbers(2, 2, "remove")
 	tables.takeNumbers(3, 4, "concat")
 	math := standard(lua.MathLibName, lua.OpenMath, "abs acos asin atan atan2 ceil cos cosh deg exp floor fmod frexp huge ldexp log log10 max min mod modf pi pow rad sin sinh sqrt tan tanh")
@@ -203,6 +204,7 @@ func raiseError(l *lua.LState) int {
 	v := l.Get(1)
 	if level := l.OptInt(2, 1); isText(v) && level > 0 {
 		v = lua.LString(l.Where(level) + " " + toString(v))
+		runOf(l).allocated += len(toString(v))
 	}
 	raiseValue(l, v)
 	return 0
@@ -229,9 +231,13 @@ func callResult(l *lua.LState) lua.LValue {
 	if len(args) == 0 {
 		return errorTable(l, "ERR Please specify at least one argument for this redis lib call")
 	}
+	size := 0
 	for i := range args {
 		switch arg := l.Get(i + 1).(type) {
 		case lua.LString:
+			if size += len(arg); size > quorate.ArgsBytesMax { // before the copy: all may be the same long string
+				return errorTable(l, fmt.Sprintf("ERR the arguments of a command are over the limit of %d bytes", quorate.ArgsBytesMax))
+			}
 			args[i] = []byte(arg)
 		case lua.LNumber:
 			args[i] = []byte(formatNumber(float64(arg), 17))
@@ -239,7 +245,9 @@ func callResult(l *lua.LState) lua.LValue {
 			return errorTable(l, "ERR Lua redis lib command arguments must be strings or integers")
 		}
 	}
-	return toLua(l, runOf(l).call(args))
+	reply := runOf(l).call(args)
+	runOf(l).allocated += reply.Size()
+	return toLua(l, reply)
 }
 
 // logBytesMax bounds one message of redis.log.
@@ -288,6 +296,26 @@ func withIndex(function lua.LValue) lua.LGFunction {
 			checkIndex(l, l.Get(2))
 		}
 		return function.(*lua.LFunction).GFunction(l)
+	}
+}
+
+// withSteps returns table.sort, for which each comparison is a step. A function in Lua makes its own.
+func withSteps(sort lua.LValue) lua.LGFunction {
+	return func(l *lua.LState) int {
+		l.CheckTable(1)
+		if less := l.OptFunction(2, nil); less == nil || less.IsG {
+			l.SetTop(1)
+			l.Push(l.NewFunction(func(l *lua.LState) int {
+				checkLimits(l)
+				if less == nil {
+					return push(l, lua.LBool(l.LessThan(l.Get(1), l.Get(2))))
+				}
+				l.Insert(less, 1)
+				l.Call(2, 1)
+				return 1
+			}))
+		}
+		return sort.(*lua.LFunction).GFunction(l)
 	}
 }
 

@@ -24,6 +24,7 @@ func run(t testing.TB, text string, args ...string) (values.Value, error) {
 
 // No script takes long or much memory. Whatever it does, it ends with an error that says why.
 func TestRun_Limits(t *testing.T) {
+	const many = "local s, t = ('0'):rep(4e6), {} for i = 1, 4000 do t[i] = s end "
 	const tooLong = "would be longer than"
 	for _, c := range []struct{ script, want string }{
 		{"while true do end", lua.ErrTime.Error()},
@@ -51,6 +52,14 @@ func TestRun_Limits(t *testing.T) {
 		{"return cjson.decode(('['):rep(1e6))", "too many nested data structures"},
 		{"local t = {} t[6e7] = 1", "the index 60000000 of a table is over the limit"},
 		{"local t, x = {} t[6e7], x = 1, 2", "over the limit"},
+		{many + "return redis.call('rpush', 'a', unpack(t))", "arguments of a command are over the limit"},
+		{many + "table.sort(t) while true do end", lua.ErrTime.Error()},
+		{many + "table.sort(t, string.upper) while true do end", ""},
+		{many + "return math.max(unpack(t))", "number expected"},
+		{many + "for i = 1, #t do t[i] = {ok = s} end return t", "too large"},
+		{"local t = {} for i = 1, 9000 do t[i] = i end assert(loadstring('return {' .. table.concat(t, ',') .. '}'))", "too many constants"},
+		{`return cmsgpack.unpack('\129\206\3\147\135\0\1')`, "over the limit"},
+		{"table.insert({}, '6e7', 1)", ""},
 		{"return {[6e7] = 1}", "over the limit"},
 		{"rawset({}, 6e7, 1)", "over the limit"},
 		{"table.insert({}, 6e7, 1)", "over the limit"},

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/yuin/gopher-lua"
+	lua "github.com/yuin/gopher-lua"
 )
 
 // toString returns a value as text. Unlike the interpreter, it formats numbers as Lua does.
@@ -52,6 +52,9 @@ func tonumber(l *lua.LState) int {
 }
 
 func parseNumber(text string, base int) (float64, bool) {
+	if len(text) > numberBytesMax {
+		return 0, false
+	}
 	text, _, _ = strings.Cut(text, "\x00") // as in C
 	text = strings.ToLower(strings.Trim(text, " \t\n\v\f\r"))
 	if digits, hex := strings.CutPrefix(text, "0x"); hex && (base == 10 || base == 16) {

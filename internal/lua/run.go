@@ -96,6 +96,14 @@ func (r *run) check() {
 	}
 }
 
+// checkLimits ends a script that has exceeded a limit within one instruction.
+func checkLimits(l *lua.LState) {
+	r := runOf(l)
+	if r.check(); r.err != nil {
+		l.RaiseError("%s", r.err)
+	}
+}
+
 // heapBytes returns the size of the heap. It costs half a microsecond.
 func heapBytes() uint64 {
 	sample := [1]metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}

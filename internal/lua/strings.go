@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/yuin/gopher-lua"
+	lua "github.com/yuin/gopher-lua"
 )
 
 // stringBytesMax bounds the strings that a script makes. With s=s..s, the last one that fits and all
@@ -75,6 +75,7 @@ func concat(l *lua.LState) int {
 func concatValues(l *lua.LState, n int) lua.LValue {
 	right := l.Get(n)
 	for i := n - 1; i > 0; i-- {
+		checkLimits(l)
 		left := l.Get(i)
 		if isText(left) && isText(right) {
 			a, b := toString(left), toString(right)
@@ -129,6 +130,7 @@ func rep(l *lua.LState) int {
 	if len(text) > 0 && n > stringBytesMax/len(text) {
 		tooLong(l, stringBytesMax+1)
 	}
+	tooLong(l, len(text)*n)
 	return push(l, lua.LString(strings.Repeat(text, min(n, stringBytesMax))))
 }
 
