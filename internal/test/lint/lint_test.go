@@ -174,7 +174,7 @@ import _ "github.com/quorate/quorate"
 package store
 import _ "github.com/quorate/quorate/node"
 `},
-		want: "internal/storage of layer 3 imports node of layer 7",
+		want: "internal/storage of layer 4 imports node of layer 8",
 	},
 	{
 		name: "an import sideways",
@@ -182,7 +182,7 @@ import _ "github.com/quorate/quorate/node"
 package httpapi
 import "github.com/quorate/quorate/kv"
 `},
-		want: "httpapi of layer 2 imports kv of layer 2",
+		want: "httpapi of layer 3 imports kv of layer 3",
 	},
 	{
 		name: "an import sideways from a folder below a package",
@@ -190,7 +190,7 @@ import "github.com/quorate/quorate/kv"
 package wal
 import "github.com/quorate/quorate/internal/transport"
 `},
-		want: "internal/storage/wal of layer 2 imports internal/transport of layer 2",
+		want: "internal/storage/wal of layer 3 imports internal/transport of layer 3",
 	},
 	{
 		name: "a package and a folder below it know each other",

@@ -1,0 +1,249 @@
+package acl
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+const (
+	// UsersMax bounds the users, and rulesBytesMax the rules of one: each node keeps 4 MiB in memory at most.
+	UsersMax, rulesBytesMax = 1000, 4 << 10
+	// HashesMax bounds the passwords of a user. A login may compute a slow hash for each.
+	HashesMax = 4
+	// KeyTable is the table to which patterns of keys refer: that of package kv.
+	KeyTable = "kv"
+
+	noPass = "nopass"
+)
+
+var (
+	validName = regexp.MustCompile(`^[A-Za-z0-9_.@-]{1,64}$`)
+	// validHash matches SHA-256, or PBKDF2 with its salt.
+	validHash = regexp.MustCompile(`^(pbkdf2:[A-Z2-7]{26}:)?[0-9a-f]{64}$`)
+	// validOperation matches a rule for a category or an operation.
+	validOperation = regexp.MustCompile(`^[+-](@all|@read|@write|@admin|[a-z0-9._-]+)$`)
+)
+
+// CheckName returns an error if no user can have a name.
+func CheckName(name string) error {
+	if !validName.MatchString(name) {
+		return errors.New("the name of a user has 1 to 64 letters, digits and the characters _ . @ -")
+	}
+	return nil
+}
+
+// With returns a copy of the user after more rules. Its errors do not quote them: a mistyped rule may be a
+// password.
+func (u User) With(rules []string) (*User, error) {
+	for _, list := range []*[]string{&u.Hashes, &u.Operations, &u.Keys, &u.Channels} {
+		*list = slices.Clone(*list)
+	}
+	for _, rule := range rules {
+		if rule == "" || !utf8.ValidString(rule) || strings.ContainsFunc(rule, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }) {
+			return nil, errors.New("a rule is printable text without spaces")
+		}
+		if err := u.apply(rule); err != nil {
+			return nil, err
+		}
+	}
+	if len(u.Hashes) > HashesMax || len(u.Rules()) > rulesBytesMax {
+		return nil, fmt.Errorf("a user has at most %d passwords and %d bytes of rules", HashesMax, rulesBytesMax)
+	}
+	var readable, writable []Range
+	for _, rule := range u.Keys {
+		access, pattern, _ := strings.Cut(rule, "~")
+		if access != "%W" {
+			readable = append(readable, rangeOf(pattern))
+		}
+		if access != "%R" {
+			writable = append(writable, rangeOf(pattern))
+		}
+	}
+	u.Readable, u.Writable = merged(readable), merged(writable)
+	u.Unrestricted = slices.Equal(u.Operations, []string{"+@all"}) && slices.Contains(u.Keys, "~*") && slices.Contains(u.Channels, "&*")
+	return &u, nil
+}
+
+func (u *User) apply(rule string) error {
+	switch rule[0] {
+	case '#':
+		if !validHash.MatchString(rule[1:]) {
+			return errors.New("a password hash is 64 hex digits in lower case")
+		}
+		u.NoPass, u.Hashes = false, append(without(u.Hashes, rule[1:]), rule[1:])
+	case '!':
+		if !slices.Contains(u.Hashes, rule[1:]) {
+			return errors.New("the user does not have the password that is to be removed")
+		}
+		u.Hashes = without(u.Hashes, rule[1:])
+	case '~', '%':
+		return u.addKeys(rule)
+	case '&':
+		u.Channels = append(without(u.Channels, rule), rule)
+		return checkPattern(rule[1:])
+	case '+', '-':
+		return u.addOperation(strings.ToLower(rule))
+	default:
+		return u.applyWord(strings.ToLower(rule))
+	}
+	return nil
+}
+
+var errUnknownRule = errors.New("unknown rule: use on, off, >password, ~prefix*, &channel, +operation, +@category, rate=100/s or bytes=1GiB")
+
+func (u *User) applyWord(word string) error {
+	switch word {
+	case "on", "off":
+		u.On = word == "on"
+	case noPass, "resetpass":
+		u.NoPass, u.Hashes = word == noPass, nil
+	case "allkeys":
+		u.Keys = []string{"~*"}
+	case "resetkeys":
+		u.Keys = nil
+	case "allchannels":
+		u.Channels = []string{"&*"}
+	case "resetchannels":
+		u.Channels = nil
+	case "allcommands":
+		return u.addOperation("+@all")
+	case "nocommands":
+		return u.addOperation("-@all")
+	case "reset":
+		*u = User{Name: u.Name}
+	case "sanitize-payload", "skip-sanitize-payload", "clearselectors": // in lists and clients of Redis; they mean nothing here
+	default:
+		return u.setLimit(word)
+	}
+	return nil
+}
+
+func (u *User) addOperation(rule string) error {
+	switch {
+	case !validOperation.MatchString(rule):
+		return errUnknownRule
+	case rule == "-@all":
+		u.Operations = nil
+	case rule == "+@all":
+		u.Operations = []string{rule}
+	default:
+		u.Operations = append(without(without(u.Operations, "+"+rule[1:]), "-"+rule[1:]), rule)
+	}
+	return nil
+}
+
+func (u *User) addKeys(rule string) error {
+	access, pattern, _ := strings.Cut(rule, "~")
+	switch access = strings.ToUpper(access); access {
+	case "%R", "%W":
+	case "", "%RW", "%WR":
+		access = ""
+	default:
+		return errUnknownRule
+	}
+	rule = access + "~" + pattern
+	u.Keys = append(without(u.Keys, rule), rule)
+	return checkPattern(pattern)
+}
+
+func checkPattern(pattern string) error {
+	if pattern == "" || strings.ContainsAny(strings.TrimSuffix(pattern, "*"), `*?[\`) {
+		return errors.New("a pattern is a name, or a prefix with * at its end, such as user:*")
+	}
+	return nil
+}
+
+// TableOf returns the table in a pattern such as table(jobs).
+func TableOf(pattern string) (table string, ok bool) {
+	table, opened := strings.CutPrefix(pattern, "table(")
+	table, closed := strings.CutSuffix(table, ")")
+	return table, opened && closed && table != ""
+}
+
+// rangeOf returns the keys of the state that match a pattern. Each begins with its table and a zero byte.
+func rangeOf(pattern string) Range {
+	if pattern == "*" {
+		return Range{"\x01", strings.Repeat("\xff", 65)} // longer than the name of a table
+	}
+	if table, ok := TableOf(pattern); ok {
+		return Range{table + "\x00", table + "\x01"}
+	}
+	key, isPrefix := strings.CutSuffix(KeyTable+"\x00"+pattern, "*")
+	if isPrefix {
+		return Range{key, prefixEnd(key)}
+	}
+	return Range{key, key + "\x00"}
+}
+
+// byteUnits are the units of the rule bytes. Each is 1024 of the one before.
+var byteUnits = []string{"", "KiB", "MiB", "GiB", "TiB"}
+
+func (u *User) setLimit(rule string) error {
+	name, value, _ := strings.Cut(rule, "=")
+	unit := strings.TrimLeft(value, "0123456789")
+	n, err := strconv.ParseInt(strings.TrimSuffix(value, unit), 10, 64)
+	shift := 10 * slices.IndexFunc(byteUnits, func(known string) bool { return strings.EqualFold(known, unit) })
+	switch {
+	case err == nil && name == "rate" && (unit == "/s" || unit == ""):
+		u.Rate = n
+	case err == nil && name == "bytes" && shift >= 0 && n <= math.MaxInt64>>shift:
+		u.Bytes = n << shift
+	default:
+		return errUnknownRule
+	}
+	return nil
+}
+
+func without(list []string, element string) []string {
+	return slices.DeleteFunc(list, func(other string) bool { return other == element })
+}
+
+// Flags returns the rules on or off, and nopass.
+func (u *User) Flags() []string {
+	flags := []string{"off"}
+	if u.On {
+		flags[0] = "on"
+	}
+	if u.NoPass {
+		flags = append(flags, noPass)
+	}
+	return flags
+}
+
+// OperationRules returns the rules for operations, beginning with +@all or -@all.
+func (u *User) OperationRules() string {
+	if len(u.Operations) > 0 && u.Operations[0] == "+@all" {
+		return strings.Join(u.Operations, " ")
+	}
+	return strings.Join(append([]string{"-@all"}, u.Operations...), " ")
+}
+
+// Rules returns the rules that make this user from a new one, in the order of ACL LIST.
+func (u *User) Rules() string {
+	rules := u.Flags()
+	for _, hash := range u.Hashes {
+		rules = append(rules, "#"+hash)
+	}
+	rules = append(rules, u.Keys...)
+	if !slices.Contains(u.Channels, "&*") {
+		rules = append(rules, "resetchannels")
+	}
+	rules = append(append(rules, u.Channels...), u.OperationRules())
+	if u.Rate > 0 {
+		rules = append(rules, fmt.Sprintf("rate=%d/s", u.Rate))
+	}
+	if n, unit := u.Bytes, 0; n > 0 {
+		for ; n%1024 == 0 && unit < len(byteUnits)-1; unit++ {
+			n /= 1024
+		}
+		rules = append(rules, fmt.Sprintf("bytes=%d%s", n, byteUnits[unit]))
+	}
+	return strings.Join(rules, " ")
+}
