@@ -1,0 +1,57 @@
+package pki
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"log/slog"
+	"time"
+)
+
+// Files is a certificate and its key from a PKI of your own, in PEM files.
+type Files struct{ files *reloader[fileContents] }
+
+type fileContents struct {
+	pair  *tls.Certificate
+	roots *x509.CertPool
+}
+
+// OpenFiles reads a certificate and its key. The file ca is needed only for Peers, and is otherwise "":
+// every holder of a server certificate from a CA in it can become a member. log may be nil.
+func OpenFiles(cert, key, ca string, log *slog.Logger) (*Files, error) {
+	names := []string{cert, key}
+	if ca != "" {
+		names = append(names, ca)
+	}
+	files, err := newReloader(log, func(contents [][]byte) (fileContents, error) {
+		pair, err := tls.X509KeyPair(contents[0], contents[1])
+		roots := x509.NewCertPool()
+		if err == nil && ca != "" && !roots.AppendCertsFromPEM(contents[2]) {
+			err = fmt.Errorf("%s has no certificate in PEM format", ca)
+		}
+		return fileContents{&pair, roots}, err
+	}, names...)
+	if err != nil {
+		return nil, fmt.Errorf("read the certificate %s: %w", cert, err)
+	}
+	return &Files{files}, nil
+}
+
+// ServerTLS returns the configuration of an API server.
+func (f *Files) ServerTLS() *tls.Config {
+	return &tls.Config{
+		MinVersion:     tls.VersionTLS12,
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return f.files.current(0).pair, nil },
+	}
+}
+
+// PeerCertificate implements Peers.
+func (f *Files) PeerCertificate(string) (*tls.Certificate, error) {
+	return f.files.current(0).pair, nil
+}
+
+// VerifyPeer implements Peers. It refuses an expired certificate, since that is how a PKI withdraws one.
+// A certificate with the URI name quorate://node/ID is valid for that node only.
+func (f *Files) VerifyPeer(chain []*x509.Certificate) (id string, err error) {
+	return verify(chain, f.files.current(0).roots, time.Now())
+}
