@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/invariant"
+	"github.com/quorate/quorate/pki"
 )
 
 // The defaults of Config.
@@ -32,6 +33,10 @@ type Config struct {
 	// Dial connects to an address. The default is TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
+	// TLS, if set, encrypts and authenticates all connections.
+	TLS pki.Peers
+	// AlsoPlain accepts and dials nodes without TLS too.
+	AlsoPlain bool
 	// Group is the raft group of the node. Both ends of a connection must have the same.
 	Group uint64
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"time"
 )
 
@@ -67,8 +68,14 @@ func (t *Transport) handshake(conn net.Conn, to Member, class Class) error {
 		return err
 	}
 	answer, err := readHelloReply(conn)
+	if _, broken := errors.AsType[*net.OpError](err); t.config.TLS == nil && (err == io.EOF || broken) && !errors.Is(err, os.ErrDeadlineExceeded) {
+		err = errors.New("it closed the connection; does it have a secret that this node lacks?")
+	}
 	if err != nil {
 		return fmt.Errorf("no reply to the handshake: %w", err)
+	}
+	if err := checkCertified(conn, answer.node); err != nil {
+		return err
 	}
 	refused := &RefusedError{Reason: request.checkReply(answer), Addr: to.Addr, Cluster: answer.cluster, Node: answer.node,
 		WantedCluster: request.cluster, WantedNode: request.wanted, Message: answer.message}
@@ -106,7 +113,10 @@ func (t *Transport) checkStarts(self identity, cluster ClusterID, from NodeID, c
 // Close closes the connection.
 func (t *Transport) dial(ctx context.Context, to Member, class Class) (net.Conn, error) {
 	t.counters.dials.Add(1)
-	conn, err := t.connect(ctx, to, class)
+	conn, err := t.connect(ctx, to, class, t.config.TLS != nil)
+	if t.config.AlsoPlain && errors.Is(err, errNoTLS) {
+		conn, err = t.connect(ctx, to, class, false)
+	}
 	if err != nil {
 		t.counters.dialsFailed.Add(1)
 		return nil, unsent(err)
@@ -114,24 +124,32 @@ func (t *Transport) dial(ctx context.Context, to Member, class Class) (net.Conn,
 	return conn, nil
 }
 
-// connect is dial without the counters.
-func (t *Transport) connect(ctx context.Context, to Member, class Class) (net.Conn, error) {
+// connect is one attempt of dial, with or without TLS.
+func (t *Transport) connect(ctx context.Context, to Member, class Class, secure bool) (net.Conn, error) {
 	if class != Probe && t.self().cluster.IsZero() {
 		return nil, &RefusedError{Reason: NoCluster, Addr: to.Addr, WantedNode: to.ID, Message: "this node is in no cluster yet and did not dial"}
 	}
 	dialing, cancel := context.WithTimeout(ctx, t.config.DialTimeout)
 	defer cancel()
-	conn, err := t.config.Dial(dialing, to.Addr)
+	raw, err := t.config.Dial(dialing, to.Addr)
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", to.Addr, err)
 	}
-	if !t.track(conn) {
+	if !t.track(raw) {
 		return nil, ErrClosed
 	}
-	err = t.handshakeWithTimeout(ctx, conn, to, class)
+	conn := raw
+	err = t.withHandshakeTimeout(ctx, raw, func() (err error) {
+		if secure {
+			if conn, err = t.dialTLS(raw); err != nil {
+				return err
+			}
+		}
+		return t.handshake(conn, to, class)
+	})
 	t.reportHandshake(to, err)
 	if err != nil {
-		t.untrack(conn)
+		t.untrack(raw)
 		return nil, fmt.Errorf("handshake with %s: %w", to.Addr, err)
 	}
 	return conn, nil
@@ -155,12 +173,12 @@ func (t *Transport) reportForeignDial(request hello, answer helloReply) bool {
 	return true
 }
 
-// handshakeWithTimeout is handshake, bounded by HandshakeTimeout and ctx. When ctx is cancelled,
+// withHandshakeTimeout runs handshake, bounded by HandshakeTimeout and ctx. When ctx is cancelled,
 // the deadline of the connection expires.
-func (t *Transport) handshakeWithTimeout(ctx context.Context, conn net.Conn, to Member, class Class) error {
+func (t *Transport) withHandshakeTimeout(ctx context.Context, conn net.Conn, handshake func() error) error {
 	conn.SetDeadline(time.Now().Add(t.config.HandshakeTimeout))
 	release := context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })
-	err := t.handshake(conn, to, class)
+	err := handshake()
 	if !release() {
 		return errors.Join(ctx.Err(), err)
 	}
@@ -186,6 +204,9 @@ func (t *Transport) checkHello(conn net.Conn) (hello, helloReply, error) {
 		return request, answer, fmt.Errorf("%w: %s", errNotHandshake, request.class)
 	case request.from.ID == "" && request.class != Probe:
 		return request, answer, fmt.Errorf("%w: no node id", errNotHandshake)
+	}
+	if err := checkCertified(conn, request.from.ID); err != nil {
+		return request, answer, err
 	}
 	switch answer.status = self.check(request); answer.status {
 	case WrongGroup:

@@ -307,8 +307,8 @@ func TestTransport_BoundsHandshakes(t *testing.T) {
 		if _, err := one.Read(make([]byte, 1)); err != io.EOF || time.Since(start) != 0 {
 			t.Errorf("one above the limit: %v after %v", err, time.Since(start))
 		}
-		time.Sleep(6 * time.Second) // the silent ones are gone
-		mustEcho(t, w.mustStart(t, "a"), b, transport.Calls)
+		mustEcho(t, w.mustStart(t, "a"), b, transport.Calls) // from another address
+		time.Sleep(6 * time.Second)                          // the silent ones are gone
 		if got := b.Stats().HandshakesDropped; got != transport.HandshakesMax+1 {
 			t.Errorf("%d dropped handshakes counted", got)
 		}

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"net"
 	"time"
+
+	"github.com/quorate/quorate/internal/share"
 )
 
 const (
@@ -57,21 +59,20 @@ func (t *Transport) accept() {
 // serveConn starts the goroutine of an accepted connection. It never waits, so that unknown clients
 // cannot keep members from connecting.
 func (t *Transport) serveConn(conn net.Conn) {
-	select {
-	case t.handshakes <- struct{}{}:
-	default:
+	address := share.Caller(conn)
+	if !t.handshakes.Take(address, 1) {
 		t.counters.handshakesDropped.Add(1)
 		conn.Close()
 		return
 	}
 	if !t.track(conn) {
-		<-t.handshakes
+		t.handshakes.Return(address, 1)
 		return
 	}
 	t.goroutines.Go(func() {
 		defer t.untrack(conn)
 		s, err := t.acceptHandshake(conn)
-		<-t.handshakes
+		t.handshakes.Return(address, 1)
 		if err != nil {
 			t.config.Log.Debug("transport: handshake failed", "remote", conn.RemoteAddr().String(), "error", err)
 		}
@@ -85,6 +86,11 @@ func (t *Transport) serveConn(conn net.Conn) {
 // connection was refused; the error is only for the log.
 func (t *Transport) acceptHandshake(conn net.Conn) (*incoming, error) {
 	conn.SetDeadline(time.Now().Add(t.config.HandshakeTimeout))
+	conn, err := t.acceptTLS(conn)
+	if err != nil {
+		t.counters.handshakesDropped.Add(1)
+		return nil, err
+	}
 	request, answer, err := t.checkHello(conn)
 	if err != nil {
 		t.counters.handshakesDropped.Add(1)
@@ -204,6 +210,9 @@ func (in *incoming) run() {
 	}
 	writer := make(chan struct{})
 	every, tick := in.heartbeat()
+	if secure, ok := in.writer.conn.(*secureConn); ok {
+		every, tick = in.transport.config.PingInterval, in.transport.whileTrusted(secure, tick)
+	}
 	in.transport.goroutines.Go(func() {
 		defer close(writer)
 		in.writer.write(every, tick)

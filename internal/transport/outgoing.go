@@ -44,6 +44,8 @@ type outgoing struct {
 	writer    *frameWriter
 	// ready is closed when the connection is up, or has ended before.
 	ready chan struct{}
+	// retired is when new calls began to use another connection. Only the writer uses it.
+	retired time.Time
 
 	// mu guards the fields below. writer.mu may be locked while it is held.
 	mu sync.Mutex
@@ -208,17 +210,28 @@ func (o *outgoing) keepAlive() error {
 	if silence := o.writer.silentFor(); silence >= o.transport.config.DeadAfter {
 		return fmt.Errorf("%w for %v", errSilent, silence.Round(time.Millisecond))
 	}
-	if o.closeIdle() {
+	switch {
+	case !o.retired.IsZero():
+		if o.closeIdle(0) || time.Since(o.retired) >= o.transport.config.DeadAfter {
+			return errRetired
+		}
+	case o.transport.obsolete(o.writer.conn):
+		if o.route.class == Log {
+			return errRetired // its frames must not overtake each other, and raft sends them again
+		}
+		o.retired = time.Now()
+		o.transport.removeOutgoing(o) // its outstanding calls are still answered
+	case o.closeIdle(idleAfter):
 		return errIdle
 	}
 	return o.writer.ping()
 }
 
-// closeIdle stops accepting calls if there was none for idleAfter.
-func (o *outgoing) closeIdle() bool {
+// closeIdle stops accepting calls if there was none for a time.
+func (o *outgoing) closeIdle(idle time.Duration) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if len(o.outstanding) > 0 || time.Since(o.used) < idleAfter {
+	if len(o.outstanding) > 0 || time.Since(o.used) < idle {
 		return false
 	}
 	o.outstanding, o.cause = nil, errIdle
@@ -241,7 +254,7 @@ func (t *Transport) connection(route route) (*outgoing, error) {
 	return l, nil
 }
 
-// removeOutgoing removes an ended connection from its route.
+// removeOutgoing removes an ended or retired connection from its route.
 func (t *Transport) removeOutgoing(l *outgoing) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

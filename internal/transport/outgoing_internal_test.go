@@ -37,7 +37,7 @@ func TestTransport_Call_RetriesOnceAfterIdleClose(t *testing.T) {
 			l.mu.Lock()
 			l.used = l.used.Add(-time.Hour)
 			l.mu.Unlock()
-			if !l.closeIdle() {
+			if !l.closeIdle(idleAfter) {
 				t.Error("an idle connection does not close")
 			}
 			l.writer.close(errIdle)

@@ -8,14 +8,17 @@
 // Rules:
 //   - No byte of a call is read before both ends have agreed, in a handshake, that they are in
 //     the same cluster. Only Probe needs none.
+//   - With TLS, no byte of that handshake is read before the other end has shown its certificate,
+//     and the id in the handshake is the one in the certificate. A connection does not outlive the
+//     trust in that certificate.
 //   - Frames of one class arrive in the order in which they were sent, or the connection ends.
-//     Nothing is sent twice.
+//     Nothing is sent twice. When certificates change, only Log keeps that order.
 //   - An error tells "surely not sent" (ErrUnsent) from "may have arrived".
 //   - Memory is allocated for bytes that have arrived, not for a declared length, and every
 //     queue has a named maximum.
 //
-// It knows nothing of raft or of services. It does not authenticate (node ids are believed), does
-// not encrypt, and does not choose which member to call.
+// It knows nothing of raft or of services. Without Config.TLS it believes node ids and does
+// not encrypt. It does not choose which member to call.
 //
 // Goroutines: one that accepts; a reader and a writer for each connection; one more for each stream
 // that is received. Close stops and awaits them all.
@@ -32,6 +35,7 @@ import (
 	"sync"
 
 	"github.com/quorate/quorate/internal/invariant"
+	"github.com/quorate/quorate/internal/share"
 )
 
 // Handler serves the calls of one method. It runs on the goroutine that reads the connection, one
@@ -68,8 +72,8 @@ type Transport struct {
 	// goroutines counts the goroutines that Close awaits. It rises from zero only under mu and
 	// before Close.
 	goroutines sync.WaitGroup
-	// handshakes holds a token for each handshake of an accepted connection.
-	handshakes chan struct{}
+	// handshakes has a place for each handshake of an accepted connection, shared among addresses.
+	handshakes *share.Pool
 
 	// mu guards the fields below.
 	mu      sync.Mutex
@@ -104,7 +108,7 @@ func New(config Config) *Transport {
 		handlers:   handlers{calls: make(map[Method]callHandler), streams: make(map[Method]StreamHandler)},
 		ctx:        ctx,
 		cancel:     cancel,
-		handshakes: make(chan struct{}, handshakesMax),
+		handshakes: share.NewPool(handshakesMax),
 		conns:      make(map[net.Conn]struct{}),
 		outgoing:   make(map[route]*outgoing),
 		current:    make(map[NodeID]*incoming),
@@ -202,6 +206,9 @@ func (t *Transport) track(conn net.Conn) bool {
 
 // untrack closes a connection and forgets it.
 func (t *Transport) untrack(conn net.Conn) {
+	if secure, ok := conn.(*secureConn); ok {
+		conn = secure.raw
+	}
 	conn.Close()
 	t.mu.Lock()
 	defer t.mu.Unlock()

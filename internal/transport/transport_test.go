@@ -19,6 +19,7 @@ import (
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/pki"
 )
 
 // Methods of the tests.
@@ -34,6 +35,9 @@ const (
 type world struct {
 	network *memnet.Network
 	cluster transport.ClusterID
+	// tls and alsoPlain are for the nodes that start next.
+	tls       pki.Peers
+	alsoPlain bool
 }
 
 func newWorld() *world {
@@ -73,11 +77,13 @@ func (w *world) mustStartAs(t testing.TB, member transport.Member, with ...serve
 	}
 	n := &node{member: member, cluster: w.cluster, log: new(bytes.Buffer)}
 	n.Transport = transport.New(transport.Config{
-		Listener: l,
-		Dial:     w.network.Host(member.Addr).Dial,
-		Group:    1,
-		Self:     func() (transport.ClusterID, transport.Member) { return n.cluster, n.member },
-		Log:      slog.New(slog.NewTextHandler(n.log, nil)),
+		Listener:  l,
+		TLS:       w.tls,
+		AlsoPlain: w.alsoPlain,
+		Dial:      w.network.Host(member.Addr).Dial,
+		Group:     1,
+		Self:      func() (transport.ClusterID, transport.Member) { return n.cluster, n.member },
+		Log:       slog.New(slog.NewTextHandler(n.log, nil)),
 	})
 	for _, serve := range with {
 		serve(n.Transport)
