@@ -11,7 +11,7 @@ func NewCounters[K any](name string) Counters[K] { return Counters[K]{NewTable[K
 // Add adds n to a counter and returns the sum. It keeps the expiry of the counter. An overflow ends
 // the transaction with CodeOverflow.
 func (c Counters[K]) Add(tx *Tx, key K, n int64) int64 {
-	rowKey := c.open(&tx.View).stateKey(&tx.View, key)
+	rowKey := c.open(&tx.View).stateKey(&tx.View, key, toRead|toWrite)
 	var was int64
 	if stored, ok := tx.get(rowKey); ok {
 		was = c.impl.readRow(&tx.View, rowKey, stored)

@@ -15,6 +15,7 @@ const (
 	CodeInvalid          Code = "invalid"           // malformed arguments
 	CodeTooLarge         Code = "too_large"         // over one of the limits
 	CodeUnknownOperation Code = "unknown_operation" // not in the service
+	CodeUnauthenticated  Code = "unauthenticated"   // no valid login
 	CodeForbidden        Code = "forbidden"         // the caller lacks the right
 	CodeNotFound         Code = "not_found"         // no such key or row
 	CodeConflict         Code = "conflict"          // the state is not the expected one

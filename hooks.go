@@ -32,6 +32,14 @@ var _ = func() bool {
 		ResetTx:   (*Tx).reset,
 		ResetView: (*View).reset,
 		Alloc:     (*View).alloc,
+
+		ReadStateOf:    func(v *View) engine.ReadState { return v.state },
+		Context:        func(v *View) *engine.ApplyContext { return &v.at },
+		Container:      func(o *Operation) *bool { return &o.container },
+		CheckOperation: (*View).checkOperation,
+		HasTable:       func(s *Service, name string) bool { return s.tables[name] != nil },
+		Indirect:       func(table, owned any) { table.(interface{ setIndirect(any) }).setIndirect(owned) },
+		StoredBytes:    (*View).storedBytes,
 	}
 	return true
 }()

@@ -17,6 +17,7 @@ type Operation struct {
 	name      string
 	doc       string
 	writes    bool
+	container bool         // needs no right, since the operations in it do
 	kind      reflect.Type // the struct whose fields are the arguments
 	signature args.Signature
 	service   *Service // set by Define
@@ -169,6 +170,9 @@ func (o *Operation) checkArgs(list [][]byte) (err error) {
 // becomes an error of code CodePanicked, whose cause is the panic with its stack.
 func (o *Operation) runCommand(tx *Tx, args [][]byte) (v Value, err error) {
 	defer o.recoverPanic(&v, &err)
+	if !o.container {
+		tx.checkOperation(o.name, true)
+	}
 	v, err = o.apply(tx, args)
 	return v, replicableError(err)
 }
@@ -176,6 +180,9 @@ func (o *Operation) runCommand(tx *Tx, args [][]byte) (v Value, err error) {
 // runQuery runs a query on view. Errors are as for run.
 func (o *Operation) runQuery(view *View, args [][]byte) (v Value, err error) {
 	defer o.recoverPanic(&v, &err)
+	if !o.container {
+		view.checkOperation(o.name, false)
+	}
 	v, err = o.read(view, args)
 	return v, replicableError(err)
 }
@@ -204,7 +211,7 @@ func (o *Operation) recoverPanic(v *Value, err *error) {
 // functionOperation returns an operation that runs a function in a transaction.
 func functionOperation(s *Service, fn func(*Tx) error) *Operation {
 	return &Operation{
-		name: functionName, writes: true, service: s,
+		name: functionName, writes: true, container: true, service: s,
 		apply: func(tx *Tx, _ [][]byte) (Value, error) {
 			return Value{}, runView(&tx.View, func() error { return fn(tx) })
 		},

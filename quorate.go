@@ -144,7 +144,7 @@ type CallID string
 type callerKey struct{}
 
 // WithCaller returns a context in which Do, Ask, Update and View act for a user. Operations see the
-// name as View.Caller.
+// name as View.Caller. It does not limit rights; As of package auth does.
 func WithCaller(ctx context.Context, user string) context.Context {
 	return context.WithValue(ctx, callerKey{}, user)
 }
@@ -159,7 +159,7 @@ func CallerOf(ctx context.Context) string {
 type Call struct {
 	Name     string        // of the operation
 	ID       CallID        // chosen by the Executor if empty; see Once
-	Caller   string        // see WithCaller; clients of the Redis protocol can claim any name
+	Caller   string        // see WithCaller; servers set it to the user of the client
 	StaleMax time.Duration // see Stale
 
 	// op is the operation, if it has been looked up.

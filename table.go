@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/codec"
 )
 
@@ -31,6 +32,8 @@ type tableInfo struct {
 	name   string
 	prefix string // of all its keys in the state
 	json   jsonTable
+	// indirectBytes is set if the rows need no rights. It returns the size of those that belong to some keys.
+	indirectBytes func(*View, acl.Ranges) int64
 }
 
 // All tables share one ordered space of keys. Each key begins with the name of its table and a zero
@@ -117,7 +120,7 @@ func (t Table[K, V]) addTo(s *Service) error {
 // Get returns the row under key, and whether it exists.
 func (t Table[K, V]) Get(from Reader, key K) (row V, ok bool) {
 	view := from.view()
-	rowKey := t.open(view).stateKey(view, key)
+	rowKey := t.open(view).stateKey(view, key, toRead)
 	stored, ok := view.get(rowKey)
 	if !ok {
 		return row, false
@@ -127,20 +130,20 @@ func (t Table[K, V]) Get(from Reader, key K) (row V, ok bool) {
 
 // Put stores a row that never expires.
 func (t Table[K, V]) Put(tx *Tx, key K, row V) {
-	rowKey := t.open(&tx.View).stateKey(&tx.View, key)
+	rowKey := t.open(&tx.View).stateKey(&tx.View, key, toWrite)
 	tx.set(rowKey, t.impl.writeRow(&tx.View, rowKey, row))
 }
 
 // PutWithExpiry stores a row that is deleted when View.Now reaches expiry. With the zero time it
 // never expires.
 func (t Table[K, V]) PutWithExpiry(tx *Tx, key K, row V, expiry time.Time) {
-	rowKey := t.open(&tx.View).stateKey(&tx.View, key)
+	rowKey := t.open(&tx.View).stateKey(&tx.View, key, toWrite)
 	tx.setWithExpiry(rowKey, t.impl.writeRow(&tx.View, rowKey, row), expiry)
 }
 
 // Replace stores a row and keeps the expiry of the existing one.
 func (t Table[K, V]) Replace(tx *Tx, key K, row V) {
-	rowKey := t.open(&tx.View).stateKey(&tx.View, key)
+	rowKey := t.open(&tx.View).stateKey(&tx.View, key, toWrite)
 	tx.replace(rowKey, t.impl.writeRow(&tx.View, rowKey, row))
 }
 
@@ -148,11 +151,13 @@ func (t Table[K, V]) Replace(tx *Tx, key K, row V) {
 // exist.
 func (t Table[K, V]) Expiry(from Reader, key K) time.Time {
 	view := from.view()
-	return view.expiry(t.open(view).stateKey(view, key))
+	return view.expiry(t.open(view).stateKey(view, key, toRead))
 }
 
 // Delete deletes a row if it exists.
-func (t Table[K, V]) Delete(tx *Tx, key K) { tx.delete(t.open(&tx.View).stateKey(&tx.View, key)) }
+func (t Table[K, V]) Delete(tx *Tx, key K) {
+	tx.delete(t.open(&tx.View).stateKey(&tx.View, key, toWrite))
+}
 
 // Range yields the rows within all bounds, in ascending order of their keys. The loop may write to
 // the table; it does not visit rows that it has added.
@@ -162,7 +167,7 @@ func (t Table[K, V]) Range(from Reader, bounds ...Bound[K]) iter.Seq2[K, V] {
 	if within.empty() {
 		return func(func(K, V) bool) {}
 	}
-	return t.impl.rows(view, view.state.Scan(within.start, within.end))
+	return t.impl.rows(view, view.scan(&t.impl.tableInfo, within, false))
 }
 
 // Backward is Range in descending order.
@@ -172,7 +177,7 @@ func (t Table[K, V]) Backward(from Reader, bounds ...Bound[K]) iter.Seq2[K, V] {
 	if within.empty() {
 		return func(func(K, V) bool) {}
 	}
-	return t.impl.rows(view, view.state.ScanBackward(within.start, within.end))
+	return t.impl.rows(view, view.scan(&t.impl.tableInfo, within, true))
 }
 
 // Keys yields the keys of Range without decoding the rows.
@@ -183,7 +188,7 @@ func (t Table[K, V]) Keys(from Reader, bounds ...Bound[K]) iter.Seq[K] {
 		if within.empty() {
 			return
 		}
-		for rowKey := range view.unexpired(view.state.Scan(within.start, within.end)) {
+		for rowKey := range view.unexpired(view.scan(&t.impl.tableInfo, within, false)) {
 			if !yield(t.impl.readKey(view, rowKey)) {
 				return
 			}
@@ -226,14 +231,15 @@ func (t *table[K, V]) rows(view *View, scan iter.Seq2[[]byte, []byte]) iter.Seq2
 	}
 }
 
-// stateKey returns the key of a row in the state.
-func (t *table[K, V]) stateKey(view *View, key K) []byte {
+// stateKey returns the key of a row in the state, and checks the rights for it.
+func (t *table[K, V]) stateKey(view *View, key K, to access) []byte {
 	r := t.scratch.Get().(*rowScratch[K, V])
 	r.key = key
 	r.buf = t.key.Append(append(r.buf, t.prefix...), r.keyValue)
 	rowKey := append(view.alloc(len(r.buf)), r.buf...)
 	r.key = *new(K)
 	t.release(r)
+	view.checkRow(&t.tableInfo, rowKey, to)
 	return rowKey
 }
 

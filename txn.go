@@ -18,7 +18,7 @@ const txnDoc = "Run several calls as one transaction. If all conditions in if ho
 // txnOperation returns the operation TXN of a service, which HTTP and MULTI use.
 func txnOperation(s *Service) Operation {
 	return Operation{
-		name: args.TxnName, writes: true, kind: reflect.TypeFor[args.Txn](), doc: txnDoc,
+		name: args.TxnName, writes: true, container: true, kind: reflect.TypeFor[args.Txn](), doc: txnDoc,
 		signature: args.Signature{Codec: args.TxnCodec{Lookup: s.codecInTxn, Operations: s.operationsInTxn}, Result: args.TxnResultSchema()},
 		check: func(list [][]byte) error {
 			t, err := args.DecodeTxn(list)
@@ -148,6 +148,8 @@ func (t *Tx) runTxn(txn args.Txn) (args.TxnResult, error) {
 func (t *Tx) met(c args.Condition) (bool, error) {
 	value, err := t.call(c.Call)
 	switch {
+	case CodeOf(err) == CodeForbidden && c.Fails != string(CodeForbidden):
+		return false, err // the condition may hold
 	case c.Fails != "":
 		return string(CodeOf(err)) == c.Fails, nil
 	case err != nil:

@@ -1,10 +1,9 @@
 package cli
 
 import (
+	"crypto/tls"
 	"fmt"
 	"net"
-	"net/netip"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -40,38 +39,10 @@ func isLoopback(addr string) bool {
 	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
-// notReachable is networks that the internet does not route, besides the private ones: for providers
-// and overlay networks (RFC 6598), benchmarks (RFC 2544) and examples (RFC 5737, RFC 3849).
-var notReachable = []netip.Prefix{
-	netip.MustParsePrefix("100.64.0.0/10"), netip.MustParsePrefix("198.18.0.0/15"), netip.MustParsePrefix("192.0.2.0/24"),
-	netip.MustParsePrefix("198.51.100.0/24"), netip.MustParsePrefix("203.0.113.0/24"), netip.MustParsePrefix("2001:db8::/32"),
-}
-
-// publicIP returns the public IP address on which a listener at addr would be reached; the zero value
-// if there is none.
-func publicIP(addr string) (public netip.Addr) {
-	listen, err := net.ResolveTCPAddr("tcp", addr)
-	if err != nil {
-		return public // to listen there fails too, and says why
-	}
-	ips := []string{listen.IP.String()}
-	if listen.IP == nil || listen.IP.IsUnspecified() {
-		ips = nil
-		interfaces, _ := net.InterfaceAddrs() // without them, the port may still be opened
-		for _, addr := range interfaces {
-			ip, _, _ := strings.Cut(addr.String(), "/")
-			ips = append(ips, ip)
-		}
-	}
-	for _, text := range ips {
-		ip, err := netip.ParseAddr(text)
-		ip = ip.Unmap()
-		inside := func(network netip.Prefix) bool { return network.Contains(ip) }
-		if err == nil && ip.IsGlobalUnicast() && !ip.IsPrivate() && !slices.ContainsFunc(notReachable, inside) {
-			return ip
-		}
-	}
-	return public
+// leavesMachine reports whether an address resolves to anything but loopback.
+func leavesMachine(addr string) bool {
+	resolved, err := net.ResolveTCPAddr("tcp", addr)
+	return err == nil && !resolved.IP.IsLoopback() // after an error, to listen or dial fails too, and says why
 }
 
 // isWildcard reports whether a host stands for all interfaces of a machine.
@@ -101,4 +72,12 @@ func checkListen(addr string) error {
 		return fmt.Errorf("address %q: give a port from 1 to 65535", addr)
 	}
 	return nil
+}
+
+// scheme returns that of URLs with or without TLS.
+func scheme(config *tls.Config) string {
+	if config != nil {
+		return "https"
+	}
+	return "http"
 }

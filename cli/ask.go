@@ -25,6 +25,13 @@ type question func(left time.Duration) []byte
 // ask sends a command to one address after another and returns the first answer that is no error.
 // Each address gets an equal share of the time.
 func (r *clientFlags) ask(ctx context.Context, timeout time.Duration, command question) ([]byte, error) {
+	answer, err := r.askValue(ctx, timeout, command)
+	return []byte(answer.Text()), err
+}
+
+// askValue is ask for answers that are no text.
+func (r *clientFlags) askValue(ctx context.Context, timeout time.Duration, command question) (resp.Value, error) {
+	user, password := r.login()
 	d := newDialer(r.addrs, r.tls, func() {})
 	timed, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -33,7 +40,7 @@ func (r *clientFlags) ask(ctx context.Context, timeout time.Duration, command qu
 		end, _ := timed.Deadline()
 		left := time.Until(end) / time.Duration(len(r.addrs)-i)
 		share, cancel := context.WithTimeout(timed, left)
-		answer, err := d.ask(share, addr, r.password, command(left))
+		answer, err := d.ask(share, addr, resp.AppendAuth(nil, user, password), command(left))
 		cancel()
 		if err == nil {
 			return answer, nil
@@ -43,40 +50,40 @@ func (r *clientFlags) ask(ctx context.Context, timeout time.Duration, command qu
 		}
 	}
 	if ctx.Err() != nil {
-		return nil, failed("interrupted")
+		return resp.Value{}, failed("interrupted")
 	}
 	_, refused := errors.AsType[*refusal](last)
 	if f := d.failure(r.program); f != nil && (!refused || f.exit != exitUnavailable) {
-		return nil, f
+		return resp.Value{}, f
 	}
-	return nil, last
+	return resp.Value{}, last
 }
 
 // ask sends a command over a new connection.
-func (d *dialer) ask(ctx context.Context, addr, password string, command []byte) ([]byte, error) {
+func (d *dialer) ask(ctx context.Context, addr string, login, command []byte) (resp.Value, error) {
 	wire, err := d.dial(ctx, addr)
 	if err != nil {
-		return nil, err
+		return resp.Value{}, err
 	}
 	defer wire.Close()
 	defer context.AfterFunc(ctx, func() { _ = wire.Close() })()
-	answer, err := exchange(wire, password, command)
+	answer, err := exchange(wire, login, command)
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return nil, fmt.Errorf("%s did not answer in time", addr)
+		return resp.Value{}, fmt.Errorf("%s did not answer in time", addr)
 	case err != nil:
-		return nil, fmt.Errorf("ask %s: %w", addr, err)
+		return resp.Value{}, fmt.Errorf("ask %s: %w", addr, err)
 	case answer.IsError():
-		return nil, &refusal{addr, answer}
+		return resp.Value{}, &refusal{addr, answer}
 	}
-	return []byte(answer.Text()), nil
+	return answer, nil
 }
 
-// exchange sends the password and a command, and returns the reply.
-func exchange(wire net.Conn, password string, command []byte) (answer resp.Value, err error) {
+// exchange sends AUTH, if there is one in login, and a command, and returns the reply.
+func exchange(wire net.Conn, login, command []byte) (answer resp.Value, err error) {
 	lines := 1
-	if password != "" {
-		command = append(resp.AppendCall(nil, "AUTH", []byte(password)), command...)
+	if len(login) > 0 {
+		command = append(login, command...)
 		lines++
 	}
 	if _, err := wire.Write(command); err != nil {

@@ -176,11 +176,14 @@ func rank(m node.Member) int {
 
 // requestBackup returns the backup that a member sends. The timeout is for its beginning.
 func (r *clientFlags) requestBackup(ctx context.Context, m node.Member) (io.ReadCloser, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+m.HTTP+"/v1/backup", nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme(r.tls)+"://"+m.HTTP+"/v1/backup", nil)
 	if err != nil {
 		return nil, failed("%v", err)
 	}
-	client := http.Client{Transport: &http.Transport{ResponseHeaderTimeout: r.timeout, DisableKeepAlives: true}}
+	if user, password := r.login(); user+password != "" {
+		request.SetBasicAuth(user, password)
+	}
+	client := http.Client{Transport: &http.Transport{TLSClientConfig: r.tls, TLSHandshakeTimeout: r.timeout, ResponseHeaderTimeout: r.timeout, DisableKeepAlives: true}}
 	response, err := client.Do(request)
 	if err != nil {
 		return nil, unavailable(false, "%s does not send a backup: %v", m.Name, err)
@@ -191,6 +194,9 @@ func (r *clientFlags) requestBackup(ctx context.Context, m node.Member) (io.Read
 	defer response.Body.Close()
 	answer := struct{ Error string }{Error: response.Status}
 	_ = json.NewDecoder(response.Body).Decode(&answer) // the status is enough
+	if response.StatusCode == http.StatusForbidden {
+		return nil, failed("%s", answer.Error)
+	}
 	return nil, unavailable(false, "%s does not send a backup: %s", m.Name, answer.Error)
 }
 

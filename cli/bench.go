@@ -2,7 +2,9 @@ package cli
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
+	"net"
 	"reflect"
 	"slices"
 	"strings"
@@ -126,8 +128,6 @@ func checkHTTPLoad(cmd *cobra.Command, nodes *clientFlags, load *loadgen.Config)
 		given bool
 	}{
 		{"pipeline", load.Pipeline > 1},
-		{"password-file", nodes.passwordFile != ""},
-		{"tls-ca", nodes.ca != ""},
 		{"clean", load.Clean},
 	} {
 		if flag.given {
@@ -153,9 +153,13 @@ func (p *program) bench(ctx context.Context, nodes *clientFlags, config *loadgen
 		return err
 	}
 	dialer := newDialer(nodes.addrs, nodes.tls, func() {})
-	config.Addrs, config.Password, config.Timeout, config.Stale = nodes.addrs, nodes.password, nodes.timeout, time.Duration(nodes.stale)
+	config.Addrs, config.Login, config.Timeout, config.Stale = nodes.addrs, nodes.login, nodes.timeout, time.Duration(nodes.stale)
 	if config.Proto != loadgen.HTTP {
 		config.Dial = dialer.dial
+	} else if nodes.tls != nil {
+		config.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			return (&tls.Dialer{Config: nodes.tls}).DialContext(ctx, "tcp", addr)
+		}
 	}
 	if isTerminal(p.log) {
 		config.Progress = p.log

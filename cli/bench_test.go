@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/inmem"
 	"github.com/quorate/quorate/kv"
@@ -132,7 +133,7 @@ func TestBench_NotANode(t *testing.T) {
 	resp, http := mustServe(t, &fake{reply: done}), mustServeProto(t, "http", &fake{reply: done})
 	web := httptest.NewServer(nil)
 	t.Cleanup(web.Close)
-	locked := mustServe(t, &fake{reply: done}, func(c *respapi.Config) { c.Password = "sesame" })
+	locked := mustServe(t, &fake{reply: done}, func(c *respapi.Config) { c.Users = auth.New(nil, auth.Config{Password: "sesame"}) })
 	full := mustServe(t, &fake{reply: done}, func(c *respapi.Config) { c.MaxClients = 1 })
 	mute := mustListen(t, "127.0.0.1:0")
 	t.Cleanup(func() { mute.Close() })
@@ -174,7 +175,7 @@ func occupy(t *testing.T, addr string) {
 func TestBench_TLSAndPassword(t *testing.T) {
 	config, ca := mustCertify(t)
 	password := mustWrite(t, "password", "sesame\n")
-	addr := mustServe(t, inmem.New(kv.Service), func(c *respapi.Config) { c.TLS, c.Password = config, "sesame" })
+	addr := mustServe(t, inmem.New(kv.Service), func(c *respapi.Config) { c.TLS, c.Users = config, auth.New(nil, auth.Config{Password: "sesame"}) })
 	for _, proto := range []string{"resp", "go"} {
 		got, _ := bench(t, 0, "--proto", proto, "--addr", addr, "--tls-ca", ca, "--password-file", password, "--rate", "100", "--duration", "100ms", "--clients", "3")
 		if got.Answered+got.Waiting != 10 || got.Answered == 0 {
@@ -331,8 +332,6 @@ func TestBench_InvalidFlags(t *testing.T) {
 		{[]string{"--proto", "http", "--addr", ""}, "--addr is empty"},
 		{[]string{"--proto", "http", "--pipeline", "2"}, "--pipeline cannot be used with --proto http"},
 		{[]string{"--proto", "http", "--clean"}, "--clean cannot be used with --proto http"},
-		{[]string{"--proto", "http", "--tls-ca", "x"}, "--tls-ca cannot be used with --proto http"},
-		{[]string{"--proto", "http", "--password-file", "x"}, "--password-file cannot be used with --proto http"},
 	} {
 		t.Run(strings.Join(c.args, " "), func(t *testing.T) {
 			got := run(t, "", append([]string{"bench"}, c.args...)...)

@@ -131,6 +131,7 @@ and serve 9 for a node that was removed from its cluster.`,
 		&cobra.Group{ID: groupOperations, Title: "Operations of the " + p.service.Name() + " service:"},
 	)
 	root.AddCommand(p.devCommand(), p.serveCommand(), p.restoreCommand(), p.recoverCommand(), p.statusCommand(), p.membersCommand(), p.backupCommand(), p.benchCommand(), p.versionCommand())
+	root.AddCommand(secretCommand(p), caCommand(p), usersCommand(p), auditCommand(p))
 	if p.isKV() {
 		root.AddCommand(p.exportCommand(), p.importCommand())
 	}

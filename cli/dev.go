@@ -27,7 +27,7 @@ by each node that is started with serve --join and its peer address.`,
 		Args:    noWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s.config.Log = logs.logger(p.log)
-			s.listening = func(l listening) { p.greet(l) }
+			s.listening = func(l listening) { p.greet(l, &s.security) }
 			return s.run(cmd.Context())
 		},
 	}
@@ -38,19 +38,21 @@ by each node that is started with serve --join and its peer address.`,
 }
 
 // greet prints the addresses of the node and commands to try.
-func (p *program) greet(l listening) {
+func (p *program) greet(l listening, security *securityFlags) {
 	var text strings.Builder
-	fmt.Fprintf(&text, "http  http://%s\nredis %s\npeer  %s\ndata  %s (durable)\n\nTry, in another terminal:\n",
-		l.http, cmp.Or(l.resp, "(not served)"), l.peer, l.dir)
+	fmt.Fprintf(&text, "http  %s://%s\nredis %s\npeer  %s\ndata  %s (durable)\n\nTry, in another terminal:\n",
+		scheme(security.tls), l.http, cmp.Or(l.resp, "(not served)"), l.peer, l.dir)
 	at := ""
 	if l.resp != defaultRESP {
 		at = " --addr " + l.resp
 	}
 	command, path := p.firstCall()
 	if l.resp != "" {
-		fmt.Fprintf(&text, "  %s %s%s\n", p.typed(), command, at)
+		fmt.Fprintf(&text, "  %s %s%s\n", p.typed(), command, at+security.typed())
 	}
-	fmt.Fprintf(&text, "  curl http://%s/v1/%s\n", l.http, path)
+	if security.tls == nil && security.typed() == "" {
+		fmt.Fprintf(&text, "  curl http://%s/v1/%s\n", l.http, path)
+	}
 	io.WriteString(p.out, text.String())
 }
 

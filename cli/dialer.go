@@ -89,9 +89,12 @@ func (d *dialer) handshake(ctx context.Context, wire net.Conn, addr string) (net
 	}
 	_ = wire.Close() // the error says more
 	if ctx.Err() == nil {
-		text := fmt.Sprintf("no TLS with %s: %v; omit --tls-ca if it does not use TLS", addr, err)
+		text := fmt.Sprintf("no TLS with %s: %v; omit --tls-ca and --secret-file if it does not use TLS", addr, err)
 		if e, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 			text = fmt.Sprintf("--tls-ca does not cover the certificate of %s: %v", addr, e.Err)
+			if config.RootCAs == nil {
+				text = addr + " has another secret than --secret-file; if it has a certificate from your own PKI, add --tls-ca"
+			}
 		}
 		d.record(addr, probe{notANode, text})
 	}
@@ -179,6 +182,8 @@ func classify(addr string, greeting []byte) probe {
 		return probe{notANode, addr + " speaks HTTP: give the Redis address of a node, such as " + defaultRESP}
 	case greeting[0] == 0x15: // a TLS alert
 		return probe{notANode, addr + " uses TLS: add --tls-ca with the file of its certificates"}
+	case strings.HasSuffix(text, "requires TLS"):
+		return probe{notANode, addr + " requires TLS: add --secret-file, or --tls-ca and a login"}
 	case strings.HasPrefix(text, "-NOAUTH"):
 		return probe{notANode, addr + " requires a password: add --password-file"}
 	case strings.HasPrefix(text, "-WRONGPASS"):
@@ -189,7 +194,7 @@ func classify(addr string, greeting []byte) probe {
 		return probe{notANode, addr + " has no password: omit --password-file"}
 	case greeting[0] == '-':
 		return probe{refusesNow, fmt.Sprintf("%s answers: %.200s", addr, text[1:])}
-	case greeting[0] == '+' || greeting[0] == '*' || greeting[0] == '$':
+	case greeting[0] == '+' || greeting[0] == '*' || greeting[0] == '$' || greeting[0] == ':':
 		return probe{kind: isNode}
 	}
 	return probe{notANode, fmt.Sprintf("%s answers %.40q: is it the Redis address of a node?", addr, text)}

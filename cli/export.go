@@ -68,7 +68,8 @@ func (p *program) importCommand() *cobra.Command {
 		Use:   "import FILE",
 		Short: "Store keys from lines of JSON, or from a Redis server",
 		Long: `Store keys from lines of JSON as export writes them. - stands for standard input, and
-redis://:PASSWORD@HOST:PORT/DATABASE for all keys of a Redis server (rediss: with TLS).
+redis://USER@HOST:PORT/DATABASE for all keys of a Redis server (rediss: with TLS), with
+its password in the variable REDISCLI_AUTH.
 
 Each line takes effect once, whatever fails meanwhile. If the command ends with an error,
 it names the first line that may be missing, and all lines can be imported again.`,

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"io"
 	"net"
 	"net/url"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -51,7 +53,7 @@ func (s *redisSource) skip(key, why string) {
 func openRedis(ctx context.Context, from string) (io.ReadCloser, error) {
 	server, err := url.Parse(from)
 	if err != nil {
-		return nil, errors.New("the address is not valid: write redis://:PASSWORD@HOST:PORT/DATABASE")
+		return nil, errors.New("the address is not valid: write redis://USER@HOST:PORT/DATABASE")
 	}
 	addr := server.Host
 	if server.Port() == "" {
@@ -83,7 +85,8 @@ func openRedis(ctx context.Context, from string) (io.ReadCloser, error) {
 // login authenticates, and selects the database.
 func (s *redisSource) login(server *url.URL) error {
 	var calls [][]string
-	if password, ok := server.User.Password(); ok {
+	password, _ := server.User.Password()
+	if password = cmp.Or(password, os.Getenv("REDISCLI_AUTH")); password != "" {
 		auth := []string{"AUTH", password}
 		if user := server.User.Username(); user != "" {
 			auth = []string{"AUTH", user, password}

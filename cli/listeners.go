@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/respapi"
@@ -75,6 +76,7 @@ func (p ports) respAddr() string {
 // apis returns the API servers of a node.
 func (s *server) apis(n *node.Node, respAddress string) (http, resp apiServer) {
 	status := func(ctx context.Context) any { return n.Status(ctx) }
+	users := auth.New(n, s.security.auth)
 	http = httpapi.New(httpapi.Config{
 		Service:      s.program.service,
 		Executor:     n,
@@ -85,6 +87,9 @@ func (s *server) apis(n *node.Node, respAddress string) (http, resp apiServer) {
 		ContentHash:  n.ContentHash,
 		Backup:       n.Backup,
 		Ready:        n.Ready,
+		TLS:          s.security.tls,
+		AlsoPlain:    s.security.alsoPlain,
+		Users:        users,
 		Hosts:        s.hosts(),
 		Log:          s.config.Log,
 	})
@@ -93,8 +98,9 @@ func (s *server) apis(n *node.Node, respAddress string) (http, resp apiServer) {
 		Executor:     n,
 		Table:        s.program.table,
 		Address:      respAddress,
-		TLS:          s.resp.tls,
-		Password:     s.resp.password,
+		TLS:          s.security.tls,
+		AlsoPlain:    s.security.alsoPlain,
+		Users:        users,
 		MaxClients:   int(s.resp.maxClients),
 		Status:       status,
 		RemoveMember: n.RemoveMember,

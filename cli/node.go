@@ -38,9 +38,8 @@ type server struct {
 	// httpHosts is names of the HTTP API, besides those in other flags.
 	httpHosts []string
 	resp      respFlags
-	// insecure allows ports without a login on public addresses.
-	insecure bool
-	backups  schedule
+	security  securityFlags
+	backups   schedule
 	// listening is called with the addresses. No request is answered before it returns, so a
 	// program that finds the node ready can read what it printed.
 	listening func(listening)
@@ -58,8 +57,8 @@ func (s *server) addTo(cmd *cobra.Command, defaults node.Config, http, resp stri
 	flags.StringVar(&s.config.Peer, "peer", defaults.Peer, "address for the other nodes; without a host, all interfaces")
 	flags.StringVar(&s.config.Advertise, "advertise", "", "address at which the other nodes reach this one (default: --peer)")
 	flags.StringVar(&s.config.Name, "name", "", "name of this node, unique in its cluster (default: its address)")
-	flags.StringSliceVar(&s.httpHosts, "http-host", nil, "more host names at which clients reach the HTTP API, such as that of a proxy")
-	flags.BoolVar(&s.insecure, "insecure", false, "allow ports without a login on public addresses")
+	flags.StringSliceVar(&s.httpHosts, "http-host", nil, "more host names at which clients reach this node, such as that of a proxy")
+	s.security.addTo(cmd)
 	s.resp.addTo(cmd, resp)
 }
 
@@ -80,7 +79,7 @@ func (s *server) check() error {
 	if err := checkAddress(s.http, defaultHTTP); err != nil {
 		return usage("--http: %v", err)
 	}
-	if err := s.resp.check(s.config.Log); err != nil {
+	if err := s.resp.check(); err != nil {
 		return err
 	}
 	if err := checkListen(s.config.Peer); err != nil {
@@ -99,28 +98,7 @@ func (s *server) check() error {
 	if err := s.backups.check(s.config.Log); err != nil {
 		return err
 	}
-	return s.checkPublic()
-}
-
-// checkPublic returns an error if a port without a login is open to the internet.
-func (s *server) checkPublic() error {
-	if s.insecure {
-		return nil
-	}
-	ports := []struct{ flag, addr, login string }{
-		{"http", s.http, "the HTTP API has no login"},
-		{"peer", s.config.Peer, "the nodes have no login"},
-	}
-	if s.resp.addr != "" && s.resp.password == "" {
-		ports = append(ports, struct{ flag, addr, login string }{"resp", s.resp.addr, "there is no --resp-password-file"})
-	}
-	for _, port := range ports {
-		if ip := publicIP(port.addr); ip.IsValid() {
-			return usage("--%s %s is open to everybody who reaches the public address %s, because %s: "+
-				"listen on a private address, or add --insecure if a firewall protects the port", port.flag, port.addr, ip, port.login)
-		}
-	}
-	return nil
+	return s.secure()
 }
 
 // hosts returns the host names in the flags. All of them are of this cluster.
@@ -165,7 +143,7 @@ func (s *server) runNode(ctx context.Context) (restart bool, err error) {
 	config.HTTP, config.RESP = s.reachable(s.http, opened.http), s.reachable(s.resp.addr, opened.resp)
 	config.RecoverCommand = s.program.name + " recover --data-dir " + config.Dir // of a stopped node
 	if config.RESP != "" {
-		config.RecoverCommand = s.program.name + " recover" + typedAddrs([]string{config.RESP})
+		config.RecoverCommand = s.program.name + " recover" + typedAddrs([]string{config.RESP}) + s.security.typed()
 	}
 	if s.backups.store != nil {
 		config.Backups = s.backups.describe

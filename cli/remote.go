@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"crypto/rand"
-	"crypto/tls"
 	"errors"
 	"time"
 
@@ -18,19 +17,14 @@ import (
 
 // clientFlags is the flags of commands that call a node.
 type clientFlags struct {
-	program      string // for advice on how to start a node
-	service      *quorate.Service
-	addrs        []string
-	timeout      time.Duration
-	passwordFile string
-	ca           string
-	id           string
-	stale        positiveDuration
-	output       choice
-
-	// The results of check.
-	tls      *tls.Config
-	password string
+	program string // for advice on how to start a node
+	service *quorate.Service
+	addrs   []string
+	timeout time.Duration
+	id      string
+	stale   positiveDuration
+	output  choice
+	credentials
 }
 
 // addTo adds the flags that all these commands have.
@@ -40,8 +34,7 @@ func (r *clientFlags) addTo(cmd *cobra.Command) {
 	flags.StringSliceVar(&r.addrs, "addr", []string{defaultRESP}, "Redis addresses of nodes, tried in turn")
 	flags.DurationVar(&r.timeout, "timeout", 5*time.Second, "time limit, over all addresses")
 	flags.VarP(&r.output, "output", "o", "output format; raw is only the bytes of the value")
-	flags.StringVar(&r.passwordFile, "password-file", "", "file with the password of the nodes")
-	flags.StringVar(&r.ca, "tls-ca", "", "use TLS and trust the certificates in this file")
+	r.credentials.addTo(cmd)
 }
 
 // idFlag adds the flag of commands that write.
@@ -70,11 +63,7 @@ func (r *clientFlags) check() (err error) {
 	if err := checkID(r.id); err != nil {
 		return err
 	}
-	if r.tls, err = readCA(r.ca); err != nil {
-		return err
-	}
-	r.password, err = readPassword("password-file", r.passwordFile)
-	return err
+	return r.credentials.read()
 }
 
 // checkID returns an error for an id that an HTTP header or a terminal would change.
@@ -111,7 +100,7 @@ func (r *clientFlags) open(ctx context.Context) (*session, error) {
 	l.ctx, l.cancel = context.WithCancel(ctx)
 	l.dialer = newDialer(r.addrs, r.tls, l.cancel)
 	var err error
-	l.client, err = client.Open(r.service, client.Config{Addrs: r.addrs, Password: r.password, Dial: l.dialer.dial})
+	l.client, err = client.Open(r.service, client.Config{Addrs: r.addrs, Login: r.login, Dial: l.dialer.dial})
 	if err != nil {
 		l.cancel()
 		return nil, usage("--addr: %v", err)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/internal/inmem"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/respapi"
@@ -57,7 +58,7 @@ func TestAddr_NotANode(t *testing.T) {
 	certified, ca := mustCertify(t)
 	_, otherCA := mustCertify(t)
 	secured := mustServe(t, &fake{reply: done}, func(c *respapi.Config) { c.TLS = certified })
-	locked := mustServe(t, &fake{reply: done}, func(c *respapi.Config) { c.Password = "sesame" })
+	locked := mustServe(t, &fake{reply: done}, func(c *respapi.Config) { c.Users = auth.New(nil, auth.Config{Password: "sesame"}) })
 	open := mustServe(t, &fake{reply: done})
 	password, wrong := mustWrite(t, "password", "sesame\n"), mustWrite(t, "wrong", "sesam")
 	greets := func(text string) string { return mustStart(t, &wire{greeting: text}).addr }
@@ -71,9 +72,9 @@ func TestAddr_NotANode(t *testing.T) {
 	}{
 		{"HTTP", web.Listener.Addr().String(), nil, 1, " speaks HTTP: give the Redis address of a node, such as 127.0.0.1:7301"},
 		{"an alert of TLS", greets("\x15\x03\x01\x00\x02\x02\x46"), nil, 1, " uses TLS: add --tls-ca with the file of its certificates"},
-		{"TLS", secured, nil, 4, " closes the connection without an answer: is it the Redis address of a node? If it uses TLS, add --tls-ca"},
+		{"TLS", secured, nil, 1, " requires TLS: add --secret-file, or --tls-ca and a login"},
 		{"TLS of another CA", secured, []string{"--tls-ca", otherCA}, 1, "x509: certificate signed by unknown authority"},
-		{"no TLS", open, []string{"--tls-ca", ca}, 1, "omit --tls-ca if it does not use TLS"},
+		{"no TLS", open, []string{"--tls-ca", ca}, 1, "omit --tls-ca and --secret-file if it does not use TLS"},
 		{"a password", locked, nil, 1, " requires a password: add --password-file"},
 		{"another password", locked, []string{"--password-file", wrong}, 1, " refuses the password in --password-file"},
 		{"no password", open, []string{"--password-file", password}, 1, " has no password: omit --password-file"},
@@ -96,13 +97,13 @@ func TestAddr_NotANode(t *testing.T) {
 	}
 }
 
-func TestAddr_AllCloseTheConnection(t *testing.T) {
+func TestAddr_AllRequireTLS(t *testing.T) {
 	certified, _ := mustCertify(t)
 	secure := func(c *respapi.Config) { c.TLS = certified }
 	addrs := mustServe(t, &fake{reply: done}, secure) + "," + mustServe(t, &fake{reply: done}, secure)
 	began := time.Now()
 	got := run(t, "", "put", "k", "v", "--addr", addrs, "--timeout", "10s")
-	if got.exit != 4 || !strings.Contains(got.log, "closes the connection without an answer") {
+	if got.exit != 1 || !strings.Contains(got.log, "requires TLS") {
 		t.Errorf("exit %d, errors %q", got.exit, got.log)
 	}
 	if took := time.Since(began); took > 5*time.Second {
@@ -143,7 +144,7 @@ func TestPasswordAndTLS(t *testing.T) {
 	const status = `{"leader":"n1","members":[{"voter":true,"reached":true}]}`
 	node := mustServe(t, &fake{reply: done}, func(c *respapi.Config) {
 		c.TLS = &tls.Config{Certificates: config.Certificates, MinVersion: tls.VersionTLS13}
-		c.Password = "sesame"
+		c.Users = auth.New(nil, auth.Config{Password: "sesame"})
 		c.Status = func(context.Context) any { return json.RawMessage(status) }
 	})
 	if got := run(t, "", "inc", "k", "--addr", node, "--tls-ca", ca, "--password-file", password); got.exit != 0 || got.out != "1\n" {

@@ -43,7 +43,8 @@ The node logs to standard error. Exit code 9 means that a restart does not help:
 node was removed from its cluster, or its data directory is damaged, outdated, a copy,
 or of another service or cluster. The last line says what to do.`,
 		Example: "  " + p.name + " serve --data-dir /var/lib/" + p.dirName() + " --http 10.0.0.1:7300 --resp 10.0.0.1:7301 \\\n" +
-			"      --peer 10.0.0.1:7302 --join 10.0.0.1:7302,10.0.0.2:7302,10.0.0.3:7302",
+			"      --peer 10.0.0.1:7302 --join 10.0.0.1:7302,10.0.0.2:7302,10.0.0.3:7302 \\\n" +
+			"      --secret-file cluster.secret",
 		GroupID: groupServer,
 		Args:    noWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -23,8 +23,12 @@ type Config struct {
 	// TLS enables TLS if it is not nil. Without a ServerName the certificate must be for the host
 	// of the address.
 	TLS *tls.Config
-	// Password authenticates the client to each node. Without TLS it is sent in the clear.
-	Password string
+	// User and Password log the client in. Without User it is the user default. Without TLS the password is
+	// sent in the clear.
+	User, Password string
+	// Login, if set, returns them for each new connection, so that a password can change while the client
+	// runs. Login of a pki.Secret is such a function.
+	Login func() (user, password string)
 	// Timeout bounds calls whose context has no deadline. Default 5 s.
 	Timeout time.Duration
 	// Dial connects to an address. Default: TCP.
@@ -62,6 +66,9 @@ func (config Config) withDefaults() (Config, error) {
 		config.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 			return dialer.DialContext(ctx, "tcp", addr)
 		}
+	}
+	if config.Login == nil {
+		config.Login = func() (string, string) { return config.User, config.Password }
 	}
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)

@@ -104,7 +104,8 @@ func (c *Client) connect(n *node) (*greeted, error) {
 	if c.config.TLS != nil {
 		wire = tls.Client(plain, tlsFor(c.config.TLS, n.addr))
 	}
-	made, err := handshake(wire, c.config.Password)
+	user, password := c.config.Login()
+	made, err := handshake(wire, resp.AppendAuth(nil, user, password))
 	if err == nil && !stop() {
 		err = context.Cause(ctx)
 	}
@@ -125,13 +126,11 @@ func tlsFor(config *tls.Config, addr string) *tls.Config {
 	return config
 }
 
-// handshake sends the password and asks for the cluster. Calls go only to a server that answers: it
+// handshake sends AUTH, if there is one in hello, and asks for the cluster. Calls go only to a server that answers: it
 // is a node, it is running, and it accepts this client.
-func handshake(wire net.Conn, password string) (*greeted, error) {
-	var hello []byte
+func handshake(wire net.Conn, hello []byte) (*greeted, error) {
 	lines := 1
-	if password != "" {
-		hello = resp.AppendCall(hello, "AUTH", []byte(password))
+	if len(hello) > 0 {
 		lines++
 	}
 	if _, err := wire.Write(appendClusterCall(hello)); err != nil {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/client"
 	"github.com/quorate/quorate/internal/inmem"
 	"github.com/quorate/quorate/internal/test/memnet"
@@ -35,13 +36,13 @@ func TestClient_RedisServer_PasswordAndTLS(t *testing.T) {
 		want   string // in the error
 	}{
 		"plain":             {respapi.Config{}, client.Config{}, ""},
-		"password":          {respapi.Config{Password: "secret"}, client.Config{Password: "secret"}, ""},
-		"no password":       {respapi.Config{Password: "secret"}, client.Config{}, "NOAUTH"},
-		"wrong password":    {respapi.Config{Password: "secret"}, client.Config{Password: "wrong"}, "WRONGPASS"},
+		"password":          {respapi.Config{Users: auth.New(nil, auth.Config{Password: "secret"})}, client.Config{Password: "secret"}, ""},
+		"no password":       {respapi.Config{Users: auth.New(nil, auth.Config{Password: "secret"})}, client.Config{}, "NOAUTH"},
+		"wrong password":    {respapi.Config{Users: auth.New(nil, auth.Config{Password: "secret"})}, client.Config{Password: "wrong"}, "WRONGPASS"},
 		"TLS":               {respapi.Config{TLS: server}, client.Config{TLS: trusting}, ""},
-		"TLS and password":  {respapi.Config{TLS: server, Password: "secret"}, client.Config{TLS: trusting, Password: "secret"}, ""},
+		"TLS and password":  {respapi.Config{TLS: server, Users: auth.New(nil, auth.Config{Password: "secret"})}, client.Config{TLS: trusting, Password: "secret"}, ""},
 		"TLS without trust": {respapi.Config{TLS: server}, client.Config{TLS: &tls.Config{}}, "certificate"},
-		"one with TLS":      {respapi.Config{TLS: server}, client.Config{}, "handshake"},
+		"one with TLS":      {respapi.Config{TLS: server}, client.Config{}, "requires TLS"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
@@ -69,7 +70,7 @@ func TestClient_RedisServer_PasswordAndTLS(t *testing.T) {
 
 func TestClient_RedisServer_LargestCalls(t *testing.T) {
 	l := testkit.Listen(t)
-	serveRedis(t, l, respapi.Config{Password: "secret"})
+	serveRedis(t, l, respapi.Config{Users: auth.New(nil, auth.Config{Password: "secret"})})
 	c := mustOpen(t, client.Config{Addrs: []string{l.Addr().String()}, Password: "secret"})
 	defer mustClose(t, c)
 	value := values.Bytes(strings.Repeat("v", quorate.ArgsBytesMax-100))

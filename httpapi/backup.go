@@ -20,6 +20,10 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(s.closing, cancel)()
+	if err := s.users.Administer(ctx, "backup"); err != nil {
+		s.fail(w, nil, err)
+		return
+	}
 	body := &backupWriter{ResponseWriter: w, control: http.NewResponseController(w)}
 	switch err := s.config.Backup(ctx, body); {
 	case err == nil:

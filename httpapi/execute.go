@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/share"
 )
 
@@ -71,7 +72,7 @@ func (s *Server) execute(w http.ResponseWriter, r *http.Request, op *quorate.Ope
 // run runs the call of a request.
 func (s *Server) run(r *http.Request, op *quorate.Operation, memory *share.Account) (call quorate.Call, reply quorate.Reply, err error) {
 	call.Name, call.Caller = op.Name(), quorate.CallerOf(r.Context())
-	internal.Raw(&call).Address = share.Host(r.RemoteAddr)
+	internal.SetOrigin(&call, acl.OriginOf(r.Context()))
 	internal.Bind(op, &call)
 	timeout, err := readSettings(r, op, &call)
 	if err != nil {

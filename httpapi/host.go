@@ -45,8 +45,10 @@ func (s *Server) hasHost(header string) bool {
 	return err == nil
 }
 
-// isProbe reports whether a request is a health check.
-func isProbe(r *http.Request) bool { return r.URL.Path == livePath || r.URL.Path == readyPath }
+// isProbe reports whether a request is a health check. A POST is for an operation of that name.
+func isProbe(r *http.Request) bool {
+	return r.Method != http.MethodPost && (r.URL.Path == livePath || r.URL.Path == readyPath)
+}
 
 // isForm reports whether a browser sends a request with a body that is not JSON. A page may send such
 // a body to other sites without asking them first.

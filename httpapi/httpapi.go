@@ -4,6 +4,7 @@
 //
 //	POST /inc  {"key":1,"value":5}           the name of any operation in lower case
 //	POST /v1/INC  {"key":1,"value":5}        the same; the name in any case
+//	     Authorization: Bearer 9c1e…         or Basic; see package auth
 //	     Quorate-Timeout: 500ms              1ms to 60s, or plain milliseconds; default 5s
 //	     Idempotency-Key: 7f3a…              retries under this id take effect once
 //	     ?stale=500ms                        for queries: the state may be this old, up to 1h
@@ -18,6 +19,7 @@
 //	POST /v1/members/remove {"member":"n3"}       name, id or peer address of a member
 //	POST /v1/members/make-leader {"member":"n2"}  transfers leadership
 //	GET  /v1/backup                          a backup of the whole state; see node.VerifyBackup
+//	POST /v1/acl {"args":["LIST"]}           users; see auth.Users.Command
 //	GET  /livez                              200 if the process runs; needs no leader
 //	GET  /readyz                             200, or 503 with the reason
 //
@@ -36,12 +38,14 @@ package httpapi
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"io"
 	"log/slog"
 	"net/http"
 	"sync"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/internal/share"
 )
 
@@ -72,6 +76,13 @@ type Config struct {
 	// except localhost and IP addresses: they may come from a page of another site. A server of your
 	// own that uses Handler must check the names itself.
 	Hosts []string
+	// TLS, if not nil, is used by Serve. Only health checks are answered without it, unless AlsoPlain is set.
+	TLS       *tls.Config
+	AlsoPlain bool
+	// Users logs clients in by the header Authorization. Without it that header is ignored, and requests are
+	// of the user default. In either case a handler in front of this one can name the user with auth.As.
+	// Set it if the Executor is a wrapper of a node, or backups and members are open to all clients.
+	Users *auth.Users
 	// Log receives internal errors. Default: discarded.
 	Log *slog.Logger
 }
@@ -79,6 +90,7 @@ type Config struct {
 // Server serves one service over HTTP.
 type Server struct {
 	config  Config
+	users   *auth.Users
 	handler http.Handler
 	http    *http.Server
 	drain   drain
@@ -113,6 +125,9 @@ func New(config Config) *Server {
 		catalog: sync.OnceValue(func() []byte { return newCatalog(config.Service) }),
 		buffers: sync.Pool{New: func() any { return new(bytes.Buffer) }},
 		memory:  share.NewPool(share.Memory()),
+	}
+	if s.users = config.Users; s.users == nil {
+		s.users = auth.New(config.Executor, auth.Config{Log: config.Log})
 	}
 	foreign := http.NewCrossOriginProtection()
 	foreign.SetDenyHandler(http.HandlerFunc(s.refuseCrossOrigin))

@@ -1,8 +1,11 @@
 package httpapi
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
+	"io"
 	"net/http"
 
 	"github.com/quorate/quorate"
@@ -27,9 +30,9 @@ func (s *Server) members(w http.ResponseWriter, r *http.Request) {
 
 // changeMember returns the handler of a request that names a member in its body, which is also the
 // response.
-func (s *Server) changeMember(change func(ctx context.Context, member string) error) http.HandlerFunc {
+func (s *Server) changeMember(action string, change func(ctx context.Context, member string) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		member, err := s.readMember(r)
+		member, err := readMember(w, r)
 		if err != nil {
 			s.fail(w, nil, err)
 			return
@@ -41,7 +44,10 @@ func (s *Server) changeMember(change func(ctx context.Context, member string) er
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), timeout)
 		defer cancel()
-		if err := change(ctx, member); err != nil {
+		if err = s.users.Administer(ctx, fmt.Sprintf("%s %.128q", action, member)); err == nil {
+			err = change(ctx, member)
+		}
+		if err != nil {
 			sendFailure(w, failureOf(s.config.Log, err))
 			return
 		}
@@ -55,17 +61,18 @@ type memberRequest struct {
 }
 
 // readMember returns the member in the body of a request.
-func (s *Server) readMember(r *http.Request) (string, error) {
-	body := s.buffer()
-	defer s.release(body)
-	if err := readBody(body, r); err != nil {
-		return "", err
-	}
+func readMember(w http.ResponseWriter, r *http.Request) (string, error) {
 	var request memberRequest
-	decoder := json.NewDecoder(body)
-	decoder.DisallowUnknownFields()
-	if decoder.Decode(&request) != nil || request.Member == "" {
+	if !readRequest(w, r, &request) || request.Member == "" {
 		return "", quorate.Errorf(quorate.CodeInvalid, `the body must be {"member":"…"} with the name, id or peer address of a member`)
 	}
 	return request.Member, nil
+}
+
+// readRequest reads the small body of a request that is no call, and reports whether it is valid.
+func readRequest(w http.ResponseWriter, r *http.Request, request any) bool {
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, headerBytesMax))
+	decoder := json.NewDecoder(bytes.NewReader(body))
+	decoder.DisallowUnknownFields()
+	return err == nil && decoder.Decode(request) == nil
 }

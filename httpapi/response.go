@@ -30,6 +30,8 @@ func StatusOf(err error) int {
 		return http.StatusRequestEntityTooLarge
 	case quorate.CodeUnknownOperation, quorate.CodeNotFound:
 		return http.StatusNotFound
+	case quorate.CodeUnauthenticated:
+		return http.StatusUnauthorized
 	case quorate.CodeForbidden:
 		return http.StatusForbidden
 	case quorate.CodeIDReused:
@@ -173,6 +175,9 @@ func (s *Server) fail(w http.ResponseWriter, op *quorate.Operation, err error) {
 func sendFailure(w http.ResponseWriter, f failure) {
 	if f.err.Code == quorate.CodeOverloaded {
 		w.Header().Set("Retry-After", "1")
+	}
+	if f.err.Code == quorate.CodeUnauthenticated {
+		w.Header().Set("WWW-Authenticate", `Basic realm="quorate", charset="UTF-8"`)
 	}
 	body, err := f.append(nil)
 	if err != nil {

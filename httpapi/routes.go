@@ -26,13 +26,17 @@ func (s *Server) newMux() *http.ServeMux {
 		mux.HandleFunc("GET "+membersPath, s.members)
 	}
 	if s.config.RemoveMember != nil {
-		mux.HandleFunc("POST "+removePath, s.changeMember(s.config.RemoveMember))
+		mux.HandleFunc("POST "+removePath, s.changeMember("remove-member", s.config.RemoveMember))
 	}
 	if s.config.MakeLeader != nil {
-		mux.HandleFunc("POST "+makeLeaderPath, s.changeMember(s.config.MakeLeader))
+		mux.HandleFunc("POST "+makeLeaderPath, s.changeMember("make-leader", s.config.MakeLeader))
 	}
 	if s.config.Backup != nil {
 		mux.HandleFunc("GET "+backupPath, s.backup)
+	}
+	if s.config.Users != nil {
+		mux.HandleFunc("POST "+aclPath, s.aclCommand)
+		mux.HandleFunc("POST /v1/ACL", s.aclCommand) // as operations are written
 	}
 	mux.HandleFunc("GET "+livePath, s.live)
 	mux.HandleFunc("GET "+readyPath, s.ready)
@@ -50,6 +54,14 @@ func (s *Server) route(w http.ResponseWriter, r *http.Request) {
 	defer s.sendPanic(w, r)
 	if s.refuseOverflow(w, r) {
 		return
+	}
+	if !isProbe(r) {
+		ctx, err := s.login(r)
+		if err != nil {
+			s.fail(w, nil, err)
+			return
+		}
+		*r = *r.WithContext(ctx) // harden has made a copy
 	}
 	if isForm(r) {
 		s.fail(w, nil, quorate.Errorf(quorate.CodeInvalid, "a page must send its request with the header Content-Type: application/json"))
@@ -127,6 +139,9 @@ func describeRoutes(config Config) string {
 	}
 	if config.Backup != nil {
 		text.WriteString("GET " + backupPath + ", ")
+	}
+	if config.Users != nil {
+		text.WriteString("POST " + aclPath + ", ")
 	}
 	text.WriteString("GET " + livePath + " and GET " + readyPath)
 	return text.String()

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/share"
+	"github.com/quorate/quorate/internal/tlsconn"
 )
 
 // Limits of connections.
@@ -50,7 +52,7 @@ func newHTTPServer(handler http.Handler, log *slog.Logger) *http.Server {
 
 // Serve serves the connections of listener until Shutdown, and then returns nil. It closes listener.
 func (s *Server) Serve(listener net.Listener) error {
-	err := s.http.Serve(&limitedListener{Listener: listener, places: share.NewPool(int64(share.Connections()))})
+	err := s.http.Serve(&limitedListener{Listener: listener, tls: s.config.TLS, places: share.NewPool(int64(share.Connections()))})
 	if errors.Is(err, http.ErrServerClosed) {
 		return nil
 	}
@@ -72,6 +74,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 // overflowConn.
 type limitedListener struct {
 	net.Listener
+	tls      *tls.Config
 	places   *share.Pool
 	overflow share.Overflow
 }
@@ -82,12 +85,19 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	if conn = l.limit(conn); l.tls != nil {
+		conn = tlsconn.Server(conn, l.tls)
+	}
+	return conn, nil
+}
+
+func (l *limitedListener) limit(conn net.Conn) net.Conn {
 	caller := share.Caller(conn)
 	if l.places.Take(caller, 1) {
-		return &limitedConn{conn, sync.OnceFunc(func() { l.places.Return(caller, 1) })}, nil
+		return &limitedConn{conn, sync.OnceFunc(func() { l.places.Return(caller, 1) })}
 	}
 	l.overflow.Add(conn)
-	return overflowConn{conn}, nil
+	return overflowConn{conn}
 }
 
 // limitedConn occupies a place until it is closed.
@@ -121,7 +131,11 @@ func (c overflowConn) CloseWrite() error { return closeWrite(c.Conn) }
 
 // refuseOverflow refuses a request on a connection that got no place, unless it is a health check.
 func (s *Server) refuseOverflow(w http.ResponseWriter, r *http.Request) (refused bool) {
-	if _, over := r.Context().Value(connKey{}).(overflowConn); !over {
+	conn := r.Context().Value(connKey{})
+	if secure, ok := conn.(*tlsconn.Conn); ok {
+		conn = secure.Conn
+	}
+	if _, over := conn.(overflowConn); !over {
 		return false
 	}
 	w.Header().Set("Connection", "close")

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -33,6 +34,9 @@ func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
 	defer cancel()
 	if err := s.config.Ready(ctx); err != nil {
+		if _, refused := s.login(r); refused != nil {
+			err = errors.New("log in to see why")
+		}
 		s.fail(w, nil, quorate.Errorf(quorate.CodeUnavailable, "the node is not ready: %v", err))
 		return
 	}
@@ -84,6 +88,9 @@ func (s *Server) wantsHash(r *http.Request) (bool, error) {
 
 // withHash adds the content hash to the JSON object of a status.
 func (s *Server) withHash(ctx context.Context, status []byte) ([]byte, error) {
+	if err := s.users.CheckAdmin(ctx); err != nil {
+		return nil, err
+	}
 	hash, index, err := s.config.ContentHash(ctx)
 	if err != nil {
 		return nil, err

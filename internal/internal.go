@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/engine"
 )
 
@@ -36,11 +37,20 @@ var (
 
 	ExportRows = hooks.ExportRows
 	ImportRow  = hooks.ImportRow
+
+	ReadStateOf    = hooks.ReadStateOf
+	Container      = hooks.Container
+	CheckOperation = hooks.CheckOperation
+	HasTable       = hooks.HasTable
+	StoredBytes    = hooks.StoredBytes
 )
 
 // RunTx runs a function in a transaction, and returns why that cannot be committed, or nil.
 func RunTx(tx *quorate.Tx, fn func(*quorate.Tx) error) error {
-	return RunView(&tx.View, func() error { return fn(tx) })
+	return RunView(&tx.View, func() error {
+		CheckOperation(&tx.View, string(acl.Write), true)
+		return fn(tx)
+	})
 }
 
 // NewTx returns the transaction of a command.
@@ -63,6 +73,7 @@ type Wire struct {
 	ID       quorate.CallID
 	Caller   string
 	Address  string
+	Login    acl.Login
 	StaleMax time.Duration
 	// AckedBelow is below which number the calls of the session of the id were answered.
 	AckedBelow uint64
@@ -74,7 +85,7 @@ type Wire struct {
 func (w Wire) Call() quorate.Call {
 	call := quorate.Call{Name: w.Name, ID: w.ID, Caller: w.Caller, StaleMax: w.StaleMax}
 	raw := Raw(&call)
-	raw.Args, raw.Address, raw.AckedBelow = w.Args, w.Address, w.AckedBelow
+	raw.Args, raw.Address, raw.Login, raw.AckedBelow = w.Args, w.Address, w.Login, w.AckedBelow
 	return call
 }
 

@@ -23,8 +23,8 @@ func Store(tx *quorate.Tx, key Key, value quorate.Value, grown bool) {
 }
 
 // stored returns the values of keys for package collection.
-func stored(tx *quorate.Tx) collection.Stored {
-	return func(key string) quorate.Value { return Load(tx, Key(key)) }
+func stored(from quorate.Reader) collection.Stored {
+	return func(key string) quorate.Value { return Load(from, Key(key)) }
 }
 
 // shownBytesMax bounds the memory of a collection that is returned as one value. Each element takes some

@@ -1,5 +1,5 @@
 // Package kv is the built-in service: strings and counters under keys. It uses only the public API,
-// as any other service does.
+// as any other service does, except for details of rights.
 //
 //	PUT      key value [ttl until nx xx keepttl]   the value             conflict if nx or xx fails
 //	GETPUT   key value [ttl until nx xx keepttl]   the old value or none conflict if nx or xx fails
@@ -53,7 +53,7 @@ import (
 )
 
 // Service is the built-in service.
-var Service = quorate.Define("kv", records, collection.Table,
+var Service = quorate.Define("kv", records, collection.Under(stored),
 	quorate.Write[Put]("PUT", "Store a value under a key and return it. With nx or xx, it can fail with a conflict."),
 	quorate.Read[Get]("GET", "Return the value under a key, or the error not_found."),
 	quorate.Write[Delete]("DELETE", "Delete a key and return whether it existed."),

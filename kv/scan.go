@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/glob"
 )
 
@@ -67,6 +68,9 @@ func (s Scan) Validate() error {
 
 // Read implements quorate.Query.
 func (s Scan) Read(view *quorate.View) (Page, error) {
+	if s.Values {
+		internal.CheckOperation(view, "GET", false)
+	}
 	if s.Limit == 0 {
 		s.Limit = scanLimitDefault
 	}

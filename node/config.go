@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/statemachine"
+	"github.com/quorate/quorate/pki"
 )
 
 // Config configures a node. Dir and Peer are required. The defaults of all other fields are right
@@ -29,6 +30,12 @@ type Config struct {
 	// Advertise is the address at which the other nodes reach this one. It may be different after
 	// each start. The default is Peer, with the name of the host if Peer has none.
 	Advertise string
+	// PeerTLS encrypts and authenticates the connections between nodes. Without it, every process that
+	// reaches Peer can read and destroy all data.
+	PeerTLS pki.Peers
+	// AlsoPlain lets a node with PeerTLS work with nodes that have none. It protects nothing, and is
+	// for the change to TLS: restart each node with it, and then each one without.
+	AlsoPlain bool
 	// HTTP and RESP are the addresses at which clients reach the API servers of this node. Other
 	// nodes tell their clients. Empty if there is no such server.
 	HTTP, RESP string

@@ -344,3 +344,11 @@ func (d *directory) loadTimeNote() logtime.Note {
 }
 
 func (d *directory) saveTimeNote(note logtime.Note) error { return d.write(timeFile, note.Append(nil)) }
+
+// self identifies the node at handshakes.
+func (d *directory) self() (transport.ClusterID, transport.Member) {
+	id := d.identity()
+	// The cluster id was checked when it was loaded; it is empty while there is none.
+	cluster, _ := transport.ParseClusterID(id.Cluster)
+	return cluster, transport.Member{ID: id.Node, Addr: id.Peer}
+}

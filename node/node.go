@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/replica"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/transport"
@@ -142,7 +143,8 @@ func (n *Node) open() error {
 	}
 	n.records = openRecords(n.dir.identity().Node, n.dir, n.config.Log, n.starts, n.replica.Members, n.fail)
 	n.port = transport.New(transport.Config{
-		Listener: listener, Dial: n.config.platform.Dial, Group: group, Self: n.self, RollbackDetector: n.records, Ready: n.ready.Load, Log: n.config.Log,
+		Listener: listener, Dial: n.config.platform.Dial, Group: group, Self: n.dir.self, RollbackDetector: n.records, Ready: n.ready.Load, Log: n.config.Log,
+		TLS: n.config.PeerTLS, AlsoPlain: n.config.AlsoPlain,
 		OnForeignDial: n.wrongCluster.onForeignDial, OnHandshake: n.wrongCluster.onHandshake,
 	})
 	n.exchange = &exchange{config: n.config, dir: n.dir, replica: n.replica, records: n.records, port: n.port, closing: n.ctx, dismissed: make(chan []transport.NodeID, 1), removed: n.removed, fail: n.fail}
@@ -158,14 +160,6 @@ func (n *Node) open() error {
 	n.replica.Serve(n.port)
 	n.port.Start()
 	return nil
-}
-
-// self identifies this node at handshakes.
-func (n *Node) self() (transport.ClusterID, transport.Member) {
-	id := n.dir.identity()
-	// The cluster id was checked when it was loaded; it is empty while there is none.
-	cluster, _ := transport.ParseClusterID(id.Cluster)
-	return cluster, transport.Member{ID: id.Node, Addr: id.Peer}
 }
 
 // run brings the node into its cluster, or stops it if there is none for it.
@@ -325,6 +319,9 @@ func (n *Node) View(ctx context.Context, fn func(view *quorate.View) error, opti
 func (n *Node) AwaitRevision(ctx context.Context, revision uint64) (uint64, error) {
 	return n.replica.AwaitRevision(ctx, revision)
 }
+
+// ACL returns the users in the state of this node. It is for package auth.
+func (n *Node) ACL() *acl.List { return replica.Users(n.replica) }
 
 // TransferLeadership transfers leadership to another node if this one leads, which spares the
 // cluster an election timeout. It returns when another node leads, when ctx ends, or after 2 s. The

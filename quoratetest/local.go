@@ -121,7 +121,7 @@ func (c *Local) View(ctx context.Context, fn func(view *quorate.View) error, _ .
 	if ctx.Err() != nil {
 		return contextErr(ctx)
 	}
-	return c.machine.RunView(0, quorate.CallerOf(ctx), time.Minute, fn)
+	return c.machine.RunView(0, statemachine.Actor{Caller: quorate.CallerOf(ctx)}, time.Minute, fn)
 }
 
 var _ quorate.DB = (*Local)(nil)

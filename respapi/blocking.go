@@ -9,9 +9,9 @@ import (
 	"github.com/quorate/quorate/internal/resp"
 )
 
-// runBlocking answers a command that waits for keys. It tries the command, and again each time one of the
+// runBlocking returns the reply to a command that waits for keys. It tries the command, and again each time one of the
 // keys has changed, until the reply is not null.
-func runBlocking(c *conn, cmd *command, args [][]byte) {
+func runBlocking(c *conn, cmd *command, args [][]byte) resp.Value {
 	keys, timeout := cmd.table.Wait(args[1:])
 	waiter := c.server.watcher.wait(keys) // before the first try, so that it misses no change
 	defer c.server.watcher.leave(waiter)
@@ -23,13 +23,14 @@ func runBlocking(c *conn, cmd *command, args [][]byte) {
 	}
 	for first := true; ; first = false {
 		reply := try(c, cmd, args)
+		if !first && (reply.IsError() || !reply.IsNull() && len(keys) > 1) {
+			c.server.watcher.wakeNext(waiter)
+		}
 		if wrong := !first && reply.IsError() && reply.Prefix() == "WRONGTYPE"; !reply.IsNull() && !wrong {
-			c.reply(reply)
-			return
+			return reply
 		}
 		if !pause(c, waiter.woken, expired) {
-			c.reply(resp.NullArrayValue())
-			return
+			return resp.NullArrayValue()
 		}
 	}
 }

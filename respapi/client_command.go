@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/internal/resp"
 )
 
@@ -145,6 +146,7 @@ func (s *Server) clientsByID() []*conn {
 type kill struct {
 	id              uint64
 	remote, local   string
+	user            string
 	normal, skipped bool // skipped: not the calling client
 }
 
@@ -158,7 +160,7 @@ func clientKill(c *conn, args [][]byte) {
 		c.replyOK()
 		return
 	}
-	which, err := readKill(args[2:])
+	which, err := readKill(args[2:], c.server.config.Users)
 	if err != nil {
 		c.reply(ErrorReply(err))
 		return
@@ -167,7 +169,7 @@ func clientKill(c *conn, args [][]byte) {
 }
 
 // readKill parses the filters of CLIENT KILL.
-func readKill(filters [][]byte) (kill, error) {
+func readKill(filters [][]byte, users *auth.Users) (kill, error) {
 	which := kill{normal: true, skipped: true}
 	if len(filters)%2 != 0 {
 		return which, syntaxError()
@@ -192,7 +194,7 @@ func readKill(filters [][]byte) (kill, error) {
 		case "LADDR":
 			which.local = string(value)
 		case "USER":
-			if string(value) != defaultUser {
+			if which.user = string(value); !users.Exists(which.user) {
 				return which, errorf("No such user '%s'", cstring(value, unknownBytesMax))
 			}
 		case "SKIPME":
@@ -212,7 +214,7 @@ func readKill(filters [][]byte) (kill, error) {
 func (s *Server) kill(asking *conn, which kill) (killed int) {
 	for _, c := range s.clients() {
 		switch {
-		case !which.normal, which.id != 0 && which.id != c.id,
+		case !which.normal, which.id != 0 && which.id != c.id, which.user != "" && which.user != c.info.user(),
 			which.remote != "" && which.remote != c.info.remote, which.local != "" && which.local != c.info.local:
 			continue
 		case c != asking:

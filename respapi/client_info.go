@@ -1,6 +1,7 @@
 package respapi
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"strings"
@@ -8,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorate/quorate/auth"
+	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/resp"
 )
 
@@ -17,8 +20,9 @@ type clientInfo struct {
 	remote, local string
 	began         time.Time
 
-	last atomic.Int64 // unix nanoseconds of the last call
-	cmd  atomic.Pointer[command]
+	last    atomic.Int64 // unix nanoseconds of the last call
+	cmd     atomic.Pointer[command]
+	session atomic.Pointer[auth.Session]
 
 	mu                  sync.Mutex // guards the fields below
 	name                string
@@ -42,6 +46,9 @@ func addressOf(a net.Addr) string {
 	}
 	return a.String()
 }
+
+// user returns the name of the user. Before a login it is default, as in Redis.
+func (l *clientInfo) user() string { return cmp.Or(l.session.Load().User(), acl.Default) }
 
 // touch notes the time of the last call.
 func (l *clientInfo) touch() { l.last.Store(time.Now().UnixNano()) }
@@ -106,7 +113,7 @@ func (l *clientInfo) line() string {
 		"lib-name=%s lib-ver=%s",
 		l.id, l.remote, l.local, l.name, seconds(now.Sub(l.began)), seconds(now.Sub(time.Unix(0, l.last.Load()))), flags,
 		l.subscriptions[toChannel], l.subscriptions[toPattern], l.subscriptions[toShard], l.queued, l.watched,
-		cmd, defaultUser, l.version, l.library, l.libVersion)
+		cmd, l.user(), l.version, l.library, l.libVersion)
 }
 
 func seconds(d time.Duration) int64 { return max(0, int64(d/time.Second)) }

@@ -20,6 +20,9 @@ type Table struct {
 	// SUBSCRIBE. The commands PUBLISH and SPUBLISH of the table, which send messages, return the number of
 	// clients of this server that get them.
 	Messages func(after []byte) quorate.Call
+	// Aliases maps the names of commands, and of categories with their @, to the operations that they stand
+	// for in the rules of a user. All are in lower case.
+	Aliases map[string][]string
 	// Keys counts the keys for INFO. Without it INFO has no keyspace.
 	Keys func(ctx context.Context, on quorate.Executor) (keys, expiring int64, err error)
 }

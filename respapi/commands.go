@@ -75,7 +75,7 @@ func newCommands(config Config) map[string]*command {
 			cmd.handler = func(c *conn, args [][]byte) { c.runTableCommand(entry, args) }
 		}
 		if entry.Wait != nil {
-			cmd.handler = func(c *conn, args [][]byte) { runBlocking(c, cmd, args) }
+			cmd.handler = func(c *conn, args [][]byte) { c.reply(runBlocking(c, cmd, args)) }
 		}
 		cmd.addSubcommands()
 		all[entry.Name] = cmd
@@ -83,8 +83,10 @@ func newCommands(config Config) map[string]*command {
 	maps.Copy(all, ownCommands(config))
 	for _, cmd := range all {
 		cmd.stats = new(commandStats)
+		cmd.requireAdmin()
 		for _, sub := range cmd.subcommands {
 			sub.stats = new(commandStats)
+			sub.requireAdmin()
 		}
 	}
 	return all

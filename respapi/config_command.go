@@ -29,7 +29,7 @@ type setting struct{ name, value string }
 // settings returns all parameters.
 func (s *Server) settings() []setting {
 	password := ""
-	if s.config.Password != "" {
+	if _, open := s.config.Users.Anonymous(""); !open {
 		password = "(set)" // never send the password
 	}
 	return []setting{

@@ -2,8 +2,6 @@ package respapi
 
 import (
 	"bytes"
-	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +15,7 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/share"
+	"github.com/quorate/quorate/internal/tlsconn"
 )
 
 // conn is one connection. Its goroutine owns all fields that are not marked as shared.
@@ -31,7 +30,7 @@ type conn struct {
 	state atomic.Int32 // a connState; shared
 	info  clientInfo   // for CLIENT LIST; shared
 
-	// authenticated is true if the client has given the password, or none is needed.
+	// authenticated is true if the client has logged in, or need not.
 	authenticated bool
 	// noDatabase is true after SELECT of a database that does not exist. Some clients ignore the error,
 	// and what they send next is not meant for database 0.
@@ -63,13 +62,14 @@ type conn struct {
 
 // newConn returns a connection. It does no I/O before serve.
 func newConn(s *Server, id uint64, nc net.Conn) *conn {
-	c := &conn{server: s, id: id, version: resp.RESP2, authenticated: s.config.Password == ""}
+	c := &conn{server: s, id: id, version: resp.RESP2}
 	c.net, c.address = s.wrap(nc), share.Caller(nc)
 	c.held, c.replies = s.memory.Account(c.address), s.memory.Account(c.address)
 	c.out.net, c.out.buffers = c.net, &s.buffers
 	c.reader.net, c.reader.idleTimeout = c.net, s.config.IdleTimeout
 	c.reader.reader = resp.NewReader(&c.reader, c.limits())
 	c.info.init(id, nc)
+	c.setSession(s.config.Users.Anonymous(c.address))
 	return c
 }
 
@@ -81,12 +81,6 @@ func (c *conn) limits() resp.Limits {
 	}
 	limits.Memory = c.held
 	return limits
-}
-
-// setAuthenticated notes whether the client may do what needs a password.
-func (c *conn) setAuthenticated(known bool) {
-	c.authenticated = known
-	c.reader.reader.SetLimits(c.limits())
 }
 
 // serve answers the client until the connection ends. A panic closes only this connection.
@@ -122,14 +116,24 @@ func (c *conn) serve() {
 
 // handshake does the TLS handshake, if TLS is used.
 func (c *conn) handshake() error {
-	secure, ok := c.net.(*tls.Conn)
+	secure, ok := c.net.(*tlsconn.Conn)
 	if !ok {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(c.server.base, handshakeTimeout)
-	defer cancel()
-	return secure.HandshakeContext(ctx)
+	if !c.server.config.AlsoPlain { // the pools of plain clients connect long before they send
+		defer time.AfterFunc(handshakeTimeout, func() { _ = secure.Close() }).Stop()
+	}
+	if err := secure.Handshake(); err != nil || secure.TLS() != nil || c.server.config.AlsoPlain {
+		return err
+	}
+	_, _ = secure.Write(resp.AppendError(nil, prefixError, errPlain.Error())) // the client may be gone
+	if secure.CloseWrite() == nil {
+		_, _ = io.CopyN(io.Discard, secure, rejectBytesMax) // as in Server.reject
+	}
+	return errPlain
 }
+
+var errPlain = errors.New("this port requires TLS")
 
 // end sends a protocol error to the client. A client that speaks HTTP gets no reply.
 func (c *conn) end(err error) {
@@ -171,6 +175,7 @@ func (c *conn) serveCalls(calls []resp.Call) {
 	c.work = c.server.turns.Work()
 	c.work.Add(words)
 	defer c.work.Pause()
+	revoked := endRevoked(c)
 	for _, call := range calls {
 		if c.closing {
 			break
@@ -178,6 +183,7 @@ func (c *conn) serveCalls(calls []resp.Call) {
 		c.dispatch(call)
 		c.replyMode.callDone()
 	}
+	c.closing = c.closing || revoked && !c.authenticated // so that a pool connects again
 	c.flush()
 	c.work.Pause()
 	if err := c.out.write(); err != nil {

@@ -26,6 +26,7 @@ const (
 	prefixReused  = "IDREUSED"
 	prefixType    = "WRONGTYPE"
 	prefixRight   = "NOPERM"
+	prefixLogin   = "NOAUTH"
 )
 
 // ErrorReply returns the reply for an *Error or a *quorate.Error. Its prefix says whether the call
@@ -61,6 +62,8 @@ func prefixOf(e *quorate.Error) string {
 		return prefixReused
 	case quorate.CodeWrongType:
 		return prefixType
+	case quorate.CodeUnauthenticated:
+		return prefixLogin
 	case quorate.CodeForbidden:
 		return prefixRight
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -51,7 +52,7 @@ func FuzzConnection(f *testing.F) {
 	for _, guarded := range []bool{false, true} {
 		config := respapi.Config{Service: notes, Table: mustTable(f), Executor: new(forgetful), Log: logTo(&log)}
 		if guarded {
-			config.Password = "sesame"
+			config.Users = auth.New(nil, auth.Config{Password: "sesame"})
 		}
 		server, listener := respapi.New(config), testkit.NewPipeListener()
 		go func() { _ = server.Serve(listener) }()

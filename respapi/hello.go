@@ -20,7 +20,7 @@ func connectionCommands() map[string]*command {
 		"ECHO":   {handler: func(c *conn, args [][]byte) { c.reply(bulk(args[1])) }},
 		"SELECT": {handler: selectDatabase},
 		"HELLO":  {handler: hello, noAuth: true},
-		"AUTH":   {handler: auth, noAuth: true},
+		"AUTH":   {handler: authCommand, noAuth: true},
 		"QUIT": {handler: func(c *conn, _ [][]byte) {
 			c.replyOK()
 			c.closing = true
@@ -167,7 +167,7 @@ func reset(c *conn, _ [][]byte) {
 	c.version, c.replyMode = resp.RESP2, replyMode{skip: c.replyMode.skip} // CLIENT REPLY SKIP before RESET still applies to it
 	c.info.setVersion(c.version)
 	c.info.setName("")
-	c.setAuthenticated(c.server.config.Password == "")
+	c.setSession(c.server.config.Users.Anonymous(c.address))
 	c.replySimple("RESET")
 }
 

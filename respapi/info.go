@@ -33,10 +33,7 @@ func serverCommands() map[string]*command {
 			"RESET": {handler: func(c *conn, _ [][]byte) { c.replyOK() }},
 			"HELP":  {handler: help},
 		}},
-		"ACL": {subcommands: map[string]*command{
-			"WHOAMI": {handler: func(c *conn, _ [][]byte) { c.reply(resp.BulkValue("default")) }},
-			"HELP":   {handler: help},
-		}},
+		"ACL":     aclCommands(),
 		"CONFIG":  configCommands(),
 		"COMMAND": commandCommands(),
 		"DEBUG":   {handler: debugCommand, arity: -2, hidden: !debugBuild},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/internal/resp"
 )
@@ -83,7 +84,6 @@ func (c *conn) addCall(cmd *command, args [][]byte, with callOptions) {
 	one := &p.calls[len(p.calls)-1]
 	if c.server.prepare(one); one.refused == nil {
 		one.refused = one.with(with)
-		internal.Raw(&one.call).Address = c.address
 	}
 }
 
@@ -229,7 +229,10 @@ func (c *conn) execute(calls []quorate.Call) []quorate.Reply {
 // executeUntil runs calls until ctx is cancelled.
 func (c *conn) executeUntil(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	s := c.server
+	ctx = sessionOf(c).Context(ctx) // also for the calls that a wrapper adds
+	origin := acl.OriginOf(ctx)
 	for i := range calls {
+		internal.SetOrigin(&calls[i], origin)
 		if op, ok := internal.Lookup(s.config.Service, &calls[i]); ok { // a wrapper may use Call.Args
 			internal.Bind(op, &calls[i])
 		}
@@ -245,7 +248,11 @@ const runTimeout = time.Minute
 
 // runTableCommand answers a command of the table that is not one call.
 func (c *conn) runTableCommand(cmd *Command, args [][]byte) {
-	ctx, cancel := context.WithTimeout(c.server.base, max(c.server.config.Timeout, runTimeout))
+	if cmd.Name == "SCRIPT" && !mayLoadScripts(c) {
+		c.replyError(prefixRight, "this user has no permissions to run the 'eval' command")
+		return
+	}
+	ctx, cancel := contextOf(c, max(c.server.config.Timeout, runTimeout))
 	defer cancel()
 	c.reply(cmd.Run(ctx, c.server.config.Executor, args[1:]))
 }

@@ -1,9 +1,11 @@
 package respapi
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/quorate/quorate/internal/resp"
@@ -85,9 +87,13 @@ func changeMember(c *conn, change func(ctx context.Context, member string) error
 			return
 		}
 	}
-	ctx, cancel := context.WithTimeout(c.server.base, timeout)
+	ctx, cancel := contextOf(c, timeout)
 	defer cancel()
-	if err := change(ctx, string(args[2])); err != nil {
+	err := c.server.config.Users.Administer(ctx, fmt.Sprintf("%s %.128q", bytes.ToLower(args[1]), args[2]))
+	if err == nil {
+		err = change(ctx, string(args[2]))
+	}
+	if err != nil {
 		c.reply(ErrorReply(err))
 		return
 	}
@@ -105,8 +111,11 @@ func recoverCluster(c *conn, args [][]byte) {
 	for _, member := range args[3:] {
 		lost = append(lost, string(member))
 	}
-	ctx, cancel := context.WithTimeout(c.server.base, c.server.config.Timeout)
+	ctx, cancel := contextOf(c, c.server.config.Timeout)
 	defer cancel()
+	if confirmed {
+		c.server.config.Users.LogAction(ctx, "recover")
+	}
 	found, err := c.server.config.Recover(ctx, confirmed, lost)
 	text, bad := json.Marshal(found)
 	if err = errors.Join(err, bad); err != nil {

@@ -91,9 +91,6 @@ func (fs *frames) add(f *frame) {
 // addFrame adds a frame. It runs together with those that follow.
 func addFrame(c *conn, args [][]byte) {
 	f := c.server.readFrame(args)
-	for i := range f.calls {
-		internal.Raw(&f.calls[i]).Address = c.address
-	}
 	f.muted = c.replyMode.muted()
 	if len(c.pipeline.calls) > 0 || !c.pipeline.frames.fits(f) {
 		c.flush()

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/respapi"
@@ -300,7 +301,7 @@ var different = regexp.MustCompile(`\$(5\r\nredis|7\r\nquorate)\r\n|\$2\r\nid\r\
 func TestServer_RepliesLikeRedis_RandomCommands(t *testing.T) {
 	redis := map[bool]string{false: testkit.StartRedis(t), true: testkit.StartRedis(t, "--requirepass", "sesame")}
 	_, open := mustServe(t, respapi.Config{})
-	_, closed := mustServe(t, respapi.Config{Password: "sesame"})
+	_, closed := mustServe(t, respapi.Config{Users: auth.New(nil, auth.Config{Password: "sesame"})})
 	ours := map[bool]string{false: open, true: closed}
 	var calls []string
 	for line := range strings.Lines(conversations) {
@@ -346,7 +347,7 @@ func both(t *testing.T, ours, redis, packet string) (got, want string) {
 func TestServer_RepliesLikeRedis(t *testing.T) {
 	redis := map[bool]string{false: testkit.StartRedis(t), true: testkit.StartRedis(t, "--requirepass", "sesame")}
 	_, open := mustServe(t, respapi.Config{})
-	_, closed := mustServe(t, respapi.Config{Password: "sesame"})
+	_, closed := mustServe(t, respapi.Config{Users: auth.New(nil, auth.Config{Password: "sesame"})})
 	ours := map[bool]string{false: open, true: closed}
 	count := 0
 	for line := range strings.Lines(conversations) {

@@ -6,6 +6,7 @@
 //	STALE 500 GET hits              the value may be 500 ms old
 //	WATCH … MULTI … EXEC            a transaction, which is one call
 //	PING CLIENT CONFIG INFO …       connection and server
+//	AUTH ann secret, ACL SETUSER …  users; see package auth
 //	CLUSTER SLOTS                   the nodes, for cluster clients of Redis
 //	QUORATE STATUS                  status of the node as JSON
 //	QUORATE CLUSTER                 id of the node's cluster, Redis addresses of its members
@@ -46,6 +47,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/share"
 )
@@ -66,8 +68,11 @@ type Config struct {
 	Address string
 	// TLS, if not nil, is used for all connections.
 	TLS *tls.Config
-	// Password, if not empty, is required of clients. The user is "default".
-	Password string
+	// AlsoPlain serves clients without TLS too.
+	AlsoPlain bool
+	// Users logs clients in. Default: the users of the Executor, which must then be the node itself for them
+	// to log in.
+	Users *auth.Users
 	// MaxClients bounds the open connections, to what the limit of open files allows. One address
 	// gets at most three quarters of them. Default: 10,000.
 	MaxClients int
@@ -140,6 +145,9 @@ func (config Config) withDefaults() Config {
 	}
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)
+	}
+	if config.Users == nil {
+		config.Users = auth.New(config.Executor, auth.Config{Aliases: config.Table.Aliases, Log: config.Log})
 	}
 	return config
 }

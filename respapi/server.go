@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	"crypto/tls"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 	"github.com/quorate/quorate/internal/deadline"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/share"
+	"github.com/quorate/quorate/internal/tlsconn"
 )
 
 // Server serves one service over the Redis protocol.
@@ -255,5 +255,5 @@ func (s *Server) wrap(nc net.Conn) net.Conn {
 	if s.config.TLS == nil {
 		return nc
 	}
-	return tls.Server(nc, s.config.TLS)
+	return tlsconn.Server(nc, s.config.TLS)
 }

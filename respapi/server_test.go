@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -27,7 +28,7 @@ var otherError = regexp.MustCompile(`(?m)^-(NOAUTH|ERR unknown|ERR wrong)[^\r\n]
 
 func TestServer_HostilePackets(t *testing.T) {
 	_, open := mustServe(t, respapi.Config{})
-	_, closed := mustServe(t, respapi.Config{Password: "sesame"})
+	_, closed := mustServe(t, respapi.Config{Users: auth.New(nil, auth.Config{Password: "sesame"})})
 	other := mustDial(t, open)
 	data, err := os.ReadFile(hostileFile)
 	if err != nil {
@@ -65,7 +66,7 @@ func TestServer_HostilePackets(t *testing.T) {
 
 // These 26 bytes crash a widely used server before authentication.
 func TestServer_PacketThatCrashesRedcon(t *testing.T) {
-	_, address := mustServe(t, respapi.Config{Password: "sesame"})
+	_, address := mustServe(t, respapi.Config{Users: auth.New(nil, auth.Config{Password: "sesame"})})
 	other := mustDial(t, address)
 	if got := exchange(t, address, "*1\r\n$9223372036854775807\r\nx"); got != "-ERR Protocol error: invalid bulk length\r\n" {
 		t.Errorf("answered %q", got)

@@ -16,6 +16,33 @@ type subscription struct {
 	name string
 }
 
+const (
+	// ChannelBytesMax bounds the name of a channel, and channelPatternMax a pattern: to match one takes half a
+	// millisecond at most.
+	ChannelBytesMax, channelPatternMax = 1024, 256
+	// subscriptionsBytesMax bounds the cost of all subscriptions: 64,000 channels or more, or 8,192 patterns.
+	subscriptionsBytesMax = 96 << 20
+)
+
+// cost returns the memory of a subscription, and more for a pattern, which each message is compared with.
+func (s subscription) cost() int64 {
+	if s.kind == toPattern {
+		return 12 << 10
+	}
+	return int64(512 + len(s.name))
+}
+
+func (s subscription) matches(channel string) bool {
+	return s.kind != toPattern || glob.Match([]byte(s.name), []byte(channel))
+}
+
+// delivery is a message for a subscription, if that matches its channel.
+type delivery struct {
+	to      subscription
+	channel string
+	message resp.Value
+}
+
 // subscriptionKind is how a name selects messages. It is the word before "subscribe" and "message" in
 // the replies.
 type subscriptionKind string
@@ -31,9 +58,11 @@ type subscriber struct {
 	conn *conn
 	// names holds the revision of the state when the client subscribed. Older messages are not for it.
 	names map[subscription]uint64 // guarded by watcher.mu
+	// kinds counts the names.
+	kinds map[subscriptionKind]int // guarded by watcher.mu
 
 	mu    sync.Mutex // guards the fields below
-	queue []resp.Value
+	queue []delivery
 	bytes int
 	// ready has an element if the queue has.
 	ready chan struct{}
@@ -45,10 +74,10 @@ type subscriber struct {
 const messageBytesMax = 8 << 20
 
 // add queues a message.
-func (s *subscriber) add(m resp.Value) {
+func (s *subscriber) add(m delivery) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.bytes += m.Size(); s.bytes > messageBytesMax {
+	if s.bytes += m.message.Size(); s.bytes > messageBytesMax {
 		_ = s.conn.net.Close() // the goroutine of the connection notices
 		return
 	}
@@ -60,7 +89,7 @@ func (s *subscriber) add(m resp.Value) {
 }
 
 // take returns the queued messages.
-func (s *subscriber) take() []resp.Value {
+func (s *subscriber) take() []delivery {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	queue := s.queue
@@ -84,12 +113,13 @@ func (s *subscriber) run() {
 }
 
 // write writes messages between the replies.
-func (s *subscriber) write(list []resp.Value) error {
+func (s *subscriber) write(list []delivery) error {
+	list = slices.DeleteFunc(list, func(m delivery) bool { return !m.to.matches(m.channel) })
 	c := s.conn
 	c.writing.Lock()
 	defer c.writing.Unlock()
 	for _, m := range list {
-		c.out.bytes = resp.Append(c.out.pending(), c.version, m)
+		c.out.bytes = resp.Append(c.out.pending(), c.version, m.message)
 		if len(c.out.bytes) >= outputBytesMax {
 			_ = c.out.write() // the next write returns the error too
 		}
@@ -120,15 +150,31 @@ func subscribeCommands(config Config) map[string]*command {
 	return all
 }
 
+var errLongChannel = errorf("a channel has at most %d bytes, and a pattern %d", ChannelBytesMax, channelPatternMax)
+
 // subscribe answers SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE.
 func subscribe(c *conn, kind subscriptionKind, names [][]byte) {
 	if c.subscriber == nil {
-		c.subscriber = &subscriber{conn: c, names: make(map[subscription]uint64), ready: make(chan struct{}, 1), ended: make(chan struct{})}
+		c.subscriber = &subscriber{conn: c, names: make(map[subscription]uint64), kinds: make(map[subscriptionKind]int), ready: make(chan struct{}, 1), ended: make(chan struct{})}
 		go c.subscriber.run()
 	}
 	since := newestRevision(c)
+	for _, name := range names { // each message is checked too, which covers patterns
+		if len(name) > ChannelBytesMax || kind == toPattern && len(name) > channelPatternMax {
+			c.reply(ErrorReply(errLongChannel))
+			return
+		}
+		if !mayReceive(c, string(name)) {
+			c.replyError(prefixRight, "this user has no permissions to access one of the channels used as arguments")
+			return
+		}
+	}
 	for _, name := range names {
-		count := c.server.watcher.subscribe(c.subscriber, subscription{kind, string(name)}, since)
+		count, ok := c.server.watcher.subscribe(c.subscriber, subscription{kind, string(name)}, since)
+		if !ok {
+			c.replyError(prefixAgain, "your address has its share of the subscriptions")
+			break
+		}
 		replySubscribed(c, string(kind)+"subscribe", resp.BulkValue(string(name)), count)
 	}
 	noteSubscriptions(c)
@@ -210,9 +256,13 @@ func (s *Server) countReceivers() {
 
 // listChannels answers PUBSUB CHANNELS and PUBSUB SHARDCHANNELS.
 func listChannels(c *conn, kind subscriptionKind, args [][]byte) {
+	if len(args) > 2 && len(args[2]) > channelPatternMax {
+		c.reply(ErrorReply(errLongChannel))
+		return
+	}
 	list := []resp.Value{}
 	for _, name := range c.server.watcher.names(kind) {
-		if len(args) < 3 || glob.Match(args[2], []byte(name)) {
+		if (len(args) < 3 || glob.Match(args[2], []byte(name))) && mayReceive(c, name) {
 			list = append(list, resp.BulkValue(name))
 		}
 	}
@@ -223,7 +273,11 @@ func listChannels(c *conn, kind subscriptionKind, args [][]byte) {
 func countSubscribers(c *conn, kind subscriptionKind, args [][]byte) {
 	var list []resp.Value
 	for name := range slices.Values(args[2:]) {
-		list = append(list, bulk(name), resp.IntValue(int64(c.server.watcher.subscribers(subscription{kind, string(name)}))))
+		count := 0
+		if mayReceive(c, string(name)) {
+			count = c.server.watcher.subscribers(subscription{kind, string(name)})
+		}
+		list = append(list, bulk(name), resp.IntValue(int64(count)))
 	}
 	c.reply(resp.ArrayValue(list...))
 }

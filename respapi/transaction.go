@@ -295,7 +295,6 @@ func (c *conn) runTransaction(txn internal.Txn, id quorate.CallID) (internal.Txn
 		return internal.TxnResult{}, err
 	}
 	call.ID = id
-	internal.Raw(&call).Address = c.address
 	reply := c.executeUntil(ctx, []quorate.Call{call})[0]
 	if reply.Err != nil {
 		return internal.TxnResult{}, reply.Err

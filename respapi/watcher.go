@@ -1,30 +1,34 @@
 package respapi
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"iter"
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/glob"
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/share"
 )
 
 // watcher looks at the state of this node after each change, for clients that have subscribed to channels
 // or wait for keys. Its goroutine runs only while there are any.
 type watcher struct {
 	server *Server
+	// memory is for subscriptions.
+	memory *share.Pool
 
 	mu sync.Mutex // guards the fields below
 	// subscriptions holds the subscribers of each name.
 	subscriptions map[subscription]map[*subscriber]struct{}
-	// patterns holds the names of kind toPattern.
-	patterns map[string]struct{}
+	// patterns holds the names of kind toPattern, each with the text before its first wildcard.
+	patterns map[string]string
 	// waiting holds the clients that wait for a key, first come, first served.
 	waiting map[string][]*waiter
 	running bool
@@ -32,8 +36,8 @@ type watcher struct {
 
 func newWatcher(s *Server) *watcher {
 	return &watcher{
-		server: s, subscriptions: make(map[subscription]map[*subscriber]struct{}), patterns: make(map[string]struct{}),
-		waiting: make(map[string][]*waiter),
+		server: s, subscriptions: make(map[subscription]map[*subscriber]struct{}), patterns: make(map[string]string),
+		waiting: make(map[string][]*waiter), memory: share.NewPool(subscriptionsBytesMax),
 	}
 }
 
@@ -46,22 +50,26 @@ func Position(revision uint64, number uint32) []byte {
 	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, revision), number)
 }
 
-// subscribe adds a subscription, and returns how many the client has.
-func (w *watcher) subscribe(s *subscriber, to subscription, since uint64) int {
+// subscribe adds a subscription, and returns how many the client has, or false if it has its share.
+func (w *watcher) subscribe(s *subscriber, to subscription, since uint64) (int, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if _, has := s.names[to]; !has {
+		if !w.memory.Take(s.conn.address, to.cost()) {
+			return 0, false
+		}
 		s.names[to] = since
+		s.kinds[to.kind]++
 		if w.subscriptions[to] == nil {
 			w.subscriptions[to] = make(map[*subscriber]struct{})
 		}
 		w.subscriptions[to][s] = struct{}{}
 		if to.kind == toPattern {
-			w.patterns[to.name] = struct{}{}
+			w.patterns[to.name] = to.name[:strings.IndexAny(to.name+"*", `*?[\`)]
 		}
 		w.run(since)
 	}
-	return s.count(to.kind)
+	return s.count(to.kind), true
 }
 
 // unsubscribe ends a subscription, if the client has it, and returns how many are left.
@@ -70,6 +78,10 @@ func (w *watcher) unsubscribe(s *subscriber, from subscription) int {
 	defer w.mu.Unlock()
 	if s == nil {
 		return 0
+	}
+	if _, has := s.names[from]; has {
+		w.memory.Return(s.conn.address, from.cost())
+		s.kinds[from.kind]--
 	}
 	delete(s.names, from)
 	delete(w.subscriptions[from], s)
@@ -84,13 +96,11 @@ func (w *watcher) unsubscribe(s *subscriber, from subscription) int {
 
 // count returns the number of subscriptions as the replies show it: those to shard channels are counted
 // separately.
-func (s *subscriber) count(kind subscriptionKind) (n int) {
-	for to := range s.names {
-		if (to.kind == toShard) == (kind == toShard) {
-			n++
-		}
+func (s *subscriber) count(kind subscriptionKind) int {
+	if kind == toShard {
+		return s.kinds[toShard]
 	}
-	return n
+	return s.kinds[toChannel] + s.kinds[toPattern]
 }
 
 // counts returns the number of subscriptions of each kind.
@@ -101,8 +111,10 @@ func (w *watcher) counts(s *subscriber) map[subscriptionKind]int {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for to := range s.names {
-		counts[to.kind]++
+	for kind, n := range s.kinds {
+		if n > 0 {
+			counts[kind] = n
+		}
 	}
 	return counts
 }
@@ -141,21 +153,25 @@ func (w *watcher) subscribers(to subscription) int {
 // receivers returns how many subscriptions a message is for.
 func (w *watcher) receivers(kind subscriptionKind, channel string) (n int) {
 	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, to := range w.selected(kind, channel) {
-		n += len(w.subscriptions[to])
+	candidates := w.candidates(kind, channel)
+	w.mu.Unlock()
+	for _, to := range candidates {
+		if to.matches(channel) {
+			n += w.subscribers(to)
+		}
 	}
 	return n
 }
 
-// selected returns the subscriptions to a channel.
-func (w *watcher) selected(kind subscriptionKind, channel string) []subscription {
+// candidates returns the subscriptions that may match a channel. A pattern can be slow, so clients match
+// them on their own goroutines.
+func (w *watcher) candidates(kind subscriptionKind, channel string) []subscription {
 	selected := []subscription{{kind, channel}}
 	if kind == toShard {
 		return selected
 	}
-	for pattern := range w.patterns {
-		if glob.Match([]byte(pattern), []byte(channel)) {
+	for pattern, prefix := range w.patterns {
+		if strings.HasPrefix(channel, prefix) {
 			selected = append(selected, subscription{toPattern, pattern})
 		}
 	}
@@ -251,15 +267,19 @@ func (w *watcher) send(revision uint64, m []quorate.Value) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, to := range w.selected(kind, channel) {
+	for _, to := range w.candidates(kind, channel) {
 		message := []resp.Value{resp.BulkValue(string(to.kind) + "message"), resp.BulkValue(to.name)}
 		if to.kind == toPattern {
 			message = append(message, resp.BulkValue(channel))
 		}
 		pushed := resp.PushValue(append(message, text)...)
 		for s := range w.subscriptions[to] {
-			if revision > s.names[to] {
-				s.add(pushed)
+			switch {
+			case revision <= s.names[to]:
+			case rightsOf(s.conn) == nil:
+				_ = s.conn.net.Close() // or it would wait for messages forever
+			case mayReceive(s.conn, channel):
+				s.add(delivery{to, channel, pushed})
 			}
 		}
 	}
@@ -274,6 +294,7 @@ type waiter struct {
 
 // wait adds a client that waits for keys, until leave.
 func (w *watcher) wait(keys [][]byte) *waiter {
+	keys = slices.CompactFunc(slices.SortedFunc(slices.Values(keys), bytes.Compare), bytes.Equal) // or it would be next after itself
 	one := &waiter{keys: keys, woken: make(chan struct{}, 1)}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -294,19 +315,29 @@ func (w *watcher) leave(one *waiter) {
 			delete(w.waiting, name)
 		}
 		if len(one.woken) > 0 {
-			w.wakeFirst(name)
+			wakeFirst(w.waiting[name])
 		}
 	}
 }
 
 // wakeFirst wakes the client that has waited longest for a key. When it has taken something, the key has
 // changed again, and the next one is woken.
-func (w *watcher) wakeFirst(key string) {
-	if clients := w.waiting[key]; len(clients) > 0 {
+func wakeFirst(clients []*waiter) {
+	if len(clients) > 0 {
 		select {
 		case clients[0].woken <- struct{}{}:
 		default:
 		}
+	}
+}
+
+// wakeNext wakes the clients after one that was woken and may have left something for them.
+func (w *watcher) wakeNext(one *waiter) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, key := range one.keys {
+		clients := w.waiting[string(key)]
+		wakeFirst(clients[slices.Index(clients, one)+1:])
 	}
 }
 
@@ -340,7 +371,7 @@ func (w *watcher) wake(versions map[string]quorate.Value) {
 			}
 			if versions[some[i]] = reply.Value; reply.Value.Uint() != 0 {
 				w.mu.Lock()
-				w.wakeFirst(some[i])
+				wakeFirst(w.waiting[some[i]])
 				w.mu.Unlock()
 			}
 		}

@@ -2,6 +2,7 @@ package collection
 
 import (
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/values"
 )
 
@@ -73,7 +74,11 @@ func SweepAll(tx *quorate.Tx, rowsMax int, stored Stored) (more bool) {
 // returns its number, 0 if there is none, and how many rows it has deleted.
 func sweepNext(tx *quorate.Tx, number uint64, rowsMax int, stored Stored) (found uint64, deleted int) {
 	found, owner := next(tx, number)
-	if found == 0 || owner != "" && numberOf(stored(owner)) == found {
+	live := false
+	if owner != "" { // which may be the key of another user
+		internal.WithRights(&tx.View, nil, func() { live = numberOf(stored(owner)) == found })
+	}
+	if found == 0 || live {
 		return found, 0
 	}
 	return found, clean(tx, found, rowsMax)

@@ -4,11 +4,26 @@ import (
 	"math/rand/v2"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/invariant"
 )
 
 // Table has the rows of all large collections. A service that has any lists it.
 var Table = quorate.NewTable[rowKey, quorate.Value]("collections")
+
+// Under returns Table for the service that has the keys of the collections. The rights for a collection are
+// those for its key, which each command reads and each change writes. Garbage belongs to no key.
+func Under(stored func(quorate.Reader) Stored) quorate.Part {
+	return internal.Indirect(Table, func(view *quorate.View, keys acl.Ranges) (owned []quorate.Bound[rowKey]) {
+		for number, owner := next(view, 0); number != 0; number, owner = next(view, number+1) {
+			if keys.Contain([]byte(acl.KeyTable+"\x00"+owner)) && numberOf(stored(view)(owner)) == number {
+				owned = append(owned, quorate.PrefixFields(rowKey{Collection: number}, 1))
+			}
+		}
+		return owned
+	})
+}
 
 // rowKey is the number of a collection, and that of a node in it.
 type rowKey struct{ Collection, Node uint64 }

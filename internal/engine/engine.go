@@ -8,6 +8,7 @@ import (
 	"errors"
 	"iter"
 
+	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/share"
 )
@@ -71,6 +72,8 @@ type ApplyContext struct {
 	NextExpiry logtime.Time
 	// Caller is the user who made the call.
 	Caller string
+	// User has the rights of the call; nil if it has all.
+	User *acl.User
 	// Clock is the current log time as the node knows it, 0 for commands. Queries use it only
 	// to compute times to live.
 	Clock logtime.Time
@@ -86,6 +89,8 @@ type Raw struct {
 	// Address is that of the client that sent the call, without its port; "" within the process. What
 	// is limited on the leader is shared among addresses.
 	Address string
+	// Login is whose rights the call has. Servers set it, whatever a client has sent.
+	Login acl.Login
 	// Term is that of the leader to which another node forwarded the call; 0 if none did. No other
 	// leader may execute it. Tag is the number under which the log tells that node the reply.
 	Term, Tag uint64

@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/quorate/quorate/internal/args"
+import (
+	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/args"
+)
 
 // Quorate is the *Hooks of package quorate, which sets them when it is initialized. Package
 // internal gives them their type.
@@ -56,4 +59,19 @@ type Hooks[Service, Operation, Call, Value, Tx, View any] struct {
 	// Alloc returns an empty slice with room for a key or value of the state. It costs less
 	// than make, because many share one block of memory.
 	Alloc func(*View, int) []byte
+
+	// ReadStateOf returns the state below a view.
+	ReadStateOf func(*View) ReadState
+	// Context returns the context of a view, to read or change it.
+	Context func(*View) *ApplyContext
+	// Container returns whether an operation needs no right of its own, to read or change that. Such a one
+	// calls CheckOperation, which ends the transaction unless its user may call what has this name.
+	Container      func(*Operation) *bool
+	CheckOperation func(view *View, name string, writes bool)
+	// HasTable reports whether a service lists a table.
+	HasTable func(*Service, string) bool
+	// Indirect is internal.Indirect without its types.
+	Indirect func(table, owned any)
+	// StoredBytes returns the size of the rows in ranges of the state.
+	StoredBytes func(*View, acl.Ranges) int64
 }

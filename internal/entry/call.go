@@ -10,18 +10,19 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/invariant"
 )
 
 // Calls are forwarded to other nodes in this format, with numbers as uvarints:
 //
-//	┌────────┬───────────────┬─────────────┬─────────────────┬──────────────────┬──────────────┬────────────────┬───────────┐
-//	│ flags  │ name          │ id, if flag │ caller, if flag │ address, if flag │ age, if flag │ acked, if flag │ arguments │
-//	│ u8     │ u8 len, bytes │ u8 len, …   │ u8 len, …       │ u8 len, …        │ ns           │                │ count, …  │
-//	└────────┴───────────────┴─────────────┴─────────────────┴──────────────────┴──────────────┴────────────────┴───────────┘
+//	┌────────┬───────────────┬─────────────┬─────────────────┬──────────────────┬────────────────┬──────────────┬────────────────┬───────────┐
+//	│ flags  │ name          │ id, if flag │ caller, if flag │ address, if flag │ login, if flag │ age, if flag │ acked, if flag │ arguments │
+//	│ u8     │ u8 len, bytes │ u8 len, …   │ u8 len, …       │ u8 len, …        │ u8 len, …      │ ns           │                │ count, …  │
+//	└────────┴───────────────┴─────────────┴─────────────────┴──────────────────┴────────────────┴──────────────┴────────────────┴───────────┘
 //
-// An address of length 0 is that of the call before. An argument is its length plus one, then its
+// An address or login of length 0 is that of the call before. An argument is its length plus one, then its
 // bytes; 0 is an argument that was left out. Acked is a number of the session of the call: the
 // client has the replies to all calls with lower ones. Several calls follow their count.
 //
@@ -51,6 +52,7 @@ const (
 	flagAckedBelow = 1 << 2
 	flagCaller     = 1 << 3
 	flagAddress    = 1 << 4
+	flagLogin      = 1 << 5
 )
 
 // errTruncated is returned if the bytes end too early.
@@ -58,8 +60,9 @@ var errTruncated = errors.New("the bytes end too early")
 
 // CallSize returns a close upper bound of the encoded size of a call.
 func CallSize(c *quorate.Call) int {
-	n := 1 + 1 + len(c.Name) + 1 + len(c.ID) + 1 + len(c.Caller) + 1 + len(internal.Raw(c).Address) + 3*binary.MaxVarintLen64
-	for _, arg := range internal.Raw(c).Args {
+	raw := internal.Raw(c)
+	n := 1 + 1 + len(c.Name) + 1 + len(c.ID) + 1 + len(c.Caller) + 1 + len(raw.Address) + 1 + len(raw.Login) + 3*binary.MaxVarintLen64
+	for _, arg := range raw.Args {
 		n += binary.MaxVarintLen32 + len(arg)
 	}
 	return n
@@ -80,19 +83,19 @@ func Fitting(calls []quorate.Call, bytesMax int) int {
 func AppendCalls(dst []byte, calls []quorate.Call) []byte {
 	invariant.Must(len(calls) <= CallsMax, "a frame holds at most %d calls", CallsMax)
 	dst = binary.AppendUvarint(dst, uint64(len(calls)))
-	address := ""
+	before := new(engine.Raw)
 	for i := range calls {
-		dst = appendCall(dst, &calls[i], address)
-		address = internal.Raw(&calls[i]).Address
+		dst = appendCall(dst, &calls[i], before)
+		before = internal.Raw(&calls[i])
 	}
 	return dst
 }
 
-// appendCall appends a call that comes after one with this address.
-func appendCall(dst []byte, c *quorate.Call, before string) []byte {
+// appendCall appends a call that comes after another one.
+func appendCall(dst []byte, c *quorate.Call, before *engine.Raw) []byte {
 	// A length that does not fit its byte would make everything after it unreadable.
 	raw := internal.Raw(c)
-	invariant.Must(max(len(c.Name), len(c.ID), len(c.Caller), len(raw.Address)) <= nameBytesMax, "the lengths of all names fit one byte")
+	invariant.Must(max(len(c.Name), len(c.ID), len(c.Caller), len(raw.Address), len(raw.Login)) <= nameBytesMax, "the lengths of all names fit one byte")
 	var flags byte
 	if c.ID != "" {
 		flags |= flagID
@@ -102,6 +105,9 @@ func appendCall(dst []byte, c *quorate.Call, before string) []byte {
 	}
 	if raw.Address != "" {
 		flags |= flagAddress
+	}
+	if raw.Login != "" {
+		flags |= flagLogin
 	}
 	if c.StaleMax > 0 {
 		flags |= flagAge
@@ -119,14 +125,8 @@ func appendCall(dst []byte, c *quorate.Call, before string) []byte {
 		dst = append(dst, byte(len(c.Caller)))
 		dst = append(dst, c.Caller...)
 	}
-	switch raw.Address {
-	case "":
-	case before:
-		dst = append(dst, 0)
-	default:
-		dst = append(dst, byte(len(raw.Address)))
-		dst = append(dst, raw.Address...)
-	}
+	dst = appendRepeated(dst, raw.Address, before.Address)
+	dst = appendRepeated(dst, string(raw.Login), string(before.Login))
 	if c.StaleMax > 0 {
 		dst = binary.AppendUvarint(dst, uint64(c.StaleMax))
 	}
@@ -143,6 +143,28 @@ func appendCall(dst []byte, c *quorate.Call, before string) []byte {
 		dst = append(dst, arg...)
 	}
 	return dst
+}
+
+// appendRepeated appends a text that the call before often has too.
+func appendRepeated(dst []byte, text, before string) []byte {
+	switch text {
+	case "":
+		return dst
+	case before:
+		return append(dst, 0)
+	}
+	return append(append(dst, byte(len(text))), text...)
+}
+
+// repeated decodes what appendRepeated has encoded.
+func (r *reader) repeated(present bool, before string) string {
+	if !present {
+		return ""
+	}
+	if n := r.byte(); n > 0 {
+		return r.id(int(n))
+	}
+	return before
 }
 
 // ReadCalls decodes what AppendCalls has encoded, and returns the bytes after it. The calls share
@@ -186,7 +208,7 @@ func (r *reader) calls() []quorate.Call {
 // because most are the same.
 func (r *reader) call(c *quorate.Call, before string) string {
 	flags := r.byte()
-	if flags&^(flagID|flagAge|flagAckedBelow|flagCaller|flagAddress) != 0 {
+	if flags&^(flagID|flagAge|flagAckedBelow|flagCaller|flagAddress|flagLogin) != 0 {
 		r.fail(fmt.Errorf("call with flags %#x: %w", flags, ErrNewer))
 		return before
 	}
@@ -199,15 +221,8 @@ func (r *reader) call(c *quorate.Call, before string) string {
 	if flags&flagCaller != 0 {
 		caller = r.id(int(r.byte()))
 	}
-	var address string
-	if flags&flagAddress != 0 {
-		if n := r.byte(); n > 0 {
-			r.address = r.id(int(n))
-		}
-		address = r.address
-	} else {
-		r.address = ""
-	}
+	r.address = r.repeated(flags&flagAddress != 0, r.address)
+	r.login = r.repeated(flags&flagLogin != 0, r.login)
 	var age uint64
 	if flags&flagAge != 0 {
 		if age = r.uvarint(); age > math.MaxInt64 {
@@ -227,7 +242,7 @@ func (r *reader) call(c *quorate.Call, before string) string {
 	}
 	c.Name, c.ID, c.Caller, c.StaleMax = before, quorate.CallID(id), caller, time.Duration(age)
 	raw := internal.Raw(c)
-	raw.Address, raw.AckedBelow, raw.Args = address, settled, args
+	raw.Address, raw.Login, raw.AckedBelow, raw.Args = r.address, acl.Login(r.login), settled, args
 	return before
 }
 
@@ -261,8 +276,8 @@ type reader struct {
 	argsCount int
 	// idBytes is the length of all ids, callers and addresses. The first pass counts it.
 	idBytes int
-	// address is that of the call before.
-	address string
+	// address and login are those of the call before.
+	address, login string
 	// args is the memory for the arguments of all calls.
 	args [][]byte
 	// ids is the memory for them.

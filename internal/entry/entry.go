@@ -11,7 +11,8 @@
 //	└─────────┴──────┴──────┴─────────────────────┴───────────────────────────────┴───────────────┴────────┘
 //
 // Numbers are uvarints unless a size is given; offset is a varint, u64 is little-endian. The kind
-// is 1. An entry of kind 2 is the no-op entry that begins the term of a leader: it can be merged into
+// is 1, or 3 if the entry may change users.
+// An entry of kind 2 is the no-op entry that begins the term of a leader: it can be merged into
 // any state. It ends after the term, or after a count, which is 1 otherwise.
 //
 //	term        of the leader that executed the calls
@@ -58,6 +59,7 @@ const (
 
 	kindWrites = 1
 	kindNoOp   = 2
+	kindUsers  = 3
 
 	// BytesMax is the maximum size of a log entry. It must fit one frame between nodes: a leader
 	// that stores an entry which it cannot send stays leader, but commits nothing more.
@@ -75,7 +77,9 @@ type Header struct {
 	// NoOp marks the entry that begins the term of a leader. It has only a Term, and a Count unless that
 	// is 1.
 	NoOp bool
-	Term uint64
+	// Users marks an entry that may change users. Only its last transaction does.
+	Users bool
+	Term  uint64
 
 	Base  uint64 // revision of the state on which the calls were executed
 	Chain uint64 // hash of all entries merged into that state
@@ -101,7 +105,11 @@ func (h *Header) Append(dst []byte) []byte {
 		}
 		return dst
 	}
-	dst = binary.AppendUvarint(append(dst, version, kindWrites), h.Term)
+	kind := byte(kindWrites)
+	if h.Users {
+		kind = kindUsers
+	}
+	dst = binary.AppendUvarint(append(dst, version, kind), h.Term)
 	dst = binary.AppendUvarint(dst, h.Base)
 	dst = binary.LittleEndian.AppendUint64(dst, h.Chain)
 	dst = binary.AppendUvarint(dst, h.Count)
@@ -116,9 +124,9 @@ func (h *Header) Append(dst []byte) []byte {
 // Read decodes the header of an entry. It returns the writes for a WriteDecoder.
 func Read(data []byte) (h Header, writes []byte, err error) {
 	r := reader{data: data}
-	if v, kind := r.byte(), r.byte(); r.err == nil && (v != version || kind != kindWrites && kind != kindNoOp) {
+	if v, kind := r.byte(), r.byte(); r.err == nil && (v != version || kind < kindWrites || kind > kindUsers) {
 		return Header{}, nil, fmt.Errorf("entry of version %d and kind %d: %w", v, kind, ErrNewer)
-	} else if h.Term = r.uvarint(); kind == kindNoOp {
+	} else if h.Term, h.Users = r.uvarint(), kind == kindUsers; kind == kindNoOp {
 		h.NoOp = true
 		if r.at < len(data) {
 			h.Count = r.uvarint()

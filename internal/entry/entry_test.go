@@ -279,7 +279,7 @@ func TestEntry_NewerVersion(t *testing.T) {
 	for _, change := range []struct {
 		at int
 		to byte
-	}{{0, 0}, {0, 4}, {0, 6}, {0, 255}, {1, 0}, {1, 3}, {1, 255}} {
+	}{{0, 0}, {0, 4}, {0, 6}, {0, 255}, {1, 0}, {1, 4}, {1, 255}} {
 		newer := bytes.Clone(data)
 		newer[change.at] = change.to
 		if _, _, err := entry.Read(newer); !errors.Is(err, entry.ErrNewer) {

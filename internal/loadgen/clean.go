@@ -11,7 +11,7 @@ import (
 // DeleteKeys deletes all keys that begin with KeyPrefix. It starts over until there are none, since
 // a call that was given up may still be applied.
 func (l *Load) DeleteKeys(ctx context.Context) error {
-	c, err := client.Open(l.Service, client.Config{Addrs: l.reached, Password: l.Password, Timeout: l.Timeout, Dial: l.Dial})
+	c, err := client.Open(l.Service, client.Config{Addrs: l.reached, Login: l.Login, Timeout: l.Timeout, Dial: l.Dial})
 	if err != nil {
 		return err
 	}

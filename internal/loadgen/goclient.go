@@ -29,7 +29,7 @@ func (l *Load) openClients() (open opener, stop func(), err error) {
 	}
 	for _, addr := range l.reached {
 		c, err := client.Open(l.Service, client.Config{
-			Addrs: l.reached, Password: l.Password, Timeout: l.Timeout, Dial: l.dialFirst(addr),
+			Addrs: l.reached, Login: l.Login, Timeout: l.Timeout, Dial: l.dialFirst(addr),
 		})
 		if err != nil {
 			stop()

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -30,12 +31,16 @@ func newHTTPProtocol(l *Load) httpProtocol {
 	p := httpProtocol{l, make(map[*task]string)}
 	// A node that gives up a call in time says why, so it gets less time than the client has.
 	timeout := min(max(l.Timeout*9/10, time.Millisecond), time.Minute)
+	login := ""
+	if user, password := l.Login(); user+password != "" {
+		login = "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password)) + "\r\n"
+	}
 	for _, t := range l.mix {
 		path := "/" + strings.ToLower(t.operation.Name())
 		if l.Stale > 0 && !t.operation.Writes() {
 			path += "?stale=" + url.QueryEscape(l.Stale.String())
 		}
-		p.heads[t] = fmt.Sprintf("POST %s HTTP/1.1\r\nContent-Type: application/json\r\nQuorate-Timeout: %v\r\nHost: ", path, timeout)
+		p.heads[t] = fmt.Sprintf("POST %s HTTP/1.1\r\nContent-Type: application/json\r\nQuorate-Timeout: %v\r\n%sHost: ", path, timeout, login)
 	}
 	return p
 }

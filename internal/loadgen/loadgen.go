@@ -42,10 +42,11 @@ type Config struct {
 	Proto   string
 	Addrs   []string // of nodes, each at a port for Proto
 	// Dial connects to an address. Default: TCP.
-	Dial     func(ctx context.Context, addr string) (net.Conn, error)
-	Password string
-	Timeout  time.Duration // of a call
-	Stale    time.Duration // maximum age of the state that queries read; 0 is the newest state
+	Dial func(ctx context.Context, addr string) (net.Conn, error)
+	// Login returns the user and password for a new connection. Default: none.
+	Login   func() (user, password string)
+	Timeout time.Duration // of a call
+	Stale   time.Duration // maximum age of the state that queries read; 0 is the newest state
 
 	// Calls are the calls to make, each a name and its arguments. Placeholder is a random number.
 	Calls []string
@@ -98,6 +99,9 @@ type Load struct {
 func New(c Config) (*Load, error) {
 	l := &Load{Config: c}
 	l.Seed = cmp.Or(l.Seed, 1+rand.Uint64N(randomSeedMax))
+	if l.Login == nil {
+		l.Login = func() (string, string) { return "", "" }
+	}
 	if l.Dial == nil {
 		l.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "tcp", addr)

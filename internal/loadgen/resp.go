@@ -37,10 +37,9 @@ func (p respProtocol) dial(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	var greeting []byte
-	replies := 1
-	if p.Password != "" {
-		greeting = resp.AppendCall(greeting, "AUTH", []byte(p.Password))
+	user, password := p.Login()
+	greeting, replies := resp.AppendAuth(nil, user, password), 1
+	if len(greeting) > 0 {
 		replies++
 	}
 	// Not PING, which a node answers to clients beyond its limit too.

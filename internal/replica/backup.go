@@ -100,7 +100,7 @@ const readMax = 24 * time.Hour
 
 // Read calls fn with the state after Restore, as it was at its newest entry.
 func (b Backups) Read(fn func(*quorate.View) error) error {
-	return b.machine.RunView(b.machine.Meta().Clock.Time, "", readMax, fn)
+	return b.machine.RunView(b.machine.Meta().Clock.Time, statemachine.Actor{}, readMax, fn)
 }
 
 // Restore makes the state in a snapshot of another cluster that of this node, and the node the only

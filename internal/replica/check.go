@@ -15,12 +15,15 @@ type invalidCall struct {
 
 // check separates invalid calls from the valid ones, and returns these under the names of their
 // operations. If all are valid and have these names already, as from an API server, it returns the
-// slice itself.
-func check(service *quorate.Service, calls []quorate.Call) (valid []quorate.Call, invalid invalidCalls) {
+// slice itself. admit, if not nil, can refuse a valid call.
+func check(service *quorate.Service, calls []quorate.Call, admit func(*quorate.Call) error) (valid []quorate.Call, invalid invalidCalls) {
 	valid = calls
 	same := true
 	for i := range calls {
 		op, err := internal.Check(service, calls[i])
+		if err == nil && admit != nil {
+			err = admit(&calls[i])
+		}
 		if same && err == nil && calls[i].Name == op.Name() {
 			continue
 		}

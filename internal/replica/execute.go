@@ -34,9 +34,11 @@ func (r *Replica) Execute(ctx context.Context, calls []quorate.Call) []quorate.R
 		return refuse(len(calls), closed())
 	}
 	defer r.calls.remove()
+	calls = withOrigin(ctx, calls) // first: a context with a shared deadline may have another one
 	ctx, cancel := r.withDeadline(ctx)
 	defer cancel()
-	valid, invalid := check(r.config.Service, calls)
+	users := r.machine.Users()
+	valid, invalid := check(r.config.Service, calls, func(call *quorate.Call) error { return r.rates.take(users, internal.Raw(call).Login) })
 	valid, done := r.identify(valid)
 	defer done()
 	return invalid.merge(r.executeWithRetry(ctx, valid))

@@ -171,7 +171,7 @@ func (r *Replica) executeForwarded(ctx context.Context, from transport.Member, b
 	}
 	// The other node checked them, perhaps with another release of the service.
 	supported, older := router.supported(from, calls)
-	valid, invalid := check(r.config.Service, calls[:supported])
+	valid, invalid := check(r.config.Service, calls[:supported], nil)
 	replies := invalid.merge(router.routeForwarded(ctx, valid))
 	replies = append(replies, refuse(len(calls)-supported, older)...)
 	return appendForwarded(replies, anyWrites(r.config.Service, calls))

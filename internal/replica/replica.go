@@ -102,6 +102,7 @@ type Replica struct {
 	deadlines deadline.Shared // of calls without a deadline
 	// transactionBytes is the size of the transactions of other nodes that wait here.
 	transactionBytes atomic.Int64
+	rates            rates
 }
 
 // New returns a replica that is not open yet. It begins to close when ctx ends.

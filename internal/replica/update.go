@@ -21,7 +21,7 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) err
 		return closed()
 	}
 	defer r.calls.remove()
-	caller, err := callerOf(ctx) // first: a context with a shared deadline may name another one
+	actor, err := r.rates.admitFunction(ctx, r.machine.Users()) // first: a context with a shared deadline may name another one
 	if err != nil {
 		return err
 	}
@@ -29,7 +29,7 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) err
 	defer cancel()
 	for wait := retryMin; ; wait = min(2*wait, retryMax) {
 		changed := r.changed()
-		u := update{replica: r, fn: fn, caller: caller}
+		u := update{replica: r, fn: fn, actor: actor}
 		u.run(ctx)
 		switch {
 		case u.reply.Err == nil:
@@ -52,21 +52,12 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) err
 	}
 }
 
-// callerOf returns the user that ctx names. For a command or query, the check of its call does this.
-func callerOf(ctx context.Context) (string, error) {
-	caller := quorate.CallerOf(ctx)
-	if len(caller) > engine.CallerBytesMax {
-		return "", quorate.Errorf(quorate.CodeInvalid, "a caller of %d bytes is over the limit of %d", len(caller), engine.CallerBytesMax)
-	}
-	return caller, nil
-}
-
 // update is one run of a function, under an id of its own.
 type update struct {
 	replica *Replica
 	router  *router
 	fn      func(*quorate.Tx) error
-	caller  string
+	actor   statemachine.Actor
 	id      quorate.CallID
 	// ackedBelow is the number below which all calls of the session have their replies.
 	ackedBelow uint64
@@ -118,7 +109,8 @@ func (u *update) runOnLeader(ctx context.Context) {
 			return errNotRun
 		}
 	})
-	call.ID, call.Caller, internal.Raw(&call).AckedBelow = u.id, u.caller, u.ackedBelow
+	call.ID, call.Caller, internal.Raw(&call).AckedBelow = u.id, u.actor.Caller, u.ackedBelow
+	internal.Raw(&call).Login = u.actor.Login
 	answered := make(chan quorate.Reply, 1)
 	u.replica.calls.goroutines.Go(func() { answered <- u.router.proposer.execute(ctx, []quorate.Call{call})[0] })
 	ran := false
@@ -166,7 +158,7 @@ func (u *update) runOnFollower(ctx context.Context) {
 	machine := u.replica.machine
 	view := machine.View()
 	defer view.Release()
-	transaction, err := machine.RunTransaction(view, u.replica.clock.Reading().Time, u.caller, u.fn)
+	transaction, err := machine.RunTransaction(view, u.replica.clock.Reading().Time, u.actor, u.fn)
 	switch {
 	case err != nil && view.Err() != nil:
 		u.reply.Err = quorate.Errorf(quorate.CodeUnavailable, "the state was closed while the function ran")
@@ -193,7 +185,7 @@ const (
 // commit sends a transaction to the leader; if it is nil, it asks for the outcome of the run.
 func (u *update) commit(ctx context.Context, transaction []byte) quorate.Reply {
 	// The id, the caller and the session: everything by which the log knows the run.
-	identity := internal.Wire{ID: u.id, Caller: u.caller, AckedBelow: u.ackedBelow}.Call()
+	identity := internal.Wire{ID: u.id, Caller: u.actor.Caller, Login: u.actor.Login, AckedBelow: u.ackedBelow}.Call()
 	group := u.router.group
 	if group.IsLeader() {
 		return u.router.commit(ctx, identity, transaction)
@@ -225,6 +217,7 @@ func (u *update) commit(ctx context.Context, transaction []byte) quorate.Reply {
 func (r *router) commit(ctx context.Context, identity quorate.Call, transaction []byte) quorate.Reply {
 	call := internal.Function(r.service, func(tx *quorate.Tx) error { return statemachine.CommitTransaction(tx, transaction) })
 	call.ID, call.Caller, internal.Raw(&call).AckedBelow = identity.ID, identity.Caller, internal.Raw(&identity).AckedBelow
+	internal.Raw(&call).Login = internal.Raw(&identity).Login
 	return r.proposer.execute(ctx, []quorate.Call{call})[0]
 }
 

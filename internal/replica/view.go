@@ -12,11 +12,11 @@ const viewMax = 10 * time.Minute
 
 // View runs fn on a snapshot of the state; see node.Node.View.
 func (r *Replica) View(ctx context.Context, fn func(view *quorate.View) error, options ...quorate.Option) error {
-	caller, err := callerOf(ctx)
+	actor, err := r.rates.admitFunction(ctx, r.machine.Users())
 	if err != nil {
 		return err
 	}
-	call := quorate.Call{Caller: caller}
+	call := quorate.Call{Caller: actor.Caller}
 	for _, option := range options {
 		option(&call)
 	}
@@ -27,7 +27,8 @@ func (r *Replica) View(ctx context.Context, fn func(view *quorate.View) error, o
 	if err := r.awaitFresh(ctx, call.StaleMax); err != nil {
 		return err
 	}
-	return r.machine.RunView(r.clock.Reading().Time, call.Caller, viewMax, fn)
+	actor.Caller = call.Caller
+	return r.machine.RunView(r.clock.Reading().Time, actor, viewMax, fn)
 }
 
 // awaitFresh waits until the state of this node is not older than an age; 0 for a state that reflects

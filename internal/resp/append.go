@@ -253,3 +253,14 @@ func appendClean(dst []byte, text string) []byte {
 	}
 	return dst
 }
+
+// AppendAuth appends the call AUTH, or nothing if there is neither a user nor a password.
+func AppendAuth(dst []byte, user, password string) []byte {
+	switch {
+	case user != "":
+		return AppendCall(dst, "AUTH", []byte(user), []byte(password))
+	case password != "":
+		return AppendCall(dst, "AUTH", []byte(password))
+	}
+	return dst
+}

@@ -209,7 +209,7 @@ func TestMachine_RunTransaction_AbandonsASlowFunction(t *testing.T) {
 		r := newImpatientReplica(t)
 		view := r.machine.View()
 		defer view.Release()
-		_, err := r.machine.RunTransaction(view, 0, "", func(tx *quorate.Tx) error {
+		_, err := r.machine.RunTransaction(view, 0, statemachine.Actor{}, func(tx *quorate.Tx) error {
 			for {
 				time.Sleep(time.Millisecond)
 				rows.Get(tx, "a")
@@ -234,17 +234,17 @@ func TestMachine_RunView_TimeoutAndReplaceStore(t *testing.T) {
 			}
 			return nil
 		}
-		if err := r.machine.RunView(0, "", time.Minute, read); err != nil {
+		if err := r.machine.RunView(0, statemachine.Actor{}, time.Minute, read); err != nil {
 			t.Error(err)
 		}
-		if err := r.machine.RunView(0, "", time.Second/2, read); quorate.CodeOf(err) != quorate.CodeTooSlow {
+		if err := r.machine.RunView(0, statemachine.Actor{}, time.Second/2, read); quorate.CodeOf(err) != quorate.CodeTooSlow {
 			t.Errorf("for half the time: %v", err)
 		}
 		go func() {
 			time.Sleep(time.Second / 2)
 			r.receive(t, r.followers[0])
 		}()
-		if err := r.machine.RunView(0, "", time.Minute, read); quorate.CodeOf(err) != quorate.CodeUnavailable {
+		if err := r.machine.RunView(0, statemachine.Actor{}, time.Minute, read); quorate.CodeOf(err) != quorate.CodeUnavailable {
 			t.Errorf("during ReplaceStore: %v", err)
 		}
 	})

@@ -59,7 +59,7 @@ func (r *runner) executeOnce(call *quorate.Call) quorate.Reply {
 		r.batch.Set(storage.Replies, []byte(call.ID), record)
 		r.batch.Set(storage.RepliesByAge, r.ageKey(), r.copyToBatch([]byte(call.ID)))
 		r.meta.CachedReplies++
-		r.machine.cachedReplies.add(callerOf(call), 1, r.meta.Clock.Time)
+		r.machine.cachedReplies.add(callerOf(call), 1+int64(len(record)/replyBytesUsual), r.meta.Clock.Time)
 	}
 	r.batch.Accept()
 	return reply
@@ -227,7 +227,8 @@ func (r *runner) fingerprint(call *quorate.Call) fingerprint {
 	}
 	r.callBuf[0] = quorate.Call{Name: call.Name, Caller: call.Caller}
 	internal.Raw(&r.callBuf[0]).Args = internal.Raw(call).Args
-	r.buf = entry.AppendCalls(r.buf[:0], r.callBuf[:])
+	// With the user, so that no other one gets the reply; without its password, which may change.
+	r.buf = append(entry.AppendCalls(r.buf[:0], r.callBuf[:]), internal.Raw(call).Login.Caller()...)
 	r.callBuf[0] = quorate.Call{}
 	sum := sha256.Sum256(r.buf)
 	return fingerprint(sum[:fingerprintBytes])

@@ -1,10 +1,12 @@
 package statemachine
 
 import (
+	"bytes"
 	"iter"
 	"runtime"
 	"sync"
 
+	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/storage"
@@ -23,6 +25,8 @@ type guard struct {
 	// running is the index of the running call, -1 if there is none.
 	running   int
 	abandoned bool
+	// wroteUsers is set by a write to users or the audit trail. No further call joins that entry.
+	wroteUsers bool
 }
 
 // enter marks the start of a call.
@@ -93,10 +97,15 @@ func (g *guard) Expiry(key []byte) logtime.Time {
 	return end
 }
 
+func (g *guard) noteWrite(key []byte) {
+	g.wroteUsers = g.wroteUsers || bytes.HasPrefix(key, []byte(acl.Prefix))
+}
+
 // Set implements engine.State.
 func (g *guard) Set(key, value []byte) {
 	g.lock()
 	defer g.mu.Unlock()
+	g.noteWrite(key)
 	g.batch.Set(key, value)
 }
 
@@ -104,6 +113,7 @@ func (g *guard) Set(key, value []byte) {
 func (g *guard) Replace(key, value []byte) {
 	g.lock()
 	defer g.mu.Unlock()
+	g.noteWrite(key)
 	g.batch.Replace(key, value)
 }
 
@@ -118,6 +128,7 @@ func (g *guard) SetExpiry(key []byte, end logtime.Time) {
 func (g *guard) Delete(key []byte) {
 	g.lock()
 	defer g.mu.Unlock()
+	g.noteWrite(key)
 	g.batch.Delete(key)
 }
 

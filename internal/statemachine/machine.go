@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/internal/share"
 	"github.com/quorate/quorate/internal/storage"
@@ -61,6 +62,9 @@ type Machine struct {
 	// sessions, for each caller.
 	cachedReplies, sessionReplies usage
 	timeShares                    timeShares
+	// users is those of the state. It is nil while they change, so a view is never newer than they are.
+	users  atomic.Pointer[acl.List]
+	quotas quotas
 	// turns is for long reads.
 	turns share.Turns
 	// headroom is how much the state may grow; nil while that is not known.
@@ -112,6 +116,7 @@ func New(c Config) *Machine {
 	if m.onMerge == nil {
 		m.onMerge = func(storage.Meta, storage.Meta) {}
 	}
+	m.users.Store(m.Users())
 	m.applied.Advance(m.store.Meta().Index)
 	m.recentWrites.reset(m.store.Meta().Revision)
 	return m
@@ -149,9 +154,11 @@ func (m *Machine) ReplaceStore(s *storage.Store) error {
 	old := m.store // only this method writes it
 	invariant.Must(old.Meta().Index <= s.Meta().Index,
 		"a snapshot at index %d does not replace a state at index %d", s.Meta().Index, old.Meta().Index)
+	m.users.Store(nil)
 	m.storeMu.Lock()
 	m.store = s
 	m.storeMu.Unlock()
+	m.users.Store(m.Users())
 	m.oldest.Store(nil)
 	if own := m.proposed.Swap(nil); own != nil {
 		own.resolve(Unknown)
@@ -163,4 +170,7 @@ func (m *Machine) ReplaceStore(s *storage.Store) error {
 }
 
 // Close closes the state.
-func (m *Machine) Close() error { return m.state().Close() }
+func (m *Machine) Close() error {
+	defer m.quotas.measuring.Wait() // which ends when the state is closed
+	return m.state().Close()
+}

@@ -189,10 +189,10 @@ func TestMachine_Caller_SeenByEachCall(t *testing.T) {
 		}
 		return nil
 	}
-	must(t, r.machine.RunView(0, "eve", time.Minute, check))
+	must(t, r.machine.RunView(0, statemachine.Actor{Caller: "eve"}, time.Minute, check))
 	view := r.machine.View()
 	defer view.Release()
-	_, err := r.machine.RunTransaction(view, r.stamp.Time, "eve", func(tx *quorate.Tx) error { return check(&tx.View) })
+	_, err := r.machine.RunTransaction(view, r.stamp.Time, statemachine.Actor{Caller: "eve"}, func(tx *quorate.Tx) error { return check(&tx.View) })
 	must(t, err)
 
 	r.apply(t, by("eve", withID("x", callOf("INC", "a"))))

@@ -98,6 +98,10 @@ func (m *Machine) merge(e *Entry) (Outcome, error) {
 		after.Clock = logtime.State{Time: h.Time, Term: h.Term, Offset: h.Offset}
 	}
 	m.onMerge(before, after)
+	if h.Users {
+		m.users.Store(nil)
+		defer func() { m.users.Store(m.Users()) }()
+	}
 	// The leader has the writes in memory. They fit only if this is still the store on which they
 	// were executed.
 	if own != nil && own.batch.BelongsTo(m.store) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/share"
@@ -43,7 +44,7 @@ func (m *Machine) read(state *storage.View, calls []quorate.Call, clock logtime.
 	if len(calls) > 0 && internal.Raw(&calls[0]).Turns != (share.Turns{}) {
 		turns = internal.Raw(&calls[0]).Turns
 	}
-	at := ContextOf(state, clock)
+	at, users := ContextOf(state, clock), m.usersOf(state)
 	limited := limitedView{View: state, timeout: m.timeout, work: turns.Work()}
 	defer limited.work.Pause()
 	for i := range calls {
@@ -69,7 +70,10 @@ func (m *Machine) read(state *storage.View, calls []quorate.Call, clock logtime.
 			replies[i].Err = quorate.Errorf(quorate.CodeUnknownOperation, "service %s has no query %.64q", m.service.Name(), call.Name)
 			continue
 		}
-		at.Caller = call.Caller
+		if _, err := actorOf(call).authorize(&at, users); err != nil {
+			replies[i] = quorate.Reply{Revision: at.Revision, Err: err}
+			continue
+		}
 		limited.memory = internal.Raw(call).Memory
 		internal.ResetView(&view, m.service, &limited, at)
 		value, err := internal.Read(op, &view, internal.Raw(call).Args)
@@ -83,22 +87,31 @@ func (m *Machine) read(state *storage.View, calls []quorate.Call, clock logtime.
 }
 
 // RunView calls fn with the current state, for at most the given time.
-func (m *Machine) RunView(clock logtime.Time, caller string, most time.Duration, fn func(*quorate.View) error) (err error) {
+func (m *Machine) RunView(clock logtime.Time, actor Actor, most time.Duration, fn func(*quorate.View) error) error {
 	state := m.View()
 	defer state.Release()
+	at := ContextOf(state, clock)
+	if _, err := actor.authorize(&at, m.usersOf(state)); err != nil {
+		return err
+	}
+	return m.runView(&limitedView{View: state, timeout: most}, at, fn)
+}
+
+func (m *Machine) runView(state *limitedView, at engine.ApplyContext, fn func(*quorate.View) error) (err error) {
 	defer func() {
 		if p := recover(); state.Err() != nil {
 			err = quorate.Errorf(quorate.CodeUnavailable, "the snapshot was closed during the read: %v", state.Err())
 		} else if p == engine.ErrAbandoned {
-			err = quorate.Errorf(quorate.CodeTooSlow, "the function took longer than %v, the limit for a snapshot", most)
+			err = quorate.Errorf(quorate.CodeTooSlow, "the function took longer than %v, the limit for a snapshot", state.timeout)
 		} else if p != nil {
 			panic(p)
 		}
 	}()
-	at := ContextOf(state, clock)
-	at.Caller = caller
-	view := internal.NewView(m.service, &limitedView{View: state, timeout: most}, at)
-	return internal.RunView(view, func() error { return fn(view) })
+	view := internal.NewView(m.service, state, at)
+	return internal.RunView(view, func() error {
+		internal.CheckOperation(view, string(acl.Read), false)
+		return fn(view)
+	})
 }
 
 // ContextOf returns the context of a query on a state. Clock is log time now.

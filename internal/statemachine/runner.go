@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/logtime"
@@ -42,6 +43,7 @@ type runner struct {
 	oldest     []byte // as in Machine
 	batch      *storage.Batch
 	guard      *guard
+	users      *acl.List
 	calls      []quorate.Call
 	replies    []quorate.Reply
 	// repliesBytes is the size of the replies.
@@ -74,7 +76,7 @@ type scratch struct {
 func (m *Machine) newRunner(view *storage.View, stamp logtime.Stamp, calls []quorate.Call) *runner {
 	meta := view.Meta()
 	r := &runner{
-		scratch: m.scratch, machine: m, stamp: stamp, base: meta, meta: meta, batch: view.Begin(),
+		scratch: m.scratch, machine: m, stamp: stamp, base: meta, meta: meta, batch: view.Begin(), users: m.usersOf(view),
 		calls: calls, replies: make([]quorate.Reply, 0, len(calls)), headroom: m.currentHeadroom(),
 	}
 	// The machine gets it back in finish, unless an abandoned call may still use it.
@@ -88,6 +90,7 @@ func (m *Machine) newRunner(view *storage.View, stamp logtime.Stamp, calls []quo
 	r.guard = &guard{recentWrites: &m.recentWrites, batch: storage.DataState{Batch: r.batch}, running: -1}
 	r.meta.Clock = meta.Clock.Advance(stamp.Time, stamp.Term, stamp.Offset)
 	r.limited = m.timeShares.begin(calls, r.meta.Clock.Time)
+	r.measureQuotas()
 	r.deleteExpired()
 	r.evictReplies(evictMin + 2*len(calls))
 	return r
@@ -99,6 +102,9 @@ func (r *runner) executeAll() {
 		reply := r.execute(&r.calls[i])
 		r.answer(reply)
 		r.repliesBytes += replyBytes(&reply)
+		if r.guard.wroteUsers {
+			return // the next calls need the new rights
+		}
 		if r.stop.Load() || r.batch.Bytes() >= batchBytesMax || r.repliesBytes >= repliesBytesMax || len(r.forwarded) >= forwardedBytesMax {
 			return
 		}
@@ -147,10 +153,13 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 				"slow calls of this caller have blocked others for %v of the last %v; try again later", took, timeWindow)}
 		}
 	}
-	at := engine.ApplyContext{Revision: r.revision(), Time: r.meta.Clock.Time, Offset: r.meta.Clock.Offset, NextExpiry: r.batch.ExpiryStats().NextExpiry, Caller: call.Caller}
+	at := engine.ApplyContext{Revision: r.revision(), Time: r.meta.Clock.Time, Offset: r.meta.Clock.Offset, NextExpiry: r.batch.ExpiryStats().NextExpiry}
+	user, err := actorOf(call).authorize(&at, r.users)
+	if err != nil {
+		return r.refuse(err)
+	}
 	before := r.batch.Bytes()
 	var value quorate.Value
-	var err error
 	// Abandoning the call replaces r.scratch, and this goroutine may go on for a while.
 	scratch, args := r.scratch, internal.Raw(call).Args
 	r.guard.enter(len(r.replies))
@@ -165,8 +174,10 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 	if wrote := r.batch.Bytes() - before; err == nil && wrote > callBytesMax {
 		err = quorate.Errorf(quorate.CodeTooLarge, "one command writes %d bytes including log and expiry overhead; the limit is %d", wrote, callBytesMax)
 	}
-	if err == nil && op.Writes() {
-		err = r.errNoHeadroom()
+	if err == nil && op.Writes() && !r.guard.wroteUsers { // the user who fills the disk can be disabled
+		if err = r.errNoHeadroom(); err == nil {
+			err = r.chargeQuota(user)
+		}
 	}
 	reply := r.machine.newReply(op, at.Revision, value, err)
 	if !internal.HoldReply(call, &reply) {

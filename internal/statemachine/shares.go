@@ -26,10 +26,13 @@ const (
 	timeWindowMax = timeWindow / 10
 )
 
-// callerOf returns who has a share: the address from which a call came, or the user in this process who
-// made it. Clients choose the user that they name, so one that names many must not get many shares, or
-// use up those of others. It is "" for other calls of this process, which have no limit.
-func callerOf(call *quorate.Call) string { return cmp.Or(internal.Raw(call).Address, call.Caller) }
+// callerOf returns who has a share: the user who has logged in, or else the address from which a call came,
+// or else the caller in this process. Clients choose the caller that they name, so one that names many must
+// not get many shares, or use up those of others. It is "" for other calls of this process, which have no limit.
+func callerOf(call *quorate.Call) string {
+	raw := internal.Raw(call)
+	return cmp.Or(raw.Login.Caller(), raw.Address, call.Caller)
+}
 
 // usage counts something for each name within about a window.
 type usage struct {

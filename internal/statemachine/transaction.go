@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/logtime"
@@ -33,7 +34,7 @@ const CodeConflict quorate.Code = "transaction_conflict"
 
 // RunTransaction runs fn on a view and returns what the leader needs to commit its writes: nil if
 // fn wrote nothing. Clock is log time now. The error is the one of fn, or has the code TooSlow.
-func (m *Machine) RunTransaction(view *storage.View, clock logtime.Time, caller string, fn func(*quorate.Tx) error) (transaction []byte, err error) {
+func (m *Machine) RunTransaction(view *storage.View, clock logtime.Time, actor Actor, fn func(*quorate.Tx) error) (transaction []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil && view.Err() != nil {
 			err = view.Err()
@@ -45,7 +46,10 @@ func (m *Machine) RunTransaction(view *storage.View, clock logtime.Time, caller 
 	}()
 	at := ContextOf(view, 0)
 	at.Revision++
-	at.Caller = caller
+	user, err := actor.authorize(&at, m.usersOf(view))
+	if err != nil {
+		return nil, err
+	}
 	// The newest stamp is old if nothing was written for long, and fn may compare Now with another
 	// clock. Until a key expires, the current time hides no more keys than the stamp does.
 	if at.NextExpiry = view.NextExpiry(); at.NextExpiry != 0 {
@@ -54,6 +58,9 @@ func (m *Machine) RunTransaction(view *storage.View, clock logtime.Time, caller 
 	at.Time = max(at.Time, clock)
 	batch := view.Begin()
 	r := &recorder{DataState: storage.DataState{Batch: batch}, limit: limitedView{timeout: m.timeout}, keys: make(map[string]struct{})}
+	if user != nil {
+		r.recordKey(acl.Key(user.Name)) // fn runs again if the rights change before the commit
+	}
 	if err := internal.RunTx(internal.NewTx(m.service, r, at), fn); err != nil {
 		return nil, err
 	}

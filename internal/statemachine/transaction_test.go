@@ -21,7 +21,7 @@ import (
 // attempt runs a function on a snapshot, as a follower does.
 func (r *replica) attempt(t *testing.T, view *storage.View, fn func(*quorate.Tx)) []byte {
 	t.Helper()
-	transaction, err := r.machine.RunTransaction(view, r.stamp.Time, "", func(tx *quorate.Tx) error {
+	transaction, err := r.machine.RunTransaction(view, r.stamp.Time, statemachine.Actor{}, func(tx *quorate.Tx) error {
 		fn(tx)
 		return nil
 	})
@@ -327,7 +327,7 @@ func TestMachine_RunTransaction_DuringReplaceStore(t *testing.T) {
 	r.apply(t, callOf("PUT", "a", "1"))
 	view := r.machine.View()
 	defer view.Release()
-	_, err := r.machine.RunTransaction(view, r.stamp.Time, "", func(tx *quorate.Tx) error {
+	_, err := r.machine.RunTransaction(view, r.stamp.Time, statemachine.Actor{}, func(tx *quorate.Tx) error {
 		r.receive(t, r.followers[0])
 		_, found := rows.Get(tx, "a")
 		t.Errorf("a closed state was read, found = %v", found)

@@ -149,15 +149,39 @@ func (b *Batch) Shrinks() bool {
 		if missing <= 0 {
 			break // do not read more: a call may delete thousands of large values
 		}
-		key, value, found := b.all[slot].key, u.value, !u.deleted
-		if u.first {
-			value, found = b.view.getFullKey(key)
-		}
-		if found {
-			missing -= len(key) + len(value)
+		if value, found := b.valueBefore(u); found {
+			missing -= len(b.all[slot].key) + len(value)
 		}
 	}
 	return missing <= 0
+}
+
+// Growth returns how many bytes the writes since the last Accept add to a space. It is negative if they
+// free some.
+func (b *Batch) Growth(space Space) (bytes int64) {
+	seen := make(map[int]bool, len(b.journal))
+	for _, u := range b.journal {
+		w := &b.all[u.slot]
+		if seen[u.slot] || Space(w.key[0]) != space {
+			continue
+		}
+		seen[u.slot] = true
+		if !w.deleted {
+			bytes += int64(len(w.key) - 1 + len(w.value))
+		}
+		if value, found := b.valueBefore(u); found {
+			bytes -= int64(len(w.key) - 1 + len(value))
+		}
+	}
+	return bytes
+}
+
+// valueBefore returns the value that a write has replaced.
+func (b *Batch) valueBefore(u undoRecord) (value []byte, found bool) {
+	if u.first {
+		return b.view.getFullKey(b.all[u.slot].key)
+	}
+	return u.value, !u.deleted
 }
 
 // Err returns the error of the view. If it is not nil, what the batch returned may be wrong, and it

@@ -10,7 +10,8 @@ import (
 )
 
 // The allocations for a packet of plain commands do not depend on their number: three for the
-// result of the reader, and one for the calls. An increment needs another one for its arguments.
+// result of the reader, one for the calls, and one for their context.
+// An increment needs another one for its arguments.
 func TestTable_AllocsPerPacket(t *testing.T) {
 	const packets = 200
 	for _, u := range usual {
@@ -19,7 +20,7 @@ func TestTable_AllocsPerPacket(t *testing.T) {
 			packet := bytes.Repeat(packetOf(u.name, u.args...), pipeline)
 			answers := make([]byte, pipeline*len(u.answer))
 			got := testing.AllocsPerRun(packets, func() { mustExchange(t, c, packet, answers) })
-			want := 4.0
+			want := 5.0
 			if u.name == "INCR" {
 				want += float64(pipeline)
 			}

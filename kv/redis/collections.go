@@ -27,6 +27,7 @@ func (w Write) Validate() error { return checkCollectionCommand(w.Args, false) }
 // Apply implements quorate.Command.
 func (w Write) Apply(tx *quorate.Tx) (quorate.Value, error) {
 	if cmd := collectionCommands()[word(w.Args[0])]; cmd.write != nil {
+		checkRight(&tx.View, w.Args[0], true)
 		return checkResult(cmd.write(tx, w.Args[1:]))
 	}
 	return Read(w).Read(&tx.View)
@@ -42,6 +43,7 @@ func (r Read) Validate() error { return checkCollectionCommand(r.Args, true) }
 
 // Read implements quorate.Query.
 func (r Read) Read(view *quorate.View) (quorate.Value, error) {
+	checkRight(view, r.Args[0], false)
 	return checkResult(collectionCommands()[word(r.Args[0])].read(view, r.Args[1:]))
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/values"
 )
@@ -13,7 +14,9 @@ import (
 // messages holds what PUBLISH has sent, by position: the revision of the transaction that sent a message,
 // and its number in it. Each node reads the new ones after it has merged an entry, and passes them on
 // to its clients. So a client that gets a message sees everything that was written before it.
-var messages = quorate.NewTable[string, message]("messages")
+//
+// The rights for a message are those for its channel, and it belongs to no key.
+var messages = internal.Indirect(quorate.NewTable[string, message]("messages"), func(*quorate.View, acl.Ranges) []quorate.Bound[string] { return nil })
 
 // message is a text that was sent to a channel.
 type message struct {
@@ -30,8 +33,19 @@ type Publish struct {
 	Sharded       *bool `doc:"send it to subscribers of SSUBSCRIBE"`
 }
 
+// Validate returns an error if the name of the channel is too long.
+func (p Publish) Validate() error {
+	if len(p.Channel) > respapi.ChannelBytesMax {
+		return quorate.Errorf(quorate.CodeTooLarge, "a channel has at most %d bytes", respapi.ChannelBytesMax)
+	}
+	return nil
+}
+
 // Apply implements quorate.Command.
 func (p Publish) Apply(tx *quorate.Tx) (int64, error) {
+	if user := internal.UserOf(&tx.View); user != nil && !user.MayUseChannel(p.Channel) {
+		return 0, quorate.Errorf(quorate.CodeForbidden, "user %s has no permissions to access the channel %.64q", user.Name, p.Channel)
+	}
 	first := string(respapi.Position(tx.Revision(), 0))
 	number := uint32(0)
 	for last := range messages.Backward(tx, quorate.From(first)) {
@@ -56,6 +70,9 @@ func (m Messages) Read(view *quorate.View) (quorate.Value, error) {
 	var list []quorate.Value
 	size := 0
 	for position, sent := range messages.Range(view, quorate.After(string(m.After))) {
+		if user := internal.UserOf(view); user != nil && !user.MayUseChannel(sent.Channel) {
+			continue
+		}
 		list = append(list, values.List(values.Bytes(position), values.Bytes(sent.Channel), values.Bytes(sent.Text), values.Bool(sent.Sharded)))
 		if size += len(sent.Channel) + len(sent.Text); size > messagesBytesMax {
 			break

@@ -1,7 +1,7 @@
 package redis
 
 import (
-	"hash/fnv"
+	"hash/maphash"
 	"strconv"
 	"strings"
 	"sync"
@@ -141,6 +141,8 @@ const cursorBits = 53
 // positions maps cursors to the keys after which scans continue. A cursor is a hash of the key, so
 // a position that was dropped cannot be restored. The oldest is dropped first.
 type positions struct {
+	// seed keeps a user from guessing the cursors, and so the keys, of others.
+	seed  maphash.Seed
 	mu    sync.Mutex // guards the fields below
 	after map[uint64]kv.Key
 	// ring holds the cursors in the order in which they were made, starting at oldest.
@@ -148,7 +150,9 @@ type positions struct {
 	oldest int
 }
 
-func newPositions() *positions { return &positions{after: make(map[uint64]kv.Key)} }
+func newPositions() *positions {
+	return &positions{seed: maphash.MakeSeed(), after: make(map[uint64]kv.Key)}
+}
 
 // at returns the position of a cursor, and whether it is known. Cursor 0 is the start.
 func (p *positions) at(cursor uint64) (kv.Key, bool) {
@@ -163,9 +167,7 @@ func (p *positions) at(cursor uint64) (kv.Key, bool) {
 
 // cursor stores a position and returns its cursor.
 func (p *positions) cursor(key kv.Key) uint64 {
-	hash := fnv.New64a()
-	hash.Write([]byte(key)) // it cannot fail
-	cursor := max(hash.Sum64()>>(64-cursorBits), 1)
+	cursor := max(maphash.String(p.seed, string(key))>>(64-cursorBits), 1)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for {

@@ -22,8 +22,8 @@ var Service = quorate.Define(kv.Service.Name(), kv.Service,
 	messages,
 	quorate.Write[Publish]("PUBLISH", "Send a message to the clients that have subscribed to a channel with SUBSCRIBE."),
 	quorate.Read[Messages]("MESSAGES", "Return the messages after a position, of the last 10 seconds."),
-	quorate.Write[Write]("REDIS", "Run a Redis command on a hash, list, set or sorted set, such as HSET user:7 name ann."),
-	quorate.Read[Read]("REDIS_RO", "Run a Redis command that only reads a hash, list, set or sorted set, such as HGETALL user:7."))
+	container(quorate.Write[Write]("REDIS", "Run a Redis command on a hash, list, set or sorted set, such as HSET user:7 name ann.")),
+	container(quorate.Read[Read]("REDIS_RO", "Run a Redis command that only reads a hash, list, set or sorted set, such as HGETALL user:7.")))
 
 // Eval runs a script in Lua 5.1 as one transaction, like EVAL in Redis. Its result is an integer, a
 // string, none, or a list of these. A status or an error that the script returns is a map with the

@@ -1,0 +1,99 @@
+// Package auth logs clients in, and manages the users of a cluster.
+//
+//	users := auth.New(n, auth.Config{Secret: secret}) // for httpapi.Config and respapi.Config
+//	_, err := users.Command(ctx, "SETUSER", "ann", "on", ">"+password, "~table(jobs)", "+@read", "+claim")
+//
+//	job, err := quorate.Do(auth.As(ctx, "ann"), n, Claim{}) // with the rights of ann
+//
+// Users are part of the replicated state. Their rules are a subset of the ACL language of Redis; see
+// docs/SECURITY.md. This package only establishes who calls. Rights are checked when a call runs, against
+// the state on which it runs, so a change holds on all nodes from its log entry on.
+//
+// Calls of the process itself have all rights.
+package auth
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"sync/atomic"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/pki"
+)
+
+// Config says who can log in to a node besides the users in the state. With the zero Config, clients
+// without a login are the user default, until that gets a password or is disabled.
+type Config struct {
+	// Secret lets its holders log in as root, and makes a login required.
+	Secret *pki.Secret
+	// Anonymous admits clients without a login although there is a Secret.
+	Anonymous bool
+	// Password is one more password of the user default, and makes a login required.
+	Password string
+	// Aliases maps more names that rules may use to operations, as respapi.Table.Aliases does.
+	Aliases map[string][]string
+	// Log gets a line for each action of an administrator, and for failed logins. Default: nothing.
+	Log *slog.Logger
+}
+
+// node is the part of a node.Node that this package needs.
+type node interface {
+	quorate.DB
+	ACL() *acl.List
+}
+
+// Users is the users of a cluster, as one node sees them. It is safe for concurrent use.
+type Users struct {
+	config Config
+	node   node // nil if there is none
+	// list returns the users in the state of the node.
+	list     func() *acl.List
+	verifier *verifier
+	failures failureLog
+	// delayed counts the failed logins that wait for their answer.
+	delayed atomic.Int64
+}
+
+// New returns the users of a *node.Node. Any other Executor has only the users default and root.
+func New(on quorate.Executor, config Config) *Users {
+	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
+	u := &Users{config: config, verifier: newVerifier()}
+	if n, ok := on.(node); ok {
+		u.node, u.list = n, n.ACL
+	} else {
+		initial := acl.Load(nil)
+		u.list = func() *acl.List { return initial }
+	}
+	return u
+}
+
+// As returns a context in which the calls, Update and View of a node have the rights and limits of a user.
+// They fail with quorate.CodeUnauthenticated if the user does not exist or is disabled. A client ignores it,
+// and so does a Local of package quoratetest.
+func As(ctx context.Context, user string) context.Context {
+	if acl.CheckName(user) != nil {
+		user = "?" // no user has this name, and "" would have all rights
+	}
+	return acl.WithOrigin(ctx, acl.Origin{Login: acl.Login(user)})
+}
+
+// asProcess returns a context whose calls have all rights.
+func asProcess(ctx context.Context) context.Context { return acl.WithOrigin(ctx, acl.Origin{}) }
+
+// Refresh waits until the node knows all changes of users that were acknowledged before.
+func (u *Users) Refresh(ctx context.Context) error {
+	if u.node == nil {
+		return nil
+	}
+	return u.node.View(asProcess(ctx), func(*quorate.View) error { return nil })
+}
+
+// Exists reports whether the state of this node has a user.
+func (u *Users) Exists(name string) bool { return u.list().Named(name) != nil }
+
+// InUse reports whether there is a secret, a password or a user besides an open default.
+func (u *Users) InUse() bool {
+	return u.config.Secret != nil || u.config.Password != "" || !u.list().OnlyAnonymous()
+}

@@ -1,0 +1,239 @@
+package auth_test
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/auth"
+	"github.com/quorate/quorate/internal/test/seeds"
+	"github.com/quorate/quorate/kv"
+	"github.com/quorate/quorate/pki"
+	"github.com/quorate/quorate/quoratetest"
+)
+
+func TestCommand_Rules(t *testing.T) {
+	onFollower(t, func(s *server, _ *quoratetest.Cluster) {
+		admin := s.dial()
+		admin.want("ACL SETUSER ann on nopass ~a:* %r~b &c +@read +INCR -keys +ping rate=5/s bytes=2048KiB", "OK")
+		list := regexp.QuoteMeta("user ann on nopass ~a:* %R~b resetchannels &c -@all +@read +inc -scan rate=5/s bytes=2MiB user default on nopass ~* &* +@all")
+		admin.want("ACL LIST", list)
+		for _, rule := range strings.Fields("hunter2 ~a*b ~a? ~ %X~a %R &a*b +hunter2 +@none -info -config -redis #12 !12 ~table(none) rate=-1 bytes=9999999TiB (+get)") {
+			if reply := admin.redis("ACL SETUSER ann off " + rule); !strings.HasPrefix(reply, "ERR rule 2: ") || strings.Contains(reply, "hunter2") {
+				t.Errorf("%s: %s", rule, reply)
+			}
+		}
+		admin.want("ACL LIST", list)
+		admin.want("ACL GETUSER ann", `flags on nopass passwords  commands -@all \+@read .* keys ~a:\* %R~b channels &c .*`)
+		admin.want("ACL GETUSER none", "")
+		admin.want("ACL DRYRUN ann INCR a:1", "OK")
+		admin.want("ACL DRYRUN ann INCR b", `.* write the key "b"`)
+		admin.wantStatus(`POST /v1/ACL {"args":["dryrun","ann","inc","a:1"]}`, 200)
+		admin.want("DBSIZE", "0")
+		admin.want("ACL CAT hash", "hdel .* hvals")
+		admin.want("ACL GENPASS 9", "[0-9a-f]{3}")
+		admin.want("ACL SETUSER root off", "ERR .*")
+		admin.want("ACL DELUSER ann default", "ERR .*")
+		admin.want("ACL DELUSER ann ann none", "1")
+		admin.want("ACL USERS", "default")
+	})
+}
+
+func TestLogin_Passwords(t *testing.T) {
+	onFollower(t, func(s *server, _ *quoratetest.Cluster) {
+		generated, chosen := s.newUser("ann", "+@all ~* >hunter2"), s.dial()
+		chosen.want("AUTH ann hunter3", "WRONGPASS .*")
+		chosen.want("AUTH ann hunter2; ACL WHOAMI", "ann")
+		s.dial().want("AUTH ann hunter3", "WRONGPASS .*") // now without a slow hash
+		s.dial().want("AUTH hunter2 ann", "WRONGPASS .*")
+		shown := chosen.redis("ACL LIST") + chosen.redis("ACL AUDIT") + s.log.String()
+		for _, secret := range []string{"hunter", generated.password, fmt.Sprintf("%x", sha256.Sum256([]byte("hunter2")))} {
+			if strings.Contains(shown, secret) {
+				t.Errorf("%s is in %s", secret, shown)
+			}
+		}
+		s.acl("SETUSER ann resetpass >hunter2")
+		chosen.want("INCR a", "1")
+		generated.want("INCR a", "NOAUTH .*")
+		generated.wantStatus(`POST /inc {"key":"a"}`, 401)
+		s.acl("SETUSER ann <hunter2")
+		chosen.want("INCR a", "NOAUTH .*")
+	})
+}
+
+func TestLogin_WithSecret(t *testing.T) {
+	onFollower(t, func(s *server, _ *quoratetest.Cluster) {
+		file := filepath.Join(t.TempDir(), "secret")
+		s.must(os.WriteFile(file, []byte(pki.NewSecret()), 0o600))
+		secret, err := pki.OpenSecret(file, nil)
+		s.must(err)
+		u := serve(s.T, s.node, auth.Config{Secret: secret}).dial()
+		u.want("GET a", "NOAUTH .*")
+		for _, line := range []string{"AUTH any", "AUTH default any", "AUTH root any", "HELLO 3 AUTH default any"} {
+			u.want(line, "WRONGPASS .*")
+		}
+		_, password := secret.Login()
+		u.want("AUTH root "+password+"; RESET; GET a", "NOAUTH .*")
+		u.want("AUTH root "+password+"; INCR a", "1")
+		time.AfterFunc(time.Second, func() { s.must(os.WriteFile(file, []byte(pki.NewSecret()), 0o600)) })
+		u.want("BLPOP none 5; ACL SETUSER thief on nopass +@all", "NOAUTH .*")
+		time.Sleep(2 * time.Second)
+		u.want("INCR a", "NOAUTH .*")
+	})
+}
+
+// TestLogin_OnOutdatedNode logs in with a removed password at a node that has not heard of it.
+func TestLogin_OnOutdatedNode(t *testing.T) {
+	onFollower(t, func(s *server, c *quoratetest.Cluster) {
+		ann := s.newUser("ann", "+@all ~*")
+		c.Cut(c.All()[slices.IndexFunc(c.All(), func(n *quoratetest.Node) bool { return n.Node() == s.node })])
+		leader := serve(s.T, c.Leader().Node(), auth.Config{})
+		leader.acl("SETUSER ann resetpass")
+		for range 200 { // so that the node needs a snapshot
+			leader.acl("SETUSER bob")
+		}
+		session, err := s.users.Login(s.Context(), "client", "ann", ann.password)
+		s.must(err)
+		_, err = s.users.Login(s.Context(), "client", "bob", "unknown here")
+		s.wantCode(err, quorate.CodeUnavailable)
+		c.Heal()
+		ctx, cancel := context.WithTimeout(session.Context(s.Context()), time.Minute)
+		defer cancel()
+		s.wantCode(s.users.Administer(ctx, "backup"), quorate.CodeUnauthenticated)
+		_, err = quorate.Do(ctx, s.node, take{})
+		s.wantCode(err, quorate.CodeUnauthenticated)
+		_, err = quorate.Ask(ctx, s.node, kv.Get{Key: "a"})
+		s.wantCode(err, quorate.CodeUnauthenticated)
+	})
+}
+
+// TestRevoke_UnderFaults disables a user that writes through all nodes, while one of them is killed.
+func TestRevoke_UnderFaults(t *testing.T) {
+	for seed := range seeds.From(t, 5) {
+		onFollower(t, func(s *server, c *quoratetest.Cluster) {
+			random := rand.New(rand.NewPCG(seed, 0))
+			ctx, cancel := context.WithTimeout(s.Context(), 5*time.Minute)
+			defer cancel()
+			s.acl("SETUSER ann on +@all ~*")
+			var writers sync.WaitGroup
+			var acknowledged, unknown atomic.Int64
+			for i := range 9 {
+				writers.Go(func() {
+					for range 200 {
+						if _, err := quorate.Do(auth.As(ctx, "ann"), c.All()[i%3], take{}); err == nil {
+							acknowledged.Add(1)
+						} else if quorate.OutcomeUnknown(err) {
+							unknown.Add(1)
+						}
+						time.Sleep(50 * time.Millisecond)
+					}
+				})
+			}
+			victim := c.All()[random.IntN(3)]
+			time.Sleep(time.Duration(1+random.IntN(20)) * 50 * time.Millisecond)
+			c.Kill(victim)
+			_, err := auth.New(c.Follower().Node(), auth.Config{}).Command(ctx, "SETUSER", "ann", "off")
+			s.must(err)
+			first, err := quorate.Do(ctx, c, take{})
+			s.must(err)
+			c.Start(victim)
+			for _, n := range c.All() { // each node reads the users from its disk
+				c.Stop(n)
+				c.Start(n)
+				c.WaitConverged()
+			}
+			writers.Wait()
+			last, err := quorate.Do(ctx, c, take{})
+			s.must(err)
+			if lost := first - 1 - acknowledged.Load(); last != first+1 || first == 1 || lost < 0 || lost > unknown.Load() {
+				t.Errorf("seed %d: %d writes before and %d after the change; %d acknowledged, %d unknown", seed, first-1, last-first-1, acknowledged.Load(), unknown.Load())
+			}
+		})
+	}
+}
+
+func TestLimits_Rate(t *testing.T) {
+	onFollower(t, func(s *server, _ *quoratetest.Cluster) {
+		ann := s.newUser("ann", "+@all ~* rate=3/s")
+		ann.want("INCR a; INCR a; INCR a; INCR a", "TRYAGAIN .* 3 calls a second")
+		ann.wantStatus(`POST /inc {"key":"a"}`, 503)
+		s.dial().want("INCR a", "4")
+		time.Sleep(time.Second)
+		ann.want("INCR a", "5")
+	})
+}
+
+func TestLimits_Bytes(t *testing.T) {
+	onFollower(t, func(s *server, c *quoratetest.Cluster) {
+		const over = "TRYAGAIN user ann stores .*"
+		ann, large := s.newUser("ann", "+@all ~ann:* bytes=10KiB"), strings.Repeat("x", 6000)
+		s.dial().want("SET other "+large+"; RPUSH others"+strings.Repeat(" element", 900), "900")
+		ann.want("SET ann:a "+large+"; SET ann:a "+large+" EX 5", "OK")
+		ann.want("COPY ann:a ann:b", over)
+		time.Sleep(6 * time.Second)
+		ann.redis("DEL ann:none") // starts a measurement, which finds the key expired
+		time.Sleep(time.Second / 2)
+		ann.want("RPUSH ann:l"+strings.Repeat(" element", 700), "700")
+		c.Leader().Node().TransferLeadership(s.Context())
+		ann.want("SET ann:b "+large, over)
+		ann.want("SET ann:l garbage", "OK")
+		time.Sleep(2 * time.Second)
+		ann.redis("DEL ann:none")
+		time.Sleep(time.Second / 2)
+		ann.want("SET ann:b "+large, "OK")
+		ann.want("DEL ann:b; SET ann:c "+large, "OK")
+	})
+}
+
+func TestAudit_KeepsTheNewest(t *testing.T) {
+	onFollower(t, func(s *server, _ *quoratetest.Cluster) {
+		for i := range 1003 {
+			s.must(s.users.Administer(s.Context(), fmt.Sprint(i)))
+		}
+		var events []auth.Event
+		s.must(s.acl("AUDIT").Into(&events))
+		if len(events) != 1000 || events[0].Action != "3" || events[999].Action != "1002" {
+			t.Errorf("%d events from %v on", len(events), events[0])
+		}
+	})
+}
+
+func TestLogin_HeaderOfAProxy(t *testing.T) {
+	onFollower(t, func(s *server, c *quoratetest.Cluster) {
+		u := s.dial()
+		u.password = "for the proxy"
+		u.wantStatus(`POST /inc {"key":"a"}`, 200)
+		serve(s.T, c.Leader().Node(), auth.Config{}).acl("SETUSER ann")
+		u.wantStatus(`POST /inc {"key":"a"}`, 401)
+	})
+}
+
+func TestLimits_Subscriptions(t *testing.T) {
+	onFollower(t, func(s *server, _ *quoratetest.Cluster) {
+		u := s.dial()
+		u.want("PSUBSCRIBE "+strings.Repeat("*a", 129), "ERR a channel has .*")
+		u.want("PUBLISH "+strings.Repeat("a", 1025)+" 1", "ERR a channel has .*")
+		for i := range 8192 * 3 / 4 {
+			u.redis(fmt.Sprintf("PSUBSCRIBE *-%d", i))
+		}
+		u.want("PSUBSCRIBE more", "TRYAGAIN .*")
+		u.want("PUNSUBSCRIBE *-0; PSUBSCRIBE more", "psubscribe more 6144")
+		s.dial().want("PUBLISH a-7 1", "1")
+		if got := u.read(); got != "pmessage *-7 a-7 1" {
+			t.Errorf("received %q", got)
+		}
+		u.want("RESET", "RESET")
+		time.Sleep(2 * time.Second) // until the server stops looking for messages
+	})
+}

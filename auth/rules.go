@@ -1,0 +1,91 @@
+package auth
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/acl"
+)
+
+// Names of Redis that are no operations. A rule may allow the first kind, which changes nothing.
+const (
+	alwaysAllowed = "@connection @transaction asking auth client cluster command discard echo exec hello info multi once ping quit " +
+		"readonly readwrite reset role select stale time txn unwatch wait"
+	adminOnly = "acl config debug"
+)
+
+func invalid(format string, args ...any) error {
+	return quorate.Errorf(quorate.CodeInvalid, format, args...)
+}
+
+// resolve returns a rule as package acl takes it: with a hash for a password, and operations for an alias.
+// A password among hashes keeps its hash, so that its sessions go on.
+func (u *Users) resolve(rule string, hashes []string) ([]string, error) {
+	if rule == "" {
+		return nil, nil
+	}
+	switch sign, name := rule[:1], rule[1:]; sign {
+	case ">", "<":
+		sign = map[string]string{">": "#", "<": "!"}[sign]
+		if i := slices.IndexFunc(hashes, func(hash string) bool { return matches(hash, name) }); i >= 0 {
+			return []string{sign + hashes[i]}, nil
+		}
+		return []string{sign + newHash(name)}, nil
+	case "+", "-":
+		return u.resolveOperation(sign, strings.ToLower(name))
+	case "~", "%":
+		_, pattern, _ := strings.Cut(rule, "~")
+		if table, ok := acl.TableOf(pattern); ok && !internal.HasTable(u.node.Service(), table) {
+			return nil, invalid("the service has no such table")
+		} else if !ok && pattern != "*" && !internal.HasTable(u.node.Service(), acl.KeyTable) {
+			return nil, invalid("the service has tables instead of keys: write ~table(NAME)")
+		}
+	}
+	return []string{rule}, nil
+}
+
+func (u *Users) resolveOperation(sign, name string) (rules []string, err error) {
+	if slices.Contains(baseCategories, name) {
+		return []string{sign + name}, nil
+	}
+	if operations, ok := u.config.Aliases[name]; ok {
+		for _, operation := range operations {
+			rules = append(rules, sign+operation)
+		}
+		return rules, nil
+	}
+	op, ok := internal.Lookup(u.node.Service(), &quorate.Call{Name: strings.ToUpper(name)})
+	command, _, _ := strings.Cut(name, "|")
+	switch free := slices.Contains(strings.Fields(alwaysAllowed), command); {
+	case ok && !*internal.Container(op):
+		return []string{sign + name}, nil
+	case free && sign == "+":
+		return nil, nil
+	case free:
+		return nil, invalid("every user may use %s", command)
+	case slices.Contains(strings.Fields(adminOnly), command):
+		return nil, invalid("write %s@admin for %s", sign, command)
+	}
+	return nil, invalid("unknown command or category: ACL CAT lists them")
+}
+
+// baseCategories are stored as they are, and so include the operations of later releases.
+var baseCategories = []string{string(acl.All), string(acl.Read), string(acl.Write), string(acl.Admin)}
+
+// categories returns the operations in each category, whose name has no @ here.
+func (u *Users) categories() map[string][]string {
+	all := map[string][]string{"read": nil, "write": nil, "admin": nil}
+	for _, op := range u.node.Service().Operations() {
+		if category := string(acl.CategoryOf(op.Writes()))[1:]; !*internal.Container(&op) {
+			all[category] = append(all[category], strings.ToLower(op.Name()))
+		}
+	}
+	for name, operations := range u.config.Aliases {
+		if category, ok := strings.CutPrefix(name, "@"); ok {
+			all[category] = append(all[category], operations...)
+		}
+	}
+	return all
+}

@@ -1,0 +1,63 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorate/quorate/pki"
+)
+
+func secretCommand(p *program) *cobra.Command {
+	return &cobra.Command{
+		Use:   "secret",
+		Short: "Print a new secret for a cluster",
+		Long: `Print a new secret. Give the same file to each node with --secret-file, and all ports
+require TLS and a login. Its holder has all rights: applications get users instead.
+
+To replace a secret without a restart, do each step on all nodes before the next one:
+add the new line at the end of the file, move it to the top, delete the old line.`,
+		Example: "  " + p.name + " secret > cluster.secret",
+		GroupID: groupServer,
+		Args:    noWords,
+		RunE:    func(*cobra.Command, []string) error { return printSecret(p.out, pki.NewSecret()) },
+	}
+}
+
+// printSecret prints a line. If that begins a file, only its owner can read it.
+func printSecret(w io.Writer, line string) error {
+	if file, ok := w.(*os.File); ok {
+		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() && info.Size() == 0 {
+			_ = file.Chmod(0o600) // not every file system has modes
+		}
+	}
+	_, err := fmt.Fprintln(w, line)
+	return printed(err)
+}
+
+func caCommand(p *program) *cobra.Command {
+	var file string
+	cmd := &cobra.Command{
+		Use:     "ca",
+		Short:   "Print the CA certificate that clients must trust",
+		Long:    "Print the CA certificate that clients must trust, one for each line of the secret.\nIt is public, and needs no running node.",
+		Example: "  " + p.name + " ca --secret-file cluster.secret > ca.crt",
+		GroupID: groupServer,
+		Args:    noWords,
+		RunE: func(*cobra.Command, []string) error {
+			if file == "" {
+				return usage("--secret-file is missing")
+			}
+			secret, err := pki.OpenSecret(file, nil)
+			if err != nil {
+				return failed("--secret-file: %v", err)
+			}
+			_, err = p.out.Write(secret.CA())
+			return printed(err)
+		},
+	}
+	cmd.Flags().StringVar(&file, "secret-file", "", "file with the secret of the cluster")
+	return cmd
+}

@@ -1,0 +1,190 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/auth"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/resp"
+)
+
+func usersCommand(p *program) *cobra.Command {
+	nodes := &clientFlags{program: p.name, service: p.service}
+	cmd := &cobra.Command{
+		Use:     "users",
+		Short:   "Show the users of a cluster, set one, or delete one",
+		GroupID: groupClient,
+		Args:    noWords,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			lines, err := nodes.acl(cmd.Context(), "LIST")
+			if err != nil {
+				return err
+			}
+			var rows []map[string]string
+			for _, line := range lines.List() {
+				name, text, _ := strings.Cut(strings.TrimPrefix(line.Text(), "user "), " ")
+				all := strings.Fields(text)
+				rules := slices.DeleteFunc(slices.Clone(all), func(rule string) bool { return rule[0] == '#' })
+				rows = append(rows, map[string]string{"name": name, "passwords": fmt.Sprint(len(all) - len(rules)), "rules": strings.Join(rules, " ")})
+			}
+			if nodes.secret != nil && nodes.output.value == outputTable {
+				defer fmt.Fprintln(p.log, "\nWith a secret, nopass of default counts only on nodes with --allow-anonymous or --tls-also-plain.")
+			}
+			return printRows(p.out, nodes.output.value, rows, "name", "passwords", "rules")
+		},
+	}
+	nodes.addTo(cmd)
+	cmd.AddCommand(setUserCommand(p), deleteUserCommand(p))
+	return cmd
+}
+
+func setUserCommand(p *program) *cobra.Command {
+	nodes := &clientFlags{program: p.name, service: p.service}
+	var generate bool
+	var addFile, removeFile string
+	cmd := &cobra.Command{
+		Use:   "set NAME [RULES]",
+		Short: "Create or change a user",
+		Long: `Create or change a user, with the rules of ACL SETUSER in Redis. A new user is off and
+has no rights. Quote the rules, and write -- before them if they begin with a minus.
+
+  on, off                   the user can log in, or loses all access at once
+  +@read +@write +@admin    allow a category; +inc allows an operation, -inc forbids it
+  ~user:*, ~table(jobs), ~* allow keys, a table, or all; %R~ only to read, %W~ to write
+  &news:*                   allow channels
+  rate=1000/s, bytes=1GiB   limit calls through each node, and stored bytes
+  reset, resetkeys, resetchannels, resetpass`,
+		Example: "  " + p.name + " users set shop 'on ~* +@read +@write' --generate-password > shop.password",
+		RunE: func(cmd *cobra.Command, words []string) error {
+			if len(words) == 0 {
+				return missing(cmd, "NAME")
+			}
+			rules := strings.Fields(strings.Join(words[1:], " "))
+			if slices.ContainsFunc(rules, func(rule string) bool { return rule[0] == '>' || rule[0] == '<' }) {
+				return usage("other users of this machine can see a password on the command line: use --generate-password, --add-password-file or --remove-password-file")
+			}
+			for _, given := range [][3]string{{"<", "remove-password-file", removeFile}, {">", "add-password-file", addFile}} {
+				if password, err := readPassword(given[1], given[2]); err != nil {
+					return err
+				} else if password != "" {
+					rules = append(rules, given[0]+password)
+				}
+			}
+			generated := auth.NewPassword()
+			if generate {
+				rules = append(rules, ">"+generated)
+			}
+			_, err := nodes.acl(cmd.Context(), append([]string{"SETUSER", words[0]}, rules...)...)
+			// After a lost answer the password may be in force too.
+			if generate && (err == nil || asFailure(err).(*failure).Outcome == internal.Outcome(true)) {
+				return cmp.Or(printSecret(p.out, generated), err)
+			}
+			return err
+		},
+	}
+	nodes.addTo(cmd)
+	cmd.Flags().BoolVar(&generate, "generate-password", false, "add a random password and print it")
+	cmd.Flags().StringVar(&addFile, "add-password-file", "", "add the password in this file")
+	cmd.Flags().StringVar(&removeFile, "remove-password-file", "", "remove the password in this file, and log its clients out")
+	return cmd
+}
+
+func deleteUserCommand(p *program) *cobra.Command {
+	nodes := &clientFlags{program: p.name, service: p.service}
+	cmd := &cobra.Command{
+		Use:   "delete NAME",
+		Short: "Delete a user; its keys stay",
+		RunE: func(cmd *cobra.Command, words []string) error {
+			if len(words) == 0 {
+				return missing(cmd, "NAME")
+			}
+			if len(words) > 1 {
+				return unexpected(cmd, words[1])
+			}
+			deleted, err := nodes.acl(cmd.Context(), "DELUSER", words[0])
+			if err == nil && deleted.Int() == 0 {
+				return callFailure(quorate.Errorf(quorate.CodeNotFound, "there is no user %q", words[0]), false)
+			}
+			return err
+		},
+	}
+	nodes.addTo(cmd)
+	return cmd
+}
+
+func auditCommand(p *program) *cobra.Command {
+	nodes := &clientFlags{program: p.name, service: p.service}
+	cmd := &cobra.Command{
+		Use:     "audit",
+		Short:   "Show the newest 1,000 actions of administrators",
+		GroupID: groupClient,
+		Args:    noWords,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			events, err := nodes.acl(cmd.Context(), "AUDIT")
+			if err != nil {
+				return err
+			}
+			rows := []map[string]string{}
+			for _, event := range events.List() {
+				row := make(map[string]string)
+				for pair := range slices.Chunk(event.List(), 2) {
+					row[pair[0].Text()] = pair[len(pair)-1].Text()
+				}
+				rows = append(rows, row)
+			}
+			return printRows(p.out, nodes.output.value, rows, "time", "user", "client", "action")
+		},
+	}
+	nodes.addTo(cmd)
+	return cmd
+}
+
+// printRows prints a table, or a list of JSON objects.
+func printRows(w io.Writer, output string, rows []map[string]string, columns ...string) error {
+	if output != outputTable {
+		return printed(json.NewEncoder(w).Encode(rows))
+	}
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, strings.ToUpper(strings.Join(columns, "\t")))
+	for _, row := range rows {
+		var cells []string
+		for _, column := range columns {
+			cells = append(cells, cmp.Or(row[column], "-"))
+		}
+		fmt.Fprintln(table, strings.Join(cells, "\t"))
+	}
+	return printed(table.Flush())
+}
+
+// acl sends the command ACL.
+func (r *clientFlags) acl(ctx context.Context, words ...string) (resp.Value, error) {
+	if err := r.check(); err != nil {
+		return resp.Value{}, err
+	}
+	var args [][]byte
+	for _, word := range words {
+		args = append(args, []byte(word))
+	}
+	answer, err := r.askValue(ctx, r.timeout, func(time.Duration) []byte { return resp.AppendCall(nil, "ACL", args...) })
+	if _, explained := errors.AsType[*failure](err); explained || err == nil {
+		return answer, err
+	}
+	if refused, ok := errors.AsType[*refusal](err); ok {
+		if prefix, reason, _ := strings.Cut(refused.answer.Text(), " "); prefix == "ERR" || prefix == "NOPERM" {
+			return answer, failed("%s", reason)
+		}
+	}
+	return answer, unavailable(true, "%v", err) // any of the nodes that were asked may have done it
+}

@@ -1,0 +1,71 @@
+package httpapi
+
+import (
+	"context"
+	"net/http"
+	"strings"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/share"
+	"github.com/quorate/quorate/internal/tlsconn"
+)
+
+const aclPath = "/v1/acl"
+
+var (
+	errNoLogin = quorate.Errorf(quorate.CodeUnauthenticated, "a login is required: send Authorization: Bearer TOKEN, or a user and password with Basic")
+	errPlain   = quorate.Errorf(quorate.CodeInvalid, "this port requires TLS: use https://")
+)
+
+// login returns the context in which a request has the rights of its user.
+func (s *Server) login(r *http.Request) (context.Context, error) {
+	ctx, address := r.Context(), share.Host(r.RemoteAddr)
+	if conn, ok := ctx.Value(connKey{}).(*tlsconn.Conn); ok && conn.TLS() == nil && !s.config.AlsoPlain {
+		return nil, errPlain
+	}
+	if login := acl.OriginOf(ctx).Login; login != "" { // from a handler in front of this one
+		return acl.WithOrigin(ctx, acl.Origin{Login: login, Address: address}), nil
+	}
+	header := r.Header.Get("Authorization")
+	ours := header != "" && s.config.Users != nil
+	if ours && !s.users.InUse() { // then it is for a proxy, unless another node has just added the first user
+		refreshing, cancel := context.WithTimeout(ctx, readyTimeout)
+		defer cancel()
+		ours = s.users.Refresh(refreshing) == nil && s.users.InUse()
+	}
+	if !ours {
+		if session, ok := s.users.Anonymous(address); ok {
+			return session.Context(ctx), nil
+		}
+		return nil, errNoLogin
+	}
+	name, password, ok := r.BasicAuth()
+	if scheme, token, _ := strings.Cut(header, " "); strings.EqualFold(scheme, "Bearer") {
+		password, ok = strings.TrimSpace(token), true
+	}
+	if !ok {
+		return nil, errNoLogin
+	}
+	session, err := s.users.Login(ctx, address, name, password)
+	return session.Context(ctx), err
+}
+
+// aclCommand serves POST /v1/acl.
+func (s *Server) aclCommand(w http.ResponseWriter, r *http.Request) {
+	var request struct {
+		Args []string `json:"args"`
+	}
+	if !readRequest(w, r, &request) {
+		s.fail(w, nil, quorate.Errorf(quorate.CodeInvalid, `the body must be {"args":["SETUSER","ann","on",…]}, up to %d bytes`, headerBytesMax))
+		return
+	}
+	result, err := s.users.Command(r.Context(), request.Args...)
+	if err != nil {
+		sendFailure(w, failureOf(s.config.Log, err))
+		return
+	}
+	sendJSON(w, struct {
+		Value quorate.Value `json:"value"`
+	}{result})
+}

@@ -1,0 +1,36 @@
+package internal
+
+import (
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/acl"
+)
+
+// ErrRevoked refuses a call whose login is not valid, or not any more.
+var ErrRevoked = quorate.Errorf(quorate.CodeUnauthenticated, "the user is disabled or deleted, or needs another password")
+
+// SetOrigin makes a call that of a client or user.
+func SetOrigin(call *quorate.Call, origin acl.Origin) {
+	raw := Raw(call)
+	raw.Login, raw.Address = origin.Login, origin.Address
+	if call.Caller == "" {
+		call.Caller = origin.Login.Caller()
+	}
+}
+
+// Indirect marks a table whose rows need no rights, because its operations check a key or a channel before
+// they use them. owned returns the rows that count as a part of the keys in some ranges.
+func Indirect[K, V any](table quorate.Table[K, V], owned func(*quorate.View, acl.Ranges) []quorate.Bound[K]) quorate.Table[K, V] {
+	hooks.Indirect(table, owned)
+	return table
+}
+
+// UserOf returns the user whose rights a view has, nil if it has all.
+func UserOf(view *quorate.View) *acl.User { return hooks.Context(view).User }
+
+// WithRights runs fn while a view has the rights of another user, or all rights for nil.
+func WithRights(view *quorate.View, user *acl.User, fn func()) {
+	at := hooks.Context(view)
+	defer func(own *acl.User) { at.User = own }(at.User)
+	at.User = user
+	fn()
+}

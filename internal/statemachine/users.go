@@ -1,0 +1,58 @@
+package statemachine
+
+import (
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/storage"
+)
+
+// Users returns the users of the current state.
+func (m *Machine) Users() *acl.List {
+	if users := m.users.Load(); users != nil {
+		return users
+	}
+	view := m.View()
+	defer view.Release()
+	return m.usersOf(view)
+}
+
+// usersOf returns the users of a view, or those of a newer state.
+func (m *Machine) usersOf(view *storage.View) *acl.List {
+	if users := m.users.Load(); users != nil {
+		return users
+	}
+	users := acl.Load(view)
+	if view.Err() != nil {
+		return new(acl.List) // a closed state looks empty, and would admit every client
+	}
+	return users
+}
+
+// Actor is for whom a function runs.
+type Actor struct {
+	Caller string
+	Login  acl.Login
+}
+
+func actorOf(call *quorate.Call) Actor { return Actor{call.Caller, internal.Raw(call).Login} }
+
+// authorize sets the caller and the rights of a context. It returns the user, nil for the process itself.
+func (a Actor) authorize(at *engine.ApplyContext, users *acl.List) (*acl.User, error) {
+	at.Caller, at.User = a.Caller, nil
+	if a.Login == "" {
+		return nil, nil
+	}
+	user := users.LoggedIn(a.Login)
+	switch {
+	case user == nil:
+		return nil, internal.ErrRevoked
+	case user.Unrestricted:
+		return user, nil
+	case a.Caller != a.Login.Caller() && !user.IsAdmin():
+		return nil, quorate.Errorf(quorate.CodeForbidden, "user %s cannot call in the name of %q: that needs +@admin", user.Name, a.Caller)
+	}
+	at.User = user
+	return user, nil
+}
