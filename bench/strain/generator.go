@@ -21,6 +21,8 @@ type load struct {
 	keys int
 	// warmup is the time before the measurement, and duration its length.
 	warmup, duration time.Duration
+	// flags are more flags of the command.
+	flags []string
 }
 
 // keyFormat is the format of the keys of `quorate bench`.
@@ -64,6 +66,7 @@ func (l *runner) bench(ctx context.Context, load load) (loadResult, error) {
 		"--proto", load.proto, "--addr", load.addr, "--clients", strconv.Itoa(load.clients),
 		"--rate", strconv.Itoa(load.rate), "--key-space", strconv.Itoa(load.keys),
 		"--warmup", load.warmup.String(), "--duration", load.duration.String())
+	cmd.Args = append(cmd.Args, load.flags...)
 	var complaints bytes.Buffer
 	cmd.Stderr = &complaints
 	out, err := cmd.Output()
