@@ -82,20 +82,29 @@ func TestGroup_TransferLeadership_ToALearner(t *testing.T) {
 // TransferLeadership does not start a second transfer in such a term; here, raft is told to.
 // checkTransfer restarts a raft instance that has refused entries for too long.
 func TestGroup_TransferLeadership_StuckInRaft(t *testing.T) {
-	transferTwice(t, func(t *testing.T, c *cluster, group *raftgroup.Group) {
+	unguarded := func(t *testing.T, c *cluster, group *raftgroup.Group) {
 		for range 2 {
 			if err := group.Transfer(); err == nil {
 				t.Error("leadership was transferred to a node that is not up to date")
 			}
 			synctest.Wait() // raft ends the transfer, if it can
 		}
-	}, 1)
+	}
+	// Whether raft gets stuck depends on the order of its goroutines: under the race detector, in about half of
+	// the attempts. Writes must go on after each.
+	restarts := 0
+	for attempt := 0; attempt < 40 && restarts == 0 && !t.Failed(); attempt++ {
+		restarts = transferTwice(t, unguarded)
+	}
+	if restarts != 1 {
+		t.Errorf("raft was restarted %d times because of a transfer, want 1", restarts)
+	}
 }
 
 // This is the first of two guards against H6: there is no second transfer that could get stuck. But
 // if a certain node is to lead, because it runs a newer release, there is an election.
 func TestGroup_TransferLeadership_AfterATimeout(t *testing.T) {
-	transferTwice(t, func(t *testing.T, c *cluster, group *raftgroup.Group) {
+	restarts := transferTwice(t, func(t *testing.T, c *cluster, group *raftgroup.Group) {
 		began := time.Now()
 		group.TransferLeadership(t.Context(), "")
 		if took := time.Since(began); took < electionTimeout || !group.IsLeader() {
@@ -108,13 +117,16 @@ func TestGroup_TransferLeadership_AfterATimeout(t *testing.T) {
 		if group.TransferLeadership(t.Context(), member(1).ID); group.IsLeader() {
 			t.Error("the node still leads after the second attempt")
 		}
-	}, 0)
+	})
+	if restarts != 0 {
+		t.Errorf("raft was restarted %d times because of a transfer, want 0", restarts)
+	}
 }
 
 // transferTwice makes node 0 the leader of two nodes with blocked disks, lets it transfer
-// leadership twice and then lose it. Later it leads again. raft must have been restarted because of
-// a stuck transfer as many times as restarts says.
-func transferTwice(t *testing.T, transfer func(*testing.T, *cluster, *raftgroup.Group), restarts int) {
+// leadership twice and then lose it. Later it leads again. It returns how often raft was restarted
+// because of a stuck transfer.
+func transferTwice(t *testing.T, transfer func(*testing.T, *cluster, *raftgroup.Group)) (restarts int) {
 	const lead = 0
 	inClusterOf(t, 3, withLongTimeout(1, 2), func(t *testing.T, c *cluster) {
 		slow := &slowAppends{takes: 8 * time.Second}
@@ -145,10 +157,9 @@ func transferTwice(t *testing.T, transfer func(*testing.T, *cluster, *raftgroup.
 		c.heal(lead)
 		c.mustAdd(c.leader(), 5)
 		c.converge(15)
-		if got := c.nodes[lead].logged.count("a leadership transfer is stuck"); got != restarts {
-			t.Errorf("raft was restarted %d times because of a transfer, want %d", got, restarts)
-		}
+		restarts = c.nodes[lead].logged.count("a leadership transfer is stuck")
 	})
+	return restarts
 }
 
 // Proposals that arrive while raft is restarted are answered.
