@@ -131,6 +131,12 @@ func (w *simulation) checkLife(one *lease, began time.Duration, seen lifetime) {
 		w.fail("early", "%s has a TTL of %v; %v after the request it has %v left (found: %v)", one.name, one.ttl, age, seen.Left, seen.Found)
 	}
 	late := w.lateness() - one.before + w.plan.lateMax()
+	// sample adds the time without a leader when it sees the next one. It does not see one that is shutting down.
+	if w.plan.Members {
+		w.mu.Lock()
+		late += w.now() - w.led
+		w.mu.Unlock()
+	}
 	serves := int64(began) > w.servingSince.Load() && began-time.Duration(w.servingSince.Load()) > w.plan.lateMax()
 	if age := began - one.answered; seen.Found && (serves || seen.Left > 0) && age+max(seen.Left, 0) > one.ttl+apart(age)+late {
 		w.fail("late", "%s has a TTL of %v; after %v it exists and has %v left; it may be late by %v", one.name, one.ttl, age, seen.Left, late)
