@@ -178,6 +178,8 @@ func TestRead_Stale_HasAnAgeAndALimit(t *testing.T) {
 		defer c.close()
 		c.inc(0, "hits")
 		alone := c.follower()
+		// Virtual time stands still during the write, so a state that was confirmed before it may have age 0.
+		time.Sleep(time.Millisecond)
 		if r := c.getAged(alone, "hits", time.Nanosecond); r.Err != nil || r.Value.Int() != 1 || r.Age != 0 {
 			t.Errorf("connected, it returned %d, age %v, %v", r.Value.Int(), r.Age, r.Err)
 		}
