@@ -155,7 +155,9 @@ func (n *Node) open() error {
 	n.port.Handle(transport.Probe, replica.MethodMemberInfo, n.exchange.serve)
 	n.port.Handle(transport.Probe, replica.MethodJoin, changes.serveJoin)
 	n.port.Handle(transport.Control, replica.MethodStatus, n.serveStatus)
-	n.port.Handle(transport.Control, replica.MethodPing, func(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) { reply(nil, nil) })
+	n.port.Handle(transport.Control, replica.MethodPing, func(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
+		reply(nil, n.replica.Status().Stalled)
+	})
 	n.port.Handle(transport.Calls, replica.MethodChangeMembers, changes.serve)
 	n.replica.Serve(n.port)
 	n.port.Start()

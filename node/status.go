@@ -198,19 +198,19 @@ func roleOf(role raftgroup.Role) Role {
 
 // fetchStatus asks a member for its status, and completes what is known of the member.
 func (n *Node) fetchStatus(ctx context.Context, m *Member) Status {
-	status := n.own()
+	to := transport.Member{ID: transport.NodeID(m.ID), Addr: m.Peer}
+	status, err := n.own(), n.replica.Status().Stalled
 	if m.ID != status.ID {
-		to := transport.Member{ID: transport.NodeID(m.ID), Addr: m.Peer}
-		answer, err := n.port.Call(ctx, to, transport.Control, replica.MethodStatus, nil)
-		if err == nil {
+		var answer []byte
+		if answer, err = n.port.Call(ctx, to, transport.Control, replica.MethodStatus, nil); err == nil {
 			status = Status{}
 			err = json.Unmarshal(answer, &status)
 		}
-		if err != nil {
-			refused, _ := errors.AsType[*transport.RefusedError](err)
-			m.Error = cmp.Or(describeOther(to, refused), m.silence(err))
-			return Status{}
-		}
+	}
+	if err != nil {
+		refused, _ := errors.AsType[*transport.RefusedError](err)
+		m.Error = cmp.Or(describeOther(to, refused), m.silence(err))
+		return Status{}
 	}
 	m.Reached, m.SilentMS = true, 0
 	m.Role, m.Term, m.AppliedIndex, m.StateHash = status.Role, status.Term, status.AppliedIndex, status.StateHash
@@ -221,6 +221,8 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) Status {
 func (m *Member) silence(err error) string {
 	if e, ok := errors.AsType[*net.OpError](err); ok {
 		err = e.Err // without the address
+	} else if e, ok := errors.AsType[*transport.RemoteError](err); ok {
+		err = errors.New(e.Text)
 	} else if errors.Is(err, context.DeadlineExceeded) {
 		err = context.DeadlineExceeded
 	}
@@ -243,6 +245,10 @@ func (n *Node) ContentHash(ctx context.Context) (hash string, index uint64, err 
 
 // serveStatus replies with the status of this node. The leader adds when it heard from the others.
 func (n *Node) serveStatus(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
+	if err := n.replica.Status().Stalled; err != nil {
+		reply(nil, err)
+		return
+	}
 	status := n.own()
 	if status.Role == Leader {
 		status.Members = n.Members()

@@ -50,7 +50,7 @@ func TestGroup_Propose_HidesEntriesUntilTheyAreDurable(t *testing.T) {
 		c.until("both followers have the entry", func() bool {
 			return c.nodes[1].log.LastIndex() == before+1 && c.nodes[2].log.LastIndex() == before+1
 		})
-		time.Sleep(10 * electionTimeout)
+		time.Sleep(4 * electionTimeout) // after five the leader would give up
 		for i, n := range c.nodes {
 			if n.group.Committed() != before || n.group.Status().CommitIndex != before || n.machine.Meta().Index != before {
 				t.Errorf("node %d shows an entry that the leader has not made durable:\n%s", i, c.status())

@@ -56,6 +56,8 @@ func (f fsm) merge(entries []statemachine.Entry) ([]statemachine.Outcome, error)
 	if err := f.group.Err(); err != nil {
 		return nil, err
 	}
+	f.group.Stall.merging.begin()
+	defer f.group.Stall.merging.end()
 	if err := f.group.config.WAL.WaitDurable(entries[len(entries)-1].Index); err != nil {
 		f.group.fail(err)
 		return nil, err

@@ -7,7 +7,7 @@
 //     says whether the entry may still be applied.
 //   - This node serves reads as the leader only in a term whose no-op entry it has applied, and
 //     only after a majority has confirmed that term (package readindex).
-//   - A node whose disk fails stops.
+//   - A node whose disk fails stops. While its disk hangs, it takes no part.
 //
 // It does not know what an entry means, does not batch, and does not retry.
 //
@@ -15,8 +15,8 @@
 // prevents that from outside. Comments on such code name the file and the function of
 // hashicorp/raft, as in (raft.go: persistVote).
 //
-// A group runs raft's own goroutines; supervise, noOpLoop, snapshotLoop and succession; one
-// goroutine for each RPC that was not answered yet, one for each pipeline to a follower, and one
+// A group runs raft's own goroutines; supervise, noOpLoop, snapshotLoop, Stall.watch and succession;
+// one goroutine for each RPC that was not answered yet, one for each pipeline to a follower, and one
 // while raft receives a commit index early (AdvanceCommit).
 package raftgroup
 
@@ -102,6 +102,8 @@ type Group struct {
 	Term watermark.Mark
 	// Configurations is what this node knows of the members, and changes them.
 	Configurations Configurations
+	// Stall knows whether the disk of this node hangs.
+	Stall Stall
 
 	ctx      context.Context // ends with Close
 	cancel   context.CancelFunc
@@ -154,6 +156,7 @@ func Start(config Config) (*Group, error) {
 	g.tasks.Go(s.run)
 	g.tasks.Go(g.noOpLoop)
 	g.tasks.Go(g.snapshotLoop)
+	g.tasks.Go(func() { g.Stall.watch(ctx, config.ElectionTimeout, config.Log) })
 	return g, nil
 }
 

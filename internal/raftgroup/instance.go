@@ -25,7 +25,7 @@ func (g *Group) startRaft() error {
 		return err
 	}
 	g.Configurations.setCommitted(g.config.Snapshots.configuration())
-	t := newTransport(&g.config, g.stable, g.guard, g.Configurations.noteContact)
+	t := newTransport(&g.config, g.stable, g.guard, &g.Stall, g.Configurations.noteContact)
 	r, err := g.newRaft(t)
 	if err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), t.Close())
@@ -56,6 +56,7 @@ func (g *Group) newRaft(t *raftTransport) (r *raft.Raft, err error) {
 		log: g.config.WAL, running: &g.running, snapshot: g.config.Snapshots.last,
 		checkTruncate: g.guard.checkTruncate, limitTruncate: func(to uint64, logBytes int64) uint64 { return limitToOld(&g.config, t.holds.limit(to, logBytes)) },
 		async: func() bool { return g.IsLeader() && len(g.OtherVoters()) > 0 }, appended: g.config.Appended,
+		appending: &g.Stall.appending,
 	}
 	return raft.NewRaft(raftConfig(&g.config), fsm{g}, logs, g.stable, g.config.Snapshots, t)
 }

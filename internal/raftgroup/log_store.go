@@ -33,6 +33,8 @@ type logStore struct {
 	limitTruncate func(to uint64, logBytes int64) uint64
 	// appended is Config.Appended; may be nil.
 	appended func(first, last uint64)
+	// appending is told when StoreLogs runs; may be nil.
+	appending *step
 }
 
 // termOnly is the type of an entry of which only index and term are known. It is never sent.
@@ -73,6 +75,10 @@ func (l *logStore) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.
 
 // StoreLogs implements raft.LogStore.
 func (l *logStore) StoreLogs(logs []*raft.Log) error {
+	if l.appending != nil {
+		l.appending.begin()
+		defer l.appending.end()
+	}
 	if l.appended != nil {
 		l.appended(logs[0].Index, logs[len(logs)-1].Index)
 	}

@@ -40,6 +40,9 @@ func (t *raftTransport) AppendEntriesPipeline(id raft.ServerID, _ raft.ServerAdd
 
 // AppendEntries implements raft.AppendPipeline.
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	if err := p.transport.stall.Err(); err != nil {
+		return nil, err
+	}
 	trim(req)
 	p.transport.boundCommit(req)
 	f := &appendFuture{start: time.Now(), req: req, resp: resp, done: make(chan struct{})}

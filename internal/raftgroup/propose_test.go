@@ -204,7 +204,7 @@ func (c *cluster) last(i int) []byte {
 func TestGroup_Propose_SlowDisk(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
 		lead := c.leader()
-		slow := &slowAppends{takes: 20 * time.Second}
+		slow := &slowAppends{takes: 4 * electionTimeout} // after five the leader would give up
 		c.stop(lead)
 		c.nodes[lead].fault = slow.maybe
 		c.start(lead)

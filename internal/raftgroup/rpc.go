@@ -71,6 +71,10 @@ func (r *RPC) handle(method func(*raftTransport, *incoming) error) transport.Han
 			reply(nil, errNotRunning)
 			return
 		}
+		if err := t.stall.Err(); err != nil {
+			reply(nil, err)
+			return
+		}
 		if err := method(t, &incoming{ctx: ctx, header: headerOf(from), body: body, reply: reply}); err != nil {
 			t.noteRefusal(headerOf(from), err)
 			reply(nil, err)

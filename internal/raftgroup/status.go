@@ -43,6 +43,8 @@ type Status struct {
 	// Unapplied is the number of committed entries that raft has not handed to the state machine
 	// yet.
 	Unapplied uint64
+	// Stalled is an error while the disk hangs, so that the node takes no part in the group.
+	Stalled error
 }
 
 // Status returns the current status.
@@ -54,7 +56,7 @@ func (g *Group) Status() Status {
 	s := Status{
 		Role: roleOf(i.raft.State()), Term: i.raft.CurrentTerm(), Leader: g.Leader(), LedTerm: g.noOpTerm.Load(),
 		CommitIndex: g.Committed(), LastIndex: i.raft.LastIndex(), FirstIndex: g.config.WAL.FirstIndex(),
-		SnapshotIndex: g.config.Snapshots.SnapshotIndex(),
+		SnapshotIndex: g.config.Snapshots.SnapshotIndex(), Stalled: g.Stall.Err(),
 	}
 	s.Unapplied = s.CommitIndex - min(s.CommitIndex, i.raft.AppliedIndex())
 	return s

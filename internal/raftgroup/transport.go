@@ -22,6 +22,7 @@ type raftTransport struct {
 	config *Config
 	stable *stableStore
 	guard  *overwriteGuard
+	stall  *Stall
 	// answered is called when a member has accepted a heartbeat that was sent at a time.
 	answered func(member transport.NodeID, sent time.Time)
 	holds    *logHolds
@@ -55,10 +56,10 @@ type raftState interface {
 	GetConfiguration() raft.ConfigurationFuture
 }
 
-func newTransport(config *Config, stable *stableStore, guard *overwriteGuard, answered func(transport.NodeID, time.Time)) *raftTransport {
+func newTransport(config *Config, stable *stableStore, guard *overwriteGuard, stall *Stall, answered func(transport.NodeID, time.Time)) *raftTransport {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &raftTransport{
-		config: config, stable: stable, guard: guard, answered: answered,
+		config: config, stable: stable, guard: guard, stall: stall, answered: answered,
 		holds: newLogHolds(config.Log), consumer: make(chan raft.RPC), ctx: ctx, cancel: cancel,
 	}
 }
@@ -332,6 +333,9 @@ func (t *raftTransport) lastIndex() uint64 {
 }
 
 func (t *raftTransport) call(to raft.ServerID, class transport.Class, method transport.Method, body []byte, timeout time.Duration) ([]byte, error) {
+	if err := t.stall.Err(); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(t.ctx, timeout)
 	defer cancel()
 	return t.config.RPC.transport.Call(ctx, t.config.member(to), class, method, body)

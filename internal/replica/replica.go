@@ -226,6 +226,9 @@ func (r *Replica) Ready() error {
 		return errors.New("the other members have not been seen yet")
 	}
 	s := router.group.Status()
+	if s.Stalled != nil {
+		return s.Stalled
+	}
 	if s.Role == raftgroup.Leader {
 		if _, err := router.group.LeaderTerm(); err == nil {
 			return nil

@@ -34,6 +34,9 @@ type router struct {
 // Changed is closed when there may be another leader.
 func (r *router) route(ctx context.Context, calls []quorate.Call, changed <-chan struct{}) []quorate.Reply {
 	if anyWrites(r.service, calls) {
+		if err := r.group.Stall.Err(); err != nil {
+			return refuse(len(calls), err)
+		}
 		if r.group.IsLeader() {
 			return r.proposer.execute(ctx, calls)
 		}

@@ -41,6 +41,8 @@ type disk struct {
 	// slow is the longest that a sync takes; random draws each duration.
 	slow   time.Duration
 	random *rand.Rand
+	// hanging is closed when syncs go on; nil if they never hung.
+	hanging chan struct{}
 	// failing is what fails from the next operation of its kind on.
 	failing failure
 }
@@ -61,6 +63,25 @@ func (d *disk) slowDown(by time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.slow = by
+}
+
+// hang makes every sync of the log wait until resume is called.
+func (d *disk) hang() (resume func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	hanging := make(chan struct{})
+	d.hanging = hanging
+	return func() { close(hanging) }
+}
+
+// awaitResume waits while the disk hangs.
+func (d *disk) awaitResume() {
+	d.mu.Lock()
+	hanging := d.hanging
+	d.mu.Unlock()
+	if hanging != nil {
+		<-hanging
+	}
 }
 
 // fail makes the log fail as f says. The zero value repairs the disk.
@@ -167,6 +188,7 @@ func (f *logFile) Sync() error { return f.sync(f.File.Sync) }
 func (f *logFile) SyncData() error { return f.sync(f.File.SyncData) }
 
 func (f *logFile) sync(inner func() error) error {
+	f.disk.awaitResume()
 	if wait := f.disk.pause(); wait > 0 {
 		time.Sleep(wait)
 	}

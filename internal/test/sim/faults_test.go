@@ -248,9 +248,17 @@ func (w *simulation) slowDownDisk(f fault, p *machine, dice *rand.Rand) {
 		return
 	}
 	w.stats.countFault(f.Kind)
-	l.disk.slowDown(between(dice, time.Millisecond, 2*w.plan.ElectionTimeout))
+	slow := between(dice, time.Millisecond, 2*w.plan.ElectionTimeout)
+	if dice.IntN(4) == 0 {
+		w.afterFault(hangTimeouts*w.plan.ElectionTimeout, l.disk.hang())
+		return
+	}
+	l.disk.slowDown(slow)
 	w.afterFault(f.For, func() { l.disk.slowDown(0) })
 }
+
+// hangTimeouts is for how many election timeouts a disk hangs: long enough that its node gives up.
+const hangTimeouts = 8
 
 // failDisk makes the log of a node fail. The node must stop.
 func (w *simulation) failDisk(f fault, p *machine, dice *rand.Rand) {

@@ -115,7 +115,7 @@ const (
 	transferLeader kind = "transfer"     // the leader transfers leadership
 	staleProposal  kind = "stale-leader" // others lead while the leader executes a command, and then it leads again
 	hanging        kind = "hang"         // a command does not return
-	slowDisk       kind = "slow-disk"    // the log takes long to sync
+	slowDisk       kind = "slow-disk"    // the log takes long to sync, or hangs
 	failDisk       kind = "fail-disk"    // a write or sync of the log fails
 	setClock       kind = "set-clock"    // a wall clock is set
 	suspend        kind = "sleep"        // a machine is suspended

@@ -1,0 +1,111 @@
+package node_test
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/kv"
+	"github.com/quorate/quorate/node"
+)
+
+// hangingDisks is disks on which one kind of operation on the log can hang.
+type hangingDisks struct {
+	hanging []atomic.Bool
+	resumed chan struct{}
+}
+
+// startOnHangingDisks starts n nodes.
+func startOnHangingDisks(t *testing.T, n int, kind errorfs.OpKind) (*cluster, *hangingDisks) {
+	c, d := newCluster(t, n), &hangingDisks{make([]atomic.Bool, n), make(chan struct{})}
+	for i := range n {
+		c.disks[i] = errorfs.Wrap(c.disks[i], errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if d.hanging[i].Load() && op.Kind == kind && strings.HasSuffix(op.Path, ".wal") {
+				<-d.resumed
+			}
+			return nil
+		}))
+		c.start(i)
+	}
+	c.ready()
+	c.voters(n, 0)
+	return c, d
+}
+
+// The others go on, all nodes say what is wrong, and the node takes part again without a restart.
+func TestNode_DiskHangs_OthersGoOn(t *testing.T) {
+	for name, test := range map[string]struct {
+		victim func(*cluster) int
+		kind   errorfs.OpKind
+	}{
+		"sync of the leader":  {(*cluster).leader, errorfs.OpFileSyncData},
+		"write of the leader": {(*cluster).leader, errorfs.OpFileWriteAt},
+		"sync of a follower":  {(*cluster).follower, errorfs.OpFileSyncData},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				c, disks := startOnHangingDisks(t, 3, test.kind)
+				defer c.close()
+				c.routed()
+				victim := test.victim(c)
+				other := (victim + 1) % 3
+				disks.hanging[victim].Store(true)
+				ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+				defer cancel()
+				if n, err := quorate.Do(ctx, c.nodes[other], kv.Inc{Key: "hits"}); n != 3 || err != nil {
+					t.Errorf("an increment through another node returned %d, %v; want 3", n, err)
+				}
+
+				time.Sleep(10 * time.Second)
+				const hangs = "the disk of the node hangs"
+				if _, err := quorate.Do(t.Context(), c.nodes[victim], kv.Inc{Key: "hits"}); err == nil || quorate.OutcomeUnknown(err) || !strings.Contains(err.Error(), hangs) {
+					t.Errorf("an increment through the node returned %v", err)
+				}
+				ctx, cancel = context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				if err := c.nodes[victim].Ready(ctx); err == nil || !strings.Contains(err.Error(), hangs) {
+					t.Errorf("Ready returned %v", err)
+				}
+				for _, i := range []int{victim, other} {
+					members := c.nodes[i].Status(t.Context()).Members
+					if !slices.ContainsFunc(members, func(m node.Member) bool { return m.Peer == addr(victim) && !m.Reached }) {
+						t.Errorf("node %d reports the members %+v", i, members)
+					}
+				}
+
+				close(disks.resumed)
+				c.ready()
+				c.converged()
+				if n := c.inc(victim, "hits"); n != 4 {
+					t.Errorf("afterwards the counter is %d, want 4", n)
+				}
+			})
+		})
+	}
+}
+
+// Disks that hang together, as with shared storage, cost no node its life.
+func TestNode_AllDisksHang_GoOnAfterwards(t *testing.T) {
+	for _, n := range []int{1, 3} {
+		inBubble(t, func(t *testing.T) {
+			c, disks := startOnHangingDisks(t, n, errorfs.OpFileSyncData)
+			defer c.close()
+			c.inc(0, "hits")
+			for i := range n {
+				disks.hanging[i].Store(true)
+			}
+			time.AfterFunc(time.Minute, func() { close(disks.resumed) })
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+			defer cancel()
+			if got, err := quorate.Do(ctx, c.nodes[0], kv.Inc{Key: "hits"}); got != 2 || err != nil {
+				t.Errorf("%d nodes: the increment returned %d, %v; want 2", n, got, err)
+			}
+		})
+	}
+}
