@@ -51,6 +51,8 @@ type Users struct {
 	// list returns the users in the state of the node.
 	list     func() *acl.List
 	verifier *verifier
+	// password is Config.Password, or what has replaced it.
+	password atomic.Pointer[string]
 	failures failureLog
 	// delayed counts the failed logins that wait for their answer.
 	delayed atomic.Int64
@@ -60,6 +62,7 @@ type Users struct {
 func New(on quorate.Executor, config Config) *Users {
 	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
 	u := &Users{config: config, verifier: newVerifier()}
+	u.password.Store(&config.Password)
 	if n, ok := on.(node); ok {
 		u.node, u.list = n, n.ACL
 	} else {
@@ -67,6 +70,14 @@ func New(on quorate.Executor, config Config) *Users {
 		u.list = func() *acl.List { return initial }
 	}
 	return u
+}
+
+// ReplacePassword replaces Config.Password for future logins. It has no effect if that was empty.
+// With an empty password no client can log in that way.
+func (u *Users) ReplacePassword(password string) {
+	if u.config.Password != "" {
+		u.password.Store(&password)
+	}
 }
 
 // As returns a context in which the calls, Update and View of a node have the rights and limits of a user.

@@ -108,7 +108,7 @@ func (u *Users) find(ctx context.Context, users *acl.List, address, name, passwo
 	if user == nil || !user.On {
 		return "", errWrongPassword
 	}
-	if user.Name == acl.Default && u.config.Password != "" && equal(fast, fastHash(u.config.Password)) {
+	if own := *u.password.Load(); user.Name == acl.Default && own != "" && equal(fast, fastHash(own)) {
 		return acl.Default, nil
 	}
 	if _, open := u.Anonymous(address); user.NoPass && name != "" && (open || name != acl.Default) {

@@ -17,7 +17,6 @@ import (
 
 func (p *program) devCommand() *cobra.Command {
 	s := server{program: p}
-	var logs logFlags
 	cmd := &cobra.Command{
 		Use:   "dev",
 		Short: "Run one durable node on this machine",
@@ -26,14 +25,14 @@ by each node that is started with serve --join and its peer address.`,
 		GroupID: groupServer,
 		Args:    noWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s.config.Log = logs.logger(p.log)
+			s.endsWithTerminal = isTerminal(p.out)
 			s.listening = func(l listening) { p.greet(l, &s.security) }
 			return s.run(cmd.Context())
 		},
 	}
 	s.config.Alone = true
 	s.addTo(cmd, node.Config{Dir: "./" + p.dirName() + "-data", Peer: defaultPeer}, defaultHTTP, defaultRESP)
-	logs.addTo(cmd, "warn")
+	s.logs.addTo(cmd, "warn")
 	return cmd
 }
 

@@ -74,9 +74,8 @@ func (p ports) respAddr() string {
 }
 
 // apis returns the API servers of a node.
-func (s *server) apis(n *node.Node, respAddress string) (http, resp apiServer) {
+func (s *server) apis(n *node.Node, users *auth.Users, respAddress string) (http, resp apiServer) {
 	status := func(ctx context.Context) any { return n.Status(ctx) }
-	users := auth.New(n, s.security.auth)
 	http = httpapi.New(httpapi.Config{
 		Service:      s.program.service,
 		Executor:     n,

@@ -4,6 +4,10 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"runtime"
+	"slices"
+	"sync/atomic"
+	"time"
 
 	"github.com/spf13/cobra"
 )
@@ -12,6 +16,7 @@ import (
 type logFlags struct {
 	level  choice
 	format choice
+	file   string
 }
 
 func (l *logFlags) addTo(cmd *cobra.Command, level string) {
@@ -19,25 +24,145 @@ func (l *logFlags) addTo(cmd *cobra.Command, level string) {
 	l.format = choice{"auto", []string{"auto", "text", "json"}}
 	cmd.Flags().Var(&l.level, "log-level", "minimum level")
 	cmd.Flags().Var(&l.format, "log-format", "log format; auto is text on a terminal, otherwise JSON")
+	cmd.Flags().StringVar(&l.file, "log-file", "", "append the log to this file, and open it again at SIGHUP (default: standard error)")
 }
 
-func (l *logFlags) logger(w io.Writer) *slog.Logger {
+const (
+	// logLinesMax bounds the lines that wait to be written. They have a few hundred bytes each.
+	logLinesMax = 4096
+	// logCloseMax is how long a program that ends waits until they are written.
+	logCloseMax = 5 * time.Second
+)
+
+// nodeLog is the log of a node. It writes on a goroutine of its own, and drops lines when too many wait: a
+// reader that has stopped, or a disk that hangs, must not hold up raft or a call.
+type nodeLog struct {
+	*slog.Logger
+	path string // empty for standard error
+	// out is used only by the goroutine.
+	out io.Writer
+
+	lines   chan []byte
+	dropped atomic.Int64
+	reopen  chan struct{}
+	closing chan struct{}
+	closed  chan struct{}
+}
+
+// open returns the log that the flags describe. It must be closed.
+func (l *logFlags) open(stderr io.Writer) (*nodeLog, error) {
+	log := &nodeLog{
+		path: l.file, out: stderr, lines: make(chan []byte, logLinesMax),
+		reopen: make(chan struct{}, 1), closing: make(chan struct{}), closed: make(chan struct{}),
+	}
+	if l.file != "" {
+		file, err := appendTo(l.file)
+		if err != nil {
+			return nil, failed("--log-file: %v", err)
+		}
+		log.out = file
+	}
 	levels := map[string]slog.Level{
 		"debug": slog.LevelDebug, "info": slog.LevelInfo, "warn": slog.LevelWarn, "error": slog.LevelError,
 	}
 	options := &slog.HandlerOptions{Level: levels[l.level.value]}
-	if l.format.value == "text" || l.format.value == "auto" && isTerminal(w) {
-		return slog.New(slog.NewTextHandler(w, options))
+	if l.format.value == "text" || l.format.value == "auto" && isTerminal(log.out) {
+		log.Logger = slog.New(slog.NewTextHandler(log, options))
+	} else {
+		log.Logger = slog.New(slog.NewJSONHandler(log, options))
 	}
-	return slog.New(slog.NewJSONHandler(w, options))
+	go log.run()
+	return log, nil
 }
 
-// isTerminal reports whether w is a terminal or another character device.
+func appendTo(path string) (*os.File, error) {
+	return os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+}
+
+// Write implements io.Writer for one line. It never waits.
+func (l *nodeLog) Write(line []byte) (int, error) {
+	select {
+	case l.lines <- slices.Clone(line):
+	default:
+		l.dropped.Add(1)
+	}
+	return len(line), nil
+}
+
+func (l *nodeLog) run() {
+	defer close(l.closed)
+	defer l.closeFile()
+	for {
+		select {
+		case line := <-l.lines:
+			l.write(line)
+		case <-l.reopen:
+			l.reopenFile()
+		case <-l.closing:
+			for len(l.lines) > 0 {
+				l.write(<-l.lines)
+			}
+			return
+		}
+	}
+}
+
+func (l *nodeLog) write(line []byte) {
+	_, _ = l.out.Write(line) // there is no other place to report it
+	if len(l.lines) == 0 {
+		if dropped := l.dropped.Swap(0); dropped > 0 {
+			l.Error("lines of the log were dropped, because it could not be written", "count", dropped)
+		}
+	}
+}
+
+// rotate opens the file again, which logrotate may have renamed.
+func (l *nodeLog) rotate() {
+	select {
+	case l.reopen <- struct{}{}:
+	default: // it is about to
+	}
+}
+
+func (l *nodeLog) reopenFile() {
+	if l.path == "" {
+		return
+	}
+	file, err := appendTo(l.path)
+	if err != nil {
+		l.Error("the log file cannot be opened again; the old one stays in use", "error", err)
+		return
+	}
+	l.closeFile()
+	l.out = file
+	l.Info("reopened", "file", l.path)
+}
+
+func (l *nodeLog) closeFile() {
+	if l.path != "" {
+		_ = l.out.(*os.File).Close() // nothing is buffered
+	}
+}
+
+// close writes the lines that wait, unless that takes longer than logCloseMax.
+func (l *nodeLog) close() {
+	close(l.closing)
+	select {
+	case <-l.closed:
+	case <-time.After(logCloseMax):
+	}
+}
+
+// isTerminal reports whether w is a terminal, or another character device that is not the null device.
 func isTerminal(w io.Writer) bool {
 	f, ok := w.(*os.File)
 	if !ok {
 		return false
 	}
 	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0
+	if err != nil || info.Mode()&os.ModeCharDevice == 0 {
+		return false
+	}
+	null, err := os.Stat(os.DevNull)
+	return err != nil || runtime.GOOS == "windows" || !os.SameFile(info, null) // devices of Windows have no identity
 }

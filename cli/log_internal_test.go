@@ -2,8 +2,10 @@ package cli
 
 import (
 	"bytes"
+	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/spf13/cobra"
 )
@@ -18,11 +20,53 @@ func TestLog_JSONWithoutTerminal(t *testing.T) {
 		flags.addTo(&cobra.Command{}, "warn")
 		flags.format.value = c.format
 		var out bytes.Buffer
-		log := flags.logger(&out)
+		log := mustOpenLog(t, flags, &out)
 		log.Info("too little")
 		log.Warn("hello")
+		log.close()
 		if text := out.String(); !strings.Contains(text, c.want) || strings.Contains(text, "too little") {
 			t.Errorf("format %s at level warn logs %q", c.format, text)
 		}
 	}
+}
+
+func mustOpenLog(t *testing.T, flags logFlags, stderr io.Writer) *nodeLog {
+	t.Helper()
+	log, err := flags.open(stderr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return log
+}
+
+// If logging waited for the reader, the bubble would deadlock.
+func TestLog_ReaderStalls_DropsAndCounts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		reader, writer := io.Pipe()
+		log := mustOpenLog(t, logFlags{}, writer)
+		log.Info("first")
+		synctest.Wait()
+		for range logLinesMax + 7 {
+			log.Info("more")
+		}
+		go func() {
+			log.close()
+			writer.Close()
+		}()
+		text, _ := io.ReadAll(reader)
+		lines := strings.Split(strings.TrimSpace(string(text)), "\n")
+		if last := lines[len(lines)-1]; len(lines) != logLinesMax+2 || !strings.HasSuffix(last, `"count":7}`) {
+			t.Errorf("the log has %d lines, and ends with %s", len(lines), last)
+		}
+	})
+}
+
+func TestLog_Close_GivesUpAStalledReader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		reader, writer := io.Pipe()
+		defer reader.Close()
+		log := mustOpenLog(t, logFlags{}, writer)
+		log.Info("never read")
+		log.close()
+	})
 }

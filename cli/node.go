@@ -18,6 +18,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/node"
 )
 
@@ -40,6 +41,9 @@ type server struct {
 	resp      respFlags
 	security  securityFlags
 	backups   schedule
+	logs      logFlags
+	// endsWithTerminal leaves SIGHUP its default meaning, so that closing the window ends the node.
+	endsWithTerminal bool
 	// listening is called with the addresses. No request is answered before it returns, so a
 	// program that finds the node ready can read what it printed.
 	listening func(listening)
@@ -117,24 +121,34 @@ func (s *server) hosts() []string {
 
 // run serves until ctx ends or the node stops by itself, other than with node.ErrRestart.
 func (s *server) run(ctx context.Context) error {
+	// Without this, a write to a log whose reader has ended kills the process.
+	signal.Ignore(syscall.SIGPIPE)
+	hangup := make(chan os.Signal, 1)
+	if !s.endsWithTerminal {
+		signal.Notify(hangup, syscall.SIGHUP) // never stopped: it would kill a process that is about to exit
+	}
+	log, err := s.logs.open(s.program.log)
+	if err != nil {
+		return err
+	}
+	defer log.close()
+	s.config.Log = log.Logger
 	if err := s.check(); err != nil {
 		return err
 	}
-	// Without this, a write to a log whose reader has ended kills the process.
-	signal.Ignore(syscall.SIGPIPE)
 	machine := memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)
 	if _, err := memlimit.Set(memlimit.WithRatio(heapShare), memlimit.WithProvider(machine)); err != nil {
 		s.config.Log.Debug("the size of the memory is not known", slog.Any("error", err))
 	}
 	for {
-		if restart, err := s.runNode(ctx); !restart || ctx.Err() != nil {
+		if restart, err := s.runNode(ctx, log, hangup); !restart || ctx.Err() != nil {
 			return err
 		}
 	}
 }
 
 // runNode runs the node once. The ports are open before the node is ready, and early calls wait.
-func (s *server) runNode(ctx context.Context) (restart bool, err error) {
+func (s *server) runNode(ctx context.Context, log *nodeLog, hangup <-chan os.Signal) (restart bool, err error) {
 	opened, err := s.open()
 	if err != nil {
 		return false, err
@@ -156,16 +170,25 @@ func (s *server) runNode(ctx context.Context) (restart bool, err error) {
 		return errors.Is(err, node.ErrRestart), f
 	}
 	s.listening(listening{opened.http.Addr().String(), opened.respAddr(), s.config.Peer, absolute(s.config.Dir)})
-	running := opened.serve(s.apis(n, config.RESP))
+	users := auth.New(n, s.security.auth)
+	running := opened.serve(s.apis(n, users, config.RESP))
 	backups, stopBackups := context.WithCancel(ctx)
 	var background sync.WaitGroup
 	background.Go(func() { s.backups.run(backups, n) })
 
-	select {
-	case <-ctx.Done():
-		s.config.Log.Info("stopping")
-	case <-n.Done():
-	case <-running.stopped():
+	for serving := true; serving; {
+		select {
+		case <-hangup:
+			log.rotate()
+			s.security.reloadPassword(users)
+		case <-ctx.Done():
+			s.config.Log.Info("stopping")
+			serving = false
+		case <-n.Done():
+			serving = false
+		case <-running.stopped():
+			serving = false
+		}
 	}
 	stopBackups()
 	err = s.shutdown(ctx, running, n)
@@ -198,7 +221,7 @@ func (s *server) failure(inside, around error) error {
 		s.config.Log.Error("the node stopped", slog.Any("error", around))
 	}
 	f := failed("the node stopped: %v", cmp.Or(inside, around))
-	f.exit, f.logged = exitOfNode(inside), true
+	f.exit, f.logged = exitOfNode(inside), s.logs.file == ""
 	return f
 }
 

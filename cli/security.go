@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"net"
+	"os"
 	"slices"
 	"strings"
 
@@ -81,6 +82,22 @@ func (s *server) secure() (err error) {
 		log.Warn("the cluster is not private until all nodes run without --tls-also-plain")
 	}
 	return s.keepPrivate()
+}
+
+// reloadPassword reads the file with the password again, unless it is a pipe. Package pki does so by
+// itself for the secret and the certificates.
+func (f *securityFlags) reloadPassword(users *auth.Users) {
+	if info, err := os.Stat(f.passwordFile); f.passwordFile == "" || err == nil && !info.Mode().IsRegular() {
+		return
+	}
+	password, err := readPassword("resp-password-file", f.passwordFile)
+	if err != nil {
+		f.auth.Log.Error("the changed file cannot be used; its old contents stay in use", "file", f.passwordFile, "error", err)
+		return
+	}
+	f.auth.Password = password
+	users.ReplacePassword(password)
+	f.auth.Log.Info("reloaded", "file", f.passwordFile)
 }
 
 // certificateNames returns the host names and IP addresses at which clients may reach this node.

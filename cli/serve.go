@@ -19,7 +19,6 @@ func claimWait(election time.Duration) time.Duration { return 2*election + claim
 
 func (p *program) serveCommand() *cobra.Command {
 	s := server{program: p}
-	var logs logFlags
 	var backup string
 	var until moment
 	cmd := &cobra.Command{
@@ -39,7 +38,8 @@ a cluster of one if no cluster knows its address.
 With --restore, a new cluster begins with the state in a backup. Once there is a cluster,
 the flag has no effect, so it can stay.
 
-The node logs to standard error. Exit code 9 means that a restart does not help: the
+The node logs to standard error, or to --log-file. SIGHUP opens that file again and
+reads --resp-password-file again. Exit code 9 means that a restart does not help: the
 node was removed from its cluster, or its data directory is damaged, outdated, a copy,
 or of another service or cluster. The last line says what to do.`,
 		Example: "  " + p.name + " serve --data-dir /var/lib/" + p.dirName() + " --http 10.0.0.1:7300 --resp 10.0.0.1:7301 \\\n" +
@@ -48,7 +48,6 @@ or of another service or cluster. The last line says what to do.`,
 		GroupID: groupServer,
 		Args:    noWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s.config.Log = logs.logger(p.log)
 			if s.config.ReplaceAfter == 0 {
 				s.config.ReplaceAfter = -1
 			}
@@ -80,6 +79,6 @@ or of another service or cluster. The last line says what to do.`,
 	flags.DurationVar(&s.config.ElectionTimeout, "election-timeout", time.Second, "time without a leader before an election")
 	flags.DurationVar(&s.config.CallTimeout, "call-timeout", time.Second, "time limit for running one operation")
 	s.backups.addTo(cmd)
-	logs.addTo(cmd, "info")
+	s.logs.addTo(cmd, "info")
 	return cmd
 }
