@@ -203,6 +203,7 @@ the node at 127.0.0.1:3 is not member n3 of this cluster
 		{`{"voter":true,"reached":true},{"voter":true,"reached":true},{"voter":true,"reached":true}`, "n1", "3 of 3 voters answer, n1 leads, 1 more may fail"},
 		{`{"voter":true,"reached":true},{"voter":true,"reached":true},{"voter":true}`, "n1", "2 of 3 voters answer, n1 leads, none may fail"},
 		{`{"voter":true,"reached":true},{"voter":true,"reached":true},{"voter":true}`, "", "2 of 3 voters answer, there is no leader"},
+		{`{"id":"n1","voter":true},{"voter":true,"reached":true},{"id":"n3","voter":true,"reached":true,"role":"leader","term":2}`, "n1", "2 of 3 voters answer, n3 leads, none may fail"},
 		{`{"voter":true,"reached":true},{"voter":true},{"voter":true}`, "n1", "1 of 3 voters answer: there is no majority"},
 	} {
 		node := mustServe(t, &fake{reply: done}, withStatus(`{"leader":"`+c.leader+`","members":[`+c.members+`]}`))

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -107,6 +108,11 @@ func summarize(s node.Status) string {
 			leader = "" // lost, and the others have not noticed yet
 		case m.Name != "":
 			leader = m.Name
+		}
+	}
+	for _, m := range s.Members {
+		if m.Reached && m.Role == node.Leader && m.Term > s.Term {
+			leader = cmp.Or(m.Name, m.ID) // the node that was asked has not heard of it
 		}
 	}
 	voters, reached := countVoters(s)
