@@ -21,10 +21,11 @@ import (
 // the others: it stops alone.
 
 const (
-	// spaceInterval is how often the free space is looked at. While much is written, and while the
-	// disk is full, that is more often, but not more than every spaceIntervalMin.
-	spaceInterval    = time.Second
-	spaceIntervalMin = 10 * time.Millisecond
+	// spaceInterval is how often the free space is looked at, and spaceIntervalFull while a disk is
+	// full. While much is written that is more often, but not more than every spaceIntervalMin.
+	spaceInterval     = time.Second
+	spaceIntervalFull = 200 * time.Millisecond
+	spaceIntervalMin  = 10 * time.Millisecond
 	// spacePatience is how long the leader waits for the headroom of another voter. One that does
 	// not answer is left out.
 	spacePatience = 250 * time.Millisecond
@@ -90,12 +91,16 @@ func (s *space) run(ctx context.Context) {
 		if !sleep(ctx, spaceIntervalMin) {
 			return
 		}
+		interval := spaceInterval
+		if s.full {
+			interval = spaceIntervalFull
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.woken:
 		case <-changed:
-		case <-time.After(spaceInterval):
+		case <-time.After(interval):
 		}
 	}
 }

@@ -3,6 +3,7 @@ package statemachine
 import (
 	"context"
 	"math"
+	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/storage"
@@ -43,14 +44,26 @@ func (m *Machine) currentHeadroom() *Headroom {
 	return &unlimited
 }
 
-// errNoHeadroom returns the error of a call for which there is no headroom, or nil.
-func (r *runner) errNoHeadroom() error {
+// roomDelay is how long it may take until the headroom shows that space is being reclaimed after a deletion,
+// and that it is free afterwards: members merge later than the leader, and Pebble removes files later.
+const roomDelay = 2 * time.Second
+
+// errNoHeadroom returns the error of a call for which there is no headroom, or nil. The call has
+// changed the state or not.
+func (r *runner) errNoHeadroom(changed bool) error {
 	written := r.machine.Written() - r.headroom.Since + int64(r.batch.Bytes())
-	if r.headroom.Total > written || r.batch.Shrinks() {
+	if r.headroom.Total > written {
+		return nil
+	}
+	shrinks, now := r.batch.Shrinks(), r.meta.Clock.Time
+	if shrinks && changed || r.headroom.Reclaiming {
+		r.machine.roomExpected.Store(int64(now.Add(roomDelay)))
+	}
+	if shrinks {
 		return nil
 	}
 	r.refused = true
-	if r.headroom.Reclaiming || r.headroom.Total > 0 {
+	if int64(now) < r.machine.roomExpected.Load() || r.headroom.Total > 0 {
 		// Nodes retry the call, so a caller that has deleted enough does not notice.
 		return quorate.Errorf(quorate.CodeUnavailable, "the disk of %s is nearly full, and space is being reclaimed on it", r.headroom.Member)
 	}

@@ -3,6 +3,7 @@ package statemachine_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/statemachine"
@@ -42,6 +43,25 @@ func TestMachine_Execute_WithoutHeadroom(t *testing.T) {
 		}
 	}
 	r.mustAgree(t)
+}
+
+// The headroom shows a deletion only later. A write right after it is to be retried, and not refused for good.
+func TestMachine_Execute_WithoutHeadroom_RightAfterADeletion(t *testing.T) {
+	r := newPair(t, kv.Service, statemachine.DefaultLimits)
+	must(t, r.apply(t, callOf("PUT", "a", strings.Repeat("x", 1000)))[0].Err)
+	r.machine.SetHeadroom(statemachine.Headroom{Headroom: storage.Headroom{Total: 0, Replies: 1, Sessions: 1}})
+	write := func(after string, want quorate.Code) {
+		t.Helper()
+		if err := r.apply(t, callOf("INC", "n"))[0].Err; quorate.CodeOf(err) != want {
+			t.Errorf("after %s a write is answered with %v, want code %q", after, err, want)
+		}
+	}
+	must(t, r.apply(t, callOf("DELETE", "missing"))[0].Err)
+	write("a deletion of nothing", quorate.CodeOverloaded)
+	must(t, r.apply(t, callOf("FLUSH"))[0].Err)
+	write("a deletion", quorate.CodeUnavailable)
+	r.pass(time.Minute)
+	write("a deletion that has not made room", quorate.CodeOverloaded)
 }
 
 // A call that was refused for lack of space is not remembered, so it can be sent again.

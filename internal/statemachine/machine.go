@@ -69,6 +69,8 @@ type Machine struct {
 	turns share.Turns
 	// headroom is how much the state may grow; nil while that is not known.
 	headroom atomic.Pointer[Headroom]
+	// roomExpected is the log time until which a full disk may get room from what was deleted.
+	roomExpected atomic.Int64
 	// expiryChanged is notified when the next expiry is earlier than was known.
 	expiryChanged notifier
 }
