@@ -297,6 +297,7 @@ func TestClient_OneCaller_UsesOneConnection(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		synctest.Wait() // until the nodes have seen the others close
 		var conns, greeted int64
 		for _, d := range w.nodes {
 			conns, greeted = conns+d.open.Load(), greeted+d.accepted.Load()

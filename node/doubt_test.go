@@ -64,10 +64,12 @@ func TestNode_Removed_BelievesNoSingleMember(t *testing.T) {
 		if err := c.nodes[0].Err(); err != nil {
 			l.Fatalf("the node stopped because a single member says that it was removed: %v", err)
 		}
-		if err := l.say(ids[2], removed); err != nil {
-			l.Fatal(err)
+		_ = l.say(ids[2], removed) // the node may stop before it answers
+		select {
+		case <-c.nodes[0].Done():
+		case <-time.After(time.Minute):
+			l.Fatal("the node runs on although two members say that it was removed")
 		}
-		<-c.nodes[0].Done()
 		if err := c.nodes[0].Err(); !errors.Is(err, node.ErrRemoved) {
 			l.Errorf("the node stopped with %v", err)
 		}
