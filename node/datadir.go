@@ -1,9 +1,11 @@
 package node
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"os"
 	"strings"
@@ -67,6 +69,14 @@ type identity struct {
 	InitialMembers []initialMember `json:"initial_members,omitempty"`
 	// Starts is the starts of the node with this directory, including the current one.
 	Starts starts `json:"starts"`
+	// Checksum is the CRC-32 of the file before this value, in hex.
+	Checksum string `json:"checksum"`
+}
+
+// checksumOf returns the right checksum for a node.json that ends with this one.
+func checksumOf(data []byte, written string) string {
+	before := data[:max(0, bytes.LastIndex(data, []byte(`"`+written+`"`)))]
+	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(before))
 }
 
 // initialMember is one of the initial members of a cluster.
@@ -114,14 +124,6 @@ func openDirectory(c Config, service string) (*directory, error) {
 	}
 	d.saved.Store(&id)
 	return d, nil
-}
-
-// explainFull says what to do if err is that of a full disk.
-func (c Config) explainFull(err error) error {
-	if !vfs.IsNoSpaceError(err) {
-		return err
-	}
-	return fmt.Errorf("the disk with the data directory %s is full: free some space on it, and start the node again with the same command: %w", c.Dir, err)
 }
 
 // identity returns the identity of the node as it was saved last. It must not be changed.
@@ -175,10 +177,10 @@ func (d *directory) check(id identity, service string) error {
 		}
 	}
 	if names, err := d.fs.List(d.join(replica.LogDir)); err != nil || len(names) == 0 {
-		return fmt.Errorf("its log is missing, and with it the votes and entries of node %s; restore the newest copy of the whole data directory", id.Node)
+		return damageError{fmt.Errorf("its log is missing, and with it the votes and entries of node %s", id.Node)}
 	}
 	if !d.has("state-") {
-		return fmt.Errorf("its state is missing; restore the newest copy of the whole data directory of node %s", id.Node)
+		return damageError{errors.New("its state is missing")}
 	}
 	return nil
 }
@@ -200,7 +202,7 @@ func (d *directory) prepare(c Config, service string) (identity, error) {
 	if !d.has(incompleteFile) {
 		for _, name := range []string{replica.LogDir, "state-", "snapshot"} {
 			if d.has(name) {
-				return identity{}, permanentError{fmt.Errorf("there is %s but no %s: a part of the data directory is missing; restore the newest copy of the whole data directory", name, identityFile)}
+				return identity{}, damageError{fmt.Errorf("there is %s but no %s: a part of the data directory is missing", name, identityFile)}
 			}
 		}
 	}
@@ -256,10 +258,13 @@ func (d *directory) load() (identity, error) {
 	}
 	var id identity
 	if err := json.Unmarshal(data, &id); err != nil {
-		return identity{}, permanentError{fmt.Errorf("it is damaged: %w", err)}
+		return identity{}, damageError{fmt.Errorf("it is damaged: %w", err)}
 	}
 	if id.Version < 1 || id.Node == "" || id.Peer == "" && id.Starts.Count > 0 {
-		return identity{}, permanentError{errors.New("it is damaged: it has no node id")}
+		return identity{}, damageError{errors.New("it is damaged: it has no node id")}
+	}
+	if id.Version <= layoutVersion && id.Checksum != checksumOf(data, id.Checksum) {
+		return identity{}, damageError{errors.New("it is damaged: its checksum does not match")}
 	}
 	return id, nil
 }
@@ -275,7 +280,12 @@ func (d *directory) update(change func(*identity)) error {
 		}
 	}
 	change(&id)
+	id.Checksum = ""
 	data, err := json.MarshalIndent(id, "", "  ")
+	if err == nil {
+		id.Checksum = checksumOf(data, "")
+		data, err = json.MarshalIndent(id, "", "  ")
+	}
 	if err != nil {
 		return err
 	}

@@ -128,6 +128,35 @@ func TestDataDir_MissingFiles_AreReported(t *testing.T) {
 	}
 }
 
+// Whatever file is damaged, the error says that a restart does not help, and what does.
+func TestDataDir_Damaged_SaysWhatToDo(t *testing.T) {
+	for _, name := range []string{"node.json", "wal/vote", "wal/0000000000000001.wal", "state-1/OPTIONS-000003"} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				c := used(t)
+				writeFile(t, c.disks[0], "data/"+name, "something else")
+				_, err := node.Start(kv.Service, c.config(0))
+				if !errors.Is(err, node.ErrPermanent) || !strings.Contains(err.Error(), "move data away and start the node again") {
+					t.Errorf("Start returned %v", err)
+				}
+			})
+		})
+	}
+}
+
+func TestDataDir_FlippedBitInIdentity_IsRefused(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := used(t)
+		text := readFile(t, c.disks[0], "data/node.json")
+		for i := range len(text) {
+			writeFile(t, c.disks[0], "data/node.json", text[:i]+string(text[i]^1)+text[i+1:])
+			if _, err := node.Start(kv.Service, c.config(0)); !errors.Is(err, node.ErrPermanent) {
+				t.Fatalf("with byte %d flipped, Start returned %v", i, err)
+			}
+		}
+	})
+}
+
 func TestDataDir_NewerVersion_IsRefused(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := used(t)
@@ -184,7 +213,7 @@ func TestDataDir_Copy_IsRefused(t *testing.T) {
 		text := readFile(t, c.disks[0], "data/node.json")
 		c.start(1)
 		c.stop(1)
-		writeFile(t, c.disks[1], "data/node.json", strings.Replace(text, addr(0), addr(1), 1))
+		writeFile(t, c.disks[1], "data/node.json", text)
 		c.start(1)
 		// Neither node can know which of them is the copy. The first one to ask stops; the other
 		// may have asked too, or no longer get an answer.

@@ -98,7 +98,7 @@ func Start(service *quorate.Service, config Config) (*Node, error) {
 	}
 	dir, err := openDirectory(config, service.Name())
 	if err != nil {
-		return nil, config.explainFull(err)
+		return nil, config.explain(err)
 	}
 	if dir.identity().Cluster == "" {
 		if err := config.mayBootstrap(); err != nil {
@@ -118,7 +118,7 @@ func Start(service *quorate.Service, config Config) (*Node, error) {
 	if err := n.open(); err != nil {
 		n.cancel()
 		n.closing.Store(true) // so that fail does not close it again
-		return nil, errors.Join(config.explainFull(err), n.replica.Close(), dir.close())
+		return nil, errors.Join(config.explain(err), n.replica.Close(), dir.close())
 	}
 	n.background.Go(n.run)
 	n.background.Go(func() { n.records.run(n.ctx) })
@@ -342,10 +342,7 @@ func (n *Node) Err() error {
 
 // fail stops the node after an error. It returns at once.
 func (n *Node) fail(err error) {
-	if errors.Is(err, ErrDiverged) {
-		err = permanentError{err}
-	}
-	err = n.config.explainFull(err)
+	err = n.config.explain(err)
 	if !n.setErr(err) {
 		return
 	}

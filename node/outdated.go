@@ -191,8 +191,7 @@ func (m *memberRecords) of(id transport.NodeID) *memberRecord {
 
 // Refused implements transport.RollbackDetector: it stops the node.
 func (m *memberRecords) Refused(by *transport.RefusedError) {
-	m.fail(fmt.Errorf("%w: the member at %s refuses this node, because %s; restore the newest data directory of this node, "+
-		"or leave it stopped: the others continue without it while they are a majority", ErrOutdated, by.Addr, by.Message))
+	m.fail(fmt.Errorf("%w: the member at %s refuses this node, because %s", ErrOutdated, by.Addr, by.Message))
 }
 
 // setStoredIndex notes that a member has the committed log up to an index on its disk.

@@ -60,7 +60,7 @@ func inNewDirectory(service *quorate.Service, config Config, fn func(Config, *di
 	config.platform = config.platform.WithDefaults()
 	dir, err := openDirectory(config, service.Name())
 	if err != nil {
-		return config.explainFull(err)
+		return config.explain(err)
 	}
 	if id := dir.identity(); id.Starts.Count > 0 || id.Cluster != "" {
 		return errors.Join(fmt.Errorf("the data directory %s belongs to node %s: name an empty one", config.Dir, id.Node), dir.close())
@@ -73,7 +73,7 @@ func inNewDirectory(service *quorate.Service, config Config, fn func(Config, *di
 		err = fn(config, dir, r)
 	}
 	cancel()
-	return config.explainFull(errors.Join(err, r.Close(), dir.close()))
+	return config.explain(errors.Join(err, r.Close(), dir.close()))
 }
 
 // restore makes this node, which is in no cluster, the only member of a new one with the state in a

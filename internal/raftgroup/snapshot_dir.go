@@ -55,7 +55,11 @@ func (d snapshotDir) readMeta() (*snapshotMeta, error) {
 	if err = errors.Join(err, file.Close()); err != nil {
 		return nil, err
 	}
-	return decodeMeta(data, d.Group)
+	m, err := decodeMeta(data, d.Group)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", storage.ErrDamaged, err)
+	}
+	return m, nil
 }
 
 // writeMeta replaces the metadata atomically: it writes and syncs a new file, renames it over the

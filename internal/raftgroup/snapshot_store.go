@@ -47,7 +47,7 @@ func OpenSnapshots(o SnapshotOptions) (*SnapshotStore, error) {
 	s := &SnapshotStore{dir: snapshotDir{o}, disk: make(chanMutex, 1), readers: make(map[*snapshotReader]struct{})}
 	var err error
 	if s.newest, err = s.dir.readMeta(); err != nil {
-		return nil, fmt.Errorf("read %s: %w; put back the newest copy of the whole data directory", s.dir.path(metaFile), err)
+		return nil, fmt.Errorf("read %s: %w", s.dir.path(metaFile), err)
 	}
 	if err := s.dir.removeOldStates(s.newest.generation); err != nil {
 		return nil, err
@@ -56,8 +56,8 @@ func OpenSnapshots(o SnapshotOptions) (*SnapshotStore, error) {
 		return nil, err
 	}
 	if index := s.store.Meta().Index; index < s.newest.flushed {
-		return nil, errors.Join(fmt.Errorf("the state in %s reflects the log up to entry %d, but its snapshot was taken at %d: files are missing; put back the newest copy of the whole data directory",
-			o.Dir, index, s.newest.flushed), s.store.Close())
+		return nil, errors.Join(fmt.Errorf("%w: it reflects the log up to entry %d, but its snapshot was taken at %d: files are missing",
+			storage.ErrDamaged, index, s.newest.flushed), s.store.Close())
 	}
 	return s, nil
 }

@@ -3,10 +3,12 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"runtime"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -176,4 +178,16 @@ func (d guardedDir) Sync() error {
 		runtime.Goexit()
 	}
 	return nil
+}
+
+// ErrDamaged is wrapped by the error of a state whose files are missing or not what was written.
+var ErrDamaged = errors.New("the state is damaged")
+
+// openError returns the error of Open. Pebble marks only a part of the damage that it finds, so it is
+// damage unless the system has refused something.
+func openError(dir string, err error) error {
+	if _, refused := errors.AsType[syscall.Errno](err); refused && !errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrDamaged) {
+		return fmt.Errorf("open state %s: %w", dir, err)
+	}
+	return fmt.Errorf("open state %s: %w: %w", dir, ErrDamaged, err)
 }

@@ -218,14 +218,14 @@ func Open(o Options) (*Store, error) {
 		return db, err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("open state %s: %w", o.Dir, err)
+		return nil, openError(o.Dir, err)
 	}
 	m, err := loadMeta(s.db)
 	if err == nil && m == (Meta{}) {
 		err = s.checkEmpty()
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("open state %s: %w", o.Dir, err), s.Close())
+		return nil, errors.Join(openError(o.Dir, err), s.Close())
 	}
 	s.current.Store(&state{meta: m, memtables: []*flushable{newFlushable(s.seed)}, pebble: newPebbleSnapshot(s, 0)})
 	return s, nil
@@ -301,7 +301,7 @@ func pebbleOptions(o Options, s *Store) *pebble.Options {
 			BackgroundError: func(err error) { fail.set(fmt.Errorf("write state %s: %w", o.Dir, err)) },
 			// The reader that found the damage gets an error too.
 			DataCorruption: func(info pebble.DataCorruptionInfo) {
-				fail.set(fmt.Errorf("the state in %s is damaged: %v; remove this node and let it join again with an empty data directory", info.Path, info.Details))
+				fail.set(fmt.Errorf("%w: %s: %v", ErrDamaged, info.Path, info.Details))
 			},
 		},
 	}

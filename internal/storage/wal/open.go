@@ -126,9 +126,7 @@ func (d directory) trimSpares(found dirFiles, size int64) ([]string, error) {
 func (l *Log) openVotes(found dirFiles) (err error) {
 	if !found.vote {
 		if n := len(found.segments); n > 0 {
-			return fmt.Errorf("%w: there are %d segments, but no file %q: this node could vote twice in a term: "+
-				"restore the file, or remove this node and let it join again with an empty data directory",
-				ErrCorrupt, n, voteName)
+			return fmt.Errorf("%w: there are %d segments, but no file %q: this node could vote twice in a term", ErrCorrupt, n, voteName)
 		}
 		if err := l.dir.createVote(l.options.Group); err != nil {
 			return err
@@ -138,8 +136,7 @@ func (l *Log) openVotes(found dirFiles) (err error) {
 		return err
 	}
 	if l.votes.block.hasSegments && len(found.segments) == 0 {
-		return fmt.Errorf("%w: there is a vote file, but no segment: the log was removed; "+
-			"restore it, or remove this node and let it join again with an empty data directory", ErrCorrupt)
+		return fmt.Errorf("%w: there is a vote file, but no segment: the log was removed", ErrCorrupt)
 	}
 	l.vote = l.votes.block.vote
 	return nil

@@ -60,12 +60,9 @@ func readFull(f io.ReaderAt, b []byte, off int64) error {
 	return err
 }
 
-// damaged returns the error for bytes that are not what was written. It says where they are and
-// what an operator can do.
+// damaged returns the error for bytes that are not what was written. It says where they are.
 func damaged(path string, offset int64, what string) error {
-	return fmt.Errorf("%s at offset %d: %s: %w; cutting it here would lose acknowledged entries: "+
-		"restore the file, or remove this node and let it join again with an empty data directory",
-		path, offset, what, ErrCorrupt)
+	return fmt.Errorf("%s at offset %d: %s: %w; cutting it here would lose acknowledged entries", path, offset, what, ErrCorrupt)
 }
 
 // newSalt returns a salt that distinguishes the records of a segment from those of a previous use

@@ -215,8 +215,7 @@ func (f *voteFile) recover(group uint64) error {
 		return err
 	}
 	if firstErr != nil && secondErr != nil {
-		return fmt.Errorf("%s: both copies: %w; without them this node could vote twice in a term: "+
-			"restore the file, or remove this node and let it join again with an empty data directory", f.path, firstErr)
+		return fmt.Errorf("%s: both copies: %w; without them this node could vote twice in a term", f.path, firstErr)
 	}
 	newest, stale := first, int64(voteBlockBytes)
 	if firstErr != nil || (secondErr == nil && second.sequence > first.sequence) {

@@ -43,7 +43,7 @@ func mustBeCorrupt(t *testing.T, fs vfs.FS, words ...string) {
 	if !errors.Is(err, wal.ErrCorrupt) {
 		t.Fatalf("Open = %v, want ErrCorrupt", err)
 	}
-	for _, word := range append(words, "join again") {
+	for _, word := range words {
 		if !strings.Contains(err.Error(), word) {
 			t.Errorf("%q does not contain %q", err, word)
 		}
