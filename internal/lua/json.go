@@ -14,8 +14,8 @@ import (
 // jsonDepthMax bounds the nesting of JSON, as in Redis.
 const jsonDepthMax = 1000
 
-// jsonNull is cjson.null: tables cannot hold nil.
-var jsonNull = &lua.LUserData{Value: nil}
+// jsonNull is cjson.null: tables cannot hold nil. All runs share it, and none can change it.
+var jsonNull = &lua.LUserData{Metatable: lua.LNil}
 
 // jsonLibrary returns the members of the table cjson, with the results and errors of lua-cjson in Redis. The
 // members of objects are in the order in which the script added them, in Redis in any.

@@ -69,6 +69,7 @@ var globals = sync.OnceValue(func() *lua.LTable {
 	maps.Copy(base, functions(l, map[string]lua.LGFunction{
 		"error": raiseError, "pcall": pcall, "tostring": tostring, "tonumber": tonumber, "loadstring": loadstring, concatName: concat, indexName: index, numberName: asNumber, "rawset": withIndex(base["rawset"]),
 		"collectgarbage": func(l *lua.LState) int { l.Push(lua.LNumber(0)); return 1 },
+		"setmetatable":   withTable(base["setmetatable"]),
 	}))
 	base.takeNumbers(2, 2, "error tonumber")
 	base.takeNumbers(2, 3, "unpack")
@@ -296,6 +297,17 @@ func withIndex(function lua.LValue) lua.LGFunction {
 			checkIndex(l, l.Get(2))
 		}
 		return function.(*lua.LFunction).GFunction(l)
+	}
+}
+
+// withTable returns a setmetatable that takes only tables, as in Lua. That of the interpreter also takes
+// cjson.null, which all runs share: its metamethods would run in the scripts of other users, with their rights.
+func withTable(setmetatable lua.LValue) lua.LGFunction {
+	return func(l *lua.LState) int {
+		if l.Get(1).Type() != lua.LTTable {
+			typeError(l, 1, "table")
+		}
+		return setmetatable.(*lua.LFunction).GFunction(l)
 	}
 }
 

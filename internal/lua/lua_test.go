@@ -147,15 +147,16 @@ func TestRun_OrderOfMembers(t *testing.T) {
 	}
 }
 
-// A script changes nothing for the next one.
+// A script changes nothing for the next one, which may run with the rights of another user.
 func TestRun_IsAlone(t *testing.T) {
 	for _, text := range []string{
 		"rawset(_G, 'x', 1)", "rawset(string, 'rep', nil)", "redis.call = nil", "string.sub = 5", "rawset(redis, 'call', 1)",
 		"math.floor = nil", "table.insert(string, 1)", "KEYS[1] = 'x'", "setmetatable(string, {})", "getmetatable('').__index = nil",
+		"loadstring('rawset(_G, [[x]], 1)')()", "setmetatable(cjson.null, {__index = function() return redis.call('flushall') end})",
 	} {
 		_, _ = run(t, text)
-		v, err := run(t, "return {redis.call('a').ok, ('ab'):sub(1, 1), ('a'):rep(2), #KEYS, math.floor(1.5), rawget(_G, 'x') == nil, #string}")
-		if err != nil || v.String() != `["OK","a","aa",0,1,1,0]` {
+		v, err := run(t, "return {redis.call('a').ok, ('ab'):sub(1, 1), ('a'):rep(2), #KEYS, math.floor(1.5), rawget(_G, 'x') == nil, #string, getmetatable(cjson.null) == nil}")
+		if err != nil || v.String() != `["OK","a","aa",0,1,1,0,1]` {
 			t.Errorf("after %s: %s, %v", text, v, err)
 		}
 	}
