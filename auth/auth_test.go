@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"math/rand/v2"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -93,6 +94,24 @@ func TestLogin_WithSecret(t *testing.T) {
 	})
 }
 
+// A client that closes its half of a connection ends the context of its requests, and still gets the responses.
+func TestLogin_GuessesOfAClosedConnection(t *testing.T) {
+	onFollower(t, func(s *server, _ *quoratetest.Cluster) {
+		s.newUser("ann", "")
+		closed, cancel := context.WithCancel(s.Context())
+		cancel()
+		began := time.Now()
+		for range 10 {
+			r := httptest.NewRequestWithContext(closed, "GET", "/v1/status", nil)
+			r.SetBasicAuth("ann", "guess")
+			s.http.ServeHTTP(httptest.NewRecorder(), r)
+		}
+		if took := time.Since(began); took < time.Second || !strings.Contains(s.log.String(), `"login failed" user=ann`) {
+			t.Errorf("ten guesses took %v, and the log is: %s", took, s.log.String())
+		}
+	})
+}
+
 // TestLogin_OnOutdatedNode logs in with a removed password at a node that has not heard of it.
 func TestLogin_OnOutdatedNode(t *testing.T) {
 	onFollower(t, func(s *server, c *quoratetest.Cluster) {
@@ -107,6 +126,9 @@ func TestLogin_OnOutdatedNode(t *testing.T) {
 		s.must(err)
 		_, err = s.users.Login(s.Context(), "client", "bob", "unknown here")
 		s.wantCode(err, quorate.CodeUnavailable)
+		if !strings.Contains(s.log.String(), "login failed") {
+			t.Error("a login that failed without a leader is not logged")
+		}
 		c.Heal()
 		ctx, cancel := context.WithTimeout(session.Context(s.Context()), time.Minute)
 		defer cancel()

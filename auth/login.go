@@ -74,10 +74,9 @@ func (u *Users) Login(ctx context.Context, address, name, password string) (Sess
 		u.delayFailure(ctx)
 		refreshing, cancel := context.WithTimeout(ctx, refreshTimeout)
 		defer cancel()
-		if err := u.Refresh(refreshing); err != nil {
-			return Session{}, quorate.Errorf(quorate.CodeUnavailable, "this node does not know the user or password, and cannot ask a leader")
-		}
-		if newer := u.list(); newer != users {
+		if u.Refresh(refreshing) != nil {
+			err = quorate.Errorf(quorate.CodeUnavailable, "this node does not know the user or password, and cannot ask a leader")
+		} else if newer := u.list(); newer != users {
 			login, err = u.find(ctx, newer, address, name, password)
 		}
 	}

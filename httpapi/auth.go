@@ -47,7 +47,8 @@ func (s *Server) login(r *http.Request) (context.Context, error) {
 	if !ok {
 		return nil, errNoLogin
 	}
-	session, err := s.users.Login(ctx, address, name, password)
+	// A client can end ctx by closing its half of the connection, and would skip the delay after each guess.
+	session, err := s.users.Login(context.WithoutCancel(ctx), address, name, password)
 	return session.Context(ctx), err
 }
 
