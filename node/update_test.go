@@ -268,6 +268,23 @@ func TestUpdate_NeverReturns_BlocksOthersUpToTheTimeout(t *testing.T) {
 	})
 }
 
+// The state of a new cluster has no time stamp from which a follower could tell the time of day.
+func TestUpdate_FirstOnAFollower_KnowsTheTime(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startCluster(t, 3)
+		defer c.close()
+		err := c.nodes[c.follower()].Update(t.Context(), func(tx *quorate.Tx) error {
+			if time.Since(tx.Now()).Abs() > time.Minute {
+				t.Errorf("Now is %v at %v", tx.Now(), time.Now())
+			}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	})
+}
+
 // Each transaction reads the writes of those before it, through any node.
 func TestUpdate_ReadsWritesOfOtherNodes(t *testing.T) {
 	inBubble(t, func(t *testing.T) {

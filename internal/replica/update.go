@@ -156,6 +156,11 @@ func (u *update) runOnFollower(ctx context.Context) {
 		return
 	}
 	machine := u.replica.machine
+	if machine.Meta().Clock.Time == 0 {
+		// The time of day is known from the first time stamp on. The leader stamps this conflict, and the next run has it.
+		u.reply = u.commit(ctx, nil)
+		return
+	}
 	view := machine.View()
 	defer view.Release()
 	transaction, err := machine.RunTransaction(view, u.replica.clock.Reading().Time, u.actor, u.fn)
