@@ -116,14 +116,14 @@ func (e *exchange) handshake(ctx context.Context) (left bool) {
 	defer cancel()
 	members := e.members()
 	others := slices.DeleteFunc(slices.Clone(members), func(m raftgroup.Member) bool { return m.ID == e.dir.identity().Node })
-	answers := make([]bool, len(others))
+	errs := slices.Repeat([]error{errors.New("its address is not known")}, len(others))
 	var elsewhere atomic.Bool
 	var calls sync.WaitGroup
 	for i, m := range others {
 		if m.Addr != "" {
 			calls.Go(func() {
 				_, err := e.port.Call(asked, m.Member, transport.Control, replica.MethodPing, nil)
-				answers[i] = err == nil
+				errs[i] = err
 				if refused, ok := errors.AsType[*transport.RefusedError](err); ok && refused.Reason == transport.WrongCluster {
 					elsewhere.Store(true)
 				}
@@ -132,7 +132,7 @@ func (e *exchange) handshake(ctx context.Context) (left bool) {
 	}
 	calls.Wait()
 	if ctx.Err() == nil {
-		e.presence.note(others, answers, votes(members))
+		e.presence.note(others, errs, votes(members))
 	}
 	return elsewhere.Load()
 }

@@ -44,15 +44,15 @@ type silence struct {
 	reported bool
 }
 
-// note notes which of the other members have answered. All members have this many votes.
-func (p *presence) note(others []raftgroup.Member, answered []bool, votes int) {
+// note notes the result of a call to each of the other members. All members have this many votes.
+func (p *presence) note(others []raftgroup.Member, errs []error, votes int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	silent, lost := make(map[transport.NodeID]*silence), 0
 	for i, m := range others {
 		before := p.silent[m.ID]
 		switch {
-		case answered[i]:
+		case errs[i] == nil:
 			if before != nil && before.reported {
 				p.log.Info("a member answers again", "member", p.describe(m.ID), "silent", before.duration())
 			}
@@ -61,7 +61,7 @@ func (p *presence) note(others []raftgroup.Member, answered []bool, votes int) {
 			before = &silence{since: time.Now()}
 		case !before.reported && time.Since(before.since) >= p.lostAfter:
 			before.reported = true
-			p.log.Warn("a member does not answer", "member", p.describe(m.ID), "silent", before.duration())
+			p.log.Warn("a member does not answer", "member", p.describe(m.ID), "silent", before.duration(), "error", errs[i])
 		}
 		silent[m.ID] = before
 		if before.reported && m.Voter {

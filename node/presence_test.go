@@ -4,11 +4,16 @@ import (
 	"bytes"
 	"context"
 	"log/slog"
+	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/node"
+	"github.com/quorate/quorate/pki"
 )
 
 // Every node logs once that a member is lost, and once that it is back.
@@ -36,6 +41,39 @@ func TestPresence_LogsLostMembers(t *testing.T) {
 			if strings.Count(text, "a member does not answer") != want || strings.Count(text, "a member answers again") != want {
 				t.Errorf("node %d, while %d was lost, logs\n%s", i, lost, text)
 			}
+		}
+	})
+}
+
+// A member with another secret is not lost, and the log says so.
+func TestPresence_LogsWhy(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		var log testkit.Buffer
+		var secret *pki.Secret
+		replaceSecret := func() {
+			file := filepath.Join(t.TempDir(), "secret")
+			written := os.WriteFile(file, []byte(pki.NewSecret()), 0o600)
+			var err error
+			if secret, err = pki.OpenSecret(file, nil); err != nil {
+				t.Fatal(written, err)
+			}
+		}
+		c.change = func(_ int, config *node.Config) {
+			config.PeerTLS, config.Log = secret, slog.New(slog.NewTextHandler(&log, nil))
+		}
+		replaceSecret()
+		for i := range 3 {
+			c.start(i)
+		}
+		defer c.close()
+		c.ready()
+		c.stop(2)
+		replaceSecret()
+		c.start(2)
+		time.Sleep(10 * time.Second)
+		if !regexp.MustCompile(`a member does not answer.*its certificate is not from this secret`).MatchString(log.String()) {
+			t.Errorf("the nodes log\n%s", log.String())
 		}
 	})
 }
