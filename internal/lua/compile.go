@@ -137,6 +137,7 @@ const comparisonsMax = 16 << 20
 type bounder struct {
 	constants   map[string]bool
 	comparisons int
+	functions   int
 }
 
 // count counts a node that may become a constant.
@@ -178,6 +179,10 @@ func (b *bounder) bound(v reflect.Value, depth int) bool {
 			if v.Type() == exprType {
 				v.Set(reflect.ValueOf(concatCall(node)))
 			}
+		case *ast.TableExpr:
+			if v.Type() == exprType {
+				v.Set(reflect.ValueOf(longTable(node)))
+			}
 		case *ast.AssignStmt:
 			for _, target := range node.Lhs {
 				if element, ok := target.(*ast.AttrGetExpr); ok {
@@ -198,7 +203,7 @@ func (b *bounder) bound(v reflect.Value, depth int) bool {
 			}
 		}
 		if v.Kind() == reflect.Pointer {
-			b.count(v.Interface())
+			return b.boundNode(v, depth)
 		}
 		return b.bound(v.Elem(), depth+1)
 	case reflect.Struct:
@@ -209,6 +214,20 @@ func (b *bounder) bound(v reflect.Value, depth int) bool {
 		}
 	}
 	return true
+}
+
+// boundNode is bound for a pointer to a node. It is called once for each node.
+func (b *bounder) boundNode(v reflect.Value, depth int) bool {
+	node := v.Interface()
+	workAround(node)
+	b.count(node)
+	if _, ok := node.(*ast.FunctionExpr); ok {
+		b.functions++
+	}
+	before := b.functions
+	ok := b.bound(v.Elem(), depth+1)
+	beginLoop(node, b.functions > before)
+	return ok
 }
 
 // concatCall returns the call that replaces a..b..c.
@@ -229,14 +248,24 @@ func checkedIndex(key ast.Expr) ast.Expr {
 	return callOf(indexName, key, []ast.Expr{key})
 }
 
-// callOf returns the call of a global function in the place of a node.
+// callOf is callWith for arguments that have one value each.
 func callOf(function string, at ast.PositionHolder, args []ast.Expr) ast.Expr {
-	switch last := args[len(args)-1].(type) { // only its first result counts
+	keepFirstValue(args[len(args)-1])
+	return callWith(function, at, args)
+}
+
+// keepFirstValue puts an expression in parentheses.
+func keepFirstValue(e ast.Expr) {
+	switch e := e.(type) {
 	case *ast.FuncCallExpr:
-		last.AdjustRet = true
+		e.AdjustRet = true
 	case *ast.Comma3Expr:
-		last.AdjustRet = true
+		e.AdjustRet = true
 	}
+}
+
+// callWith returns the call of a global function in the place of a node.
+func callWith(function string, at ast.PositionHolder, args []ast.Expr) *ast.FuncCallExpr {
 	name := &ast.IdentExpr{Value: function}
 	call := &ast.FuncCallExpr{Func: name, Args: args}
 	for _, node := range []ast.PositionHolder{name, call} {

@@ -65,20 +65,22 @@ var globals = sync.OnceValue(func() *lua.LTable {
 		t.Metatable = lib.metatable(nil)
 		return t
 	}
-	base := standard(lua.BaseLibName, lua.OpenBase, "assert getmetatable ipairs next pairs rawequal rawget rawset select setmetatable type unpack xpcall _VERSION")
+	base := standard(lua.BaseLibName, lua.OpenBase, "assert getmetatable ipairs next pairs rawequal rawget rawset select setmetatable type unpack _VERSION")
 	maps.Copy(base, functions(l, map[string]lua.LGFunction{
 		"error": raiseError, "pcall": pcall, "tostring": tostring, "tonumber": tonumber, "loadstring": loadstring, concatName: concat, indexName: index, numberName: asNumber, "rawset": withIndex(base["rawset"]),
+		"xpcall": xpcall, identityName: identity, setListName: setList,
 		"collectgarbage": func(l *lua.LState) int { l.Push(lua.LNumber(0)); return 1 },
 		"setmetatable":   withTable(base["setmetatable"]),
 	}))
 	base.takeNumbers(2, 2, "error tonumber")
 	base.takeNumbers(2, 3, "unpack")
-	tables := standard(lua.TabLibName, lua.OpenTable, "getn insert maxn remove sort")
-	maps.Copy(tables, functions(l, map[string]lua.LGFunction{"concat": tableConcat, "insert": withIndex(tables["insert"]), "sort": withSteps(tables["sort"])}))
+	tables := standard(lua.TabLibName, lua.OpenTable, "getn insert")
+	maps.Copy(tables, functions(l, map[string]lua.LGFunction{"concat": tableConcat, "insert": withIndex(tables["insert"]), "maxn": tableMaxN, "remove": tableRemove, "sort": tableSort}))
 	tables.takeNumbers(2, 2, "remove")
 	tables.takeNumbers(3, 4, "concat")
-	math := standard(lua.MathLibName, lua.OpenMath, "abs acos asin atan atan2 ceil cos cosh deg exp floor fmod frexp huge ldexp log log10 max min mod modf pi pow rad sin sinh sqrt tan tanh")
+	math := standard(lua.MathLibName, lua.OpenMath, "abs acos asin atan atan2 ceil cos cosh deg exp floor fmod frexp ldexp log log10 max min modf pi pow rad sin sinh sqrt tan tanh")
 	maps.Copy(math, functions(l, map[string]lua.LGFunction{"random": random, "randomseed": randomSeed}))
+	math["huge"], math["mod"] = infinity, math["fmod"]
 	math.takeNumbers(1, 1, "abs acos asin atan ceil cos cosh deg exp floor frexp log log10 modf rad sin sinh sqrt tan tanh")
 	math.takeNumbers(1, 2, "atan2 fmod ldexp mod pow random randomseed")
 	math.takeNumbers(1, indexMax, "max min")
@@ -130,6 +132,7 @@ func redisLibrary(l *lua.LState) library {
 	} {
 		lib[name] = n
 	}
+	lib["REDIS_VERSION"], lib["REDIS_VERSION_NUM"] = lua.LString("7.0.15"), lua.LNumber(0x07000f)
 	return lib
 }
 
@@ -204,28 +207,12 @@ func raiseValue(l *lua.LState, v lua.LValue) {
 func raiseError(l *lua.LState) int {
 	v := l.Get(1)
 	if level := l.OptInt(2, 1); isText(v) && level > 0 {
-		v = lua.LString(l.Where(level) + " " + toString(v))
+		v = lua.LString(strings.TrimPrefix(l.Where(level)+" ", " ") + toString(v))
 		runOf(l).allocated += len(toString(v))
 	}
 	raiseValue(l, v)
 	return 0
 }
-
-// pcall is pcall(function, …). As in Redis, it returns the text of an error of redis.call.
-func pcall(l *lua.LState) int {
-	n := standardPCall().GFunction(l)
-	if n == 2 && l.Get(-2) == lua.LFalse {
-		if t, ok := l.Get(-1).(*lua.LTable); ok && isText(t.RawGetString("err")) {
-			l.Pop(1)
-			l.Push(t.RawGetString("err"))
-		}
-	}
-	return n
-}
-
-var standardPCall = sync.OnceValue(func() *lua.LFunction {
-	return standard(lua.BaseLibName, lua.OpenBase, "pcall")["pcall"].(*lua.LFunction)
-})
 
 func callResult(l *lua.LState) lua.LValue {
 	args := make([][]byte, l.GetTop())
@@ -308,26 +295,6 @@ func withTable(setmetatable lua.LValue) lua.LGFunction {
 			typeError(l, 1, "table")
 		}
 		return setmetatable.(*lua.LFunction).GFunction(l)
-	}
-}
-
-// withSteps returns table.sort, for which each comparison is a step. A function in Lua makes its own.
-func withSteps(sort lua.LValue) lua.LGFunction {
-	return func(l *lua.LState) int {
-		l.CheckTable(1)
-		if less := l.OptFunction(2, nil); less == nil || less.IsG {
-			l.SetTop(1)
-			l.Push(l.NewFunction(func(l *lua.LState) int {
-				checkLimits(l)
-				if less == nil {
-					return push(l, lua.LBool(l.LessThan(l.Get(1), l.Get(2))))
-				}
-				l.Insert(less, 1)
-				l.Call(2, 1)
-				return 1
-			}))
-		}
-		return sort.(*lua.LFunction).GFunction(l)
 	}
 }
 

@@ -7,7 +7,8 @@
 // The interpreter is gopher-lua, which bounds neither time nor memory. So the context of a run is
 // asked before each instruction and looks at the clock and the heap (run.go), and the instructions
 // and functions that could allocate any amount by themselves are replaced by bounded ones
-// (compile.go, strings.go, pattern.go).
+// (compile.go, strings.go, pattern.go). Where it computes other results than Lua, workarounds.go, pcall.go
+// and tables.go correct it.
 package lua
 
 import (

@@ -68,6 +68,7 @@ func TestRun_Limits(t *testing.T) {
 		{"local a = {unpack({}, 1, 8000)} local t = {} local function f(...) for i = 1, 1e9 do t[i] = {...} end end f(unpack(a, 1, 8000))", ""},
 		{"return {unpack({}, 1, 1e9)}", "registry overflow"},
 		{"local function f() return f() + 1 end return f()", "overflow"},
+		{"local function f() local _, e = pcall(f) error(e, 0) end f()", "stack overflow"},
 		{"local t = {} t[1] = t return t", "reached lua stack limit"},
 		{"local t = {} for i = 1, 60 do t = {t, t} end return t", "too large"},
 		{"return " + strings.Repeat("(", 1000) + "1" + strings.Repeat(")", 1000), ""},
@@ -133,6 +134,39 @@ func TestRun_TextsAsNumbers(t *testing.T) {
 	for _, expression := range []string{"'1_0' + 1", "'0b1' + 1", "'x' + 1", "1 + {}", "'1' + {}", "math.floor('1_0')", "('a'):rep('x')"} {
 		if v, err := run(t, "return "+expression); err == nil {
 			t.Errorf("%s is %s", expression, v)
+		}
+	}
+}
+
+// The interpreter by itself computes other results for these scripts than Lua does.
+func TestRun_LikeLua(t *testing.T) {
+	fifty := strings.Repeat("1, ", 50)
+	const two, count = "local function two() return 7, 8 end ", "local n = 0 local function count() n = n + 1 end "
+	for _, c := range []struct{ script, want string }{
+		{"local a, b = 1, 2 a, b = b, a return {a, b}", "[2,1]"},
+		{"local a, b = 0, 1 for i = 1, 10 do a, b = b, a + b end return a", "55"},
+		{"local t, a = {}, 1 t.x, a = a, 5 return {t.x, a}", "[1,5]"},
+		{"local t, u = {}, {} local old = t t.x, t = 1, u return {old.x, u.x == nil}", "[1,1]"},
+		{"local ok, yes = 'old', 'yes' ok = tonumber('x') and yes return type(ok)", "nil"},
+		{"local function f() return 1 end local f = function(n) return n and 0 or f(1) + 1 end return f()", "2"},
+		{"local t = {5} do local a, b, c = 1, 1, 1 end for _, v in next, t do return v end", "5"},
+		{two + "return {1, n = two()}", "[1]"},
+		{two + "local t = {" + fifty + "two()} return {#t, t[1], t[52]}", "[52,1,8]"},
+		{two + "local t = {" + fifty + "n = two() + 1} return {#t, t[1], t.n}", "[50,1,8]"},
+		{"local f for i = 1, 2 do if i then local n = 5 f = function() return n end break end end local a, b, c, d, e, g = 0, 0, 0, 0, 0, 0 return f()", "5"},
+		{"local n = 0 for _ in ipairs({1, 2}) do if false then break end n = n + 1 end return n", "2"},
+		{count + "pcall(error) count() return n", "1"},
+		{count + "xpcall(function() pcall(count) error() end, count) count() return n", "3"},
+		{"local f xpcall(function() local n = 5 f = function() return n end error() end, type) return f()", "5"},
+		{"return {select(2, pcall(assert, false, 'a')), select(2, pcall(error, 'b')), select(2, xpcall(error, type))}", `["a","b","nil"]`},
+		{"local t = {1, 2, 3} t[3] = nil return {table.remove(t), #t}", "[2,1]"},
+		{"local t = {1, 2, 3} table.remove(t, 0) return t", "[1,2,3]"},
+		{"local t = {3, 2, 1} t[3] = nil table.sort(t) return t", "[2,3]"},
+		{"return table.maxn({1, [1e9] = 2})", "1000000000"},
+		{"return {tostring(math.huge), math.mod(-5, 3), redis.REDIS_VERSION_NUM}", `["inf",-2,458767]`},
+	} {
+		if v, err := run(t, c.script); err != nil || v.String() != c.want {
+			t.Errorf("%s\n got %s, %v\nwant %s", c.script, v, err, c.want)
 		}
 	}
 }

@@ -9,6 +9,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
+// infinity is math.huge. That of the interpreter is finite.
+var infinity = lua.LNumber(math.Inf(1))
+
 // toString returns a value as text. Unlike the interpreter, it formats numbers as Lua does.
 func toString(v lua.LValue) string {
 	if n, ok := v.(lua.LNumber); ok {

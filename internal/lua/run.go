@@ -45,6 +45,9 @@ type run struct {
 	resp3 bool
 	// place is where the last error of error or redis.call was raised, such as "user_script:1:".
 	place string
+	// threads has a thread for each level of pcall, and protected is how many are in use.
+	threads   []*lua.LState
+	protected int
 	// err is the limit that the script has exceeded, or nil.
 	err error
 }
