@@ -99,12 +99,32 @@ func compile(text string) (*lua.FunctionProto, error) {
 	if b.comparisons > comparisonsMax {
 		return nil, errors.New(chunkName + ": chunk has too many constants: pass them as arguments")
 	}
+	if b.functions > functionsMax {
+		return nil, errors.New(chunkName + ": chunk has too many functions")
+	}
 	proto, err := lua.Compile(chunk, chunkName)
 	if err != nil {
 		return nil, syntaxError(err)
 	}
+	shrink(proto)
 	return proto, nil
 }
+
+// functionsMax bounds the functions of a script. The compiler takes 17 KiB for each, however short it is.
+const functionsMax = 1000
+
+// shrink frees the spare capacity that the compiler has left in a function and in those inside it.
+func shrink(p *lua.FunctionProto) {
+	p.Code, p.DbgSourcePositions, p.DbgCalls = exact(p.Code), exact(p.DbgSourcePositions), exact(p.DbgCalls)
+	p.Constants, p.FunctionPrototypes = exact(p.Constants), exact(p.FunctionPrototypes)
+	p.DbgLocals, p.DbgUpvalues = exact(p.DbgLocals), exact(p.DbgUpvalues)
+	for _, inner := range p.FunctionPrototypes {
+		shrink(inner)
+	}
+}
+
+// exact returns a copy. Unlike that of slices.Clone, an empty one does not keep the original in memory.
+func exact[T any](list []T) []T { return append([]T(nil), list...) }
 
 // syntaxError words an error as Lua does.
 func syntaxError(err error) error {
@@ -226,7 +246,9 @@ func (b *bounder) boundNode(v reflect.Value, depth int) bool {
 	}
 	before := b.functions
 	ok := b.bound(v.Elem(), depth+1)
-	beginLoop(node, b.functions > before)
+	if beginLoop(node, b.functions > before) {
+		b.functions++
+	}
 	return ok
 }
 

@@ -238,8 +238,8 @@ func callResult(l *lua.LState) lua.LValue {
 	return toLua(l, reply)
 }
 
-// logBytesMax bounds one message of redis.log.
-const logBytesMax = 1 << 10
+// logBytesMax bounds one message of redis.log, and logMessagesMax those of one run. Others are dropped.
+const logBytesMax, logMessagesMax = 1 << 10, 100
 
 // log is redis.log. Its messages go to the default logger.
 func log(l *lua.LState) int {
@@ -250,6 +250,10 @@ func log(l *lua.LState) int {
 	level := l.CheckInt(1)
 	if level < 0 || level >= len(levels) {
 		raiseValue(l, errorTable(l, "ERR Invalid debug level."))
+	}
+	r := runOf(l)
+	if r.logged++; r.logged > logMessagesMax {
+		return 0
 	}
 	var text strings.Builder
 	for i := 2; i <= l.GetTop() && text.Len() < logBytesMax; i++ {

@@ -2,6 +2,7 @@ package lua_test
 
 import (
 	"errors"
+	"log"
 	"runtime"
 	"strings"
 	"sync"
@@ -228,6 +229,37 @@ func TestCompile_ForgetsScripts(t *testing.T) {
 	}
 	if known != 100 {
 		t.Error(known)
+	}
+}
+
+// A script of many short functions takes no more memory than the cache allows for.
+func TestCompile_ManyFunctions(t *testing.T) {
+	lua.Flush()
+	text := "return {" + strings.Repeat("function()end,", 1000) + "}"
+	var before, after runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&before)
+	if _, err := lua.Compile(text); err != nil {
+		t.Fatal(err)
+	}
+	runtime.GC()
+	runtime.ReadMemStats(&after)
+	if kept := int(after.HeapAlloc) - int(before.HeapAlloc); kept > 100*len(text) {
+		t.Errorf("a script of %d bytes keeps %d", len(text), kept)
+	}
+	if _, err := lua.Compile("local function f() end " + text); err == nil || !strings.Contains(err.Error(), "too many functions") {
+		t.Errorf("one more function: %v", err)
+	}
+}
+
+// A loop around redis.log does not fill the disk.
+func TestRun_LogIsBounded(t *testing.T) {
+	var lines strings.Builder
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(&lines) // the default logger of slog writes there
+	_, err := run(t, "for i = 1, 120 do redis.log(redis.LOG_WARNING, i) end")
+	if n := strings.Count(lines.String(), "\n"); err != nil || n != 100 {
+		t.Errorf("%d lines, %v", n, err)
 	}
 }
 

@@ -45,6 +45,8 @@ type run struct {
 	resp3 bool
 	// place is where the last error of error or redis.call was raised, such as "user_script:1:".
 	place string
+	// logged counts the messages of redis.log.
+	logged int
 	// threads has a thread for each level of pcall, and protected is how many are in use.
 	threads   []*lua.LState
 	protected int

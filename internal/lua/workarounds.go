@@ -87,7 +87,7 @@ func longTable(t *ast.TableExpr) ast.Expr {
 //
 // If the loop contains a function, the statement is a closure. break ends the variables that closures refer to
 // only if the compiler has seen one in the outermost block of the loop.
-func beginLoop(node any, hasFunction bool) {
+func beginLoop(node any, hasFunction bool) (addsFunction bool) {
 	var body *[]ast.Stmt
 	switch loop := node.(type) {
 	case *ast.WhileStmt:
@@ -99,7 +99,7 @@ func beginLoop(node any, hasFunction bool) {
 	case *ast.GenericForStmt:
 		body = &loop.Stmts
 	default:
-		return
+		return false
 	}
 	first := &ast.LocalAssignStmt{Names: []string{loopName}}
 	if hasFunction {
@@ -107,6 +107,7 @@ func beginLoop(node any, hasFunction bool) {
 		first.Exprs = []ast.Expr{&ast.FunctionExpr{ParList: &ast.ParList{}, Stmts: []ast.Stmt{itself}}}
 	}
 	*body = slices.Insert(*body, 0, ast.Stmt(first))
+	return hasFunction
 }
 
 func is[T ast.Expr](e ast.Expr) bool {
