@@ -68,6 +68,13 @@ func TestSelect_OtherDatabase(t *testing.T) {
 		{"DISCARD", "+OK"},
 		{"RESET", "+RESET"},
 		{"PUT a 1", "$1 1"},
+		{"MULTI", "+OK"},
+		{"SELECT 1", "+QUEUED"},
+		{"PUT a 2", refused},
+		{"EXEC", "-EXECABORT Transaction discarded because of previous errors."},
+		{"MULTI", "+OK"},
+		{"SELECT 0", "+QUEUED"},
+		{"PUT a 2", "+QUEUED"},
 	} {
 		c.mustAnswer(tt.command, tt.answer)
 	}

@@ -240,7 +240,7 @@ func (c *conn) check(cmd *command, args resp.Call) error {
 		return errorf("wrong number of arguments for '%s' command", cmd.name)
 	case !c.authenticated && !cmd.noAuth:
 		return noAuth()
-	case c.noDatabase && cmd.replicated():
+	case cmd.replicated() && (c.noDatabase || c.queue != nil && c.queue.noDatabase):
 		return errorf("the selected database does not exist; there is only SELECT 0")
 	case c.subscribed && c.version == resp.RESP2 && !cmd.allowsSubscriber():
 		return errorf("Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context", cmd.name)

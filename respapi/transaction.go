@@ -45,6 +45,8 @@ type queue struct {
 	args   int
 	bytes  int
 	broken bool // EXEC will refuse to run
+	// noDatabase is what conn.noDatabase will be after the queued SELECT commands.
+	noDatabase bool
 }
 
 // queued is one command of a queue.
@@ -146,6 +148,11 @@ func (c *conn) enqueue(cmd *command, args [][]byte) {
 		q.broken, q.calls = true, nil
 		c.reply(ErrorReply(errorf("the transaction exceeds the limit of %d bytes, %d arguments or %d commands", queueBytesMax, queueArgsMax, queueCallsMax)))
 		return
+	}
+	if cmd.name == "select" {
+		if n, err := integer(args[1]); err == nil && n == int64(int32(n)) {
+			q.noDatabase = n != 0
+		}
 	}
 	if !q.broken {
 		q.calls = append(q.calls, queued{cmd, copyArgs(args)})
