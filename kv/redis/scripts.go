@@ -221,7 +221,7 @@ func scriptError(text string) respapi.Value {
 	return respapi.ErrorReply(&respapi.Error{Prefix: prefix, Text: rest})
 }
 
-// script is SCRIPT LOAD, EXISTS, FLUSH or KILL. Each node knows the scripts that were sent to it.
+// script is SCRIPT LOAD, EXISTS, FLUSH, KILL or HELP. Each node knows the scripts that were sent to it.
 func script(_ context.Context, _ quorate.Executor, args [][]byte) respapi.Value {
 	switch name := word(args[0]); {
 	case name == "LOAD" && len(args) == 2:
@@ -242,10 +242,30 @@ func script(_ context.Context, _ quorate.Executor, args [][]byte) respapi.Value 
 		return ok()
 	case name == "FLUSH":
 		return respapi.ErrorReply(newError("SCRIPT FLUSH only support SYNC|ASYNC option"))
+	case name == "HELP" && len(args) == 1:
+		return scriptHelp()
 	case name == "KILL":
 		return respapi.ErrorReply(&respapi.Error{Prefix: "NOTBUSY", Text: "No scripts in execution right now."})
 	}
 	return respapi.ErrorReply(newError("unknown subcommand '" + cstring(args[0]) + "'. Try SCRIPT HELP."))
+}
+
+func scriptHelp() respapi.Value {
+	var lines []respapi.Value
+	for _, line := range []string{
+		"SCRIPT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+		"EXISTS <sha1> [<sha1> ...]",
+		"    Return whether this node knows the scripts.",
+		"FLUSH [ASYNC|SYNC]",
+		"    Make this node forget all scripts.",
+		"LOAD <script>",
+		"    Compile a script on this node, and return its SHA-1.",
+		"HELP",
+		"    Prints this help.",
+	} {
+		lines = append(lines, respapi.Simple(line))
+	}
+	return respapi.Array(lines...)
 }
 
 func stringsOf(args [][]byte) []string {

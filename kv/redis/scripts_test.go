@@ -158,6 +158,9 @@ func TestEvalSHA(t *testing.T) {
 			t.Errorf("%s\n got %s\nwant %s", c.line, got, c.want)
 		}
 	}
+	if got := shown(on.do("SCRIPT", "HELP")); !strings.Contains(got, "LOAD <script>") {
+		t.Error(got)
+	}
 	if got := shown(on.do("EVAL_RO", "return redis.call('set', 'a', 1)", "0")); !strings.HasPrefix(got, "-ERR Write commands are not allowed from read-only scripts.") {
 		t.Error(got)
 	}
