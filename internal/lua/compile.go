@@ -199,10 +199,6 @@ func (b *bounder) bound(v reflect.Value, depth int) bool {
 			if v.Type() == exprType {
 				v.Set(reflect.ValueOf(concatCall(node)))
 			}
-		case *ast.TableExpr:
-			if v.Type() == exprType {
-				v.Set(reflect.ValueOf(longTable(node)))
-			}
 		case *ast.AssignStmt:
 			for _, target := range node.Lhs {
 				if element, ok := target.(*ast.AttrGetExpr); ok {
@@ -225,7 +221,11 @@ func (b *bounder) bound(v reflect.Value, depth int) bool {
 		if v.Kind() == reflect.Pointer {
 			return b.boundNode(v, depth)
 		}
-		return b.bound(v.Elem(), depth+1)
+		ok := b.bound(v.Elem(), depth+1)
+		if t, isTable := v.Interface().(*ast.TableExpr); isTable && v.Type() == exprType {
+			v.Set(reflect.ValueOf(b.longTable(t)))
+		}
+		return ok
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if v.Type().Field(i).IsExported() && !b.bound(v.Field(i), depth) {
@@ -239,13 +239,13 @@ func (b *bounder) bound(v reflect.Value, depth int) bool {
 // boundNode is bound for a pointer to a node. It is called once for each node.
 func (b *bounder) boundNode(v reflect.Value, depth int) bool {
 	node := v.Interface()
-	workAround(node)
 	b.count(node)
 	if _, ok := node.(*ast.FunctionExpr); ok {
 		b.functions++
 	}
 	before := b.functions
 	ok := b.bound(v.Elem(), depth+1)
+	workAround(node) // last, since nodes below may have become calls
 	if beginLoop(node, b.functions > before) {
 		b.functions++
 	}

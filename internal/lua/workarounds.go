@@ -43,9 +43,12 @@ func workAround(node any) {
 }
 
 // evaluateBeforeAssigning keeps the compiler from using the targets of an assignment for intermediate
-// results. a, b = b, a would give both the same value, and a = f() and b would keep a if f returns false.
+// results. a, b = b, a would give both the same value, a = f() and b would keep a if f returns false, and
+// a = (f()) would overwrite the variables after a.
 func evaluateBeforeAssigning(s *ast.AssignStmt) {
-	if len(s.Lhs) == 1 && len(s.Rhs) == 1 && !is[*ast.LogicalOpExpr](s.Rhs[0]) {
+	first := s.Rhs[0]
+	inParentheses := (is[*ast.FuncCallExpr](first) || is[*ast.Comma3Expr](first)) && !hasManyValues(first)
+	if len(s.Lhs) == 1 && len(s.Rhs) == 1 && !is[*ast.LogicalOpExpr](first) && !inParentheses {
 		return
 	}
 	s.Rhs = identityCall(s.Rhs...)
@@ -59,7 +62,7 @@ func evaluateBeforeAssigning(s *ast.AssignStmt) {
 // longTable returns the expression that replaces a table constructor. The compiler stores elements in
 // groups of 50, and overwrites a full group if a key or a call follows it. It miscounts more than 511
 // groups. So the elements of such a constructor get keys.
-func longTable(t *ast.TableExpr) ast.Expr {
+func (b *bounder) longTable(t *ast.TableExpr) ast.Expr {
 	list := slices.DeleteFunc(slices.Clone(t.Fields), func(f *ast.Field) bool { return f.Key != nil })
 	if len(list) < lua.FieldsPerFlush {
 		return t
@@ -72,14 +75,13 @@ func longTable(t *ast.TableExpr) ast.Expr {
 	for i, field := range list {
 		field.Key = &ast.NumberExpr{Value: strconv.Itoa(i + 1)}
 		field.Key.SetLine(field.Value.Line())
+		b.count(field.Key)
 	}
 	if !open {
 		return t
 	}
 	t.Fields = t.Fields[:len(t.Fields)-1]
-	call := callWith(setListName, t, []ast.Expr{t, last.Key, last.Value})
-	call.AdjustRet = true
-	return call
+	return callWith(setListName, t, []ast.Expr{t, last.Key, last.Value})
 }
 
 // beginLoop puts a statement at the start of a loop. Without it, a loop that begins with a jump, as in
