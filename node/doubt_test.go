@@ -107,6 +107,10 @@ func TestNode_Profiles_OfABrokenMember(t *testing.T) {
 			l.Errorf("members.json has %d bytes (%v)", file.Size(), err)
 		}
 		time.Sleep(5 * time.Minute) // members tell each other where they are
+		// As a member would to which node 0 has passed it on.
+		if err := l.say(ids[1], map[string]any{"start": 1, "peer": addr(1), "profiles": wrong}); err != nil {
+			l.Fatal(err)
+		}
 		for _, m := range c.nodes[0].Members() {
 			if m.ID == ids[2] && m.Peer != addr(2) {
 				l.Errorf("node 0 looks for node 2 at %s", m.Peer)

@@ -57,6 +57,8 @@ type memberRecord struct {
 	// refused is a start that was refused, and reason the reason.
 	refused transport.StartID
 	reason  string
+	// refuted is a profile that the member itself has corrected. Other nodes may still pass it on.
+	refuted profile
 }
 
 // stored returns the last index that the member surely has in its log.

@@ -62,10 +62,15 @@ func (m *memberRecords) learn(profiles []profile, from transport.NodeID) {
 		if p.Node == m.id || p.Node == "" {
 			continue
 		}
-		if a := m.of(p.Node); (p.Start >= a.Profile.Start || p.Node == from) && p != a.Profile {
-			a.Profile = p
-			m.saveSoon()
+		a := m.of(p.Node)
+		if p == a.Profile || p.Node != from && (p.Start < a.Profile.Start || p == a.refuted) {
+			continue
 		}
+		if p.Start <= a.Profile.Start && p.Node == from {
+			a.refuted = a.Profile
+		}
+		a.Profile = p
+		m.saveSoon()
 	}
 }
 
