@@ -54,6 +54,11 @@ type identity struct {
 	// MovedFrom is the first of the previous addresses at which the node may still run, if this
 	// directory is a copy. It is empty after checkMoved.
 	MovedFrom string `json:"moved_from,omitempty"`
+	// Name is Config.Name. Moved and Renamed are true once the node has changed its address or its name as
+	// a member.
+	Name    string `json:"name,omitempty"`
+	Moved   bool   `json:"moved,omitempty"`
+	Renamed bool   `json:"renamed,omitempty"`
 	// Cluster is empty until the node is in a cluster.
 	Cluster string `json:"cluster,omitempty"`
 	// Lineage is the clusters from which this one goes on, the newest last.
@@ -159,7 +164,10 @@ func (d *directory) identify(c Config, service string) (identity, error) {
 	if id.Peer != c.Advertise && id.MovedFrom == "" {
 		id.MovedFrom = id.Peer
 	}
-	id.Peer = c.Advertise
+	if id.Cluster != "" && id.Starts.Count > 0 {
+		id.Moved, id.Renamed = id.Moved || id.Peer != c.Advertise, id.Renamed || id.Name != c.Name
+	}
+	id.Peer, id.Name = c.Advertise, c.Name
 	return id, d.markComplete()
 }
 
@@ -224,7 +232,7 @@ func (d *directory) prepare(c Config, service string) (identity, error) {
 			return identity{}, err
 		}
 	}
-	return identity{Version: layoutVersion, Service: service, Node: transport.NewNodeID(), Peer: c.Advertise}, nil
+	return identity{Version: layoutVersion, Service: service, Node: transport.NewNodeID(), Peer: c.Advertise, Name: c.Name}, nil
 }
 
 // begin saves a new start, and completes a new directory.

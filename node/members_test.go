@@ -341,6 +341,44 @@ func TestMembers_AllMoveAtOnce(t *testing.T) {
 	})
 }
 
+// Two members exchange their addresses or their names, and one of them starts much later than the other.
+// Then they change back in the same way.
+func TestMembers_Swap_RemovesNobody(t *testing.T) {
+	for _, named := range []bool{false, true} {
+		inBubble(t, func(t *testing.T) {
+			c := newCluster(t, 3)
+			defer c.close()
+			places := []int{0, 1, 2}
+			c.change = func(i int, config *node.Config) {
+				if named {
+					config.Name = host(places[i])
+				} else {
+					config.Advertise = addr(places[i])
+					config.Peer = config.Advertise
+				}
+			}
+			for i := range 3 {
+				c.start(i)
+			}
+			c.ready()
+			c.voters(3, 0)
+			for round := range 2 {
+				c.stop(1)
+				c.stop(2)
+				places[1], places[2] = places[2], places[1]
+				c.start(1)
+				c.ready()
+				time.Sleep(10 * time.Second)
+				if status := c.nodes[0].Status(t.Context()); len(status.Members) != 3 {
+					t.Fatalf("named %v, round %d: %s", named, round, describe(0, status))
+				}
+				c.start(2)
+				c.voters(3, 0)
+			}
+		})
+	}
+}
+
 func TestMembers_Standby_ReplacesALostVoter(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 4)

@@ -26,6 +26,9 @@ type profile struct {
 	RESP string `json:"resp,omitempty"`
 	// Version is that of the program.
 	Version string `json:"version,omitempty"`
+	// Moved and Renamed are as in node.json.
+	Moved   bool `json:"moved,omitempty"`
+	Renamed bool `json:"renamed,omitempty"`
 }
 
 // title returns what people call the member.
@@ -38,7 +41,10 @@ func (p profile) is(text string) bool {
 
 // profileOf returns the profile of this node.
 func profileOf(c Config, id *identity) profile {
-	return profile{Node: id.Node, Start: id.Starts.Count, Name: c.Name, Peer: id.Peer, HTTP: c.HTTP, RESP: c.RESP, Version: programVersion()}
+	return profile{
+		Node: id.Node, Start: id.Starts.Count, Name: c.Name, Peer: id.Peer, HTTP: c.HTTP, RESP: c.RESP, Version: programVersion(),
+		Moved: id.Moved, Renamed: id.Renamed,
+	}
 }
 
 // programVersion returns the version of the program, "" if it is not known.
@@ -97,8 +103,9 @@ func (m *memberRecords) profiles() (all []profile) {
 	return all
 }
 
-// successors returns the members that have the name of another one. Where one of the two has no name,
-// the address decides; otherwise it may have changed hands.
+// successors returns the members that have joined with the name of another one. Where one of the two has no
+// name, the address decides; otherwise it may have changed hands. A member that took the name or the address
+// later has a place of its own: the cluster would shrink if it replaced the other one.
 func (m *memberRecords) successors(id transport.NodeID, own profile) (ids []transport.NodeID) {
 	all := append(m.profiles(), own)
 	at := slices.IndexFunc(all, func(p profile) bool { return p.Node == id })
@@ -106,9 +113,9 @@ func (m *memberRecords) successors(id transport.NodeID, own profile) (ids []tran
 		return nil
 	}
 	for _, p := range all {
-		same := p.Peer == all[at].Peer
+		same := p.Peer == all[at].Peer && !p.Moved
 		if p.Name != "" && all[at].Name != "" {
-			same = p.Name == all[at].Name
+			same = p.Name == all[at].Name && !p.Renamed
 		}
 		if p.Node != id && same {
 			ids = append(ids, p.Node)

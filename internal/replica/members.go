@@ -24,8 +24,8 @@ type Members struct {
 	SetStoredIndex func(member transport.NodeID, index uint64)
 	// KnownCommit is an index up to which this node knew the log to be committed before a restart.
 	KnownCommit uint64
-	// Successors returns the other members that have the name or the address of a member: one of
-	// them may run in its place.
+	// Successors returns the other members that have joined with the name or the address of a member:
+	// one of them may run in its place.
 	Successors func(transport.NodeID) []transport.NodeID
 	// Removed is called with the members that a committed configuration no longer has. It must not
 	// block.
