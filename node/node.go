@@ -173,7 +173,7 @@ func (n *Node) run() {
 
 func (n *Node) joinCluster() error {
 	watch := func() { n.watchDirectory(n.ctx) }
-	if n.dir.identity().Cluster != "" {
+	if cluster := n.dir.identity().Cluster; cluster != "" {
 		if err := n.exchange.checkMoved(n.ctx); err != nil {
 			return err
 		}
@@ -183,7 +183,9 @@ func (n *Node) joinCluster() error {
 				return err
 			}
 		}
-		n.exchange.announce(n.ctx)
+		if n.dir.identity().Cluster == cluster { // a cluster that it has just recovered has no other member
+			n.exchange.announce(n.ctx)
+		}
 		if err := n.ctx.Err(); err != nil {
 			return err // this node may have been refused, or removed
 		}

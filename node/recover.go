@@ -73,7 +73,13 @@ func (n *Node) Recover(ctx context.Context, lost ...string) (Recovery, error) {
 		return found, err // it may have been recovered meanwhile
 	}
 	n.config.Log.Warn("the cluster is recovered without a majority", "survivors", n.exchange.describeAll(plan.Survivors), "newest", found.Newest)
-	n.exchange.with(ctx, n.exchange.addresses()) // tells the others, before this node is away for a moment
+	var others []string
+	for _, m := range found.Members {
+		if !m.Lost && m.ID != string(n.dir.identity().Node) {
+			others = append(others, m.Peer)
+		}
+	}
+	n.exchange.with(ctx, others) // tells them, before this node is away for a moment
 	if !n.exchange.frozen.Load() {
 		time.AfterFunc(restartDelay, func() { n.fail(errRecovering) })
 	}

@@ -110,6 +110,26 @@ func TestRecover_TwoOfThreeLost(t *testing.T) {
 	})
 }
 
+// Machines without power refuse no connection, so each question to them takes its whole timeout. Two are
+// needed: one for the plan, and one for the decision.
+func TestRecover_LostMembersAreSilent(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startCluster(t, 3)
+		defer c.close()
+		c.inc(0, "hits")
+		c.isolate(0)
+		c.stop(1)
+		c.stop(2)
+		time.Sleep(5 * time.Second)
+		began := time.Now()
+		c.recover(0)
+		c.restart()
+		if took := time.Since(began); took >= 3*time.Second {
+			t.Errorf("the recovery took %v", took)
+		}
+	})
+}
+
 func TestRecover_OnBothSurvivorsAtOnce(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := startCluster(t, 5)
