@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -111,7 +112,7 @@ func (e *exchange) planRecovery(ctx context.Context, lost []string) (found Recov
 		case m.ID == self.Node:
 			info, err = e.info(), nil
 		case err == nil && (info.Node != m.ID || info.Cluster != self.Cluster):
-			err = fmt.Errorf("node %s of cluster %s is at its address", info.Node, info.Cluster)
+			err = fmt.Errorf("another node is at its address: %s of cluster %s", info.Node, cmp.Or(info.Cluster, "(none yet)"))
 		}
 		p := e.profile(m.ID)
 		survivor := Survivor{ID: string(m.ID), Name: p.title(), Peer: p.Peer, Lost: err != nil, Term: info.End.Term, Index: info.End.Index}
