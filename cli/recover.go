@@ -155,21 +155,24 @@ func printRecovery(w io.Writer, found node.Recovery, offline bool) error {
 	return err
 }
 
-// describeLoss says which acknowledged writes are lost, as far as the members that are left can know.
+// describeLoss says which acknowledged writes are lost, as far as the members that are left can know. They
+// cannot tell whether the others stopped or were cut off, so a number never appears without its condition.
 func describeLoss(found node.Recovery) string {
+	const wentOn = "If they went on without it, all their later writes are lost, however many."
 	complete := found.Complete.Local().Format("2006-01-02 15:04:05.000")
 	switch {
 	case found.Complete.IsZero():
 		return "How many writes are lost is not known."
 	case found.Led:
-		return fmt.Sprintf(`0 acknowledged writes are lost: it was the leader.
-This is wrong only if the lost members went on without it after
-%s. Then their later writes are lost.`, complete)
+		return fmt.Sprintf(`It was the leader, and has every write that was acknowledged before
+%s.
+If the lost members stopped then, 0 acknowledged writes are lost.
+%s`, complete, wentOn)
 	case found.Contact.After(found.Complete):
-		return fmt.Sprintf(`0 to about %d acknowledged writes are lost: it has all from before
+		return fmt.Sprintf(`It has every write that was acknowledged before
 %s, and lost the leader %v later.
-If the lost members went on without it, their later writes are lost too.`,
-			found.AtRisk, complete, found.Contact.Sub(found.Complete).Round(time.Millisecond))
+If the lost members stopped then, 0 to about %d acknowledged writes are lost.
+%s`, complete, found.Contact.Sub(found.Complete).Round(time.Millisecond), found.AtRisk, wentOn)
 	}
 	return fmt.Sprintf(`It has every write that was acknowledged before
 %s. Later ones are lost if only lost members had them.

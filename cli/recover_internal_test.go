@@ -14,8 +14,8 @@ func TestDescribeLoss(t *testing.T) {
 		found node.Recovery
 		want  string
 	}{
-		{node.Recovery{Complete: complete, Led: true}, "0 acknowledged writes are lost: it was the leader."},
-		{node.Recovery{Complete: complete, Contact: complete.Add(11 * time.Millisecond), AtRisk: 141}, "0 to about 141 acknowledged writes are lost"},
+		{node.Recovery{Complete: complete, Led: true}, "If the lost members stopped then, 0 acknowledged writes are lost"},
+		{node.Recovery{Complete: complete, Contact: complete.Add(11 * time.Millisecond), AtRisk: 141}, "If the lost members stopped then, 0 to about 141 acknowledged writes are lost"},
 		{node.Recovery{Complete: complete}, "cannot be known after a restart"},
 		{node.Recovery{}, "not known"},
 	} {
