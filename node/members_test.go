@@ -196,6 +196,36 @@ func TestMembers_Removed_AnswersItsCalls(t *testing.T) {
 	})
 }
 
+// A removed member gets no more entries, so its reads go to the leader and do not wait for its state.
+func TestMembers_Removed_ForwardsItsReads(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startCluster(t, 3)
+		defer c.close()
+		leader, follower := c.routed()
+		leaving := c.nodes[follower]
+		for i := range c.nodes {
+			c.net.Delay(host(leader), host(i), func() time.Duration { return 5 * time.Millisecond })
+		}
+		time.AfterFunc(2900*time.Millisecond, func() { // one of the last three voters stays for 3 s
+			for ; leaving.Err() == nil; time.Sleep(time.Millisecond) {
+				go func() {
+					began := time.Now()
+					_, _ = quorate.Ask(t.Context(), leaving, kv.Get{Key: "hits"}) // the last ones are refused
+					if took := time.Since(began); took > 200*time.Millisecond {
+						t.Errorf("a read took %v", took)
+					}
+				}()
+				go quorate.Do(t.Context(), c.nodes[leader], kv.Inc{Key: "hits"})
+			}
+		})
+		if err := c.nodes[leader].RemoveMember(t.Context(), addr(follower)); err != nil {
+			t.Fatal(err)
+		}
+		c.gone(follower, leaving)
+		time.Sleep(time.Second)
+	})
+}
+
 func TestMembers_LastVoter_IsNotRemoved(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := startCluster(t, 1)

@@ -28,6 +28,8 @@ type reader struct {
 	// noLeader is that of the router.
 	noLeader func() *quorate.Error
 	slow     *slowLog
+	// closing is closed when the replica begins to close.
+	closing <-chan struct{}
 
 	leader   *readindex.Coalescer // used while this node leads; asks the voters
 	follower *readindex.Coalescer // used while it does not; asks the leader
@@ -46,13 +48,13 @@ func (r *reader) close() {
 }
 
 // read executes queries as soon as the state of this node is recent enough. It returns errBehind if
-// that takes too long.
+// that takes too long, or if the node closes: one that was removed gets no more entries.
 func (r *reader) read(ctx context.Context, calls []quorate.Call) ([]quorate.Reply, error) {
 	if tolerated := staleMax(calls); tolerated > 0 {
 		return r.readStale(ctx, calls, tolerated)
 	}
 	began := time.Now()
-	if err := r.refresh(ctx); err != nil {
+	if err := r.refreshUntil(ctx, r.closing); err != nil {
 		return nil, asUnavailable(err)
 	}
 	return r.answer(calls, began), nil
@@ -93,7 +95,10 @@ func asUnavailable(err error) error {
 
 // refresh returns nil once the state of this node reflects everything that was acknowledged before
 // refresh was called.
-func (r *reader) refresh(ctx context.Context) error {
+func (r *reader) refresh(ctx context.Context) error { return r.refreshUntil(ctx, nil) }
+
+// refreshUntil is refresh that does not wait for the state once stop is closed.
+func (r *reader) refreshUntil(ctx context.Context, stop <-chan struct{}) error {
 	confirm := r.follower.Index
 	if r.group.IsLeader() {
 		confirm = r.confirmLeader
@@ -102,7 +107,7 @@ func (r *reader) refresh(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.machine.Applied().Index() < confirmed.Index && !r.catchUp(ctx, confirmed.Index) {
+	if r.machine.Applied().Index() < confirmed.Index && !r.catchUp(ctx, confirmed.Index, stop) {
 		return errBehind
 	}
 	r.age.confirm(confirmed)
@@ -110,11 +115,17 @@ func (r *reader) refresh(ctx context.Context) error {
 }
 
 // catchUp waits until the state reflects the log up to index. It returns false if that takes longer
-// than catchUpMax.
-func (r *reader) catchUp(ctx context.Context, index uint64) bool {
+// than catchUpMax, or if stop is closed.
+func (r *reader) catchUp(ctx context.Context, index uint64, stop <-chan struct{}) bool {
 	ctx, cancel := context.WithTimeout(ctx, catchUpMax)
 	defer cancel()
-	return r.machine.Applied().Wait(ctx, index) == nil
+	select {
+	case <-r.machine.Applied().Reached(index):
+		return true
+	case <-ctx.Done():
+	case <-stop:
+	}
+	return false
 }
 
 // askLeader asks the leader, which confirms itself first, for its applied index. It does not wait

@@ -186,7 +186,7 @@ func (r *Replica) Start(members Members) error {
 		proposer: newProposer(group, r.machine, r.clock, space, transfers, r.calls.forced, slow),
 	}
 	router.tags.Store(rand.Uint64())
-	router.reader.noLeader, router.reader.slow = router.noLeader, slow
+	router.reader.noLeader, router.reader.slow, router.reader.closing = router.noLeader, slow, r.closing.Done()
 	r.router.Store(router)
 	r.background.Go(func() { router.proposer.expireKeys(r.closing, r.config.Log) })
 	r.background.Go(func() { r.clock.synchronize(r.closing, group) })
