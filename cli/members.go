@@ -263,7 +263,7 @@ func unmet(status node.Status, conditions []string) string {
 			return err.Error()
 		}
 		// A standby is as much of a voter as it can be: nobody should wait for more.
-		if is := roleOf(status, m); is != role && (role != roleVoter || is == roleLearner) {
+		if is := status.RoleOf(m); is != role && (role != roleVoter || is == roleLearner) {
 			return fmt.Sprintf("%s is not a %s yet, but a %s", name, role, is)
 		}
 	}
@@ -276,45 +276,18 @@ func unhealthy(status node.Status) string {
 		switch {
 		case !m.Reached:
 			return m.Name + " does not answer"
-		case roleOf(status, m) == roleLearner:
+		case status.RoleOf(m) == roleLearner:
 			return m.Name + " is catching up"
 		}
 	}
 	if len(status.Members) == 0 || status.Leader == "" {
-		return summarize(status)
+		return status.Describe()
 	}
 	return ""
 }
 
-// standbyLagMax is how many entries a standby may be behind: what a busy cluster writes while it is
-// asked for its status.
-const standbyLagMax = 1000
-
-// roleOf returns the role of a member. A learner is a standby if it has caught up and the cluster
-// does not promote it: with an odd number of voters from three on, it takes two learners to add
-// votes.
-func roleOf(status node.Status, m node.Member) string {
-	if m.Voter && m.Reached && m.ID == status.Leader {
-		return roleLeader
-	}
-	if m.Voter {
-		return roleVoter
-	}
-	voters := 0
-	for _, other := range status.Members {
-		if other.Voter {
-			voters++
-		}
-	}
-	caughtUp := m.AppliedIndex > 0 && m.Lag <= standbyLagMax
-	if caughtUp && voters >= 3 && voters%2 == 1 && voters == len(status.Members)-1 {
-		return roleStandby
-	}
-	return roleLearner
-}
-
 func printMembers(w io.Writer, status node.Status) error {
-	fmt.Fprintf(w, "%s\n\n", summarize(status))
+	fmt.Fprintf(w, "%s\n\n", status.Describe())
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "NAME\tID\tADDRESS\tROLE\tLAG\tCONTACT\tVERSION")
 	byName := slices.SortedFunc(slices.Values(status.Members), func(a, b node.Member) int { return strings.Compare(a.Name, b.Name) })
@@ -327,7 +300,7 @@ func printMembers(w io.Writer, status node.Status) error {
 		if version == "" {
 			version = "-"
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.Name, m.ID, m.Peer, roleOf(status, m), lag, contact, version)
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.Name, m.ID, m.Peer, status.RoleOf(m), lag, contact, version)
 	}
 	if err := table.Flush(); err != nil {
 		return err

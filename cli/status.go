@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -36,7 +35,7 @@ which takes about a second, is no reason for it.`,
 			if err != nil {
 				return err
 			}
-			if !hasMajority(status) { // perhaps members are busy, or restart
+			if status.Tolerance() < 0 { // perhaps members are busy, or restart
 				time.Sleep(min(majorityPause, nodes.timeout))
 				if again, later, err := nodes.readStatus(cmd.Context(), nodes.timeout); err == nil {
 					answer, status = again, later
@@ -50,8 +49,8 @@ which takes about a second, is no reason for it.`,
 			default:
 				err = printStatus(p.out, status)
 			}
-			if err == nil && !hasMajority(status) {
-				f := unavailable(false, "%s", summarize(status))
+			if err == nil && status.Tolerance() < 0 {
+				f := unavailable(false, "%s", status.Describe())
 				f.logged = nodes.output.value == outputTable // it is the first line
 				return f
 			}
@@ -80,56 +79,6 @@ func (r *clientFlags) readStatus(ctx context.Context, timeout time.Duration) (an
 // majorityPause is how long status waits before it reports that there is no majority.
 const majorityPause = time.Second
 
-// hasMajority reports whether a majority of the voters answers.
-func hasMajority(s node.Status) bool {
-	voters, reached := countVoters(s)
-	return reached > voters/2
-}
-
-func countVoters(s node.Status) (voters, reached int) {
-	for _, m := range s.Members {
-		if m.Voter {
-			voters++
-			if m.Reached {
-				reached++
-			}
-		}
-	}
-	return voters, reached
-}
-
-// summarize returns the state of the cluster in a sentence.
-func summarize(s node.Status) string {
-	leader := s.Leader
-	for _, m := range s.Members {
-		switch {
-		case m.ID != s.Leader:
-		case !m.Reached:
-			leader = "" // lost, and the others have not noticed yet
-		case m.Name != "":
-			leader = m.Name
-		}
-	}
-	for _, m := range s.Members {
-		if m.Reached && m.Role == node.Leader && m.Term > s.Term {
-			leader = cmp.Or(m.Name, m.ID) // the node that was asked has not heard of it
-		}
-	}
-	voters, reached := countVoters(s)
-	spare := reached - (voters/2 + 1)
-	switch {
-	case voters == 0:
-		return "the cluster has not formed yet"
-	case spare < 0:
-		return fmt.Sprintf("%d of %d voters answer: there is no majority", reached, voters)
-	case leader == "":
-		return fmt.Sprintf("%d of %d voters answer, there is no leader", reached, voters)
-	case spare == 0:
-		return fmt.Sprintf("%d of %d voters answer, %s leads, none may fail", reached, voters, leader)
-	}
-	return fmt.Sprintf("%d of %d voters answer, %s leads, %d more may fail", reached, voters, leader, spare)
-}
-
 func printStatus(w io.Writer, s node.Status) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	leader := "none"
@@ -140,7 +89,7 @@ func printStatus(w io.Writer, s node.Status) error {
 	if s.Cluster != "" {
 		cluster = s.Cluster
 	}
-	fmt.Fprintf(w, "%s\n\n", summarize(s))
+	fmt.Fprintf(w, "%s\n\n", s.Describe())
 	fmt.Fprintf(w, "node     %s at %s, %s in term %d\n", s.ID, s.Peer, s.Role, s.Term)
 	fmt.Fprintf(w, "cluster  %s, service %s, leader %s\n", cluster, s.Service, leader)
 	fmt.Fprintf(w, "log      entries %d to %d, committed %d, applied %d, snapshot at %d\n",

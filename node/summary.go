@@ -1,0 +1,78 @@
+package node
+
+import (
+	"cmp"
+	"fmt"
+)
+
+// Describe returns the state of the cluster in a sentence, such as "3 of 3 voters answer, n2 leads, 1 more may fail".
+func (s Status) Describe() string {
+	leader := s.Leader
+	for _, m := range s.Members {
+		switch {
+		case m.ID != s.Leader:
+		case !m.Reached:
+			leader = "" // lost, and the others have not noticed yet
+		case m.Name != "":
+			leader = m.Name
+		}
+	}
+	for _, m := range s.Members {
+		if m.Reached && m.Role == Leader && m.Term > s.Term {
+			leader = cmp.Or(m.Name, m.ID) // the node that was asked has not heard of it
+		}
+	}
+	voters, reached := s.countVoters()
+	switch spare := s.Tolerance(); {
+	case voters == 0:
+		return "the cluster has not formed yet"
+	case spare < 0:
+		return fmt.Sprintf("%d of %d voters answer: there is no majority", reached, voters)
+	case leader == "":
+		return fmt.Sprintf("%d of %d voters answer, there is no leader", reached, voters)
+	case spare == 0:
+		return fmt.Sprintf("%d of %d voters answer, %s leads, none may fail", reached, voters, leader)
+	default:
+		return fmt.Sprintf("%d of %d voters answer, %s leads, %d more may fail", reached, voters, leader, spare)
+	}
+}
+
+// Tolerance returns how many more voters may fail; -1 if no majority answers.
+func (s Status) Tolerance() int {
+	voters, reached := s.countVoters()
+	return max(reached-(voters/2+1), -1)
+}
+
+func (s Status) countVoters() (voters, reached int) {
+	for _, m := range s.Members {
+		if m.Voter {
+			voters++
+			if m.Reached {
+				reached++
+			}
+		}
+	}
+	return voters, reached
+}
+
+// standbyLagMax is how many entries a standby may be behind: what a busy cluster writes while it is
+// asked for its status.
+const standbyLagMax = 1000
+
+// RoleOf returns what a member is to its cluster: "leader", "voter", "learner" or "standby". A learner is a
+// standby if it has caught up and the cluster does not promote it: with an odd number of voters from three on,
+// it takes two learners to add votes.
+func (s Status) RoleOf(m Member) string {
+	if m.Voter && m.Reached && m.ID == s.Leader {
+		return "leader"
+	}
+	if m.Voter {
+		return "voter"
+	}
+	voters, _ := s.countVoters()
+	caughtUp := m.AppliedIndex > 0 && m.Lag <= standbyLagMax
+	if caughtUp && voters >= 3 && voters%2 == 1 && voters == len(s.Members)-1 {
+		return "standby"
+	}
+	return "learner"
+}
