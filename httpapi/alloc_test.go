@@ -30,4 +30,4 @@ func TestHandler_Allocations(t *testing.T) {
 }
 
 // allocsMax is that of one request. More than half are of net/http.
-const allocsMax = 51
+const allocsMax = 52

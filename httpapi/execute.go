@@ -15,6 +15,7 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/share"
+	"github.com/quorate/quorate/internal/stats"
 )
 
 // Limits of one request.
@@ -78,7 +79,7 @@ func (s *Server) run(r *http.Request, op *quorate.Operation, memory *share.Accou
 	if err != nil {
 		return call, reply, err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), timeout)
+	ctx, cancel := context.WithTimeout(stats.WithSource(r.Context(), stats.Source{API: stats.HTTP, Trace: readTrace(r.Header)}), timeout)
 	defer cancel()
 	length := min(r.ContentLength, bodyBytesMax)
 	if length < 0 {
@@ -163,6 +164,21 @@ func readID(h http.Header) (quorate.CallID, error) {
 		err = quorate.Errorf(quorate.CodeInvalid, "header %s has %d bytes, not 1 to %d", idHeader, len(id), quorate.CallIDBytesMax)
 	}
 	return quorate.CallID(id), err
+}
+
+// readTrace returns the trace id in the header traceparent, or "". An invalid header is ignored.
+// Source: W3C Trace Context, section 3.2.
+func readTrace(h http.Header) string {
+	const versionBytes, headerBytes = len("00-"), 55
+	parent := h.Get("Traceparent")
+	if len(parent) < headerBytes || parent[versionBytes-1] != '-' || parent[versionBytes+stats.TraceBytes] != '-' {
+		return ""
+	}
+	id := parent[versionBytes:][:stats.TraceBytes]
+	if strings.Trim(id, "0123456789abcdef") != "" || strings.Trim(id, "0") == "" {
+		return ""
+	}
+	return id
 }
 
 // readStale returns the age in the parameter stale, 0 without it.

@@ -7,6 +7,7 @@
 //	     Authorization: Bearer 9c1e…         or Basic; see package auth
 //	     Quorate-Timeout: 500ms              1ms to 60s, or plain milliseconds; default 5s
 //	     Idempotency-Key: 7f3a…              retries under this id take effect once
+//	     Traceparent: 00-4bf9…-00f0…-01      the log of a slow call has the trace id, also on the leader
 //	     ?stale=500ms                        for queries: the state may be this old, up to 1h
 //
 //	200  {"value":7,"revision":18}
@@ -104,8 +105,8 @@ type Server struct {
 	catalog func() []byte
 	// buffers holds a *bytes.Buffer for each body or response.
 	buffers sync.Pool
-	// memory is for bodies and responses.
-	memory *share.Pool
+	// memory is for bodies and responses, and places has one for each connection.
+	memory, places *share.Pool
 }
 
 // New returns a Server. Call Serve, or mount its Handler on a server of your own.
@@ -125,6 +126,7 @@ func New(config Config) *Server {
 		catalog: sync.OnceValue(func() []byte { return newCatalog(config.Service) }),
 		buffers: sync.Pool{New: func() any { return new(bytes.Buffer) }},
 		memory:  share.NewPool(share.Memory()),
+		places:  share.NewPool(int64(share.Connections())),
 	}
 	if s.users = config.Users; s.users == nil {
 		s.users = auth.New(config.Executor, auth.Config{Log: config.Log})

@@ -52,12 +52,15 @@ func newHTTPServer(handler http.Handler, log *slog.Logger) *http.Server {
 
 // Serve serves the connections of listener until Shutdown, and then returns nil. It closes listener.
 func (s *Server) Serve(listener net.Listener) error {
-	err := s.http.Serve(&limitedListener{Listener: listener, tls: s.config.TLS, places: share.NewPool(int64(share.Connections()))})
+	err := s.http.Serve(&limitedListener{Listener: listener, tls: s.config.TLS, places: s.places})
 	if errors.Is(err, http.ErrServerClosed) {
 		return nil
 	}
 	return fmt.Errorf("serve HTTP on %s: %w", listener.Addr(), err)
 }
+
+// Connections returns the number of open connections of Serve.
+func (s *Server) Connections() int { return int(s.places.Used()) }
 
 // Shutdown stops accepting, answers the calls in flight, and closes the remaining connections when
 // ctx ends. It waits at most a second for the rest of a request, and ends backups at once.

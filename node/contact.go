@@ -165,13 +165,13 @@ func (e *exchange) announce(ctx context.Context) {
 // compareMembers logs a warning if Config.Join or Config.Alone contradict the data directory. It is no
 // error: a setting that was changed on all machines must not stop a working cluster, one restart after
 // the other.
-func (n *Node) compareMembers() {
-	members := n.exchange.members()
+func (e *exchange) compareMembers() {
+	members := e.members()
 	switch {
-	case n.config.Alone && len(members) > 1:
-		n.config.Log.Warn("--alone is ignored: by its data directory this node is a member of a cluster of several")
-	case n.config.hasOthers() && len(members) == 1 && len(n.dir.identity().Lineage) == 0:
-		n.config.Log.Warn("by its data directory this node is a cluster of its own: the others in --join can join it, but it does not join them; "+
-			"if it should, start it with an empty data directory", "join", strings.Join(n.config.Join, ","))
+	case e.config.Alone && len(members) > 1:
+		e.config.Log.Warn("--alone is ignored: by its data directory this node is a member of a cluster of several")
+	case e.config.hasOthers() && len(members) == 1 && len(e.dir.identity().Lineage) == 0:
+		e.config.Log.Warn("by its data directory this node is a cluster of its own: the others in --join can join it, but it does not join them; "+
+			"if it should, start it with an empty data directory", "join", strings.Join(e.config.Join, ","))
 	}
 }

@@ -221,7 +221,7 @@ func (n *Node) joinCluster() error {
 	if err := n.replica.Start(members); err != nil {
 		return err
 	}
-	n.compareMembers()
+	n.exchange.compareMembers()
 	return n.watchMembers(n.ctx)
 }
 

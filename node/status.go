@@ -30,6 +30,8 @@ const (
 // Status describes a node and its cluster, as the node sees them. GET /v1/status returns it
 // as JSON.
 type Status struct {
+	// Summary is the result of Describe.
+	Summary string `json:"summary,omitempty"`
 	ID      string `json:"id"`      // of the node, permanent
 	Name    string `json:"name"`    // Config.Name, or the peer address
 	Cluster string `json:"cluster"` // id of the cluster; empty while it forms
@@ -106,7 +108,8 @@ type Member struct {
 	// SilentMS is how many milliseconds ago a member that was not reached last answered the leader; 0
 	// if it never did since the leader was elected.
 	SilentMS int64 `json:"silent_ms,omitempty"`
-	// Reached is true if the member answered. Otherwise the fields below, except Error, are empty.
+	// Reached is true if the member answered. Otherwise the fields below are empty, except Error, and Lag
+	// on the leader.
 	Reached      bool   `json:"reached"`
 	Role         Role   `json:"role,omitempty"`
 	Term         uint64 `json:"term,omitempty"`
@@ -115,6 +118,11 @@ type Member struct {
 	Lag uint64 `json:"lag"`
 	// StateHash is the hash of the state at AppliedIndex.
 	StateHash string `json:"state_hash,omitempty"`
+	// ClockOffsetMS is how many milliseconds the wall clock of the member is at least ahead of that of this node,
+	// or behind it if negative.
+	ClockOffsetMS int64 `json:"clock_offset_ms,omitempty"`
+	// Calls is the calls that clients have made through the member.
+	Calls Calls `json:"calls,omitzero"`
 	// Error says why the member was not reached, such as that a node of another cluster has
 	// its address.
 	Error string `json:"error,omitempty"`
@@ -149,8 +157,11 @@ func (n *Node) Status(ctx context.Context) Status {
 	for i := range s.Members {
 		if m := &s.Members[i]; m.Reached {
 			m.Lag = newest - m.AppliedIndex
+		} else if s.Role == Leader {
+			m.Lag = newest - min(newest, n.records.StoredIndex(transport.NodeID(m.ID)))
 		}
 	}
+	s.Summary = s.Describe()
 	return s
 }
 
@@ -199,11 +210,14 @@ func roleOf(role raftgroup.Role) Role {
 // fetchStatus asks a member for its status, and completes what is known of the member.
 func (n *Node) fetchStatus(ctx context.Context, m *Member) Status {
 	to := transport.Member{ID: transport.NodeID(m.ID), Addr: m.Peer}
-	status, err := n.own(), n.replica.Status().Stalled
-	if m.ID != status.ID {
+	asked := n.config.platform.Now()
+	var status statusReply
+	var err error
+	if to.ID == n.dir.identity().Node {
+		status, err = replyOf(n)
+	} else {
 		var answer []byte
 		if answer, err = n.port.Call(ctx, to, transport.Control, replica.MethodStatus, nil); err == nil {
-			status = Status{}
 			err = json.Unmarshal(answer, &status)
 		}
 	}
@@ -214,7 +228,10 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) Status {
 	}
 	m.Reached, m.SilentMS = true, 0
 	m.Role, m.Term, m.AppliedIndex, m.StateHash = status.Role, status.Term, status.AppliedIndex, status.StateHash
-	return status
+	// The member read its clock between the question and the answer.
+	m.ClockOffsetMS = max(status.NowMS-n.config.platform.Now().UnixMilli(), 0) + min(status.NowMS-asked.UnixMilli(), 0)
+	m.Calls = status.Calls
+	return status.Status
 }
 
 // silence returns why the member did not answer, in a sentence.
@@ -243,15 +260,31 @@ func (n *Node) ContentHash(ctx context.Context) (hash string, index uint64, err 
 	return fmt.Sprintf("%016x", sum), index, err
 }
 
-// serveStatus replies with the status of this node. The leader adds when it heard from the others.
-func (n *Node) serveStatus(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
+// statusReply is what a node tells another one about itself.
+type statusReply struct {
+	Status
+	Calls Calls `json:"calls"`
+	// NowMS is its wall clock, in milliseconds since 1970.
+	NowMS int64 `json:"now_ms"`
+}
+
+// replyOf returns the status of a node for the others. The leader adds when it heard from them.
+func replyOf(n *Node) (statusReply, error) {
 	if err := n.replica.Status().Stalled; err != nil {
+		return statusReply{}, err
+	}
+	reply := statusReply{n.own(), callsOf(replica.Counters(n.replica)), n.config.platform.Now().UnixMilli()}
+	if reply.Role == Leader {
+		reply.Members = n.Members()
+	}
+	return reply, nil
+}
+
+func (n *Node) serveStatus(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
+	status, err := replyOf(n)
+	if err != nil {
 		reply(nil, err)
 		return
-	}
-	status := n.own()
-	if status.Role == Leader {
-		status.Members = n.Members()
 	}
 	reply(json.Marshal(status))
 }

@@ -45,6 +45,9 @@ func (f *Files) ServerTLS() *tls.Config {
 	}
 }
 
+// Expiry returns when the certificate expires.
+func (f *Files) Expiry() time.Time { return f.files.current(time.Second).pair.Leaf.NotAfter }
+
 // PeerCertificate implements Peers.
 func (f *Files) PeerCertificate(string) (*tls.Certificate, error) {
 	return f.files.current(0).pair, nil

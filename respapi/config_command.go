@@ -45,7 +45,7 @@ func (s *Server) settings() []setting {
 		{"maxclients", strconv.Itoa(s.config.MaxClients)},
 		{"maxmemory", "0"},
 		{"maxmemory-policy", "noeviction"},
-		{"min-replicas-to-write", strconv.Itoa(s.otherCopies())},
+		{"min-replicas-to-write", strconv.Itoa(s.config.otherCopies())},
 		{"notify-keyspace-events", ""},
 		{"port", s.port()},
 		{"proto-max-bulk-len", strconv.Itoa(s.limitsAfterAuth.BulkBytes)},
@@ -62,7 +62,7 @@ func (s *Server) settings() []setting {
 
 // otherCopies returns how many other nodes surely have each acknowledged write: a majority has it,
 // including this node or another one.
-func (s *Server) otherCopies() int { return max(0, s.config.Voters()/2) }
+func (config *Config) otherCopies() int { return max(0, config.Voters()/2) }
 
 // port returns the port of the listener.
 func (s *Server) port() string {

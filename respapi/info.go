@@ -62,7 +62,7 @@ func wait(c *conn, args [][]byte) {
 	case timeout < 0:
 		c.reply(ErrorReply(errorf("timeout is negative")))
 	default:
-		c.reply(resp.IntValue(int64(c.server.otherCopies())))
+		c.reply(resp.IntValue(int64(c.server.config.otherCopies())))
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/quorate/quorate/internal/deadline"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/share"
+	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/tlsconn"
 )
 
@@ -83,7 +84,7 @@ func New(config Config) *Server {
 	s.watcher = newWatcher(s)
 	s.commands = newCommands(config)
 	s.countReceivers()
-	s.base, s.cancel = context.WithCancel(context.Background())
+	s.base, s.cancel = context.WithCancel(stats.WithSource(context.Background(), stats.Source{API: stats.RESP}))
 	s.drained, s.drain = context.WithCancel(s.base)
 	s.limitsBeforeAuth = resp.LimitsBefore()
 	s.limitsAfterAuth = resp.LimitsAfter(s.allowsManyArgs)
@@ -257,3 +258,6 @@ func (s *Server) wrap(nc net.Conn) net.Conn {
 	}
 	return tlsconn.Server(nc, s.config.TLS)
 }
+
+// Connections returns the number of clients that are connected.
+func (s *Server) Connections() int { return int(s.places.Used()) }

@@ -128,6 +128,13 @@ func (b *Batcher) Do(ctx context.Context, calls []quorate.Call) []quorate.Reply 
 	return replies
 }
 
+// Waiting returns the number of calls in the queue.
+func (b *Batcher) Waiting() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.calls
+}
+
 // ProposeTime puts the time into the log: in an entry without calls, or in the next entry with
 // calls.
 func (b *Batcher) ProposeTime(ctx context.Context) error {

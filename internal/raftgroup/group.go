@@ -29,6 +29,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/statemachine"
+	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/storage/wal"
 	"github.com/quorate/quorate/internal/transport"
 	"github.com/quorate/quorate/internal/watermark"
@@ -77,6 +78,8 @@ type Config struct {
 	// Appended is called before the entries from first to last are appended to the log, in order.
 	// It must not block. May be nil.
 	Appended func(first, last uint64)
+	// Counters counts snapshots, changes of the leader and restarts of raft. May be nil.
+	Counters *stats.Counters
 	// Failed is called once if the group has to stop.
 	Failed func(error)
 }
@@ -125,6 +128,7 @@ func Start(config Config) (*Group, error) {
 	if config.Removed == nil {
 		config.Removed = func([]transport.NodeID) {}
 	}
+	config.Counters = cmp.Or(config.Counters, new(stats.Counters))
 	config.LogBytes = cmp.Or(config.LogBytes, logBytesDefault)
 	ctx, cancel := context.WithCancel(context.Background())
 	g := &Group{

@@ -80,7 +80,7 @@ func (g *Group) reconcileLog(index, term uint64) error {
 		return err
 	}
 	if before >= index && g.config.WAL.LastIndex() != before {
-		g.requestRestart("the log conflicted with a snapshot")
+		g.requestRestart(restartForSnapshot)
 	}
 	return nil
 }

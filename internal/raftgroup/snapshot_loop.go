@@ -34,7 +34,10 @@ func (g *Group) snapshotLoop() {
 		if i == nil || g.Err() != nil || !g.snapshotDue(i.raft.AppliedIndex()) {
 			continue
 		}
-		if err := g.takeSnapshot(i); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+		if err := g.takeSnapshot(i); err == nil {
+			g.config.Counters.Snapshots.Taken.Add(1)
+		} else if !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+			g.config.Counters.Snapshots.Failed.Add(1)
 			g.config.Log.Warn("cannot take a snapshot", "error", err)
 		}
 	}

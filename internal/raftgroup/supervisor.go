@@ -37,6 +37,8 @@ type leadership struct {
 	role   Role
 	term   uint64
 	leader transport.Member
+	// ledTerm is the newest term whose leader this node has known.
+	ledTerm uint64
 }
 
 // logChange logs how leadership has changed since last, and returns the newest.
@@ -45,7 +47,11 @@ func (g *Group) logChange(last leadership) leadership {
 	if i == nil {
 		return last
 	}
-	now := leadership{roleOf(i.raft.State()), i.raft.CurrentTerm(), g.Leader()}
+	now := leadership{roleOf(i.raft.State()), i.raft.CurrentTerm(), g.Leader(), last.ledTerm}
+	if now.leader.ID != "" && now.term != now.ledTerm {
+		now.ledTerm = now.term
+		g.config.Counters.LeaderChanges.Add(1)
+	}
 	if now == last {
 		return last
 	}
@@ -67,6 +73,9 @@ func (g *Group) logChange(last leadership) leadership {
 	return now
 }
 
+// restartForSnapshot is a reason to restart raft. All others are of a leadership transfer.
+const restartForSnapshot = "the log conflicted with a snapshot"
+
 func (g *Group) requestRestart(reason string) {
 	select {
 	case g.restart <- reason:
@@ -77,6 +86,11 @@ func (g *Group) requestRestart(reason string) {
 // restartRaft replaces the raft instance by a new one, which reads the log and the snapshot again.
 func (g *Group) restartRaft(reason string) error {
 	g.config.Log.Warn("restarting raft inside the node", "reason", reason)
+	if restarts := &g.config.Counters.RaftRestarts; reason == restartForSnapshot {
+		restarts.Snapshot.Add(1)
+	} else {
+		restarts.Transfer.Add(1)
+	}
 	i := g.current.Swap(nil)
 	g.stopRaft(i)
 	g.running.Store(false)

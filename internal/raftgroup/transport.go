@@ -426,7 +426,9 @@ func (t *raftTransport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, 
 	}
 	if err == nil && resp.Success {
 		t.holds.advance(id, req.LastLogIndex)
+		t.config.Counters.Snapshots.Sent.Add(1)
 	} else {
+		t.config.Counters.Snapshots.Failed.Add(1)
 		t.holds.release(id) // the next attempt sends the newest snapshot
 	}
 	return err

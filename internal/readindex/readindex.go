@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/stats"
 )
 
 // Quorum is the raft group as a leader needs it to confirm its leadership.
@@ -57,6 +58,9 @@ type Answer struct {
 
 // Coalescer runs rounds that concurrent reads share. It must be closed.
 type Coalescer struct {
+	// Rounds gets the duration of each round. It may be replaced before the first one.
+	Rounds *stats.Durations
+
 	ask        Ask
 	ctx        context.Context // ends with Close
 	cancel     context.CancelFunc
@@ -95,7 +99,7 @@ func New(quorum Quorum) *Coalescer {
 // ForFollower returns a Coalescer for the reads of a follower, which asks the leader.
 func ForFollower(ask Ask) *Coalescer {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &Coalescer{ask: ask, ctx: ctx, cancel: cancel}
+	return &Coalescer{Rounds: new(stats.Durations), ask: ask, ctx: ctx, cancel: cancel}
 }
 
 // Close aborts the current round and waits for its goroutines.
@@ -160,6 +164,7 @@ func (c *Coalescer) run() {
 		}
 		c.mu.Unlock()
 		current.run(c.ctx, c.ask)
+		c.Rounds.Since(current.Asked)
 		close(current.done)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate/internal/batch"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/stats"
 )
 
 const (
@@ -29,7 +30,9 @@ const (
 )
 
 // Execute implements quorate.Executor; see node.Node.Execute.
-func (r *Replica) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
+func (r *Replica) Execute(ctx context.Context, calls []quorate.Call) (replies []quorate.Reply) {
+	began, api := time.Now(), stats.SourceOf(ctx).API
+	defer func() { r.counters.calls(api, calls, replies, began) }()
 	if !r.calls.add() {
 		return refuse(len(calls), closed())
 	}

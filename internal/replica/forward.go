@@ -12,12 +12,13 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/retry"
+	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/transport"
 )
 
 // Forwarded calls are a uvarint of the milliseconds until their deadline, their term (uvarint) and
-// the tag of the first (u64), both 0 if any leader may execute them, then entry.AppendCalls. The
-// reply is entry.AppendReplies.
+// the tag of the first (u64), both 0 if any leader may execute them, then entry.AppendCalls, and the
+// trace id if there is one. The reply is entry.AppendReplies.
 
 const (
 	// forwardTimeMax bounds the time that another node may ask for.
@@ -34,12 +35,17 @@ const _ = uint(forwardedBytesMax - entry.CallsMax*droppedBytesMax)
 
 // forward sends calls to the leader. They are not waited for once there may be another leader: this
 // one may be paused. If they may not be repeated, the log then has their replies.
-func (r *router) forward(ctx context.Context, leader transport.Member, calls []quorate.Call, changed <-chan struct{}) []quorate.Reply {
+func (r *router) forward(ctx context.Context, leader transport.Member, calls []quorate.Call, changed <-chan struct{}) (replies []quorate.Reply) {
+	defer func() {
+		for i := range replies {
+			r.counters.Forwarded[outcomeOf(replies[i].Err, true)].Add(1)
+		}
+	}()
 	if r.repeatable(calls) {
 		return r.send(ctx, leader, calls, sentCalls{later: changed})
 	}
 	sent := r.track(calls)
-	replies := r.send(ctx, leader, calls, sent)
+	replies = r.send(ctx, leader, calls, sent)
 	if slices.ContainsFunc(replies, retry.Lost) {
 		r.findLost(ctx, sent, replies)
 	}
@@ -63,7 +69,8 @@ func (r *router) send(ctx context.Context, leader transport.Member, calls []quor
 		return refuse(len(calls), err)
 	}
 	body = binary.LittleEndian.AppendUint64(binary.AppendUvarint(body, sent.term), sent.tag)
-	answer, err := callLeader(ctx, r.port, leader, transport.Calls, methodExecute, entry.AppendCalls(body, calls), sent.later)
+	body = append(entry.AppendCalls(body, calls), stats.SourceOf(ctx).Trace...)
+	answer, err := callLeader(ctx, r.port, leader, transport.Calls, methodExecute, body, sent.later)
 	if err != nil {
 		return refuse(len(calls), r.unanswered(calls, !errors.Is(err, transport.ErrUnsent), err))
 	}
@@ -130,38 +137,42 @@ func callLeader(ctx context.Context, port *transport.Transport, leader transport
 // them again.
 func (r *Replica) serveExecute(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
 	if !r.calls.run(func(ctx context.Context) { reply(r.executeForwarded(ctx, from, body), nil) }) {
-		calls, _, _ := readForwarded(body)
+		calls, _, _, _ := readForwarded(body)
 		reply(entry.AppendReplies(nil, refuse(max(len(calls), 1), closed())), nil)
 	}
 }
 
-func readForwarded(body []byte) ([]quorate.Call, time.Duration, error) {
-	left, body, err := readTimeLeft(body)
+func readForwarded(body []byte) (calls []quorate.Call, left time.Duration, trace string, err error) {
+	left, body, err = readTimeLeft(body)
 	if err != nil {
-		return nil, 0, err
+		return nil, 0, "", err
 	}
 	term, size := binary.Uvarint(body)
 	if size <= 0 || len(body) < size+8 {
-		return nil, 0, errors.New("they end too early")
+		return nil, 0, "", errors.New("they end too early")
 	}
 	tag := binary.LittleEndian.Uint64(body[size:])
 	calls, rest, err := entry.ReadCalls(body[size+8:])
-	if err == nil && len(rest) > 0 {
+	if err == nil && len(rest) > 0 && len(rest) != stats.TraceBytes {
 		err = fmt.Errorf("%d bytes behind the last call", len(rest))
 	}
 	for i := range calls {
 		raw := internal.Raw(&calls[i])
 		raw.Term, raw.Tag = term, tag+uint64(i)
 	}
-	return calls, left, err
+	return calls, left, string(rest), err
 }
 
 // executeForwarded executes calls as the leader and returns the encoded replies. The caller may
 // give up meanwhile, but its calls are in the log.
 func (r *Replica) executeForwarded(ctx context.Context, from transport.Member, body []byte) []byte {
-	calls, left, err := readForwarded(body)
+	began := time.Now()
+	calls, left, trace, err := readForwarded(body)
 	if err != nil {
 		return entry.AppendReplies(nil, refuse(1, quorate.Errorf(quorate.CodeInternal, "read calls: %v", err)))
+	}
+	if trace != "" {
+		ctx = stats.WithSource(ctx, stats.Source{API: stats.Peer, Trace: trace})
 	}
 	ctx, cancel := context.WithTimeout(ctx, left)
 	defer cancel()
@@ -174,6 +185,7 @@ func (r *Replica) executeForwarded(ctx context.Context, from transport.Member, b
 	valid, invalid := check(r.config.Service, calls[:supported], nil)
 	replies := invalid.merge(router.routeForwarded(ctx, valid))
 	replies = append(replies, refuse(len(calls)-supported, older)...)
+	r.counters.calls(stats.Peer, calls, replies, began)
 	return appendForwarded(replies, anyWrites(r.config.Service, calls))
 }
 

@@ -9,18 +9,20 @@ import (
 	"github.com/quorate/quorate/internal/batch"
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/statemachine"
+	"github.com/quorate/quorate/internal/stats"
 )
 
 // proposer executes calls on the leader and puts their write sets into the log.
 type proposer struct {
-	group     *raftgroup.Group
-	machine   *statemachine.Machine
-	clock     *clock
-	space     *space
-	transfers *transfers
-	forced    context.Context // see inflight
-	batch     *batch.Batcher
-	slow      *slowLog
+	group      *raftgroup.Group
+	machine    *statemachine.Machine
+	clock      *clock
+	space      *space
+	transfers  *transfers
+	forced     context.Context // see inflight
+	batch      *batch.Batcher
+	slow       *slowLog
+	entryCalls *stats.Sizes
 }
 
 func newProposer(group *raftgroup.Group, machine *statemachine.Machine, clock *clock, space *space, transfers *transfers, forced context.Context, slow *slowLog) *proposer {
@@ -35,7 +37,7 @@ func (p *proposer) execute(ctx context.Context, calls []quorate.Call) []quorate.
 	began := time.Now()
 	p.group.AwaitTerm(ctx)
 	replies := p.resolve(ctx, calls, p.batch.Do(ctx, calls))
-	p.slow.commands(calls, time.Since(began))
+	p.slow.commands(ctx, calls, time.Since(began))
 	return replies
 }
 
@@ -51,6 +53,9 @@ func (p *proposer) propose(calls []quorate.Call) ([]quorate.Reply, error) {
 	executed, err := p.machine.Execute(p.clock.Stamp(), calls)
 	if err != nil {
 		return refuse(len(calls), err), err
+	}
+	if len(executed.Replies) > 0 {
+		p.entryCalls.Observe(len(executed.Replies))
 	}
 	p.space.noteWritten(executed.Bytes)
 	if p.transfers.overloaded() {

@@ -57,14 +57,14 @@ func (r *reader) read(ctx context.Context, calls []quorate.Call) ([]quorate.Repl
 	if err := r.refreshUntil(ctx, r.closing); err != nil {
 		return nil, asUnavailable(err)
 	}
-	return r.answer(calls, began), nil
+	return r.answer(ctx, calls, began), nil
 }
 
 // answer executes queries on the state as it is. They have waited since they began.
-func (r *reader) answer(calls []quorate.Call, began time.Time) []quorate.Reply {
+func (r *reader) answer(ctx context.Context, calls []quorate.Call, began time.Time) []quorate.Reply {
 	ready := time.Now()
 	replies := r.machine.Read(calls, r.clock.Reading().Time)
-	r.slow.queries(calls, time.Since(began), time.Since(ready))
+	r.slow.queries(ctx, calls, time.Since(began), time.Since(ready))
 	return replies
 }
 
@@ -74,7 +74,7 @@ func (r *reader) readOnLeader(ctx context.Context, calls []quorate.Call) []quora
 	if _, err := r.confirmLeader(ctx); err != nil {
 		return refuse(len(calls), err)
 	}
-	return r.answer(calls, began)
+	return r.answer(ctx, calls, began)
 }
 
 // confirmLeader returns once this node is confirmed as the leader.

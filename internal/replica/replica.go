@@ -21,6 +21,7 @@
 //	transfer.go        leadership transfer
 //	logtime.go         log time, agreed on with the other members
 //	space.go           free space on the disks of all members
+//	stats.go, slow.go  counts of calls, and the log of slow ones
 //
 // Goroutines: one each for expiry, log time, its note, the members, free space, and the age of the
 // state; one while space is reclaimed; one for each call that another node sends; one for each Update
@@ -78,8 +79,9 @@ const LogDir = "wal"
 
 // Replica is this node's part in one raft group.
 type Replica struct {
-	config Config
-	policy retry.Policy
+	config   Config
+	policy   retry.Policy
+	counters counters
 	// closing is done when the replica begins to close.
 	closing context.Context
 	calls   inflight
@@ -107,7 +109,7 @@ type Replica struct {
 
 // New returns a replica that is not open yet. It begins to close when ctx ends.
 func New(ctx context.Context, config Config) *Replica {
-	r := &Replica{config: config, closing: ctx}
+	r := &Replica{config: config, closing: ctx, counters: newCounters(config.Service)}
 	r.policy.Writes = func(call *quorate.Call) bool { return writes(config.Service, call) }
 	r.calls.forced, r.calls.force = context.WithCancel(context.Background())
 	r.retries, r.stopRetries = context.WithCancel(r.calls.forced)
@@ -120,6 +122,7 @@ func (r *Replica) Open() (err error) {
 	c := r.config
 	r.wal, err = wal.Open(wal.Options{
 		FS: c.Platform.FS, Dir: c.Platform.FS.PathJoin(c.Dir, LogDir), Group: c.Group, SegmentBytes: c.Platform.SegmentBytes, Log: c.Log,
+		Syncs: &r.counters.Syncs,
 	})
 	if err != nil {
 		return fmt.Errorf("open log: %w", err)
@@ -164,7 +167,7 @@ func (r *Replica) Serve(port *transport.Transport) {
 func (r *Replica) Start(members Members) error {
 	c := raftgroup.Config{
 		Self: members.Self, InitialMembers: members.Initial, FirstIndex: members.FirstIndex, Locate: members.Locate, SetStoredIndex: members.SetStoredIndex, KnownCommit: members.KnownCommit, Removed: members.Removed,
-		RPC: r.rpc, WAL: r.wal, Snapshots: r.snapshots, Machine: r.machine, Log: r.config.Log, Failed: r.config.Failed,
+		RPC: r.rpc, WAL: r.wal, Snapshots: r.snapshots, Machine: r.machine, Log: r.config.Log, Failed: r.config.Failed, Counters: r.counters.Counters,
 		PrepareTerm: func(ctx context.Context, term uint64, others []transport.Member) error {
 			return r.clock.open(ctx, term, r.machine.Meta().Clock, others)
 		},
@@ -180,13 +183,15 @@ func (r *Replica) Start(members Members) error {
 	space := newSpace(r.machine, group, r.port, transport.Member{ID: members.Self, Addr: members.Locate(members.Self)}, r.config.Log)
 	slow := &slowLog{log: r.config.Log}
 	router := &router{
-		service: r.config.Service, policy: &r.policy, port: r.port, group: group, storedIndex: members.StoredIndex, transfers: transfers,
+		service: r.config.Service, policy: &r.policy, port: r.port, group: group, storedIndex: members.StoredIndex, transfers: transfers, counters: r.counters,
 		members:  newMembership(group, members, r.config.ElectionTimeout, r.config.Log),
 		reader:   newReader(group, r.machine, r.clock, r.port),
 		proposer: newProposer(group, r.machine, r.clock, space, transfers, r.calls.forced, slow),
 	}
 	router.tags.Store(rand.Uint64())
 	router.reader.noLeader, router.reader.slow, router.reader.closing = router.noLeader, slow, r.closing.Done()
+	router.reader.leader.Rounds, router.reader.follower.Rounds = &r.counters.ReadRounds, &r.counters.ReadRounds
+	router.proposer.entryCalls = &r.counters.EntryCalls
 	r.router.Store(router)
 	r.background.Go(func() { router.proposer.expireKeys(r.closing, r.config.Log) })
 	r.background.Go(func() { r.clock.synchronize(r.closing, group) })

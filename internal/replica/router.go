@@ -25,6 +25,7 @@ type router struct {
 	proposer    *proposer
 	transfers   *transfers
 	members     *membership
+	counters    counters
 	// tags numbers forwarded calls. It begins anywhere, so that calls of other nodes have other
 	// numbers.
 	tags atomic.Uint64

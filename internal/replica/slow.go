@@ -1,11 +1,13 @@
 package replica
 
 import (
+	"context"
 	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/stats"
 )
 
 const (
@@ -42,7 +44,7 @@ func (s *slowLog) entry(p phases) {
 }
 
 // commands notes that commands took effect, or failed, after a time on the leader.
-func (s *slowLog) commands(calls []quorate.Call, total time.Duration) {
+func (s *slowLog) commands(ctx context.Context, calls []quorate.Call, total time.Duration) {
 	if total < slowMin || len(calls) == 0 {
 		return
 	}
@@ -52,17 +54,17 @@ func (s *slowLog) commands(calls []quorate.Call, total time.Duration) {
 	if !p.since.IsZero() {
 		p.replicating = min(time.Since(p.since), total-p.executing)
 	}
-	s.write(calls, total, p)
+	s.write(ctx, calls, total, p)
 }
 
 // queries notes that queries were executed.
-func (s *slowLog) queries(calls []quorate.Call, total, executing time.Duration) {
+func (s *slowLog) queries(ctx context.Context, calls []quorate.Call, total, executing time.Duration) {
 	if total >= slowMin && len(calls) > 0 {
-		s.write(calls, total, phases{executing: executing})
+		s.write(ctx, calls, total, phases{executing: executing})
 	}
 }
 
-func (s *slowLog) write(calls []quorate.Call, total time.Duration, p phases) {
+func (s *slowLog) write(ctx context.Context, calls []quorate.Call, total time.Duration, p phases) {
 	s.mu.Lock()
 	now := time.Now()
 	if now.Before(s.next) {
@@ -74,6 +76,10 @@ func (s *slowLog) write(calls []quorate.Call, total time.Duration, p phases) {
 	s.next, s.more = now.Add(slowInterval), 0
 	s.mu.Unlock()
 	ms := func(d time.Duration) int64 { return max(d, 0).Milliseconds() }
-	s.log.Warn("a call was slow", "operation", calls[0].Name, "calls", len(calls), "ms", ms(total),
+	log := s.log
+	if trace := stats.SourceOf(ctx).Trace; trace != "" {
+		log = log.With("trace", trace)
+	}
+	log.Warn("a call was slow", "operation", calls[0].Name, "calls", len(calls), "ms", ms(total),
 		"waiting_ms", ms(total-p.executing-p.replicating), "executing_ms", ms(p.executing), "replicating_ms", ms(p.replicating), "more_slow_calls", more)
 }

@@ -17,16 +17,16 @@ func TestSlowLog(t *testing.T) {
 		s := slowLog{log: slog.New(slog.NewTextHandler(&log, nil))}
 		calls := []quorate.Call{{Name: "PUT"}}
 		s.entry(phases{executing: 20 * time.Millisecond, replicating: 50 * time.Millisecond})
-		s.commands(calls, 99*time.Millisecond)
-		s.commands(calls, 100*time.Millisecond)
+		s.commands(t.Context(), calls, 99*time.Millisecond)
+		s.commands(t.Context(), calls, 100*time.Millisecond)
 		for range 7 {
-			s.queries(calls, time.Second, time.Second) // too soon after the first line
+			s.queries(t.Context(), calls, time.Second, time.Second) // too soon after the first line
 		}
-		s.queries(nil, time.Second, time.Second) // another node may send none
+		s.queries(t.Context(), nil, time.Second, time.Second) // another node may send none
 		time.Sleep(slowInterval)
 		s.entry(phases{executing: 20 * time.Millisecond, since: time.Now()})
 		time.Sleep(300 * time.Millisecond) // the majority does not answer
-		s.commands(calls, 400*time.Millisecond)
+		s.commands(t.Context(), calls, 400*time.Millisecond)
 		lines := strings.Split(strings.TrimSpace(log.String()), "\n")
 		for i, want := range []string{
 			"operation=PUT calls=1 ms=100 waiting_ms=30 executing_ms=20 replicating_ms=50 more_slow_calls=0",

@@ -30,7 +30,7 @@ func (r *reader) readStale(ctx context.Context, calls []quorate.Call, tolerated 
 	refreshErr := r.refreshOlder(ctx, tolerated)
 	// Before the read: while it runs, a newer state may be confirmed, which the read has not seen.
 	complete := r.completeAt()
-	replies := r.answer(calls, began)
+	replies := r.answer(ctx, calls, began)
 	// After the read: this node may have been paused meanwhile.
 	age := since(complete)
 	if complete.IsZero() || age > tolerated {

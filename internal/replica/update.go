@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
@@ -12,11 +13,14 @@ import (
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/retry"
 	"github.com/quorate/quorate/internal/statemachine"
+	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/transport"
 )
 
 // Update executes fn as one atomic transaction; see node.Node.Update.
-func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error {
+func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (err error) {
+	began, api := time.Now(), stats.SourceOf(ctx).API
+	defer func() { r.counters.function(api, stats.Update, began, err) }()
 	if !r.calls.add() {
 		return closed()
 	}

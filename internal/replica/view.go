@@ -5,13 +5,16 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/stats"
 )
 
 // viewMax bounds how long View may take: the space of keys that are deleted meanwhile is not freed.
 const viewMax = 10 * time.Minute
 
 // View runs fn on a snapshot of the state; see node.Node.View.
-func (r *Replica) View(ctx context.Context, fn func(view *quorate.View) error, options ...quorate.Option) error {
+func (r *Replica) View(ctx context.Context, fn func(view *quorate.View) error, options ...quorate.Option) (err error) {
+	began, api := time.Now(), stats.SourceOf(ctx).API
+	defer func() { r.counters.function(api, stats.View, began, err) }()
 	actor, err := r.rates.admitFunction(ctx, r.machine.Users())
 	if err != nil {
 		return err

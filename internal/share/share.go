@@ -46,6 +46,13 @@ func (p *Pool) take(caller string, n int64) bool {
 	return true
 }
 
+// Used returns how many units all callers hold.
+func (p *Pool) Used() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.used
+}
+
 // Return takes n units back from a caller.
 func (p *Pool) Return(caller string, n int64) {
 	p.mu.Lock()

@@ -42,3 +42,6 @@ func (n *notifier) notify() {
 		n.ch = nil
 	}
 }
+
+// Expired returns how many keys this node has deleted as the leader because their time was over.
+func (m *Machine) Expired() uint64 { return m.expired.Load() }

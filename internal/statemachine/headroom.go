@@ -33,6 +33,9 @@ func (m *Machine) Written() int64 { return m.written.Load() }
 // DiskHeadroom returns how much the state may grow on the disk of this node.
 func (m *Machine) DiskHeadroom() (storage.Headroom, error) { return m.state().Headroom() }
 
+// DiskBytes returns the size of the state on the disk of this node.
+func (m *Machine) DiskBytes() int64 { return m.state().DiskBytes() }
+
 // Reclaim frees the space of deleted and overwritten data on the disk of this node.
 func (m *Machine) Reclaim(ctx context.Context) error { return m.state().Reclaim(ctx) }
 

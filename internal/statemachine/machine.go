@@ -58,6 +58,8 @@ type Machine struct {
 	abandoned atomic.Int64
 	// written is about how many bytes were written by all executions.
 	written atomic.Int64
+	// expired counts the keys that executions have deleted because their time was over.
+	expired atomic.Uint64
 	// cachedReplies counts the replies under ids that callers chose, and sessionReplies those of
 	// sessions, for each caller.
 	cachedReplies, sessionReplies usage

@@ -229,6 +229,6 @@ const expireMin = 1 << 10
 
 // deleteExpired deletes keys that have expired by the log time of the entry.
 func (r *runner) deleteExpired() {
-	r.batch.DeleteExpired(r.meta.Clock.Time, expireMin+2*len(r.calls))
+	r.machine.expired.Add(uint64(r.batch.DeleteExpired(r.meta.Clock.Time, expireMin+2*len(r.calls))))
 	r.batch.Accept()
 }

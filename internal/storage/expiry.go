@@ -84,10 +84,11 @@ func (b *Batch) SetExpiry(key []byte, end logtime.Time) {
 // and each is in three spaces.
 const expireBytesMax = 1 << 20
 
-// DeleteExpired deletes the keys that have expired at a log time, at most count of them.
-func (b *Batch) DeleteExpired(now logtime.Time, count int) {
+// DeleteExpired deletes the keys that have expired at a log time, at most count of them, and returns
+// how many.
+func (b *Batch) DeleteExpired(now logtime.Time, count int) (deleted int) {
 	if b.expiryStats.NextExpiry == 0 || now < b.expiryStats.NextExpiry {
-		return
+		return 0
 	}
 	// Start at Next: Pebble would have to skip the deleted keys before it, until a compaction has
 	// removed them.
@@ -102,7 +103,9 @@ func (b *Batch) DeleteExpired(now logtime.Time, count int) {
 		b.Delete(ExpiryQueue, entry)
 		b.expiryStats.remove()
 		count--
+		deleted++
 	}
+	return deleted
 }
 
 // NextExpiry returns the log time at which the next key expires; 0 if none does.

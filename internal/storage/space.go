@@ -125,6 +125,15 @@ func (s *Store) headroom() (Headroom, error) {
 	return headroom, nil
 }
 
+// DiskBytes returns the size of the files of the store; 0 if it is closed.
+func (s *Store) DiskBytes() int64 {
+	if s.acquire() != nil {
+		return 0
+	}
+	defer s.users.Done()
+	return int64(s.db.Metrics().DiskSpaceUsage())
+}
+
 // Reclaim frees the space of deleted and overwritten data. Pebble does that only when enough later
 // writes have the same keys, which may never come. It returns early if the disk has room again.
 func (s *Store) Reclaim(ctx context.Context) error {

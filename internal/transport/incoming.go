@@ -112,6 +112,7 @@ func (t *Transport) acceptHandshake(conn net.Conn) (*incoming, error) {
 	}
 	if s == nil {
 		t.counters.refusalsSent.Add(1)
+		t.counters.refusals[answer.status].Add(1)
 		t.config.Log.Log(t.ctx, level, "transport: connection refused", "remote", conn.RemoteAddr().String(), "reason", answer.status.String(), "class", request.class.String(),
 			"from", request.from.String(), "of_cluster", clusterName(request.cluster), "wanted", nodeName(request.wanted))
 		return nil, refuse(conn, answer)

@@ -19,10 +19,13 @@ type Stats struct {
 	// HandshakesDropped counts accepted connections that got no reply: silent ones, other
 	// protocols, and those over the limit of handshakes.
 	HandshakesDropped uint64
+	// Refusals has RefusalsSent by reason, and HandshakesDropped as "no handshake".
+	Refusals map[string]uint64
 }
 
 // counters are the counters of Stats.
 type counters struct {
+	refusals                       [Outdated + 1]atomic.Uint64
 	bytesIn, bytesOut              atomic.Uint64
 	framesIn, framesOut            atomic.Uint64
 	dials, dialsFailed             atomic.Uint64
@@ -36,7 +39,12 @@ func (t *Transport) Stats() Stats {
 	conns, served := len(t.conns), t.incoming
 	t.mu.Unlock()
 	c := &t.counters
+	refusals := map[string]uint64{"no handshake": c.handshakesDropped.Load()}
+	for reason := WrongVersion; reason <= Outdated; reason++ {
+		refusals[reason.String()] = c.refusals[reason].Load()
+	}
 	return Stats{
+		Refusals:          refusals,
 		Connections:       conns,
 		Incoming:          served,
 		BytesIn:           c.bytesIn.Load(),

@@ -2,6 +2,7 @@ package wal
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/quorate/quorate/internal/invariant"
 )
@@ -233,6 +234,9 @@ func (l *Log) writeAt(b []byte, offset int64) error {
 
 // sync syncs the current segment.
 func (l *Log) sync() error {
+	if syncs := l.options.Syncs; syncs != nil {
+		defer syncs.Since(time.Now())
+	}
 	s := l.stream.segment
 	if err := s.file.SyncData(); err != nil {
 		return l.fail(fmt.Errorf("sync %s: %w", s.path, err))

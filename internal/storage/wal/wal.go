@@ -34,6 +34,8 @@ import (
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/quorate/quorate/internal/stats"
 )
 
 // Errors that callers distinguish. All others are failures of the file system or mistakes of the
@@ -79,6 +81,8 @@ type Options struct {
 	CacheBytes int64
 	// Log gets a warning when Open cuts off a torn tail. It may be nil.
 	Log *slog.Logger
+	// Syncs gets the duration of each sync of entries. It may be nil.
+	Syncs *stats.Durations
 }
 
 // withDefaults sets the defaults and checks the options.

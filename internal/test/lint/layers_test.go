@@ -18,6 +18,7 @@ var layers = map[string]int{
 	"internal/logtime":      -5,
 	"internal/acl":          -5,
 	"internal/share":        -5,
+	"internal/stats":        -5,
 	"values":                -4,
 	"internal/codec":        -3,
 	"internal/args":         -2,
@@ -69,17 +70,23 @@ var layers = map[string]int{
 
 	"node": 8,
 
-	"cli":         9,
-	"quoratetest": 9,
+	"metrics":          9,
+	"internal/monitor": 9,
+	"internal/demo":    9,
+	"quoratetest":      9,
 
-	"cmd/quorate":             10,
-	"examples":                10,
-	"internal/test/redisdiff": 10,
-	"examples/platform":       11,
-	"internal/test/sim":       10,
-	"internal/test/chaos":     10,
-	"internal/test/mutation":  10,
-	"internal/test/lint":      10,
+	"web": 10,
+
+	"cli": 11,
+
+	"cmd/quorate":             12,
+	"examples":                12,
+	"internal/test/redisdiff": 12,
+	"examples/platform":       13,
+	"internal/test/sim":       12,
+	"internal/test/chaos":     12,
+	"internal/test/mutation":  12,
+	"internal/test/lint":      12,
 }
 
 // packageOf returns the listed package that a folder belongs to: the folder itself or
@@ -149,6 +156,7 @@ var alone = []struct {
 	{path: "github.com/HdrHistogram", packages: []string{"internal/loadgen"}},
 	{path: "github.com/yuin/gopher-lua", packages: []string{"internal/lua"}},
 	{path: "github.com/hashicorp/raft", packages: []string{"internal/raftgroup"}},
+	{path: "github.com/prometheus", packages: []string{"metrics"}},
 	{path: "github.com/rhnvrm/simples3", packages: []string{"cli"}},
 	{path: "github.com/spf13", packages: []string{"cli", "cmd/quorate"}},
 	{

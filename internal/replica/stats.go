@@ -1,0 +1,89 @@
+package replica
+
+import (
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/stats"
+)
+
+// counters counts the calls of a service.
+type counters struct {
+	*stats.Counters
+	service *quorate.Service
+}
+
+func newCounters(service *quorate.Service) counters {
+	var names []string
+	for _, op := range service.Operations() {
+		names = append(names, op.Name())
+	}
+	return counters{stats.New(names), service}
+}
+
+// calls counts calls that have their replies. All of them have taken as long as the slowest.
+func (c counters) calls(api stats.API, calls []quorate.Call, replies []quorate.Reply, began time.Time) {
+	var counts *stats.Calls
+	commands, command := 0, false
+	for i := range calls {
+		if i == 0 || calls[i].Name != calls[i-1].Name { // most pipelines repeat one operation
+			counts, command = c.Of(calls[i].Name), writes(c.service, &calls[i])
+		}
+		counts[api][outcomeOf(replies[i].Err, command)].Add(1)
+		if command {
+			commands++
+		}
+	}
+	took := time.Since(began)
+	c.Writes[api].Observe(took, commands)
+	c.Reads[api].Observe(took, len(calls)-commands)
+}
+
+// function counts a call of Update or View.
+func (c counters) function(api stats.API, name string, began time.Time, err error) {
+	durations := &c.Reads[api]
+	if name == stats.Update {
+		durations = &c.Writes[api]
+	}
+	durations.Since(began)
+	c.Of(name)[api][outcomeOf(err, name == stats.Update)].Add(1)
+}
+
+// outcomeOf tells an error that is the answer to a call from a failure of the cluster.
+func outcomeOf(err error, command bool) stats.Outcome {
+	if err == nil {
+		return stats.OK
+	}
+	switch quorate.CodeOf(err) {
+	case quorate.CodeUnavailable, quorate.CodeOverloaded, quorate.CodeTooStale, quorate.CodeTooSlow, quorate.CodePanicked, quorate.CodeInternal:
+		if command && internal.OutcomeUnknown(err) {
+			return stats.Unknown
+		}
+		return stats.NotApplied
+	}
+	return stats.Refused
+}
+
+// Counters returns the counts of a replica.
+func Counters(r *Replica) *stats.Counters { return r.counters.Counters }
+
+// Measure returns the counts of a replica and what it measures now. The sizes are 0 once it closes.
+func Measure(r *Replica) stats.Snapshot {
+	s := stats.Snapshot{
+		Counters: r.counters.Counters, Ready: r.Ready() == nil, FreeBytes: -1,
+		CachedReplies: r.machine.Meta().CachedReplies, KeysExpired: r.machine.Expired(),
+	}
+	if !r.calls.add() {
+		return s
+	}
+	defer r.calls.remove()
+	if router := r.router.Load(); router != nil {
+		s.Waiting = router.proposer.batch.Waiting()
+	}
+	if disk, err := r.config.Platform.FS.GetDiskUsage(r.config.Dir); err == nil {
+		s.FreeBytes = int64(disk.AvailBytes)
+	}
+	s.LogBytes, s.StateBytes = r.wal.Bytes(), r.machine.DiskBytes()
+	return s
+}

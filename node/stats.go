@@ -1,0 +1,41 @@
+package node
+
+import (
+	"github.com/quorate/quorate/internal/replica"
+	"github.com/quorate/quorate/internal/stats"
+)
+
+// Stats returns what the node has counted since it started. It is for package metrics.
+func (n *Node) Stats() stats.Snapshot {
+	s, port := replica.Measure(n.replica), n.port.Stats()
+	s.PeerConnections, s.PeerRefusals = port.Connections, port.Refusals
+	return s
+}
+
+// Calls counts the calls that clients have made through a node since it started.
+type Calls struct {
+	Reads  uint64 `json:"reads"`
+	Writes uint64 `json:"writes"`
+	// Failed is those of them that the cluster could not serve. An error such as not_found is an answer.
+	Failed uint64 `json:"failed"`
+	// Durations counts them by how long they took, in the buckets of the metric quorate_call_duration_seconds.
+	Durations []uint64 `json:"durations"`
+}
+
+// callsOf returns the calls in counters, without those that other nodes have forwarded.
+func callsOf(counters *stats.Counters) (c Calls) {
+	for _, api := range []stats.API{stats.Go, stats.HTTP, stats.RESP} {
+		reads, writes := counters.Reads[api].Read(), counters.Writes[api].Read()
+		c.Reads, c.Writes = c.Reads+reads.Count(), c.Writes+writes.Count()
+		if c.Durations == nil {
+			c.Durations = make([]uint64, len(reads.Counts))
+		}
+		for i := range c.Durations {
+			c.Durations[i] += reads.Counts[i] + writes.Counts[i]
+		}
+		for _, calls := range counters.Calls {
+			c.Failed += calls[api][stats.NotApplied].Load() + calls[api][stats.Unknown].Load()
+		}
+	}
+	return c
+}
