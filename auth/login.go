@@ -131,5 +131,5 @@ func (u *Users) logFailure(address, name string) {
 	if u.list().Named(name) == nil {
 		name = "" // it may be a password in the wrong place
 	}
-	u.config.Log.Warn("login failed", "user", name, "client", address, "failures", count)
+	u.config.Log.Warn("login failed", "user", name, "client", address, "count", count)
 }

@@ -64,7 +64,7 @@ func (s *schedule) report(part string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if delete(s.failed, part); err != nil {
-		s.log.Error(part+" failed and is tried again", "to", s.to, "error", err)
+		s.log.Error(part+" failed and is tried again", "place", s.to, "error", err)
 		s.failed[part] = err
 		s.status.Failures++
 	}
@@ -161,7 +161,7 @@ func (s *schedule) backUp(ctx context.Context, n *node.Node, status node.Status)
 	if err := errors.Join(err, file.Close()); err != nil {
 		return errors.Join(fmt.Errorf("read %s back: %w", name, err), s.store.remove(ctx, name))
 	}
-	s.log.Info("a regular backup was made", "to", s.to, "name", name, "revision", info.Revision, "took", time.Since(now).Round(time.Millisecond).String())
+	s.log.Info("a regular backup was made", "place", s.to, "file", name, "revision", info.Revision, "took", time.Since(now).Round(time.Millisecond).String())
 	s.setLast(now)
 	needed := status.AppliedIndex // the log after the backups that stay
 	for _, old := range all {

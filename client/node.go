@@ -186,7 +186,7 @@ func (c *Client) connected(cn *conn, wire *greeted) error {
 	if c.clusterKnown {
 		c.setMembers(wire.cluster.members)
 	}
-	c.config.Log.Info("connected", "node", n.addr)
+	c.config.Log.Info("connected", "resp", n.addr)
 	c.broadcast()
 	return nil
 }
@@ -199,7 +199,7 @@ func (c *Client) dialFailed(n *node, err error) {
 	n.lastErr = err
 	_, n.rejected = errors.AsType[rejection](err)
 	n.delayDial()
-	c.config.Log.Debug("not connected", "node", n.addr, "err", err)
+	c.config.Log.Debug("not connected", "resp", n.addr, "error", err)
 	c.broadcast()
 }
 
@@ -214,7 +214,7 @@ func (c *Client) disconnected(cn *conn, cause error) {
 	}
 	n.conns = slices.Delete(n.conns, i, i+1)
 	n.delayDial()
-	c.config.Log.Info("connection lost", "node", n.addr, "err", cause)
+	c.config.Log.Info("connection lost", "resp", n.addr, "error", cause)
 	c.broadcast()
 }
 

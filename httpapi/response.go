@@ -67,7 +67,7 @@ var internalError = quorate.Error{Code: quorate.CodeInternal, OutcomeUnknown: tr
 func failureOf(log *slog.Logger, err error) failure {
 	e, ok := errors.AsType[*quorate.Error](err)
 	if !ok {
-		log.Error("internal error", "err", err)
+		log.Error("internal error", "error", err)
 		e = &internalError
 	}
 	return failure{status: StatusOf(e), err: *e, effect: true}

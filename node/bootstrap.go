@@ -244,6 +244,6 @@ func (b *bootstrap) enter(cluster string, since uint64, initial []initialMember,
 		b.config.Log.Info("this node has joined a cluster, and votes when it has caught up", "cluster", cluster)
 		return nil
 	}
-	b.config.Log.Info("the cluster has formed", "cluster", cluster, "members", len(initial))
+	b.config.Log.Info("the cluster has formed", "cluster", cluster, "count", len(initial))
 	return nil
 }

@@ -106,7 +106,7 @@ func (e *exchange) recover(ctx context.Context) error {
 			return err
 		}
 		if round%warnRounds == 0 {
-			e.config.Log.Warn("the recovery of the cluster waits", "for", missing)
+			e.config.Log.Warn("the recovery of the cluster waits", "missing", missing)
 		}
 		select {
 		case <-ctx.Done():
@@ -156,7 +156,7 @@ func (e *exchange) decide(infos []memberInfo) (missing string, err error) {
 	if err != nil || !decided {
 		return "another survivor", err
 	}
-	e.config.Log.Warn("the cluster goes on from the log of this node, as a new cluster", "cluster", cluster, "old_cluster", self.Cluster, "entry", end.Index)
+	e.config.Log.Warn("the cluster goes on from the log of this node, as a new cluster", "cluster", cluster, "old_cluster", self.Cluster, "index", end.Index)
 	return "", nil
 }
 

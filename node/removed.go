@@ -93,6 +93,6 @@ func (d *directory) setAside(c Config, removed transport.NodeID) error {
 	if err := d.fs.Rename(d.join(identityFile), d.fs.PathJoin(d.path, aside, identityFile)); err != nil {
 		return err
 	}
-	c.Log.Warn("this node was removed from its cluster and joins as a new member; its old data can be deleted", "old_data", d.join(aside))
+	c.Log.Warn("this node was removed from its cluster and joins as a new member; its old data can be deleted", "file", d.join(aside))
 	return d.sync(d.path)
 }

@@ -98,7 +98,7 @@ func restore(config Config, dir *directory, r *replica.Replica, backup io.Reader
 	if err != nil {
 		return info, err
 	}
-	config.Log.Info("a new cluster goes on from a backup", "cluster", cluster, "backup_of", info.Cluster, "made_at", info.MadeAt, "revision", from.Revision)
+	config.Log.Info("a new cluster goes on from a backup", "cluster", cluster, "old_cluster", info.Cluster, "made_at", info.MadeAt, "revision", from.Revision)
 	return info, dir.markComplete()
 }
 

@@ -70,7 +70,7 @@ func (w *wrongCluster) onForeignDial(by transport.Member, cluster transport.Clus
 	if !known {
 		w.config.Log.Error("a node of another cluster has this address in its list of members: clients that know the addresses of both clusters reach either; "+
 			"stop one of the two, or give this node another address",
-			"address", w.config.Peer, "cluster", own, "other_cluster", cluster.String(), "other_node", string(by.ID), "other_address", by.Addr)
+			"peer", w.config.Peer, "cluster", own, "other_cluster", cluster.String(), "other_node", string(by.ID), "other_peer", by.Addr)
 	}
 }
 
@@ -78,7 +78,7 @@ func (w *wrongCluster) onForeignDial(by transport.Member, cluster transport.Clus
 // member of a cluster.
 func (w *wrongCluster) listen(ctx context.Context) error {
 	w.config.Log.Info("neither --join nor --alone is given: waiting to see whether a cluster lists this address as a member",
-		"address", w.config.Peer, "for", w.config.AloneAfter.String())
+		"peer", w.config.Peer, "wait", w.config.AloneAfter.String())
 	timer := time.NewTimer(w.config.AloneAfter)
 	defer timer.Stop()
 	select {
@@ -87,7 +87,7 @@ func (w *wrongCluster) listen(ctx context.Context) error {
 			"start it with --join and the peer addresses of all members, or give it another address", w.config.Peer, c.cluster, c.by.Addr)}
 	case <-timer.C:
 		w.config.Log.Warn("this node is a cluster of its own: neither --join nor --alone was given, and no other node knows its address; "+
-			"give --alone if that is right, or remove the data directory and name all members with --join", "address", w.config.Peer)
+			"give --alone if that is right, or remove the data directory and name all members with --join", "peer", w.config.Peer)
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
@@ -109,11 +109,11 @@ func (w *wrongCluster) onHandshake(to transport.Member, refused *transport.Refus
 	case text == before:
 	case refused != nil && (refused.Cluster.IsZero() || refused.Cluster == refused.WantedCluster):
 		// A new node is about to take the place of the member.
-		w.config.Log.Info(text, "member", string(to.ID), "address", to.Addr)
+		w.config.Log.Info(text, "member", string(to.ID), "peer", to.Addr)
 	case text == "":
-		w.config.Log.Info("the member is at its address again", "member", string(to.ID), "address", to.Addr)
+		w.config.Log.Info("the member is at its address again", "member", string(to.ID), "peer", to.Addr)
 	default:
-		w.config.Log.Error(text, "member", string(to.ID), "address", to.Addr)
+		w.config.Log.Error(text, "member", string(to.ID), "peer", to.Addr)
 	}
 }
 

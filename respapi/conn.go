@@ -91,7 +91,7 @@ func (c *conn) serve() {
 		}
 	}()
 	if err := c.handshake(); err != nil {
-		c.server.config.Log.Debug("TLS handshake with a Redis client failed", "client", c.info.remote, "err", err)
+		c.server.config.Log.Debug("TLS handshake with a Redis client failed", "client", c.info.remote, "error", err)
 		return
 	}
 	for {
@@ -142,11 +142,11 @@ func (c *conn) end(err error) {
 	if wrong, ok := errors.AsType[*resp.ProtocolError](err); ok {
 		c.replyError(prefixError, wrong.Error())
 		_ = c.out.write() // the client may be gone
-		c.server.config.Log.Debug("protocol error of a Redis client", "client", c.info.remote, "err", err)
+		c.server.config.Log.Debug("protocol error of a Redis client", "client", c.info.remote, "error", err)
 		return
 	}
 	if !errors.Is(err, io.EOF) {
-		c.server.config.Log.Debug("connection to a Redis client lost", "client", c.info.remote, "err", err)
+		c.server.config.Log.Debug("connection to a Redis client lost", "client", c.info.remote, "error", err)
 	}
 }
 
@@ -188,7 +188,7 @@ func (c *conn) serveCalls(calls []resp.Call) {
 	c.work.Pause()
 	if err := c.out.write(); err != nil {
 		c.closing = true
-		c.server.config.Log.Debug("write to a Redis client failed", "client", c.info.remote, "err", err)
+		c.server.config.Log.Debug("write to a Redis client failed", "client", c.info.remote, "error", err)
 	}
 }
 

@@ -38,7 +38,7 @@ func ErrorReply(err error) Value {
 	}
 	e, ok := errors.AsType[*quorate.Error](err)
 	if !ok {
-		slog.Error("answer a Redis client without a code", "err", err)
+		slog.Error("answer a Redis client without a code", "error", err)
 		return resp.ErrorValue(prefixUnknown, "internal error; see the node's log")
 	}
 	text := e.Error()

@@ -144,7 +144,7 @@ func (s *Server) status() ([]byte, error) {
 	defer cancel()
 	text, err := json.Marshal(s.config.Status(ctx))
 	if err != nil {
-		s.config.Log.Error("encode the status", "err", err)
+		s.config.Log.Error("encode the status", "error", err)
 		return nil, errorf("internal: the status cannot be encoded, see the log")
 	}
 	return text, nil

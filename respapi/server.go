@@ -125,7 +125,7 @@ func (s *Server) Serve(listener net.Listener) error {
 		case errors.Is(err, net.ErrClosed):
 			return fmt.Errorf("serve Redis on %s: %w", listener.Addr(), err)
 		default:
-			s.config.Log.Warn("accept a Redis connection", "err", err)
+			s.config.Log.Warn("accept a Redis connection", "error", err)
 			select {
 			case <-time.After(acceptPause):
 			case <-s.base.Done():

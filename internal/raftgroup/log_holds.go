@@ -86,7 +86,7 @@ func (h *logHolds) limit(to uint64, logBytes int64) uint64 {
 		case hold.last > to: // it needs none of these entries
 		case logBytes > h.bytesMax:
 			h.log.Warn("truncating the log before a member has caught up: clients write faster than it receives the state, which is sent again",
-				"member", id, "log_bytes", logBytes)
+				"member", id, "bytes", logBytes)
 			delete(h.members, id)
 		default:
 			limit = min(limit, hold.last-1)

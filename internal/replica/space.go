@@ -134,7 +134,7 @@ func (s *space) update(ctx context.Context, headroom statemachine.Headroom) {
 	if full := headroom.Total <= 0; full != s.full {
 		s.full = full
 		if full {
-			s.log.Warn("a disk is nearly full: calls that need space are refused until keys are deleted or the disk gets more space", "disk_of", headroom.Member.String())
+			s.log.Warn("a disk is nearly full: calls that need space are refused until keys are deleted or the disk gets more space", "member", headroom.Member.String())
 		} else {
 			s.log.Info("the disk has room again, and all calls are accepted")
 		}

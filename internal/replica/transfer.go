@@ -52,7 +52,7 @@ func (t *transfers) start(to transport.NodeID) {
 	}
 	t.calls.run(func(ctx context.Context) {
 		if t.group.TransferLeadership(ctx, to); !t.group.IsLeader() {
-			t.log.Info("leadership transferred", "to", to)
+			t.log.Info("leadership transferred", "member", to)
 			t.stuck.Store(max(t.stuck.Load(), int64(t.machine.Abandoned())))
 		}
 	})

@@ -160,6 +160,6 @@ func (e *callError) Unwrap() error { return e.cause }
 
 // callFailed returns the error of a call. The log has the details that the error leaves out.
 func (t *Transport) callFailed(to Member, class Class, method Method, cause error) error {
-	t.config.Log.Debug("transport: call failed", "to", to.String(), "class", class.String(), "method", method, "error", cause)
+	t.config.Log.Debug("transport: call failed", "member", to.String(), "class", class.String(), "method", method, "error", cause)
 	return &callError{to, cause}
 }

@@ -122,7 +122,7 @@ func TestTransport_LogsRefusal(t *testing.T) {
 		got := fields(t, log.String())
 		for key, want := range map[string]string{
 			"level": "INFO", "msg": "transport: connection refused", "node": "00000000000000bb", "reason": "wrong cluster", "class": "log",
-			"from": "node 00000000000000ff at x", "of_cluster": "02000000000000000000000000000000", "wanted": "00000000000000cc",
+			"other_node": "node 00000000000000ff at x", "other_cluster": "02000000000000000000000000000000", "wanted": "00000000000000cc",
 		} {
 			if got[key] != want {
 				t.Errorf("%s is %q, want %q", key, got[key], want)
@@ -143,7 +143,7 @@ func TestTransport_LogsFailedCall(t *testing.T) {
 		if _, err := port.Call(t.Context(), transport.Member{Addr: "nowhere"}, transport.Control, hold, nil); err == nil {
 			t.Fatal("a call to nowhere succeeded")
 		}
-		if want := `to="the node at nowhere" class=control method=3 `; !strings.Contains(log.String(), want) {
+		if want := `member="the node at nowhere" class=control method=3 `; !strings.Contains(log.String(), want) {
 			t.Errorf("the log says %s", &log)
 		}
 	})

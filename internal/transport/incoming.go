@@ -46,7 +46,7 @@ func (t *Transport) accept() {
 			t.config.Log.Error("transport: listener closed", "error", err)
 			return
 		}
-		t.config.Log.Warn("transport: accept failed", "error", err, "pause", pause)
+		t.config.Log.Warn("transport: accept failed", "error", err, "wait", pause)
 		select {
 		case <-time.After(pause):
 			pause = min(2*pause, acceptPauseMax)
@@ -74,7 +74,7 @@ func (t *Transport) serveConn(conn net.Conn) {
 		s, err := t.acceptHandshake(conn)
 		t.handshakes.Return(address, 1)
 		if err != nil {
-			t.config.Log.Debug("transport: handshake failed", "remote", conn.RemoteAddr().String(), "error", err)
+			t.config.Log.Debug("transport: handshake failed", "client", conn.RemoteAddr().String(), "error", err)
 		}
 		if s != nil {
 			s.run()
@@ -113,8 +113,8 @@ func (t *Transport) acceptHandshake(conn net.Conn) (*incoming, error) {
 	if s == nil {
 		t.counters.refusalsSent.Add(1)
 		t.counters.refusals[answer.status].Add(1)
-		t.config.Log.Log(t.ctx, level, "transport: connection refused", "remote", conn.RemoteAddr().String(), "reason", answer.status.String(), "class", request.class.String(),
-			"from", request.from.String(), "of_cluster", clusterName(request.cluster), "wanted", nodeName(request.wanted))
+		t.config.Log.Log(t.ctx, level, "transport: connection refused", "client", conn.RemoteAddr().String(), "reason", answer.status.String(), "class", request.class.String(),
+			"other_node", request.from.String(), "other_cluster", clusterName(request.cluster), "wanted", nodeName(request.wanted))
 		return nil, refuse(conn, answer)
 	}
 	bytes, err := answer.append(nil)
@@ -221,7 +221,7 @@ func (in *incoming) run() {
 	err := in.serve()
 	in.unregister(err)
 	<-writer
-	in.transport.config.Log.Debug("transport: connection closed", "class", in.class.String(), "from", in.from.String(), "cause", in.writer.closeCause())
+	in.transport.config.Log.Debug("transport: connection closed", "class", in.class.String(), "other_node", in.from.String(), "error", in.writer.closeCause())
 }
 
 // heartbeat returns what the writer does periodically: on Bulk both ends ping; on the other classes

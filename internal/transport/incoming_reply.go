@@ -46,7 +46,7 @@ func (in *incoming) recoverPanic(method Method, err *error) {
 	if cause == nil {
 		return
 	}
-	in.transport.config.Log.Error("transport: a handler panicked", "method", method, "class", in.class.String(), "from", in.from.String(),
+	in.transport.config.Log.Error("transport: a handler panicked", "method", method, "class", in.class.String(), "other_node", in.from.String(),
 		"panic", cause, "stack", string(debug.Stack()))
 	*err = fmt.Errorf("the handler of method %d panicked: %v", method, cause)
 }

@@ -209,7 +209,7 @@ func (l *Log) replay() error {
 	if t := p.torn; t.bytes > 0 {
 		l.options.Log.Warn("cut off an incomplete batch at the end of the log; "+
 			"it was never acknowledged, unless it was damaged later",
-			"file", t.path, "offset", t.offset, "bytes", t.bytes, "last", l.index.lastIndex())
+			"file", t.path, "offset", t.offset, "bytes", t.bytes, "index", l.index.lastIndex())
 	}
 
 	go l.segments.run()

@@ -33,7 +33,7 @@ func TestOpen_LogsATornTail(t *testing.T) {
 		torn := m.clone()
 		tear(torn[file])
 		logged := openLogLines(t, torn.fs(t))
-		for _, word := range []string{"level=WARN", "file=data/wal/" + file, "offset=", "bytes=", "last=3"} {
+		for _, word := range []string{"level=WARN", "file=data/wal/" + file, "offset=", "bytes=", "index=3"} {
 			if !strings.Contains(logged, word) {
 				t.Errorf("%s: %q does not contain %q", name, logged, word)
 			}
@@ -45,7 +45,7 @@ func TestOpen_LogsATornTail(t *testing.T) {
 	for i := range m[file][at-recordBytes : at] {
 		m[file][at-recordBytes+i] ^= 0x5a
 	}
-	if logged := openLogLines(t, m.fs(t)); !strings.Contains(logged, "bytes=56 last=3") {
+	if logged := openLogLines(t, m.fs(t)); !strings.Contains(logged, "bytes=56 index=3") {
 		t.Errorf("the log lines are %q", logged)
 	}
 }
