@@ -23,6 +23,8 @@ var _ = func() bool {
 		},
 		RunView:    runView,
 		ExportRows: exportRows,
+		Tables:     tableNames,
+		TableRows:  tableRows,
 		ImportRow: func(tx *Tx, line []byte) error {
 			return runView(&tx.View, func() error { return importRow(tx, line) })
 		},

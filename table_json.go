@@ -6,7 +6,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -118,25 +120,61 @@ func appendExact(dst []byte, name string, value any, readable bool, stored []byt
 func exportRows(view *View, write func(line []byte) error) error {
 	var line []byte
 	for stateKey, stored := range view.unexpired(view.state.Scan([]byte{1}, bytes.Repeat([]byte{0xff}, tableNameMax+1))) {
-		name, key, _ := strings.Cut(string(stateKey), "\x00")
+		name, _, _ := strings.Cut(string(stateKey), "\x00")
 		t, ok := view.service.tables[name]
 		if !ok {
 			return Errorf(CodeInvalid, "there are rows of the table %q, which this program does not have: use the one that wrote them", name)
 		}
-		text, err := values.Bytes(name).AppendJSON(nil)
-		if err != nil {
+		var err error
+		if line, err = t.appendRow(line[:0], view, stateKey, stored); err != nil {
 			return err
 		}
-		line = append(append(line[:0], `{"table":`...), text...)
-		line = t.json.appendLine(line, []byte(key), stored)
-		if expires := view.expiry(stateKey); !expires.IsZero() {
-			line = fmt.Appendf(line, `,"expires":%q`, expires.Format(time.RFC3339Nano))
-		}
-		if err := write(append(line, "}\n"...)); err != nil {
+		if err := write(append(line, '\n')); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// appendRow appends a row of the table as a JSON object.
+func (t *tableInfo) appendRow(dst []byte, view *View, stateKey, stored []byte) ([]byte, error) {
+	dst, err := values.Bytes(t.name).AppendJSON(append(dst, `{"table":`...))
+	if err != nil {
+		return nil, err
+	}
+	dst = t.json.appendLine(dst, stateKey[len(t.prefix):], stored)
+	if expires := view.expiry(stateKey); !expires.IsZero() {
+		dst = fmt.Appendf(dst, `,"expires":%q`, expires.Format(time.RFC3339Nano))
+	}
+	return append(dst, '}'), nil
+}
+
+// tableRows yields the stored key and the JSON of each row of a table that the user may read, from a stored key on.
+func tableRows(view *View, name string, from []byte, yield func(key, line []byte) bool) error {
+	t, ok := view.service.tables[name]
+	if !ok || t.indirectBytes != nil { // the rows of an indirect table are parts of others, and have no rights
+		return Errorf(CodeNotFound, "there is no table %.64q", name)
+	}
+	within := prefixRange(t.prefix)
+	within.start = append([]byte(t.prefix), from...)
+	for stateKey, stored := range view.unexpired(view.scan(t, within, false)) {
+		line, err := t.appendRow(nil, view, stateKey, stored)
+		if err != nil || !yield(stateKey[len(t.prefix):], line) {
+			return err
+		}
+	}
+	return nil
+}
+
+// tableNames returns the tables for tableRows.
+func tableNames(s *Service) []string {
+	names := []string{}
+	for _, name := range slices.Sorted(maps.Keys(s.tables)) {
+		if s.tables[name].indirectBytes == nil {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // importRow stores the row in a line of exportRows, unless it has expired.

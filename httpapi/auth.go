@@ -18,10 +18,16 @@ var (
 	errPlain   = quorate.Errorf(quorate.CodeInvalid, "this port requires TLS: use https://")
 )
 
+// lacksTLS reports whether a request came without the TLS that the server requires.
+func (config *Config) lacksTLS(r *http.Request) bool {
+	conn, ok := r.Context().Value(connKey{}).(*tlsconn.Conn)
+	return ok && conn.TLS() == nil && !config.AlsoPlain
+}
+
 // login returns the context in which a request has the rights of its user.
 func (s *Server) login(r *http.Request) (context.Context, error) {
 	ctx, address := r.Context(), share.Host(r.RemoteAddr)
-	if conn, ok := ctx.Value(connKey{}).(*tlsconn.Conn); ok && conn.TLS() == nil && !s.config.AlsoPlain {
+	if s.config.lacksTLS(r) {
 		return nil, errPlain
 	}
 	if login := acl.OriginOf(ctx).Login; login != "" { // from a handler in front of this one

@@ -20,6 +20,8 @@
 //	POST /v1/members/remove {"member":"n3"}       name, id or peer address of a member
 //	POST /v1/members/make-leader {"member":"n2"}  transfers leadership
 //	GET  /v1/backup                          a backup of the whole state; see node.VerifyBackup
+//	GET  /v1/tables                          the names of the tables
+//	GET  /v1/tables/{name}?from=…            a page of rows, and next, the from of the following page
 //	POST /v1/acl {"args":["LIST"]}           users; see auth.Users.Command
 //	GET  /livez                              200 if the process runs; needs no leader
 //	GET  /readyz                             200, or 503 with the reason
@@ -69,6 +71,15 @@ type Config struct {
 	RemoveMember, MakeLeader func(ctx context.Context, member string) error
 	// Backup writes a backup of the state for GET /v1/backup. Without it, the route does not exist.
 	Backup func(ctx context.Context, w io.Writer) error
+	// View reads the rows for GET /v1/tables/{name}, as Node.View does. They are for users with +@admin. Without it,
+	// the routes for tables do not exist.
+	View func(ctx context.Context, fn func(*quorate.View) error, options ...quorate.Option) error
+	// Routes is more routes, by their patterns for http.ServeMux, such as "GET /metrics". They need a login as all
+	// others do, but no right. The context of their requests ends with Shutdown.
+	Routes map[string]http.Handler
+	// Page serves GET / to browsers, and the paths below /ui/, without a login: see package web. While the cluster
+	// has no login, it is served on loopback only.
+	Page http.Handler
 	// Ready returns nil once the node can serve. When ctx ends, it returns why it cannot.
 	// Default: always nil.
 	Ready func(context.Context) error

@@ -2,8 +2,10 @@ package httpapi
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/quorate/quorate"
@@ -34,6 +36,13 @@ func (s *Server) newMux() *http.ServeMux {
 	if s.config.Backup != nil {
 		mux.HandleFunc("GET "+backupPath, s.backup)
 	}
+	if s.config.View != nil {
+		mux.HandleFunc("GET "+tablesPath, s.tables)
+		mux.HandleFunc("GET "+tablesPath+"/{name}", s.rows)
+	}
+	for pattern, handler := range s.config.Routes {
+		mux.Handle(pattern, untilShutdown(s.closing, handler))
+	}
 	if s.config.Users != nil {
 		mux.HandleFunc("POST "+aclPath, s.aclCommand)
 		mux.HandleFunc("POST /v1/ACL", s.aclCommand) // as operations are written
@@ -53,6 +62,10 @@ const (
 func (s *Server) route(w http.ResponseWriter, r *http.Request) {
 	defer s.sendPanic(w, r)
 	if s.refuseOverflow(w, r) {
+		return
+	}
+	if s.config.isPage(r) {
+		s.page(w, r)
 		return
 	}
 	if !isProbe(r) {
@@ -139,6 +152,12 @@ func describeRoutes(config Config) string {
 	}
 	if config.Backup != nil {
 		text.WriteString("GET " + backupPath + ", ")
+	}
+	if config.View != nil {
+		text.WriteString("GET " + tablesPath + ", ")
+	}
+	for _, pattern := range slices.Sorted(maps.Keys(config.Routes)) {
+		text.WriteString(pattern + ", ")
 	}
 	if config.Users != nil {
 		text.WriteString("POST " + aclPath + ", ")

@@ -37,6 +37,8 @@ var (
 
 	ExportRows = hooks.ExportRows
 	ImportRow  = hooks.ImportRow
+	Tables     = hooks.Tables
+	TableRows  = hooks.TableRows
 
 	ReadStateOf    = hooks.ReadStateOf
 	Container      = hooks.Container

@@ -47,6 +47,10 @@ type Hooks[Service, Operation, Call, Value, Tx, View any] struct {
 	// row in such a line.
 	ExportRows func(view *View, write func(line []byte) error) error
 	ImportRow  func(tx *Tx, line []byte) error
+	// Tables returns the names of the tables of a service. TableRows yields the stored key and the JSON of each row
+	// of one that the user may read, from a stored key on.
+	Tables    func(*Service) []string
+	TableRows func(view *View, table string, from []byte, yield func(key, line []byte) bool) error
 
 	// ResetTx makes a transaction, which may be the zero one, that of another command. It keeps
 	// its memory.
