@@ -1,0 +1,85 @@
+package monitor
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/quorate/quorate/node"
+)
+
+// Level says whether an event is good or bad news.
+type Level string
+
+// The levels.
+const (
+	Info Level = "info"
+	Good Level = "good"
+	Bad  Level = "bad"
+)
+
+// Event is a change of a cluster.
+type Event struct {
+	// Time is when it was seen, in milliseconds since 1970.
+	Time  int64  `json:"time"`
+	Level Level  `json:"level"`
+	Text  string `json:"text"`
+}
+
+// changes returns what has happened between two statuses.
+func changes(now time.Time, before, after node.Status) (events []Event) {
+	add := func(level Level, format string, args ...any) {
+		events = append(events, Event{now.UnixMilli(), level, fmt.Sprintf(format, args...)})
+	}
+	for _, m := range after.Members {
+		old, known := find(before, m.ID)
+		switch {
+		case !known:
+			add(Info, "%s joined as member %.8s", m.Name, m.ID)
+		case old.Reached && !m.Reached:
+			add(Bad, "%s does not answer", m.Name)
+		case !old.Reached && m.Reached:
+			add(Good, "%s answers again", m.Name)
+		}
+		if m.Voter && !old.Voter && len(before.Members) > 0 {
+			add(Good, "%s has caught up and votes", m.Name)
+		}
+	}
+	for _, old := range before.Members {
+		if _, stays := find(after, old.ID); !stays {
+			add(Info, "Member %.8s (%s) was removed", old.ID, old.Name)
+		}
+	}
+	if had, has := before.Tolerance() >= 0, after.Tolerance() >= 0; had && !has {
+		add(Bad, "There is no majority: calls wait or fail")
+	} else if has && !had && len(before.Members) > 0 {
+		add(Good, "A majority answers again")
+	}
+	if old, leader := leaderOf(before), leaderOf(after); leader.ID != "" && (leader.ID != old.ID || leader.Term != old.Term) {
+		add(Good, "%s leads in term %d", leader.Name, leader.Term)
+	}
+	if old, b := before.Backups, after.Backups; b != nil && b.Error != "" && (old == nil || old.Error == "") {
+		add(Bad, "A regular backup failed: %s", b.Error)
+	} else if b != nil && b.Error == "" && old != nil && old.Error != "" {
+		add(Good, "Regular backups work again")
+	}
+	return events
+}
+
+func find(s node.Status, id string) (node.Member, bool) {
+	for _, m := range s.Members {
+		if m.ID == id {
+			return m, true
+		}
+	}
+	return node.Member{}, false
+}
+
+// leaderOf returns the member that says it leads the newest term; the zero value if there is none.
+func leaderOf(s node.Status) (leader node.Member) {
+	for _, m := range s.Members {
+		if m.Reached && m.Role == node.Leader && m.Term > leader.Term {
+			leader = m
+		}
+	}
+	return leader
+}

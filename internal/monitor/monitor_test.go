@@ -1,0 +1,85 @@
+package monitor_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/quorate/quorate/internal/monitor"
+	"github.com/quorate/quorate/node"
+)
+
+// cluster returns the status of members, which are written as a name and a letter: leader, voter, learner (c, for
+// catching up) or lost (x).
+func cluster(term uint64, members ...string) (s node.Status) {
+	for _, text := range members {
+		name, state := text[:2], text[2]
+		m := node.Member{ID: name, Name: name, Voter: state != 'c', Reached: state != 'x', Term: term}
+		if state == 'l' {
+			m.Role, s.Leader = node.Leader, name
+		}
+		s.Members = append(s.Members, m)
+	}
+	return s
+}
+
+func TestMonitor_Events(t *testing.T) {
+	var m monitor.Monitor
+	seen := 0
+	for i, step := range []struct {
+		status node.Status
+		health string
+		events []string
+	}{
+		{cluster(1, "n1l", "n2v", "n3v"), "ok", []string{"Began to watch: 3 of 3 voters answer, n1 leads, 1 more may fail"}},
+		{cluster(1, "n1l", "n2v", "n3v"), "ok", nil},
+		{cluster(1, "n1x", "n2v", "n3v"), "down", []string{"n1 does not answer"}},
+		{cluster(2, "n1x", "n2l", "n3v"), "degraded", []string{"n2 leads in term 2"}},
+		{cluster(2, "n1x", "n2v", "n3x"), "down", []string{"n3 does not answer", "There is no majority: calls wait or fail"}},
+		{cluster(3, "n1x", "n2l", "n3v"), "degraded", []string{"n3 answers again", "A majority answers again", "n2 leads in term 3"}},
+		{cluster(3, "n1x", "n2l", "n3v", "n4c"), "degraded", []string{"n4 joined as member n4"}},
+		{cluster(3, "n2l", "n3v", "n4v"), "ok", []string{"n4 has caught up and votes", "Member n1 (n1) was removed"}},
+	} {
+		view := m.Observe(time.Unix(int64(i), 0), step.status)
+		var texts []string
+		for _, e := range view.Events[seen:] {
+			texts = append(texts, e.Text)
+		}
+		if seen = len(view.Events); view.Health != step.health || !slices.Equal(texts, step.events) {
+			t.Errorf("step %d: %s with %q, want %s with %q", i, view.Health, texts, step.health, step.events)
+		}
+	}
+}
+
+// A member that restarts or was away must cause no spike.
+func TestMonitor_Samples(t *testing.T) {
+	var m monitor.Monitor
+	var view monitor.View
+	for i, writes := range [][2]uint64{{100, 500}, {120, 540}, {140, 3}, {160, 0}, {180, 900}, {200, 920}} {
+		s := cluster(1, "n1l", "n2v")
+		for j, count := range writes {
+			if count > 0 {
+				s.Members[j].Calls = node.Calls{Writes: count, Durations: []uint64{0, count}}
+			}
+		}
+		view = m.Observe(time.Unix(int64(2*i), 0), s)
+	}
+	var rates []float32
+	for _, s := range view.Samples {
+		rates = append(rates, s.Writes)
+	}
+	if want := []float32{30, 10, 10, 10, 20}; !slices.Equal(rates, want) || view.Samples[0].P50 != 0.075 || view.Members[1].Rate != 10 {
+		t.Errorf("the view is %+v, want the rates %v", view, want)
+	}
+}
+
+func TestMonitor_KeepsOnlyTheNewest(t *testing.T) {
+	var m monitor.Monitor
+	var view monitor.View
+	for i := range uint64(2000) {
+		view = m.Observe(time.Unix(int64(i), 0), cluster(i+1, "n1l"))
+	}
+	if len(view.Samples) != monitor.SamplesMax || len(view.Events) != monitor.EventsMax || view.Events[monitor.EventsMax-1].Text != "n1 leads in term 2000" {
+		t.Errorf("there are %d samples and the events %v", len(view.Samples), view.Events)
+	}
+}

@@ -1,0 +1,36 @@
+// Returns what a person types in a Unix shell to do the same as an action of the page.
+
+import { loggedIn, stringify, text } from './api.js';
+
+// line is web.CommandLine, or undefined if the node has no port for the command line.
+let line;
+export const setCommandLine = (described) => { line = described; };
+
+const quote = (word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
+
+export function curl(path, body) {
+  const data = body ? ` -d ${quote(stringify(body))}` : '';
+  return `curl ${loggedIn() ? '-u USER ' : ''}${quote(new URL(path, document.baseURI).href)}${data}`;
+}
+
+// command returns a command of the program, or curl with a path and a body if there is none.
+export const command = (words, path, body) => (line ? `${line.program} ${words.map(quote).join(' ')}${line.flags}` : curl(path, body));
+
+// The command line has no words for bytes, a NUL, a dash, which is standard input, or a string that looks like an integer.
+const hasWord = (value) => value?.base64 === undefined && !(typeof value === 'string' && /\0|^-$|^-?\d+$/.test(value));
+
+export function operationCommand(operation, args) {
+  const path = encodeURIComponent(operation.toLowerCase());
+  const described = line?.commands[operation];
+  if (!described) return curl(path, args);
+  if (!described.arguments) return command([described.name, stringify(args)]);
+  const words = [described.name];
+  for (const { field, flag, unit, list } of described.arguments) {
+    for (const value of args[field] == null ? [] : list && Array.isArray(args[field]) ? args[field] : [args[field]]) {
+      if (!hasWord(value)) return curl(path, args);
+      if (typeof value === 'boolean' && !list) words.push(value ? `--${flag}` : `--${flag}=false`);
+      else words.push(`--${flag}`, text(value) + (unit === 'ms' ? unit : ''));
+    }
+  }
+  return command(words);
+}

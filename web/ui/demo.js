@@ -1,0 +1,81 @@
+// The counter and the three nodes of quorate demo, with their buttons.
+
+import { post } from './api.js';
+import { curl } from './command.js';
+import { commandBox, count, duration, errorLine, h, keep, reporting, write } from './dom.js';
+
+const faults = [
+  ['kill', 'Kill', 'Its connections and its port close at once, as after kill -9.'],
+  ['pause', 'Pause', 'Nothing reaches it or leaves it, and calls to it hang.'],
+  ['cut', 'Cut off', 'Clients reach it, and the other nodes do not.'],
+  ['wipe', 'Wipe', 'It is killed, loses its disk, and starts again as before.'],
+];
+const states = { killed: ['killed', 'Start again'], paused: ['paused', 'Resume'], cut: ['cut off', 'Reconnect'] };
+
+// doing says in a sentence what a node is doing. member is how the cluster sees it, if at all.
+function doing(node, member) {
+  if (node.state === 'killed') return 'Its data is on its disk.';
+  if (node.state !== 'running') return node.role === 'leader' ? 'It still believes that it leads.' : 'It cannot acknowledge anything.';
+  if (!member) return 'It has no data, and asks to join.';
+  if (node.role === 'candidate') return 'It asks the others for their votes.';
+  if (node.role === 'leader') return `It orders all writes, in term ${member.term}.`;
+  if (!member.voter) return 'It catches up, and then gets a vote.';
+  return member.lag > 20 ? `It catches up: ${count(member.lag)} entries behind.` : 'It stores each write.';
+}
+
+function nodeCard(act, { name }) {
+  const [badge, stored, sentence, bar] = [h('span'), h('div', { class: 'stored' }), h('p', { class: 'muted' }), h('progress', { 'aria-label': `Increments that ${name} has` })];
+  const button = (action, label, title) => h('button', { title, 'data-action': action, onclick: act(action, name) }, label);
+  const [heal, breaks] = [button('heal'), faults.map((fault) => button(...fault))];
+  heal.className = 'primary';
+  const element = h('section', { 'aria-label': name }, h('div', { class: 'row' }, h('h2', {}, name), badge), stored, bar, sentence, h('div', { class: 'buttons' }, heal, breaks));
+  return {
+    element,
+    update({ node, member, acknowledged }) {
+      const running = node.state === 'running';
+      const role = !member ? 'joining' : node.role === 'leader' || node.role === 'candidate' ? node.role : member.voter ? 'voter' : 'learner';
+      element.className = `card node ${running ? role : 'lost'}`;
+      badge.className = `badge ${running ? role : 'lost'}`;
+      write(badge, running ? role : states[node.state][0]);
+      write(stored, node.stored == null ? '' : count(node.stored));
+      Object.assign(bar, { max: Math.max(acknowledged, 1), value: node.stored ?? 0 });
+      write(sentence, doing(node, member));
+      const focused = element.contains(document.activeElement);
+      heal.hidden = running;
+      if (!running) write(heal, states[node.state][1]);
+      for (const b of breaks) b.hidden = !running && b.dataset.action !== 'wipe';
+      if (focused && element.querySelector(':focus:not([hidden])') == null) (running ? breaks[0] : heal).focus();
+    },
+  };
+}
+
+export function demoPanel() {
+  const error = errorLine();
+  const typed = commandBox(curl('v1/demo/kill/n1', {}));
+  const act = (action, target) => reporting(error, () => {
+    typed.show(curl(`v1/demo/${action}/${target}`, {}));
+    return post(`v1/demo/${action}/${target}`);
+  });
+  const figures = { lost: 'lost', doubled: 'counted twice', retried: 'sent again', longest: 'longest wait' };
+  const shown = Object.fromEntries(['acknowledged', ...Object.keys(figures)].map((id) => [id, h('b', { id })]));
+  let paused = false;
+  const pause = h('button', { onclick: (event) => act(paused ? 'heal' : 'pause', 'clients')(event) });
+  const nodes = h('div', { class: 'three' });
+  const showNodes = keep(nodes, ({ node }) => node.name, ({ node }) => nodeCard(act, node));
+  return {
+    element: h('div', { class: 'stack' },
+      h('section', { class: 'card counter', 'aria-label': 'Counter' },
+        h('div', { class: 'total' }, shown.acknowledged, h('span', {}, 'increments acknowledged to six clients, which check each answer')),
+        h('div', { class: 'figures' }, Object.entries(figures).map(([id, label]) => h('div', {}, shown[id], h('span', {}, label)))),
+        pause),
+      nodes, error, typed.element),
+    update({ demo, members }) {
+      for (const id of ['acknowledged', 'lost', 'doubled', 'retried']) write(shown[id], count(demo[id]));
+      for (const id of ['lost', 'doubled']) shown[id].className = demo[id] ? 'error' : 'fine';
+      write(shown.longest, duration(demo.longest_ms));
+      paused = demo.paused;
+      write(pause, paused ? 'Let them count' : 'Stop the clients');
+      showNodes(demo.nodes.map((node) => ({ node, member: members.find((m) => m.id === node.id), acknowledged: demo.acknowledged })));
+    },
+  };
+}

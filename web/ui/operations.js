@@ -1,0 +1,65 @@
+// A form for each operation of the service, made from the JSON Schema of its arguments.
+
+import { fromText, parse, post, stringify, text } from './api.js';
+import { operationCommand } from './command.js';
+import { card, commandBox, errorLine, h, reporting, write } from './dom.js';
+
+// typesOf returns the JSON types that a schema allows. Bytes in base64 are not typed into a form.
+function typesOf(schema) {
+  if (schema.anyOf) return schema.anyOf.flatMap(typesOf);
+  return schema.properties?.base64 ? [] : [schema.type ?? 'object'].flat().filter((type) => type !== 'null');
+}
+
+// field returns the input for an argument, and a function that reads it: undefined if it is left out.
+function field(name, schema, required) {
+  const types = new Set(typesOf(schema));
+  const kind = types.has('array') || types.has('object') || !types.size ? 'JSON' : [...types].join(' or ');
+  const placeholder = schema.default == null ? '' : text(schema.default);
+  let input;
+  if (kind === 'boolean') {
+    input = h('select', { name }, (required ? ['false', 'true'] : ['', 'true', 'false']).map((choice) => h('option', {}, choice)));
+  } else {
+    // A string may be empty although it is required.
+    input = h(kind === 'JSON' ? 'textarea' : 'input', { name, placeholder, required: required && !types.has('string'), autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false' });
+  }
+  function read() {
+    if (input.value === '' && !required) return undefined;
+    if (kind !== 'JSON' && types.has('string')) return types.has('integer') ? fromText(input.value) : input.value;
+    try {
+      return parse(input.value);
+    } catch {
+      throw new Error(`${name} must be ${kind}`);
+    }
+  }
+  const hint = [kind, !required && 'optional', schema.description].filter(Boolean).join(' · ');
+  return { name, read, element: h('label', {}, h('span', {}, name, ' ', h('span', { class: 'muted' }, hint)), input) };
+}
+
+function form(operation) {
+  const { properties = {}, required = [] } = operation.arguments;
+  const fields = Object.entries(properties).map(([name, schema]) => field(name, schema, required.includes(name)));
+  const [error, result, typed] = [errorLine(), h('pre', { role: 'status' }), commandBox()];
+  const args = () => Object.fromEntries(fields.map((f) => [f.name, f.read()]));
+  function showCommand() {
+    try {
+      typed.show(operationCommand(operation.name, args()));
+    } catch {
+      typed.show(operationCommand(operation.name, {})); // a field is not complete yet
+    }
+  }
+  const run = reporting(error, async () => {
+    write(result, '');
+    write(result, stringify(await post(encodeURIComponent(operation.name.toLowerCase()), args())));
+  });
+  showCommand();
+  return card([operation.name, ' ', h('span', { class: `badge ${operation.writes ? 'leader' : 'voter'}` }, operation.writes ? 'writes' : 'reads')],
+    h('form', { onsubmit: run, oninput: showCommand },
+      operation.doc && h('p', {}, operation.doc), h('div', { class: 'fields' }, fields.map((f) => f.element)),
+      h('div', { class: 'buttons' }, h('button', { class: 'primary' }, 'Run')), error, result, typed.element));
+}
+
+export function operationsPage({ catalog: { operations }, detail }) {
+  const chosen = operations.find((o) => encodeURIComponent(o.name) === detail) ?? operations[0];
+  const link = (o) => h('a', { href: `#operations/${encodeURIComponent(o.name)}`, 'aria-current': o === chosen && 'page' }, o.name);
+  return { element: h('div', { class: 'menu' }, card('Operations', h('nav', { class: 'list', 'aria-label': 'Operations' }, operations.map(link))), form(chosen)) };
+}
