@@ -161,7 +161,7 @@ var alone = []struct {
 	{path: "github.com/spf13", packages: []string{"cli", "cmd/quorate"}},
 	{
 		path:     "github.com/cockroachdb/pebble",
-		packages: []string{"internal/storage/wal", "internal/storage", "internal/raftgroup", "internal/platform", "internal/test/memdisk", "node", "quoratetest"},
+		packages: []string{"internal/storage/wal", "internal/storage", "internal/raftgroup", "internal/platform", "internal/test/memdisk", "internal/demo", "node", "quoratetest"},
 		tests:    true,
 	},
 	{path: "github.com/anishathalye/porcupine", packages: []string{"quoratetest"}, tests: true},
