@@ -1,0 +1,112 @@
+# Alerts for a Quorate cluster. Scrape each cluster in a job of its own, whose name begins with quorate:
+# see prometheus.yaml. The tests of package metrics provoke each of them in a running cluster.
+groups:
+  - name: quorate
+    rules:
+      - alert: NoLeader
+        expr: max by (job) (quorate_server_has_leader) == 0 or absent(quorate_server_has_leader)
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: No node knows a leader, so all calls fail. See `quorate status`.
+
+      - alert: NoMajority
+        expr: max by (job) (quorate_failure_tolerance) < 0
+        for: 0s
+        labels: {severity: critical}
+        annotations:
+          summary: No node reaches a majority of the voters. Start the lost nodes, or see `quorate recover`.
+
+      - alert: NothingMayFail
+        expr: max by (job) (quorate_failure_tolerance) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The loss of one more voter stops the cluster. See `quorate members`.
+
+      - alert: MemberUnreached
+        expr: quorate_members{reached="false"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} does not reach {{ $value }} members with the role {{ $labels.role }}.'
+
+      - alert: NodeDown
+        expr: up{job=~"quorate.*"} == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} does not answer. If it has stopped itself, as with a diverged state, the last line of its log says why.'
+
+      - alert: TwoClusters
+        expr: count by (job) (count by (job, cluster) (quorate_build_info{cluster!=""})) > 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The nodes of {{ $labels.job }} are in {{ $value }} different clusters.
+
+      - alert: FollowerBehind
+        expr: quorate_follower_lag_entries > 10000
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.member }} is {{ $value }} log entries behind.'
+
+      - alert: DiskSlow
+        expr: histogram_quantile(0.99, rate(quorate_wal_sync_duration_seconds_bucket[5m])) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: One in a hundred syncs on {{ $labels.instance }} takes {{ $value | humanizeDuration }} or more.
+
+      - alert: LeaderChanges
+        expr: increase(quorate_server_leader_changes_seen_total[15m]) > 3
+        for: 0s
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has seen more than three leaders in 15 minutes.'
+
+      - alert: OutcomesUnknown
+        expr: sum by (job) (rate(quorate_calls_total{api!="peer", outcome="unknown"}[5m])) / sum by (job) (rate(quorate_calls_total{api!="peer"}[5m])) > 0.01
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of the calls end without a known outcome.'
+
+      - alert: DiskFull
+        # A state that comes from another node is built beside the old one.
+        expr: quorate_disk_free_bytes < quorate_state_disk_bytes + 1e9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has {{ $value | humanize }}B of free space. Writes are refused before its disk is full.'
+
+      - alert: AnswersRemembered
+        # The limit is 8,388,608, and one caller gets three quarters of it.
+        expr: quorate_remembered_calls > 6000000
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Calls with new ids will soon be refused. The Go client needs no ids of its own.
+
+      - alert: ClocksApart
+        expr: abs(quorate_clock_offset_seconds) > 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The clocks of {{ $labels.instance }} and {{ $labels.member }} differ by {{ $value | humanizeDuration }}.
+
+      - alert: BackupOld
+        # A new leader needs a moment to find the newest backup.
+        expr: time() - quorate_backup_last_success_timestamp_seconds > 7200
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The newest regular backup is more than two hours old. `quorate status` says why.
+
+      - alert: CertificateExpires
+        expr: quorate_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+        for: 0s
+        labels: {severity: warning}
+        annotations:
+          summary: The {{ $labels.of }} certificate of {{ $labels.instance }} expires within a week.

@@ -1,0 +1,175 @@
+package metrics
+
+import (
+	"context"
+	"runtime"
+	"strconv"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/quorate/quorate/internal/stats"
+	"github.com/quorate/quorate/node"
+)
+
+// NewCollector returns a collector of the metrics of a node.
+func NewCollector(config Config) prometheus.Collector { return collector{config} }
+
+type collector struct{ Config }
+
+// Describe implements prometheus.Collector. It describes nothing, which leaves the checks to each scrape: a metric
+// and its description are one line here.
+func (collector) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector.
+func (c collector) Collect(out chan<- prometheus.Metric) {
+	s, status, counts := scrape(out), c.Node.Status(context.Background()), c.Node.Stats()
+	s.gauge("build_info", "Version of the program, and id of the cluster.", 1, "version", c.Version, "go", runtime.Version(), "cluster", status.Cluster)
+	s.server(status, counts)
+	s.members(status)
+	s.calls(counts)
+	s.storage(counts)
+
+	const connections = "Open connections."
+	s.gauge("connections", connections, float64(counts.PeerConnections), "api", stats.Peer.String())
+	for api, open := range c.Connections {
+		s.gauge("connections", connections, float64(open()), "api", api)
+	}
+	for reason, count := range counts.PeerRefusals {
+		s.counter("peer_refusals_total", "Connections that the peer port has refused.", count, "reason", reason)
+	}
+	for use, expiry := range c.Certificates {
+		s.gauge("certificate_expiry_timestamp_seconds", "When a certificate expires. Those from a secret do not.", float64(expiry().Unix()), "of", use)
+	}
+	if backups := status.Backups; backups != nil {
+		s.gauge("backup_last_success_timestamp_seconds", "When the newest regular backup was up to date; 0 if there is none.", float64(max(backups.Last.Unix(), 0)))
+	}
+}
+
+// scrape receives the metrics of one scrape.
+type scrape chan<- prometheus.Metric
+
+func (s scrape) server(status node.Status, counts stats.Snapshot) {
+	s.gauge("server_has_leader", "1 if this node knows a leader.", oneIf(status.Leader != ""))
+	s.gauge("server_is_leader", "1 if this node leads.", oneIf(status.Role == node.Leader))
+	s.gauge("server_ready", "1 if this node can serve, as /readyz says.", oneIf(counts.Ready))
+	s.counter("server_leader_changes_seen_total", "Terms of which this node has known the leader.", counts.LeaderChanges.Load())
+	s.gauge("raft_term", "Current term.", float64(status.Term))
+	s.gauge("raft_commit_index", "Last log entry that a majority has stored.", float64(status.CommitIndex))
+	s.gauge("raft_applied_index", "Last log entry that the state reflects.", float64(status.AppliedIndex))
+	const restarts = "Restarts of raft inside the process."
+	s.counter("raft_restarts_total", restarts, counts.RaftRestarts.Snapshot.Load(), "reason", "snapshot")
+	s.counter("raft_restarts_total", restarts, counts.RaftRestarts.Transfer.Load(), "reason", "transfer")
+}
+
+func (s scrape) members(status node.Status) {
+	s.gauge("failure_tolerance", "How many more voters may fail, as this node sees them; -1 without a majority.", float64(status.Tolerance()))
+	type kind struct{ voter, reached bool }
+	kinds := map[kind]float64{{false, false}: 0, {false, true}: 0, {true, false}: 0, {true, true}: 0}
+	named := make(map[string]bool)
+	for _, m := range status.Members {
+		kinds[kind{m.Voter, m.Reached}]++
+		name := m.Name
+		if named[name] {
+			name += " " + m.ID // a node and the one that replaces it
+		}
+		if named[name] = true; m.ID == status.ID {
+			continue
+		}
+		if m.Reached {
+			s.gauge("clock_offset_seconds", "How far the wall clock of a member is at least ahead of that of this node.", float64(m.ClockOffsetMS)/1000, "member", name)
+		}
+		if status.Role == node.Leader {
+			s.gauge("follower_lag_entries", "Log entries that a member is behind. Only the leader has it.", float64(m.Lag), "member", name)
+			s.gauge("follower_contact_seconds", "Time since a member last answered; 0 if it does, or never did. Only the leader has it.", float64(m.SilentMS)/1000, "member", name)
+		}
+	}
+	for k, count := range kinds {
+		role := "learner"
+		if k.voter {
+			role = "voter"
+		}
+		s.gauge("members", "Members, and whether they answer this node.", count, "role", role, "reached", strconv.FormatBool(k.reached))
+	}
+}
+
+func (s scrape) calls(counts stats.Snapshot) {
+	for api := range stats.APIs {
+		for operation, calls := range counts.Calls {
+			for outcome := range stats.Outcomes {
+				s.counter("calls_total", "Calls that have ended. Those with the api peer are also counted by the node that forwarded them.",
+					calls[api][outcome].Load(), "operation", operation, "api", api.String(), "outcome", outcome.String())
+			}
+		}
+		const durations = "Time from the arrival of a call to its reply."
+		s.histogram("call_duration_seconds", durations, counts.Reads[api].Read(), "kind", "read", "api", api.String())
+		s.histogram("call_duration_seconds", durations, counts.Writes[api].Read(), "kind", "write", "api", api.String())
+	}
+	for outcome := range stats.Outcomes {
+		s.counter("forwarded_calls_total", "Attempts at calls that this node has sent to the leader.", counts.Forwarded[outcome].Load(), "result", outcome.String())
+	}
+	s.gauge("calls_waiting", "Calls that wait for a log entry. The limit is 65,536.", float64(counts.Waiting))
+	s.histogram("entry_calls", "Calls in each log entry that this node has proposed.", counts.EntryCalls.Read())
+	s.histogram("read_round_duration_seconds", "Time to confirm the leader for the reads that wait.", counts.ReadRounds.Read())
+	s.gauge("remembered_calls", "Cached replies of calls with an id that their caller chose. The limit is 8,388,608.", float64(counts.CachedReplies))
+	s.counter("keys_ended_total", "Expired keys that this node has deleted as the leader.", counts.KeysExpired)
+}
+
+func (s scrape) storage(counts stats.Snapshot) {
+	s.histogram("wal_sync_duration_seconds", "Time to sync the log to disk.", counts.Syncs.Read())
+	s.gauge("wal_bytes", "Size of the log.", float64(counts.LogBytes))
+	s.gauge("state_disk_bytes", "Size of the state on disk.", float64(counts.StateBytes))
+	if counts.FreeBytes >= 0 {
+		s.gauge("disk_free_bytes", "Free space on the disk of the data directory.", float64(counts.FreeBytes))
+	}
+	const snapshots = "Snapshots that this node has taken, sent to a member, or received, and attempts to take or send one that failed."
+	s.counter("snapshots_total", snapshots, counts.Snapshots.Taken.Load(), "what", "taken")
+	s.counter("snapshots_total", snapshots, counts.Snapshots.Sent.Load(), "what", "sent")
+	s.counter("snapshots_total", snapshots, counts.Snapshots.Received.Load(), "what", "received")
+	s.counter("snapshots_total", snapshots, counts.Snapshots.Failed.Load(), "what", "failed")
+}
+
+// gauge, counter and histogram add one series. Its labels are names and values in turn.
+func (s scrape) gauge(name, help string, value float64, labels ...string) {
+	desc := describe(name, help, labels)
+	metric, err := prometheus.NewConstMetric(desc, prometheus.GaugeValue, value)
+	s.add(desc, metric, err)
+}
+
+func (s scrape) counter(name, help string, value uint64, labels ...string) {
+	desc := describe(name, help, labels)
+	metric, err := prometheus.NewConstMetric(desc, prometheus.CounterValue, float64(value))
+	s.add(desc, metric, err)
+}
+
+func (s scrape) histogram(name, help string, h stats.Histogram, labels ...string) {
+	buckets, below := make(map[float64]uint64), uint64(0)
+	for i, bound := range h.Bounds {
+		below += h.Counts[i]
+		buckets[bound] = below
+	}
+	desc := describe(name, help, labels)
+	metric, err := prometheus.NewConstHistogram(desc, h.Count(), h.Sum, buckets)
+	s.add(desc, metric, err)
+}
+
+func (s scrape) add(desc *prometheus.Desc, metric prometheus.Metric, err error) {
+	if err != nil {
+		metric = prometheus.NewInvalidMetric(desc, err)
+	}
+	s <- metric
+}
+
+func describe(name, help string, labels []string) *prometheus.Desc {
+	values := make(prometheus.Labels, len(labels)/2)
+	for i := 0; i < len(labels); i += 2 {
+		values[labels[i]] = labels[i+1]
+	}
+	return prometheus.NewDesc("quorate_"+name, help, nil, values)
+}
+
+func oneIf(condition bool) float64 {
+	if condition {
+		return 1
+	}
+	return 0
+}

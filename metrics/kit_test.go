@@ -1,0 +1,101 @@
+package metrics_test
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/quorate/quorate/httpapi"
+	"github.com/quorate/quorate/internal/platform"
+	"github.com/quorate/quorate/internal/test/memnet"
+	"github.com/quorate/quorate/kv"
+	"github.com/quorate/quorate/metrics"
+	"github.com/quorate/quorate/node"
+)
+
+// machine is a node whose disk, clock, backups and certificate can go wrong.
+type machine struct {
+	*node.Node
+	name    string
+	network *memnet.Network
+	api     *httpapi.Server
+	disk    *vfs.MemFS
+	// syncDelay, clockOffset, backupAge and certificateAge are durations.
+	syncDelay, clockOffset, backupAge, certificateAge atomic.Int64
+}
+
+// startMachine starts a node, which is alone if it has none to join.
+func startMachine(t *testing.T, network *memnet.Network, name string, join []string, change ...func(*node.Config)) *machine {
+	t.Helper()
+	m := &machine{name: name, network: network, disk: vfs.NewMem()}
+	m.disk.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: 100e9, AvailBytes: 90e9})
+	config := platform.With(node.Config{
+		Dir: "data", Name: name, Peer: name + ":7302", Join: join, Alone: join == nil,
+		Backups: func() node.BackupStatus {
+			return node.BackupStatus{Last: time.Now().Add(-time.Duration(m.backupAge.Load()))}
+		},
+	}, platform.Platform{
+		Listen: network.Listen, Dial: network.Host(name).Dial,
+		Now: func() time.Time { return time.Now().Add(time.Duration(m.clockOffset.Load())) },
+		FS: errorfs.Wrap(m.disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind == errorfs.OpFileSyncData && strings.HasSuffix(op.Path, ".wal") {
+				time.Sleep(time.Duration(m.syncDelay.Load()))
+			}
+			return nil
+		})),
+	})
+	for _, f := range change {
+		f(&config)
+	}
+	var err error
+	if m.Node, err = node.Start(kv.Service, config); err != nil {
+		t.Fatal(err)
+	}
+	m.api = httpapi.New(httpapi.Config{Executor: m.Node, Routes: map[string]http.Handler{"GET /metrics": metrics.Handler(metrics.Config{
+		Node: m.Node, Version: "test", Connections: map[string]func() int{"http": func() int { return m.api.Connections() }},
+		Certificates: map[string]func() time.Time{"api": func() time.Time { return time.Now().AddDate(0, 3, 0).Add(-time.Duration(m.certificateAge.Load())) }},
+	})}})
+	t.Cleanup(m.stop)
+	return m
+}
+
+func (m *machine) stop() {
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()
+	_, _ = m.api.Shutdown(ended), m.Close(ended)
+}
+
+// startCluster starts three nodes, and returns the leader first.
+func startCluster(t *testing.T, change ...func(*node.Config)) (machines []*machine) {
+	t.Helper()
+	network := memnet.New()
+	for i := range 3 {
+		machines = append(machines, startMachine(t, network, fmt.Sprint("n", i+1), []string{"n1:7302", "n2:7302", "n3:7302"}, change...))
+	}
+	for _, m := range machines {
+		if err := m.Ready(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := machines[0].MakeLeader(t.Context(), "n1"); err != nil {
+		t.Fatal(err)
+	}
+	return machines
+}
+
+func readFile(t *testing.T, name string) string {
+	t.Helper()
+	content, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(content)
+}

@@ -1,0 +1,68 @@
+// Package metrics exports what a node counts and measures to Prometheus.
+//
+//	http.Handle("GET /metrics", metrics.Handler(metrics.Config{Node: n}))
+//
+// A program with a registry of its own registers NewCollector there. Nothing is registered globally.
+//
+// All names begin with quorate_; docs/MONITORING.md lists them. Each counter is there from the start, with 0. Labels
+// are operations, members and fixed words, and never keys or users, so the number of series is bounded. The folder
+// deploy has alerts and a dashboard for them.
+package metrics
+
+import (
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	dto "github.com/prometheus/client_model/go"
+
+	"github.com/quorate/quorate/node"
+)
+
+// Config says what is exported. Node is required.
+type Config struct {
+	Node *node.Node
+	// Version is the version of the program.
+	Version string
+	// Connections returns the open connections of each API server, by its name: "http" or "resp".
+	Connections map[string]func() int
+	// Certificates returns when each certificate expires, by its use: "api" or "peer".
+	Certificates map[string]func() time.Time
+}
+
+// Handler serves the metrics of a node, of the Go runtime and of the process. A scrape asks the other members, and
+// waits up to 300 ms for one that does not answer.
+func Handler(config Config) http.Handler {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(NewCollector(config), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	// A compressor would take a megabyte for each client that does not read.
+	return promhttp.HandlerFor(&sharedGatherer{Gatherer: registry}, promhttp.HandlerOpts{DisableCompression: true})
+}
+
+// gatherInterval is for how long scrapes get the same metrics.
+const gatherInterval = 100 * time.Millisecond
+
+// sharedGatherer lets scrapes share their work and memory, so that a thousand at once cost little more than one.
+type sharedGatherer struct {
+	prometheus.Gatherer
+
+	// mu guards the fields below.
+	mu       sync.Mutex
+	families []*dto.MetricFamily
+	err      error
+	gathered time.Time
+}
+
+// Gather implements prometheus.Gatherer.
+func (g *sharedGatherer) Gather() ([]*dto.MetricFamily, error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if time.Since(g.gathered) >= gatherInterval {
+		g.families, g.err = g.Gatherer.Gather()
+		g.gathered = time.Now()
+	}
+	return g.families, g.err
+}
