@@ -127,6 +127,9 @@ func (r *Report) Write(out, log io.Writer, format string) error {
 	if err := w.Flush(); err != nil {
 		return err
 	}
+	if err := r.writeBars(out); err != nil {
+		return err
+	}
 	rows := r.row("", grouped, milliseconds)
 	rows[1][1] = strings.ReplaceAll(rows[1][1], "|", `\|`)
 	rule := make([]string, len(rows[0]))
