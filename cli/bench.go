@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
 	"net"
+	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -27,6 +29,7 @@ func (p *program) benchCommand() *cobra.Command {
 	load := &loadgen.Config{Service: p.service, ValueSize: 1}
 	load.Redis = slices.ContainsFunc(p.table.Commands, func(c respapi.Command) bool { return c.Name == "SET" })
 	proto := choice{loadgen.Go, []string{loadgen.HTTP, loadgen.RESP, loadgen.Go}}
+	var svg string
 	hasMix := loadgen.HasMix(p.service)
 	example := p.exampleLoad()
 
@@ -79,7 +82,7 @@ then were printed.`,
 					return err
 				}
 			}
-			return p.bench(cmd.Context(), nodes, load)
+			return p.bench(cmd.Context(), nodes, load, svg)
 		},
 	}
 
@@ -100,6 +103,7 @@ then were printed.`,
 	flags.Uint64Var(&load.KeySpace, "key-space", 100_000, "number of different keys, or of random numbers")
 	flags.Uint64Var(&load.Seed, "seed", 0, "seed of the random numbers; 0 is another one for each run")
 	flags.StringSliceVar(&load.SLO, "slo", nil, "objectives, such as p99<10ms, mean<2ms, max<1s, errors<0.1% or rate>10000")
+	flags.StringVar(&svg, "svg", "", "draw the latency by percentile into this file")
 	if hasMix {
 		flags.StringSliceVar(&load.Mix, "mix", []string{"put"}, "operations with weights, such as put=50,get=50; put, get and inc")
 		flags.Uint64Var(&load.ValueSize, "value-size", 8, "bytes of a value")
@@ -148,7 +152,7 @@ func checkHTTPLoad(cmd *cobra.Command, nodes *clientFlags, load *loadgen.Config)
 
 // bench runs a load and prints the report. It fails if the run was interrupted, if no call was
 // answered, or if an objective was missed.
-func (p *program) bench(ctx context.Context, nodes *clientFlags, config *loadgen.Config) error {
+func (p *program) bench(ctx context.Context, nodes *clientFlags, config *loadgen.Config, svg string) error {
 	if err := nodes.check(); err != nil {
 		return err
 	}
@@ -183,6 +187,12 @@ func (p *program) bench(ctx context.Context, nodes *clientFlags, config *loadgen
 	}
 	if err := report.Write(p.out, p.log, nodes.output.value); err != nil {
 		return printed(err)
+	}
+	if svg != "" && report.Answered > 0 {
+		var picture bytes.Buffer
+		if err := errors.Join(report.WriteSVG(&picture), os.WriteFile(svg, picture.Bytes(), 0o666)); err != nil {
+			return failed("--svg: %v", err)
+		}
 	}
 	if report.Interrupted {
 		return interrupted("interrupted")

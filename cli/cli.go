@@ -74,6 +74,8 @@ func Run(ctx context.Context, service *quorate.Service, args []string, in io.Rea
 type program struct {
 	service *quorate.Service
 	table   respapi.Table
+	// commandOf has the name of the command of each operation.
+	commandOf map[string]string
 	// name is the program as the user typed it.
 	name string // under which the user called it
 	in   io.Reader
@@ -131,9 +133,9 @@ and serve 9 for a node that was removed from its cluster.`,
 		&cobra.Group{ID: groupOperations, Title: "Operations of the " + p.service.Name() + " service:"},
 	)
 	root.AddCommand(p.devCommand(), p.serveCommand(), p.restoreCommand(), p.recoverCommand(), p.statusCommand(), p.membersCommand(), p.backupCommand(), p.benchCommand(), p.versionCommand())
-	root.AddCommand(secretCommand(p), caCommand(p), usersCommand(p), auditCommand(p))
+	root.AddCommand(secretCommand(p), caCommand(p), usersCommand(p), auditCommand(p), topCommand(p))
 	if p.isKV() {
-		root.AddCommand(p.exportCommand(), p.importCommand())
+		root.AddCommand(p.exportCommand(), p.importCommand(), demoCommand(p))
 	}
 	root.AddCommand(p.operationCommands(root.Commands())...)
 	p.bindEnvironment(root)

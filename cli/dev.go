@@ -39,7 +39,7 @@ by each node that is started with serve --join and its peer address.`,
 // greet prints the addresses of the node and commands to try.
 func (p *program) greet(l listening, security *securityFlags) {
 	var text strings.Builder
-	fmt.Fprintf(&text, "http  %s://%s\nredis %s\npeer  %s\ndata  %s (durable)\n\nTry, in another terminal:\n",
+	fmt.Fprintf(&text, "http  %s://%s\nredis %s\npeer  %s\ndata  %s (durable)\n\nTry the http address in a browser, and in another terminal:\n",
 		scheme(security.tls), l.http, cmp.Or(l.resp, "(not served)"), l.peer, l.dir)
 	at := ""
 	if l.resp != defaultRESP {

@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/respapi"
+	"github.com/quorate/quorate/web"
 )
 
 // apiServer serves one API: HTTP or the Redis protocol.
@@ -74,9 +75,9 @@ func (p ports) respAddr() string {
 }
 
 // apis returns the API servers of a node.
-func (s *server) apis(n *node.Node, users *auth.Users, respAddress string) (http, resp apiServer) {
+func (s *server) apis(n *node.Node, users *auth.Users, dashboard *web.Dashboard, respAddress string) (servers apiServers) {
 	status := func(ctx context.Context) any { return n.Status(ctx) }
-	http = httpapi.New(httpapi.Config{
+	servers.http = httpapi.New(httpapi.Config{
 		Service:      s.program.service,
 		Executor:     n,
 		Status:       status,
@@ -85,6 +86,9 @@ func (s *server) apis(n *node.Node, users *auth.Users, respAddress string) (http
 		MakeLeader:   n.MakeLeader,
 		ContentHash:  n.ContentHash,
 		Backup:       n.Backup,
+		View:         n.View,
+		Page:         dashboard.Page(),
+		Routes:       s.observingRoutes(n, dashboard, &servers),
 		Ready:        n.Ready,
 		TLS:          s.security.tls,
 		AlsoPlain:    s.security.alsoPlain,
@@ -92,7 +96,7 @@ func (s *server) apis(n *node.Node, users *auth.Users, respAddress string) (http
 		Hosts:        s.hosts(),
 		Log:          s.config.Log,
 	})
-	resp = respapi.New(respapi.Config{
+	servers.resp = respapi.New(respapi.Config{
 		Service:      s.program.service,
 		Executor:     n,
 		Table:        s.program.table,
@@ -114,7 +118,7 @@ func (s *server) apis(n *node.Node, users *auth.Users, respAddress string) (http
 		Version: version(),
 		Log:     s.config.Log,
 	})
-	return http, resp
+	return servers
 }
 
 // servers is the API servers of a node while they run.
@@ -130,11 +134,11 @@ type servers struct {
 }
 
 // serve begins to accept clients.
-func (p ports) serve(http, resp apiServer) *servers {
+func (p ports) serve(apis apiServers) *servers {
 	d := &servers{ended: make(chan struct{})}
-	d.start(http, p.http)
+	d.start(apis.http, p.http)
 	if p.resp != nil {
-		d.start(resp, p.resp)
+		d.start(apis.resp, p.resp)
 	}
 	return d
 }

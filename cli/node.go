@@ -36,6 +36,7 @@ type server struct {
 	program *program
 	config  node.Config
 	http    string
+	debug   string // address for profiles
 	// httpHosts is names of the HTTP API, besides those in other flags.
 	httpHosts []string
 	resp      respFlags
@@ -62,6 +63,7 @@ func (s *server) addTo(cmd *cobra.Command, defaults node.Config, http, resp stri
 	flags.StringVar(&s.config.Advertise, "advertise", "", "address at which the other nodes reach this one (default: --peer)")
 	flags.StringVar(&s.config.Name, "name", "", "name of this node, unique in its cluster (default: its address)")
 	flags.StringSliceVar(&s.httpHosts, "http-host", nil, "more host names at which clients reach this node, such as that of a proxy")
+	flags.StringVar(&s.debug, "debug-addr", "", "address for go tool pprof, such as 127.0.0.1:7303; it has no login")
 	s.security.addTo(cmd)
 	s.resp.addTo(cmd, resp)
 }
@@ -136,6 +138,11 @@ func (s *server) run(ctx context.Context) error {
 	if err := s.check(); err != nil {
 		return err
 	}
+	stopDebug, err := serveDebug(s.debug)
+	if err != nil {
+		return err
+	}
+	defer stopDebug()
 	machine := memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)
 	if _, err := memlimit.Set(memlimit.WithRatio(heapShare), memlimit.WithProvider(machine)); err != nil {
 		s.config.Log.Debug("the size of the memory is not known", slog.Any("error", err))
@@ -170,11 +177,12 @@ func (s *server) runNode(ctx context.Context, log *nodeLog, hangup <-chan os.Sig
 		return errors.Is(err, node.ErrRestart), f
 	}
 	s.listening(listening{opened.http.Addr().String(), opened.respAddr(), s.config.Peer, absolute(s.config.Dir)})
-	users := auth.New(n, s.security.auth)
-	running := opened.serve(s.apis(n, users, config.RESP))
-	backups, stopBackups := context.WithCancel(ctx)
+	users, dashboard := auth.New(n, s.security.auth), s.newDashboard(n, config.RESP)
+	running := opened.serve(s.apis(n, users, dashboard, config.RESP))
+	tasks, stopTasks := context.WithCancel(ctx)
 	var background sync.WaitGroup
-	background.Go(func() { s.backups.run(backups, n) })
+	background.Go(func() { s.backups.run(tasks, n) })
+	background.Go(func() { dashboard.Run(tasks) })
 
 	for serving := true; serving; {
 		select {
@@ -190,7 +198,7 @@ func (s *server) runNode(ctx context.Context, log *nodeLog, hangup <-chan os.Sig
 			serving = false
 		}
 	}
-	stopBackups()
+	stopTasks()
 	err = s.shutdown(ctx, running, n)
 	background.Wait()
 	return errors.Is(n.Err(), node.ErrRestart), s.failure(n.Err(), cmp.Or(running.wait(), err))

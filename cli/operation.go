@@ -22,13 +22,14 @@ func (p *program) operationCommands(others []*cobra.Command) (commands []*cobra.
 	for _, cmd := range others {
 		taken[cmd.Name()] = true
 	}
+	p.commandOf = make(map[string]string)
 	operations := p.service.Operations()
 	for i := range operations {
 		name := commandName(operations[i].Name())
 		for taken[name] || name[0] == '-' {
 			name = shadowedPrefix + strings.TrimLeft(name, "-")
 		}
-		taken[name] = true
+		taken[name], p.commandOf[operations[i].Name()] = true, name
 		commands = append(commands, p.operationCommand(&operations[i], name))
 	}
 	return commands

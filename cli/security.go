@@ -26,6 +26,8 @@ type securityFlags struct {
 	// The results of server.secure.
 	tls  *tls.Config // of both APIs
 	auth auth.Config
+	// certificates has those from files, by their use: api or peer.
+	certificates map[string]*pki.Files
 }
 
 func (f *securityFlags) addTo(cmd *cobra.Command) {
@@ -66,17 +68,20 @@ func (s *server) secure() (err error) {
 		}
 		s.config.PeerTLS, f.tls = f.auth.Secret, f.auth.Secret.ServerTLS(s.certificateNames()...)
 	}
+	f.certificates = make(map[string]*pki.Files)
 	if f.cert != "" {
 		files, err := pki.OpenFiles(f.cert, f.key, "", log)
 		if err != nil {
 			return failed("--tls-cert: %v", err)
 		}
-		f.tls = files.ServerTLS()
+		f.tls, f.certificates["api"] = files.ServerTLS(), files
 	}
 	if f.peerCert != "" {
-		if s.config.PeerTLS, err = pki.OpenFiles(f.peerCert, f.peerKey, f.peerCA, log); err != nil {
+		files, err := pki.OpenFiles(f.peerCert, f.peerKey, f.peerCA, log)
+		if err != nil {
 			return failed("--peer-cert: %v", err)
 		}
+		s.config.PeerTLS, f.certificates["peer"] = files, files
 	}
 	if s.config.AlsoPlain = f.alsoPlain; f.alsoPlain {
 		log.Warn("the cluster is not private until all nodes run without --tls-also-plain")
@@ -120,6 +125,9 @@ func (s *server) certificateNames() []string {
 func (s *server) keepPrivate() error {
 	if s.security.insecure {
 		return nil
+	}
+	if s.debug != "" && leavesMachine(s.debug) {
+		return usage("--debug-addr %s is not on loopback, and has no login: use 127.0.0.1, or add --insecure if a firewall protects the port", s.debug)
 	}
 	type port struct{ flag, addr string }
 	var open []port

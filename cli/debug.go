@@ -1,0 +1,74 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"runtime/pprof"
+	"runtime/trace"
+	"strconv"
+	"time"
+)
+
+// serveDebug serves profiles at an address until stop is called. It does not use net/http/pprof, which would add
+// them to http.DefaultServeMux of each program that imports this package.
+func serveDebug(addr string) (stop func(), err error) {
+	if addr == "" {
+		return func() {}, nil
+	}
+	listener, err := net.Listen("tcp", addr)
+	if err != nil {
+		return nil, failed("open the port for profiles: %v; choose another with --debug-addr", err)
+	}
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /debug/pprof/{name}", sendProfile)
+	mux.HandleFunc("GET /debug/pprof/profile", record(pprof.StartCPUProfile, pprof.StopCPUProfile))
+	mux.HandleFunc("GET /debug/pprof/trace", record(trace.Start, trace.Stop))
+	mux.HandleFunc("GET /", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, "/debug/pprof/profile?seconds=30\n/debug/pprof/trace?seconds=1\n")
+		for _, profile := range pprof.Profiles() {
+			fmt.Fprintf(w, "/debug/pprof/%s\n", profile.Name())
+		}
+	})
+	server := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}
+	stopped := make(chan struct{})
+	go func() {
+		defer close(stopped)
+		_ = server.Serve(listener) // the node goes on without it
+	}()
+	return func() {
+		_ = server.Close() // the error is that of the listener
+		<-stopped
+	}, nil
+}
+
+func sendProfile(w http.ResponseWriter, r *http.Request) {
+	profile := pprof.Lookup(r.PathValue("name"))
+	if profile == nil {
+		http.NotFound(w, r)
+		return
+	}
+	debug, _ := strconv.Atoi(r.FormValue("debug")) // without it, the binary format
+	_ = profile.WriteTo(w, debug)                  // the client is gone
+}
+
+// record returns a handler that records for the time in the parameter seconds.
+func record(start func(io.Writer) error, stop func()) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		length, err := time.ParseDuration(cmp.Or(r.FormValue("seconds"), "30") + "s")
+		if err == nil {
+			err = start(w)
+		}
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
+		}
+		defer stop()
+		select {
+		case <-time.After(length):
+		case <-r.Context().Done():
+		}
+	}
+}

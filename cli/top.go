@@ -1,0 +1,138 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorate/quorate/internal/monitor"
+)
+
+const (
+	// topSamples and topEvents are how many of the newest fit a terminal of 80 by 24.
+	topSamples, topEvents = 50, 6
+	// clearScreen moves the cursor to the top, and erases what is below it.
+	clearScreen = "\x1b[H\x1b[J"
+)
+
+func topCommand(p *program) *cobra.Command {
+	nodes := &clientFlags{program: p.name, service: p.service}
+	var count uint64
+	cmd := &cobra.Command{
+		Use:   "top",
+		Short: "Watch a cluster: its members, calls a second, latency and events",
+		Long: `Show the state of a cluster once a second, until an interrupt. Calls are those
+through all members that answer. The charts and the events begin with the command.
+
+Give --addr several addresses, so that it goes on when a node is lost.`,
+		GroupID: groupClient,
+		Args:    noWords,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := nodes.check(); err != nil {
+				return err
+			}
+			return top(cmd.Context(), nodes, p.out, count)
+		},
+	}
+	nodes.addTo(cmd)
+	cmd.Flags().Uint64VarP(&count, "count", "n", 0, "end after so many screens; 0 for never")
+	return cmd
+}
+
+// top prints one screen a second. Only the first must be answered.
+func top(ctx context.Context, nodes *clientFlags, out io.Writer, count uint64) error {
+	_, status, err := nodes.readStatus(ctx, nodes.timeout)
+	if err != nil {
+		return err
+	}
+	var m monitor.Monitor
+	view := m.Observe(time.Now(), status)
+	ticker := time.NewTicker(time.Second)
+	defer ticker.Stop()
+	for shown := uint64(0); shown < count || count == 0; shown++ {
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+		}
+		_, status, err := nodes.readStatus(ctx, min(nodes.timeout, pollTimeout))
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case err == nil:
+			view = m.Observe(time.Now(), status)
+		default:
+			view.Summary, view.Health, view.Members = err.Error(), "down", nil
+		}
+		if err := printScreen(out, view, nodes.output.value); err != nil {
+			return printed(err)
+		}
+	}
+	return nil
+}
+
+func printScreen(out io.Writer, view monitor.View, format string) error {
+	view.Samples = view.Samples[max(0, len(view.Samples)-topSamples):]
+	if format != outputTable {
+		return json.NewEncoder(out).Encode(view)
+	}
+	var screen bytes.Buffer
+	if isTerminal(out) {
+		screen.WriteString(clearScreen)
+	}
+	fmt.Fprintf(&screen, "%s\n\n", view.Summary)
+	table := tabwriter.NewWriter(&screen, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "NAME\tADDRESS\tROLE\tLAG\tCONTACT\tCALLS/S")
+	for _, m := range view.Members {
+		lag, contact, rate := strconv.FormatUint(m.Lag, 10), "now", fmt.Sprintf("%.0f", m.Rate)
+		if !m.Reached {
+			lag, contact, rate = "-", lastContact(m.Member), "-"
+		}
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", m.Name, m.Peer, m.Duty, lag, contact, rate)
+	}
+	_ = table.Flush() // a buffer takes everything
+	screen.WriteByte('\n')
+	for _, row := range []struct {
+		format string
+		of     func(monitor.Sample) float32
+	}{
+		{"writes %9.0f /s", func(s monitor.Sample) float32 { return s.Writes }},
+		{"reads  %9.0f /s", func(s monitor.Sample) float32 { return s.Reads }},
+		{"failed %9.0f /s", func(s monitor.Sample) float32 { return s.Failed }},
+		{"p50    %9.2f ms", func(s monitor.Sample) float32 { return s.P50 }},
+		{"p99    %9.2f ms", func(s monitor.Sample) float32 { return s.P99 }},
+	} {
+		chart, last := sparkline(view.Samples, row.of)
+		fmt.Fprintln(&screen, strings.TrimRight(fmt.Sprintf(row.format, last)+"  "+chart, " "))
+	}
+	screen.WriteByte('\n')
+	for _, e := range view.Events[max(0, len(view.Events)-topEvents):] {
+		fmt.Fprintf(&screen, "%s  %s\n", time.UnixMilli(e.Time).Format(time.TimeOnly), e.Text)
+	}
+	screen.WriteByte('\n')
+	_, err := screen.WriteTo(out)
+	return err
+}
+
+// sparkline draws a value of each sample as one character, from 0 to the highest. It also returns the last value.
+func sparkline(samples []monitor.Sample, of func(monitor.Sample) float32) (chart string, last float32) {
+	bars, highest := []rune("▁▂▃▄▅▆▇█"), float32(0)
+	for _, s := range samples {
+		highest = max(highest, of(s))
+	}
+	for _, s := range samples {
+		bar := ' '
+		if last = of(s); last > 0 {
+			bar = bars[int(last/highest*float32(len(bars)-1))]
+		}
+		chart += string(bar)
+	}
+	return chart, last
+}
