@@ -1,7 +1,7 @@
 # make check is all that CI runs; .ci/run is the one place that says what
 # that is, so that both are the same on every machine.
 
-.PHONY: check explore sim soak planted torture bank differ e2e bench strain
+.PHONY: check explore sim soak planted torture bank differ e2e pictures bench strain
 
 HOURS ?= 8
 MINUTES ?= 30
@@ -44,6 +44,12 @@ differ:
 # nodes killed in between.
 e2e:
 	cd e2e && go test ./... -count=1 -timeout=30m -v -e2e=full
+
+# Drives the dashboard in Chromium, and renews the pictures in the documentation.
+# Needs chromium, and npm ci in e2e/node.
+pictures:
+	cd e2e && go test . -run Dashboard -count=1 -v
+	for page in demo cluster tables operations; do cp e2e/pictures/$$page-1440-light.png docs/pictures/$$page.png; done
 
 # Quorate beside etcd, dragonboat and redis-server, in about a quarter of an
 # hour: tables, figures and a chart in bench/results. A first look:

@@ -5,7 +5,8 @@
 // the binary, which it builds from the parent directory. The expected replies are those of Redis 7.0:
 // the tests run against redis-server first. Tests of a program that is not installed are skipped.
 // The programs of docs/LOCKS.md need redis-py (python3-redis on Debian) and `npm ci` in the folder node.
+// The tests of the dashboard need that too, and chromium.
 //
-//	cd e2e && go test ./...              half a minute on an idle machine
+//	cd e2e && go test ./...              a few minutes
 //	cd e2e && go test ./... -e2e=full    longer: more kills, and redis-benchmark with its own numbers
 package e2e

@@ -19,6 +19,7 @@ type process struct {
 	name string
 	args []string
 	log  string
+	dir  string    // in which it runs; empty for that of the test
 	cmd  *exec.Cmd // nil while it does not run
 	// ended is closed when the program has ended.
 	ended chan struct{}
@@ -46,7 +47,7 @@ func (p *process) start() {
 	}
 	defer log.Close()
 	p.cmd = exec.Command(p.name, p.args...)
-	p.cmd.Stdout, p.cmd.Stderr = log, log
+	p.cmd.Dir, p.cmd.Stdout, p.cmd.Stderr = p.dir, log, log
 	endWithTest(p.cmd)
 	if err := p.cmd.Start(); err != nil {
 		p.t.Fatal(err)

@@ -1,0 +1,241 @@
+// Uses the dashboard in a real browser: node dashboard.js SCENARIO ADDRESS [ARGUMENT...]
+// dashboard_test.go starts the nodes. An error in the console, or a request to another host, fails each scenario.
+
+const assert = require('node:assert/strict');
+const { execSync } = require('node:child_process');
+const { chromium } = require('playwright-core');
+
+const [scenario, address, ...args] = process.argv.slice(2);
+const timeout = 60e3;
+
+// until waits until a function returns without an error.
+async function until(check) {
+  for (const end = Date.now() + timeout; ; await new Promise((resolve) => setTimeout(resolve, 100))) {
+    try {
+      return await check();
+    } catch (error) {
+      if (Date.now() > end) throw error;
+    }
+  }
+}
+
+const says = (locator, pattern) => until(async () => assert.match(await locator.innerText(), pattern));
+const number = async (locator) => Number((await locator.innerText()).replaceAll(',', ''));
+const press = (within, name) => within.getByRole('button', { name, exact: true }).click();
+const shell = (command, cwd) => execSync(command, { cwd, encoding: 'utf8' }).trim();
+const healthy = /^3 of 3 voters answer, \S+ leads, 1 more may fail$/;
+
+// pictures takes four screenshots, and checks that the page is no wider than the screen.
+async function pictures(page, name) {
+  for (const [width, height] of [[390, 844], [1440, 600]]) {
+    await page.setViewportSize({ width, height });
+    for (const colorScheme of ['dark', 'light']) {
+      await page.emulateMedia({ colorScheme });
+      await until(async () => assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), width));
+      await page.waitForTimeout(300); // until charts and borders have changed
+      await page.screenshot({ path: `${process.env.PICTURES}/${name}-${width}-${colorScheme}.png`, fullPage: true, caret: 'initial' });
+    }
+  }
+}
+
+// measure loads the page until it was fast once: the test shares its machine.
+async function measure(page) {
+  const figures = await until(async () => {
+    await page.reload();
+    await says(page.locator('h1'), /voters/);
+    const figures = await page.evaluate(() => ({
+      paint: performance.getEntriesByName('first-contentful-paint')[0].startTime,
+      bytes: [...performance.getEntriesByType('navigation'), ...performance.getEntriesByType('resource')]
+        .filter((entry) => entry.initiatorType !== 'fetch').reduce((sum, entry) => sum + entry.transferSize, 0),
+    }));
+    assert.ok(figures.paint < 200, `first paint after ${figures.paint} ms`);
+    return figures;
+  });
+  console.log(`first paint after ${Math.round(figures.paint)} ms, ${figures.bytes} bytes`);
+  assert.ok(figures.bytes > 50e3 && figures.bytes < 150e3);
+}
+
+async function demo(page) {
+  await page.goto(`http://${address}/`);
+  await measure(page);
+  const [summary, acknowledged] = [page.locator('h1'), page.locator('#acknowledged')];
+  const node = (name) => page.getByRole('region', { name });
+  const leader = () => until(async () => (await summary.innerText()).match(/(n\d) leads/)[1]);
+  async function countsOn(by) {
+    const before = await number(acknowledged);
+    await until(async () => assert.ok((await number(acknowledged)) > before + by));
+  }
+
+  for (const [fault, heal] of [['Pause', 'Resume'], ['Cut off', 'Reconnect'], ['Wipe'], ['Kill', 'Start again']]) {
+    await says(summary, healthy);
+    await countsOn(900);
+    const victim = await leader();
+    if (heal) {
+      await press(node(victim), fault);
+      await says(summary, new RegExp(`^2 of 3 voters answer, (?!${victim})n\\d leads, none may fail$`));
+      await countsOn(900);
+      if (fault === 'Kill') await pictures(page, 'demo');
+      await press(node(victim), heal);
+    } else {
+      // It is refused in a moment in which another node is slow to answer.
+      await until(async () => {
+        const [answer] = await Promise.all([page.waitForResponse(/wipe/), press(node(victim), fault)]);
+        assert.ok(answer.ok());
+      });
+      await says(page.locator('.events'), new RegExp(`\\(${victim}\\) was removed`));
+    }
+  }
+
+  await says(summary, healthy);
+  for (const name of ['n1', 'n2']) await press(node(name), 'Kill');
+  await says(summary, /no majority/);
+  await press(node('n3'), 'Wipe');
+  await says(page.getByRole('alert'), /would lose its majority for good/);
+  for (const name of ['n1', 'n2']) await press(node(name), 'Start again');
+  await says(summary, healthy);
+  await countsOn(300);
+
+  // What the clients were told, what each node shows, and what a read returns are one number.
+  await press(page, 'Stop the clients');
+  const total = await until(async () => {
+    const keys = [1, 2, 3, 4, 5, 6].map((i) => `demo:client-${i}`);
+    const { value } = await (await page.request.post(`http://${address}/mget`, { data: { keys } })).json();
+    const all = [value.reduce((a, b) => a + b), await number(acknowledged), ...await Promise.all((await page.locator('.stored').all()).map(number))];
+    assert.deepEqual(all, Array(5).fill(all[0]));
+    return all[0];
+  });
+  assert.deepEqual([await number(page.locator('#lost')), await number(page.locator('#doubled'))], [0, 0]);
+  console.log(`${total} increments, ${await page.locator('#retried').innerText()} sent again, longest wait ${await page.locator('#longest').innerText()}`);
+
+  // The clients would see it: one of their keys is set back, and one forward.
+  await page.request.post(`http://${address}/inc`, { data: { key: 'demo:client-1', value: -3 } });
+  await page.request.post(`http://${address}/inc`, { data: { key: 'demo:client-2', value: 2 } });
+  await press(page, 'Let them count');
+  await says(page.locator('#lost'), /^3$/);
+  await says(page.locator('#doubled'), /^2$/);
+}
+
+async function cluster(page) {
+  const call = async (operation, data) => (await page.request.post(`http://${address}/${operation}`, { data, headers: { 'Quorate-Timeout': '30s' } })).text();
+  const hostile = '<img src=x onerror="console.error(\'injected\')">';
+  await call('put', { key: hostile, value: hostile });
+  await call('put', { key: 'lock:orders', value: 'worker-7', ttl: 600e3 });
+  await call('redis', { args: ['HSET', 'cart:ann', 'apples', '3', 'pears', '1'] });
+  await call('put', { key: { base64: 'Yv8A' }, value: { base64: '/wA=' } });
+  await call('mput', { pairs: Array.from({ length: 30 }, (_, i) => [`user:${i + 10}`, i]).flat() });
+
+  await page.goto(`http://${address}/#data`);
+  const [keys, editor] = [page.locator('.split > :first-child'), page.locator('.split > :last-child')];
+  await says(keys, /cart:ann\s+hash\s+2 elements[^]*lock:orders\s+string\s+worker-7\s+\d+ min/);
+  await press(keys, hostile);
+  await until(async () => assert.equal(await editor.getByLabel('Value').inputValue(), hostile));
+  assert.equal(await page.locator('main img').count(), 0);
+  // The command beside an action does the same.
+  await editor.getByLabel('Value').fill("it's $HOME");
+  shell(await editor.locator('code').innerText());
+  assert.match(await call('get', { key: hostile }), /^{"value":"it's \$HOME"/);
+  // So the page has an old value, and must not overwrite the new one.
+  await editor.getByLabel('Value').fill('late');
+  await press(editor, 'Save');
+  await says(editor.getByRole('alert'), /./);
+  assert.match(await call('get', { key: hostile }), /HOME/);
+
+  // By keyboard alone, with an integer that JavaScript would round.
+  await press(editor, 'New key');
+  await until(async () => assert.equal(await page.evaluate(() => document.activeElement.name), 'key'));
+  for (const text of ['hits', '9223372036854775805']) {
+    await page.keyboard.type(text);
+    await page.keyboard.press('Tab');
+  }
+  await page.keyboard.press('Enter');
+  await says(editor.getByRole('status'), /Saved/);
+  await press(editor, 'Add 1');
+  await says(keys, /hits\s+string\s+9223372036854775806/);
+  assert.match(await call('get', { key: 'hits' }), /^{"value":9223372036854775806,/);
+  await pictures(page, 'keys');
+  await press(editor, 'Delete');
+  await says(editor.getByRole('status'), /Deleted/);
+  await press(keys, 'Next');
+  await says(keys, /user:39/);
+  await keys.getByLabel('Prefix').fill('nothing');
+  await press(keys, 'Search');
+  await says(keys, /No keys/);
+
+  await page.getByRole('link', { name: 'Operations' }).click();
+  for (const name of await page.locator('nav.list a').allInnerTexts()) {
+    await page.getByRole('link', { name, exact: true }).click();
+    await says(page.locator('.menu > :last-child h2'), new RegExp(`^${name} `));
+  }
+  await page.getByRole('link', { name: 'PUT', exact: true }).click();
+  for (const [name, value] of Object.entries({ key: 'lease', value: 'ann', ttl: '600000' })) await page.locator(`[name=${name}]`).fill(value);
+  await page.locator('[name=nx]').selectOption('true');
+  assert.equal(shell(await page.locator('#page code').innerText()), 'ann');
+  assert.match(await call('ttl', { key: 'lease' }), /"ttl":(600000|5\d{5})\b/);
+
+  await page.getByRole('link', { name: 'Cluster' }).click();
+  await says(page.locator('h1'), healthy);
+  const follower = await page.getByRole('row').filter({ has: page.locator('.badge.voter') }).first().locator('b').innerText();
+  await press(page, `Make leader: ${follower}`);
+  await press(page.getByRole('dialog'), 'Make leader');
+  await says(page.locator('.events'), new RegExp(`${follower} leads in term`));
+  await pictures(page, 'cluster');
+}
+
+async function service(page, folder, resp) {
+  const bank = (words) => shell(`./bank ${words} --addr ${resp} --secret-file cluster.secret --timeout 30s`, folder);
+  const [admin, clerk] = ["admin 'on ~* +@all'", "clerk 'on ~* +@read'"].map((user) => bank(`users set ${user} --generate-password`));
+  async function logIn(user, password) {
+    await page.getByLabel('User').fill(user);
+    await page.getByLabel('Password').fill(password);
+    await press(page, 'Log in');
+  }
+  assert.equal((await page.request.get(`http://${address}/`, { headers: { Accept: 'text/html' } })).status(), 400, 'the form is served without TLS');
+  for (const path of ['v1/events', 'v1/tables', 'metrics']) assert.equal((await page.request.get(`https://${address}/${path}`)).status(), 401, path);
+
+  await page.goto(`https://${address}/#operations/OPEN`);
+  await logIn('admin', 'guess');
+  await says(page.getByRole('alert'), /wrong/);
+  await pictures(page, 'login');
+  await logIn('admin', admin);
+  for (const [account, balance] of [['ann', '12000'], ['bob', '4500'], ['<b>eve</b>', '0']]) {
+    await page.locator('[name=account]').fill(account);
+    await page.locator('[name=balance]').fill(balance);
+    await press(page, 'Run');
+    await says(page.getByRole('status'), new RegExp(`"value":${balance},`));
+  }
+  await page.getByRole('link', { name: 'TRANSFER' }).click();
+  for (const [name, value] of Object.entries({ from: 'ann', to: 'bob', amount: '2500' })) await page.locator(`[name=${name}]`).fill(value);
+  shell(await page.locator('#page code').innerText(), folder);
+  await press(page, 'Run');
+  await says(page.getByRole('status'), /"from":7000,"to":9500/);
+  await pictures(page, 'operations');
+  await page.getByRole('link', { name: 'Data' }).click();
+  await says(page.getByRole('table'), /key\s+balance\s+transfers\s+<b>eve<\/b>\s+0\s+0\s+ann\s+7000\s+2\s+bob\s+9500\s+2/);
+  await pictures(page, 'tables');
+  assert.deepEqual(await page.evaluate(() => [document.cookie, localStorage.length, sessionStorage.length]), ['', 0, 0]);
+
+  await press(page, 'Log out');
+  await logIn('', clerk);
+  await says(page.getByRole('alert'), /@admin/);
+  assert.equal(await page.getByRole('table').count(), 0);
+}
+
+(async () => {
+  const browser = await chromium.launch({ executablePath: process.env.BROWSER, args: ['--disable-gpu'] });
+  const page = await (await browser.newContext({ ignoreHTTPSErrors: true, viewport: { width: 1440, height: 900 } })).newPage();
+  page.setDefaultTimeout(timeout);
+  const problems = [];
+  // The scenarios provoke answers such as 401 and 409, which the console lists too.
+  page.on('console', (line) => line.type() === 'error' && !/status of (401|403|409|503)/.test(line.text()) && problems.push(line.text()));
+  page.on('pageerror', (error) => problems.push(error.stack));
+  page.on('request', (request) => new URL(request.url()).host === address || problems.push(`a request for ${request.url()}`));
+  page.on('dialog', (dialog) => dialog.accept());
+  try {
+    await { demo, cluster, service }[scenario](page, ...args);
+  } catch (error) {
+    problems.push(error.stack, `the page says:\n${await page.locator('body').innerText()}`);
+  }
+  await browser.close();
+  problems.forEach((problem) => console.log(problem));
+  process.exitCode = problems.length ? 1 : 0;
+})();

@@ -1,0 +1,91 @@
+package e2e
+
+import (
+	"flag"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+)
+
+var picturesFlag = flag.String("pictures", "pictures", "folder for the screenshots of the dashboard")
+
+// needBrowser returns the path of Chromium, or skips the test.
+func needBrowser(t *testing.T) string {
+	t.Helper()
+	if !hasNodeModules(t) {
+		t.SkipNow()
+	}
+	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
+		if path, err := exec.LookPath(name); err == nil {
+			return path
+		}
+	}
+	t.Skip("needs chromium, which is not installed")
+	return ""
+}
+
+// browse runs a scenario of browser/dashboard.js against the page at an address, once that node is ready.
+func browse(t *testing.T, browser, scenario, addr string, args ...string) {
+	t.Helper()
+	waitFor(t, time.Minute, "the node is ready", func() error {
+		answer, err := http.Get("http://" + addr + "/readyz") // which needs no TLS
+		if err != nil {
+			return err
+		}
+		if answer.Body.Close(); answer.StatusCode != http.StatusOK {
+			return fmt.Errorf("status %s", answer.Status)
+		}
+		return nil
+	})
+	script := exec.CommandContext(t.Context(), "node", append([]string{"browser/dashboard.js", scenario, addr}, args...)...)
+	script.Env = append(os.Environ(), "NODE_PATH="+nodeModules, "BROWSER="+browser, "PICTURES="+*picturesFlag)
+	out, err := script.CombinedOutput()
+	if t.Logf("%s", out); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// startInFolder starts a program as ./name in a folder of its own, so that its dashboard shows that command.
+func startInFolder(t *testing.T, program string, args ...string) (folder string) {
+	t.Helper()
+	folder = filepath.Dir(program)
+	p := newProcess(t, "./"+filepath.Base(program), args...)
+	p.dir = folder
+	p.start()
+	return folder
+}
+
+// The buttons of the demo break each node in each way, and the counter stays exact.
+func TestDashboard_Demo(t *testing.T) {
+	browser, addrs := needBrowser(t), freeAddrs(t, 2)
+	t.Setenv("TMPDIR", t.TempDir()) // the demo is killed, and cannot delete its data
+	startInFolder(t, binary, "demo", "--http", addrs[0], "--resp", addrs[1])
+	browse(t, browser, "demo", addrs[0])
+}
+
+func TestDashboard_KeysAndMembers(t *testing.T) {
+	browser, c := needBrowser(t), startCluster(t)
+	browse(t, browser, "cluster", c.http[0])
+}
+
+func TestDashboard_OwnServiceWithLogin(t *testing.T) {
+	browser, addrs, dir := needBrowser(t), freeAddrs(t, 3), t.TempDir()
+	build := exec.Command("go", "build", "-o", dir, "./examples/bank")
+	build.Dir = ".."
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	secret, err := exec.Command(binary, "secret").Output()
+	if err == nil {
+		err = os.WriteFile(filepath.Join(dir, "cluster.secret"), secret, 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	startInFolder(t, filepath.Join(dir, "bank"), "dev", "--name", "n1", "--http", addrs[0], "--resp", addrs[1], "--peer", addrs[2], "--secret-file", "cluster.secret")
+	browse(t, browser, "service", addrs[0], dir, addrs[1])
+}
