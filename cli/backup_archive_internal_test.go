@@ -233,7 +233,8 @@ func TestRestore_DamagedFiles(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, length := range []int{5, len(whole) / 2, len(whole) - 1} {
+		// Not just one byte less: in one of 256 backups, the first byte of the log would make it whole.
+		for _, length := range []int{5, len(whole) / 2, len(whole) - 4} {
 			if err := os.WriteFile(path, whole[:length], 0o600); err != nil {
 				t.Fatal(err)
 			}
