@@ -18,7 +18,7 @@ const (
 // nodeAddress returns the host and port of a node's address, which can be a URL.
 func nodeAddress(text string) (string, error) {
 	addr := strings.TrimSuffix(strings.TrimPrefix(text, "redis://"), "/")
-	if scheme, _, found := strings.Cut(addr, "://"); found {
+	if scheme, _, found := strings.Cut(addr, "://"); found && !strings.Contains(addr, "@") {
 		return "", fmt.Errorf("address %q: not %s: give the Redis address of a node as host:port, such as %s", text, scheme, defaultRESP)
 	}
 	return addr, checkAddress(addr, defaultRESP)
@@ -26,8 +26,11 @@ func nodeAddress(text string) (string, error) {
 
 // checkAddress returns an error if addr is not of the form host:port, like example.
 func checkAddress(addr, example string) error {
+	if strings.Contains(addr, "@") { // the error must not repeat a password
+		return fmt.Errorf("an address has no user or password: write it as host:port, such as %s, and use --username and --password-file", example)
+	}
 	_, port, err := net.SplitHostPort(addr)
-	if err != nil || port == "" || strings.ContainsAny(addr, "/?#@ ") {
+	if err != nil || port == "" || strings.ContainsAny(addr, "/?# ") {
 		return fmt.Errorf("address %q: write it as host:port, such as %s", addr, example)
 	}
 	return nil

@@ -45,6 +45,8 @@ func newBucket(place string) (*bucket, error) {
 	switch {
 	case name == "":
 		return nil, errors.New("name a bucket, as in s3://backups/quorate")
+	case strings.Contains(place, "@"): // the error must not repeat a key
+		return nil, errors.New("the name in S3 cannot have an @: give a key with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 	case !signable.MatchString(place):
 		return nil, fmt.Errorf("%.100q: the name in S3 can only have letters, digits and the characters / . - _ ~", place)
 	case runtime.GOOS == "windows":

@@ -371,3 +371,13 @@ func TestRun_Interrupted(t *testing.T) {
 		}
 	}
 }
+
+func TestRun_PasswordInAnAddress_IsNotRepeated(t *testing.T) {
+	for _, line := range []string{
+		"get k --addr redis://ann:sesame@a:1", "get k --addr rediss://ann:sesame@a:1", "bench --proto http --addr http://ann:sesame@a:1", "backup verify s3://ann:sesame@a/b",
+	} {
+		if got := run(t, "", strings.Fields(line)...); got.exit == 0 || strings.Contains(got.log, "sesame") {
+			t.Errorf("%s: exit %d, errors %s", line, got.exit, got.log)
+		}
+	}
+}
