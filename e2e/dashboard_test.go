@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
@@ -49,14 +50,12 @@ func browse(t *testing.T, browser, scenario, addr string, args ...string) {
 	}
 }
 
-// startInFolder starts a program as ./name in a folder of its own, so that its dashboard shows that command.
-func startInFolder(t *testing.T, program string, args ...string) (folder string) {
+// startInFolder starts a program as ./name in its folder, so that its dashboard shows that command.
+func startInFolder(t *testing.T, program string, args ...string) {
 	t.Helper()
-	folder = filepath.Dir(program)
 	p := newProcess(t, "./"+filepath.Base(program), args...)
-	p.dir = folder
+	p.dir = filepath.Dir(program)
 	p.start()
-	return folder
 }
 
 // The buttons of the demo break each node in each way, and the counter stays exact.
@@ -68,8 +67,13 @@ func TestDashboard_Demo(t *testing.T) {
 }
 
 func TestDashboard_KeysAndMembers(t *testing.T) {
-	browser, c := needBrowser(t), startCluster(t)
-	browse(t, browser, "cluster", c.http[0])
+	browser, addrs := needBrowser(t), freeAddrs(t, 3*clusterSize)
+	pages, resps, peers := addrs[:clusterSize], addrs[clusterSize:2*clusterSize], addrs[2*clusterSize:]
+	for i := range clusterSize {
+		startInFolder(t, binary, "serve", "--name", fmt.Sprint("n", i+1), "--data-dir", t.TempDir(),
+			"--http", pages[i], "--resp", resps[i], "--peer", peers[i], "--join", strings.Join(peers, ","))
+	}
+	browse(t, browser, "cluster", pages[0], filepath.Dir(binary))
 }
 
 func TestDashboard_OwnServiceWithLogin(t *testing.T) {

@@ -115,7 +115,7 @@ async function demo(page) {
   await says(page.locator('#doubled'), /^2$/);
 }
 
-async function cluster(page) {
+async function cluster(page, folder) {
   const call = async (operation, data) => (await page.request.post(`http://${address}/${operation}`, { data, headers: { 'Quorate-Timeout': '30s' } })).text();
   const hostile = '<img src=x onerror="console.error(\'injected\')">';
   await call('put', { key: hostile, value: hostile });
@@ -132,7 +132,7 @@ async function cluster(page) {
   assert.equal(await page.locator('main img').count(), 0);
   // The command beside an action does the same.
   await editor.getByLabel('Value').fill("it's $HOME");
-  shell(await editor.locator('code').innerText());
+  shell(await editor.locator('code').innerText(), folder);
   assert.match(await call('get', { key: hostile }), /^{"value":"it's \$HOME"/);
   // So the page has an old value, and must not overwrite the new one.
   await editor.getByLabel('Value').fill('late');
@@ -169,7 +169,7 @@ async function cluster(page) {
   await page.getByRole('link', { name: 'PUT', exact: true }).click();
   for (const [name, value] of Object.entries({ key: 'lease', value: 'ann', ttl: '600000' })) await page.locator(`[name=${name}]`).fill(value);
   await page.locator('[name=nx]').selectOption('true');
-  assert.equal(shell(await page.locator('#page code').innerText()), 'ann');
+  assert.equal(shell(await page.locator('#page code').innerText(), folder), 'ann');
   assert.match(await call('ttl', { key: 'lease' }), /"ttl":(600000|5\d{5})\b/);
 
   await page.getByRole('link', { name: 'Cluster' }).click();
