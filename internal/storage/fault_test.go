@@ -218,8 +218,10 @@ func TestView_Get_DiskFails(t *testing.T) {
 		case f.Err() != nil:
 			f.mustHaveFailed(t)
 		case answered && name == "absent":
-			// The filter of the table was in memory, so the answer is right.
-			mustClose(t, f.Store)
+			// The filter of the table was in memory, so the answer is right. A read of Pebble's own may have failed.
+			if err := f.Close(); err != nil && !strings.Contains(err.Error(), errDisk.Error()) {
+				t.Errorf("Close: %v", err)
+			}
 		default:
 			t.Errorf("%s: a read from a broken disk succeeded: %v", name, answered)
 		}
