@@ -80,7 +80,9 @@ func (s scrape) members(status node.Status) {
 		}
 		if status.Role == node.Leader {
 			s.gauge("follower_lag_entries", "Log entries that a member is behind. Only the leader has it.", float64(m.Lag), "member", name)
-			s.gauge("follower_contact_seconds", "Time since a member last answered; 0 if it does, or never did. Only the leader has it.", float64(m.SilentMS)/1000, "member", name)
+		}
+		if status.Role == node.Leader && (m.Reached || m.SilentMS > 0) {
+			s.gauge("follower_contact_seconds", "Time since a member last answered; 0 if it does. Only a leader that it has answered has it.", float64(m.SilentMS)/1000, "member", name)
 		}
 	}
 	for k, count := range kinds {

@@ -112,6 +112,20 @@ func TestHandler_CountsWhatHappened(t *testing.T) {
 	})
 }
 
+// The next leader never hears from the lost one, and 0 would say that it answers.
+func TestHandler_LostLeader_HasNoContact(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		machines := startCluster(t)
+		machines[0].stop()
+		time.Sleep(10 * time.Second)
+		for _, m := range machines[1:] {
+			if seconds, ok := m.scrape(t)[`quorate_follower_contact_seconds{member="n1"}`]; ok && seconds < 5 {
+				t.Errorf("%s had contact %v s ago", m.name, seconds)
+			}
+		}
+	})
+}
+
 func TestHandler_CountsSnapshots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		machines := startCluster(t, func(c *node.Config) { c.SnapshotEntries, c.TrailingEntries = 10, 1 })
