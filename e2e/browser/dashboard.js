@@ -155,6 +155,12 @@ async function cluster(page, folder) {
   await pictures(page, 'keys');
   await press(editor, 'Delete');
   await says(editor.getByRole('status'), /Deleted/);
+  // A lease stays one when it is saved.
+  await press(keys, 'lock:orders');
+  await until(async () => assert.equal(await editor.getByLabel('Value').inputValue(), 'worker-7'));
+  await editor.getByLabel('Value').fill('worker-8');
+  await press(editor, 'Save');
+  await says(keys, /lock:orders\s+string\s+worker-8\s+\d+ min/);
   await press(keys, 'Next');
   await says(keys, /user:39/);
   await keys.getByLabel('Prefix').fill('nothing');

@@ -26,12 +26,17 @@ function editor(changed) {
   const key = h('input', { name: 'key', required: true, autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false' });
   const value = h('textarea', { name: 'value', rows: 3, spellcheck: 'false' });
   const [error, done, typed] = [errorLine(), h('p', { class: 'fine', role: 'status' }), commandBox()];
-  // read is the key and the value as they were opened; undefined for a new key.
+  // read is the key, its value and whether it expires, as they were opened; undefined for a new key.
   let read;
 
   const args = () => ({ key: read?.key ?? key.value });
   const actions = {
-    save: () => ['CAS', { ...args(), value: read && value.value === text(read.value) ? read.value : fromText(value.value), expect: read?.value }],
+    save() {
+      const stored = { ...args(), value: read && value.value === text(read.value) ? read.value : fromText(value.value) };
+      // CAS would make a lease permanent.
+      if (read?.expires) return ['TXN', { if: [{ get: args(), equals: read.value }], then: [{ put: { ...stored, keepttl: true } }] }];
+      return ['CAS', { ...stored, expect: read?.value }];
+    },
     inc: () => ['INC', { ...args(), text: typeof read?.value === 'string' || undefined }],
     delete: () => ['DELETE', args()],
   };
@@ -40,8 +45,9 @@ function editor(changed) {
     write(done, '');
     const [operation, given] = actions[action]();
     if (action === 'delete' && !confirm(`Delete ${text(given.key)}?`)) return;
-    await call(operation, given);
-    await open(action === 'delete' ? undefined : given.key, 'string');
+    const { key: changedKey } = args();
+    if ((await call(operation, given))?.held === false) throw new Error('the key has changed or expired since it was opened');
+    await open(action === 'delete' ? undefined : changedKey, 'string');
     typed.show(operationCommand(operation, given));
     write(done, sentence);
     changed();
@@ -54,7 +60,8 @@ function editor(changed) {
 
   // open shows a key, or an empty form.
   async function open(opened, type) {
-    read = opened === undefined ? undefined : { key: opened, value: type === 'string' ? await call('GET', { key: opened }) : undefined };
+    const [found, expiry] = opened !== undefined && type === 'string' ? await Promise.all(['GET', 'TTL'].map((query) => call(query, { key: opened }))) : [];
+    read = opened === undefined ? undefined : { key: opened, value: found, expires: expiry?.ttl != null };
     // A text area would change bytes that are no text, and the ends of lines.
     const editable = !read || isInteger(read.value) || (typeof read.value === 'string' && !read.value.includes('\r'));
     Object.assign(key, { value: read ? text(read.key) : '', readOnly: !!read });
