@@ -16,8 +16,11 @@ export function curl(path, body) {
 // command returns a command of the program, or curl with a path and a body if there is none.
 export const command = (words, path, body) => (line ? `${line.program} ${words.map(quote).join(' ')}${line.flags}` : curl(path, body));
 
-// The command line has no words for bytes, a NUL, a dash, which is standard input, or a string that looks like an integer.
-const hasWord = (value) => value?.base64 === undefined && !(typeof value === 'string' && /\0|^-$|^-?\d+$/.test(value));
+// The command line has no words for null, bytes, a NUL, a dash, which is standard input, or a string that looks like an integer.
+const hasWord = (value) => value !== null && value.base64 === undefined && !(typeof value === 'string' && /\0|^-$|^-?\d+$/.test(value));
+
+// unitOf returns the unit of a number, such as "ms", which its schema does not have.
+export const unitOf = (operation, field) => line?.commands[operation]?.arguments?.find((a) => a.field === field)?.unit;
 
 export function operationCommand(operation, args) {
   const path = encodeURIComponent(operation.toLowerCase());

@@ -1,7 +1,7 @@
 // A form for each operation of the service, made from the JSON Schema of its arguments.
 
 import { fromText, parse, post, stringify, text } from './api.js';
-import { operationCommand } from './command.js';
+import { operationCommand, unitOf } from './command.js';
 import { card, commandBox, errorLine, h, reporting, write } from './dom.js';
 
 // typesOf returns the JSON types that a schema allows. Bytes in base64 are not typed into a form.
@@ -10,8 +10,26 @@ function typesOf(schema) {
   return schema.properties?.base64 ? [] : [schema.type ?? 'object'].flat().filter((type) => type !== 'null');
 }
 
+// formatOf returns "time" or "duration" if a string must be one.
+const formatOf = (schema) => (schema.format === 'date-time' ? 'time' : schema.pattern?.includes('|ms|s|m|h') ? 'duration' : undefined);
+
+// example returns a value that shows the shape of a schema. Optional fields have their defaults.
+function example(schema) {
+  if (schema.default != null) return schema.default;
+  if (schema.anyOf) return example(schema.anyOf[0]);
+  if (formatOf(schema)) return { time: '2030-01-31T18:00:00Z', duration: '1m30s' }[formatOf(schema)];
+  switch ([schema.type].flat()[0]) {
+    case 'array': return Array(schema.minItems || 1).fill(example(schema.items ?? {}));
+    case 'object': return Object.fromEntries(Object.entries(schema.properties ?? { name: schema.additionalProperties ?? {} }).map(([name, field]) => [name, example(field)]));
+    case 'string': return '';
+    case 'boolean': return false;
+    case 'integer': case 'number': return 0;
+    default: return null;
+  }
+}
+
 // field returns the input for an argument, and a function that reads it: undefined if it is left out.
-function field(name, schema, required) {
+function field(name, schema, required, unit) {
   const types = new Set(typesOf(schema));
   const kind = types.has('array') || types.has('object') || !types.size ? 'JSON' : [...types].join(' or ');
   const placeholder = schema.default == null ? '' : text(schema.default);
@@ -31,13 +49,16 @@ function field(name, schema, required) {
       throw new Error(`${name} must be ${kind}`);
     }
   }
-  const hint = [kind, !required && 'optional', schema.description].filter(Boolean).join(' · ');
+  // The calls of a transaction are references to all other operations, too many for an example.
+  const hasExample = formatOf(schema) || (kind === 'JSON' && !stringify(schema).includes('"$ref"'));
+  const type = (formatOf(schema) ?? kind) + (unit ? ` in ${unit}` : '') + (hasExample ? `, such as ${text(example(schema))}` : '');
+  const hint = [type, !required && 'optional', schema.description].filter(Boolean).join(' · ');
   return { name, read, element: h('label', {}, h('span', {}, name, ' ', h('span', { class: 'muted' }, hint)), input) };
 }
 
 function form(operation) {
   const { properties = {}, required = [] } = operation.arguments;
-  const fields = Object.entries(properties).map(([name, schema]) => field(name, schema, required.includes(name)));
+  const fields = Object.entries(properties).map(([name, schema]) => field(name, schema, required.includes(name), unitOf(operation.name, name)));
   const [error, result, typed] = [errorLine(), h('pre', { role: 'status' }), commandBox()];
   const args = () => Object.fromEntries(fields.map((f) => [f.name, f.read()]));
   function showCommand() {
