@@ -171,7 +171,7 @@ func (c *Cluster) wipe(ctx context.Context, i int) error {
 	return errors.Join(c.disk.RemoveAll(filepath.Join(c.dir, name(i))), c.start(i))
 }
 
-// best returns a node that runs, the leader if it can; nil if all are killed or paused.
+// best returns a node that runs, one that is ready if it can; nil if all are killed or paused.
 func (c *Cluster) best() *life {
 	var best *life
 	rank := func(l *life) int {

@@ -5,6 +5,11 @@ import { h, write } from './dom.js';
 const height = 170;
 // The time axis shows at least a minute, and grows to what there is: up to 15.
 const secondsMin = 60;
+// gapMin is from how many milliseconds on a time between two samples is a gap. There is one a second.
+const gapMin = 3000;
+
+// wholeSteps is the distances between ticks. A tick at 2.5 calls would be labeled 3.
+const wholeSteps = Array.from({ length: 9 }, (_, i) => [1, 2, 5].map((step) => step * 10 ** i)).flat();
 
 const color = (name) => () => getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim();
 const clock = (seconds) => new Date(seconds * 1000).toLocaleTimeString('en-GB');
@@ -16,6 +21,9 @@ function powersOfTen(_, __, least, most) {
 
 // loners returns the samples with a gap on both sides, which no line shows.
 const loners = ({ data }, series) => [...data[series].keys()].filter((i) => data[series][i] != null && data[series][i - 1] == null && data[series][i + 1] == null);
+
+// withGaps adds an empty sample where samples are missing, so that no line is drawn over the time in which the node was gone.
+const withGaps = (samples) => samples.flatMap((s, i) => (s.time - samples[i - 1]?.time > gapMin ? [{ time: s.time - 1000 }, s] : [s]));
 
 // chart returns a card with a line for each series: a label, the name of a color, and its value in a sample.
 // With logarithmic, a stall of seconds does not flatten all other values.
@@ -58,7 +66,7 @@ export function chart(title, series, format, { logarithmic } = {}) {
     },
     axes: [
       { ...axis, size: 28, space: 80, grid: { show: false }, values: (_, ticks) => ticks.map(clock) },
-      { ...axis, size: 56, space: 36, values: (_, ticks) => ticks.map(format), ...(logarithmic && { splits: powersOfTen, filter: (_, ticks) => ticks }) },
+      { ...axis, size: 56, space: 36, values: (_, ticks) => ticks.map(format), ...(logarithmic ? { splits: powersOfTen, filter: (_, ticks) => ticks } : { incrs: wholeSteps }) },
     ],
     series: [{}, ...series.map((s) => ({ stroke: color(s.color), width: 1.75, points: { show: false, filter: loners, size: 4, fill: color(s.color) }, fill: s.filled ? () => `${color(s.color)()}1c` : undefined }))],
     hooks: { draw: [markEvents, showValues], setCursor: [showValues] },
@@ -72,7 +80,8 @@ export function chart(title, series, format, { logarithmic } = {}) {
     element: h('section', { class: 'card' }, h('div', { class: 'row' }, h('h2', {}, title), legend), area),
     update(state) {
       events = state.events;
-      plot.setData([state.samples.map((s) => s.time / 1000), ...series.map((s) => state.samples.map(s.of))]);
+      const samples = withGaps(state.samples);
+      plot.setData([samples.map((s) => s.time / 1000), ...series.map((s) => samples.map((sample) => s.of(sample) ?? null))]);
     },
     close() {
       resizing.disconnect();

@@ -13,11 +13,12 @@ const faults = [
 const states = { killed: ['killed', 'Start again'], paused: ['paused', 'Resume'], cut: ['cut off', 'Reconnect'] };
 
 // doing says in a sentence what a node is doing. member is how the cluster sees it, if at all.
-function doing(node, member) {
+function doing(node, member, health) {
   if (node.state === 'killed') return 'Its data is on its disk.';
   if (node.state !== 'running') return node.role === 'leader' ? 'It still believes that it leads.' : 'It cannot acknowledge anything.';
   if (!member) return 'It has no data, and asks to join.';
   if (node.role === 'candidate') return 'It asks the others for their votes.';
+  if (health === 'down' || !member.reached) return node.role === 'leader' ? 'It still believes that it leads.' : 'It waits for a leader.';
   if (node.role === 'leader') return `It orders all writes, in term ${member.term}.`;
   if (!member.voter) return 'It catches up, and then gets a vote.';
   return member.lag > 20 ? `It catches up: ${count(member.lag)} entries behind.` : 'It stores each write.';
@@ -31,7 +32,7 @@ function nodeCard(act, { name }) {
   const element = h('section', { 'aria-label': name }, h('div', { class: 'row' }, h('h2', {}, name), badge), stored, bar, sentence, h('div', { class: 'buttons' }, heal, breaks));
   return {
     element,
-    update({ node, member, acknowledged }) {
+    update({ node, member, health, acknowledged }) {
       const running = node.state === 'running';
       const role = !member ? 'joining' : node.role === 'leader' || node.role === 'candidate' ? node.role : member.voter ? 'voter' : 'learner';
       element.className = `card node ${running ? role : 'lost'}`;
@@ -39,7 +40,7 @@ function nodeCard(act, { name }) {
       write(badge, running ? role : states[node.state][0]);
       write(stored, node.stored == null ? '' : count(node.stored));
       Object.assign(bar, { max: Math.max(acknowledged, 1), value: node.stored ?? 0 });
-      write(sentence, doing(node, member));
+      write(sentence, doing(node, member, health));
       const focused = element.contains(document.activeElement);
       heal.hidden = running;
       if (!running) write(heal, states[node.state][1]);
@@ -69,13 +70,13 @@ export function demoPanel() {
         h('div', { class: 'figures' }, Object.entries(figures).map(([id, label]) => h('div', {}, shown[id], h('span', {}, label)))),
         pause),
       nodes, error, typed.element),
-    update({ demo, members }) {
+    update({ demo, members, health }) {
       for (const id of ['acknowledged', 'lost', 'doubled', 'retried']) write(shown[id], count(demo[id]));
       for (const id of ['lost', 'doubled']) shown[id].className = demo[id] ? 'error' : 'fine';
       write(shown.longest, duration(demo.longest_ms));
       paused = demo.paused;
       write(pause, paused ? 'Let them count' : 'Stop the clients');
-      showNodes(demo.nodes.map((node) => ({ node, member: members.find((m) => m.id === node.id), acknowledged: demo.acknowledged })));
+      showNodes(demo.nodes.map((node) => ({ node, member: members.find((m) => m.id === node.id), health, acknowledged: demo.acknowledged })));
     },
   };
 }
