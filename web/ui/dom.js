@@ -58,14 +58,19 @@ export function commandBox(text = '') {
 // describe returns the message of an error, with its outcome if that is in doubt.
 export const describe = (error) => error.message + (error.outcome === 'unknown' ? ' (it may have been applied)' : '');
 
-// reporting returns a listener that runs an action and shows its error in an element.
+// reporting returns a listener that runs an action, and shows in an element that it waits, and then its error.
 export const reporting = (element, action) => async (event) => {
   event?.preventDefault();
   write(element, '');
+  // Without a majority, a call takes seconds to fail.
+  const slow = setTimeout(() => element.classList.add('waiting'), 500);
   try {
     await action(event);
   } catch (error) {
     write(element, describe(error));
+  } finally {
+    clearTimeout(slow);
+    element.classList.remove('waiting');
   }
 };
 

@@ -21,6 +21,7 @@ export function tablesPage({ detail }) {
       const { tables } = await get('v1/tables');
       name = tables.find((t) => encodeURIComponent(t) === detail) ?? tables[0];
       fill(names, tables.map((t) => h('a', { href: `#data/${encodeURIComponent(t)}`, 'aria-current': t === name && 'page' }, t)));
+      if (detail) names.querySelector('[aria-current]')?.focus(); // the link that had it is gone
       if (!name) throw new Error('This service has no tables.');
       write(title, name);
     }
