@@ -88,7 +88,20 @@ func printScreen(out io.Writer, view monitor.View, format string) error {
 		screen.WriteString(clearScreen)
 	}
 	fmt.Fprintf(&screen, "%s\n\n", view.Summary)
-	table := tabwriter.NewWriter(&screen, 0, 0, 2, ' ', 0)
+	if len(view.Members) > 0 { // otherwise the last figures would pass for current ones
+		printFigures(&screen, view)
+	}
+	for _, e := range view.Events[max(0, len(view.Events)-topEvents):] {
+		fmt.Fprintf(&screen, "%s  %s\n", time.UnixMilli(e.Time).Format(time.TimeOnly), e.Text)
+	}
+	screen.WriteByte('\n')
+	_, err := screen.WriteTo(out)
+	return err
+}
+
+// printFigures prints the members and the charts.
+func printFigures(screen *bytes.Buffer, view monitor.View) {
+	table := tabwriter.NewWriter(screen, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "NAME\tADDRESS\tROLE\tLAG\tCONTACT\tCALLS/S")
 	for _, m := range view.Members {
 		lag, contact, rate := strconv.FormatUint(m.Lag, 10), "now", fmt.Sprintf("%.0f", m.Rate)
@@ -110,15 +123,9 @@ func printScreen(out io.Writer, view monitor.View, format string) error {
 		{"p99    %9.2f ms", func(s monitor.Sample) float32 { return s.P99 }},
 	} {
 		chart, last := sparkline(view.Samples, row.of)
-		fmt.Fprintln(&screen, strings.TrimRight(fmt.Sprintf(row.format, last)+"  "+chart, " "))
+		fmt.Fprintln(screen, strings.TrimRight(fmt.Sprintf(row.format, last)+"  "+chart, " "))
 	}
 	screen.WriteByte('\n')
-	for _, e := range view.Events[max(0, len(view.Events)-topEvents):] {
-		fmt.Fprintf(&screen, "%s  %s\n", time.UnixMilli(e.Time).Format(time.TimeOnly), e.Text)
-	}
-	screen.WriteByte('\n')
-	_, err := screen.WriteTo(out)
-	return err
 }
 
 // sparkline draws a value of each sample as one character, from 0 to the highest. It also returns the last value.
