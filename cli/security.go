@@ -155,12 +155,15 @@ func (s *server) keepPrivate() error {
 }
 
 // typed returns the flags with which a command on this machine logs in to the node.
-func (f *securityFlags) typed() string {
+func (f *securityFlags) typed() (flags string) {
 	switch {
 	case f.secretFile != "":
-		return " --secret-file " + f.secretFile
+		flags = " --secret-file " + f.secretFile
 	case f.passwordFile != "":
-		return " --password-file " + f.passwordFile
+		flags = " --password-file " + f.passwordFile
 	}
-	return ""
+	if f.cert != "" {
+		flags += " --tls-ca " + f.cert // the node does not know its CA, and the certificate itself will do
+	}
+	return flags
 }
