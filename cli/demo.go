@@ -8,8 +8,10 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"os/signal"
 	"runtime"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -55,6 +57,11 @@ Its data is in a temporary directory, which is deleted at the end.`,
 
 func runDemo(ctx context.Context, s *server, browse bool) error {
 	p := s.program
+	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
+		var stop context.CancelFunc
+		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP) // a window that is closed must not leave the data behind
+		defer stop()
+	}
 	log, err := s.logs.open(p.log)
 	if err != nil {
 		return err
