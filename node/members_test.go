@@ -371,6 +371,25 @@ func TestMembers_AllMoveAtOnce(t *testing.T) {
 	})
 }
 
+// However long a member was away, it stores writes soon after its return, so the next one can be restarted.
+func TestMembers_Returned_CatchesUpAtOnce(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startCluster(t, 3)
+		defer c.close()
+		leader, away := c.routed()
+		for _, absence := range []time.Duration{12 * time.Second, 22 * time.Second} {
+			c.stop(away)
+			c.inc(leader, "hits")
+			time.Sleep(absence)
+			c.start(away)
+			began := time.Now()
+			if c.converged(); time.Since(began) > 3*time.Second {
+				t.Errorf("after %v away it took %v to catch up", absence, time.Since(began))
+			}
+		}
+	})
+}
+
 // Two members exchange their addresses or their names, and one of them starts much later than the other.
 // Then they change back in the same way.
 func TestMembers_Swap_RemovesNobody(t *testing.T) {

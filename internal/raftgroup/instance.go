@@ -25,7 +25,7 @@ func (g *Group) startRaft() error {
 		return err
 	}
 	g.Configurations.setCommitted(g.config.Snapshots.configuration())
-	t := newTransport(&g.config, g.stable, g.guard, &g.Stall, g.Configurations.noteContact)
+	t := newTransport(&g.config, g.stable, g.guard, &g.Stall, &g.Configurations)
 	r, err := g.newRaft(t)
 	if err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), t.Close())

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,8 +24,8 @@ type raftTransport struct {
 	stable *stableStore
 	guard  *overwriteGuard
 	stall  *Stall
-	// answered is called when a member has accepted a heartbeat that was sent at a time.
-	answered func(member transport.NodeID, sent time.Time)
+	// members is told when a member has accepted a heartbeat.
+	members  *Configurations
 	holds    *logHolds
 	consumer chan raft.RPC
 
@@ -56,10 +57,10 @@ type raftState interface {
 	GetConfiguration() raft.ConfigurationFuture
 }
 
-func newTransport(config *Config, stable *stableStore, guard *overwriteGuard, stall *Stall, answered func(transport.NodeID, time.Time)) *raftTransport {
+func newTransport(config *Config, stable *stableStore, guard *overwriteGuard, stall *Stall, members *Configurations) *raftTransport {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &raftTransport{
-		config: config, stable: stable, guard: guard, stall: stall, answered: answered,
+		config: config, stable: stable, guard: guard, stall: stall, members: members,
 		holds: newLogHolds(config.Log), consumer: make(chan raft.RPC), ctx: ctx, cancel: cancel,
 	}
 }
@@ -357,6 +358,9 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, re
 		trim(req)
 		t.boundCommit(req)
 		answer, err = t.call(id, transport.Log, methodAppend, encodeAppend(req, t.lastIndex()), appendTimeout)
+		if err != nil {
+			t.awaitContact(id, req.Term)
+		}
 	}
 	if err != nil {
 		return err
@@ -365,10 +369,30 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, re
 	if err == nil && resp.Success {
 		t.accepted(id, lastEntry(req), storedCommit(req))
 		if heartbeat {
-			t.answered(transport.NodeID(id), sent)
+			t.members.noteContact(transport.NodeID(id), sent)
 		}
 	}
 	return err
+}
+
+// awaitContact waits while a member is silent, and this node has to replicate to it in a term.
+//
+// raft pauses twice as long after each append that fails, up to 10 s (replication.go: replicateTo). A member that is
+// back would get no entries for that long, and writes would stop if another one were restarted meanwhile. So all of
+// its absence is one failure.
+func (t *raftTransport) awaitContact(id raft.ServerID, term uint64) {
+	for time.Since(t.members.LastContact(transport.NodeID(id))) > t.config.ElectionTimeout {
+		state := t.raft.Load()
+		if state == nil || (*state).State() != raft.Leader || t.stable.term.Load() != term ||
+			!slices.ContainsFunc((*state).GetConfiguration().Configuration().Servers, func(s raft.Server) bool { return s.ID == id }) {
+			return
+		}
+		select {
+		case <-time.After(t.config.ElectionTimeout / 10):
+		case <-t.ctx.Done():
+			return
+		}
+	}
 }
 
 // accepted is called when a follower has accepted an append. It has the leader's log up to last,

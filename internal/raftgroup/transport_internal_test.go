@@ -49,7 +49,7 @@ func (noServers) Configuration() raft.Configuration { return raft.Configuration{
 
 func newTestTransport(stable *stableStore) *raftTransport {
 	config := &Config{WAL: stable.log, ElectionTimeout: time.Second, SetStoredIndex: func(transport.NodeID, uint64) {}}
-	return newTransport(config, stable, new(overwriteGuard), new(Stall), func(transport.NodeID, time.Time) {})
+	return newTransport(config, stable, new(overwriteGuard), new(Stall), &Configurations{contacts: make(map[transport.NodeID]time.Time)})
 }
 
 func newReceiver(t *testing.T, term uint64) *receiver {
