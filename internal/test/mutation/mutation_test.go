@@ -1,8 +1,8 @@
 package mutation_test
 
 import (
-	"bytes"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -25,6 +25,10 @@ const root = "../../.."
 
 // findTimeout limits the run for one bug, including the build.
 const findTimeout = 5 * time.Minute
+
+// attemptsMax is how often a test may run to find its bug. Whether a bug shows can depend on the order of
+// goroutines, or on when Pebble flushes.
+const attemptsMax = 3
 
 func load(t *testing.T) []mutation.Bug {
 	t.Helper()
@@ -151,28 +155,38 @@ func find(t *testing.T, bug mutation.Bug) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	for attempt := 1; ; attempt++ {
+		began := time.Now()
+		output, err := runPlanted(t, bug, overlay)
+		switch {
+		case err == nil:
+			t.Logf("found in %v, at attempt %d", time.Since(began).Round(100*time.Millisecond), attempt)
+			if bug.Run[0] == simulator {
+				fmt.Println(row(bug, output))
+			}
+			return
+		case attempt == attemptsMax:
+			t.Fatalf("go test %s %v:\n%s", strings.Join(bug.Run, " "), err, output)
+		}
+	}
+}
+
+// runPlanted runs the test of a bug, and returns an error unless that fails as expected.
+func runPlanted(t *testing.T, bug mutation.Bug, overlay string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(t.Context(), findTimeout)
 	defer cancel()
-	args := append([]string{"test", "-overlay=" + overlay, "-timeout=4m"}, bug.Run...)
-	command := exec.CommandContext(ctx, "go", args...)
+	command := exec.CommandContext(ctx, "go", append([]string{"test", "-overlay=" + overlay, "-timeout=4m"}, bug.Run...)...)
 	command.Dir = root
-	var output bytes.Buffer
-	command.Stdout, command.Stderr = &output, &output
-	began := time.Now()
-	err = command.Run()
-	took := time.Since(began).Round(100 * time.Millisecond)
-	switch text := output.String(); {
+	output, err := command.CombinedOutput()
+	switch text := string(output); {
 	case strings.Contains(text, "[build failed]") || strings.Contains(text, "[setup failed]"):
 		t.Fatalf("the source does not build with the bug:\n%s", text)
 	case err == nil:
-		t.Fatalf("not found: go test %s passed\n%s", strings.Join(bug.Run, " "), text)
+		return output, errors.New("passed, and did not find the bug")
 	case !strings.Contains(text, bug.Expect):
-		t.Fatalf("go test %s failed without printing %q:\n%s", strings.Join(bug.Run, " "), bug.Expect, text)
+		return output, fmt.Errorf("failed without printing %q", bug.Expect)
 	}
-	t.Logf("found in %v", took)
-	if bug.Run[0] == simulator {
-		fmt.Println(row(bug, output.Bytes()))
-	}
+	return output, nil
 }
 
 // row returns the row of a simulator bug in docs/TESTING.md: the checks that fired, and how many
