@@ -22,6 +22,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/platform"
+	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
 )
@@ -263,6 +264,8 @@ func (c *Cluster) Report() Report {
 func (l *life) report(name string) NodeReport {
 	ended, cancel := context.WithCancel(context.Background())
 	cancel() // so that the node waits for no other one
+	// No client reads here, and the charts leave out the calls of other nodes.
+	ended = stats.WithSource(ended, stats.Source{API: stats.Peer})
 	status := l.Status(ended)
 	r := NodeReport{Name: name, State: l.state, ID: status.ID, Role: status.Role}
 	if l.state == Killed {
