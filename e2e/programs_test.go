@@ -50,7 +50,7 @@ func TestRedisCLI(t *testing.T) {
 		{"HELLO 3", `(?s)server .*proto 3.*role \w+.*`},
 		{"HELLO 2\nPING", `(?s)server.*proto\n2\n.*PONG`},
 		{"COMMAND DOCS INCR", `(?s)incr\nsummary\nIncrement the integer value of a key by one\nsince\n1\.0\.0\n.*`},
-		{"COMMAND DOCS", `(?s).*\ngetrange\nsummary\n.*`},
+		{"COMMAND DOCS", `(?s)(.*\n)?getrange\nsummary\n.*`},
 		{"INFO", `(?s)# Server.*redis_version:.*# Clients.*# Memory.*# Stats.*# Replication.*# Keyspace.*`},
 		{"INFO keyspace", `(?s)# Keyspace\s+db0:keys=3,expires=1.*`},
 		{"nosuch thing", `ERR unknown command 'nosuch', with args beginning with: 'thing' `},
