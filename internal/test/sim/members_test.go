@@ -200,10 +200,14 @@ func (w *simulation) meetConfiguration(j *journal, r logEntry) {
 
 // down counts the nodes that stopped so long ago that the leader knows it.
 func (w *simulation) down(ids []string) (count int) {
+	known := 2 * w.plan.ElectionTimeout
+	if end := time.Duration(w.hangEnd.Load()); end > 0 && w.now() < end+known {
+		known += hangTimeouts * w.plan.ElectionTimeout // it may have decided before its disk began to hang
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, id := range ids {
-		if state := w.disks[id]; state != nil && state.stopped > 0 && w.now()-state.stopped > 2*w.plan.ElectionTimeout {
+		if state := w.disks[id]; state != nil && state.stopped > 0 && w.now()-state.stopped > known {
 			count++
 		}
 	}

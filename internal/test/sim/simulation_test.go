@@ -55,6 +55,8 @@ type simulation struct {
 	// were down, and leaderChanges the number of changes of leader. They determine how late a key
 	// may expire.
 	suspendedTime, outageTime, leaderChanges atomic.Int64
+	// hangEnd is when the disk that began to hang last answers again; 0 if none has hung.
+	hangEnd atomic.Int64
 	// servingSince is when the cluster served again after an idle period. Keys that expired before
 	// exist until the next commit.
 	servingSince atomic.Int64
