@@ -96,7 +96,15 @@ func linearizable(all []*operation) (checked int, wrong string, drawing *porcupi
 	for _, key := range sortedKeys(byKey) {
 		operations := byKey[key]
 		checked += len(operations)
-		result := porcupine.CheckOperationsTimeout(model, operations, porcupineMax)
+		// Each write of unknown outcome multiplies the search. Any of them may never happen, so an order without
+		// those that left no mark is one of the whole history.
+		likely := slices.DeleteFunc(slices.Clone(operations), func(op porcupine.Operation) bool {
+			return op.Output == nil && op.Input.(*operation).Effect == 0
+		})
+		result := porcupine.CheckOperationsTimeout(model, likely, porcupineMax)
+		if result != porcupine.Ok {
+			result = porcupine.CheckOperationsTimeout(model, operations, porcupineMax)
+		}
 		if result != porcupine.Ok && wrong == "" {
 			_, info := porcupine.CheckOperationsVerbose(model, operations, porcupineMax)
 			wrong = fmt.Sprintf("the %d operations on key %s: porcupine reports %s", len(operations), key, strings.ToLower(string(result)))
