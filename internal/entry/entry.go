@@ -6,7 +6,7 @@
 //
 //	┌─────────┬──────┬──────┬─────────────────────┬───────────────────────────────┬───────────────┬────────┐
 //	│ version │ kind │ term │ base                │ after                         │ forwarded     │ writes │
-//	│ u8 = 5  │ u8   │      │ revision, chain u64 │ count, time, offset, replies, │ length, bytes │        │
+//	│ u8 = 6  │ u8   │      │ revision, chain u64 │ count, time, offset, replies, │ length, bytes │        │
 //	│         │      │      │                     │ sessions, expiring, next      │               │        │
 //	└─────────┴──────┴──────┴─────────────────────┴───────────────────────────────┴───────────────┴────────┘
 //
@@ -42,7 +42,7 @@
 // Example: a call that sets the key "hits" of space 'd' to the bytes 2c 01, executed in term 4 at
 // log time 5, on the state of revision 16 with chain 0x3f:
 //
-//	05 01 | 04 | 10  3f 00 00 00 00 00 00 00 | 01 05 00 00 00 00 00 | 00 | 64  00  04 68 69 74 73  08  2c 01
+//	06 01 | 04 | 10  3f 00 00 00 00 00 00 00 | 01 05 00 00 00 00 00 | 00 | 64  00  04 68 69 74 73  08  2c 01
 package entry
 
 import (
@@ -55,7 +55,7 @@ import (
 
 const (
 	// version is the version of the format above.
-	version = 5
+	version = 6
 
 	kindWrites = 1
 	kindNoOp   = 2

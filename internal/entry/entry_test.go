@@ -86,7 +86,7 @@ func sameWrite(a, b entry.Write) bool {
 		return false
 	}
 	if p, q := a.Patch, b.Patch; p != nil {
-		return bytes.Equal(p.Source, q.Source) && p.Sum == q.Sum && bytes.Equal(p.Head, q.Head) &&
+		return bytes.Equal(p.Source, q.Source) && p.Sum == q.Sum && p.Result == q.Result && bytes.Equal(p.Head, q.Head) &&
 			p.Prefix == q.Prefix && p.Suffix == q.Suffix && bytes.Equal(p.Middle, q.Middle)
 	}
 	return a.Deleted || bytes.Equal(a.Value, b.Value)
@@ -110,8 +110,8 @@ var golden = map[string]logEntry{
 			{Key: []byte("rid-1"), Value: []byte("answer")},
 			{Key: []byte("sage"), Value: []byte("id-1")},
 			{Key: []byte("dapp"), Deleted: true},
-			{Key: []byte("dlist"), Patch: &entry.Patch{Sum: 0x11121314, Head: []byte("a head of 16 b.."), Prefix: 1000, Middle: []byte("new")}},
-			{Key: []byte("dlisu"), Patch: &entry.Patch{Source: []byte("dlist"), Sum: 1, Head: []byte("a head of 16 b.."), Prefix: 2, Suffix: 300}},
+			{Key: []byte("dlist"), Patch: &entry.Patch{Sum: 0x11121314, Result: 0x21222324, Head: []byte("a head of 16 b.."), Prefix: 1000, Middle: []byte("new")}},
+			{Key: []byte("dlisu"), Patch: &entry.Patch{Source: []byte("dlist"), Sum: 1, Result: 2, Head: []byte("a head of 16 b.."), Prefix: 2, Suffix: 300}},
 		},
 	},
 }
@@ -279,7 +279,7 @@ func TestEntry_NewerVersion(t *testing.T) {
 	for _, change := range []struct {
 		at int
 		to byte
-	}{{0, 0}, {0, 4}, {0, 6}, {0, 255}, {1, 0}, {1, 4}, {1, 255}} {
+	}{{0, 0}, {0, 5}, {0, 7}, {0, 255}, {1, 0}, {1, 4}, {1, 255}} {
 		newer := bytes.Clone(data)
 		newer[change.at] = change.to
 		if _, _, err := entry.Read(newer); !errors.Is(err, entry.ErrNewer) {

@@ -1,6 +1,7 @@
 package entry
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -11,12 +12,13 @@ import (
 // a value of 1 MiB does not put 1 MiB into the log:
 //
 //	┌────────────┬──────────────────┬──────────┬────────┬────────┬────────┐
-//	│ source     │ sum              │ head     │ prefix │ suffix │ middle │
-//	│ len, key   │ u32, CRC-32C     │ 16 bytes │        │        │        │
+//	│ source     │ sum, result      │ head     │ prefix │ suffix │ middle │
+//	│ len, key   │ u32s, CRC-32C    │ 16 bytes │        │        │        │
 //	└────────────┴──────────────────┴──────────┴────────┴────────┴────────┘
 //
 // The source is the key of the old value, with its space; it is empty if that is the key of the
-// write. The sum is the checksum of the old value. The new value is the head, then prefix bytes of
+// write. The sum is the checksum of the old value, and the result that of the new one, by which a
+// watch recognizes it in the state. The new value is the head, then prefix bytes of
 // the old value after its own first 16, then the middle, then the last suffix bytes of the old
 // value. The head is always in the patch, because services keep there what changes with every
 // write, such as a revision.
@@ -24,7 +26,7 @@ import (
 // Example: old and new value have 2000 bytes, the same first 16, and differ only in the last byte,
 // which becomes "x". Prefix is 1983 (bf 0f), suffix is 0:
 //
-//	00 | sum | head | bf 0f | 00 | 78
+//	00 | sum, result | head | bf 0f | 00 | 78
 
 const (
 	// PatchedBytesMin is the minimum size of a value that is logged as a patch.
@@ -35,7 +37,7 @@ const (
 // Patch describes a value as a change of another one.
 type Patch struct {
 	Source         []byte // key with its space; empty for the key of the write
-	Sum            uint32
+	Sum, Result    uint32
 	Head           []byte
 	Prefix, Suffix int
 	Middle         []byte
@@ -62,7 +64,7 @@ func Diff(source, old, value []byte) *Patch {
 		return nil
 	}
 	return &Patch{
-		Source: source, Sum: checksum(old), Head: value[:headBytes],
+		Source: source, Sum: checksum(old), Result: checksum(value), Head: value[:headBytes],
 		Prefix: prefix, Suffix: suffix, Middle: after[prefix : len(after)-suffix],
 	}
 }
@@ -103,18 +105,24 @@ func (p *Patch) Apply(old []byte) ([]byte, error) {
 	return append(value, old[len(old)-p.Suffix:]...), nil
 }
 
+// Makes reports whether a value is the new one.
+func (p *Patch) Makes(value []byte) bool {
+	return len(value) == p.Len() && bytes.HasPrefix(value, p.Head) && bytes.HasPrefix(value[headBytes+p.Prefix:], p.Middle) && checksum(value) == p.Result
+}
+
 // Len returns the length of the new value.
 func (p *Patch) Len() int { return headBytes + p.Prefix + len(p.Middle) + p.Suffix }
 
 func (p *Patch) append(dst []byte) []byte {
 	dst = binary.LittleEndian.AppendUint32(appendBytes(dst, p.Source), p.Sum)
+	dst = binary.LittleEndian.AppendUint32(dst, p.Result)
 	dst = binary.AppendUvarint(append(dst, p.Head...), uint64(p.Prefix))
 	return append(binary.AppendUvarint(dst, uint64(p.Suffix)), p.Middle...)
 }
 
 // readPatch decodes the patch for a value of the given length, which is at most BytesMax.
 func readPatch(r *reader, length uint64) *Patch {
-	p := &Patch{Source: r.bytes(r.count(1)), Sum: r.uint32(), Head: r.bytes(headBytes)}
+	p := &Patch{Source: r.bytes(r.count(1)), Sum: r.uint32(), Result: r.uint32(), Head: r.bytes(headBytes)}
 	prefix, suffix := r.uvarint(), r.uvarint()
 	// If the other parts are too large this wraps around, to more than any length.
 	middle := length - headBytes - prefix - suffix

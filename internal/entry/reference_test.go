@@ -65,14 +65,14 @@ func (p *reference) entry() (e logEntry) {
 	h := &e.header
 	h.Term = p.uvarint()
 	if h.NoOp = kind == 2; h.NoOp {
-		p.ok = p.ok && version == 5 && len(p.data) == 0
+		p.ok = p.ok && version == 6 && len(p.data) == 0
 		return e
 	}
 	h.Base, h.Chain, h.Count = p.uvarint(), p.u64(), p.uvarint()
 	h.Time, h.Offset = logtime.Time(p.uvarint()), logtime.Offset(p.varint())
 	h.CachedReplies, h.Sessions, h.ExpiringKeys, h.NextExpiry = p.uvarint(), p.uvarint(), p.uvarint(), logtime.Time(p.uvarint())
 	h.Forwarded = p.take(p.uvarint())
-	p.ok = p.ok && version == 5 && kind == 1 && h.Count > 0
+	p.ok = p.ok && version == 6 && kind == 1 && h.Count > 0
 	size := uint64(0)
 	for p.ok && len(p.data) > 0 {
 		w, bytes := p.write(e.writes)
@@ -111,7 +111,7 @@ func (p *reference) write(before []entry.Write) (w entry.Write, size uint64) {
 		w.Deleted = true
 		p.ok = p.ok && length == 0
 	case 2:
-		patch := &entry.Patch{Source: p.take(p.uvarint()), Sum: p.u32(), Head: p.take(16)}
+		patch := &entry.Patch{Source: p.take(p.uvarint()), Sum: p.u32(), Result: p.u32(), Head: p.take(16)}
 		prefix, suffix := p.uvarint(), p.uvarint()
 		if p.ok = p.ok && max(length, prefix, suffix) <= entry.BytesMax && 16+prefix+suffix <= length; p.ok {
 			patch.Prefix, patch.Suffix, patch.Middle = int(prefix), int(suffix), p.take(length-16-prefix-suffix)
