@@ -9,7 +9,7 @@ import (
 // an internal package that this one imports cannot import it to reach them. So this package hands
 // functions to internal/engine, and package internal gives them to the rest of the module.
 var _ = func() bool {
-	engine.Quorate = &engine.Hooks[Service, Operation, Call, Value, Tx, View]{
+	engine.Quorate = &engine.Hooks[Service, Operation, Call, Value, Tx, View, Executor]{
 		Raw:       func(c *Call) *engine.Raw { return &c.raw },
 		NewCall:   func(name string, args [][]byte) Call { return Call{Name: name, raw: engine.Raw{Args: args}} },
 		Check:     (*Service).check,
@@ -34,6 +34,12 @@ var _ = func() bool {
 		ResetTx:   (*Tx).reset,
 		ResetView: (*View).reset,
 		Alloc:     (*View).alloc,
+
+		Watches:      (*Service).watches,
+		WatchedTable: (*Operation).watchedTable,
+		ReadStep:     (*Operation).readStep,
+		WatchJSON:    watchJSON,
+		ShowAs:       func(o *Operation, show any, needs string) { o.watch.show, o.watch.needs = show, needs },
 
 		ReadStateOf:    func(v *View) engine.ReadState { return v.state },
 		Context:        func(v *View) *engine.ApplyContext { return &v.at },

@@ -20,8 +20,9 @@ type Operation struct {
 	container bool         // needs no right, since the operations in it do
 	kind      reflect.Type // the struct whose fields are the arguments
 	signature args.Signature
-	service   *Service // set by Define
-	err       error    // what is wrong with the type; Define refuses it
+	service   *Service   // set by Define
+	watch     *watchInfo // nil unless the operation publishes a table
+	err       error      // what is wrong with the type; Define refuses it
 	encode    func(operation reflect.Value) ([][]byte, error)
 	decode    func(args [][]byte) (any, error)
 	check     func(args [][]byte) error

@@ -108,20 +108,26 @@ func run[R any](ctx context.Context, on Executor, operation any, options []Optio
 	if call.Caller == "" {
 		call.Caller = CallerOf(ctx)
 	}
+	err = execute(ctx, on, call, &result)
+	return result, err
+}
+
+// execute runs one call, and sets what result points to.
+func execute(ctx context.Context, on Executor, call Call, result any) error {
 	replies := on.Execute(ctx, []Call{call})
 	if len(replies) != 1 {
-		return result, &Error{Code: CodeInternal, OutcomeUnknown: true, Message: "the executor did not answer"}
+		return &Error{Code: CodeInternal, OutcomeUnknown: true, Message: "the executor did not answer"}
 	}
 	if err := replies[0].Err; err != nil {
 		if _, ok := errors.AsType[*Error](err); !ok {
 			err = &Error{Code: CodeInternal, OutcomeUnknown: true, Message: err.Error(), cause: err}
 		}
-		return result, err
+		return err
 	}
-	if err := replies[0].Value.Into(&result); err != nil {
-		return result, &Error{Code: CodeInternal, OutcomeUnknown: true, Message: "the result of the call cannot be read: " + err.Error()}
+	if err := replies[0].Value.Into(result); err != nil {
+		return &Error{Code: CodeInternal, OutcomeUnknown: true, Message: "the result of the call cannot be read: " + err.Error()}
 	}
-	return result, nil
+	return nil
 }
 
 // Option changes how one call runs.

@@ -59,10 +59,7 @@ func (v *View) scan(t *tableInfo, within keyRange, backward bool) iter.Seq2[[]by
 	if !v.restricts(t) {
 		return scan(v.state, within.start, within.end)
 	}
-	if whole := prefixRange(t.prefix); len(v.at.User.Readable.Within(whole.start, whole.end)) == 0 {
-		v.forbid("read", t, nil)
-	}
-	parts := v.at.User.Readable.Within(within.start, within.end)
+	parts := v.readable(t, within)
 	if backward {
 		slices.Reverse(parts)
 	}
@@ -75,6 +72,17 @@ func (v *View) scan(t *tableInfo, within keyRange, backward bool) iter.Seq2[[]by
 			}
 		}
 	}
+}
+
+// readable returns the parts of a range of a table that the user may read, with errors as for scan.
+func (v *View) readable(t *tableInfo, within keyRange) acl.Ranges {
+	if !v.restricts(t) {
+		return acl.Ranges{{Start: string(within.start), End: max(string(within.start), string(within.end))}}
+	}
+	if whole := prefixRange(t.prefix); len(v.at.User.Readable.Within(whole.start, whole.end)) == 0 {
+		v.forbid("read", t, nil)
+	}
+	return v.at.User.Readable.Within(within.start, within.end)
 }
 
 // storedBytes returns the size of the rows in ranges of the state, and of the indirect rows that belong to them.

@@ -14,7 +14,8 @@ import (
 // Service is a set of tables and operations. It is immutable.
 type Service struct {
 	name       string
-	operations []Operation // TXN is the last
+	operations []Operation // the commands and queries, of which TXN is the last; then the watches
+	callable   int         // number of commands and queries
 	byName     map[string]*Operation
 	byType     map[reflect.Type]*Operation
 	tables     map[string]*tableInfo
@@ -48,6 +49,10 @@ func (s *Service) define(parts []Part) error {
 			return err
 		}
 	}
+	isWatch := func(op Operation) bool { return op.watch != nil }
+	watches := slices.DeleteFunc(slices.Clone(s.operations), func(op Operation) bool { return !isWatch(op) })
+	s.operations = slices.DeleteFunc(s.operations, isWatch)
+	s.callable, s.operations = len(s.operations), append(s.operations, watches...)
 	for i := range s.operations {
 		op := &s.operations[i]
 		op.service = s
@@ -55,6 +60,9 @@ func (s *Service) define(parts []Part) error {
 	}
 	return nil
 }
+
+// watches returns the operations that publish tables.
+func (s *Service) watches() []Operation { return s.operations[s.callable:] }
 
 // addTo adds all parts of a service except TXN, which each service has for itself. A part that both
 // services have, such as that of a third package that they use, is added once.
@@ -78,15 +86,22 @@ func (o Operation) addTo(s *Service) error {
 	if err := o.validate(); err != nil {
 		return err
 	}
+	if o.watch != nil {
+		if err := o.watch.table.addTo(s); err != nil {
+			return err
+		}
+	}
 	for i := range s.operations {
 		other := &s.operations[i]
-		switch same := other.kind == o.kind; {
+		switch same := other.kind == o.kind && other.watchedTable() == o.watchedTable(); {
 		case same && other.name == o.name && (o.service != nil || other.service != nil):
 			return nil // one of them is from another service
 		case same && other.name == o.name:
 			return fmt.Errorf("operation %s is listed twice: remove one", o.name)
 		case other.name == o.name:
 			return fmt.Errorf("two operations are called %s: %s and %s; rename one", o.name, other.kind, o.kind)
+		case same && o.watch != nil:
+			return fmt.Errorf("table %s is published as %s and as %s: remove one", o.watchedTable(), other.name, o.name)
 		case same:
 			return fmt.Errorf("%s is operation %s and operation %s: define a type of its own for one of them", o.kind, other.name, o.name)
 		}
@@ -100,7 +115,7 @@ func (s *Service) Name() string { return s.name }
 
 // Operations returns the commands and queries in the order of Define, followed by TXN, which each
 // service has: it runs several calls as one. The slice must not be modified.
-func (s *Service) Operations() []Operation { return s.operations }
+func (s *Service) Operations() []Operation { return s.operations[:s.callable:s.callable] }
 
 // Call returns the call of a command or query, for Executor.Execute.
 func (s *Service) Call(operation any, options ...Option) (Call, error) {
@@ -127,7 +142,7 @@ func (s *Service) Call(operation any, options ...Option) (Call, error) {
 // object with its arguments. It is for APIs of your own.
 func (s *Service) ParseCall(name string, args []byte, options ...Option) (Call, error) {
 	op, ok := s.byName[strings.ToUpper(name)]
-	if !ok {
+	if !ok || op.watch != nil {
 		return Call{}, s.unknown(name)
 	}
 	list, err := op.signature.FromJSON(op.name, args)

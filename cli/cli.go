@@ -26,6 +26,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/respapi"
 )
 
@@ -136,6 +137,9 @@ and serve 9 for a node that was removed from its cluster.`,
 	root.AddCommand(secretCommand(p), caCommand(p), usersCommand(p), auditCommand(p), topCommand(p))
 	if p.isKV() {
 		root.AddCommand(p.exportCommand(), p.importCommand(), demoCommand(p))
+	}
+	if len(internal.Watches(p.service)) > 0 {
+		root.AddCommand(watchCommand(p))
 	}
 	root.AddCommand(p.operationCommands(root.Commands())...)
 	p.bindEnvironment(root)

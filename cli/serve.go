@@ -54,9 +54,12 @@ or of another service or cluster. The last line says what to do.`,
 			if backup == "" && until != (moment{}) {
 				return usage("--restore-until needs --restore")
 			}
+			if s.config.LogRetention == 0 || cmd.Flags().Changed("trailing-entries") && !cmd.Flags().Changed("log-retention") {
+				s.config.LogRetention = -1
+			}
 			s.config.Restore = p.restoreFrom(backup, until)
 			if s.backups.to != "" {
-				s.config.TrailingTime = trailingTime
+				s.config.LogRetention = max(s.config.LogRetention, trailingTime)
 			}
 			if isLoopback(s.config.Peer) {
 				s.config.AloneAfter = claimWait(s.config.ElectionTimeout)
@@ -76,6 +79,7 @@ or of another service or cluster. The last line says what to do.`,
 	flags.DurationVar(&s.config.ReplaceAfter, "replace-after", 10*time.Minute, "time after which a standby replaces a lost voter; 0 for never")
 	flags.Uint64Var(&s.config.SnapshotEntries, "snapshot-entries", 8192, "log entries between snapshots")
 	flags.Uint64Var(&s.config.TrailingEntries, "trailing-entries", 4096, "log entries to keep before a snapshot")
+	flags.DurationVar(&s.config.LogRetention, "log-retention", 10*time.Minute, "how far back a watch can resume, up to 1 GiB of the log; none if only --trailing-entries is given")
 	flags.DurationVar(&s.config.ElectionTimeout, "election-timeout", time.Second, "time without a leader before an election")
 	flags.DurationVar(&s.config.CallTimeout, "call-timeout", time.Second, "time limit for running one operation")
 	s.backups.addTo(cmd)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/retry"
@@ -85,7 +86,13 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 		started: now, timeout: attemptTimeout(deadline.Sub(now), h.attempts),
 		result: make(chan result, 1),
 	}
-	replies, err := cn.run(ctx, a)
+	var replies []quorate.Reply
+	if wait := internal.Raw(&calls[0]).Wait; wait > 0 && len(calls) == 1 {
+		a.timeout = wait + waitingMargin
+		replies, err = c.runWaiting(ctx, cn.node, a)
+	} else {
+		replies, err = cn.run(ctx, a)
+	}
 	if errors.Is(err, errDeadline) {
 		h.node = nil // the caller left too little time, which is not the fault of the node
 	}

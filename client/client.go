@@ -22,6 +22,8 @@
 //   - No call returns after its deadline. A node that does not answer is given up after a part of
 //     the time left.
 //
+// Table.Watch works through a client if the service publishes the table. Each watch has a connection of its own.
+//
 // The package depends on the standard library and this module only.
 package client
 
@@ -43,6 +45,7 @@ type Client struct {
 	config   Config
 	policy   retry.Policy
 	sessions sessionTracker
+	waiting  waitingConns
 
 	ctx     context.Context // ends with Close
 	cancel  context.CancelCauseFunc

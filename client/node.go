@@ -64,7 +64,7 @@ func (c *Client) dial(n *node) {
 
 // runConn dials a node and serves the connection until it ends.
 func (c *Client) runConn(n *node) {
-	wire, err := c.connect(n)
+	wire, err := c.connect(c.ctx, n)
 	if err != nil {
 		c.dialFailed(n, err)
 		return
@@ -91,8 +91,8 @@ type greeted struct {
 }
 
 // connect dials a node and performs the handshake.
-func (c *Client) connect(n *node) (*greeted, error) {
-	ctx, cancel := context.WithTimeout(c.ctx, dialTimeout)
+func (c *Client) connect(ctx context.Context, n *node) (*greeted, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	plain, err := c.config.Dial(ctx, n.addr)
 	if err != nil {

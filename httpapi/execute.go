@@ -50,9 +50,10 @@ func (s *Server) executeNamed(w http.ResponseWriter, r *http.Request) {
 	s.execute(w, r, op)
 }
 
-// lookup finds an operation by its name in any case.
+// lookup finds a command or query by its name in any case.
 func (s *Server) lookup(name string) (*quorate.Operation, bool) {
-	return internal.Lookup(s.config.Service, &quorate.Call{Name: strings.ToUpper(name)})
+	op, ok := internal.Lookup(s.config.Service, &quorate.Call{Name: strings.ToUpper(name)})
+	return op, ok && internal.WatchedTable(op) == ""
 }
 
 // execute serves one request for an operation.

@@ -21,6 +21,15 @@ type catalog struct {
 	Service    string          `json:"service"`
 	Schema     string          `json:"schema"`
 	Operations []operationInfo `json:"operations"`
+	Watches    []watchInfo     `json:"watches,omitempty"`
+}
+
+// watchInfo describes a table that clients can watch with GET.
+type watchInfo struct {
+	Name  string `json:"name"`
+	Doc   string `json:"doc,omitempty"`
+	Table string `json:"table"`
+	Path  string `json:"path"`
 }
 
 // operationInfo describes one operation.
@@ -54,6 +63,9 @@ func newCatalog(service *quorate.Service) []byte {
 		d := operationInfo{Name: op.Name(), Doc: op.Doc(), Writes: op.Writes(), Method: http.MethodPost, Path: pathOf(op)}
 		d.Arguments, d.Result = internal.Signature(op).Schemas()
 		list.Operations = append(list.Operations, d)
+	}
+	for _, op := range internal.Watches(service) {
+		list.Watches = append(list.Watches, watchInfo{Name: op.Name(), Doc: op.Doc(), Table: internal.WatchedTable(&op), Path: watchPath(&op)})
 	}
 	var body bytes.Buffer
 	encoder := json.NewEncoder(&body)

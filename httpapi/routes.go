@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 )
 
 // newMux returns the routes of the server: a new endpoint is added here, and to describeRoutes.
@@ -50,6 +51,7 @@ func (s *Server) newMux() *http.ServeMux {
 	mux.HandleFunc("GET "+livePath, s.live)
 	mux.HandleFunc("GET "+readyPath, s.ready)
 	mux.HandleFunc(otherRoutes, s.refuseRoute)
+	addWatches(s, mux)
 	return mux
 }
 
@@ -138,6 +140,9 @@ func describeRoutes(config Config) string {
 		text.WriteString("/" + strings.ToLower(op.Name()) + ", ")
 	}
 	text.WriteString("POST /v1/{NAME} for each of them, GET " + operationsPath + ", ")
+	for _, op := range internal.Watches(config.Service) {
+		text.WriteString("GET " + watchPath(&op) + ", ")
+	}
 	if config.Status != nil {
 		text.WriteString("GET " + statusPath + ", ")
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 var hooks = engine.Quorate.(*engine.Hooks[
-	quorate.Service, quorate.Operation, quorate.Call, quorate.Value, quorate.Tx, quorate.View,
+	quorate.Service, quorate.Operation, quorate.Call, quorate.Value, quorate.Tx, quorate.View, quorate.Executor,
 ])
 
 // Functions that engine.Hooks describes.
@@ -39,6 +39,11 @@ var (
 	ImportRow  = hooks.ImportRow
 	Tables     = hooks.Tables
 	TableRows  = hooks.TableRows
+
+	Watches      = hooks.Watches
+	WatchedTable = hooks.WatchedTable
+	ReadStep     = hooks.ReadStep
+	WatchJSON    = hooks.WatchJSON
 
 	ReadStateOf    = hooks.ReadStateOf
 	Container      = hooks.Container

@@ -35,6 +35,7 @@
 //	SCAN     [prefix after limit values pattern type]  a page of keys in order
 //	SIZE     [prefix after limit expiring]         number of keys
 //	RANDOM   number                                a pseudorandom key
+//	WATCH                                          all keys, then their changes; see Watch
 //
 // A value is a 64-bit integer or a string of bytes, and keeps its kind: "7" does not become 7. Its
 // text is its bytes, or its digits. The Redis commands of package kv/redis also store hashes, lists,
@@ -53,7 +54,7 @@ import (
 )
 
 // Service is the built-in service.
-var Service = quorate.Define("kv", records, collection.Under(stored),
+var Service = quorate.Define("kv", records, collection.Under(stored), watch,
 	quorate.Write[Put]("PUT", "Store a value under a key and return it. With nx or xx, it can fail with a conflict."),
 	quorate.Read[Get]("GET", "Return the value under a key, or the error not_found."),
 	quorate.Write[Delete]("DELETE", "Delete a key and return whether it existed."),

@@ -102,7 +102,7 @@ func (i *BackupInfo) reflect(state storage.Meta) {
 
 // ArchiveLog writes the committed log entries from first to last to w. Restore accepts them after a
 // backup, and so goes back to any entry. It fails if the log of this node no longer has all of them; see
-// Config.TrailingTime.
+// Config.LogRetention.
 func (n *Node) ArchiveLog(ctx context.Context, w io.Writer, first, last uint64) error {
 	return replica.Backups{Replica: n.replica}.Log(ctx, w, first, last)
 }

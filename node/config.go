@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -74,9 +75,12 @@ type Config struct {
 	// TrailingEntries is how many entries before the snapshot stay in the log, so that a follower that
 	// is slightly behind needs no snapshot. Default 4,096.
 	TrailingEntries uint64
-	// TrailingTime is how long entries stay in the log at least, for Node.ArchiveLog. A log that becomes
-	// large is truncated all the same. Default 0.
-	TrailingTime time.Duration
+	// LogRetention is how long entries stay in the log at least, so that Table.Watch can resume and for
+	// Node.ArchiveLog. Default 10 minutes, or none if TrailingEntries is set.
+	LogRetention time.Duration
+	// LogBytesMax bounds the entries that are kept for LogRetention, as does a tenth of the space that the disk
+	// has for them. A restart reads about 500 MB of the log per second. Default 1 GiB.
+	LogBytesMax int64
 	// Backups describes regular backups for the status of all nodes while this node leads. Default: there
 	// are none.
 	Backups func() BackupStatus
@@ -113,7 +117,10 @@ func (c Config) withDefaults() (Config, error) {
 		c.SnapshotEntries = 8192
 	}
 	if c.TrailingEntries == 0 {
-		c.TrailingEntries = 4096
+		c.TrailingEntries, c.LogRetention = 4096, cmp.Or(c.LogRetention, 10*time.Minute)
+	}
+	if c.LogBytesMax == 0 {
+		c.LogBytesMax = 1 << 30
 	}
 	if c.CallTimeout == 0 {
 		c.CallTimeout = statemachine.TimeoutDefault

@@ -111,7 +111,7 @@ func Start(service *quorate.Service, config Config) (*Node, error) {
 	n.replica = replica.New(n.ctx, replica.Config{
 		Group: group, Service: service, Dir: config.Dir, Platform: config.platform, Log: config.Log, Failed: n.fail,
 		ElectionTimeout: config.ElectionTimeout, CallTimeout: config.CallTimeout,
-		SnapshotEntries: config.SnapshotEntries, TrailingEntries: config.TrailingEntries, TrailingTime: config.TrailingTime,
+		SnapshotEntries: config.SnapshotEntries, TrailingEntries: config.TrailingEntries, LogRetention: config.LogRetention, LogBytesMax: config.LogBytesMax,
 		TimeNote: dir.loadTimeNote(), SaveTimeNote: dir.saveTimeNote,
 	})
 	defer close(n.opened)
@@ -141,7 +141,7 @@ func (n *Node) open() error {
 	if err := n.dir.begin(); err != nil {
 		return errors.Join(err, listener.Close())
 	}
-	n.records = openRecords(n.dir.identity().Node, n.dir, n.config.Log, n.starts, n.replica.Members, n.fail)
+	n.records = openRecords(n.dir.identity().Node, n.dir, n.config.Log, func() transport.Starts { return startsOf(n.dir, n.replica) }, n.replica.Members, n.fail)
 	n.port = transport.New(transport.Config{
 		Listener: listener, Dial: n.config.platform.Dial, Group: group, Self: n.dir.self, RollbackDetector: n.records, Ready: n.ready.Load, Log: n.config.Log,
 		TLS: n.config.PeerTLS, AlsoPlain: n.config.AlsoPlain,
@@ -225,10 +225,10 @@ func (n *Node) joinCluster() error {
 	return n.watchMembers(n.ctx)
 }
 
-// starts returns the starts of this node and the end of its log, for the handshake.
-func (n *Node) starts() transport.Starts {
-	own := n.dir.identity().Starts
-	s := transport.Starts{Count: own.Count, LastIndex: n.replica.LastIndex()}
+// startsOf returns the starts of a node and the end of its log, for the handshake.
+func startsOf(dir *directory, r *replica.Replica) transport.Starts {
+	own := dir.identity().Starts
+	s := transport.Starts{Count: own.Count, LastIndex: r.LastIndex()}
 	copy(s.Newest[:], own.Newest)
 	return s
 }

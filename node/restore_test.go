@@ -311,7 +311,7 @@ func TestRestore_ArchivedLog(t *testing.T) {
 		c := newCluster(t, 3)
 		defer c.close()
 		c.change = func(_ int, config *node.Config) {
-			config.SnapshotEntries, config.TrailingEntries, config.TrailingTime = 5, 1, time.Minute
+			config.SnapshotEntries, config.TrailingEntries, config.LogRetention = 5, 1, time.Minute
 		}
 		for i := range c.nodes {
 			c.start(i)
@@ -342,7 +342,7 @@ func TestRestore_ArchivedLog(t *testing.T) {
 			c.start(leader)
 			c.ready()
 		}
-		// What is older than Config.TrailingTime goes as usual.
+		// What is older than Config.LogRetention goes as usual.
 		time.Sleep(2 * time.Minute)
 		for range 20 {
 			c.inc(0, "hits")

@@ -178,6 +178,9 @@ func (c *Cluster) check(n *Node, calls []quorate.Call, replies []quorate.Reply, 
 		c.t.Errorf("%s gave %d replies to %d calls", n.Name(), len(replies), len(calls))
 		return
 	}
+	if internal.IsWatch(c.service, calls) {
+		return // a page may be of an earlier revision than other answers
+	}
 	stale := !anyWrites(c.service, calls) && !slices.ContainsFunc(calls, func(call quorate.Call) bool { return call.StaleMax == 0 })
 	for i, call := range calls {
 		op, ok := internal.Lookup(c.service, &call)

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/feed"
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/statemachine"
 )
@@ -18,14 +20,16 @@ type Local struct {
 	t       testing.TB
 	service *quorate.Service
 	machine *statemachine.Machine
+	log     memoryLog
+	feed    *feed.Feed
 	// lock is held while a call executes. It is a channel because a command may sleep, and virtual
 	// time stands still while a goroutine waits for a mutex.
 	lock chan struct{}
 }
 
-// NewLocal returns a DB that runs a service on a state in memory, without a log or other nodes.
-// Calls are executed one at a time, as a leader does. Call ids, expiry and transactions work as on
-// a node.
+// NewLocal returns a DB that runs a service on a state in memory, without a disk or other nodes.
+// Calls are executed one at a time, as a leader does. Call ids, expiry, transactions and watches
+// work as on a node.
 //
 // Its clock starts at midnight of 2000-01-01 UTC and only Advance moves it.
 func NewLocal(t testing.TB, service *quorate.Service) *Local {
@@ -34,7 +38,11 @@ func NewLocal(t testing.TB, service *quorate.Service) *Local {
 	c.machine = statemachine.New(statemachine.Config{
 		Service: service, Store: openStore(t), Limits: statemachine.DefaultLimits, Log: slog.New(slog.DiscardHandler),
 	})
-	t.Cleanup(func() { mustClose(t, c.machine.Close()) })
+	c.feed = feed.New(c.machine, &c.log, func(context.Context, time.Duration) error { return nil })
+	t.Cleanup(func() {
+		c.feed.Close()
+		mustClose(t, c.machine.Close())
+	})
 	c.Advance(1) // log time begins at 1
 	return c
 }
@@ -50,6 +58,8 @@ func (c *Local) Execute(ctx context.Context, calls []quorate.Call) []quorate.Rep
 			replies[i].Err = err
 		case ctx.Err() != nil:
 			replies[i].Err = contextErr(ctx)
+		case internal.IsWatch(c.service, calls):
+			replies[i] = c.feed.Execute(ctx, &call)
 		case write:
 			call.Name = op.Name() // a cached reply belongs to this name
 			replies[i] = c.execute(0, call)[0]
@@ -78,7 +88,7 @@ func (c *Local) execute(later time.Duration, calls ...quorate.Call) []quorate.Re
 	before := c.machine.Meta()
 	executed, err := c.machine.Execute(logtime.Stamp{Time: before.Clock.Time.Add(later), Term: 1, Offset: offset}, calls)
 	if err == nil {
-		_, err = c.machine.Merge([]statemachine.Entry{{Index: before.Index + 1, Term: 1, Data: executed.Entry}})
+		_, err = c.machine.Merge([]statemachine.Entry{c.log.append(executed.Entry)})
 	}
 	if err != nil {
 		c.t.Errorf("execute in memory: %v", err)
@@ -131,3 +141,28 @@ func (c *Local) Advance(d time.Duration) { c.execute(max(d, 0)) }
 
 // Now returns the time of the clock.
 func (c *Local) Now() time.Time { return c.machine.Meta().Clock.Time.Date(offset) }
+
+// memoryLog implements feed.Log. It keeps all entries.
+type memoryLog struct {
+	// mu guards entries.
+	mu      sync.Mutex
+	entries []statemachine.Entry
+}
+
+func (l *memoryLog) append(data []byte) statemachine.Entry {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	e := statemachine.Entry{Index: uint64(len(l.entries)) + 1, Term: 1, Data: data}
+	l.entries = append(l.entries, e)
+	return e
+}
+
+// FirstIndex implements feed.Log.
+func (l *memoryLog) FirstIndex() uint64 { return 1 }
+
+// Entry implements feed.Log.
+func (l *memoryLog) Entry(_ context.Context, index uint64) (statemachine.Entry, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.entries[index-1], nil
+}

@@ -219,7 +219,11 @@ func (c *conn) executeFrames(frames []*frame) {
 		calls = append(calls, f.calls...)
 		timeout = max(timeout, f.timeout)
 	}
-	ctx, cancel := context.WithTimeout(c.server.base, timeout)
+	base := c.server.base
+	if internal.IsWatch(c.server.config.Service, calls) {
+		base = c.server.drained // Shutdown does not wait for a change
+	}
+	ctx, cancel := context.WithTimeout(base, timeout)
 	defer cancel()
 	replies := c.executeUntil(ctx, calls)
 	for _, f := range frames {

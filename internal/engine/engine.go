@@ -7,6 +7,7 @@ package engine
 import (
 	"errors"
 	"iter"
+	"time"
 
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/logtime"
@@ -94,6 +95,10 @@ type Raw struct {
 	// Term is that of the leader to which another node forwarded the call; 0 if none did. No other
 	// leader may execute it. Tag is the number under which the log tells that node the reply.
 	Term, Tag uint64
+	// Fence is the only term in which the call may be executed, and only by this node; 0 for any.
+	Fence uint64
+	// Wait is how long the call may wait on the node by its nature, as the step of a watch does.
+	Wait time.Duration
 	// Once tells the executor to assign an id to a call that has none.
 	Once bool
 	// Checked means that the arguments were created and validated in this process.

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/args"
 )
@@ -11,7 +12,7 @@ var Quorate any
 
 // Hooks are unexported functions of package quorate. Its type parameters are types of that package,
 // which this one cannot import.
-type Hooks[Service, Operation, Call, Value, Tx, View any] struct {
+type Hooks[Service, Operation, Call, Value, Tx, View, Executor any] struct {
 	// Raw returns the inner part of a call, to read or change it.
 	Raw func(*Call) *Raw
 	// NewCall returns the call of an operation by its name, with encoded arguments.
@@ -51,6 +52,18 @@ type Hooks[Service, Operation, Call, Value, Tx, View any] struct {
 	// of one that the user may read, from a stored key on.
 	Tables    func(*Service) []string
 	TableRows func(view *View, table string, from []byte, yield func(key, line []byte) bool) error
+
+	// Watches returns the operations of a service that publish tables, and WatchedTable the name of the table of
+	// one; "" for any other operation.
+	Watches      func(*Service) []Operation
+	WatchedTable func(*Operation) string
+	// ReadStep returns the step in the arguments of a watch, and the keys in it that the user of the view may read.
+	ReadStep func(*Operation, *View, [][]byte) (Step, acl.Ranges, error)
+	// WatchJSON calls yield with the changes of a table until that returns false. The first call comes at once.
+	// It returns the first error that Table.Watch would yield.
+	WatchJSON func(ctx context.Context, on Executor, watch JSONWatch, yield func(JSONChanges) bool) error
+	// ShowAs is internal.ShowAs without its type.
+	ShowAs func(watch *Operation, show any, needs string)
 
 	// ResetTx makes a transaction, which may be the zero one, that of another command. It keeps
 	// its memory.

@@ -34,8 +34,10 @@ func mergeCommitted(config *Config, to uint64) error {
 func (g *Group) CommittedEntry(ctx context.Context, index uint64) (statemachine.Entry, error) {
 	// Not the applied index of the state: while a snapshot is installed, the log may still have
 	// entries in its place that were never committed.
-	if err := g.applied.Wait(ctx, index); err != nil {
-		return statemachine.Entry{}, err
+	if index > max(g.guard.recovered, g.installed.Load()) {
+		if err := g.applied.Wait(ctx, index); err != nil {
+			return statemachine.Entry{}, err
+		}
 	}
 	e, err := g.config.WAL.Entry(index)
 	if err != nil || raft.LogType(e.Kind) != raft.LogCommand {

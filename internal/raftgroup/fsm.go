@@ -95,6 +95,7 @@ func (f fsm) Restore(source io.ReadCloser) error {
 		f.group.fail(err)
 		return err
 	}
+	f.group.installed.Store(index)
 	f.group.config.Counters.Snapshots.Received.Add(1)
 	return source.Close()
 }

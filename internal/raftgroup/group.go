@@ -66,8 +66,10 @@ type Config struct {
 	// SnapshotEntries is the number of entries after which a snapshot is taken, TrailingEntries how
 	// many of them stay in the log.
 	SnapshotEntries, TrailingEntries uint64
-	// TrailingTime is how long entries stay in the log at least, whatever their number.
-	TrailingTime time.Duration
+	// LogRetention is how long entries stay in the log at least, whatever their number, up to the size that
+	// RetainedBytesMax returns. That is required unless LogRetention is 0.
+	LogRetention     time.Duration
+	RetainedBytesMax func() int64
 	// LogBytes is the size of the log at which a snapshot is taken, regardless of the number of
 	// entries, unless members hold the log (logHolds). Default: 128 MiB.
 	LogBytes int64
@@ -101,6 +103,8 @@ type Group struct {
 	// applied is the index of the last entry that was applied. raft passes only commands and
 	// configurations to the state machine.
 	applied watermark.Mark
+	// installed is the index of the newest snapshot from another node. The log agrees with it.
+	installed atomic.Uint64
 	// Term is the newest term that this node has heard of.
 	Term watermark.Mark
 	// Configurations is what this node knows of the members, and changes them.

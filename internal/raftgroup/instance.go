@@ -54,7 +54,7 @@ func (g *Group) newRaft(t *raftTransport) (r *raft.Raft, err error) {
 	}()
 	logs := &logStore{
 		log: g.config.WAL, running: &g.running, snapshot: g.config.Snapshots.last,
-		checkTruncate: g.guard.checkTruncate, limitTruncate: func(to uint64, logBytes int64) uint64 { return limitToOld(&g.config, t.holds.limit(to, logBytes)) },
+		checkTruncate: g.guard.checkTruncate, limitTruncate: func(to uint64, logBytes int64) uint64 { return t.holds.limit(limitToOld(&g.config, to), logBytes) },
 		async: func() bool { return g.IsLeader() && len(g.OtherVoters()) > 0 }, appended: g.config.Appended,
 		appending: &g.Stall.appending,
 	}

@@ -90,19 +90,19 @@ func trailingEntries(config *Config) uint64 {
 	return min(config.TrailingEntries, uint64(config.LogBytes)/2/entryBytes)
 }
 
-// limitToOld returns up to which entry, at most to, all are older than Config.TrailingTime. Those that do
-// not fit half of Config.LogBytes count as old.
+// limitToOld returns up to which entry, at most to, all are older than Config.LogRetention. Those that do
+// not fit Config.RetainedBytesMax count as old.
 func limitToOld(config *Config, to uint64) uint64 {
 	log := config.WAL
 	first := log.FirstIndex()
-	if config.TrailingTime == 0 || to < first {
+	if config.LogRetention <= 0 || to < first {
 		return to
 	}
-	since := time.Now().Add(-config.TrailingTime).UnixNano()
+	since, most := time.Now().Add(-config.LogRetention).UnixNano(), config.RetainedBytesMax()
 	old := sort.Search(int(to-first+1), func(i int) bool {
 		index := first + uint64(i)
 		e, err := log.Entry(index)
-		return err != nil || e.Time >= since && log.BytesAfter(index-1) <= config.LogBytes/2
+		return err != nil || e.Time >= since && log.BytesAfter(index-1) <= most
 	})
 	return first + uint64(old) - 1
 }

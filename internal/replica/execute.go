@@ -31,6 +31,9 @@ const (
 
 // Execute implements quorate.Executor; see node.Node.Execute.
 func (r *Replica) Execute(ctx context.Context, calls []quorate.Call) (replies []quorate.Reply) {
+	if internal.IsWatch(r.config.Service, calls) {
+		return watches{r}.execute(ctx, calls)
+	}
 	began, api := time.Now(), stats.SourceOf(ctx).API
 	defer func() { r.counters.calls(api, calls, replies, began) }()
 	if !r.calls.add() {
@@ -38,6 +41,7 @@ func (r *Replica) Execute(ctx context.Context, calls []quorate.Call) (replies []
 	}
 	defer r.calls.remove()
 	calls = withOrigin(ctx, calls) // first: a context with a shared deadline may have another one
+	calls = withFence(r.config.Service, calls, Leadership{r}.fenceOf(ctx))
 	ctx, cancel := r.withDeadline(ctx)
 	defer cancel()
 	users := r.machine.Users()
@@ -100,7 +104,7 @@ func (r *Replica) executeWithRetry(ctx context.Context, calls []quorate.Call) []
 		if slices.ContainsFunc(replies, leaderLost) {
 			leadersLost++
 		}
-		if attempts.Record(replies) && (leadersLost == leadersLostMax || !r.pause(ctx, changed, backoff(attempts.Count()))) {
+		if attempts.Record(replies) && (leadersLost == leadersLostMax || Leadership{r}.isOver(internal.Raw(&pending[0]).Fence) || !r.pause(ctx, changed, backoff(attempts.Count()))) {
 			attempts.GiveUp()
 		}
 	}

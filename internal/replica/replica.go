@@ -14,6 +14,8 @@
 //	read.go, stale.go  linearizable and stale reads
 //	propose.go         commands on the leader, and their entry in the log
 //	update.go, view.go functions as transactions, and on a snapshot
+//	watch.go           steps of watches
+//	leadership.go      functions that run while this node leads, and their fence
 //	backup.go          copies of the state
 //	expiry_timer.go    deletion of expired keys
 //	members.go         members of the group
@@ -66,7 +68,8 @@ type Config struct {
 	ElectionTimeout time.Duration
 	SnapshotEntries uint64
 	TrailingEntries uint64
-	TrailingTime    time.Duration
+	LogRetention    time.Duration
+	LogBytesMax     int64
 	CallTimeout     time.Duration
 
 	// TimeNote is the note of log time that SaveTimeNote saved last, before a restart.
@@ -173,7 +176,8 @@ func (r *Replica) Start(members Members) error {
 		},
 		Appended:        r.clock.Appended,
 		ElectionTimeout: r.config.ElectionTimeout,
-		SnapshotEntries: r.config.SnapshotEntries, TrailingEntries: r.config.TrailingEntries, TrailingTime: r.config.TrailingTime, LogBytes: r.config.Platform.LogBytes,
+		SnapshotEntries: r.config.SnapshotEntries, TrailingEntries: r.config.TrailingEntries, LogBytes: r.config.Platform.LogBytes,
+		LogRetention: r.config.LogRetention, RetainedBytesMax: watches{r}.retainedBytesMax,
 	}
 	group, err := raftgroup.Start(c)
 	if err != nil {
@@ -187,6 +191,7 @@ func (r *Replica) Start(members Members) error {
 		members:  newMembership(group, members, r.config.ElectionTimeout, r.config.Log),
 		reader:   newReader(group, r.machine, r.clock, r.port),
 		proposer: newProposer(group, r.machine, r.clock, space, transfers, r.calls.forced, slow),
+		feed:     watches{r}.newFeed(group),
 	}
 	router.tags.Store(rand.Uint64())
 	router.reader.noLeader, router.reader.slow, router.reader.closing = router.noLeader, slow, r.closing.Done()

@@ -7,8 +7,10 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/feed"
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/retry"
+	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/transport"
 )
 
@@ -23,6 +25,7 @@ type router struct {
 	storedIndex func(transport.NodeID) uint64
 	reader      *reader
 	proposer    *proposer
+	feed        *feed.Feed
 	transfers   *transfers
 	members     *membership
 	counters    counters
@@ -40,6 +43,9 @@ func (r *router) route(ctx context.Context, calls []quorate.Call, changed <-chan
 		}
 		if r.group.IsLeader() {
 			return r.proposer.execute(ctx, calls)
+		}
+		if internal.Raw(&calls[0]).Fence != 0 {
+			return refuse(len(calls), statemachine.ErrDeposed)
 		}
 		leader := r.group.Leader()
 		if leader.ID == "" {

@@ -40,6 +40,7 @@ func (r *Replica) Stop(ctx context.Context) {
 	// Calls that are still in flight are answered as raft and the port close.
 	r.calls.force()
 	if router != nil {
+		router.feed.Close()
 		router.reader.close()
 		router.group.Close()
 		router.proposer.batch.Close()

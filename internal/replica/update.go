@@ -29,11 +29,12 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 	if err != nil {
 		return err
 	}
+	fence := Leadership{r}.fenceOf(ctx)
 	ctx, cancel := r.withDeadline(ctx)
 	defer cancel()
 	for wait := retryMin; ; wait = min(2*wait, retryMax) {
 		changed := r.changed()
-		u := update{replica: r, fn: fn, actor: actor}
+		u := update{replica: r, fn: fn, actor: actor, fence: fence}
 		u.run(ctx)
 		switch {
 		case u.reply.Err == nil:
@@ -50,7 +51,7 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 		default:
 			return u.reply.Err
 		}
-		if !r.pause(ctx, changed, wait) {
+		if (Leadership{r}).isOver(fence) || !r.pause(ctx, changed, wait) {
 			return u.reply.Err
 		}
 	}
@@ -62,6 +63,7 @@ type update struct {
 	router  *router
 	fn      func(*quorate.Tx) error
 	actor   statemachine.Actor
+	fence   uint64 // as in engine.Raw
 	id      quorate.CallID
 	// ackedBelow is the number below which all calls of the session have their replies.
 	ackedBelow uint64
@@ -79,9 +81,12 @@ func (u *update) run(ctx context.Context) {
 	session, number, ackedBelow := r.sessions.begin()
 	defer r.endCall(session, number)
 	u.id, u.ackedBelow = quorate.CallID(engine.SessionID(session.name, number)), ackedBelow
-	if u.router.group.IsLeader() {
+	switch {
+	case u.router.group.IsLeader():
 		u.runOnLeader(ctx)
-	} else {
+	case u.fence != 0:
+		u.reply.Err = statemachine.ErrDeposed
+	default:
 		u.runOnFollower(ctx)
 	}
 	// If the reply was lost, the log decides: it has the reply under the id of this run if the run was
@@ -114,7 +119,7 @@ func (u *update) runOnLeader(ctx context.Context) {
 		}
 	})
 	call.ID, call.Caller, internal.Raw(&call).AckedBelow = u.id, u.actor.Caller, u.ackedBelow
-	internal.Raw(&call).Login = u.actor.Login
+	internal.Raw(&call).Login, internal.Raw(&call).Fence = u.actor.Login, u.fence
 	answered := make(chan quorate.Reply, 1)
 	u.replica.calls.goroutines.Go(func() { answered <- u.router.proposer.execute(ctx, []quorate.Call{call})[0] })
 	ran := false

@@ -11,7 +11,9 @@ const (
 	connectionsMax = 10_000
 	// stateMax bounds the open files of the state where descriptors are plenty.
 	stateMax = 500
-	// reserve is for the log, the other nodes, standard streams and what a program opens besides.
+	// logMax bounds the segments that the log keeps for watches: 16 GiB.
+	logMax = 1024
+	// reserve is for the rest of the log, the other nodes, standard streams and what a program opens besides.
 	reserve = 64
 	// servers is the number of API servers.
 	servers = 2
@@ -23,12 +25,17 @@ const (
 // StateFiles returns how many files the state may keep open.
 func StateFiles() int { return stateFiles(descriptors()) }
 
+// LogFiles returns how many segments the log may keep for watches. Each is an open file.
+func LogFiles() int { return logFiles(descriptors()) }
+
 // Connections returns how many connections one API server may have.
 func Connections() int { return connections(descriptors(), debug.SetMemoryLimit(-1)) }
 
 func stateFiles(limit int) int { return min(stateMax, limit/4) }
 
+func logFiles(limit int) int { return min(logMax, limit/16) }
+
 func connections(limit int, memory int64) int {
-	files := (limit-stateFiles(limit)-reserve)/servers - OverflowMax
+	files := (limit-stateFiles(limit)-logFiles(limit)-reserve)/servers - OverflowMax
 	return max(1, min(connectionsMax, files, int(memory/4/connectionBytes)))
 }

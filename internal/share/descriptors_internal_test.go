@@ -8,9 +8,9 @@ import (
 func TestDescriptors(t *testing.T) {
 	for _, tt := range []struct{ limit, state, clients int }{
 		{64, 16, 1},
-		{256, 64, 32},
-		{1024, 256, 320},
-		{4096, 500, 1734},
+		{256, 64, 24},
+		{1024, 256, 288},
+		{4096, 500, 1606},
 		{1 << 20, 500, 10_000},
 		{math.MaxInt32, 500, 10_000},
 	} {

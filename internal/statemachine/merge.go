@@ -134,6 +134,28 @@ func takesEffect(h *entry.Header, term, revision uint64) bool {
 	return h.Term == term && (h.NoOp || h.Base == revision)
 }
 
+// Position is a place in the log, and the state there.
+type Position struct{ Index, Revision, Chain uint64 }
+
+// Position returns the position of the state.
+func (m *Machine) Position() Position {
+	meta := m.Meta()
+	return Position{meta.Index, meta.Revision, meta.Chain}
+}
+
+// Advance moves the position over the next entry, as Merge moves the state, and returns what the entry holds. An
+// entry without data changes nothing.
+func (p *Position) Advance(e Entry) (h entry.Header, writes []byte, merged bool, err error) {
+	if p.Index = e.Index; e.Data == nil {
+		return h, nil, false, nil
+	}
+	if h, writes, err = entry.Read(e.Data); err != nil || !takesEffect(&h, e.Term, p.Revision) {
+		return h, nil, false, err
+	}
+	p.Revision, p.Chain = p.Revision+max(h.Count, 1), nextChain(p.Chain, e.Data)
+	return h, writes, true, nil
+}
+
 // Forwarded returns Header.Forwarded of an entry that met a state of a revision, and the revision
 // after it. It returns nil for an entry that was skipped.
 func Forwarded(e Entry, revision uint64) (forwarded []byte, after uint64, err error) {

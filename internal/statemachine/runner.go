@@ -123,11 +123,17 @@ func (r *runner) answer(reply quorate.Reply) {
 // revision returns the revision of the running call.
 func (r *runner) revision() uint64 { return r.base.Revision + uint64(len(r.replies)) + 1 }
 
+// ErrDeposed refuses a call with the fence of another term.
+var ErrDeposed = quorate.Errorf(quorate.CodeUnavailable, "the term in which RunOnLeader called the function is over")
+
 // execute answers one call.
 func (r *runner) execute(call *quorate.Call) quorate.Reply {
 	if term := internal.Raw(call).Term; term != 0 && term != r.stamp.Term {
 		// The node that forwarded the call may have retried it under another leader.
 		return quorate.Reply{Err: quorate.Errorf(quorate.CodeUnavailable, "the leader changed before the call was executed")}
+	}
+	if fence := internal.Raw(call).Fence; fence != 0 && fence != r.stamp.Term {
+		return quorate.Reply{Err: ErrDeposed}
 	}
 	if call.ID != "" {
 		// This comes before the operation is looked up: a retry must get its first answer even from

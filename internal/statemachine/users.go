@@ -30,6 +30,16 @@ func (m *Machine) usersOf(view *storage.View) *acl.List {
 	return users
 }
 
+// ReadStep returns the step in a call of a watch, and the keys in it that its user may read now.
+func (m *Machine) ReadStep(call *quorate.Call) (engine.Step, acl.Ranges, error) {
+	var at engine.ApplyContext
+	if _, err := actorOf(call).authorize(&at, m.Users()); err != nil {
+		return engine.Step{}, nil, err
+	}
+	op, _ := internal.Lookup(m.service, call)
+	return internal.ReadStep(op, internal.NewView(m.service, nil, at), internal.Raw(call).Args)
+}
+
 // Actor is for whom a function runs.
 type Actor struct {
 	Caller string

@@ -3,6 +3,7 @@ package storage
 import (
 	"encoding/binary"
 
+	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/internal/logtime"
 )
@@ -93,14 +94,14 @@ func (b *Batch) DeleteExpired(now logtime.Time, count int) (deleted int) {
 	// Start at Next: Pebble would have to skip the deleted keys before it, until a compaction has
 	// removed them.
 	most := b.bytes + expireBytesMax
-	for entry := range b.Scan(ExpiryQueue, queueKey(b.expiryStats.NextExpiry, nil), nil).All() {
-		end, key := ExpiryOf(entry), entry[expiryBytes:]
+	for queued := range b.Scan(ExpiryQueue, queueKey(b.expiryStats.NextExpiry, nil), nil).All() {
+		end, key := ExpiryOf(queued), queued[expiryBytes:]
 		if b.expiryStats.NextExpiry = end; end > now || count == 0 || b.bytes > most {
 			break
 		}
 		b.Delete(Data, key)
 		b.Delete(Expiry, key)
-		b.Delete(ExpiryQueue, entry)
+		b.Delete(ExpiryQueue, queued)
 		b.expiryStats.remove()
 		count--
 		deleted++
@@ -129,10 +130,18 @@ func (v *View) Expiry(key []byte) logtime.Time {
 	return ExpiryOf(value)
 }
 
+// ExpiredKey returns the key of the Data space that has expired, if a write of an entry with a log time says so.
+func ExpiredKey(w *entry.Write, now logtime.Time) (key []byte, ok bool) {
+	if Space(w.Key[0]) != ExpiryQueue || !w.Deleted || len(w.Key) <= expiryBytes || ExpiryOf(w.Key[1:]) > now {
+		return nil, false
+	}
+	return w.Key[1+expiryBytes:], true
+}
+
 // queueKey returns a key of the ExpiryQueue space.
 func queueKey(end logtime.Time, key []byte) []byte {
-	entry := make([]byte, 0, expiryBytes+len(key))
-	return append(binary.BigEndian.AppendUint64(entry, uint64(end)), key...)
+	queued := make([]byte, 0, expiryBytes+len(key))
+	return append(binary.BigEndian.AppendUint64(queued, uint64(end)), key...)
 }
 
 // ExpiryOf returns the log time in a value of the Expiry space, or at the start of a key of the

@@ -65,6 +65,7 @@ var layers = map[string]int{
 	"internal/loadgen":      5,
 
 	"internal/raftgroup": 6,
+	"internal/feed":      6,
 
 	"internal/replica": 7,
 

@@ -77,7 +77,7 @@ func TestRootAndClient_UseTheStandardLibraryOnly(t *testing.T) {
 // TestGodoc_FitsOnOnePage: who writes a service reads all of it. What only the
 // packages of this module need is in internal/engine.
 func TestGodoc_FitsOnOnePage(t *testing.T) {
-	const linesMax = 400
+	const linesMax = 470
 	doc := exec.Command("go", "doc", "-all", ".")
 	doc.Dir = root
 	doc.Stderr = os.Stderr

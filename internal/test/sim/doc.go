@@ -19,7 +19,7 @@
 // reply, also if the node chose the id; that keys and cached replies live as long as promised and
 // not much longer; that log time never goes back from one command to the next; that nodes have the
 // same log, the same state at each revision and the same final content, although no command would
-// write the same twice; and that a cluster serves again when the faults end.
+// write the same twice; that watchers, which change their nodes, get each committed write once and no other; and that a cluster serves again when the faults end.
 //
 // In one plan of three the members change: machines join, are removed, come back and move, and standbys
 // take the place of voters. What counts is always the configuration in the log: a majority is one of its

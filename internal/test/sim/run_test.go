@@ -82,7 +82,9 @@ func (w *simulation) run() {
 		})
 	}
 	leases, bank := &leaseClients{sim: w, quit: quit}, &transferClients{sim: w, quit: quit}
+	watchers := &watchers{sim: w, stop: func() {}}
 	if w.plan.IdlePeriods == nil {
+		watchers = w.startWatchers()
 		c.start()
 		leases.start()
 		bank.start()
@@ -102,6 +104,7 @@ func (w *simulation) run() {
 	w.checkConvergence()
 	c.readAll()
 	w.readMarks()
+	watchers.check()
 	bank.check()
 	blind()
 	<-watch

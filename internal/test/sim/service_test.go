@@ -25,6 +25,7 @@ var shared = []quorate.Part{
 	quorate.Write[cas]("SIM.CAS", ""),
 	quorate.Write[hang]("SIM.HANG", ""),
 	quorate.Read[marks]("SIM.MARKS", ""),
+	quorate.Watch(markTable, "SIM.WATCH", ""),
 	quorate.Write[hold]("SIM.HOLD", ""),
 	quorate.Read[held]("SIM.HELD", ""),
 }

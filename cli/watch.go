@@ -1,0 +1,122 @@
+package cli
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/engine"
+)
+
+// watchCommand returns the command for the tables that the service publishes, of which there is at least one.
+func watchCommand(p *program) *cobra.Command {
+	nodes := &clientFlags{program: p.name, service: p.service}
+	watches := internal.Watches(p.service)
+	var tables []string
+	for i := range watches {
+		tables = append(tables, internal.WatchedTable(&watches[i]))
+	}
+	var watch engine.JSONWatch
+	cmd := &cobra.Command{
+		Use:     "watch [TABLE]",
+		GroupID: groupClient,
+		Short:   "Print the rows of a table, then their changes",
+		Long: `Print all rows of one moment, then each change, until interrupted.
+
+A line has a revision, "put", "delete" or "expire", the key and the row. The
+revision is that after which --after resumes; it is "-" in all lines of a group
+of transactions but the last. "reset" says that all rows follow, because the
+changes are no longer in the log. With -o json a line is what HTTP sends.
+
+The watch goes on through another node if its node is lost.
+
+Tables: ` + strings.Join(tables, ", "),
+		Example:   "  " + p.name + " watch --prefix config:\n  " + p.name + " watch --follow=false -o json",
+		Args:      cobra.MaximumNArgs(1),
+		ValidArgs: tables,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 && len(tables) == 1 {
+				args = tables
+			}
+			if len(args) == 0 || !slices.Contains(tables, args[0]) {
+				return usage("name one of the tables that can be watched: %s", strings.Join(tables, ", "))
+			}
+			watch.Table = &watches[slices.Index(tables, args[0])]
+			return printWatch(cmd, p, nodes, watch)
+		},
+	}
+	flags := cmd.Flags()
+	flags.Uint64Var(&watch.After, "after", 0, "revision after which changes are printed (default: all rows first)")
+	flags.StringVar(&watch.Prefix, "prefix", "", "only keys that begin with this")
+	flags.BoolVar(&watch.Follow, "follow", true, "wait for changes; false ends at the present")
+	nodes.addTo(cmd)
+	nodes.output = choice{outputTable, []string{outputTable, outputJSON}}
+	flags.Lookup("output").Usage = "output format"
+	flags.Lookup("timeout").Usage = "time limit for reaching the cluster at first"
+	return cmd
+}
+
+// printWatch prints changes until the user interrupts it. Once it has begun, it outlasts any outage.
+func printWatch(cmd *cobra.Command, p *program, nodes *clientFlags, watch engine.JSONWatch) error {
+	s, err := nodes.open(cmd.Context())
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	late := time.AfterFunc(nodes.timeout, s.cancel)
+	defer late.Stop()
+	out := bufio.NewWriter(p.out)
+	for begun := false; ; {
+		var written error
+		err := internal.WatchJSON(s.ctx, s.client, watch, func(changes engine.JSONChanges) bool {
+			late.Stop()
+			printChanges(out, nodes.output.value, &changes, begun || watch.After > 0)
+			begun, watch.After, written = true, changes.Revision, out.Flush()
+			return written == nil
+		})
+		_, failedStep := errors.AsType[*quorate.Error](err)
+		switch {
+		case written != nil:
+			return printed(written)
+		case err == nil, watch.Follow && s.interrupt.Err() != nil:
+			return nil
+		case !failedStep:
+			return s.outcome(quorate.Call{}, false, quorate.Errorf(quorate.CodeUnavailable, "no node served the watch in time"))
+		case !begun || !watch.Follow || !isTemporary(quorate.CodeOf(err)):
+			return s.outcome(quorate.Call{}, false, err)
+		}
+		fmt.Fprintf(p.log, "%v; trying again\n", err)
+	}
+}
+
+// printChanges prints one line of JSON, or one for each row. Its errors are those of the next Flush.
+func printChanges(out *bufio.Writer, output string, changes *engine.JSONChanges, resumed bool) {
+	if output == outputJSON {
+		_, _ = out.Write(append(changes.AppendJSON(nil), '\n'))
+		return
+	}
+	if changes.Reset && resumed {
+		fmt.Fprintln(out, "-\treset")
+	}
+	for i, row := range changes.Rows {
+		revision := "-"
+		if i == len(changes.Rows)-1 && changes.Revision != 0 {
+			revision = fmt.Sprint(changes.Revision)
+		}
+		switch {
+		case row.Expired:
+			fmt.Fprintf(out, "%s\texpire\t%s\n", revision, row.Key)
+		case row.Deleted:
+			fmt.Fprintf(out, "%s\tdelete\t%s\n", revision, row.Key)
+		default:
+			fmt.Fprintf(out, "%s\tput\t%s\t%s\n", revision, row.Key, row.Value)
+		}
+	}
+}

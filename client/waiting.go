@@ -1,0 +1,124 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/quorate/quorate"
+)
+
+// waitingMargin is how much longer than its wait a call may take: the node may have to wait for a leader first.
+const waitingMargin = 3 * time.Second
+
+// idleMax is how long a connection for calls that wait is kept without one. The steps of a watch follow each
+// other at once, unless its loop is slow.
+const idleMax = 30 * time.Second
+
+// waitingConns holds the idle connections for calls that wait on the node, as the steps of a watch do. A node
+// answers in order, so each such call has a connection to itself.
+type waitingConns struct {
+	// mu guards idle.
+	mu   sync.Mutex
+	idle []*waitingConn
+}
+
+// waitingConn is a connection that no goroutine reads between its calls.
+type waitingConn struct {
+	*greeted
+	node *node
+	// stop cancels the closing of an idle connection, and reports whether it is still open.
+	stop func() bool
+}
+
+// runWaiting sends a frame to a node on a connection of its own, and waits for its answer.
+func (c *Client) runWaiting(ctx context.Context, n *node, a *attempt) ([]quorate.Reply, error) {
+	cn := c.waiting.take(n)
+	if cn == nil {
+		var err error
+		if cn, err = c.dialWaiting(ctx, n); err != nil {
+			return nil, unsent(err)
+		}
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout, errNoAnswer)
+	defer cancel()
+	defer context.AfterFunc(c.ctx, cancel)()
+	stop := context.AfterFunc(ctx, func() { _ = cn.Close() }) // which ends the write and the read
+	a.sentAt = a.started
+	replies, err := cn.exchange(a)
+	switch open := stop(); {
+	case open && err == nil:
+		c.waiting.put(c.ctx, cn)
+	case open:
+		_ = cn.Close() // the error says more
+	case err == nil:
+	case c.ctx.Err() != nil:
+		err = errClosed
+	case context.Cause(ctx) == errNoAnswer:
+		err = errNoAnswer
+	default:
+		err = contextErr(ctx)
+	}
+	return replies, err
+}
+
+func (cn *waitingConn) exchange(a *attempt) ([]quorate.Reply, error) {
+	if _, err := cn.Write(appendFrames(nil, []*attempt{a})); err != nil {
+		return nil, err
+	}
+	value, err := cn.replies.Read()
+	if err != nil {
+		return nil, err
+	}
+	return a.decode(value)
+}
+
+func (c *Client) dialWaiting(ctx context.Context, n *node) (*waitingConn, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(c.ctx, cancel)()
+	wire, err := c.connect(ctx, n)
+	if err != nil {
+		return nil, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if wire.cluster.id != c.cluster {
+		_ = wire.Close() // the error says more
+		return nil, fmt.Errorf("it is in %s, and the client uses %s", clusterName(wire.cluster.id), clusterName(c.cluster))
+	}
+	return &waitingConn{greeted: wire, node: n}, nil
+}
+
+// take returns an idle connection to a node, or nil.
+func (w *waitingConns) take(n *node) *waitingConn {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for i, cn := range slices.Backward(w.idle) {
+		if cn.node == n && cn.stop() {
+			w.idle = slices.Delete(w.idle, i, i+1)
+			return cn
+		}
+	}
+	return nil
+}
+
+// put keeps a connection until it has been idle for too long, or ctx ends.
+func (w *waitingConns) put(ctx context.Context, cn *waitingConn) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, idleMax)
+	stop := context.AfterFunc(ctx, func() {
+		_ = cn.Close() // nothing is in flight
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.idle = slices.DeleteFunc(w.idle, func(other *waitingConn) bool { return other == cn })
+	})
+	cn.stop = func() bool {
+		defer cancel()
+		return stop()
+	}
+	w.idle = append(w.idle, cn)
+}

@@ -1,0 +1,187 @@
+package httpapi
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/share"
+)
+
+// ServeWatch answers a request with the rows and changes of a table, as the built-in route of a watch does,
+// until the context of the request ends. The client gets the keys for which show returns true; all if it is nil.
+//
+// Each quorate.Changes is one JSON object: a server-sent event with the revision as its id if the client
+// accepts text/event-stream, and otherwise a line.
+//
+//	{"revision":17,"rows":[{"key":"a","row":5},{"key":"b","row":null,"deleted":true}]}
+//
+// The request may have the parameters after (a revision; the header Last-Event-ID overrides it), prefix (of
+// keys that are strings) and follow=false, which ends the response at the present. An error after the first
+// object is the last object, and an event of the type error.
+func ServeWatch[K, V any](w http.ResponseWriter, r *http.Request, on quorate.Executor, table quorate.Table[K, V], show func(K) bool) {
+	stream := watchStream{w: w, log: slog.Default()}
+	stream.serve(r, on, engine.JSONWatch{Table: table, Show: show})
+}
+
+// addWatches adds the routes of the tables that the service publishes. Other routes keep their paths.
+func addWatches(s *Server, mux *http.ServeMux) {
+	watches := internal.Watches(s.config.Service)
+	for i := range watches {
+		op := &watches[i]
+		handler := untilShutdown(s.closing, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			stream := watchStream{w: w, log: s.config.Log, memory: s.memory.Account(share.Host(r.RemoteAddr))}
+			defer stream.memory.Close()
+			stream.serve(r, s.config.Executor, engine.JSONWatch{Table: op})
+		}))
+		for _, path := range []string{watchPath(op), strings.ToLower(watchPath(op)), pathOf(op)} {
+			if _, taken := mux.Handler(&http.Request{Method: http.MethodGet, URL: &url.URL{Path: path}}); taken == otherRoutes {
+				mux.Handle("GET "+path, handler)
+			}
+		}
+	}
+}
+
+func watchPath(op *quorate.Operation) string { return "/v1/" + op.Name() }
+
+// watchStream is the response to one request for a watch.
+type watchStream struct {
+	w   http.ResponseWriter
+	log *slog.Logger
+	// memory is that of the client; nil has no limit.
+	memory *share.Account
+	events bool // the client accepts server-sent events
+	begun  bool // the header has been sent
+}
+
+func (s *watchStream) serve(r *http.Request, on quorate.Executor, watch engine.JSONWatch) {
+	if err := readWatch(r, &watch); err != nil {
+		s.fail(err)
+		return
+	}
+	s.events = strings.Contains(r.Header.Get("Accept"), "text/event-stream")
+	// The server would end the request at its deadline for reading. One of the user's own may have none.
+	_ = http.NewResponseController(s.w).SetReadDeadline(time.Time{})
+	var refused error
+	err := internal.WatchJSON(r.Context(), withOrigin{on, acl.OriginOf(r.Context())}, watch, func(changes engine.JSONChanges) bool {
+		text := s.appendChanges(nil, &changes)
+		held := pageCopies * len(text)
+		if !s.memory.Grow(held) {
+			refused = internal.ErrNoMemory
+			return false
+		}
+		defer s.memory.Shrink(held)
+		return s.write(text) && r.Method != http.MethodHead
+	})
+	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+		err = quorate.Errorf(quorate.CodeUnavailable, "the server has ended the watch: resume it after the last revision")
+	}
+	if err = errors.Join(err, refused); err != nil {
+		s.fail(err)
+	}
+}
+
+// pageCopies is how often a page is in memory while it is written: as it is stored, decoded, and as JSON.
+const pageCopies = 3
+
+// withOrigin makes calls those of a client, whatever context a wrapper passes on.
+type withOrigin struct {
+	quorate.Executor
+	origin acl.Origin
+}
+
+// Execute implements quorate.Executor.
+func (o withOrigin) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
+	for i := range calls {
+		internal.SetOrigin(&calls[i], o.origin)
+	}
+	return o.Executor.Execute(ctx, calls)
+}
+
+// readWatch sets what a request asks for.
+func readWatch(r *http.Request, watch *engine.JSONWatch) error {
+	given, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return quorate.Errorf(quorate.CodeInvalid, "the query parameters are malformed")
+	}
+	if id := r.Header.Get("Last-Event-ID"); id != "" {
+		given.Set("after", id)
+	}
+	watch.Follow = true
+	_, published := watch.Table.(*quorate.Operation)
+	for _, name := range slices.Sorted(maps.Keys(given)) {
+		switch text := given.Get(name); name {
+		case "after":
+			if watch.After, err = strconv.ParseUint(text, 10, 64); err != nil {
+				return quorate.Errorf(quorate.CodeInvalid, "parameter after is %.40q, not a revision", text)
+			}
+		case "follow":
+			if watch.Follow, err = strconv.ParseBool(text); err != nil {
+				return quorate.Errorf(quorate.CodeInvalid, "parameter follow is %.40q, not true or false", text)
+			}
+		case "prefix":
+			watch.Prefix = text
+		default:
+			if published { // a handler of the user's own may have more
+				return quorate.Errorf(quorate.CodeInvalid, "there is no parameter %.40q: a watch has after, prefix and follow", name)
+			}
+		}
+	}
+	return nil
+}
+
+func (s *watchStream) appendChanges(dst []byte, changes *engine.JSONChanges) []byte {
+	if !s.events {
+		return append(changes.AppendJSON(dst), '\n')
+	}
+	// The id of an incomplete listing is 0, so that a browser which loses the connection begins again.
+	dst = strconv.AppendUint(append(dst, "id: "...), changes.Revision, 10)
+	return append(changes.AppendJSON(append(dst, "\ndata: "...)), "\n\n"...)
+}
+
+// write sends some text, and reports whether the client is still there. It must take each piece within
+// responseTimeout.
+func (s *watchStream) write(text []byte) bool {
+	if !s.begun {
+		s.begun = true
+		s.w.Header().Set("Content-Type", "application/x-ndjson")
+		if s.events {
+			s.w.Header().Set("Content-Type", "text/event-stream")
+		}
+		s.w.Header().Set("X-Accel-Buffering", "no") // or nginx would hold changes back
+	}
+	control := http.NewResponseController(s.w)
+	for piece := range slices.Chunk(text, bodyBytesSmall) {
+		_ = control.SetWriteDeadline(time.Now().Add(responseTimeout))
+		if _, err := s.w.Write(piece); err != nil {
+			return false
+		}
+	}
+	err := control.Flush()
+	return err == nil || errors.Is(err, http.ErrNotSupported)
+}
+
+func (s *watchStream) fail(err error) {
+	f := failureOf(s.log, err)
+	f.err.OutcomeUnknown, f.effect = false, false // a watch changes nothing
+	if !s.begun {
+		sendFailure(s.w, f)
+		return
+	}
+	text, _ := f.append(nil) // it has no value
+	if s.events {
+		text = append(append([]byte("event: error\ndata: "), text...), '\n')
+	}
+	s.write(text)
+}

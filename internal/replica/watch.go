@@ -1,0 +1,81 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/feed"
+	"github.com/quorate/quorate/internal/raftgroup"
+	"github.com/quorate/quorate/internal/share"
+	"github.com/quorate/quorate/internal/statemachine"
+	"github.com/quorate/quorate/internal/storage/wal"
+)
+
+// watches answers the steps of watches from the log and the state of this node. They are never forwarded.
+type watches struct{ *Replica }
+
+// newFeed returns the feed of a replica that has joined its group.
+func (w watches) newFeed(group *raftgroup.Group) *feed.Feed {
+	return feed.New(w.machine, committedLog{w.wal, group}, func(ctx context.Context, age time.Duration) error {
+		if confirmed := w.router.Load().reader.age.confirmedAt(); age > 0 && !confirmed.IsZero() && since(confirmed) <= age {
+			return nil
+		}
+		return w.awaitFresh(ctx, 0)
+	})
+}
+
+// execute answers one step. It is not counted as a call: most of its time it waits for a change.
+func (w watches) execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
+	if !w.calls.add() {
+		return refuse(1, closed())
+	}
+	defer w.calls.remove()
+	calls = withOrigin(ctx, calls)
+	valid, invalid := check(w.config.Service, calls, func(call *quorate.Call) error { return w.rates.take(w.machine.Users(), internal.Raw(call).Login) })
+	if len(valid) == 0 {
+		return invalid.merge(nil)
+	}
+	router := w.router.Load()
+	if router == nil {
+		return refuse(1, forming())
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(w.closing, cancel)()
+	return []quorate.Reply{router.feed.Execute(ctx, &valid[0])}
+}
+
+// retainedShare is the part of the disk that the log may fill for watches, one in so many bytes of those that the
+// state has left. So the log gives way as the disk fills.
+const retainedShare = 10
+
+// retainedBytesMax returns how much of the log may be kept for Config.LogRetention.
+func (w watches) retainedBytesMax() int64 {
+	c := &w.config
+	most := min(c.LogBytesMax, int64(share.LogFiles())*c.Platform.SegmentBytes)
+	if disk, err := c.Platform.FS.GetDiskUsage(c.Dir); err == nil && disk.TotalBytes > 0 {
+		most = min(most, int64(disk.AvailBytes/retainedShare)+w.wal.Bytes()/retainedShare)
+	}
+	return most
+}
+
+// committedLog implements feed.Log.
+type committedLog struct {
+	wal   *wal.Log
+	group *raftgroup.Group
+}
+
+// FirstIndex implements feed.Log.
+func (l committedLog) FirstIndex() uint64 { return l.wal.FirstIndex() }
+
+// Entry implements feed.Log.
+func (l committedLog) Entry(ctx context.Context, index uint64) (statemachine.Entry, error) {
+	e, err := l.group.CommittedEntry(ctx, index)
+	if errors.Is(err, wal.ErrNotFound) {
+		err = feed.ErrGone
+	}
+	return e, err
+}

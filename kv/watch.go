@@ -1,0 +1,42 @@
+package kv
+
+import (
+	"context"
+	"iter"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/collection"
+	"github.com/quorate/quorate/values"
+)
+
+// watch publishes the keys. A user needs GET too: in the rules of Redis, +watch allows no reading.
+var watch = internal.ShowAs(quorate.Watch(records, "WATCH", "Follow the keys and their changes."), watched, "GET")
+
+// Watch yields the changes of keys after a revision, as quorate.Table.Watch does. The values are those of Get,
+// but a hash, list, set or sorted set with more than 64 elements or 8 KiB is an empty list.
+func Watch(ctx context.Context, on quorate.Executor, after uint64, bounds ...quorate.Bound[Key]) iter.Seq2[quorate.Changes[Key, quorate.Value], error] {
+	return func(yield func(quorate.Changes[Key, quorate.Value], error) bool) {
+		for stored, err := range records.Watch(ctx, on, after, bounds...) {
+			changes := quorate.Changes[Key, quorate.Value]{Revision: stored.Revision, Reset: stored.Reset}
+			changes.Rows = make([]quorate.Change[Key, quorate.Value], len(stored.Rows))
+			for i, c := range stored.Rows {
+				changes.Rows[i] = quorate.Change[Key, quorate.Value]{Key: c.Key, Expired: c.Expired}
+				if c.Row != nil {
+					changes.Rows[i].Row = new(watched(*c.Row))
+				}
+			}
+			if !yield(changes, err) {
+				return
+			}
+		}
+	}
+}
+
+// watched returns what a watcher gets of a record. The elements of a large collection are in other rows.
+func watched(r record) quorate.Value {
+	if collection.TypeOf(r.value()) != "" {
+		return values.List()
+	}
+	return r.value()
+}

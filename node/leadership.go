@@ -1,0 +1,20 @@
+package node
+
+import (
+	"context"
+
+	"github.com/quorate/quorate/internal/replica"
+)
+
+// RunOnLeader calls run whenever this node becomes the leader. If every node calls it, one of them does the
+// work. It returns the result of run if that returns while the node still leads. Otherwise it waits for the
+// next term, until ctx ends or the node closes.
+//
+// The context of run ends with the leadership, but a node that is paused or cut off learns of that late.
+// So two nodes may run for a moment, and only one of them can write: a command or Update that is made on this
+// node with that context, or with one derived from it, is committed in this term or never. Afterwards it fails
+// with quorate.CodeUnavailable, and is not forwarded to the next leader. For systems outside the cluster, term
+// is a fencing token: it is greater than that of every earlier leader.
+func (n *Node) RunOnLeader(ctx context.Context, run func(ctx context.Context, term uint64) error) error {
+	return replica.Leadership{Replica: n.replica}.Run(ctx, run)
+}

@@ -1,0 +1,359 @@
+package quorate
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"iter"
+	"reflect"
+	"time"
+
+	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/engine"
+)
+
+// Changes is what one or more whole transactions wrote to a table, or a page of all its rows.
+type Changes[K, V any] struct {
+	Revision uint64         // Watch resumes after it; 0 until the last page of all rows
+	Reset    bool           // the first page of all rows: discard what was seen before
+	Rows     []Change[K, V] // in the order of the log; may be empty
+}
+
+// Change is a row that was put or deleted.
+type Change[K, V any] struct {
+	Key     K
+	Row     *V // nil if the row was deleted or has expired
+	Expired bool
+}
+
+// Watch yields the changes after a revision, each once, through any node or client. If the revision is
+// 0 or no longer in the log, it yields all rows of one moment first. A slow loop delays no writer: changes
+// are read from the log when it asks for them. Transactions that were committed together show only
+// the last value of each row.
+//
+// After 10 s without a majority it yields an error, and goes on if the loop does. It ends with the error
+// of ctx, or one that will not pass, such as CodeForbidden.
+func (t Table[K, V]) Watch(ctx context.Context, on Executor, after uint64, bounds ...Bound[K]) iter.Seq2[Changes[K, V], error] {
+	return func(yield func(Changes[K, V], error) bool) {
+		w, err := t.watcher(ctx, on, after, bounds)
+		if err != nil {
+			yield(Changes[K, V]{}, err)
+			return
+		}
+		for page, err := range w.pages(ctx) {
+			changes := Changes[K, V]{Revision: page.Revision, Reset: page.Reset}
+			if err == nil {
+				if changes.Rows, err = t.impl.readChanges(page.Changes); err != nil {
+					yield(Changes[K, V]{}, err)
+					return
+				}
+			}
+			if !yield(changes, err) {
+				return
+			}
+		}
+	}
+}
+
+// Watch declares an operation by which clients can watch a table. Without one, a table can be watched
+// only in the process of a node. See Write.
+func Watch[K, V any](table Table[K, V], name, doc string) Operation {
+	op := Read[watchStep](name, doc)
+	if table.impl == nil {
+		op.err = errors.New(zeroTable)
+		return op
+	}
+	op.watch = &watchInfo{table: &table.impl.tableInfo, typed: table}
+	return op
+}
+
+// watchInfo is the part of an Operation that publishes a table.
+type watchInfo struct {
+	table *tableInfo
+	typed jsonWatcher
+	// show, if not nil, is a func(V) Value that returns what is shown of a row as JSON.
+	show any
+	// needs is another operation that a user must be allowed to call, or "".
+	needs string
+}
+
+// watchedTable returns the name of the table that the operation publishes, or "".
+func (o *Operation) watchedTable() string {
+	if o.watch == nil {
+		return ""
+	}
+	return o.watch.table.name
+}
+
+// watchStep is the arguments of a watch.
+type watchStep engine.Step
+
+// Read is called only where a step cannot wait. Executors answer all others from their log.
+func (watchStep) Read(*View) (engine.Page, error) {
+	return engine.Page{}, Errorf(CodeInvalid, "a watch must be the only call of an Execute, and needs a node or a quoratetest.Local")
+}
+
+// readStep returns the step in the arguments of a watch, and the keys in it that the user of the view may read.
+func (o *Operation) readStep(view *View, args [][]byte) (step engine.Step, keys acl.Ranges, err error) {
+	decoded, err := o.decode(args)
+	if err != nil {
+		return step, nil, argsError(err)
+	}
+	step = engine.Step(decoded.(watchStep))
+	err = runView(view, func() error {
+		if view.checkOperation(o.name, false); o.watch.needs != "" {
+			view.checkOperation(o.watch.needs, false)
+		}
+		within := prefixRange(o.watch.table.prefix)
+		within.raiseStart(step.Start)
+		within.lowerEnd(step.End)
+		keys = view.readable(o.watch.table, within)
+		return nil
+	})
+	return step, keys, err
+}
+
+// unpublishedName is the name of the watch of a table that no operation publishes. No operation can have
+// it, so it cannot be called from another process.
+const unpublishedName = "Table.Watch"
+
+// watcher is a watch under way.
+type watcher struct {
+	on   Executor
+	op   *Operation
+	step engine.Step
+	// follow is false if the watch ends when it has reached the present.
+	follow bool
+	// yielded is when the last page was yielded. While it is zero, the next one is, even if it is empty.
+	yielded time.Time
+}
+
+func (t Table[K, V]) watcher(ctx context.Context, on Executor, after uint64, bounds []Bound[K]) (*watcher, error) {
+	service := on.Service()
+	w := &watcher{on: on, step: engine.Step{After: after, Eager: engine.IsEager(ctx)}, follow: true, yielded: time.Now()}
+	view := &View{service: service}
+	err := runView(view, func() error {
+		within := t.open(view).keyRange(view, bounds)
+		w.step.Start, w.step.End = within.start, within.end
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	for i, op := range service.watches() {
+		if op.watch.table == &t.impl.tableInfo {
+			w.op = &service.watches()[i]
+			return w, nil
+		}
+	}
+	op := Watch(t, unpublishedName, "")
+	w.op, op.service = &op, service
+	return w, nil
+}
+
+const (
+	// stepTimeout bounds a step: it waits for a change, and may have to find another node.
+	stepTimeout = 2 * engine.StepWaitMax
+	// watchPatience is how long steps may fail before the error is yielded. It covers an election.
+	watchPatience = 10 * time.Second
+	// watchRetry is the pause after a step that failed.
+	watchRetry = 250 * time.Millisecond
+	// quietMax is after how long an empty page is yielded, so that the revision which the watcher has
+	// stored stays in the log, and proxies keep the connection.
+	quietMax = 30 * time.Second
+	// eagerWait is how long an eager step waits.
+	eagerWait = time.Second
+)
+
+// pages yields the pages of the watch. The revision of a page of rows is 0 unless it is the last.
+func (w *watcher) pages(ctx context.Context) iter.Seq2[engine.Page, error] {
+	return func(yield func(engine.Page, error) bool) {
+		for {
+			listing := len(w.step.From) > 0
+			page, err := w.next(ctx)
+			if err != nil {
+				if !yield(engine.Page{}, err) || ctx.Err() != nil || !passes(err) {
+					return
+				}
+				continue
+			}
+			last := page.Current && !w.follow
+			if len(page.Next) > 0 {
+				page.Revision = 0
+			}
+			if len(page.Changes) > 0 || page.Reset || listing || last || w.step.Eager || time.Since(w.yielded) >= quietMax {
+				if !yield(page, nil) || last {
+					return
+				}
+				w.yielded = time.Now()
+			}
+		}
+	}
+}
+
+// passes reports whether a later step may succeed after an error.
+func passes(err error) bool {
+	code := CodeOf(err)
+	return code == CodeUnavailable || code == CodeOverloaded
+}
+
+// next makes the next step, with retries.
+func (w *watcher) next(ctx context.Context) (engine.Page, error) {
+	var failingSince time.Time
+	for ctx.Err() == nil {
+		began := time.Now()
+		page, err := w.try(ctx)
+		if err == nil {
+			w.advance(&page)
+			return page, nil
+		}
+		if failingSince.IsZero() {
+			failingSince = began
+		}
+		if ctx.Err() == nil && !passes(err) {
+			return page, err
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(watchRetry):
+			if w.step.Eager || time.Since(failingSince) >= watchPatience {
+				return page, err
+			}
+		}
+	}
+	return engine.Page{}, ctx.Err()
+}
+
+// advance sets the step that follows a page.
+func (w *watcher) advance(page *engine.Page) {
+	w.step.After, w.step.From, w.step.Unpaid = page.Revision, page.Next, page.Unpaid
+	if w.step.Eager {
+		w.step.Wait = eagerWait
+	} else if w.follow {
+		w.step.Wait = engine.StepWaitMax
+	}
+}
+
+// try makes the step once.
+func (w *watcher) try(ctx context.Context) (page engine.Page, err error) {
+	call := Call{Name: w.op.name, Caller: CallerOf(ctx), op: w.op}
+	if call.raw.Args, err = w.op.encode(reflect.ValueOf(watchStep(w.step))); err != nil {
+		return page, argsError(err)
+	}
+	call.raw.Wait = max(w.step.Wait, time.Second) // a step that does not wait may read the log for as long
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	err = execute(ctx, w.on, call, &page)
+	if CodeOf(err) == CodeUnknownOperation && call.Name == unpublishedName {
+		err = Errorf(CodeUnknownOperation, "clients cannot watch the table %q: add quorate.Watch(table, …) to the Define of its service", w.op.watch.table.name)
+	}
+	return page, err
+}
+
+// readChanges decodes the changes of a page.
+func (t *table[K, V]) readChanges(data []byte) (rows []Change[K, V], err error) {
+	view := new(View)
+	err = runView(view, func() error {
+		for len(data) > 0 {
+			c, rest, ok := engine.ReadChange(data)
+			if data = rest; !ok || !bytes.HasPrefix(c.Key, []byte(t.prefix)) {
+				return Errorf(CodeInternal, "the changes of table %s are malformed", t.name)
+			}
+			change := Change[K, V]{Key: t.readKey(view, c.Key), Expired: c.Expired}
+			if !c.Deleted {
+				change.Row = new(t.readRow(view, c.Key, c.Value))
+			}
+			rows = append(rows, change)
+		}
+		return nil
+	})
+	return rows, err
+}
+
+// jsonWatcher is a Table without its types.
+type jsonWatcher interface {
+	watchJSON(ctx context.Context, on Executor, options engine.JSONWatch, yield func(engine.JSONChanges) bool) error
+}
+
+// watchJSON implements engine.Hooks.WatchJSON.
+func watchJSON(ctx context.Context, on Executor, options engine.JSONWatch, yield func(engine.JSONChanges) bool) error {
+	if op, ok := options.Table.(*Operation); ok {
+		options.Table = op.watch.typed
+	}
+	return options.Table.(jsonWatcher).watchJSON(ctx, on, options, yield)
+}
+
+func (t Table[K, V]) watchJSON(ctx context.Context, on Executor, options engine.JSONWatch, yield func(engine.JSONChanges) bool) error {
+	prefix, err := prefixBound[K](options.Prefix)
+	if err != nil {
+		return err
+	}
+	w, err := t.watcher(ctx, on, options.After, []Bound[K]{prefix})
+	if err != nil {
+		return err
+	}
+	w.follow, w.yielded = options.Follow, time.Time{}
+	showKey, _ := options.Show.(func(K) bool)
+	showRow, _ := w.op.watch.show.(func(V) Value)
+	for page, err := range w.pages(ctx) {
+		if err != nil {
+			return err
+		}
+		rows, err := t.impl.readChanges(page.Changes)
+		if err != nil {
+			return err
+		}
+		changes := engine.JSONChanges{Revision: page.Revision, Reset: page.Reset}
+		if changes.Rows, err = changesJSON(rows, showKey, showRow); err != nil || !yield(changes) {
+			return err
+		}
+	}
+	return nil
+}
+
+// prefixBound is Prefix for any type of key.
+func prefixBound[K any](prefix string) (b Bound[K], err error) {
+	switch key := reflect.ValueOf(&b.key).Elem(); {
+	case prefix == "":
+		return b, nil
+	case key.Kind() == reflect.String:
+		key.SetString(prefix)
+	case key.Kind() == reflect.Slice:
+		key.SetBytes([]byte(prefix))
+	default:
+		return b, Errorf(CodeInvalid, "a prefix needs a table whose keys are strings")
+	}
+	b.kind = boundPrefix
+	return b, nil
+}
+
+// changesJSON converts the keys and rows of changes to JSON. Either function may be nil.
+func changesJSON[K, V any](rows []Change[K, V], showKey func(K) bool, showRow func(V) Value) ([]engine.Change, error) {
+	converted := make([]engine.Change, 0, len(rows))
+	var text []byte // shared by all
+	var failure error
+	add := func(v Value, err error) []byte {
+		from := len(text)
+		if err == nil {
+			text, err = v.AppendJSON(text)
+		}
+		if err != nil {
+			failure = err
+			return nil
+		}
+		return text[from:]
+	}
+	for _, row := range rows {
+		if showKey != nil && !showKey(row.Key) {
+			continue
+		}
+		c := engine.Change{Key: add(valueFrom(row.Key)), Deleted: row.Row == nil, Expired: row.Expired}
+		if row.Row != nil && showRow != nil {
+			c.Value = add(showRow(*row.Row), nil)
+		} else if row.Row != nil {
+			c.Value = add(valueFrom(*row.Row))
+		}
+		converted = append(converted, c)
+	}
+	return converted, failure
+}
