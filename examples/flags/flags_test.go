@@ -5,6 +5,8 @@ import (
 	"maps"
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/examples/flags"
@@ -97,4 +99,38 @@ func TestAll_Overrides(t *testing.T) {
 	if want := map[string]string{"a": "1", "b": "2"}; err != nil || !maps.Equal(got, want) {
 		t.Errorf("prod: got %v, %v, want %v", got, err, want)
 	}
+}
+
+// The cache never goes back, and has each change soon, while nodes are killed and cut off.
+func TestCache_UnderFaults(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := quoratetest.NewCluster(t, flags.Service, 3)
+		var cache flags.Cache
+		go cache.Follow(t.Context(), c)
+		for round := range 9 {
+			victim := c.All()[round%3]
+			if round%2 == 0 {
+				c.Kill(victim)
+			} else {
+				c.Cut(victim)
+			}
+			set, err := quorate.Do(t.Context(), c.Leader(), flags.Set{Key: flags.Key{Env: flags.Default, Name: "dark"}, Value: fmt.Sprint(round)})
+			if err != nil {
+				t.Fatal(err)
+			}
+			for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
+				got, _ := cache.Get(flags.Key{Env: "prod", Name: "dark"})
+				if got.Version < set.Version-1 || time.Since(began) > 10*time.Second {
+					t.Fatalf("round %d: the cache has %+v after %v", round, got, time.Since(began))
+				}
+				if got.Value == set.Value {
+					break
+				}
+			}
+			if c.Heal(); round%2 == 0 {
+				c.Start(victim)
+			}
+			c.WaitConverged()
+		}
+	})
 }

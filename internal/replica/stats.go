@@ -79,7 +79,7 @@ func Measure(r *Replica) stats.Snapshot {
 	}
 	defer r.calls.remove()
 	if router := r.router.Load(); router != nil {
-		s.Waiting = router.proposer.batch.Waiting()
+		s.Waiting, s.Watchers = router.proposer.batch.Waiting(), router.feed.Waiting()
 	}
 	if disk, err := r.config.Platform.FS.GetDiskUsage(r.config.Dir); err == nil {
 		s.FreeBytes = int64(disk.AvailBytes)

@@ -93,6 +93,8 @@ type Snapshot struct {
 	// Ready is true if the node can serve, and Waiting the number of calls that wait for a log entry.
 	Ready   bool
 	Waiting int
+	// Watchers is the number of watches that have read all changes and wait for the next.
+	Watchers int
 	// LogBytes and StateBytes are sizes on disk. FreeBytes is negative if the file system does not tell.
 	LogBytes, StateBytes, FreeBytes int64
 	// CachedReplies is the number of replies under ids that callers chose, and KeysExpired that of the keys
