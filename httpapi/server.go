@@ -88,6 +88,7 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	share.LimitUnsent(conn)
 	if conn = l.limit(conn); l.tls != nil {
 		conn = tlsconn.Server(conn, l.tls)
 	}

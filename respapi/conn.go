@@ -23,6 +23,8 @@ type conn struct {
 	server *Server
 	id     uint64
 	net    net.Conn
+	// unlimited is the connection below TLS, until its first long reply.
+	unlimited net.Conn
 	// address is that of the client, without its port.
 	address string
 	reader  connReader
@@ -62,7 +64,7 @@ type conn struct {
 
 // newConn returns a connection. It does no I/O before serve.
 func newConn(s *Server, id uint64, nc net.Conn) *conn {
-	c := &conn{server: s, id: id, version: resp.RESP2}
+	c := &conn{server: s, id: id, version: resp.RESP2, unlimited: nc}
 	c.net, c.address = s.wrap(nc), share.Caller(nc)
 	c.held, c.replies = s.memory.Account(c.address), s.memory.Account(c.address)
 	c.out.net, c.out.buffers = c.net, &s.buffers
@@ -374,6 +376,11 @@ func (c *conn) appendReply(v resp.Value) {
 // writePiece writes encoded replies before the end of the pipeline, and returns a slice for more.
 func (c *conn) writePiece(encoded []byte) []byte {
 	c.work.Pause()
+	// Not for all clients: some send a whole pipeline before they read, and need the kernel to hold its short replies.
+	if c.unlimited != nil {
+		share.LimitUnsent(c.unlimited)
+		c.unlimited = nil
+	}
 	if c.out.bytes = encoded; c.out.write() != nil {
 		c.closing = true // the write at the end of the pipeline logs the error
 	}
