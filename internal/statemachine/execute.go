@@ -121,6 +121,7 @@ func (r *runner) watch(done <-chan struct{}) {
 		if elapsed >= m.timeout && g.abandon(at) {
 			m.log.Error("call abandoned after its timeout; nothing of it was applied", "operation", r.calls[at].Name, "limit", m.timeout)
 			m.abandoned.Add(1)
+			m.timeShares.noteRunaway(&r.calls[at], r.meta.Clock.Time)
 			r.scratch = new(scratch) // the call may still use the old one
 			r.rollBackAbandoned(quorate.Errorf(quorate.CodeTooSlow, "operation %s took longer than %v; nothing of it was applied", r.calls[at].Name, m.timeout))
 			return

@@ -117,6 +117,7 @@ func New(c Config) *Machine {
 	}
 	m.timer.Stop()
 	m.cachedReplies.window, m.sessionReplies.window, m.timeShares.window = m.limits.Window, m.limits.Window, timeWindow
+	m.timeShares.runaways.window = runawayWindow
 	if m.onMerge == nil {
 		m.onMerge = func(storage.Meta, storage.Meta) {}
 	}

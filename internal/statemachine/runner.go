@@ -153,10 +153,9 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 		return r.refuse(quorate.Errorf(quorate.CodeUnknownOperation, "service %s has no operation %.64q", r.machine.service.Name(), call.Name))
 	}
 	if r.limited {
-		if took, refused := r.machine.timeShares.refuses(call, r.meta.Clock.Time); refused {
+		if err := r.machine.timeShares.refusal(call, r.meta.Clock.Time); err != nil {
 			r.refused = true
-			return quorate.Reply{Err: quorate.Errorf(quorate.CodeOverloaded,
-				"slow calls of this caller have blocked others for %v of the last %v; try again later", took, timeWindow)}
+			return quorate.Reply{Err: err}
 		}
 	}
 	at := engine.ApplyContext{Revision: r.revision(), Time: r.meta.Clock.Time, Offset: r.meta.Clock.Offset, NextExpiry: r.batch.ExpiryStats().NextExpiry}
@@ -177,6 +176,9 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 		value, err = internal.Read(op, &scratch.view, args)
 	}
 	r.guard.leave(r.machine)
+	if err != nil && quorate.CodeOf(err) == quorate.CodeTooSlow {
+		r.machine.timeShares.noteRunaway(call, r.meta.Clock.Time)
+	}
 	if wrote := r.batch.Bytes() - before; err == nil && wrote > callBytesMax {
 		err = quorate.Errorf(quorate.CodeTooLarge, "one command writes %d bytes including log and expiry overhead; the limit is %d", wrote, callBytesMax)
 	}

@@ -2,8 +2,11 @@ package statemachine
 
 import (
 	"cmp"
+	"strconv"
 	"sync"
 	"time"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
@@ -24,6 +27,11 @@ const (
 	// tenth of it may make no more of them while there are other callers.
 	timeWindow    = 10 * time.Second
 	timeWindowMax = timeWindow / 10
+	// A call that has run into its time limit mostly does so again, and its caller may retry it forever. While there
+	// are other callers, it is refused for half of runawayWindow at least: so a script blocks them for less than
+	// 1 % of the time. After runawaysMax different calls, the same holds for the whole operation.
+	runawayWindow = 2 * time.Minute
+	runawaysMax   = 3
 )
 
 // callerOf returns who has a share: the user who has logged in, or else the address from which a call came,
@@ -97,13 +105,25 @@ func (u *usage) allowsReply(caller string, free int64, now logtime.Time) bool {
 type timeShares struct {
 	// usage counts nanoseconds, for each caller and for each of its operations.
 	usage
-	// slow is when a slow call last ended, and caller the newest one. Another one came at changed.
-	slow, changed logtime.Time
-	caller        string
+	// runaways counts the calls that were too slow, for each operation of a caller, and for each first argument.
+	runaways usage
+	// slow is when a slow call last ended, ranAway when one that was too slow did, and caller the newest one. Another
+	// one came at changed.
+	slow, ranAway, changed logtime.Time
+	caller                 string
 }
 
 // operation returns the name under which an operation of a caller is counted.
 func operation(call *quorate.Call) string { return callerOf(call) + "\x00" + call.Name }
+
+// repetition returns the name under which calls with the same first argument, such as a script, are counted.
+func repetition(call *quorate.Call) string {
+	var first uint64
+	if args := internal.Raw(call).Args; len(args) > 0 {
+		first = xxhash.Sum64(args[0])
+	}
+	return operation(call) + "\x00" + strconv.FormatUint(first, 16)
+}
 
 // begin notes who has calls in an entry. It returns true if slow calls may have to be refused.
 func (s *timeShares) begin(calls []quorate.Call, now logtime.Time) bool {
@@ -120,7 +140,8 @@ func (s *timeShares) begin(calls []quorate.Call, now logtime.Time) bool {
 		}
 		s.caller = caller
 	}
-	return s.slow != 0 && now < s.slow.Add(timeWindow) && s.changed != 0 && now < s.changed.Add(timeWindow)
+	within := func(when logtime.Time, window time.Duration) bool { return when != 0 && now < when.Add(window) }
+	return within(s.changed, timeWindow) && (within(s.slow, timeWindow) || within(s.ranAway, runawayWindow))
 }
 
 // note counts a slow call.
@@ -132,12 +153,26 @@ func (s *timeShares) note(call *quorate.Call, took time.Duration, now logtime.Ti
 	}
 }
 
-// refuses returns how long the slow calls of a caller have taken if it may not make another one.
-func (s *timeShares) refuses(call *quorate.Call, now logtime.Time) (took time.Duration, refused bool) {
+// noteRunaway counts a call that has run into its time limit.
+func (s *timeShares) noteRunaway(call *quorate.Call, now logtime.Time) {
+	if callerOf(call) != "" {
+		s.ranAway = now
+		s.runaways.add(operation(call), 1, now)
+		s.runaways.add(repetition(call), 1, now)
+	}
+}
+
+// refusal returns why a caller may not make a call now, or nil.
+func (s *timeShares) refusal(call *quorate.Call, now logtime.Time) error {
 	caller := callerOf(call)
 	if caller == "" {
-		return 0, false
+		return nil
 	}
-	took = time.Duration(s.of(caller, now))
-	return took, took >= timeWindowMax && s.of(operation(call), now) > 0
+	if took := time.Duration(s.of(caller, now)); took >= timeWindowMax && s.of(operation(call), now) > 0 {
+		return quorate.Errorf(quorate.CodeOverloaded, "slow calls of this caller have blocked others for %v of the last %v; try again later", took, timeWindow)
+	}
+	if n := s.runaways.of(operation(call), now); n >= runawaysMax || n > 0 && s.runaways.of(repetition(call), now) > 0 {
+		return quorate.Errorf(quorate.CodeOverloaded, "such a call of this caller has blocked others until its time limit; try again in %v", runawayWindow)
+	}
+	return nil
 }

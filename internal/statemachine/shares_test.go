@@ -72,3 +72,43 @@ func TestMachine_SlowCallsOfOneClient(t *testing.T) {
 		r.mustAgree(t)
 	})
 }
+
+// A call that has run into its time limit is not run again for a minute while others write. Other calls of its
+// client are, until three have done so.
+func TestMachine_RunawayCall_IsNotRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newImpatientReplica(t)
+		script := func(text string, endless bool) quorate.Code {
+			call := function(func(*quorate.Tx) error {
+				if endless {
+					return quorate.Errorf(quorate.CodeTooSlow, "it does not end")
+				}
+				return nil
+			})
+			internal.Raw(&call).Address, internal.Raw(&call).Args = "greedy", [][]byte{[]byte(text)}
+			if err := r.applySlow(t, sleepy("polite", 0)); err != nil {
+				t.Fatal(err)
+			}
+			return quorate.CodeOf(r.applySlow(t, call))
+		}
+		for i, step := range []struct {
+			after   time.Duration
+			text    string
+			endless bool
+			want    quorate.Code
+		}{
+			{0, "a", true, quorate.CodeTooSlow},
+			{50 * time.Second, "a", true, quorate.CodeOverloaded},
+			{0, "fast", false, ""},
+			{0, "b", true, quorate.CodeTooSlow},
+			{0, "c", true, quorate.CodeTooSlow},
+			{0, "d", true, quorate.CodeOverloaded},
+			{2 * time.Minute, "a", true, quorate.CodeTooSlow},
+		} {
+			r.pass(step.after)
+			if got := script(step.text, step.endless); got != step.want {
+				t.Errorf("step %d: got %q, want %q", i, got, step.want)
+			}
+		}
+	})
+}
