@@ -69,6 +69,8 @@ func scenarios() []scenario {
 		{"shares", "A client makes one call at a time, while 50 connections of `redis-benchmark` send long ones without a pause: to the same node, to another cluster on " +
 			"this machine, and both to one redis-server. The ratio of the first two is what the greedy clients take from the other one within Quorate, and not " +
 			"on the machine.", strainShares},
+		{"greedy", "A client makes one write with an id after the other, in turn alone and beside a client at another address that takes all it can of " +
+			"something that clients share. The scenario fails if one of its calls does.", strainGreedy},
 		{"watchers", "`quorate bench` writes to the leader with 256 connections, in turn with and without 1,000 watchers over HTTP, spread over the nodes. " +
 			"Ten of them ask for all keys and never read.", strainWatchers},
 		{"TLS", "`quorate bench` alternates between an open cluster and one with a secret, where it logs in as a user with rules for keys and operations.", strainTLS},
