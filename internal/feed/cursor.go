@@ -29,6 +29,8 @@ type cursor struct {
 	// rows has no key where a later row has replaced one with a patch.
 	rows  []change
 	bytes int
+	// rowsMax is the number of rows at which the page ends, after the entry that reaches it.
+	rowsMax int
 	// patched maps a key whose last row is a patch to the position of that row.
 	patched map[string]int
 	// decoded counts the changes that were read from the log for this cursor alone.
@@ -39,20 +41,22 @@ type cursor struct {
 }
 
 func newCursor(after uint64, keys acl.Ranges, eager bool) *cursor {
-	return &cursor{keys: keys, after: after, revision: after, eager: eager}
+	return &cursor{keys: keys, after: after, revision: after, eager: eager, rowsMax: math.MaxInt}
 }
 
 // hasNews reports whether the watcher wants to know what the cursor has.
 func (c *cursor) hasNews() bool { return len(c.rows) > 0 || c.eager && c.revision > c.after }
 
-func (c *cursor) isFull() bool { return c.bytes >= pageBytesMax }
+func (c *cursor) isFull() bool { return c.bytes >= pageBytesMax || len(c.rows) >= c.rowsMax }
 
 // add adds the changes of a block up to a revision of the state. The block does not begin after the cursor.
 func (c *cursor) add(b *block, upTo uint64) {
 	c.found = b.find(c.found[:0], c.keys)
 	for _, i := range c.found {
 		if one := b.changes[i]; one.revision > c.revision && one.revision <= upTo {
-			c.addRow(one)
+			if c.addRow(one); len(c.rows) >= c.rowsMax {
+				upTo = one.revision
+			}
 		}
 	}
 	c.revision = max(c.revision, min(b.end.Revision, upTo))
@@ -118,6 +122,7 @@ func (c *cursor) resolve(ctx context.Context, from *blocks) error {
 	state := from.machine.View()
 	defer state.Release()
 	began := time.Now()
+	c.rowsMax = math.MaxInt
 	for checked := 0; ; {
 		for ; checked < len(c.rows); checked++ {
 			if row := &c.rows[checked]; row.patch != nil {

@@ -140,17 +140,25 @@ func (f *Feed) changes(ctx context.Context, step *engine.Step, keys acl.Ranges) 
 	}
 	waiting, cancel := context.WithTimeout(ctx, min(max(step.Wait, readMax), engine.StepWaitMax))
 	defer cancel()
+	var unpaid int64
+	earliest := time.Now()
+	if step.Unpaid > 0 {
+		f.pacer.active.Add(1)
+		defer f.pacer.active.Add(-1)
+		unpaid = f.pacer.pay(waiting, step.Unpaid)
+		earliest = earliest.Add(f.pacer.linger())
+	}
 	c := newCursor(step.After, keys, step.Eager)
-	unpaid := f.pacer.pay(waiting, step.Unpaid)
+	if !step.Eager && f.pacer.limitsRows() {
+		c.rowsMax = pacedRowsMax
+	}
 	var err error
 	switch {
 	case unpaid > 0:
 	case step.Wait <= 0:
 		err = c.readUpTo(waiting, f.blocks, present)
 	default:
-		linger, done := f.pacer.linger(step.Unpaid > 0)
-		err = f.waiters.follow(waiting, c, time.Now().Add(linger))
-		done()
+		err = f.waiters.follow(waiting, c, earliest)
 	}
 	if err == nil || errors.Is(err, waiting.Err()) {
 		err = c.resolve(ctx, f.blocks)

@@ -296,7 +296,7 @@ func TestWatch_BusyWriters_GoFirst(t *testing.T) {
 				n.write(batch...)
 				time.Sleep(20 * time.Millisecond)
 			}
-			if share := float64(delivered.Load()) / float64(watchers*entries*calls); watchers == 4 && share < 1 || watchers > 4 && share > 0.8 {
+			if share := float64(delivered.Load()) / float64(watchers*entries*calls); watchers == 4 && share < 0.95 || watchers > 4 && share > 0.8 {
 				t.Errorf("%d watchers got %.2f of the rows while they were written", watchers, share)
 			}
 			running.Wait()

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"slices"
+	"sort"
+	"sync"
 
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/engine"
@@ -18,6 +20,8 @@ const (
 	blockBytesMax = 256 << 10
 	// changeBytes is the memory of a change without its key and value.
 	changeBytes = 80
+	// keysBytesUsual bounds the memory that is allocated for the keys of an entry in advance.
+	keysBytesUsual = 8 << 10
 	// cacheBytesMax and cacheBlocksMax bound the blocks that are kept for the watchers that come next.
 	cacheBytesMax  = 8 << 20
 	cacheBlocksMax = 256
@@ -45,38 +49,64 @@ type block struct {
 	after   uint64
 	end     statemachine.Position
 	changes []change
-	// sorted holds the positions of the changes in the order of their keys.
-	sorted []int32
+	// least and greatest are the keys between which all changes are.
+	least, greatest []byte
+	// sorted returns the positions of the changes in the order of their keys. It sorts them when they are first
+	// needed: most watchers want all of a block, or nothing.
+	sorted func() []int32
 	bytes  int
 }
 
 // find appends the positions of the changes within some keys to dst, in the order of the log.
 func (b *block) find(dst []int32, keys acl.Ranges) []int32 {
-	search := func(key string) int {
-		at, _ := slices.BinarySearchFunc(b.sorted, key, func(i int32, key string) int {
-			if string(b.changes[i].Key) < key {
-				return -1
-			}
-			return 1
-		})
-		return at
-	}
 	for _, r := range keys {
-		dst = append(dst, b.sorted[search(r.Start):search(r.End)]...)
+		if r.End <= string(b.least) || r.Start > string(b.greatest) {
+			continue
+		}
+		if r.Start <= string(b.least) && r.End > string(b.greatest) {
+			return b.appendAll(dst)
+		}
+		sorted := b.sorted()
+		at := sort.Search(len(sorted), func(i int) bool { return string(b.changes[sorted[i]].Key) >= r.Start })
+		for ; at < len(sorted) && string(b.changes[sorted[at]].Key) < r.End; at++ {
+			dst = append(dst, sorted[at])
+		}
 	}
 	slices.Sort(dst)
 	return dst
+}
+
+// appendAll appends the positions of all changes.
+func (b *block) appendAll(dst []int32) []int32 {
+	dst = slices.Grow(dst, len(b.changes))
+	for i := range b.changes {
+		dst = append(dst, int32(i))
+	}
+	return dst
+}
+
+func (b *block) sort() []int32 {
+	sorted := b.appendAll(nil)
+	slices.SortFunc(sorted, func(i, j int32) int { return bytes.Compare(b.changes[i].Key, b.changes[j].Key) })
+	return sorted
 }
 
 // add adds the writes of an entry that was merged.
 func (b *block) add(h *entry.Header, writes []byte) error {
 	first := len(b.changes)
 	var expired map[string]bool
-	b.bytes += len(writes) // the values keep the entry in memory
-	decoder := entry.NewWriteDecoder(writes, nil)
+	b.bytes += len(writes)                                                     // the values keep the entry in memory
+	b.changes = slices.Grow(b.changes, int(min(h.Count, uint64(len(writes))))) // most transactions write one key
+	decoder := entry.NewWriteDecoder(writes, make([]byte, 0, min(2*len(writes), keysBytesUsual)))
 	for w, ok := decoder.Next(); ok; w, ok = decoder.Next() {
 		if storage.Space(w.Key[0]) == storage.Data {
 			c := change{Change: engine.Change{Key: w.Key[1:], Value: w.Value, Deleted: w.Deleted}, revision: h.Base + h.Count, patch: w.Patch}
+			if b.least == nil || bytes.Compare(c.Key, b.least) < 0 {
+				b.least = c.Key
+			}
+			if bytes.Compare(c.Key, b.greatest) > 0 {
+				b.greatest = c.Key
+			}
 			b.changes = append(b.changes, c)
 			b.bytes += changeBytes + c.bytes() - len(c.Value)
 		} else if key, ok := storage.ExpiredKey(&w, h.Time); ok {
@@ -163,11 +193,7 @@ func (bs *blocks) read(ctx context.Context, revision uint64, at, state statemach
 	if at.Revision <= revision {
 		return nil, ErrGone // the log does not lead to the state: that is from a backup
 	}
-	b.end, b.sorted = at, make([]int32, len(b.changes))
-	for i := range b.sorted {
-		b.sorted[i] = int32(i)
-	}
-	slices.SortFunc(b.sorted, func(i, j int32) int { return bytes.Compare(b.changes[i].Key, b.changes[j].Key) })
+	b.end, b.sorted = at, sync.OnceValue(b.sort)
 	return b, nil
 }
 

@@ -11,21 +11,24 @@ import (
 	"github.com/quorate/quorate/internal/storage"
 )
 
-// Watchers get about a twenty-fifth of the processors when they compete with writers. The intervals are 25 times
-// what a page and a row cost on their way to a client on the same machine, and are divided by the processors.
+// The intervals are for one processor. A page costs about 0.15 ms on its way to a client on the same machine, and a
+// row 1 µs. So watchers get about a hundredth of a node while writers are busy.
 const (
-	pageInterval = 4 * time.Millisecond
-	rowInterval  = 50 * time.Microsecond
+	pageInterval     = 4 * time.Millisecond
+	busyPageInterval = 25 * time.Millisecond
+	busyRowInterval  = 200 * time.Microsecond
 	// pageBurst is how many pages are not delayed after a quiet time: a few changes for a thousand watchers.
 	pageBurst = 4000
 	// lingerMax bounds how long news are held back to fill a page.
 	lingerMax = 4 * time.Second
 	// fewWatchers is how many watchers can follow at any rate of writes.
 	fewWatchers = 8
-	// Writers are busy if entries have at least busyCalls transactions in the mean over sampleInterval: then
+	// pacedRowsMax is the number of rows at which a page ends if it has to be paid for.
+	pacedRowsMax = 128
+	// Writers are busy if entries have more than busyCalls transactions in the mean over sampleInterval: then
 	// calls wait for each other.
 	busyCalls      = 8
-	sampleInterval = 250 * time.Millisecond
+	sampleInterval = 50 * time.Millisecond
 )
 
 // pacer bounds what watchers cost.
@@ -37,8 +40,8 @@ const (
 // the log later.
 type pacer struct {
 	machine *statemachine.Machine
-	// paying and lingering count the steps in pay, and between linger and its done.
-	paying, lingering atomic.Int64
+	// active counts the steps of watchers whose last page had rows, and paying those of them that wait in pay.
+	active, paying atomic.Int64
 
 	// mu guards the fields below.
 	mu sync.Mutex
@@ -61,34 +64,29 @@ func (p *pacer) notePage() {
 	p.refilled = time.Now().Add(min(owed, 2*pageBurst*interval))
 }
 
-// linger returns how long a step that has begun to wait must hold back news, and a function to call when it
-// ends. Only a watcher whose last page had rows does so.
-func (p *pacer) linger(hadRows bool) (d time.Duration, done func()) {
+// linger returns how long the step of an active watcher holds back news.
+func (p *pacer) linger() time.Duration {
+	busy := p.isBusy()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	interval := perProcessor(pageInterval)
-	if !hadRows {
-		return 0, func() {}
-	}
-	if count := p.lingering.Add(1); time.Until(p.refilled) > pageBurst*interval {
-		d = min(time.Duration(count)*interval, lingerMax)
-	}
-	return d, func() { p.lingering.Add(-1) }
-}
-
-// pay waits for some rows while writers are busy. It returns how many are left when ctx ends.
-func (p *pacer) pay(ctx context.Context, rows int64) (unpaid int64) {
-	if rows <= 0 {
+	if busy {
+		interval = perProcessor(busyPageInterval)
+	} else if time.Until(p.refilled) <= pageBurst*interval {
 		return 0
 	}
+	return min(time.Duration(p.active.Load())*interval, lingerMax)
+}
+
+// limitsRows reports whether rows have to be paid for.
+func (p *pacer) limitsRows() bool { return p.active.Load() > fewWatchers && p.isBusy() }
+
+// pay waits for some rows while they are limited. It returns how many are left when ctx ends.
+func (p *pacer) pay(ctx context.Context, rows int64) (unpaid int64) {
 	p.paying.Add(1)
 	defer p.paying.Add(-1)
-	for rows > 0 && p.isBusy() {
-		watchers := p.paying.Load() + p.lingering.Load()
-		if watchers <= fewWatchers {
-			break
-		}
-		interval := perProcessor(rowInterval) * time.Duration(p.paying.Load())
+	for rows > 0 && p.limitsRows() {
+		interval := perProcessor(busyRowInterval) * time.Duration(p.paying.Load())
 		paid := min(rows, max(1, int64(time.Second/interval)))
 		select {
 		case <-time.After(time.Duration(paid) * interval):
@@ -103,8 +101,9 @@ func (p *pacer) pay(ctx context.Context, rows int64) (unpaid int64) {
 func (p *pacer) isBusy() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if time.Since(p.sampled) >= sampleInterval {
-		now := p.machine.Meta()
+	now := p.machine.Meta()
+	// A pause of the writers, such as a slow sync, must not release all watchers at once.
+	if since := time.Since(p.sampled); since >= sampleInterval && now.Index > p.sample.Index || since >= time.Second {
 		p.busy = now.Revision-p.sample.Revision > busyCalls*(now.Index-p.sample.Index)
 		p.sample, p.sampled = now, time.Now()
 	}

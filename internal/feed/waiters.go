@@ -10,10 +10,10 @@ import (
 )
 
 // After it has passed on all entries, the goroutine rests for restMin, and restEach for each waiter. That is
-// some 30 times as long as it takes to look for the keys of a waiter in a block.
+// some 100 times as long as it takes to look for the keys of a waiter in a block.
 const (
 	restMin  = time.Millisecond
-	restEach = 10 * time.Microsecond
+	restEach = 50 * time.Microsecond
 )
 
 // idleRoundsMax is after how many blocks without a waiter the goroutine ends. A single watcher is no waiter
