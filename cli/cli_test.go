@@ -3,6 +3,7 @@ package cli_test
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/quorate/quorate/cli"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/args"
+	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
 )
@@ -353,11 +355,13 @@ func TestHelp_ExitCodes(t *testing.T) {
 }
 
 func TestRun_Version(t *testing.T) {
-	for _, arg := range []string{"version", "--version"} {
-		got := run(t, "", arg)
-		if got.exit != 0 || !strings.HasPrefix(got.out, "cli.test ") || strings.Count(got.out, "\n") != 1 {
-			t.Errorf("%s: exit %d, output %q", arg, got.exit, got.out)
-		}
+	short := run(t, "", "--version")
+	if short.exit != 0 || !strings.HasPrefix(short.out, "cli.test ") || strings.Count(short.out, "\n") != 1 {
+		t.Errorf("--version: exit %d, output %q", short.exit, short.out)
+	}
+	long := run(t, "", "version")
+	if long.exit != 0 || !strings.HasPrefix(long.out, short.out+"commit   ") || !strings.Contains(long.out, fmt.Sprintf(" entry=%d ", entry.Version)) {
+		t.Errorf("version: exit %d, output %q", long.exit, long.out)
 	}
 }
 

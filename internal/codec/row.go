@@ -54,8 +54,8 @@ import (
 // This holds only for the row itself. A nested struct with unknown fields cannot be read, because
 // replacing the row would lose them.
 
-// rowVersion is the first byte of each row.
-const rowVersion = 1
+// RowVersion is the first byte of each row.
+const RowVersion = 1
 
 // rowCodec encodes and decodes one type in a row.
 type rowCodec struct {
@@ -123,7 +123,7 @@ func (f Row) read(r *Reader, v reflect.Value) {
 // too deeply.
 func (f Row) Append(dst []byte, v reflect.Value, unknown []byte) (row []byte, err error) {
 	defer recoverDepth(&err)
-	dst = append(dst, rowVersion)
+	dst = append(dst, RowVersion)
 	if len(unknown) == 0 {
 		return f.appendKnown(dst, v), nil
 	}
@@ -285,7 +285,7 @@ func (r *Reader) byte() byte {
 
 // version reads the first byte of a row.
 func (r *Reader) version() {
-	if v := r.byte(); v != rowVersion {
+	if v := r.byte(); v != RowVersion {
 		r.fail(fmt.Errorf("its form is %d", v))
 	}
 }

@@ -18,7 +18,8 @@ import (
 // consecutive indexes, and nothing else. So files can be joined, and cut after any record.
 
 const (
-	archivedVersion     = 1
+	// ArchiveVersion is the version of the format above.
+	ArchiveVersion      = 1
 	archivedHeaderBytes = 1 + 8 + 8 + 4
 )
 
@@ -31,7 +32,7 @@ type Archived struct {
 // Append appends the encoded record to dst.
 func (a Archived) Append(dst []byte) []byte {
 	from := len(dst)
-	dst = binary.LittleEndian.AppendUint64(append(dst, archivedVersion), a.Index)
+	dst = binary.LittleEndian.AppendUint64(append(dst, ArchiveVersion), a.Index)
 	dst = binary.LittleEndian.AppendUint64(dst, a.Term)
 	dst = append(binary.LittleEndian.AppendUint32(dst, uint32(len(a.Data))), a.Data...)
 	return binary.LittleEndian.AppendUint32(dst, checksum(dst[from:]))
@@ -44,7 +45,7 @@ func ReadArchived(r io.Reader) (a Archived, err error) {
 		return a, err
 	}
 	length := binary.LittleEndian.Uint32(head[17:])
-	if head[0] != archivedVersion || length > BytesMax {
+	if head[0] != ArchiveVersion || length > BytesMax {
 		return a, errors.New("this is not an archived log, or it is damaged")
 	}
 	rest := make([]byte, length+4)

@@ -54,8 +54,8 @@ import (
 )
 
 const (
-	// version is the version of the format above.
-	version = 6
+	// Version is the version of the format above.
+	Version = 6
 
 	kindWrites = 1
 	kindNoOp   = 2
@@ -99,7 +99,7 @@ type Header struct {
 // Append appends the encoded header to dst. The writes follow, each appended by a WriteEncoder.
 func (h *Header) Append(dst []byte) []byte {
 	if h.NoOp {
-		dst = binary.AppendUvarint(append(dst, version, kindNoOp), h.Term)
+		dst = binary.AppendUvarint(append(dst, Version, kindNoOp), h.Term)
 		if h.Count > 0 {
 			dst = binary.AppendUvarint(dst, h.Count)
 		}
@@ -109,7 +109,7 @@ func (h *Header) Append(dst []byte) []byte {
 	if h.Users {
 		kind = kindUsers
 	}
-	dst = binary.AppendUvarint(append(dst, version, kind), h.Term)
+	dst = binary.AppendUvarint(append(dst, Version, kind), h.Term)
 	dst = binary.AppendUvarint(dst, h.Base)
 	dst = binary.LittleEndian.AppendUint64(dst, h.Chain)
 	dst = binary.AppendUvarint(dst, h.Count)
@@ -124,7 +124,7 @@ func (h *Header) Append(dst []byte) []byte {
 // Read decodes the header of an entry. It returns the writes for a WriteDecoder.
 func Read(data []byte) (h Header, writes []byte, err error) {
 	r := reader{data: data}
-	if v, kind := r.byte(), r.byte(); r.err == nil && (v != version || kind < kindWrites || kind > kindUsers) {
+	if v, kind := r.byte(), r.byte(); r.err == nil && (v != Version || kind < kindWrites || kind > kindUsers) {
 		return Header{}, nil, fmt.Errorf("entry of version %d and kind %d: %w", v, kind, ErrNewer)
 	} else if h.Term, h.Users = r.uvarint(), kind == kindUsers; kind == kindNoOp {
 		h.NoOp = true

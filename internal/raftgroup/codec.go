@@ -34,8 +34,8 @@ import (
 //
 // Example: the request to confirm term 7 is 01 | 07 00 00 00 00 00 00 00.
 
-// codecVersion is the version of the format above.
-const codecVersion = 1
+// CodecVersion is the version of the format above.
+const CodecVersion = 1
 
 // entryBytesMin is the shortest entry: two uvarints, type, time, two lengths.
 const entryBytesMin = 1 + 1 + 1 + 8 + 1 + 1
@@ -47,7 +47,7 @@ type encoder struct{ body []byte }
 
 func encode(size int) *encoder {
 	e := &encoder{make([]byte, 0, 1+size)}
-	return e.u8(codecVersion)
+	return e.u8(CodecVersion)
 }
 
 func (e *encoder) u8(n byte) *encoder {
@@ -90,7 +90,7 @@ type decoder struct {
 
 func decode(body []byte) *decoder {
 	d := &decoder{body: body}
-	if d.u8() != codecVersion {
+	if d.u8() != CodecVersion {
 		d.fail()
 	}
 	return d

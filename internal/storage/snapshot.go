@@ -42,8 +42,9 @@ import (
 // diverge.
 
 const (
-	streamMagic   = "QRTSNAP"
-	streamVersion = 4
+	streamMagic = "QRTSNAP"
+	// StreamVersion is the version of the format above.
+	StreamVersion = 4
 	// blockBytes is the size at which a block is full: large enough to compress well, small enough
 	// for a frame between nodes.
 	blockBytes = 512 << 10
@@ -147,7 +148,7 @@ func (c *blockReader) read() error {
 func (s *Snapshot) Meta() Meta { return s.view.meta }
 
 func (s *Snapshot) header(group uint64) {
-	head := append([]byte(streamMagic), streamVersion)
+	head := append([]byte(streamMagic), StreamVersion)
 	head = binary.LittleEndian.AppendUint64(head, group)
 	head = s.view.meta.append(head)
 	s.buffered.Write(binary.LittleEndian.AppendUint32(head, crc32.Checksum(head, castagnoli)))

@@ -149,7 +149,7 @@ func (d *decoder) header(group uint64) (Meta, error) {
 		return Meta{}, err
 	}
 	// Check this before the rest: another version may have a header of another length.
-	if string(part[:len(streamMagic)]) != streamMagic || part[len(streamMagic)] != streamVersion {
+	if string(part[:len(streamMagic)]) != streamMagic || part[len(streamMagic)] != StreamVersion {
 		return Meta{}, errors.New("not a snapshot, or one of another version")
 	}
 	head, err := d.readChecked(part, prefixBytes)

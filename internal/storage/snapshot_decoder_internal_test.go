@@ -69,7 +69,7 @@ type hostile struct{ bytes.Buffer }
 
 func newHostile() *hostile {
 	h := &hostile{}
-	head := append([]byte(streamMagic), streamVersion)
+	head := append([]byte(streamMagic), StreamVersion)
 	head = binary.LittleEndian.AppendUint64(head, 1)
 	head = Meta{Index: 1}.append(head)
 	h.Write(binary.LittleEndian.AppendUint32(head, crc32.Checksum(head, castagnoli)))

@@ -91,14 +91,14 @@ type Meta struct {
 	Sessions uint64
 }
 
-// metaVersion is the version of the format of Meta: a byte for the version, then eleven numbers of
+// MetaVersion is the version of the format of Meta: a byte for the version, then eleven numbers of
 // 8 bytes, little-endian, in the order of the struct.
-const metaVersion = 4
+const MetaVersion = 4
 
 const metaBytes = 1 + 11*8
 
 func (m Meta) append(dst []byte) []byte {
-	dst = append(dst, metaVersion)
+	dst = append(dst, MetaVersion)
 	for _, n := range [...]uint64{
 		m.Index, m.Term, m.Revision, m.Chain, uint64(m.Clock.Time), m.Clock.Term, uint64(m.Clock.Offset),
 		m.CachedReplies, m.ExpiringKeys, uint64(m.NextExpiry), m.Sessions,
@@ -110,7 +110,7 @@ func (m Meta) append(dst []byte) []byte {
 
 func readMeta(data []byte) (Meta, error) {
 	n := func(i int) uint64 { return binary.LittleEndian.Uint64(data[1+8*i:]) }
-	if len(data) != metaBytes || data[0] != metaVersion {
+	if len(data) != metaBytes || data[0] != MetaVersion {
 		return Meta{}, errors.New("the description of the state has an unknown format; a newer version may have written it")
 	}
 	return Meta{

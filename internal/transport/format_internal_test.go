@@ -40,7 +40,7 @@ func exampleHello() hello {
 
 func exampleReply() helloReply {
 	return helloReply{
-		version: protocolVersion,
+		version: ProtocolVersion,
 		status:  WrongNode,
 		cluster: exampleHello().cluster,
 		node:    "1112131415161718",
@@ -55,7 +55,7 @@ func exampleProbe() hello {
 }
 
 func exampleAcceptedReply() helloReply {
-	return helloReply{version: protocolVersion, status: accepted, cluster: exampleHello().cluster, node: "1112131415161718"}
+	return helloReply{version: ProtocolVersion, status: accepted, cluster: exampleHello().cluster, node: "1112131415161718"}
 }
 
 // exampleForms is one frame of each form.

@@ -42,7 +42,7 @@ func (i identity) check(h hello) Reason {
 // same ids, but the dialer does not rely on it.
 func (h hello) checkReply(reply helloReply) Reason {
 	switch {
-	case reply.version != protocolVersion:
+	case reply.version != ProtocolVersion:
 		return WrongVersion
 	case reply.status != accepted:
 		return reply.status
@@ -196,7 +196,7 @@ func (t *Transport) checkHello(conn net.Conn) (hello, helloReply, error) {
 	answer.starts = t.config.RollbackDetector.Starts() // after readHello: the dialer needs the state after its hello
 	switch {
 	case errors.Is(err, errVersion):
-		answer.status, answer.message = WrongVersion, fmt.Sprintf("it speaks version %d", protocolVersion)
+		answer.status, answer.message = WrongVersion, fmt.Sprintf("it speaks version %d", ProtocolVersion)
 		return request, answer, nil
 	case err != nil:
 		return request, answer, err

@@ -73,8 +73,9 @@ import (
 )
 
 const (
-	magic           = "QRT1"
-	protocolVersion = 1
+	magic = "QRT1"
+	// ProtocolVersion is the version of the handshake and of frames.
+	ProtocolVersion = 1
 
 	// stableBytes is the length of the part that all versions have in common.
 	stableBytes = 5
@@ -119,7 +120,7 @@ func (h hello) append(dst []byte) ([]byte, error) {
 	}
 	start := len(dst)
 	dst = append(dst, magic...)
-	dst = append(dst, protocolVersion, byte(h.class), byte(len(h.from.Addr)), 0)
+	dst = append(dst, ProtocolVersion, byte(h.class), byte(len(h.from.Addr)), 0)
 	dst = binary.LittleEndian.AppendUint64(dst, h.group)
 	dst = append(dst, h.cluster[:]...)
 	dst = append(dst, node[:]...)
@@ -148,7 +149,7 @@ func readHello(source io.Reader) (hello, error) {
 
 // helloReply is the answer of an acceptor.
 type helloReply struct {
-	// version is the version of the acceptor. append always writes protocolVersion.
+	// version is the version of the acceptor. append always writes ProtocolVersion.
 	version uint8
 	status  Reason
 	cluster ClusterID
@@ -166,7 +167,7 @@ func (r helloReply) append(dst []byte) ([]byte, error) {
 	message := r.message[:min(len(r.message), addressBytesMax)]
 	start := len(dst)
 	dst = append(dst, magic...)
-	dst = append(dst, protocolVersion, byte(r.status), byte(len(message)), 0)
+	dst = append(dst, ProtocolVersion, byte(r.status), byte(len(message)), 0)
 	dst = append(dst, r.cluster[:]...)
 	dst = append(dst, node[:]...)
 	dst = r.starts.append(dst)
@@ -209,7 +210,7 @@ func readChecksummed(source io.Reader, buffer []byte, fixed int, which versions)
 	if string(buffer[:len(magic)]) != magic {
 		return nil, errNotHandshake
 	}
-	if version := buffer[4]; version != protocolVersion && which == oneVersion {
+	if version := buffer[4]; version != ProtocolVersion && which == oneVersion {
 		return nil, fmt.Errorf("%w: %d", errVersion, version)
 	}
 	if _, err := io.ReadFull(source, buffer[stableBytes:fixed]); err != nil {

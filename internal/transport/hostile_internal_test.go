@@ -122,7 +122,7 @@ func FuzzHandshake(f *testing.F) {
 			again, err := p.append(nil)
 			sameAgain(fmt.Sprintf("preamble %+v", p), again, err)
 		}
-		if a, err := readHelloReply(bytes.NewReader(raw)); err == nil && a.version == protocolVersion {
+		if a, err := readHelloReply(bytes.NewReader(raw)); err == nil && a.version == ProtocolVersion {
 			again, err := a.append(nil)
 			sameAgain(fmt.Sprintf("acceptance %+v", a), again, err)
 		}

@@ -86,7 +86,7 @@ import (
 //	00000040  78 00 00 00 00 00 00 00                           |x.......|
 const (
 	segmentMagic   = "quorwal\n"
-	formatVersion  = 1
+	FormatVersion  = 1  // of segments and the vote
 	headerBytes    = 48 // of a segment
 	markBytes      = 8  // of the mark after a batch
 	continued      = "goes on\n"
@@ -235,7 +235,7 @@ type segmentHeader struct {
 func (h segmentHeader) encode() ([]byte, uint32) {
 	b := make([]byte, headerBytes)
 	copy(b, segmentMagic)
-	b[8] = formatVersion
+	b[8] = FormatVersion
 	le := binary.LittleEndian
 	le.PutUint64(b[16:], h.group)
 	le.PutUint64(b[24:], h.sequence)
@@ -252,8 +252,8 @@ func parseSegmentHeader(b []byte) (segmentHeader, uint32, error) {
 	if len(b) < headerBytes || string(b[:8]) != segmentMagic {
 		return segmentHeader{}, 0, errors.New("there is no segment header")
 	}
-	if b[8] != formatVersion {
-		return segmentHeader{}, 0, fmt.Errorf("segment format %d, this program supports %d", b[8], formatVersion)
+	if b[8] != FormatVersion {
+		return segmentHeader{}, 0, fmt.Errorf("segment format %d, this program supports %d", b[8], FormatVersion)
 	}
 	le := binary.LittleEndian
 	seed := le.Uint32(b[checksumOffset:])

@@ -100,7 +100,7 @@ type voteBlock struct {
 func (v voteBlock) encode() []byte {
 	b := make([]byte, voteBlockBytes)
 	copy(b, voteMagic)
-	b[8] = formatVersion
+	b[8] = FormatVersion
 	if v.hasSegments {
 		b[9] = 1
 	}
@@ -120,8 +120,8 @@ func parseVoteBlock(b []byte) (voteBlock, error) {
 	if len(b) != voteBlockBytes || string(b[:8]) != voteMagic {
 		return voteBlock{}, fmt.Errorf("%w: no vote block", ErrCorrupt)
 	}
-	if b[8] != formatVersion {
-		return voteBlock{}, fmt.Errorf("%w: vote format %d, this program supports %d", ErrCorrupt, b[8], formatVersion)
+	if b[8] != FormatVersion {
+		return voteBlock{}, fmt.Errorf("%w: vote format %d, this program supports %d", ErrCorrupt, b[8], FormatVersion)
 	}
 	le := binary.LittleEndian
 	length := int(le.Uint16(b[10:]))
