@@ -25,6 +25,7 @@
 //	POST /v1/acl {"args":["LIST"]}           users; see auth.Users.Command
 //	GET  /livez                              200 if the process runs; needs no leader
 //	GET  /readyz                             200, or 503 with the reason
+//	GET  /readyz?local                       the same without a look at the other nodes
 //
 // The fields of an error are:
 //
@@ -83,6 +84,8 @@ type Config struct {
 	// Ready returns nil once the node can serve. When ctx ends, it returns why it cannot.
 	// Default: always nil.
 	Ready func(context.Context) error
+	// LocallyReady returns why the node could not serve even if there were a leader. Default: always nil.
+	LocallyReady func() error
 	// Hosts is the names of this server in the requests of its clients, without a port. One that
 	// begins with a dot stands for all names that end with it. Serve refuses requests for other names,
 	// except localhost and IP addresses: they may come from a page of another site. A server of your
@@ -130,6 +133,9 @@ func New(config Config) *Server {
 	}
 	if config.Ready == nil {
 		config.Ready = func(context.Context) error { return nil }
+	}
+	if config.LocallyReady == nil {
+		config.LocallyReady = func() error { return nil }
 	}
 	s := &Server{
 		config:  config,

@@ -338,6 +338,26 @@ func TestReadyz(t *testing.T) {
 	})
 }
 
+func TestReadyz_Local(t *testing.T) {
+	var local error
+	api := httpapi.New(httpapi.Config{
+		Executor:     inmem.New(kv.Service),
+		Ready:        func(context.Context) error { return errors.New("no leader yet") },
+		LocallyReady: func() error { return local },
+	}).Handler()
+	expect := func(code int, text string) {
+		t.Helper()
+		response := httptest.NewRecorder()
+		api.ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/readyz?local", nil))
+		if response.Code != code || !strings.Contains(response.Body.String(), text) {
+			t.Errorf("got %d %s, want %d with %s", response.Code, response.Body, code, text)
+		}
+	}
+	expect(200, `{"ready":true}`)
+	local = errors.New("the disk hangs")
+	expect(503, "the node is not ready: the disk hangs")
+}
+
 func TestStatus_NotEncodable(t *testing.T) {
 	config := httpapi.Config{
 		Service:  kv.Service,

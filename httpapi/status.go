@@ -31,9 +31,7 @@ func (s *Server) live(w http.ResponseWriter, r *http.Request) {
 
 // ready serves GET /readyz.
 func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
-	defer cancel()
-	if err := s.config.Ready(ctx); err != nil {
+	if err := readiness(&s.config, r); err != nil {
 		if _, refused := s.login(r); refused != nil {
 			err = errors.New("log in to see why")
 		}
@@ -43,6 +41,16 @@ func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 	sendJSON(w, struct {
 		Ready bool `json:"ready"`
 	}{true})
+}
+
+// readiness returns why the node is not ready. With the parameter local it needs no leader.
+func readiness(config *Config, r *http.Request) error {
+	if r.URL.Query().Has("local") {
+		return config.LocallyReady()
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
+	defer cancel()
+	return config.Ready(ctx)
 }
 
 // status serves GET /v1/status.

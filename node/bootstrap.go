@@ -55,11 +55,15 @@ func (b *bootstrap) run(ctx context.Context) error {
 	b.addrs = b.others(nil)
 	ticker := time.NewTicker(askInterval)
 	defer ticker.Stop()
+	defer b.presence.awaited.Store(nil)
 	for round := 1; ; round++ {
 		infos, errs := b.with(ctx, b.addrs)
 		done, missing, err := b.try(ctx, infos, errs)
 		if done || err != nil {
 			return err
+		}
+		if len(missing) > 0 {
+			b.presence.awaited.Store(&missing)
 		}
 		if round%warnRounds == 0 {
 			b.config.Log.Warn("waiting for the cluster", "missing", strings.Join(missing, "; "))

@@ -19,6 +19,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -248,6 +249,9 @@ func (n *Node) Ready(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
+			if awaited := n.presence.awaited.Load(); awaited != nil {
+				missing = fmt.Errorf("%w: %s", missing, strings.Join(*awaited, "; "))
+			}
 			if command := n.presence.advice(); command != "" {
 				missing = fmt.Errorf("%w; if they are lost for good: %s", missing, command)
 			}
@@ -257,6 +261,15 @@ func (n *Node) Ready(ctx context.Context) error {
 		case <-ticker.C:
 		}
 	}
+}
+
+// LocallyReady returns nil if the node runs, its state is open and its disk answers. Unlike Node.Ready, it
+// does not depend on the other nodes.
+func LocallyReady(n *Node) error {
+	if n.ctx.Err() != nil {
+		return n.stopped()
+	}
+	return n.replica.Status().Stalled
 }
 
 // notReadyError says what a node still waits for, and wraps the error of the context that ended first.

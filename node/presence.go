@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate/internal/raftgroup"
@@ -25,6 +26,8 @@ type presence struct {
 
 	// recoverCommand is Config.RecoverCommand.
 	recoverCommand string
+	// awaited says what a new node waits for before it is in a cluster; nil if nothing.
+	awaited atomic.Pointer[[]string]
 
 	// mu guards the fields below.
 	mu sync.Mutex
