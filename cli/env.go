@@ -14,7 +14,8 @@ import (
 )
 
 // bindEnvironment gives each flag of a command and its subcommands an environment variable, except
-// for arguments of operations. A flag on the command line wins over its variable.
+// for arguments of operations. A flag on the command line wins over its variable, and both over the
+// configuration file.
 func (p *program) bindEnvironment(cmd *cobra.Command) {
 	for _, child := range cmd.Commands() {
 		p.bindEnvironment(child)
@@ -30,6 +31,9 @@ func (p *program) bindEnvironment(cmd *cobra.Command) {
 	check := cmd.Args
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if err := p.fromEnvironment(cmd.Flags()); err != nil {
+			return err
+		}
+		if err := fromConfigFile(cmd.Flags()); err != nil {
 			return err
 		}
 		if check == nil {

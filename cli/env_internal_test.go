@@ -24,6 +24,9 @@ func samplesOf(t *testing.T, f *pflag.Flag) samples {
 	if c, ok := f.Value.(*choice); ok {
 		return samples{c.words[len(c.words)-1], c.words[1], "nonsense"}
 	}
+	if f.Name == configFlag {
+		return samples{"testdata/empty.yaml", "./testdata/empty.yaml", ""}
+	}
 	switch f.Value.Type() {
 	case "string":
 		return samples{"one", "other", ""}

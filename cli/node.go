@@ -183,6 +183,7 @@ func (s *server) runNode(ctx context.Context, log *nodeLog, hangup <-chan os.Sig
 	var background sync.WaitGroup
 	background.Go(func() { s.backups.run(tasks, n) })
 	background.Go(func() { dashboard.Run(tasks) })
+	background.Go(func() { notifySystemd(ctx, tasks, n, s.config.Log) })
 
 	for serving := true; serving; {
 		select {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"log/slog"
 	"time"
 
@@ -17,7 +18,10 @@ const claimMargin = 250 * time.Millisecond
 // without a leader, a candidate requests votes within two election timeouts.
 func claimWait(election time.Duration) time.Duration { return 2*election + claimMargin }
 
-func (p *program) serveCommand() *cobra.Command {
+func (p *program) serveCommand() *cobra.Command { return serveWith(p, (*server).run) }
+
+// serveWith returns the command serve, which ends with a call of run.
+func serveWith(p *program, run func(*server, context.Context) error) *cobra.Command {
 	s := server{program: p}
 	var backup string
 	var until moment
@@ -67,7 +71,7 @@ or of another service or cluster. The last line says what to do.`,
 			s.listening = func(l listening) {
 				s.config.Log.Info("listening", slog.String("http", l.http), slog.String("resp", l.resp), slog.String("peer", l.peer), slog.String("data", l.dir))
 			}
-			return s.run(cmd.Context())
+			return run(&s, cmd.Context())
 		},
 	}
 	s.addTo(cmd, node.Config{}, "", "")
@@ -82,6 +86,7 @@ or of another service or cluster. The last line says what to do.`,
 	flags.DurationVar(&s.config.LogRetention, "log-retention", 10*time.Minute, "how far back a watch can resume, up to 1 GiB of the log; none if only --trailing-entries is given")
 	flags.DurationVar(&s.config.ElectionTimeout, "election-timeout", time.Second, "time without a leader before an election")
 	flags.DurationVar(&s.config.CallTimeout, "call-timeout", time.Second, "time limit for running one operation")
+	addConfigFlag(flags)
 	s.backups.addTo(cmd)
 	s.logs.addTo(cmd, "info")
 	return cmd

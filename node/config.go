@@ -135,6 +135,13 @@ func (c Config) withDefaults() (Config, error) {
 	return c, c.check()
 }
 
+// Check returns the error with which Start would refuse the configuration. It does not look at the data
+// directory.
+func (c Config) Check() error {
+	_, err := c.withDefaults()
+	return err
+}
+
 // advertised returns the address at which other nodes reach one that listens on an address.
 func advertised(listen string) string {
 	host, port, err := net.SplitHostPort(listen)

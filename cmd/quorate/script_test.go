@@ -42,6 +42,7 @@ func TestScripts(t *testing.T) {
 			"ports":       func(ts *testscript.TestScript, _ bool, names []string) { ports(t, ts, names) },
 			"ready":       ready,
 			"prints":      prints,
+			"eventually":  eventually,
 			"exits":       exits,
 			"certificate": func(ts *testscript.TestScript, _ bool, files []string) { certificate(t, ts, files) },
 		},
@@ -118,6 +119,18 @@ func prints(ts *testscript.TestScript, neg bool, args []string) {
 		}
 		if time.Now().After(end) {
 			ts.Fatalf("its output does not match %s after %v", args[0], testkit.Timeout)
+		}
+	}
+}
+
+// eventually runs a program again and again until it succeeds.
+func eventually(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) == 0 {
+		ts.Fatalf("usage: eventually PROGRAM [ARGUMENT...]")
+	}
+	for end := time.Now().Add(testkit.Timeout); ts.Exec(args[0], args[1:]...) != nil; time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(end) {
+			ts.Fatalf("it still fails after %v", testkit.Timeout)
 		}
 	}
 }

@@ -159,6 +159,7 @@ var alone = []struct {
 	{path: "github.com/hashicorp/raft", packages: []string{"internal/raftgroup"}},
 	{path: "github.com/prometheus", packages: []string{"metrics"}},
 	{path: "github.com/rhnvrm/simples3", packages: []string{"cli"}},
+	{path: "go.yaml.in/yaml", packages: []string{"cli"}, tests: true},
 	{path: "github.com/spf13", packages: []string{"cli", "cmd/quorate"}},
 	{
 		path:     "github.com/cockroachdb/pebble",

@@ -1,0 +1,237 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"go.yaml.in/yaml/v3"
+)
+
+// A configuration file is YAML. Its keys are the flags of serve, and its values are written as on the command
+// line, or as a list where the flag takes several:
+//
+//	data-dir: /var/lib/quorate
+//	peer: ":7302"
+//	join: [a:7302, b:7302, c:7302]
+
+const (
+	configFlag = "config"
+	// configMark is the annotation of the flag that names the file.
+	configMark = "configuration file"
+	// lineMark is the annotation of a flag whose value is from the file: its place, as FILE:LINE.
+	lineMark = "line"
+)
+
+func addConfigFlag(flags *pflag.FlagSet) {
+	flags.String(configFlag, "", "YAML file whose keys are these flags; flags and variables win over it")
+	flags.Lookup(configFlag).Annotations = map[string][]string{configMark: nil}
+}
+
+// fromConfigFile sets the flags that have no value yet, if the command has a file. It reports all
+// mistakes of the file at once.
+func fromConfigFile(flags *pflag.FlagSet) error {
+	f := flags.Lookup(configFlag)
+	if f == nil || f.Value.String() == "" {
+		return nil
+	}
+	if _, marked := f.Annotations[configMark]; !marked {
+		return nil // an argument of an operation
+	}
+	name := f.Value.String()
+	pairs, err := readMapping(name)
+	if err != nil {
+		return usage("%s: %v", name, err)
+	}
+	var mistakes []string
+	lines := make(map[*pflag.Flag]int)
+	for i := 0; i < len(pairs); i += 2 {
+		key, value := pairs[i], pairs[i+1]
+		place := fmt.Sprintf("%s:%d", name, key.Line)
+		f, err := flagOfKey(flags, key.Value)
+		switch {
+		case err != nil:
+		case lines[f] > 0:
+			err = fmt.Errorf("%s is already set in line %d", f.Name, lines[f])
+		default:
+			lines[f] = key.Line
+			err = setFromFile(f, value, place)
+		}
+		if err != nil {
+			mistakes = append(mistakes, place+": "+err.Error())
+		}
+	}
+	if len(mistakes) == 0 {
+		return nil
+	}
+	failure := usage("%s", mistakes[0])
+	failure.hint = strings.Join(mistakes[1:], "\n")
+	return failure
+}
+
+// readMapping returns the keys and values of a YAML file, in turns.
+func readMapping(name string) ([]*yaml.Node, error) {
+	content, err := os.ReadFile(name)
+	if err != nil {
+		return nil, errors.Unwrap(err) // without the name
+	}
+	var document yaml.Node
+	decoder := yaml.NewDecoder(bytes.NewReader(content))
+	if err := decoder.Decode(&document); err == io.EOF {
+		return nil, nil
+	} else if err != nil {
+		return nil, errors.New(strings.TrimPrefix(err.Error(), "yaml: "))
+	}
+	if decoder.Decode(new(yaml.Node)) != io.EOF {
+		return nil, errors.New("the file has a second document after ---")
+	}
+	if top := document.Content[0]; top.Kind == yaml.MappingNode || top.Tag == "!!null" {
+		return top.Content, nil
+	}
+	return nil, errors.New("the file must have lines of the form key: value")
+}
+
+// flagOfKey returns the flag of a key, or an error that names the most similar one.
+func flagOfKey(flags *pflag.FlagSet, key string) (*pflag.Flag, error) {
+	if f := flags.Lookup(key); f != nil && isSetting(f) {
+		return f, nil
+	}
+	// As spelled for the environment or for other programs: QUORATE_DATA_DIR, data_dir, dataDir.
+	plain := strings.NewReplacer("-", "", "_", "")
+	wanted := plain.Replace(strings.ToLower(key))
+	advice, least := "the keys are the flags of serve", min(len(wanted)/2, 3)+1
+	flags.VisitAll(func(f *pflag.Flag) {
+		name := plain.Replace(f.Name)
+		distance := editDistance(wanted, name)
+		if strings.HasPrefix(name, wanted) || strings.HasSuffix(wanted, name) {
+			distance = min(distance, 2)
+		}
+		if isSetting(f) && distance < least {
+			advice, least = "did you mean "+f.Name+"?", distance
+		}
+	})
+	return nil, fmt.Errorf("there is no key %.40q; %s", key, advice)
+}
+
+// isSetting reports whether a flag may be in the file.
+func isSetting(f *pflag.Flag) bool { return f.Name != configFlag && f.Name != "help" }
+
+// editDistance returns the Levenshtein distance of two strings, in bytes.
+func editDistance(a, b string) int {
+	row := make([]int, len(b)+1)
+	for j := range row {
+		row[j] = j
+	}
+	for i := range len(a) {
+		diagonal := row[0]
+		row[0] = i + 1
+		for j := range len(b) {
+			if a[i] != b[j] {
+				diagonal++
+			}
+			diagonal, row[j+1] = row[j+1], min(diagonal, row[j]+1, row[j+1]+1)
+		}
+	}
+	return row[len(b)]
+}
+
+// setFromFile gives a flag its value from the file, unless it has one. The flag parses the text, so the
+// types of YAML play no part: the name 007 is no number, and the name no is not false.
+func setFromFile(f *pflag.Flag, value *yaml.Node, place string) error {
+	items := []*yaml.Node{value}
+	if _, several := f.Value.(pflag.SliceValue); several && value.Kind == yaml.SequenceNode {
+		items = value.Content
+	}
+	for _, item := range items {
+		if item.Alias != nil {
+			item = item.Alias
+		}
+		switch {
+		case item.Kind != yaml.ScalarNode:
+			return fmt.Errorf("%s takes plain values; put an address such as [::1]:7302 in quotes", f.Name)
+		case item.Tag == "!!null":
+			return fmt.Errorf("%s has no value", f.Name)
+		case f.Changed:
+			continue
+		}
+		if err := f.Value.Set(item.Value); err != nil {
+			return fmt.Errorf("%s is %q: %s", f.Name, item.Value, flagError(f, err))
+		}
+	}
+	if !f.Changed {
+		f.Changed, f.Annotations = true, map[string][]string{lineMark: {place}}
+	}
+	return nil
+}
+
+func configCommand(p *program) *cobra.Command {
+	var check *cobra.Command
+	check = serveWith(p, func(s *server, _ context.Context) error {
+		s.config.Log = slog.New(slog.DiscardHandler)
+		if err := s.check(); err != nil {
+			return err
+		}
+		if err := s.config.Check(); err != nil {
+			return usage("%v", err)
+		}
+		return printed(printSettings(p, check.Flags()))
+	})
+	check.Use, check.GroupID = "check", ""
+	check.Short = "Check the settings of serve without starting a node"
+	check.Long = `Check the settings of serve without starting a node. The command takes the same file,
+variables and flags, and reads the secret and the certificates. It opens neither ports
+nor the data directory, so the node may be running.
+
+It prints the settings that were given, as a configuration file, and where each is from.`
+	check.Example = "  " + p.name + " config check --config " + p.dirName() + ".yaml"
+	cmd := &cobra.Command{
+		Use:     "config",
+		Short:   "Check a configuration file",
+		GroupID: groupServer,
+		Args:    noWords,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return missing(cmd, "check") },
+	}
+	cmd.AddCommand(check)
+	return cmd
+}
+
+// printSettings prints the flags that have a value as YAML, with its source in a comment.
+func printSettings(p *program, flags *pflag.FlagSet) error {
+	onCommandLine := make(map[*pflag.Flag]bool)
+	flags.Visit(func(f *pflag.Flag) { onCommandLine[f] = true })
+	settings := yaml.Node{Kind: yaml.MappingNode}
+	flags.VisitAll(func(f *pflag.Flag) {
+		if !f.Changed || !isSetting(f) {
+			return
+		}
+		value := &yaml.Node{Kind: yaml.ScalarNode, Value: f.Value.String()}
+		if f.Value.Type() == "string" {
+			value.Tag = "!!str" // in quotes if it is empty
+		}
+		if several, ok := f.Value.(pflag.SliceValue); ok {
+			value = &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle}
+			for _, item := range several.GetSlice() {
+				value.Content = append(value.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: item})
+			}
+		}
+		value.LineComment = "$" + p.variable(f.Name)
+		if place, ok := f.Annotations[lineMark]; ok {
+			value.LineComment = place[0]
+		} else if onCommandLine[f] {
+			value.LineComment = "--" + f.Name
+		}
+		settings.Content = append(settings.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: f.Name}, value)
+	})
+	text, err := yaml.Marshal(&settings)
+	if err == nil {
+		_, err = p.out.Write(text)
+	}
+	return err
+}

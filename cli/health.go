@@ -1,0 +1,83 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+// healthBytesMax bounds the answer of /readyz, which is a sentence about at most 32 addresses.
+const healthBytesMax = 64 << 10
+
+func healthCommand(p *program) *cobra.Command {
+	var addr string
+	var local bool
+	timeout := positiveDuration(5 * time.Second)
+	cmd := &cobra.Command{
+		Use:   "health",
+		Short: "Check whether a node is ready, as a probe in a container does",
+		Long: `Check whether a node is ready: it has a leader, and has caught up. The command asks
+/readyz, which needs neither TLS nor a login.
+
+The exit code is 0 if the node is ready and 1 if not, as HEALTHCHECK of Docker expects.
+Use --local where a node that is not ready gets restarted or is hidden from the others:
+neither helps a cluster to elect a leader.`,
+		GroupID: groupClient,
+		Args:    noWords,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := checkAddress(addr, defaultHTTP); err != nil {
+				return usage("--http: %v", err)
+			}
+			ctx, cancel := context.WithTimeout(cmd.Context(), time.Duration(timeout))
+			defer cancel()
+			if err := askReady(ctx, addr, local); err != nil {
+				return err
+			}
+			_, err := fmt.Fprintln(p.out, "ready")
+			return printed(err)
+		},
+	}
+	cmd.Flags().StringVar(&addr, "http", defaultHTTP, "address of the node's HTTP API; without a host, on this machine")
+	cmd.Flags().BoolVar(&local, "local", false, "need no leader: only that the node runs and its disk answers")
+	cmd.Flags().Var(&timeout, "timeout", "time limit")
+	return cmd
+}
+
+// askReady returns why the node at an HTTP address is not ready.
+func askReady(ctx context.Context, addr string, local bool) error {
+	if host, port, _ := net.SplitHostPort(addr); isWildcard(host) {
+		addr = net.JoinHostPort("127.0.0.1", port)
+	}
+	url := "http://" + addr + "/readyz"
+	if local {
+		url += "?local"
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return usage("--http: %v", err)
+	}
+	direct := http.Transport{DisableKeepAlives: true} // without the proxy that a container may have in its environment
+	response, err := direct.RoundTrip(request)
+	if err != nil {
+		return failed("no node answers HTTP at %s: %v", addr, err)
+	}
+	defer response.Body.Close()
+	var answer struct {
+		Ready bool
+		Error string
+	}
+	err = json.NewDecoder(io.LimitReader(response.Body, healthBytesMax)).Decode(&answer)
+	switch {
+	case err == nil && answer.Ready:
+		return nil
+	case answer.Error != "":
+		return failed("%s", answer.Error)
+	}
+	return failed("%s is no node: it answers /readyz with %s", addr, response.Status)
+}
