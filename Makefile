@@ -51,6 +51,17 @@ pictures:
 	cd e2e && go test . -run Dashboard -count=1 -v
 	for page in demo cluster tables operations; do cp e2e/pictures/$$page-1440-light.png docs/pictures/$$page.png; done
 
+# Archives, packages, SBOMs and checksums of the commit, in dist. For some systems
+# only: make release TARGETS='linux/amd64 darwin/arm64'
+.PHONY: release manifests
+release:
+	rm -rf dist
+	go -C deploy/release run . -out ../../dist $(TARGETS)
+
+# Renews the manifests for Kubernetes after a change of the chart. Needs helm.
+manifests:
+	helm template quorate deploy/helm/quorate > deploy/kubernetes/quorate.yaml
+
 # Quorate beside etcd, dragonboat and redis-server, in about a quarter of an
 # hour: tables, figures and a chart in bench/results. A first look:
 # make bench BENCH=-quick

@@ -1,0 +1,28 @@
+# For clients.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}
+  labels:
+    {{- include "quorate.labels" . | nindent 4 }}
+spec:
+  selector:
+    {{- include "quorate.labels" . | nindent 4 }}
+  ports:
+    - {name: http, port: 7300}
+    - {name: resp, port: 7301}
+---
+# Gives each pod a name, also before it is ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-peers
+  labels:
+    {{- include "quorate.labels" . | nindent 4 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "quorate.labels" . | nindent 4 }}
+  ports:
+    - {name: peer, port: 7302}

@@ -1,0 +1,124 @@
+{{- if lt (int .Values.replicas) 3 }}{{ fail "replicas must be at least 3: a smaller cluster survives no failure" }}{{ end }}
+{{- $name := .Release.Name }}
+{{- $peers := printf "%s-peers.$(POD_NAMESPACE).svc.%s:7302" $name .Values.clusterDomain -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  labels:
+    {{- include "quorate.labels" . | nindent 4 }}
+spec:
+  serviceName: {{ $name }}-peers
+  replicas: {{ .Values.replicas }}
+  podManagementPolicy: Parallel # a cluster forms when all of its first members run
+  minReadySeconds: 10 # for a member to catch up before an update stops the next one
+  selector:
+    matchLabels:
+      {{- include "quorate.labels" . | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "quorate.labels" . | nindent 8 }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
+    spec:
+      # 10 s to hand over and answer, 10 s to close. There is no preStop hook: to stop a member never removes it.
+      terminationGracePeriodSeconds: 30
+      # The variables of a Service named quorate would begin with QUORATE_, like those of the flags.
+      enableServiceLinks: false
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      {{- with .Values.topologyKey }}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: {{ . }}
+              labelSelector:
+                matchLabels:
+                  {{- include "quorate.labels" $ | nindent 18 }}
+      {{- end }}
+      {{- with .Values.nodeSelector }}
+      nodeSelector: {{ toJson . }}
+      {{- end }}
+      {{- with .Values.tolerations }}
+      tolerations: {{ toJson . }}
+      {{- end }}
+      {{- with .Values.imagePullSecrets }}
+      imagePullSecrets: {{ toJson . }}
+      {{- end }}
+      containers:
+        - name: quorate
+          image: {{ .Values.image }}
+          imagePullPolicy: {{ .Values.imagePullPolicy }}
+          args:
+            - serve
+            - --name=$(POD_NAME)
+            - --data-dir=/data/quorate # the root of a volume belongs to root, and has lost+found
+            - --http=:7300
+            - --resp=:7301
+            - --peer=:7302
+            - --advertise=$(POD_NAME).{{ $peers }}
+            # The first three, however many there are: a change here would restart all pods.
+            - --join={{ $name }}-0.{{ $peers }},{{ $name }}-1.{{ $peers }},{{ $name }}-2.{{ $peers }}
+            - --http-host={{ $name }},{{ $name }}.$(POD_NAMESPACE),{{ $name }}.$(POD_NAMESPACE).svc,{{ $name }}.$(POD_NAMESPACE).svc.{{ .Values.clusterDomain }}
+            {{- range .Values.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          env:
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: QUORATE_SECRET_FILE, value: /secret/secret} # a variable, so that kubectl exec logs in with it
+            {{- range .Values.extraEnv }}
+            - {{ toJson . }}
+            {{- end }}
+          ports:
+            - {name: http, containerPort: 7300}
+            - {name: resp, containerPort: 7301}
+            - {name: peer, containerPort: 7302}
+          # No probe needs a leader: neither a restart nor a halted update helps to elect one.
+          startupProbe: # an hour, for a restore
+            httpGet: {path: /livez, port: http}
+            periodSeconds: 2
+            failureThreshold: 1800
+          livenessProbe:
+            httpGet: {path: /livez, port: http}
+            periodSeconds: 10
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: "/readyz?local", port: http}
+            periodSeconds: 2
+          resources:
+            {{- toYaml .Values.resources | nindent 12 }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: secret, mountPath: /secret, readOnly: true}
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
+      volumes:
+        - name: secret
+          secret: {secretName: {{ .Values.secretName | default $name }}, defaultMode: 0440}
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ .Values.storage.size }}}

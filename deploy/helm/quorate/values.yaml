@@ -1,0 +1,33 @@
+# Where you have pushed the image, with its tag.
+image: quorate:latest
+imagePullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# At least 3. More join by themselves; to have fewer again, see docs/INSTALL.md.
+replicas: 3
+
+# A Secret with the key "secret", which you create: see docs/INSTALL.md. Default: the name of the release.
+secretName: ""
+
+storage:
+  size: 10Gi
+  className: "" # the default class
+
+# A node fits its heap and its buffers to the memory limit.
+resources:
+  requests: {cpu: 250m, memory: 1Gi}
+  limits: {memory: 1Gi}
+
+# Further flags of serve, such as --backup-to=s3://bucket/prefix, and what they need.
+extraArgs: []
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+# No two members share a value of this label of machines; "" lets them, for a trial on one machine.
+topologyKey: kubernetes.io/hostname
+nodeSelector: {}
+tolerations: []
+podAnnotations: {}
+
+clusterDomain: cluster.local

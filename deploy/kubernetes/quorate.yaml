@@ -1,0 +1,154 @@
+---
+# Source: quorate/templates/disruptionbudget.yaml
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: quorate
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: quorate
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: quorate
+      app.kubernetes.io/instance: quorate
+
+---
+# Source: quorate/templates/services.yaml
+# For clients.
+apiVersion: v1
+kind: Service
+metadata:
+  name: quorate
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: quorate
+spec:
+  selector:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: quorate
+  ports:
+    - {name: http, port: 7300}
+    - {name: resp, port: 7301}
+---
+# Source: quorate/templates/services.yaml
+# Gives each pod a name, also before it is ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: quorate-peers
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: quorate
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: quorate
+  ports:
+    - {name: peer, port: 7302}
+
+---
+# Source: quorate/templates/statefulset.yaml
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: quorate
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: quorate
+spec:
+  serviceName: quorate-peers
+  replicas: 3
+  podManagementPolicy: Parallel # a cluster forms when all of its first members run
+  minReadySeconds: 10 # for a member to catch up before an update stops the next one
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: quorate
+      app.kubernetes.io/instance: quorate
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: quorate
+        app.kubernetes.io/instance: quorate
+    spec:
+      # 10 s to hand over and answer, 10 s to close. There is no preStop hook: to stop a member never removes it.
+      terminationGracePeriodSeconds: 30
+      # The variables of a Service named quorate would begin with QUORATE_, like those of the flags.
+      enableServiceLinks: false
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: quorate
+                  app.kubernetes.io/instance: quorate
+      containers:
+        - name: quorate
+          image: quorate:latest
+          imagePullPolicy: IfNotPresent
+          args:
+            - serve
+            - --name=$(POD_NAME)
+            - --data-dir=/data/quorate # the root of a volume belongs to root, and has lost+found
+            - --http=:7300
+            - --resp=:7301
+            - --peer=:7302
+            - --advertise=$(POD_NAME).quorate-peers.$(POD_NAMESPACE).svc.cluster.local:7302
+            # The first three, however many there are: a change here would restart all pods.
+            - --join=quorate-0.quorate-peers.$(POD_NAMESPACE).svc.cluster.local:7302,quorate-1.quorate-peers.$(POD_NAMESPACE).svc.cluster.local:7302,quorate-2.quorate-peers.$(POD_NAMESPACE).svc.cluster.local:7302
+            - --http-host=quorate,quorate.$(POD_NAMESPACE),quorate.$(POD_NAMESPACE).svc,quorate.$(POD_NAMESPACE).svc.cluster.local
+          env:
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: QUORATE_SECRET_FILE, value: /secret/secret} # a variable, so that kubectl exec logs in with it
+          ports:
+            - {name: http, containerPort: 7300}
+            - {name: resp, containerPort: 7301}
+            - {name: peer, containerPort: 7302}
+          # No probe needs a leader: neither a restart nor a halted update helps to elect one.
+          startupProbe: # an hour, for a restore
+            httpGet: {path: /livez, port: http}
+            periodSeconds: 2
+            failureThreshold: 1800
+          livenessProbe:
+            httpGet: {path: /livez, port: http}
+            periodSeconds: 10
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: "/readyz?local", port: http}
+            periodSeconds: 2
+          resources:
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 250m
+              memory: 1Gi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: secret, mountPath: /secret, readOnly: true}
+      volumes:
+        - name: secret
+          secret: {secretName: quorate, defaultMode: 0440}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 10Gi}

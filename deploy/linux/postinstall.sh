@@ -1,0 +1,21 @@
+#!/bin/sh
+# dpkg passes "configure" and the version before, if any; rpm the number of versions that are installed.
+set -e
+
+# An upgrade restarts nothing: the members of a cluster must not stop at the same time.
+if [ -d /run/systemd/system ]; then
+  systemctl daemon-reload
+fi
+
+# The first installation enables the unit. It does not start it, because no package can know the members.
+if [ "$1:${2:-}" = configure: ] || [ "$1" = 1 ]; then
+  if command -v systemctl >/dev/null; then
+    systemctl --quiet preset quorate.service || true # fails if it is masked
+  fi
+  cat <<'TEXT'
+To start a node:
+  quorate secret > /etc/quorate/cluster.secret    # once; copy the file to the other members
+  editor /etc/quorate/quorate.yaml                # set join, or alone
+  systemctl enable --now quorate
+TEXT
+fi

@@ -1,0 +1,20 @@
+# The keys are the flags of quorate serve: see man quorate. After a change:
+#
+#   quorate config check --config /etc/quorate/quorate.yaml && systemctl restart quorate
+
+# Choose one. The peer addresses of the members, the same on each of them:
+#join: [a:7302, b:7302, c:7302]
+# Or a cluster of one node, which others can join later:
+#alone: true
+
+http: ":7300"
+resp: ":7301"
+peer: ":7302"
+# The address at which the other nodes reach this one, if that is not its host name:
+#advertise: 10.0.0.1:7302
+
+# quorate.service names these two as well. To change them, see systemctl cat quorate.
+data-dir: /var/lib/quorate
+secret-file: /etc/quorate/cluster.secret
+
+log-format: text
