@@ -20,6 +20,8 @@ func (c Counters[K]) Add(tx *Tx, key K, n int64) int64 {
 	if (sum > was) != (n > 0) {
 		tx.fail(Errorf(CodeOverflow, "counter %.64s of %s is %d: adding %d does not fit 64 bits", fmt.Sprint(key), c.impl.name, was, n))
 	}
+	old := tx.beforeWrite(&c.impl.tableInfo, rowKey)
 	tx.replace(rowKey, c.impl.writeRow(&tx.View, rowKey, sum))
+	tx.afterWrite(old)
 	return sum
 }

@@ -48,6 +48,10 @@ var _ = func() bool {
 		HasTable:       func(s *Service, name string) bool { return s.tables[name] != nil },
 		Indirect:       func(table, owned any) { table.(interface{ setIndirect(any) }).setIndirect(owned) },
 		StoredBytes:    (*View).storedBytes,
+
+		Indexes:       indexNames,
+		FillIndex:     fillIndex,
+		ReplayIndexed: replayIndexed,
 	}
 	return true
 }()

@@ -19,6 +19,7 @@ const (
 	boundUpTo
 	boundPrefix
 	boundFields
+	boundEqual
 )
 
 // From limits a range to keys greater than or equal to key.
@@ -32,6 +33,9 @@ func Before[K any](key K) Bound[K] { return Bound[K]{kind: boundBefore, key: key
 
 // UpTo limits a range to keys less than or equal to key.
 func UpTo[K any](key K) Bound[K] { return Bound[K]{kind: boundUpTo, key: key} }
+
+// Equal limits a range to key, such as the rows that share it in an Index.
+func Equal[K any](key K) Bound[K] { return Bound[K]{kind: boundEqual, key: key} }
 
 // Prefix limits a range to keys that begin with prefix.
 func Prefix[K ~string | ~[]byte](prefix K) Bound[K] { return Bound[K]{kind: boundPrefix, key: prefix} }
@@ -69,6 +73,9 @@ func (s *keyRange) intersect(kind boundKind, key []byte) {
 	case boundBefore:
 		s.lowerEnd(key)
 	case boundUpTo:
+		s.lowerEnd(successor(key))
+	case boundEqual:
+		s.raiseStart(key)
 		s.lowerEnd(successor(key))
 	case boundPrefix, boundFields:
 		s.raiseStart(key)

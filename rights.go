@@ -79,10 +79,18 @@ func (v *View) readable(t *tableInfo, within keyRange) acl.Ranges {
 	if !v.restricts(t) {
 		return acl.Ranges{{Start: string(within.start), End: max(string(within.start), string(within.end))}}
 	}
+	v.checkTable(t)
+	return v.at.User.Readable.Within(within.start, within.end)
+}
+
+// checkTable ends the transaction if its user may read no part of a table.
+func (v *View) checkTable(t *tableInfo) {
+	if !v.restricts(t) {
+		return
+	}
 	if whole := prefixRange(t.prefix); len(v.at.User.Readable.Within(whole.start, whole.end)) == 0 {
 		v.forbid("read", t, nil)
 	}
-	return v.at.User.Readable.Within(within.start, within.end)
 }
 
 // storedBytes returns the size of the rows in ranges of the state, and of the indirect rows that belong to them.
@@ -95,6 +103,11 @@ func (v *View) storedBytes(ranges acl.Ranges) (size int64) {
 		whole := prefixRange(t.prefix)
 		for _, part := range ranges.Within(whole.start, whole.end) {
 			size += v.rangeBytes(keyRange{[]byte(part.Start), []byte(part.End)})
+		}
+		for _, x := range t.indexes {
+			if ranges.Contain(whole.start) { // rights are for whole tables, except that of package kv
+				size += v.rangeBytes(prefixRange(x.prefix))
+			}
 		}
 	}
 	return size

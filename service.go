@@ -19,9 +19,10 @@ type Service struct {
 	byName     map[string]*Operation
 	byType     map[reflect.Type]*Operation
 	tables     map[string]*tableInfo
+	indexes    map[string]*indexInfo
 }
 
-// Part is a Table, Counters, an Operation or a *Service.
+// Part is a Table, Counters, an Index, an Operation or a *Service.
 type Part interface {
 	// addTo adds the part to a service that is being defined.
 	addTo(s *Service) error
@@ -33,6 +34,7 @@ type Part interface {
 func Define(name string, parts ...Part) *Service {
 	s := &Service{
 		name: name, byName: make(map[string]*Operation), byType: make(map[reflect.Type]*Operation), tables: make(map[string]*tableInfo),
+		indexes: make(map[string]*indexInfo),
 	}
 	if err := s.define(parts); err != nil {
 		panic(fmt.Sprintf("quorate: define service %q: %v", name, err))
@@ -53,6 +55,11 @@ func (s *Service) define(parts []Part) error {
 	watches := slices.DeleteFunc(slices.Clone(s.operations), func(op Operation) bool { return !isWatch(op) })
 	s.operations = slices.DeleteFunc(s.operations, isWatch)
 	s.callable, s.operations = len(s.operations), append(s.operations, watches...)
+	for _, table := range s.tables {
+		if err := table.checkIndexesListed(s); err != nil {
+			return err
+		}
+	}
 	for i := range s.operations {
 		op := &s.operations[i]
 		op.service = s
@@ -67,6 +74,11 @@ func (s *Service) watches() []Operation { return s.operations[s.callable:] }
 // addTo adds all parts of a service except TXN, which each service has for itself. A part that both
 // services have, such as that of a third package that they use, is added once.
 func (s *Service) addTo(outer *Service) error {
+	for _, info := range s.indexes {
+		if err := info.addTo(outer); err != nil {
+			return err
+		}
+	}
 	for _, info := range s.tables {
 		if err := info.addTo(outer); err != nil {
 			return err

@@ -34,6 +34,9 @@ type tableInfo struct {
 	json   jsonTable
 	// indirectBytes is set if the rows need no rights. It returns the size of those that belong to some keys.
 	indirectBytes func(*View, acl.Ranges) int64
+	// indexes is all that NewIndex has made of the table. If there is one, decode decodes a row for them.
+	indexes []*indexInfo
+	decode  func(view *View, rowKey, stored []byte) decodedRow
 }
 
 // All tables share one ordered space of keys. Each key begins with the name of its table and a zero
@@ -131,20 +134,26 @@ func (t Table[K, V]) Get(from Reader, key K) (row V, ok bool) {
 // Put stores a row that never expires.
 func (t Table[K, V]) Put(tx *Tx, key K, row V) {
 	rowKey := t.open(&tx.View).stateKey(&tx.View, key, toWrite)
+	old := tx.beforeWrite(&t.impl.tableInfo, rowKey)
 	tx.set(rowKey, t.impl.writeRow(&tx.View, rowKey, row))
+	tx.afterWrite(old)
 }
 
 // PutWithExpiry stores a row that is deleted when View.Now reaches expiry. With the zero time it
 // never expires.
 func (t Table[K, V]) PutWithExpiry(tx *Tx, key K, row V, expiry time.Time) {
 	rowKey := t.open(&tx.View).stateKey(&tx.View, key, toWrite)
+	old := tx.beforeWrite(&t.impl.tableInfo, rowKey)
 	tx.setWithExpiry(rowKey, t.impl.writeRow(&tx.View, rowKey, row), expiry)
+	tx.afterWrite(old)
 }
 
 // Replace stores a row and keeps the expiry of the existing one.
 func (t Table[K, V]) Replace(tx *Tx, key K, row V) {
 	rowKey := t.open(&tx.View).stateKey(&tx.View, key, toWrite)
+	old := tx.beforeWrite(&t.impl.tableInfo, rowKey)
 	tx.replace(rowKey, t.impl.writeRow(&tx.View, rowKey, row))
+	tx.afterWrite(old)
 }
 
 // Expiry returns when a row expires. It is the zero time if the row never expires or does not
@@ -156,7 +165,10 @@ func (t Table[K, V]) Expiry(from Reader, key K) time.Time {
 
 // Delete deletes a row if it exists.
 func (t Table[K, V]) Delete(tx *Tx, key K) {
-	tx.delete(t.open(&tx.View).stateKey(&tx.View, key, toWrite))
+	rowKey := t.open(&tx.View).stateKey(&tx.View, key, toWrite)
+	old := tx.beforeWrite(&t.impl.tableInfo, rowKey)
+	tx.delete(rowKey)
+	tx.afterWrite(old)
 }
 
 // Range yields the rows within all bounds, in ascending order of their keys. The loop may write to

@@ -224,6 +224,8 @@ func importRow(tx *Tx, line []byte) error {
 	if _, found := tx.get(stateKey); found {
 		return fmt.Errorf("table %s has a row with this key already", t.name)
 	}
+	old := tx.beforeWrite(t, stateKey)
 	tx.setWithExpiry(stateKey, fields.StoredRow, expiry)
+	tx.afterWrite(old)
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate/internal/args"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/index"
 )
 
 const txnDoc = "Run several calls as one transaction. If all conditions in if hold, the calls in then run, otherwise those in else. " +
@@ -133,7 +134,7 @@ func (t *Tx) runTxn(txn args.Txn) (args.TxnResult, error) {
 	result.Results = make([]args.TxnReply, len(calls))
 	for i, call := range calls {
 		value, err := t.call(call)
-		if err != nil && !txn.Each {
+		if err != nil && (!txn.Each || index.Awaited(err)) {
 			return result, txnError(err, branch, i, call.Name)
 		}
 		result.Results[i] = args.TxnReply{Value: value}
@@ -148,7 +149,7 @@ func (t *Tx) runTxn(txn args.Txn) (args.TxnResult, error) {
 func (t *Tx) met(c args.Condition) (bool, error) {
 	value, err := t.call(c.Call)
 	switch {
-	case CodeOf(err) == CodeForbidden && c.Fails != string(CodeForbidden):
+	case CodeOf(err) == CodeForbidden && c.Fails != string(CodeForbidden), index.Awaited(err):
 		return false, err // the condition may hold
 	case c.Fails != "":
 		return string(CodeOf(err)) == c.Fails, nil

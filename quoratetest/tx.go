@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/index"
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -33,7 +34,9 @@ func NewTx(t testing.TB, service *quorate.Service) *quorate.Tx {
 		view.Release()
 		mustClose(t, s.Close())
 	})
-	return internal.NewTx(service, storage.DataState{Batch: view.Begin()}, engine.ApplyContext{Revision: 1, Time: 1, Offset: offset})
+	state := storage.DataState{Batch: view.Begin()}
+	index.Reconcile(state, internal.Indexes(service))
+	return internal.NewTx(service, state, engine.ApplyContext{Revision: 1, Time: 1, Offset: offset})
 }
 
 func openStore(t testing.TB) *storage.Store {

@@ -99,6 +99,12 @@ func (k Key) Read(v reflect.Value, b []byte) (rest []byte, ok bool) {
 // KeyOf returns the Key of a type. The error says which type to use instead.
 func KeyOf(t reflect.Type) (Key, error) { return keyOf(t, true) }
 
+// LeadingKeyOf is KeyOf for a key that other bytes follow. None of its keys is a prefix of another.
+func LeadingKeyOf(t reflect.Type) (Key, error) { return keyOf(t, false) }
+
+// StringEndBytes is how many bytes end a string that other bytes follow.
+const StringEndBytes = 2
+
 // keyOf is KeyOf for a part of a key. last means that it is the last part.
 func keyOf(t reflect.Type, last bool) (Key, error) {
 	if t.Kind() != reflect.Struct || values.IsTime(t) {

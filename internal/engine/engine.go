@@ -78,6 +78,8 @@ type ApplyContext struct {
 	// Clock is the current log time as the node knows it, 0 for commands. Queries use it only
 	// to compute times to live.
 	Clock logtime.Time
+	// Optimistic means that the transaction runs on a follower, and the leader will repeat its writes.
+	Optimistic bool
 }
 
 // Raw is the inner part of a call: its encoded arguments and its session data.

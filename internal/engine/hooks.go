@@ -91,4 +91,13 @@ type Hooks[Service, Operation, Call, Value, Tx, View, Executor any] struct {
 	Indirect func(table, owned any)
 	// StoredBytes returns the size of the rows in ranges of the state.
 	StoredBytes func(*View, acl.Ranges) int64
+
+	// Indexes yields the indexes of a service.
+	Indexes func(s *Service, yield func(table, name string))
+	// FillIndex adds the entry of a row to an index. If that is unique and has the key already, it names both rows.
+	FillIndex func(tx *Tx, name string, rowKey, row []byte) (duplicates string)
+	// ReplayIndexed runs replay, which repeats the writes of another node on the state below a transaction, and then
+	// updates the indexes. replay calls admit before each write, and skips that if it returns false: the other
+	// node may have other indexes.
+	ReplayIndexed func(tx *Tx, replay func(admit func(key []byte) bool) error) error
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/index"
 	"github.com/quorate/quorate/internal/logtime"
 )
 
@@ -40,6 +41,7 @@ type Executor struct {
 // New returns an executor with an empty state.
 func New(service *quorate.Service) *Executor {
 	e := &Executor{service: service, Data: make(State), Now: time.Unix(1_000_000, 0)}
+	index.Reconcile(e.Data, internal.Indexes(service))
 	e.written = sync.NewCond(&e.mu)
 	return e
 }

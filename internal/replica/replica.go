@@ -18,6 +18,7 @@
 //	leadership.go      functions that run while this node leads, and their fence
 //	backup.go          copies of the state
 //	expiry_timer.go    deletion of expired keys
+//	indexes.go         filling and deletion of indexes
 //	members.go         members of the group
 //	membership.go      learners, voters and standbys, as the leader decides
 //	transfer.go        leadership transfer
@@ -25,7 +26,7 @@
 //	space.go           free space on the disks of all members
 //	stats.go, slow.go  counts of calls, and the log of slow ones
 //
-// Goroutines: one each for expiry, log time, its note, the members, free space, and the age of the
+// Goroutines: one each for expiry, indexes, log time, its note, the members, free space, and the age of the
 // state; one while space is reclaimed; one for each call that another node sends; one for each Update
 // while this node leads; one for a leadership transfer, and one while a session is closed.
 package replica
@@ -199,6 +200,7 @@ func (r *Replica) Start(members Members) error {
 	router.proposer.entryCalls = &r.counters.EntryCalls
 	r.router.Store(router)
 	r.background.Go(func() { router.proposer.expireKeys(r.closing, r.config.Log) })
+	r.background.Go(func() { indexer{router.proposer, r.config.Service, r.config.Log}.run(r.closing) })
 	r.background.Go(func() { r.clock.synchronize(r.closing, group) })
 	r.background.Go(func() { r.clock.keepNote(r.closing) })
 	r.background.Go(func() { router.members.run(r.closing) })

@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/index"
 	"github.com/quorate/quorate/internal/retry"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/stats"
@@ -176,6 +177,8 @@ func (u *update) runOnFollower(ctx context.Context) {
 	switch {
 	case err != nil && view.Err() != nil:
 		u.reply.Err = quorate.Errorf(quorate.CodeUnavailable, "the state was closed while the function ran")
+	case index.Awaited(err):
+		u.reply.Err = err
 	case err != nil:
 		u.failed, u.reply = err, quorate.Reply{Revision: view.Meta().Revision, Err: err}
 	case transaction == nil:

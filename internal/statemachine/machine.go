@@ -54,6 +54,8 @@ type Machine struct {
 	// scratch is memory that executions reuse, and timer watches them. Only Execute uses both.
 	scratch *scratch
 	timer   *time.Timer
+	// reconciled is the last term in which the state knew the indexes of the service. Only Execute uses it.
+	reconciled *uint64
 	// abandoned counts the abandoned calls that are still running.
 	abandoned atomic.Int64
 	// written is about how many bytes were written by all executions.

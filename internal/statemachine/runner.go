@@ -9,6 +9,7 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/index"
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -52,8 +53,8 @@ type runner struct {
 	forwarded []byte
 	lastTag   uint64
 	headroom  *Headroom
-	// refused is set if the last call was refused for lack of headroom, time, or memory for its reply. It
-	// is not remembered, whatever id it has: it may succeed later.
+	// refused is set if the last call was refused for lack of headroom, time, an index, or memory for its
+	// reply. It is not remembered, whatever id it has: it may succeed later.
 	refused bool
 	// limited is set if slow calls may have to be refused.
 	limited bool
@@ -91,6 +92,7 @@ func (m *Machine) newRunner(view *storage.View, stamp logtime.Stamp, calls []quo
 	r.meta.Clock = meta.Clock.Advance(stamp.Time, stamp.Term, stamp.Offset)
 	r.limited = m.timeShares.begin(calls, r.meta.Clock.Time)
 	r.measureQuotas()
+	r.reconcileIndexes()
 	r.deleteExpired()
 	r.evictReplies(evictMin + 2*len(calls))
 	return r
@@ -193,6 +195,7 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 	}
 	if reply.Err != nil {
 		r.batch.Rollback()
+		r.refused = r.refused || index.Awaited(reply.Err)
 	}
 	if r.refused {
 		reply.Revision = 0
@@ -223,6 +226,9 @@ func replyBytes(reply *quorate.Reply) int {
 func (m *Machine) newReply(op *quorate.Operation, revision uint64, value quorate.Value, err error) quorate.Reply {
 	if err != nil && quorate.CodeOf(err) == quorate.CodePanicked {
 		m.log.Error("operation panicked; nothing of it was applied", "operation", op.Name(), "panic", errors.Unwrap(err))
+	}
+	if err != nil && index.Awaited(err) {
+		revision = 0 // so that the call is retried
 	}
 	reply := quorate.Reply{Value: value, Revision: revision, Err: err}
 	if err := entry.Check(reply); err != nil {

@@ -46,6 +46,7 @@ func (m *Machine) RunTransaction(view *storage.View, clock logtime.Time, actor A
 	}()
 	at := ContextOf(view, 0)
 	at.Revision++
+	at.Optimistic = true
 	user, err := actor.authorize(&at, m.usersOf(view))
 	if err != nil {
 		return nil, err
@@ -221,11 +222,12 @@ func CommitTransaction(tx *quorate.Tx, transaction []byte) error {
 		return quorate.Errorf(CodeConflict, "data read by the transaction has changed")
 	}
 	// Keys that expire keep their full TTL.
-	return replay(state, r.data, at.Time.Sub(then))
+	return internal.ReplayIndexed(tx, func(admit func([]byte) bool) error { return replay(state, r.data, at.Time.Sub(then), admit) })
 }
 
-// replay makes the writes of a transaction. Those to the expiry queue follow from the others.
-func replay(state engine.State, writes []byte, later time.Duration) error {
+// replay makes the writes of a transaction to the keys that are admitted. Those to the expiry queue follow from
+// the others.
+func replay(state engine.State, writes []byte, later time.Duration, admit func(key []byte) bool) error {
 	decoder := entry.NewWriteDecoder(writes, nil)
 	for {
 		w, ok := decoder.Next()
@@ -234,11 +236,11 @@ func replay(state engine.State, writes []byte, later time.Duration) error {
 		}
 		key := w.Key[1:]
 		switch space := storage.Space(w.Key[0]); {
+		case space != storage.Data && space != storage.Expiry, !admit(key):
 		case space == storage.Expiry && w.Deleted:
 			state.SetExpiry(key, 0)
 		case space == storage.Expiry:
 			state.SetExpiry(key, storage.ExpiryOf(w.Value).Add(later))
-		case space != storage.Data:
 		case w.Deleted:
 			state.Delete(key)
 		case w.Patch != nil:

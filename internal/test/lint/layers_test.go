@@ -17,6 +17,7 @@ var layers = map[string]int{
 	"internal/jsonwire":     -5,
 	"internal/logtime":      -5,
 	"internal/acl":          -5,
+	"internal/index":        -5,
 	"internal/share":        -5,
 	"internal/stats":        -5,
 	"values":                -4,

@@ -1,0 +1,186 @@
+package quorate
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/quorate/quorate/internal/index"
+	"github.com/quorate/quorate/internal/logtime"
+)
+
+// indexedRow is what the indexes of a table have of one row. Each write to a row is between Tx.beforeWrite and
+// afterWrite, which compare it. It is made from the stored bytes, so an index function sees the same row each time.
+type indexedRow struct {
+	table  *tableInfo
+	rowKey []byte
+	// entries has one for each index of the table, nil if the row is not in it.
+	entries [][]byte
+	expiry  logtime.Time
+}
+
+// beforeWrite returns a row that is about to be written, nil if its table has no index.
+func (t *Tx) beforeWrite(table *tableInfo, rowKey []byte) *indexedRow {
+	if table.indexes == nil {
+		return nil
+	}
+	return t.oldRow(table, rowKey)
+}
+
+// afterWrite updates the indexes of a row that was written.
+func (t *Tx) afterWrite(old *indexedRow) {
+	if old != nil {
+		t.reindex(old)
+	}
+}
+
+func (t *Tx) oldRow(table *tableInfo, rowKey []byte) *indexedRow {
+	if err := table.checkIndexesListed(t.service); err != nil {
+		t.fail(err)
+	}
+	// A row that is older than an index may be one that cannot have an entry. It must be possible to replace it.
+	row, _ := t.indexedRow(table, rowKey)
+	return row
+}
+
+// checkIndexesListed returns an error if a service lacks an index of the table.
+func (t *tableInfo) checkIndexesListed(s *Service) *Error {
+	for _, x := range t.indexes {
+		if err := x.checkListed(s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// indexedRow returns the entries that a row should have. The error is that of an index in which it cannot have one.
+func (t *Tx) indexedRow(table *tableInfo, rowKey []byte) (r *indexedRow, failed *Error) {
+	r = &indexedRow{table: table, rowKey: rowKey, entries: make([][]byte, len(table.indexes))}
+	stored, found := t.get(rowKey)
+	if !found {
+		return r, nil // if it has expired, so have its entries
+	}
+	r.expiry = t.state.Expiry(rowKey)
+	row := table.decode(&t.View, rowKey, stored)
+	for i, x := range table.indexes {
+		var err *Error
+		if r.entries[i], err = x.entry(rowKey, row); err != nil {
+			failed = err
+		}
+	}
+	return r, failed
+}
+
+// reindex updates the entries of rows that were written. It checks unique indexes last, so rows can swap their keys.
+func (t *Tx) reindex(rows ...*indexedRow) {
+	type added struct {
+		index         *indexInfo
+		entry, rowKey []byte
+	}
+	var unchecked []added
+	for _, old := range rows {
+		now, err := t.indexedRow(old.table, old.rowKey)
+		if err != nil {
+			t.fail(err)
+		}
+		for i, x := range old.table.indexes {
+			entry := now.entries[i]
+			moved := !bytes.Equal(old.entries[i], entry)
+			if moved && old.entries[i] != nil {
+				t.delete(old.entries[i])
+			}
+			if entry != nil && (moved || now.expiry != old.expiry) {
+				x.put(t, entry, now.rowKey, now.expiry)
+			}
+			if entry != nil && moved && x.unique {
+				unchecked = append(unchecked, added{x, entry, now.rowKey})
+			}
+		}
+	}
+	for _, a := range unchecked {
+		a.index.checkUnique(t, a.entry, a.rowKey)
+	}
+}
+
+// put stores the entry of a row.
+func (x *indexInfo) put(tx *Tx, entry, rowKey []byte, expiry logtime.Time) {
+	tx.set(entry, binary.AppendUvarint(tx.alloc(binary.MaxVarintLen16), uint64(len(rowKey)-len(x.table.prefix))))
+	if expiry != 0 {
+		tx.state.SetExpiry(entry, expiry)
+	}
+}
+
+// checkUnique ends the transaction unless a row is the only one with its key.
+func (x *indexInfo) checkUnique(tx *Tx, entry, rowKey []byte) {
+	switch {
+	case x.ready(&tx.View):
+		if x.duplicate(&tx.View, entry, rowKey) != nil { // the user may have no right to know which one
+			tx.fail(Errorf(CodeConflict, "another row of table %q has the same key in the unique index %q", x.Table, x.Name))
+		}
+	case !tx.at.Optimistic: // otherwise the leader checks, if its release has the index
+		x.failNotReady(&tx.View)
+	}
+}
+
+// duplicate returns the key of another row with the same key in the index, or nil.
+func (x *indexInfo) duplicate(view *View, entry, rowKey []byte) []byte {
+	key := entry[:len(entry)-len(rowKey)+len(x.table.prefix)]
+	for other, value := range view.unexpired(view.state.Scan(key, prefixEnd(key))) {
+		if !bytes.Equal(other, entry) {
+			return x.rowKey(view, other, value)
+		}
+	}
+	return nil
+}
+
+// indexNames implements engine.Hooks.Indexes.
+func indexNames(s *Service, yield func(table, name string)) {
+	for _, name := range slices.Sorted(maps.Keys(s.indexes)) {
+		yield(s.indexes[name].Table, name)
+	}
+}
+
+// fillIndex implements engine.Hooks.FillIndex.
+func fillIndex(tx *Tx, name string, rowKey, stored []byte) (duplicates string) {
+	x := tx.service.indexes[name]
+	if tx.expired(rowKey) {
+		return ""
+	}
+	row := x.table.decode(&tx.View, rowKey, stored)
+	entry, err := x.entry(rowKey, row)
+	if err != nil {
+		tx.fail(err)
+	}
+	if entry == nil {
+		return ""
+	}
+	x.put(tx, entry, rowKey, tx.state.Expiry(rowKey))
+	if !x.unique {
+		return ""
+	}
+	if other := x.duplicate(&tx.View, entry, rowKey); other != nil {
+		stored, _ = tx.get(other)
+		return fmt.Sprintf("%s and %s", x.table.decode(&tx.View, other, stored), row)
+	}
+	return ""
+}
+
+// replayIndexed implements engine.Hooks.ReplayIndexed.
+func replayIndexed(tx *Tx, replay func(admit func(key []byte) bool) error) error {
+	var rows []*indexedRow
+	seen := make(map[string]bool)
+	err := replay(func(key []byte) bool {
+		name, _, _ := bytes.Cut(key, []byte{0})
+		if table := tx.service.tables[string(name)]; table != nil && table.indexes != nil && !seen[string(key)] {
+			seen[string(key)] = true
+			rows = append(rows, tx.oldRow(table, bytes.Clone(key)))
+		}
+		return !bytes.HasPrefix(key, []byte(index.Prefix))
+	})
+	if err == nil {
+		tx.reindex(rows...)
+	}
+	return err
+}

@@ -1,0 +1,147 @@
+// Package index keeps track of which indexes in a state can be trusted, and of the work on the others.
+//
+// It keeps one rule: an index is marked as ready only while it has exactly the entries of its table's rows.
+// A leader updates the indexes that its release knows with each write. So before its first write it takes
+// the mark from all others ([Reconcile]). An index without the mark has a [Task], which leaders do in small
+// steps ([Step]).
+//
+// Package quorate makes the entries of a row, and reads them.
+package index
+
+import (
+	"encoding/binary"
+	"iter"
+	"strings"
+)
+
+// Indexes are in the key space of the tables. No name of a table begins with a zero byte, so no operation, right
+// or export reaches them. With numbers as uvarints:
+//
+//	00 "ix/e" table 00 name 00 key-in-index key-in-table  ->  length of key-in-table    an entry
+//	00 "ix/r" table 00 name                               ->  nothing                   the index is ready
+//	00 "ix/t" table 00 name                               ->  phase u8, done, next key  its task
+//
+// The key in the index is encoded as a field that others follow (package codec). An entry expires with its row.
+// Row "ann" of "users", whose key in the index "city" is "Rome":
+//
+//	00 "ix/eusers" 00 "city" 00 "Rome" 00 01 "ann"  ->  03
+//
+// The mark is not a phase of the task: a transaction on a follower that reads it would conflict with each step.
+const (
+	// Prefix begins all these keys.
+	Prefix      = "\x00ix/"
+	entryPrefix = Prefix + "e"
+	readyPrefix = Prefix + "r"
+	taskPrefix  = Prefix + "t"
+)
+
+// Reader is the part of an engine.ReadState that this package needs.
+type Reader interface {
+	Get(key []byte) (value []byte, found bool)
+	Scan(start, end []byte) iter.Seq2[[]byte, []byte]
+}
+
+// State is the part of an engine.State that this package needs.
+type State interface {
+	Reader
+	Set(key, value []byte)
+	Delete(key []byte)
+}
+
+// ID identifies an index in the state.
+type ID struct{ Table, Name string }
+
+func (id ID) key(prefix string) []byte { return []byte(prefix + id.Table + "\x00" + id.Name) }
+
+func idOf(key []byte, prefix string) ID {
+	table, name, _ := strings.Cut(string(key[len(prefix):]), "\x00")
+	return ID{table, name}
+}
+
+// Entries returns the prefix of the entries of the index.
+func (id ID) Entries() string { return string(id.key(entryPrefix)) + "\x00" }
+
+// rows returns the prefix of the rows of its table.
+func (id ID) rows() string { return id.Table + "\x00" }
+
+// ReadyKey returns the key that exists while the index is ready.
+func (id ID) ReadyKey() []byte { return id.key(readyPrefix) }
+
+// TableIsEmpty reports whether the table of the index has no rows.
+func (id ID) TableIsEmpty(state Reader) bool {
+	for range state.Scan([]byte(id.rows()), end(id.rows())) {
+		return false
+	}
+	return true
+}
+
+// end returns the first key after those with one of the prefixes in this package.
+func end(prefix string) []byte {
+	key := []byte(prefix)
+	key[len(key)-1]++
+	return key
+}
+
+// Phase is what a task does.
+type Phase uint8
+
+// An index that a leader has left out goes through all phases, a new one begins with Filling.
+const (
+	// Dropping deletes the entries of an index that the leader does not know, and then the task.
+	Dropping Phase = iota + 1
+	// Clearing deletes the entries too, since some are stale. Those that writes add meanwhile are right.
+	Clearing
+	// Filling adds the entry of each row, and then marks the index as ready.
+	Filling
+)
+
+// String returns the name of the phase.
+func (p Phase) String() string {
+	switch p {
+	case Dropping:
+		return "dropping"
+	case Clearing:
+		return "clearing"
+	case Filling:
+		return "filling"
+	}
+	return "unknown"
+}
+
+// Task is the work that remains for an index which is not ready.
+type Task struct {
+	ID
+	Phase Phase
+	// Done counts the entries or rows that this phase has passed.
+	Done uint64
+	// next is the key at which the phase continues, without its prefix.
+	next []byte
+}
+
+func (t Task) store(state State) {
+	state.Set(t.key(taskPrefix), append(binary.AppendUvarint([]byte{byte(t.Phase)}, t.Done), t.next...))
+}
+
+// readTask decodes a task. One that this release cannot read has no phase, and begins again.
+func readTask(id ID, stored []byte) Task {
+	if len(stored) > 0 {
+		if done, size := binary.Uvarint(stored[1:]); size > 0 {
+			return Task{id, Phase(stored[0]), done, stored[1+size:]}
+		}
+	}
+	return Task{ID: id}
+}
+
+// Task returns the task of the index, and whether it has one.
+func (id ID) Task(state Reader) (Task, bool) {
+	stored, found := state.Get(id.key(taskPrefix))
+	return readTask(id, stored), found
+}
+
+// Tasks returns all tasks in a state.
+func Tasks(state Reader) (tasks []Task) {
+	for key, stored := range state.Scan([]byte(taskPrefix), end(taskPrefix)) {
+		tasks = append(tasks, readTask(idOf(key, taskPrefix), stored))
+	}
+	return tasks
+}

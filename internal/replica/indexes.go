@@ -1,0 +1,100 @@
+package replica
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/index"
+	"github.com/quorate/quorate/internal/statemachine"
+)
+
+const (
+	// indexRetryMin and indexRetryMax bound the wait after a task has failed: until a disk has space, or
+	// a person has changed a row.
+	indexRetryMin, indexRetryMax = 100 * time.Millisecond, 30 * time.Second
+	// indexLogInterval is how often the progress of a task is logged.
+	indexLogInterval = 10 * time.Second
+)
+
+// indexer fills and deletes indexes while this node leads. It has one step at a time among the other calls.
+type indexer struct {
+	*proposer
+	service *quorate.Service
+	log     *slog.Logger
+}
+
+func (x indexer) run(ctx context.Context) {
+	for wait := indexRetryMin; ctx.Err() == nil; {
+		changed := x.group.Changed()
+		var retry <-chan time.Time
+		if x.leads(ctx) && !x.doTasks(ctx) {
+			retry = time.After(wait)
+		}
+		select {
+		case <-ctx.Done():
+		case <-changed: // only a new term brings new tasks
+			wait = indexRetryMin
+		case <-retry:
+			wait = min(2*wait, indexRetryMax)
+		}
+	}
+}
+
+func (x indexer) leads(ctx context.Context) bool {
+	_, err := x.group.LeaderTerm()
+	return err == nil && ctx.Err() == nil
+}
+
+// doTasks does all tasks, and reports whether none remains. One that fails does not hold up the others.
+func (x indexer) doTasks(ctx context.Context) (done bool) {
+	tasks, reconciled := x.machine.IndexTasks()
+	if !reconciled {
+		if x.batch.ProposeTime(ctx) != nil {
+			return false
+		}
+		tasks, reconciled = x.machine.IndexTasks()
+	}
+	done = reconciled
+	for _, task := range tasks {
+		log := x.log.With("index_name", task.Name, "table", task.Table)
+		if err := x.doTask(ctx, task, log); err != nil {
+			done = false
+			if x.leads(ctx) && quorate.CodeOf(err) != quorate.CodeUnavailable {
+				log.Error("index is stuck, and will be tried again", "error", err)
+			}
+		}
+	}
+	return done
+}
+
+func (x indexer) doTask(ctx context.Context, task index.Task, log *slog.Logger) error {
+	var logged time.Time
+	for {
+		step := new(statemachine.IndexStep)
+		if err := x.batch.Do(ctx, []quorate.Call{step.Call(x.service, task.ID)})[0].Err; err != nil {
+			return err
+		}
+		if count := len(step.Duplicates); count > 0 {
+			log.Error("rows have the same key in a unique index: change or delete one of each pair", "count", count, "rows", step.Duplicates[0])
+		}
+		switch {
+		case !step.More && step.Phase == index.Filling:
+			log.Info("index is ready", "count", step.Done)
+			return nil
+		case !step.More:
+			log.Info("index deleted, since this release does not have it")
+			return nil
+		case time.Since(logged) >= indexLogInterval:
+			log.Info("index is not ready", "phase", step.Phase.String(), "count", step.Done)
+			logged = time.Now()
+		}
+	}
+}
+
+// IndexTasks returns the work on indexes that remains in the state of a replica.
+func IndexTasks(r *Replica) []index.Task {
+	tasks, _ := r.machine.IndexTasks()
+	return tasks
+}
