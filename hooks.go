@@ -26,6 +26,7 @@ var _ = func() bool {
 		Tables:     tableNames,
 		TableRows:  tableRows,
 		ImportRow: func(tx *Tx, line []byte) error {
+			defer func() { tx.err = nil }() // the caller fails the transaction, and names the line
 			return runView(&tx.View, func() error { return importRow(tx, line) })
 		},
 		StateOf:   func(tx *Tx) (engine.State, engine.ApplyContext) { return tx.state, tx.at },

@@ -65,7 +65,7 @@ func loadRows(r *replica.Replica, from io.Reader) (state io.ReadCloser, count ui
 				return false, err
 			}
 			if err := internal.ImportRow(tx, line); err != nil {
-				return false, fmt.Errorf("line %d: %w", lines.number, err)
+				return false, fmt.Errorf("line %d: %v", lines.number, err) // a reply would keep only a wrapped *quorate.Error
 			}
 			count, size = count+1, size+len(line)
 		}
