@@ -97,6 +97,9 @@ func printStatus(w io.Writer, s node.Status) error {
 	if s.Backups != nil {
 		fmt.Fprintf(w, "backups  %s\n", describeBackups(*s.Backups))
 	}
+	for _, x := range s.Indexes {
+		fmt.Fprintf(w, "index    %s of table %s is not ready: %s, %d done\n", x.Name, x.Table, x.Phase, x.Done)
+	}
 	fmt.Fprintln(w)
 	fmt.Fprintln(table, "ID\tPEER\tROLE\tVOTER\tTERM\tAPPLIED\tLAG\tHASH")
 	for _, m := range s.Members {

@@ -28,6 +28,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	s.members(status)
 	s.calls(counts)
 	s.storage(counts)
+	s.gauge("indexes_not_ready", "Indexes of tables that wait, or are being filled or deleted.", float64(len(status.Indexes)))
 
 	const connections = "Open connections."
 	s.gauge("connections", connections, float64(counts.PeerConnections), "api", stats.Peer.String())

@@ -62,6 +62,8 @@ type Status struct {
 	Members []Member `json:"members"`
 	// Backups is the result of Config.Backups on the leader, nil if it has none.
 	Backups *BackupStatus `json:"backups,omitempty"`
+	// Indexes is the indexes that are not ready in the state of this node.
+	Indexes []IndexStatus `json:"indexes,omitempty"`
 	// IfLostForGood is Config.RecoverCommand while the majority of the voters does not answer.
 	IfLostForGood string `json:"if_lost_for_good,omitempty"`
 }
@@ -136,6 +138,7 @@ const statusTimeout = 300 * time.Millisecond
 func (n *Node) Status(ctx context.Context) Status {
 	s := n.own()
 	s.Members, s.IfLostForGood = n.Members(), n.presence.advice()
+	s.Indexes = unreadyIndexes(n.replica)
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	replies := make([]Status, len(s.Members))

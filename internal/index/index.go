@@ -105,7 +105,7 @@ func (p Phase) String() string {
 	case Filling:
 		return "filling"
 	}
-	return "unknown"
+	return "waiting"
 }
 
 // Task is the work that remains for an index which is not ready.
@@ -142,6 +142,18 @@ func (id ID) Task(state Reader) (Task, bool) {
 func Tasks(state Reader) (tasks []Task) {
 	for key, stored := range state.Scan([]byte(taskPrefix), end(taskPrefix)) {
 		tasks = append(tasks, readTask(idOf(key, taskPrefix), stored))
+	}
+	return tasks
+}
+
+// Unready returns all tasks, and one without a phase for each known index that no leader has begun to fill.
+func Unready(state Reader, known []ID) []Task {
+	tasks := Tasks(state)
+	for _, id := range known {
+		_, ready := state.Get(id.ReadyKey())
+		if task, begun := id.Task(state); !ready && !begun {
+			tasks = append(tasks, task)
+		}
 	}
 	return tasks
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/index"
 	"github.com/quorate/quorate/internal/statemachine"
 )
@@ -93,8 +94,13 @@ func (x indexer) doTask(ctx context.Context, task index.Task, log *slog.Logger) 
 	}
 }
 
-// IndexTasks returns the work on indexes that remains in the state of a replica.
-func IndexTasks(r *Replica) []index.Task {
-	tasks, _ := r.machine.IndexTasks()
-	return tasks
+// UnreadyIndexes returns the indexes of the service or in the state of a replica that are not ready.
+func UnreadyIndexes(r *Replica) []index.Task {
+	if !r.calls.add() {
+		return nil
+	}
+	defer r.calls.remove()
+	view := r.machine.View()
+	defer view.Release()
+	return index.Unready(view, internal.Indexes(r.config.Service))
 }

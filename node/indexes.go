@@ -1,0 +1,21 @@
+package node
+
+import "github.com/quorate/quorate/internal/replica"
+
+// IndexStatus describes a quorate.Index that is not ready.
+type IndexStatus struct {
+	Name  string `json:"name"`
+	Table string `json:"table"`
+	// Phase is "waiting" for a leader whose release has the index, "dropping" by one whose release lacks it,
+	// "clearing" of entries from before that, or "filling".
+	Phase string `json:"phase"`
+	// Done is how many entries or rows the phase has passed.
+	Done uint64 `json:"done"`
+}
+
+func unreadyIndexes(r *replica.Replica) (all []IndexStatus) {
+	for _, task := range replica.UnreadyIndexes(r) {
+		all = append(all, IndexStatus{task.Name, task.Table, task.Phase.String(), task.Done})
+	}
+	return all
+}
