@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/index"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -108,6 +109,8 @@ func printEntry(w io.Writer, e entry.Archived, written time.Time) error {
 	for one, ok := decoder.Next(); ok; one, ok = decoder.Next() {
 		does := ""
 		switch space := storage.Space(one.Key[0]); {
+		case bytes.HasPrefix(one.Key[1:], []byte(index.Prefix)):
+			continue // they would crowd out the rows
 		case space == storage.Data && one.Deleted:
 			does = "delete"
 		case space == storage.Data:
