@@ -345,3 +345,15 @@ func TestIndex_Range_Rights(t *testing.T) {
 		t.Errorf("a write needs no right to the index: %v", err)
 	}
 }
+
+// The limit bytes= of a user counts the entries when they are written, so a measurement must find them too.
+func TestIndex_StoredBytes(t *testing.T) {
+	tx := quoratetest.NewTx(t, registry)
+	residents.Put(tx, "ann", resident{City: strings.Repeat("x", 1000)})
+	if size := internal.StoredBytes(&tx.View, acl.Ranges{{Start: "residents\x00", End: "residents\x01"}}); size < 2000 {
+		t.Errorf("a row of 1000 bytes and its entry have %d bytes", size)
+	}
+	if size := internal.StoredBytes(&tx.View, acl.Ranges{{Start: "scores\x00", End: "scores\x01"}}); size != 0 {
+		t.Errorf("another table has %d bytes", size)
+	}
+}
