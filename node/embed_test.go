@@ -106,7 +106,7 @@ func TestNode_Close_ClosesEveryFile(t *testing.T) {
 }
 
 func TestNode_AddsNoFlagToTheProgram(t *testing.T) {
-	ofTests := regexp.MustCompile(`^(test\..*|rapid\..*|seed|damaged-frames)$`)
+	ofTests := regexp.MustCompile(`^(test\..*|rapid\..*|seed|damaged-frames|index-rows|index-seeds)$`)
 	flag.VisitAll(func(f *flag.Flag) {
 		if !ofTests.MatchString(f.Name) {
 			t.Errorf("the package defines the flag -%s: %s", f.Name, f.Usage)
