@@ -68,10 +68,11 @@ func TestRunOnLeader_TwoLeaders_OneWrites(t *testing.T) {
 		reigns, stop := c.runOnLeader()
 		defer stop()
 		lead := func() (r reign) {
-			for c.leader() != 0 {
-				c.nodes[c.leader()].TransferLeadership(t.Context())
-				time.Sleep(time.Second)
+			c.converged()
+			if err := c.nodes[1].MakeLeader(t.Context(), addr(0)); err != nil {
+				t.Fatal(err)
 			}
+			time.Sleep(time.Second) // until all nodes know
 			for r = <-reigns; r.ctx.Err() != nil; r = <-reigns {
 			}
 			return r

@@ -15,7 +15,7 @@ import (
 type Leadership struct{ *Replica }
 
 // fenceKey is the context key of the term in which a function runs on a replica.
-type fenceKey struct{ *Replica }
+type fenceKey struct{ replica *Replica }
 
 // Run is node.Node.RunOnLeader.
 func (l Leadership) Run(ctx context.Context, run func(ctx context.Context, term uint64) error) error {
