@@ -45,8 +45,9 @@ const (
 	// These name no key. A user with other keys may run them, and sees its own.
 	scanSamples  = "SCAN 0; KEYS *; DBSIZE; RANDOMKEY; SIZE; RANDOM 1; MESSAGES 0"
 	flushSamples = "FLUSHALL; FLUSHDB; FLUSH"
-	// withoutSample only carry other commands, or are covered by the sample of their Redis command.
-	withoutSample = "EVAL EVAL_RO EVALSHA EVALSHA_RO SCRIPT TXN REDIS REDIS_RO MPUT"
+	// withoutSample only carry other commands, or are covered by the sample of their Redis command, or by
+	// TestRights_KeyspaceNotifications.
+	withoutSample = "EVAL EVAL_RO EVALSHA EVALSHA_RO SCRIPT TXN REDIS REDIS_RO MPUT SETEVENTS GETEVENTS"
 )
 
 // paths returns all ways in which a user can run a sample.
@@ -256,6 +257,49 @@ func TestRights_Channels(t *testing.T) {
 			t.Errorf("a deleted user received %q", got)
 		}
 		time.Sleep(2 * time.Second) // until the server stops looking for messages
+	})
+}
+
+func TestRights_KeyspaceNotifications(t *testing.T) {
+	onFollower(t, func(s *server, _ *quoratetest.Cluster) {
+		admin, ann := s.dial(), s.newUser("ann", "+@all -@admin ~ann:* &__keyevent@0__:*")
+		ann.want("CONFIG SET notify-keyspace-events KEA", "NOPERM .*")
+		s.newUser("mute", "~* &*").want("GETEVENTS", "NOPERM .*")
+		ann.wantStatus(`POST /v1/SETEVENTS {"classes":"KEA"}`, 403)
+		s.newUser("operator", "+@admin").want("CONFIG SET notify-keyspace-events KEA", "OK")
+		ann.want("SUBSCRIBE __keyspace@0__:ann:a", "NOPERM .*")
+		ann.want("SUBSCRIBE __keyevent@0__:set", "subscribe .*")
+		admin.redis("SET bob:a 1; SET ann:a 1")
+		if got := ann.read(); got != "message __keyevent@0__:set ann:a" {
+			t.Errorf("received %q", got)
+		}
+		ann.want("RESET", "RESET")
+		time.Sleep(2 * time.Second) // until the server stops looking for messages
+	})
+}
+
+func TestRights_Tracking(t *testing.T) {
+	onFollower(t, func(s *server, _ *quoratetest.Cluster) {
+		admin, ann, bob := s.dial(), s.newUser("ann", "+@read ~ann:*"), s.newUser("bob", "+get ~bob:*")
+		bob.want("CLIENT TRACKING ON BCAST", "NOPERM .*")
+		bob.want("CLIENT TRACKING ON REDIRECT "+ann.redis("CLIENT ID"), "NOPERM .*")
+		bob.want("HELLO 3; CLIENT TRACKING ON; GET bob:a; GET ann:a", "NOPERM .*")
+		ann.want("HELLO 3; CLIENT TRACKING ON BCAST", "OK")
+		for _, step := range []struct{ commands, ann, bob string }{
+			{"MSET ann:a 1 bob:a 1 other 1", "invalidate ann:a", "invalidate bob:a"},
+			// Each may have cached keys of which it must not hear any more.
+			{"ACL SETUSER ann resetkeys; SET ann:a 2", "invalidate", ""},
+			{"ACL SETUSER ann -@read; SET ann:a 3", "closed", ""},
+		} {
+			admin.redis(step.commands)
+			for u, want := range map[*user]string{ann: step.ann, bob: step.bob} {
+				if want == "" {
+					u.want("PING", "PONG")
+				} else if got := u.read(); got != want {
+					t.Errorf("%s: %s received %q, want %q", step.commands, u.name, got, want)
+				}
+			}
+		}
 	})
 }
 

@@ -133,5 +133,15 @@ func mayLoadScripts(c *conn) bool {
 // mayReceive reports whether a client may get the messages of a channel.
 func mayReceive(c *conn, channel string) bool {
 	user := rightsOf(c)
-	return user != nil && (user.Unrestricted || user.MayUseChannel(channel) && user.May(c.server.config.Table.Messages(nil).Name, acl.Read))
+	return user != nil && (user.Unrestricted || user.MayUseChannel(channel) && mayListen(c, user))
+}
+
+// mayListen reports whether a user may get messages at all.
+func mayListen(c *conn, user *acl.User) bool {
+	return user.Unrestricted || user.May(c.server.config.Table.Messages(nil).Name, acl.Read)
+}
+
+// sameUser reports whether another client is logged in as the user of c.
+func sameUser(c, other *conn) bool {
+	return c.info.user() == other.info.user() && rightsOf(other) != nil
 }

@@ -11,7 +11,8 @@ import (
 )
 
 // clientCommands returns CLIENT.
-func clientCommands() map[string]*command {
+func clientCommands(config Config) map[string]*command {
+	untracked := config.Table.Changes == nil // then two only return errors
 	return map[string]*command{"CLIENT": {subcommands: map[string]*command{
 		"ID":      {handler: func(c *conn, _ [][]byte) { c.reply(resp.IntValue(int64(c.id))) }},
 		"INFO":    {handler: func(c *conn, _ [][]byte) { c.reply(resp.VerbatimValue("txt", c.info.line()+"\n")) }},
@@ -28,14 +29,11 @@ func clientCommands() map[string]*command {
 			}
 			c.replyOK() // no client is ever evicted
 		}},
-		"GETREDIR":     {handler: func(c *conn, _ [][]byte) { c.reply(resp.IntValue(-1)) }},
+		"GETREDIR":     {handler: func(c *conn, _ [][]byte) { c.reply(redirection(c)) }},
 		"TRACKINGINFO": {handler: trackingInfo},
-		// These only return errors.
-		"TRACKING": {handler: tracking, arity: -3, hidden: true},
-		"CACHING": {handler: func(c *conn, _ [][]byte) {
-			c.reply(ErrorReply(errorf("CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled")))
-		}, arity: 3, hidden: true},
-		"HELP": {handler: help},
+		"TRACKING":     {handler: tracking, arity: -3, hidden: untracked},
+		"CACHING":      {handler: caching, arity: 3, hidden: untracked},
+		"HELP":         {handler: help},
 	}}}
 }
 
@@ -46,27 +44,6 @@ func setName(c *conn, args [][]byte) {
 	}
 	c.info.setName(string(args[2]))
 	c.replyOK()
-}
-
-// tracking answers CLIENT TRACKING. It refuses ON, because clients would wait for invalidations
-// that never come.
-func tracking(c *conn, args [][]byte) {
-	switch {
-	case isWord(args[2], "ON"):
-		c.reply(ErrorReply(errorf("client-side caching is not supported")))
-	case isWord(args[2], "OFF"):
-		c.replyOK()
-	default:
-		c.reply(ErrorReply(syntaxError()))
-	}
-}
-
-func trackingInfo(c *conn, _ [][]byte) {
-	c.reply(resp.MapValue(
-		resp.BulkValue("flags"), resp.SetValue(resp.BulkValue("off")),
-		resp.BulkValue("redirect"), resp.IntValue(-1),
-		resp.BulkValue("prefixes"), resp.ArrayValue(),
-	))
 }
 
 func clientReply(c *conn, args [][]byte) {

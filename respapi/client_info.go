@@ -31,6 +31,7 @@ type clientInfo struct {
 	queued              int // calls after MULTI, -1 outside
 	watched             int
 	subscriptions       map[subscriptionKind]int
+	tracking            *trackingOptions // nil without tracking
 }
 
 // init sets what is known when the connection is made.
@@ -92,6 +93,13 @@ func (l *clientInfo) setSubscriptions(counts map[subscriptionKind]int) {
 	l.subscriptions = counts
 }
 
+// setTracking notes the options of CLIENT TRACKING.
+func (l *clientInfo) setTracking(options *trackingOptions) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.tracking = options
+}
+
 // line returns the line of CLIENT LIST. Fields without a meaning here have the values of a new
 // client in Redis.
 func (l *clientInfo) line() string {
@@ -108,12 +116,19 @@ func (l *clientInfo) line() string {
 	if len(l.subscriptions) > 0 {
 		flags = "P"
 	}
+	redirect := int64(-1)
+	if l.tracking != nil {
+		flags, redirect = strings.TrimPrefix(flags, "N")+"t", int64(l.tracking.redirect)
+	}
+	if l.tracking != nil && l.tracking.broadcast {
+		flags += "B"
+	}
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=-1 name=%s age=%d idle=%d flags=%s db=0 sub=%d psub=%d ssub=%d multi=%d watch=%d "+
-		"qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=0 events=r cmd=%s user=%s redir=-1 resp=%d "+
+		"qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=0 events=r cmd=%s user=%s redir=%d resp=%d "+
 		"lib-name=%s lib-ver=%s",
 		l.id, l.remote, l.local, l.name, seconds(now.Sub(l.began)), seconds(now.Sub(time.Unix(0, l.last.Load()))), flags,
 		l.subscriptions[toChannel], l.subscriptions[toPattern], l.subscriptions[toShard], l.queued, l.watched,
-		cmd, l.user(), l.version, l.library, l.libVersion)
+		cmd, l.user(), redirect, l.version, l.library, l.libVersion)
 }
 
 func seconds(d time.Duration) int64 { return max(0, int64(d/time.Second)) }

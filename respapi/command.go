@@ -2,6 +2,7 @@ package respapi
 
 import (
 	"context"
+	"iter"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -20,6 +21,13 @@ type Table struct {
 	// SUBSCRIBE. The commands PUBLISH and SPUBLISH of the table, which send messages, return the number of
 	// clients of this server that get them.
 	Messages func(after []byte) quorate.Call
+	// Changes yields which keys were written after a revision, as quorate.Table.Watch does, until ctx ends. It
+	// yields as soon as the revision of the node has moved, also if no key was written. Without it there is
+	// no CLIENT TRACKING. It needs Watch and Messages. The Docs of a command say which keys it reads.
+	Changes func(ctx context.Context, on quorate.Executor, after uint64) iter.Seq2[Changes, error]
+	// Events returns the command that sets notify-keyspace-events, or for nil the query that returns it.
+	// Without it there are no keyspace notifications. It needs Changes.
+	Events func(classes *string) quorate.Call
 	// Aliases maps the names of commands, and of categories with their @, to the operations that they stand
 	// for in the rules of a user. All are in lower case.
 	Aliases map[string][]string

@@ -72,7 +72,7 @@ func newCommands(config Config) map[string]*command {
 		entry.check()
 		cmd := &command{name: strings.ToLower(entry.Name), table: entry, docs: entry.Docs, arity: arityOf(entry.Docs)}
 		if entry.Run != nil {
-			cmd.handler = func(c *conn, args [][]byte) { c.runTableCommand(entry, args) }
+			cmd.handler = func(c *conn, args [][]byte) { c.runTableCommand(cmd, args) }
 		}
 		if entry.Wait != nil {
 			cmd.handler = func(c *conn, args [][]byte) { c.reply(runBlocking(c, cmd, args)) }
@@ -133,7 +133,7 @@ func ownCommands(config Config) map[string]*command {
 	}
 	all := make(map[string]*command)
 	for _, group := range []map[string]*command{
-		connectionCommands(), clientCommands(), transactionCommands(config), serverCommands(), clusterCommands(config), quorateCommands(), subscribeCommands(config),
+		connectionCommands(), clientCommands(config), transactionCommands(config), serverCommands(config), clusterCommands(config), quorateCommands(), subscribeCommands(config),
 	} {
 		maps.Copy(all, group)
 	}

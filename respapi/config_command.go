@@ -10,13 +10,13 @@ import (
 )
 
 // configCommands returns CONFIG.
-func configCommands() *command {
+func configCommands(config Config) *command {
 	return &command{subcommands: map[string]*command{
 		"GET":       {handler: configGet},
 		"RESETSTAT": {handler: resetCounters},
 		"HELP":      {handler: help},
-		// These only return errors.
-		"SET": {handler: configSet, arity: -4, hidden: true},
+		"SET":       {handler: configSet, arity: -4, hidden: config.Table.Events == nil},
+		// This only returns an error.
 		"REWRITE": {handler: func(c *conn, _ [][]byte) {
 			c.reply(ErrorReply(errorf("The server is running without a config file")))
 		}, arity: 2, hidden: true},
@@ -46,7 +46,7 @@ func (s *Server) settings() []setting {
 		{"maxmemory", "0"},
 		{"maxmemory-policy", "noeviction"},
 		{"min-replicas-to-write", strconv.Itoa(s.config.otherCopies())},
-		{"notify-keyspace-events", ""},
+		{eventsSetting, ""}, // read only if it is asked for
 		{"port", s.port()},
 		{"proto-max-bulk-len", strconv.Itoa(s.limitsAfterAuth.BulkBytes)},
 		{"protected-mode", "no"},
@@ -92,6 +92,9 @@ func configGet(c *conn, args [][]byte) {
 	for _, one := range c.server.settings() {
 		for _, pattern := range args[2:] {
 			if one.matches(strings.ToLower(string(pattern))) {
+				if one.name == eventsSetting {
+					one.value = eventClasses(c.server)
+				}
 				found = append(found, resp.BulkValue(one.nameFor(string(pattern))), resp.BulkValue(one.value))
 				break
 			}
@@ -117,21 +120,33 @@ func (s setting) nameFor(pattern string) string {
 	return s.name
 }
 
-// configSet refuses CONFIG SET <name> <value> … with the error that Redis has for parameters that
-// cannot change at run time.
+// configSet answers CONFIG SET <name> <value> …. It refuses all but one with the error that Redis has for
+// parameters that cannot change at run time.
 func configSet(c *conn, args [][]byte) {
 	if len(args)%2 != 0 {
 		c.reply(ErrorReply(syntaxError()))
 		return
 	}
-	name := string(cstring(args[2], unknownBytesMax))
-	for _, one := range c.server.settings() {
-		if one.name == strings.ToLower(name) {
-			c.reply(ErrorReply(errorf("CONFIG SET failed (possibly related to argument '%s') - can't set immutable config", name)))
-			return
+	for i := 2; i < len(args); i += 2 {
+		var err error
+		switch name := string(cstring(args[i], unknownBytesMax)); {
+		case !slices.ContainsFunc(c.server.settings(), func(one setting) bool { return one.name == strings.ToLower(name) }):
+			err = errorf("Unknown option or number of arguments for CONFIG SET - '%s'", name)
+		case !isWord(args[i], eventsSetting) || c.server.config.Table.Events == nil:
+			err = configFailed(name, "can't set immutable config")
+		case i > 2:
+			err = configFailed(name, "duplicate parameter")
+		default:
+			continue
 		}
+		c.reply(ErrorReply(err))
+		return
 	}
-	c.reply(ErrorReply(errorf("Unknown option or number of arguments for CONFIG SET - '%s'", name)))
+	c.reply(setEventClasses(c, string(args[3])))
+}
+
+func configFailed(name, why string) error {
+	return errorf("CONFIG SET failed (possibly related to argument '%s') - %s", name, why)
 }
 
 // resetCounters answers CONFIG RESETSTAT.

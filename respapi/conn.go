@@ -43,12 +43,20 @@ type conn struct {
 	watched    []watch // of WATCH
 
 	pipeline pipeline
-	// writing is held while calls are served, and while messages are written. It guards out and version.
+	// writing is held while calls are served, and while messages are written. It guards out, version
+	// and subscribed.
 	writing sync.Mutex
 	out     output
 	// subscriber is nil until the first subscription, and subscribed is true while there is one.
 	subscriber *subscriber
 	subscribed bool
+	// tracker is nil without CLIENT TRACKING ON, and inbox until the connection gets invalidations.
+	tracker *tracker
+	inbox   atomic.Pointer[inbox] // shared
+	// inExec is true while the elements of the reply to EXEC are sent. No message may come between them.
+	inExec bool
+	// running is not nil while a command of a subscriber has released writing, and is closed after that.
+	running chan struct{} // guarded by writing
 	// errors counts the errors that were sent.
 	errors int
 	// held is the memory of large calls that arrive, and of transactions; replies that of replies
@@ -154,6 +162,8 @@ func (c *conn) end(err error) {
 
 // refuseLarge answers a call over a limit, which was skipped.
 func (c *conn) refuseLarge(large *resp.TooLargeError) {
+	c.writing.Lock()
+	defer c.writing.Unlock()
 	cmd, err := c.server.find(resp.Call{large.Name}, c.authenticated)
 	if err == nil && large.Text == "" {
 		err = internal.ErrNoMemory
@@ -184,10 +194,14 @@ func (c *conn) serveCalls(calls []resp.Call) {
 		}
 		c.dispatch(call)
 		c.replyMode.callDone()
+		if c.tracker != nil && c.queue == nil && !isWord(call[0], "CLIENT") {
+			c.tracker.caching = false
+		}
 	}
 	c.closing = c.closing || revoked && !c.authenticated // so that a pool connects again
 	c.flush()
 	c.work.Pause()
+	appendInvalidations(c)
 	if err := c.out.write(); err != nil {
 		c.closing = true
 		c.server.config.Log.Debug("write to a Redis client failed", "client", c.info.remote, "error", err)
@@ -210,6 +224,7 @@ func (c *conn) dispatch(args resp.Call) {
 		return
 	}
 	c.info.setLastCommand(cmd)
+	c.tracker.received(cmd, args[1:])
 	switch {
 	case c.queue != nil && !cmd.immediate:
 		c.flush()
@@ -358,6 +373,9 @@ func (c *conn) reply(v resp.Value) {
 
 // appendReply sends a value in any case.
 func (c *conn) appendReply(v resp.Value) {
+	if !c.inExec {
+		appendInvalidations(c)
+	}
 	if v.IsError() {
 		c.errors++
 		c.server.stats.errors.Add(1)

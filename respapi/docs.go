@@ -3,6 +3,7 @@ package respapi
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/quorate/quorate/internal/resp"
@@ -87,9 +88,36 @@ func (d *Docs) infoField(i int) resp.Value {
 // unknown.
 func (d *Docs) arity() int64 { return d.infoField(infoArity).Int() }
 
+// cacheable reports whether a client may cache the reply of the command: it only reads, or runs a script.
+func (d *Docs) cacheable() bool {
+	return strings.HasPrefix(d.infoField(infoName).Text(), "eval") ||
+		slices.ContainsFunc(d.infoField(infoFlags).List(), func(flag resp.Value) bool { return flag.Text() == "readonly" })
+}
+
+// keysIn returns the keys among the arguments of a cacheable command, which do not include its name.
+func (d *Docs) keysIn(args [][]byte) (keys [][]byte) {
+	for _, place := range keyPlaces(d, len(args)+1) {
+		keys = append(keys, args[place-1])
+	}
+	for _, spec := range d.infoField(infoKeySpecs).List() {
+		if member(member(spec, "find_keys"), "type").Text() != "keynum" {
+			continue
+		}
+		// As in ZUNION 2 a b, the keys follow their number.
+		if at := int(member(member(member(spec, "begin_search"), "spec"), "index").Int()); 0 < at && at <= len(args) {
+			count, _ := integer(args[at-1]) // the command refuses an invalid one
+			keys = append(keys, args[at:][:max(0, min(count, int64(len(args)-at)))]...)
+		}
+	}
+	return keys
+}
+
 // field returns a field of Text.
-func (d *Docs) field(name string) resp.Value {
-	for key, value := range pairs(d.Text) {
+func (d *Docs) field(name string) resp.Value { return member(d.Text, name) }
+
+// member returns a value of a map, or null.
+func member(of resp.Value, name string) resp.Value {
+	for key, value := range pairs(of) {
 		if key.Text() == name {
 			return value
 		}

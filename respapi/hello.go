@@ -31,7 +31,9 @@ func connectionCommands() map[string]*command {
 
 func bulk(text []byte) resp.Value { return resp.BulkValue(string(text)) }
 
+// ping answers PING. A client with a cache can use it to learn of all writes before it.
 func ping(c *conn, args [][]byte) {
+	catchUpWithLeader(c)
 	if c.subscribed && c.version == resp.RESP2 && len(args) < 3 {
 		c.reply(resp.ArrayValue(resp.BulkValue("pong"), resp.BulkValue(string(bytes.Join(args[1:], nil)))))
 		return
@@ -162,6 +164,7 @@ func printable(text []byte) bool {
 func reset(c *conn, _ [][]byte) {
 	c.endTransaction()
 	endSubscriptions(c)
+	endTracking(c)
 	c.info.setSubscriptions(nil)
 	c.noDatabase = false
 	c.version, c.replyMode = resp.RESP2, replyMode{skip: c.replyMode.skip} // CLIENT REPLY SKIP before RESET still applies to it

@@ -17,7 +17,7 @@ import (
 )
 
 // serverCommands returns the commands about the server.
-func serverCommands() map[string]*command {
+func serverCommands(config Config) map[string]*command {
 	all := map[string]*command{
 		"TIME": {handler: timeCommand},
 		"INFO": {handler: info},
@@ -34,7 +34,7 @@ func serverCommands() map[string]*command {
 			"HELP":  {handler: help},
 		}},
 		"ACL":     aclCommands(),
-		"CONFIG":  configCommands(),
+		"CONFIG":  configCommands(config),
 		"COMMAND": commandCommands(),
 		"DEBUG":   {handler: debugCommand, arity: -2, hidden: !debugBuild},
 	}
@@ -159,7 +159,7 @@ func (s *Server) infoClients(text *bytes.Buffer) {
 	field(text, "connected_clients", len(s.clients()))
 	field(text, "maxclients", s.config.MaxClients)
 	field(text, "blocked_clients", s.watcher.blocked())
-	field(text, "tracking_clients", 0)
+	field(text, "tracking_clients", s.feed.caches.counts().clients)
 }
 
 // Metrics of the Go runtime.
@@ -215,6 +215,10 @@ func (s *Server) infoStats(text *bytes.Buffer) {
 	field(text, "total_error_replies", s.stats.errors.Load())
 	field(text, "pubsub_channels", len(s.watcher.names(toChannel)))
 	field(text, "pubsub_patterns", len(s.watcher.names(toPattern)))
+	tracked := s.feed.caches.counts()
+	field(text, "tracking_total_keys", tracked.keys)
+	field(text, "tracking_total_items", tracked.items)
+	field(text, "tracking_total_prefixes", tracked.prefixes)
 }
 
 // infoReplication reports what is true for a client: it may write here, and need not look for

@@ -61,6 +61,8 @@ type pendingCall struct {
 	// refused is why there is no call, or nil.
 	refused error
 	muted   bool
+	// tracked is true if the client may cache the reply.
+	tracked bool
 }
 
 // callBuffer is memory for pending calls. Connections share a pool, so an idle one needs none.
@@ -80,7 +82,7 @@ func (c *conn) addCall(cmd *command, args [][]byte, with callOptions) {
 		p.buffer, p.age = c.server.callBuffers.Get().(*callBuffer), with.staleMax
 		p.calls = p.buffer.calls
 	}
-	p.calls = append(p.calls, pendingCall{cmd: cmd, args: args[1:], muted: c.replyMode.muted()})
+	p.calls = append(p.calls, pendingCall{cmd: cmd, args: args[1:], muted: c.replyMode.muted(), tracked: c.tracker.wants(cmd)})
 	one := &p.calls[len(p.calls)-1]
 	if c.server.prepare(one); one.refused == nil {
 		one.refused = one.with(with)
@@ -200,6 +202,9 @@ func (c *conn) runCalls() {
 		if !one.muted {
 			c.appendReply(one.answer(reply))
 		}
+		if one.tracked {
+			c.tracker.replied(one, reply.Revision, one.writes)
+		}
 		one.cmd.stats.ran(took, c.errors > errors)
 	}
 	p.batchSize = nextBatchSize(p.batchSize, len(p.calls), c.out.total()-before, batchSizeMax)
@@ -221,6 +226,7 @@ func (c *conn) execute(calls []quorate.Call) []quorate.Reply {
 	s := c.server
 	ctx, done := s.deadlines.Within(s.base, s.config.Timeout)
 	defer done()
+	defer letInvalidationsPass(c)()
 	replies := c.executeUntil(ctx, calls)
 	c.work.Add(int(c.replies.Held() / replyUnit))
 	return replies
@@ -238,7 +244,15 @@ func (c *conn) executeUntil(ctx context.Context, calls []quorate.Call) []quorate
 		}
 		internal.Raw(&calls[i]).Memory, internal.Raw(&calls[i]).Turns = c.replies, s.turns
 	}
-	replies := s.config.Executor.Execute(ctx, calls)
+	var replies []quorate.Reply
+	switch {
+	case !cachesKeys(c):
+		replies = s.config.Executor.Execute(ctx, calls)
+	case c.tracker != nil && c.tracker.noLoop:
+		replies = c.tracker.executeNoLoop(ctx, calls)
+	default:
+		replies = executeAndCatchUp(ctx, c, calls)
+	}
 	invariant.Must(len(replies) == len(calls), "the executor returns one reply for each call")
 	return replies
 }
@@ -247,12 +261,21 @@ func (c *conn) executeUntil(ctx context.Context, calls []quorate.Call) []quorate
 const runTimeout = time.Minute
 
 // runTableCommand answers a command of the table that is not one call.
-func (c *conn) runTableCommand(cmd *Command, args [][]byte) {
-	if cmd.Name == "SCRIPT" && !mayLoadScripts(c) {
+func (c *conn) runTableCommand(cmd *command, args [][]byte) {
+	if cmd.table.Name == "SCRIPT" && !mayLoadScripts(c) {
 		c.replyError(prefixRight, "this user has no permissions to run the 'eval' command")
 		return
 	}
 	ctx, cancel := contextOf(c, max(c.server.config.Timeout, runTimeout))
 	defer cancel()
-	c.reply(cmd.Run(ctx, c.server.config.Executor, args[1:]))
+	before := c.server.feed.passed.Index() // it reads no older state
+	reply := func() resp.Value {
+		defer letInvalidationsPass(c)()
+		return cmd.table.Run(ctx, c.server.config.Executor, args[1:])
+	}()
+	catchUpWithLeader(c)
+	c.reply(reply)
+	if c.tracker.wants(cmd) {
+		c.tracker.replied(&pendingCall{cmd: cmd, args: args[1:]}, before, false)
+	}
 }

@@ -5,6 +5,7 @@
 //	ONCE 7f3a INCRBY hits 5         retries with this id take effect once
 //	STALE 500 GET hits              the value may be 500 ms old
 //	WATCH … MULTI … EXEC            a transaction, which is one call
+//	CLIENT TRACKING ON              invalidations for a cache in the client
 //	PING CLIENT CONFIG INFO …       connection and server
 //	AUTH ann secret, ACL SETUSER …  users; see package auth
 //	CLUSTER SLOTS                   the nodes, for cluster clients of Redis
@@ -76,7 +77,8 @@ type Config struct {
 	// MaxClients bounds the open connections, to what the limit of open files allows. One address
 	// gets at most three quarters of them. Default: 10,000.
 	MaxClients int
-	// Timeout bounds the execution of a call. Default: 5 s.
+	// Timeout bounds the execution of a call. Client-side caches are dropped if this node is behind for a
+	// fifth of it. Default: 5 s.
 	Timeout time.Duration
 	// IdleTimeout closes connections on which the client sends nothing. Default: never.
 	IdleTimeout time.Duration

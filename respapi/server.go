@@ -52,6 +52,7 @@ type Server struct {
 	turns share.Turns
 
 	watcher *watcher
+	feed    *feed
 
 	mu        sync.Mutex // guards the fields below
 	lastID    uint64
@@ -81,7 +82,7 @@ func New(config Config) *Server {
 		callBuffers: sync.Pool{New: func() any { return new(callBuffer) }},
 		buffers:     sync.Pool{New: func() any { return new(outputBuffer) }},
 	}
-	s.watcher = newWatcher(s)
+	s.watcher, s.feed = newWatcher(s), newFeed(s)
 	s.commands = newCommands(config)
 	s.countReceivers()
 	s.base, s.cancel = context.WithCancel(stats.WithSource(context.Background(), stats.Source{API: stats.RESP}))
@@ -231,13 +232,17 @@ func (s *Server) reject(nc net.Conn) {
 // forget closes and unregisters a connection.
 func (s *Server) forget(c *conn) {
 	_ = c.net.Close() // it may be closed already
+	c.writing.Lock()
 	endSubscriptions(c)
+	c.writing.Unlock()
+	endTracking(c)
 	c.held.Close()
 	c.replies.Close()
 	s.places.Return(share.Caller(c.net), 1)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.conns, c.id)
+	endInbox(c)
 }
 
 // clients returns all connections, in no order.

@@ -8,6 +8,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/glob"
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/share"
 )
 
 // subscription is a name to which a client has subscribed.
@@ -38,10 +39,14 @@ func (s subscription) matches(channel string) bool {
 
 // delivery is a message for a subscription, if that matches its channel.
 type delivery struct {
-	to      subscription
-	channel string
-	message resp.Value
+	to       subscription
+	channel  string
+	revision uint64
+	message  resp.Value
 }
+
+// cost returns the memory of a delivery. Its text is left out, because all subscribers share it.
+func (d delivery) cost() int { return 256 + len(d.channel) }
 
 // subscriptionKind is how a name selects messages. It is the word before "subscribe" and "message" in
 // the replies.
@@ -60,6 +65,12 @@ type subscriber struct {
 	names map[subscription]uint64 // guarded by watcher.mu
 	// kinds counts the names.
 	kinds map[subscriptionKind]int // guarded by watcher.mu
+	// notified counts the names that may get keyspace notifications, and listens is true while the feed runs
+	// for them. The goroutine of conn owns both.
+	notified int
+	listens  bool
+	// memory is that of the deliveries until they are written.
+	memory *share.Account
 
 	mu    sync.Mutex // guards the fields below
 	queue []delivery
@@ -70,14 +81,14 @@ type subscriber struct {
 }
 
 // messageBytesMax bounds the messages that wait for a client. One that reads more slowly is disconnected,
-// as Redis does it.
+// as Redis does it, and so is one whose address has its share of the memory.
 const messageBytesMax = 8 << 20
 
 // add queues a message.
 func (s *subscriber) add(m delivery) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.bytes += m.message.Size(); s.bytes > messageBytesMax {
+	if s.bytes += m.message.Size(); s.bytes > messageBytesMax || !s.memory.Grow(m.cost()) {
 		_ = s.conn.net.Close() // the goroutine of the connection notices
 		return
 	}
@@ -99,6 +110,7 @@ func (s *subscriber) take() []delivery {
 
 // run writes messages until the connection ends.
 func (s *subscriber) run() {
+	defer s.memory.Close()
 	for {
 		select {
 		case <-s.ready:
@@ -114,15 +126,21 @@ func (s *subscriber) run() {
 
 // write writes messages between the replies.
 func (s *subscriber) write(list []delivery) error {
+	cost, newest := 0, uint64(0)
+	for _, m := range list {
+		cost, newest = cost+m.cost(), max(newest, m.revision)
+	}
+	defer s.memory.Shrink(cost)
 	list = slices.DeleteFunc(list, func(m delivery) bool { return !m.to.matches(m.channel) })
 	c := s.conn
-	c.writing.Lock()
+	if len(sendersTo(c)) > 0 {
+		catchUp(c, newest)
+	}
+	lockBetweenCommands(c)
 	defer c.writing.Unlock()
+	appendInvalidations(c)
 	for _, m := range list {
-		c.out.bytes = resp.Append(c.out.pending(), c.version, m.message)
-		if len(c.out.bytes) >= outputBytesMax {
-			_ = c.out.write() // the next write returns the error too
-		}
+		appendPush(c, m.message)
 	}
 	return c.out.write()
 }
@@ -155,7 +173,10 @@ var errLongChannel = errorf("a channel has at most %d bytes, and a pattern %d", 
 // subscribe answers SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE.
 func subscribe(c *conn, kind subscriptionKind, names [][]byte) {
 	if c.subscriber == nil {
-		c.subscriber = &subscriber{conn: c, names: make(map[subscription]uint64), kinds: make(map[subscriptionKind]int), ready: make(chan struct{}, 1), ended: make(chan struct{})}
+		c.subscriber = &subscriber{
+			conn: c, names: make(map[subscription]uint64), kinds: make(map[subscriptionKind]int), memory: c.replies.Sibling(),
+			ready: make(chan struct{}, 1), ended: make(chan struct{}),
+		}
 		go c.subscriber.run()
 	}
 	since := newestRevision(c)
@@ -213,6 +234,9 @@ func noteSubscriptions(c *conn) {
 	counts := c.server.watcher.counts(c.subscriber)
 	c.subscribed = counts[toChannel]+counts[toPattern]+counts[toShard] > 0
 	c.info.setSubscriptions(counts)
+	if c.subscriber != nil {
+		listen(c.subscriber, c.subscriber.notified > 0)
+	}
 }
 
 // endSubscriptions ends all of them and the goroutine that sends messages.
@@ -225,6 +249,7 @@ func endSubscriptions(c *conn) {
 			c.server.watcher.unsubscribe(c.subscriber, subscription{kind, name})
 		}
 	}
+	listen(c.subscriber, false)
 	close(c.subscriber.ended)
 	c.subscriber, c.subscribed = nil, false
 }

@@ -248,7 +248,7 @@ func (c *conn) exec(id quorate.CallID) {
 		return
 	}
 	ones, txn := c.server.transaction(q.calls, watched)
-	result, err := c.runTransaction(txn, id)
+	result, revision, err := c.runTransaction(txn, id)
 	switch {
 	case err != nil:
 		c.reply(ErrorReply(err))
@@ -258,7 +258,7 @@ func (c *conn) exec(id quorate.CallID) {
 		return
 	}
 	invariant.Must(len(result.Results) == len(txn.Then), "a transaction returns one result for each call")
-	c.replyEach(q.calls, ones, result.Results)
+	c.replyEach(q.calls, ones, result.Results, revision)
 }
 
 // transaction makes one call of the queued commands. It leaves out those with invalid arguments and
@@ -290,27 +290,32 @@ func (cmd *command) replicated() bool {
 	return cmd.operation != nil || cmd.table != nil
 }
 
-// runTransaction runs the call, unless it is empty.
-func (c *conn) runTransaction(txn internal.Txn, id quorate.CallID) (internal.TxnResult, error) {
+// runTransaction runs the call, unless it is empty, and also returns its revision.
+func (c *conn) runTransaction(txn internal.Txn, id quorate.CallID) (internal.TxnResult, uint64, error) {
 	if len(txn.If)+len(txn.Then) == 0 {
-		return internal.TxnResult{Held: true}, nil
+		return internal.TxnResult{Held: true}, 0, nil
 	}
 	ctx, cancel := context.WithTimeout(c.server.base, c.server.config.Timeout)
 	defer cancel()
 	call, err := internal.TxnCall(txn)
 	if err != nil {
-		return internal.TxnResult{}, err
+		return internal.TxnResult{}, 0, err
 	}
 	call.ID = id
+	defer letInvalidationsPass(c)()
 	reply := c.executeUntil(ctx, []quorate.Call{call})[0]
 	if reply.Err != nil {
-		return internal.TxnResult{}, reply.Err
+		return internal.TxnResult{}, 0, reply.Err
 	}
-	return internal.ReadTxn(reply.Value)
+	result, err := internal.ReadTxn(reply.Value)
+	return result, reply.Revision, err
 }
 
-// replyEach sends the replies of a transaction.
-func (c *conn) replyEach(calls []queued, ones []pendingCall, results []quorate.Reply) {
+// replyEach sends the replies of the transaction with a revision.
+func (c *conn) replyEach(calls []queued, ones []pendingCall, results []quorate.Reply, revision uint64) {
+	appendInvalidations(c)
+	c.inExec = true
+	defer func() { c.inExec = false }()
 	if !c.replyMode.muted() {
 		c.out.bytes = resp.AppendArray(c.out.pending(), len(calls))
 	}
@@ -324,6 +329,9 @@ func (c *conn) replyEach(calls []queued, ones []pendingCall, results []quorate.R
 		default:
 			if value := ones[i].answer(results[0]); !c.replyMode.muted() {
 				c.appendReply(value)
+			}
+			if c.tracker.wants(call.cmd) {
+				c.tracker.replied(&ones[i], revision, true)
 			}
 			results = results[1:]
 		}

@@ -60,17 +60,23 @@ func (w *watcher) subscribe(s *subscriber, to subscription, since uint64) (int, 
 		}
 		s.names[to] = since
 		s.kinds[to.kind]++
+		if to.mayGetNotifications() {
+			s.notified++
+		}
 		if w.subscriptions[to] == nil {
 			w.subscriptions[to] = make(map[*subscriber]struct{})
 		}
 		w.subscriptions[to][s] = struct{}{}
 		if to.kind == toPattern {
-			w.patterns[to.name] = to.name[:strings.IndexAny(to.name+"*", `*?[\`)]
+			w.patterns[to.name] = literalPrefix(to.name)
 		}
 		w.run(since)
 	}
 	return s.count(to.kind), true
 }
+
+// literalPrefix returns the text of a pattern before its first wildcard.
+func literalPrefix(pattern string) string { return pattern[:strings.IndexAny(pattern+"*", `*?[\`)] }
 
 // unsubscribe ends a subscription, if the client has it, and returns how many are left.
 func (w *watcher) unsubscribe(s *subscriber, from subscription) int {
@@ -82,6 +88,9 @@ func (w *watcher) unsubscribe(s *subscriber, from subscription) int {
 	if _, has := s.names[from]; has {
 		w.memory.Return(s.conn.address, from.cost())
 		s.kinds[from.kind]--
+		if from.mayGetNotifications() {
+			s.notified--
+		}
 	}
 	delete(s.names, from)
 	delete(w.subscriptions[from], s)
@@ -252,34 +261,45 @@ func (w *watcher) passOn(position []byte) []byte {
 			break
 		}
 		for _, m := range reply.Value.List() {
-			position = []byte(m.List()[0].Text())
-			w.send(binary.BigEndian.Uint64(position), m.List())
+			fields, kind := m.List(), toChannel
+			if position = []byte(fields[0].Text()); fields[3].Bool() {
+				kind = toShard
+			}
+			w.send(published{revision: binary.BigEndian.Uint64(position), kind: kind, channel: fields[1].Text(), text: fields[2].Text()})
 		}
 	}
 	return position
 }
 
+// published is a message on a channel.
+type published struct {
+	revision      uint64
+	kind          subscriptionKind
+	channel, text string
+	// key is what a keyspace notification is about. A subscriber must have the right to read it.
+	key string
+}
+
 // send queues a message for its subscribers.
-func (w *watcher) send(revision uint64, m []quorate.Value) {
-	channel, text, kind := m[1].Text(), resp.BulkValue(m[2].Text()), toChannel
-	if m[3].Bool() {
-		kind = toShard
-	}
+func (w *watcher) send(m published) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, to := range w.candidates(kind, channel) {
+	for _, to := range w.candidates(m.kind, m.channel) {
+		if len(w.subscriptions[to]) == 0 {
+			continue
+		}
 		message := []resp.Value{resp.BulkValue(string(to.kind) + "message"), resp.BulkValue(to.name)}
 		if to.kind == toPattern {
-			message = append(message, resp.BulkValue(channel))
+			message = append(message, resp.BulkValue(m.channel))
 		}
-		pushed := resp.PushValue(append(message, text)...)
+		pushed := resp.PushValue(append(message, resp.BulkValue(m.text))...)
 		for s := range w.subscriptions[to] {
-			switch {
-			case revision <= s.names[to]:
-			case rightsOf(s.conn) == nil:
+			switch user := rightsOf(s.conn); {
+			case m.revision <= s.names[to]:
+			case user == nil:
 				_ = s.conn.net.Close() // or it would wait for messages forever
-			case mayReceive(s.conn, channel):
-				s.add(delivery{to, channel, pushed})
+			case mayReceive(s.conn, m.channel) && (m.key == "" || user.MayReadKey(m.key)):
+				s.add(delivery{to, m.channel, m.revision, pushed})
 			}
 		}
 	}

@@ -47,7 +47,10 @@ func Table() respapi.Table {
 		invariant.Must(found, "docs.resp3 has %s", commands[i].Name)
 		commands[i].Docs = d
 	}
-	return respapi.Table{Commands: commands, Watch: watch, Messages: messagesAfter, Keys: new(keyCounter).keys, Aliases: aliases(commands)}
+	return respapi.Table{
+		Commands: commands, Watch: watch, Messages: messagesAfter, Changes: changes, Events: events,
+		Keys: new(keyCounter).keys, Aliases: aliases(commands),
+	}
 }
 
 // watch returns a query whose result changes with each write to the key.

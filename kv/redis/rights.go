@@ -49,7 +49,7 @@ func aliases(commands []respapi.Command) map[string][]string {
 	return all
 }
 
-// container marks an operation that calls checkRight, and needs no right of its own.
+// container marks an operation that checks rights itself, as with checkRight, and needs no right of its own.
 func container(op quorate.Operation) quorate.Operation {
 	*internal.Container(&op) = true
 	return op

@@ -22,6 +22,9 @@ var Service = quorate.Define(kv.Service.Name(), kv.Service,
 	messages,
 	quorate.Write[Publish]("PUBLISH", "Send a message to the clients that have subscribed to a channel with SUBSCRIBE."),
 	quorate.Read[Messages]("MESSAGES", "Return the messages after a position, of the last 10 seconds."),
+	settings,
+	container(quorate.Write[SetEvents]("SETEVENTS", "Select the keyspace notifications that subscribers get, as CONFIG SET notify-keyspace-events does.")),
+	quorate.Read[GetEvents]("GETEVENTS", "Return the letters that select keyspace notifications."),
 	container(quorate.Write[Write]("REDIS", "Run a Redis command on a hash, list, set or sorted set, such as HSET user:7 name ann.")),
 	container(quorate.Read[Read]("REDIS_RO", "Run a Redis command that only reads a hash, list, set or sorted set, such as HGETALL user:7.")))
 

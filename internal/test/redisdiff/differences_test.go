@@ -149,7 +149,7 @@ var differences = []rule{
 		},
 	},
 	{
-		name: "CONFIG is read-only", intended: true, rare: true,
+		name: "CONFIG is almost read-only", intended: true, rare: true,
 		why:      "settings without a meaning here are omitted, and the others show the values of this server",
 		commands: []string{"CONFIG GET"},
 		same: func(_ call, redis, ours resp.Value) bool {

@@ -80,7 +80,8 @@ func serve(t testing.TB, n *node.Node) (addr string) {
 	listener := testkit.Listen(t)
 	testkit.Serve(t, respapi.New(respapi.Config{
 		Service: redis.Service, Executor: n, Table: redis.Table(), Voters: func() int { return clusterSize },
-		Status: func(ctx context.Context) any { return n.Status(ctx) },
+		Timeout: time.Minute, // or caches are dropped when the machine is busy
+		Status:  func(ctx context.Context) any { return n.Status(ctx) },
 	}), listener)
 	return listener.Addr().String()
 }

@@ -1,6 +1,7 @@
 package redisdiff
 
 import (
+	"bytes"
 	"strconv"
 	"strings"
 	"testing"
@@ -8,7 +9,7 @@ import (
 
 // exchange is a conversation of several clients with a server. A line begins with the number of the
 // connection, and connections whose numbers differ by 3 are to the same node. It sends a command and reads the reply; with ! it does
-// not read it, and without a command it reads one more.
+// not read it, and without a command it reads one more. $id is the last reply to CLIENT ID.
 const exchange = `
 0 SUBSCRIBE news other
 0
@@ -102,9 +103,10 @@ const exchange = `
 1
 `
 
-// TestExchange_LikeRedis compares what clients get that subscribe or wait.
+// TestExchange_LikeRedis compares what clients get that subscribe, wait or have a cache.
 func TestExchange_LikeRedis(t *testing.T) {
-	redis, ours := converse(t, startRedis(t)), converse(t, startQuorate(t))
+	const exchange = exchange + tracking + notifications
+	redis, ours := converse(t, startRedis(t), exchange), converse(t, startQuorate(t), exchange)
 	for i, line := range strings.Split(exchange, "\n") {
 		if redis[i] != ours[i] && !strings.Contains(line, "HELLO") {
 			t.Errorf("line %d, %s:\nRedis   %q\nQuorate %q", i, line, redis[i], ours[i])
@@ -113,8 +115,8 @@ func TestExchange_LikeRedis(t *testing.T) {
 }
 
 // converse returns what a server answers on each line.
-func converse(t *testing.T, with server) (replies []string) {
-	conns := make(map[int]*conn)
+func converse(t *testing.T, with server, exchange string) (replies []string) {
+	conns, id := make(map[int]*conn), "$id"
 	for line := range strings.SplitSeq(exchange, "\n") {
 		number, command, _ := strings.Cut(line, " ")
 		digit, quiet := strings.CutSuffix(number, "!")
@@ -129,7 +131,7 @@ func converse(t *testing.T, with server) (replies []string) {
 			}
 		}
 		if err == nil && command != "" {
-			err = conns[to].send([]call{{args: []string{command}, inline: true}})
+			err = conns[to].send([]call{{args: []string{strings.ReplaceAll(command, "$id", id)}, inline: true}})
 		}
 		var reply []byte
 		if err == nil && !quiet {
@@ -137,6 +139,12 @@ func converse(t *testing.T, with server) (replies []string) {
 		}
 		if err != nil {
 			t.Fatalf("%s, %s: %v", with.name, line, err)
+		}
+		if command == "CLIENT ID" {
+			id = strings.Trim(string(reply), ":\r\n")
+		}
+		if command == "CLIENT ID" || command == "CLIENT GETREDIR" || bytes.Contains(reply, []byte("redir-broken")) {
+			reply = bytes.Replace(reply, []byte(":"+id+"\r"), []byte(":$id\r"), 1)
 		}
 		replies = append(replies, string(reply))
 	}

@@ -1,0 +1,198 @@
+package respapi
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/resp"
+)
+
+// inbox writes invalidations to a connection: its own, and those that others redirect to it.
+//
+// Whatever the connection is sent, a reply or a message, follows the invalidations for all writes that it
+// reflects. So a client that has learned of a write no longer has older values in its cache.
+type inbox struct {
+	conn *conn
+	// trackers holds those whose invalidations arrive here. The slice is replaced, with trackingTable.mu held.
+	trackers atomic.Pointer[[]*tracker]
+	// ready has an element if one of them may have something to send.
+	ready chan struct{}
+	ended chan struct{}
+}
+
+// invalidationChannel is the channel on which a client of RESP2 gets invalidations.
+const invalidationChannel = "__redis__:invalidate"
+
+// inboxOf returns the inbox of a connection, which it has from its first use to the end of the connection.
+// trackingTable.mu must be held.
+func inboxOf(c *conn) *inbox {
+	if c.inbox.Load() == nil {
+		in := &inbox{conn: c, ready: make(chan struct{}, 1), ended: make(chan struct{})}
+		in.trackers.Store(new([]*tracker))
+		c.inbox.Store(in)
+		c.server.serving.Go(in.run)
+	}
+	return c.inbox.Load()
+}
+
+// sendersTo returns the trackers whose invalidations a connection gets. Any goroutine may call it.
+func sendersTo(c *conn) []*tracker {
+	if in := c.inbox.Load(); in != nil {
+		return *in.trackers.Load()
+	}
+	return nil
+}
+
+func (in *inbox) attach(t *tracker) {
+	in.trackers.Store(new(append(slices.Clip(*in.trackers.Load()), t)))
+	in.wake()
+}
+
+func (in *inbox) detach(t *tracker) {
+	in.trackers.Store(new(slices.DeleteFunc(slices.Clone(*in.trackers.Load()), func(other *tracker) bool { return other == t })))
+}
+
+func (in *inbox) wake() {
+	select {
+	case in.ready <- struct{}{}:
+	default:
+	}
+}
+
+// run writes the invalidations that no reply takes with it, until the connection ends.
+func (in *inbox) run() {
+	for c := in.conn; ; {
+		select {
+		case <-in.ready:
+		case <-in.ended:
+			return
+		}
+		c.writing.Lock()
+		appendInvalidations(c)
+		if c.out.write() != nil {
+			_ = c.net.Close() // the goroutine of the connection notices
+		}
+		c.writing.Unlock()
+	}
+}
+
+// appendInvalidations adds those that wait for a connection to its output. c.writing must be held.
+func appendInvalidations(c *conn) {
+	for _, t := range sendersTo(c) { // it may have ended or been redirected by now
+		var messages []resp.Value
+		var bytes int
+		t.table.mu.Lock()
+		if t.to == c.inbox.Load() && t.conn != c && !sameUser(t.conn, c) {
+			t.sendTo(nil)
+		}
+		if t.to == c.inbox.Load() {
+			messages, bytes = t.take()
+		}
+		redirect, broken := t.redirect, t.broken
+		t.table.mu.Unlock()
+		for _, keys := range messages {
+			switch {
+			case c.version == resp.RESP3 && broken:
+				appendPush(c, resp.PushValue(resp.BulkValue("tracking-redir-broken"), resp.IntValue(int64(redirect))))
+			case c.version == resp.RESP3:
+				appendPush(c, resp.PushValue(resp.BulkValue("invalidate"), keys))
+			case c.subscribed && redirect != 0 && !broken: // any other client of RESP2 would take it for a reply
+				appendPush(c, resp.PushValue(resp.BulkValue("message"), resp.BulkValue(invalidationChannel), keys))
+			}
+		}
+		t.queued.Shrink(bytes)
+	}
+}
+
+// appendPush adds a message to the output. c.writing must be held.
+func appendPush(c *conn, message resp.Value) {
+	c.out.bytes = resp.Append(c.out.pending(), c.version, message)
+	if len(c.out.bytes) >= outputBytesMax {
+		_ = c.out.write() // the next write returns the error too
+	}
+}
+
+// cachesKeys reports whether the client has a cache, or gets the invalidations of one.
+func cachesKeys(c *conn) bool { return c.tracker != nil || len(sendersTo(c)) > 0 }
+
+// executeAndCatchUp runs calls, and waits until the invalidations are queued that must precede the replies.
+func executeAndCatchUp(ctx context.Context, c *conn, calls []quorate.Call) []quorate.Reply {
+	replies := c.server.config.Executor.Execute(ctx, calls)
+	var newest uint64
+	for i := range replies {
+		newest = max(newest, replies[i].Revision)
+	}
+	catchUp(c, newest)
+	return replies
+}
+
+// catchUp waits until the invalidations for a connection are queued up to a revision. If that takes too
+// long, it queues the one for all keys.
+func catchUp(c *conn, revision uint64) {
+	if !c.server.feed.await(revision) {
+		dropCaches(c)
+	}
+}
+
+// catchUpWithLeader is catchUp for all writes that were acknowledged before, through any node.
+func catchUpWithLeader(c *conn) {
+	defer letInvalidationsPass(c)()
+	if cachesKeys(c) && !c.server.feed.awaitNewest() {
+		dropCaches(c)
+	}
+}
+
+// dropCaches drops the caches whose invalidations a connection gets.
+func dropCaches(c *conn) {
+	table := c.server.feed.caches
+	table.mu.Lock()
+	defer table.mu.Unlock()
+	for _, t := range sendersTo(c) {
+		table.dropCache(t)
+	}
+}
+
+// letInvalidationsPass releases c.writing, until end is called, if the connection gets invalidations. The
+// client goes on using its cache while a slow command runs.
+func letInvalidationsPass(c *conn) (end func()) {
+	if len(sendersTo(c)) == 0 || c.inExec {
+		return func() {}
+	}
+	if c.subscriber != nil {
+		c.running = make(chan struct{})
+	}
+	c.writing.Unlock()
+	return func() {
+		if c.writing.Lock(); c.running != nil {
+			close(c.running)
+			c.running = nil
+		}
+	}
+}
+
+// lockBetweenCommands locks c.writing for messages. One that tells of a write must not overtake the reply to
+// an older read.
+func lockBetweenCommands(c *conn) {
+	for c.writing.Lock(); c.running != nil; c.writing.Lock() {
+		running := c.running
+		c.writing.Unlock()
+		<-running
+	}
+}
+
+// endInbox ends the inbox of a connection that has ended, and that no client can find any more.
+func endInbox(c *conn) {
+	in := c.inbox.Load()
+	if in == nil {
+		return
+	}
+	table := c.server.feed.caches
+	table.mu.Lock()
+	defer table.mu.Unlock()
+	for _, t := range sendersTo(c) {
+		t.sendTo(nil)
+	}
+	close(in.ended)
+}

@@ -1,0 +1,85 @@
+package respapi
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/resp"
+)
+
+// Channels of keyspace notifications begin with these.
+const (
+	keyspacePrefix = "__keyspace@0__:"
+	keyeventPrefix = "__keyevent@0__:"
+)
+
+// mayGetNotifications reports whether the subscription may match the channel of a keyspace notification.
+func (s subscription) mayGetNotifications() bool {
+	for _, prefix := range [...]string{keyspacePrefix, keyeventPrefix} {
+		if s.kind != toShard && strings.HasPrefix(s.name, prefix) || s.kind == toPattern && strings.HasPrefix(prefix, literalPrefix(s.name)) {
+			return true
+		}
+	}
+	return false
+}
+
+// listen lets the feed run while a subscriber may get keyspace notifications.
+func listen(s *subscriber, wanted bool) {
+	f := s.conn.server.feed
+	if wanted == s.listens || f.server.config.Table.Events == nil {
+		return
+	}
+	if s.listens = wanted; wanted {
+		f.acquire()
+	} else {
+		defer f.release()
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.listeners[s] = struct{}{}; !wanted {
+		delete(f.listeners, s)
+	}
+}
+
+// notify sends the keyspace notifications that notify-keyspace-events selects.
+func notify(s *Server, changes Changes) {
+	classes := s.feed.ask(s.config.Table.Events(nil), watchStaleMax).Value.Text()
+	keyspace, keyevent, all := strings.Contains(classes, "K"), strings.Contains(classes, "E"), strings.Contains(classes, "A")
+	for _, change := range changes.Keys {
+		selected := all || strings.ContainsAny(classes, change.Classes)
+		if selected && keyspace {
+			s.watcher.send(published{changes.Revision, toChannel, keyspacePrefix + change.Key, change.Event, change.Key})
+		}
+		if selected && keyevent {
+			s.watcher.send(published{changes.Revision, toChannel, keyeventPrefix + change.Event, change.Key, change.Key})
+		}
+	}
+}
+
+// eventsSetting is the only parameter that CONFIG SET changes. It is replicated.
+const eventsSetting = "notify-keyspace-events"
+
+// eventClasses returns its value. Without a majority it is the one that this node knows.
+func eventClasses(s *Server) string {
+	if s.config.Table.Events == nil {
+		return ""
+	}
+	reply := s.feed.ask(s.config.Table.Events(nil), 0)
+	if reply.Err != nil {
+		reply = s.feed.ask(s.config.Table.Events(nil), watchStaleMax)
+	}
+	return reply.Value.Text()
+}
+
+// setEventClasses returns the reply to CONFIG SET notify-keyspace-events <classes>.
+func setEventClasses(c *conn, classes string) resp.Value {
+	err := c.execute([]quorate.Call{c.server.config.Table.Events(&classes)})[0].Err
+	if e, ok := errors.AsType[*quorate.Error](err); ok && e.Code == quorate.CodeInvalid {
+		err = configFailed(eventsSetting, e.Message)
+	}
+	if err != nil {
+		return ErrorReply(err)
+	}
+	return resp.SimpleValue("OK")
+}
