@@ -19,16 +19,10 @@ func newGoRedis(t testing.TB, addr string) *goredis.Client {
 	return client
 }
 
-// newRueidis connects with the default options. Its cache needs CLIENT TRACKING; without that, the
-// library must understand the error and work without the cache.
+// newRueidis connects with the default options.
 func newRueidis(t testing.TB, addr string) rueidis.Client {
 	t.Helper()
-	options := rueidis.ClientOption{InitAddress: []string{addr}}
-	client, err := rueidis.NewClient(options)
-	if errors.Is(err, rueidis.ErrNoCache) {
-		options.DisableCache = true
-		client, err = rueidis.NewClient(options)
-	}
+	client, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}})
 	if err != nil {
 		t.Fatal(err)
 	}

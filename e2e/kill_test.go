@@ -36,7 +36,7 @@ func (c *rueidisCounter) increment(ctx context.Context, id string) error {
 	c.mu.Lock()
 	if c.client == nil {
 		var err error
-		options := rueidis.ClientOption{InitAddress: []string{c.addr}, DisableCache: true, Dialer: net.Dialer{Timeout: time.Second}}
+		options := rueidis.ClientOption{InitAddress: []string{c.addr}, Dialer: net.Dialer{Timeout: time.Second}}
 		if c.client, err = rueidis.NewClient(options); err != nil {
 			c.mu.Unlock()
 			return err
