@@ -14,7 +14,7 @@ import (
 )
 
 // batchSizeMin and batchSizeMax bound the calls that run as one Execute. A client with small
-// replies, as nearly all have, gets from one to the other in four steps. For a client that reads 1
+// replies, as nearly all have, gets from one to the other in four steps. For a client that gets 1
 // MiB with each call the size stays at the minimum, so its replies take 64 MiB of memory and not a
 // gigabyte.
 const (
@@ -26,6 +26,10 @@ const (
 	// memory, the size stays at the minimum.
 	pendingBytes = 512
 )
+
+// readAheadBytes is about how much is read from the state before the client has taken any of it. A client that asks
+// for large values and does not read them should not cost more. The first read of a connection runs alone.
+const readAheadBytes = 1 << 20
 
 // nextBatchSize returns how many calls the next Execute may run, from the number of calls of this
 // one and the bytes of their replies.
@@ -49,7 +53,9 @@ type pipeline struct {
 	age time.Duration
 	// batchSize is how many calls the next Execute may run; 0 at first.
 	batchSize int
-	frames    frames
+	// readsMax is how many calls it may run if all are reads: as many as readAheadBytes holds of the last replies.
+	readsMax int
+	frames   frames
 }
 
 // pendingCall is a command that is one call, in the order of the replies.
@@ -75,7 +81,8 @@ func (c *conn) addCall(cmd *command, args [][]byte, with callOptions) {
 	aged := len(p.calls) > 0 && p.age != with.staleMax
 	full := len(p.calls) >= max(batchSizeMin, p.batchSize) ||
 		len(p.calls) == batchSizeMin && !c.replies.Grow((p.batchSize-batchSizeMin)*pendingBytes)
-	if len(p.frames.list) > 0 || aged || full {
+	ahead := len(p.calls) == max(1, p.readsMax) && !p.writes()
+	if len(p.frames.list) > 0 || aged || full || ahead {
 		c.flush()
 	}
 	if p.calls == nil {
@@ -208,6 +215,7 @@ func (c *conn) runCalls() {
 		one.cmd.stats.ran(took, c.errors > errors)
 	}
 	p.batchSize = nextBatchSize(p.batchSize, len(p.calls), c.out.total()-before, batchSizeMax)
+	p.readsMax = readAheadBytes / max(1, (c.out.total()-before)/len(p.calls))
 	clear(p.calls) // release what they reference
 	p.buffer.calls = p.calls[:0]
 	c.server.callBuffers.Put(p.buffer)

@@ -216,6 +216,25 @@ func TestPipeline_BatchSize(t *testing.T) {
 	}
 }
 
+// A client that asks for large values and does not take them makes the server read little.
+func TestPipeline_LargeReplies_AreNotReadAhead(t *testing.T) {
+	on := &asked{on: inmem.New(notes)}
+	_, address := mustServe(t, respapi.Config{Executor: on})
+	c := mustDial(t, address)
+	c.call("SET", "large", strings.Repeat("x", 400<<10))
+	c.read()
+	c = mustDial(t, address)
+	c.send(slices.Repeat([]string{"GET large"}, 20)...)
+	for range 20 {
+		c.read()
+	}
+	for _, calls := range on.slices {
+		if len(calls) > 2 {
+			t.Fatalf("%d values of 400 KiB were read at once", len(calls))
+		}
+	}
+}
+
 func TestOnce(t *testing.T) {
 	_, address := mustServe(t, respapi.Config{})
 	c := mustDial(t, address)
@@ -358,8 +377,8 @@ func TestStale_BesideExactRead(t *testing.T) {
 			t.Errorf("answer %d is %s, want %s", i, got, want)
 		}
 	}
-	// The calls of one client run in their order.
-	if got := fmt.Sprint(on.shapes(t)); got != "[2 of 500ms 2 of 0s 1 of 500ms 2 of 9ms 1 of 0s]" {
+	// The calls of one client run in their order, and its first read alone.
+	if got := fmt.Sprint(on.shapes(t)); got != "[1 of 500ms 1 of 500ms 2 of 0s 1 of 500ms 2 of 9ms 1 of 0s]" {
 		t.Errorf("the Executes are %s", got)
 	}
 }
