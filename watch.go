@@ -152,8 +152,9 @@ func (t Table[K, V]) watcher(ctx context.Context, on Executor, after uint64, bou
 }
 
 const (
-	// stepTimeout bounds a step: it waits for a change, and may have to find another node.
-	stepTimeout = 2 * engine.StepWaitMax
+	// stepTimeout bounds a step. A client waits for a change, takes a while to give up a silent node or to
+	// outlast an election, and waits for a change again on another node.
+	stepTimeout = 3 * engine.StepWaitMax
 	// watchPatience is how long steps may fail before the error is yielded. It covers an election.
 	watchPatience = 10 * time.Second
 	// watchRetry is the pause after a step that failed.
