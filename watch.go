@@ -122,6 +122,8 @@ type watcher struct {
 	on   Executor
 	op   *Operation
 	step engine.Step
+	// affinity has no node unless the step asks for more rows.
+	affinity engine.Affinity
 	// follow is false if the watch ends when it has reached the present.
 	follow bool
 	// yielded is when the last page was yielded. While it is zero, the next one is, even if it is empty.
@@ -228,6 +230,9 @@ func (w *watcher) next(ctx context.Context) (engine.Page, error) {
 // advance sets the step that follows a page.
 func (w *watcher) advance(page *engine.Page) {
 	w.step.After, w.step.From, w.step.Unpaid = page.Revision, page.Next, page.Unpaid
+	if len(page.Next) == 0 {
+		w.affinity = engine.Affinity{}
+	}
 	if w.step.Eager {
 		w.step.Wait = eagerWait
 	} else if w.follow {
@@ -242,7 +247,7 @@ func (w *watcher) try(ctx context.Context) (page engine.Page, err error) {
 		return page, argsError(err)
 	}
 	call.raw.Wait = max(w.step.Wait, time.Second) // a step that does not wait may read the log for as long
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	ctx, cancel := context.WithTimeout(engine.WithAffinity(ctx, &w.affinity), stepTimeout)
 	defer cancel()
 	err = execute(ctx, w.on, call, &page)
 	if CodeOf(err) == CodeUnknownOperation && call.Name == unpublishedName {

@@ -89,19 +89,20 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 	var replies []quorate.Reply
 	if wait := internal.Raw(&calls[0]).Wait; wait > 0 && len(calls) == 1 {
 		a.timeout = wait + waitingMargin
-		replies, err = c.runWaiting(ctx, cn.node, a)
+		replies, err = c.runStep(ctx, h, a)
 	} else {
 		replies, err = cn.run(ctx, a)
 	}
+	addr := h.node.addr
 	if errors.Is(err, errDeadline) {
 		h.node = nil // the caller left too little time, which is not the fault of the node
 	}
 	if err != nil {
-		return refuse(len(calls), h.failure(fmt.Errorf("%s: %w", cn.node.addr, err)))
+		return refuse(len(calls), h.failure(fmt.Errorf("%s: %w", addr, err)))
 	}
 	// If any calls are retried, the last one is among them.
 	if err := replies[len(replies)-1].Err; err != nil {
-		h.lastErr = fmt.Errorf("%s: %w", cn.node.addr, err)
+		h.lastErr = fmt.Errorf("%s: %w", addr, err)
 	}
 	return replies
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/engine"
 )
 
 // waitingMargin is how much longer than its wait a call may take: the node may have to wait for a leader first.
@@ -31,6 +32,22 @@ type waitingConn struct {
 	node *node
 	// stop cancels the closing of an idle connection, and reports whether it is still open.
 	stop func() bool
+}
+
+// runStep sends the step of a watch to the node that has its snapshot, or else to that of the history. The
+// watch leaves a node that fails, but not one that refuses a step for its rate.
+func (c *Client) runStep(ctx context.Context, h *history, a *attempt) ([]quorate.Reply, error) {
+	affinity := engine.AffinityOf(ctx)
+	n, bound := affinity.Node.(*node)
+	if bound {
+		h.node = n
+	}
+	replies, err := c.runWaiting(ctx, h.node, a)
+	affinity.Node = nil
+	if err == nil && (replies[0].Err == nil || bound && quorate.CodeOf(replies[0].Err) == quorate.CodeOverloaded) {
+		affinity.Node = h.node
+	}
+	return replies, err
 }
 
 // runWaiting sends a frame to a node on a connection of its own, and waits for its answer.

@@ -1,8 +1,10 @@
 package client_test
 
 import (
+	"context"
 	"fmt"
 	"iter"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/quorate/quorate/client"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/quoratetest"
+	"github.com/quorate/quorate/values"
 )
 
 // watched is two fake nodes that serve watches, and a watch through a client that has got all rows.
@@ -111,5 +114,47 @@ func TestClient_Watch_NoNode_YieldsErrorAndGoesOn(t *testing.T) {
 		}
 		w.restart(1)
 		w.expect(t, "a=1")
+	})
+}
+
+// limited refuses every second frame, as a node does whose user is over its rate.
+type limited struct {
+	quorate.Executor
+	node *fakeNode
+}
+
+func (l limited) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
+	if l.node.frames.Load()%2 == 0 {
+		return []quorate.Reply{{Err: quorate.Errorf(quorate.CodeOverloaded, "too many calls")}}
+	}
+	return l.Executor.Execute(ctx, calls)
+}
+
+// Only one node has the snapshot of all rows, so the watch stays there while the client prefers another.
+func TestClient_Watch_AllRows_StayOnTheirNode(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		const keys = 4 // each fills a page
+		c := startCluster(t, 2)
+		defer c.close()
+		for _, d := range c.nodes {
+			state := quoratetest.NewLocal(t, kv.Service)
+			d.executor = limited{state, d}
+			for i := range keys {
+				if _, err := quorate.Do(t.Context(), state, kv.Put{Key: kv.Key(fmt.Sprint(i)), Value: values.Bytes(strings.Repeat("x", 300<<10))}); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		cl := c.open()
+		defer mustClose(t, cl)
+		rows := 0
+		for changes, err := range kv.Watch(t.Context(), cl, 0) {
+			if err != nil || changes.Reset != (rows == 0) {
+				t.Fatalf("after %d rows: reset %t, %v", rows, changes.Reset, err)
+			}
+			if rows += len(changes.Rows); rows == keys {
+				break
+			}
+		}
 	})
 }

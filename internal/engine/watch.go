@@ -103,6 +103,28 @@ func WithoutPacing(ctx context.Context) context.Context {
 // IsEager reports whether a context is from WithoutPacing.
 func IsEager(ctx context.Context) bool { return ctx.Value(eagerKey{}) != nil }
 
+// Affinity keeps the steps for the pages of all rows on one node, since no other has their snapshot.
+type Affinity struct {
+	// Node is what a client has noted of the node that is to get the next step; nil for any.
+	Node any
+}
+
+// affinityKey is the context key of WithAffinity.
+type affinityKey struct{}
+
+// WithAffinity returns the context for a step of a watch.
+func WithAffinity(ctx context.Context, a *Affinity) context.Context {
+	return context.WithValue(ctx, affinityKey{}, a)
+}
+
+// AffinityOf returns the argument of WithAffinity, or one without a node.
+func AffinityOf(ctx context.Context) *Affinity {
+	if a, ok := ctx.Value(affinityKey{}).(*Affinity); ok {
+		return a
+	}
+	return new(Affinity)
+}
+
 // JSONWatch says what a watch with JSON as its result yields.
 type JSONWatch struct {
 	// Table is a quorate.Table, or the *quorate.Operation that publishes one.
