@@ -240,6 +240,16 @@ func TestRights_IndirectReads(t *testing.T) {
 	})
 }
 
+// The rule for WATCH is also that for the feed of changes, which has the same name.
+func TestRights_Watch(t *testing.T) {
+	onFollower(t, func(s *server, _ *quoratetest.Cluster) {
+		const export = "GET /v1/WATCH?follow=false"
+		s.newUser("ann", "~* +watch +get").wantStatus(export, 200)
+		s.newUser("bob", "~* +@read -watch").wantStatus(export, 403)
+		s.newUser("eve", "~* +watch").wantStatus(export, 403)
+	})
+}
+
 func TestRights_Channels(t *testing.T) {
 	onFollower(t, func(s *server, _ *quoratetest.Cluster) {
 		admin, ann := s.dial(), s.newUser("ann", "+@pubsub &news:*")
