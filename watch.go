@@ -31,8 +31,8 @@ type Change[K, V any] struct {
 // are read from the log when it asks for them. Transactions that were committed together show only
 // the last value of each row.
 //
-// After 10 s without a majority it yields an error, and goes on if the loop does. It ends with the error
-// of ctx, or one that will not pass, such as CodeForbidden.
+// After 10 s without a majority it yields an error, and goes on if the loop does; so too if the node or client
+// is closed. It ends with the error of ctx, or one that will not pass, such as CodeForbidden.
 func (t Table[K, V]) Watch(ctx context.Context, on Executor, after uint64, bounds ...Bound[K]) iter.Seq2[Changes[K, V], error] {
 	return func(yield func(Changes[K, V], error) bool) {
 		w, err := t.watcher(ctx, on, after, bounds)
