@@ -92,7 +92,10 @@ func TestWatch_OutlastsTimeouts(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer response.Body.Close()
+		shutDown := make(chan struct{})
+		defer func() { <-shutDown }() // the response ends before Shutdown returns
 		go func() {
+			defer close(shutDown)
 			time.Sleep(5 * time.Minute)
 			_, err := quorate.Do(t.Context(), db, kv.Inc{Key: "late"})
 			time.Sleep(time.Second)
