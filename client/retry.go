@@ -78,4 +78,4 @@ func backoff(failures int) time.Duration {
 }
 
 // The longest attempt, extended by what is too little for another, fits frameTimeoutMax.
-const _ = uint(frameTimeoutMax - attemptTimeoutMax<<attemptDoublings - retryTimeMin)
+const _ = uint64(frameTimeoutMax - attemptTimeoutMax<<attemptDoublings - retryTimeMin)

@@ -31,7 +31,7 @@ const (
 	headerBytesMax  = 16 << 10
 )
 
-const _ = uint(responseTimeout - timeoutMax - 1) // the longest call needs time for its response
+const _ = uint64(responseTimeout - timeoutMax - 1) // the longest call needs time for its response
 
 // newHTTPServer returns a server that limits what one client can use.
 func newHTTPServer(handler http.Handler, log *slog.Logger) *http.Server {
