@@ -17,6 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/node"
 )
 
@@ -210,20 +211,30 @@ func replaceFile(name string, write func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
+	platform.MakePrivate(file)
 	err = write(file)
 	if err == nil {
 		err = file.Sync()
 	}
 	err = errors.Join(err, file.Close())
 	if err == nil {
-		err = os.Rename(file.Name(), name)
+		err = platform.Rename(file.Name(), name)
 	}
 	if err != nil {
-		return errors.Join(err, os.Remove(file.Name()))
+		return errors.Join(err, removeFile(file.Name()))
 	}
 	if dir, err := os.Open(filepath.Dir(name)); err == nil {
 		defer dir.Close()
 		_ = dir.Sync() // some systems cannot sync a directory
 	}
 	return nil
+}
+
+func removeFile(name string) error {
+	return platform.Patiently(func() error { return os.Remove(name) })
+}
+
+// removeTemporary removes a temporary directory, if it can.
+func removeTemporary(dir string) {
+	_ = platform.Patiently(func() error { return os.RemoveAll(dir) })
 }

@@ -6,19 +6,22 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 )
 
 // directoryStore is a directory with backups.
 type directoryStore string
 
-func (d directoryStore) put(_ context.Context, name string, write func(io.Writer) error) error {
+func (d directoryStore) put(ctx context.Context, name string, write func(io.Writer) error) error {
 	if err := os.MkdirAll(string(d), 0o700); err != nil {
 		return err
 	}
 	// A node that was killed has left a part of such a file.
-	parts, err := filepath.Glob(filepath.Join(string(d), "*"+filepath.Ext(name)+partSuffix+"*"))
-	for _, part := range parts {
-		err = errors.Join(err, os.Remove(part))
+	names, err := d.list(ctx)
+	for _, other := range names {
+		if strings.Contains(other, filepath.Ext(name)+partSuffix) {
+			err = errors.Join(err, d.remove(ctx, other))
+		}
 	}
 	return errors.Join(err, replaceFile(filepath.Join(string(d), name), write))
 }
@@ -39,5 +42,5 @@ func (d directoryStore) list(context.Context) (names []string, err error) {
 }
 
 func (d directoryStore) remove(_ context.Context, name string) error {
-	return os.Remove(filepath.Join(string(d), name))
+	return removeFile(filepath.Join(string(d), name))
 }

@@ -30,7 +30,7 @@ directory for temporary files meanwhile, which TMPDIR changes.`,
 			if err != nil {
 				return failed("%v", err)
 			}
-			defer os.RemoveAll(dir)
+			defer removeTemporary(dir)
 			if err := node.ExportRows(p.service, node.Config{Dir: dir}, file, p.out); err != nil {
 				return failed("%v", err)
 			}

@@ -76,7 +76,7 @@ func runDemo(ctx context.Context, s *server, browse bool) error {
 	if err != nil {
 		return failed("%v", err)
 	}
-	defer os.RemoveAll(dir)
+	defer removeTemporary(dir)
 	cluster, err := demo.Start(ctx, dir, nil, log.Logger)
 	if ctx.Err() != nil && err != nil {
 		return nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/pki"
 )
 
@@ -30,7 +31,7 @@ add the new line at the end of the file, move it to the top, delete the old line
 func printSecret(w io.Writer, line string) error {
 	if file, ok := w.(*os.File); ok {
 		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() && info.Size() == 0 {
-			_ = file.Chmod(0o600) // not every file system has modes
+			platform.MakePrivate(file)
 		}
 	}
 	_, err := fmt.Fprintln(w, line)

@@ -11,8 +11,6 @@ import (
 // can open.
 type privateFS struct{ vfs.FS }
 
-const privateMode = 0o600
-
 // Create implements vfs.FS.
 func (p privateFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	file, err := p.FS.Create(name, category)
@@ -42,9 +40,9 @@ func (p privateFS) MkdirAll(dir string, perm os.FileMode) error {
 // Unwrap implements vfs.FS.
 func (p privateFS) Unwrap() vfs.FS { return p.FS }
 
-// hide changes the mode of a file that was made without an error.
+// hide makes a file private that was made without an error.
 func hide(name string, err error) {
 	if err == nil {
-		_ = os.Chmod(name, privateMode) // some file systems have no modes
+		makePrivate(name)
 	}
 }

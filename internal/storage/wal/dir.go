@@ -5,11 +5,9 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -82,8 +80,8 @@ func (d directory) missing() (lowest string, missing []string, err error) {
 	}
 }
 
-// sync makes the names in the directory durable. On Windows it does nothing: NTFS keeps the order
-// of such changes in its journal.
+// sync makes the names in the directory durable. On Windows it does nothing: a rename is durable
+// when it returns (package platform), and NTFS keeps the order of such changes in its journal.
 func (d directory) sync() error {
 	f, err := d.fs.OpenDir(d.dir)
 	if err != nil {
@@ -99,21 +97,9 @@ func (d directory) sync() error {
 	return nil
 }
 
-// renameTries and renamePause are for Windows, where a virus scanner or an indexer may have the
-// file open for some 10 ms.
-const (
-	renameTries = 8
-	renamePause = 20 * time.Millisecond
-)
-
 // rename renames a closed file and makes that durable.
 func (d directory) rename(source, target string) error {
-	err := d.fs.Rename(source, target)
-	for try := 1; err != nil && runtime.GOOS == "windows" && try < renameTries; try++ {
-		time.Sleep(renamePause)
-		err = d.fs.Rename(source, target)
-	}
-	if err != nil {
+	if err := d.fs.Rename(source, target); err != nil {
 		return fmt.Errorf("rename %s: %w", source, err)
 	}
 	return d.sync()
