@@ -54,6 +54,11 @@ func Run(ctx context.Context, service *quorate.Service, args []string, in io.Rea
 	for _, option := range options {
 		option(p)
 	}
+	return p.run(ctx, args)
+}
+
+// run runs one command and returns its exit code.
+func (p *program) run(ctx context.Context, args []string) int {
 	root := p.rootCommand()
 	if len(args) > 0 && (args[0] == "completion" || strings.HasPrefix(args[0], cobra.ShellCompRequestCmd)) {
 		root.Use = filepath.Base(p.name) // the shell completes it by this name
@@ -67,7 +72,7 @@ func Run(ctx context.Context, service *quorate.Service, args []string, in io.Rea
 	if !ok {
 		f = cobraFailure(ran, err) // all other errors are *failure
 	}
-	f.print(log, p.wantsJSON(args))
+	f.print(p.log, p.wantsJSON(args))
 	return f.exit
 }
 
@@ -82,10 +87,15 @@ type program struct {
 	in   io.Reader
 	out  io.Writer // data only
 	log  io.Writer // errors and logs
+
+	// shell is the one for which commands are printed.
+	shell shell
+	// hangup gets SIGHUP, or what a Windows service gets instead.
+	hangup chan os.Signal
 }
 
 func newProgram(service *quorate.Service, name string, in io.Reader, out, log io.Writer) *program {
-	return &program{service: service, name: name, in: in, out: out, log: log}
+	return &program{service: service, name: name, in: in, out: out, log: log, shell: parentShell(), hangup: make(chan os.Signal, 1)}
 }
 
 // isKV reports whether the program runs the built-in service.
@@ -102,7 +112,7 @@ func (p *program) project() string {
 
 // programName returns the program's name as the user typed it, such as ./quorate.
 func programName() string {
-	name := strings.TrimSuffix(os.Args[0], ".exe")
+	name := programPath()
 	if strings.Contains(name, "go-build") || strings.Contains(name, " ") {
 		return filepath.Base(name)
 	}

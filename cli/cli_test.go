@@ -249,7 +249,7 @@ func TestRun_InvalidCommandLine(t *testing.T) {
 		{"", []string{"get", "k", "--addr", "127.0.0.1:0"}, "the port must be from 1 to 65535"},
 		{"", []string{"get", "k", "--addr", ""}, "--addr is empty"},
 		{"", []string{"status", "--addr", "somewhere"}, `address "somewhere": write it as host:port`},
-		{"", []string{"get", "k", "--password-file", empty}, "/empty is empty"},
+		{"", []string{"get", "k", "--password-file", empty}, "empty is empty"},
 		{"", []string{"get", "k", "--tls-ca", empty}, "has no certificate"},
 		{"", []string{"put", "k", "v", "--id", "a b"}, "printable ASCII"},
 		{"", []string{"put", "k", "v", "--id", strings.Repeat("x", quorate.CallIDBytesMax+1)}, "over the limit"},

@@ -1,11 +1,14 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/binary"
 	"os"
 	"strings"
+	"unicode/utf16"
 
 	"github.com/spf13/cobra"
 
@@ -59,12 +62,12 @@ func readPassword(flag, file string) (string, error) {
 	if file == "" {
 		return "", nil
 	}
-	content, err := os.ReadFile(file)
+	content, err := readText(file)
 	if err != nil {
 		return "", failed("read the password of --%s: %v", flag, err)
 	}
 	// Editors add a newline.
-	password := strings.TrimRight(string(content), "\r\n")
+	password := strings.TrimRight(content, "\r\n")
 	if password == "" {
 		return "", usage("--%s: %s is empty", flag, file)
 	}
@@ -77,13 +80,28 @@ func readCA(file string) (*tls.Config, error) {
 	if file == "" {
 		return nil, nil
 	}
-	content, err := os.ReadFile(file)
+	content, err := readText(file)
 	if err != nil {
 		return nil, failed("read the certificates of --tls-ca: %v", err)
 	}
 	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(content) {
+	if !pool.AppendCertsFromPEM([]byte(content)) {
 		return nil, usage("--tls-ca: %s has no certificate in PEM format", file)
 	}
 	return &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}, nil
+}
+
+// readText returns the text in a file. Windows PowerShell redirects output as UTF-16, and editors add
+// a byte order mark.
+func readText(file string) (string, error) {
+	content, err := os.ReadFile(file)
+	wide, ok := bytes.CutPrefix(content, []byte("\xff\xfe"))
+	if !ok || len(wide)%2 != 0 {
+		return strings.TrimPrefix(string(content), "\ufeff"), err
+	}
+	units := make([]uint16, len(wide)/2)
+	for i := range units {
+		units[i] = binary.LittleEndian.Uint16(wide[2*i:])
+	}
+	return string(utf16.Decode(units)), err
 }

@@ -16,7 +16,7 @@ import (
 
 // commandLine describes the commands of the operations for the dashboard. They end with flags.
 func (p *program) commandLine(flags string) *web.CommandLine {
-	line := &web.CommandLine{Program: p.typed(), Flags: flags, Commands: make(map[string]web.Command)}
+	line := &web.CommandLine{Program: p.typed(), Flags: flags, Shell: string(p.shell), Commands: make(map[string]web.Command)}
 	operations := p.service.Operations()
 	for i := range operations {
 		op := &operations[i]
@@ -37,7 +37,7 @@ func (p *program) commandLine(flags string) *web.CommandLine {
 func (s *server) newDashboard(n *node.Node, respAddress string) *web.Dashboard {
 	config := web.Config{Status: n.Status}
 	if respAddress != "" {
-		config.CommandLine = s.program.commandLine(typedAddrs([]string{respAddress}) + s.security.typed())
+		config.CommandLine = s.program.commandLine(typedAddrs([]string{respAddress}) + s.security.typed(s.program.shell))
 	}
 	return web.New(config)
 }

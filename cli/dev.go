@@ -47,10 +47,10 @@ func (p *program) greet(l listening, security *securityFlags) {
 	}
 	command, path := p.firstCall()
 	if l.resp != "" {
-		fmt.Fprintf(&text, "  %s %s%s\n", p.typed(), command, at+security.typed())
+		fmt.Fprintf(&text, "  %s %s%s\n", p.typed(), command, at+security.typed(p.shell))
 	}
-	if security.tls == nil && security.typed() == "" {
-		fmt.Fprintf(&text, "  curl http://%s/v1/%s\n", l.http, path)
+	if security.tls == nil && security.typed(p.shell) == "" {
+		fmt.Fprintf(&text, "  %s http://%s/v1/%s\n", p.shell.curl(), l.http, path)
 	}
 	io.WriteString(p.out, text.String())
 }
@@ -58,14 +58,14 @@ func (p *program) greet(l listening, security *securityFlags) {
 // firstCall returns a call to try: what is typed after the program, and after /v1/ in a URL.
 func (p *program) firstCall() (command, path string) {
 	if p.isKV() {
-		return "inc hits", `INC -d '{"key":"hits"}'`
+		return "inc hits", p.shell.call("INC -d", `{"key":"hits"}`)
 	}
 	op := p.exampleOperation()
 	if internal.Signature(op).Arguments() == nil {
 		return "status", "status"
 	}
 	words := exampleOf(op)
-	return typedCall(commandName(op.Name()), words), op.Name() + " -d '" + string(internal.JSONFromText(op, words)) + "'"
+	return p.shell.call(commandName(op.Name()), words...), p.shell.call(op.Name()+" -d", string(internal.JSONFromText(op, words)))
 }
 
 // dirName returns the name of the project for file names.
@@ -84,5 +84,5 @@ func (p *program) typed() string {
 	if ok && strings.Contains(os.Args[0], "go-build") {
 		return "go run " + build.Path
 	}
-	return p.name
+	return p.shell.command(programPath())
 }

@@ -28,7 +28,7 @@ func (p *program) example(op *quorate.Operation, given *argumentFlags, command s
 	if given.isTransaction() {
 		call := p.exampleOperation()
 		body := internal.JSONFromText(call, exampleOf(call))
-		return "  " + command + ` '{"then":[{"` + strings.ToLower(call.Name()) + `":` + string(body) + "}]}'"
+		return "  " + p.shell.call(command, `{"then":[{"`+strings.ToLower(call.Name())+`":`+string(body)+"}]}")
 	}
 	words := exampleOf(op)
 	if len(words) == 0 {
@@ -37,10 +37,10 @@ func (p *program) example(op *quorate.Operation, given *argumentFlags, command s
 	byName := "  " + command
 	for i, word := range words {
 		if byName += " --" + given.flags[i].name; given.flags[i].Type() != "bool" {
-			byName += " " + quoted(word)
+			byName += " " + p.shell.quote(word)
 		}
 	}
-	return "  " + typedCall(command, words) + "\n" + byName
+	return "  " + p.shell.call(command, words...) + "\n" + byName
 }
 
 // exampleOf returns arguments that an operation takes: the required ones, a string being the name
@@ -63,22 +63,6 @@ func exampleOf(op *quorate.Operation) (words []string) {
 }
 
 func isJSON(word string) bool { return strings.HasPrefix(word, "{") || strings.HasPrefix(word, "[") }
-
-// quoted returns a word of an example as it is typed into a shell.
-func quoted(word string) string {
-	if isJSON(word) {
-		return "'" + word + "'"
-	}
-	return word
-}
-
-// typedCall returns a name and the words after it as they are typed into a shell.
-func typedCall(name string, words []string) string {
-	for _, word := range words {
-		name += " " + quoted(word)
-	}
-	return name
-}
 
 // exampleWord returns a value of a type as text, which is JSON for one with parts.
 func exampleWord(name string, t reflect.Type) string {

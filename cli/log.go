@@ -4,12 +4,13 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"runtime"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/quorate/quorate/internal/platform"
 )
 
 // logFlags is the flags of the log.
@@ -56,7 +57,7 @@ func (l *logFlags) open(stderr io.Writer) (*nodeLog, error) {
 		reopen: make(chan struct{}, 1), closing: make(chan struct{}), closed: make(chan struct{}),
 	}
 	if l.file != "" {
-		file, err := appendTo(l.file)
+		file, err := platform.OpenLog(l.file)
 		if err != nil {
 			return nil, failed("--log-file: %v", err)
 		}
@@ -73,10 +74,6 @@ func (l *logFlags) open(stderr io.Writer) (*nodeLog, error) {
 	}
 	go log.run()
 	return log, nil
-}
-
-func appendTo(path string) (*os.File, error) {
-	return os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 }
 
 // Write implements io.Writer for one line. It never waits.
@@ -128,7 +125,7 @@ func (l *nodeLog) reopenFile() {
 	if l.path == "" {
 		return
 	}
-	file, err := appendTo(l.path)
+	file, err := platform.OpenLog(l.path)
 	if err != nil {
 		l.Error("the log file cannot be opened again; the old one stays in use", "error", err)
 		return
@@ -151,18 +148,4 @@ func (l *nodeLog) close() {
 	case <-l.closed:
 	case <-time.After(logCloseMax):
 	}
-}
-
-// isTerminal reports whether w is a terminal, or another character device that is not the null device.
-func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	if !ok {
-		return false
-	}
-	info, err := f.Stat()
-	if err != nil || info.Mode()&os.ModeCharDevice == 0 {
-		return false
-	}
-	null, err := os.Stat(os.DevNull)
-	return err != nil || runtime.GOOS == "windows" || !os.SameFile(info, null) // devices of Windows have no identity
 }

@@ -70,7 +70,7 @@ func (s *server) addTo(cmd *cobra.Command, defaults node.Config, http, resp stri
 
 // check returns an error for invalid flags.
 func (s *server) check() error {
-	if rest, ok := strings.CutPrefix(s.config.Dir, "~/"); ok { // no shell expands --data-dir=~/data
+	if rest, ok := strings.CutPrefix(filepath.ToSlash(s.config.Dir), "~/"); ok { // no shell expands --data-dir=~/data
 		home, err := os.UserHomeDir()
 		if err != nil {
 			return failed("--data-dir: %v", err)
@@ -125,7 +125,7 @@ func (s *server) hosts() []string {
 func (s *server) run(ctx context.Context) error {
 	// Without this, a write to a log whose reader has ended kills the process.
 	signal.Ignore(syscall.SIGPIPE)
-	hangup := make(chan os.Signal, 1)
+	hangup := s.program.hangup
 	if !s.endsWithTerminal {
 		signal.Notify(hangup, syscall.SIGHUP) // never stopped: it would kill a process that is about to exit
 	}
@@ -162,9 +162,9 @@ func (s *server) runNode(ctx context.Context, log *nodeLog, hangup <-chan os.Sig
 	}
 	config := s.config
 	config.HTTP, config.RESP = s.reachable(s.http, opened.http), s.reachable(s.resp.addr, opened.resp)
-	config.RecoverCommand = s.program.name + " recover --data-dir " + config.Dir // of a stopped node
+	config.RecoverCommand = s.program.name + " recover --data-dir " + s.program.shell.quote(config.Dir) // of a stopped node
 	if config.RESP != "" {
-		config.RecoverCommand = s.program.name + " recover" + typedAddrs([]string{config.RESP}) + s.security.typed()
+		config.RecoverCommand = s.program.name + " recover" + typedAddrs([]string{config.RESP}) + s.security.typed(s.program.shell)
 	}
 	if s.backups.store != nil {
 		config.Backups = s.backups.describe

@@ -206,6 +206,9 @@ func TestHelp_ExamplesOfOperationsWork(t *testing.T) {
 		for line := range strings.Lines(examples) {
 			// No word of an example has a blank in it.
 			words := strings.Fields(strings.ReplaceAll(line, "'", ""))
+			for i, word := range words { // as quoted for a shell of Windows
+				words[i] = strings.ReplaceAll(strings.Trim(word, `"`), `\"`, `"`)
+			}
 			node := &fake{service: odd, reply: done}
 			if got := runOf(t, odd, append(words[1:], "--addr", mustServe(t, node))...); got.exit != 0 {
 				t.Errorf("%s: exit %d: %s", line, got.exit, got.log)

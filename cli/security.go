@@ -155,15 +155,15 @@ func (s *server) keepPrivate() error {
 }
 
 // typed returns the flags with which a command on this machine logs in to the node.
-func (f *securityFlags) typed() (flags string) {
+func (f *securityFlags) typed(s shell) (flags string) {
 	switch {
 	case f.secretFile != "":
-		flags = " --secret-file " + f.secretFile
+		flags = " --secret-file " + s.quote(f.secretFile)
 	case f.passwordFile != "":
-		flags = " --password-file " + f.passwordFile
+		flags = " --password-file " + s.quote(f.passwordFile)
 	}
 	if f.cert != "" {
-		flags += " --tls-ca " + f.cert // the node does not know its CA, and the certificate itself will do
+		flags += " --tls-ca " + s.quote(f.cert) // the node does not know its CA, and the certificate itself will do
 	}
 	return flags
 }

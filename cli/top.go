@@ -53,6 +53,8 @@ func top(ctx context.Context, nodes *clientFlags, out io.Writer, count uint64) e
 	if err != nil {
 		return err
 	}
+	restore, clears := enableEscapes(out)
+	defer restore()
 	var m monitor.Monitor
 	view := m.Observe(time.Now(), status)
 	ticker := time.NewTicker(time.Second)
@@ -71,20 +73,21 @@ func top(ctx context.Context, nodes *clientFlags, out io.Writer, count uint64) e
 		default:
 			view.Summary, view.Health, view.Members = err.Error(), "down", nil
 		}
-		if err := printScreen(out, view, nodes.output.value); err != nil {
+		if err := printScreen(out, view, nodes.output.value, clears); err != nil {
 			return printed(err)
 		}
 	}
 	return nil
 }
 
-func printScreen(out io.Writer, view monitor.View, format string) error {
+// printScreen prints a view, in place of the previous one if clears is set.
+func printScreen(out io.Writer, view monitor.View, format string, clears bool) error {
 	view.Samples = view.Samples[max(0, len(view.Samples)-topSamples):]
 	if format != outputTable {
 		return json.NewEncoder(out).Encode(view)
 	}
 	var screen bytes.Buffer
-	if isTerminal(out) {
+	if clears {
 		screen.WriteString(clearScreen)
 	}
 	fmt.Fprintf(&screen, "%s\n\n", view.Summary)

@@ -1,16 +1,17 @@
-// Returns what a person types in a Unix shell to do the same as an action of the page.
+// Returns what a person types in a shell to do the same as an action of the page.
 
 import { loggedIn, stringify, text } from './api.js';
+import { quoteFor } from './shell.js';
 
 // line is web.CommandLine, or undefined if the node has no port for the command line.
 let line;
 export const setCommandLine = (described) => { line = described; };
 
-const quote = (word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
+const quote = (word) => quoteFor(line?.shell ?? 'posix', word);
 
 export function curl(path, body) {
   const data = body ? ` -d ${quote(stringify(body))}` : '';
-  return `curl ${loggedIn() ? '-u USER ' : ''}${quote(new URL(path, document.baseURI).href)}${data}`;
+  return `${line?.shell === 'powershell' ? 'curl.exe' : 'curl'} ${loggedIn() ? '-u USER ' : ''}${quote(new URL(path, document.baseURI).href)}${data}`;
 }
 
 // command returns a command of the program, or curl with a path and a body if there is none.

@@ -1,0 +1,31 @@
+//go:build !windows
+
+package cli
+
+import (
+	"io"
+	"os"
+)
+
+// isTerminal reports whether w is a terminal, or another character device that is not the null device.
+func isTerminal(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := f.Stat()
+	if err != nil || info.Mode()&os.ModeCharDevice == 0 {
+		return false
+	}
+	null, err := os.Stat(os.DevNull)
+	return err != nil || !os.SameFile(info, null)
+}
+
+// enableEscapes reports whether w is a terminal that follows escape sequences, until restore is called.
+func enableEscapes(w io.Writer) (restore func(), ok bool) { return func() {}, isTerminal(w) }
+
+// parentShell returns the shell that has started this program.
+func parentShell() shell { return posixShell }
+
+// programPath returns the program as the user typed it.
+func programPath() string { return os.Args[0] }
