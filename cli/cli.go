@@ -145,7 +145,7 @@ and serve 9 for a node that was removed from its cluster.`,
 	)
 	root.AddCommand(p.devCommand(), p.serveCommand(), p.restoreCommand(), p.recoverCommand(), p.statusCommand(), p.membersCommand(), p.backupCommand(), p.benchCommand(), p.versionCommand())
 	root.AddCommand(secretCommand(p), caCommand(p), usersCommand(p), auditCommand(p), topCommand(p))
-	root.AddCommand(configCommand(p), healthCommand(p), manCommand(p))
+	root.AddCommand(configCommand(p), healthCommand(p), manCommand(p), serviceCommand(p))
 	if p.isKV() {
 		root.AddCommand(p.exportCommand(), p.importCommand(), demoCommand(p))
 	}

@@ -1,0 +1,113 @@
+package cli
+
+import (
+	"regexp"
+	"runtime"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// windowsService is a node that the service manager of Windows runs.
+type windowsService struct {
+	name string
+	// account is empty for LocalSystem.
+	account string
+	// dir is the working directory. The service manager has no setting for it.
+	dir string
+}
+
+// serviceName matches what is valid as the name of a service and of a source of events, and needs no quotes.
+var serviceName = regexp.MustCompile(`^[\pL\d_.-]{1,80}$`)
+
+// serviceCommand exists on all systems, so that an operation SERVICE has the same command on each.
+func serviceCommand(p *program) *cobra.Command {
+	var s windowsService
+	install := &cobra.Command{
+		Use:   "install [flags] serve [flags of serve]",
+		Short: "Let Windows run a node, from each boot on",
+		Long: `Let Windows run a node, from each boot on. Type this before a serve command that
+works, as an administrator. Relative paths keep their meaning. The service does not get
+the environment variables of this shell.
+
+Windows restarts a node that fails, unless its exit code is 2 or 9. The node logs to
+the Application log of the Event Viewer, or to --log-file.`,
+		Example: "  " + p.name + ` service install serve --alone --data-dir C:\ProgramData\` + p.dirName() + " --http " + defaultHTTP + " --peer " + defaultPeer,
+		Args:    func(_ *cobra.Command, words []string) error { return checkServe(p, words) },
+		RunE:    func(_ *cobra.Command, words []string) error { return s.install(p, words) },
+	}
+	install.Flags().StringVar(&s.account, "account", "", `account without a password, such as "NT SERVICE\`+p.dirName()+`" (default: LocalSystem)`)
+	uninstall := &cobra.Command{
+		Use:   "uninstall",
+		Short: "Stop the node and remove its service; its data stays",
+		Args:  noWords,
+		RunE:  func(cmd *cobra.Command, _ []string) error { return s.uninstall(cmd.Context(), p) },
+	}
+	run := &cobra.Command{
+		Use:    "run",
+		Short:  "What the service manager runs",
+		Hidden: true,
+		RunE:   func(_ *cobra.Command, words []string) error { return s.run(p, words) },
+	}
+	run.Flags().StringVar(&s.dir, "working-dir", "", "directory in which relative paths begin")
+
+	cmd := &cobra.Command{
+		Use:     "service",
+		Short:   "Install or remove a node as a Windows service",
+		GroupID: groupServer,
+		Hidden:  runtime.GOOS != "windows",
+		PersistentPreRunE: func(*cobra.Command, []string) error {
+			if !serviceName.MatchString(s.name) {
+				return usage("--service-name is %q: it can have up to 80 letters, digits and the characters . - _", s.name)
+			}
+			return nil
+		},
+	}
+	for _, child := range []*cobra.Command{install, uninstall, run} {
+		child.Flags().StringVar(&s.name, "service-name", p.dirName(), "name of the service, one for each node on this machine")
+		child.Flags().SetInterspersed(false) // flags after serve are its own
+		cmd.AddCommand(child)
+	}
+	return cmd
+}
+
+// checkServe returns an error unless the words are a serve command with valid flags.
+func checkServe(p *program, words []string) error {
+	if len(words) == 0 || words[0] != "serve" {
+		return usage("type the command of the node after install, as in: %s service install serve --data-dir DIR ...", p.name)
+	}
+	serve := p.serveCommand()
+	if err := serve.ParseFlags(words[1:]); err != nil {
+		return badFlag(serve, err)
+	}
+	return noWords(serve, serve.Flags().Args())
+}
+
+// events is the event log of Windows.
+type events interface {
+	Info(id uint32, message string) error
+	Warning(id uint32, message string) error
+	Error(id uint32, message string) error
+}
+
+// eventWriter makes an event of each line of the log.
+type eventWriter struct{ events }
+
+// logLevel matches the beginning of a line of the log in either format, up to its level.
+var logLevel = regexp.MustCompile(`^(?:time=\S+ level=|\{"time":"[^"]+","level":")([A-Z]+)`)
+
+// Write implements io.Writer. A line without a level is the error with which the command ends.
+func (w eventWriter) Write(line []byte) (int, error) {
+	const (
+		id = 1 // its text is the message itself
+		// bytesMax is below the 31,839 characters that an event can have.
+		bytesMax = 30_000
+	)
+	message, report := strings.TrimSpace(string(line[:min(len(line), bytesMax)])), w.Error
+	if match := logLevel.FindStringSubmatch(message); match != nil && match[1] == "WARN" {
+		report = w.Warning
+	} else if match != nil && match[1] != "ERROR" {
+		report = w.Info
+	}
+	return len(line), report(id, message)
+}

@@ -1,0 +1,48 @@
+package cli
+
+import (
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/quorate/quorate/kv"
+)
+
+// eventTypes has a letter for each event.
+type eventTypes struct{ strings.Builder }
+
+func (e *eventTypes) Info(uint32, string) error    { return e.WriteByte('I') }
+func (e *eventTypes) Warning(uint32, string) error { return e.WriteByte('W') }
+func (e *eventTypes) Error(uint32, string) error   { return e.WriteByte('E') }
+
+func TestEventWriter_KeepsLevels(t *testing.T) {
+	var types eventTypes
+	w := eventWriter{&types}
+	for _, log := range []*slog.Logger{slog.New(slog.NewTextHandler(w, nil)), slog.New(slog.NewJSONHandler(w, nil))} {
+		log.Info("level=ERROR", "level", "ERROR")
+		log.Warn("slow")
+		log.Error("broken")
+	}
+	fmt.Fprintln(w, "--http is missing")
+	if got := types.String(); got != "IWEIWEE" {
+		t.Errorf("the events are %s", got)
+	}
+}
+
+func TestService_RefusesWhatCannotRun(t *testing.T) {
+	for line, want := range map[string]string{
+		"install":                                  "type the command of the node",
+		"install dev":                              "type the command of the node",
+		"install serve --data-dri d":               "unknown flag: --data-dri",
+		"install serve --election-timeout soon":    "must be a duration",
+		"install serve --data-dir my data":         `unexpected argument "data"`,
+		`install --service-name a\b serve --alone`: "--service-name is",
+	} {
+		var log strings.Builder
+		exit := Run(t.Context(), kv.Service, strings.Fields("service "+line), nil, &log, &log)
+		if exit != exitUsage || !strings.Contains(log.String(), want) {
+			t.Errorf("service %s: exit code %d: %s", line, exit, &log)
+		}
+	}
+}

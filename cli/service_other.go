@@ -1,0 +1,13 @@
+//go:build !windows
+
+package cli
+
+import "context"
+
+func onlyOnWindows() error {
+	return usage("this command is for the service manager of Windows; here, let systemd or launchd run serve")
+}
+
+func (windowsService) install(*program, []string) error          { return onlyOnWindows() }
+func (windowsService) uninstall(context.Context, *program) error { return onlyOnWindows() }
+func (windowsService) run(*program, []string) error              { return onlyOnWindows() }

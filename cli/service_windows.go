@@ -1,0 +1,177 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/windows"
+	"golang.org/x/sys/windows/svc"
+	"golang.org/x/sys/windows/svc/eventlog"
+	"golang.org/x/sys/windows/svc/mgr"
+)
+
+// stopMax bounds the time that a node takes to drain, to close, and to write its log.
+const stopMax = 2*drainMax + logCloseMax
+
+// install creates the service that runs the command line serve. It does not start it.
+func (s windowsService) install(p *program, serve []string) error {
+	path, err := os.Executable()
+	if err != nil {
+		return failed("%v", err)
+	}
+	manager, err := mgr.Connect()
+	if err != nil {
+		return s.failure(err)
+	}
+	defer manager.Disconnect()
+	config := mgr.Config{
+		DisplayName: s.name, Description: "A node of the replicated " + p.service.Name() + " service.",
+		StartType: mgr.StartAutomatic, ErrorControl: mgr.ErrorNormal, ServiceStartName: s.account,
+	}
+	args := append([]string{"service", "run", "--service-name", s.name, "--working-dir", absolute(".")}, serve...)
+	service, err := manager.CreateService(s.name, path, config, args...)
+	if err != nil {
+		return s.failure(err)
+	}
+	defer service.Close()
+	// The last action is repeated, and an hour without a failure resets the count.
+	restarts := []mgr.RecoveryAction{{Type: mgr.ServiceRestart, Delay: time.Second}, {Type: mgr.ServiceRestart, Delay: 5 * time.Second}}
+	if err = service.SetRecoveryActions(restarts, uint32(time.Hour/time.Second)); err == nil {
+		_ = eventlog.Remove(s.name) // it is left if sc delete has removed the service
+		err = eventlog.InstallAsEventCreate(s.name, eventlog.Error|eventlog.Warning|eventlog.Info)
+	}
+	if err != nil {
+		return s.failure(errors.Join(err, service.Delete()))
+	}
+	_, err = fmt.Fprintf(p.out, "The service %s starts at each boot. To start it now: net start %[1]s\n", s.name)
+	return printed(err)
+}
+
+// uninstall stops the service and deletes it.
+func (s windowsService) uninstall(ctx context.Context, p *program) error {
+	manager, err := mgr.Connect()
+	if err != nil {
+		return s.failure(err)
+	}
+	defer manager.Disconnect()
+	service, err := manager.OpenService(s.name)
+	if err != nil {
+		return s.failure(err)
+	}
+	defer service.Close()
+	if err = stopService(ctx, service); err == nil {
+		err = service.Delete()
+	}
+	if err != nil {
+		return s.failure(err)
+	}
+	_ = eventlog.Remove(s.name) // there is none if sc create has made the service
+	_, err = fmt.Fprintf(p.out, "The service %s is removed. Its data directory stays, and its node is still a member of its cluster.\n", s.name)
+	return printed(err)
+}
+
+// stopService stops a service if it runs, and waits for its end.
+func stopService(ctx context.Context, service *mgr.Service) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*stopMax)
+	defer cancel()
+	for {
+		status, err := service.Query()
+		if err != nil || status.State == svc.Stopped {
+			return err
+		}
+		if status.State == svc.Running {
+			_, _ = service.Control(svc.Stop) // it may have ended meanwhile
+		}
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-ctx.Done():
+			return errors.New("it has not stopped")
+		}
+	}
+}
+
+// failure explains an error of the service manager.
+func (s windowsService) failure(err error) error {
+	switch {
+	case errors.Is(err, windows.ERROR_ACCESS_DENIED):
+		return failed("only an administrator can change services: use a terminal that was opened with \"Run as administrator\"")
+	case errors.Is(err, windows.ERROR_SERVICE_EXISTS):
+		return failed("there is a service %s already: uninstall it, or choose another --service-name", s.name)
+	case errors.Is(err, windows.ERROR_SERVICE_DOES_NOT_EXIST):
+		return failed("there is no service %s: name another with --service-name", s.name)
+	case errors.Is(err, windows.ERROR_FAILED_SERVICE_CONTROLLER_CONNECT):
+		return usage("only the service manager can run this command: use net start %s", s.name)
+	}
+	return failed("service %s: %v", s.name, err)
+}
+
+// run runs the command line serve under the service manager.
+func (s windowsService) run(p *program, serve []string) error {
+	// A service also gets the console events of a shutdown or a logoff. Only its manager stops it.
+	signal.Reset(os.Interrupt, syscall.SIGTERM)
+	log, err := eventlog.Open(s.name)
+	if err != nil {
+		return s.failure(err)
+	}
+	defer log.Close()
+	node := *p
+	node.out, node.log = io.Discard, eventWriter{log}
+	err = svc.Run(s.name, serviceHandler{hangup: node.hangup, serve: func(ctx context.Context) int {
+		if err := os.Chdir(s.dir); s.dir != "" && err != nil {
+			fmt.Fprintf(node.log, "the directory in which the service was installed is missing: %v\n", err)
+			return exitFailure // its disk may come later
+		}
+		return node.run(ctx, serve)
+	}})
+	if err != nil {
+		return s.failure(err)
+	}
+	return nil
+}
+
+// serviceHandler passes the requests of the service manager to a node.
+type serviceHandler struct {
+	// serve runs the node until ctx ends, and returns the exit code.
+	serve  func(ctx context.Context) int
+	hangup chan<- os.Signal
+}
+
+// Execute implements svc.Handler. The service counts as running at once, so that it can be stopped
+// while its node waits for others.
+func (h serviceHandler) Execute(_ []string, requests <-chan svc.ChangeRequest, status chan<- svc.Status) (ownCode bool, code uint32) {
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
+	ended := make(chan int)
+	go func() { ended <- h.serve(ctx) }()
+	// At a preshutdown the network is still up, and there is time to transfer leadership.
+	status <- svc.Status{State: svc.Running, Accepts: svc.AcceptStop | svc.AcceptPreShutdown | svc.AcceptShutdown | svc.AcceptParamChange}
+	for {
+		select {
+		case request := <-requests:
+			switch request.Cmd {
+			case svc.Stop, svc.PreShutdown, svc.Shutdown:
+				status <- svc.Status{State: svc.StopPending, WaitHint: uint32(stopMax.Milliseconds())}
+				stop()
+			case svc.ParamChange:
+				select {
+				case h.hangup <- syscall.SIGHUP:
+				default: // one is waiting
+				}
+			}
+		case exit := <-ended:
+			if restartHelps(exit) && ctx.Err() == nil {
+				os.Exit(exit) // the recovery actions are for a process that ends without saying so
+			}
+			return true, uint32(exit)
+		}
+	}
+}
+
+// restartHelps reports whether a node that has ended with an exit code should be started again.
+func restartHelps(exit int) bool { return exit != exitOK && exit != exitUsage && exit != exitPermanent }
