@@ -73,7 +73,7 @@ func live() uint64 {
 
 func TestNode_Close_ClosesEveryFile(t *testing.T) {
 	const files = "/proc/self/fd"
-	if _, err := os.Stat(files); err != nil {
+	if _, err := os.Stat(files); err != nil || runtime.GOOS == "windows" { // Wine lists those of its server
 		t.Skip("this system does not list the open files of a process")
 	}
 	count := func() int {

@@ -40,6 +40,8 @@ type settings struct {
 	resp bool
 	// wired connects the nodes through proxies. It requires own.
 	wired bool
+	// dir holds the data directories and the logs. Default: a temporary directory.
+	dir string
 }
 
 // electionTimeout is short, so that most tests do not wait for elections, but longer than a busy
@@ -49,7 +51,7 @@ const electionTimeout = 300 * time.Millisecond
 // newCluster starts nodes and waits until all are ready.
 func newCluster(t testing.TB, s settings) *cluster {
 	t.Helper()
-	c := &cluster{t: t, dir: t.TempDir(), http: newClient(10 * time.Second)}
+	c := &cluster{t: t, dir: cmp.Or(s.dir, t.TempDir()), http: newClient(10 * time.Second)}
 	var peers []string
 	for range clusterSize {
 		peers = append(peers, testkit.FreeAddr(t))

@@ -55,6 +55,8 @@ func lasting() (time.Duration, error) {
 // binary is the path of the program under test, which is built once.
 var binary string
 
+var built = flag.String("binary", "", "the program under test, where there is no Go to build it")
+
 func TestMain(m *testing.M) {
 	if config := os.Getenv(nodeVariable); config != "" {
 		os.Exit(runNode(config))
@@ -67,6 +69,9 @@ func run(m *testing.M) int {
 	if _, err := lasting(); err != nil {
 		fmt.Fprintf(os.Stderr, "-torture=%s: %v\n", *size, err)
 		return 2
+	}
+	if binary = *built; binary != "" {
+		return m.Run()
 	}
 	dir, err := os.MkdirTemp("", "torture")
 	if err != nil {

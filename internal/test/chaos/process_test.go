@@ -91,15 +91,14 @@ func (p *process) serving() bool { return p.alive() && !p.paused.Load() }
 
 // kill sends SIGKILL and waits.
 func (p *process) kill() error {
-	err := p.cmd.Process.Kill()
-	if errors.Is(err, os.ErrProcessDone) {
-		err = nil
+	err := p.cmd.Process.Kill() // for a process that is ending, each system has other errors
+	select {
+	case <-p.ended:
+	case <-time.After(testkit.Timeout):
+		return errors.Join(fmt.Errorf("node %d was killed, and has not exited", p.index), err)
 	}
-	if err == nil {
-		<-p.ended
-		p.gone()
-	}
-	return err
+	p.gone()
+	return nil
 }
 
 // gone records that the process has exited.
@@ -126,7 +125,7 @@ func (p *process) awaitEnd() error {
 	}
 	p.gone()
 	// The signal kills a program that has not installed its handler yet.
-	early := (p.early || !canPause) && endedBySignal(p.err)
+	early := p.early && endedBySignal(p.err)
 	if p.err != nil && !early {
 		return fmt.Errorf("node %d exited with: %w", p.index, p.err)
 	}

@@ -8,9 +8,12 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"io"
 	"math/big"
 	mathrand "math/rand/v2"
 	"net"
+	"runtime"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -33,13 +36,13 @@ const portMin, portMax = 12_000, 32_000
 // FreeAddr returns a loopback address at which nothing listens, for a server that listens by itself
 // or for none.
 //
-// The port stays free until the test ends. No outgoing connection can get it, and a UDP socket on
+// The port stays free until the test ends. No outgoing connection can get it, and another socket on
 // the same port reserves it from other calls of FreeAddr, also in other processes.
 func FreeAddr(t testing.TB) string {
 	t.Helper()
 	for range 1000 {
 		addr := fmt.Sprintf("127.0.0.1:%d", portMin+mathrand.IntN(portMax-portMin))
-		reservation, err := net.ListenPacket("udp", addr)
+		reservation, err := reserve(addr)
 		if err != nil {
 			continue
 		}
@@ -54,6 +57,15 @@ func FreeAddr(t testing.TB) string {
 	}
 	t.Fatal("no free port found")
 	return ""
+}
+
+// reserve takes a port in a way that lets a server listen on it. Wine 8 cannot open UDP sockets for Go,
+// and macOS has only one loopback address.
+func reserve(addr string) (io.Closer, error) {
+	if runtime.GOOS == "windows" {
+		return net.Listen("tcp", strings.Replace(addr, "127.0.0.1", "127.0.0.2", 1))
+	}
+	return net.ListenPacket("udp", addr)
 }
 
 // Server is what httpapi.Server and respapi.Server have in common.
