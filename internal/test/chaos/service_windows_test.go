@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/windows/svc"
 	"golang.org/x/sys/windows/svc/mgr"
 
+	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
@@ -86,5 +87,33 @@ func TestService(t *testing.T) {
 	c.run(uninstall...)
 	if content := awaitText(t, log, "msg=stopping"); strings.Count(content, "msg=stopping") != 2 {
 		t.Errorf("uninstall has not stopped the node: %s", content)
+	}
+}
+
+// Windows restarts a service whose process ends without reporting it, and so with an exit code of its own.
+func TestService_Failure_EndsTheProcess(t *testing.T) {
+	if !*services {
+		t.Skip("runs with -services")
+	}
+	c := newAlone(t, t.TempDir())
+	name := fmt.Sprint("quorate-failing-", os.Getpid())
+	c.run(append([]string{"service", "install", "--service-name", name}, c.nodes[0].config.args()...)...)
+	manager, err := mgr.Connect()
+	c.must(err)
+	defer manager.Disconnect()
+	service, err := manager.OpenService(name)
+	c.must(err)
+	defer service.Close()
+	defer service.Delete() // uninstall would wait: Wine does not notice the end of the process
+	c.must(service.Start())
+	c.count(0, 1)
+	status, err := service.Query()
+	c.must(err)
+	process, err := os.FindProcess(int(status.ProcessId))
+	c.must(err)
+
+	c.must(platform.Patiently(func() error { return os.Remove(filepath.Join(c.nodes[0].config.Dir, "node.json")) }))
+	if ended, err := process.Wait(); err != nil || ended.ExitCode() != 1 {
+		t.Errorf("the process ended with %v (%v)", ended, err)
 	}
 }
