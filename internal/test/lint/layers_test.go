@@ -85,6 +85,7 @@ var layers = map[string]int{
 	"examples":                12,
 	"internal/test/redisdiff": 12,
 	"examples/platform":       13,
+	"examples/expiry":         13,
 	"internal/test/sim":       12,
 	"internal/test/chaos":     12,
 	"internal/test/mutation":  12,
