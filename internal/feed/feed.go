@@ -40,29 +40,34 @@ var ErrGone = errors.New("the log does not have the changes")
 
 // Feed serves the watches of one node.
 type Feed struct {
-	machine  *statemachine.Machine
-	fresh    func(ctx context.Context, age time.Duration) error
-	blocks   *blocks
-	waiters  *waiters
-	listings *listings
-	pacer    pacer
+	machine *statemachine.Machine
+	fresh   func(ctx context.Context, age time.Duration) error
+	// Eager steps have waiters and blocks of their own, so that no other watcher delays them.
+	paced, eager *waiters
+	listings     *listings
+	pacer        *pacer
 }
 
 // New returns the feed of a state and its log. Fresh waits until the state is no older than an age; 0 for one
 // that reflects all acknowledged writes.
 func New(machine *statemachine.Machine, log Log, fresh func(ctx context.Context, age time.Duration) error) *Feed {
-	b := newBlocks(machine, log)
-	return &Feed{machine: machine, fresh: fresh, blocks: b, waiters: newWaiters(machine, b), listings: newListings(machine), pacer: pacer{machine: machine}}
+	p := &pacer{machine: machine}
+	return &Feed{
+		machine: machine, fresh: fresh, pacer: p, listings: newListings(machine),
+		paced: newWaiters(machine, newBlocks(machine, log), p.rest),
+		eager: newWaiters(machine, newBlocks(machine, log), func(int) time.Duration { return restMin }),
+	}
 }
 
 // Close releases the snapshots and ends the goroutine. Steps fail from then on.
 func (f *Feed) Close() {
-	f.waiters.close()
+	f.paced.close()
+	f.eager.close()
 	f.listings.close()
 }
 
 // Waiting returns the number of steps that wait for a change.
-func (f *Feed) Waiting() int { return f.waiters.count() }
+func (f *Feed) Waiting() int { return f.paced.count() + f.eager.count() }
 
 const (
 	// ageMax is how old the state may be when a step begins to wait. A node that is cut off from the
@@ -95,6 +100,7 @@ func (f *Feed) page(ctx context.Context, call *quorate.Call) (page engine.Page, 
 	if err != nil {
 		return page, err
 	}
+	step.Eager = step.Eager && internal.Raw(call).Address == "" // it is for the servers of this process
 	turns := internal.Raw(call).Turns
 	switch {
 	case len(step.From) > 0:
@@ -148,20 +154,22 @@ func (f *Feed) changes(ctx context.Context, step *engine.Step, keys acl.Ranges) 
 		unpaid = f.pacer.pay(waiting, step.Unpaid)
 		earliest = earliest.Add(f.pacer.linger())
 	}
-	c := newCursor(step.After, keys, step.Eager)
-	if !step.Eager && f.pacer.limitsRows() {
+	c, waiters := newCursor(step.After, keys, step.Eager), f.paced
+	if step.Eager {
+		waiters = f.eager
+	} else if f.pacer.limitsRows() {
 		c.rowsMax = pacedRowsMax
 	}
 	var err error
 	switch {
 	case unpaid > 0:
 	case step.Wait <= 0:
-		err = c.readUpTo(waiting, f.blocks, present)
+		err = c.readUpTo(waiting, waiters.blocks, present)
 	default:
-		err = f.waiters.follow(waiting, c, earliest)
+		err = waiters.follow(waiting, c, earliest)
 	}
 	if err == nil || errors.Is(err, waiting.Err()) {
-		err = c.resolve(ctx, f.blocks)
+		err = c.resolve(ctx, waiters.blocks)
 	}
 	if err != nil {
 		return engine.Page{}, err

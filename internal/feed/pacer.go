@@ -21,6 +21,10 @@ const (
 	pageBurst = 4000
 	// lingerMax bounds how long news are held back to fill a page.
 	lingerMax = 4 * time.Second
+	// It takes about 1 µs to look for the keys of a waiter in a block. The rest after that is restMin, and restEach or
+	// busyRestEach for each waiter, up to restMax.
+	restMin, restMax       = time.Millisecond, 500 * time.Millisecond
+	restEach, busyRestEach = 20 * time.Microsecond, 500 * time.Microsecond
 	// fewWatchers is how many watchers can follow at any rate of writes.
 	fewWatchers = 8
 	// pacedRowsMax is the number of rows at which a page ends if it has to be paid for.
@@ -76,6 +80,15 @@ func (p *pacer) linger() time.Duration {
 		return 0
 	}
 	return min(time.Duration(p.active.Load())*interval, lingerMax)
+}
+
+// rest returns the pause after new entries were passed on to some waiters.
+func (p *pacer) rest(waiters int) time.Duration {
+	each := restEach
+	if p.isBusy() {
+		each = busyRestEach
+	}
+	return min(restMin+time.Duration(waiters)*each, restMax)
 }
 
 // limitsRows reports whether rows have to be paid for.

@@ -9,13 +9,6 @@ import (
 	"github.com/quorate/quorate/internal/statemachine"
 )
 
-// After it has passed on all entries, the goroutine rests for restMin, and restEach for each waiter. That is
-// some 100 times as long as it takes to look for the keys of a waiter in a block.
-const (
-	restMin  = time.Millisecond
-	restEach = 50 * time.Microsecond
-)
-
 // idleRoundsMax is after how many blocks without a waiter the goroutine ends. A single watcher is no waiter
 // between its steps.
 const idleRoundsMax = 8
@@ -25,6 +18,8 @@ const idleRoundsMax = 8
 type waiters struct {
 	machine *statemachine.Machine
 	blocks  *blocks
+	// rest returns how long the goroutine rests when it has passed on all entries to some waiters.
+	rest    func(waiters int) time.Duration
 	ctx     context.Context // ends with close
 	cancel  context.CancelFunc
 	running sync.WaitGroup
@@ -45,8 +40,8 @@ type waiter struct {
 	notified      bool // news is closed
 }
 
-func newWaiters(machine *statemachine.Machine, blocks *blocks) *waiters {
-	ws := &waiters{machine: machine, blocks: blocks, all: make(map[*waiter]struct{})}
+func newWaiters(machine *statemachine.Machine, blocks *blocks, rest func(int) time.Duration) *waiters {
+	ws := &waiters{machine: machine, blocks: blocks, rest: rest, all: make(map[*waiter]struct{})}
 	ws.ctx, ws.cancel = context.WithCancel(context.Background())
 	return ws
 }
@@ -158,7 +153,10 @@ func (ws *waiters) run(head uint64) {
 			idle = 0
 		}
 		if head >= state.Revision {
-			time.Sleep(restMin + time.Duration(count)*restEach)
+			select {
+			case <-time.After(ws.rest(count)):
+			case <-ws.ctx.Done():
+			}
 		}
 	}
 }
