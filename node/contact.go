@@ -73,7 +73,8 @@ func (n *Node) watchMembers(ctx context.Context) error {
 // in another cluster, there will never be a leader, and it returns an error. While one of them does
 // not answer, that one may be in the right cluster.
 func (e *exchange) search(ctx context.Context) (missing []string, err error) {
-	addrs := e.addresses()
+	// The members first: one that joins meanwhile may have answered for its earlier cluster.
+	members, addrs := e.members(), e.addresses()
 	infos, errs := e.with(ctx, addrs)
 	self := e.dir.identity()
 	answered := make(map[transport.NodeID]bool)
@@ -89,7 +90,7 @@ func (e *exchange) search(ctx context.Context) (missing []string, err error) {
 	}
 	var wrong []error
 	others := 0
-	for _, m := range e.members() {
+	for _, m := range members {
 		if m.ID == self.Node {
 			continue
 		}

@@ -286,3 +286,30 @@ func TestStart_ConfigAndDataDisagree_Warns(t *testing.T) {
 		})
 	}
 }
+
+// A node answers for another cluster, and joins this one while the search still waits for a silent address. Its
+// old answer must not stop this node, which after a recovery has the only copy of the data.
+func TestWrongCluster_NodeJoinsDuringTheSearch_IsNoError(t *testing.T) {
+	for after := time.Duration(0); after <= 3*time.Second; after += 500 * time.Millisecond {
+		inBubble(t, func(t *testing.T) {
+			c := newCluster(t, 3)
+			defer c.close()
+			c.change = func(_ int, config *node.Config) { config.Join, config.Alone = nil, true }
+			c.start(0)
+			c.start(1)
+			c.ready()
+			c.stop(0)
+			c.isolate(2)
+			c.change = nil
+			c.start(0)
+			time.Sleep(after + time.Millisecond)
+			loseDisk(c, 1)
+			c.change = func(_ int, config *node.Config) { config.Join = []string{addr(0)} }
+			c.start(1)
+			time.Sleep(5 * time.Second)
+			if err := c.nodes[0].Err(); err != nil {
+				t.Errorf("after %v: %v", after, err)
+			}
+		})
+	}
+}
