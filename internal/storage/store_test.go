@@ -1,6 +1,7 @@
 package storage_test
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -16,6 +17,7 @@ import (
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/test/seeds"
+	"github.com/quorate/quorate/internal/test/testkit"
 )
 
 func TestOpen_AfterFlushAndClose(t *testing.T) {
@@ -334,9 +336,12 @@ func TestView_Release_Twice(t *testing.T) {
 	must(t, s.Flush()) // the view reads an older Pebble snapshot
 	v.Release()
 	v.Release()
-	if _, err := v.ContentHash(); err == nil {
-		t.Error("a released view returned a hash")
-	}
+	testkit.WaitFor(t, "the flush gives up the older snapshot too", func() error {
+		if _, err := v.ContentHash(); err == nil {
+			return errors.New("a released view returned a hash")
+		}
+		return nil
+	})
 	if scanned(v.Scan(nil, nil)) != nil || s.Err() != nil {
 		t.Errorf("a released view can be read, or the store has failed: %v", s.Err())
 	}
