@@ -89,7 +89,7 @@ func (s *Server) run(r *http.Request, op *quorate.Operation, memory *share.Accou
 	if !memory.Grow(int(length)) {
 		return call, reply, internal.ErrNoMemory
 	}
-	internal.Raw(&call).Memory = memory
+	internal.Raw(&call).Memory, internal.Raw(&call).Port = memory, share.Port(r.RemoteAddr)
 	if internal.Raw(&call).Args, err = s.readArgs(r, op); err != nil {
 		return call, reply, err
 	}

@@ -1,6 +1,7 @@
 package internal
 
 import (
+	"cmp"
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 )
@@ -15,6 +16,14 @@ func SetOrigin(call *quorate.Call, origin acl.Origin) {
 	if call.Caller == "" {
 		call.Caller = origin.Login.Caller()
 	}
+}
+
+// CallerOf returns who has a share: the user who has logged in, or else the address from which a call came,
+// or else the caller in this process. Clients choose the caller that they name, so one that names many must
+// not get many shares, or use up those of others. It is "" for other calls of this process, which have no limit.
+func CallerOf(call *quorate.Call) string {
+	raw := Raw(call)
+	return cmp.Or(raw.Login.Caller(), raw.Address, call.Caller)
 }
 
 // Indirect marks a table whose rows need no rights, because its operations check a key or a channel before

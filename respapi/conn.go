@@ -25,8 +25,9 @@ type conn struct {
 	net    net.Conn
 	// unlimited is the connection below TLS, until its first long reply.
 	unlimited net.Conn
-	// address is that of the client, without its port.
+	// address and port are those of the client.
 	address string
+	port    uint16
 	reader  connReader
 
 	state atomic.Int32 // a connState; shared
@@ -79,6 +80,7 @@ func newConn(s *Server, id uint64, nc net.Conn) *conn {
 	c.reader.net, c.reader.idleTimeout = c.net, s.config.IdleTimeout
 	c.reader.reader = resp.NewReader(&c.reader, c.limits())
 	c.info.init(id, nc)
+	c.port = share.Port(c.info.remote)
 	c.setSession(s.config.Users.Anonymous(c.address))
 	return c
 }

@@ -250,7 +250,8 @@ func (c *conn) executeUntil(ctx context.Context, calls []quorate.Call) []quorate
 		if op, ok := internal.Lookup(s.config.Service, &calls[i]); ok { // a wrapper may use Call.Args
 			internal.Bind(op, &calls[i])
 		}
-		internal.Raw(&calls[i]).Memory, internal.Raw(&calls[i]).Turns = c.replies, s.turns
+		raw := internal.Raw(&calls[i])
+		raw.Memory, raw.Turns, raw.Port = c.replies, s.turns, c.port
 	}
 	var replies []quorate.Reply
 	switch {

@@ -103,6 +103,8 @@ type Raw struct {
 	Wait time.Duration
 	// Once tells the executor to assign an id to a call that has none.
 	Once bool
+	// Port is that of the client, 0 if unknown. It tells the connections of an Address apart.
+	Port uint16
 	// Checked means that the arguments were created and validated in this process.
 	Checked bool
 	// Memory is what the connection or request of the call may hold, which includes the reply. A call

@@ -17,14 +17,15 @@ import (
 
 // Calls are forwarded to other nodes in this format, with numbers as uvarints:
 //
-//	┌────────┬───────────────┬─────────────┬─────────────────┬──────────────────┬────────────────┬──────────────┬────────────────┬───────────┐
-//	│ flags  │ name          │ id, if flag │ caller, if flag │ address, if flag │ login, if flag │ age, if flag │ acked, if flag │ arguments │
-//	│ u8     │ u8 len, bytes │ u8 len, …   │ u8 len, …       │ u8 len, …        │ u8 len, …      │ ns           │                │ count, …  │
-//	└────────┴───────────────┴─────────────┴─────────────────┴──────────────────┴────────────────┴──────────────┴────────────────┴───────────┘
+//	┌───────┬───────────────┬───────────┬───────────┬───────────┬───────────┬─────┬───────┬──────┬───────────┐
+//	│ flags │ name          │ id        │ caller    │ address   │ login     │ age │ acked │ port │ arguments │
+//	│ u8    │ u8 len, bytes │ u8 len, … │ u8 len, … │ u8 len, … │ u8 len, … │ ns  │       │      │ count, …  │
+//	└───────┴───────────────┴───────────┴───────────┴───────────┴───────────┴─────┴───────┴──────┴───────────┘
 //
-// An address or login of length 0 is that of the call before. An argument is its length plus one, then its
-// bytes; 0 is an argument that was left out. Acked is a number of the session of the call: the
-// client has the replies to all calls with lower ones. Several calls follow their count.
+// The fields from id to port are there only if their flag is set. An address or login of length 0 is that of
+// the call before. An argument is its length plus one, then its bytes; 0 is an argument that was left out.
+// Acked is a number of the session of the call: the client has the replies to all calls with lower ones.
+// Several calls follow their count.
 //
 // Example: the call "get" with the argument "hits" and no id:
 //
@@ -53,6 +54,7 @@ const (
 	flagCaller     = 1 << 3
 	flagAddress    = 1 << 4
 	flagLogin      = 1 << 5
+	flagPort       = 1 << 6
 )
 
 // errTruncated is returned if the bytes end too early.
@@ -62,6 +64,9 @@ var errTruncated = errors.New("the bytes end too early")
 func CallSize(c *quorate.Call) int {
 	raw := internal.Raw(c)
 	n := 1 + 1 + len(c.Name) + 1 + len(c.ID) + 1 + len(c.Caller) + 1 + len(raw.Address) + 1 + len(raw.Login) + 3*binary.MaxVarintLen64
+	if raw.Port > 0 {
+		n += binary.MaxVarintLen16
+	}
 	for _, arg := range raw.Args {
 		n += binary.MaxVarintLen32 + len(arg)
 	}
@@ -115,6 +120,9 @@ func appendCall(dst []byte, c *quorate.Call, before *engine.Raw) []byte {
 	if raw.AckedBelow > 0 {
 		flags |= flagAckedBelow
 	}
+	if raw.Port > 0 {
+		flags |= flagPort
+	}
 	dst = append(dst, flags, byte(len(c.Name)))
 	dst = append(dst, c.Name...)
 	if c.ID != "" {
@@ -132,6 +140,9 @@ func appendCall(dst []byte, c *quorate.Call, before *engine.Raw) []byte {
 	}
 	if raw.AckedBelow > 0 {
 		dst = binary.AppendUvarint(dst, raw.AckedBelow)
+	}
+	if raw.Port > 0 {
+		dst = binary.AppendUvarint(dst, uint64(raw.Port))
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(raw.Args)))
 	for _, arg := range raw.Args {
@@ -208,7 +219,7 @@ func (r *reader) calls() []quorate.Call {
 // because most are the same.
 func (r *reader) call(c *quorate.Call, before string) string {
 	flags := r.byte()
-	if flags&^(flagID|flagAge|flagAckedBelow|flagCaller|flagAddress|flagLogin) != 0 {
+	if flags&^(flagID|flagAge|flagAckedBelow|flagCaller|flagAddress|flagLogin|flagPort) != 0 {
 		r.fail(fmt.Errorf("call with flags %#x: %w", flags, ErrNewer))
 		return before
 	}
@@ -233,6 +244,12 @@ func (r *reader) call(c *quorate.Call, before string) string {
 	if flags&flagAckedBelow != 0 {
 		settled = r.uvarint()
 	}
+	var port uint64
+	if flags&flagPort != 0 {
+		if port = r.uvarint(); port > math.MaxUint16 {
+			r.fail(errors.New("the port is over the limit"))
+		}
+	}
 	args := r.arguments(r.count(1))
 	if r.dryRun {
 		return before
@@ -242,7 +259,7 @@ func (r *reader) call(c *quorate.Call, before string) string {
 	}
 	c.Name, c.ID, c.Caller, c.StaleMax = before, quorate.CallID(id), caller, time.Duration(age)
 	raw := internal.Raw(c)
-	raw.Address, raw.Login, raw.AckedBelow, raw.Args = r.address, acl.Login(r.login), settled, args
+	raw.Address, raw.Port, raw.Login, raw.AckedBelow, raw.Args = r.address, uint16(port), acl.Login(r.login), settled, args
 	return before
 }
 

@@ -102,7 +102,7 @@ func TestCalls_Largest(t *testing.T) {
 
 func TestCalls_NewerVersion(t *testing.T) {
 	data := entry.AppendCalls(nil, []quorate.Call{{Name: "GET"}})
-	for _, flags := range []byte{64, 0x80} {
+	for _, flags := range []byte{0x80, 0x81} {
 		data[1] = flags
 		if _, _, err := entry.ReadCalls(data); !errors.Is(err, entry.ErrNewer) {
 			t.Errorf("flags %#x: %v", flags, err)

@@ -152,7 +152,11 @@ func (p *reference) calls() (calls []quorate.Call) {
 		if flags&4 != 0 {
 			internal.Raw(&c).AckedBelow = p.uvarint()
 		}
-		p.ok = p.ok && flags < 32 && c.StaleMax >= 0
+		if flags&64 != 0 {
+			port := p.uvarint()
+			internal.Raw(&c).Port, p.ok = uint16(port), p.ok && port < 1<<16
+		}
+		p.ok = p.ok && flags&(32|128) == 0 && c.StaleMax >= 0
 		for left := p.uvarint(); left > 0 && p.ok; left-- {
 			var arg []byte
 			if size := p.uvarint(); size > 0 {

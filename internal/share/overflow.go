@@ -3,6 +3,8 @@ package share
 import (
 	"io"
 	"net"
+	"strconv"
+	"strings"
 	"sync"
 )
 
@@ -41,4 +43,10 @@ func Host(addr string) string {
 		return addr
 	}
 	return host
+}
+
+// Port returns the port of an address, 0 if it has none.
+func Port(addr string) uint16 {
+	port, _ := strconv.ParseUint(addr[strings.LastIndexByte(addr, ':')+1:], 10, 16)
+	return uint16(port)
 }

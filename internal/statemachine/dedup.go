@@ -45,9 +45,9 @@ const (
 func (r *runner) executeOnce(call *quorate.Call) quorate.Reply {
 	session, number, ok := engine.Session(string(call.ID))
 	if ok && internal.Raw(call).AckedBelow > 0 {
-		before := r.meta.Sessions
+		before := r.sessionUnits
 		reply := r.executeInSession(call, session, number)
-		r.machine.sessionReplies.add(callerOf(call), int64(r.meta.Sessions)-int64(before), r.meta.Clock.Time)
+		r.machine.sessionReplies.charge(call, r.sessionUnits-before, r.meta.Clock.Time)
 		return reply
 	}
 	fp := r.fingerprint(call)
@@ -59,7 +59,7 @@ func (r *runner) executeOnce(call *quorate.Call) quorate.Reply {
 		r.batch.Set(storage.Replies, []byte(call.ID), record)
 		r.batch.Set(storage.RepliesByAge, r.ageKey(), r.copyToBatch([]byte(call.ID)))
 		r.meta.CachedReplies++
-		r.machine.cachedReplies.add(callerOf(call), 1+int64(len(record)/replyBytesUsual), r.meta.Clock.Time)
+		r.machine.cachedReplies.charge(call, replyUnits(record), r.meta.Clock.Time)
 	}
 	r.batch.Accept()
 	return reply
@@ -129,7 +129,7 @@ func (r *runner) overLimit(call *quorate.Call) (known uint64, full bool) {
 	if known >= most || headroom <= 0 {
 		return known, true
 	}
-	return known, !callers.allowsReply(callerOf(call), min(int64(most-known), headroom/replyBytesUsual+1), r.meta.Clock.Time)
+	return known, !callers.allows(call, min(int64(most-known), headroom/replyBytesUsual+1), r.meta.Clock.Time)
 }
 
 // copyToBatch copies data into memory that the batch may keep.

@@ -64,7 +64,7 @@ type Machine struct {
 	expired atomic.Uint64
 	// cachedReplies counts the replies under ids that callers chose, and sessionReplies those of
 	// sessions, for each caller.
-	cachedReplies, sessionReplies usage
+	cachedReplies, sessionReplies replyShares
 	timeShares                    timeShares
 	// users is those of the state. It is nil while they change, so a view is never newer than they are.
 	users  atomic.Pointer[acl.List]
@@ -118,8 +118,9 @@ func New(c Config) *Machine {
 		timeout: cmp.Or(c.Timeout, TimeoutDefault), onMerge: c.OnMerge, timer: time.NewTimer(time.Hour), turns: share.NewTurns(),
 	}
 	m.timer.Stop()
-	m.cachedReplies.window, m.sessionReplies.window, m.timeShares.window = m.limits.Window, m.limits.Window, timeWindow
-	m.timeShares.runaways.window = runawayWindow
+	m.cachedReplies.setWindow(m.limits.Window)
+	m.sessionReplies.setWindow(m.limits.Window)
+	m.timeShares.window, m.timeShares.runaways.window = timeWindow, runawayWindow
 	if m.onMerge == nil {
 		m.onMerge = func(storage.Meta, storage.Meta) {}
 	}

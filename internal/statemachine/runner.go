@@ -53,6 +53,8 @@ type runner struct {
 	forwarded []byte
 	lastTag   uint64
 	headroom  *Headroom
+	// sessionUnits is the replyUnits that the entry has added to sessions, less those that it has deleted.
+	sessionUnits int64
 	// refused is set if the last call was refused for lack of headroom, time, an index, or memory for its
 	// reply. It is not remembered, whatever id it has: it may succeed later.
 	refused bool

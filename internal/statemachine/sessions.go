@@ -71,6 +71,7 @@ func (r *runner) executeInSession(call *quorate.Call, name string, number uint64
 	if record != nil {
 		r.batch.Set(storage.Sessions, r.sessionKey(name, number), record)
 		r.meta.Sessions++
+		r.sessionUnits += replyUnits(record)
 	}
 	r.batch.Accept()
 	return reply
@@ -103,6 +104,7 @@ func (r *runner) ackBelow(s session, below uint64) {
 	}
 	if s.age == nil {
 		r.meta.Sessions++
+		r.sessionUnits++
 	} else {
 		r.batch.Delete(storage.RepliesByAge, s.age)
 	}
@@ -123,40 +125,41 @@ func (r *runner) dropAcked(s session, below uint64) uint64 {
 		// A scan would have to sort all writes of the entry first.
 		for number := first; number < below; number++ {
 			key := r.sessionKey(s.name, number)
-			if _, ok := r.batch.Get(storage.Sessions, key); ok {
-				r.deleteSessionKey(key)
+			if record, ok := r.batch.Get(storage.Sessions, key); ok {
+				r.deleteSessionKey(key, record)
 			}
 		}
 		return below
 	}
 	count := evictMin
-	for key := range r.batch.Scan(storage.Sessions, sessionKey(s.name, first), sessionKey(s.name, below)).All() {
+	for key, record := range r.batch.Scan(storage.Sessions, sessionKey(s.name, first), sessionKey(s.name, below)).All() {
 		if count == 0 {
 			return binary.BigEndian.Uint64(key[len(key)-8:])
 		}
-		r.deleteSessionKey(key)
+		r.deleteSessionKey(key, record)
 		count--
 	}
 	return below
 }
 
-func (r *runner) deleteSessionKey(key []byte) {
+func (r *runner) deleteSessionKey(key, record []byte) {
 	invariant.Must(r.meta.Sessions > 0, "keys of sessions are counted")
 	r.batch.Delete(storage.Sessions, key)
 	r.meta.Sessions--
+	r.sessionUnits -= replyUnits(record)
 }
 
 // evictSession deletes a session of a certain age, but no more than count keys, and none once the
 // batch exceeds most bytes. It returns how many keys may still be deleted: 0 if some of the session
 // is left.
 func (r *runner) evictSession(age []byte, name string, count, most int) int {
-	for key := range r.batch.Scan(storage.Sessions, sessionKey(name, 1), sessionKeysEnd(name)).All() {
+	for key, record := range r.batch.Scan(storage.Sessions, sessionKey(name, 1), sessionKeysEnd(name)).All() {
 		if count--; count <= 0 || r.batch.Bytes() > most {
 			return 0
 		}
-		r.deleteSessionKey(key)
+		r.deleteSessionKey(key, record)
 	}
-	r.deleteSessionKey(r.sessionKey(name, 0))
+	r.deleteSessionKey(r.sessionKey(name, 0), nil)
 	r.batch.Delete(storage.RepliesByAge, age)
 	return count - 1
 }

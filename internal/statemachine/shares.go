@@ -1,7 +1,6 @@
 package statemachine
 
 import (
-	"cmp"
 	"strconv"
 	"sync"
 	"time"
@@ -23,6 +22,12 @@ const (
 	callersMax = 10_000
 	// replyBytesUsual is how much disk a small cached reply takes.
 	replyBytesUsual = 200
+	// A caller at its share of cached replies gets one in extraShare of the free ones within extraWindow: with the
+	// default limit 70 a second, and in an hour less than a quarter of what was free. A connection that asks
+	// for more than one in connectionShare of these gets none.
+	extraWindow     = time.Minute
+	extraShare      = 500
+	connectionShare = 4
 	// timeWindow is the time over which slow calls are counted. A caller whose slow calls have taken a
 	// tenth of it may make no more of them while there are other callers.
 	timeWindow    = 10 * time.Second
@@ -33,14 +38,6 @@ const (
 	runawayWindow = 2 * time.Minute
 	runawaysMax   = 3
 )
-
-// callerOf returns who has a share: the user who has logged in, or else the address from which a call came,
-// or else the caller in this process. Clients choose the caller that they name, so one that names many must
-// not get many shares, or use up those of others. It is "" for other calls of this process, which have no limit.
-func callerOf(call *quorate.Call) string {
-	raw := internal.Raw(call)
-	return cmp.Or(raw.Login.Caller(), raw.Address, call.Caller)
-}
 
 // usage counts something for each name within about a window.
 type usage struct {
@@ -93,12 +90,55 @@ func (u *usage) advance(now logtime.Time) {
 	u.recent, u.since = make(map[string]int64), now
 }
 
-// allowsReply reports whether a caller may have another reply cached when there is room for so many.
-func (u *usage) allowsReply(caller string, free int64, now logtime.Time) bool {
-	if caller == "" {
+// replyShares is how many cached replies each caller has, in units of replyBytesUsual.
+//
+// A caller at its share would have to wait an hour for room, and one address may be many programs, as behind a
+// proxy. So its connections that ask for few replies still get some, slowly enough that most of the room
+// remains for other callers.
+type replyShares struct {
+	usage
+	// asked counts the new ids of each connection of callers that hold much, and extra those that each caller has
+	// got beyond its share.
+	asked, extra usage
+	// beyond is set if the last call that was allowed is beyond the share of its caller.
+	beyond bool
+}
+
+func (s *replyShares) setWindow(window time.Duration) {
+	s.window, s.asked.window, s.extra.window = window, extraWindow, extraWindow
+}
+
+// replyUnits returns how much a cached reply counts.
+func replyUnits(record []byte) int64 { return 1 + int64(len(record)/replyBytesUsual) }
+
+// charge counts what a call has added to the cached replies, less what it has freed.
+func (s *replyShares) charge(call *quorate.Call, units int64, now logtime.Time) {
+	s.add(internal.CallerOf(call), units, now)
+	if s.beyond && units > 0 {
+		s.extra.add(internal.CallerOf(call), units, now)
+	}
+}
+
+// allows reports whether a call may have its reply cached when there is room for so many.
+func (s *replyShares) allows(call *quorate.Call, free int64, now logtime.Time) bool {
+	s.beyond = false
+	caller := internal.CallerOf(call)
+	if caller == "" || free <= 0 {
 		return free > 0
 	}
-	return share.Fair(u.of(caller, now)+1, free-1)
+	held := s.of(caller, now)
+	if held < free {
+		return true
+	}
+	raw := internal.Raw(call)
+	connection := caller + "\x00" + raw.Address + ":" + strconv.Itoa(int(raw.Port))
+	s.asked.add(connection, 1, now)
+	if share.Fair(held+1, free-1) {
+		return true
+	}
+	extraMax := free / extraShare
+	s.beyond = s.extra.of(caller, now) < extraMax && s.asked.of(connection, now) <= extraMax/connectionShare
+	return s.beyond
 }
 
 // timeShares is how long the slow calls of each caller have blocked others.
@@ -114,7 +154,7 @@ type timeShares struct {
 }
 
 // operation returns the name under which an operation of a caller is counted.
-func operation(call *quorate.Call) string { return callerOf(call) + "\x00" + call.Name }
+func operation(call *quorate.Call) string { return internal.CallerOf(call) + "\x00" + call.Name }
 
 // repetition returns the name under which calls with the same first argument, such as a script, are counted.
 func repetition(call *quorate.Call) string {
@@ -131,7 +171,7 @@ func (s *timeShares) begin(calls []quorate.Call, now logtime.Time) bool {
 		return false
 	}
 	for _, call := range []*quorate.Call{&calls[0], &calls[len(calls)-1]} {
-		caller := callerOf(call)
+		caller := internal.CallerOf(call)
 		if caller == "" || caller == s.caller {
 			continue
 		}
@@ -146,7 +186,7 @@ func (s *timeShares) begin(calls []quorate.Call, now logtime.Time) bool {
 
 // note counts a slow call.
 func (s *timeShares) note(call *quorate.Call, took time.Duration, now logtime.Time) {
-	if caller := callerOf(call); caller != "" {
+	if caller := internal.CallerOf(call); caller != "" {
 		s.slow = now
 		s.add(caller, int64(took), now)
 		s.add(operation(call), int64(took), now)
@@ -155,7 +195,7 @@ func (s *timeShares) note(call *quorate.Call, took time.Duration, now logtime.Ti
 
 // noteRunaway counts a call that has run into its time limit.
 func (s *timeShares) noteRunaway(call *quorate.Call, now logtime.Time) {
-	if callerOf(call) != "" {
+	if internal.CallerOf(call) != "" {
 		s.ranAway = now
 		s.runaways.add(operation(call), 1, now)
 		s.runaways.add(repetition(call), 1, now)
@@ -164,7 +204,7 @@ func (s *timeShares) noteRunaway(call *quorate.Call, now logtime.Time) {
 
 // refusal returns why a caller may not make a call now, or nil.
 func (s *timeShares) refusal(call *quorate.Call, now logtime.Time) error {
-	caller := callerOf(call)
+	caller := internal.CallerOf(call)
 	if caller == "" {
 		return nil
 	}

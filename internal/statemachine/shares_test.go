@@ -1,12 +1,18 @@
 package statemachine_test
 
 import (
+	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/statemachine"
+	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/kv"
 )
 
 // sleepy returns a call from an address that takes some time on the leader.
@@ -111,4 +117,69 @@ func TestMachine_RunawayCall_IsNotRepeated(t *testing.T) {
 			}
 		}
 	})
+}
+
+// fromPort returns a call with an id that comes from a port of an address.
+func fromPort(address string, port uint16, id string, call quorate.Call) quorate.Call {
+	call.ID, internal.Raw(&call).Address, internal.Raw(&call).Port = quorate.CallID(id), address, port
+	return call
+}
+
+// One connection takes the whole share of its address. Others there still get ids, but cannot use up what other
+// addresses need, however many connections they open.
+func TestDedup_AddressAtItsShare(t *testing.T) {
+	const limit = 40_000
+	r := newReplica(t, kv.Service, statemachine.Limits{Window: time.Hour, CachedRepliesMax: limit})
+	ids := 0
+	accepted := func(address string, count int, port func() uint16) (n int) {
+		calls := make([]quorate.Call, count)
+		for i := range calls {
+			ids++
+			calls[i] = fromPort(address, port(), strconv.Itoa(ids), callOf("INC", "n"))
+		}
+		for _, reply := range r.apply(t, calls...) {
+			if reply.Err == nil {
+				n++
+			} else if quorate.CodeOf(reply.Err) != quorate.CodeOverloaded || quorate.OutcomeUnknown(reply.Err) {
+				t.Fatal(reply.Err)
+			}
+		}
+		return n
+	}
+	first, second, changing := func() uint16 { return 1 }, func() uint16 { return 2 }, func() uint16 { return uint16(ids) }
+	for accepted("a", 100, first) > 0 {
+	}
+	if got := r.machine.Meta().CachedReplies; got != limit*3/4 {
+		t.Fatalf("one connection got %d of %d ids", got, limit)
+	}
+	if got := accepted("a", 3, second); got != 3 {
+		t.Errorf("another connection of the address got %d of 3 ids", got)
+	}
+	for range 50 {
+		r.pass(30 * time.Second)
+		accepted("a", 50, changing)
+	}
+	if got := accepted("b", limit/8, first); got != limit/8 {
+		t.Errorf("another address got %d of %d ids", got, limit/8)
+	}
+}
+
+// A few large replies that a session never acknowledges count as much as many small ones.
+func TestSessions_LargeRepliesHaveAShare(t *testing.T) {
+	r := newReplica(t, kv.Service, statemachine.DefaultLimits)
+	const size = 100_000
+	must(t, r.apply(t, callOf("PUT", "large", strings.Repeat("x", size)))[0].Err)
+	get := func(address string, number, ackedBelow uint64) error {
+		// What the disk has left for sessions.
+		room := storage.Headroom{Total: 1 << 30, Sessions: (20 - int64(r.machine.Meta().Sessions)) * size}
+		r.machine.SetHeadroom(statemachine.Headroom{Headroom: room})
+		call := fromPort(address, 1, engine.SessionID(address, number), callOf("GET", "large"))
+		internal.Raw(&call).AckedBelow = ackedBelow
+		return r.apply(t, call)[0].Err
+	}
+	for number := uint64(1); get("greedy", number, 1) == nil; number++ {
+	}
+	if err := get("polite", 1, 1); err != nil {
+		t.Errorf("another address: %v", err)
+	}
 }
