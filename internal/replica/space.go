@@ -112,6 +112,7 @@ func (s *space) update(ctx context.Context, headroom statemachine.Headroom) {
 	}
 	if s.group.IsLeader() {
 		for _, other := range s.others(ctx) {
+			headroom.Reserve = min(headroom.Reserve, other.Reserve)
 			if other.Total < headroom.Total {
 				headroom.Total, headroom.Reclaiming, headroom.Member = other.Total, other.Reclaiming, other.Member
 			}
@@ -153,7 +154,9 @@ func (s *space) others(ctx context.Context) (headrooms []statemachine.Headroom) 
 			if err != nil || len(answer) != headroomBytes {
 				return
 			}
-			headroom := storage.Headroom{Total: int64(binary.LittleEndian.Uint64(answer)), Reclaiming: answer[8] == 1}
+			headroom := storage.Headroom{
+				Total: int64(binary.LittleEndian.Uint64(answer)), Reclaiming: answer[8] == 1, Reserve: int64(binary.LittleEndian.Uint64(answer[9:])),
+			}
 			mu.Lock()
 			defer mu.Unlock()
 			headrooms = append(headrooms, statemachine.Headroom{Headroom: headroom, Member: other})
@@ -164,8 +167,8 @@ func (s *space) others(ctx context.Context) (headrooms []statemachine.Headroom) 
 }
 
 // headroomBytes is the length of the reply to methodHeadroom: Headroom.Total as i64, little-endian,
-// and a byte that is 1 if Headroom.Reclaiming is set.
-const headroomBytes = 8 + 1
+// a byte that is 1 if Headroom.Reclaiming is set, and Headroom.Reserve as i64.
+const headroomBytes = 8 + 1 + 8
 
 // serveHeadroom replies with the headroom on this node, which then looks at its disk too.
 func (r *Replica) serveHeadroom(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
@@ -178,7 +181,7 @@ func (r *Replica) serveHeadroom(_ context.Context, _ transport.Member, _ []byte,
 		if router := r.router.Load(); router != nil {
 			router.proposer.space.wake()
 		}
-		reply(answer, err)
+		reply(binary.LittleEndian.AppendUint64(answer, uint64(headroom.Reserve)), err)
 	})
 	if !accepted {
 		reply(nil, closed())

@@ -6,6 +6,9 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/logtime"
+	"github.com/quorate/quorate/internal/share"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/transport"
 )
@@ -52,17 +55,17 @@ func (m *Machine) currentHeadroom() *Headroom {
 const roomDelay = 2 * time.Second
 
 // errNoHeadroom returns the error of a call for which there is no headroom, or nil. The call has
-// changed the state or not.
-func (r *runner) errNoHeadroom(changed bool) error {
+// written so many bytes.
+func (r *runner) errNoHeadroom(call *quorate.Call, wrote int) error {
 	written := r.machine.Written() - r.headroom.Since + int64(r.batch.Bytes())
 	if r.headroom.Total > written {
 		return nil
 	}
 	shrinks, now := r.batch.Shrinks(), r.meta.Clock.Time
-	if shrinks && changed || r.headroom.Reclaiming {
+	if shrinks && wrote != 0 || r.headroom.Reclaiming {
 		r.machine.roomExpected.Store(int64(now.Add(roomDelay)))
 	}
-	if shrinks {
+	if shrinks || r.headroom.Total <= 0 && r.machine.lastSpace.take(internal.CallerOf(call), int64(wrote), r.headroom, now) {
 		return nil
 	}
 	r.refused = true
@@ -71,4 +74,35 @@ func (r *runner) errNoHeadroom(changed bool) error {
 		return quorate.Errorf(quorate.CodeUnavailable, "the disk of %s is nearly full, and space is being reclaimed on it", r.headroom.Member)
 	}
 	return quorate.Errorf(quorate.CodeOverloaded, "the disk of %s is nearly full, so only calls that free space are accepted: delete keys, or give it more space", r.headroom.Member)
+}
+
+const (
+	// lastSpaceShare is the part of the reserve that callers get within lastSpaceWindow: 16 MiB, or 1 MB on a disk of
+	// 100 MB.
+	lastSpaceShare  = 16
+	lastSpaceWindow = time.Hour
+	// overdraftShare is the part of the reserve by which the headroom may be negative for that. The log and other
+	// programs take from the reserve too.
+	overdraftShare = 4
+)
+
+// lastSpace shares out a small part of the reserve of a full disk, so that the caller that has filled the disk is
+// refused long before those that write little.
+type lastSpace struct {
+	// asked counts the bytes of each caller, also those that were refused. granted counts the others, under one name.
+	asked, granted usage
+}
+
+// take reports whether a caller may write so many bytes although the disk is full.
+func (s *lastSpace) take(caller string, bytes int64, headroom *Headroom, now logtime.Time) bool {
+	const all = "all"
+	if caller == "" || headroom.Total <= -headroom.Reserve/overdraftShare {
+		return false
+	}
+	s.asked.add(caller, bytes, now)
+	if !share.Fair(s.asked.of(caller, now), headroom.Reserve/lastSpaceShare-s.granted.of(all, now)-bytes) {
+		return false
+	}
+	s.granted.add(all, bytes, now)
+	return true
 }

@@ -1,6 +1,7 @@
 package statemachine_test
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -84,5 +85,40 @@ func TestMachine_Execute_WithoutHeadroom_MayBeRepeated(t *testing.T) {
 	}
 	if got := r.apply(t, callOf("GET", "n"))[0].Value.String(); got != "1" {
 		t.Errorf("the counter is %s", got)
+	}
+}
+
+// On a full disk the address that writes much is refused, and one that writes little is not.
+func TestMachine_Execute_WithoutHeadroom_SharesTheLastSpace(t *testing.T) {
+	const reserve = 16 << 20
+	r := newReplica(t, kv.Service, statemachine.DefaultLimits)
+	r.machine.SetHeadroom(statemachine.Headroom{Headroom: storage.Headroom{Total: -1, Reserve: reserve}})
+	keys, stored := 0, 0
+	put := func(address string, size int) error {
+		keys++
+		err := r.apply(t, from(address, callOf("PUT", strconv.Itoa(keys), strings.Repeat("x", size)))...)[0].Err
+		if err == nil {
+			stored += size
+		}
+		return err
+	}
+	for put("greedy", 50_000) == nil {
+	}
+	for put("greedy", 1000) == nil {
+	}
+	for range 100 {
+		must(t, put("polite", 100))
+	}
+	for i := range 100 {
+		_ = put(strconv.Itoa(i), 20_000) // most are refused
+	}
+	if stored > reserve/16 {
+		t.Errorf("many addresses have stored %d bytes", stored)
+	}
+	r.pass(2 * time.Hour)
+	must(t, put("polite", 100))
+	r.machine.SetHeadroom(statemachine.Headroom{Headroom: storage.Headroom{Total: -reserve / 2, Reserve: reserve}})
+	if err := put("polite", 100); quorate.CodeOf(err) != quorate.CodeOverloaded {
+		t.Errorf("without much of the reserve a write is answered with %v", err)
 	}
 }

@@ -73,6 +73,8 @@ type Machine struct {
 	turns share.Turns
 	// headroom is how much the state may grow; nil while that is not known.
 	headroom atomic.Pointer[Headroom]
+	// lastSpace counts what callers write while a disk is full.
+	lastSpace lastSpace
 	// roomExpected is the log time until which a full disk may get room from what was deleted.
 	roomExpected atomic.Int64
 	// expiryChanged is notified when the next expiry is earlier than was known.
@@ -118,6 +120,7 @@ func New(c Config) *Machine {
 		timeout: cmp.Or(c.Timeout, TimeoutDefault), onMerge: c.OnMerge, timer: time.NewTimer(time.Hour), turns: share.NewTurns(),
 	}
 	m.timer.Stop()
+	m.lastSpace.asked.window, m.lastSpace.granted.window = lastSpaceWindow, lastSpaceWindow
 	m.cachedReplies.setWindow(m.limits.Window)
 	m.sessionReplies.setWindow(m.limits.Window)
 	m.timeShares.window, m.timeShares.runaways.window = timeWindow, runawayWindow

@@ -187,7 +187,7 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 		err = quorate.Errorf(quorate.CodeTooLarge, "one command writes %d bytes including log and expiry overhead; the limit is %d", wrote, callBytesMax)
 	}
 	if err == nil && op.Writes() && !r.guard.wroteUsers { // the user who fills the disk can be disabled
-		if err = r.errNoHeadroom(r.batch.Bytes() != before); err == nil {
+		if err = r.errNoHeadroom(call, r.batch.Bytes()-before); err == nil {
 			err = r.chargeQuota(user)
 		}
 	}

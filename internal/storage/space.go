@@ -62,6 +62,8 @@ type Headroom struct {
 	// Total is for all of the state, Replies for the Replies and RepliesByAge spaces, Sessions for
 	// the Sessions space.
 	Total, Replies, Sessions int64
+	// Reserve is the part of the reserve that does not depend on the state.
+	Reserve int64
 	// Tight is set if space should be reclaimed, Reclaiming if there will be more room soon,
 	// because data was deleted.
 	Tight, Reclaiming bool
@@ -99,7 +101,7 @@ func (s *Store) headroom() (Headroom, error) {
 		return Headroom{}, err
 	}
 	total := int64(disk.TotalBytes)
-	headroom := Headroom{Replies: total/repliesShare - int64(replies), Sessions: total/repliesShare - int64(sessions)}
+	headroom := Headroom{Replies: total/repliesShare - int64(replies), Sessions: total/repliesShare - int64(sessions), Reserve: diskReserve(disk)}
 	unflushed := int64(0)
 	for _, m := range s.current.Load().memtables {
 		unflushed += int64(m.Bytes())
