@@ -3,8 +3,8 @@
 // A batch closes as soon as the previous entry has been merged, never on a timer: an idle node
 // executes a single call at once, a busy one fills batches by itself. Batches are executed one at a
 // time, because each needs the state that the previous one left. A few small calls do not wait for
-// long pipelines and large values. The queue is bounded in calls and in bytes; calls beyond that are
-// refused at once.
+// long pipelines and large values, nor one caller for the backlog of another. The queue is bounded; calls
+// beyond the share of their caller are refused at once.
 //
 // The package keeps one rule: a call is answered "not applied" only if it was never executed, or if
 // its entry surely has no effect. It does not know what a call means, and it does not retry.
@@ -12,6 +12,7 @@ package batch
 
 import (
 	"context"
+	"math"
 	"sync"
 
 	"github.com/quorate/quorate"
@@ -31,15 +32,7 @@ const (
 	shortBytes  = 4 << 10
 	longBytes   = BytesMax / 16
 	longBatches = 100
-	// queuedCallsMax bounds the calls in the queue: at 20,000 a second, the last one waits three
-	// seconds.
-	queuedCallsMax = 64 << 10
-	// queuedBytesMax bounds the bytes in the queue.
-	queuedBytesMax = 64 << 20
 )
-
-// A full queue must fit one entry.
-const _ = uint(entry.CallsMax - queuedCallsMax)
 
 // Replicate executes as many of the first calls as fit one log entry, and returns their replies
 // once the entry was merged. That is at least one call, unless there are none. The error is that of
@@ -59,11 +52,8 @@ type Batcher struct {
 
 	// mu guards the fields below.
 	mu    sync.Mutex
-	wake  sync.Cond // a queue or closed has changed
-	short []*proposal
-	long  []*proposal
-	calls int // in both queues
-	bytes int // in both queues
+	wake  sync.Cond // queue or closed has changed
+	queue queue
 	// shared is how many more batches leave room for short proposals.
 	shared int
 	closed bool
@@ -132,7 +122,7 @@ func (b *Batcher) Do(ctx context.Context, calls []quorate.Call) []quorate.Reply 
 func (b *Batcher) Waiting() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.calls
+	return b.queue.calls
 }
 
 // ProposeTime puts the time into the log: in an entry without calls, or in the next entry with
@@ -225,17 +215,13 @@ func (b *Batcher) enqueue(p *proposal) error {
 	if b.closed {
 		return errClosed()
 	}
-	// An empty queue accepts any proposal, even a single call above BytesMax.
-	if len(b.short)+len(b.long) > 0 && (b.calls+len(p.calls) > queuedCallsMax || b.bytes+p.bytes > queuedBytesMax) {
-		return quorate.Errorf(quorate.CodeOverloaded, "too many calls are waiting (%d calls, %d bytes); try again later", b.calls, b.bytes)
+	var caller string
+	if len(p.calls) > 0 {
+		caller = internal.CallerOf(&p.calls[0])
 	}
-	if len(p.calls) <= shortCalls && p.bytes <= shortBytes {
-		b.short = append(b.short, p)
-	} else {
-		b.long = append(b.long, p)
+	if !b.queue.add(caller, p) {
+		return quorate.Errorf(quorate.CodeOverloaded, "too many calls are waiting (%d), and this caller has its share of them; try again later", b.queue.calls)
 	}
-	b.calls += len(p.calls)
-	b.bytes += p.bytes
 	b.wake.Signal()
 	return nil
 }
@@ -256,54 +242,34 @@ func (b *Batcher) run() {
 func (b *Batcher) nextBatch() ([]*proposal, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for len(b.short)+len(b.long) == 0 && !b.closed {
+	for b.queue.empty() && !b.closed {
 		b.wake.Wait()
 	}
 	return b.takeBatch(), !b.closed
 }
 
-// takeBatch takes the proposals of a batch from the queues. The caller holds mu.
+// takeBatch takes the proposals of a batch from the queue. The caller holds mu.
 func (b *Batcher) takeBatch() []*proposal {
-	batch := b.take(&b.short, BytesMax)
+	batch := b.queue.take(make([]*proposal, 0, min(b.queue.calls, bufferCallsMax)), short, BytesMax)
 	if b.shared = max(b.shared-1, 0); len(batch) > 0 {
 		b.shared = longBatches
 	}
 	if b.shared == 0 {
-		return b.take(&b.long, BytesMax)
+		return b.queue.take(batch, long, BytesMax)
 	}
-	return append(batch, b.take(&b.long, longBytes)...)
-}
-
-// take takes as many proposals from a queue as have no more than most bytes, but at least one. The
-// caller holds mu.
-func (b *Batcher) take(queue *[]*proposal, most int) []*proposal {
-	n, bytes := 0, 0
-	for _, p := range *queue {
-		if n > 0 && bytes+p.bytes > most {
-			break
-		}
-		n, bytes = n+1, bytes+p.bytes
-		b.calls -= len(p.calls)
-	}
-	b.bytes -= bytes
-	taken := (*queue)[:n:n]
-	if *queue = (*queue)[n:]; len(*queue) == 0 {
-		*queue = nil // its array refers to the proposals that were taken
-	}
-	return taken
+	return b.queue.take(batch, long, longBytes)
 }
 
 // refuseQueue answers all queued proposals. The caller holds mu.
 func (b *Batcher) refuseQueue() {
 	b.claims.Lock()
 	defer b.claims.Unlock()
-	for _, p := range append(b.short, b.long...) {
+	for _, p := range b.queue.take(b.queue.take(nil, short, math.MaxInt), long, math.MaxInt) {
 		if p.claim() {
 			p.err = errClosed()
 			p.done <- struct{}{}
 		}
 	}
-	b.short, b.long, b.calls, b.bytes = nil, nil, 0, 0
 }
 
 // replicateBatch replicates one batch, in as many entries as it takes, and answers its proposals.

@@ -474,14 +474,47 @@ func TestBatcher_Do_DeadlineBetweenTwoEntries(t *testing.T) {
 	})
 }
 
+// from returns copies of calls that come from an address.
+func from(address string, calls ...quorate.Call) []quorate.Call {
+	calls = slices.Clone(calls)
+	for i := range calls {
+		internal.Raw(&calls[i]).Address = address
+	}
+	return calls
+}
+
+// An address with a backlog of many entries does not keep another one out of the next entries.
+func TestBatcher_Do_CallersTakeTurns(t *testing.T) {
+	for _, size := range []int{3 << 10, 100 << 10} {
+		inBubble(t, func(t *testing.T, l *raftLog, b *batch.Batcher) {
+			var want []string
+			for i := range 300 {
+				want = append(want, strconv.Itoa(i))
+				start(t.Context(), b, from("greedy", large(want[i], size))...)
+			}
+			polite := start(t.Context(), b, from("polite", large("polite", size))...)
+			close(l.gate)
+			if entry := (<-polite)[0].Revision; entry == 0 || entry > 3 {
+				t.Errorf("calls of %d bytes: that of the other address is in entry %d", size, entry)
+			}
+			synctest.Wait()
+			got := slices.DeleteFunc(slices.Concat(l.seen()...), func(text string) bool { return text == "polite" })
+			if !slices.Equal(got, want) {
+				t.Errorf("calls of %d bytes were executed in the order %v", size, got)
+			}
+			b.Close()
+		})
+	}
+}
+
 func TestBatcher_Do_RefusesCallsWhenTheQueueIsFull(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		each []quorate.Call // the calls of each caller
-		fit  int            // how many callers fit the queue
+		fit  int            // how many of them fit the share of one address
 	}{
-		{"calls", calls(slices.Repeat([]string{"x"}, 4<<10)...), 16},
-		{"bytes", []quorate.Call{large("x", 1<<20)}, 63},
+		{"calls", calls(slices.Repeat([]string{"x"}, 4<<10)...), 12},
+		{"bytes", []quorate.Call{large("x", 1<<20)}, 47},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, l *raftLog, b *batch.Batcher) {
@@ -499,6 +532,7 @@ func TestBatcher_Do_RefusesCallsWhenTheQueueIsFull(t *testing.T) {
 				if waited := time.Since(began); waited != 0 {
 					t.Errorf("the refusal took %v", waited)
 				}
+				waiting = append(waiting, start(t.Context(), b, from("another", c.each...)...))
 				close(l.gate)
 				for i, answered := range waiting {
 					if r := <-answered; r[len(r)-1].Err != nil {
