@@ -1,10 +1,10 @@
 // Package batch groups waiting calls into few log entries.
 //
-// A batch closes as soon as the previous entry has been merged, never on a timer: an idle node
-// executes a single call at once, a busy one fills batches by itself. Batches are executed one at a
-// time, because each needs the state that the previous one left. A few small calls do not wait for
-// long pipelines and large values, nor one caller for the backlog of another. The queue is bounded; calls
-// beyond the share of their caller are refused at once.
+// A batch closes as soon as the previous entry has been merged: an idle node executes a single call at
+// once, a busy one fills batches by itself, and waits a little for the callers of the last (package linger).
+// Batches are executed one at a time, because each needs the state that the previous one left. A few small
+// calls do not wait for long pipelines and large values, nor one caller for the backlog of another. The queue
+// is bounded; calls beyond the share of their caller are refused at once.
 //
 // The package keeps one rule: a call is answered "not applied" only if it was never executed, or if
 // its entry surely has no effect. It does not know what a call means, and it does not retry.
@@ -14,11 +14,13 @@ import (
 	"context"
 	"math"
 	"sync"
+	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/invariant"
+	"github.com/quorate/quorate/internal/linger"
 	"github.com/quorate/quorate/internal/retry"
 )
 
@@ -43,6 +45,7 @@ type Replicate func(calls []quorate.Call) (replies []quorate.Reply, err error)
 type Batcher struct {
 	replicate Replicate
 	worker    sync.WaitGroup
+	gate      *linger.Gate
 	proposals sync.Pool // of *proposal
 
 	// claims guards proposal.claimed and proposal.abandoned. It is held for no longer than it takes
@@ -84,7 +87,7 @@ func (p *proposal) claim() bool {
 
 // New starts a batcher.
 func New(replicate Replicate) *Batcher {
-	b := &Batcher{replicate: replicate}
+	b := &Batcher{replicate: replicate, gate: linger.New()}
 	b.proposals.New = func() any { return &proposal{done: make(chan struct{}, 1)} }
 	b.wake.L = &b.mu
 	b.worker.Go(b.run)
@@ -223,6 +226,7 @@ func (b *Batcher) enqueue(p *proposal) error {
 		return quorate.Errorf(quorate.CodeOverloaded, "too many calls are waiting (%d), and this caller has its share of them; try again later", b.queue.calls)
 	}
 	b.wake.Signal()
+	b.gate.Arrive(len(p.calls))
 	return nil
 }
 
@@ -234,7 +238,9 @@ func (b *Batcher) run() {
 		if !ok {
 			return
 		}
+		began := time.Now()
 		buffer = b.replicateBatch(batch, buffer)
+		b.gate.Wait(time.Since(began))
 	}
 }
 
@@ -279,6 +285,7 @@ func (b *Batcher) replicateBatch(batch []*proposal, buffer []quorate.Call) []quo
 	for calls := all; len(waiting) > 0; {
 		replies, err := b.replicate(calls)
 		invariant.Must(len(replies) <= len(calls) && (len(replies) > 0 || len(calls) == 0), "%d replies to %d calls", len(replies), len(calls))
+		b.gate.Expect(len(replies), b.Waiting())
 		var skipped int
 		waiting, skipped = deliver(waiting, replies, err)
 		if calls = calls[len(replies)+skipped:]; len(waiting) > 0 {

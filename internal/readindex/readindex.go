@@ -12,7 +12,7 @@
 // confirmed leader reflected.
 //
 // One round confirms leadership for all reads that wait for it. Reads that arrive during a round
-// share the next one.
+// share the next one, which on a busy node also waits a little for the readers of the last (package linger).
 //
 // Source: D. Ongaro, "Consensus: Bridging Theory and Practice", section 6.4, with a request of its
 // own in place of the round of heartbeats.
@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/linger"
 	"github.com/quorate/quorate/internal/stats"
 )
 
@@ -65,6 +66,7 @@ type Coalescer struct {
 	ctx        context.Context // ends with Close
 	cancel     context.CancelFunc
 	goroutines sync.WaitGroup
+	gate       *linger.Gate
 
 	// mu guards the fields below.
 	mu      sync.Mutex
@@ -76,6 +78,8 @@ type Coalescer struct {
 // round is one call of Ask, shared by all reads that joined before it began.
 type round struct {
 	done chan struct{} // closed when Confirmed and err are set
+	// reads counts those that have joined, guarded by Coalescer.mu until the round begins.
+	reads int
 	Confirmed
 	err error
 }
@@ -99,7 +103,7 @@ func New(quorum Quorum) *Coalescer {
 // ForFollower returns a Coalescer for the reads of a follower, which asks the leader.
 func ForFollower(ask Ask) *Coalescer {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &Coalescer{Rounds: new(stats.Durations), ask: ask, ctx: ctx, cancel: cancel}
+	return &Coalescer{Rounds: new(stats.Durations), ask: ask, ctx: ctx, cancel: cancel, gate: linger.New()}
 }
 
 // Close aborts the current round and waits for its goroutines.
@@ -144,6 +148,8 @@ func (c *Coalescer) join() *round {
 		c.next = &round{done: make(chan struct{})}
 	}
 	joined := c.next
+	joined.reads++
+	c.gate.Arrive(1)
 	if !c.running {
 		c.running = true
 		c.goroutines.Go(c.run)
@@ -165,8 +171,20 @@ func (c *Coalescer) run() {
 		c.mu.Unlock()
 		current.run(c.ctx, c.ask)
 		c.Rounds.Since(current.Asked)
+		c.gate.Expect(current.reads, c.waiting())
 		close(current.done)
+		c.gate.Wait(time.Since(current.Asked))
 	}
+}
+
+// waiting returns how many reads wait for the next round.
+func (c *Coalescer) waiting() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.next == nil {
+		return 0
+	}
+	return c.next.reads
 }
 
 func (r *round) run(ctx context.Context, ask Ask) {

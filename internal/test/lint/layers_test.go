@@ -29,6 +29,8 @@ var layers = map[string]int{
 	"internal/invariant":    0,
 	"internal/watermark":    0,
 	"internal/deadline":     0,
+	"internal/linger":       0,
+	"internal/rawconn":      0,
 	"internal/resp":         0,
 	"internal/tlsconn":      0,
 	"pki":                   0,
