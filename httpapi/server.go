@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/rawconn"
 	"github.com/quorate/quorate/internal/share"
 	"github.com/quorate/quorate/internal/tlsconn"
 )
@@ -89,7 +90,7 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	share.LimitUnsent(conn)
-	if conn = l.limit(conn); l.tls != nil {
+	if conn = l.limit(rawconn.Wrap(conn)); l.tls != nil {
 		conn = tlsconn.Server(conn, l.tls)
 	}
 	return conn, nil

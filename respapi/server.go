@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/deadline"
+	"github.com/quorate/quorate/internal/rawconn"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/share"
 	"github.com/quorate/quorate/internal/stats"
@@ -258,7 +259,7 @@ func (s *Server) clients() []*conn {
 
 // wrap returns the connection with TLS, if that is configured.
 func (s *Server) wrap(nc net.Conn) net.Conn {
-	if s.config.TLS == nil {
+	if nc = rawconn.Wrap(nc); s.config.TLS == nil {
 		return nc
 	}
 	return tlsconn.Server(nc, s.config.TLS)

@@ -8,6 +8,8 @@ import (
 	"net"
 	"os"
 	"time"
+
+	"github.com/quorate/quorate/internal/rawconn"
 )
 
 // identity is the identity of this node at the time of one handshake.
@@ -135,7 +137,7 @@ func (t *Transport) connect(ctx context.Context, to Member, class Class, secure 
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", to.Addr, err)
 	}
-	if !t.track(raw) {
+	if raw = rawconn.Wrap(raw); !t.track(raw) {
 		return nil, ErrClosed
 	}
 	conn := raw

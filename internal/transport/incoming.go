@@ -8,6 +8,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/quorate/quorate/internal/rawconn"
 	"github.com/quorate/quorate/internal/share"
 )
 
@@ -38,7 +39,7 @@ func (t *Transport) accept() {
 		switch {
 		case err == nil:
 			pause = 5 * time.Millisecond
-			t.serveConn(conn)
+			t.serveConn(rawconn.Wrap(conn))
 			continue
 		case t.ctx.Err() != nil:
 			return

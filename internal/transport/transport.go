@@ -218,7 +218,9 @@ func (t *Transport) untrack(conn net.Conn) {
 // keepAlive enables TCP keep-alive: pings are not sent during a handshake or while a handler
 // blocks.
 func keepAlive(conn net.Conn) {
-	if tcp, ok := conn.(*net.TCPConn); ok {
+	if tcp, ok := conn.(interface {
+		SetKeepAliveConfig(net.KeepAliveConfig) error
+	}); ok {
 		tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: deadAfter, Interval: pingInterval, Count: 5})
 	}
 }

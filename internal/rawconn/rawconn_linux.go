@@ -1,0 +1,115 @@
+//go:build !race
+
+package rawconn
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"sync"
+	"syscall"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// bytesMax bounds one system call, during which the garbage collector cannot stop the goroutine: about 20 µs.
+const bytesMax = 64 << 10
+
+type conn struct {
+	*net.TCPConn
+	raw         syscall.RawConn
+	read, write transfer
+}
+
+// transfer is the read or the write that is under way.
+type transfer struct {
+	// attempt makes system calls, and returns false to wait for the socket. It is made once, or each transfer would
+	// allocate it.
+	attempt func(fd uintptr) bool
+
+	// mu guards the fields below. It is held for the whole transfer, which Close and deadlines end.
+	mu    sync.Mutex
+	bytes []byte
+	done  int
+	errno syscall.Errno
+}
+
+func wrap(tcp *net.TCPConn) net.Conn {
+	raw, err := tcp.SyscallConn()
+	if err != nil {
+		return tcp
+	}
+	c := &conn{TCPConn: tcp, raw: raw}
+	c.read.attempt = func(fd uintptr) bool {
+		c.read.call(unix.SYS_RECVFROM, fd, 0)
+		return c.read.errno != unix.EAGAIN
+	}
+	c.write.attempt = func(fd uintptr) bool {
+		for w := &c.write; w.done < len(w.bytes); {
+			if w.call(unix.SYS_SENDTO, fd, unix.MSG_NOSIGNAL); w.errno != 0 {
+				return w.errno != unix.EAGAIN
+			}
+		}
+		return true
+	}
+	return c
+}
+
+// call makes one system call for the bytes that remain.
+func (t *transfer) call(number, fd, flags uintptr) {
+	rest := t.bytes[t.done:]
+	for {
+		n, _, errno := unix.RawSyscall6(number, fd, uintptr(unsafe.Pointer(&rest[0])), uintptr(len(rest)), flags, 0, 0)
+		if t.errno = errno; errno == 0 {
+			t.done += int(n)
+		}
+		if errno != unix.EINTR {
+			return
+		}
+	}
+}
+
+// Read implements net.Conn.
+func (c *conn) Read(p []byte) (int, error) {
+	if len(p) == 0 || len(p) > bytesMax {
+		return c.TCPConn.Read(p)
+	}
+	r := &c.read
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.bytes, r.done = p, 0
+	n, err := c.finish(r, "read", c.raw.Read(r.attempt))
+	if n == 0 && err == nil {
+		return 0, io.EOF
+	}
+	return n, err
+}
+
+// Write implements net.Conn.
+func (c *conn) Write(p []byte) (int, error) {
+	if len(p) == 0 || len(p) > bytesMax {
+		return c.TCPConn.Write(p)
+	}
+	w := &c.write
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.bytes, w.done = p, 0
+	return c.finish(w, "write", c.raw.Write(w.attempt))
+}
+
+// finish returns the result of a transfer as package net would. waited is the error of waiting for the socket.
+func (c *conn) finish(t *transfer, op string, waited error) (n int, err error) {
+	t.bytes = nil // an idle connection gives up its buffers
+	switch {
+	case waited != nil:
+		err = errors.Unwrap(waited) // a *net.OpError with another name
+	case t.errno != 0:
+		err = os.NewSyscallError(op, t.errno)
+	default:
+		return t.done, nil
+	}
+	// net/http knows a client that has gone by the name of the operation.
+	return t.done, &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
+}
