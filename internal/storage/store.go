@@ -344,6 +344,9 @@ func (s *Store) commit(all []write, m Meta) error {
 	now := s.current.Load()
 	sequence, deletes := now.sequence+1, int64(0)
 	for i := range all {
+		now.mutable().Prefetch(all[i].hash)
+	}
+	for i := range all {
 		w := &all[i]
 		now.mutable().Put(sequence, w.hash, w.key, w.value, w.deleted)
 		now.mutable().countBytes(w)

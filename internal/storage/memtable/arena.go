@@ -3,6 +3,7 @@ package memtable
 import (
 	"encoding/binary"
 	"math"
+	"runtime"
 	"sync/atomic"
 
 	"github.com/quorate/quorate/internal/invariant"
@@ -90,6 +91,11 @@ func (a *arena) key(address uint32) []byte {
 	data := (*a.chunks.Load())[address>>chunkBits][address&(chunkBytes-1):]
 	key := recordHeaderBytes + int(binary.LittleEndian.Uint16(data[16:]))
 	return data[recordHeaderBytes:key:key]
+}
+
+// prefetch loads the record at an address, which may be 0, into the cache of the processor.
+func (a *arena) prefetch(address uint32) {
+	runtime.KeepAlive((*a.chunks.Load())[address>>chunkBits][address&(chunkBytes-1)+recordHeaderBytes])
 }
 
 // add copies a record into the arena and returns its address.

@@ -15,6 +15,7 @@ import (
 	"bytes"
 	"hash/maphash"
 	"iter"
+	"slices"
 	"sync/atomic"
 )
 
@@ -107,24 +108,34 @@ func (t *Table) Get(key []byte, sequence uint64) (r Record, ok bool) {
 // Newest returns the newest write of every key, in the order of the keys. The table must not be
 // written to any more. The keys are sorted once, however often the result is iterated.
 func (t *Table) Newest() iter.Seq[Record] {
-	var spaces [spacesMax][]uint32
+	addresses := make([]uint32, 0, t.newest.count)
 	slots := *t.newest.slots.Load()
 	for i := range slots {
 		if address := uint32(slots[i].Load()); address != 0 {
-			space := indexOf(t.arena.key(address)[0])
-			spaces[space] = append(spaces[space], address)
+			addresses = append(addresses, address)
 		}
 	}
-	for _, addresses := range spaces {
-		t.arena.sort(addresses)
-	}
+	t.arena.sort(addresses)
 	return func(yield func(Record) bool) {
-		for _, addresses := range spaces {
-			for _, address := range addresses {
+		for group := range slices.Chunk(addresses, prefetchMax) {
+			for _, address := range group {
+				t.arena.prefetch(address)
+			}
+			for _, address := range group {
 				if !yield(t.arena.at(address)) {
 					return
 				}
 			}
 		}
 	}
+}
+
+// prefetchMax is how many records are loaded into the cache of the processor at once.
+const prefetchMax = 64
+
+// Prefetch loads what a Put of a hash will probably read into the cache of the processor. Many calls in a row
+// wait for memory at the same time, and the same number of Puts one after the other.
+func (t *Table) Prefetch(hash uint32) {
+	slots := *t.newest.slots.Load()
+	t.arena.prefetch(uint32(slots[hash&uint32(len(slots)-1)].Load()))
 }

@@ -55,3 +55,50 @@ func TestArena_Add_Example(t *testing.T) {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }
+
+// Keys with long common parts, and keys that differ only in zeros at their ends, come out in the order of their bytes.
+func TestTable_Newest_Order(t *testing.T) {
+	for seed := range seeds.From(t, 30) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		table, keys := New(NewSeed()), []string{"d", "t"}
+		parts := []string{"\x00", "\x00\x00\x00\x00\x00\x00", "a", "\xff", "a common part of many keys"}
+		for range 1 << (seed % 13) {
+			keys = append(keys, keys[rng.IntN(len(keys))]+parts[rng.IntN(len(parts))])
+		}
+		for _, key := range keys {
+			hash := table.seed.Hash([]byte(key))
+			table.Prefetch(hash)
+			table.Put(1, hash, []byte(key), nil, false)
+		}
+		var got []string
+		for r := range table.Newest() {
+			got = append(got, string(r.Key))
+		}
+		slices.Sort(keys)
+		if want := slices.Compact(keys); !slices.Equal(got, want) {
+			t.Fatalf("seed %d: got %d keys, want %d in the order of their bytes", seed, len(got), len(want))
+		}
+	}
+}
+
+// BenchmarkTable fills a memtable with random keys, and reads it as a flush does.
+func BenchmarkTable(b *testing.B) {
+	for _, format := range []string{"dkv\x00k:%012[2]d", "t\x1aSESSION-%[1]d-OF-A-GO-CLIENT-%020[2]d"} {
+		const count = 500_000
+		table := New(NewSeed())
+		for i := range count {
+			key := fmt.Appendf(nil, format, i%4, rand.IntN(10_000_000))
+			table.Put(1, table.seed.Hash(key), key, []byte("12345678"), false)
+		}
+		b.Run("Newest/"+format[:1], func(b *testing.B) {
+			for b.Loop() {
+				for r := range table.Newest() {
+					sink += r.Key[len(r.Key)-1]
+				}
+			}
+			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*count), "ns/key")
+		})
+	}
+}
+
+var sink byte

@@ -2,8 +2,6 @@ package memtable
 
 import (
 	"bytes"
-	"cmp"
-	"encoding/binary"
 	"slices"
 	"sync"
 )
@@ -109,49 +107,4 @@ func (a *arena) search(run Run, key []byte) int {
 		return bytes.Compare(a.key(address), key)
 	})
 	return at
-}
-
-// sort sorts the addresses of records of one space by their keys. It copies eight bytes of each key
-// after the common prefix, which tell most keys apart: comparing two keys in place would mean to
-// wait for memory twice.
-func (a *arena) sort(addresses []uint32) {
-	if len(addresses) < 2 {
-		return
-	}
-	common := a.commonPrefix(addresses)
-	type abbreviated struct {
-		prefix  uint64
-		address uint32
-	}
-	all := make([]abbreviated, len(addresses))
-	for i, address := range addresses {
-		var prefix [8]byte
-		copy(prefix[:], a.key(address)[common:])
-		all[i] = abbreviated{binary.BigEndian.Uint64(prefix[:]), address}
-	}
-	slices.SortFunc(all, func(x, y abbreviated) int {
-		if x.prefix != y.prefix {
-			return cmp.Compare(x.prefix, y.prefix)
-		}
-		return bytes.Compare(a.key(x.address), a.key(y.address))
-	})
-	for i := range all {
-		addresses[i] = all[i].address
-	}
-}
-
-// commonPrefix returns the length of the prefix that all keys share.
-func (a *arena) commonPrefix(addresses []uint32) int {
-	first := a.key(addresses[0])
-	for _, address := range addresses[1:] {
-		key := a.key(address)
-		first = first[:min(len(first), len(key))]
-		for i := range first {
-			if key[i] != first[i] {
-				first = first[:i]
-				break
-			}
-		}
-	}
-	return len(first)
 }
