@@ -146,9 +146,8 @@ func Tasks(state Reader) (tasks []Task) {
 	return tasks
 }
 
-// Unready returns all tasks, and one without a phase for each known index that no leader has begun to fill.
-func Unready(state Reader, known []ID) []Task {
-	tasks := Tasks(state)
+// Unready returns the tasks of a state, and one without a phase for each known index that no leader has begun to fill.
+func Unready(state Reader, tasks []Task, known []ID) []Task {
 	for _, id := range known {
 		_, ready := state.Get(id.ReadyKey())
 		if task, begun := id.Task(state); !ready && !begun {

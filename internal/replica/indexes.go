@@ -102,5 +102,13 @@ func UnreadyIndexes(r *Replica) []index.Task {
 	defer r.calls.remove()
 	view := r.machine.View()
 	defer view.Release()
-	return index.Unready(view, internal.Indexes(r.config.Service))
+	// A scan sorts all new keys in the memtable, and a status is asked for every second. Only the first entry of a
+	// leader adds tasks.
+	var tasks []index.Task
+	if term := view.Meta().Clock.Term; r.termWithoutTasks.Load() != term {
+		if tasks = index.Tasks(view); len(tasks) == 0 {
+			r.termWithoutTasks.Store(term)
+		}
+	}
+	return index.Unready(view, tasks, internal.Indexes(r.config.Service))
 }

@@ -109,6 +109,8 @@ type Replica struct {
 	// transactionBytes is the size of the transactions of other nodes that wait here.
 	transactionBytes atomic.Int64
 	rates            rates
+	// termWithoutTasks is a term in whose entries UnreadyIndexes has found no work on indexes.
+	termWithoutTasks atomic.Uint64
 }
 
 // New returns a replica that is not open yet. It begins to close when ctx ends.
