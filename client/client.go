@@ -36,16 +36,18 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/deadline"
 	"github.com/quorate/quorate/internal/retry"
 )
 
 // Client runs calls on the nodes of a cluster. It must be closed.
 type Client struct {
-	service  *quorate.Service
-	config   Config
-	policy   retry.Policy
-	sessions sessionTracker
-	waiting  waitingConns
+	service   *quorate.Service
+	config    Config
+	policy    retry.Policy
+	sessions  sessionTracker
+	waiting   waitingConns
+	deadlines deadline.Shared // of calls without a deadline
 
 	ctx     context.Context // ends with Close
 	cancel  context.CancelCauseFunc

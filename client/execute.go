@@ -53,7 +53,7 @@ func (c *Client) bounded(ctx context.Context) (context.Context, context.CancelFu
 	deadline, ok := ctx.Deadline()
 	switch {
 	case !ok:
-		return context.WithTimeout(ctx, min(c.config.Timeout, callTimeMax))
+		return c.deadlines.Within(ctx, min(c.config.Timeout, callTimeMax))
 	case time.Until(deadline) > callTimeMax:
 		return context.WithTimeout(ctx, callTimeMax)
 	}

@@ -34,8 +34,8 @@ const (
 	// ackStep is by how much the acknowledged number must rise before the replies below it are
 	// deleted, so that one record is written for many calls.
 	ackStep = 32
-	// ackGetsMax is how far the number may have risen for its replies to be looked up one by one.
-	ackGetsMax = 4 * ackStep
+	// ackMissesMax is how many numbers without a reply are looked up one by one. A client may skip any amount.
+	ackMissesMax = 4 * ackStep
 	// renewals is how often in a window the age of an active session is renewed.
 	renewals = 16
 )
@@ -120,19 +120,21 @@ func (r *runner) ackBelow(s session, below uint64) {
 // dropAcked deletes the replies of a session below a number. It returns the number below which all
 // are gone, which is lower if there are too many.
 func (r *runner) dropAcked(s session, below uint64) uint64 {
-	first := max(s.ackedBelow, 1)
-	if below-first <= ackGetsMax {
-		// A scan would have to sort all writes of the entry first.
-		for number := first; number < below; number++ {
-			key := r.sessionKey(s.name, number)
-			if record, ok := r.batch.Get(storage.Sessions, key); ok {
-				r.deleteSessionKey(key, record)
-			}
+	// A scan has to sort all new keys of sessions first.
+	number, count := max(s.ackedBelow, 1), evictMin
+	for misses := 0; number < below && count > 0 && misses < ackMissesMax; number++ {
+		key := r.sessionKey(s.name, number)
+		if record, ok := r.batch.Get(storage.Sessions, key); ok {
+			r.deleteSessionKey(key, record)
+			count--
+		} else {
+			misses++
 		}
-		return below
 	}
-	count := evictMin
-	for key, record := range r.batch.Scan(storage.Sessions, sessionKey(s.name, first), sessionKey(s.name, below)).All() {
+	if number == below || count == 0 {
+		return number
+	}
+	for key, record := range r.batch.Scan(storage.Sessions, sessionKey(s.name, number), sessionKey(s.name, below)).All() {
 		if count == 0 {
 			return binary.BigEndian.Uint64(key[len(key)-8:])
 		}
