@@ -131,13 +131,13 @@ unknown, 6 conflict. bench adds 8 for a missed objective, 130 for an interrupt,
 and serve 9 for a node that was removed from its cluster.`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
-		Version:       p.version(),
+		// Without a template: once text/template can run, the linker keeps every exported method.
+		Version: build(),
 	}
 	root.SetIn(p.in)
 	root.SetOut(p.out)
 	root.SetErr(p.log)
 	root.SetFlagErrorFunc(badFlag)
-	root.SetVersionTemplate("{{.Version}}\n")
 	root.AddGroup(
 		&cobra.Group{ID: groupServer, Title: "Run a node:"},
 		&cobra.Group{ID: groupClient, Title: "Use a cluster:"},

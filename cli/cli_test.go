@@ -360,7 +360,7 @@ func TestRun_Version(t *testing.T) {
 		t.Errorf("--version: exit %d, output %q", short.exit, short.out)
 	}
 	long := run(t, "", "version")
-	if long.exit != 0 || !strings.HasPrefix(long.out, short.out+"commit   ") || !strings.Contains(long.out, fmt.Sprintf(" entry=%d ", entry.Version)) {
+	if long.exit != 0 || !strings.HasPrefix(long.out, strings.Replace(short.out, " version ", " ", 1)+"commit   ") || !strings.Contains(long.out, fmt.Sprintf(" entry=%d ", entry.Version)) {
 		t.Errorf("version: exit %d, output %q", long.exit, long.out)
 	}
 }

@@ -21,15 +21,15 @@ func (p *program) versionCommand() *cobra.Command {
 		Long:  "Print the version of this program, its commit, and the versions of the formats that it stores and sends.",
 		Args:  noWords,
 		RunE: func(*cobra.Command, []string) error {
-			_, err := fmt.Fprintf(p.out, "%s\ncommit   %s\nformats  %s\n", p.version(), commit(), formats())
+			_, err := fmt.Fprintf(p.out, "%s %s\ncommit   %s\nformats  %s\n", filepath.Base(p.name), build(), commit(), formats())
 			return printed(err)
 		},
 	}
 }
 
-// version returns the program's name, version and platform.
-func (p *program) version() string {
-	return fmt.Sprintf("%s %s %s %s/%s", filepath.Base(p.name), version(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+// build returns the program's version and platform.
+func build() string {
+	return fmt.Sprintf("%s %s %s/%s", version(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
 // version returns the version of the main module, or unknown.
