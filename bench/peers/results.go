@@ -40,8 +40,8 @@ type systemInfo struct{ System, Run string }
 
 // probe measures the sync time of the disk for a new round.
 func (r *results) probe(dir string) error {
-	took, err := syncTime(dir)
-	if errors.Is(err, errNoSync) {
+	took, err := host.SyncTime(dir)
+	if errors.Is(err, host.ErrNoSync) {
 		took, err = 0, nil
 	}
 	r.Syncs = append(r.Syncs, took)

@@ -1,4 +1,4 @@
-package main
+package host
 
 import (
 	"bytes"
@@ -16,11 +16,11 @@ const (
 	syncCount = 500
 )
 
-// errNoSync means that this system has no fdatasync.
-var errNoSync = errors.New("this system has no fdatasync")
+// ErrNoSync means that this system has no fdatasync.
+var ErrNoSync = errors.New("this system has no fdatasync")
 
-// syncTime returns the median time to write and sync a page in a preallocated file.
-func syncTime(dir string) (time.Duration, error) {
+// SyncTime returns the median time to write and sync a page in a preallocated file.
+func SyncTime(dir string) (time.Duration, error) {
 	file, err := os.CreateTemp(dir, "sync-")
 	if err != nil {
 		return 0, fmt.Errorf("make a file to sync: %w", err)
