@@ -40,7 +40,7 @@ type plan struct {
 // pace is the length of a measurement.
 type pace struct{ warmup, duration time.Duration }
 
-// quickSeconds is the length of a measurement with -quick. 37 of them in three rounds take 2
+// quickSeconds is the length of a measurement with -quick. 45 of them in three rounds take 2
 // minutes with warm-ups, and starting the clusters takes another 2.
 const quickSeconds = 0.7
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/quorate/quorate/bench/internal/cluster"
@@ -117,8 +118,8 @@ func measureAll(ctx context.Context, p plan, to *results) error {
 			return err
 		}
 		for _, group := range groups(chosen) {
-			for _, s := range rotated(systemsFor(all, group[0]), i) {
-				figures := measureGroup(ctx, p, s, group)
+			for _, s := range rotated(systemsFor(all, group), i) {
+				figures := measureGroup(ctx, p, s, slices.DeleteFunc(slices.Clone(group), func(w workload) bool { return !s.does(w) }))
 				if err := ctx.Err(); err != nil {
 					return err
 				}
@@ -133,12 +134,11 @@ func measureAll(ctx context.Context, p plan, to *results) error {
 	return nil
 }
 
-// systemsFor returns the systems that support a workload. All workloads of a group have the same
-// ones.
-func systemsFor(all []system, w workload) []system {
+// systemsFor returns the systems that support a workload of a group.
+func systemsFor(all []system, group []workload) []system {
 	var able []system
 	for _, s := range all {
-		if s.does(w) {
+		if slices.ContainsFunc(group, s.does) {
 			able = append(able, s)
 		}
 	}
@@ -157,7 +157,7 @@ func rotated[T any](list []T, by int) []T {
 // measureGroup runs workloads on a new cluster.
 func measureGroup(ctx context.Context, p plan, s system, group []workload) []figure {
 	c, err := s.start(ctx, p.Dir)
-	if err == nil && group[0].op == opRead {
+	if err == nil && slices.ContainsFunc(group, func(w workload) bool { return w.op == opRead }) {
 		if err = s.fill(ctx, c); err != nil {
 			err = errors.Join(fmt.Errorf("fill: %w", err), c.Close())
 		}

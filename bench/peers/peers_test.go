@@ -37,6 +37,8 @@ func sample() *results {
 	for i, pair := range [][2]float64{{40_000, 10_000}, {45_000, 9_000}, {32_000, 4_000}} {
 		add(i+1, "write 256", quorate, pair[0])
 		add(i+1, "write 256", etcd, pair[1])
+		add(i+1, "write 256", redis, 4*pair[0])
+		add(i+1, pingWrite, quorate, 2*pair[0])
 		add(i+1, "write 1000", etcd, 2*pair[1])
 		add(i+1, "write 64 pipeline 16", quorate, 10*pair[0])
 		add(i+1, "write 64 pipeline 16", redis, 5*pair[0])
@@ -61,7 +63,7 @@ func TestRound_Ratio(t *testing.T) {
 			t.Errorf("%s against %s: %v, want a median of %v", c.work, c.peer, ratios, c.want)
 		}
 	}
-	for _, absent := range [][2]string{{"write 256", redis}, {"write 64", etcd}, {"HTTP write 256", redis}} {
+	for _, absent := range [][2]string{{"write 1000", redis}, {"write 64", etcd}, {"HTTP write 256", redis}} {
 		if v, ok := rounds[0].ratio(absent[0], absent[1]); ok {
 			t.Errorf("%v without figures: got ratio %v", absent, v)
 		}
@@ -87,11 +89,13 @@ func TestOutcomeOf_VoidFigure(t *testing.T) {
 func TestMarkdown(t *testing.T) {
 	page := markdown(sample())
 	for _, want := range []string{
-		"| write 256 | **40,000** (32,000 to 45,000) 1.00 / 3.00 | **9,000** (4,000 to 10,000) 1.00 / 3.00 | – | – | 5.00 × | – | – |",
+		"| write 256 | **40,000** (32,000 to 45,000) 1.00 / 3.00 | **9,000** (4,000 to 10,000) 1.00 / 3.00 | – | **160,000** (128,000 to 180,000) 1.00 / 3.00 | 5.00 × | – | 0.250 × |",
+		"| write 256 | 0.75 × PING | 0.500 × | 0.500 to 0.500 | **no** |",
+		"| write 256 | CPU of three nodes at most 2 × redis-server | 4.00 × | 4.00 to 4.00 | **no** |",
 		"| write 256 | 5 × etcd | 5.00 × | 4.00 to 8.00 | yes |",
 		"| write 256 | 40,000/s | 40,000 /s | 32,000 to 45,000 | yes |",
 		"| HTTP write 256 | 3 × etcd | 2.50 × | 2.00 to 4.00 | **no** |",
-		"| write 256 | 25.0 s, 50 MiB, 300 B (4,096) | 111 s, 50 MiB, 300 B (4,096) | – | – |",
+		"| write 256 | 25.0 s, 50 MiB, 300 B (4,096) | 111 s, 50 MiB, 300 B (4,096) | – | 6.25 s, 50 MiB, 300 B (4,096) |",
 		"0.110 ms (0.100 to 0.120)",
 		"Other processes used 0.05 cores (0.05 to 0.05).\n",
 	} {
@@ -153,7 +157,7 @@ func TestRun_EverySystem(t *testing.T) {
 	out := t.TempDir()
 	p, err := parse([]string{
 		"-rounds=1", "-seconds=0.5", "-out", out,
-		"-only", "^(write 64|read 256 all nodes|increment 100,000 keys 256|HTTP write 256|in process write 64)$",
+		"-only", "^(write 64|read 256 all nodes|Go client read 256|increment 100,000 keys 256|HTTP write 256|in process write 64)$",
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -174,8 +178,8 @@ func TestRun_EverySystem(t *testing.T) {
 	if err := json.Unmarshal(raw, &r); err != nil {
 		t.Fatal(err)
 	}
-	// Quorate 4, etcd 3, Redis 1, in process 2. Without Redis, only etcd and in process.
-	want := 10
+	// Quorate 5, etcd 3, Redis 1, in process 2. Without Redis, only etcd and in process.
+	want := 11
 	if len(r.Without) > 0 {
 		t.Log(r.Without)
 		want = 5

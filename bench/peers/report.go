@@ -28,6 +28,9 @@ func head(b *strings.Builder, r *results) {
 	fmt.Fprintf(b, "%d cores of %s, %s of memory, %s, %s; the load runs on the same machine.\n", m.Cores, m.CPU, m.Memory, m.Kernel, m.Go)
 	fmt.Fprintf(b, "Three nodes unless stated otherwise, every write synced before the answer, 100,000 keys, values of 8 bytes, %g s each.\n", m.Seconds)
 	fmt.Fprintf(b, "The disk's own limit: %s to write and fdatasync 4 KiB in a preallocated file.\n", syncs(r.Syncs))
+	if len(r.Copies) > 0 {
+		fmt.Fprintf(b, "The memory's own limit: a core copies %s GB a second.\n", report.Three(report.Median(r.Copies)/1e9))
+	}
 	fmt.Fprintf(b, "Other processes used %s.\n", others(r.Figures))
 	fmt.Fprintf(b, "Medians of %s, with the range in parentheses.\n", roundsOf(len(r.Syncs)))
 }
@@ -99,7 +102,7 @@ func throughput(b *strings.Builder, r *results, rounds []round) {
 	}
 	report.Table(b, rows)
 	fmt.Fprint(b, "\nThe latency of a pipeline is that of all its calls. With a load generator on each node, it is that of the slowest one. ",
-		"The ratios are medians of the ratios in each round. etcd has neither pipelines nor plain HTTP: pipelines are compared with its best write, and HTTP with its write with as many callers.\n")
+		"The ratios are medians of the ratios in each round. etcd has neither pipelines nor plain HTTP: pipelines are compared with its best write, and HTTP and the Go client with its calls with as many callers.\n")
 }
 
 func cell(o outcome, ok bool) string {

@@ -15,6 +15,7 @@ import (
 var commands = map[op][]string{
 	opWrite: {"SET", "k:__rand_int__", value},
 	opRead:  {"GET", "k:__rand_int__"},
+	opPing:  {"PING"},
 	opHot:   {"INCR", "hot"},
 	opMany:  {"INCR", "c:__rand_int__"},
 }

@@ -20,7 +20,9 @@ type results struct {
 	// Without explains why systems are missing.
 	Without []string `json:",omitempty"`
 	// Syncs contains the sync time of each round, or 0 if unknown.
-	Syncs   []time.Duration
+	Syncs []time.Duration
+	// Copies contains the bytes a second that a core copied in each round.
+	Copies  []float64 `json:",omitempty"`
 	Figures []figure
 }
 
@@ -38,13 +40,13 @@ func describe(ctx context.Context, p plan) machine {
 // systemInfo says how a system was run.
 type systemInfo struct{ System, Run string }
 
-// probe measures the sync time of the disk for a new round.
+// probe measures the limits of the disk and the memory for a new round.
 func (r *results) probe(dir string) error {
 	took, err := host.SyncTime(dir)
 	if errors.Is(err, host.ErrNoSync) {
 		took, err = 0, nil
 	}
-	r.Syncs = append(r.Syncs, took)
+	r.Syncs, r.Copies = append(r.Syncs, took), append(r.Copies, host.CopyRate())
 	return err
 }
 

@@ -52,7 +52,7 @@ func systems(ctx context.Context, dir string) (all []system, without []string) {
 func quorateSystem(ctx context.Context, dir string) (system, error) {
 	s := system{
 		name:    quorate,
-		about:   "three processes of `quorate serve` with defaults, built from this tree; load from `redis-benchmark`, and for HTTP from a loop that sends prepared requests, with one connection per caller",
+		about:   "three processes of `quorate serve` with defaults, built from this tree; load from `redis-benchmark`, and for HTTP from a loop that sends prepared requests, with one connection per caller; or from one Go client, whose writes take effect exactly once",
 		measure: measureQuorate,
 		fill:    fillRESP,
 		does:    func(w workload) bool { return w.api != apiProcess },
@@ -68,8 +68,11 @@ func quorateSystem(ctx context.Context, dir string) (system, error) {
 }
 
 func measureQuorate(ctx context.Context, c *cluster.Cluster, w workload, p pace, m *meter) (figure, error) {
-	if w.api == apiHTTP {
+	switch w.api {
+	case apiHTTP:
 		return measureHTTP(ctx, c, w, p, m)
+	case apiGo:
+		return measureClient(ctx, c, w, p, m)
 	}
 	return measureRESP(ctx, c, w, p, m)
 }
@@ -82,7 +85,7 @@ func etcdSystem(context.Context, string) (system, error) {
 		start:   cluster.Etcd,
 		measure: measureEtcd,
 		fill:    fillEtcd,
-		does:    func(w workload) bool { return w.api == apiClient && w.pipeline == 1 },
+		does:    func(w workload) bool { return w.api == apiClient && w.pipeline == 1 && w.op != opPing },
 	}, nil
 }
 
@@ -93,7 +96,7 @@ func redisSystem(context.Context, string) (system, error) {
 		start:   cluster.Redis,
 		measure: measureRESP,
 		fill:    fillRESP,
-		does:    func(w workload) bool { return w.api == apiClient && w.op == opWrite },
+		does:    func(w workload) bool { return w.api == apiClient && (w.op == opWrite || w.name == pingWrite) },
 	}
 	if _, err := exec.LookPath("redis-server"); err != nil {
 		return s, fmt.Errorf("install redis-server to include it: %w", err)

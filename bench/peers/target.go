@@ -44,22 +44,28 @@ func targets() []target {
 				return f.Rate, ok
 			},
 		},
+		ofPing("write 256", pingWrite, 0.75),
+		cpuOfRedis("write 256", 2),
 		times("write 1000", etcd, 4.5),
+		times("Go client write 256", etcd, 8),
 	}
 	all = append(all,
 		times("write 64 pipeline 16", etcd, 20),
 		times("write 64 pipeline 16", redis, 0.6),
 		times("write 64 pipeline 64", etcd, 30),
 		times("write 64 pipeline 64", redis, 0.6),
+		cpuOfRedis("write 64 pipeline 64", 2),
 		times("read 256", etcd, 2.5),
+		ofPing("read 256", pingRead, 0.95),
 		times("read 256 all nodes", etcd, 2.5),
+		times("Go client read 256", etcd, 5),
 		times("increment one key 256", etcd, 1000),
 		times("HTTP write 256", etcd, 3),
 	)
 	for _, step := range []struct {
 		callers int
 		least   float64
-	}{{64, 1.5}, {256, 1.8}, {1024, 2}, {4096, 3}} {
+	}{{64, 1.5}, {256, 1.8}, {1024, 2.5}, {4096, 3}} {
 		work := fmt.Sprintf("in process write %d", step.callers)
 		all = append(all, times(work, dragonboat, step.least), target{
 			work: work, text: "nothing refused", atMost: 0,
@@ -77,6 +83,30 @@ func times(work, peer string, least float64) target {
 	return target{
 		work: work, text: fmt.Sprintf("%g × %s", least, peer), atLeast: least, unit: "×",
 		value: func(r round) (float64, bool) { return r.ratio(work, peer) },
+	}
+}
+
+// ofPing returns the target that a workload reaches a part of the rate of PING on the same node.
+func ofPing(work, ping string, least float64) target {
+	return target{
+		work: work, text: fmt.Sprintf("%g × PING", least), atLeast: least, unit: "×",
+		value: func(r round) (float64, bool) {
+			ours, measured := r.figure(work, quorate)
+			limit, known := r.figure(ping, quorate)
+			return ours.Rate / limit.Rate, measured && known
+		},
+	}
+}
+
+// cpuOfRedis returns the target that all nodes together need at most so many times the CPU of redis-server for a call.
+func cpuOfRedis(work string, most float64) target {
+	return target{
+		work: work, text: fmt.Sprintf("CPU of three nodes at most %g × %s", most, redis), atMost: most, unit: "×",
+		value: func(r round) (float64, bool) {
+			ours, measured := r.figure(work, quorate)
+			theirs, known := r.figure(work, redis)
+			return ours.cpuPerMillion() / theirs.cpuPerMillion(), measured && known && ours.Known && theirs.Known
+		},
 	}
 }
 

@@ -26,6 +26,7 @@ type op string
 const (
 	opWrite op = "write" // writes 8 bytes to a random key
 	opRead  op = "read"  // linearizable read of a random key
+	opPing  op = "PING"  // answered by the server itself: the limit of the sockets
 	opHot   op = "increment of one key"
 	opMany  op = "increment of 100,000 keys"
 )
@@ -36,6 +37,7 @@ type api int
 const (
 	apiClient  api = iota // the Redis protocol, or etcd's client
 	apiHTTP               // JSON over HTTP
+	apiGo                 // the Go client of Quorate
 	apiProcess            // goroutines in the process of the leader
 )
 
@@ -58,6 +60,9 @@ type workload struct {
 	spread bool
 }
 
+// PING is measured right after the writes and the reads that are compared with it, on the same node.
+const pingWrite, pingRead = "PING 256 after write", "PING 256 after read"
+
 // workloads returns all workloads in the order of the report.
 func workloads() []workload {
 	var all []workload
@@ -70,14 +75,20 @@ func workloads() []workload {
 		name := fmt.Sprintf("write %d", n)
 		writes = append(writes, name)
 		add("write", workload{name: name, op: opWrite, callers: n})
+		if n == 256 {
+			add("write", workload{name: pingWrite, op: opPing, callers: n})
+		}
 	}
+	add("write", workload{name: "Go client write 256", op: opWrite, api: apiGo, callers: 256, versus: []string{"write 256"}})
 	for _, n := range []int{16, 64} {
 		add("pipelined write", workload{name: fmt.Sprintf("write 64 pipeline %d", n), op: opWrite, callers: 64, pipeline: n, versus: writes})
 	}
 	for _, n := range []int{64, 256} {
 		add("read", workload{name: fmt.Sprintf("read %d", n), op: opRead, callers: n})
 	}
+	add("read", workload{name: pingRead, op: opPing, callers: 256})
 	add("read", workload{name: "read 256 all nodes", op: opRead, callers: 256, spread: true})
+	add("read", workload{name: "Go client read 256", op: opRead, api: apiGo, callers: 256, versus: []string{"read 256"}})
 	add("increment", workload{name: "increment one key 256", op: opHot, callers: 256})
 	add("increment", workload{name: "increment 100,000 keys 256", op: opMany, callers: 256})
 	add("HTTP", workload{name: "HTTP write 256", op: opWrite, api: apiHTTP, callers: 256, versus: []string{"write 256"}})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate/bench/internal/cluster"
 	"github.com/quorate/quorate/bench/internal/fill"
+	"github.com/quorate/quorate/bench/internal/host"
 	"github.com/quorate/quorate/bench/internal/redisbench"
 	"github.com/quorate/quorate/bench/internal/report"
 	"github.com/quorate/quorate/bench/internal/usage"
@@ -24,7 +25,7 @@ const (
 	// keysPerCall is the number of keys in one call while a cluster is filled.
 	keysPerCall = 100
 	// keysRatio is the least throughput with many keys, relative to few.
-	keysRatio = 0.7
+	keysRatio = 0.85
 )
 
 // strainKeys compares the throughput with many keys and with few.
@@ -65,6 +66,7 @@ func strainKeys(ctx context.Context, l *runner) error {
 			return err
 		}
 	}
+	l.out.show("limit of the machine: a core copies", "GB/s", host.CopyRate()/1e9)
 	l.out.showTarget("many keys : few keys", "×", atLeast(keysRatio), ratios(rates[1], rates[0])...)
 	return nil
 }

@@ -3,10 +3,12 @@ package main
 import (
 	"context"
 	"fmt"
+	"os/exec"
 	"time"
 
 	"github.com/quorate/quorate/bench/internal/cluster"
 	"github.com/quorate/quorate/bench/internal/member"
+	"github.com/quorate/quorate/bench/internal/redisbench"
 	"github.com/quorate/quorate/bench/internal/report"
 )
 
@@ -14,7 +16,7 @@ const (
 	// overloadTimes multiplies the callers that saturate a cluster, and overloadRatio is the
 	// throughput that must remain.
 	overloadTimes = 10
-	overloadRatio = 0.85
+	overloadRatio = 0.9
 	// nearBest is the share of the best throughput that counts as saturated.
 	nearBest = 0.97
 	// overloadKeys is the number of keys.
@@ -58,7 +60,7 @@ func overload(proto string) func(ctx context.Context, l *runner) error {
 		if err != nil {
 			return err
 		}
-		err = l.overload(ctx, l.callers, func(callers int, lasts time.Duration) (callersResult, error) {
+		counts, err := l.overload(ctx, l.callers, func(callers int, lasts time.Duration) (callersResult, error) {
 			m, err := l.bench(ctx, load{
 				proto: proto, addr: addr, clients: callers, keys: overloadKeys, warmup: l.warmup, duration: lasts,
 			})
@@ -66,6 +68,9 @@ func overload(proto string) func(ctx context.Context, l *runner) error {
 			b.uncertain, b.first = m.uncertain()
 			return b, err
 		})
+		if err == nil && proto == "resp" {
+			err = l.overloadPing(ctx, addr, counts)
+		}
 		if err != nil {
 			return err
 		}
@@ -89,6 +94,27 @@ func overload(proto string) func(ctx context.Context, l *runner) error {
 	}
 }
 
+// pingCalls is how many PINGs are sent for each second of a measurement.
+const pingCalls = 50_000
+
+// overloadPing shows what the sockets alone lose with the same numbers of callers.
+func (l *runner) overloadPing(ctx context.Context, addr string, counts [2]int) error {
+	if _, err := exec.LookPath("redis-benchmark"); err != nil {
+		l.notef("install redis-tools to compare with PING")
+		return nil
+	}
+	var rates [2][]float64
+	err := l.alternate(ctx, func(which int) error {
+		r, err := redisbench.Run(ctx, redisbench.Plan{
+			Addr: addr, Clients: counts[which], Pipeline: 1, Keys: 1, Calls: int(pingCalls * l.duration.Seconds()), Command: []string{"PING"},
+		})
+		rates[which] = append(rates[which], r.Rate)
+		return err
+	})
+	l.out.show("limit of the machine: the same ratio for PING", "×", ratios(rates[1], rates[0])...)
+	return err
+}
+
 // terms returns the term of each node.
 func terms(ctx context.Context, c *cluster.Cluster) (all []uint64, err error) {
 	for _, n := range c.Nodes {
@@ -102,18 +128,18 @@ func terms(ctx context.Context, c *cluster.Cluster) (all []uint64, err error) {
 }
 
 // overload finds the number of callers that saturate a system, and measures it with ten times as
-// many.
-func (l *runner) overload(ctx context.Context, callers []int, call func(callers int, lasts time.Duration) (callersResult, error)) error {
+// many. It returns both numbers.
+func (l *runner) overload(ctx context.Context, callers []int, call func(callers int, lasts time.Duration) (callersResult, error)) (counts [2]int, err error) {
 	rates, err := l.search(callers, call)
 	if err != nil {
-		return err
+		return counts, err
 	}
 	enough := callers[saturated(rates)]
 	l.out.show("callers at saturation", "", float64(enough))
 	if enough == callers[len(callers)-1] {
 		l.notef("the highest number of callers was the best: more may be better")
 	}
-	counts := [2]int{enough, enough * overloadTimes}
+	counts = [2]int{enough, enough * overloadTimes}
 	var all [2][]callersResult
 	err = l.alternate(ctx, func(which int) error {
 		b, err := call(counts[which], l.duration)
@@ -125,7 +151,7 @@ func (l *runner) overload(ctx context.Context, callers []int, call func(callers 
 		return nil
 	})
 	l.showOverload(counts, all)
-	return err
+	return counts, err
 }
 
 // search returns the median throughput for each number of callers.
@@ -213,7 +239,7 @@ func overloadInProcess(ctx context.Context, l *runner) error {
 	for _, n := range l.callers {
 		callers = append(callers, n*inProcessMore)
 	}
-	err = l.overload(ctx, callers, func(callers int, lasts time.Duration) (callersResult, error) {
+	_, err = l.overload(ctx, callers, func(callers int, lasts time.Duration) (callersResult, error) {
 		r, err := leader.Load(ctx, member.Load{Callers: callers, Warmup: l.warmup, Duration: lasts, Keys: overloadKeys}, func() {})
 		return callersResult{rate: r.Rate(), p99: float64(r.P99) / float64(time.Millisecond), refused: r.Refused, uncertain: r.Failed, first: r.Error}, err
 	})

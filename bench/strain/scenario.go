@@ -78,6 +78,7 @@ func scenarios() []scenario {
 		{"overload HTTP", overloadHow("one HTTP keep-alive connection per caller"), overload("http")},
 		{"overload in process", "The same with goroutines in the process of the leader, where Quorate is a library. Refused calls found a full queue and are not_applied. " +
 			"Other failures are counted separately.", overloadInProcess},
+		{"build", "The program is built as for a release, without cgo and without symbols, with an empty build cache.", strainBuild},
 	}
 }
 

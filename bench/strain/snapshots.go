@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate/bench/internal/cluster"
 	"github.com/quorate/quorate/bench/internal/fill"
+	"github.com/quorate/quorate/bench/internal/host"
 	"github.com/quorate/quorate/bench/internal/report"
 )
 
@@ -16,7 +17,7 @@ const (
 	// snapshotCallers is the number of callers.
 	snapshotCallers = 64
 	// snapshotRatio is the highest p99 with snapshots, relative to none.
-	snapshotRatio = 1.5
+	snapshotRatio = 1.2
 	// never is a number of entries that is not reached. Some snapshots are still taken, because
 	// the log is truncated after some segments. The report counts them.
 	never = math.MaxInt64
@@ -134,6 +135,9 @@ func (l *runner) compareSnapshots(ctx context.Context, clusters [2]*cluster.Clus
 			l.out.show(name+": "+percentile, "ms", latency[i][percentile]...)
 		}
 		l.out.show(name+": snapshots of all nodes", "", taken[i]...)
+	}
+	if took, err := host.SyncTime(l.dir); err == nil {
+		l.out.show("limit of the machine: fdatasync", "ms", took.Seconds()*1000)
 	}
 	l.out.showTarget("p99 with snapshots : without", "×", atMost(snapshotRatio), ratios(latency[1]["p99"], latency[0]["p99"])...)
 	return err

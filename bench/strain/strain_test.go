@@ -72,7 +72,7 @@ func TestRunner_ShowOverload(t *testing.T) {
 	for _, want := range []string{
 		"| 1,000 callers, alternating | 950 /s | 900 to 1,000 | – | – |",
 		"| 1,000 callers: refused, not_applied | 3.50 | 0 to 7.00 | – | – |",
-		"| throughput under overload : at saturation | 0.700 × | 0.500 to 0.900 | at least 0.850 × | **no** |",
+		"| throughput under overload : at saturation | 0.700 × | 0.500 to 0.900 | at least 0.900 × | **no** |",
 		"| failed with unknown outcome | 3.00 | – | at most 0 | **no** |",
 		"- 1000 callers: 3 calls failed with unknown outcome, first: UNKNOWN what",
 	} {

@@ -170,8 +170,8 @@ func poll(ctx context.Context, what string, f func(ctx context.Context) error) e
 // while it restarts.
 const portMin, portMax = 12_000, 32_000
 
-// freeAddrs returns free addresses on loopback.
-func freeAddrs(n int) ([]string, error) {
+// FreeAddrs returns free addresses on loopback.
+func FreeAddrs(n int) ([]string, error) {
 	var addrs []string
 	for range 1000 {
 		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", portMin+rand.IntN(portMax-portMin)))

@@ -41,7 +41,7 @@ func members(ctx context.Context, dir, system string) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	addrs, err := freeAddrs(2 * Size)
+	addrs, err := FreeAddrs(2 * Size)
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}

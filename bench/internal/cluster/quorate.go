@@ -19,7 +19,7 @@ const module = "github.com/quorate/quorate"
 // Build builds the program quorate in dir from the current sources, and returns its path. It builds
 // in the main module, with the dependencies that users get.
 func Build(ctx context.Context, dir string) (string, error) {
-	root, err := sources(ctx)
+	root, err := Sources(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -36,8 +36,8 @@ func Build(ctx context.Context, dir string) (string, error) {
 	return path, nil
 }
 
-// sources returns the directory of the main module.
-func sources(ctx context.Context) (string, error) {
+// Sources returns the directory of the main module.
+func Sources(ctx context.Context) (string, error) {
 	out, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", module).Output()
 	if err != nil {
 		return "", fmt.Errorf("find the sources of quorate (run this in bench/): %w", err)
@@ -52,7 +52,7 @@ func Quorate(ctx context.Context, dir, binary string, flags ...string) (*Cluster
 	if err != nil {
 		return nil, err
 	}
-	addrs, err := freeAddrs(3 * Size)
+	addrs, err := FreeAddrs(3 * Size)
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}

@@ -19,7 +19,7 @@ func Redis(ctx context.Context, dir string) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	addrs, err := freeAddrs(1)
+	addrs, err := FreeAddrs(1)
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}

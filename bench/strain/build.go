@@ -1,0 +1,52 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/quorate/quorate/bench/internal/cluster"
+)
+
+// The targets are half of what the build with cgo was on two cores in December 2026.
+const buildSecondsMax, packagesMax, programMBMax = 65, 273, 21
+
+// strainBuild builds the program as a release does, and counts its packages.
+func strainBuild(ctx context.Context, l *runner) error {
+	root, err := cluster.Sources(ctx)
+	if err != nil {
+		return err
+	}
+	goCommand := func(args ...string) ([]byte, error) {
+		cmd := cluster.Command(ctx, "go", args...)
+		cmd.Dir, cmd.Env = root, append(os.Environ(), "CGO_ENABLED=0", "GOCACHE="+filepath.Join(l.dir, "cache"), "GOTMPDIR="+l.dir)
+		out, err := cmd.Output()
+		if err != nil {
+			return nil, fmt.Errorf("go %v: %w", args, err)
+		}
+		return out, nil
+	}
+	all, err := goCommand("list", "-deps", "./cmd/quorate") // it also downloads the modules
+	if err != nil {
+		return err
+	}
+	below, err := goCommand("list", "-deps", "github.com/cockroachdb/pebble/v2", "github.com/hashicorp/raft")
+	if err != nil {
+		return err
+	}
+	program, began := filepath.Join(l.dir, "quorate"), time.Now()
+	if _, err := goCommand("build", "-trimpath", "-ldflags=-s -w", "-o", program, "./cmd/quorate"); err != nil {
+		return err
+	}
+	l.out.showTarget("build with an empty cache", "s", atMost(buildSecondsMax), time.Since(began).Seconds())
+	l.out.showTarget("packages", "", atMost(packagesMax), float64(bytes.Count(all, []byte("\n"))))
+	l.out.show("of these for Pebble and hashicorp/raft", "", float64(bytes.Count(below, []byte("\n"))))
+	info, err := os.Stat(program)
+	if err == nil {
+		l.out.showTarget("program", "MB", atMost(programMBMax), float64(info.Size())/1e6)
+	}
+	return err
+}
