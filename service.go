@@ -168,8 +168,12 @@ func (s *Service) ParseCall(name string, args []byte, options ...Option) (Call, 
 func (s *Service) newCall(op *Operation, args [][]byte, options []Option) (Call, error) {
 	call := Call{Name: op.name, op: op}
 	call.raw.Args, call.raw.Once = args, true
-	for _, option := range options {
-		option(&call)
+	if len(options) > 0 {
+		changed := call // options make it escape, and most calls have none
+		for _, option := range options {
+			option(&changed)
+		}
+		call = changed
 	}
 	if _, err := s.check(call); err != nil {
 		return Call{}, err
