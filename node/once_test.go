@@ -149,6 +149,54 @@ func TestDo_LostReply_IsAppliedOnce(t *testing.T) {
 	}
 }
 
+// A leader is cut off with a command of its own process in its last entry, and gets a snapshot when it is back. Whether
+// the others have committed that entry or not, the command succeeds and takes effect once.
+func TestDo_OnADeposedLeader_SurvivesASnapshot(t *testing.T) {
+	for _, reachesOthers := range []bool{true, false} {
+		inBubble(t, func(t *testing.T) {
+			c := newCluster(t, 3)
+			defer c.close()
+			c.change = func(_ int, config *node.Config) { config.SnapshotEntries, config.TrailingEntries = 5, 2 }
+			for i := range c.nodes {
+				c.start(i)
+			}
+			c.ready()
+			old := c.leader()
+			other := (old + 1) % 3
+			c.inc(old, "hits")
+			time.Sleep(time.Second)
+			c.net.CutOneWay(host(other), host(old))
+			c.net.CutOneWay(host((old+2)%3), host(old))
+			if !reachesOthers {
+				c.isolate(old)
+			}
+			var calling sync.WaitGroup
+			calling.Go(func() {
+				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+				defer cancel()
+				if n, err := quorate.Do(ctx, c.nodes[old], kv.Inc{Key: "hits"}); n != 2 || err != nil {
+					t.Errorf("reaches others %t: Inc = %d, %v; want 2", reachesOthers, n, err)
+				}
+			})
+			time.Sleep(10 * time.Millisecond)
+			c.isolate(old)
+			time.Sleep(30 * time.Second) // the others have a leader, and the connections have ended
+			for range 40 {
+				c.inc(other, "other")
+			}
+			time.Sleep(5 * time.Second) // the log is truncated
+			if committed := c.read(other, "hits") == 2; committed != reachesOthers {
+				t.Errorf("reaches others %t: committed %t", reachesOthers, committed)
+			}
+			c.heal()
+			calling.Wait()
+			if got, status := c.read(other, "hits"), c.nodes[old].Status(t.Context()); got != 2 || status.SnapshotIndex < 30 {
+				t.Errorf("reaches others %t: the counter is %d, and the snapshot at %d", reachesOthers, got, status.SnapshotIndex)
+			}
+		})
+	}
+}
+
 // A query before a command in the same slice does not see the command, even if both replies are
 // lost and both calls are retried.
 func TestExecute_QueryBeforeACommand_DoesNotSeeIt(t *testing.T) {

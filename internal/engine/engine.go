@@ -101,7 +101,8 @@ type Raw struct {
 	Fence uint64
 	// Wait is how long the call may wait on the node by its nature, as the step of a watch does.
 	Wait time.Duration
-	// Once tells the executor to assign an id to a call that has none.
+	// Once tells the executor to retry a call without an id safely: under an id that it assigns, or on the leader
+	// with a receipt.
 	Once bool
 	// Port is that of the client, 0 if unknown. It tells the connections of an Address apart.
 	Port uint16

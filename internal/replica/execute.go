@@ -46,6 +46,9 @@ func (r *Replica) Execute(ctx context.Context, calls []quorate.Call) (replies []
 	defer cancel()
 	users := r.machine.Users()
 	valid, invalid := check(r.config.Service, calls, func(call *quorate.Call) error { return r.rates.take(users, internal.Raw(call).Login) })
+	if replies, final := r.router.Load().executeHere(ctx, valid); final {
+		return invalid.merge(replies)
+	}
 	valid, done := r.identify(valid)
 	defer done()
 	return invalid.merge(r.executeWithRetry(ctx, valid))

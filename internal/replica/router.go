@@ -65,6 +65,18 @@ func (r *router) route(ctx context.Context, calls []quorate.Call, changed <-chan
 	return refuse(len(calls), err)
 }
 
+// executeHere executes a single command that is to take effect once without giving it an id, if this node leads: it
+// learns the outcome from its own state. If the reply is not final, the command was surely not applied. r may be nil.
+func (r *router) executeHere(ctx context.Context, calls []quorate.Call) (replies []quorate.Reply, final bool) {
+	if r == nil || len(calls) != 1 || !internal.Raw(&calls[0]).Once || calls[0].ID != "" || !writes(r.service, &calls[0]) ||
+		!r.group.IsLeader() || r.group.Stall.Err() != nil {
+		return nil, false
+	}
+	replies = r.proposer.execute(ctx, calls)
+	reply := replies[0]
+	return replies, quorate.CodeOf(reply.Err) != quorate.CodeUnavailable || reply.Revision != 0 || internal.OutcomeUnknown(reply.Err)
+}
+
 // routeForwarded executes calls that another node forwarded, if this node leads. Queries without a
 // command among them are executed on the state once this node is confirmed as the leader; with one,
 // all of them are executed in their order.

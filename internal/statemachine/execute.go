@@ -25,6 +25,9 @@ type Execution struct {
 	batch  *storage.Batch
 	keys   []byte // that were written, for recentWrites
 	oldest []byte // as in Machine
+	// base, time and receipt are those of the entry.
+	base, receipt uint64
+	time          logtime.Time
 
 	// outcome is set before done is closed.
 	outcome Outcome
@@ -34,7 +37,8 @@ type Execution struct {
 // Wait returns the outcome of the entry. It works even if raft cannot tell, because this node was
 // deposed: the outcome is known as soon as the revision advances, at the latest with the no-op
 // entry of the next leader. If another entry did that, no node will ever merge this one. Wait
-// returns Unknown if a snapshot from another node hides the outcome, or when ctx ends.
+// returns Unknown if a snapshot from another node hides the outcome of an entry without a receipt, or when
+// ctx ends.
 func (x *Execution) Wait(ctx context.Context) Outcome {
 	select {
 	case <-x.done:
@@ -157,5 +161,8 @@ func (r *runner) finish() *Execution {
 		Forwarded: r.forwarded, Users: r.guard.wroteUsers,
 	}
 	data := make([]byte, 0, entry.HeaderBytesMax+len(r.forwarded)+min(r.batch.Bytes(), entryBytesUsual))
-	return &Execution{Entry: r.batch.Append(h.Append(data)), Replies: r.replies, Bytes: r.batch.Bytes(), batch: r.batch, keys: r.batch.AppendKeys(nil), oldest: r.oldest, done: make(chan struct{})}
+	return &Execution{
+		Entry: r.batch.Append(h.Append(data)), Replies: r.replies, Bytes: r.batch.Bytes(),
+		batch: r.batch, keys: r.batch.AppendKeys(nil), oldest: r.oldest, base: h.Base, time: h.Time, receipt: r.receipt, done: make(chan struct{}),
+	}
 }

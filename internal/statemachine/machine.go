@@ -15,6 +15,7 @@ package statemachine
 
 import (
 	"cmp"
+	"crypto/rand"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -22,6 +23,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/internal/share"
 	"github.com/quorate/quorate/internal/storage"
@@ -54,6 +56,10 @@ type Machine struct {
 	// scratch is memory that executions reuse, and timer watches them. Only Execute uses both.
 	scratch *scratch
 	timer   *time.Timer
+	// receiptSession is the name under which this machine writes receipts, and receipts counts them. Only Execute
+	// uses the count.
+	receiptSession string
+	receipts       uint64
 	// reconciled is the last term in which the state knew the indexes of the service. Only Execute uses it.
 	reconciled *uint64
 	// abandoned counts the abandoned calls that are still running.
@@ -121,6 +127,7 @@ func New(c Config) *Machine {
 	}
 	m.timer.Stop()
 	m.lastSpace.asked.window, m.lastSpace.granted.window = lastSpaceWindow, lastSpaceWindow
+	m.receiptSession = engine.NodeSession + rand.Text()
 	m.cachedReplies.setWindow(m.limits.Window)
 	m.sessionReplies.setWindow(m.limits.Window)
 	m.timeShares.window, m.timeShares.runaways.window = timeWindow, runawayWindow
@@ -171,8 +178,10 @@ func (m *Machine) ReplaceStore(s *storage.Store) error {
 	m.storeMu.Unlock()
 	m.users.Store(m.Users())
 	m.oldest.Store(nil)
-	if own := m.proposed.Swap(nil); own != nil {
-		own.resolve(Unknown)
+	if own := m.proposed.Load(); own != nil {
+		if outcome, decided := m.outcomeIn(s, own); decided && m.proposed.CompareAndSwap(own, nil) {
+			own.resolve(outcome)
+		}
 	}
 	m.recentWrites.reset(s.Meta().Revision)
 	m.expiryChanged.notify()

@@ -110,12 +110,17 @@ func TestExecution_Wait(t *testing.T) {
 		"another entry is merged": {func(r *replica, _ *statemachine.Execution) {
 			r.merge(t, r.followers[0].execute(t, callOf("INC", "n", "2")).Entry)
 		}, statemachine.Skipped},
-		"a snapshot comes":       {func(r *replica, _ *statemachine.Execution) { r.receive(t, r) }, statemachine.Unknown},
+		"a snapshot comes": {func(r *replica, x *statemachine.Execution) {
+			r.followers[0].merge(t, x.Entry)
+			r.receive(t, r.followers[0])
+		}, statemachine.Unknown},
 		"nothing until ctx ends": {func(*replica, *statemachine.Execution) {}, statemachine.Unknown},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newPair(t, service, statemachine.DefaultLimits)
-			x := r.execute(t, callOf("INC", "n"))
+			call := callOf("INC", "n")
+			internal.Raw(&call).Once = false
+			x := r.execute(t, call)
 			c.happens(r, x)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
@@ -218,6 +223,51 @@ func TestMachine_Merge_StoresTheProposedBytes(t *testing.T) {
 	for key, want := range map[string]string{"key 1": "small", "key 3": "key 2", "large": "+" + large} {
 		if got, _ := view.Get([]byte(key)); string(got) != want {
 			t.Errorf("under %s is %.30q, want %.30q", key, got, want)
+		}
+	}
+}
+
+// With a receipt, a deposed leader learns the outcome of its entry even from a snapshot.
+func TestExecution_Wait_WithAReceipt(t *testing.T) {
+	inc := callOf("INC", "n")
+	internal.Raw(&inc).Once = true
+	for name, c := range map[string]struct {
+		// happens is what the other node does before it sends its snapshot.
+		happens func(other *replica, x *statemachine.Execution)
+		want    statemachine.Outcome
+	}{
+		"it is merged": {func(other *replica, x *statemachine.Execution) {
+			other.merge(t, x.Entry)
+			other.apply(t, inc)
+		}, statemachine.Merged},
+		"the same call of another leader is merged": {func(other *replica, _ *statemachine.Execution) {
+			other.apply(t, inc)
+			other.apply(t, inc)
+		}, statemachine.Skipped},
+		"its receipt is evicted": {func(other *replica, x *statemachine.Execution) {
+			other.merge(t, x.Entry)
+			other.pass(2 * time.Hour)
+			if other.apply(t); other.machine.Meta().Sessions != 0 {
+				t.Error("the receipt is kept")
+			}
+		}, statemachine.Unknown},
+	} {
+		for earlier := range 2 { // entries with a receipt
+			synctest.Test(t, func(t *testing.T) {
+				r := newPair(t, service, statemachine.DefaultLimits)
+				for range earlier {
+					r.apply(t, inc)
+				}
+				other := r.followers[0]
+				other.index, other.stamp = r.index, r.stamp
+				x := r.execute(t, inc)
+				r.receive(t, other) // it decides nothing
+				c.happens(other, x)
+				r.receive(t, other)
+				if got := x.Wait(t.Context()); got != c.want {
+					t.Errorf("%s: the outcome is %d, want %d", name, got, c.want)
+				}
+			})
 		}
 	}
 }

@@ -53,6 +53,8 @@ type runner struct {
 	forwarded []byte
 	lastTag   uint64
 	headroom  *Headroom
+	// receipt is the number that the entry has written as its receipt, 0 if none.
+	receipt uint64
 	// sessionUnits is the replyUnits that the entry has added to sessions, less those that it has deleted.
 	sessionUnits int64
 	// refused is set if the last call was refused for lack of headroom, time, an index, or memory for its
@@ -97,6 +99,7 @@ func (m *Machine) newRunner(view *storage.View, stamp logtime.Stamp, calls []quo
 	r.reconcileIndexes()
 	r.deleteExpired()
 	r.evictReplies(evictMin + 2*len(calls))
+	r.writeReceipt()
 	return r
 }
 

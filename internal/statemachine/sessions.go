@@ -31,6 +31,8 @@ const (
 	sessionVersion     = 1
 	sessionAgeBytes    = ageBytes + 1
 	sessionRecordBytes = 1 + 8 + sessionAgeBytes
+	// The last byte of an age keeps that of a receipt apart from that of the first call in its entry.
+	sessionMark, receiptMark = 0, 1
 	// ackStep is by how much the acknowledged number must rise before the replies below it are
 	// deleted, so that one record is written for many calls.
 	ackStep = 32
@@ -102,6 +104,12 @@ func (r *runner) ackBelow(s session, below uint64) {
 	if below > s.ackedBelow {
 		s.ackedBelow = r.dropAcked(s, below)
 	}
+	r.renew(&s, sessionMark)
+	r.storeSession(s)
+}
+
+// renew gives a session a new age, which ends with a mark.
+func (r *runner) renew(s *session, mark byte) {
 	if s.age == nil {
 		r.meta.Sessions++
 		r.sessionUnits++
@@ -110,10 +118,14 @@ func (r *runner) ackBelow(s session, below uint64) {
 	}
 	// The last call may come just before the next renewal, and its reply must be kept for the whole
 	// window too.
-	age := append(bytes.Clone(r.ageKeyAt(r.meta.Clock.Time.Add(r.machine.limits.Window/renewals))), 0)
+	s.age = append(bytes.Clone(r.ageKeyAt(r.meta.Clock.Time.Add(r.machine.limits.Window/renewals))), mark)
+	r.batch.Set(storage.RepliesByAge, s.age, []byte(s.name))
+}
+
+// storeSession writes the record of a session.
+func (r *runner) storeSession(s session) {
 	record := binary.LittleEndian.AppendUint64([]byte{sessionVersion}, s.ackedBelow)
-	r.batch.Set(storage.Sessions, r.sessionKey(s.name, 0), append(record, age...))
-	r.batch.Set(storage.RepliesByAge, age, []byte(s.name))
+	r.batch.Set(storage.Sessions, r.sessionKey(s.name, 0), append(record, s.age...))
 	r.batch.Accept()
 }
 
