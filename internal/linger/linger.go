@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	// callsMin is the smallest batch whose callers are waited for, and callsMax the size from which waiting gains
-	// nothing.
+	// callsMin is the smallest batch whose callers are waited for, and callsMax the size from which it is better
+	// that some callers work while the batch of the others is under way.
 	callsMin = 8
-	callsMax = 1024
+	callsMax = 256
 	// perDelay bounds the wait by the time that a goroutine waits for a processor, and perBatch by the time that the
 	// last batch took.
 	perDelay = 8

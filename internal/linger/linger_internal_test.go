@@ -18,7 +18,7 @@ func TestGate_Wait(t *testing.T) {
 		{"not with a free processor", 100, 20, 100, time.Microsecond, ms, 0},
 		{"not for few callers", 7, 0, 7, ms, ms, 0},
 		{"not if enough wait", 10, 30, 10, ms, ms, 0},
-		{"not for a large batch", 5000, 1024, 5000, ms, ms, 0},
+		{"not for a large batch", 5000, callsMax, 5000, ms, ms, 0},
 		{"no longer than the delay allows", 100, 0, 10, ms / 4, ms, 2 * ms},
 		{"no longer than the batch allows", 100, 0, 10, ms, ms, 3 * ms},
 		{"no longer than the limit", 100, 0, 10, time.Second, time.Second, waitMax},
