@@ -20,8 +20,8 @@ type size struct {
 	warmup, duration time.Duration
 	// keysFew and keysMany are compared. The others are the number of keys in one scenario.
 	keysFew, keysMany, keysMemory, keysSnapshots, keysRestart int
-	// callers are the numbers of callers to try, in rising order. `quorate bench` supports at most
-	// ten times the last one.
+	// callers are the numbers of callers to try, in rising order. Ten times the last one must fit the
+	// share of one address: about 6,500 connections with 20,000 file descriptors.
 	callers []int
 }
 
@@ -30,7 +30,7 @@ func full() size {
 		rounds: 3, warmup: time.Second, duration: 8 * time.Second,
 		keysFew: 100_000, keysMany: 10_000_000, keysMemory: 1_000_000, keysSnapshots: 1_000_000,
 		keysRestart: 1 << 20, // of 1 KiB: 1 GiB
-		callers:     []int{64, 128, 256, 512, 1000},
+		callers:     []int{64, 128, 256, 600},
 	}
 }
 
@@ -39,7 +39,7 @@ func quick() size {
 		rounds: 2, warmup: 300 * time.Millisecond, duration: 3 * time.Second,
 		keysFew: 100_000, keysMany: 1_000_000, keysMemory: 300_000, keysSnapshots: 200_000,
 		keysRestart: 1 << 17, // 128 MiB
-		callers:     []int{64, 256, 1000},
+		callers:     []int{64, 256, 600},
 	}
 }
 
