@@ -380,3 +380,35 @@ func TestCallID_TwiceInOneSlice_IsAppliedOnce(t *testing.T) {
 		}
 	})
 }
+
+// A call whose outcome only a majority can tell does not hold up Close until its deadline.
+func TestNode_Close_WhileAnOutcomeIsUnknown(t *testing.T) {
+	for _, onLeader := range []bool{true, false} {
+		inBubble(t, func(t *testing.T) {
+			c := startCluster(t, 3)
+			defer c.close()
+			leader, through := c.routed()
+			calls := unrepeated(t, kv.Inc{Key: "hits"})
+			if onLeader {
+				through, calls = leader, mustCalls(t, kv.Inc{Key: "hits"})
+			}
+			c.isolate(through)
+			var calling sync.WaitGroup
+			n := c.nodes[through]
+			calling.Go(func() {
+				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+				defer cancel()
+				if err := n.Execute(ctx, calls)[0].Err; !quorate.OutcomeUnknown(err) {
+					t.Errorf("on the leader %t: got %v, want an unknown outcome", onLeader, err)
+				}
+			})
+			time.Sleep(3 * time.Second)
+			began := time.Now()
+			c.stop(through)
+			if took := time.Since(began); took > 10*time.Second {
+				t.Errorf("on the leader %t: Close took %v", onLeader, took)
+			}
+			calling.Wait()
+		})
+	}
+}

@@ -42,7 +42,7 @@ func (r *router) track(calls []quorate.Call) sentCalls {
 func (r *router) findLost(ctx context.Context, sent sentCalls, replies []quorate.Reply) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(r.proposer.forced, cancel)()
+	defer context.AfterFunc(r.proposer.retries, cancel)()
 	logged := refuse(len(replies), errNotExecuted)
 	for index, revision := sent.before.Index+1, sent.before.Revision; anyMissing(replies, logged); index++ {
 		e, err := r.group.CommittedEntry(ctx, index)

@@ -19,14 +19,14 @@ type proposer struct {
 	clock      *clock
 	space      *space
 	transfers  *transfers
-	forced     context.Context // see inflight
+	retries    context.Context // see Replica
 	batch      *batch.Batcher
 	slow       *slowLog
 	entryCalls *stats.Sizes
 }
 
-func newProposer(group *raftgroup.Group, machine *statemachine.Machine, clock *clock, space *space, transfers *transfers, forced context.Context, slow *slowLog) *proposer {
-	p := &proposer{group: group, machine: machine, clock: clock, space: space, transfers: transfers, forced: forced, slow: slow}
+func newProposer(group *raftgroup.Group, machine *statemachine.Machine, clock *clock, space *space, transfers *transfers, retries context.Context, slow *slowLog) *proposer {
+	p := &proposer{group: group, machine: machine, clock: clock, space: space, transfers: transfers, retries: retries, slow: slow}
 	p.batch = batch.New(p.propose)
 	return p
 }
@@ -107,7 +107,7 @@ func (p *proposer) resolve(ctx context.Context, calls []quorate.Call, replies []
 			continue
 		}
 		waiting, cancel := context.WithCancel(ctx)
-		stop := context.AfterFunc(p.forced, cancel)
+		stop := context.AfterFunc(p.retries, cancel)
 		fate := u.executed.Wait(waiting)
 		stop()
 		cancel()

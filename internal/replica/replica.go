@@ -89,7 +89,7 @@ type Replica struct {
 	// closing is done when the replica begins to close.
 	closing context.Context
 	calls   inflight
-	// retries is done when calls in flight are not retried any longer.
+	// retries is done when calls in flight are not retried any longer, and do not wait for an outcome.
 	retries     context.Context
 	stopRetries context.CancelFunc
 	aborted     atomic.Bool
@@ -193,7 +193,7 @@ func (r *Replica) Start(members Members) error {
 		service: r.config.Service, policy: &r.policy, port: r.port, group: group, storedIndex: members.StoredIndex, transfers: transfers, counters: r.counters,
 		members:  newMembership(group, members, r.config.ElectionTimeout, r.config.Log),
 		reader:   newReader(group, r.machine, r.clock, r.port),
-		proposer: newProposer(group, r.machine, r.clock, space, transfers, r.calls.forced, slow),
+		proposer: newProposer(group, r.machine, r.clock, space, transfers, r.retries, slow),
 		feed:     watches{r}.newFeed(group),
 	}
 	router.tags.Store(rand.Uint64())
