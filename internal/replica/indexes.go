@@ -106,7 +106,7 @@ func UnreadyIndexes(r *Replica) []index.Task {
 	// leader adds tasks.
 	var tasks []index.Task
 	if term := view.Meta().Clock.Term; r.termWithoutTasks.Load() != term {
-		if tasks = index.Tasks(view); len(tasks) == 0 {
+		if tasks = index.Tasks(view); len(tasks) == 0 && view.Err() == nil {
 			r.termWithoutTasks.Store(term)
 		}
 	}
