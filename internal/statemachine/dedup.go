@@ -46,6 +46,7 @@ func (r *runner) executeOnce(call *quorate.Call) quorate.Reply {
 	session, number, ok := engine.Session(string(call.ID))
 	if ok && internal.Raw(call).AckedBelow > 0 {
 		before := r.sessionUnits
+		r.machine.sessionReplies.beyond = false // not every call is checked
 		reply := r.executeInSession(call, session, number)
 		r.machine.sessionReplies.charge(call, r.sessionUnits-before, r.meta.Clock.Time)
 		return reply

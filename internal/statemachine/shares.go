@@ -92,8 +92,8 @@ func (u *usage) advance(now logtime.Time) {
 
 // replyShares is how many cached replies each caller has, in units of replyBytesUsual.
 //
-// A caller at its share would have to wait an hour for room, and one address may be many programs, as behind a
-// proxy. So its connections that ask for few replies still get some, slowly enough that most of what is free
+// A caller at its share would have to wait an hour for room, and one address may be many programs.
+// So its connections that ask for few replies still get some, slowly enough that most of what is free
 // remains for other callers.
 type replyShares struct {
 	usage
