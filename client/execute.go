@@ -21,7 +21,7 @@ const (
 )
 
 // Execute implements quorate.Executor. The deadline is that of ctx or, if it has none,
-// Config.Timeout, and 30 minutes at most. Calls without an id get one. They are sent in their
+// about Config.Timeout, and 30 minutes at most. Calls without an id get one. They are sent in their
 // order, up to 1 MiB in one frame.
 //
 // The nodes look operations up by name. The error of a query may have an unknown outcome too, which
@@ -40,7 +40,7 @@ func (c *Client) Execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 		return replies
 	}
 	defer c.release(reserved)
-	ctx, cancel := c.bounded(ctx)
+	ctx, cancel := c.bounded(ctx, internal.Raw(&valid[0]).Wait > 0)
 	defer cancel()
 	for i, reply := range c.retry(ctx, valid) {
 		replies[positions[i]] = reply
@@ -48,10 +48,13 @@ func (c *Client) Execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 	return replies
 }
 
-// bounded returns ctx with a deadline within callTimeMax.
-func (c *Client) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
+// bounded returns ctx with a deadline within callTimeMax. Calls that wait dial with it, so they do not share
+// it: Config.Dial may read its values.
+func (c *Client) bounded(ctx context.Context, waits bool) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	switch {
+	case !ok && waits:
+		return context.WithTimeout(ctx, min(c.config.Timeout, callTimeMax))
 	case !ok:
 		return c.deadlines.Within(ctx, min(c.config.Timeout, callTimeMax))
 	case time.Until(deadline) > callTimeMax:
