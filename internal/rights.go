@@ -20,7 +20,7 @@ func SetOrigin(call *quorate.Call, origin acl.Origin) {
 
 // CallerOf returns who has a share: the user who has logged in, or else the address from which a call came,
 // or else the caller in this process. Clients choose the caller that they name, so one that names many must
-// not get many shares, or use up those of others. It is "" for other calls of this process, which have no limit.
+// not get many shares, or use up those of others. It is "" for other calls of this process.
 func CallerOf(call *quorate.Call) string {
 	raw := Raw(call)
 	return cmp.Or(raw.Login.Caller(), raw.Address, call.Caller)

@@ -49,13 +49,14 @@ func (p *proposal) weight() int { return max(p.bytes, len(p.calls)*callBytesMin)
 
 func (q *queue) empty() bool { return len(q.callers) == 0 }
 
-// add adds a proposal, or returns false if its caller has its share. An empty queue accepts any.
+// add adds a proposal, or returns false if its caller has its share. An empty queue accepts any, and
+// each queue one without calls: keys must expire in any case.
 func (q *queue) add(caller string, p *proposal) bool {
 	l, weight := q.callers[caller], p.weight()
 	if l == nil {
 		l = &line{caller: caller}
 	}
-	if !q.empty() && !share.Fair(int64(l.weight+weight), int64(queuedBytesMax-q.weight-weight)) {
+	if !q.empty() && weight > 0 && !share.Fair(int64(l.weight+weight), int64(queuedBytesMax-q.weight-weight)) {
 		return false
 	}
 	c := long
