@@ -4,8 +4,9 @@
 // monitor thread of the runtime, which then polls every 20 µs, and hands the processor to another thread if the kernel
 // takes longer. With one call on each of many connections, this is a seventh of the work of a server.
 //
-// Deadlines, Close, errors and waiting for the socket remain those of package net. The package acts only on Linux, and
-// not with the race detector, which learns from package syscall that a write happens before the read of its bytes.
+// Deadlines, Close, errors and waiting for the socket remain those of package net. The package acts only on Linux on
+// amd64 and arm64, and not with the race detector, which learns from package syscall that a write happens before the read
+// of its bytes.
 package rawconn
 
 import "net"

@@ -1,17 +1,14 @@
-//go:build !race
+//go:build (amd64 || arm64) && !race
 
 package rawconn
 
 import (
-	"errors"
 	"io"
 	"net"
 	"os"
 	"sync"
 	"syscall"
 	"unsafe"
-
-	"golang.org/x/sys/unix"
 )
 
 // bytesMax bounds one system call, during which the garbage collector cannot stop the goroutine: about 20 µs.
@@ -43,13 +40,13 @@ func wrap(tcp *net.TCPConn) net.Conn {
 	}
 	c := &conn{TCPConn: tcp, raw: raw}
 	c.read.attempt = func(fd uintptr) bool {
-		c.read.call(unix.SYS_RECVFROM, fd, 0)
-		return c.read.errno != unix.EAGAIN
+		c.read.call(syscall.SYS_RECVFROM, fd, 0)
+		return c.read.errno != syscall.EAGAIN
 	}
 	c.write.attempt = func(fd uintptr) bool {
 		for w := &c.write; w.done < len(w.bytes); {
-			if w.call(unix.SYS_SENDTO, fd, unix.MSG_NOSIGNAL); w.errno != 0 {
-				return w.errno != unix.EAGAIN
+			if w.call(syscall.SYS_SENDTO, fd, syscall.MSG_NOSIGNAL); w.errno != 0 {
+				return w.errno != syscall.EAGAIN
 			}
 		}
 		return true
@@ -61,11 +58,11 @@ func wrap(tcp *net.TCPConn) net.Conn {
 func (t *transfer) call(number, fd, flags uintptr) {
 	rest := t.bytes[t.done:]
 	for {
-		n, _, errno := unix.RawSyscall6(number, fd, uintptr(unsafe.Pointer(&rest[0])), uintptr(len(rest)), flags, 0, 0)
+		n, _, errno := syscall.RawSyscall6(number, fd, uintptr(unsafe.Pointer(&rest[0])), uintptr(len(rest)), flags, 0, 0)
 		if t.errno = errno; errno == 0 {
 			t.done += int(n)
 		}
-		if errno != unix.EINTR {
+		if errno != syscall.EINTR {
 			return
 		}
 	}
@@ -102,14 +99,10 @@ func (c *conn) Write(p []byte) (int, error) {
 // finish returns the result of a transfer as package net would. waited is the error of waiting for the socket.
 func (c *conn) finish(t *transfer, op string, waited error) (n int, err error) {
 	t.bytes = nil // an idle connection gives up its buffers
-	switch {
-	case waited != nil:
-		err = errors.Unwrap(waited) // a *net.OpError with another name
-	case t.errno != 0:
-		err = os.NewSyscallError(op, t.errno)
-	default:
-		return t.done, nil
+	if e, ok := waited.(*net.OpError); ok {
+		e.Op = op // net/http knows a client that has gone by this name
+	} else if waited == nil && t.errno != 0 {
+		return t.done, &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: os.NewSyscallError(op, t.errno)}
 	}
-	// net/http knows a client that has gone by the name of the operation.
-	return t.done, &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
+	return t.done, waited
 }
