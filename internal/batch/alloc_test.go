@@ -11,8 +11,8 @@ import (
 	"github.com/quorate/quorate/internal/batch"
 )
 
-// A call allocates its replies; a batch allocates its list, a line in the queue for each caller, and a copy of
-// all arguments. The last two are two pieces each.
+// A call allocates its replies; a batch allocates its list, a list in the queue for each caller, and a copy of
+// all arguments, which is two pieces.
 func TestBatcher_Do_Allocations(t *testing.T) {
 	answers := make([]quorate.Reply, 1)
 	b := batch.New(func([]quorate.Call) ([]quorate.Reply, error) { return answers, nil })
@@ -23,7 +23,7 @@ func TestBatcher_Do_Allocations(t *testing.T) {
 			t.Error(r[0].Err)
 		}
 	})
-	if got > 6 {
-		t.Errorf("a call allocates %v times, want 6", got)
+	if got > 5 {
+		t.Errorf("a call allocates %v times, want 5", got)
 	}
 }

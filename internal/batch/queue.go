@@ -33,6 +33,8 @@ type queue struct {
 	callers map[string]*line
 	// turns holds for each class the lines that have such proposals, the next one first.
 	turns [classes][]*line
+	// spare is an empty line for the next caller; may be nil.
+	spare *line
 	// calls counts the calls of all proposals, and weight is the sum of theirs.
 	calls, weight int
 }
@@ -54,7 +56,10 @@ func (q *queue) empty() bool { return len(q.callers) == 0 }
 func (q *queue) add(caller string, p *proposal) bool {
 	l, weight := q.callers[caller], p.weight()
 	if l == nil {
-		l = &line{caller: caller}
+		if l, q.spare = q.spare, nil; l == nil {
+			l = new(line)
+		}
+		l.caller = caller
 	}
 	if !q.empty() && weight > 0 && !share.Fair(int64(l.weight+weight), int64(queuedBytesMax-q.weight-weight)) {
 		return false
@@ -91,6 +96,7 @@ func (q *queue) take(batch []*proposal, c class, most int) []*proposal {
 		case len(l.proposals[c]) == 0:
 			if at++; len(l.proposals[short])+len(l.proposals[long]) == 0 {
 				delete(q.callers, l.caller)
+				q.spare = l
 			}
 		case at < len(turns)-1:
 			turns, at = append(turns, l), at+1
