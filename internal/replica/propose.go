@@ -58,13 +58,15 @@ func (p *proposer) propose(calls []quorate.Call) ([]quorate.Reply, error) {
 		p.entryCalls.Observe(len(executed.Replies))
 	}
 	p.space.noteWritten(executed.Bytes)
-	if p.transfers.overloaded() {
-		p.transfers.start("")
-	}
 	ready := time.Now()
 	p.slow.entry(phases{executing: ready.Sub(began), since: ready})
 	err = p.group.Propose(executed.Entry)
 	p.slow.entry(phases{executing: ready.Sub(began), replicating: time.Since(ready)})
+	// Only now: the entry has the reply to a forwarded call that was abandoned. Without it the follower would send
+	// that call to the next leader.
+	if p.transfers.overloaded() {
+		p.transfers.start("")
+	}
 	if err == nil {
 		return executed.Replies, nil
 	}
