@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strconv"
 
 	library "github.com/quorate/quorate"
 	"github.com/quorate/quorate/bench/internal/cluster"
@@ -34,7 +35,7 @@ func measureClient(ctx context.Context, c *cluster.Cluster, w workload, p pace, 
 	if w.op == opRead {
 		call = func(ctx context.Context) error {
 			got, err := library.Ask(ctx, on, kv.Get{Key: random()})
-			if err == nil && got.Text() != value {
+			if err == nil && strconv.FormatInt(got.Int(), 10) != value { // SET has stored a number
 				err = errors.New("a stored key has another value")
 			}
 			return err

@@ -53,7 +53,7 @@ type poster struct {
 
 func newPoster(conn io.ReadWriter) *poster {
 	body := fmt.Sprintf(`{"key":%q,"value":%q}`, fmt.Sprintf(keyFormat, 0), value)
-	request := fmt.Appendf(nil, "POST /put HTTP/1.1\r\nHost: quorate\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
+	request := fmt.Appendf(nil, "POST /put HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
 	zeros := bytes.Index(request, []byte("000000000000"))
 	return &poster{conn: conn, answers: bufio.NewReader(conn), request: request, digits: request[zeros : zeros+12]}
 }
