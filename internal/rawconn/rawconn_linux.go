@@ -73,11 +73,7 @@ func (c *conn) Read(p []byte) (int, error) {
 	if len(p) == 0 || len(p) > bytesMax {
 		return c.TCPConn.Read(p)
 	}
-	r := &c.read
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.bytes, r.done = p, 0
-	n, err := c.finish(r, "read", c.raw.Read(r.attempt))
+	n, err := c.run(&c.read, "read", p, syscall.RawConn.Read)
 	if n == 0 && err == nil {
 		return 0, io.EOF
 	}
@@ -89,15 +85,15 @@ func (c *conn) Write(p []byte) (int, error) {
 	if len(p) == 0 || len(p) > bytesMax {
 		return c.TCPConn.Write(p)
 	}
-	w := &c.write
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.bytes, w.done = p, 0
-	return c.finish(w, "write", c.raw.Write(w.attempt))
+	return c.run(&c.write, "write", p, syscall.RawConn.Write)
 }
 
-// finish returns the result of a transfer as package net would. waited is the error of waiting for the socket.
-func (c *conn) finish(t *transfer, op string, waited error) (n int, err error) {
+// run transfers p, and returns the result as package net would. poll repeats an attempt whenever the socket is ready.
+func (c *conn) run(t *transfer, op string, p []byte, poll func(syscall.RawConn, func(uintptr) bool) error) (n int, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.bytes, t.done = p, 0
+	waited := poll(c.raw, t.attempt)
 	t.bytes = nil // an idle connection gives up its buffers
 	if e, ok := waited.(*net.OpError); ok {
 		e.Op = op // net/http knows a client that has gone by this name
