@@ -17,7 +17,7 @@ import (
 
 // A member whose disk is full stops, and disks of equal size are full at the same time. So each
 // node watches its own disk, and the leader asks the voters for theirs. When one of them has no
-// room left, the leader executes only what frees space. A member without a vote does not hold up
+// room left, the leader executes only what frees space, and a few small writes. A member without a vote does not hold up
 // the others: it stops alone.
 
 const (

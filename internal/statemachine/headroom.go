@@ -27,7 +27,7 @@ type Headroom struct {
 var unlimited = Headroom{Headroom: storage.Headroom{Total: math.MaxInt64, Replies: math.MaxInt64, Sessions: math.MaxInt64}}
 
 // SetHeadroom sets how much the state may grow from now on. Without room for more, Execute accepts
-// only calls that free space.
+// only calls that free space, and those that fit lastSpace.
 func (m *Machine) SetHeadroom(headroom Headroom) { m.headroom.Store(&headroom) }
 
 // Written returns about how many bytes this node has written as the leader.
