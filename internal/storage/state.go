@@ -33,6 +33,24 @@ type flushable struct {
 	replyBytes, sessionBytes atomic.Int64
 }
 
+// put adds at most memtable.PrefetchMax writes of a commit, and returns how many of them are deletions.
+func (f *flushable) put(sequence uint64, writes []write) (deletes int64) {
+	var hashes [memtable.PrefetchMax]uint32
+	for i := range writes {
+		hashes[i] = writes[i].hash
+	}
+	f.Prefetch(hashes[:len(writes)])
+	for i := range writes {
+		w := &writes[i]
+		f.Put(sequence, w.hash, w.key, w.value, w.deleted)
+		f.countBytes(w)
+		if w.deleted {
+			deletes++
+		}
+	}
+	return deletes
+}
+
 // countBytes counts a write in replyBytes or sessionBytes.
 func (f *flushable) countBytes(w *write) {
 	switch size := int64(len(w.key) + len(w.value)); Space(w.key[0]) {

@@ -343,16 +343,8 @@ func (s *Store) commit(all []write, m Meta) error {
 	}
 	now := s.current.Load()
 	sequence, deletes := now.sequence+1, int64(0)
-	for i := range all {
-		now.mutable().Prefetch(all[i].hash)
-	}
-	for i := range all {
-		w := &all[i]
-		now.mutable().Put(sequence, w.hash, w.key, w.value, w.deleted)
-		now.mutable().countBytes(w)
-		if w.deleted {
-			deletes++
-		}
+	for group := range slices.Chunk(all, memtable.PrefetchMax) {
+		deletes += now.mutable().put(sequence, group)
 	}
 	s.writes.Add(int64(len(all)))
 	s.deletes.Add(deletes)

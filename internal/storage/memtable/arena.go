@@ -93,9 +93,13 @@ func (a *arena) key(address uint32) []byte {
 	return data[recordHeaderBytes:key:key]
 }
 
-// prefetch loads the record at an address, which may be 0, into the cache of the processor.
+// cacheLineBytes is how much memory a processor loads at once.
+const cacheLineBytes = 64
+
+// prefetch loads the beginning of the record at an address, which may be 0, into the cache of the processor.
 func (a *arena) prefetch(address uint32) {
-	runtime.KeepAlive((*a.chunks.Load())[address>>chunkBits][address&(chunkBytes-1)+recordHeaderBytes])
+	data := (*a.chunks.Load())[address>>chunkBits][address&(chunkBytes-1):]
+	runtime.KeepAlive(data[0] + data[min(cacheLineBytes, len(data))-1])
 }
 
 // add copies a record into the arena and returns its address.

@@ -117,7 +117,7 @@ func (t *Table) Newest() iter.Seq[Record] {
 	}
 	t.arena.sort(addresses)
 	return func(yield func(Record) bool) {
-		for group := range slices.Chunk(addresses, prefetchMax) {
+		for group := range slices.Chunk(addresses, PrefetchMax) {
 			for _, address := range group {
 				t.arena.prefetch(address)
 			}
@@ -130,12 +130,18 @@ func (t *Table) Newest() iter.Seq[Record] {
 	}
 }
 
-// prefetchMax is how many records are loaded into the cache of the processor at once.
-const prefetchMax = 64
+// PrefetchMax is how many records are loaded into the cache of the processor at once.
+const PrefetchMax = 32
 
-// Prefetch loads what a Put of a hash will probably read into the cache of the processor. Many calls in a row
-// wait for memory at the same time, and the same number of Puts one after the other.
-func (t *Table) Prefetch(hash uint32) {
+// Prefetch loads what Puts of some hashes will read into the cache of the processor. It waits for the memory of all
+// at the same time, and the Puts would do so one after the other.
+func (t *Table) Prefetch(hashes []uint32) {
 	slots := *t.newest.slots.Load()
-	t.arena.prefetch(uint32(slots[hash&uint32(len(slots)-1)].Load()))
+	for _, hash := range hashes {
+		slots[hash&uint32(len(slots)-1)].Load()
+	}
+	for _, hash := range hashes {
+		p := t.newest.Probe(hash)
+		t.arena.prefetch(p.Next())
+	}
 }

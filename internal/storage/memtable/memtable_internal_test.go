@@ -67,7 +67,7 @@ func TestTable_Newest_Order(t *testing.T) {
 		}
 		for _, key := range keys {
 			hash := table.seed.Hash([]byte(key))
-			table.Prefetch(hash)
+			table.Prefetch([]uint32{hash})
 			table.Put(1, hash, []byte(key), nil, false)
 		}
 		var got []string
