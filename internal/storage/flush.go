@@ -101,13 +101,9 @@ const (
 
 // pebbleBatch returns a memtable and its Meta as a batch of Pebble.
 func (s *Store) pebbleBatch(m *flushable) (*pebble.Batch, error) {
-	newest := m.Newest()
-	size := batchHeaderBytes + batchRecordBytes + len(metaKey) + metaBytes
-	for r := range newest {
-		size += batchRecordBytes + len(r.Key) + len(r.Value)
-	}
-	batch := s.db.NewBatchWithSize(size)
-	for r := range newest {
+	keys, bytes := m.NewestSize()
+	batch := s.db.NewBatchWithSize(batchHeaderBytes + (keys+1)*batchRecordBytes + bytes + len(metaKey) + metaBytes)
+	for r := range m.Newest() {
 		if err := addToBatch(batch, r); err != nil {
 			return batch, err
 		}

@@ -51,6 +51,14 @@ func TestStore_Headroom(t *testing.T) {
 			t.Errorf("10 MiB of replies, flushed %v, reduce the headroom from %+v to %+v", flushed, before, after)
 		}
 	}
+	// A page of replies is written again with each call, and only its last version reaches the disk.
+	before := headroomOf(60 * mib)
+	for i := range uint64(10) {
+		must(t, commit(s, storage.Meta{Index: 3 + i, Term: 1}, func(b *storage.Batch) { b.Set(storage.Sessions, []byte("page"), noise(mib)) }))
+	}
+	if taken := before.Sessions - headroomOf(60*mib).Sessions; taken < mib || taken >= 2*mib {
+		t.Errorf("ten versions of 1 MiB take %d bytes of the headroom of sessions", taken)
+	}
 }
 
 // noise returns bytes that cannot be compressed.

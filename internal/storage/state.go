@@ -42,8 +42,10 @@ func (f *flushable) put(sequence uint64, writes []write) (deletes int64) {
 	f.Prefetch(hashes[:len(writes)])
 	for i := range writes {
 		w := &writes[i]
+		_, before := f.NewestSize()
 		f.Put(sequence, w.hash, w.key, w.value, w.deleted)
-		f.countBytes(w)
+		_, after := f.NewestSize()
+		f.countBytes(Space(w.key[0]), int64(after-before))
 		if w.deleted {
 			deletes++
 		}
@@ -51,9 +53,9 @@ func (f *flushable) put(sequence uint64, writes []write) (deletes int64) {
 	return deletes
 }
 
-// countBytes counts a write in replyBytes or sessionBytes.
-func (f *flushable) countBytes(w *write) {
-	switch size := int64(len(w.key) + len(w.value)); Space(w.key[0]) {
+// countBytes counts in replyBytes or sessionBytes how much a write has added to the next flush.
+func (f *flushable) countBytes(space Space, size int64) {
+	switch space {
 	case Replies, RepliesByAge:
 		f.replyBytes.Add(size)
 	case Sessions:

@@ -28,6 +28,8 @@ type Table struct {
 	// lastKey holds for each space the address of the first write of the key that was added last.
 	lastKey [spacesMax]atomic.Uint32
 	sorted  sortedIndex
+	// newestBytes is the size of the keys and values of the newest writes.
+	newestBytes int
 }
 
 // spacesMax is a number of spaces that has room for every lower-case letter.
@@ -68,9 +70,11 @@ func (t *Table) Put(sequence uint64, hash uint32, key, value []byte, deleted boo
 	before := t.find(&p, key)
 	if before != 0 {
 		r.link = before
+		t.newestBytes += len(r.Value) - len(t.arena.at(before).Value)
 		p.Set(t.arena.add(r))
 		return
 	}
+	t.newestBytes += len(key) + len(r.Value)
 	last := &t.lastKey[indexOf(key[0])]
 	r.flags, r.link = r.flags|flagFirst, last.Load()
 	address := t.arena.add(r)
@@ -105,8 +109,11 @@ func (t *Table) Get(key []byte, sequence uint64) (r Record, ok bool) {
 	return Record{}, false
 }
 
+// NewestSize returns how many writes Newest has, and the size of their keys and values.
+func (t *Table) NewestSize() (writes, bytes int) { return t.newest.count, t.newestBytes }
+
 // Newest returns the newest write of every key, in the order of the keys. The table must not be
-// written to any more. The keys are sorted once, however often the result is iterated.
+// written to any more.
 func (t *Table) Newest() iter.Seq[Record] {
 	addresses := make([]uint32, 0, t.newest.count)
 	slots := *t.newest.slots.Load()
@@ -134,7 +141,7 @@ func (t *Table) Newest() iter.Seq[Record] {
 const PrefetchMax = 32
 
 // Prefetch loads what Puts of some hashes will read into the cache of the processor. It waits for the memory of all
-// at the same time, and the Puts would do so one after the other.
+// at the same time, whereas the Puts would do so one after the other.
 func (t *Table) Prefetch(hashes []uint32) {
 	slots := *t.newest.slots.Load()
 	for _, hash := range hashes {

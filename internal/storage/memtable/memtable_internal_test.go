@@ -68,11 +68,15 @@ func TestTable_Newest_Order(t *testing.T) {
 		for _, key := range keys {
 			hash := table.seed.Hash([]byte(key))
 			table.Prefetch([]uint32{hash})
-			table.Put(1, hash, []byte(key), nil, false)
+			table.Put(1, hash, []byte(key), make([]byte, rng.IntN(9)), rng.IntN(4) == 0)
 		}
 		var got []string
+		size := 0
 		for r := range table.Newest() {
-			got = append(got, string(r.Key))
+			got, size = append(got, string(r.Key)), size+len(r.Key)+len(r.Value)
+		}
+		if writes, bytes := table.NewestSize(); writes != len(got) || bytes != size {
+			t.Errorf("seed %d: NewestSize is %d writes of %d bytes, want %d of %d", seed, writes, bytes, len(got), size)
 		}
 		slices.Sort(keys)
 		if want := slices.Compact(keys); !slices.Equal(got, want) {
