@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"os"
@@ -61,9 +62,12 @@ func decode(data []byte) (e logEntry, err error) {
 	if e.header, writes, err = entry.Read(data); err != nil {
 		return logEntry{}, err
 	}
-	decoder := entry.NewWriteDecoder(writes, nil)
+	decoder, skimmer := entry.NewWriteDecoder(writes, nil), entry.SkimWrites(writes)
 	for {
 		w, ok := decoder.Next()
+		if skimmed, also := skimmer.Next(); also != ok || ok && (!bytes.Equal(skimmed.Key, w.Key) || len(skimmed.Value) != len(w.Value)) {
+			panic(fmt.Sprintf("write %d is %+v, %t, but skimmed %+v, %t", len(e.writes), w, ok, skimmed, also))
+		}
 		if !ok {
 			return e, decoder.Err()
 		}

@@ -85,6 +85,14 @@ type WriteDecoder struct {
 	bytes uint64
 	// Keys is the memory of all keys. It can be reused once they are not needed any more.
 	Keys []byte
+	// skimming is set if each key overwrites the previous one of its space.
+	skimming bool
+}
+
+// SkimWrites returns a decoder that needs next to no memory. Its keys are valid until the next one is decoded, and of
+// its values only the lengths are right.
+func SkimWrites(writes []byte) *WriteDecoder {
+	return &WriteDecoder{reader: reader{data: writes}, skimming: true}
 }
 
 // NewWriteDecoder returns a decoder for writes. Values share the memory of writes; keys are put
@@ -139,6 +147,11 @@ func (d *WriteDecoder) key() []byte {
 	if r.err != nil || shared > 0 && shared >= uint64(len(before)) {
 		r.fail(errors.New("a key shares more bytes than the previous one has"))
 		return nil
+	}
+	if d.skimming && before != nil {
+		key := append(before[:1+shared], rest...)
+		d.previous.set(key)
+		return key
 	}
 	from := len(d.Keys)
 	d.Keys = append(d.Keys, space)

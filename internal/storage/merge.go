@@ -69,7 +69,7 @@ func CheckEntry(data []byte) error {
 	if err != nil {
 		return err
 	}
-	decoder := entry.NewWriteDecoder(writes, make([]byte, 0, min(len(writes), keysReuseMax)))
+	decoder := entry.SkimWrites(writes)
 	for one, ok := decoder.Next(); ok; one, ok = decoder.Next() {
 		valueBytes := len(one.Value)
 		if one.Patch != nil {
