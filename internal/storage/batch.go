@@ -191,6 +191,7 @@ func (b *Batch) Err() error { return b.view.Err() }
 // AppendKeys appends the written keys of the Data space to dst, each after its length. A key whose
 // expiry was changed is one of them.
 func (b *Batch) AppendKeys(dst []byte) []byte {
+	dst = slices.Grow(dst, len(b.keys)) // a length mostly takes the place of the space
 	for i := range b.all {
 		if key := b.all[i].key; Space(key[0]) == Data || Space(key[0]) == Expiry {
 			dst = append(binary.AppendUvarint(dst, uint64(len(key)-1)), key[1:]...)
