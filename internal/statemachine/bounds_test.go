@@ -91,7 +91,7 @@ func TestSessions_AckBelow_IsBounded(t *testing.T) {
 	}
 	far := callOf("INC", "n")
 	for step := 1; ; step++ {
-		far.ID, internal.Raw(&far).AckedBelow = quorate.CallID(engine.SessionID(session, uint64(answers+step))), uint64(answers+step)
+		far.ID, internal.Raw(&far).AckedBelow = quorate.CallID(engine.SessionID(session, uint64(apart*(answers+step)))), uint64(apart*(answers+step))
 		before := r.machine.Meta().Sessions
 		replies := r.apply(t, far, callOf("INC", "other"))
 		if err := errors.Join(replies[0].Err, replies[1].Err); err != nil {
@@ -117,11 +117,14 @@ func TestSessions_AckBelow_IsBounded(t *testing.T) {
 	r.mustAgree(t)
 }
 
-// inSession returns calls of a session.
+// apart is a distance between numbers at which each reply has a key of its own.
+const apart = 16
+
+// inSession returns calls of a session, whose numbers are apart.
 func inSession(session string, first, count int) []quorate.Call {
 	calls := repeated(count, callOf("INC", "n"))
 	for i := range calls {
-		calls[i].ID, internal.Raw(&calls[i]).AckedBelow = quorate.CallID(engine.SessionID(session, uint64(first+i))), 1
+		calls[i].ID, internal.Raw(&calls[i]).AckedBelow = quorate.CallID(engine.SessionID(session, uint64(apart*(first+i)))), 1
 	}
 	return calls
 }

@@ -32,7 +32,7 @@ const (
 	replyHeaderBytes = 1 + fingerprintBytes
 	ageBytes         = 8 + 8
 	// evictMin is how many replies an entry without calls evicts at most. An entry with calls
-	// evicts two more for each of them, so eviction is faster than growth, and an hour of replies
+	// evicts three more keys for each of them, so eviction is faster than growth, and an hour of replies
 	// that expire at once does not delay the entries after it.
 	evictMin = internal.ClosedMax
 	// evictBytesMax bounds the writes of one entry for eviction.
@@ -75,7 +75,7 @@ func (r *runner) lookup(id quorate.CallID, session string, number uint64) (recor
 		}
 	}
 	if session != "" && r.meta.Sessions > 0 {
-		return r.batch.Get(storage.Sessions, r.sessionKey(session, number))
+		return r.pagesOf(session).reply(number)
 	}
 	return nil, false
 }

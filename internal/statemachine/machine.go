@@ -91,8 +91,8 @@ type Machine struct {
 type Limits struct {
 	// Window is how long a reply is kept, in log time.
 	Window time.Duration
-	// CachedRepliesMax bounds the replies to calls whose caller chose the id. As many again are
-	// kept for sessions of clients, and as many for sessions of nodes. Beyond that a new id is
+	// CachedRepliesMax bounds the replies to calls whose caller chose the id. Sessions may have as
+	// many keys again, each with up to 16 replies, and twice as many for calls of nodes. Beyond that a new id is
 	// refused; no reply is dropped early.
 	CachedRepliesMax uint64
 }

@@ -98,7 +98,7 @@ func (m *Machine) newRunner(view *storage.View, stamp logtime.Stamp, calls []quo
 	r.measureQuotas()
 	r.reconcileIndexes()
 	r.deleteExpired()
-	r.evictReplies(evictMin + 2*len(calls))
+	r.evictReplies(evictMin + 3*len(calls))
 	r.writeReceipt()
 	return r
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/entry"
-	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -16,19 +15,19 @@ import (
 // its name (u8), the name, and a number (u64, big-endian). Number 0 is the session itself:
 //
 //	┌──────────────┬────────────────────┬──────────────────────────────┐
-//	│ version u8=1 │ acked below        │ its key in RepliesByAge      │
+//	│ version u8=2 │ acked below        │ its key in RepliesByAge      │
 //	│              │ u64, little-endian │ 17 bytes                     │
 //	└──────────────┴────────────────────┴──────────────────────────────┘
 //
-// Every other number has the cached reply of that call, encoded as in dedup.go. It exists for each
+// Every other number is a page of cached replies (session_pages.go). There is a reply for each
 // call that took effect and that the client has not acknowledged. A call below the acknowledged
-// number is refused whenever it arrives, so nothing is kept for it. The RepliesByAge space has the
+// number is refused whenever it arrives, so nothing need be kept for it. The RepliesByAge space has the
 // name of the session under an age that is one byte longer than the age of a reply.
 //
 // Source: D. Ongaro, "Consensus: Bridging Theory and Practice", section 6.3.
 
 const (
-	sessionVersion     = 1
+	sessionVersion     = 2
 	sessionAgeBytes    = ageBytes + 1
 	sessionRecordBytes = 1 + 8 + sessionAgeBytes
 	// The last byte of an age keeps that of a receipt apart from that of the first call in its entry.
@@ -36,8 +35,8 @@ const (
 	// ackStep is by how much the acknowledged number must rise before the replies below it are
 	// deleted, so that one record is written for many calls.
 	ackStep = 32
-	// ackMissesMax is how many numbers without a reply are looked up one by one. A client may skip any amount.
-	ackMissesMax = 4 * ackStep
+	// ackMissesMax is how many pages that do not exist are looked up one by one. A client may skip any amount.
+	ackMissesMax = 128
 	// renewals is how often in a window the age of an active session is renewed.
 	renewals = 16
 )
@@ -75,9 +74,7 @@ func (r *runner) executeInSession(call *quorate.Call, name string, number uint64
 	}
 	reply, record := r.executeFirst(call, fp)
 	if record != nil {
-		r.batch.Set(storage.Sessions, r.sessionKey(name, number), record)
-		r.meta.Sessions++
-		r.sessionUnits += replyUnits(record)
+		r.pagesOf(name).keep(number, record)
 	}
 	r.batch.Accept()
 	return reply
@@ -107,6 +104,7 @@ func (r *runner) ackBelow(s session, below uint64) {
 	}
 	if below > s.ackedBelow {
 		s.ackedBelow = r.dropAcked(s, below)
+		r.pagesOf(s.name).dropLong(pageOf(s.ackedBelow))
 	}
 	r.renew(&s, sessionMark)
 	r.storeSession(s)
@@ -133,56 +131,44 @@ func (r *runner) storeSession(s session) {
 	r.batch.Accept()
 }
 
-// dropAcked deletes the replies of a session below a number. It returns the number below which all
-// are gone, which is lower if there are too many.
+// dropAcked deletes the pages of a session whose calls are all below a number. It returns that number, or a lower
+// one if there are too many pages.
 func (r *runner) dropAcked(s session, below uint64) uint64 {
+	page, _ := pageOf(s.ackedBelow)
+	end, _ := pageOf(below)
+	pages, count := r.pagesOf(s.name), evictMin
 	// A scan has to sort all new keys of sessions first.
-	number, count := max(s.ackedBelow, 1), evictMin
-	for misses := 0; number < below && count > 0 && misses < ackMissesMax; number++ {
-		key := r.sessionKey(s.name, number)
-		if record, ok := r.batch.Get(storage.Sessions, key); ok {
-			r.deleteSessionKey(key, record)
-			count--
-		} else {
+	for misses := 0; page < end && count > 0 && misses < ackMissesMax; page++ {
+		dropped := pages.drop(page)
+		if count -= dropped; dropped == 0 {
 			misses++
 		}
 	}
-	if number == below || count == 0 {
-		return number
+	switch {
+	case page == end:
+		return below
+	case count <= 0:
+		return firstOf(page)
 	}
-	for key, record := range r.batch.Scan(storage.Sessions, sessionKey(s.name, number), sessionKey(s.name, below)).All() {
-		if count == 0 {
-			return binary.BigEndian.Uint64(key[len(key)-8:])
-		}
-		r.deleteSessionKey(key, record)
-		count--
+	if left := pages.dropRange(page, end, func() bool { count--; return count < 0 }); left < end {
+		return firstOf(left)
 	}
 	return below
 }
 
-func (r *runner) deleteSessionKey(key, record []byte) {
-	invariant.Must(r.meta.Sessions > 0, "keys of sessions are counted")
-	r.batch.Delete(storage.Sessions, key)
-	r.meta.Sessions--
-	r.sessionUnits -= replyUnits(record)
-}
-
-// evictSession deletes a session of a certain age, but no more than count keys, and none once the
-// batch exceeds most bytes. It returns how many keys may still be deleted: 0 if some of the session
-// is left.
+// evictSession deletes a session of a certain age. It stops at the next page once count keys are deleted, or
+// the batch exceeds most bytes. It returns how many keys may still be deleted: 0 if some of the session is left.
 func (r *runner) evictSession(age []byte, name string, count, most int) int {
-	for key, record := range r.batch.Scan(storage.Sessions, sessionKey(name, 1), sessionKeysEnd(name)).All() {
-		if count--; count <= 0 || r.batch.Bytes() > most {
-			return 0
-		}
-		r.deleteSessionKey(key, record)
+	pages := r.pagesOf(name)
+	if pages.dropRange(1, pagesEnd, func() bool { count--; return count <= 0 || r.batch.Bytes() > most }) < pagesEnd {
+		return 0
 	}
-	r.deleteSessionKey(r.sessionKey(name, 0), nil)
+	pages.delete(r.sessionKey(name, 0), nil)
 	r.batch.Delete(storage.RepliesByAge, age)
-	return count - 1
+	return max(count-1, 0)
 }
 
-// sessionKey returns the key of a call in the Sessions space.
+// sessionKey returns the key of a session, with the number 0, or of one of its pages.
 func sessionKey(name string, number uint64) []byte { return appendSessionKey(nil, name, number) }
 
 // sessionKey does the same in scratch memory. The key is valid until the next one is encoded.
@@ -195,9 +181,6 @@ func appendSessionKey(dst []byte, name string, number uint64) []byte {
 	dst = append(append(dst, byte(len(name))), name...)
 	return binary.BigEndian.AppendUint64(dst, number)
 }
-
-// sessionKeysEnd returns the end of the range of all keys of a session.
-func sessionKeysEnd(name string) []byte { return append(sessionKey(name, 1<<64-1), 0) }
 
 // The length of a name must fit one byte.
 const _ = uint(1<<8 - 1 - quorate.CallIDBytesMax)

@@ -48,7 +48,7 @@ const (
 	ExpiryQueue  Space = 'q' // log time of expiry, key in Data -> nothing
 	Replies      Space = 'r' // call id -> fingerprint and reply
 	RepliesByAge Space = 's' // log time, revision -> call id
-	Sessions     Space = 't' // session, number -> reply, or the position of the session
+	Sessions     Space = 't' // session, number -> page of replies, or the position of the session
 )
 
 // spaces holds all spaces but meta.
