@@ -172,27 +172,29 @@ func fieldOf(from jsonwire.Field) (field, error) {
 // FromStruct returns the arguments of a command or query. Missing ones are nil, and left out at the
 // end.
 func (c *StructCodec) FromStruct(operation reflect.Value) ([][]byte, error) {
-	args := make([][]byte, len(c.fields))
+	args := make([][]byte, 0, 8) // on the stack: most of the optional ones are left out
 	for i := range c.fields {
 		f := &c.fields[i]
-		from := operation.FieldByIndex(f.index)
-		if f.defaultArg != nil && from.IsZero() {
-			continue
+		arg, err := f.format(operation.FieldByIndex(f.index))
+		if err != nil {
+			return nil, argumentError(f.name, err)
 		}
-		if f.checkKinds != nil {
-			if err := f.checkKinds(from); err != nil {
-				return nil, argumentError(f.name, err)
-			}
-		}
-		if from.Kind() == reflect.Pointer {
-			if from.IsNil() {
-				continue
-			}
-			from = from.Elem()
-		}
-		args[i] = f.omitEmpty(f.codec.format(from))
+		args = append(args, arg)
 	}
-	return trim(args), nil
+	return append([][]byte{}, trim(args)...), nil
+}
+
+// format returns the argument for a value of the field, or nil if it is missing.
+func (f *field) format(from reflect.Value) ([]byte, error) {
+	if f.defaultArg != nil && from.IsZero() || from.Kind() == reflect.Pointer && from.IsNil() {
+		return nil, nil
+	}
+	if f.checkKinds != nil {
+		if err := f.checkKinds(from); err != nil {
+			return nil, err
+		}
+	}
+	return f.omitEmpty(f.codec.format(reflect.Indirect(from))), nil
 }
 
 // omitEmpty returns the argument of the field, or nil for an empty slice or map.

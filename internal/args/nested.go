@@ -163,8 +163,7 @@ func (purpose visit) mapVisitor(inner visitor) visitor {
 
 // checkKind is the visitor of a Value for checkKinds.
 func checkKind(v reflect.Value) error {
-	value := refTo(addressable(v)).value // through a pointer: an interface would allocate it
-	if kind := value.Kind(); kind != values.KindInt && kind != values.KindBytes {
+	if kind := valueIn(v).Kind(); kind != values.KindInt && kind != values.KindBytes {
 		return fmt.Errorf("is a Value of kind %s, not %s", kind, withArticle(valueCodec.word))
 	}
 	return nil

@@ -265,7 +265,7 @@ var valueCodec = typeCodec{
 		*to.value = parseValue(arg, arena)
 		return nil
 	},
-	format: func(v reflect.Value) []byte { return formatValue(v.Interface().(values.Value)) },
+	format: func(v reflect.Value) []byte { return formatValue(valueIn(v)) },
 	fromText: func(text []byte) ([]byte, error) {
 		if len(text) > 0 && text[0] == 0 {
 			return formatValue(values.Bytes(text)), nil
@@ -280,6 +280,12 @@ var valueCodec = typeCodec{
 		return formatValue(v), nil
 	},
 	schema: valueSchema(),
+}
+
+// valueIn returns the Value that v is. Interface would allocate a copy.
+func valueIn(v reflect.Value) values.Value {
+	value, _ := reflect.TypeAssert[values.Value](v)
+	return value
 }
 
 func parseValue(arg []byte, arena *stringArena) values.Value {
