@@ -50,7 +50,7 @@ func TestCheck_Merge_KeepsTheOrder(t *testing.T) {
 			}
 			replies[i].Value = values.Bytes(string(internal.Raw(&call).Args[0]))
 		}
-		all := refused.merge(replies)
+		all := refused.Merge(replies)
 		if len(all) != length || fmt.Sprint(calls) != before {
 			t.Fatalf("wrong %b: got %d replies for %d calls", wrong, len(all), length)
 		}

@@ -47,11 +47,11 @@ func (r *Replica) Execute(ctx context.Context, calls []quorate.Call) (replies []
 	users := r.machine.Users()
 	valid, invalid := check(r.config.Service, calls, func(call *quorate.Call) error { return r.rates.take(users, internal.Raw(call).Login) })
 	if replies, final := r.router.Load().executeHere(ctx, valid); final {
-		return invalid.merge(replies)
+		return invalid.Merge(replies)
 	}
 	valid, done := r.identify(valid)
 	defer done()
-	return invalid.merge(r.executeWithRetry(ctx, valid))
+	return invalid.Merge(r.executeWithRetry(ctx, valid))
 }
 
 // withDeadline gives a context without a deadline one, and limits all others to callTimeMax.

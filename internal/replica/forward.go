@@ -183,7 +183,7 @@ func (r *Replica) executeForwarded(ctx context.Context, from transport.Member, b
 	// The other node checked them, perhaps with another release of the service.
 	supported, older := router.supported(from, calls)
 	valid, invalid := check(r.config.Service, calls[:supported], nil)
-	replies := invalid.merge(router.routeForwarded(ctx, valid))
+	replies := invalid.Merge(router.routeForwarded(ctx, valid))
 	replies = append(replies, refuse(len(calls)-supported, older)...)
 	r.counters.calls(stats.Peer, calls, replies, began)
 	return appendForwarded(replies, anyWrites(r.config.Service, calls))

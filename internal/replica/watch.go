@@ -36,7 +36,7 @@ func (w watches) execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 	calls = withOrigin(ctx, calls)
 	valid, invalid := check(w.config.Service, calls, func(call *quorate.Call) error { return w.rates.take(w.machine.Users(), internal.Raw(call).Login) })
 	if len(valid) == 0 {
-		return invalid.merge(nil)
+		return invalid.Merge(nil)
 	}
 	router := w.router.Load()
 	if router == nil {
