@@ -35,6 +35,8 @@ type attempt struct {
 	started time.Time
 	// result receives the outcome once.
 	result chan result
+	// timer is stopped unless the caller waits.
+	timer *time.Timer
 
 	// The fields below are guarded by mu of the connection.
 
@@ -42,6 +44,27 @@ type attempt struct {
 	sentAt time.Time
 	// abandoned is set once the caller has gone. A frame that was not sent by then never will be.
 	abandoned bool
+}
+
+// bodyBytesKept is the largest body whose memory the next attempt reuses.
+const bodyBytesKept = 4 << 10
+
+// newAttempt returns an attempt at calls that begins now.
+func (c *Client) newAttempt(calls []quorate.Call) *attempt {
+	a, reused := c.attempts.Get().(*attempt)
+	if !reused {
+		a = &attempt{result: make(chan result, 1), timer: time.NewTimer(0)}
+		a.timer.Stop()
+	}
+	*a = attempt{calls: len(calls), body: entry.AppendCalls(a.body[:0], calls), started: time.Now(), result: a.result, timer: a.timer}
+	return a
+}
+
+// reuse keeps an attempt for the next one. It must have been answered, so that no connection has it.
+func (c *Client) reuse(a *attempt) {
+	if cap(a.body) <= bodyBytesKept {
+		c.attempts.Put(a)
+	}
 }
 
 // result is the answer to a frame.
@@ -80,12 +103,8 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 	}
 	h.node = cn.node
 	deadline, _ := ctx.Deadline()
-	now := time.Now()
-	a := &attempt{
-		calls: len(calls), body: entry.AppendCalls(nil, calls),
-		started: now, timeout: attemptTimeout(deadline.Sub(now), h.attempts),
-		result: make(chan result, 1),
-	}
+	a := c.newAttempt(calls)
+	a.timeout = attemptTimeout(deadline.Sub(a.started), h.attempts)
 	var replies []quorate.Reply
 	if wait := internal.Raw(&calls[0]).Wait; wait > 0 && len(calls) == 1 {
 		a.timeout = wait + waitingMargin
@@ -100,6 +119,7 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 	if err != nil {
 		return refuse(len(calls), h.failure(fmt.Errorf("%s: %w", addr, err)))
 	}
+	c.reuse(a)
 	// If any calls are retried, the last one is among them.
 	if err := replies[len(replies)-1].Err; err != nil {
 		h.lastErr = fmt.Errorf("%s: %w", addr, err)
@@ -146,7 +166,8 @@ func (cn *conn) run(ctx context.Context, a *attempt) ([]quorate.Reply, error) {
 // other answers meanwhile, the attempt gets the same time again: answers come in the order of the
 // frames, and sending a frame again would make a busy node busier.
 func (cn *conn) wait(ctx context.Context, a *attempt) result {
-	timer := time.NewTimer(a.timeout)
+	timer := a.timer
+	timer.Reset(a.timeout)
 	defer timer.Stop()
 	for extended := false; ; extended = true {
 		select {

@@ -48,6 +48,7 @@ type Client struct {
 	sessions  sessionTracker
 	waiting   waitingConns
 	deadlines deadline.Shared // of calls without a deadline
+	attempts  sync.Pool       // of *attempt
 
 	ctx     context.Context // ends with Close
 	cancel  context.CancelCauseFunc

@@ -111,14 +111,14 @@ func (cn *conn) write() {
 			// Let callers that are about to queue their frames go first. With 64 of them that saves
 			// three of four writes, and costs a single one nothing.
 			runtime.Gosched()
-			taken, ended := cn.dequeue()
-			if ended {
+			var ended bool
+			if buffer, ended = cn.dequeue(buffer[:0]); ended {
 				return
 			}
-			if len(taken) == 0 {
+			if len(buffer) == 0 {
 				break
 			}
-			if buffer = appendFrames(buffer[:0], taken); !cn.send(buffer) {
+			if !cn.send(buffer) {
 				return
 			}
 			if cap(buffer) > writeBytesKept {
@@ -136,16 +136,16 @@ func (cn *conn) send(buffer []byte) bool {
 	return true
 }
 
-// dequeue moves frames from queued to inFlight, as many as fit one write. From then on they may
-// reach the node.
-func (cn *conn) dequeue() (taken []*attempt, ended bool) {
+// dequeue moves frames from queued to inFlight, as many as fit one write, and appends them to an
+// empty buffer. From then on they may reach the node.
+func (cn *conn) dequeue(buffer []byte) (frames []byte, ended bool) {
 	cn.mu.Lock()
 	defer cn.mu.Unlock()
 	if cn.err != nil {
 		return nil, true
 	}
-	now, size, n := time.Now(), 0, 0
-	for ; n < len(cn.queued) && size < writeBytesMax; n++ {
+	now, n := time.Now(), 0
+	for ; n < len(cn.queued) && len(buffer) < writeBytesMax; n++ {
 		a := cn.queued[n]
 		cn.queued[n] = nil
 		if a.abandoned {
@@ -153,18 +153,17 @@ func (cn *conn) dequeue() (taken []*attempt, ended bool) {
 			continue
 		}
 		a.sentAt = now
-		size += len(a.body)
 		cn.inFlight = append(cn.inFlight, a)
-		taken = append(taken, a)
+		buffer = appendFrame(buffer, a)
 	}
 	if cn.queued = cn.queued[n:]; len(cn.queued) == 0 {
 		cn.queued = nil
 	}
-	if len(taken) > 0 && !cn.watching {
+	if len(buffer) > 0 && !cn.watching {
 		cn.watching = true
 		cn.watchdog.Reset(silentMin)
 	}
-	return taken, false
+	return buffer, false
 }
 
 // remove subtracts a frame from the totals.
@@ -203,19 +202,15 @@ func (cn *conn) checkAlive() {
 // of a call, and the client does not.
 func margin(timeout time.Duration) time.Duration { return min(timeout/10, 100*time.Millisecond) }
 
-// appendFrames appends QUORATE EXECUTE <milliseconds> <calls> for each attempt with calls.
-func appendFrames(dst []byte, attempts []*attempt) []byte {
-	var digits [20]byte
-	for _, a := range attempts {
-		if a.calls == 0 {
-			dst = appendClusterCall(dst)
-			continue
-		}
-		left := a.timeout - margin(a.timeout) - a.sentAt.Sub(a.started)
-		ms := strconv.AppendInt(digits[:0], max(left.Milliseconds(), 1), 10)
-		dst = resp.AppendCall(dst, "QUORATE", []byte("EXECUTE"), ms, a.body)
+// appendFrame appends QUORATE EXECUTE <milliseconds> <calls>, or the question for the cluster.
+func appendFrame(dst []byte, a *attempt) []byte {
+	if a.calls == 0 {
+		return appendClusterCall(dst)
 	}
-	return dst
+	var digits [20]byte
+	left := a.timeout - margin(a.timeout) - a.sentAt.Sub(a.started)
+	ms := strconv.AppendInt(digits[:0], max(left.Milliseconds(), 1), 10)
+	return resp.AppendCall(dst, "QUORATE", []byte("EXECUTE"), ms, a.body)
 }
 
 // read hands each answer to the oldest frame until the connection ends, and returns why it did.

@@ -7,6 +7,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/retry"
 )
 
 const (
@@ -27,25 +28,31 @@ const (
 // The nodes look operations up by name. The error of a query may have an unknown outcome too, which
 // has no meaning for it.
 func (c *Client) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
-	replies := make([]quorate.Reply, len(calls))
-	valid, positions := check(calls, replies)
-	if len(valid) == 0 {
-		return replies
-	}
-	reserved, err := c.sessions.admit(valid)
-	if err != nil {
-		for _, i := range positions {
-			replies[i].Err = err
+	valid := make([]quorate.Call, 0, len(calls)) // copies, which get ids
+	var invalid retry.Refused
+	for i := range calls {
+		if err := checkCall(&calls[i]); err != nil {
+			invalid.Add(i, err)
+		} else {
+			valid = append(valid, calls[i])
 		}
-		return replies
+	}
+	return invalid.Merge(c.execute(ctx, valid))
+}
+
+// execute executes valid calls, which it changes.
+func (c *Client) execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
+	if len(calls) == 0 {
+		return nil
+	}
+	reserved, err := c.sessions.admit(calls)
+	if err != nil {
+		return refuse(len(calls), err)
 	}
 	defer c.release(reserved)
-	ctx, cancel := c.bounded(ctx, internal.Raw(&valid[0]).Wait > 0)
+	ctx, cancel := c.bounded(ctx, internal.Raw(&calls[0]).Wait > 0)
 	defer cancel()
-	for i, reply := range c.retry(ctx, valid) {
-		replies[positions[i]] = reply
-	}
-	return replies
+	return c.retry(ctx, calls)
 }
 
 // bounded returns ctx with a deadline within callTimeMax. Calls that wait dial with it, so they do not share
@@ -63,20 +70,7 @@ func (c *Client) bounded(ctx context.Context, waits bool) (context.Context, cont
 	return ctx, func() {}
 }
 
-// check answers the calls that cannot be encoded, or that every node refuses for their size, and
-// returns copies of the others with their positions.
-func check(calls []quorate.Call, replies []quorate.Reply) (valid []quorate.Call, positions []int) {
-	valid, positions = make([]quorate.Call, 0, len(calls)), make([]int, 0, len(calls))
-	for i := range calls {
-		if err := checkCall(&calls[i]); err != nil {
-			replies[i].Err = err
-			continue
-		}
-		valid, positions = append(valid, calls[i]), append(positions, i)
-	}
-	return valid, positions
-}
-
+// checkCall returns an error for a call that cannot be encoded, or that every node refuses for its size.
 func checkCall(call *quorate.Call) error {
 	switch size := argsBytes(call); {
 	case len(call.Name) > nameBytesMax:

@@ -50,7 +50,8 @@ func (c *Client) askMembers() {
 	if err != nil {
 		return
 	}
-	a := &attempt{started: time.Now(), timeout: dialTimeout, result: make(chan result, 1)}
+	a := c.newAttempt(nil)
+	a.timeout = dialTimeout
 	if cn.enqueue(a) != nil {
 		return
 	}

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorate/quorate/internal/rawconn"
 	"github.com/quorate/quorate/internal/resp"
 )
 
@@ -100,9 +101,9 @@ func (c *Client) connect(ctx context.Context, n *node) (*greeted, error) {
 	}
 	stop := context.AfterFunc(ctx, func() { _ = plain.Close() })
 	defer stop()
-	wire := plain
+	wire := rawconn.Wrap(plain)
 	if c.config.TLS != nil {
-		wire = tls.Client(plain, tlsFor(c.config.TLS, n.addr))
+		wire = tls.Client(wire, tlsFor(c.config.TLS, n.addr))
 	}
 	user, password := c.config.Login()
 	made, err := handshake(wire, resp.AppendAuth(nil, user, password))

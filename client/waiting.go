@@ -82,7 +82,7 @@ func (c *Client) runWaiting(ctx context.Context, n *node, a *attempt) ([]quorate
 }
 
 func (cn *waitingConn) exchange(a *attempt) ([]quorate.Reply, error) {
-	if _, err := cn.Write(appendFrames(nil, []*attempt{a})); err != nil {
+	if _, err := cn.Write(appendFrame(nil, a)); err != nil {
 		return nil, err
 	}
 	value, err := cn.replies.Read()
