@@ -211,13 +211,14 @@ func (c *conn) runConcurrently(groups [][]*frame) {
 // executeFrames runs the calls of frames as one Execute, with the longest of their timeouts. A
 // caller with a shorter one no longer waits for the reply.
 func (c *conn) executeFrames(frames []*frame) {
-	var (
-		calls   []quorate.Call
-		timeout time.Duration
-	)
+	var count int
+	var timeout time.Duration
+	for _, f := range frames {
+		count, timeout = count+len(f.calls), max(timeout, f.timeout)
+	}
+	calls := make([]quorate.Call, 0, count)
 	for _, f := range frames {
 		calls = append(calls, f.calls...)
-		timeout = max(timeout, f.timeout)
 	}
 	base := c.server.base
 	if internal.IsWatch(c.server.config.Service, calls) {
@@ -250,7 +251,8 @@ func (c *conn) replyFrame(f *frame) int {
 		size += f.replies[i].Value.Size()
 	}
 	fits := c.replies.Grow(size) // the encoded copy
-	body := f.body(fits)
+	var small [128]byte          // most replies fit
+	body := f.body(small[:0], fits)
 	c.out.bytes = resp.AppendBulkPieces(c.out.pending(), body, outputBytesMax, c.writePiece)
 	if len(c.out.bytes) >= outputBytesMax {
 		c.out.bytes = c.writePiece(c.out.bytes)
@@ -261,13 +263,13 @@ func (c *conn) replyFrame(f *frame) int {
 	return len(body)
 }
 
-// body encodes the replies of a frame. Replies that do not fit are replaced by an error; their
+// body encodes the replies of a frame into an empty buffer. Replies that do not fit are replaced by an error; their
 // calls may have taken effect. Replies as small as that error are kept, such as that a call was not
 // applied. Without memory no others are.
-func (f *frame) body(memory bool) (body []byte) {
+func (f *frame) body(body []byte, memory bool) []byte {
 	lost, left := *internal.ErrNoMemory, 0
 	if memory {
-		if body = entry.AppendReplies(nil, f.replies); len(body) <= frameReplyBytesMax {
+		if body = entry.AppendReplies(body, f.replies); len(body) <= frameReplyBytesMax {
 			return body
 		}
 		lost = *quorate.Errorf(quorate.CodeTooLarge, "the replies exceed the limit of %d bytes", frameReplyBytesMax)
