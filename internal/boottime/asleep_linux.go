@@ -2,6 +2,7 @@ package boottime
 
 import (
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -15,7 +16,8 @@ func asleep() time.Duration {
 
 func read(clock int32) time.Duration {
 	var t unix.Timespec
-	if unix.ClockGettime(clock, &t) != nil {
+	// Raw: the call never blocks, and need not wake the monitor thread of the runtime.
+	if _, _, errno := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, uintptr(clock), uintptr(unsafe.Pointer(&t)), 0); errno != 0 {
 		return 0 // both clocks exist since Linux 2.6.39
 	}
 	return time.Duration(t.Nano())
