@@ -1,5 +1,6 @@
 // Command peers compares Quorate with its alternatives: etcd, dragonboat and Redis. All systems run
-// the same workloads on one machine, and sync every write to disk before they answer.
+// the same workloads on one machine, and sync every write to disk before they answer. So does package
+// floor, which replicates and does nothing else.
 //
 //	go -C bench run ./peers            takes about 15 minutes
 //	go -C bench run ./peers -quick     takes less than 5 minutes, for a first look

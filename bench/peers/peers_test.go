@@ -39,6 +39,8 @@ func sample() *results {
 		add(i+1, "write 256", etcd, pair[1])
 		add(i+1, "write 256", redis, 4*pair[0])
 		add(i+1, pingWrite, quorate, 2*pair[0])
+		add(i+1, "write 256", floor, 1.5*pair[0])
+		add(i+1, pingWrite, floor, 2.5*pair[0])
 		add(i+1, "write 1000", etcd, 2*pair[1])
 		add(i+1, "write 64 pipeline 16", quorate, 10*pair[0])
 		add(i+1, "write 64 pipeline 16", redis, 5*pair[0])
@@ -90,11 +92,11 @@ func TestMarkdown(t *testing.T) {
 	page := markdown(sample())
 	for _, want := range []string{
 		"| write 256 | **40,000** (32,000 to 45,000) 1.00 / 3.00 | **9,000** (4,000 to 10,000) 1.00 / 3.00 | – | **160,000** (128,000 to 180,000) 1.00 / 3.00 | 5.00 × | – | 0.250 × |",
-		"| write 256 | 0.75 × PING | 0.500 × | 0.500 to 0.500 | **no** |",
+		"| write 256 | 0.75 × PING | 0.500 × | 0.500 to 0.500 | **no** | 0.600 × |",
 		"| write 256 | CPU of three nodes at most 2 × redis-server | 4.00 × | 4.00 to 4.00 | **no** |",
 		"| write 256 | 5 × etcd | 5.00 × | 4.00 to 8.00 | yes |",
 		"| write 256 | 40,000/s | 40,000 /s | 32,000 to 45,000 | yes |",
-		"| HTTP write 256 | 3 × etcd | 2.50 × | 2.00 to 4.00 | **no** |",
+		"| HTTP write 256 | 3 × etcd | 2.50 × | 2.00 to 4.00 | **no** | – |",
 		"| write 256 | 25.0 s, 50 MiB, 300 B (4,096) | 111 s, 50 MiB, 300 B (4,096) | – | 6.25 s, 50 MiB, 300 B (4,096) |",
 		"0.110 ms (0.100 to 0.120)",
 		"Other processes used 0.05 cores (0.05 to 0.05).\n",
@@ -178,8 +180,8 @@ func TestRun_EverySystem(t *testing.T) {
 	if err := json.Unmarshal(raw, &r); err != nil {
 		t.Fatal(err)
 	}
-	// Quorate 5, etcd 3, Redis 1, in process 2. Without Redis, only etcd and in process.
-	want := 11
+	// Quorate 5, etcd 3, Redis 1, the floor 1, in process 2. Without Redis, only etcd and in process.
+	want := 12
 	if len(r.Without) > 0 {
 		t.Log(r.Without)
 		want = 5

@@ -125,7 +125,7 @@ func ratioCell(rounds []round, work, peer string) string {
 }
 
 func reached(b *strings.Builder, r *results, rounds []round) {
-	rows := [][]string{{"workload", "target", "measured", "range", "met"}}
+	rows := [][]string{{"workload", "target", "measured", "range", "met", floor}}
 	for _, t := range targets() {
 		values := perRound(rounds, t.value)
 		if len(values) == 0 {
@@ -136,13 +136,21 @@ func reached(b *strings.Builder, r *results, rounds []round) {
 			met = "yes"
 		}
 		spread := fmt.Sprintf("%s to %s", report.Three(slices.Min(values)), report.Three(slices.Max(values)))
-		rows = append(rows, []string{t.work, t.text, report.Three(report.Median(values)) + strings.TrimRight(" "+t.unit, " "), spread, met})
+		median := func(values []float64) string {
+			if len(values) == 0 {
+				return report.Dash
+			}
+			return report.Three(report.Median(values)) + strings.TrimRight(" "+t.unit, " ")
+		}
+		limits := perRound(rounds, func(one round) (float64, bool) { return t.value(one.ofFloor()) })
+		rows = append(rows, []string{t.work, t.text, median(values), spread, met, median(limits)})
 	}
 	if len(rows) == 1 {
 		return
 	}
 	fmt.Fprint(b, "\n## Targets\n\n")
 	report.Table(b, rows)
+	fmt.Fprint(b, "\nThe last column is the same measure for three nodes that only replicate and sync, without Raft and without a state. Their PING is their own.\n")
 }
 
 func costs(b *strings.Builder, r *results, rounds []round) {

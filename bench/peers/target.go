@@ -124,6 +124,21 @@ func (r round) figure(work, system string) (figure, bool) {
 	return f, ok && f.Error == ""
 }
 
+// ofFloor returns the round with the figures of the floor in the place of those of Quorate.
+func (r round) ofFloor() round {
+	figures := make(map[key]figure)
+	for k, f := range r.figures {
+		switch k.system {
+		case quorate, quorateInProcess:
+		case floor:
+			figures[key{k.work, quorate}] = f
+		default:
+			figures[k] = f
+		}
+	}
+	return round{figures, r.sync}
+}
+
 // ours returns the figure of Quorate for any API.
 func (r round) ours(work string) (figure, bool) {
 	if f, ok := r.figure(work, quorate); ok {

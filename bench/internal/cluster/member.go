@@ -31,6 +31,11 @@ func QuorateInProcess(ctx context.Context, dir string) (*Cluster, error) {
 	return members(ctx, dir, "quorate")
 }
 
+// Floor starts three nodes of package floor. main must call member.Main first.
+func Floor(ctx context.Context, dir string) (*Cluster, error) {
+	return members(ctx, dir, "floor")
+}
+
 // members starts copies of this program that run members of a system.
 func members(ctx context.Context, dir, system string) (*Cluster, error) {
 	self, err := os.Executable()
@@ -47,9 +52,11 @@ func members(ctx context.Context, dir, system string) (*Cluster, error) {
 	}
 	for i, n := range c.Nodes {
 		config := member.Config{System: system, Dir: n.Dir, ID: i, Peers: addrs[:Size]}
-		if system == "etcd" {
-			n.Client = addrs[Size+i]
-			config.Client = n.Client
+		switch client := addrs[Size+i]; system {
+		case "etcd":
+			n.Client, config.Client = client, client
+		case "floor":
+			n.RESP, config.Client = client, client
 		}
 		n.Process = newProcess(c.logOf(i), self, member.Args(config)...)
 		n.member = new(pipes)

@@ -28,7 +28,7 @@ const eventsFile = 3
 
 // Config is the configuration of a member.
 type Config struct {
-	// System is "etcd", "dragonboat" or "quorate".
+	// System is "etcd", "dragonboat", "floor" or "quorate".
 	System string
 	// Dir is the data directory. It exists, and is empty at the first start.
 	Dir string
@@ -36,7 +36,7 @@ type Config struct {
 	ID int
 	// Peers contains the addresses for connections between nodes.
 	Peers []string
-	// Client is the address of the client API of etcd.
+	// Client is the address of the client API of etcd or the floor.
 	Client string `json:",omitempty"`
 }
 
@@ -84,6 +84,7 @@ func systems() map[string]func(Config) (member, error) {
 	return map[string]func(Config) (member, error){
 		"etcd":       openEtcd,
 		"dragonboat": openDragonboat,
+		"floor":      openFloor,
 		"quorate":    openQuorate,
 	}
 }
