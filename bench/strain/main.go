@@ -34,16 +34,19 @@ type config struct {
 	size size
 	// binary is the program to measure. If it is empty, it is built from this tree.
 	binary string
+	// before is another version to compare it with; may be empty.
+	before string
 }
 
 func parse(args []string) (config, error) {
 	flags := program.NewFlags("strain", "scenarios", "smaller scenarios, in less than 4 minutes")
 	binary := flags.String("binary", "", "path of the program quorate to measure (default: built from this tree)")
+	before := flags.String("before", "", "path of an earlier program quorate, for the scenario versions")
 	options, err := flags.Parse(args)
 	if err != nil {
 		return config{}, err
 	}
-	w := config{Options: options, size: full(), binary: *binary}
+	w := config{Options: options, size: full(), binary: *binary, before: *before}
 	if w.Quick {
 		w.size = quick()
 	}
@@ -68,7 +71,7 @@ func run(ctx context.Context, w config) error {
 		if ctx.Err() != nil {
 			break
 		}
-		if w.Only.MatchString(s.name) {
+		if w.Only.MatchString(s.name) && (s.name != versions || w.before != "") {
 			all.Outcomes = append(all.Outcomes, s.execute(ctx, w, dir))
 		}
 	}

@@ -78,13 +78,15 @@ func scenarios() []scenario {
 		{"overload HTTP", overloadHow("one HTTP keep-alive connection per caller"), overload("http")},
 		{"overload in process", "The same with goroutines in the process of the leader, where Quorate is a library. Refused calls found a full queue and are not_applied. " +
 			"Other failures are counted separately.", overloadInProcess},
+		{versions, "`quorate bench` alternates between a cluster of this program and one of the program of `-before`, each with its own client. CPU is that of " +
+			"all three nodes for a call. There are no pauses, so what a cluster flushes after its turn counts against the other one.", strainVersions},
 		{"build", "The program is built as for a release, without cgo and without symbols, with an empty build cache.", strainBuild},
 	}
 }
 
 // execute runs a scenario and returns its result.
 func (s scenario) execute(ctx context.Context, w config, dir string) outcome {
-	l := &runner{size: w.size, binary: w.binary, out: outcome{Name: s.name, How: s.how}}
+	l := &runner{size: w.size, binary: w.binary, before: w.before, out: outcome{Name: s.name, How: s.how}}
 	l.logf("started")
 	began := time.Now()
 	err := os.Mkdir(filepath.Join(dir, s.dir()), 0o700)
@@ -106,9 +108,9 @@ func (s scenario) dir() string { return fmt.Sprintf("%x", s.name) }
 // runner runs one scenario.
 type runner struct {
 	size
-	binary, dir string
-	clusters    []*cluster.Cluster
-	out         outcome
+	binary, before, dir string
+	clusters            []*cluster.Cluster
+	out                 outcome
 }
 
 // quorate starts a cluster that is closed after the scenario.

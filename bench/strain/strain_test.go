@@ -142,11 +142,12 @@ func TestRun_SmallScenarios(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := config{
-		Options: program.Options{Out: t.TempDir(), Dir: t.TempDir(), Only: regexp.MustCompile("^(restart|overload RESP)$")},
+		Options: program.Options{Out: t.TempDir(), Dir: t.TempDir(), Only: regexp.MustCompile("^(restart|overload RESP|versions)$")},
 		binary:  binary,
+		before:  binary,
 		size: size{
 			rounds: 1, warmup: 50 * time.Millisecond, duration: 200 * time.Millisecond,
-			keysRestart: 1000, callers: []int{2, 8},
+			keysFew: 100, keysRestart: 1000, callers: []int{2, 8},
 		},
 	}
 	if err := run(t.Context(), w); err != nil {
@@ -156,7 +157,7 @@ func TestRun_SmallScenarios(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"| start after SIGTERM |", "| first write after killing all nodes |", "| callers at saturation |", "| elections | 0 |"} {
+	for _, want := range []string{"| start after SIGTERM |", "| first write after killing all nodes |", "| callers at saturation |", "| elections | 0 |", "| HTTP, 256 writers: rate, now : before |"} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("the report does not contain %q:\n%s", want, page)
 		}
