@@ -51,6 +51,12 @@ func (r *runner) executeOnce(call *quorate.Call) quorate.Reply {
 		r.machine.sessionReplies.charge(call, r.sessionUnits-before, r.meta.Clock.Time)
 		return reply
 	}
+	if ok {
+		// The record has the version of the pages, in which the reply may be.
+		if _, err := r.loadSession(session); err != nil {
+			return quorate.Reply{Err: r.unreadable(err)}
+		}
+	}
 	fp := r.fingerprint(call)
 	if known, ok := r.lookup(call.ID, session, number); ok {
 		return r.cachedReply(call, known, fp)

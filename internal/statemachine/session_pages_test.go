@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/statemachine"
+	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/kv"
 )
@@ -105,6 +106,23 @@ func TestSessions_Close_DropsLongReplies(t *testing.T) {
 		r.apply(t, repeated(int(times), call)...)
 		if keys := r.machine.Meta().Sessions; keys != 2 {
 			t.Errorf("%d keys are left of %d calls, want the session and one page", keys, next-1)
+		}
+	}
+}
+
+// The pages of a session that another release has written cannot be searched, so its calls may have run.
+func TestSessions_OtherVersion_NoCallRunsAgain(t *testing.T) {
+	r := newReplica(t, kv.Service, statemachine.DefaultLimits)
+	must(t, r.apply(t, putInSession(1, 1, 0))[0].Err)
+	view := r.config.Store.View()
+	batch := view.Begin()
+	batch.Set(storage.Sessions, []byte("\x01s\x00\x00\x00\x00\x00\x00\x00\x00"), []byte{0xff})
+	batch.Accept()
+	must(t, batch.Commit(view.Meta()))
+	view.Release()
+	for _, ackedBelow := range []uint64{0, 1} {
+		if err := r.apply(t, putInSession(100, ackedBelow, 0))[0].Err; !quorate.OutcomeUnknown(err) {
+			t.Errorf("a call that acknowledges those below %d: %v, want an unknown outcome", ackedBelow, err)
 		}
 	}
 }
