@@ -251,7 +251,8 @@ func (c *conn) replyFrame(f *frame) int {
 		size += f.replies[i].Value.Size()
 	}
 	fits := c.replies.Grow(size) // the encoded copy
-	var small [128]byte          // most replies fit
+
+	var small [128]byte // most replies fit, and need no allocation
 	body := f.body(small[:0], fits)
 	c.out.bytes = resp.AppendBulkPieces(c.out.pending(), body, outputBytesMax, c.writePiece)
 	if len(c.out.bytes) >= outputBytesMax {
