@@ -28,6 +28,7 @@ import (
 //	state-N/      the state
 //	logtime       note of log time
 //	removed-ID/   all of this, of a node that was removed from its cluster; see removed.go
+//	92da7ba/      the directory as that release left it; see package migrate
 //
 // It belongs to one node permanently. If a part of it is missing the node refuses to start: without its
 // log it has forgotten its votes and the entries that it acknowledged.
@@ -69,6 +70,8 @@ type identity struct {
 	Removed bool   `json:"removed,omitempty"`
 	// Recovery is set while the cluster is recovered without a majority.
 	Recovery *recoveryPlan `json:"recovery,omitempty"`
+	// Migration is set after a migration from release 92da7ba, until the node starts with the chosen state.
+	Migration *migration `json:"migration,omitempty"`
 	// InitialMembers is the initial members of the cluster, with their addresses at that time, if
 	// this node is one of them.
 	InitialMembers []initialMember `json:"initial_members,omitempty"`
@@ -262,6 +265,9 @@ func (d *directory) load() (identity, error) {
 	}
 	data, err := io.ReadAll(io.LimitReader(file, identityBytesMax))
 	if err = errors.Join(err, file.Close()); err != nil {
+		return identity{}, err
+	}
+	if err := checkMigrated(d.path, data); err != nil {
 		return identity{}, err
 	}
 	var id identity

@@ -1,0 +1,43 @@
+package node
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// checkMigrated returns an error for the node.json of a directory that package migrate has to convert
+// first, or has not finished converting. That of release 92da7ba has version 1 too, but neither starts nor
+// a checksum.
+func checkMigrated(dir string, data []byte) error {
+	var found struct {
+		Version   int
+		Node      string
+		Starts    json.RawMessage
+		Checksum  json.RawMessage
+		Migrating bool
+	}
+	switch {
+	case json.Unmarshal(data, &found) != nil, found.Node == "", found.Starts != nil, found.Checksum != nil:
+		return nil
+	case found.Migrating:
+		return permanentError{fmt.Errorf("its migration from release 92da7ba was interrupted; finish it with: %s", migrateCommand(dir))}
+	case found.Version == 1:
+		return permanentError{fmt.Errorf("it was written by release 92da7ba; stop all nodes of the cluster, and convert the directory of each with: %s", migrateCommand(dir))}
+	}
+	return nil
+}
+
+// migrateCommand returns the command that converts a directory, and the function for programs without that command.
+func migrateCommand(dir string) string {
+	program := "quorate"
+	if len(os.Args) > 0 {
+		program = filepath.Base(os.Args[0])
+	}
+	if strings.ContainsAny(dir, " \t") {
+		dir = `"` + dir + `"`
+	}
+	return program + " migrate --data-dir " + dir + " (in Go: migrate.Directory)"
+}
