@@ -57,6 +57,9 @@ func (h hello) checkReply(reply helloReply) Reason {
 	}
 }
 
+// errHungUp is the error of a dialer without TLS whose hello was not answered.
+var errHungUp = errors.New("it closed the connection; does it have a secret that this node lacks?")
+
 // handshake does the dialer's half of the handshake.
 func (t *Transport) handshake(conn net.Conn, to Member, class Class) error {
 	self := t.self()
@@ -71,7 +74,7 @@ func (t *Transport) handshake(conn net.Conn, to Member, class Class) error {
 	}
 	answer, err := readHelloReply(conn)
 	if _, broken := errors.AsType[*net.OpError](err); t.config.TLS == nil && (err == io.EOF || broken) && !errors.Is(err, os.ErrDeadlineExceeded) {
-		err = errors.New("it closed the connection; does it have a secret that this node lacks?")
+		err = errHungUp
 	}
 	if err != nil {
 		return fmt.Errorf("no reply to the handshake: %w", err)
@@ -118,6 +121,9 @@ func (t *Transport) dial(ctx context.Context, to Member, class Class) (net.Conn,
 	conn, err := t.connect(ctx, to, class, t.config.TLS != nil)
 	if t.config.AlsoPlain && errors.Is(err, errNoTLS) {
 		conn, err = t.connect(ctx, to, class, false)
+	}
+	if (errors.Is(err, errHungUp) || errors.Is(err, errNoTLS)) && t.runsFirstRelease(ctx, to.Addr) {
+		err = fmt.Errorf("handshake with %s: %w", to.Addr, errFirstRelease)
 	}
 	if err != nil {
 		t.counters.dialsFailed.Add(1)

@@ -1,0 +1,38 @@
+package transport
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+)
+
+// The handshake of release 92da7ba has version 1 too, but no starts. Such a node finds no checksum where it
+// expects one, and closes the connection. So does a node that requires TLS, so the dialer has to ask again.
+
+// errFirstRelease is the error of a dial to a node of that release.
+var errFirstRelease = errors.New("it runs the older release 92da7ba, which cannot be in a cluster with this one; stop it, and convert its data directory with the command migrate")
+
+// runsFirstRelease reports whether the node at an address answers a hello in the form of release 92da7ba.
+func (t *Transport) runsFirstRelease(ctx context.Context, addr string) bool {
+	dialing, cancel := context.WithTimeout(ctx, t.config.DialTimeout)
+	defer cancel()
+	conn, err := t.config.Dial(dialing, addr)
+	if err != nil || !t.track(conn) {
+		return false
+	}
+	defer t.untrack(conn)
+	// The group is 0, so that node refuses the connection. The padding lets any other node find a wrong checksum
+	// immediately.
+	var request [helloFixedBytes + checksumBytes]byte
+	const end = helloFixedBytes - startsBytes
+	copy(request[:], append([]byte(magic), 1, byte(Probe)))
+	binary.LittleEndian.PutUint32(request[end:], checksum(request[:end]))
+	return t.withHandshakeTimeout(ctx, conn, func() error {
+		if _, err := conn.Write(request[:]); err != nil {
+			return err
+		}
+		var reply [replyFixedBytes + addressBytesMax + checksumBytes]byte
+		_, err := readChecksummed(conn, reply[:], replyFixedBytes-startsBytes, oneVersion)
+		return err
+	}) == nil
+}
