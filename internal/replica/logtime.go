@@ -29,8 +29,10 @@ const (
 type clock struct {
 	*logtime.Clock
 	port *transport.Transport
-	log  *slog.Logger
-	save func(logtime.Note) error
+	// locate is Members.Locate.
+	locate func(transport.NodeID) string
+	log    *slog.Logger
+	save   func(logtime.Note) error
 	// term returns the current term.
 	term func() uint64
 	// saving has an element while the note is saved.
@@ -121,6 +123,7 @@ func (c *clock) collect(ctx context.Context, state logtime.State, others []trans
 	for i, other := range others {
 		asking.Go(func() {
 			for again := true; again; again = sleep(ctx, timeRetry) {
+				other.Addr = c.locate(other.ID) // the member may have moved
 				answer, err := c.exchange(ctx, other, logtime.Reading{})
 				if err != nil {
 					continue

@@ -160,9 +160,10 @@ func (r *reader) askLeader(ctx context.Context) (readindex.Answer, error) {
 
 // serveReadIndex answers askLeader of a follower, if this node leads.
 func (r *Replica) serveReadIndex(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
-	accepted := r.calls.run(func(ctx context.Context) {
+	accepted := r.calls.run(func(context.Context) {
 		if router := r.router.Load(); router != nil {
-			reply(router.reader.readIndex(ctx))
+			// The request has no deadline. A leader that cannot open its term must still be able to close.
+			reply(router.reader.readIndex(r.retries))
 		} else {
 			reply(nil, forming())
 		}

@@ -171,6 +171,7 @@ func (r *Replica) Serve(port *transport.Transport) {
 
 // Start takes part in the group, whose members are known now.
 func (r *Replica) Start(members Members) error {
+	r.clock.locate = members.Locate
 	c := raftgroup.Config{
 		Self: members.Self, InitialMembers: members.Initial, FirstIndex: members.FirstIndex, Locate: members.Locate, SetStoredIndex: members.SetStoredIndex, KnownCommit: members.KnownCommit, Removed: members.Removed,
 		RPC: r.rpc, WAL: r.wal, Snapshots: r.snapshots, Machine: r.machine, Log: r.config.Log, Failed: r.config.Failed, Counters: r.counters.Counters,
