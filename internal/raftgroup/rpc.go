@@ -11,19 +11,18 @@ import (
 	"github.com/quorate/quorate/internal/transport"
 )
 
-// The methods of this package.
+// The methods of this package. Their numbers never change, and package replica has the numbers from 10
+// to 127.
 const (
-	methodAppend transport.Method = 1 + iota
-	methodHeartbeat
-	methodVote
-	methodPreVote
-	methodTimeoutNow
-	methodConfirm
-	methodSnapshot
-	methodSucceed
-	methodCompare
-	// MethodsEnd is the first method that this package does not use.
-	MethodsEnd
+	methodAppend     transport.Method = 1
+	methodHeartbeat  transport.Method = 2
+	methodVote       transport.Method = 3
+	methodPreVote    transport.Method = 4
+	methodTimeoutNow transport.Method = 5
+	methodConfirm    transport.Method = 6
+	methodSnapshot   transport.Method = 7
+	methodSucceed    transport.Method = 8
+	methodCompare    transport.Method = 9
 )
 
 // errNotRunning answers RPCs that arrive before raft runs or after it has stopped.

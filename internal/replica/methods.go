@@ -1,21 +1,21 @@
 package replica
 
-import (
-	"github.com/quorate/quorate/internal/raftgroup"
-	"github.com/quorate/quorate/internal/transport"
-)
+import "github.com/quorate/quorate/internal/transport"
 
-// The methods that nodes call on each other, besides those of raft. Package node serves
+// The methods that nodes call on each other, besides those of package raftgroup. Package node serves
 // those that are exported.
+//
+// A number is the version of its request and reply, and never changes. JSON may gain fields; any other
+// new form gets a new number, which an older release refuses.
 const (
-	MethodMemberInfo transport.Method = raftgroup.MethodsEnd + iota
-	methodExecute
-	MethodStatus
-	methodReadIndex
-	methodTime
-	methodUpdate
-	MethodJoin
-	MethodChangeMembers
-	methodHeadroom
-	MethodPing // has no body and no reply
+	MethodMemberInfo    transport.Method = 10
+	methodExecute       transport.Method = 11
+	MethodStatus        transport.Method = 12
+	methodReadIndex     transport.Method = 13
+	methodTime          transport.Method = 14
+	methodUpdate        transport.Method = 15
+	MethodJoin          transport.Method = 16
+	MethodChangeMembers transport.Method = 17
+	methodHeadroom      transport.Method = 18
+	MethodPing          transport.Method = 19 // has no body and no reply
 )
