@@ -148,6 +148,9 @@ const (
 	// bloomBits is the number of filter bits for each key: 1 % of reads of absent keys go to the
 	// disk.
 	bloomBits = 10
+	// PebbleFormat is the format of Pebble's files. Pebble raises a directory to it when it opens one, with no
+	// way back, so it may change only with the cluster level.
+	PebbleFormat = pebble.FormatValueSeparation
 )
 
 // Store is the state on disk. One goroutine writes; any number may read.
@@ -295,7 +298,7 @@ func pebbleOptions(o Options, s *Store) *pebble.Options {
 		MaxOpenFiles:                share.StateFiles(),
 		L0CompactionThreshold:       l0CompactionSublevels,
 		L0StopWritesThreshold:       l0StopWritesSublevels,
-		FormatMajorVersion:          pebble.FormatNewest,
+		FormatMajorVersion:          PebbleFormat,
 		Logger:                      logger{o.Log, fail},
 		EventListener: &pebble.EventListener{
 			BackgroundError: func(err error) { fail.set(fmt.Errorf("write state %s: %w", o.Dir, err)) },
