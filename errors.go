@@ -46,7 +46,7 @@ func CodeOf(err error) Code {
 // errors that operations return: their writes are undone.
 func OutcomeUnknown(err error) bool {
 	e, ok := errors.AsType[*Error](err)
-	return ok && e.OutcomeUnknown
+	return ok && (e.OutcomeUnknown || e.Outcome != NotApplied && e.original == nil)
 }
 
 // Error is why a call failed.
@@ -57,7 +57,14 @@ type Error struct {
 	Value          Value  // the value found instead of the expected one, for CodeConflict
 	OutcomeUnknown bool   // if false, the call did not take effect and never will
 
+	// Deprecated: Use the function OutcomeUnknown.
+	Outcome Outcome
+	// Deprecated: Leader is empty, because each node forwards calls to the leader.
+	Leader string
+
 	cause error // never leaves this process
+	// original is the error of which this one is a copy with Outcome set. Then only OutcomeUnknown counts.
+	original *Error
 }
 
 // Errorf returns an error with a code, for commands and queries to return.
@@ -103,7 +110,7 @@ func replicableError(err error) error {
 	}
 	if e, ok := errors.AsType[*Error](err); ok {
 		sent := *e
-		sent.OutcomeUnknown = false
+		sent.OutcomeUnknown, sent.Outcome = false, NotApplied
 		sent.Field = "" // cached replies have none either
 		if sent.Code == "" {
 			sent.Code = CodeFailed

@@ -46,13 +46,17 @@ var _ = func() bool {
 		Context:        func(v *View) *engine.ApplyContext { return &v.at },
 		Container:      func(o *Operation) *bool { return &o.container },
 		CheckOperation: (*View).checkOperation,
-		HasTable:       func(s *Service, name string) bool { return s.tables[name] != nil },
+		HasTable:       (*Service).hasTable,
 		Indirect:       func(table, owned any) { table.(interface{ setIndirect(any) }).setIndirect(owned) },
 		StoredBytes:    (*View).storedBytes,
 
 		Indexes:       indexNames,
 		FillIndex:     fillIndex,
 		ReplayIndexed: replayIndexed,
+
+		Replayed:     replayed,
+		ResolveCalls: resolveCalls,
+		WithOutcome:  withOutcome,
 	}
 	return true
 }()

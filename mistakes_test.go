@@ -120,7 +120,7 @@ func (c Count) Apply(tx *quorate.Tx) (int64, error) { return hits.Add(tx, c.Key,
 
 // So do mistakes that only show in a call.
 func TestDo_Mistakes(t *testing.T) {
-	counting := inmem.New(quorate.Define("counting", quorate.Write[Count]("COUNT", "")))
+	counting := inmem.New(quorate.Define("counting", scriptRows, quorate.Write[Count]("COUNT", "")))
 	another := inmem.New(quorate.Define("another", quorate.NewCounters[string]("hits"), quorate.Write[Count]("COUNT", "")))
 	for _, c := range []struct {
 		want string

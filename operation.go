@@ -40,6 +40,9 @@ func Write[C Command[R], R any](name, doc string) Operation {
 		if err != nil {
 			return Value{}, argsError(err)
 		}
+		if tx.replay != nil {
+			binder.KeepZeros(c, args)
+		}
 		r, err := c.Operation.Apply(tx)
 		binder.Release(c)
 		if err = cmp.Or(tx.err, err); err != nil {
@@ -58,6 +61,9 @@ func Read[Q Query[R], R any](name, doc string) Operation {
 		if err != nil {
 			return Value{}, argsError(err)
 		}
+		if view.replay != nil {
+			binder.KeepZeros(q, args)
+		}
 		r, err := q.Operation.Read(view)
 		binder.Release(q)
 		if err = cmp.Or(view.err, err); err != nil {
@@ -71,8 +77,8 @@ func Read[Q Query[R], R any](name, doc string) Operation {
 // newOperation returns what commands and queries have in common.
 func newOperation[C, R any](name, doc string) (Operation, *args.Binder[C]) {
 	op := Operation{name: name, doc: strings.TrimSpace(doc), kind: structType[C]()}
-	result := reflect.TypeFor[R]()
-	if err := values.CheckType(result); err != nil {
+	result, err := resultSchema(reflect.TypeFor[R]())
+	if err != nil {
 		op.err = fmt.Errorf("its result: %w", err)
 		return op, nil
 	}
@@ -86,10 +92,21 @@ func newOperation[C, R any](name, doc string) (Operation, *args.Binder[C]) {
 		return op, nil
 	}
 	binder := args.NewBinder[C](codec)
-	op.signature = args.Signature{Codec: codec, Result: args.ResultSchema(result)}
+	op.signature = args.Signature{Codec: codec, Result: result}
 	op.encode, op.decode = codec.FromStruct, binder.New
 	op.check = func(args [][]byte) error { return binder.Check(name, args) }
 	return op, binder
+}
+
+// resultSchema returns the schema of a type of results, or why results cannot have it.
+func resultSchema(t reflect.Type) (args.Schema, error) {
+	if t == txnResultType {
+		return args.TxnResultSchema(), nil
+	}
+	if err := values.CheckType(t); err != nil {
+		return nil, err
+	}
+	return args.ResultSchema(t), nil
 }
 
 // valueFrom is values.Of for a result whose type is known. It does not convert common results to an
@@ -106,6 +123,8 @@ func valueFrom[R any](result R) (Value, error) {
 		return values.Bytes(*r), nil
 	case *[]byte:
 		return values.Bytes(*r), nil
+	case *TxnResult:
+		return r.value(), nil
 	}
 	return values.Of(result)
 }

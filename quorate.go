@@ -108,7 +108,7 @@ func run[R any](ctx context.Context, on Executor, operation any, options []Optio
 	if call.Caller == "" {
 		call.Caller = CallerOf(ctx)
 	}
-	err = execute(ctx, on, call, &result)
+	err = withOutcome(execute(ctx, on, call, &result))
 	return result, err
 }
 
@@ -168,6 +168,11 @@ type Call struct {
 	Caller   string        // see WithCaller; servers set it to the user of the client
 	StaleMax time.Duration // see Stale
 
+	// Deprecated: Use StaleMax.
+	Read time.Duration
+	// Deprecated: Package client acknowledges the replies of its sessions itself.
+	Settled uint64
+
 	// op is the operation, if it has been looked up.
 	op  *Operation
 	raw engine.Raw
@@ -197,6 +202,9 @@ type Reply struct {
 	Revision uint64        // of the transaction, or of the state that a query read; 0 if unknown
 	Age      time.Duration // upper bound on the age of that state, for a Stale query
 	Err      error         // nil or an *Error
+
+	// Deprecated: Use Revision.
+	Index uint64
 }
 
 // Value is the type of results in all APIs. See package values.

@@ -95,6 +95,14 @@ func (v *View) checkTable(t *tableInfo) {
 
 // storedBytes returns the size of the rows in ranges of the state, and of the indirect rows that belong to them.
 func (v *View) storedBytes(ranges acl.Ranges) (size int64) {
+	if coversRaw(ranges) {
+		size = v.rangeBytes(prefixRange(rawTable.prefix))
+	}
+	if !v.service.listsTables() {
+		for _, part := range ranges {
+			size += v.rangeBytes(keyRange{[]byte(part.Start), []byte(part.End)})
+		}
+	}
 	for _, t := range v.service.tables {
 		if t.indirectBytes != nil {
 			size += t.indirectBytes(v, ranges)

@@ -31,6 +31,8 @@ type Part interface {
 // Define returns a service with the given parts. A *Service contributes all of its own parts, so
 // services of several packages can be combined. Define panics if two parts have the same name or a
 // type is not supported; the message says what to write instead.
+//
+// A service that lists a table must list all that it uses. One that lists none may use any.
 func Define(name string, parts ...Part) *Service {
 	s := &Service{
 		name: name, byName: make(map[string]*Operation), byType: make(map[reflect.Type]*Operation), tables: make(map[string]*tableInfo),
@@ -131,14 +133,14 @@ func (s *Service) Operations() []Operation { return s.operations[:s.callable:s.c
 
 // Call returns the call of a command or query, for Executor.Execute.
 func (s *Service) Call(operation any, options ...Option) (Call, error) {
-	value := reflect.ValueOf(operation)
-	for value.Kind() == reflect.Pointer && !value.IsNil() {
-		value = value.Elem()
-	}
-	if value.Kind() != reflect.Struct {
-		return Call{}, Errorf(CodeInvalid, "a command or query is a struct or a pointer to one, not a %T that is %[1]v", operation)
+	value, err := structValue(operation)
+	if err != nil {
+		return Call{}, err
 	}
 	op, ok := s.byType[value.Type()]
+	if !ok && value.Type() == txnType {
+		return s.txnCall(value.Interface().(Txn), options)
+	}
 	if !ok {
 		return Call{}, Errorf(CodeUnknownOperation, "service %s has no operation of type %T: add quorate.Write[%[2]T](…) or quorate.Read[%[2]T](…) to its Define",
 			s.name, operation)
@@ -148,6 +150,18 @@ func (s *Service) Call(operation any, options ...Option) (Call, error) {
 		return Call{}, argsError(err)
 	}
 	return s.newCall(op, args, options)
+}
+
+// structValue returns the struct that a command or query is, or points to.
+func structValue(operation any) (reflect.Value, error) {
+	value := reflect.ValueOf(operation)
+	for value.Kind() == reflect.Pointer && !value.IsNil() {
+		value = value.Elem()
+	}
+	if value.Kind() != reflect.Struct {
+		return value, Errorf(CodeInvalid, "a command or query is a struct or a pointer to one, not a %T that is %[1]v", operation)
+	}
+	return value, nil
 }
 
 // ParseCall returns the call of an operation from its name, in upper or lower case, and a JSON

@@ -66,6 +66,7 @@ func (t *tableInfo) addTo(s *Service) error {
 		return fmt.Errorf("two tables are called %q, and would share their rows: rename one, or use one variable for both", t.name)
 	}
 	s.tables[t.name] = t
+	markListed(t)
 	return nil
 }
 
@@ -93,6 +94,7 @@ func NewTable[K, V any](name string) Table[K, V] {
 		r.keyValue, r.rowValue = reflect.ValueOf(&r.key).Elem(), reflect.ValueOf(&r.row).Elem()
 		return r
 	}
+	addToCatalog(&t.tableInfo)
 	return Table[K, V]{t}
 }
 
@@ -219,9 +221,9 @@ func (t Table[K, V]) open(view *View) *table[K, V] {
 	return t.impl
 }
 
-// checkListed fails if the service does not list the table.
+// checkListed fails if the service lists tables, but not this one.
 func (v *View) checkListed(t *tableInfo) {
-	if v.service != nil {
+	if v.service != nil && v.service.listsTables() {
 		switch listed := v.service.tables[t.name]; listed {
 		case t:
 		case nil:

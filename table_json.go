@@ -6,9 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"reflect"
-	"slices"
 	"strings"
 	"time"
 
@@ -118,12 +116,21 @@ func appendExact(dst []byte, name string, value any, readable bool, stored []byt
 
 // exportRows calls write with a line of JSON for each row of the state, in the order of the tables and their keys.
 func exportRows(view *View, write func(line []byte) error) error {
+	if err := exportRange(view, prefixRange(rawTable.prefix), write); err != nil {
+		return err
+	}
+	return exportRange(view, keyRange{[]byte{1}, bytes.Repeat([]byte{0xff}, tableNameMax+1)}, write)
+}
+
+func exportRange(view *View, within keyRange, write func(line []byte) error) error {
 	var line []byte
-	for stateKey, stored := range view.unexpired(view.state.Scan([]byte{1}, bytes.Repeat([]byte{0xff}, tableNameMax+1))) {
-		name, _, _ := strings.Cut(string(stateKey), "\x00")
-		t, ok := view.service.tables[name]
-		if !ok {
-			return Errorf(CodeInvalid, "there are rows of the table %q, which this program does not have: use the one that wrote them", name)
+	t := rawTable
+	for stateKey, stored := range view.unexpired(view.state.Scan(within.start, within.end)) {
+		if !bytes.HasPrefix(stateKey, []byte(t.prefix)) {
+			name, _, _ := strings.Cut(string(stateKey), "\x00")
+			if t = view.service.table(name); t == nil {
+				return Errorf(CodeInvalid, "there are rows of the table %q, which this program does not have: use the one that wrote them", name)
+			}
 		}
 		var err error
 		if line, err = t.appendRow(line[:0], view, stateKey, stored); err != nil {
@@ -151,8 +158,8 @@ func (t *tableInfo) appendRow(dst []byte, view *View, stateKey, stored []byte) (
 
 // tableRows yields the stored key and the JSON of each row of a table that the user may read, from a stored key on.
 func tableRows(view *View, name string, from []byte, yield func(key, line []byte) bool) error {
-	t, ok := view.service.tables[name]
-	if !ok || t.indirectBytes != nil { // the rows of an indirect table are parts of others, and have no rights
+	t := view.service.table(name)
+	if !view.service.hasTable(name) || t.indirectBytes != nil { // the rows of an indirect table are parts of others, and have no rights
 		return Errorf(CodeNotFound, "there is no table %.64q", name)
 	}
 	within := prefixRange(t.prefix)
@@ -169,8 +176,8 @@ func tableRows(view *View, name string, from []byte, yield func(key, line []byte
 // tableNames returns the tables for tableRows.
 func tableNames(s *Service) []string {
 	names := []string{}
-	for _, name := range slices.Sorted(maps.Keys(s.tables)) {
-		if s.tables[name].indirectBytes == nil {
+	for _, name := range s.tableNames() {
+		if s.table(name).indirectBytes == nil {
 			names = append(names, name)
 		}
 	}
@@ -196,12 +203,14 @@ func importRow(tx *Tx, line []byte) error {
 	if err != nil {
 		return err
 	}
-	t, ok := tx.service.tables[fields.Table]
+	t := tx.service.table(fields.Table)
 	switch {
-	case !ok:
+	case t == nil:
 		return fmt.Errorf("there is no table %.64q in the service %s", fields.Table, tx.service.name)
 	case (key == nil) == (fields.StoredKey == nil) || (row == nil) == (fields.StoredRow == nil):
 		return errors.New("a line needs table, key and row")
+	case t == rawTable && key == nil && len(fields.StoredKey) == 0:
+		return errors.New("a raw key must not be empty")
 	}
 	if key != nil {
 		if fields.StoredKey, err = t.json.keyFromJSON(key); err != nil {

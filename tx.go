@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math/rand/v2"
 	"time"
 
 	"github.com/quorate/quorate/internal/engine"
@@ -26,6 +27,8 @@ type View struct {
 	// block is the unused part of the newest block of memory for alloc, which had blockBytes.
 	block      []byte
 	blockBytes int
+	// replay is nil unless the operation is replayed from a log of release 92da7ba.
+	replay *replay
 }
 
 // reset makes v, which may be zero, the view of another query. It keeps its memory.
@@ -119,6 +122,8 @@ type Tx struct {
 	state        engine.State
 	resultBytes  int // bytes of what the calls of a TXN came to
 	writtenBytes int
+	depth        int        // of nested calls; see descend
+	rand         *rand.Rand // nil until Rand is called
 }
 
 // reset makes t, which may be zero, the transaction of another command. It keeps its memory.
@@ -196,7 +201,7 @@ func (t *Tx) delete(key []byte) {
 func (t *Tx) checkWrite(key, value []byte) {
 	t.writtenBytes += len(key) + len(value)
 	switch {
-	case len(key) > KeyBytesMax:
+	case len(key) > KeyBytesMax && engine.CountedKeyBytes(key) > KeyBytesMax:
 		t.fail(Errorf(CodeTooLarge, "a key of %d bytes is over the limit of %d", len(key), KeyBytesMax))
 	case len(value) > RowBytesMax:
 		t.fail(Errorf(CodeTooLarge, "a row of %d bytes is over the limit of %d", len(value), RowBytesMax))

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -158,6 +159,9 @@ func fieldOf(from jsonwire.Field) (field, error) {
 	text, ok := from.Tag.Lookup("default")
 	if !ok {
 		return f, nil
+	}
+	if _, err := strconv.ParseInt(text, 10, 64); err == nil && f.typ == durationType {
+		text += "ns" // as in release 92da7ba
 	}
 	if f.defaultArg, err = f.codec.fromText([]byte(text)); err != nil {
 		return field{}, fmt.Errorf("its default %w", err)

@@ -17,13 +17,14 @@ type Binder[C any] struct {
 	codec      *StructCodec
 	pointer    bool // C is a pointer to a struct
 	validation validation
-	scratch    sync.Pool // of *Scratch[C]
+	validate   func(operation any) error // calls the method
+	scratch    sync.Pool                 // of *Scratch[C]
 }
 
 // validator is quorate.Validator.
 type validator interface{ Validate() error }
 
-// validation is how a type implements validator.
+// validation is how a type implements validator, or checker in its place.
 type validation uint8
 
 const (
@@ -31,6 +32,24 @@ const (
 	validatesByValue
 	validatesByPointer
 )
+
+// validationOf returns how a type validates its arguments, and a function that calls the method.
+func validationOf(t reflect.Type) (validation, func(operation any) error) {
+	if how := implementation(t, reflect.TypeFor[validator]()); how != noValidation || embedsValidator(t) {
+		return how, func(operation any) error { return operation.(validator).Validate() }
+	}
+	return implementation(t, reflect.TypeFor[checker]()), func(operation any) error { return operation.(checker).Check() }
+}
+
+func implementation(t, interfaceType reflect.Type) validation {
+	switch {
+	case t.Implements(interfaceType):
+		return validatesByValue
+	case reflect.PointerTo(t).Implements(interfaceType):
+		return validatesByPointer
+	}
+	return noValidation
+}
 
 // Scratch holds one command or query at a time.
 type Scratch[C any] struct {
@@ -42,14 +61,9 @@ type Scratch[C any] struct {
 
 // NewBinder returns a binder for C, whose struct type has the given codec.
 func NewBinder[C any](codec *StructCodec) *Binder[C] {
-	t, interfaceType := reflect.TypeFor[C](), reflect.TypeFor[validator]()
+	t := reflect.TypeFor[C]()
 	b := &Binder[C]{codec: codec, pointer: t.Kind() == reflect.Pointer}
-	switch {
-	case t.Implements(interfaceType):
-		b.validation = validatesByValue
-	case reflect.PointerTo(t).Implements(interfaceType):
-		b.validation = validatesByPointer
-	}
+	b.validation, b.validate = validationOf(t)
 	b.scratch.New = func() any {
 		s := new(Scratch[C])
 		s.value = reflect.ValueOf(&s.Operation).Elem()
@@ -103,13 +117,13 @@ func (b *Binder[C]) Check(operation string, args [][]byte) error {
 	case b.validation == noValidation:
 	case b.validation == validatesByPointer:
 		own := s.Operation
-		err = any(&own).(validator).Validate()
+		err = b.validate(&own)
 	case b.pointer:
-		err = any(s.Operation).(validator).Validate()
+		err = b.validate(s.Operation)
 	default:
 		// A pointer to a struct has the methods of the struct, and needs no copy of it in
 		// an interface.
-		err = any(&s.Operation).(validator).Validate()
+		err = b.validate(&s.Operation)
 	}
 	b.Release(s)
 	return err

@@ -85,7 +85,8 @@ type Hooks[Service, Operation, Call, Value, Tx, View, Executor any] struct {
 	// calls CheckOperation, which ends the transaction unless its user may call what has this name.
 	Container      func(*Operation) *bool
 	CheckOperation func(view *View, name string, writes bool)
-	// HasTable reports whether a service lists a table.
+	// HasTable reports whether a service lists a table. One that lists none has each table that the process has
+	// made and no service lists.
 	HasTable func(*Service, string) bool
 	// Indirect is internal.Indirect without its types.
 	Indirect func(table, owned any)
@@ -100,4 +101,12 @@ type Hooks[Service, Operation, Call, Value, Tx, View, Executor any] struct {
 	// updates the indexes. replay calls admit before each write, and skips that if it returns false: the other
 	// node may have other indexes.
 	ReplayIndexed func(tx *Tx, replay func(admit func(key []byte) bool) error) error
+
+	// Replayed is internal.Replayed.
+	Replayed func(s *Service, call Call, index, seed uint64) (Call, error)
+	// ResolveCalls returns calls in which those from quorate.NewCall have the names of their operations, and
+	// deprecated fields have moved to their successors. It does not modify its argument.
+	ResolveCalls func(*Service, []Call) []Call
+	// WithOutcome returns an error in which the deprecated field Outcome agrees with OutcomeUnknown.
+	WithOutcome func(error) error
 }

@@ -1,0 +1,310 @@
+package quorate
+
+import (
+	"iter"
+	"math/rand/v2"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/quorate/quorate/internal/args"
+)
+
+// This file has the names of release 92da7ba that later releases replaced. They stay, so that its
+// programs compile. firstrelease.go has their unexported parts.
+
+// Codes under their first names.
+//
+// Deprecated: Use the names that begin with Code. TooOld is CodeTooStale.
+const (
+	Invalid          = CodeInvalid
+	TooLarge         = CodeTooLarge
+	UnknownOperation = CodeUnknownOperation
+	NotFound         = CodeNotFound
+	Conflict         = CodeConflict
+	WrongType        = CodeWrongType
+	Overflow         = CodeOverflow
+	IDReused         = CodeIDReused
+	Unavailable      = CodeUnavailable
+	Overloaded       = CodeOverloaded
+	TooOld           = CodeTooStale
+	Failed           = CodeFailed
+	Panicked         = CodePanicked
+	Internal         = CodeInternal
+)
+
+// ValueBytesMax bounds the value of a raw key.
+//
+// Deprecated: Use RowBytesMax.
+const ValueBytesMax = RowBytesMax
+
+// ArgsMax bounds the number of arguments of a call, and of the elements inside one argument.
+//
+// Deprecated: Stay below ArgsBytesMax, and handle CodeTooLarge.
+const ArgsMax = args.CountMax
+
+// Checker is a Validator whose method has its first name. Check is called in place of Validate,
+// unless the operation or a type that it embeds has a method Validate.
+//
+// Deprecated: Implement Validator.
+type Checker interface {
+	Check() error
+}
+
+// Doc returns text, as the description for Write or Read.
+//
+// Deprecated: Pass the text itself.
+func Doc(text string) string { return text }
+
+// Outcome says whether a call that failed may have taken effect.
+//
+// Deprecated: Use OutcomeUnknown.
+type Outcome uint8
+
+// The outcomes of a call that failed.
+//
+// Deprecated: Use OutcomeUnknown.
+const (
+	NotApplied Outcome = iota // the call did not take effect and never will
+	Unknown                   // the call may have taken effect, or may still do so
+)
+
+// String returns not_applied or unknown.
+func (o Outcome) String() string {
+	if o == NotApplied {
+		return "not_applied"
+	}
+	return "unknown"
+}
+
+// Is makes errors.Is(err, &Error{Code: c}) true for every error with code c.
+//
+// Deprecated: Compare CodeOf(err).
+func (e *Error) Is(target error) bool {
+	t, ok := target.(*Error)
+	return ok && e != nil && t != nil && (t == e.original || t.Message == "" && t.Code == e.Code)
+}
+
+// Below limits a range to keys less than key.
+//
+// Deprecated: Use Before.
+func Below[K any](key K) Bound[K] { return Before(key) }
+
+// Leading limits a range to keys whose first fields equal those of key.
+//
+// Deprecated: Use PrefixFields.
+func Leading[K any](key K, fields int) Bound[K] { return PrefixFields(key, fields) }
+
+// PutUntil stores a row that is deleted when View.Now reaches end. The zero time has passed.
+//
+// Deprecated: Use PutWithExpiry, for which the zero time means never.
+func (t Table[K, V]) PutUntil(tx *Tx, key K, row V, end time.Time) {
+	t.PutWithExpiry(tx, key, row, nonzero(end))
+}
+
+// Value returns a counter, 0 if it does not exist.
+//
+// Deprecated: Use Get.
+func (c Counters[K]) Value(from Reader, key K) int64 {
+	n, _ := c.Get(from, key)
+	return n
+}
+
+// Clock returns the clock of the cluster.
+//
+// Deprecated: Use Now.
+func (v *View) Clock() time.Time { return v.Now() }
+
+// Index returns the revision.
+//
+// Deprecated: Use Revision.
+func (v *View) Index() uint64 {
+	if v.replay != nil {
+		return v.replay.index
+	}
+	return v.Revision()
+}
+
+// Get returns the value of a raw key, which must not be modified, and whether it exists.
+//
+// Raw keys are apart from all tables. A user needs rights for all keys (~*) to use them.
+//
+// Deprecated: Use a Table.
+func (v *View) Get(key []byte) (value []byte, found bool) { return v.get(v.rawKey(key, toRead)) }
+
+// End returns when a raw key expires, and false if it never does or does not exist.
+//
+// Deprecated: Use Table.Expiry.
+func (v *View) End(key []byte) (end time.Time, ends bool) {
+	end = v.expiry(v.rawKey(key, toRead))
+	return end, !end.IsZero()
+}
+
+// Scan yields the raw keys from start up to, but not including, end, and their values. Neither
+// must be modified. A nil end means no upper bound. The loop does not visit keys that it has added.
+//
+// Deprecated: Use Table.Range.
+func (v *View) Scan(start, end []byte) iter.Seq2[[]byte, []byte] {
+	within := prefixRange(rawTable.prefix)
+	within.raiseStart(v.rawKey(start, toRead))
+	if end != nil {
+		within.lowerEnd(v.rawKey(end, toRead))
+	}
+	return func(yield func([]byte, []byte) bool) {
+		if within.empty() {
+			return
+		}
+		for key, value := range v.unexpired(v.state.Scan(within.start, within.end)) {
+			if !yield(key[len(rawTable.prefix):], value) {
+				return
+			}
+		}
+	}
+}
+
+// Set stores a value under a raw key of 1 to KeyBytesMax bytes, without an expiry. It keeps the
+// slice of the value.
+//
+// Deprecated: Use Table.Put.
+func (t *Tx) Set(key, value []byte) { t.set(t.rawKey(key, toWrite), value) }
+
+// Replace is Set, but keeps the expiry of the key.
+//
+// Deprecated: Use Table.Replace.
+func (t *Tx) Replace(key, value []byte) { t.replace(t.rawKey(key, toWrite), value) }
+
+// SetUntil is Set with an expiry. It deletes the key if end has passed, as the zero time has.
+//
+// Deprecated: Use Table.PutWithExpiry.
+func (t *Tx) SetUntil(key, value []byte, end time.Time) {
+	t.setWithExpiry(t.rawKey(key, toWrite), value, nonzero(end))
+}
+
+// SetEnd changes when a raw key expires; the zero time means never. It reports whether the key
+// exists.
+//
+// Deprecated: Use Table.PutWithExpiry.
+func (t *Tx) SetEnd(key []byte, end time.Time) bool {
+	value, found := t.Get(key)
+	if found {
+		t.setWithExpiry(t.rawKey(key, toWrite), value, end)
+	}
+	return found
+}
+
+// Delete deletes a raw key if it exists.
+//
+// Deprecated: Use Table.Delete.
+func (t *Tx) Delete(key []byte) { t.delete(t.rawKey(key, toWrite)) }
+
+// Rand returns random numbers, which differ for each command.
+//
+// Deprecated: Use math/rand/v2 or crypto/rand: only the leader runs a command.
+func (t *Tx) Rand() *rand.Rand {
+	switch {
+	case t.rand != nil:
+	case t.replay != nil:
+		t.rand = rand.New(rand.NewPCG(t.replay.seed, t.replay.index))
+	default:
+		t.rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
+	}
+	return t.rand
+}
+
+// Call runs an operation of the same service as a part of this command. If the operation fails,
+// its writes are undone, and the command can continue. Calls nest at most four deep.
+//
+// Deprecated: Call Apply or Read of the operation, inside Savepoint.
+func (t *Tx) Call(call Call) (Value, error) {
+	if err := t.descend(call.Name); err != nil {
+		return Value{}, err
+	}
+	defer t.ascend()
+	return t.call(t.service.nested(call))
+}
+
+// NewCall returns the call of a command or query. An Executor finds the operation by its type. In
+// the NewCall of a Txn, the operation must have the name of its type in upper case.
+//
+// Deprecated: Use Service.Call.
+func NewCall(operation any) (Call, error) {
+	value, err := structValue(operation)
+	if err != nil {
+		return Call{}, err
+	}
+	op := &Operation{name: strings.ToUpper(value.Type().Name()), kind: value.Type()}
+	decoded := value.Interface()
+	var list [][]byte
+	if txn, ok := decoded.(Txn); ok {
+		list, err = txn.resolve(nil).Encode()
+		decoded = txn.calls()
+	} else {
+		list, err = args.FromStructWithZeros(value)
+	}
+	if err != nil {
+		return Call{}, argsError(err)
+	}
+	op.decode = func([][]byte) (any, error) { return decoded, nil }
+	call := Call{Name: op.name, op: op}
+	call.raw.Args = list
+	return call, nil
+}
+
+// Txn is a command that runs calls of a service as one transaction: Then if all conditions hold,
+// otherwise Else. The first call that fails undoes the others, and its error is the error of the
+// transaction.
+//
+// Deprecated: Use DB.Update, a Command, or Txn of package kv.
+type Txn struct {
+	If   []Condition
+	Then []Call
+	Else []Call
+	Each bool // a call that fails undoes only itself, and its error is one of the results
+}
+
+// Condition is a query of a Txn and its expected answer.
+//
+// Deprecated: See Txn.
+type Condition struct {
+	Call   Call
+	Equals Value // the expected result
+	Fails  Code  // if not empty, the code of the expected error
+}
+
+// TxnResult is the result of a Txn.
+//
+// Deprecated: See Txn.
+type TxnResult struct {
+	Held    bool       // all conditions held, so Then ran
+	Results []TxnReply // of the calls that ran, in their order
+}
+
+// TxnReply is the answer to one call of a Txn.
+//
+// Deprecated: See Txn.
+type TxnReply struct {
+	Value Value
+	Err   *Error // set only with Txn.Each
+}
+
+var txnType, txnResultType = reflect.TypeFor[Txn](), reflect.TypeFor[TxnResult]()
+
+// Apply implements Command.
+func (t Txn) Apply(tx *Tx) (TxnResult, error) {
+	if err := tx.descend(args.TxnName); err != nil {
+		return TxnResult{}, err
+	}
+	defer tx.ascend()
+	result, err := tx.runTxn(t.resolve(tx.service))
+	if err != nil {
+		return TxnResult{}, err
+	}
+	return newTxnResult(result), nil
+}
+
+// FromValue sets the result from the value that the operation TXN returns.
+func (r *TxnResult) FromValue(v Value) error {
+	result, err := args.TxnResultOf(v)
+	*r = newTxnResult(result)
+	return err
+}

@@ -1,0 +1,63 @@
+package internal
+
+import (
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/args"
+	"github.com/quorate/quorate/internal/engine"
+)
+
+// This file is for the packages that read the data and serve the programs of release 92da7ba.
+
+// RawPrefix begins the state keys of the hidden table in which Tx.Set and its relatives store raw
+// keys. The state key is RawPrefix and the raw key verbatim, and the value is verbatim too.
+//
+//   - No name of a table contains a zero byte, so the table overlaps no other.
+//   - The prefix does not count toward quorate.KeyBytesMax, so each old key fits.
+//   - Backups hold raw keys like rows, and exports as stored_key and stored_row of the table "\u0000raw".
+//   - A user needs rights for all keys (~*) to use raw keys. They count toward the bytes of such a user.
+//   - In 92da7ba, raw access could also reach the rows of tables and of package kv, under
+//     undocumented keys. Now it cannot: a raw key such as "kv\x00a" is only a raw key.
+const RawPrefix = engine.RawPrefix
+
+// ArgsOfFirstRelease returns the arguments of a call in the wire form of 92da7ba in today's form.
+// It does not modify list, and leaves the check of the arguments to Check.
+//
+// One thing differs: a last field that is a slice took all remaining arguments, also inside TXN.
+// The operations of package kv have the same fields in the same order, and all other arguments have
+// the same bytes. A zero argument for a field with a default keeps its old meaning only with Replayed.
+func ArgsOfFirstRelease(op *quorate.Operation, list [][]byte) ([][]byte, error) {
+	converted, err := args.FromFirstRelease(Signature(op).Codec, list)
+	return converted, hooks.ArgsError(err)
+}
+
+// Replayed returns a call, whose arguments are in today's form, that runs as it did in the log entry
+// of 92da7ba with the given index. seed is the seed in the header of that entry plus the position
+// of the call in it. In the call and in those that it runs:
+//
+//   - Tx.Rand draws exactly the old numbers, and View.Index returns index.
+//   - A default does not replace a zero argument.
+//
+// The call counts as checked, as each call in a log was. It keeps all this only within the process:
+// pass it to Machine.Execute of the same service. The error is for an unknown operation.
+func Replayed(s *quorate.Service, call quorate.Call, index, seed uint64) (quorate.Call, error) {
+	return hooks.Replayed(s, call, index, seed)
+}
+
+// Functions that engine.Hooks describes. Each public Executor applies them.
+var (
+	ResolveCalls = hooks.ResolveCalls
+	WithOutcome  = hooks.WithOutcome
+)
+
+// WithOldFields sets the deprecated fields of replies and of their errors, and returns the replies.
+func WithOldFields(replies []quorate.Reply) []quorate.Reply {
+	for i := range replies {
+		r := &replies[i]
+		//lint:ignore SA1019 this is the one place that sets it
+		r.Index = r.Revision
+		if r.Err != nil {
+			r.Err = WithOutcome(r.Err)
+		}
+	}
+	return replies
+}

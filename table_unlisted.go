@@ -1,0 +1,128 @@
+package quorate
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"sync"
+)
+
+// A service that lists no tables may use any, as all services of release 92da7ba did. Its operations
+// need no list. Exports, imports and rights name tables, and find them in this catalog of all that
+// the process has made.
+var catalog struct {
+	sync.Mutex
+	byName map[string][]*tableInfo // one table for each pair of key type and row type
+	listed map[*tableInfo]bool     // those in byName that some service lists
+}
+
+// catalogMax bounds the names in the catalog: a command can make tables with names from its
+// arguments. The rows of the other tables are exported as stored bytes.
+const catalogMax = 4096
+
+func addToCatalog(t *tableInfo) {
+	catalog.Lock()
+	defer catalog.Unlock()
+	if catalog.byName == nil {
+		catalog.byName, catalog.listed = make(map[string][]*tableInfo), make(map[*tableInfo]bool)
+	}
+	known := catalog.byName[t.name]
+	isAlike := func(other *tableInfo) bool { return reflect.TypeOf(other.json) == reflect.TypeOf(t.json) }
+	switch i := slices.IndexFunc(known, isAlike); {
+	case i >= 0 && catalog.listed[known[i]]: // the new one may stay unlisted
+		delete(catalog.listed, known[i])
+		known[i] = t
+	case i < 0 && (known != nil || len(catalog.byName) < catalogMax):
+		catalog.byName[t.name] = append(known, t)
+	}
+}
+
+func markListed(t *tableInfo) {
+	catalog.Lock()
+	defer catalog.Unlock()
+	if slices.Contains(catalog.byName[t.name], t) {
+		catalog.listed[t] = true
+	}
+}
+
+// fromCatalog returns the tables with a name that no service lists, and those that one does.
+func fromCatalog(name string) (unlisted, listed []*tableInfo) {
+	catalog.Lock()
+	defer catalog.Unlock()
+	for _, t := range catalog.byName[name] {
+		if catalog.listed[t] {
+			listed = append(listed, t)
+		} else {
+			unlisted = append(unlisted, t)
+		}
+	}
+	return unlisted, listed
+}
+
+// listsTables reports whether the service has only the tables that it lists.
+func (s *Service) listsTables() bool { return len(s.tables) > 0 }
+
+// hasTable reports whether a table is known to belong to the service. A service without a list has
+// those that no other service lists.
+func (s *Service) hasTable(name string) bool {
+	if s.listsTables() {
+		return s.tables[name] != nil
+	}
+	unlisted, _ := fromCatalog(name)
+	return len(unlisted) > 0
+}
+
+// tableNames returns the sorted names for which hasTable is true.
+func (s *Service) tableNames() []string {
+	if s.listsTables() {
+		return slices.Sorted(maps.Keys(s.tables))
+	}
+	catalog.Lock()
+	names := slices.Sorted(maps.Keys(catalog.byName))
+	catalog.Unlock()
+	return slices.DeleteFunc(names, func(name string) bool { return !s.hasTable(name) })
+}
+
+// table returns the table that converts the rows under a name, or nil if the service cannot have
+// such rows. If the types are unknown or ambiguous, the rows keep their stored bytes.
+func (s *Service) table(name string) *tableInfo {
+	switch {
+	case name == rawTable.name:
+		return rawTable
+	case s.listsTables():
+		return s.tables[name]
+	}
+	candidates, listed := fromCatalog(name)
+	if len(candidates) == 0 {
+		candidates = listed
+	}
+	if len(candidates) == 1 {
+		return candidates[0]
+	}
+	t, err := newTableInfo(name)
+	if err != nil {
+		return nil
+	}
+	t.json = storedTable{}
+	return &t
+}
+
+// storedTable is the jsonTable of rows whose types are not known.
+type storedTable struct{}
+
+var errNoTypes = errors.New("this program does not know its types: use stored_key and stored_row")
+
+func (storedTable) appendLine(dst, key, stored []byte) []byte {
+	encode := base64.StdEncoding.EncodeToString
+	return fmt.Appendf(dst, `,"stored_key":%q,"stored_row":%q`, encode(key), encode(stored))
+}
+
+func (storedTable) keyFromJSON(json.RawMessage) ([]byte, error) { return nil, errNoTypes }
+
+func (storedTable) rowFromJSON(json.RawMessage) ([]byte, error) { return nil, errNoTypes }
+
+func (storedTable) check(_, _ []byte) error { return nil }
