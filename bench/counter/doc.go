@@ -9,6 +9,5 @@
 // Every node answers POST /add {"name":"hits","n":5} with {"value":12}. The table in docs/GUIDE.md
 // compares the programs and counts their lines.
 //
-// The last two are separate modules: the newest raft-boltdb builds with hashicorp/raft 1.7 but not
-// with 1.8, and each should have only its own dependencies.
+// The last two are separate modules, so that each has only its own dependencies.
 package counter

@@ -11,7 +11,7 @@
 //
 // It does not know what an entry means, does not batch, and does not retry.
 //
-// hashicorp/raft v1.8.0 is used unmodified. Where it would break a rule, code in this package
+// hashicorp/raft v1.7.3 is used unmodified. Where it would break a rule, code in this package
 // prevents that from outside. Comments on such code name the file and the function of
 // hashicorp/raft, as in (raft.go: persistVote).
 //

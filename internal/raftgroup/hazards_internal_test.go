@@ -2,14 +2,13 @@ package raftgroup
 
 import (
 	"os"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/hashicorp/raft"
 )
 
-// hashicorp/raft v1.8.0 has twelve known hazards, H1 to H12. Each has a test that would fail if this
+// hashicorp/raft v1.7.3 and v1.8.0 have twelve known hazards, H1 to H12. Each has a test that would fail if this
 // package did not prevent it. The planted bugs internal/test/mutation/bugs/h*.txt remove the
 // prevention, and the test must then fail.
 //
@@ -20,7 +19,7 @@ import (
 //	H5   a snapshot does not delete entries that conflict with it     snapshot_test.go
 //	H6   a leadership transfer never ends                             transfer_test.go
 //	H7   RestoreCommittedLogs skips configurations                    hazards_internal_test.go
-//	H8   other log stores do not build with it                        hazards_internal_test.go
+//	H8   other log stores do not build with v1.8.0                    hazards_internal_test.go
 //	H9   futures are never answered                                   group_test.go
 //	H10  raft goes on after a failed write                            disk_fault_test.go
 //	H11  an older snapshot replaces a newer one                       snapshot_test.go, snapshot_store_internal_test.go
@@ -30,12 +29,13 @@ import (
 // receives them runs, and hangs after 128 batches (api.go: restoreFromCommittedLogs). It also skips
 // committed configurations, so a node may restart without members. The state here is on disk and does not
 // need the option. The log store does not implement the interface for it either, so raft would refuse to
-// start.
+// start. The option came with v1.8.0, which a host module may choose, so the test must compile without it.
 func TestRaftConfig_DoesNotRestoreCommittedLogs(t *testing.T) {
-	if raftConfig(&Config{ElectionTimeout: time.Second}).RestoreCommittedLogs {
+	config := reflect.Indirect(reflect.ValueOf(raftConfig(&Config{ElectionTimeout: time.Second})))
+	if option := config.FieldByName("RestoreCommittedLogs"); option.IsValid() && option.Bool() {
 		t.Error("RestoreCommittedLogs is set")
 	}
-	if _, ok := any(new(logStore)).(raft.CommitTrackingLogStore); ok {
+	if _, ok := any(new(logStore)).(interface{ StageCommitIndex(uint64) error }); ok {
 		t.Error("the log store implements CommitTrackingLogStore")
 	}
 }
@@ -50,7 +50,7 @@ func TestModule_HasNoOtherLogStore(t *testing.T) {
 			t.Errorf("%s is in the module", other)
 		}
 	}
-	if !strings.Contains(string(sums), "github.com/hashicorp/raft v1.8.0 h1:") {
-		t.Error("raft is not v1.8.0: check the hazards again")
+	if !strings.Contains(string(sums), "github.com/hashicorp/raft v1.7.3 h1:") {
+		t.Error("raft is not v1.7.3: check the hazards again")
 	}
 }
