@@ -28,7 +28,7 @@ func ExampleNew() {
 	defer func() { _ = response.Body.Close() }() // read to its end
 	body, err := io.ReadAll(response.Body)
 	fmt.Println(response.StatusCode, strings.TrimSpace(string(body)), err)
-	// Output: 200 {"value":1,"revision":1} <nil>
+	// Output: 200 {"value":1,"revision":1,"index":1} <nil>
 }
 
 // An HTTP API of your own has its own paths and the same replies as the built-in one.

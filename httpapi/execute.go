@@ -65,7 +65,9 @@ func (s *Server) execute(w http.ResponseWriter, r *http.Request, op *quorate.Ope
 		err = reply.Err
 	}
 	if err != nil {
-		s.fail(w, op, err)
+		f := s.failed(op, err)
+		f.leader = internal.FirstReleaseLeader(s.config.Executor, reply)
+		sendFailure(w, f)
 		return
 	}
 	s.succeed(w, reply, call.StaleMax > 0)

@@ -57,6 +57,8 @@ type failure struct {
 	// effect is true if the request could have had an effect. The response then has the
 	// outcome.
 	effect bool
+	// leader is for appendLeader.
+	leader string
 }
 
 // internalError replaces errors without a code.
@@ -99,7 +101,7 @@ func (f *failure) append(dst []byte) ([]byte, error) {
 			return nil, err
 		}
 	}
-	return append(dst, "}\n"...), nil
+	return append(appendLeader(dst, f.leader), "}\n"...), nil
 }
 
 // appendString appends text as a JSON string.
@@ -126,6 +128,7 @@ const valueField = `{"value":`
 // appendRest appends what follows the value.
 func appendRest(dst []byte, reply quorate.Reply, aged bool) []byte {
 	dst = strconv.AppendUint(append(dst, `,"revision":`...), reply.Revision, 10)
+	dst = appendIndex(dst, reply.Revision)
 	if aged {
 		dst = appendString(append(dst, `,"age":`...), reply.Age.Round(ageUnit).String())
 	}

@@ -323,9 +323,11 @@ func (srv *server) stop() {
 
 var (
 	revision = regexp.MustCompile(`("revision":|"lag":|revision |entry )\d+`)
-	date     = regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z`)
-	number   = regexp.MustCompile(`\d{5,}|\d+\.\d+`)
-	spaces   = regexp.MustCompile(` +`)
+	// The guides do not show the deprecated field index of a reply.
+	index  = regexp.MustCompile(`("revision":\d+),"index":\d+`)
+	date   = regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z`)
+	number = regexp.MustCompile(`\d{5,}|\d+\.\d+`)
+	spaces = regexp.MustCompile(` +`)
 	// In the output of members, ids are random, and any voter may lead or be a little behind.
 	id     = regexp.MustCompile(`\b[0-9a-f]{16}([0-9a-f]{16})?\b`)
 	leads  = regexp.MustCompile(`\w+ leads`)
@@ -334,7 +336,8 @@ var (
 
 // masked returns the text of a block without values that differ between runs.
 func masked(lines []string) string {
-	text := revision.ReplaceAllString(strings.Join(lines, "\n"), "${1}0")
+	text := index.ReplaceAllString(strings.Join(lines, "\n"), "$1")
+	text = revision.ReplaceAllString(text, "${1}0")
 	text = member.ReplaceAllString(leads.ReplaceAllString(id.ReplaceAllString(text, "#"), "# leads"), "$1# ")
 	text = date.ReplaceAllString(text, "#")
 	return spaces.ReplaceAllString(number.ReplaceAllString(text, "#"), " ")

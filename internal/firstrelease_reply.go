@@ -1,0 +1,92 @@
+package internal
+
+import (
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/args"
+	"github.com/quorate/quorate/values"
+)
+
+// FirstReleaseLeader returns the field leader of an error of release 92da7ba: the peer address of the leader,
+// if the node could not serve the call and another node leads. Otherwise it returns "".
+func FirstReleaseLeader(on quorate.Executor, reply quorate.Reply) string {
+	member, ok := on.(interface{ OtherLeader() string })
+	if !ok || reply.Revision > 0 || quorate.CodeOf(reply.Err) != quorate.CodeUnavailable {
+		return ""
+	}
+	return member.OtherLeader()
+}
+
+// FirstReleaseResult returns the result of a call as release 92da7ba has it, where a time.Duration is a
+// number of nanoseconds. The call has today's form.
+func FirstReleaseResult(service *quorate.Service, call *quorate.Call, result quorate.Value) quorate.Value {
+	op, ok := Lookup(service, call)
+	if !ok {
+		return result
+	}
+	if op.Name() != args.TxnName {
+		return withNanoseconds(result, Signature(op).Result)
+	}
+	txn, err := args.DecodeTxn(Raw(call).Args)
+	ran, bad := args.TxnResultOf(result)
+	calls := txn.Else
+	if ran.Held {
+		calls = txn.Then
+	}
+	if err != nil || bad != nil || len(calls) != len(ran.Results) {
+		return result
+	}
+	for i, r := range ran.Results {
+		if r.Code == "" {
+			nested := Wire{Name: calls[i].Name, Args: calls[i].Args}.Call()
+			ran.Results[i].Value = FirstReleaseResult(service, &nested, r.Value)
+		}
+	}
+	return ran.Value()
+}
+
+// withNanoseconds returns a value in which an integer replaces each string that its schema calls a duration.
+func withNanoseconds(v quorate.Value, schema args.Schema) quorate.Value {
+	switch v.Kind() {
+	case values.KindBytes:
+		pattern := keyword(schema, "pattern")
+		if pattern == nil || pattern != keyword(args.ResultSchema(reflect.TypeFor[time.Duration]()), "pattern") {
+			return v
+		}
+		if d, err := time.ParseDuration(v.Text()); err == nil {
+			return values.Int(int64(d))
+		}
+	case values.KindList:
+		items, _ := keyword(schema, "items").(args.Schema)
+		list := slices.Clone(v.List())
+		for i := range list {
+			list[i] = withNanoseconds(list[i], items)
+		}
+		return values.List(list...)
+	case values.KindMap:
+		properties, _ := keyword(schema, "properties").(args.Schema)
+		pairs := slices.Clone(v.List())
+		for i := 0; i+1 < len(pairs); i += 2 {
+			field, ok := keyword(properties, pairs[i].Text()).(args.Schema)
+			if !ok {
+				field, _ = keyword(schema, "additionalProperties").(args.Schema)
+			}
+			pairs[i+1] = withNanoseconds(pairs[i+1], field)
+		}
+		return values.Map(pairs...)
+	}
+	return v
+}
+
+// keyword returns the value of a name in a schema, or nil.
+func keyword(schema args.Schema, name string) any {
+	for i := 0; i+1 < len(schema); i += 2 {
+		if schema[i] == name {
+			return schema[i+1]
+		}
+	}
+	return nil
+}
