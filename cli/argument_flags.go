@@ -37,6 +37,8 @@ type argumentFlag struct {
 	argument internal.Argument
 	name     string
 	texts    []string // as typed
+	// convert, if not nil, returns the current form of a text of the first release.
+	convert func(text string) string
 }
 
 // argumentMark annotates the flags of arguments. They are data and have no environment variable.
@@ -269,13 +271,18 @@ func (g *argumentFlags) args() (args [][]byte, err error) {
 		args, err = internal.ArgsFromText(g.op, text)
 	}
 	if err != nil {
-		f := usage("%v", err)
-		if e, ok := errors.AsType[*quorate.Error](err); ok {
-			f.Field = e.Field
-		}
-		return nil, f
+		return nil, invalidArguments(err)
 	}
 	return args, nil
+}
+
+// invalidArguments returns the failure of arguments that an operation does not accept.
+func invalidArguments(err error) *failure {
+	f := usage("%v", err)
+	if e, ok := errors.AsType[*quorate.Error](err); ok {
+		f.Field = e.Field
+	}
+	return f
 }
 
 // text returns the arguments as text, by position.
@@ -291,6 +298,9 @@ func (g *argumentFlags) text() (text [][]byte, err error) {
 			return nil, failure
 		}
 		for _, value := range f.texts {
+			if f.convert != nil {
+				value = f.convert(value)
+			}
 			if f.argument.Unit == milliseconds {
 				d, err := time.ParseDuration(value)
 				if err != nil {

@@ -162,6 +162,7 @@ and serve 9 for a node that was removed from its cluster.`,
 		root.AddCommand(watchCommand(p))
 	}
 	root.AddCommand(p.operationCommands(root.Commands())...)
+	p.addExec(root)
 	p.bindEnvironment(root)
 	return root
 }

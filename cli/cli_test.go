@@ -94,7 +94,7 @@ func TestAddr_URL(t *testing.T) {
 func TestStale_AgeInJSON(t *testing.T) {
 	node := &fake{reply: quorate.Reply{Value: values.Bytes("green"), Revision: 17, Age: 12*time.Millisecond + 300}}
 	addr := mustServe(t, node)
-	const answer = `{"value":"green","revision":17,"age":"12ms"}` + "\n"
+	const answer = `{"value":"green","revision":17,"index":17,"age":"12ms"}` + "\n"
 	for form, want := range map[string]string{"json": answer, "table": "green\n", "raw": "green"} {
 		got := run(t, "", "get", "color", "--addr", addr, "--stale", "500ms", "-o", form)
 		if read := node.last(t).StaleMax; got.exit != 0 || got.out != want || read != time.Duration(500*time.Millisecond) {
@@ -114,19 +114,19 @@ func TestOutput_Formats(t *testing.T) {
 		form, want string
 	}{
 		{big, "table", "9007199254740993\n"},
-		{big, "json", `{"value":9007199254740993,"revision":17}` + "\n"},
+		{big, "json", `{"value":9007199254740993,"revision":17,"index":17}` + "\n"},
 		{big, "raw", "9007199254740993"},
 		{text, "table", "a<b\n\n"},
 		{text, "raw", "a<b\n"},
-		{text, "json", `{"value":"a<b\n","revision":17}` + "\n"},
+		{text, "json", `{"value":"a<b\n","revision":17,"index":17}` + "\n"},
 		{values.Bytes("\xff\x00"), "table", `{"base64":"/wA="}` + "\n"},
-		{values.Bytes("\xff\x00"), "json", `{"value":{"base64":"/wA="},"revision":17}` + "\n"},
+		{values.Bytes("\xff\x00"), "json", `{"value":{"base64":"/wA="},"revision":17,"index":17}` + "\n"},
 		{values.Bytes("\xff\x00"), "raw", "\xff\x00"},
 		{values.Bool(true), "table", "true\n"},
 		{values.Bool(false), "raw", "false"},
 		{quorate.Value{}, "table", "\n"},
 		{quorate.Value{}, "raw", ""},
-		{quorate.Value{}, "json", `{"value":null,"revision":17}` + "\n"},
+		{quorate.Value{}, "json", `{"value":null,"revision":17,"index":17}` + "\n"},
 		{values.List(values.Int(1), values.Bytes("a")), "table", "1\na\n"},
 		{values.List(values.Int(1), values.Bytes("a")), "raw", "1\na\n"},
 	} {
@@ -198,7 +198,7 @@ func TestOutput_ErrorsAsJSON(t *testing.T) {
 		exit int
 		want string
 	}{
-		{[]string{"cas", "k", "1", "2", "--addr", other, "-o", "json"}, 6,
+		{[]string{"cas", "k", "1", "--expect", "2", "--addr", other, "-o", "json"}, 6,
 			`{"error":"not as expected","code":"conflict","outcome":"not_applied","value":9007199254740993}`},
 		{[]string{"get", "k", "--addr", missing, "-o", "json"}, 3, `{"error":"nothing","code":"not_found"}`},
 		{[]string{"inc", "k", "--addr", silent, "--output=json"}, 4,
@@ -340,7 +340,7 @@ func TestRun_CommandsOfOtherService(t *testing.T) {
 			t.Errorf("%s in the help of a service with INC and DELETE: want %v:\n%s", verb, want, text)
 		}
 	}
-	for _, args := range [][]string{{"get", "k"}, {"delete", "k", "l"}, {"exec", "INC", "k"}} {
+	for _, args := range [][]string{{"get", "k"}, {"delete", "k", "l"}, {"exec", "GET", "k"}} {
 		if exit := cli.Run(t.Context(), tickets, args, strings.NewReader(""), &out, &log); exit != 2 {
 			t.Errorf("%s without an operation for it: exit %d", args, exit)
 		}

@@ -36,6 +36,9 @@ func (p *program) bindEnvironment(cmd *cobra.Command) {
 		if err := fromConfigFile(cmd.Flags()); err != nil {
 			return err
 		}
+		if err := p.fromOldVariables(cmd.Flags()); err != nil {
+			return err
+		}
 		if check == nil {
 			return cobra.ArbitraryArgs(cmd, args)
 		}

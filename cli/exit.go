@@ -38,6 +38,8 @@ type problem struct {
 	Value   json.RawMessage `json:"value,omitempty"`
 	// ID is the id of a write whose outcome is unknown.
 	ID string `json:"id,omitempty"`
+	// Warning is about the command line, and would otherwise be a line of its own.
+	Warning string `json:"warning,omitempty"`
 }
 
 // failure is the error of a command, with its exit code.

@@ -71,6 +71,7 @@ func (p *program) operationCommand(op *quorate.Operation, name string) *cobra.Co
 		}
 		return p.call(cmd, nodes, given)
 	}
+	p.acceptOldForms(given, nodes)
 	return cmd
 }
 
@@ -88,16 +89,7 @@ func (p *program) call(cmd *cobra.Command, nodes *clientFlags, given *argumentFl
 		if err != nil {
 			return err
 		}
-		call := internal.Wire{Name: op.Name(), Args: args}.Call()
-		// Invalid arguments need no node to be refused.
-		if _, err := internal.Check(p.service, call); err != nil {
-			e, ok := errors.AsType[*quorate.Error](err)
-			if !ok {
-				return usage("%v", err)
-			}
-			return callFailure(e, op.Writes())
-		}
-		reply, err := s.run(call, op.Writes())
+		reply, err := s.call(op, args)
 		if err != nil {
 			return err
 		}
@@ -108,6 +100,19 @@ func (p *program) call(cmd *cobra.Command, nodes *clientFlags, given *argumentFl
 			return nil
 		}
 	}
+}
+
+// call calls an operation. Invalid arguments need no node to be refused.
+func (l *session) call(op *quorate.Operation, args [][]byte) (quorate.Reply, error) {
+	call := internal.Wire{Name: op.Name(), Args: args}.Call()
+	if _, err := internal.Check(l.flags.service, call); err != nil {
+		e, ok := errors.AsType[*quorate.Error](err)
+		if !ok {
+			return quorate.Reply{}, usage("%v", err)
+		}
+		return quorate.Reply{}, callFailure(e, op.Writes())
+	}
+	return l.run(call, op.Writes())
 }
 
 // nextPage sets the arguments for the next page and reports whether there is one. An operation

@@ -230,12 +230,12 @@ func TestOutput_Rows(t *testing.T) {
 	}
 	mustRun("3\n", "mput", "a", "1", "b", "two", "c", "\xff")
 	mustRun("1\n\ntwo\n{\"base64\":\"/w==\"}\n", "mget", "a", "nothing", "b", "c")
-	mustRun(`{"value":[1,null],"revision":1}`+"\n", "mget", "a", "nothing", "-o", "json")
+	mustRun(`{"value":[1,null],"revision":1,"index":1}`+"\n", "mget", "a", "nothing", "-o", "json")
 	mustRun("1\n\n", "mget", "a", "nothing", "-o", "raw")
 	mustRun("true\n", "expire", "a", "90s")
 	mustRun(`{"ttl":90000,"until":1000090000}`+"\n", "ttl", "a")
 	mustRun(`{"ttl":null,"until":null}`+"\n", "ttl", "b")
-	mustRun(`{"value":{"ttl":90000,"until":1000090000},"revision":2}`+"\n", "ttl", "a", "-o", "json")
+	mustRun(`{"value":{"ttl":90000,"until":1000090000},"revision":2,"index":2}`+"\n", "ttl", "a", "-o", "json")
 	mustRun("true\n", "persist", "a")
 	mustRun("false\n", "persist", "a")
 	mustRun(`{"held":true,"results":[{"value":2},{"value":null}]}`+"\n", "txn", `{"if":[{"get":{"key":"a"},"equals":1}],"then":[{"inc":{"key":"a"}},{"getput":{"key":"d","value":1}}]}`)
@@ -276,7 +276,7 @@ func TestScan_Pages(t *testing.T) {
 		{[]string{"scan", "nothing"}, "", 1},
 		{[]string{"scan", "\xff", "--values"}, odd + "\t" + `{"base64":"/g=="}` + "\n", 1},
 		{[]string{"scan", "\xff", "--values", "-o", "raw"}, "\xff\t\xfe\n", 1},
-		{[]string{"scan", "k/000", "--limit", "2", "-o", "json"}, `{"value":{"keys":["k/0000","k/0001"],"values":[],"next":"k/0001","more":true},"revision":1}` + "\n", 1},
+		{[]string{"scan", "k/000", "--limit", "2", "-o", "json"}, `{"value":{"keys":["k/0000","k/0001"],"values":[],"next":"k/0001","more":true},"revision":1,"index":1}` + "\n", 1},
 	} {
 		before := len(state.Calls)
 		got := run(t, "", append(c.args, "--addr", node)...)
