@@ -39,6 +39,7 @@ type conn struct {
 	// and what they send next is not meant for database 0.
 	noDatabase bool
 	version    resp.Version
+	dialect    dialect
 	replyMode  replyMode
 	queue      *queue  // of the transaction between MULTI and EXEC, nil outside
 	watched    []watch // of WATCH

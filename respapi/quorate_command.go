@@ -52,6 +52,7 @@ func quorateCommands() map[string]*command {
 // quorateCluster answers QUORATE CLUSTER. Clients of Quorate use it on each connection, so that
 // they send no calls to a node of another cluster, and to learn the addresses of the others.
 func quorateCluster(c *conn, _ [][]byte) {
+	c.dialect.decide(current)
 	var id string
 	if member, ok := c.server.config.Executor.(interface{ Cluster() string }); ok {
 		if id = member.Cluster(); id == "" {

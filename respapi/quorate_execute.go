@@ -25,6 +25,8 @@ type frame struct {
 	refused error
 	muted   bool
 	replies []quorate.Reply
+	// old is nil unless the client is of the first release.
+	old *oldFrame
 }
 
 // compatible reports whether two frames may run as one Execute. A node takes the smallest age for
@@ -91,6 +93,7 @@ func (fs *frames) add(f *frame) {
 // addFrame adds a frame. It runs together with those that follow.
 func addFrame(c *conn, args [][]byte) {
 	f := c.server.readFrame(args)
+	c.translateFrame(f)
 	f.muted = c.replyMode.muted()
 	if len(c.pipeline.calls) > 0 || !c.pipeline.frames.fits(f) {
 		c.flush()
@@ -239,6 +242,9 @@ func (c *conn) replyFrame(f *frame) int {
 		c.appendReply(ErrorReply(f.refused))
 		return 0
 	}
+	if f.old != nil {
+		c.server.translateResults(f)
+	}
 	for i := range f.replies {
 		if err := entry.Check(f.replies[i]); err != nil {
 			e := quorate.Errorf(quorate.CodeInternal, "encode the result: %v", err)
@@ -254,6 +260,9 @@ func (c *conn) replyFrame(f *frame) int {
 
 	var small [128]byte // most replies fit, and need no allocation
 	body := f.body(small[:0], fits)
+	if f.old != nil {
+		body = c.server.appendOldReplies(body[:0], f)
+	}
 	c.out.bytes = resp.AppendBulkPieces(c.out.pending(), body, outputBytesMax, c.writePiece)
 	if len(c.out.bytes) >= outputBytesMax {
 		c.out.bytes = c.writePiece(c.out.bytes)

@@ -1,0 +1,42 @@
+package entry
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/quorate/quorate"
+)
+
+// AppendFirstReleaseReplies is AppendReplies for a client of release 92da7ba. There an error has the peer address
+// of the leader, as a length (uvarint) and bytes, between its message and its outcome, and the code too_stale is
+// too_old.
+//
+// Example: the error not_found with the message "no" at revision 17, without a leader and a value:
+//
+//	01 | 11 | 09 6e 6f 74 5f 66 6f 75 6e 64 | 02 6e 6f | 00 | 00 | 00
+func AppendFirstReleaseReplies(dst []byte, replies []quorate.Reply, leader func(quorate.Reply) string) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(replies)))
+	for _, reply := range replies {
+		if reply.Err == nil {
+			dst = AppendReply(dst, reply)
+			continue
+		}
+		e, ok := errors.AsType[*quorate.Error](reply.Err)
+		if !ok {
+			e = &quorate.Error{Code: quorate.CodeInternal, Message: reply.Err.Error(), OutcomeUnknown: true}
+		}
+		code, outcome := e.Code, byte(notApplied)
+		if e.OutcomeUnknown {
+			outcome = outcomeUnknown
+		}
+		if code == quorate.CodeTooStale {
+			code = "too_old"
+		}
+		dst = binary.AppendUvarint(append(dst, replyError), reply.Revision)
+		dst = appendText(dst, string(code))
+		dst = appendText(dst, e.Message)
+		dst = appendText(dst, leader(reply))
+		dst = appendValue(append(dst, outcome), e.Value)
+	}
+	return dst
+}

@@ -1,0 +1,75 @@
+package respapi
+
+import (
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/retry"
+)
+
+// dialect is the form of the calls and replies of QUORATE EXECUTE on a connection. The greeting of a client decides
+// it, before any call is sent: a client of the first release, 92da7ba, begins each connection with a frame
+// without calls, and later ones begin with QUORATE CLUSTER and never send such a frame.
+type dialect uint8
+
+const (
+	undecided dialect = iota
+	current
+	firstRelease
+)
+
+// decide sets the dialect, unless it is set already.
+func (d *dialect) decide(to dialect) {
+	if *d == undecided {
+		*d = to
+	}
+}
+
+// oldFrame is what a frame of the first release needs to be answered.
+//
+// Deprecated: clients of later releases send the current form.
+type oldFrame struct {
+	// invalid has the calls that have no current form. They are not among the calls of the frame.
+	invalid retry.Refused
+}
+
+// translateFrame gives the calls of a frame their current form, if the client is of the first release.
+func (c *conn) translateFrame(f *frame) {
+	if len(f.calls) == 0 && f.refused == nil {
+		c.dialect.decide(firstRelease)
+	}
+	c.dialect.decide(current)
+	if c.dialect != firstRelease {
+		return
+	}
+	f.old = new(oldFrame)
+	valid := f.calls[:0]
+	for i, call := range f.calls {
+		if op, ok := internal.Lookup(c.server.config.Service, &call); ok {
+			args, err := internal.ArgsOfFirstRelease(op, internal.Raw(&call).Args)
+			if err != nil {
+				f.old.invalid.Add(i, err)
+				continue
+			}
+			internal.Raw(&call).Args = args
+		}
+		valid = append(valid, call)
+	}
+	f.calls = valid
+}
+
+// translateResults gives an old frame a reply for each call that the client sent, with its result in the old form.
+func (s *Server) translateResults(f *frame) {
+	for i := range f.replies {
+		f.replies[i].Value = internal.FirstReleaseResult(s.config.Service, &f.calls[i], f.replies[i].Value)
+	}
+	f.replies = f.old.invalid.Merge(f.replies)
+}
+
+// appendOldReplies appends the replies of an old frame to dst. The addresses of the leader fit the 16 MiB that
+// clients accept beyond frameReplyBytesMax: each has less than 256 bytes.
+func (s *Server) appendOldReplies(dst []byte, f *frame) []byte {
+	return entry.AppendFirstReleaseReplies(dst, f.replies, func(reply quorate.Reply) string {
+		return internal.FirstReleaseLeader(s.config.Executor, reply)
+	})
+}
