@@ -28,6 +28,7 @@ const (
 // The nodes look operations up by name. The error of a query may have an unknown outcome too, which
 // has no meaning for it.
 func (c *Client) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
+	calls = internal.ResolveCalls(c.service, calls)
 	valid := make([]quorate.Call, 0, len(calls)) // copies, which get ids
 	var invalid retry.Refused
 	for i := range calls {
@@ -37,7 +38,7 @@ func (c *Client) Execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 			valid = append(valid, calls[i])
 		}
 	}
-	return invalid.Merge(c.execute(ctx, valid))
+	return internal.WithOldFields(invalid.Merge(c.execute(ctx, valid)))
 }
 
 // execute executes valid calls, which it changes.

@@ -72,7 +72,9 @@ func failureOf(log *slog.Logger, err error) failure {
 		log.Error("internal error", "error", err)
 		e = &internalError
 	}
-	return failure{status: StatusOf(e), err: *e, effect: true}
+	f := failure{status: StatusOf(e), err: *e, effect: true}
+	f.err.OutcomeUnknown = quorate.OutcomeUnknown(e)
+	return f
 }
 
 // failed returns the failure of a request. op is nil if it was not for an operation.

@@ -100,7 +100,7 @@ func (w Wire) Call() quorate.Call {
 // as of a careless Executor, says nothing of the outcome and leaves it open.
 func OutcomeUnknown(err error) bool {
 	e, ok := errors.AsType[*quorate.Error](err)
-	return err != nil && (!ok || e.OutcomeUnknown)
+	return err != nil && (!ok || quorate.OutcomeUnknown(e))
 }
 
 // Outcome is the word by which all APIs say whether a failed call may have taken effect.

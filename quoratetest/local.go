@@ -49,6 +49,7 @@ func NewLocal(t testing.TB, service *quorate.Service) *Local {
 
 // Execute implements quorate.Executor.
 func (c *Local) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
+	calls = internal.ResolveCalls(c.service, calls)
 	replies := make([]quorate.Reply, len(calls))
 	write := anyWrites(c.service, calls)
 	for i, call := range calls {
@@ -67,7 +68,7 @@ func (c *Local) Execute(ctx context.Context, calls []quorate.Call) []quorate.Rep
 			replies[i] = c.machine.Read([]quorate.Call{call}, 0)[0]
 		}
 	}
-	return replies
+	return internal.WithOldFields(replies)
 }
 
 // anyWrites reports whether a slice of calls has a command. If so, its queries are executed with

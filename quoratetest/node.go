@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/node"
@@ -78,6 +79,7 @@ func (n *Node) exclusive(do func()) {
 // Execute implements quorate.Executor.
 func (n *Node) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	c := n.cluster
+	calls = internal.ResolveCalls(c.service, calls)
 	l, err := n.serving(ctx)
 	if err != nil {
 		return refused(calls, false, "%v", err)
@@ -113,7 +115,7 @@ func (n *Node) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error 
 	}
 	err = l.node.Update(ctx, fn)
 	if silent := n.unheard(ctx, l); silent != nil {
-		return &quorate.Error{Code: quorate.CodeUnavailable, OutcomeUnknown: true, Message: silent.Error()}
+		return internal.WithOutcome(&quorate.Error{Code: quorate.CodeUnavailable, OutcomeUnknown: true, Message: silent.Error()})
 	}
 	return err
 }
@@ -148,7 +150,7 @@ func refused(calls []quorate.Call, unknown bool, format string, args ...any) []q
 	for i := range replies {
 		replies[i].Err = &quorate.Error{Code: quorate.CodeUnavailable, OutcomeUnknown: unknown, Message: fmt.Sprintf(format, args...)}
 	}
-	return replies
+	return internal.WithOldFields(replies)
 }
 
 // start starts the node on its disk. n.lock must be held.

@@ -21,6 +21,7 @@ type settings struct {
 	span    time.Duration
 	callers int
 	nodes   int
+	calls   int
 }
 
 // With the defaults a check takes a few seconds, which suits a plain `go test`.
@@ -28,6 +29,7 @@ const (
 	spanDefault    = 3 * time.Second
 	callersDefault = 4
 	nodesDefault   = 3
+	callsDefault   = 1000
 )
 
 // Seed sets the seed of all random choices. The default is 1, so that runs are alike. 0 picks a
@@ -53,7 +55,7 @@ const (
 
 func settingsOf(t testing.TB, options []Option) settings {
 	t.Helper()
-	e := settings{seed: 1, span: spanDefault, callers: callersDefault, nodes: nodesDefault}
+	e := settings{seed: 1, span: spanDefault, callers: callersDefault, nodes: nodesDefault, calls: callsDefault}
 	for _, option := range options {
 		option(&e)
 	}

@@ -50,7 +50,7 @@ func ErrorReply(err error) Value {
 
 // prefixOf is the only function that maps codes to prefixes.
 func prefixOf(e *quorate.Error) string {
-	if e.OutcomeUnknown {
+	if quorate.OutcomeUnknown(e) {
 		return prefixUnknown
 	}
 	switch e.Code {

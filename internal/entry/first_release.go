@@ -26,7 +26,7 @@ func AppendFirstReleaseReplies(dst []byte, replies []quorate.Reply, leader func(
 			e = &quorate.Error{Code: quorate.CodeInternal, Message: reply.Err.Error(), OutcomeUnknown: true}
 		}
 		code, outcome := e.Code, byte(notApplied)
-		if e.OutcomeUnknown {
+		if quorate.OutcomeUnknown(e) {
 			outcome = outcomeUnknown
 		}
 		if code == quorate.CodeTooStale {

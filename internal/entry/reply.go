@@ -174,7 +174,7 @@ func appendError(dst []byte, err error) []byte {
 	dst = appendText(dst, string(e.Code))
 	dst = appendText(dst, e.Message)
 	outcome := byte(notApplied)
-	if e.OutcomeUnknown {
+	if quorate.OutcomeUnknown(e) {
 		outcome = outcomeUnknown
 	}
 	return appendValue(append(dst, outcome), e.Value)

@@ -30,7 +30,11 @@ const (
 )
 
 // Execute implements quorate.Executor; see node.Node.Execute.
-func (r *Replica) Execute(ctx context.Context, calls []quorate.Call) (replies []quorate.Reply) {
+func (r *Replica) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
+	return internal.WithOldFields(r.execute(ctx, internal.ResolveCalls(r.config.Service, calls)))
+}
+
+func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []quorate.Reply) {
 	if internal.IsWatch(r.config.Service, calls) {
 		return watches{r}.execute(ctx, calls)
 	}

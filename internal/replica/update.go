@@ -50,7 +50,7 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 		case u.failed != nil && !retry.Lost(u.reply):
 			return u.failed
 		default:
-			return u.reply.Err
+			return internal.WithOutcome(u.reply.Err)
 		}
 		if (Leadership{r}).isOver(fence) || !r.pause(ctx, changed, wait) {
 			return u.reply.Err

@@ -1,0 +1,57 @@
+package quorate_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/quorate/quorate/internal/test/testkit"
+)
+
+// The examples of release 92da7ba compile unchanged, in a module of their own, and pass their tests.
+func TestFirstRelease_Examples(t *testing.T) {
+	testkit.Long(t)
+	dir := t.TempDir()
+	write := func(name, text string) {
+		t.Helper()
+		if err := os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	released := func(name string) string {
+		t.Helper()
+		text, err := exec.Command("git", "show", "92da7ba:examples/"+name).Output()
+		if err != nil {
+			testkit.SkipMissing(t, "the checkout lacks release 92da7ba: run git fetch --unshallow")
+		}
+		return string(text)
+	}
+	fixes := strings.NewReplacer( // from docs/UPGRADING.md
+		"quoratetest.Local(", "quoratetest.NewLocal(", "quoratetest.Cluster(", "quoratetest.NewCluster(",
+		"quoratetest.NewTx(t)", "quoratetest.NewTx(t, service)", ", quorate.Stale(n, time.Minute)}", "}",
+	)
+	write("bank/cluster_test.go", fixes.Replace(released("bank/cluster_test.go")))
+	for _, example := range []string{"bank", "limiter", "locks"} {
+		write(example+"/main.go", released(example+"/main.go"))
+		write(example+"/main_test.go", fixes.Replace(released(example+"/main_test.go")))
+	}
+	here, err := os.Getwd()
+	if err != nil {
+		t.Fatal(err)
+	}
+	write("go.mod", "module user\n\ngo 1.26\n")
+	write("go.work", "go 1.26\n\nuse .\nuse "+strconv.Quote(here)+"\n")
+	// The first two pass 0 for a field with a default, which 6dd6c22 replaces. The others take seconds.
+	const skipped = "^(TestWhatMakesNoSenseIsRefused|TestTTLIsBounded|TestBankIsLinearizableUnderFaults|TestSumNeverChangesInAnyView)$"
+	test := exec.Command("go", "test", "-vet=off", "-count=1", "-skip", skipped, "./...")
+	test.Dir, test.Env = dir, append(os.Environ(), "GOWORK="+filepath.Join(dir, "go.work"), "GOFLAGS=")
+	if out, err := test.CombinedOutput(); err != nil || strings.Count(string(out), "ok  \tuser/") != 3 {
+		t.Errorf("%v\n%s", err, out)
+	}
+}

@@ -1,0 +1,14 @@
+package respapi
+
+// This file has the names of release 92da7ba that later releases replaced. They stay, so that its
+// programs compile.
+
+// Refusal is an error in the words of Redis.
+//
+// Deprecated: Use Error.
+type Refusal = Error
+
+// Failure returns the reply for an error.
+//
+// Deprecated: Use ErrorReply.
+func Failure(err error) Value { return ErrorReply(err) }
