@@ -52,7 +52,7 @@ func appendIndex(dst []byte, revision uint64) []byte {
 //
 // Deprecated: each operation has a command of its own.
 func (p *program) addExec(root *cobra.Command) {
-	if p.operation("EXEC") != nil {
+	if slices.ContainsFunc(root.Commands(), func(cmd *cobra.Command) bool { return cmd.Name() == "exec" }) {
 		return
 	}
 	nodes := p.newClientFlags()
