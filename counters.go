@@ -6,7 +6,11 @@ import "fmt"
 type Counters[K any] struct{ Table[K, int64] }
 
 // NewCounters returns the counters with the given name. See NewTable.
-func NewCounters[K any](name string) Counters[K] { return Counters[K]{NewTable[K, int64](name)} }
+func NewCounters[K any](name string) Counters[K] {
+	t := NewTable[K, int64](name)
+	t.impl.counters = true
+	return Counters[K]{t}
+}
 
 // Add adds n to a counter and returns the sum. It keeps the expiry of the counter. An overflow ends
 // the transaction with CodeOverflow.

@@ -191,3 +191,10 @@ func (r *TxnResult) value() Value {
 	}
 	return result.Value()
 }
+
+// noteReplayed tells the state of a replay that a table is used.
+func (v *View) noteReplayed(t *tableInfo) {
+	if state, ok := v.state.(engine.ReplayState); ok {
+		state.Opened(t.name, t.counters)
+	}
+}

@@ -32,6 +32,8 @@ type tableInfo struct {
 	name   string
 	prefix string // of all its keys in the state
 	json   jsonTable
+	// counters is true for the table of NewCounters.
+	counters bool
 	// indirectBytes is set if the rows need no rights. It returns the size of those that belong to some keys.
 	indirectBytes func(*View, acl.Ranges) int64
 	// indexes is all that NewIndex has made of the table. If there is one, decode decodes a row for them.
@@ -231,6 +233,9 @@ func (v *View) checkListed(t *tableInfo) {
 		default:
 			v.fail(Errorf(CodeInternal, "table %q was made twice with quorate.NewTable, and service %q lists the other one: use one variable", t.name, v.service.name))
 		}
+	}
+	if v.replay != nil {
+		v.noteReplayed(t)
 	}
 	v.lastTable = t
 }

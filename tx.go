@@ -212,6 +212,9 @@ func (t *Tx) checkWrite(key, value []byte) {
 
 // fail ends the transaction or query with an error.
 func (v *View) fail(err *Error) {
+	if state, ok := v.state.(engine.ReplayState); ok {
+		state.Failed(err)
+	}
 	v.err = cmp.Or(v.err, error(err))
 	panic(failure{err})
 }
