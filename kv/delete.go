@@ -4,7 +4,9 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/collection"
+	"github.com/quorate/quorate/internal/engine"
 )
 
 // Delete deletes a key and returns whether it existed.
@@ -106,8 +108,11 @@ func (f Flush) Apply(tx *quorate.Tx) (Flushed, error) {
 		bytes int
 		began = time.Now()
 	)
+	// A replay must delete the keys that release 92da7ba did. That had no limit on time, and counted their prefix.
+	state, _ := internal.StateOf(tx)
+	_, replays := state.(engine.ReplayState)
 	for key := range records.Keys(tx, from.bounds()...) {
-		if done.Deleted == flushKeysMax || bytes >= flushBytesMax || done.Deleted > 0 && time.Since(began) > flushTimeMax {
+		if done.Deleted == flushKeysMax || bytes >= flushBytesMax || !replays && done.Deleted > 0 && time.Since(began) > flushTimeMax {
 			done.More = true
 			break
 		}
@@ -115,6 +120,9 @@ func (f Flush) Apply(tx *quorate.Tx) (Flushed, error) {
 		done.Deleted++
 		done.Next = key
 		bytes += len(key)
+		if replays {
+			bytes += len(tableName) + 1
+		}
 	}
 	if !done.More && collection.SweepAll(tx, flushKeysMax, stored(tx)) {
 		done.More, done.Next = true, max(done.Next, from.after)
