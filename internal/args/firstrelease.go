@@ -16,7 +16,7 @@ func FromFirstRelease(codec Codec, list [][]byte) ([][]byte, error) {
 	case *StructCodec:
 		return c.packRest(list)
 	case TxnCodec:
-		return c.packNested(list)
+		return c.convertNested(list, FromFirstRelease)
 	}
 	return list, nil
 }
@@ -42,9 +42,9 @@ func (c *StructCodec) packRest(list [][]byte) ([][]byte, error) {
 	return append(slices.Clone(list[:at]), f.codec.format(elements)), nil
 }
 
-// packNested converts each call in a transaction. It leaves a call that a transaction cannot contain
+// convertNested converts each call in a transaction. It leaves a call that a transaction cannot contain
 // as it is: the check of the transaction refuses that call, and says which one it is.
-func (c TxnCodec) packNested(list [][]byte) ([][]byte, error) {
+func (c TxnCodec) convertNested(list [][]byte, convert func(Codec, [][]byte) ([][]byte, error)) ([][]byte, error) {
 	t, err := DecodeTxn(list)
 	if err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func (c TxnCodec) packNested(list [][]byte) ([][]byte, error) {
 		if err != nil {
 			continue
 		}
-		if call.Args, err = FromFirstRelease(codec, call.Args); err != nil {
+		if call.Args, err = convert(codec, call.Args); err != nil {
 			return nil, err
 		}
 	}
