@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/readindex"
 )
 
@@ -49,7 +50,11 @@ func (r *reader) completeAt() time.Time {
 	if asked := r.age.confirmedAt(); !asked.IsZero() {
 		return asked
 	}
-	newest := r.machine.Meta().Clock
+	state := r.machine.Meta()
+	if state.Index == raftgroup.ProvisionalIndex {
+		return time.Time{} // it may have writes that were never committed
+	}
+	newest := state.Clock
 	if written := newest.Time.Date(newest.Offset); newest.Time != 0 && !written.After(time.Now()) {
 		return written
 	}
