@@ -70,13 +70,11 @@ func (s *server) addTo(cmd *cobra.Command, defaults node.Config, http, resp stri
 
 // check returns an error for invalid flags.
 func (s *server) check() error {
-	if rest, ok := strings.CutPrefix(filepath.ToSlash(s.config.Dir), "~/"); ok { // no shell expands --data-dir=~/data
-		home, err := os.UserHomeDir()
-		if err != nil {
-			return failed("--data-dir: %v", err)
-		}
-		s.config.Dir = filepath.Join(home, rest)
+	dir, err := expandDataDir(s.config.Dir)
+	if err != nil {
+		return err
 	}
+	s.config.Dir = dir
 	for _, flag := range []struct{ name, value string }{{"data-dir", s.config.Dir}, {"http", s.http}, {"peer", s.config.Peer}} {
 		if flag.value == "" {
 			return usage("--%s is missing; it can also be set with %s", flag.name, s.program.variable(flag.name))
@@ -267,4 +265,17 @@ func absolute(dir string) string {
 		return path
 	}
 	return dir
+}
+
+// expandDataDir replaces a leading ~, because no shell expands --data-dir=~/data.
+func expandDataDir(dir string) (string, error) {
+	rest, ok := strings.CutPrefix(filepath.ToSlash(dir), "~/")
+	if !ok {
+		return dir, nil
+	}
+	home, err := os.UserHomeDir()
+	if err != nil {
+		return "", failed("--data-dir: %v", err)
+	}
+	return filepath.Join(home, rest), nil
 }
