@@ -15,6 +15,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/level"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/node"
 )
@@ -84,7 +85,11 @@ func openHistory(ctx context.Context, store backupStore, service string, until m
 	// A cluster that was recovered has fewer entries than the one before it.
 	slices.SortStableFunc(backups, func(a, b backupName) int { return a.made.Compare(b.made) })
 	for _, name := range slices.Backward(backups) {
-		if h.BackupInfo, err = describe(ctx, store, name); err != nil {
+		h.BackupInfo, err = describe(ctx, store, name)
+		if errors.Is(err, level.ErrNewer) {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("%s: %w; if it is damaged, move it away: the backup before it and the log give the same state", name, err)
 		}
 		if !until.reachedBy(h.Index, h.LastWrite) {

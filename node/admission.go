@@ -21,6 +21,8 @@ type admission struct {
 	Since    uint64     `json:"since"`
 	Profiles []profile  `json:"profiles"`
 	Lineage  []ancestor `json:"lineage,omitempty"`
+	// Level is the level of the cluster.
+	Level int `json:"level,omitempty"`
 }
 
 // serveJoin adds a node that asks to join, if this one leads.
@@ -42,7 +44,7 @@ func (c memberChanges) serveJoin(_ context.Context, _ transport.Member, body []b
 		}
 		var since uint64
 		if err == nil {
-			since, err = c.replica.AddLearner(ctx, info.Node)
+			since, err = c.replica.AddLearner(ctx, info.Node, info.levelMax())
 		}
 		if err != nil {
 			reply(nil, err)
@@ -50,7 +52,7 @@ func (c memberChanges) serveJoin(_ context.Context, _ transport.Member, body []b
 		}
 		c.records.learn([]profile{info.profile}, info.Node)
 		c.config.Log.Info("a node has joined the cluster", "member", string(info.Node), "name", info.title(), "peer", info.Peer)
-		reply(json.Marshal(admission{Since: since, Profiles: append(c.records.profiles(), c.own()), Lineage: c.dir.identity().Lineage}))
+		reply(json.Marshal(admission{Since: since, Profiles: append(c.records.profiles(), c.own()), Lineage: c.dir.identity().Lineage, Level: c.dir.Level()}))
 	})
 	if !accepted {
 		reply(nil, errors.New("the node is closing"))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/level"
 	"github.com/quorate/quorate/internal/replica"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -24,11 +25,10 @@ import (
 //	└──────────────────────────────────────────────────┘
 //
 // The JSON is a backupHeader, for people and scripts that look at the beginning of a file. Every byte is
-// covered by a checksum.
+// covered by a checksum. The version is the level of the cluster.
 
 const (
-	backupMagic   = "QBACKUP"
-	backupVersion = 1
+	backupMagic = "QBACKUP"
 	// backupHeaderMax bounds the JSON. It takes less than 1 KiB.
 	backupHeaderMax = 64 << 10
 )
@@ -85,7 +85,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) error {
 	id := n.dir.identity()
 	info := BackupInfo{Service: id.Service, Cluster: id.Cluster, MadeAt: n.config.platform.Now().UTC().Truncate(time.Millisecond), Version: programVersion()}
 	info.reflect(snapshot.Meta())
-	header, err := backupHeader{info, id.Lineage}.encode()
+	header, err := backupHeader{info, id.Lineage}.encode(snapshot.Meta().Level())
 	if err == nil {
 		_, err = w.Write(header)
 	}
@@ -112,9 +112,9 @@ func (n *Node) LogBytes(after uint64) int64 {
 	return replica.Backups{Replica: n.replica}.LogBytes(after)
 }
 
-func (h backupHeader) encode() ([]byte, error) {
+func (h backupHeader) encode(version int) ([]byte, error) {
 	text, err := json.Marshal(h)
-	head := append([]byte(backupMagic), backupVersion)
+	head := append([]byte(backupMagic), byte(version))
 	head = append(binary.LittleEndian.AppendUint32(head, uint32(len(text))), text...)
 	return binary.LittleEndian.AppendUint32(head, crc32.Checksum(head, castagnoli)), err
 }
@@ -131,8 +131,8 @@ func readBackupHeader(r io.Reader) (h backupHeader, err error) {
 	if err != nil || string(head[:len(backupMagic)]) != backupMagic {
 		return h, errors.New("this is not a backup")
 	}
-	if version := head[len(backupMagic)]; version != backupVersion {
-		return h, fmt.Errorf("the backup has format %d and this program reads %d: use the version of the program that wrote it", version, backupVersion)
+	if version := int(head[len(backupMagic)]); version > level.Max {
+		return h, newerLevel("the backup", version, level.Max, "")
 	}
 	length := binary.LittleEndian.Uint32(head[len(backupMagic)+1:])
 	if length > backupHeaderMax {
@@ -163,6 +163,9 @@ func VerifyBackup(r io.Reader) (BackupInfo, error) {
 		return BackupInfo{}, err
 	}
 	contents, err := storage.Verify(group, r)
+	if errors.Is(err, level.ErrNewer) {
+		return BackupInfo{}, err
+	}
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		err = errors.New("its end is missing")
 	}

@@ -26,6 +26,8 @@ import (
 //   - One is silent: it may be the rest of a cluster whose other members have lost their disks. The
 //     node waits.
 //
+// A new cluster begins at the highest level that all of its first members support.
+//
 // So the command line is the same on all nodes, and for each start.
 //
 // If any of them has Config.Restore, they do not form the cluster together: the one of these with the
@@ -105,6 +107,8 @@ func (b *bootstrap) try(ctx context.Context, infos []memberInfo, errs []error) (
 		case info.Service != self.Service:
 			return false, nil, permanentError{fmt.Errorf("the node at %s runs the service %q and this one runs %q", addr, info.Service, self.Service)}
 		case info.Cluster == "":
+		case info.Level > b.dir.levelMax:
+			return false, nil, permanentError{newerLevel("the node at "+addr, info.Level, b.dir.levelMax, info.Version)}
 		case in == nil, recoveredFrom(info.Lineage, in.Cluster) != nil:
 			in = &infos[i]
 		case recoveredFrom(in.Lineage, info.Cluster) != nil: // it stops as soon as it hears of it
@@ -147,7 +151,7 @@ func (b *bootstrap) join(ctx context.Context, in memberInfo) (done bool, err err
 			}
 			initial = append(initial, m)
 		}
-		return true, b.enter(in.Cluster, 1, initial, profiles, nil)
+		return true, b.enter(in.Cluster, initial, admission{Since: 1, Profiles: profiles, Level: in.Level})
 	}
 	at := slices.IndexFunc(profiles, func(p profile) bool { return p.Node == in.Leader })
 	if in.Leader == "" || at < 0 {
@@ -170,7 +174,7 @@ func (b *bootstrap) join(ctx context.Context, in memberInfo) (done bool, err err
 	if admitted.Outdated {
 		return false, fmt.Errorf("%w, from before the node joined its cluster: delete it, and the node joins as a new member", ErrOutdated)
 	}
-	return true, b.enter(in.Cluster, admitted.Since, nil, admitted.Profiles, admitted.Lineage)
+	return true, b.enter(in.Cluster, nil, admitted)
 }
 
 // cause returns the part of an error of a call that does not repeat the address.
@@ -191,7 +195,9 @@ func (b *bootstrap) form(found []memberInfo) (done bool, missing []string, err e
 	var ids []transport.NodeID
 	var initial []initialMember
 	var profiles []profile
+	common := b.dir.levelMax
 	for _, info := range found {
+		common = min(common, info.levelMax())
 		ids = append(ids, info.Node)
 		initial = append(initial, initialMember{info.Node, info.Peer})
 		profiles = append(profiles, info.profile)
@@ -219,7 +225,7 @@ func (b *bootstrap) form(found []memberInfo) (done bool, missing []string, err e
 	case first.Restores:
 		return true, nil, b.restore()
 	}
-	return true, nil, b.enter(transport.NewClusterID().String(), 1, initial, profiles, nil)
+	return true, nil, b.enter(transport.NewClusterID().String(), initial, admission{Since: 1, Profiles: profiles, Level: common})
 }
 
 // restore forms a cluster of this node alone from Config.Restore.
@@ -235,11 +241,12 @@ func (b *bootstrap) restore() error {
 	return nil
 }
 
-// enter saves that this node is in a cluster, since a log entry.
-func (b *bootstrap) enter(cluster string, since uint64, initial []initialMember, profiles []profile, lineage []ancestor) error {
-	b.records.learn(profiles, "")
+// enter saves that this node is in a cluster.
+func (b *bootstrap) enter(cluster string, initial []initialMember, admitted admission) error {
+	b.records.learn(admitted.Profiles, "")
 	err := b.dir.update(func(id *identity) {
-		id.Cluster, id.Since, id.InitialMembers, id.Lineage = cluster, since, initial, lineage
+		id.Cluster, id.Since, id.InitialMembers, id.Lineage = cluster, admitted.Since, initial, admitted.Lineage
+		id.raiseLevel(admitted.Level)
 	})
 	if err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/quorate/quorate/internal/level"
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/replica"
 	"github.com/quorate/quorate/internal/transport"
@@ -37,18 +38,19 @@ const (
 	lockFile       = "LOCK"
 	identityFile   = "node.json"
 	incompleteFile = "INCOMPLETE" // exists while the directory is being made
-	// layoutVersion is the version of the layout above.
-	layoutVersion = 1
-	timeFile      = "logtime"
+	timeFile       = "logtime"
 	// identityBytesMax bounds node.json, and the note of log time.
 	identityBytesMax = 64 << 10
 )
 
 // identity is the content of node.json.
 type identity struct {
-	Version int              `json:"version"`
-	Service string           `json:"service"`
-	Node    transport.NodeID `json:"node"`
+	// Version is the level of the cluster; see level.go. RaisedBy is the version of the program that
+	// raised it here. Every release reads both.
+	Version  int              `json:"version"`
+	RaisedBy string           `json:"raised_by,omitempty"`
+	Service  string           `json:"service"`
+	Node     transport.NodeID `json:"node"`
 	// Peer is the address at which the others reach this node. It is empty before the first start
 	// with a restored directory.
 	Peer string `json:"peer"`
@@ -108,17 +110,19 @@ func (s starts) next() starts {
 
 // directory is a locked data directory.
 type directory struct {
-	fs    vfs.FS
-	path  string
-	lock  io.Closer
-	saved atomic.Pointer[identity]
+	fs   vfs.FS
+	path string
+	lock io.Closer
+	// levelMax is the highest level that this release supports.
+	levelMax int
+	saved    atomic.Pointer[identity]
 	// updating is held while update writes. It is a channel, because that takes time.
 	updating chan struct{}
 }
 
 // openDirectory locks the data directory of a node, or prepares a new one.
 func openDirectory(c Config, service string) (*directory, error) {
-	d := &directory{fs: c.platform.FS, path: c.Dir, updating: make(chan struct{}, 1)}
+	d := &directory{fs: c.platform.FS, path: c.Dir, levelMax: c.platform.LevelMax, updating: make(chan struct{}, 1)}
 	if err := d.fs.MkdirAll(c.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("make data directory: %w", err)
 	}
@@ -176,10 +180,7 @@ func (d *directory) identify(c Config, service string) (identity, error) {
 
 // check returns an error if the directory belongs to another service, or if a part of it is missing.
 func (d *directory) check(id identity, service string) error {
-	switch {
-	case id.Version > layoutVersion:
-		return fmt.Errorf("it has layout version %d and this program supports %d: run a newer version", id.Version, layoutVersion)
-	case id.Service != service:
+	if id.Service != service {
 		return fmt.Errorf("it belongs to the service %q and not to %q", id.Service, service)
 	}
 	if id.Cluster != "" {
@@ -235,7 +236,7 @@ func (d *directory) prepare(c Config, service string) (identity, error) {
 			return identity{}, err
 		}
 	}
-	return identity{Version: layoutVersion, Service: service, Node: transport.NewNodeID(), Peer: c.Advertise, Name: c.Name}, nil
+	return identity{Version: level.First, Service: service, Node: transport.NewNodeID(), Peer: c.Advertise, Name: c.Name}, nil
 }
 
 // begin saves a new start, and completes a new directory.
@@ -271,13 +272,17 @@ func (d *directory) load() (identity, error) {
 		return identity{}, err
 	}
 	var id identity
-	if err := json.Unmarshal(data, &id); err != nil {
+	err = json.Unmarshal(data, &id)
+	if id.Version > d.levelMax { // other fields may have other types then
+		return identity{}, permanentError{newerLevel("the data", id.Version, d.levelMax, id.RaisedBy)}
+	}
+	if err != nil {
 		return identity{}, damageError{fmt.Errorf("it is damaged: %w", err)}
 	}
 	if id.Version < 1 || id.Node == "" || id.Peer == "" && id.Starts.Count > 0 {
 		return identity{}, damageError{errors.New("it is damaged: it has no node id")}
 	}
-	if id.Version <= layoutVersion && id.Checksum != checksumOf(data, id.Checksum) {
+	if id.Checksum != checksumOf(data, id.Checksum) {
 		return identity{}, damageError{errors.New("it is damaged: its checksum does not match")}
 	}
 	return id, nil

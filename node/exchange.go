@@ -20,6 +20,10 @@ type memberInfo struct {
 	Service string `json:"service"`
 	// Cluster is empty until the node is in one.
 	Cluster string `json:"cluster,omitempty"`
+	// Level is the level of that cluster, and LevelMax the highest one that the node supports. Release
+	// 6dd6c22 sends neither. They are no part of the profile, because that release passes profiles on without them.
+	Level    int `json:"level,omitempty"`
+	LevelMax int `json:"level_max,omitempty"`
 	// First is the ids of the members with which the cluster was formed.
 	First []transport.NodeID `json:"first,omitempty"`
 	// Configuration is the newest one that is known to be committed.
@@ -71,7 +75,7 @@ const askTimeout = time.Second
 // info returns the memberInfo of this node.
 func (e *exchange) info() memberInfo {
 	id := e.dir.identity()
-	info := memberInfo{profile: e.own(), Service: id.Service, Cluster: id.Cluster}
+	info := memberInfo{profile: e.own(), Service: id.Service, Cluster: id.Cluster, LevelMax: e.dir.levelMax}
 	if id.Cluster == "" {
 		info.Join, info.Restores = e.config.Join, e.config.Restore != nil
 		if sees := e.sees.Load(); sees != nil {
@@ -79,6 +83,7 @@ func (e *exchange) info() memberInfo {
 		}
 		return info
 	}
+	info.Level = id.Version
 	info.Configuration, info.Leader, info.Profiles = e.replica.Configuration(), e.replica.Status().Leader.ID, e.records.profiles()
 	info.Lineage, info.Recovery, info.Frozen, info.End = id.Lineage, id.Recovery, e.frozen.Load(), e.replica.LogEnd()
 	for _, m := range id.InitialMembers {
@@ -102,7 +107,7 @@ func (e *exchange) serve(_ context.Context, _ transport.Member, body []byte, rep
 		return
 	}
 	e.learn(info)
-	reply(json.Marshal(e.info()))
+	reply(json.Marshal(e.info().replyTo(info)))
 }
 
 // with exchanges memberInfo with the nodes at some addresses, all at once.

@@ -3,25 +3,54 @@ package node
 import (
 	"github.com/quorate/quorate/internal/codec"
 	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/level"
+	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/raftgroup"
+	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/storage/wal"
 	"github.com/quorate/quorate/internal/transport"
 )
 
-// Formats returns the versions of the main formats that this program stores and sends, by name.
-// docs/INSTALL.md says what each is, and what a difference between two releases means.
+// Formats returns the newest version of each format that this program stores and sends, by name, and
+// under "level" the highest cluster level that it supports. docs/FORMATS.md describes each format.
 func Formats() map[string]int {
+	// implied is the version of a format whose bytes carry none. Its next version needs a new level, or a new
+	// name beside the old one.
+	const implied = 1
 	return map[string]int{
-		"archive":   entry.ArchiveVersion,
-		"backup":    backupVersion,
-		"directory": layoutVersion,
-		"entry":     entry.Version,
-		"peer":      transport.ProtocolVersion,
-		"raft":      raftgroup.CodecVersion,
-		"row":       codec.RowVersion,
-		"snapshot":  storage.StreamVersion,
-		"state":     storage.MetaVersion,
+		"level": level.Max,
+
+		"directory": level.Max,
+		"members":   implied,
+		"logtime":   logtime.NoteVersion,
 		"wal":       wal.FormatVersion,
+		"note":      raftgroup.NoteVersion,
+		"pebble":    int(storage.PebbleFormat),
+		"state":     storage.MetaVersion,
+		"entry":     entry.Version,
+
+		"row":         codec.RowVersion,
+		"key":         implied,
+		"index":       implied,
+		"kv":          implied,
+		"collection":  implied,
+		"message":     implied,
+		"user":        implied,
+		"audit":       implied,
+		"reply":       statemachine.ReplyVersion,
+		"session":     statemachine.SessionVersion,
+		"fingerprint": implied,
+
+		"peer":     transport.ProtocolVersion,
+		"methods":  implied,
+		"raft":     raftgroup.CodecVersion,
+		"snapshot": storage.StreamVersion,
+		"execute":  implied,
+
+		"backup":  level.Max,
+		"archive": entry.ArchiveVersion,
+		"rows":    implied,
+		"export":  implied,
 	}
 }

@@ -113,7 +113,7 @@ func Start(service *quorate.Service, config Config) (*Node, error) {
 		Group: group, Service: service, Dir: config.Dir, Platform: config.platform, Log: config.Log, Failed: n.fail,
 		ElectionTimeout: config.ElectionTimeout, CallTimeout: config.CallTimeout,
 		SnapshotEntries: config.SnapshotEntries, TrailingEntries: config.TrailingEntries, LogRetention: config.LogRetention, LogBytesMax: config.LogBytesMax,
-		TimeNote: dir.loadTimeNote(), SaveTimeNote: dir.saveTimeNote,
+		TimeNote: dir.loadTimeNote(), SaveTimeNote: dir.saveTimeNote, LevelRecord: dir,
 	})
 	defer close(n.opened)
 	if err := n.open(); err != nil {
@@ -160,6 +160,7 @@ func (n *Node) open() error {
 		reply(nil, n.replica.Status().Stalled)
 	})
 	n.port.Handle(transport.Calls, replica.MethodChangeMembers, changes.serve)
+	n.port.Handle(transport.Calls, replica.MethodRaiseLevel, n.serveRaiseLevel)
 	n.replica.Serve(n.port)
 	n.port.Start()
 	return nil

@@ -6,13 +6,14 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/quorate/quorate/internal/level"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/storage/wal"
 )
 
 // ErrPermanent is wrapped by the error of a node that would stop again after each restart, until a
 // person changes its data directory or its configuration: it was removed, its data is outdated,
-// diverged, damaged or a copy, or belongs to another service or cluster.
+// diverged, damaged or a copy, or belongs to another service, cluster or release.
 var ErrPermanent = errors.New("a restart does not help")
 
 // permanentError is an error that is ErrPermanent without its text.
@@ -33,6 +34,8 @@ func (c Config) explain(err error) error {
 	switch {
 	case vfs.IsNoSpaceError(err):
 		return fmt.Errorf("the disk with the data directory %s is full: free some space on it, and start the node again with the same command: %w", c.Dir, err)
+	case errors.Is(err, level.ErrNewer):
+		return permanentError{err}
 	case damaged, errors.Is(err, wal.ErrCorrupt), errors.Is(err, storage.ErrDamaged), errors.Is(err, ErrDiverged), errors.Is(err, ErrOutdated):
 		return permanentError{fmt.Errorf("%w; move %s away and start the node again with --join, and it gets the data from the other members; "+
 			"if there are none, restore a backup", err, c.Dir)}

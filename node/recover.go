@@ -187,7 +187,7 @@ func (s Survivor) is(text string) bool { return text == s.Name || text == s.ID |
 // that was removed too. Without confirmed, nothing is changed.
 func RecoverDirectory(service *quorate.Service, dir string, confirmed bool) (found Recovery, err error) {
 	p := platform.Platform{}.WithDefaults()
-	d := &directory{fs: p.FS, path: dir, updating: make(chan struct{}, 1)}
+	d := &directory{fs: p.FS, path: dir, levelMax: p.LevelMax, updating: make(chan struct{}, 1)}
 	id, err := d.load()
 	if err != nil {
 		return found, fmt.Errorf("read the data directory %s: %w", dir, err)

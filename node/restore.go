@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/level"
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/replica"
 	"github.com/quorate/quorate/internal/storage"
@@ -31,6 +32,9 @@ func nameBackup(backup io.Reader, err error) error {
 
 // explainBackup is nameBackup for a backup that cannot be read, and says what to do.
 func explainBackup(backup io.Reader, err error) error {
+	if errors.Is(err, level.ErrNewer) {
+		return permanentError{nameBackup(backup, err)}
+	}
 	return fmt.Errorf("%w; if it is damaged, move it away and restore the backup before it", nameBackup(backup, err))
 }
 
@@ -41,7 +45,7 @@ func explainBackup(backup io.Reader, err error) error {
 //
 // The state is complete, with the answers to calls with an id and the sessions of clients. Revisions go
 // on far after those of the other cluster, so that none has two states. Keys whose TTL has passed
-// since the backup, by the wall clocks, expire at once.
+// since the backup, by the wall clocks, expire at once. The new cluster has the level of the backup.
 //
 // In place of a backup, Restore accepts rows from ExportRows, which have no answers and no sessions.
 func Restore(service *quorate.Service, config Config, backup io.Reader) (info BackupInfo, err error) {
@@ -68,6 +72,7 @@ func inNewDirectory(service *quorate.Service, config Config, fn func(Config, *di
 	ctx, cancel := context.WithCancel(context.Background())
 	r := replica.New(ctx, replica.Config{
 		Group: group, Service: service, Dir: config.Dir, Platform: config.platform, Log: config.Log, Failed: func(error) {}, SaveTimeNote: dir.saveTimeNote,
+		LevelRecord: dir,
 	})
 	if err = r.Open(); err == nil {
 		err = fn(config, dir, r)
@@ -113,6 +118,9 @@ func restoreState(dir *directory, r *replica.Replica, backup io.Reader) (header 
 			return header, from, to, nameBackup(backup, err)
 		}
 		defer rows.Close()
+		if err := dir.RaiseLevel(dir.levelMax); err != nil { // rows have no level, so this is as any new cluster
+			return header, from, to, err
+		}
 		state, header.BackupInfo = rows, BackupInfo{Service: own.Service, MadeAt: time.Now().UTC(), Keys: count}
 	} else if header, err = readBackupHeader(stream); err != nil {
 		return header, from, to, explainBackup(backup, err)

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorate/quorate/internal/level"
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/replica"
 	"github.com/quorate/quorate/internal/transport"
@@ -58,6 +59,10 @@ type Status struct {
 	// StateHash is a hash over all entries that were ever merged into the state. Nodes
 	// with the same Revision have the same StateHash.
 	StateHash string `json:"state_hash"`
+	// Level is the level of the cluster, 0 while it forms. FinishDue is true if Node.FinishUpgrade would
+	// raise it now. Upgrade has the details.
+	Level     int  `json:"level,omitempty"`
+	FinishDue bool `json:"finish_due,omitempty"`
 	// Members is all members, including this node.
 	Members []Member `json:"members"`
 	// Backups is the result of Config.Backups on the leader, nil if it has none.
@@ -120,6 +125,10 @@ type Member struct {
 	Lag uint64 `json:"lag"`
 	// StateHash is the hash of the state at AppliedIndex.
 	StateHash string `json:"state_hash,omitempty"`
+	// Level is the level of the cluster that the member has recorded, and LevelMax the highest level that its
+	// release supports.
+	Level    int `json:"level,omitempty"`
+	LevelMax int `json:"level_max,omitempty"`
 	// ClockOffsetMS is how many milliseconds the wall clock of the member is at least ahead of that of this node,
 	// or behind it if negative.
 	ClockOffsetMS int64 `json:"clock_offset_ms,omitempty"`
@@ -164,7 +173,7 @@ func (n *Node) Status(ctx context.Context) Status {
 			m.Lag = newest - min(newest, n.records.StoredIndex(transport.NodeID(m.ID)))
 		}
 	}
-	s.Summary = s.Describe()
+	s.Summary, s.FinishDue = s.Describe(), s.Upgrade().FinishDue
 	return s
 }
 
@@ -185,6 +194,9 @@ func (n *Node) own() Status {
 	s := Status{
 		ID: string(id.Node), Name: n.exchange.own().title(), Cluster: id.Cluster, Service: id.Service, Peer: id.Peer, Role: Forming,
 		Revision: r.State.Revision, AppliedIndex: r.State.Index, StateHash: fmt.Sprintf("%016x", r.State.Chain),
+	}
+	if id.Cluster != "" {
+		s.Level = id.Version
 	}
 	if !r.Started {
 		return s
@@ -234,6 +246,7 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) Status {
 	// The member read its clock between the question and the answer.
 	m.ClockOffsetMS = max(status.NowMS-n.config.platform.Now().UnixMilli(), 0) + min(status.NowMS-asked.UnixMilli(), 0)
 	m.Calls = status.Calls
+	m.Level, m.LevelMax = max(status.Level, level.First), max(status.LevelMax, level.First) // 6dd6c22 sends neither
 	return status.Status
 }
 
@@ -268,7 +281,8 @@ type statusReply struct {
 	Status
 	Calls Calls `json:"calls"`
 	// NowMS is its wall clock, in milliseconds since 1970.
-	NowMS int64 `json:"now_ms"`
+	NowMS    int64 `json:"now_ms"`
+	LevelMax int   `json:"level_max"`
 }
 
 // replyOf returns the status of a node for the others. The leader adds when it heard from them.
@@ -276,7 +290,7 @@ func replyOf(n *Node) (statusReply, error) {
 	if err := n.replica.Status().Stalled; err != nil {
 		return statusReply{}, err
 	}
-	reply := statusReply{n.own(), callsOf(replica.Counters(n.replica)), n.config.platform.Now().UnixMilli()}
+	reply := statusReply{n.own(), callsOf(replica.Counters(n.replica)), n.config.platform.Now().UnixMilli(), n.dir.levelMax}
 	if reply.Role == Leader {
 		reply.Members = n.Members()
 	}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"hash/crc32"
 	"io"
+
+	"github.com/quorate/quorate/internal/level"
 )
 
 // The archived log is the committed log entries beside the backups of a cluster, one record for each
@@ -45,6 +47,10 @@ func ReadArchived(r io.Reader) (a Archived, err error) {
 		return a, err
 	}
 	length := binary.LittleEndian.Uint32(head[17:])
+	// Any byte may follow a backup, but index and term of a record are far below 2^56.
+	if head[0] > ArchiveVersion && head[8] == 0 && head[16] == 0 {
+		return a, level.NewerFormat("the archived log", int(head[0]), ArchiveVersion)
+	}
 	if head[0] != ArchiveVersion || length > BytesMax {
 		return a, errors.New("this is not an archived log, or it is damaged")
 	}

@@ -15,6 +15,9 @@
 // An entry of kind 2 is the no-op entry that begins the term of a leader: it can be merged into
 // any state. It ends after the term, or after a count, which is 1 otherwise.
 //
+// An entry that raises the level of the cluster has 128 added to its kind, and the new level (u8)
+// before the term. A release that does not support that level refuses the entry.
+//
 //	term        of the leader that executed the calls
 //	base        revision and chain of the state on which it did
 //	count       number of transactions in the entry, at least 1: the revision grows by it
@@ -50,6 +53,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/quorate/quorate/internal/level"
 	"github.com/quorate/quorate/internal/logtime"
 )
 
@@ -60,17 +64,19 @@ const (
 	kindWrites = 1
 	kindNoOp   = 2
 	kindUsers  = 3
+	// raisesLevel is added to a kind.
+	raisesLevel = 128
 
 	// BytesMax is the maximum size of a log entry. It must fit one frame between nodes: a leader
 	// that stores an entry which it cannot send stays leader, but commits nothing more.
 	BytesMax = 24 << 20
 	// HeaderBytesMax is the maximum size of an entry without its writes and Header.Forwarded.
-	HeaderBytesMax = 2 + 8 + 10*binary.MaxVarintLen64
+	HeaderBytesMax = 3 + 8 + 10*binary.MaxVarintLen64
 )
 
 // ErrNewer is returned for bytes that a newer release has written. A node that finds such an entry
 // in its log must stop: if it skipped the entry, its state would diverge.
-var ErrNewer = errors.New("written by a newer version of the program")
+var ErrNewer = level.ErrNewer
 
 // Header is an entry without its writes.
 type Header struct {
@@ -79,6 +85,8 @@ type Header struct {
 	NoOp bool
 	// Users marks an entry that may change users. Only its last transaction does.
 	Users bool
+	// Level is the level to which the entry raises the cluster, 0 if it does not.
+	Level int
 	Term  uint64
 
 	Base  uint64 // revision of the state on which the calls were executed
@@ -99,7 +107,7 @@ type Header struct {
 // Append appends the encoded header to dst. The writes follow, each appended by a WriteEncoder.
 func (h *Header) Append(dst []byte) []byte {
 	if h.NoOp {
-		dst = binary.AppendUvarint(append(dst, Version, kindNoOp), h.Term)
+		dst = h.appendStart(dst, kindNoOp)
 		if h.Count > 0 {
 			dst = binary.AppendUvarint(dst, h.Count)
 		}
@@ -109,7 +117,7 @@ func (h *Header) Append(dst []byte) []byte {
 	if h.Users {
 		kind = kindUsers
 	}
-	dst = binary.AppendUvarint(append(dst, Version, kind), h.Term)
+	dst = h.appendStart(dst, kind)
 	dst = binary.AppendUvarint(dst, h.Base)
 	dst = binary.LittleEndian.AppendUint64(dst, h.Chain)
 	dst = binary.AppendUvarint(dst, h.Count)
@@ -121,12 +129,35 @@ func (h *Header) Append(dst []byte) []byte {
 	return appendBytes(dst, h.Forwarded)
 }
 
+// appendStart appends the header up to the term.
+func (h *Header) appendStart(dst []byte, kind byte) []byte {
+	if h.Level == 0 {
+		dst = append(dst, Version, kind)
+	} else {
+		dst = append(dst, Version, kind+raisesLevel, byte(h.Level))
+	}
+	return binary.AppendUvarint(dst, h.Term)
+}
+
 // Read decodes the header of an entry. It returns the writes for a WriteDecoder.
 func Read(data []byte) (h Header, writes []byte, err error) {
 	r := reader{data: data}
-	if v, kind := r.byte(), r.byte(); r.err == nil && (v != Version || kind < kindWrites || kind > kindUsers) {
-		return Header{}, nil, fmt.Errorf("entry of version %d and kind %d: %w", v, kind, ErrNewer)
-	} else if h.Term, h.Users = r.uvarint(), kind == kindUsers; kind == kindNoOp {
+	version, flagged := r.byte(), r.byte()
+	kind := flagged &^ raisesLevel
+	if r.err == nil && (version != Version || kind < kindWrites || kind > kindUsers) {
+		return Header{}, nil, fmt.Errorf("entry of version %d and kind %d: %w", version, flagged, ErrNewer)
+	}
+	if kind != flagged {
+		h.Level = int(r.byte())
+		if h.Level > level.Max {
+			return Header{}, nil, fmt.Errorf("entry that raises the cluster to level %d: %w", h.Level, ErrNewer)
+		}
+		if h.Level <= level.First {
+			return Header{}, nil, errors.New("an entry raises the cluster to no level")
+		}
+	}
+	h.Term, h.Users = r.uvarint(), kind == kindUsers
+	if kind == kindNoOp {
 		h.NoOp = true
 		if r.at < len(data) {
 			h.Count = r.uvarint()

@@ -51,7 +51,8 @@ func (n Note) Stale(r Reading, now Wall) bool {
 //	└──────────────┴───────────┴──────────┴──────────┴──────────┴────────────────────┘
 
 const (
-	noteVersion = 1
+	// NoteVersion is the version of the format above.
+	NoteVersion = 1
 	noteBytes   = 1 + 4*8 + 4
 )
 
@@ -60,7 +61,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // Append appends the encoded note to dst.
 func (n Note) Append(dst []byte) []byte {
 	from := len(dst)
-	dst = append(dst, noteVersion)
+	dst = append(dst, NoteVersion)
 	dst = n.Reading.Append(dst)
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(n.Wall))
 	return binary.LittleEndian.AppendUint32(dst, crc32.Checksum(dst[from:], castagnoli))
@@ -68,7 +69,7 @@ func (n Note) Append(dst []byte) []byte {
 
 // ReadNote decodes a note.
 func ReadNote(data []byte) (Note, error) {
-	if len(data) != noteBytes || data[0] != noteVersion {
+	if len(data) != noteBytes || data[0] != NoteVersion {
 		return Note{}, errors.New("not a log time note of a known version")
 	}
 	body := data[:noteBytes-4]

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/quorate/quorate/internal/statemachine"
 )
 
 // noOpLoop commits a no-op entry in each term that this node leads. Once it is merged here, the
@@ -38,11 +36,11 @@ func (g *Group) commitNoOp(i *instance) bool {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		entry := statemachine.NoOp(term)
+		var gap uint64
 		if isRecovered(&g.config) {
-			entry = statemachine.NoOpAfterGap(term, restoreGap)
+			gap = restoreGap
 		}
-		index, err = g.propose(i, entry)
+		index, err = g.propose(i, g.config.Machine.NoOp(term, gap))
 	}()
 	select {
 	case <-done:

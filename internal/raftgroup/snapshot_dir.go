@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/quorate/quorate/internal/level"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -56,6 +57,9 @@ func (d snapshotDir) readMeta() (*snapshotMeta, error) {
 		return nil, err
 	}
 	m, err := decodeMeta(data, d.Group)
+	if errors.Is(err, level.ErrNewer) {
+		return nil, err
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", storage.ErrDamaged, err)
 	}

@@ -43,6 +43,9 @@ func (s *SnapshotStore) keepState(staged *snapshotSink, own uint64) error {
 func (s *SnapshotStore) replaceState(staged *snapshotSink) error {
 	m := staged.meta
 	m.generation, m.flushed = staged.generation+1, staged.received.Meta().Index
+	if err := s.machine.RecordLevel(staged.received.Meta()); err != nil {
+		return errors.Join(err, staged.discard())
+	}
 	if err := s.save(&m); err != nil {
 		// The directory is kept, because the metadata on disk may name it already.
 		return errors.Join(err, staged.received.Close())

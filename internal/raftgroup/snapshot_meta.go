@@ -7,6 +7,8 @@ import (
 	"hash/crc32"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/quorate/quorate/internal/level"
 )
 
 // A snapshot is not a copy. The state is on disk already: a snapshot flushes it, and then records
@@ -21,8 +23,9 @@ import (
 // the new file, renamed over the old one, makes it the state.
 
 const (
-	metaMagic   = "QRTNOTE"
-	metaVersion = 1
+	metaMagic = "QRTNOTE"
+	// NoteVersion is the version of the format above.
+	NoteVersion = 1
 	metaFile    = "snapshot"
 	metaHead    = len(metaMagic) + 1 + 6*8 + 4
 	// metaBytesMax bounds the file: a configuration of nine members takes less than 4 KiB.
@@ -41,7 +44,7 @@ type snapshotMeta struct {
 }
 
 func (m *snapshotMeta) append(dst []byte, group uint64) []byte {
-	dst = append(append(dst, metaMagic...), metaVersion)
+	dst = append(append(dst, metaMagic...), NoteVersion)
 	for _, u := range [...]uint64{group, m.index, m.term, m.flushed, m.generation, m.configurationIndex} {
 		dst = binary.LittleEndian.AppendUint64(dst, u)
 	}
@@ -54,8 +57,10 @@ func decodeMeta(data []byte, group uint64) (*snapshotMeta, error) {
 	if len(data) < metaHead+4 || string(data[:len(metaMagic)]) != metaMagic {
 		return nil, errors.New("not a snapshot file")
 	}
-	if data[len(metaMagic)] != metaVersion {
-		return nil, errors.New("written by a newer version")
+	if version := int(data[len(metaMagic)]); version > NoteVersion {
+		return nil, level.NewerFormat("the file "+metaFile, version, NoteVersion)
+	} else if version != NoteVersion {
+		return nil, errors.New("no version")
 	}
 	body, sum := data[:len(data)-4], binary.LittleEndian.Uint32(data[len(data)-4:])
 	if crc32.Checksum(body, castagnoli) != sum {

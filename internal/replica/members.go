@@ -2,8 +2,10 @@ package replica
 
 import (
 	"context"
+	"fmt"
 	"time"
 
+	"github.com/quorate/quorate/internal/level"
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/transport"
 )
@@ -72,13 +74,20 @@ func (r *Replica) Silent() map[transport.NodeID]time.Duration {
 
 // AddLearner adds a member that follows the log without a vote, if this node leads. The others
 // elect nobody with fewer entries than they have, so it may be empty. It returns the index of a
-// configuration that has the member.
-func (r *Replica) AddLearner(ctx context.Context, id transport.NodeID) (index uint64, err error) {
+// configuration that has the member. levelMax is the highest level that the member supports.
+func (r *Replica) AddLearner(ctx context.Context, id transport.NodeID, levelMax int) (index uint64, err error) {
 	router := r.router.Load()
 	if router == nil {
 		return 0, forming()
 	}
-	return router.members.addLearner(ctx, id)
+	defer router.members.unlock()
+	if err := router.members.lock(); err != nil {
+		return 0, err
+	}
+	if reached := r.machine.Meta().Level(); reached > levelMax {
+		return 0, fmt.Errorf("the cluster is at level %d: run %s", reached, level.Needs(reached, ""))
+	}
+	return router.group.Configurations.AddLearner(ctx, id)
 }
 
 // RemoveMember removes a member, if this node leads. If it is this node, leadership is transferred,

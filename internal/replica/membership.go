@@ -256,15 +256,6 @@ func (m *membership) reportSilent(seats []seat) {
 	}
 }
 
-// addLearner adds a member without a vote.
-func (m *membership) addLearner(ctx context.Context, id transport.NodeID) (index uint64, err error) {
-	defer m.unlock()
-	if err := m.lock(); err != nil {
-		return 0, err
-	}
-	return m.group.Configurations.AddLearner(ctx, id)
-}
-
 // errTransferred is the error of a leader that has transferred leadership, so that the next one can
 // do what was asked for.
 var errTransferred = quorate.Errorf(quorate.CodeUnavailable, "the leader transferred leadership first; ask the new one")

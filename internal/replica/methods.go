@@ -18,4 +18,5 @@ const (
 	MethodChangeMembers transport.Method = 17
 	methodHeadroom      transport.Method = 18
 	MethodPing          transport.Method = 19 // has no body and no reply
+	MethodRaiseLevel    transport.Method = 20
 )

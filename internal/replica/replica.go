@@ -21,6 +21,7 @@
 //	indexes.go         filling and deletion of indexes
 //	members.go         members of the group
 //	membership.go      learners, voters and standbys, as the leader decides
+//	level.go           raising the level of the cluster
 //	transfer.go        leadership transfer
 //	logtime.go         log time, agreed on with the other members
 //	space.go           free space on the disks of all members
@@ -76,6 +77,8 @@ type Config struct {
 	// TimeNote is the note of log time that SaveTimeNote saved last, before a restart.
 	TimeNote     logtime.Note
 	SaveTimeNote func(logtime.Note) error
+	// LevelRecord records the level of the cluster outside the state.
+	LevelRecord statemachine.LevelRecord
 }
 
 // LogDir is the directory of the log in Config.Dir.
@@ -143,9 +146,9 @@ func (r *Replica) Open() (err error) {
 	r.clock = newClock(logtime.NewClock(c.Platform.SinceBoot, c.Platform.Now, c.TimeNote), c.SaveTimeNote, term, c.Log)
 	r.machine = statemachine.New(statemachine.Config{
 		Service: c.Service, Store: r.snapshots.Store(), Limits: statemachine.DefaultLimits, Log: c.Log,
-		Timeout: c.CallTimeout, OnMerge: r.merged,
+		Timeout: c.CallTimeout, OnMerge: r.merged, LevelRecord: c.LevelRecord,
 	})
-	return nil
+	return r.machine.RecordLevel(r.machine.Meta())
 }
 
 // merged is called with each entry that is about to change the state.

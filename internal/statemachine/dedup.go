@@ -27,7 +27,8 @@ import (
 // has the id under log time and revision, both big-endian, so the oldest reply comes first.
 
 const (
-	replyVersion     = 1
+	// ReplyVersion is the version of the format above.
+	ReplyVersion     = 1
 	fingerprintBytes = 16
 	replyHeaderBytes = 1 + fingerprintBytes
 	ageBytes         = 8 + 8
@@ -152,14 +153,14 @@ func (r *runner) encodeReply(fp fingerprint, reply quorate.Reply) []byte {
 	if cap(r.buf) > bufBytesMax {
 		r.buf = nil
 	}
-	r.buf = append(append(r.buf[:0], replyVersion), fp[:]...)
+	r.buf = append(append(r.buf[:0], ReplyVersion), fp[:]...)
 	r.buf = entry.AppendReply(r.buf, reply)
 	return r.copyToBatch(r.buf)
 }
 
 // cachedReply decodes a record, if it belongs to a call with this fingerprint.
 func (r *runner) cachedReply(call *quorate.Call, known []byte, fp fingerprint) quorate.Reply {
-	if len(known) < replyHeaderBytes || known[0] != replyVersion {
+	if len(known) < replyHeaderBytes || known[0] != ReplyVersion {
 		return quorate.Reply{Err: r.unreadable(entry.ErrNewer)}
 	}
 	if !bytes.Equal(known[1:replyHeaderBytes], fp[:]) {

@@ -158,7 +158,7 @@ func (r *runner) finish() *Execution {
 		Term: r.stamp.Term, Base: r.base.Revision, Chain: r.base.Chain, Count: uint64(max(1, len(r.replies))),
 		Time: clock.Time, Offset: clock.Offset,
 		CachedReplies: r.meta.CachedReplies, Sessions: r.meta.Sessions, ExpiringKeys: endings.ExpiringKeys, NextExpiry: endings.NextExpiry,
-		Forwarded: r.forwarded, Users: r.guard.wroteUsers,
+		Forwarded: r.forwarded, Users: r.guard.wroteUsers, Level: r.raisedLevel(),
 	}
 	data := make([]byte, 0, entry.HeaderBytesMax+len(r.forwarded)+min(r.batch.Bytes(), entryBytesUsual))
 	return &Execution{

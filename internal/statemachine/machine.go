@@ -39,6 +39,9 @@ type Machine struct {
 	timeout time.Duration
 	onMerge func(before, after storage.Meta)
 	applied watermark.Mark
+	// levelRecord is Config.LevelRecord. proposedLevel is nil except during ProposeLevel.
+	levelRecord   LevelRecord
+	proposedLevel atomic.Pointer[levelProposal]
 
 	// storeMu guards which store is the state. It is held to look that up, and never while the
 	// store is read: a reader that hangs must not block anything else.
@@ -114,6 +117,8 @@ type Config struct {
 	// OnMerge is called for each entry that is about to change the state, and must return at once.
 	// Default: nothing.
 	OnMerge func(before, after storage.Meta)
+	// LevelRecord may be nil.
+	LevelRecord LevelRecord
 }
 
 // TimeoutDefault is how long one command or query may take.
@@ -122,7 +127,7 @@ const TimeoutDefault = quorate.TxTimeMax
 // New returns the machine of a service and its state.
 func New(c Config) *Machine {
 	m := &Machine{
-		service: c.Service, limits: c.Limits, store: c.Store, log: c.Log,
+		service: c.Service, limits: c.Limits, store: c.Store, log: c.Log, levelRecord: c.LevelRecord,
 		timeout: cmp.Or(c.Timeout, TimeoutDefault), onMerge: c.OnMerge, timer: time.NewTimer(time.Hour), turns: share.NewTurns(),
 	}
 	m.timer.Stop()

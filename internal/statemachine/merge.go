@@ -77,6 +77,12 @@ func (m *Machine) merge(e *Entry) (Outcome, error) {
 	if !takesEffect(&h, e.Term, before.Revision) {
 		return Skipped, m.store.SetMeta(after)
 	}
+	if h.Level > 0 {
+		after.RaiseLevel(h.Level)
+		if err := m.RecordLevel(after); err != nil {
+			return 0, err
+		}
+	}
 	after.Chain = nextChain(before.Chain, e.Data)
 	own := m.proposed.Swap(nil)
 	if own != nil && !own.matches(e) {

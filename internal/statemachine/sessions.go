@@ -27,7 +27,8 @@ import (
 // Source: D. Ongaro, "Consensus: Bridging Theory and Practice", section 6.3.
 
 const (
-	sessionVersion     = 2
+	// SessionVersion is the version of the format above, and of the pages.
+	SessionVersion     = 2
 	sessionAgeBytes    = ageBytes + 1
 	sessionRecordBytes = 1 + 8 + sessionAgeBytes
 	// The last byte of an age keeps that of a receipt apart from that of the first call in its entry.
@@ -87,7 +88,7 @@ func (r *runner) loadSession(name string) (session, error) {
 	if !ok {
 		return s, nil
 	}
-	if len(record) != sessionRecordBytes || record[0] != sessionVersion {
+	if len(record) != sessionRecordBytes || record[0] != SessionVersion {
 		return s, fmt.Errorf("the record of the session is %w", entry.ErrNewer)
 	}
 	s.ackedBelow = binary.LittleEndian.Uint64(record[1:])
@@ -126,7 +127,7 @@ func (r *runner) renew(s *session, mark byte) {
 
 // storeSession writes the record of a session.
 func (r *runner) storeSession(s session) {
-	record := binary.LittleEndian.AppendUint64([]byte{sessionVersion}, s.ackedBelow)
+	record := binary.LittleEndian.AppendUint64([]byte{SessionVersion}, s.ackedBelow)
 	r.batch.Set(storage.Sessions, r.sessionKey(s.name, 0), append(record, s.age...))
 	r.batch.Accept()
 }

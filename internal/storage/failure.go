@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/quorate/quorate/internal/level"
 )
 
 // failure holds the first error of the disk.
@@ -186,7 +188,10 @@ var ErrDamaged = errors.New("the state is damaged")
 // openError returns the error of Open. Pebble marks only a part of the damage that it finds, so it is
 // damage unless the system has refused something.
 func openError(dir string, err error) error {
-	if _, refused := errors.AsType[syscall.Errno](err); refused && !errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrDamaged) {
+	if strings.Contains(err.Error(), "written in unknown format major version") { // Pebble has no error value for it
+		err = fmt.Errorf("%w: %w", level.ErrNewer, err)
+	}
+	if _, refused := errors.AsType[syscall.Errno](err); refused && !errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrDamaged) || errors.Is(err, level.ErrNewer) {
 		return fmt.Errorf("open state %s: %w", dir, err)
 	}
 	return fmt.Errorf("open state %s: %w: %w", dir, ErrDamaged, err)

@@ -13,6 +13,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/quorate/quorate/internal/invariant"
+	"github.com/quorate/quorate/internal/level"
 )
 
 // decoder decodes a snapshot. It does not trust the sender. Memory for the compressed bytes of a
@@ -149,7 +150,11 @@ func (d *decoder) header(group uint64) (Meta, error) {
 		return Meta{}, err
 	}
 	// Check this before the rest: another version may have a header of another length.
-	if string(part[:len(streamMagic)]) != streamMagic || part[len(streamMagic)] != StreamVersion {
+	magic, version := string(part[:len(streamMagic)]), int(part[len(streamMagic)])
+	if magic == streamMagic && version > StreamVersion {
+		return Meta{}, level.NewerFormat("the snapshot", version, StreamVersion)
+	}
+	if magic != streamMagic || version != StreamVersion {
 		return Meta{}, errors.New("not a snapshot, or one of another version")
 	}
 	head, err := d.readChecked(part, prefixBytes)

@@ -32,6 +32,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/invariant"
+	"github.com/quorate/quorate/internal/level"
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/share"
 	"github.com/quorate/quorate/internal/storage/memtable"
@@ -89,16 +90,28 @@ type Meta struct {
 	ExpiryStats
 	// Sessions is the number of keys in Sessions.
 	Sessions uint64
+	// raised is how far the level of the cluster is above level.First. It never decreases.
+	raised uint8
 }
 
-// MetaVersion is the version of the format of Meta: a byte for the version, then eleven numbers of
-// 8 bytes, little-endian, in the order of the struct.
-const MetaVersion = 4
+// Level returns the level of the cluster.
+func (m Meta) Level() int { return level.First + int(m.raised) }
+
+// RaiseLevel raises the level of the cluster, unless it is that high already.
+func (m *Meta) RaiseLevel(to int) { m.raised = uint8(max(to, m.Level()) - level.First) }
+
+// Meta is a byte for the version, then eleven numbers of 8 bytes, little-endian, in the order of the struct.
+// The version rises with the level, so an older release reads neither the state nor a snapshot of it.
+const (
+	firstMetaVersion = 4
+	// MetaVersion is the version at level.Max.
+	MetaVersion = firstMetaVersion + level.Max - level.First
+)
 
 const metaBytes = 1 + 11*8
 
 func (m Meta) append(dst []byte) []byte {
-	dst = append(dst, MetaVersion)
+	dst = append(dst, firstMetaVersion+m.raised)
 	for _, n := range [...]uint64{
 		m.Index, m.Term, m.Revision, m.Chain, uint64(m.Clock.Time), m.Clock.Term, uint64(m.Clock.Offset),
 		m.CachedReplies, m.ExpiringKeys, uint64(m.NextExpiry), m.Sessions,
@@ -110,8 +123,11 @@ func (m Meta) append(dst []byte) []byte {
 
 func readMeta(data []byte) (Meta, error) {
 	n := func(i int) uint64 { return binary.LittleEndian.Uint64(data[1+8*i:]) }
-	if len(data) != metaBytes || data[0] != MetaVersion {
-		return Meta{}, errors.New("the description of the state has an unknown format; a newer version may have written it")
+	if len(data) > 0 && data[0] > MetaVersion {
+		return Meta{}, level.NewerFormat("the state", int(data[0]), MetaVersion)
+	}
+	if len(data) != metaBytes || data[0] < firstMetaVersion {
+		return Meta{}, errors.New("the description of the state has an unknown format")
 	}
 	return Meta{
 		Index: n(0), Term: n(1), Revision: n(2), Chain: n(3),
@@ -119,6 +135,7 @@ func readMeta(data []byte) (Meta, error) {
 		CachedReplies: n(7),
 		ExpiryStats:   ExpiryStats{ExpiringKeys: n(8), NextExpiry: logtime.Time(n(9))},
 		Sessions:      n(10),
+		raised:        data[0] - firstMetaVersion,
 	}, nil
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/quorate/quorate/internal/level"
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/test/seeds"
@@ -190,15 +191,28 @@ func TestOpen_KeysWithoutMeta(t *testing.T) {
 }
 
 func TestOpen_MetaOfAnotherVersion(t *testing.T) {
-	for _, meta := range []string{"", "\x02" + strings.Repeat("0", 40), "\x01" + strings.Repeat("0", 41)} {
+	newer := string(rune(storage.MetaVersion + 1))
+	for meta, want := range map[string]error{"": storage.ErrDamaged, "\x04short": storage.ErrDamaged, newer: level.ErrNewer, newer + strings.Repeat("0", 88): level.ErrNewer} {
 		fs := vfs.NewMem()
 		db, err := pebble.Open(dir, &pebble.Options{FS: fs, FormatMajorVersion: pebble.FormatNewest, Logger: quiet{}})
 		must(t, err)
 		must(t, db.Set([]byte("m"), []byte(meta), nil))
 		must(t, db.Close())
-		if _, err := storage.Open(options(fs)); err == nil || !strings.Contains(err.Error(), "newer version") {
+		if _, err := storage.Open(options(fs)); !errors.Is(err, want) || want == level.ErrNewer && errors.Is(err, storage.ErrDamaged) {
 			t.Errorf("%q: %v", meta, err)
 		}
+	}
+}
+
+// The format stays that of release 6dd6c22, whatever Pebble offers.
+func TestOpen_FormatOfPebble(t *testing.T) {
+	fs := vfs.NewMem()
+	s, err := storage.Open(options(fs))
+	must(t, err)
+	must(t, s.Close())
+	must(t, fs.Rename(dir+"/marker.format-version.000011.024", dir+"/marker.format-version.000011.999"))
+	if _, err := storage.Open(options(fs)); !errors.Is(err, level.ErrNewer) || errors.Is(err, storage.ErrDamaged) {
+		t.Errorf("a newer format: %v", err)
 	}
 }
 

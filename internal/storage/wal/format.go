@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+
+	"github.com/quorate/quorate/internal/level"
 )
 
 // # Segment
@@ -251,6 +253,9 @@ func (h segmentHeader) encode() ([]byte, uint32) {
 func parseSegmentHeader(b []byte) (segmentHeader, uint32, error) {
 	if len(b) < headerBytes || string(b[:8]) != segmentMagic {
 		return segmentHeader{}, 0, errors.New("there is no segment header")
+	}
+	if b[8] > FormatVersion {
+		return segmentHeader{}, 0, level.NewerFormat("the segment", int(b[8]), FormatVersion)
 	}
 	if b[8] != FormatVersion {
 		return segmentHeader{}, 0, fmt.Errorf("segment format %d, this program supports %d", b[8], FormatVersion)

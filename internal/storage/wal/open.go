@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/quorate/quorate/internal/level"
 )
 
 // Open opens the log in o.Dir, or creates one if the directory is empty.
@@ -171,6 +173,8 @@ func (s *segment) readHeader(group uint64) error {
 	}
 	h, seed, err := parseSegmentHeader(b)
 	switch {
+	case errors.Is(err, level.ErrNewer):
+		return fmt.Errorf("%s: %w", s.path, err)
 	case err != nil:
 		return damaged(s.path, 0, err.Error())
 	case h.group != group:

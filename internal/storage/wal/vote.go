@@ -8,6 +8,8 @@ import (
 	"hash/crc32"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/quorate/quorate/internal/level"
 )
 
 // The current term and the last vote are in the file "vote", which holds the same block twice:
@@ -119,6 +121,9 @@ func (v voteBlock) encode() []byte {
 func parseVoteBlock(b []byte) (voteBlock, error) {
 	if len(b) != voteBlockBytes || string(b[:8]) != voteMagic {
 		return voteBlock{}, fmt.Errorf("%w: no vote block", ErrCorrupt)
+	}
+	if b[8] > FormatVersion {
+		return voteBlock{}, level.NewerFormat("the vote", int(b[8]), FormatVersion)
 	}
 	if b[8] != FormatVersion {
 		return voteBlock{}, fmt.Errorf("%w: vote format %d, this program supports %d", ErrCorrupt, b[8], FormatVersion)

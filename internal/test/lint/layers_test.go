@@ -15,6 +15,7 @@ const module = "github.com/quorate/quorate"
 // only. A folder that is not listed belongs to the nearest package above it.
 var layers = map[string]int{
 	"internal/jsonwire":     -5,
+	"internal/level":        -5,
 	"internal/logtime":      -5,
 	"internal/acl":          -5,
 	"internal/index":        -5,

@@ -1,0 +1,45 @@
+// Package level numbers the sets of formats that a cluster stores and sends.
+//
+// It keeps one rule: a release reads the formats of every level up to Max, and writes those of its
+// cluster's level. Only an operator raises that level, once every member supports it. Until then each
+// node can go back to its previous release.
+//
+//	level 1   release 6dd6c22
+//	level 2   the level itself is recorded: in node.json, the state, log entries and backups
+//
+// The level is part of the replicated state (storage.Meta), and a log entry raises it. docs/FORMATS.md lists
+// the formats.
+package level
+
+import (
+	"errors"
+	"fmt"
+)
+
+const (
+	// First is the level of data and of nodes that name none.
+	First = 1
+	// Max is the highest level that this release supports. New clusters begin at it.
+	Max = 2
+)
+
+// ErrNewer is wrapped by the errors for data of a newer release. Such data is not damaged, and must be
+// kept as it is.
+var ErrNewer = errors.New("written by a newer version of the program")
+
+// NewerFormat returns the error for a version of a format above the highest one that this release reads.
+func NewerFormat(format string, version, highest int) error {
+	return fmt.Errorf("%w: %s has format %d, and this release reads up to %d", ErrNewer, format, version, highest)
+}
+
+// Needs says which release supports a level. example is the version of a program that does, or "".
+func Needs(level int, example string) string {
+	release := "a newer version"
+	if level == 2 {
+		release = "a release newer than 6dd6c22"
+	}
+	if example == "" || example == "(devel)" {
+		return release
+	}
+	return fmt.Sprintf("%s, such as %+.80q", release, example)
+}

@@ -1,0 +1,208 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/level"
+	"github.com/quorate/quorate/internal/replica"
+	"github.com/quorate/quorate/internal/retry"
+	"github.com/quorate/quorate/internal/transport"
+)
+
+// Upgrade describes how far a cluster is in an upgrade. GET /v1/upgrade/status returns it as JSON.
+//
+// The level of a cluster decides which formats its nodes store and send. A new release runs at the old
+// level, so that each node can go back, until Node.FinishUpgrade raises the level.
+type Upgrade struct {
+	// Summary says the same in a sentence, with the next step.
+	Summary string `json:"summary"`
+	// Level is the level of the cluster, and LevelMax the highest level that any answering member supports.
+	Level    int `json:"level"`
+	LevelMax int `json:"level_max"`
+	// FinishDue is true if Level is below LevelMax, and all members answer and support LevelMax.
+	FinishDue bool `json:"finish_due"`
+	// Older names the members whose release does not support LevelMax, and Silent those that do not answer.
+	Older  []string `json:"older,omitempty"`
+	Silent []string `json:"silent,omitempty"`
+}
+
+// Upgrade returns how far the cluster is in an upgrade.
+func (s Status) Upgrade() Upgrade {
+	u := Upgrade{Level: max(s.Level, level.First)}
+	for _, m := range s.Members {
+		u.Level, u.LevelMax = max(u.Level, m.Level), max(u.LevelMax, m.LevelMax)
+	}
+	u.LevelMax = max(u.LevelMax, u.Level)
+	for _, m := range s.Members {
+		if !m.Reached {
+			u.Silent = append(u.Silent, m.Name)
+		} else if max(m.LevelMax, level.First) < u.LevelMax {
+			u.Older = append(u.Older, m.Name)
+		}
+	}
+	slices.Sort(u.Older)
+	slices.Sort(u.Silent)
+	u.FinishDue = u.Level < u.LevelMax && len(u.Older)+len(u.Silent) == 0
+	switch {
+	case s.Cluster == "":
+		return Upgrade{Summary: "the cluster has not formed yet"}
+	case s.Level == 0:
+		u.Summary = "level 1; the node that answers runs release 6dd6c22, which knows no other level"
+	case u.FinishDue:
+		u.Summary = fmt.Sprintf("level %d; all members support level %d, so upgrade finish is due", u.Level, u.LevelMax)
+	case len(u.Older) > 0:
+		u.Summary = fmt.Sprintf("level %d; level %d needs a newer release on %s", u.Level, u.LevelMax, strings.Join(u.Older, ", "))
+	case u.Level < u.LevelMax:
+		u.Summary = fmt.Sprintf("level %d; level %d needs an answer from %s", u.Level, u.LevelMax, strings.Join(u.Silent, ", "))
+	default:
+		u.Summary = fmt.Sprintf("level %d, the highest that the members support", u.Level)
+	}
+	return u
+}
+
+// FinishUpgrade raises the cluster to the highest level that its members support. After that no node can go
+// back to a release that does not support this level. It works on every node, and succeeds if the cluster
+// is at that level already.
+//
+// Every member must run a release that supports the level, and must answer, learners too. FinishUpgrade
+// fails immediately for an older release, and waits for a silent member until ctx ends, or for 30 s if ctx
+// has no deadline. After an error for which quorate.OutcomeUnknown is true, call it again.
+func (n *Node) FinishUpgrade(ctx context.Context) error {
+	if _, ok := ctx.Deadline(); !ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, changeTimeout)
+		defer cancel()
+	}
+	var unknown, last error
+	for {
+		status := n.Status(ctx)
+		u := status.Upgrade()
+		switch {
+		case ctx.Err() != nil: // the members had no time to answer
+			return cmp.Or(unknown, last, error(quorate.Errorf(quorate.CodeUnavailable, "the members did not answer in time")))
+		case u.Level >= max(u.LevelMax, n.dir.levelMax):
+			n.awaitLevel(ctx, u.Level)
+			return nil
+		case len(u.Older) > 0:
+			return cmp.Or(unknown, error(quorate.Errorf(quorate.CodeFailed, "the cluster stays at %s", u.Summary)))
+		case u.FinishDue:
+			last = n.requestLevel(ctx, status, u.LevelMax)
+		default:
+			last = quorate.Errorf(quorate.CodeUnavailable, "the upgrade cannot finish: %s", u.Summary)
+		}
+		if last == nil {
+			n.awaitLevel(ctx, u.LevelMax)
+			return nil
+		}
+		if quorate.OutcomeUnknown(last) {
+			unknown = last
+		}
+		if !n.pause(ctx) {
+			return cmp.Or(unknown, last)
+		}
+	}
+}
+
+// pause waits before the next attempt at a change. It returns false if ctx ends or the node closes.
+func (n *Node) pause(ctx context.Context) bool {
+	select {
+	case <-time.After(changeInterval):
+		return true
+	case <-n.ctx.Done():
+	case <-ctx.Done():
+	}
+	return false
+}
+
+// levelSpreadMax is how long FinishUpgrade waits until all members have recorded a level that a majority
+// has committed. A member that keeps up needs a heartbeat and a sync.
+const levelSpreadMax = 3 * time.Second
+
+// awaitLevel waits until the members that answer have recorded a level, so that an older release no longer
+// starts on their data.
+func (n *Node) awaitLevel(ctx context.Context, to int) {
+	ctx, cancel := context.WithTimeout(ctx, levelSpreadMax)
+	defer cancel()
+	behind := func(m Member) bool { return m.Level < to && m.LevelMax >= to }
+	for slices.ContainsFunc(n.Status(ctx).Members, behind) && n.pause(ctx) {
+	}
+}
+
+// levelRequest asks the leader to raise the level.
+type levelRequest struct {
+	Level int `json:"level"`
+	// Supporters is the members that have just said that they support the level.
+	Supporters []transport.NodeID `json:"supporters"`
+}
+
+// requestLevel asks the leader in a status once to raise the level, which all members in it support.
+func (n *Node) requestLevel(ctx context.Context, status Status, to int) error {
+	request := levelRequest{Level: to}
+	for _, m := range status.Members {
+		request.Supporters = append(request.Supporters, transport.NodeID(m.ID))
+	}
+	switch status.Leader {
+	case "":
+		return quorate.Errorf(quorate.CodeUnavailable, "there is no leader that could raise the level")
+	case status.ID:
+		return n.raiseLevel(ctx, request)
+	}
+	body, err := json.Marshal(request)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, raiseTimeout+answerMargin)
+	defer cancel()
+	leader := transport.Member{ID: transport.NodeID(status.Leader), Addr: status.LeaderPeer}
+	answer, err := n.port.Call(ctx, leader, transport.Calls, replica.MethodRaiseLevel, body)
+	if errors.Is(err, transport.ErrUnsent) {
+		return quorate.Errorf(quorate.CodeUnavailable, "the leader was not reached: %v", err)
+	}
+	if err != nil {
+		return retry.Unknown(fmt.Sprintf("the leader did not answer: %v", err))
+	}
+	replies, err := entry.ReadReplies(answer)
+	if err != nil || len(replies) != 1 {
+		return retry.Unknown(fmt.Sprintf("the leader sent no valid answer: %v", err))
+	}
+	return replies[0].Err
+}
+
+// raiseTimeout bounds one attempt of the leader to raise the level. The members do not change meanwhile.
+const raiseTimeout = 3 * time.Second
+
+// raiseLevel raises the level if this node leads.
+func (n *Node) raiseLevel(ctx context.Context, request levelRequest) error {
+	if request.Level > n.dir.levelMax {
+		return quorate.Errorf(quorate.CodeFailed, "the release of the leader does not support level %d", request.Level)
+	}
+	ctx, cancel := context.WithTimeout(ctx, raiseTimeout)
+	defer cancel()
+	err := n.replica.RaiseLevel(ctx, request.Level, request.Supporters)
+	if err == nil {
+		n.config.Log.Info(fmt.Sprintf("the upgrade is finished: the cluster is at level %d", request.Level))
+	}
+	return err
+}
+
+// serveRaiseLevel raises the level for another node.
+func (n *Node) serveRaiseLevel(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+	answer := func(err error) { reply(entry.AppendReplies(nil, []quorate.Reply{{Err: err}}), nil) }
+	var request levelRequest
+	if err := json.Unmarshal(body, &request); err != nil {
+		answer(quorate.Errorf(quorate.CodeInternal, "read a request to raise the level: %v", err))
+		return
+	}
+	if !n.replica.Go(func(ctx context.Context) { answer(n.raiseLevel(ctx, request)) }) {
+		answer(quorate.Errorf(quorate.CodeUnavailable, "the leader is closing"))
+	}
+}
