@@ -83,6 +83,7 @@ func (w *simulation) sample(p *machine, l *process) {
 	s := l.status()
 	w.stats.countSample()
 	w.checkCluster(p, s.Cluster)
+	w.checkLevel(l, s)
 	w.mu.Lock()
 	led, known := w.leaders[s.Term]
 	if !known && s.Role == node.Leader {

@@ -27,6 +27,9 @@
 // the next node of that machine has another id, and joins as a new member. At the end every node that runs
 // must be a member again.
 //
+// In one plan of three the cluster begins at the first level. Nodes get the next release and go back, and the
+// upgrade is finished while the leader dies; see levels_test.go.
+//
 // If a run has three nodes or more and its members did not change, it ends with the loss of the majority: most
 // nodes do not come back after a power failure, the others are recovered, and only the newest writes may be
 // lost. See recovery_test.go.

@@ -94,6 +94,8 @@ func (w *simulation) inject(f fault, p *machine, dice *rand.Rand) {
 		w.faults.Go(func() { w.removeMember(f, p, dice) })
 	case move:
 		w.faults.Go(func() { w.moveMachines(p, dice) })
+	case newRelease, oldRelease, finish:
+		w.faults.Go(func() { w.injectLevelFault(f, p, dice) })
 	case standby:
 		w.faults.Go(func() { w.awaitStandby(f, p, dice) })
 	}

@@ -24,6 +24,8 @@ type machine struct {
 	clock *clock
 	// slowdown is the factor by which all traffic from and to this machine is slower; 0 means 1.
 	slowdown atomic.Int64
+	// firstLevel selects a release that supports only the first level.
+	firstLevel atomic.Bool
 	// startStop is held while the node is started or stopped. It is a channel because that takes
 	// time.
 	startStop chan struct{}
@@ -57,8 +59,10 @@ type process struct {
 	node *node.Node
 	// began is when it started.
 	began time.Duration
-	disk  *disk
-	host  *memnet.Host
+	// levelMax is the highest level that its release supports.
+	levelMax int
+	disk     *disk
+	host     *memnet.Host
 	// ended is set when the node no longer counts: later actions, such as closing after a power
 	// failure, are ignored.
 	ended atomic.Bool
@@ -118,7 +122,7 @@ func (p *machine) start() {
 	state := p.state
 	p.mu.Unlock()
 	d := newDisk(mem, source(w.plan.Seed, fmt.Sprintf("disk %d/%d", p.index, lives)))
-	l := &process{machine: p, began: w.now(), disk: d, host: w.net.Host(host(p.index))}
+	l := &process{machine: p, began: w.now(), levelMax: p.levelMax(), disk: d, host: w.net.Host(host(p.index))}
 	d.onSync = func(m walRecord) {
 		if !l.ended.Load() {
 			p.synced(d, m)
@@ -133,7 +137,9 @@ func (p *machine) start() {
 	n, err := node.Start(p.program(), w.config(p, d, l.host))
 	if err != nil {
 		l.host.PowerOff()
-		if !d.faulted.Load() {
+		if p.isTooOld(err) {
+			p.start()
+		} else if !d.faulted.Load() {
 			w.fail("restart", "n%d does not start on its own disk: %v", p.index, err)
 		}
 		return
@@ -184,7 +190,7 @@ func (p *machine) awaitStop(l *process) {
 	if l.ended.Load() || l.closing.Load() || l.removed.Load() {
 		return
 	}
-	if removed := isRemoved(l.node.Err()); !l.disk.faulted.Load() && !(removed && p.sim.wasRemoved(l.id)) {
+	if removed := isRemoved(l.node.Err()); !l.disk.faulted.Load() && !(removed && p.sim.wasRemoved(l.id)) && !p.isTooOld(l.node.Err()) {
 		p.sim.fail("stop", "n%d stopped by itself: %v", p.index, l.node.Err())
 	}
 	p.sim.logEvent("n%d stopped: %v", p.index, l.node.Err())
@@ -246,7 +252,7 @@ func (p *machine) closeNode(wait time.Duration) {
 	l.ended.Store(true)
 	p.sim.setStopped(l.id, true)
 	l.host.PowerOff()
-	if err != nil && !l.disk.faulted.Load() && !(isRemoved(err) && p.sim.wasRemoved(l.id)) {
+	if err != nil && !l.disk.faulted.Load() && !(isRemoved(err) && p.sim.wasRemoved(l.id)) && !p.isTooOld(err) {
 		p.sim.fail("stop", "n%d closes with %v", p.index, err)
 	}
 	if l.disk.faulted.Load() {

@@ -42,6 +42,8 @@ type plan struct {
 	Faults      []fault
 	// Upgrades lists the nodes that begin with the older release of the service.
 	Upgrades []upgrade
+	// Levels means that all machines begin with a release that supports only the first level.
+	Levels bool
 	// IdlePeriods are times without writes. In a plan that has some, there are only clients with
 	// locks.
 	IdlePeriods []idlePeriod `json:",omitempty"`
@@ -123,6 +125,9 @@ const (
 	remove         kind = "remove"       // a member is removed
 	move           kind = "move"         // machines get other addresses
 	standby        kind = "standby"      // a voter is away until a standby takes its place
+	newRelease     kind = "new-release"  // nodes restart with the release that supports the next level
+	oldRelease     kind = "old-release"  // a node goes back to the release before
+	finish         kind = "finish"       // the upgrade is finished, perhaps while the leader dies or a node goes back
 	replace        kind = "replace"      // a disk is replaced by an empty one
 	loseWAL        kind = "lose-log"     // only the log is lost
 	corrupt        kind = "corrupt"      // a bit of the log is flipped
@@ -135,6 +140,7 @@ var kinds = []kind{
 	isolate, oneWay, split, partial, bridge, ring, reset, slowLink,
 	crash, outage, kill, restart, transferLeader, staleProposal, hanging, slowDisk, failDisk, setClock, suspend,
 	join, remove, move, standby,
+	newRelease, oldRelease, finish,
 	replace, loseWAL, corrupt, rollback, loseDirectory,
 }
 
@@ -205,6 +211,10 @@ func newPlan(seed uint64) plan {
 	}
 	p.Kinds = newKinds(source(seed, "kinds"), p)
 	p.Faults = append(newFaults(source(seed, "faults"), p), newMemberFaults(members, p)...)
+	if r := source(seed, "levels"); r.IntN(levelsOneIn) == 0 {
+		p.Levels = true
+		p.Faults = append(p.Faults, newLevelFaults(r, p)...)
+	}
 	slices.SortStableFunc(p.Faults, func(a, b fault) int { return int(a.At - b.At) })
 	p.Upgrades = newUpgrades(source(seed, "upgrades"), p)
 	return p
@@ -276,7 +286,7 @@ func newKinds(r *rand.Rand, p plan) []kind {
 	for _, k := range kinds {
 		chance := 2
 		switch {
-		case slices.Contains(memberKinds, k):
+		case slices.Contains(memberKinds, k), slices.Contains(levelKinds, k):
 			continue
 		case k.losesDisk():
 			chance = 3

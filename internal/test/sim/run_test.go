@@ -94,6 +94,7 @@ func (w *simulation) run() {
 	<-direct
 	w.faults.Done()
 	w.checkRecovery()
+	w.checkUpgrade()
 	end()
 	c.calls.Wait()
 	leases.calls.Wait()

@@ -73,6 +73,7 @@ type simulation struct {
 	configurations []configuration
 	// requested holds the ids of the members that a person wanted to remove.
 	requested map[string]bool
+	upgrade   upgradeState
 	// moves numbers new addresses.
 	moves int
 	// changing is held by lockMembers. It is a channel because a change takes time.
@@ -119,6 +120,7 @@ func newSimulation(t *testing.T, p plan) *simulation {
 	}
 	for i := range p.machines() {
 		w.machines = append(w.machines, newPlace(w, i))
+		w.machines[i].firstLevel.Store(p.Levels)
 		if i >= p.Nodes {
 			w.machines[i].out = spare
 		}
@@ -208,6 +210,7 @@ func (w *simulation) config(p *machine, d *disk, h *memnet.Host) node.Config {
 		FS: d, Listen: func(string) (net.Listener, error) { return h.Listen(addr(p.index)) },
 		Dial: func(ctx context.Context, address string) (net.Conn, error) { return h.Dial(ctx, w.locate(address)) },
 		Now:  p.clock.now, SinceBoot: p.clock.sinceBoot, SegmentBytes: w.plan.SegmentBytes, MemtableBytes: w.plan.MemtableBytes,
+		LevelMax: p.levelMax(),
 	})
 }
 
