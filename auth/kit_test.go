@@ -64,10 +64,11 @@ func serve(t *testing.T, n *node.Node, config auth.Config) *server {
 	s.http = httpapi.New(httpapi.Config{
 		Executor: n, Users: s.users, Backup: n.Backup, RemoveMember: n.RemoveMember, MakeLeader: n.MakeLeader, ContentHash: n.ContentHash,
 		Status: func(ctx context.Context) any { return n.Status(ctx) }, Ready: n.Ready,
+		UpgradeStatus: func(ctx context.Context) any { return n.Status(ctx).Upgrade() }, FinishUpgrade: n.FinishUpgrade,
 	}).Handler()
 	l, err := s.network.Listen(address)
 	s.must(err)
-	testkit.Serve(t, respapi.New(respapi.Config{Executor: n, Table: table, Users: s.users, RemoveMember: n.RemoveMember, MakeLeader: n.MakeLeader}), l)
+	testkit.Serve(t, respapi.New(respapi.Config{Executor: n, Table: table, Users: s.users, RemoveMember: n.RemoveMember, MakeLeader: n.MakeLeader, FinishUpgrade: n.FinishUpgrade}), l)
 	return s
 }
 

@@ -197,6 +197,7 @@ func TestRights_Administration(t *testing.T) {
 		for _, line := range []string{
 			"ACL LIST", "ACL USERS", "ACL GETUSER ann", "ACL SETUSER ann +@admin", "ACL DELUSER ann", "ACL AUDIT", "ACL DRYRUN default GET a",
 			"CLIENT LIST", "CLIENT KILL USER default", "CONFIG RESETSTAT", "QUORATE REMOVE-MEMBER n1:7302", "QUORATE MAKE-LEADER n1:7302", "QUORATE RECOVER YES",
+			"QUORATE FINISH-UPGRADE",
 		} {
 			ann.want(line, "NOPERM .*")
 			ann.want("MULTI;"+line+";EXEC", "NOPERM .*")
@@ -205,7 +206,7 @@ func TestRights_Administration(t *testing.T) {
 		s.acl("SETUSER default off")
 		for _, line := range []string{
 			"GET /v1/backup", "GET /v1/status?content_hash=true", `POST /v1/acl {"args":["LIST"]}`,
-			`POST /v1/members/remove {"member":"n1:7302"}`, `POST /v1/members/make-leader {"member":"n1:7302"}`,
+			`POST /v1/members/remove {"member":"n1:7302"}`, `POST /v1/members/make-leader {"member":"n1:7302"}`, "POST /v1/upgrade/finish {}",
 		} {
 			ann.wantStatus(line, 403)
 			s.dial().wantStatus(line, 401)

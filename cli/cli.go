@@ -5,7 +5,8 @@
 // the fields, or flags; options that are on or off are flags only. Its help is the text given to
 // quorate.Write or quorate.Read and the tags doc of the fields. An integer with the tag unit:"ms" is
 // typed as a duration, such as 90s. If another command has the name, as for an operation STATUS, it
-// is call-status.
+// is call-status. Commands that came after release 6dd6c22, such as upgrade, yield to an operation
+// instead, and are always reachable with the prefix quorate-, as in quorate-upgrade.
 //
 // An operation can return its result in pages: it has an argument after, and next and more in its
 // result. Its command prints all pages.
@@ -162,6 +163,7 @@ and serve 9 for a node that was removed from its cluster.`,
 		root.AddCommand(watchCommand(p))
 	}
 	root.AddCommand(p.operationCommands(root.Commands())...)
+	p.addYielding(root)
 	p.addExec(root)
 	p.bindEnvironment(root)
 	return root

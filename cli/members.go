@@ -305,6 +305,9 @@ func printMembers(w io.Writer, status node.Status) error {
 	if err := table.Flush(); err != nil {
 		return err
 	}
+	if status.Cluster != "" {
+		fmt.Fprintf(w, "\n%s\n", status.Upgrade().Summary)
+	}
 	return printReasons(w, status)
 }
 

@@ -164,15 +164,16 @@ func TestStatus_Output(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		const answer = `{"id":"n1","cluster":"c1","service":"kv","peer":"127.0.0.1:1","role":"follower","term":3,
 "leader":"n2","leader_peer":"127.0.0.1:2","applied_index":18446744073709551615,"commit_index":90,"last_index":91,
-"first_index":1,"snapshot_index":0,"state_hash":"aa","members":[
-{"id":"n1","peer":"127.0.0.1:1","voter":true,"reached":true,"role":"follower","term":3,"applied_index":18446744073709551615,"lag":0,"state_hash":"aa"},
-{"id":"n2","peer":"127.0.0.1:22","voter":true,"reached":true,"role":"leader","term":3,"applied_index":90,"lag":1,"state_hash":"bb"},
+"first_index":1,"snapshot_index":0,"state_hash":"aa","level":2,"members":[
+{"id":"n1","peer":"127.0.0.1:1","voter":true,"reached":true,"role":"follower","term":3,"applied_index":18446744073709551615,"lag":0,"state_hash":"aa","level":2,"level_max":2},
+{"id":"n2","peer":"127.0.0.1:22","voter":true,"reached":true,"role":"leader","term":3,"applied_index":90,"lag":1,"state_hash":"bb","level":2,"level_max":2},
 {"id":"n3","peer":"127.0.0.1:3","voter":false,"reached":false,"lag":0,"error":"the node at 127.0.0.1:3 is not member n3 of this cluster"}]}`
 		const want = `2 of 2 voters answer, n2 leads, none may fail
 
 node     n1 at 127.0.0.1:1, follower in term 3
 cluster  c1, service kv, leader n2 at 127.0.0.1:2
 log      entries 1 to 91, committed 90, applied 18446744073709551615, snapshot at 0
+upgrade  level 2, the highest that the members support
 
 ID  PEER          ROLE       VOTER  TERM  APPLIED               LAG  HASH
 n1  127.0.0.1:1   follower   yes    3     18446744073709551615  0    aa

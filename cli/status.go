@@ -94,6 +94,9 @@ func printStatus(w io.Writer, s node.Status) error {
 	fmt.Fprintf(w, "cluster  %s, service %s, leader %s\n", cluster, s.Service, leader)
 	fmt.Fprintf(w, "log      entries %d to %d, committed %d, applied %d, snapshot at %d\n",
 		s.FirstIndex, s.LastIndex, s.CommitIndex, s.AppliedIndex, s.SnapshotIndex)
+	if s.Cluster != "" {
+		fmt.Fprintf(w, "upgrade  %s\n", s.Upgrade().Summary)
+	}
 	if s.Backups != nil {
 		fmt.Fprintf(w, "backups  %s\n", describeBackups(*s.Backups))
 	}

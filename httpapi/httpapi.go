@@ -19,6 +19,8 @@
 //	GET  /v1/members                         the members of the cluster
 //	POST /v1/members/remove {"member":"n3"}       name, id or peer address of a member
 //	POST /v1/members/make-leader {"member":"n2"}  transfers leadership
+//	GET  /v1/upgrade/status                  the level of the cluster; see node.Upgrade
+//	POST /v1/upgrade/finish                  raises the level, and answers the same
 //	GET  /v1/backup                          a backup of the whole state; see node.VerifyBackup
 //	GET  /v1/tables                          the names of the tables
 //	GET  /v1/tables/{name}?from=…            a page of rows, and next, the from of the following page
@@ -70,6 +72,10 @@ type Config struct {
 	// is nil does not exist.
 	Members                  func(context.Context) any
 	RemoveMember, MakeLeader func(ctx context.Context, member string) error
+	// UpgradeStatus returns the response of GET /v1/upgrade/status, and FinishUpgrade serves POST
+	// /v1/upgrade/finish. The routes exist if both are set.
+	UpgradeStatus func(context.Context) any
+	FinishUpgrade func(context.Context) error
 	// Backup writes a backup of the state for GET /v1/backup. Without it, the route does not exist.
 	Backup func(ctx context.Context, w io.Writer) error
 	// View reads the rows for GET /v1/tables/{name}, as Node.View does. They are for users with +@admin. Without it,

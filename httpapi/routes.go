@@ -34,6 +34,10 @@ func (s *Server) newMux() *http.ServeMux {
 	if s.config.MakeLeader != nil {
 		mux.HandleFunc("POST "+makeLeaderPath, s.changeMember("make-leader", s.config.MakeLeader))
 	}
+	if s.config.UpgradeStatus != nil && s.config.FinishUpgrade != nil {
+		mux.HandleFunc("GET "+upgradeStatusPath, s.upgradeStatus)
+		mux.HandleFunc("POST "+upgradeFinishPath, s.finishUpgrade)
+	}
 	if s.config.Backup != nil {
 		mux.HandleFunc("GET "+backupPath, s.backup)
 	}
@@ -154,6 +158,9 @@ func describeRoutes(config Config) string {
 	}
 	if config.MakeLeader != nil {
 		text.WriteString("POST " + makeLeaderPath + ", ")
+	}
+	if config.UpgradeStatus != nil && config.FinishUpgrade != nil {
+		text.WriteString("GET " + upgradeStatusPath + ", POST " + upgradeFinishPath + ", ")
 	}
 	if config.Backup != nil {
 		text.WriteString("GET " + backupPath + ", ")

@@ -54,6 +54,8 @@ func (s scrape) server(status node.Status, counts stats.Snapshot) {
 	s.gauge("server_is_leader", "1 if this node leads.", oneIf(status.Role == node.Leader))
 	s.gauge("server_ready", "1 if this node can serve, as /readyz says.", oneIf(counts.Ready))
 	s.counter("server_leader_changes_seen_total", "Terms of which this node has known the leader.", counts.LeaderChanges.Load())
+	s.gauge("cluster_level", "Level of the cluster, which decides the formats that it stores and sends; 0 while it forms.", float64(status.Level))
+	s.gauge("upgrade_finish_due", "1 if all members support a higher level than that of the cluster.", oneIf(status.FinishDue))
 	s.gauge("raft_term", "Current term.", float64(status.Term))
 	s.gauge("raft_commit_index", "Last log entry that a majority has stored.", float64(status.CommitIndex))
 	s.gauge("raft_applied_index", "Last log entry that the state reflects.", float64(status.AppliedIndex))

@@ -36,7 +36,8 @@ func TestQuorate_Members(t *testing.T) {
 		}
 		return map[string]any{"confirmed": confirmed, "lost": lost}, nil
 	}
-	_, address := mustServe(t, respapi.Config{Executor: member{inmem.New(notes), "c1"}, RemoveMember: change, MakeLeader: change, Recover: find})
+	_, address := mustServe(t, respapi.Config{Executor: member{inmem.New(notes), "c1"}, RemoveMember: change, MakeLeader: change, Recover: find,
+		FinishUpgrade: func(ctx context.Context) error { return change(ctx, "all") }})
 	c := mustDial(t, address)
 	for _, tt := range []struct{ command, answer string }{
 		{"QUORATE CLUSTER", "*4 $2 c1 $7 n1:7301 $7 n2:7301 $2 c0"},
@@ -44,6 +45,8 @@ func TestQuorate_Members(t *testing.T) {
 		{"QUORATE MAKE-LEADER n2 60000", "+OK"},
 		{"QUORATE REMOVE-MEMBER n9", "-TRYAGAIN n5 is catching up; nothing was removed"},
 		{"QUORATE REMOVE-MEMBER n3 60001", "-ERR the timeout must be a number of milliseconds from 1 to 60000"},
+		{"QUORATE FINISH-UPGRADE 9000", "+OK"},
+		{"QUORATE FINISH-UPGRADE 9000 dry-run", "-ERR use QUORATE FINISH-UPGRADE, with at most a timeout in milliseconds"},
 		{"QUORATE RECOVER plan", "-ERR there is nothing to recover"},
 		{"QUORATE RECOVER plan n2 n3", `$38 {"confirmed":false,"lost":["n2","n3"]}`},
 		{"QUORATE RECOVER YES n2", `$32 {"confirmed":true,"lost":["n2"]}`},
@@ -52,7 +55,7 @@ func TestQuorate_Members(t *testing.T) {
 	} {
 		c.mustAnswer(tt.command, tt.answer)
 	}
-	want := []any{"n3", 5 * time.Second, "n2", time.Minute, "n9", 5 * time.Second}
+	want := []any{"n3", 5 * time.Second, "n2", time.Minute, "n9", 5 * time.Second, "all", 9 * time.Second}
 	for i := range want {
 		if len(got) != len(want) || got[i] != want[i] {
 			t.Fatalf("the changes are %v, want %v", got, want)
@@ -61,5 +64,6 @@ func TestQuorate_Members(t *testing.T) {
 	_, forming := mustServe(t, respapi.Config{Executor: member{inmem.New(notes), ""}})
 	c = mustDial(t, forming)
 	c.mustAnswer("QUORATE CLUSTER", "-TRYAGAIN the node is in no cluster yet")
+	c.mustAnswer("QUORATE FINISH-UPGRADE", "-ERR this server cannot finish an upgrade")
 	c.mustAnswer("QUORATE MAKE-LEADER n2", "-ERR this server cannot change the members")
 }

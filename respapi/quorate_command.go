@@ -31,6 +31,10 @@ func quorateCommands() map[string]*command {
 					docs:    NewDocs("quorate|make-leader", -3, "noscript", "server", "Transfers leadership to a member, given by its name, id or peer address"),
 					handler: func(c *conn, args [][]byte) { changeMember(c, c.server.config.MakeLeader, args) },
 				},
+				"FINISH-UPGRADE": {
+					docs:    NewDocs("quorate|finish-upgrade", -2, "noscript", "server", "Raises the cluster to the highest level that its members support"),
+					handler: finishUpgrade,
+				},
 				"RECOVER": {
 					docs:    NewDocs("quorate|recover", -3, "noscript", "server", "Shows (PLAN) or does (YES) what lets a cluster go on that has lost its majority for good"),
 					handler: recoverCluster,
@@ -80,19 +84,37 @@ func changeMember(c *conn, change func(ctx context.Context, member string) error
 		c.reply(ErrorReply(errorf("this server cannot change the members")))
 		return
 	}
+	action := fmt.Sprintf("%s %.128q", bytes.ToLower(args[1]), args[2])
+	administer(c, action, args[3:], func(ctx context.Context) error { return change(ctx, string(args[2])) })
+}
+
+// finishUpgrade answers QUORATE FINISH-UPGRADE [<milliseconds>].
+func finishUpgrade(c *conn, args [][]byte) {
+	switch {
+	case c.server.config.FinishUpgrade == nil:
+		c.reply(ErrorReply(errorf("this server cannot finish an upgrade")))
+	case len(args) > 3:
+		c.reply(ErrorReply(errorf("use QUORATE FINISH-UPGRADE, with at most a timeout in milliseconds")))
+	default:
+		administer(c, "finish-upgrade", args[2:], c.server.config.FinishUpgrade)
+	}
+}
+
+// administer runs the action of an administrator. rest may begin with a timeout.
+func administer(c *conn, action string, rest [][]byte, run func(context.Context) error) {
 	timeout := c.server.config.Timeout
-	if len(args) > 3 {
+	if len(rest) > 0 {
 		var err error
-		if timeout, err = readTimeout(args[3]); err != nil {
+		if timeout, err = readTimeout(rest[0]); err != nil {
 			c.reply(ErrorReply(err))
 			return
 		}
 	}
 	ctx, cancel := contextOf(c, timeout)
 	defer cancel()
-	err := c.server.config.Users.Administer(ctx, fmt.Sprintf("%s %.128q", bytes.ToLower(args[1]), args[2]))
+	err := c.server.config.Users.Administer(ctx, action)
 	if err == nil {
-		err = change(ctx, string(args[2]))
+		err = run(ctx)
 	}
 	if err != nil {
 		c.reply(ErrorReply(err))

@@ -88,6 +88,8 @@ type Config struct {
 	// RemoveMember and MakeLeader serve QUORATE REMOVE-MEMBER and QUORATE MAKE-LEADER, which are
 	// refused without them.
 	RemoveMember, MakeLeader func(ctx context.Context, member string) error
+	// FinishUpgrade serves QUORATE FINISH-UPGRADE, which is refused without it.
+	FinishUpgrade func(context.Context) error
 	// Recover serves QUORATE RECOVER, which is refused without it. It returns what is encoded as JSON, and
 	// changes nothing unless it is confirmed.
 	Recover func(ctx context.Context, confirmed bool, lost []string) (any, error)

@@ -1,0 +1,31 @@
+package cli
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// reservedPrefix begins a name under which a built-in command is always reachable.
+const reservedPrefix = "quorate-"
+
+// addYielding adds the built-in commands that came after release 6dd6c22. An operation of the same name
+// keeps its command, so these are added last. A new built-in command belongs here.
+func (p *program) addYielding(root *cobra.Command) {
+	taken := func(name string) bool {
+		return slices.ContainsFunc(root.Commands(), func(other *cobra.Command) bool { return other.Name() == name || other.HasAlias(name) })
+	}
+	for _, cmd := range []*cobra.Command{upgradeCommand(p)} {
+		reserved := reservedPrefix + cmd.Name()
+		for taken(reserved) {
+			reserved = reservedPrefix + reserved
+		}
+		if taken(cmd.Name()) {
+			cmd.Use = reserved + strings.TrimPrefix(cmd.Use, cmd.Name())
+		} else {
+			cmd.Aliases = append(cmd.Aliases, reserved)
+		}
+		root.AddCommand(cmd)
+	}
+}

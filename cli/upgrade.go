@@ -1,0 +1,138 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/node"
+)
+
+func upgradeCommand(p *program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "upgrade",
+		Short: "Show how far an upgrade is, or finish it",
+		Long: `Show how far an upgrade is, or finish it.
+
+The level of a cluster decides which formats its nodes store and send. Restart the
+nodes with the new release, one at a time. The cluster stays at its level, and each
+node can go back to the old release, until you run finish.`,
+		GroupID: groupClient,
+		Args:    noWords,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(
+		p.upgradeSubcommand("status", "Show the level of the cluster, and the level that each member supports", "",
+			func(ctx context.Context, nodes *clientFlags) (node.Status, error) { return nodes.wait(ctx, nil) }),
+		p.upgradeSubcommand("finish", "Raise the cluster to the highest level that its members support", `
+
+Every member must run the new release and answer, learners too. After that, the old
+release no longer starts or joins, and cannot restore newer backups. The command
+succeeds if the cluster is at that level already, so it is safe to repeat.`, finishUpgrade),
+	)
+	return cmd
+}
+
+// upgradeSubcommand returns a command that prints the status that run returns.
+func (p *program) upgradeSubcommand(name, short, more string, run func(context.Context, *clientFlags) (node.Status, error)) *cobra.Command {
+	nodes := p.newClientFlags()
+	cmd := &cobra.Command{
+		Use:   name,
+		Short: short,
+		Long:  short + "." + more,
+		Args:  noWords,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := nodes.check(); err != nil {
+				return err
+			}
+			status, err := run(cmd.Context(), nodes)
+			if err != nil {
+				return err
+			}
+			if nodes.output.value != outputTable {
+				return printed(json.NewEncoder(p.out).Encode(status.Upgrade()))
+			}
+			return printed(p.printUpgrade(status))
+		},
+	}
+	nodes.addTo(cmd)
+	return cmd
+}
+
+// finishUpgrade asks the nodes to finish the upgrade until one has done so, one refuses, or the time is over.
+func finishUpgrade(ctx context.Context, nodes *clientFlags) (node.Status, error) {
+	end := time.Now().Add(nodes.timeout)
+	_, status, err := nodes.readStatus(ctx, nodes.timeout)
+	if err != nil {
+		return status, err
+	}
+	if status.Cluster != "" && status.Level == 0 { // it does not know the command
+		return status, failed("the cluster stays at level 1: the node at %s runs release 6dd6c22; upgrade it first", status.Peer)
+	}
+	command := func(left time.Duration) []byte {
+		left = min(left-left/10, changeTimeoutMax) // the node knows why it takes long, and must answer before
+		return resp.AppendCall(nil, "QUORATE", []byte("FINISH-UPGRADE"), strconv.AppendInt(nil, max(left.Milliseconds(), 1), 10))
+	}
+	// Each address is asked on its own, so that no refusal hides an attempt whose outcome is unknown.
+	unknown, reason := false, ""
+	for attempt := 0; ; attempt++ {
+		one, connected := *nodes, false
+		one.connect = func(ctx context.Context, addr string) (net.Conn, error) {
+			conn, err := nodes.connect(ctx, addr)
+			connected = connected || err == nil
+			return conn, err
+		}
+		one.addrs = []string{nodes.addrs[attempt%len(nodes.addrs)]}
+		_, err := one.ask(ctx, min(time.Until(end), nodes.timeout/time.Duration(len(nodes.addrs))), command)
+		if err == nil {
+			return nodes.wait(ctx, nil)
+		}
+		if refused, ok := errors.AsType[*refusal](err); ok {
+			prefix := refused.answer.Prefix()
+			reason = strings.TrimPrefix(refused.answer.Text(), prefix+" ")
+			if prefix != "UNKNOWN" && prefix != "TRYAGAIN" && !unknown {
+				return status, failed("%s", reason)
+			}
+			unknown = unknown || prefix == "UNKNOWN"
+		} else {
+			unknown, reason = unknown || connected, cmp.Or(reason, err.Error())
+		}
+		if pause(ctx, end) {
+			continue
+		}
+		if unknown {
+			reason += "; the level may have been raised: run the command again before any node goes back"
+		}
+		return status, unavailable(unknown, "%s", reason)
+	}
+}
+
+func (p *program) printUpgrade(status node.Status) error {
+	fmt.Fprintf(p.out, "%s\n\n", status.Upgrade().Summary)
+	table := tabwriter.NewWriter(p.out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "NAME\tLEVEL\tSUPPORTS\tVERSION")
+	known := func(level int) string {
+		if level == 0 {
+			return "-"
+		}
+		return strconv.Itoa(level)
+	}
+	for _, m := range slices.SortedFunc(slices.Values(status.Members), func(a, b node.Member) int { return strings.Compare(a.Name, b.Name) }) {
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", m.Name, known(m.Level), known(m.LevelMax), cmp.Or(m.Version, "-"))
+	}
+	if err := table.Flush(); err != nil {
+		return err
+	}
+	return printReasons(p.out, status)
+}
