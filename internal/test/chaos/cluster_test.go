@@ -38,6 +38,8 @@ type settings struct {
 	snapshot, trailing uint64
 	// own runs this test binary as the nodes, instead of the program.
 	own bool
+	// program is that of a release, which the nodes run at first.
+	program string
 	// resp opens the Redis port of each node.
 	resp bool
 	// wired connects the nodes through proxies. It requires own.
@@ -60,7 +62,7 @@ func newCluster(t testing.TB, s settings) *cluster {
 	}
 	for i := range clusterSize {
 		c.nodes = append(c.nodes, &process{
-			index: i, own: s.own, log: filepath.Join(c.dir, fmt.Sprintf("node%d.log", i)),
+			index: i, own: s.own, program: s.program, log: filepath.Join(c.dir, fmt.Sprintf("node%d.log", i)),
 			config: nodeConfig{
 				Dir: filepath.Join(c.dir, fmt.Sprintf("node%d", i)), HTTP: testkit.FreeAddr(t),
 				Peer: peers[i], Join: peers, ElectionTimeout: cmp.Or(s.election, electionTimeout),

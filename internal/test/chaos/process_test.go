@@ -3,6 +3,7 @@
 package chaos
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -19,8 +20,10 @@ type process struct {
 	config nodeConfig
 	// own runs this test binary instead of the program.
 	own bool
-	log string
-	cmd *exec.Cmd // nil while it does not run
+	// program is the program to run instead of the one under test, or "".
+	program string
+	log     string
+	cmd     *exec.Cmd // nil while it does not run
 	// started is when the process was last started, or resumed. early is true if it was terminated soon
 	// after.
 	started time.Time
@@ -61,7 +64,7 @@ func (p *process) start() error {
 
 func (p *process) command() (*exec.Cmd, error) {
 	if !p.own {
-		cmd := exec.Command(binary, p.config.args()...)
+		cmd := exec.Command(cmp.Or(p.program, binary), p.config.args()...)
 		cmd.Env = []string{} // without the user's settings, such as QUORATE_JOIN
 		return cmd, nil
 	}
