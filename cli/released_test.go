@@ -1,0 +1,268 @@
+package cli_test
+
+import (
+	"archive/zip"
+	"bytes"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorate/quorate/auth"
+	"github.com/quorate/quorate/cli"
+	"github.com/quorate/quorate/internal/platform"
+	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/test/memnet"
+	"github.com/quorate/quorate/internal/test/testkit"
+	kvredis "github.com/quorate/quorate/kv/redis"
+	"github.com/quorate/quorate/node"
+	"github.com/quorate/quorate/respapi"
+)
+
+// testdata/released/COMMIT has what a release has stored, and never changes:
+//
+//	writes.txt  the commands that the release executed
+//	reads.txt   commands that read keys, and what it answered
+//	state.txt   the same for what only a data directory and a backup keep: users, cached replies, revisions
+//	stored.zip  its data directory after kill -9, a backup, regular backups with their log, and both exports
+//
+// For a new release, copy the text files, add commands for its new formats, and run
+//
+//	go test -tags=long ./cli -run TestReleased_Record -record=COMMIT
+//
+// Package migrate has the data of 92da7ba.
+const (
+	released    = "testdata/released"
+	lastRelease = "6dd6c22"
+)
+
+var recordFlag = flag.String("record", "", "the released commit whose data TestReleased_Record records")
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// converse sends the inline commands in a file, which begin with "> ", to a node. It returns the file with the
+// replies of that node.
+func converse(t *testing.T, addr, path string) string {
+	t.Helper()
+	script, err := os.ReadFile(path)
+	must(t, err)
+	conn, err := net.Dial("tcp", addr)
+	must(t, err)
+	defer conn.Close()
+	replies := resp.NewReplyReader(conn, resp.DefaultReplyLimits())
+	var transcript strings.Builder
+	for line := range strings.Lines(string(script)) {
+		if !strings.HasPrefix(line, "< ") {
+			transcript.WriteString(line)
+		}
+		if command, ok := strings.CutPrefix(line, "> "); ok {
+			_, err := io.WriteString(conn, command)
+			must(t, err)
+			reply, err := replies.Read()
+			must(t, err)
+			fmt.Fprintf(&transcript, "< %q\n", resp.Append(nil, resp.RESP2, reply))
+		}
+	}
+	return transcript.String()
+}
+
+func mustMatch(t *testing.T, got, want string) {
+	t.Helper()
+	gotLines, wantLines := strings.Split(got, "\n"), strings.Split(want, "\n")
+	if len(gotLines) != len(wantLines) {
+		t.Fatalf("%d lines, want %d: the file lacks replies", len(gotLines), len(wantLines))
+	}
+	for i := range gotLines {
+		if gotLines[i] != wantLines[i] {
+			t.Errorf("stored data has changed: %.100s\n got %.300s\nwant %.300s", gotLines[i-1], gotLines[i], wantLines[i])
+		}
+	}
+}
+
+// openStored runs a node on a directory at a time of day, and returns it with its Redis address.
+func openStored(t *testing.T, dir string, at time.Time) (*node.Node, string) {
+	t.Helper()
+	network, ago := memnet.New(), time.Since(at)
+	config := platform.With(node.Config{Dir: dir, Peer: "127.0.0.1:7302", Alone: true, ElectionTimeout: 50 * time.Millisecond, CallTimeout: testkit.Timeout}, platform.Platform{
+		Listen: network.Listen, Dial: network.Host("127.0.0.1").Dial, Now: func() time.Time { return time.Now().Add(-ago) }, SegmentBytes: 1 << 20,
+	})
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
+	defer cancel()
+	n, err := node.Open(ctx, kvredis.Service, config)
+	must(t, err)
+	t.Cleanup(func() { must(t, n.Close(context.Background())) })
+	return n, mustServe(t, n, func(c *respapi.Config) {
+		c.Table, c.Users, c.Timeout = kvredis.Table(), auth.New(n, auth.Config{}), testkit.Timeout
+	})
+}
+
+func mustRunStored(t *testing.T, args ...string) {
+	t.Helper()
+	var log bytes.Buffer
+	if exit := cli.Run(t.Context(), kvredis.Service, args, nil, io.Discard, &log); exit != 0 {
+		t.Fatalf("%s: exit code %d: %s", args, exit, &log)
+	}
+}
+
+// Everything that a release has stored opens, and gives the answers that the release gave.
+func TestReleased_Opens(t *testing.T) {
+	commits, err := os.ReadDir(released)
+	must(t, err)
+	for _, commit := range commits {
+		from, stored := filepath.Join(released, commit.Name()), t.TempDir()
+		archive, err := zip.OpenReader(filepath.Join(from, "stored.zip"))
+		must(t, err)
+		must(t, errors.Join(os.CopyFS(stored, archive), archive.Close()))
+		backup, err := os.ReadFile(filepath.Join(stored, "backup.qbk"))
+		must(t, err)
+		info, err := node.VerifyBackup(bytes.NewReader(backup))
+		must(t, err)
+		for name, reads := range map[string][]string{
+			"data": {"state.txt", "reads.txt"}, "backup.qbk": {"state.txt", "reads.txt"}, "backups": {"state.txt", "reads.txt"},
+			"rows.jsonl": {"reads.txt"}, "export.jsonl": {"reads.txt"},
+		} {
+			t.Run(commit.Name()+"/"+name, func(t *testing.T) {
+				source, dir := filepath.Join(stored, name), t.TempDir()
+				if name == "data" {
+					dir = source
+				} else if name != "export.jsonl" {
+					mustRunStored(t, "restore", source, "--data-dir", dir)
+				}
+				_, addr := openStored(t, dir, info.MadeAt) // replies are kept for an hour
+				if name == "export.jsonl" {
+					mustRunStored(t, "import", source, "--addr", addr, "--timeout", testkit.Timeout.String())
+				}
+				for _, file := range reads {
+					want, err := os.ReadFile(filepath.Join(from, file))
+					must(t, err)
+					mustMatch(t, converse(t, addr, filepath.Join(from, file)), string(want))
+				}
+			})
+		}
+	}
+}
+
+// serveRelease runs the program of a release on a directory. It returns the Redis address, and a function that
+// kills the node.
+func serveRelease(t *testing.T, program, dir string, flags ...string) (addr string, kill func()) {
+	t.Helper()
+	addr = testkit.FreeAddr(t)
+	cmd := exec.Command(program, append([]string{"serve", "--data-dir", dir, "--alone", "--election-timeout", "100ms",
+		"--http", testkit.FreeAddr(t), "--peer", testkit.FreeAddr(t), "--resp", addr}, flags...)...)
+	var log testkit.Buffer
+	cmd.Stderr, cmd.Env = &log, []string{}
+	testkit.KillWithTest(cmd)
+	must(t, cmd.Start())
+	ended := make(chan struct{})
+	go func() {
+		_ = cmd.Wait() // it is killed
+		close(ended)
+	}()
+	kill = func() {
+		_ = cmd.Process.Kill()
+		<-ended
+	}
+	t.Cleanup(kill)
+	testkit.WaitFor(t, "the release serves", func() error {
+		select {
+		case <-ended:
+			t.Fatalf("the release does not run on the stored data: %s", log.String())
+		default:
+		}
+		return exec.Command(program, "exists", "key", "--addr", addr).Run()
+	})
+	return addr, kill
+}
+
+// Until the upgrade is finished, the last release reads everything that this one writes.
+func TestReleased_ReadsWhatThisReleaseWrites(t *testing.T) {
+	old, from := testkit.Release(t, lastRelease), filepath.Join(released, lastRelease)
+	dir, backup, restored := t.TempDir(), filepath.Join(t.TempDir(), "backup.qbk"), t.TempDir()
+	_, kill := serveRelease(t, old, dir)
+	kill()
+	n, addr := openStored(t, dir, time.Now())
+	if transcript := converse(t, addr, filepath.Join(from, "writes.txt")); strings.Contains(transcript, `< "-`) {
+		t.Fatalf("a write failed:\n%s", transcript)
+	}
+	read := func(addr string) string {
+		return converse(t, addr, filepath.Join(from, "state.txt")) + converse(t, addr, filepath.Join(from, "reads.txt"))
+	}
+	want := read(addr)
+	var copied bytes.Buffer
+	must(t, n.Backup(t.Context(), &copied))
+	must(t, errors.Join(os.WriteFile(backup, copied.Bytes(), 0o600), n.Close(t.Context())))
+	if out, err := exec.Command(old, "restore", backup, "--data-dir", restored).CombinedOutput(); err != nil {
+		t.Fatalf("the release does not run on the stored data: %v: %s", err, out)
+	}
+	for _, dir := range []string{dir, restored} {
+		addr, kill := serveRelease(t, old, dir)
+		mustMatch(t, read(addr), want)
+		kill()
+	}
+}
+
+func TestReleased_Record(t *testing.T) {
+	if *recordFlag == "" {
+		t.Skip("it records the data of a release with -record=COMMIT")
+	}
+	program, to, stored := testkit.Release(t, *recordFlag), filepath.Join(released, *recordFlag), t.TempDir()
+	in := func(name string) string { return filepath.Join(stored, name) }
+	run := func(args ...string) []byte {
+		out, err := exec.Command(program, args...).Output()
+		must(t, err)
+		return out
+	}
+	live := filepath.Join(stored, "live")
+	addr, kill := serveRelease(t, program, live, "--snapshot-entries", "24", "--backup-to", in("backups"))
+	record := func(name string) {
+		must(t, os.WriteFile(filepath.Join(to, name), []byte(converse(t, addr, filepath.Join(to, name))), 0o644))
+	}
+	await := func(pattern string) {
+		testkit.WaitFor(t, pattern, func() error {
+			if found, _ := filepath.Glob(in(pattern)); len(found) == 0 {
+				return fs.ErrNotExist
+			}
+			return nil
+		})
+	}
+	// The writes come after the regular backup, and the last write after the snapshot, so that both logs are needed.
+	run("put", "first-write", "yes", "--addr", addr)
+	await("backups/*.qbk")
+	record("writes.txt")
+	await("live/snapshot")
+	run("put", "last-write", "yes", "--addr", addr)
+	record("state.txt")
+	record("reads.txt")
+	testkit.WaitFor(t, "the archived log", func() error {
+		if out := run("backup", "log", in("backups")); !bytes.Contains(out, []byte("last-write")) {
+			return errors.New(string(out))
+		}
+		return nil
+	})
+	kill()
+	must(t, os.CopyFS(in("data"), os.DirFS(live))) // before a backup flushes the state
+	addr, kill = serveRelease(t, program, live)
+	run("backup", in("backup.qbk"), "--addr", addr)
+	must(t, os.WriteFile(in("export.jsonl"), run("export", "-", "--addr", addr), 0o644))
+	must(t, os.WriteFile(in("rows.jsonl"), run("backup", "rows", in("backup.qbk")), 0o644))
+	kill()
+	must(t, os.RemoveAll(live))
+	var packed bytes.Buffer
+	archive := zip.NewWriter(&packed)
+	must(t, errors.Join(archive.AddFS(os.DirFS(stored)), archive.Close()))
+	must(t, os.WriteFile(filepath.Join(to, "stored.zip"), packed.Bytes(), 0o644))
+}
