@@ -32,6 +32,7 @@ func Formats() map[string]int {
 
 		"row":         codec.RowVersion,
 		"key":         implied,
+		"raw":         implied,
 		"index":       implied,
 		"kv":          implied,
 		"collection":  implied,

@@ -31,6 +31,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/internal/level"
 	"github.com/quorate/quorate/internal/logtime"
@@ -56,16 +57,17 @@ const (
 var spaces = [...]Space{Data, Expiry, ExpiryQueue, Replies, RepliesByAge, Sessions}
 
 // keyBytesMax is the maximum length of a key without its space.
-const keyBytesMax = quorate.KeyBytesMax + expiryBytes
+const keyBytesMax = engine.RawPrefixBytes + quorate.KeyBytesMax + expiryBytes
 
 // withinLimits reports whether the state can hold a value of a length under a key, which begins
 // with its space.
 func withinLimits(key []byte, valueBytes int) bool {
-	most := 1 + quorate.KeyBytesMax
+	head := 1
 	if Space(key[0]) == ExpiryQueue {
-		most += expiryBytes
+		head += expiryBytes
 	}
-	return len(key) <= most && valueBytes <= quorate.RowBytesMax && slices.Contains(spaces[:], Space(key[0]))
+	fits := len(key) <= head+quorate.KeyBytesMax || engine.CountedKeyBytes(key[head:]) <= quorate.KeyBytesMax
+	return fits && valueBytes <= quorate.RowBytesMax && slices.Contains(spaces[:], Space(key[0]))
 }
 
 // metaKey is the only key of its space.
