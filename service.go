@@ -200,9 +200,13 @@ func (s *Service) unknown(name string) error {
 	return Errorf(CodeUnknownOperation, "service %s has no operation %.64q", s.name, name)
 }
 
-// lookup finds the operation of a call.
+// lookup finds the operation of a call. A call from NewCall gets the name of its operation.
 func (s *Service) lookup(call *Call) (*Operation, bool) {
 	if op := call.op; op != nil && op.service == s && op.name == call.Name {
+		return op, true
+	}
+	if op := s.byItsType(call); op != nil {
+		call.Name, call.op = op.name, op
 		return op, true
 	}
 	op, ok := s.byName[call.Name]

@@ -84,8 +84,8 @@ type rowScratch[K, V any] struct {
 // scratchBytesMax bounds the buffer that a rowScratch keeps. Most rows fit.
 const scratchBytesMax = 16 << 10
 
-// NewTable returns the table with the given name of 1 to 64 bytes. The service must list it in
-// Define. NewTable panics if a type is not supported; the message says what to write instead.
+// NewTable returns the table with the given name of 1 to 64 bytes. List it in Define. NewTable
+// panics if a type is not supported; the message says what to write instead.
 func NewTable[K, V any](name string) Table[K, V] {
 	t := new(table[K, V])
 	if err := t.plan(name); err != nil {
@@ -212,7 +212,7 @@ func (t Table[K, V]) Keys(from Reader, bounds ...Bound[K]) iter.Seq[K] {
 	}
 }
 
-// open returns the table, which the service of view must list.
+// open returns the table, which the service of view must list if it lists any.
 func (t Table[K, V]) open(view *View) *table[K, V] {
 	if t.impl == nil {
 		view.fault(zeroTable)

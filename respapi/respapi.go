@@ -99,6 +99,12 @@ type Config struct {
 	Version string
 	// Log gets errors of this process, and misbehaving clients at debug level. Default: nothing.
 	Log *slog.Logger
+
+	// Password is one more password of the user default, and makes a login required. Serve fails if
+	// Users is set too.
+	//
+	// Deprecated: Set Users, with auth.Config.Password.
+	Password string
 }
 
 // Limits of one connection, and of all. Package resp bounds what a client may send at once.
@@ -151,7 +157,8 @@ func (config Config) withDefaults() Config {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
 	if config.Users == nil {
-		config.Users = auth.New(config.Executor, auth.Config{Aliases: config.Table.Aliases, Log: config.Log})
+		config.Users = auth.New(config.Executor, auth.Config{Password: config.Password, Aliases: config.Table.Aliases, Log: config.Log})
+		config.Password = "" // Serve refuses one that is not in effect
 	}
 	return config
 }

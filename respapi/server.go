@@ -114,6 +114,9 @@ const acceptPause = 50 * time.Millisecond
 // Serve accepts connections until Shutdown, and then returns nil. It closes listener.
 func (s *Server) Serve(listener net.Listener) error {
 	defer listener.Close()
+	if s.config.Password != "" {
+		return errors.New("serve Redis: Config has both Users and Password: move the password to auth.Config")
+	}
 	if !s.listen(listener) {
 		return nil
 	}
