@@ -164,7 +164,9 @@ func (r *runner) cachedReply(call *quorate.Call, known []byte, fp fingerprint) q
 		return quorate.Reply{Err: r.unreadable(entry.ErrNewer)}
 	}
 	if !bytes.Equal(known[1:replyHeaderBytes], fp[:]) {
-		return r.refuse(quorate.Errorf(quorate.CodeIDReused, "this call id belongs to another call"))
+		if !r.matchesFirstRelease(call, fingerprint(known[1:replyHeaderBytes])) {
+			return r.refuse(quorate.Errorf(quorate.CodeIDReused, "this call id belongs to another call"))
+		}
 	}
 	reply, err := entry.ReadReply(known[replyHeaderBytes:])
 	if err != nil {
