@@ -37,6 +37,8 @@ type memberInfo struct {
 	Recovery *recoveryPlan    `json:"recovery,omitempty"`
 	End      raftgroup.LogEnd `json:"end,omitzero"`
 	Frozen   bool             `json:"frozen,omitempty"`
+	// Migration is as in node.json.
+	Migration *migration `json:"migration,omitempty"`
 	// Join is the addresses with which a node in no cluster was started. Sees is the ids of all
 	// nodes at those addresses, and its own, if all of them answered.
 	Join []string           `json:"join,omitempty"`
@@ -86,6 +88,7 @@ func (e *exchange) info() memberInfo {
 	info.Level = id.Version
 	info.Configuration, info.Leader, info.Profiles = e.replica.Configuration(), e.replica.Status().Leader.ID, e.records.profiles()
 	info.Lineage, info.Recovery, info.Frozen, info.End = id.Lineage, id.Recovery, e.frozen.Load(), e.replica.LogEnd()
+	info.Migration = id.Migration
 	for _, m := range id.InitialMembers {
 		info.First = append(info.First, m.Node)
 	}

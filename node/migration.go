@@ -1,6 +1,33 @@
 package node
 
-import "github.com/quorate/quorate/internal/transport"
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorate/quorate/internal/raftgroup"
+	"github.com/quorate/quorate/internal/transport"
+)
+
+// Package migrate converts the directory of each member of a cluster of release 92da7ba separately, and applies
+// the whole old log, committed or not. So the members start with different, provisional states. Before they
+// take part in raft, they choose one:
+//
+//	support  a member that sees a majority supports the member with the newest old log among those that
+//	         support nobody yet. If that member supports another one later, its supporters follow
+//	win      a member that supports nobody, and is a majority with its supporters, supports itself
+//	adopt    it turns its state into the first snapshot of the group (raftgroup/adopt.go), and starts raft
+//	follow   the others start raft when they hear of that snapshot. They have no configuration, so they vote
+//	         but never campaign, until the snapshot replaces their state
+//
+// Each step is durable before another node hears of it. Support only moves on to a newer log, and never away
+// from a winner, so there is one winner. Its log is the newest of a majority, and so has every acknowledged
+// write (section 5.4.1 of the Raft paper). The cluster depends on the winner until a majority has its state.
+// If it is lost before, a person starts a recovery (recovery.go). That cannot make the choice in every case: it
+// waits for all survivors, and then serves with one voter.
 
 // migration is the part of a member in the choice of a state.
 type migration struct {
@@ -9,4 +36,108 @@ type migration struct {
 	Index uint64 `json:"index"`
 	// Supports is empty until it supports a member.
 	Supports transport.NodeID `json:"supports,omitempty"`
+}
+
+// compare is above 0 if the old log of a member is newer than that of another member, and 0 unless both have one.
+func (m *migration) compare(other *migration) int {
+	if m == nil || other == nil {
+		return 0
+	}
+	return cmp.Or(cmp.Compare(m.Term, other.Term), cmp.Compare(m.Index, other.Index))
+}
+
+// hasChosenState reports whether a member has the state that was chosen, or a later one.
+func (info memberInfo) hasChosenState() bool { return info.End.Index >= raftgroup.AdoptedIndex }
+
+// chooseState returns when this migrated node may take part in raft.
+func (e *exchange) chooseState(ctx context.Context) error {
+	defer e.presence.awaited.Store(nil)
+	ticker := time.NewTicker(askInterval)
+	defer ticker.Stop()
+	for round := 1; ; round++ {
+		own := e.info()
+		if own.hasChosenState() {
+			return e.dir.update(func(id *identity) { id.Migration = nil })
+		}
+		if own.Migration.Supports == own.Node {
+			e.config.Log.Info("the migrated cluster continues with the state of this node", "term", own.Migration.Term, "index", own.Migration.Index)
+			if err := e.replica.AdoptState(own.First); err != nil {
+				return err
+			}
+			continue
+		}
+		addrs := e.addresses()
+		infos, errs := e.with(ctx, addrs)
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		infos = slices.DeleteFunc(infos, func(info memberInfo) bool { return info.Cluster != own.Cluster })
+		if slices.ContainsFunc(infos, memberInfo.hasChosenState) {
+			e.config.Log.Info("the migrated cluster continues with the state of another member, which replaces the state of this node")
+			return nil
+		}
+		if next := nextSupport(own, infos); next != own.Migration.Supports {
+			err := e.dir.update(func(id *identity) { id.Migration = &migration{own.Migration.Term, own.Migration.Index, next} })
+			if err != nil {
+				return err
+			}
+			continue
+		}
+		missing := e.describeAwaited(own.Migration, addrs, errs)
+		e.presence.awaited.Store(&missing)
+		if round%warnRounds == 0 {
+			e.config.Log.Warn("waiting for the migrated cluster", "missing", strings.Join(missing, "; "))
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-ticker.C:
+		}
+	}
+}
+
+// describeAwaited says what a migrated node waits for, given the errors of asking some addresses.
+func (e *exchange) describeAwaited(own *migration, addrs []string, errs []error) []string {
+	missing := []string{"a majority of the members must be migrated from release 92da7ba and running"}
+	if own.Supports != "" {
+		missing[0] = "the member " + e.describe(own.Supports) + " has the newest log from release 92da7ba, and must be running"
+	}
+	for i, err := range errs {
+		if err != nil {
+			missing = append(missing, fmt.Sprintf("%s does not answer (%v)", addrs[i], cause(err)))
+		}
+	}
+	return missing
+}
+
+// nextSupport returns the member that this node supports after it has heard from other nodes of its cluster.
+func nextSupport(own memberInfo, infos []memberInfo) transport.NodeID {
+	members := map[transport.NodeID]memberInfo{own.Node: own}
+	for _, info := range infos {
+		if info.Migration != nil && info.Node != own.Node && slices.Contains(own.First, info.Node) {
+			members[info.Node] = info
+		}
+	}
+	if supported := own.Migration.Supports; supported != "" {
+		if info, answers := members[supported]; answers {
+			return cmp.Or(info.Migration.Supports, supported)
+		}
+		return supported
+	}
+	newest, votes := own, 1
+	for _, info := range members {
+		switch {
+		case info.Migration.Supports == own.Node:
+			votes++
+		case info.Migration.Supports == "" && info.newerThan(newest):
+			newest = info
+		}
+	}
+	switch majority := len(own.First)/2 + 1; {
+	case votes >= majority:
+		return own.Node
+	case len(members) >= majority && newest.Node != own.Node:
+		return newest.Node
+	}
+	return ""
 }

@@ -185,6 +185,11 @@ func (n *Node) joinCluster() error {
 				return err
 			}
 		}
+		if n.dir.identity().Migration != nil {
+			if err := n.exchange.chooseState(n.ctx); err != nil {
+				return err
+			}
+		}
 		if n.dir.identity().Cluster == cluster { // a cluster that it has just recovered has no other member
 			n.exchange.announce(n.ctx)
 		}

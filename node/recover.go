@@ -138,7 +138,9 @@ func (e *exchange) planRecovery(ctx context.Context, lost []string) (found Recov
 	}
 	found.sort()
 	found.Newest, found.Led, found.Contact, found.AtRisk = newest.title(), newest.End.Led, newest.End.Contact, newest.End.AtRisk
-	if answer > voters/2 && self.Recovery == nil {
+	// After a migration, a majority needs the member whose state was chosen.
+	stranded := newest.Migration != nil && !newest.hasChosenState()
+	if answer > voters/2 && self.Recovery == nil && !stranded {
 		return found, nil, quorate.Errorf(quorate.CodeFailed, "%d of %d voters answer, which is a majority: there is nothing to recover", answer, voters)
 	}
 	return found, plan, found.confirm(plan, self.Recovery, lost)

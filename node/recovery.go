@@ -151,7 +151,7 @@ func (e *exchange) decide(infos []memberInfo) (missing string, err error) {
 		}
 		id.Lineage = extend(id.Lineage, ancestor{Cluster: id.Cluster, Term: end.Term, Index: end.Index, When: e.config.platform.Now().UTC(), Recovered: true})
 		id.Cluster, id.Since, id.InitialMembers = cluster, end.Index+1, []initialMember{{id.Node, id.Peer}}
-		id.Recovery, decided = nil, true
+		id.Recovery, id.Migration, decided = nil, nil, true
 	})
 	if err != nil || !decided {
 		return "another survivor", err
@@ -163,6 +163,9 @@ func (e *exchange) decide(infos []memberInfo) (missing string, err error) {
 // newerThan reports whether a node has a newer log than another one. Of two equal ones, the id decides.
 func (info memberInfo) newerThan(other memberInfo) bool {
 	order := info.End.Compare(other.End)
+	if order == 0 {
+		order = info.Migration.compare(other.Migration) // all provisional states end at the same entry
+	}
 	return order > 0 || order == 0 && info.Node > other.Node
 }
 

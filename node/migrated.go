@@ -1,0 +1,49 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/quorate/quorate/internal/level"
+	"github.com/quorate/quorate/internal/platform"
+	"github.com/quorate/quorate/internal/replica"
+	"github.com/quorate/quorate/internal/transport"
+)
+
+var _ = func() bool {
+	platform.CompleteMigrated = completeMigrated
+	return true
+}()
+
+// completeMigrated implements platform.CompleteMigrated.
+func completeMigrated(p platform.Platform, m platform.Migrated) (hash uint64, err error) {
+	id := identity{Version: level.First, Service: m.Service.Name(), Node: transport.NodeID(m.Self.Node), Peer: m.Self.Peer, Cluster: m.Cluster}
+	for _, founder := range m.Founders {
+		id.Since = 1
+		id.InitialMembers = append(id.InitialMembers, initialMember{transport.NodeID(founder.Node), founder.Peer})
+	}
+	dir := &directory{fs: p.FS, path: m.Dir, levelMax: p.LevelMax, updating: make(chan struct{}, 1)}
+	dir.saved.Store(&id)
+	r := replica.New(context.Background(), replica.Config{
+		Group: group, Service: m.Service, Dir: m.Dir, Platform: p, Log: slog.New(slog.DiscardHandler),
+		Failed: func(error) {}, CallTimeout: time.Second, SaveTimeNote: dir.saveTimeNote, LevelRecord: dir,
+	})
+	err = r.Open()
+	switch {
+	case err != nil, m.Cluster == "":
+	case len(m.Founders) == 1:
+		err = r.AdoptState([]transport.NodeID{id.Node})
+	default:
+		id.Migration = &migration{Term: m.Term, Index: m.Index}
+		err = r.AdoptState(nil)
+	}
+	if err == nil {
+		hash, _, err = r.ContentHash()
+	}
+	if err = errors.Join(err, r.Close()); err != nil {
+		return 0, err
+	}
+	return hash, dir.update(func(*identity) {})
+}
