@@ -76,6 +76,7 @@ var layers = map[string]int{
 	"node": 8,
 
 	"metrics":          9,
+	"migrate":          9,
 	"internal/monitor": 9,
 	"internal/demo":    9,
 	"quoratetest":      9,
@@ -168,7 +169,7 @@ var alone = []struct {
 	{path: "github.com/spf13", packages: []string{"cli", "cmd/quorate"}},
 	{
 		path:     "github.com/cockroachdb/pebble",
-		packages: []string{"internal/storage/wal", "internal/storage", "internal/raftgroup", "internal/platform", "internal/test/memdisk", "internal/demo", "node", "quoratetest"},
+		packages: []string{"internal/storage/wal", "internal/storage", "internal/raftgroup", "internal/platform", "internal/test/memdisk", "internal/demo", "node", "migrate", "quoratetest"},
 		tests:    true,
 	},
 	{path: "github.com/anishathalye/porcupine", packages: []string{"quoratetest"}, tests: true},
