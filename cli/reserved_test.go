@@ -13,7 +13,7 @@ func (promote) Apply(*quorate.Tx) (int64, error) { return 1, nil }
 
 // A program whose operation has the name of a later built-in command keeps its command line.
 func TestReserved_OperationWins(t *testing.T) {
-	for _, name := range []string{"upgrade"} {
+	for _, name := range []string{"upgrade", "migrate"} {
 		service := quorate.Define("shop", quorate.Write[promote](strings.ToUpper(name), "Move a customer to a plan."))
 		executor := &fake{service: service, reply: done}
 		if r := runService(t.Context(), t, service, "", name, "status", "--addr", mustServe(t, executor)); r.exit != 0 || executor.last(t).Name != strings.ToUpper(name) {

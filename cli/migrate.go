@@ -1,0 +1,71 @@
+package cli
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorate/quorate/migrate"
+)
+
+func migrateCommand(p *program) *cobra.Command {
+	var config migrate.Config
+	var file string
+	cmd := &cobra.Command{
+		Use:   "migrate",
+		Short: "Convert a data directory of release 92da7ba",
+		Long: `Convert a data directory of release 92da7ba. Those of later releases need no conversion.
+
+Stop all nodes of the cluster, run this command for each, and start them as before, in
+any order. Once a majority runs, the cluster continues with the newest log among them.
+
+The old data stays in the directory, which needs room for a second copy. If the command
+fails or is interrupted, run it again.
+
+The command runs the end of the old log, so the operations of the service must still do
+what they did. Change them after the migration.`,
+		Example: "  " + p.name + " migrate --data-dir /var/lib/" + p.dirName(),
+		GroupID: groupServer,
+		Args:    noWords,
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			if config.Dir, err = p.dataDirOfServe(config.Dir, file); err != nil {
+				return err
+			}
+			result, err := migrate.Directory(cmd.Context(), p.service, config)
+			if err != nil {
+				return failed("%v", err)
+			}
+			text := absolute(config.Dir) + " needs no migration\n"
+			if result.Converted {
+				text = "migrated " + absolute(config.Dir) + ": migrate the other nodes of the cluster, if there are any, and start all as before\n"
+			}
+			if result.OldData != "" {
+				text += "the old data is in " + absolute(result.OldData) + ", and can be deleted once the cluster runs\n"
+			}
+			_, err = fmt.Fprint(p.out, text)
+			return printed(err)
+		},
+	}
+	cmd.Flags().StringVar(&config.Dir, "data-dir", "", "data directory of a stopped node")
+	cmd.Flags().StringVar(&file, configFlag, "", "YAML file of serve that has data-dir")
+	cmd.Flags().StringToStringVar(&config.RenameCounters, "rename-counters", nil, "OLD=NEW, for counters that had the name of a table")
+	return cmd
+}
+
+// dataDirOfServe returns the directory that serve uses with these values of --data-dir and --config.
+func (p *program) dataDirOfServe(dir, file string) (string, error) {
+	if dir == "" {
+		flags := p.serveCommand().Flags()
+		if err := flags.Set(configFlag, file); err != nil {
+			return "", usage("--%s: %v", configFlag, err)
+		}
+		if err := fromConfigFile(flags); err != nil {
+			return "", err
+		}
+		dir = flags.Lookup("data-dir").Value.String()
+	}
+	if dir == "" {
+		return "", usage("--data-dir is missing; it can also be set with %s", p.variable("data-dir"))
+	}
+	return expandDataDir(dir)
+}
