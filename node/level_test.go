@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"os"
@@ -114,6 +115,9 @@ func TestLevel_UpgradeRollBackAndFinish(t *testing.T) {
 
 		for want, backup := range map[int][]byte{1: before, 2: c.mustBackup(0)} {
 			again := restored(t, 1, backup)
+			if text := readFile(t, again.disks[0], "data/node.json"); !strings.Contains(text, fmt.Sprintf(`"version": %d`, want)) {
+				t.Errorf("before the first start, level %d is recorded as %s", want, text)
+			}
 			again.start(0)
 			again.ready()
 			if got := again.nodes[0].Status(t.Context()).Level; got != want || int(backup[len("QBACKUP")]) != want {

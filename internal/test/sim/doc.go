@@ -53,6 +53,7 @@
 //	go test ./internal/test/sim -duration=1h -timeout=0  new seeds for an hour
 //	go test ./internal/test/sim -idle -duration=10m      idle periods only
 //	go test ./internal/test/sim -members -duration=10m   only seeds in which the members change
+//	go test ./internal/test/sim -levels -duration=10m    only seeds in which the level is raised
 //	go test ./internal/test/sim -failures=DIR            where failures leave plan, history, log and drawing
 //
 // Goroutines cannot be killed, so a node that loses its power is fenced instead: its network is

@@ -18,6 +18,7 @@ import (
 var (
 	idleFlag     = flag.Bool("idle", false, "run only seeds whose plan has idle periods")
 	membersFlag  = flag.Bool("members", false, "run only seeds in whose plan the members change")
+	levelsFlag   = flag.Bool("levels", false, "run only seeds in whose plan the cluster is upgraded")
 	checkFlag    = flag.String("check", "", "continue after a failed seed until the check of this name fails")
 	failuresFlag = flag.String("failures", filepath.Join(os.TempDir(), "quorate-sim"), "directory for the files of failed seeds")
 )
@@ -62,7 +63,7 @@ func (s *seedQueue) take() (uint64, bool) {
 	if s.left > 0 {
 		s.left--
 	}
-	for p := newPlan(s.next); slices.Contains(s.skip, s.next) || *idleFlag && p.IdlePeriods == nil || *membersFlag && !p.Members; p = newPlan(s.next) {
+	for p := newPlan(s.next); slices.Contains(s.skip, s.next) || *idleFlag && p.IdlePeriods == nil || *membersFlag && !p.Members || *levelsFlag && !p.Levels; p = newPlan(s.next) {
 		s.next++
 	}
 	seed := s.next
