@@ -19,7 +19,7 @@ func migrateCommand(p *program) *cobra.Command {
 Stop all nodes of the cluster, run this command for each, and start them as before, in
 any order. Once a majority runs, the cluster continues with the newest log among them.
 
-The old data stays in the directory, which needs room for a second copy. If the command
+The old data stays in the directory, which may grow to three times its size. If the command
 fails or is interrupted, run it again.
 
 The command runs the end of the old log, so the operations of the service must still do

@@ -26,7 +26,7 @@ import (
 
 // Config configures a migration. Dir is required.
 type Config struct {
-	// Dir is the data directory of a stopped node. Its disk needs room for a second copy of the data.
+	// Dir is the data directory of a stopped node. Its disk needs free space of up to twice its size.
 	Dir string
 	// RenameCounters maps old names of counters to new ones. In 92da7ba, counters and a table could have the same
 	// name. Such counters need a new name in the program, and an entry here.
