@@ -24,6 +24,10 @@ func completeMigrated(p platform.Platform, m platform.Migrated) (hash uint64, er
 		id.Since = 1
 		id.InitialMembers = append(id.InitialMembers, initialMember{transport.NodeID(founder.Node), founder.Peer})
 	}
+	if m.Cluster != "" {
+		// Release 6dd6c22 must not start here: it would drop the field Migration, and cannot read the longest raw keys.
+		id.raiseLevel(p.LevelMax)
+	}
 	dir := &directory{fs: p.FS, path: m.Dir, levelMax: p.LevelMax, updating: make(chan struct{}, 1)}
 	dir.saved.Store(&id)
 	r := replica.New(context.Background(), replica.Config{

@@ -100,7 +100,7 @@ func (e *exchange) chooseState(ctx context.Context) error {
 func (e *exchange) describeAwaited(own *migration, addrs []string, errs []error) []string {
 	missing := []string{"a majority of the members must be migrated from release 92da7ba and running"}
 	if own.Supports != "" {
-		missing[0] = "the member " + e.describe(own.Supports) + " has the newest log from release 92da7ba, and must be running"
+		missing[0] = "the member " + e.describe(own.Supports) + " has the newest log from release 92da7ba, and must be running; if it is lost, run recover"
 	}
 	for i, err := range errs {
 		if err != nil {

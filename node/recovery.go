@@ -163,7 +163,7 @@ func (e *exchange) decide(infos []memberInfo) (missing string, err error) {
 // newerThan reports whether a node has a newer log than another one. Of two equal ones, the id decides.
 func (info memberInfo) newerThan(other memberInfo) bool {
 	order := info.End.Compare(other.End)
-	if order == 0 {
+	if order == 0 && !info.hasChosenState() {
 		order = info.Migration.compare(other.Migration) // all provisional states end at the same entry
 	}
 	return order > 0 || order == 0 && info.Node > other.Node
