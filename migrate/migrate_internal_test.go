@@ -155,3 +155,26 @@ func TestVerifyState(t *testing.T) {
 		}
 	}
 }
+
+// A raw key stays readable even if it looks like a row of a table, or like a record of package kv.
+func TestRowConverter_RawKeysThatLookLikeRows(t *testing.T) {
+	c := newRowConverter(quorate.Define("raw"), nil)
+	keys := map[string]string{"kv\x00name": "\x12\x03ann"}
+	for id := range uint32(1 << 16) {
+		if byte(id) >= countersTag {
+			keys[string(binary.LittleEndian.AppendUint32(nil, id))] = "\x01"
+			keys[string(binary.LittleEndian.AppendUint64(nil, uint64(id)))] = "\x01"
+		}
+	}
+	written := make(map[string]bool)
+	for key, value := range keys {
+		rows, err := c.convert([]byte(key), []byte(value))
+		if err != nil || string(rows[len(rows)-1].key) != internal.RawPrefix+key || string(rows[len(rows)-1].value) != value {
+			t.Fatalf("%q becomes %q, %v", key, rows, err)
+		}
+		if written[string(rows[0].key)] {
+			t.Fatalf("%q becomes %q, as another key does", key, rows[0].key)
+		}
+		written[string(rows[0].key)] = true
+	}
+}

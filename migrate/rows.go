@@ -50,11 +50,16 @@ func newRowConverter(service *quorate.Service, renamed map[string]string) *rowCo
 
 // convert returns the rows of the new state for an old key. They share no memory with the arguments.
 func (c *rowConverter) convert(key, value []byte) ([]row, error) {
-	if record, ok := kvRow(key, value); ok {
+	record, isKV := kvRow(key, value)
+	if isKV && internal.HasTable(c.service, "kv") {
 		return []row{{bytes.Clone(key), record}}, nil
 	}
 	value = bytes.Clone(value)
 	raw := row{append([]byte(internal.RawPrefix), key...), value}
+	if isKV {
+		// An operation may call those of package kv, or the key only looks like theirs. Both must find it.
+		return []row{{bytes.Clone(key), record}, raw}, nil
+	}
 	name, rest, ok := cutTable(key, value)
 	if !ok {
 		return []row{raw}, nil
@@ -64,7 +69,7 @@ func (c *rowConverter) convert(key, value []byte) ([]row, error) {
 		name = cmp.Or(c.renamed[name], name)
 	}
 	known := internal.HasTable(c.service, name)
-	if !known && (!utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl)) {
+	if !known && (!utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) || isNumber(name, rest)) {
 		return []row{raw}, nil
 	}
 	rows := []row{{slices.Concat([]byte(name), []byte{0}, rest), value}}
@@ -73,6 +78,13 @@ func (c *rowConverter) convert(key, value []byte) ([]row, error) {
 		rows = append(rows, raw)
 	}
 	return rows, c.use(name, counters)
+}
+
+// isNumber reports whether the parts of a key are more likely a little-endian integer below 2^32, whose lowest byte
+// is the tag.
+func isNumber(name string, rest []byte) bool {
+	size := 1 + len(name) + 1 + len(rest)
+	return len(name) <= 3 && (size == 4 || size == 8) && bytes.Count(rest, []byte{0}) == len(rest)
 }
 
 // use notes that a name is that of counters or of a table. It returns an error if it is both.
