@@ -412,3 +412,17 @@ func TestNode_Close_WhileAnOutcomeIsUnknown(t *testing.T) {
 		})
 	}
 }
+
+// Release 92da7ba sent both increments in the same form. Only its own replies are compared in that form.
+func TestOnce_OtherCallWithTheSameOldForm_IsRefused(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startCluster(t, 1)
+		defer c.close()
+		if _, err := quorate.Do(t.Context(), c.nodes[0], kv.Inc{Key: "hits", By: new(int64(0))}, quorate.Once("id")); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := quorate.Do(t.Context(), c.nodes[0], kv.Inc{Key: "hits"}, quorate.Once("id")); quorate.CodeOf(err) != quorate.CodeIDReused {
+			t.Errorf("another call with the id: %v", err)
+		}
+	})
+}

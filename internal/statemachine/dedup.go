@@ -163,12 +163,10 @@ func (r *runner) cachedReply(call *quorate.Call, known []byte, fp fingerprint) q
 	if len(known) < replyHeaderBytes || known[0] != ReplyVersion {
 		return quorate.Reply{Err: r.unreadable(entry.ErrNewer)}
 	}
-	if !bytes.Equal(known[1:replyHeaderBytes], fp[:]) {
-		if !r.matchesFirstRelease(call, fingerprint(known[1:replyHeaderBytes])) {
-			return r.refuse(quorate.Errorf(quorate.CodeIDReused, "this call id belongs to another call"))
-		}
-	}
 	reply, err := entry.ReadReply(known[replyHeaderBytes:])
+	if first := fingerprint(known[1:replyHeaderBytes]); first != fp && !r.matchesFirstRelease(call, first, reply.Revision) {
+		return r.refuse(quorate.Errorf(quorate.CodeIDReused, "this call id belongs to another call"))
+	}
 	if err != nil {
 		return quorate.Reply{Err: r.unreadable(err)}
 	}
