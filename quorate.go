@@ -108,7 +108,7 @@ func run[R any](ctx context.Context, on Executor, operation any, options []Optio
 	if call.Caller == "" {
 		call.Caller = CallerOf(ctx)
 	}
-	err = withOutcome(execute(ctx, on, call, &result))
+	err = execute(ctx, on, call, &result)
 	return result, err
 }
 
