@@ -164,8 +164,9 @@ func TestGroup_FailedDisk_Read(t *testing.T) {
 		if err := <-c.nodes[0].failed; !errors.Is(err, errorfs.ErrInjected) {
 			t.Errorf("the node failed with %v (%v)", err, err)
 		}
+		// If the read fails before the call is proposed, the call is not applied.
 		if err != nil {
-			mustBeUnavailable(t, err, true)
+			mustBeUnavailable(t, err, !strings.HasPrefix(err.Error(), "this node is stopping"))
 		}
 		c.stop(0)
 		c.mustAdd(c.leader(), 5)
