@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
@@ -354,5 +355,15 @@ func TestSegments(t *testing.T) {
 	names := []string{two.String(), one.String(), segment{"kv-test", 1, 2, "cc"}.String(), one.String() + ".part-1", "kv-1-2-3.qlog", "notes", ""}
 	if got := segments("kv", names); !slices.Equal(got, []segment{one, two}) {
 		t.Errorf("%v", got)
+	}
+}
+
+// The entry that finishes an upgrade is listed, since the state before it is the way back.
+func TestPrintEntry_RaisesTheLevel(t *testing.T) {
+	var out bytes.Buffer
+	h := entry.Header{Level: 2, Term: 1, Count: 1}
+	err := printEntry(&out, entry.Archived{Index: 7, Data: h.Append(nil)}, time.Unix(0, 0).UTC())
+	if want := "7  1970-01-01T00:00:00.000000Z  finish the upgrade to level 2\n"; err != nil || out.String() != want {
+		t.Errorf("%q, %v; want %q", &out, err, want)
 	}
 }

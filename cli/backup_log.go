@@ -97,13 +97,16 @@ func listWrites(ctx context.Context, store backupStore, service string, since mo
 // keysShown is how many keys of a log entry are printed.
 const keysShown = 8
 
-// printEntry prints which keys an entry has written, if any.
+// printEntry prints which keys an entry has written, if any, and whether it raises the level.
 func printEntry(w io.Writer, e entry.Archived, written time.Time) error {
-	_, writes, err := entry.Read(e.Data)
+	h, writes, err := entry.Read(e.Data)
 	if err != nil {
 		return err
 	}
 	var text strings.Builder
+	if h.Level > 0 {
+		fmt.Fprintf(&text, "  finish the upgrade to level %d", h.Level)
+	}
 	shown, verb := 0, ""
 	decoder := entry.NewWriteDecoder(writes, nil)
 	for one, ok := decoder.Next(); ok; one, ok = decoder.Next() {
@@ -130,7 +133,7 @@ func printEntry(w io.Writer, e entry.Archived, written time.Time) error {
 		table, key, _ := bytes.Cut(one.Key[1:], []byte{0})
 		fmt.Fprintf(&text, " %s %q", table, key)
 	}
-	if err := decoder.Err(); err != nil || shown == 0 {
+	if err := decoder.Err(); err != nil || text.Len() == 0 {
 		return err
 	}
 	if shown > keysShown {

@@ -74,6 +74,9 @@ func (p *program) run(ctx context.Context, args []string) int {
 	if !ok {
 		f = cobraFailure(ran, err) // all other errors are *failure
 	}
+	if strings.Contains(f.Message, " migrate --data-dir ") {
+		f.Message = p.withOwnNames(f.Message)
+	}
 	f.print(p.log, p.wantsJSON(args))
 	return f.exit
 }
@@ -84,6 +87,8 @@ type program struct {
 	table   respapi.Table
 	// commandOf has the name of the command of each operation.
 	commandOf map[string]string
+	// yielded has pairs of names: that of a built-in command which an operation has taken, and its reserved name.
+	yielded []string
 	// name is the program as the user typed it.
 	name string // under which the user called it
 	in   io.Reader

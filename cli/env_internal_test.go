@@ -35,6 +35,8 @@ func samplesOf(t *testing.T, f *pflag.Flag) samples {
 		return samples{"a:1,b:2", "c:3", ""}
 	case "stringArray":
 		return samples{"GET a", "GET b", ""}
+	case "stringToString":
+		return samples{"a=b", "c=d", "a"}
 	case "duration":
 		return samples{"77ms", "88s", "soon"}
 	case "uint64", "uint":
@@ -103,7 +105,7 @@ func checkVariable(t *testing.T, command string, f *pflag.Flag) {
 		switch f.Value.Type() {
 		case "stringArray":
 			return "[" + value + "]"
-		case "stringSlice":
+		case "stringSlice", "stringToString":
 			return "[" + value + "]"
 		}
 		if f.Value.Type() == "duration" && value == "88s" {

@@ -51,7 +51,7 @@ With --wait, the command waits for its conditions until the timeout:
 			if nodes.output.value != outputTable {
 				return printed(json.NewEncoder(p.out).Encode(memberList{status.Members}))
 			}
-			return printed(printMembers(p.out, status))
+			return printed(p.printMembers(p.out, status))
 		},
 	}
 	nodes.addTo(cmd)
@@ -286,7 +286,7 @@ func unhealthy(status node.Status) string {
 	return ""
 }
 
-func printMembers(w io.Writer, status node.Status) error {
+func (p *program) printMembers(w io.Writer, status node.Status) error {
 	fmt.Fprintf(w, "%s\n\n", status.Describe())
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "NAME\tID\tADDRESS\tROLE\tLAG\tCONTACT\tVERSION")
@@ -306,7 +306,7 @@ func printMembers(w io.Writer, status node.Status) error {
 		return err
 	}
 	if status.Cluster != "" {
-		fmt.Fprintf(w, "\n%s\n", status.Upgrade().Summary)
+		fmt.Fprintf(w, "\n%s\n", p.withOwnNames(status.Upgrade().Summary))
 	}
 	return printReasons(w, status)
 }

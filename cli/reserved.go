@@ -22,10 +22,17 @@ func (p *program) addYielding(root *cobra.Command) {
 			reserved = reservedPrefix + reserved
 		}
 		if taken(cmd.Name()) {
+			p.yielded = append(p.yielded, " "+cmd.Name()+" ", " "+reserved+" ")
 			cmd.Use = reserved + strings.TrimPrefix(cmd.Use, cmd.Name())
 		} else {
 			cmd.Aliases = append(cmd.Aliases, reserved)
 		}
 		root.AddCommand(cmd)
 	}
+}
+
+// withOwnNames returns a message of package node in which built-in commands have the names that they have in this
+// program. Otherwise it would advise a call of the operation with that name.
+func (p *program) withOwnNames(message string) string {
+	return strings.NewReplacer(p.yielded...).Replace(message)
 }

@@ -1,6 +1,8 @@
 package cli_test
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -18,6 +20,13 @@ func TestReserved_OperationWins(t *testing.T) {
 		executor := &fake{service: service, reply: done}
 		if r := runService(t.Context(), t, service, "", name, "status", "--addr", mustServe(t, executor)); r.exit != 0 || executor.last(t).Name != strings.ToUpper(name) {
 			t.Errorf("%s: %+v", name, r)
+		}
+		dir := t.TempDir()
+		must(t, os.WriteFile(filepath.Join(dir, "node.json"), []byte(`{"version":1,"node":"0102030405060708"}`), 0o600))
+		advice := runService(t.Context(), t, service, "", "recover", "--data-dir", dir).log +
+			runService(t.Context(), t, service, "", "status", "--addr", mustServe(t, executor, withStatus(finishDue))).out
+		if !strings.Contains(advice, " quorate-"+name+" ") {
+			t.Errorf("the advice does not name quorate-%s:\n%s", name, advice)
 		}
 		shadowed, plain := runService(t.Context(), t, service, "", "quorate-"+name, "--help"), run(t, "", "quorate-"+name, "--help")
 		first, _, _ := strings.Cut(run(t, "", name, "--help").out, "\n")

@@ -47,7 +47,7 @@ which takes about a second, is no reason for it.`,
 			case outputRaw:
 				_, err = p.out.Write(answer)
 			default:
-				err = printStatus(p.out, status)
+				err = p.printStatus(p.out, status)
 			}
 			if err == nil && status.Tolerance() < 0 {
 				f := unavailable(false, "%s", status.Describe())
@@ -79,7 +79,7 @@ func (r *clientFlags) readStatus(ctx context.Context, timeout time.Duration) (an
 // majorityPause is how long status waits before it reports that there is no majority.
 const majorityPause = time.Second
 
-func printStatus(w io.Writer, s node.Status) error {
+func (p *program) printStatus(w io.Writer, s node.Status) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	leader := "none"
 	if s.Leader != "" {
@@ -95,7 +95,7 @@ func printStatus(w io.Writer, s node.Status) error {
 	fmt.Fprintf(w, "log      entries %d to %d, committed %d, applied %d, snapshot at %d\n",
 		s.FirstIndex, s.LastIndex, s.CommitIndex, s.AppliedIndex, s.SnapshotIndex)
 	if s.Cluster != "" {
-		fmt.Fprintf(w, "upgrade  %s\n", s.Upgrade().Summary)
+		fmt.Fprintf(w, "upgrade  %s\n", p.withOwnNames(s.Upgrade().Summary))
 	}
 	if s.Backups != nil {
 		fmt.Fprintf(w, "backups  %s\n", describeBackups(*s.Backups))

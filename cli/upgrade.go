@@ -63,7 +63,11 @@ func (p *program) upgradeSubcommand(name, short, more string, run func(context.C
 			if nodes.output.value != outputTable {
 				return printed(json.NewEncoder(p.out).Encode(status.Upgrade()))
 			}
-			return printed(p.printUpgrade(status))
+			err = p.printUpgrade(status)
+			if silent := status.Upgrade().Silent; err == nil && name == "finish" && len(silent) > 0 {
+				_, err = fmt.Fprintf(p.out, "\n%s may not have recorded the level yet: start only the new release there\n", strings.Join(silent, ", "))
+			}
+			return printed(err)
 		},
 	}
 	nodes.addTo(cmd)
@@ -96,7 +100,11 @@ func finishUpgrade(ctx context.Context, nodes *clientFlags) (node.Status, error)
 		one.addrs = []string{nodes.addrs[attempt%len(nodes.addrs)]}
 		_, err := one.ask(ctx, min(time.Until(end), nodes.timeout/time.Duration(len(nodes.addrs))), command)
 		if err == nil {
-			return nodes.wait(ctx, nil)
+			if _, finished, err := nodes.readStatus(ctx, pollTimeout); err == nil && finished.Level > 0 {
+				return finished, nil
+			}
+			// No error: it would say that nothing has happened.
+			return node.Status{Cluster: status.Cluster, Level: status.Upgrade().LevelMax}, nil
 		}
 		if refused, ok := errors.AsType[*refusal](err); ok {
 			prefix := refused.answer.Prefix()
@@ -119,7 +127,7 @@ func finishUpgrade(ctx context.Context, nodes *clientFlags) (node.Status, error)
 }
 
 func (p *program) printUpgrade(status node.Status) error {
-	fmt.Fprintf(p.out, "%s\n\n", status.Upgrade().Summary)
+	fmt.Fprintf(p.out, "%s\n\n", p.withOwnNames(status.Upgrade().Summary))
 	table := tabwriter.NewWriter(p.out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "NAME\tLEVEL\tSUPPORTS\tVERSION")
 	known := func(level int) string {

@@ -45,9 +45,10 @@ func explainBackup(backup io.Reader, err error) error {
 //
 // The state is complete, with the answers to calls with an id and the sessions of clients. Revisions go
 // on far after those of the other cluster, so that none has two states. Keys whose TTL has passed
-// since the backup, by the wall clocks, expire at once. The new cluster has the level of the backup.
+// since the backup, by the wall clocks, expire at once. The new cluster has the level of the state.
 //
 // In place of a backup, Restore accepts rows from ExportRows, which have no answers and no sessions.
+// Such a cluster has the highest level.
 func Restore(service *quorate.Service, config Config, backup io.Reader) (info BackupInfo, err error) {
 	err = inNewDirectory(service, config, func(config Config, dir *directory, r *replica.Replica) error {
 		info, err = restore(config, dir, r, backup)
