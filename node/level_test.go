@@ -159,6 +159,9 @@ func TestLevel_NewerFormat_IsNotCalledDamaged(t *testing.T) {
 			parts := bytes.Split(bytes.Clone(data), []byte(magic))
 			for _, after := range parts[1:] {
 				after[0] += 7 // also of a digit
+				if strings.HasPrefix(magic, "quor") {
+					after[4]++ // or the checksum of the log would show that only the version is damaged
+				}
 			}
 			return bytes.Join(parts, []byte(magic))
 		}

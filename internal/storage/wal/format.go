@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"github.com/quorate/quorate/internal/level"
 )
@@ -248,13 +249,24 @@ func (h segmentHeader) encode() ([]byte, uint32) {
 	return b, seed
 }
 
+// isNewer reports whether a segment header or a vote block has a higher version, and not just a damaged version
+// byte: then its checksum would be that of this version.
+func isNewer(b []byte, sumOffset int) bool {
+	if b[8] <= FormatVersion {
+		return false
+	}
+	repaired := slices.Clone(b[:sumOffset])
+	repaired[8] = FormatVersion
+	return crc32.Checksum(repaired, castagnoli) != binary.LittleEndian.Uint32(b[sumOffset:])
+}
+
 // parseSegmentHeader decodes the header at the start of b and returns it with the seed. The error
 // says what is wrong, without the name of the file.
 func parseSegmentHeader(b []byte) (segmentHeader, uint32, error) {
 	if len(b) < headerBytes || string(b[:8]) != segmentMagic {
 		return segmentHeader{}, 0, errors.New("there is no segment header")
 	}
-	if b[8] > FormatVersion {
+	if isNewer(b, checksumOffset) {
 		return segmentHeader{}, 0, level.NewerFormat("the segment", int(b[8]), FormatVersion)
 	}
 	if b[8] != FormatVersion {

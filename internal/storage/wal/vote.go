@@ -122,7 +122,7 @@ func parseVoteBlock(b []byte) (voteBlock, error) {
 	if len(b) != voteBlockBytes || string(b[:8]) != voteMagic {
 		return voteBlock{}, fmt.Errorf("%w: no vote block", ErrCorrupt)
 	}
-	if b[8] > FormatVersion {
+	if isNewer(b, voteSumOffset) {
 		return voteBlock{}, level.NewerFormat("the vote", int(b[8]), FormatVersion)
 	}
 	if b[8] != FormatVersion {
