@@ -3,6 +3,8 @@ package migrate_test
 import (
 	"context"
 	"errors"
+	"io/fs"
+	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -11,9 +13,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/test/memnet"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/migrate"
+	"github.com/quorate/quorate/node"
 )
 
 func TestDirectory_KV(t *testing.T) {
@@ -186,4 +191,24 @@ func TestDirectory_Canceled(t *testing.T) {
 		t.Errorf("err = %v", err)
 	}
 	sameFiles(t, disk, dataDir, old)
+}
+
+// Windows renames no directory with an open file, which a disk in memory allows.
+func TestDirectory_RealDisk(t *testing.T) {
+	testkit.Long(t)
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		a := openArchive(t, "kv")
+		old, err := fs.Sub(a, "killed")
+		check(t, err)
+		check(t, os.CopyFS(dir, old))
+		if result, err := migrate.Directory(t.Context(), kv.Service, migrate.Config{Dir: dir}); !result.Converted || err != nil {
+			t.Fatalf("%+v, %v", result, err)
+		}
+		network := memnet.New()
+		n, err := node.Start(kv.Service, platform.With(node.Config{Dir: dir, Peer: "n0:7302"}, platform.Platform{Listen: network.Listen, Dial: network.Host("n0").Dial}))
+		check(t, err)
+		defer n.Close(t.Context())
+		a.expectAnswers(t, n)
+	})
 }
