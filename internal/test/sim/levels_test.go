@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -153,8 +152,10 @@ func (w *simulation) finishUpgrade(p *machine, timeout time.Duration) error {
 		w.upgrade.open--
 		w.mu.Unlock()
 	default:
-		for _, member := range w.oldMembers() {
-			if first && slices.Contains(old, member) {
+		c, _ := w.newestConfiguration()
+		for _, member := range old {
+			ran := !member.ended.Load() && !member.closing.Load() || errors.Is(member.node.Err(), level.ErrNewer)
+			if first && ran && c.has(member.id) {
 				w.fail("level", "the upgrade was finished while member n%d ran the old release", member.machine.index)
 			}
 		}
