@@ -14,6 +14,9 @@ import (
 // The examples of release 92da7ba compile unchanged, in a module of their own, and pass their tests.
 func TestFirstRelease_Examples(t *testing.T) {
 	testkit.Long(t)
+	if strconv.IntSize < 64 {
+		t.Skip("the examples contain a node, which does not build for 32 bits")
+	}
 	dir := t.TempDir()
 	write := func(name, text string) {
 		t.Helper()
