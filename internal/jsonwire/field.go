@@ -33,7 +33,7 @@ func Fields(t reflect.Type) []Field {
 				all = append(all, inner)
 			}
 		default:
-			all = append(all, Field{f, fieldName(f)})
+			all = append(all, Field{f, FieldName(f)})
 		}
 	}
 	fields.Store(t, all)
@@ -56,8 +56,8 @@ func tagName(f reflect.StructField) string {
 	return name
 }
 
-// fieldName returns the name in the json tag of a field, or its Go name in snake case.
-func fieldName(f reflect.StructField) string {
+// FieldName returns the name in the json tag of a field, or its Go name in snake case.
+func FieldName(f reflect.StructField) string {
 	if tag := tagName(f); tag != "" {
 		return tag
 	}

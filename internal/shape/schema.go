@@ -1,0 +1,168 @@
+package shape
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// Schema has the shapes of a service. It is either what a release declares, or the record of what a
+// cluster has stored. It is immutable.
+type Schema struct {
+	Tables     map[string]Table     `json:"tables,omitempty"`
+	Indexes    map[string]Index     `json:"indexes,omitempty"`
+	Operations map[string]Operation `json:"operations,omitempty"`
+}
+
+// Table is the shape of a table. Key and Row are nil if only its name is known.
+type Table struct {
+	// Version counts from 1, and each quorate.Migrate adds one.
+	Version int   `json:"version,omitempty"`
+	Key     *Type `json:"key,omitempty"`
+	Row     *Type `json:"row,omitempty"`
+	// Older has the rows of the versions before Version, oldest first: those that a release can convert, or those
+	// that a state may still hold.
+	Older []*Type `json:"older,omitempty"`
+	// Retired is true if the rows are to be moved to the table MovedTo, or deleted if that is "". In a record it
+	// means that this has begun, and Gone that it has finished.
+	Retired bool   `json:"retired,omitempty"`
+	MovedTo string `json:"moved_to,omitempty"`
+	Gone    bool   `json:"gone,omitempty"`
+}
+
+// Oldest returns the first version of which the table has a row shape.
+func (t Table) Oldest() int { return t.Version - len(t.Older) }
+
+// Rows returns the row shapes from the oldest version to the newest, in a new slice.
+func (t Table) Rows() []*Type { return append(slices.Clone(t.Older), t.Row) }
+
+// Index is the shape of an index.
+type Index struct {
+	Table string `json:"table"`
+	Key   *Type  `json:"key"`
+}
+
+// Operation is the shape of a command or query.
+type Operation struct {
+	Arguments *Type `json:"arguments"`
+	Result    *Type `json:"result,omitempty"`
+}
+
+// Valid reports whether a schema that was decoded has all its parts.
+func (s *Schema) Valid() bool {
+	for _, t := range s.Tables {
+		named := t.Key == nil && t.Row == nil && t.Older == nil && t.Version == 0
+		if !named && (!t.Key.Valid() || t.Oldest() < 1 || slices.ContainsFunc(t.Rows(), func(row *Type) bool { return !row.Valid() })) {
+			return false
+		}
+	}
+	for _, x := range s.Indexes {
+		if !x.Key.Valid() {
+			return false
+		}
+	}
+	for _, op := range s.Operations {
+		if !op.Arguments.Valid() || op.Result != nil && !op.Result.Valid() {
+			return false
+		}
+	}
+	return true
+}
+
+// transientError is a conflict that a later record of the same cluster may not have.
+type transientError struct{ error }
+
+// Transient reports whether a conflict may be due to a state that is behind its cluster.
+func Transient(conflict error) bool {
+	_, ok := errors.AsType[*transientError](conflict)
+	return ok
+}
+
+// Conflicts returns an error for each table and index of a record that a release would misread. Each names the
+// declaration that makes the change legal.
+func (s *Schema) Conflicts(release *Schema) (conflicts []error) {
+	for _, name := range slices.Sorted(maps.Keys(s.Tables)) {
+		if err := s.tableConflict(release, name); err != nil {
+			conflicts = append(conflicts, fmt.Errorf("table %q: %w", name, err))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Indexes)) {
+		stored, own := s.Indexes[name], release.Indexes[name]
+		if own.Table != stored.Table {
+			continue
+		}
+		if err := CompareKeys(stored.Key, own.Key); err != nil {
+			conflicts = append(conflicts, &transientError{fmt.Errorf("index %q of table %q: in its key, %w: give the index a new name", name, own.Table, err)})
+		}
+	}
+	return conflicts
+}
+
+func (s *Schema) tableConflict(release *Schema, name string) error {
+	stored := s.Tables[name]
+	own, declared := release.Tables[name]
+	_, targetRecorded := s.Tables[own.MovedTo]
+	_, targetDeclared := release.Tables[stored.MovedTo]
+	switch {
+	case stored.Retired && declared && !own.Retired:
+		return fmt.Errorf("it was %s, and its name cannot be used again: run a release that declares this", stored.fate())
+	case stored.Gone:
+		return nil
+	case stored.Retired && (declared || targetDeclared) && own.MovedTo != stored.MovedTo:
+		return &transientError{fmt.Errorf("it is being %s: keep that declaration until the status no longer lists the migration", stored.fate())}
+	case !stored.Retired && targetRecorded:
+		return fmt.Errorf("it cannot be moved to the table %q, which exists already: copy its rows with a command, and then declare quorate.Drop(%q)", own.MovedTo, name)
+	case stored.Row == nil || own.Row == nil:
+		return nil
+	}
+	return compareTables(stored, own)
+}
+
+func (t Table) fate() string {
+	if t.MovedTo == "" {
+		return "dropped"
+	}
+	return fmt.Sprintf("moved to the table %q", t.MovedTo)
+}
+
+// migrateAdvice follows an error about the type of a row.
+const migrateAdvice = "restore the field, or keep the old type in a table of its own variable and list quorate.Migrate(oldTable, convert) instead"
+
+func compareTables(stored, own Table) error {
+	if own.Version < stored.Version {
+		return fmt.Errorf("it was migrated to version %d, and this release has version %d: run a release with that quorate.Migrate, or with NewTable(…).AtVersion(%[1]d)",
+			stored.Version, own.Version)
+	}
+	if own.Oldest() > stored.Oldest() {
+		return &transientError{fmt.Errorf("it may have rows of version %d, which this release cannot convert: keep the quorate.Migrate from that version until the status no longer lists the migration",
+			stored.Oldest())}
+	}
+	if err := CompareKeys(stored.Key, own.Key); err != nil {
+		return fmt.Errorf("in its key, %w: restore the key, or give the table a new name and list quorate.Move(oldTable, newTable, convert, oldKey)", err)
+	}
+	ownRows := own.Rows()[stored.Oldest()-own.Oldest():]
+	for i, row := range stored.Rows() {
+		err := CompareRows(row, ownRows[i])
+		if version := stored.Oldest() + i; err != nil && version < own.Version {
+			return fmt.Errorf("in its rows of version %d, %w: the table that is passed to quorate.Migrate must keep the stored type", version, err)
+		} else if err != nil {
+			return fmt.Errorf("in its rows, %w: %s", err, migrateAdvice)
+		}
+	}
+	return nil
+}
+
+// ChangedOperations returns an error for each operation whose arguments a release reads otherwise.
+func (s *Schema) ChangedOperations(release *Schema) (changes []error) {
+	for _, name := range slices.Sorted(maps.Keys(s.Operations)) {
+		own, declared := release.Operations[name]
+		if !declared {
+			continue
+		}
+		if err := CompareArguments(s.Operations[name].Arguments, own.Arguments); err != nil {
+			changes = append(changes, fmt.Errorf("operation %s: in its arguments, %w: restore the field, or give the operation a new name", name, err))
+		}
+	}
+	return changes
+}

@@ -1,0 +1,172 @@
+// Package shape describes the types of a service as far as their encoding depends on them, and decides
+// whether one release reads the bytes of another as they were meant.
+//
+// Rows, keys and arguments are encoded by position, so a changed type would misread them without any
+// error. This package compares descriptions only. Package schema keeps them in the state.
+package shape
+
+import (
+	"reflect"
+	"strconv"
+	"sync"
+
+	"github.com/quorate/quorate/internal/jsonwire"
+	"github.com/quorate/quorate/values"
+)
+
+// Kind names an encoding. Its text is stored, and never changes.
+type Kind string
+
+// The kinds of types.
+const (
+	Bool    Kind = "bool"
+	Int     Kind = "int"
+	Uint    Kind = "uint"
+	Float   Kind = "float"
+	Text    Kind = "string" // also a []byte
+	Bytes   Kind = "bytes"  // an array of bytes
+	Time    Kind = "time"
+	Value   Kind = "value"
+	Pointer Kind = "pointer"
+	Slice   Kind = "slice"
+	Array   Kind = "array"
+	Map     Kind = "map"
+	Struct  Kind = "struct"
+)
+
+// Type is the shape of a Go type. It is immutable.
+type Type struct {
+	Kind Kind `json:"kind"`
+	// Bits is the width of a number. In a record it is the widest that any release has used, and
+	// Narrowest the narrowest, if that differs.
+	Bits      int     `json:"bits,omitempty"`
+	Narrowest int     `json:"narrowest,omitempty"`
+	Len       int     `json:"len,omitempty"` // of an array
+	Key       *Type   `json:"key,omitempty"` // of a map
+	Elem      *Type   `json:"elem,omitempty"`
+	Fields    []Field `json:"fields,omitempty"`
+}
+
+// Field is a stored field of a struct.
+type Field struct {
+	Name string `json:"name"`
+	JSON string `json:"json,omitempty"`
+	Type *Type  `json:"type"`
+	// Former and Absent occur only in a record. Former has the earlier names of the field. Absent is true if
+	// the release that led last ends before the field, which rows may still hold.
+	Former []string `json:"former,omitempty"`
+	Absent bool     `json:"absent,omitempty"`
+}
+
+// String returns the type as a Go programmer would name it.
+func (t *Type) String() string {
+	switch t.Kind {
+	case Int, Uint, Float:
+		return string(t.Kind) + strconv.Itoa(t.Bits)
+	case Bytes:
+		return "[" + strconv.Itoa(t.Len) + "]byte"
+	case Time:
+		return "time.Time"
+	case Value:
+		return "quorate.Value"
+	case Pointer:
+		return "*" + t.Elem.String()
+	case Slice:
+		return "[]" + t.Elem.String()
+	case Array:
+		return "[" + strconv.Itoa(t.Len) + "]" + t.Elem.String()
+	case Map:
+		return "map[" + t.Key.String() + "]" + t.Elem.String()
+	}
+	return string(t.Kind)
+}
+
+// Valid reports whether a type that was decoded has all the parts that its kind needs.
+func (t *Type) Valid() bool {
+	if t == nil {
+		return false
+	}
+	switch t.Kind {
+	case Pointer, Slice, Array:
+		return t.Elem.Valid()
+	case Map:
+		return t.Key.Valid() && t.Elem.Valid()
+	}
+	for _, f := range t.Fields {
+		if !f.Type.Valid() {
+			return false
+		}
+	}
+	return t.Key == nil && t.Elem == nil
+}
+
+// shapes caches the results of Of.
+var shapes sync.Map // reflect.Type to *Type
+
+// Of returns the shape of a type that values.CheckType accepts.
+func Of(t reflect.Type) *Type {
+	if known, ok := shapes.Load(t); ok {
+		return known.(*Type)
+	}
+	s := describe(t)
+	shapes.Store(t, s)
+	return s
+}
+
+func describe(t reflect.Type) *Type {
+	switch kind := t.Kind(); {
+	case t == reflect.TypeFor[values.Value]():
+		return &Type{Kind: Value}
+	case values.IsTime(t):
+		return &Type{Kind: Time}
+	case kind == reflect.Bool:
+		return &Type{Kind: Bool}
+	case kind >= reflect.Int && kind <= reflect.Int64:
+		return &Type{Kind: Int, Bits: bits(t)}
+	case kind >= reflect.Uint && kind <= reflect.Uint64:
+		return &Type{Kind: Uint, Bits: bits(t)}
+	case kind == reflect.Float32 || kind == reflect.Float64:
+		return &Type{Kind: Float, Bits: t.Bits()}
+	case kind == reflect.String, kind == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
+		return &Type{Kind: Text}
+	case kind == reflect.Array && t.Elem().Kind() == reflect.Uint8:
+		return &Type{Kind: Bytes, Len: t.Len()}
+	case kind == reflect.Array:
+		return &Type{Kind: Array, Len: t.Len(), Elem: Of(t.Elem())}
+	case kind == reflect.Slice:
+		return &Type{Kind: Slice, Elem: Of(t.Elem())}
+	case kind == reflect.Pointer:
+		return &Type{Kind: Pointer, Elem: Of(t.Elem())}
+	case kind == reflect.Map:
+		return &Type{Kind: Map, Key: Of(t.Key()), Elem: Of(t.Elem())}
+	}
+	s := &Type{Kind: Struct}
+	for f := range t.Fields() {
+		if jsonwire.Stored(f) {
+			s.Fields = append(s.Fields, Field{Name: f.Name, JSON: jsonwire.FieldName(f), Type: Of(f.Type)})
+		}
+	}
+	return s
+}
+
+// bits returns the width of an integer type, the same on every machine.
+func bits(t reflect.Type) int {
+	if t.Kind() == reflect.Int || t.Kind() == reflect.Uint {
+		return 64
+	}
+	return t.Bits()
+}
+
+// Arguments returns the shape of the arguments of an operation. The fields of an embedded struct are
+// arguments of their own, and a pointer only makes an argument optional.
+func Arguments(t reflect.Type) *Type {
+	s := &Type{Kind: Struct}
+	for _, f := range jsonwire.Fields(t) {
+		argument := Of(f.Type)
+		if argument.Kind == Pointer {
+			argument = argument.Elem
+		}
+		s.Fields = append(s.Fields, Field{Name: f.Name, JSON: f.JSON, Type: argument})
+	}
+	return s
+}
