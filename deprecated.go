@@ -77,14 +77,6 @@ func (o Outcome) String() string {
 	return "unknown"
 }
 
-// Is makes errors.Is(err, &Error{Code: c}) true for every error with code c.
-//
-// Deprecated: Compare CodeOf(err).
-func (e *Error) Is(target error) bool {
-	t, ok := target.(*Error)
-	return ok && e != nil && t != nil && (t == e.original || t.Message == "" && t.Code == e.Code)
-}
-
 // Below limits a range to keys less than key.
 //
 // Deprecated: Use Before.

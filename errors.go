@@ -3,6 +3,7 @@ package quorate
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/quorate/quorate/internal/args"
 )
@@ -62,14 +63,34 @@ type Error struct {
 	// Deprecated: Leader is empty, because each node forwards calls to the leader.
 	Leader string
 
-	cause error // never leaves this process
+	cause error  // never leaves this process
+	wraps string // digests of the errors that it wraps; see errors_wrap.go
 	// original is the error of which this one is a copy with Outcome set. Then only OutcomeUnknown counts.
 	original *Error
 }
 
-// Errorf returns an error with a code, for commands and queries to return.
+// Errorf returns an error with a code, for commands and queries to return. It formats as fmt.Errorf
+// does, and wraps the operands of %w. If the outcome of one of these is unknown, so is that of the result.
+//
+// A caller finds the error with errors.Is, also if the operation has wrapped it:
+//
+//	var ErrEmpty = quorate.Errorf("empty", "the queue is empty")
 func Errorf(code Code, format string, args ...any) *Error {
-	return &Error{Code: code, Message: fmt.Sprintf(format, args...)}
+	if !slices.ContainsFunc(args, func(arg any) bool { _, ok := arg.(error); return ok }) {
+		// This saves an allocation. If it passed args itself, go vet would refuse %w in callers.
+		return &Error{Code: code, Message: fmt.Sprintf(format, args[0:]...)}
+	}
+	formatted := fmt.Errorf(format, args...)
+	wrapped := unwrapAll(formatted)
+	e := &Error{Code: code, Message: formatted.Error(), OutcomeUnknown: slices.ContainsFunc(wrapped, OutcomeUnknown)}
+	switch {
+	case len(wrapped) == 1:
+		e.cause = wrapped[0]
+	case len(wrapped) > 1:
+		e.cause = formatted
+	}
+	e.wrap(wrapped)
+	return e
 }
 
 // Error returns the message, or the code if there is none.
@@ -80,8 +101,14 @@ func (e *Error) Error() string {
 	return e.Message
 }
 
-// Unwrap returns the cause, if it is known in this process.
-func (e *Error) Unwrap() error { return e.cause }
+// Unwrap returns the cause, if it is known in this process. The cause of an error of a command is known
+// only on the leader, so use errors.Is and CodeOf for such an error, and not errors.As.
+func (e *Error) Unwrap() error {
+	if e == nil {
+		return nil
+	}
+	return e.cause
+}
 
 // argsError returns an error about the arguments of a call as an *Error. One without a code, such
 // as of Validate, is of CodeInvalid.
@@ -97,10 +124,10 @@ func argsError(err error) error {
 	if e, ok := errors.AsType[*args.Error](err); ok {
 		return &Error{Code: code, Message: e.Message, Field: e.Field}
 	}
-	if ok {
+	if ok && err == error(coded) {
 		return err
 	}
-	return Errorf(CodeInvalid, "%v", err)
+	return flatten(err, CodeInvalid)
 }
 
 // replicableError returns the error of an operation as it can be remembered and sent.
@@ -108,14 +135,8 @@ func replicableError(err error) error {
 	if err == nil {
 		return nil
 	}
-	if e, ok := errors.AsType[*Error](err); ok {
-		sent := *e
-		sent.OutcomeUnknown, sent.Outcome = false, NotApplied
-		sent.Field = "" // cached replies have none either
-		if sent.Code == "" {
-			sent.Code = CodeFailed
-		}
-		return &sent
-	}
-	return &Error{Code: CodeFailed, Message: err.Error()}
+	sent := flatten(err, CodeFailed)
+	sent.OutcomeUnknown, sent.Outcome = false, NotApplied
+	sent.Field = "" // cached replies have none either
+	return sent
 }

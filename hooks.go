@@ -17,6 +17,8 @@ var _ = func() bool {
 		Bind:      func(o *Operation, c *Call) { c.op = o },
 		Signature: func(o *Operation) *args.Signature { return &o.signature },
 		ArgsError: argsError,
+		WithCause: withCause,
+		Wraps:     func(err error) *string { return &err.(*Error).wraps },
 		Call:      func(tx *Tx, c Call) (Value, error) { return tx.call(args.Call{Name: c.Name, Args: c.raw.Args}) },
 		Function: func(s *Service, fn func(*Tx) error) Call {
 			return Call{Name: functionName, op: functionOperation(s, fn)}

@@ -173,7 +173,7 @@ func txnError(err error, branch string, position int, name string) error {
 // replyError is result, with a message in any case and the cause.
 func replyError(err error) *Error {
 	e := replicableError(err).(*Error)
-	return &Error{Code: e.Code, Message: e.Error(), Value: e.Value, cause: e.cause}
+	return &Error{Code: e.Code, Message: e.Error(), Value: e.Value, cause: e.cause, wraps: e.wraps}
 }
 
 // call runs a call of a TXN. If it fails, its writes are undone, and the TXN can go on.

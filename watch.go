@@ -250,6 +250,12 @@ func (w *watcher) try(ctx context.Context) (page engine.Page, err error) {
 	ctx, cancel := context.WithTimeout(engine.WithAffinity(ctx, &w.affinity), stepTimeout)
 	defer cancel()
 	err = execute(ctx, w.on, call, &page)
+	if e, ok := err.(*Error); ok && errors.Is(e.cause, context.DeadlineExceeded) {
+		// The deadline is that of the step. A watcher must not take it for the end of its own context.
+		own := *e
+		own.cause = nil
+		err = &own
+	}
 	if CodeOf(err) == CodeUnknownOperation && call.Name == unpublishedName {
 		err = Errorf(CodeUnknownOperation, "clients cannot watch the table %q: add quorate.Watch(table, …) to the Define of its service", w.op.watch.table.name)
 	}

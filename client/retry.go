@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/entry"
 )
 
@@ -41,9 +42,25 @@ func (c *Client) retry(ctx context.Context, calls []quorate.Call) []quorate.Repl
 			h = history{}
 		case h.rejected || !c.pause(ctx, attempts.Count()):
 			attempts.GiveUp()
+			return c.interrupted(ctx, attempts.Replies(), h.rejected)
 		}
 	}
 	return attempts.Replies()
+}
+
+// interrupted lets errors.Is find the end of ctx in the errors of calls that were given up. The client gives up
+// shortly before the deadline, so that counts as exceeded unless there is another reason.
+func (c *Client) interrupted(ctx context.Context, replies []quorate.Reply, rejected bool) []quorate.Reply {
+	cause := internal.ContextError(ctx)
+	if cause == nil && !rejected && c.ctx.Err() == nil {
+		cause = context.DeadlineExceeded
+	}
+	for i := range replies {
+		if r := &replies[i]; internal.IsTransient(r) {
+			r.Err = internal.WithCause(r.Err, cause)
+		}
+	}
+	return replies
 }
 
 // attemptTimeout returns how long an attempt may take, by the time left and the attempts before it.

@@ -28,6 +28,11 @@ type Hooks[Service, Operation, Call, Value, Tx, View, Executor any] struct {
 	Signature func(*Operation) *args.Signature
 	// ArgsError returns an error of package args as a *quorate.Error.
 	ArgsError func(error) error
+	// WithCause returns a copy of a *quorate.Error in which errors.Is also finds a cause, within this process. It
+	// returns any other error as it is, and each one if the cause is nil.
+	WithCause func(err, cause error) error
+	// Wraps returns the digests of the errors that a *quorate.Error wraps, to read or change them.
+	Wraps func(error) *string
 
 	// Apply runs a command. The caller drops its writes if there is an error. A panic becomes
 	// an error of code CodePanicked, whose cause is the panic with its stack, and ErrAbandoned

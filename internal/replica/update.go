@@ -50,10 +50,10 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 		case u.failed != nil && !retry.Lost(u.reply):
 			return u.failed
 		default:
-			return internal.WithOutcome(u.reply.Err)
+			return internal.WithOutcome(internal.Interrupted(ctx, []quorate.Reply{u.reply})[0].Err)
 		}
 		if (Leadership{r}).isOver(fence) || !r.pause(ctx, changed, wait) {
-			return u.reply.Err
+			return internal.WithCause(u.reply.Err, internal.ContextError(ctx))
 		}
 	}
 }

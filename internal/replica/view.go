@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/stats"
 )
 
@@ -27,8 +28,10 @@ func (r *Replica) View(ctx context.Context, fn func(view *quorate.View) error, o
 		return closed()
 	}
 	defer r.calls.remove()
-	if err := r.awaitFresh(ctx, call.StaleMax); err != nil {
-		return err
+	waiting, cancel := r.withDeadline(ctx)
+	defer cancel()
+	if err := r.awaitFresh(waiting, call.StaleMax); err != nil {
+		return internal.WithCause(err, internal.ContextError(waiting))
 	}
 	actor.Caller = call.Caller
 	return r.machine.RunView(r.clock.Reading().Time, actor, viewMax, fn)
