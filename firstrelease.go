@@ -100,6 +100,9 @@ func (s *Service) nested(call Call) args.Call {
 	if op := s.byItsType(&call); op != nil {
 		call.Name = op.name
 	}
+	if call.raw.Guessed {
+		call.Name += "?" // no operation has such a name, so it cannot run
+	}
 	return args.Call{Name: call.Name, Args: call.raw.Args}
 }
 

@@ -124,7 +124,11 @@ func execute(ctx context.Context, on Executor, call Call, result any) error {
 		}
 		return err
 	}
-	if err := replies[0].Value.Into(result); err != nil {
+	value := replies[0].Value
+	if call.op != nil {
+		value, _ = call.op.signature.Result.WithOwnNames(value)
+	}
+	if err := value.Into(result); err != nil {
 		return &Error{Code: CodeInternal, OutcomeUnknown: true, Message: "the result of the call cannot be read: " + err.Error()}
 	}
 	return nil
@@ -136,6 +140,9 @@ type Option func(*Call)
 // Once lets a caller retry a command safely, even from another process. For at least an hour, calls
 // with the same id take effect once and get the same result. The result can have up to 1 MiB; a
 // command with a larger one fails with CodeTooLarge.
+//
+// A retry gets the first answer even if Validate refuses it by now, or a new release does. So the error of
+// an invalid command with an id comes from the Executor, after it has looked up the id.
 func Once(id CallID) Option { return func(c *Call) { c.ID = id } }
 
 // Stale lets any node answer a query from its own state, without asking the leader, if that state
@@ -181,7 +188,7 @@ type Call struct {
 // Args returns the command or query, such as a Take, so that a wrapper can authorize it. For TXN,
 // which runs several calls as one, it returns them as a []Call.
 func (c Call) Args() any {
-	if c.op == nil || c.op.decode == nil {
+	if c.op == nil || c.op.decode == nil || c.raw.Guessed {
 		return nil
 	}
 	operation, err := c.op.decode(c.raw.Args)

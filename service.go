@@ -131,7 +131,8 @@ func (s *Service) Name() string { return s.name }
 // service has: it runs several calls as one. The slice must not be modified.
 func (s *Service) Operations() []Operation { return s.operations[:s.callable:s.callable] }
 
-// Call returns the call of a command or query, for Executor.Execute.
+// Call returns the call of a command or query, for Executor.Execute. It returns no error for an invalid
+// command with the option Once, which may be the retry of an applied one: its reply has that error.
 func (s *Service) Call(operation any, options ...Option) (Call, error) {
 	value, err := structValue(operation)
 	if err != nil {
@@ -142,12 +143,12 @@ func (s *Service) Call(operation any, options ...Option) (Call, error) {
 		return s.txnCall(value.Interface().(Txn), options)
 	}
 	if !ok {
-		return Call{}, Errorf(CodeUnknownOperation, "service %s has no operation of type %T: add quorate.Write[%[2]T](…) or quorate.Read[%[2]T](…) to its Define",
-			s.name, operation)
+		return refuseType(value, options, Errorf(CodeUnknownOperation, "service %s has no operation of type %T: add quorate.Write[%[2]T](…) or quorate.Read[%[2]T](…) to its Define",
+			s.name, operation))
 	}
 	args, err := op.encode(value)
 	if err != nil {
-		return Call{}, argsError(err)
+		return refuseGuessed(op, op.name, nil, options, argsError(err))
 	}
 	return s.newCall(op, args, options)
 }
@@ -165,20 +166,20 @@ func structValue(operation any) (reflect.Value, error) {
 }
 
 // ParseCall returns the call of an operation from its name, in upper or lower case, and a JSON
-// object with its arguments. It is for APIs of your own.
+// object with its arguments. It is for APIs of your own. Errors are as for Call.
 func (s *Service) ParseCall(name string, args []byte, options ...Option) (Call, error) {
 	op, ok := s.byName[strings.ToUpper(name)]
 	if !ok || op.watch != nil {
-		return Call{}, s.unknown(name)
+		return refuseJSON(op, name, args, options, s.unknown(name))
 	}
 	list, err := op.signature.FromJSON(op.name, args)
 	if err != nil {
-		return Call{}, argsError(err)
+		return refuseJSON(op, name, args, options, argsError(err))
 	}
 	return s.newCall(op, list, options)
 }
 
-// newCall returns a valid call of an operation.
+// newCall checks and returns a call of an operation.
 func (s *Service) newCall(op *Operation, args [][]byte, options []Option) (Call, error) {
 	call := Call{Name: op.name, op: op}
 	call.raw.Args, call.raw.Once = args, true
@@ -190,7 +191,7 @@ func (s *Service) newCall(op *Operation, args [][]byte, options []Option) (Call,
 		call = changed
 	}
 	if _, err := s.check(call); err != nil {
-		return Call{}, err
+		return refuse(call, err)
 	}
 	call.raw.Checked = true
 	return call, nil
@@ -215,6 +216,9 @@ func (s *Service) lookup(call *Call) (*Operation, bool) {
 
 // check returns the operation of a call, or why the call cannot be executed.
 func (s *Service) check(call Call) (*Operation, error) {
+	if call.raw.Refusal != nil {
+		return nil, call.raw.Refusal
+	}
 	op, ok := s.lookup(&call)
 	if !ok {
 		return nil, s.unknown(call.Name)

@@ -85,11 +85,13 @@ func (p *program) call(cmd *cobra.Command, nodes *clientFlags, given *argumentFl
 	}
 	defer s.close()
 	for {
+		var reply quorate.Reply
 		args, err := given.args()
-		if err != nil {
-			return err
+		if err == nil {
+			reply, err = s.call(op, args)
+		} else {
+			reply, err = s.recall(given, err)
 		}
-		reply, err := s.call(op, args)
 		if err != nil {
 			return err
 		}
@@ -102,7 +104,8 @@ func (p *program) call(cmd *cobra.Command, nodes *clientFlags, given *argumentFl
 	}
 }
 
-// call calls an operation. Invalid arguments need no node to be refused.
+// call calls an operation. Invalid arguments need no node to be refused, unless the user gave an id: the call may
+// be a retry.
 func (l *session) call(op *quorate.Operation, args [][]byte) (quorate.Reply, error) {
 	call := internal.Wire{Name: op.Name(), Args: args}.Call()
 	if _, err := internal.Check(l.flags.service, call); err != nil {
@@ -110,9 +113,32 @@ func (l *session) call(op *quorate.Operation, args [][]byte) (quorate.Reply, err
 		if !ok {
 			return quorate.Reply{}, usage("%v", err)
 		}
-		return quorate.Reply{}, callFailure(e, op.Writes())
+		if l.flags.id == "" {
+			return quorate.Reply{}, callFailure(e, op.Writes())
+		}
+		internal.Raw(&call).Refusal = e
 	}
 	return l.run(call, op.Writes())
+}
+
+// recall returns the cached reply of a call whose arguments this release cannot read, or else that error.
+func (l *session) recall(given *argumentFlags, unreadable error) (quorate.Reply, error) {
+	if l.flags.id == "" {
+		return quorate.Reply{}, unreadable
+	}
+	var guess [][]byte // strings and integers are the same as text and as arguments
+	for i, f := range given.flags {
+		if len(f.texts) > 0 {
+			guess = append(append(guess, make([][]byte, i-len(guess))...), []byte(f.texts[0]))
+		}
+	}
+	call := quorate.Call{Name: given.op.Name()}
+	internal.RefuseGuessed(&call, guess, quorate.Errorf(quorate.CodeInvalid, "%v", unreadable))
+	reply, err := l.run(call, true)
+	if internal.NeverApplied(reply) {
+		return reply, unreadable
+	}
+	return reply, err
 }
 
 // nextPage sets the arguments for the next page and reports whether there is one. An operation

@@ -36,6 +36,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/deadline"
 	"github.com/quorate/quorate/internal/retry"
 )
@@ -92,6 +93,7 @@ func Open(service *quorate.Service, config Config) (*Client, error) {
 	c := &Client{service: service, config: config, changed: make(chan struct{})}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	c.policy.Nodes = len(config.Addrs)
+	c.policy.Writes = func(call *quorate.Call) bool { return internal.Raw(call).Refusal == nil } // a lookup only reads
 	for _, addr := range config.Addrs {
 		c.nodes = append(c.nodes, &node{addr: addr})
 	}

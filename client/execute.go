@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -32,13 +33,22 @@ func (c *Client) Execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 	valid := make([]quorate.Call, 0, len(calls)) // copies, which get ids
 	var invalid retry.Refused
 	for i := range calls {
-		if err := checkCall(&calls[i]); err != nil {
-			invalid.Add(i, err)
-		} else {
+		switch refusal, err := internal.Raw(&calls[i]).Refusal, checkCall(&calls[i]); {
+		case refusal == nil && err == nil:
 			valid = append(valid, calls[i])
+		case err == nil && internal.Recallable(c.service, &calls[i]):
+			valid = append(valid, retry.Lookup(calls[i]))
+		default:
+			invalid.Add(i, cmp.Or(refusal, err))
 		}
 	}
-	return internal.WithOldFields(invalid.Merge(c.execute(ctx, valid)))
+	replies := c.execute(ctx, valid)
+	for i := range valid {
+		if refusal := internal.Raw(&valid[i]).Refusal; refusal != nil {
+			replies[i] = retry.AnswerLookup(refusal, replies[i])
+		}
+	}
+	return internal.WithOldFields(invalid.Merge(replies))
 }
 
 // execute executes valid calls, which it changes.

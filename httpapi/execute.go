@@ -60,7 +60,7 @@ func (s *Server) lookup(name string) (*quorate.Operation, bool) {
 func (s *Server) execute(w http.ResponseWriter, r *http.Request, op *quorate.Operation) {
 	memory := s.memory.Account(share.Host(r.RemoteAddr))
 	defer memory.Close()
-	call, reply, err := s.run(r, op, memory)
+	call, reply, err := s.run(r, op.Name(), op, memory)
 	if err == nil {
 		err = reply.Err
 	}
@@ -73,9 +73,30 @@ func (s *Server) execute(w http.ResponseWriter, r *http.Request, op *quorate.Ope
 	s.succeed(w, reply, call.StaleMax > 0)
 }
 
-// run runs the call of a request.
-func (s *Server) run(r *http.Request, op *quorate.Operation, memory *share.Account) (call quorate.Call, reply quorate.Reply, err error) {
-	call.Name, call.Caller = op.Name(), quorate.CallerOf(r.Context())
+// recallUnknown answers a request with an id for an operation that this release lacks, if another release
+// may have applied it. It reports whether it did.
+func (s *Server) recallUnknown(w http.ResponseWriter, r *http.Request) bool {
+	name := strings.TrimPrefix(strings.TrimPrefix(r.URL.Path, "/v1/"), "/")
+	if r.Method != http.MethodPost || r.Header.Get(idHeader) == "" || name == "" || strings.Contains(name, "/") {
+		return false
+	}
+	memory := s.memory.Account(share.Host(r.RemoteAddr))
+	defer memory.Close()
+	_, reply, err := s.run(r, strings.ToUpper(name), nil, memory)
+	switch {
+	case err != nil || internal.NeverApplied(reply):
+		return false
+	case reply.Err != nil:
+		sendFailure(w, failureOf(s.config.Log, reply.Err))
+	default:
+		s.succeed(w, reply, false)
+	}
+	return true
+}
+
+// run runs the call of a request. op is nil if the service has no operation with the name.
+func (s *Server) run(r *http.Request, name string, op *quorate.Operation, memory *share.Account) (call quorate.Call, reply quorate.Reply, err error) {
+	call.Name, call.Caller = name, quorate.CallerOf(r.Context())
 	internal.SetOrigin(&call, acl.OriginOf(r.Context()))
 	internal.Bind(op, &call)
 	timeout, err := readSettings(r, op, &call)
@@ -84,15 +105,8 @@ func (s *Server) run(r *http.Request, op *quorate.Operation, memory *share.Accou
 	}
 	ctx, cancel := context.WithTimeout(stats.WithSource(r.Context(), stats.Source{API: stats.HTTP, Trace: readTrace(r.Header)}), timeout)
 	defer cancel()
-	length := min(r.ContentLength, bodyBytesMax)
-	if length < 0 {
-		length = bodyBytesMax // unknown
-	}
-	if !memory.Grow(int(length)) {
-		return call, reply, internal.ErrNoMemory
-	}
-	internal.Raw(&call).Memory, internal.Raw(&call).Port = memory, share.Port(r.RemoteAddr)
-	if internal.Raw(&call).Args, err = s.readArgs(r, op); err != nil {
+	// A call that is refused may be a retry, which the Executor answers.
+	if err := s.readArgs(r, op, &call, memory); err != nil && internal.Raw(&call).Refusal == nil {
 		return call, reply, err
 	}
 	replies := s.config.Executor.Execute(ctx, []quorate.Call{call})
@@ -102,14 +116,35 @@ func (s *Server) run(r *http.Request, op *quorate.Operation, memory *share.Accou
 	return call, replies[0], nil
 }
 
-// readArgs returns the arguments in the body.
-func (s *Server) readArgs(r *http.Request, op *quorate.Operation) ([][]byte, error) {
+// readArgs sets the arguments of a call to those in the body. After an error, it sets the refusal of a call that
+// may be a retry.
+func (s *Server) readArgs(r *http.Request, op *quorate.Operation, call *quorate.Call, memory *share.Account) (err error) {
+	raw := internal.Raw(call)
+	raw.Memory, raw.Port = memory, share.Port(r.RemoteAddr)
+	length := min(r.ContentLength, bodyBytesMax)
+	if length < 0 {
+		length = bodyBytesMax // unknown
+	}
+	if !memory.Grow(int(length)) {
+		if call.ID != "" {
+			internal.RefuseGuessed(call, nil, internal.ErrNoMemory)
+		}
+		return internal.ErrNoMemory
+	}
 	body := s.buffer()
 	defer s.release(body)
 	if err := readBody(body, r); err != nil {
-		return nil, err
+		return err
 	}
-	return internal.ArgsFromJSON(op, body.Bytes())
+	if op == nil {
+		err = s.noRoute(r)
+	} else {
+		raw.Args, err = internal.ArgsFromJSON(op, body.Bytes())
+	}
+	if err != nil && call.ID != "" {
+		internal.RefuseJSON(call, op, body.Bytes(), err)
+	}
+	return err
 }
 
 // readBody reads the body of a request, which is bounded by http.MaxBytesReader.
@@ -138,6 +173,10 @@ func readSettings(r *http.Request, op *quorate.Operation, call *quorate.Call) (t
 	id, err := readID(r.Header)
 	if err != nil {
 		return 0, err
+	}
+	if op == nil {
+		call.ID = id
+		return readTimeout(r.Header)
 	}
 	if op.Writes() {
 		call.ID = id // repeating a query has no effect

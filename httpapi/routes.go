@@ -126,7 +126,13 @@ func (s *Server) allowedMethods(r *http.Request) (allowed []string) {
 
 // notFound refuses a request for a path that does not exist.
 func (s *Server) notFound(w http.ResponseWriter, r *http.Request) {
-	s.fail(w, nil, quorate.Errorf(quorate.CodeUnknownOperation, "there is no %.16s %.64q: %s", r.Method, r.URL.Path, s.routes))
+	if !s.recallUnknown(w, r) {
+		s.fail(w, nil, s.noRoute(r))
+	}
+}
+
+func (s *Server) noRoute(r *http.Request) error {
+	return quorate.Errorf(quorate.CodeUnknownOperation, "there is no %.16s %.64q: %s", r.Method, r.URL.Path, s.routes)
 }
 
 // routesNamedMax bounds how many operations the sentence about routes names.

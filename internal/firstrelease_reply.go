@@ -52,41 +52,31 @@ func FirstReleaseResult(service *quorate.Service, call *quorate.Call, result quo
 func withNanoseconds(v quorate.Value, schema args.Schema) quorate.Value {
 	switch v.Kind() {
 	case values.KindBytes:
-		pattern := keyword(schema, "pattern")
-		if pattern == nil || pattern != keyword(args.ResultSchema(reflect.TypeFor[time.Duration]()), "pattern") {
+		pattern := schema.Keyword("pattern")
+		if pattern == nil || pattern != args.ResultSchema(reflect.TypeFor[time.Duration]()).Keyword("pattern") {
 			return v
 		}
 		if d, err := time.ParseDuration(v.Text()); err == nil {
 			return values.Int(int64(d))
 		}
 	case values.KindList:
-		items, _ := keyword(schema, "items").(args.Schema)
+		items, _ := schema.Keyword("items").(args.Schema)
 		list := slices.Clone(v.List())
 		for i := range list {
 			list[i] = withNanoseconds(list[i], items)
 		}
 		return values.List(list...)
 	case values.KindMap:
-		properties, _ := keyword(schema, "properties").(args.Schema)
+		properties, _ := schema.Keyword("properties").(args.Schema)
 		pairs := slices.Clone(v.List())
 		for i := 0; i+1 < len(pairs); i += 2 {
-			field, ok := keyword(properties, pairs[i].Text()).(args.Schema)
+			field, ok := properties.Keyword(pairs[i].Text()).(args.Schema)
 			if !ok {
-				field, _ = keyword(schema, "additionalProperties").(args.Schema)
+				field, _ = schema.Keyword("additionalProperties").(args.Schema)
 			}
 			pairs[i+1] = withNanoseconds(pairs[i+1], field)
 		}
 		return values.Map(pairs...)
 	}
 	return v
-}
-
-// keyword returns the value of a name in a schema, or nil.
-func keyword(schema args.Schema, name string) any {
-	for i := 0; i+1 < len(schema); i += 2 {
-		if schema[i] == name {
-			return schema[i+1]
-		}
-	}
-	return nil
 }

@@ -39,7 +39,7 @@ type TxnResult struct {
 // Do runs the transaction as quorate.Do runs a command: it is retried until ctx ends, and
 // takes effect once.
 func (t Txn) Do(ctx context.Context, on quorate.Executor, options ...quorate.Option) (TxnResult, error) {
-	args, err := t.args(on.Service())
+	args, err := t.args(on.Service(), options)
 	if err != nil {
 		return TxnResult{}, err
 	}
@@ -58,14 +58,19 @@ func (t Txn) Do(ctx context.Context, on quorate.Executor, options ...quorate.Opt
 // args returns the JSON object that the operation TXN takes, such as
 //
 //	{"if":[{"get":{"key":"a"},"equals":1}],"then":[{"put":{"key":"a","value":2}}],"else":[],"each":false}
-func (t Txn) args(s *quorate.Service) ([]byte, error) {
+func (t Txn) args(s *quorate.Service, options []quorate.Option) ([]byte, error) {
+	var with quorate.Call
+	for _, option := range options {
+		option(&with)
+	}
+	once := with.ID != ""
 	queries := make([]any, len(t.If))
 	for i, c := range t.If {
 		queries[i] = c.Query
 	}
-	conditions, errIf := named(s, "if", queries)
-	then, errThen := named(s, "then", t.Then)
-	otherwise, errElse := named(s, "else", t.Else)
+	conditions, errIf := named(s, "if", queries, once)
+	then, errThen := named(s, "then", t.Then, once)
+	otherwise, errElse := named(s, "else", t.Else, once)
 	if err := cmp.Or(errIf, errThen, errElse); err != nil {
 		return nil, err
 	}
@@ -85,12 +90,13 @@ func (t Txn) args(s *quorate.Service) ([]byte, error) {
 }
 
 // named returns operations as objects such as {"get":{"key":"a"}}. A nil option is null, which
-// means that it is absent.
-func named(s *quorate.Service, list string, operations []any) ([]map[string]any, error) {
+// means that it is absent. A transaction with an id (once) may be a retry, so it keeps the operations that
+// Validate refuses: the Executor decides.
+func named(s *quorate.Service, list string, operations []any, once bool) ([]map[string]any, error) {
 	objects := make([]map[string]any, len(operations))
 	for i, operation := range operations {
 		call, err := s.Call(operation)
-		if err != nil {
+		if err != nil && (!once || call.Name == "") {
 			return nil, fmt.Errorf("%s[%d]: %w", list, i, err)
 		}
 		args, err := values.Of(operation)

@@ -56,7 +56,7 @@ func (c *Local) Execute(ctx context.Context, calls []quorate.Call) []quorate.Rep
 		op, err := internal.Check(c.service, call)
 		switch {
 		case err != nil:
-			replies[i].Err = err
+			replies[i] = c.recall(&call, err)
 		case ctx.Err() != nil:
 			replies[i].Err = contextErr(ctx)
 		case internal.IsWatch(c.service, calls):
@@ -69,6 +69,20 @@ func (c *Local) Execute(ctx context.Context, calls []quorate.Call) []quorate.Rep
 		}
 	}
 	return internal.WithOldFields(replies)
+}
+
+// recall returns the cached reply of a refused call, or else its error.
+func (c *Local) recall(call *quorate.Call, refusal error) quorate.Reply {
+	reply := quorate.Reply{Err: refusal}
+	if !internal.Recallable(c.service, call) {
+		return reply
+	}
+	c.lock <- struct{}{} // an earlier attempt may be running
+	defer func() { <-c.lock }()
+	if _, err := c.machine.Recall(call, &reply); err != nil {
+		c.t.Errorf("look up a call id in memory: %v", err)
+	}
+	return reply
 }
 
 // anyWrites reports whether a slice of calls has a command. If so, its queries are executed with
@@ -124,7 +138,7 @@ func (c *Local) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error
 
 // contextErr returns the error of a call whose context had ended before.
 func contextErr(ctx context.Context) error {
-	return quorate.Errorf(quorate.CodeUnavailable, "not tried: %v", ctx.Err())
+	return internal.WithCause(quorate.Errorf(quorate.CodeUnavailable, "not tried: %v", ctx.Err()), internal.ContextError(ctx))
 }
 
 // View implements quorate.DB.

@@ -25,7 +25,11 @@ func handleOptions(c *conn, args [][]byte) {
 		switch args = args[2:]; {
 		case err != nil:
 			c.flush()
-			c.reject(cmd, err)
+			if first, found := c.recallUnknown(with.id, args, err); found {
+				c.reply(first)
+			} else {
+				c.reject(cmd, err)
+			}
 		case cmd.isOption():
 			continue
 		case cmd.name == "exec":

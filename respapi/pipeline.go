@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/retry"
 )
 
 // batchSizeMin and batchSizeMax bound the calls that run as one Execute. A client with small
@@ -66,7 +67,9 @@ type pendingCall struct {
 	writes bool
 	// refused is why there is no call, or nil.
 	refused error
-	muted   bool
+	// recalled is the error of a refused command whose call asks for its cached reply, or nil.
+	recalled error
+	muted    bool
 	// tracked is true if the client may cache the reply.
 	tracked bool
 }
@@ -93,6 +96,8 @@ func (c *conn) addCall(cmd *command, args [][]byte, with callOptions) {
 	one := &p.calls[len(p.calls)-1]
 	if c.server.prepare(one); one.refused == nil {
 		one.refused = one.with(with)
+	} else if with.id != "" {
+		one.recall(with.id)
 	}
 }
 
@@ -149,10 +154,14 @@ func (one *pendingCall) answer(reply quorate.Reply) resp.Value {
 	if one.refused != nil {
 		return ErrorReply(one.refused)
 	}
+	if one.recalled != nil && internal.NeverApplied(reply) {
+		return ErrorReply(one.recalled)
+	}
 	if !one.writes {
 		reply.Err = notApplied(reply.Err)
 	}
-	if one.cmd.operation != nil || one.cmd.table.Reply == nil {
+	// A Table expects only the arguments that it has accepted.
+	if one.cmd.operation != nil || one.cmd.table.Reply == nil || internal.Raw(&one.call).Guessed {
 		return Answer(reply)
 	}
 	return one.cmd.table.Reply(one.args, reply)
@@ -246,6 +255,7 @@ func (c *conn) executeUntil(ctx context.Context, calls []quorate.Call) []quorate
 	ctx = sessionOf(c).Context(ctx) // also for the calls that a wrapper adds
 	origin := acl.OriginOf(ctx)
 	for i := range calls {
+		retry.ReceiveLookup(&calls[i])
 		internal.SetOrigin(&calls[i], origin)
 		if op, ok := internal.Lookup(s.config.Service, &calls[i]); ok { // a wrapper may use Call.Args
 			internal.Bind(op, &calls[i])

@@ -239,7 +239,12 @@ func (c *conn) exec(id quorate.CallID) {
 	c.endTransaction()
 	switch {
 	case q.broken:
-		c.replyError("EXECABORT", "Transaction discarded because of previous errors.")
+		aborted := &Error{Prefix: "EXECABORT", Text: "Transaction discarded because of previous errors."}
+		if reply, found := c.recall(guessCall("TXN", nil, aborted), id); found {
+			c.reply(Answer(reply))
+		} else {
+			c.reply(ErrorReply(aborted))
+		}
 		return
 	case id != "" && len(watched) > 0:
 		// A retry would find the keys changed by the first attempt, and would ask for something
@@ -249,6 +254,12 @@ func (c *conn) exec(id quorate.CallID) {
 	}
 	ones, txn := c.server.transaction(q.calls, watched)
 	result, revision, err := c.runTransaction(txn, id)
+	if id != "" && (len(txn.Then) == 0 || quorate.CodeOf(err) == quorate.CodeIDReused) {
+		// The first attempt may have had the commands that were left out now.
+		if reply, found := c.recallTransaction(ones, id); found {
+			result, revision, err = readTransaction(reply)
+		}
+	}
 	switch {
 	case err != nil:
 		c.reply(ErrorReply(err))
@@ -257,7 +268,13 @@ func (c *conn) exec(id quorate.CallID) {
 		c.reply(resp.NullArrayValue())
 		return
 	}
-	invariant.Must(len(result.Results) == len(txn.Then), "a transaction returns one result for each call")
+	sent := 0
+	for i := range ones {
+		if ones[i].cmd != nil && ones[i].refused == nil {
+			sent++
+		}
+	}
+	invariant.Must(len(result.Results) == sent, "a transaction returns one result for each call")
 	c.replyEach(q.calls, ones, result.Results, revision)
 }
 
@@ -303,7 +320,11 @@ func (c *conn) runTransaction(txn internal.Txn, id quorate.CallID) (internal.Txn
 	}
 	call.ID = id
 	defer letInvalidationsPass(c)()
-	reply := c.executeUntil(ctx, []quorate.Call{call})[0]
+	return readTransaction(c.executeUntil(ctx, []quorate.Call{call})[0])
+}
+
+// readTransaction returns the result and the revision in the reply to a transaction.
+func readTransaction(reply quorate.Reply) (internal.TxnResult, uint64, error) {
 	if reply.Err != nil {
 		return internal.TxnResult{}, 0, reply.Err
 	}

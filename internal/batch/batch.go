@@ -22,6 +22,7 @@ import (
 	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/internal/linger"
 	"github.com/quorate/quorate/internal/retry"
+	"github.com/quorate/quorate/internal/watermark"
 )
 
 const (
@@ -47,6 +48,8 @@ type Batcher struct {
 	worker    sync.WaitGroup
 	gate      *linger.Gate
 	proposals sync.Pool // of *proposal
+	// finished counts the batches that were answered.
+	finished watermark.Mark
 
 	// claims guards proposal.claimed and proposal.abandoned. It is held for no longer than it takes
 	// to copy the calls of an entry. It may be locked while mu is held, but not the other way
@@ -59,6 +62,8 @@ type Batcher struct {
 	queue queue
 	// shared is how many more batches leave room for short proposals.
 	shared int
+	// begun counts the batches that were taken from the queue.
+	begun  uint64
 	closed bool
 }
 
@@ -119,6 +124,23 @@ func (b *Batcher) Do(ctx context.Context, calls []quorate.Call) []quorate.Reply 
 		}
 	}
 	return replies
+}
+
+// Settle waits until the batch in flight is answered, and then the next one if calls are queued. It proposes
+// nothing, so it returns at once on an idle batcher.
+func (b *Batcher) Settle(ctx context.Context) error {
+	for range 2 {
+		b.mu.Lock()
+		last := b.begun
+		if last == b.finished.Index() && !b.queue.empty() {
+			last++
+		}
+		b.mu.Unlock()
+		if err := b.finished.Wait(ctx, last); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Waiting returns the number of calls in the queue.
@@ -232,14 +254,16 @@ func (b *Batcher) enqueue(p *proposal) error {
 
 // run replicates one batch after the other.
 func (b *Batcher) run() {
+	defer b.finished.Advance(math.MaxUint64)
 	var buffer []quorate.Call
-	for {
+	for count := uint64(1); ; count++ {
 		batch, ok := b.nextBatch()
 		if !ok {
 			return
 		}
 		began := time.Now()
 		buffer = b.replicateBatch(batch, buffer)
+		b.finished.Advance(count)
 		b.gate.Wait(time.Since(began))
 	}
 }
@@ -251,6 +275,7 @@ func (b *Batcher) nextBatch() ([]*proposal, bool) {
 	for b.queue.empty() && !b.closed {
 		b.wake.Wait()
 	}
+	b.begun++
 	return b.takeBatch(), !b.closed
 }
 

@@ -18,6 +18,9 @@ import (
 // after it was closed. Other commands run meanwhile, and the abandoned one has no effect.
 var ErrAbandoned = errors.New("the call was abandoned because it took too long")
 
+// NameBytesMax bounds the name of an operation, which is part of every call.
+const NameBytesMax = 64
+
 // CallerBytesMax bounds the name of a caller.
 const CallerBytesMax = 128
 
@@ -108,6 +111,12 @@ type Raw struct {
 	Port uint16
 	// Checked means that the arguments were created and validated in this process.
 	Checked bool
+	// Guessed means that this release cannot encode the call, which has a Refusal. Its name and Args are what another
+	// release has probably made of it, so a cached reply with another fingerprint may still belong to it.
+	Guessed bool
+	// Refusal, if not nil, is the *quorate.Error of a call that must not be executed. An Executor answers the call
+	// with its cached reply, and with this error if there is none.
+	Refusal error
 	// Memory is what the connection or request of the call may hold, which includes the reply. A call
 	// whose reply does not fit is not applied. nil has no limit.
 	Memory *share.Account

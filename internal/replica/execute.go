@@ -50,12 +50,13 @@ func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []
 	defer cancel()
 	users := r.machine.Users()
 	valid, invalid := check(r.config.Service, calls, func(call *quorate.Call) error { return r.rates.take(users, internal.Raw(call).Login) })
-	if replies, final := r.router.Load().executeHere(ctx, valid); final {
-		return invalid.Merge(replies)
+	replies, final := r.router.Load().executeHere(ctx, valid)
+	if !final {
+		valid, done := r.identify(valid)
+		defer done()
+		replies = r.executeWithRetry(ctx, valid)
 	}
-	valid, done := r.identify(valid)
-	defer done()
-	return invalid.Merge(r.executeWithRetry(ctx, valid))
+	return internal.Interrupted(ctx, r.recall(ctx, calls, invalid.Merge(replies)))
 }
 
 // withDeadline gives a context without a deadline one, and limits all others to callTimeMax.

@@ -184,7 +184,7 @@ func (r *Replica) executeForwarded(ctx context.Context, from transport.Member, b
 	supported, older := router.supported(from, calls)
 	valid, invalid := check(r.config.Service, calls[:supported], nil)
 	replies := invalid.Merge(router.routeForwarded(ctx, valid))
-	replies = append(replies, refuse(len(calls)-supported, older)...)
+	replies = r.recall(ctx, calls, append(replies, refuse(len(calls)-supported, older)...))
 	r.counters.calls(stats.Peer, calls, replies, began)
 	return appendForwarded(replies, anyWrites(r.config.Service, calls))
 }

@@ -19,4 +19,5 @@ const (
 	methodHeadroom      transport.Method = 18
 	MethodPing          transport.Method = 19 // has no body and no reply
 	MethodRaiseLevel    transport.Method = 20
+	methodSettle        transport.Method = 22
 )

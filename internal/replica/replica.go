@@ -167,6 +167,7 @@ func (r *Replica) Serve(port *transport.Transport) {
 	r.rpc = raftgroup.NewRPC(port)
 	port.Handle(transport.Calls, methodExecute, r.serveExecute)
 	port.Handle(transport.Calls, methodUpdate, r.serveUpdate)
+	port.Handle(transport.Calls, methodSettle, r.serveSettle)
 	port.Handle(transport.Control, methodReadIndex, r.serveReadIndex)
 	port.Handle(transport.Control, methodTime, r.clock.serve)
 	port.Handle(transport.Control, methodHeadroom, r.serveHeadroom)

@@ -51,6 +51,9 @@ func (v *View) Begin() *Batch {
 	return &Batch{view: v, writeSet: w, expiryStats: v.meta.ExpiryStats, accepted: savepoint{expiryStats: v.meta.ExpiryStats}}
 }
 
+// BeginRead begins a batch that is only read. It leaves the memory of the last batch to the next one that writes.
+func (v *View) BeginRead() *Batch { return &Batch{view: v, writeSet: newWriteSet()} }
+
 // Get returns the value of a key.
 func (b *Batch) Get(space Space, key []byte) ([]byte, bool) {
 	b.setKey(space, key)
