@@ -16,6 +16,7 @@ func NewCounters[K any](name string) Counters[K] {
 // the transaction with CodeOverflow.
 func (c Counters[K]) Add(tx *Tx, key K, n int64) int64 {
 	rowKey := c.open(&tx.View).stateKey(&tx.View, key, toRead|toWrite)
+	old := tx.beforeWrite(&c.impl.tableInfo, rowKey)
 	var was int64
 	if stored, ok := tx.get(rowKey); ok {
 		was = c.impl.readRow(&tx.View, rowKey, stored)
@@ -24,7 +25,6 @@ func (c Counters[K]) Add(tx *Tx, key K, n int64) int64 {
 	if (sum > was) != (n > 0) {
 		tx.fail(Errorf(CodeOverflow, "counter %.64s of %s is %d: adding %d does not fit 64 bits", fmt.Sprint(key), c.impl.name, was, n))
 	}
-	old := tx.beforeWrite(&c.impl.tableInfo, rowKey)
 	tx.replace(rowKey, c.impl.writeRow(&tx.View, rowKey, sum))
 	tx.afterWrite(old)
 	return sum

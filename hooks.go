@@ -56,6 +56,10 @@ var _ = func() bool {
 		FillIndex:     fillIndex,
 		ReplayIndexed: replayIndexed,
 
+		Schema:      schemaOf,
+		ListsTables: (*Service).listsTables,
+		MigrateRow:  migrateRow,
+
 		Replayed:     replayed,
 		ResolveCalls: resolveCalls,
 		WithOutcome:  withOutcome,

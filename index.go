@@ -28,6 +28,7 @@ type indexInfo struct {
 	table    *tableInfo
 	unique   bool
 	key      codec.Key
+	keyType  reflect.Type
 	prefix   string // of its entries
 	readyKey []byte
 	// appendKey appends the key of a row in the index. It returns nil if the row has none.
@@ -85,7 +86,7 @@ func newIndexInfo[K, V any](table Table[K, V], name string, keyType reflect.Type
 		return nil, fmt.Errorf("key: %w", err)
 	}
 	id := index.ID{Table: table.impl.name, Name: name}
-	return &indexInfo{ID: id, table: &table.impl.tableInfo, key: key, prefix: id.Entries(), readyKey: id.ReadyKey()}, nil
+	return &indexInfo{ID: id, table: &table.impl.tableInfo, key: key, keyType: keyType, prefix: id.Entries(), readyKey: id.ReadyKey()}, nil
 }
 
 // zeroIndex is the error for the zero Index.
@@ -187,6 +188,7 @@ func (x Index[I, K, V]) entryRange(view *View, bounds []Bound[I]) keyRange {
 func (x *indexInfo) scan(view *View, within keyRange, backward bool) iter.Seq[decodedRow] {
 	return func(yield func(decodedRow) bool) {
 		view.checkTable(x.table)
+		view.awaitWhole(x.table)
 		if !x.ready(view) {
 			if x.TableIsEmpty(view.state) { // as in a new cluster, before its first entry
 				return
@@ -219,8 +221,7 @@ func (x *indexInfo) ready(view *View) bool {
 
 func (x *indexInfo) failNotReady(view *View) {
 	task, _ := x.Task(view.state)
-	cause := index.NotReady{Task: task}
-	view.fail(&Error{Code: CodeUnavailable, Message: cause.Error(), cause: cause})
+	view.await(index.NotReady{Task: task})
 }
 
 // rowKey returns the key in the state of the row to which an entry belongs.

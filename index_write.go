@@ -23,6 +23,16 @@ type indexedRow struct {
 
 // beforeWrite returns a row that is about to be written, nil if its table has no index.
 func (t *Tx) beforeWrite(table *tableInfo, rowKey []byte) *indexedRow {
+	if table.indexes == nil && !t.migrates {
+		return nil
+	}
+	return t.prepareWrite(table, rowKey)
+}
+
+func (t *Tx) prepareWrite(table *tableInfo, rowKey []byte) *indexedRow {
+	if t.migrates {
+		t.admitWrite(table, rowKey)
+	}
 	if table.indexes == nil {
 		return nil
 	}
@@ -114,6 +124,7 @@ func (x *indexInfo) put(tx *Tx, entry, rowKey []byte, expiry logtime.Time) {
 
 // checkUnique ends the transaction unless a row is the only one with its key.
 func (x *indexInfo) checkUnique(tx *Tx, entry, rowKey []byte) {
+	tx.awaitWhole(x.table)
 	switch {
 	case x.ready(&tx.View):
 		if x.duplicate(&tx.View, entry, rowKey) != nil { // the user may have no right to know which one
@@ -173,6 +184,9 @@ func replayIndexed(tx *Tx, replay func(admit func(key []byte) bool) error) error
 	seen := make(map[string]bool)
 	err := replay(func(key []byte) bool {
 		name, _, _ := bytes.Cut(key, []byte{0})
+		if m := tx.service.retired[string(name)]; m != nil {
+			m.admitReplayed(tx)
+		}
 		if table := tx.service.tables[string(name)]; table != nil && table.indexes != nil && !seen[string(key)] {
 			seen[string(key)] = true
 			rows = append(rows, tx.oldRow(table, bytes.Clone(key)))

@@ -19,6 +19,7 @@ type Operation struct {
 	writes    bool
 	container bool         // needs no right, since the operations in it do
 	kind      reflect.Type // the struct whose fields are the arguments
+	result    reflect.Type
 	signature args.Signature
 	service   *Service   // set by Define
 	watch     *watchInfo // nil unless the operation publishes a table
@@ -76,8 +77,8 @@ func Read[Q Query[R], R any](name, doc string) Operation {
 
 // newOperation returns what commands and queries have in common.
 func newOperation[C, R any](name, doc string) (Operation, *args.Binder[C]) {
-	op := Operation{name: name, doc: strings.TrimSpace(doc), kind: structType[C]()}
-	result, err := resultSchema(reflect.TypeFor[R]())
+	op := Operation{name: name, doc: strings.TrimSpace(doc), kind: structType[C](), result: reflect.TypeFor[R]()}
+	result, err := resultSchema(op.result)
 	if err != nil {
 		op.err = fmt.Errorf("its result: %w", err)
 		return op, nil

@@ -52,6 +52,7 @@ func (v *View) forbid(verb string, t *tableInfo, rowKey []byte) {
 // scan yields the rows within a range of a table that the user may read. It ends the transaction if the user
 // may read no part of the table, so that a command does not take it for empty.
 func (v *View) scan(t *tableInfo, within keyRange, backward bool) iter.Seq2[[]byte, []byte] {
+	v.awaitWhole(t)
 	scan := engine.ReadState.Scan
 	if backward {
 		scan = engine.ReadState.ScanBackward

@@ -20,9 +20,14 @@ type Service struct {
 	byType     map[reflect.Type]*Operation
 	tables     map[string]*tableInfo
 	indexes    map[string]*indexInfo
+	// retired has the declarations that move or drop a table, by its name, and moves the former by their new table.
+	retired map[string]*move
+	moves   map[*tableInfo]*move
+	// migrates is true if there is any of them, or a table from Migrate.
+	migrates bool
 }
 
-// Part is a Table, Counters, an Index, an Operation or a *Service.
+// Part is a Table, Counters, an Index, an Operation, a *Service, or the result of Move, Rename or Drop.
 type Part interface {
 	// addTo adds the part to a service that is being defined.
 	addTo(s *Service) error
@@ -36,7 +41,7 @@ type Part interface {
 func Define(name string, parts ...Part) *Service {
 	s := &Service{
 		name: name, byName: make(map[string]*Operation), byType: make(map[reflect.Type]*Operation), tables: make(map[string]*tableInfo),
-		indexes: make(map[string]*indexInfo),
+		indexes: make(map[string]*indexInfo), retired: make(map[string]*move), moves: make(map[*tableInfo]*move),
 	}
 	if err := s.define(parts); err != nil {
 		panic(fmt.Sprintf("quorate: define service %q: %v", name, err))
@@ -67,7 +72,7 @@ func (s *Service) define(parts []Part) error {
 		op.service = s
 		s.byName[op.name], s.byType[op.kind] = op, op
 	}
-	return nil
+	return s.checkMigrations()
 }
 
 // watches returns the operations that publish tables.
@@ -83,6 +88,11 @@ func (s *Service) addTo(outer *Service) error {
 	}
 	for _, info := range s.tables {
 		if err := info.addTo(outer); err != nil {
+			return err
+		}
+	}
+	for _, m := range s.retired {
+		if err := m.addTo(outer); err != nil {
 			return err
 		}
 	}

@@ -10,13 +10,15 @@ import (
 
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/codec"
+	"github.com/quorate/quorate/internal/schema"
 )
 
 // Table is a set of rows of type V, sorted by keys of type K.
 //
-// A new release of a service may append fields to V, which are zero in existing rows, and widen its
-// integers. While nodes run both releases, the older one ignores the new fields, and Put keeps
-// them. Never add fields to a struct inside V: the older release cannot read such rows.
+// A new release of a service may rename fields, append fields to V, which are zero in existing rows,
+// and widen an integer in V without changing whether it is signed. While nodes run both releases, the
+// older one ignores the new fields, and Put keeps them. A node refuses to open with any other change,
+// unless the release declares it: see Migrate, Move, Rename and Drop.
 type Table[K, V any] struct{ impl *table[K, V] }
 
 // table is the implementation of a Table.
@@ -32,6 +34,14 @@ type tableInfo struct {
 	name   string
 	prefix string // of all its keys in the state
 	json   jsonTable
+	// keyType and rowType are nil if only the name of the table is known.
+	keyType, rowType reflect.Type
+	recordKey        []byte // of its recorded shape
+	// version counts from 1. previous is the version before it, if the table comes from Migrate. upgrade then
+	// returns what this version stores for a row of an earlier one.
+	version  int
+	previous *tableInfo
+	upgrade  func(view *View, rowKey, stored []byte) []byte
 	// counters is true for the table of NewCounters.
 	counters bool
 	// indirectBytes is set if the rows need no rights. It returns the size of those that belong to some keys.
@@ -60,7 +70,7 @@ func newTableInfo(name string) (tableInfo, error) {
 			return tableInfo{}, errors.New("a name cannot contain a zero byte")
 		}
 	}
-	return tableInfo{name: name, prefix: name + "\x00"}, nil
+	return tableInfo{name: name, prefix: name + "\x00", recordKey: schema.TableKey(name), version: 1}, nil
 }
 
 func (t *tableInfo) addTo(s *Service) error {
@@ -104,11 +114,11 @@ func (t *table[K, V]) plan(name string) (err error) {
 	if t.tableInfo, err = newTableInfo(name); err != nil {
 		return err
 	}
-	t.json = t
-	if t.key, err = codec.KeyOf(reflect.TypeFor[K]()); err != nil {
+	t.json, t.keyType, t.rowType = t, reflect.TypeFor[K](), reflect.TypeFor[V]()
+	if t.key, err = codec.KeyOf(t.keyType); err != nil {
 		return fmt.Errorf("key: %w", err)
 	}
-	if t.row, err = codec.RowOf(reflect.TypeFor[V]()); err != nil {
+	if t.row, err = codec.RowOf(t.rowType); err != nil {
 		return fmt.Errorf("row: %w", err)
 	}
 	return nil
@@ -124,11 +134,22 @@ func (t Table[K, V]) addTo(s *Service) error {
 	return t.impl.addTo(s)
 }
 
+func (t Table[K, V]) info() *tableInfo {
+	if t.impl == nil {
+		return nil
+	}
+	return &t.impl.tableInfo
+}
+
 // Get returns the row under key, and whether it exists.
 func (t Table[K, V]) Get(from Reader, key K) (row V, ok bool) {
 	view := from.view()
 	rowKey := t.open(view).stateKey(view, key, toRead)
 	stored, ok := view.get(rowKey)
+	if !ok && view.migrates {
+		_, stored = view.unmoved(&t.impl.tableInfo, rowKey)
+		ok = stored != nil
+	}
 	if !ok {
 		return row, false
 	}
@@ -152,6 +173,20 @@ func (t Table[K, V]) PutWithExpiry(tx *Tx, key K, row V, expiry time.Time) {
 	tx.afterWrite(old)
 }
 
+// Overwrite is Put for a row that has nothing to do with the existing one, as when a lock or a seat
+// changes hands. It keeps none of the fields that only a newer release knows.
+func (t Table[K, V]) Overwrite(tx *Tx, key K, row V) {
+	t.OverwriteWithExpiry(tx, key, row, time.Time{})
+}
+
+// OverwriteWithExpiry is Overwrite with an expiry, as for PutWithExpiry.
+func (t Table[K, V]) OverwriteWithExpiry(tx *Tx, key K, row V, expiry time.Time) {
+	rowKey := t.open(&tx.View).stateKey(&tx.View, key, toWrite)
+	old := tx.beforeWrite(&t.impl.tableInfo, rowKey)
+	tx.setWithExpiry(rowKey, t.impl.encodeRow(&tx.View, row, nil), expiry)
+	tx.afterWrite(old)
+}
+
 // Replace stores a row and keeps the expiry of the existing one.
 func (t Table[K, V]) Replace(tx *Tx, key K, row V) {
 	rowKey := t.open(&tx.View).stateKey(&tx.View, key, toWrite)
@@ -164,7 +199,7 @@ func (t Table[K, V]) Replace(tx *Tx, key K, row V) {
 // exist.
 func (t Table[K, V]) Expiry(from Reader, key K) time.Time {
 	view := from.view()
-	return view.expiry(t.open(view).stateKey(view, key, toRead))
+	return view.rowExpiry(&t.open(view).tableInfo, t.impl.stateKey(view, key, toRead))
 }
 
 // Delete deletes a row if it exists.
@@ -234,6 +269,9 @@ func (v *View) checkListed(t *tableInfo) {
 			v.fail(Errorf(CodeInternal, "table %q was made twice with quorate.NewTable, and service %q lists the other one: use one variable", t.name, v.service.name))
 		}
 	}
+	if t.version > 1 && v.service != nil && !v.service.listsTables() {
+		v.fail(Errorf(CodeInternal, "table %q has a version, so service %q must list its tables in quorate.Define", t.name, v.service.name))
+	}
 	if v.replay != nil {
 		v.noteReplayed(t)
 	}
@@ -252,13 +290,18 @@ func (t *table[K, V]) rows(view *View, scan iter.Seq2[[]byte, []byte]) iter.Seq2
 
 // stateKey returns the key of a row in the state, and checks the rights for it.
 func (t *table[K, V]) stateKey(view *View, key K, to access) []byte {
+	rowKey := t.encodeKey(view, key)
+	view.checkRow(&t.tableInfo, rowKey, to)
+	return rowKey
+}
+
+func (t *table[K, V]) encodeKey(view *View, key K) []byte {
 	r := t.scratch.Get().(*rowScratch[K, V])
 	r.key = key
 	r.buf = t.key.Append(append(r.buf, t.prefix...), r.keyValue)
 	rowKey := append(view.alloc(len(r.buf)), r.buf...)
 	r.key = *new(K)
 	t.release(r)
-	view.checkRow(&t.tableInfo, rowKey, to)
 	return rowKey
 }
 
@@ -293,10 +336,15 @@ func (t *table[K, V]) readKey(view *View, rowKey []byte) (key K) {
 // writeRow returns an encoded row to store under rowKey. It keeps the fields of the existing row
 // that only a newer release knows.
 func (t *table[K, V]) writeRow(view *View, rowKey []byte, row V) []byte {
+	return t.encodeRow(view, row, rowKey)
+}
+
+// encodeRow returns an encoded row. It has the unknown fields of the row under keptFrom, unless that is nil.
+func (t *table[K, V]) encodeRow(view *View, row V, keptFrom []byte) []byte {
 	r := t.scratch.Get().(*rowScratch[K, V])
 	r.row = row
 	var err error
-	if r.buf, err = t.row.Append(r.buf, r.rowValue, t.unknownFields(view, rowKey, &r.reader)); err != nil {
+	if r.buf, err = t.row.Append(codec.AppendVersion(r.buf, t.version), r.rowValue, t.unknownFields(view, keptFrom, &r.reader)); err != nil {
 		view.fail(Errorf(CodeInvalid, "a row of table %s cannot be stored: %v", t.name, err))
 	}
 	stored := append(view.alloc(len(r.buf)), r.buf...)
@@ -307,12 +355,18 @@ func (t *table[K, V]) writeRow(view *View, rowKey []byte, row V) []byte {
 
 // unknownFields returns the encoded fields of the row under rowKey that V does not have.
 func (t *table[K, V]) unknownFields(view *View, rowKey []byte, r *codec.Reader) []byte {
-	if !t.row.Grows() {
+	if rowKey == nil || !t.row.Grows() {
 		return nil
 	}
 	stored, found := view.get(rowKey)
 	if !found {
 		return nil
+	}
+	if t.version > 1 {
+		var version int
+		if version, stored = codec.SplitVersion(stored); version < t.version {
+			return nil
+		}
 	}
 	unknown, err := t.row.Unknown(r, stored)
 	t.mustRead(view, rowKey, err)
@@ -320,6 +374,9 @@ func (t *table[K, V]) unknownFields(view *View, rowKey []byte, r *codec.Reader) 
 }
 
 func (t *table[K, V]) readRow(view *View, rowKey, stored []byte) (row V) {
+	if t.version > 1 {
+		stored = t.currentRow(view, rowKey, stored)
+	}
 	r := t.scratch.Get().(*rowScratch[K, V])
 	err := t.row.Read(&r.reader, stored, r.rowValue)
 	row = r.row
@@ -332,7 +389,7 @@ func (t *table[K, V]) readRow(view *View, rowKey, stored []byte) (row V) {
 // mustRead fails if the row under rowKey could not be read.
 func (t *table[K, V]) mustRead(view *View, rowKey []byte, err error) {
 	if err != nil {
-		view.fault("row %.64q of table %s is not a %s: %v; a newer release wrote it, or it is damaged",
+		view.fault("row %.64q of table %s is not a %s: %v; it was stored with another type, or it is damaged",
 			rowKey[len(t.prefix):], t.name, reflect.TypeFor[V](), err)
 	}
 }

@@ -2,6 +2,7 @@ package quorate
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"github.com/quorate/quorate/internal/args"
 	"github.com/quorate/quorate/internal/codec"
 	"github.com/quorate/quorate/internal/jsonwire"
+	"github.com/quorate/quorate/internal/schema"
 	"github.com/quorate/quorate/values"
 )
 
@@ -22,11 +24,15 @@ import (
 //
 // The key and the row are as in the arguments of operations. What these cannot express is stored_key and
 // stored_row, with the stored bytes in base64: a list in a Value, for instance, or fields that only a newer
-// release knows. So nothing is lost.
+// release knows, or a table that the service does not have. So nothing is lost.
+//
+// A table whose version is above 1 has "version" too. Rows are exported as the service reads them, after all
+// its migrations, and a row of an older version or of a table that is moved is converted when it is imported.
 
 // lineFields are the fields of a line that do not depend on the types of the table.
 type lineFields struct {
 	Table     string     `json:"table"`
+	Version   int        `json:"version"`
 	StoredKey []byte     `json:"stored_key"`
 	StoredRow []byte     `json:"stored_row"`
 	Expires   *time.Time `json:"expires"`
@@ -125,15 +131,28 @@ func exportRows(view *View, write func(line []byte) error) error {
 func exportRange(view *View, within keyRange, write func(line []byte) error) error {
 	var line []byte
 	t := rawTable
+	var retired *move // of t
 	for stateKey, stored := range view.unexpired(view.state.Scan(within.start, within.end)) {
 		if !bytes.HasPrefix(stateKey, []byte(t.prefix)) {
 			name, _, _ := strings.Cut(string(stateKey), "\x00")
-			if t = view.service.table(name); t == nil {
-				return Errorf(CodeInvalid, "there are rows of the table %q, which this program does not have: use the one that wrote them", name)
+			if t, retired = view.service.storedTable(name); t == nil {
+				return Errorf(CodeInternal, "the key %.64q belongs to no table", stateKey)
 			}
 		}
 		var err error
-		if line, err = t.appendRow(line[:0], view, stateKey, stored); err != nil {
+		switch {
+		case retired == nil:
+			line, err = t.appendRow(line[:0], view, stateKey, stored, view.expiry(stateKey))
+		case retired.to != nil:
+			newKey, row := retired.forward(view, stateKey, stored)
+			line, err = retired.to.appendRow(line[:0], view, newKey, retired.to.storable(view, newKey, row), view.expiry(stateKey))
+		default:
+			if stage, _ := schema.StageOf(view.state, t.recordKey); stage == schema.Retiring {
+				continue // a part of the table is deleted already
+			}
+			line, err = t.appendRow(line[:0], view, stateKey, stored, view.expiry(stateKey))
+		}
+		if err != nil {
 			return err
 		}
 		if err := write(append(line, '\n')); err != nil {
@@ -143,14 +162,30 @@ func exportRange(view *View, within keyRange, write func(line []byte) error) err
 	return nil
 }
 
+// storedTable returns the table that converts the rows under a name, and the declaration that retires it, if any.
+// The rows of a table that the service does not have keep their stored bytes. It returns nil for an invalid name.
+func (s *Service) storedTable(name string) (*tableInfo, *move) {
+	if m := s.retired[name]; m != nil {
+		return m.from, m
+	}
+	if t := s.table(name); t != nil {
+		return t, nil
+	}
+	return untypedTable(name), nil
+}
+
 // appendRow appends a row of the table as a JSON object.
-func (t *tableInfo) appendRow(dst []byte, view *View, stateKey, stored []byte) ([]byte, error) {
+func (t *tableInfo) appendRow(dst []byte, view *View, stateKey, stored []byte, expires time.Time) ([]byte, error) {
 	dst, err := values.Bytes(t.name).AppendJSON(append(dst, `{"table":`...))
 	if err != nil {
 		return nil, err
 	}
+	if t.version > 1 {
+		dst = fmt.Appendf(dst, `,"version":%d`, t.version)
+		stored = t.currentRow(view, stateKey, stored)
+	}
 	dst = t.json.appendLine(dst, stateKey[len(t.prefix):], stored)
-	if expires := view.expiry(stateKey); !expires.IsZero() {
+	if !expires.IsZero() {
 		dst = fmt.Appendf(dst, `,"expires":%q`, expires.Format(time.RFC3339Nano))
 	}
 	return append(dst, '}'), nil
@@ -165,7 +200,7 @@ func tableRows(view *View, name string, from []byte, yield func(key, line []byte
 	within := prefixRange(t.prefix)
 	within.start = append([]byte(t.prefix), from...)
 	for stateKey, stored := range view.unexpired(view.scan(t, within, false)) {
-		line, err := t.appendRow(nil, view, stateKey, stored)
+		line, err := t.appendRow(nil, view, stateKey, stored, view.expiry(stateKey))
 		if err != nil || !yield(stateKey[len(t.prefix):], line) {
 			return err
 		}
@@ -203,38 +238,64 @@ func importRow(tx *Tx, line []byte) error {
 	if err != nil {
 		return err
 	}
-	t := tx.service.table(fields.Table)
+	t, retired := tx.service.storedTable(fields.Table)
 	switch {
-	case t == nil:
+	case t == nil, tx.service.table(fields.Table) == nil && retired == nil && (key != nil || row != nil):
 		return fmt.Errorf("there is no table %.64q in the service %s", fields.Table, tx.service.name)
 	case (key == nil) == (fields.StoredKey == nil) || (row == nil) == (fields.StoredRow == nil):
 		return errors.New("a line needs table, key and row")
 	case t == rawTable && key == nil && len(fields.StoredKey) == 0:
 		return errors.New("a raw key must not be empty")
 	}
-	if key != nil {
-		if fields.StoredKey, err = t.json.keyFromJSON(key); err != nil {
-			return fmt.Errorf("table %s: %w", t.name, err)
-		}
-	}
-	if row != nil {
-		if fields.StoredRow, err = t.json.rowFromJSON(row); err != nil {
-			return fmt.Errorf("table %s: %w", t.name, err)
-		}
-	}
-	if err := t.json.check(fields.StoredKey, fields.StoredRow); err != nil {
+	stateKey, stored, err := t.parseRow(&tx.View, &fields, key, row)
+	if err != nil {
 		return fmt.Errorf("table %s: %w", t.name, err)
+	}
+	if retired != nil && retired.to != nil {
+		t = retired.to
+		stateKey, stored = retired.forward(&tx.View, stateKey, stored)
+		stored = t.storable(&tx.View, stateKey, stored)
 	}
 	var expiry time.Time
 	if fields.Expires != nil {
 		expiry = *fields.Expires
 	}
-	stateKey := append([]byte(t.prefix), fields.StoredKey...)
 	if _, found := tx.get(stateKey); found {
 		return fmt.Errorf("table %s has a row with this key already", t.name)
 	}
 	old := tx.beforeWrite(t, stateKey)
-	tx.setWithExpiry(stateKey, fields.StoredRow, expiry)
+	tx.setWithExpiry(stateKey, stored, expiry)
 	tx.afterWrite(old)
 	return nil
+}
+
+// parseRow returns what the table stores for the key and the row of a line. Either is nil if the line has it as bytes.
+func (t *tableInfo) parseRow(view *View, fields *lineFields, key, row json.RawMessage) (stateKey, stored []byte, err error) {
+	typed, version := t, cmp.Or(fields.Version, 1)
+	for typed != nil && max(typed.version, 1) != version {
+		typed = typed.previous
+	}
+	if typed == nil {
+		return nil, nil, fmt.Errorf(`the row has version %d, which this release cannot convert: a row in its current form needs "version":%d`, version, t.version)
+	}
+	storedKey, stored := fields.StoredKey, fields.StoredRow
+	if key != nil {
+		if storedKey, err = typed.json.keyFromJSON(key); err != nil {
+			return nil, nil, err
+		}
+	}
+	if row != nil {
+		if stored, err = typed.json.rowFromJSON(row); err != nil {
+			return nil, nil, err
+		}
+	}
+	if err := typed.json.check(storedKey, stored); err != nil {
+		return nil, nil, err
+	}
+	stateKey = append([]byte(t.prefix), storedKey...)
+	if t.version > 1 {
+		stored = append(codec.AppendVersion(nil, version), stored...)
+		stored = t.storable(view, stateKey, t.currentRow(view, stateKey, stored))
+	}
+	return stateKey, stored, nil
 }

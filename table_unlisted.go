@@ -103,6 +103,11 @@ func (s *Service) table(name string) *tableInfo {
 	if len(candidates) == 1 {
 		return candidates[0]
 	}
+	return untypedTable(name)
+}
+
+// untypedTable returns a table whose rows keep their stored bytes, or nil if no table can have the name.
+func untypedTable(name string) *tableInfo {
 	t, err := newTableInfo(name)
 	if err != nil {
 		return nil

@@ -148,6 +148,47 @@ func TestTable_Put_KeepsFieldsOfANewerRelease(t *testing.T) {
 	g.mustHold(memberV2{Visits: 3, Email: "e@x"})
 }
 
+func TestTable_Overwrite_KeepsNoFieldsOfANewerRelease(t *testing.T) {
+	for _, expiry := range []time.Time{{}, time.Unix(1<<32, 0).UTC()} {
+		place, value := stored(fullRows, "key", fullRow{Yes: true, Set: map[uint8]struct{}{1: {}}})
+		tx := onState(inmem.State{place: {Value: value}})
+		older := quorate.NewTable[string, fullRowV1]("full")
+		if expiry.IsZero() {
+			older.Overwrite(tx, "key", fullRowV1{Port: 7})
+		} else {
+			older.OverwriteWithExpiry(tx, "key", fullRowV1{Port: 7}, expiry)
+		}
+		if row, _ := fullRows.Get(tx, "key"); row.Yes || row.Port != 7 || len(row.Set) != 0 || !fullRows.Expiry(tx, "key").Equal(expiry) {
+			t.Errorf("the newer release reads %+v until %v", row, fullRows.Expiry(tx, "key"))
+		}
+	}
+}
+
+func TestDefine_Migrations_Refused(t *testing.T) {
+	table := func(name string) quorate.Table[string, fullRowV1] { return quorate.NewTable[string, fullRowV1](name) }
+	a, b := table("a"), table("b")
+	next := quorate.Migrate(a, func(_ string, row fullRowV1) fullRowV1 { return row })
+	for want, parts := range map[string][]quorate.Part{
+		`two tables are called "a"`: {a, next},
+		`table "a" is in use`:       {a, quorate.Rename(a, b)},
+		`table "b" is in use`:       {quorate.Rename(a, b), quorate.Rename(b, table("c"))},
+		"dropped twice":             {quorate.Drop("a"), quorate.Rename(a, b)},
+		"are both moved":            {quorate.Rename(a, b), quorate.Rename(table("c"), b)},
+		"use quorate.Move":          {quorate.Rename(quorate.NewCounters[string]("c"), b)},
+		"needs two tables":          {quorate.Rename(quorate.Drop("a"), b)},
+		"a name has 1 to 64 bytes":  {quorate.Drop("")},
+	} {
+		func() {
+			defer func() {
+				if text, _ := recover().(string); !strings.Contains(text, want) {
+					t.Errorf("Define panics with %q, want %q", text, want)
+				}
+			}()
+			quorate.Define("s", parts...)
+		}()
+	}
+}
+
 func TestTable_Put_KeepsNothingOfADeletedRow(t *testing.T) {
 	g := newGym(t)
 	doNewer(g, SetEmail{"eve", "e@x"})

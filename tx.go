@@ -29,6 +29,8 @@ type View struct {
 	blockBytes int
 	// replay is nil unless the operation is replayed from a log of release 92da7ba.
 	replay *replay
+	// migrates repeats that of the service, so that other services pay one comparison for migrations.
+	migrates bool
 }
 
 // reset makes v, which may be zero, the view of another query. It keeps its memory.
@@ -37,7 +39,7 @@ func (v *View) reset(s *Service, state engine.ReadState, at engine.ApplyContext)
 	if s != v.service {
 		listed = nil
 	}
-	*v = View{state: state, at: at, service: s, lastTable: listed, block: v.block, blockBytes: v.blockBytes}
+	*v = View{state: state, at: at, service: s, lastTable: listed, block: v.block, blockBytes: v.blockBytes, migrates: s != nil && s.migrates}
 }
 
 func (v *View) view() *View { return v }

@@ -103,6 +103,9 @@ func (p *program) printStatus(w io.Writer, s node.Status) error {
 	for _, x := range s.Indexes {
 		fmt.Fprintf(w, "index    %s of table %s is not ready: %s, %d done\n", x.Name, x.Table, x.Phase, x.Done)
 	}
+	for _, m := range s.Migrations {
+		fmt.Fprintf(w, "table    %s has an unfinished migration: %s, %d done\n", m.Table, m.Phase, m.Done)
+	}
 	fmt.Fprintln(w)
 	fmt.Fprintln(table, "ID\tPEER\tROLE\tVOTER\tTERM\tAPPLIED\tLAG\tHASH")
 	for _, m := range s.Members {

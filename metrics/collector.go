@@ -29,6 +29,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	s.calls(counts)
 	s.storage(counts)
 	s.gauge("indexes_not_ready", "Indexes of tables that wait, or are being filled or deleted.", float64(len(status.Indexes)))
+	s.gauge("migrations_unfinished", "Tables whose migration waits or is under way.", float64(len(status.Migrations)))
 
 	const connections = "Open connections."
 	s.gauge("connections", connections, float64(counts.PeerConnections), "api", stats.Peer.String())

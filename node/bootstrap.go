@@ -122,7 +122,7 @@ func (b *bootstrap) try(ctx context.Context, infos []memberInfo, errs []error) (
 	if in != nil {
 		b.sees.Store(nil)
 		done, err := b.join(ctx, *in)
-		if errors.Is(err, ErrOutdated) {
+		if errors.Is(err, ErrOutdated) || errors.Is(err, ErrShape) {
 			return false, nil, err
 		}
 		if err != nil {
@@ -159,11 +159,15 @@ func (b *bootstrap) join(ctx context.Context, in memberInfo) (done bool, err err
 	}
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
+	leader := transport.Member{ID: in.Leader, Addr: profiles[at].Peer}
+	if err := b.replica.CheckShapesOf(ctx, leader); err != nil {
+		return false, cause(err)
+	}
 	body, err := json.Marshal(b.info())
 	if err != nil {
 		return false, err
 	}
-	answer, err := b.port.Call(ctx, transport.Member{ID: in.Leader, Addr: profiles[at].Peer}, transport.Probe, replica.MethodJoin, body)
+	answer, err := b.port.Call(ctx, leader, transport.Probe, replica.MethodJoin, body)
 	var admitted admission
 	if err == nil {
 		err = json.Unmarshal(answer, &admitted)

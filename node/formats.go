@@ -30,7 +30,8 @@ func Formats() map[string]int {
 		"state":     storage.MetaVersion,
 		"entry":     entry.Version,
 
-		"row":         codec.RowVersion,
+		"row":         codec.VersionedRow,
+		"shape":       implied,
 		"key":         implied,
 		"raw":         implied,
 		"index":       implied,

@@ -132,6 +132,9 @@ func (n *Node) open() error {
 	if err := n.replica.Open(); err != nil {
 		return err
 	}
+	if err := n.replica.CheckShapes(true); err != nil {
+		return err
+	}
 	listener, err := n.config.platform.Listen(n.config.Peer)
 	if err != nil {
 		return fmt.Errorf("open peer port: %w", err)
@@ -251,6 +254,7 @@ func (n *Node) Ready(ctx context.Context) error {
 	for {
 		missing := n.replica.Ready()
 		if missing == nil {
+			n.replica.ReportShapes()
 			return nil
 		}
 		select {

@@ -34,7 +34,7 @@ func (c Config) explain(err error) error {
 	switch {
 	case vfs.IsNoSpaceError(err):
 		return fmt.Errorf("the disk with the data directory %s is full: free some space on it, and start the node again with the same command: %w", c.Dir, err)
-	case errors.Is(err, level.ErrNewer):
+	case errors.Is(err, level.ErrNewer), errors.Is(err, ErrShape):
 		return permanentError{err}
 	case damaged, errors.Is(err, wal.ErrCorrupt), errors.Is(err, storage.ErrDamaged), errors.Is(err, ErrDiverged), errors.Is(err, ErrOutdated):
 		return permanentError{fmt.Errorf("%w; move %s away and start the node again with --join, and it gets the data from the other members; "+

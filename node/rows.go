@@ -20,14 +20,18 @@ import (
 //
 // The first line has the revision of the backup. The new cluster goes on with higher ones, because rows may
 // contain revisions, such as fencing tokens. Keys and rows are as in the arguments of operations. What JSON
-// cannot express exactly is stored_key or stored_row, in base64. Restore makes a new cluster of such lines,
-// which may have been edited, or written by another program.
+// cannot express exactly is stored_key or stored_row, in base64, and so is a table that the service does not have.
+// Rows are converted by the migrations of the service. Restore makes a new cluster of such lines, which may have
+// been edited, or written by another program.
 //
 // The directory of the configuration must be empty. It holds the whole state meanwhile, and can be deleted then.
 func ExportRows(service *quorate.Service, config Config, backup io.Reader, w io.Writer) error {
 	return inNewDirectory(service, config, func(_ Config, dir *directory, r *replica.Replica) error {
 		_, state, _, err := restoreState(dir, r, backup)
 		if err != nil {
+			return err
+		}
+		if err := r.CheckShapes(false); err != nil {
 			return err
 		}
 		out := bufio.NewWriter(w)

@@ -69,6 +69,8 @@ type Status struct {
 	Backups *BackupStatus `json:"backups,omitempty"`
 	// Indexes is the indexes that are not ready in the state of this node.
 	Indexes []IndexStatus `json:"indexes,omitempty"`
+	// Migrations is the migrations that are unfinished in the state of this node.
+	Migrations []MigrationStatus `json:"migrations,omitempty"`
 	// IfLostForGood is Config.RecoverCommand while the majority of the voters does not answer.
 	IfLostForGood string `json:"if_lost_for_good,omitempty"`
 }
@@ -147,7 +149,7 @@ const statusTimeout = 300 * time.Millisecond
 func (n *Node) Status(ctx context.Context) Status {
 	s := n.own()
 	s.Members, s.IfLostForGood = n.Members(), n.presence.advice()
-	s.Indexes = unreadyIndexes(n.replica)
+	s.Indexes, s.Migrations = unreadyIndexes(n.replica), unfinishedMigrations(n.replica)
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	replies := make([]Status, len(s.Members))

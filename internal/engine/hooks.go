@@ -2,8 +2,10 @@ package engine
 
 import (
 	"context"
+
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/args"
+	"github.com/quorate/quorate/internal/shape"
 )
 
 // Quorate is the *Hooks of package quorate, which sets them when it is initialized. Package
@@ -106,6 +108,14 @@ type Hooks[Service, Operation, Call, Value, Tx, View, Executor any] struct {
 	// updates the indexes. replay calls admit before each write, and skips that if it returns false: the other
 	// node may have other indexes.
 	ReplayIndexed func(tx *Tx, replay func(admit func(key []byte) bool) error) error
+
+	// Schema returns the shapes that a service declares.
+	Schema func(*Service) *shape.Schema
+	// ListsTables reports whether a service has only the tables that it lists.
+	ListsTables func(*Service) bool
+	// MigrateRow converts or moves a row of a table whose migration has begun, and returns how many bytes that has
+	// written. duplicates is as for FillIndex.
+	MigrateRow func(tx *Tx, table string, rowKey, row []byte) (written int, duplicates string)
 
 	// Replayed is internal.Replayed.
 	Replayed func(s *Service, call Call, index, seed uint64) (Call, error)

@@ -101,8 +101,15 @@ func (e NotReady) Error() string {
 	return "index " + e.Name + " is not filled yet: that needs a leader whose release has it"
 }
 
-// Awaited reports whether a call has failed in this process because an index is not ready.
+// Awaited marks the causes that the function Awaited looks for.
+func (NotReady) Awaited() {}
+
+// Awaited reports whether a call has failed in this process because an index is not ready, or a table
+// that is being migrated.
 func Awaited(err error) bool {
-	_, ok := errors.AsType[NotReady](err)
+	_, ok := errors.AsType[interface {
+		error
+		Awaited()
+	}](err)
 	return ok
 }

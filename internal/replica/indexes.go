@@ -28,15 +28,16 @@ type indexer struct {
 
 func (x indexer) run(ctx context.Context) {
 	for wait := indexRetryMin; ctx.Err() == nil; {
-		changed := x.group.Changed()
+		changed, recorded := x.group.Changed(), x.machine.ShapesChanged()
 		var retry <-chan time.Time
 		if x.leads(ctx) && !x.doTasks(ctx) {
 			retry = time.After(wait)
 		}
 		select {
 		case <-ctx.Done():
-		case <-changed: // only a new term brings new tasks
+		case <-changed: // only a new term or a migration brings new tasks
 			wait = indexRetryMin
+		case <-recorded:
 		case <-retry:
 			wait = min(2*wait, indexRetryMax)
 		}
@@ -77,9 +78,7 @@ func (x indexer) doTask(ctx context.Context, task index.Task, log *slog.Logger) 
 		if err := x.batch.Do(ctx, []quorate.Call{step.Call(x.service, task.ID)})[0].Err; err != nil {
 			return err
 		}
-		if count := len(step.Duplicates); count > 0 {
-			log.Error("rows have the same key in a unique index: change or delete one of each pair", "count", count, "rows", step.Duplicates[0])
-		}
+		logDuplicates(log, step.Duplicates)
 		switch {
 		case !step.More && step.Phase == index.Filling:
 			log.Info("index is ready", "count", step.Done)
@@ -94,6 +93,12 @@ func (x indexer) doTask(ctx context.Context, task index.Task, log *slog.Logger) 
 	}
 }
 
+func logDuplicates(log *slog.Logger, pairs []string) {
+	if len(pairs) > 0 {
+		log.Error("rows have the same key in a unique index: change or delete one of each pair", "count", len(pairs), "rows", pairs[0])
+	}
+}
+
 // UnreadyIndexes returns the indexes of the service or in the state of a replica that are not ready.
 func UnreadyIndexes(r *Replica) []index.Task {
 	if !r.calls.add() {
@@ -103,7 +108,7 @@ func UnreadyIndexes(r *Replica) []index.Task {
 	view := r.machine.View()
 	defer view.Release()
 	// A scan sorts all new keys in the memtable, and a status is asked for every second. Only the first entry of a
-	// leader adds tasks.
+	// leader adds tasks that a call can wait for.
 	var tasks []index.Task
 	if term := view.Meta().Clock.Term; r.termWithoutTasks.Load() != term {
 		if tasks = index.Tasks(view); len(tasks) == 0 && view.Err() == nil {

@@ -20,4 +20,6 @@ const (
 	MethodPing          transport.Method = 19 // has no body and no reply
 	MethodRaiseLevel    transport.Method = 20
 	methodSettle        transport.Method = 22
+	methodRecord        transport.Method = 23
+	methodCanRun        transport.Method = 24
 )

@@ -19,6 +19,8 @@
 //	backup.go          copies of the state
 //	expiry_timer.go    deletion of expired keys
 //	indexes.go         filling and deletion of indexes
+//	shapes.go          refusal of a release that would misread the data
+//	migrations.go      beginning and steps of migrations
 //	members.go         members of the group
 //	membership.go      learners, voters and standbys, as the leader decides
 //	level.go           raising the level of the cluster
@@ -27,7 +29,7 @@
 //	space.go           free space on the disks of all members
 //	stats.go, slow.go  counts of calls, and the log of slow ones
 //
-// Goroutines: one each for expiry, indexes, log time, its note, the members, free space, and the age of the
+// Goroutines: one each for expiry, indexes, shapes, migrations, log time, its note, the members, free space, and the age of the
 // state; one while space is reclaimed; one for each call that another node sends; one for each Update
 // while this node leads; one for a leadership transfer, and one while a session is closed.
 package replica
@@ -114,6 +116,8 @@ type Replica struct {
 	rates            rates
 	// termWithoutTasks is a term in whose entries UnreadyIndexes has found no work on indexes.
 	termWithoutTasks atomic.Uint64
+	// shapeWarnings has the texts that ReportShapes has logged.
+	shapeWarnings sync.Map
 }
 
 // New returns a replica that is not open yet. It begins to close when ctx ends.
@@ -171,11 +175,14 @@ func (r *Replica) Serve(port *transport.Transport) {
 	port.Handle(transport.Control, methodReadIndex, r.serveReadIndex)
 	port.Handle(transport.Control, methodTime, r.clock.serve)
 	port.Handle(transport.Control, methodHeadroom, r.serveHeadroom)
+	port.Handle(transport.Probe, methodRecord, r.serveRecord)
+	port.Handle(transport.Calls, methodCanRun, r.serveCanRun)
 }
 
 // Start takes part in the group, whose members are known now.
 func (r *Replica) Start(members Members) error {
 	r.clock.locate = members.Locate
+	r.machine.RecordShapes()
 	c := raftgroup.Config{
 		Self: members.Self, InitialMembers: members.Initial, FirstIndex: members.FirstIndex, Locate: members.Locate, SetStoredIndex: members.SetStoredIndex, KnownCommit: members.KnownCommit, Removed: members.Removed,
 		RPC: r.rpc, WAL: r.wal, Snapshots: r.snapshots, Machine: r.machine, Log: r.config.Log, Failed: r.config.Failed, Counters: r.counters.Counters,
@@ -208,6 +215,8 @@ func (r *Replica) Start(members Members) error {
 	r.router.Store(router)
 	r.background.Go(func() { router.proposer.expireKeys(r.closing, r.config.Log) })
 	r.background.Go(func() { indexer{router.proposer, r.config.Service, r.config.Log}.run(r.closing) })
+	r.background.Go(func() { r.guardShapes(r.closing, router.reader) })
+	r.background.Go(func() { migrator{router.proposer, r.config.Service, r.port, members.Self, r.config.Log}.run(r.closing) })
 	r.background.Go(func() { r.clock.synchronize(r.closing, group) })
 	r.background.Go(func() { r.clock.keepNote(r.closing) })
 	r.background.Go(func() { router.members.run(r.closing) })
@@ -250,10 +259,10 @@ func (r *Replica) Ready() error {
 	}
 	if s.Role == raftgroup.Leader {
 		if _, err := router.group.LeaderTerm(); err == nil {
-			return nil
+			return r.shapesReady(true)
 		}
 	} else if s.Leader.ID != "" && s.CommitIndex > 0 && s.CommitIndex >= s.SnapshotIndex && s.Unapplied == 0 {
-		return nil
+		return r.shapesReady(false)
 	}
 	if s.Leader.ID == "" {
 		return router.noLeader()

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 
 	"github.com/quorate/quorate"
@@ -10,6 +11,7 @@ import (
 	"github.com/quorate/quorate/internal/feed"
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/retry"
+	"github.com/quorate/quorate/internal/schema"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/transport"
 )
@@ -54,15 +56,21 @@ func (r *router) route(ctx context.Context, calls []quorate.Call, changed <-chan
 		return r.forward(ctx, leader, calls, changed)
 	}
 	replies, err := r.reader.read(ctx, calls)
-	if err == nil {
-		return replies
-	}
-	if errors.Is(err, errBehind) {
+	if errors.Is(err, errBehind) || slices.ContainsFunc(replies, needsOlderRelease) {
 		if leader := r.group.Leader(); leader.ID != "" && !r.group.IsLeader() {
 			return r.forward(ctx, leader, calls, changed)
 		}
 	}
-	return refuse(len(calls), err)
+	if err != nil {
+		return refuse(len(calls), err)
+	}
+	return replies
+}
+
+// needsOlderRelease reports whether a query waits for a migration that has not begun. The leader either runs the
+// older release, or transfers its leadership to that.
+func needsOlderRelease(reply quorate.Reply) bool {
+	return reply.Err != nil && schema.NotBegun(reply.Err)
 }
 
 // executeHere executes a single command that is to take effect once without giving it an id, if this node leads: it

@@ -74,6 +74,9 @@ const (
 func (m *Machine) Execute(stamp logtime.Stamp, calls []quorate.Call) (*Execution, error) {
 	view := m.View()
 	defer view.Release()
+	if err := m.shapesOf(view).refusal(); err != nil {
+		return nil, err
+	}
 	r := m.newRunner(view, stamp, calls)
 	if len(calls) > 0 {
 		done := make(chan struct{})

@@ -22,9 +22,11 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/invariant"
+	"github.com/quorate/quorate/internal/shape"
 	"github.com/quorate/quorate/internal/share"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/watermark"
@@ -63,8 +65,15 @@ type Machine struct {
 	// uses the count.
 	receiptSession string
 	receipts       uint64
-	// reconciled is the last term in which the state knew the indexes of the service. Only Execute uses it.
-	reconciled *uint64
+	// release is the shapes of the service, and shapes a cache for shapesOf.
+	release       *shape.Schema
+	shapes        atomic.Pointer[shapes]
+	shapesChanged notifier
+	recordsShapes atomic.Bool
+	// olderReleaseWanted is set by each call that waits for the beginning of a migration.
+	olderReleaseWanted atomic.Bool
+	// reconciled is when the state last knew the shapes and the indexes of the service. Only Execute uses it.
+	reconciled reconciliation
 	// abandoned counts the abandoned calls that are still running.
 	abandoned atomic.Int64
 	// written is about how many bytes were written by all executions.
@@ -131,6 +140,7 @@ func New(c Config) *Machine {
 		timeout: cmp.Or(c.Timeout, TimeoutDefault), onMerge: c.OnMerge, timer: time.NewTimer(time.Hour), turns: share.NewTurns(),
 	}
 	m.timer.Stop()
+	m.release = internal.Schema(c.Service)
 	m.lastSpace.asked.window, m.lastSpace.granted.window = lastSpaceWindow, lastSpaceWindow
 	m.receiptSession = engine.NodeSession + rand.Text()
 	m.cachedReplies.setWindow(m.limits.Window)
@@ -190,6 +200,7 @@ func (m *Machine) ReplaceStore(s *storage.Store) error {
 	}
 	m.recentWrites.reset(s.Meta().Revision)
 	m.expiryChanged.notify()
+	m.shapesChanged.notify()
 	m.applied.Advance(s.Meta().Index)
 	return old.Close()
 }

@@ -52,13 +52,16 @@ func NoOpAfterGap(term, gap uint64) []byte {
 // Merge applies committed entries to the state, in log order. It runs no code of the service. After
 // an error the state must not be used any more, and the node must stop.
 func (m *Machine) Merge(entries []Entry) ([]Outcome, error) {
-	outcomes := make([]Outcome, len(entries))
+	outcomes, shapes := make([]Outcome, len(entries)), m.store.ShapesStamp()
 	for i := range entries {
 		var err error
 		if outcomes[i], err = m.merge(&entries[i]); err != nil {
 			return nil, fmt.Errorf("merge entry %d: %w", entries[i].Index, err)
 		}
 		m.applied.Advance(entries[i].Index)
+	}
+	if m.store.ShapesStamp() != shapes {
+		m.shapesChanged.notify()
 	}
 	return outcomes, m.store.Err()
 }

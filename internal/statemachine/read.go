@@ -2,6 +2,7 @@ package statemachine
 
 import (
 	"iter"
+	"slices"
 	"time"
 	"unsafe"
 
@@ -40,6 +41,9 @@ func (m *Machine) Read(calls []quorate.Call, clock logtime.Time) []quorate.Reply
 }
 
 func (m *Machine) read(state *storage.View, calls []quorate.Call, clock logtime.Time) []quorate.Reply {
+	if err := m.shapesOf(state).refusal(); err != nil {
+		return slices.Repeat([]quorate.Reply{{Err: err}}, len(calls))
+	}
 	turns, words := m.turns, len(calls)
 	if len(calls) > 0 && internal.Raw(&calls[0]).Turns != (share.Turns{}) {
 		turns = internal.Raw(&calls[0]).Turns
@@ -90,6 +94,9 @@ func (m *Machine) read(state *storage.View, calls []quorate.Call, clock logtime.
 func (m *Machine) RunView(clock logtime.Time, actor Actor, most time.Duration, fn func(*quorate.View) error) error {
 	state := m.View()
 	defer state.Release()
+	if err := m.shapesOf(state).refusal(); err != nil {
+		return err
+	}
 	at := ContextOf(state, clock)
 	if _, err := actor.authorize(&at, m.usersOf(state)); err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/index"
 	"github.com/quorate/quorate/internal/logtime"
+	"github.com/quorate/quorate/internal/schema"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -96,7 +97,7 @@ func (m *Machine) newRunner(view *storage.View, stamp logtime.Stamp, calls []quo
 	r.meta.Clock = meta.Clock.Advance(stamp.Time, stamp.Term, stamp.Offset)
 	r.limited = m.timeShares.begin(calls, r.meta.Clock.Time)
 	r.measureQuotas()
-	r.reconcileIndexes()
+	r.reconcile(m.shapesOf(view))
 	r.deleteExpired()
 	r.evictReplies(evictMin + 3*len(calls))
 	r.writeReceipt()
@@ -234,6 +235,9 @@ func (m *Machine) newReply(op *quorate.Operation, revision uint64, value quorate
 	}
 	if err != nil && index.Awaited(err) {
 		revision = 0 // so that the call is retried
+		if schema.NotBegun(err) {
+			m.olderReleaseWanted.Store(true)
+		}
 	}
 	reply := quorate.Reply{Value: value, Revision: revision, Err: err}
 	if err := entry.Check(reply); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/logtime"
+	"github.com/quorate/quorate/internal/schema"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -44,6 +45,9 @@ func (m *Machine) RunTransaction(view *storage.View, clock logtime.Time, actor A
 			panic(p)
 		}
 	}()
+	if err := m.shapesOf(view).refusal(); err != nil {
+		return nil, err
+	}
 	at := ContextOf(view, 0)
 	at.Revision++
 	at.Optimistic = true
@@ -216,7 +220,8 @@ func CommitTransaction(tx *quorate.Tx, transaction []byte) error {
 	ranges = mergeRanges(ranges)
 	seen := func(key []byte) bool {
 		_, read := keys[string(key)]
-		return read || inRanges(ranges, key)
+		// The follower has checked its release against the record of shapes.
+		return read || inRanges(ranges, key) || bytes.HasPrefix(key, []byte(schema.Prefix))
 	}
 	if state.(*guard).conflicts(revision, at.Time, seen) {
 		return quorate.Errorf(CodeConflict, "data read by the transaction has changed")

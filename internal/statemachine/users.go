@@ -37,6 +37,9 @@ func (m *Machine) ReadStep(call *quorate.Call) (engine.Step, acl.Ranges, error) 
 		return engine.Step{}, nil, err
 	}
 	op, _ := internal.Lookup(m.service, call)
+	if err := m.watchRefusal(internal.WatchedTable(op)); err != nil {
+		return engine.Step{}, nil, err
+	}
 	return internal.ReadStep(op, internal.NewView(m.service, nil, at), internal.Raw(call).Args)
 }
 

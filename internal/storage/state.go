@@ -16,6 +16,8 @@ type state struct {
 	// meta belongs to the newest commit; sequence counts the commits since the store was opened.
 	meta     Meta
 	sequence uint64
+	// shapesSequence is the sequence of the newest commit that has changed the record of shapes, or 0.
+	shapesSequence uint64
 	// memtables holds the mutable one first, and after it the one that is being flushed, if any.
 	memtables []*flushable
 	pebble    *pebbleSnapshot

@@ -370,7 +370,11 @@ func (s *Store) commit(all []write, m Meta) error {
 	}
 	s.writes.Add(int64(len(all)))
 	s.deletes.Add(deletes)
-	s.updateState(func(now *state) { now.meta, now.sequence = m, sequence })
+	shapes := now.shapesSequence
+	if writesShapes(all) {
+		shapes = sequence
+	}
+	s.updateState(func(now *state) { now.meta, now.sequence, now.shapesSequence = m, sequence, shapes })
 	return nil
 }
 

@@ -1,0 +1,270 @@
+// Package schema keeps the record of shapes in a state, and the work that migrations have left.
+//
+// It keeps one rule: the record describes every row that the state may hold. A leader records the shapes
+// of its release with its first write ([Reconcile]), and a table gets a new version, or is retired, only by
+// [Begin]. A release that conflicts with the record must not use the state.
+//
+// Package shape compares shapes, and package quorate converts rows.
+package schema
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/quorate/quorate/internal/index"
+	"github.com/quorate/quorate/internal/shape"
+)
+
+// The record is in the key space of the tables, like indexes. With numbers as uvarints:
+//
+//	00 "sh/t" table      ->  stage u8, version, shape.Table as JSON
+//	00 "sh/i" index      ->  shape.Index as JSON
+//	00 "sh/o" operation  ->  shape.Operation as JSON, without its result
+//	00 "sp/" table       ->  rows done, next key                      the progress of a migration
+//
+// Stage and version repeat the JSON, so that a write to a table that has a migration need not parse it.
+// Release 6dd6c22 stores these keys without reading them, so the shapes are recorded at level 1 too. A migration
+// begins only at level 2.
+const (
+	// Prefix begins the keys of the record. Progress is not part of it.
+	Prefix          = "\x00sh/"
+	tablePrefix     = Prefix + "t"
+	indexPrefix     = Prefix + "i"
+	operationPrefix = Prefix + "o"
+	progressPrefix  = "\x00sp/"
+)
+
+// Stage is how far a table is retired.
+type Stage uint8
+
+// The stages of a table.
+const (
+	Unrecorded Stage = iota
+	Live
+	Retiring
+	Gone
+)
+
+// TableKey returns the key of the record of a table.
+func TableKey(name string) []byte { return []byte(tablePrefix + name) }
+
+// StageOf returns the stage and the version in the record under a TableKey.
+func StageOf(state index.Reader, key []byte) (stage Stage, version int) {
+	stored, _ := state.Get(key)
+	stage, version, _ = splitTable(stored)
+	return stage, version
+}
+
+func splitTable(stored []byte) (stage Stage, version int, rest []byte) {
+	if len(stored) == 0 {
+		return Unrecorded, 0, nil
+	}
+	number, size := binary.Uvarint(stored[1:])
+	return Stage(stored[0]), int(number), stored[1+max(size, 0):]
+}
+
+func encodeTable(t shape.Table) []byte {
+	stage := Live
+	if t.Gone {
+		stage = Gone
+	} else if t.Retired {
+		stage = Retiring
+	}
+	return append(binary.AppendUvarint([]byte{byte(stage)}, uint64(t.Version)), encode(t)...)
+}
+
+func encode(part any) []byte {
+	text, _ := json.Marshal(part) // shapes have only strings, numbers and lists
+	return text
+}
+
+// Load returns the record in a state.
+func Load(state index.Reader) (*shape.Schema, error) {
+	s := newSchema()
+	for key, stored := range state.Scan([]byte(Prefix), prefixEnd(Prefix)) {
+		var err error
+		if name, ok := bytes.CutPrefix(key, []byte(tablePrefix)); ok {
+			_, _, text := splitTable(stored)
+			err = decodeInto(s.Tables, name, text)
+		} else if name, ok := bytes.CutPrefix(key, []byte(indexPrefix)); ok {
+			err = decodeInto(s.Indexes, name, stored)
+		} else if name, ok := bytes.CutPrefix(key, []byte(operationPrefix)); ok {
+			err = decodeInto(s.Operations, name, stored)
+		}
+		if err != nil {
+			return newSchema(), fmt.Errorf("the recorded shape %.70q is damaged: %w", key, err)
+		}
+	}
+	if !s.Valid() {
+		return newSchema(), errors.New("the recorded shapes are incomplete")
+	}
+	return s, nil
+}
+
+func newSchema() *shape.Schema {
+	return &shape.Schema{Tables: make(map[string]shape.Table), Indexes: make(map[string]shape.Index), Operations: make(map[string]shape.Operation)}
+}
+
+func decodeInto[T any](parts map[string]T, name, text []byte) error {
+	var part T
+	err := json.Unmarshal(text, &part)
+	parts[string(name)] = part
+	return err
+}
+
+// recordBytesMax bounds one value of the record, well below the limit for a row. It holds over 10,000 fields.
+// A larger shape is not recorded.
+const recordBytesMax = 1 << 20
+
+// Reconcile makes the record of a state describe what a release stores too, and reports whether that has changed
+// it. The release must not conflict with recorded, which is the record so far.
+func Reconcile(state index.State, recorded, release *shape.Schema) (changed bool) {
+	next := follow(state, recorded, release)
+	store := func(key string, value []byte) {
+		if stored, _ := state.Get([]byte(key)); !bytes.Equal(stored, value) && len(value) <= recordBytesMax {
+			state.Set([]byte(key), value)
+			changed = true
+		}
+	}
+	for name, t := range sorted(next.Tables) {
+		store(tablePrefix+name, encodeTable(t))
+	}
+	for name, x := range sorted(next.Indexes) {
+		store(indexPrefix+name, encode(x))
+	}
+	for name, op := range sorted(next.Operations) {
+		store(operationPrefix+name, encode(op))
+	}
+	for name := range sorted(recorded.Indexes) {
+		if _, kept := next.Indexes[name]; !kept {
+			state.Delete([]byte(indexPrefix + name))
+			changed = true
+		}
+	}
+	return changed
+}
+
+// Overdue reports whether Reconcile would change the record of a table that has rows. Otherwise the
+// record can wait for the first write.
+func Overdue(state index.Reader, recorded, release *shape.Schema) bool {
+	for name, t := range follow(state, recorded, release).Tables {
+		value := encodeTable(t)
+		if stored, _ := state.Get(TableKey(name)); !bytes.Equal(stored, value) && len(value) <= recordBytesMax && hasRows(state, name) {
+			return true
+		}
+	}
+	return false
+}
+
+// follow returns the record after a release has led.
+func follow(state index.Reader, recorded, release *shape.Schema) *shape.Schema {
+	next := newSchema()
+	maps.Copy(next.Tables, recorded.Tables)
+	if len(recorded.Tables) == 0 {
+		for name := range StoredTables(state) {
+			next.Tables[name] = shape.Table{}
+		}
+	}
+	for name, own := range release.Tables {
+		_, known := next.Tables[name]
+		if _, arrived := recorded.Tables[own.MovedTo]; arrived && !known { // the cluster is younger than the move
+			next.Tables[name] = shape.Table{Retired: true, MovedTo: own.MovedTo, Gone: true}
+		} else {
+			next.Tables[name] = mergeTable(next.Tables[name], own)
+		}
+	}
+	for name, own := range release.Tables {
+		if own.MovedTo != "" && !next.Tables[name].Retired {
+			delete(next.Tables, own.MovedTo) // Begin records it
+		}
+	}
+	maps.Copy(next.Indexes, HeldIndexes(recorded, release))
+	maps.Copy(next.Indexes, release.Indexes)
+	maps.Copy(next.Operations, recorded.Operations)
+	for name, own := range release.Operations {
+		// An operation keeps its first shape, which is that of callers that tell none.
+		if old, known := recorded.Operations[name]; !known {
+			next.Operations[name] = shape.Operation{Arguments: own.Arguments}
+		} else if shape.CompareArguments(old.Arguments, own.Arguments) == nil {
+			next.Operations[name] = shape.Operation{Arguments: shape.Merge(old.Arguments, own.Arguments)}
+		}
+	}
+	return next
+}
+
+// mergeTable returns the record of a table, at the same version, after a release has led. Rows that were stored
+// before any record have the oldest shape that the release knows.
+func mergeTable(stored, own shape.Table) shape.Table {
+	switch {
+	case own.Row == nil || stored.Gone:
+		return stored
+	case stored.Row == nil:
+		stored.Version, stored.Key, stored.Row = own.Oldest(), own.Key, own.Rows()[0]
+		return stored
+	}
+	rows, ownRows := stored.Rows(), own.Rows()[stored.Oldest()-own.Oldest():]
+	for i := range rows {
+		rows[i] = shape.Merge(rows[i], ownRows[i])
+	}
+	stored.Key, stored.Older, stored.Row = shape.Merge(stored.Key, own.Key), rows[:len(rows)-1], rows[len(rows)-1]
+	return stored
+}
+
+// HeldIndexes returns the recorded indexes of the tables that a release retires, where that has not begun. A leader
+// of that release writes none of their rows, so they stay valid for the older release.
+func HeldIndexes(recorded, release *shape.Schema) map[string]shape.Index {
+	held := maps.Clone(recorded.Indexes)
+	maps.DeleteFunc(held, func(_ string, x shape.Index) bool {
+		return !release.Tables[x.Table].Retired || recorded.Tables[x.Table].Retired
+	})
+	return held
+}
+
+// StoredTables yields the names of the tables that have rows.
+func StoredTables(state index.Reader) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for from := []byte{1}; ; {
+			key, found := first(state, from, nil)
+			name, _, ok := bytes.Cut(key, []byte{0})
+			if !found || !ok || !yield(string(name)) {
+				return
+			}
+			from = prefixEnd(string(name) + "\x00")
+		}
+	}
+}
+
+func hasRows(state index.Reader, table string) bool {
+	return !index.ID{Table: table}.TableIsEmpty(state)
+}
+
+func first(state index.Reader, start, end []byte) (key []byte, found bool) {
+	for key := range state.Scan(start, end) {
+		return key, true
+	}
+	return nil, false
+}
+
+// prefixEnd returns the first key after those with one of the prefixes in this package.
+func prefixEnd(prefix string) []byte {
+	key := []byte(prefix)
+	key[len(key)-1]++
+	return key
+}
+
+// sorted yields the parts of a schema by name, so that entries do not depend on the order of a map.
+func sorted[T any](parts map[string]T) iter.Seq2[string, T] {
+	return func(yield func(string, T) bool) {
+		for _, name := range slices.Sorted(maps.Keys(parts)) {
+			if !yield(name, parts[name]) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,187 @@
+package schema
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/quorate/quorate/internal/index"
+	"github.com/quorate/quorate/internal/shape"
+)
+
+// Phase is what the migration of a table does.
+type Phase string
+
+// A migration waits until it begins, and then has one of the other phases until it has finished.
+const (
+	Waiting    Phase = "waiting"
+	Converting Phase = "converting"
+	Moving     Phase = "moving"
+	Deleting   Phase = "deleting"
+)
+
+// Task is the unfinished migration of a table.
+type Task struct {
+	Table string
+	Phase Phase
+	// Done counts the rows that the phase has passed.
+	Done uint64
+}
+
+// Tasks returns the migrations that have begun in a state, and those that a release declares beyond them.
+func Tasks(state index.Reader, recorded, release *shape.Schema) (tasks []Task) {
+	all := maps.Clone(recorded.Tables)
+	maps.Copy(all, release.Tables)
+	for name := range sorted(all) {
+		stored, own := recorded.Tables[name], release.Tables[name]
+		if waits(stored, own) {
+			tasks = append(tasks, Task{Table: name, Phase: Waiting})
+		} else if phase := phaseOf(stored); phase != "" {
+			done, _ := progress(state, name)
+			tasks = append(tasks, Task{name, phase, done})
+		}
+	}
+	return tasks
+}
+
+// waits reports whether a release declares a migration of a table that has not begun.
+func waits(stored, own shape.Table) bool {
+	if stored.Retired || own.Retired {
+		return !stored.Retired
+	}
+	return len(own.Older) > 0 && own.Version > stored.Version
+}
+
+// phaseOf returns the phase of a recorded table, "" if no migration is under way.
+func phaseOf(t shape.Table) Phase {
+	switch {
+	case t.Gone:
+		return ""
+	case t.MovedTo != "":
+		return Moving
+	case t.Retired:
+		return Deleting
+	case len(t.Older) > 0:
+		return Converting
+	}
+	return ""
+}
+
+func progress(state index.Reader, table string) (done uint64, next []byte) {
+	stored, _ := state.Get([]byte(progressPrefix + table))
+	done, size := binary.Uvarint(stored)
+	if size <= 0 {
+		return 0, nil
+	}
+	return done, stored[size:]
+}
+
+// Begun returns the records that change when the migration of a table begins. A release that conflicts with them
+// can no longer run from then on.
+func Begun(stored shape.Table, release *shape.Schema, table string) *shape.Schema {
+	own := release.Tables[table]
+	stored = mergeTable(stored, own)
+	next := &shape.Schema{Tables: make(map[string]shape.Table)}
+	if own.Retired {
+		stored.Retired, stored.MovedTo = true, own.MovedTo
+	} else {
+		rows := append(stored.Rows(), own.Rows()[stored.Version+1-own.Oldest():]...)
+		stored.Version, stored.Older, stored.Row = own.Version, rows[:len(rows)-1], own.Row
+	}
+	next.Tables[table] = stored
+	if target, moves := release.Tables[own.MovedTo]; moves {
+		target.Older = nil
+		next.Tables[own.MovedTo] = target
+	}
+	return next
+}
+
+// loadTable returns the record of a table, which Load has found to be valid.
+func loadTable(state index.Reader, name string) (t shape.Table, err error) {
+	stored, found := state.Get(TableKey(name))
+	if !found {
+		return t, fmt.Errorf("table %q has no recorded shape", name)
+	}
+	_, _, text := splitTable(stored)
+	return t, json.Unmarshal(text, &t)
+}
+
+// Begin begins the migration of a table in a reconciled state, unless it has begun.
+func Begin(state index.State, release *shape.Schema, table string) error {
+	stored, err := loadTable(state, table)
+	if err != nil || !waits(stored, release.Tables[table]) {
+		return err
+	}
+	for name, t := range sorted(Begun(stored, release, table).Tables) {
+		state.Set(TableKey(name), encodeTable(t))
+	}
+	state.Delete([]byte(progressPrefix + table))
+	return nil
+}
+
+// Limits of one step, for which other calls wait. With its last row, a step stays far below the limit of a command.
+const (
+	stepRowsMax  = 1000
+	stepBytesMax = 1 << 20
+	stepTimeMax  = 5 * time.Millisecond
+)
+
+// Step does a part of the migration of a table, and reports whether it has finished. convert converts or moves one
+// row, and returns how many bytes it has written.
+func Step(state index.State, table string, convert func(rowKey, row []byte) int) (done uint64, finished bool, err error) {
+	t, err := loadTable(state, table)
+	if err != nil || phaseOf(t) == "" {
+		return 0, err == nil, err
+	}
+	if phaseOf(t) == Deleting {
+		convert = func(rowKey, _ []byte) int {
+			state.Delete(rowKey)
+			return len(rowKey)
+		}
+	}
+	done, next := progress(state, table)
+	prefix, progressKey := table+"\x00", []byte(progressPrefix+table)
+	began, last, written := time.Now(), done+stepRowsMax, 0
+	for key, row := range state.Scan(append([]byte(prefix), next...), prefixEnd(prefix)) {
+		written += convert(slices.Clone(key), row)
+		done++
+		if done == last || written >= stepBytesMax || time.Since(began) >= stepTimeMax {
+			next = append(slices.Clone(key[len(prefix):]), 0)
+			state.Set(progressKey, append(binary.AppendUvarint(nil, done), next...))
+			return done, false, nil
+		}
+	}
+	t.Older, t.Gone = nil, t.Retired
+	state.Set(TableKey(table), encodeTable(t))
+	state.Delete(progressKey)
+	return done, true, nil
+}
+
+// NotReady is the cause of the error of a call that has to wait for a migration. The call is retried, and
+// its reply is not kept.
+type NotReady struct {
+	Table string
+	// Begun is false if a node of the older release can still answer the call.
+	Begun bool
+}
+
+// Error says what the table waits for.
+func (e NotReady) Error() string {
+	if e.Begun {
+		return fmt.Sprintf("rows are being moved to table %s; the status shows how far that is, and the log of the leader whether it is stuck", e.Table)
+	}
+	return fmt.Sprintf("the migration of table %s has not begun: that needs this release on every voter that runs, and cluster level 2 (upgrade finish)", e.Table)
+}
+
+// Awaited implements the cause that index.Awaited looks for.
+func (NotReady) Awaited() {}
+
+// NotBegun reports whether a call has failed in this process because a migration has not begun.
+func NotBegun(err error) bool {
+	cause, ok := errors.AsType[NotReady](err)
+	return ok && !cause.Begun
+}

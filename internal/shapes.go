@@ -1,0 +1,20 @@
+package internal
+
+import (
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/shape"
+)
+
+// Functions for shapes and migrations that engine.Hooks describes.
+var (
+	ListsTables = hooks.ListsTables
+	MigrateRow  = hooks.MigrateRow
+)
+
+// Schema returns the shapes that a service declares.
+func Schema(s *quorate.Service) *shape.Schema {
+	if s == nil {
+		return new(shape.Schema)
+	}
+	return hooks.Schema(s)
+}

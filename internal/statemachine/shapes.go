@@ -1,0 +1,160 @@
+package statemachine
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/index"
+	"github.com/quorate/quorate/internal/schema"
+	"github.com/quorate/quorate/internal/shape"
+	"github.com/quorate/quorate/internal/storage"
+)
+
+// ErrShape is wrapped by the error of a release that would misread a state.
+var ErrShape = errors.New("this release would misread the data of the cluster")
+
+// shapes is the record in a state, compared with this release. It is immutable.
+type shapes struct {
+	stamp    storage.ShapesStamp
+	recorded *shape.Schema
+	// conflicts is why this release must not use the state.
+	conflicts []error
+}
+
+// shapesOf returns the shapes of a view. Nearly always they are those of the view before it.
+func (m *Machine) shapesOf(view *storage.View) *shapes {
+	stamp := view.ShapesStamp()
+	if known := m.shapes.Load(); known != nil && known.stamp == stamp {
+		return known
+	}
+	recorded, err := schema.Load(view)
+	s := &shapes{stamp: stamp, recorded: recorded, conflicts: recorded.Conflicts(m.release)}
+	if view.Err() != nil { // a closed state looks empty, and its readers fail
+		return s
+	}
+	if err != nil {
+		s.conflicts = []error{err}
+	}
+	m.shapes.Store(s)
+	return s
+}
+
+func (m *Machine) currentShapes() *shapes {
+	if known := m.shapes.Load(); known != nil && known.stamp == m.state().ShapesStamp() {
+		return known
+	}
+	view := m.View()
+	defer view.Release()
+	return m.shapesOf(view)
+}
+
+// refusal returns the error of each call on a state that this release would misread, or nil. Another node can answer it.
+func (s *shapes) refusal() error {
+	if len(s.conflicts) == 0 {
+		return nil
+	}
+	return quorate.Errorf(quorate.CodeUnavailable, "%v", ShapeError(s.conflicts))
+}
+
+// ShapeError returns an ErrShape that lists conflicts, or nil if there are none.
+func ShapeError(conflicts []error) error {
+	if len(conflicts) == 0 {
+		return nil
+	}
+	err := fmt.Errorf("%w: %w", ErrShape, conflicts[0])
+	for _, conflict := range conflicts[1:] {
+		err = fmt.Errorf("%w; %w", err, conflict)
+	}
+	return err
+}
+
+// RecordedSchema returns the shapes that the current state has recorded.
+func (m *Machine) RecordedSchema() *shape.Schema { return m.currentShapes().recorded }
+
+// Release returns the shapes that the service declares.
+func (m *Machine) Release() *shape.Schema { return m.release }
+
+// ShapeConflicts returns why this release must not use the current state.
+func (m *Machine) ShapeConflicts() []error { return m.currentShapes().conflicts }
+
+// ShapesChanged returns a channel that is closed when the record may have changed.
+func (m *Machine) ShapesChanged() <-chan struct{} { return m.shapesChanged.receive() }
+
+// RecordShapes makes the machine record the shapes of its service from now on. A state that no cluster
+// keeps needs no record.
+func (m *Machine) RecordShapes() { m.recordsShapes.Store(true) }
+
+// ShapesOverdue reports whether the state has rows whose record the next entry of this node would change.
+func (m *Machine) ShapesOverdue() bool {
+	view := m.View()
+	defer view.Release()
+	s := m.shapesOf(view)
+	return m.recordsShapes.Load() && len(s.conflicts) == 0 && view.Err() == nil && schema.Overdue(view, s.recorded, m.release)
+}
+
+// ShapeWarnings returns what this release has left out of the current state, or has changed in it, without a conflict.
+func (m *Machine) ShapeWarnings() []error {
+	view := m.View()
+	defer view.Release()
+	warnings := m.shapesOf(view).recorded.ChangedOperations(m.release)
+	for name := range schema.StoredTables(view) {
+		if _, declared := m.release.Tables[name]; !declared && internal.ListsTables(m.service) {
+			warnings = append(warnings, shape.LeftOut(name))
+		}
+	}
+	return warnings
+}
+
+// reconciliation is a term and a record.
+type reconciliation struct {
+	term  uint64
+	stamp storage.ShapesStamp
+}
+
+// reconcile writes down the shapes of this release and the indexes that it maintains, in the first entry of a term,
+// and after each change of the record. An entry may be lost while the term goes on, so only a state that needs no
+// change ends that.
+func (r *runner) reconcile(s *shapes) {
+	m, now := r.machine, reconciliation{r.base.Term, s.stamp}
+	if m.reconciled == now {
+		return
+	}
+	state := storage.DataState{Batch: r.batch}
+	changed := m.recordsShapes.Load() && schema.Reconcile(state, s.recorded, m.release)
+	if !index.Reconcile(state, m.knownIndexes(state, s.recorded)) && !changed {
+		m.reconciled = now
+	}
+	r.batch.Accept()
+}
+
+// knownIndexes returns the indexes that stay valid while this node leads.
+func (m *Machine) knownIndexes(state index.Reader, recorded *shape.Schema) []index.ID {
+	known, held := internal.Indexes(m.service), schema.HeldIndexes(recorded, m.release)
+	for _, name := range slices.Sorted(maps.Keys(held)) {
+		id := index.ID{Table: held[name].Table, Name: name}
+		if _, ready := state.Get(id.ReadyKey()); ready {
+			known = append(known, id)
+		}
+	}
+	return known
+}
+
+// watchRefusal returns why a table cannot be watched in the current state, or nil.
+func (m *Machine) watchRefusal(table string) error {
+	s := m.currentShapes()
+	if err := s.refusal(); err != nil || !m.recordsShapes.Load() {
+		return err
+	}
+	for name, own := range m.release.Tables {
+		stored, known := s.recorded.Tables[name]
+		_, arrived := s.recorded.Tables[table]
+		if own.MovedTo == table && !stored.Gone && (known || !arrived) {
+			return quorate.Errorf(quorate.CodeUnavailable, "%v", schema.NotReady{Table: table, Begun: stored.Retired})
+		}
+	}
+	return nil
+}

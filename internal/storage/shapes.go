@@ -1,0 +1,29 @@
+package storage
+
+import (
+	"github.com/quorate/quorate/internal/schema"
+)
+
+// ShapesStamp identifies the record of shapes in a state: states with equal stamps have the same record. Each call
+// depends on the record, and must not read it.
+type ShapesStamp struct {
+	store    *Store
+	sequence uint64
+}
+
+// ShapesStamp returns the stamp of the view.
+func (v *View) ShapesStamp() ShapesStamp { return ShapesStamp{v.store, v.shapesSequence} }
+
+// ShapesStamp returns the stamp of the current state.
+func (s *Store) ShapesStamp() ShapesStamp { return ShapesStamp{s, s.current.Load().shapesSequence} }
+
+// writesShapes reports whether writes change the record of shapes.
+func writesShapes(all []write) bool {
+	const prefix = string(Data) + schema.Prefix
+	for i := range all {
+		if key := all[i].key; len(key) >= len(prefix) && string(key[:len(prefix)]) == prefix {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,27 @@
+package node
+
+import (
+	"github.com/quorate/quorate/internal/replica"
+	"github.com/quorate/quorate/internal/statemachine"
+)
+
+// ErrShape is wrapped by the error of a node whose release would misread the data of its cluster: a type has
+// changed without a declaration, or a migration has begun that the release lacks. The error names the table, the
+// field and the declaration. Such a node has answered no call from that data, and the other nodes continue.
+var ErrShape = statemachine.ErrShape
+
+// MigrationStatus describes a quorate.Migrate, Move, Rename or Drop that has not finished.
+type MigrationStatus struct {
+	Table string `json:"table"`
+	// Phase is "waiting" until every voter that runs has the declaration, and then "converting", "moving" or "deleting".
+	Phase string `json:"phase"`
+	// Done is how many rows the phase has passed.
+	Done uint64 `json:"done"`
+}
+
+func unfinishedMigrations(r *replica.Replica) (all []MigrationStatus) {
+	for _, task := range r.Migrations() {
+		all = append(all, MigrationStatus{task.Table, string(task.Phase), task.Done})
+	}
+	return all
+}

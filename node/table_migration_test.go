@@ -1,0 +1,282 @@
+package node_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/platform"
+	"github.com/quorate/quorate/internal/test/seeds"
+	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/node"
+)
+
+// declarations has a release for each way to declare a change. Only the first serves ranges throughout.
+var declarations = []struct {
+	name    string
+	release func() *purses
+}{
+	{"Migrate", func() *purses { return migratedPurses(toCents) }},
+	{"Move", func() *purses { return movedPurses(textKey, numberKey) }},
+	{"Move without the old key", func() *purses { return movedPurses(textKey, nil) }},
+	{"Rename", renamedPurses},
+}
+
+// exercise makes random calls through the running nodes. All must succeed, and agree with the model.
+func (c purseCluster) exercise(r *rand.Rand, ids int64, calls int, byUpdate bool) {
+	c.t.Helper()
+	for range calls {
+		n, id := c.nodes[r.IntN(len(c.nodes))], r.Int64N(ids+10)
+		if n == nil {
+			continue
+		}
+		var got int64
+		var err error
+		switch pay := (Pay{ID: id, Euros: r.Int64N(4)}); r.IntN(3) {
+		case 0:
+			got, err = Worth{id}.through(c.t.Context(), n)
+		case 1:
+			if byUpdate || n.Service() == oldPurseService {
+				err = n.Update(c.t.Context(), func(tx *quorate.Tx) (err error) { got, err = pay.in(pursesOf(n), tx); return err })
+				c.paid(pay)
+				break
+			}
+			fallthrough
+		default:
+			got, err = pay.through(c.t.Context(), n)
+			c.paid(pay)
+		}
+		if err != nil || got != c.cents[id] {
+			c.t.Fatalf("purse %d has %d cents (%v), want %d\n%s", id, got, err, c.cents[id], c.log)
+		}
+	}
+}
+
+func (c purseCluster) paid(pay Pay) {
+	c.cents[pay.ID] += 100 * pay.Euros
+	if pay.Euros == 0 {
+		delete(c.cents, pay.ID)
+		delete(c.expiries, pay.ID)
+	}
+}
+
+// verifyWhole is verify while a migration is unfinished: a range may wait, but never shows a part of the table.
+func (c purseCluster) verifyWhole(i int, mayWait bool) {
+	c.t.Helper()
+	if err := c.verify(i); err != nil && (!mayWait || quorate.CodeOf(err) != quorate.CodeUnavailable) {
+		c.t.Fatal(err)
+	}
+}
+
+func TestMigration_RollingUpgrade(t *testing.T) {
+	for i, d := range declarations {
+		t.Run(d.name, func(t *testing.T) {
+			if i > 1 {
+				testkit.Long(t)
+			}
+			for seed := range seeds.From(t, testkit.Size[uint64](1, 1, 20)) {
+				inBubble(t, func(t *testing.T) { upgradePurses(t, rand.New(rand.NewPCG(seed, 0)), nextRelease(d.release()), i > 0) })
+			}
+		})
+	}
+}
+
+func upgradePurses(t *testing.T, r *rand.Rand, release *quorate.Service, moves bool) {
+	const rows = 3100 // four steps
+	c := startPurses(t, 3, rows, nil)
+	defer c.close()
+	for from := range 3 {
+		for to := range 3 {
+			c.net.Delay(host(from), host(to), func() time.Duration { return time.Millisecond })
+		}
+	}
+	// One node tries the new release, leads with it, and goes back.
+	c.replace(0, release)
+	c.lead(0)
+	c.exercise(r, rows, 30, false)
+	c.verifyWhole(0, moves)
+	if got := fmt.Sprint(c.migrations(0)); got != "[{purses waiting 0}]" {
+		t.Errorf("the migrations are %s", got)
+	}
+	c.replace(0, oldPurseService)
+	c.must(c.verify(0))
+
+	c.replace(0, release)
+	c.replace(1, release)
+	c.lead(1)
+	c.exercise(r, rows, 30, false)
+	c.must(c.verify(2))
+
+	// The migration begins when the last node of the old release stops. Its first leader is lost.
+	c.lead(1)
+	c.stop(2)
+	const leader = 1
+	for c.migrations(0)[0].Done == 0 {
+		time.Sleep(100 * time.Microsecond)
+	}
+	c.isolate(leader)
+	c.verifyStale(1-leader, moves)
+	c.heal()
+	c.stop(leader)
+	c.startAs(leader, release)
+	c.exercise(r, rows, 60, true)
+	c.mustRefuse(c.open(2, oldPurseService), `table "purses"`)
+	c.must(c.open(2, release))
+	c.awaitMigrated(2)
+	c.exercise(r, rows, 10, true)
+	c.must(c.verify(2))
+	c.converged()
+	if log := c.log.String(); strings.Contains(log, "stuck") || strings.Contains(log, "not part of this release") {
+		t.Errorf("the log has complaints:\n%s", log)
+	}
+}
+
+// verifyStale reads from the state of a node in the middle of a migration.
+func (c purseCluster) verifyStale(i int, moves bool) {
+	c.t.Helper()
+	err := c.nodes[i].View(c.t.Context(), func(view *quorate.View) error {
+		for id, want := range c.cents {
+			if row, _ := newPurses.get(view, id); row.Cents != want {
+				c.t.Fatalf("purse %d has %d cents, want %d", id, row.Cents, want)
+			}
+		}
+		count := 0
+		for range newPurses.all(view, false) {
+			count++
+		}
+		if count != len(c.cents) {
+			c.t.Errorf("a range has %d of %d rows", count, len(c.cents))
+		}
+		return nil
+	}, quorate.Stale(time.Hour))
+	if err != nil && (!moves || !strings.Contains(err.Error(), "wallets")) {
+		c.t.Fatal(err)
+	}
+}
+
+// A function that the old release has run before a migration began must not store an old row afterwards.
+func TestMigration_LateUpdateOfTheOldRelease(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startPurses(t, 3, 10, nil)
+		defer c.close()
+		release := nextRelease(migratedPurses(toCents))
+		c.replace(0, release)
+		c.replace(1, release)
+		c.lead(0)
+		c.must(c.nodes[0].Update(t.Context(), func(*quorate.Tx) error { return nil }))
+		old, runs := c.nodes[2], 0
+		err := old.Update(t.Context(), func(tx *quorate.Tx) error {
+			if runs++; runs == 1 {
+				c.net.CutOneWay(host(0), host(2))
+				c.awaitMigrated(0)
+				time.AfterFunc(100*time.Millisecond, c.heal)
+			}
+			oldPurses.put(tx, 77, centPurse{"late", 100}, time.Time{})
+			return nil
+		})
+		if err == nil {
+			t.Error("the old release has written the table")
+		}
+		<-old.Done()
+		c.nodes[2] = nil
+		c.mustRefuse(old.Err(), "version 2")
+		c.must(c.verify(0))
+	})
+}
+
+// Release 6dd6c22 would ignore a migration, so none begins while it can return.
+func TestMigration_WaitsForLevel2(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		levelMax := 1
+		c := startPurses(t, 1, 10, func(config *node.Config) { platform.Of(config).LevelMax = levelMax })
+		defer c.close()
+		levelMax = 2
+		c.replace(0, nextRelease(migratedPurses(toCents)))
+		_, err := Pay{ID: 1, Euros: 1}.through(t.Context(), c.nodes[0])
+		c.mustFail(err, quorate.CodeUnavailable, "upgrade finish")
+		c.must(c.verify(0))
+		c.must(c.nodes[0].FinishUpgrade(t.Context()))
+		c.exercise(seeds.Random(t), 10, 10, true)
+		c.awaitMigrated(0)
+		c.replace(0, nextRelease(inCents(quorate.NewTable[int64, centPurse]("purses").AtVersion(2))))
+		c.must(c.verify(0))
+	})
+}
+
+// A faulty function stops the migration with the row in the log, and loses nothing: a corrected release continues.
+func TestMigration_FaultyFunction(t *testing.T) {
+	testkit.Long(t)
+	for want, releases := range map[string][2]*purses{
+		"the migration of table": {migratedPurses(func(old euroPurse) centPurse {
+			if old.Euros == 5 {
+				panic("five")
+			}
+			return toCents(old)
+		}), migratedPurses(toCents)},
+		"give the index a new name": {migratedPurses(func(euroPurse) centPurse { return centPurse{Owner: "all"} }), migratedPurses(toCents)},
+		"which another row":         {movedPurses(func(id int64) string { return textKey(id / 2) }, nil), movedPurses(textKey, nil)},
+		"does not lead back":        {movedPurses(textKey, func(string) (int64, bool) { return 0, false }), movedPurses(textKey, numberKey)},
+	} {
+		inBubble(t, func(t *testing.T) {
+			c := startPurses(t, 1, 10, nil)
+			defer c.close()
+			c.replace(0, nextRelease(releases[0]))
+			time.Sleep(time.Second)
+			c.mustLog("migration is stuck")
+			c.mustLog(want)
+			c.replace(0, nextRelease(releases[1]))
+			c.awaitMigrated(0)
+			c.must(c.verify(0))
+		})
+	}
+}
+
+// Rows are converted whether the old release or the new one has exported them.
+func TestMigration_ExportAndImport(t *testing.T) {
+	testkit.Long(t)
+	for _, d := range declarations {
+		inBubble(t, func(t *testing.T) {
+			c := startPurses(t, 1, 10, nil)
+			defer c.close()
+			release, backup := nextRelease(d.release()), c.mustBackup(0)
+			for _, exporter := range []*quorate.Service{oldPurseService, release} {
+				c.stop(0)
+				c.disks[0] = vfs.NewMem()
+				_, err := node.Restore(release, c.config(0), strings.NewReader(exportRows(t, exporter, backup)))
+				c.must(err)
+				c.must(c.open(0, release))
+				c.awaitMigrated(0)
+				c.must(c.verify(0))
+			}
+		})
+	}
+}
+
+// A watch of a table to which rows are being moved begins when it has all of them.
+func TestMigration_Watch(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startPurses(t, 3, 10, nil)
+		defer c.close()
+		wallets := euroTable("wallets")
+		release := quorate.Define("purses", quorate.Rename(euroTable("purses"), wallets))
+		c.replace(0, release)
+		c.replace(1, release)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		stopped := time.AfterFunc(time.Second, func() { c.stop(2) })
+		defer stopped.Stop()
+		for changes, err := range wallets.Watch(ctx, c.nodes[0], 0) {
+			if err != nil || len(changes.Rows) != 10 {
+				t.Errorf("the first page has %d rows: %v", len(changes.Rows), err)
+			}
+			break
+		}
+		time.Sleep(time.Second)
+	})
+}
