@@ -19,11 +19,16 @@ func (s *Store) ShapesStamp() ShapesStamp { return ShapesStamp{s, s.current.Load
 
 // writesShapes reports whether writes change the record of shapes.
 func writesShapes(all []write) bool {
-	const prefix = string(Data) + schema.Prefix
 	for i := range all {
-		if key := all[i].key; len(key) >= len(prefix) && string(key[:len(prefix)]) == prefix {
+		if isShape(all[i].key) {
 			return true
 		}
 	}
 	return false
+}
+
+// isShape reports whether a key with its space is part of the record of shapes.
+func isShape(key []byte) bool {
+	const prefix = string(Data) + schema.Prefix
+	return len(key) >= len(prefix) && string(key[:len(prefix)]) == prefix
 }

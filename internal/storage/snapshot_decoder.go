@@ -90,7 +90,7 @@ func (d *decoder) decode(group uint64, store func(raw []byte) error) (Meta, erro
 // Contents describes a snapshot that was read to its end.
 type Contents struct {
 	Meta
-	// Keys is the number of keys in the Data space.
+	// Keys is the number of keys in the Data space, without the record of shapes.
 	Keys uint64
 	// Hash is the View.ContentHash of the state.
 	Hash uint64
@@ -101,16 +101,21 @@ type Contents struct {
 func Verify(group uint64, r io.Reader) (Contents, error) {
 	in := newDecoder(r)
 	defer in.close()
+	var shapes uint64
 	m, err := in.decode(group, func(raw []byte) (err error) {
 		for len(raw) > 0 && err == nil {
-			_, _, raw, err = in.record(raw)
+			var key []byte
+			key, _, raw, err = in.record(raw)
+			if isShape(key) {
+				shapes++
+			}
 		}
 		return err
 	})
 	if err == nil {
 		err = ExpectEnd(r)
 	}
-	return Contents{m, in.spaces[Data], in.sum.hash.Sum64()}, err
+	return Contents{m, in.spaces[Data] - shapes, in.sum.hash.Sum64()}, err
 }
 
 // ExpectEnd returns an error if anything follows a snapshot.
