@@ -389,7 +389,7 @@ func (t *table[K, V]) readRow(view *View, rowKey, stored []byte) (row V) {
 // mustRead fails if the row under rowKey could not be read.
 func (t *table[K, V]) mustRead(view *View, rowKey []byte, err error) {
 	if err != nil {
-		view.fault("row %.64q of table %s is not a %s: %v; it was stored with another type, or it is damaged",
+		view.fault("row %.64q of table %s is not a %s: %v; a newer release wrote it, or it is damaged",
 			rowKey[len(t.prefix):], t.name, reflect.TypeFor[V](), err)
 	}
 }
