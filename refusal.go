@@ -21,38 +21,43 @@ func refuse(call Call, err error) (Call, error) {
 	return call, err
 }
 
-// refuseGuessed is refuse for a call that this release cannot encode. The name and the arguments are a
-// guess at those of another release. The operation may be nil.
-func refuseGuessed(op *Operation, name string, guess [][]byte, options []Option, err error) (Call, error) {
+// refuseGuessed is refuse for a call that this release cannot encode. The name, and the arguments that guess
+// returns, are probably those of another release. guess returns false if no release accepts the call. It may be
+// nil, and so may the operation.
+func refuseGuessed(op *Operation, name string, guess func() ([][]byte, bool), options []Option, err error) (Call, error) {
 	call := Call{Name: strings.ToUpper(name), op: op}
-	call.raw.Args, call.raw.Guessed = guess, true
 	for _, option := range options {
 		option(&call)
 	}
-	if call.ID == "" {
+	possible := call.ID != ""
+	if possible && guess != nil {
+		call.raw.Args, possible = guess()
+	}
+	if !possible {
 		return Call{}, err
 	}
+	call.raw.Guessed = true
 	return refuse(call, err)
 }
 
 // refuseType is refuse for a command or query that the service does not have.
 func refuseType(operation reflect.Value, options []Option, err error) (Call, error) {
-	var guess [][]byte
-	if codec, err := args.CodecOf(operation.Type()); err == nil {
-		guess, _ = codec.FromStruct(operation) // without them, the guess is only worse
-	}
-	return refuseGuessed(nil, operation.Type().Name(), guess, options, err)
+	return refuseGuessed(nil, operation.Type().Name(), func() ([][]byte, bool) {
+		codec, err := args.CodecOf(operation.Type())
+		if err != nil {
+			return nil, false
+		}
+		list, err := codec.FromStruct(operation)
+		return list, err == nil
+	}, options, err)
 }
 
 // refuseJSON is refuse for arguments in JSON that the service does not accept. The operation may be nil.
 func refuseJSON(op *Operation, name string, body []byte, options []Option, err error) (Call, error) {
-	var known []args.Argument
-	if op != nil {
-		known = op.signature.Arguments()
-	}
-	guess, ok := args.GuessFromJSON(known, body)
-	if !ok {
-		return Call{}, err
-	}
-	return refuseGuessed(op, name, guess, options, err)
+	return refuseGuessed(op, name, func() ([][]byte, bool) {
+		if op == nil {
+			return args.GuessFromJSON(nil, body)
+		}
+		return args.GuessFromJSON(op.signature.Arguments(), body)
+	}, options, err)
 }

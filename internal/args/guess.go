@@ -8,14 +8,20 @@ import (
 	"github.com/quorate/quorate/internal/jsonwire"
 )
 
+// guessBytesMax bounds the bodies that are parsed a second time, so that an invalid call stays cheap.
+const guessBytesMax = 64 << 10
+
 // GuessFromJSON returns the arguments that another release has probably made of a JSON object which this
 // one refuses. They serve only to recognize a retry, and must never be executed. ok is false if no
 // release accepts the body.
 //
 // A known field has its position. Each other one, in the order of the body, is taken as a new name for a
 // required argument that is missing, or else as an appended one. Only strings, integers and bools are
-// likely to be right.
+// likely to be right, and a large body gets no arguments.
 func GuessFromJSON(known []Argument, body []byte) (list [][]byte, ok bool) {
+	if len(body) > guessBytesMax {
+		return nil, true
+	}
 	given, err := jsonwire.Object(body)
 	if err != nil {
 		return nil, false
