@@ -63,14 +63,13 @@ func (t Txn) args(s *quorate.Service, options []quorate.Option) ([]byte, error) 
 	for _, option := range options {
 		option(&with)
 	}
-	once := with.ID != ""
 	queries := make([]any, len(t.If))
 	for i, c := range t.If {
 		queries[i] = c.Query
 	}
-	conditions, errIf := named(s, "if", queries, once)
-	then, errThen := named(s, "then", t.Then, once)
-	otherwise, errElse := named(s, "else", t.Else, once)
+	conditions, errIf := named(s, "if", queries, with.ID)
+	then, errThen := named(s, "then", t.Then, with.ID)
+	otherwise, errElse := named(s, "else", t.Else, with.ID)
 	if err := cmp.Or(errIf, errThen, errElse); err != nil {
 		return nil, err
 	}
@@ -90,13 +89,13 @@ func (t Txn) args(s *quorate.Service, options []quorate.Option) ([]byte, error) 
 }
 
 // named returns operations as objects such as {"get":{"key":"a"}}. A nil option is null, which
-// means that it is absent. A transaction with an id (once) may be a retry, so it keeps the operations that
-// Validate refuses: the Executor decides.
-func named(s *quorate.Service, list string, operations []any, once bool) ([]map[string]any, error) {
+// means that it is absent. A transaction with an id may be a retry, so it keeps the operations that
+// the service refuses: the Executor decides.
+func named(s *quorate.Service, list string, operations []any, id quorate.CallID) ([]map[string]any, error) {
 	objects := make([]map[string]any, len(operations))
 	for i, operation := range operations {
-		call, err := s.Call(operation)
-		if err != nil && (!once || call.Name == "") {
+		call, err := s.Call(operation, quorate.Once(id))
+		if err != nil && (id == "" || call.Name == "") {
 			return nil, fmt.Errorf("%s[%d]: %w", list, i, err)
 		}
 		args, err := values.Of(operation)
