@@ -51,16 +51,12 @@ func (c *Client) retry(ctx context.Context, calls []quorate.Call) []quorate.Repl
 // interrupted lets errors.Is find the end of ctx in the errors of calls that were given up. The client gives up
 // shortly before the deadline, so that counts as exceeded unless there is another reason.
 func (c *Client) interrupted(ctx context.Context, replies []quorate.Reply, rejected bool) []quorate.Reply {
-	cause := internal.ContextError(ctx)
-	if cause == nil && !rejected && c.ctx.Err() == nil {
-		cause = context.DeadlineExceeded
+	if !rejected && c.ctx.Err() == nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, 0) // a context that has ended keeps its error
+		defer cancel()
 	}
-	for i := range replies {
-		if r := &replies[i]; internal.IsTransient(r) {
-			r.Err = internal.WithCause(r.Err, cause)
-		}
-	}
-	return replies
+	return internal.Interrupted(ctx, replies)
 }
 
 // attemptTimeout returns how long an attempt may take, by the time left and the attempts before it.

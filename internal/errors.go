@@ -30,15 +30,15 @@ func ContextError(ctx context.Context) error {
 // could not be served until then. It returns the replies.
 func Interrupted(ctx context.Context, replies []quorate.Reply) []quorate.Reply {
 	for i := range replies {
-		if r := &replies[i]; IsTransient(r) {
+		if r := &replies[i]; isTransient(r) {
 			r.Err = WithCause(r.Err, ContextError(ctx))
 		}
 	}
 	return replies
 }
 
-// IsTransient reports whether a reply says that the cluster could not serve its call at the moment.
-func IsTransient(reply *quorate.Reply) bool {
+// isTransient reports whether a reply says that the cluster could not serve its call at the moment.
+func isTransient(reply *quorate.Reply) bool {
 	if reply.Err == nil || reply.Revision != 0 {
 		return false
 	}
