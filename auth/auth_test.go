@@ -199,6 +199,21 @@ func TestLimits_Rate(t *testing.T) {
 	})
 }
 
+// A retry gets its first answer, although the user is over its rate or has lost the right.
+func TestLimits_Retry(t *testing.T) {
+	onFollower(t, func(s *server, _ *quoratetest.Cluster) {
+		ann, bob := s.newUser("ann", "+@all ~* rate=1/s"), s.newUser("bob", "+@all ~* rate=1/s")
+		ann.want("ONCE first INCR a; ONCE first INCR a", "1")
+		ann.want("ONCE second INCR a", "TRYAGAIN .* 1 calls a second")
+		bob.want("GET a; ONCE first INCR a", "TRYAGAIN .* 1 calls a second")
+		s.acl("SETUSER ann -@write")
+		time.Sleep(time.Second)
+		ann.want("ONCE second INCR a", "NOPERM .*")
+		time.Sleep(time.Second)
+		ann.want("ONCE first INCR a", "1")
+	})
+}
+
 func TestLimits_Bytes(t *testing.T) {
 	onFollower(t, func(s *server, c *quoratetest.Cluster) {
 		const over = "TRYAGAIN user ann stores .*"

@@ -4,6 +4,7 @@ package conformance
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -197,6 +198,9 @@ func testContext(t *testing.T, on Target) {
 	cancel()
 	for _, r := range on.Execute(ctx, []quorate.Call{mustCall(t, kv.Inc{Key: "n"}), mustCall(t, kv.Get{Key: "n"})}) {
 		wantRefused(t, "after the context ended", r, quorate.CodeUnavailable)
+		if !errors.Is(r.Err, context.Canceled) {
+			t.Errorf("after the context ended: %v is not context.Canceled", r.Err)
+		}
 	}
 	wantRefused(t, "the key", execute(t, on, mustCall(t, kv.Get{Key: "n"}))[0], quorate.CodeNotFound)
 }
