@@ -1,122 +1,23 @@
 package values
 
 import (
-	"errors"
-	"fmt"
 	"reflect"
-	"slices"
 	"time"
 
-	"github.com/quorate/quorate/internal/jsonwire"
+	"github.com/quorate/quorate/internal/gotype"
 )
 
 var (
 	valueType    = reflect.TypeFor[Value]()
 	timeType     = reflect.TypeFor[time.Time]()
 	durationType = reflect.TypeFor[time.Duration]()
-	errorType    = reflect.TypeFor[error]()
 )
 
 // IsTime reports whether a type is time.Time, or is defined as it.
-func IsTime(t reflect.Type) bool { return t.Kind() == reflect.Struct && t.ConvertibleTo(timeType) }
+func IsTime(t reflect.Type) bool { return gotype.IsTime(t) }
 
 // CheckType returns an error if arguments, results and rows cannot have type t, and says what to
 // use instead. They can be bools, numbers, strings, []byte, time.Time, time.Duration and Value, and
 // pointers, slices, arrays, maps and structs of these. The keys of a map are strings or integers. A
 // struct must not have unexported fields, except those tagged json:"-", which are omitted.
-func CheckType(t reflect.Type) error { return checkType(t, nil) }
-
-// checkType is CheckType for a type nested in others.
-func checkType(t reflect.Type, within []reflect.Type) error {
-	if t == valueType || IsTime(t) {
-		return nil
-	}
-	if slices.Contains(within, t) {
-		return fmt.Errorf("%s contains itself: store the inner values as rows of a table, and only their keys here", t)
-	}
-	within = append(slices.Clip(within), t)
-	switch t.Kind() {
-	case reflect.Bool, reflect.String, reflect.Float32, reflect.Float64,
-		reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64,
-		reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
-		return nil
-	case reflect.Pointer:
-		if t.Elem().Kind() == reflect.Pointer {
-			return fmt.Errorf("%s is a pointer to a pointer: one * is enough", t)
-		}
-		return checkType(t.Elem(), within)
-	case reflect.Slice:
-		return checkType(t.Elem(), within)
-	case reflect.Array:
-		if t.Len() == 0 {
-			return fmt.Errorf("%s cannot hold anything: use a slice", t)
-		}
-		return checkType(t.Elem(), within)
-	case reflect.Map:
-		if k := t.Key().Kind(); k != reflect.String && !isInteger(k) {
-			return fmt.Errorf("%s has keys of type %s: use a slice of structs, or a map whose keys are strings or integers", t, t.Key())
-		}
-		return checkType(t.Elem(), within)
-	case reflect.Struct:
-		return checkFields(t, within)
-	}
-	return unsupported(t)
-}
-
-func isInteger(k reflect.Kind) bool { return k >= reflect.Int && k <= reflect.Uint64 }
-
-func unsupported(t reflect.Type) error {
-	switch {
-	case t == errorType:
-		return errors.New("an error cannot be stored: return it as the second result, or use a string")
-	case t.Kind() == reflect.Interface:
-		return fmt.Errorf("%s can hold a value of any type, which could not be read back: use a concrete type, or quorate.Value", interfaceName(t))
-	case t.Kind() == reflect.Uintptr:
-		return errors.New("a uintptr differs between machines: use a uint64")
-	case t.Kind() == reflect.Complex64 || t.Kind() == reflect.Complex128:
-		return fmt.Errorf("a %s cannot be written in JSON: use a struct of two floats", t)
-	}
-	return fmt.Errorf("a %s cannot be stored or sent to another node: remove it, or tag its field `json:\"-\"`", t)
-}
-
-func interfaceName(t reflect.Type) string {
-	if t.NumMethod() == 0 && t.Name() == "" {
-		return "any"
-	}
-	return t.String()
-}
-
-func checkFields(t reflect.Type, within []reflect.Type) error {
-	stored := jsonwire.Fields(t)
-	for i := range t.NumField() {
-		f := t.Field(i)
-		switch {
-		case f.Tag.Get("json") == "-":
-			continue
-		case f.Anonymous && f.Type.Kind() == reflect.Pointer:
-			return fmt.Errorf("%s embeds a pointer: embed %s itself", t, f.Type.Elem())
-		case !jsonwire.Stored(f) && len(stored) > 0:
-			return fmt.Errorf("field %s of %s is not exported and would be lost: begin its name with a capital letter, or tag it `json:\"-\"`", f.Name, t)
-		case !jsonwire.Stored(f):
-			return errHidden(t)
-		}
-		if err := checkType(f.Type, within); err != nil {
-			return fmt.Errorf("field %s: %w", f.Name, err)
-		}
-	}
-	if t.NumField() > 0 && len(stored) == 0 {
-		return errHidden(t)
-	}
-	named := make(map[string]bool)
-	for _, f := range stored {
-		if named[f.JSON] {
-			return fmt.Errorf("two fields of %s are %q in JSON: rename one, or tag it `json:\"another\"`", t, f.JSON)
-		}
-		named[f.JSON] = true
-	}
-	return nil
-}
-
-func errHidden(t reflect.Type) error {
-	return fmt.Errorf("%s has no exported fields: export the fields to store, or use another type, such as a string", t)
-}
+func CheckType(t reflect.Type) error { return gotype.Check(t) }
