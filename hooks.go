@@ -9,7 +9,7 @@ import (
 // an internal package that this one imports cannot import it to reach them. So this package hands
 // functions to internal/engine, and package internal gives them to the rest of the module.
 var _ = func() bool {
-	engine.Quorate = &engine.Hooks[Service, Operation, Call, Value, Tx, View, Executor]{
+	engine.Quorate = &engine.Hooks[Service, Operation, Call, Reply, Value, Tx, View, Executor]{
 		Raw:       func(c *Call) *engine.Raw { return &c.raw },
 		NewCall:   func(name string, args [][]byte) Call { return Call{Name: name, raw: engine.Raw{Args: args}} },
 		Check:     (*Service).check,
@@ -59,6 +59,9 @@ var _ = func() bool {
 		Schema:      schemaOf,
 		ListsTables: (*Service).listsTables,
 		MigrateRow:  migrateRow,
+
+		WithTypes:    withTypes,
+		HiddenFields: hiddenFields,
 
 		Replayed:     replayed,
 		ResolveCalls: resolveCalls,

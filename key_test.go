@@ -5,7 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"net/netip"
+	"math/big"
 	"reflect"
 	"slices"
 	"strings"
@@ -267,8 +267,8 @@ type (
 func TestKey_UnsupportedTypes(t *testing.T) {
 	const instead = "use a string, []byte, an integer, a bool, a time or a struct of these"
 	for want, define := range map[string]func(){
-		`"t": key: keys could differ in field addr of netip.Addr, which is not stored: export it, or use another type, such as a string`: func() {
-			quorate.NewTable[netip.Addr, bool]("t")
+		`"t": key: keys could differ in field prec of big.Float, which is not stored: export it, or use another type, such as a string` + orAdapt: func() {
+			quorate.NewTable[big.Float, bool]("t")
 		},
 		`"t": key: keys could differ in field Note of quorate_test.skippedKey, which is not stored: export it, or use another type, such as a string`: func() {
 			quorate.NewTable[skippedKey, bool]("t")

@@ -1,7 +1,7 @@
 package quorate_test
 
 import (
-	"net/netip"
+	"math/big"
 	"strings"
 	"testing"
 
@@ -73,17 +73,17 @@ func TestDefine_Mistakes(t *testing.T) {
 		{`define service "s": operation X: quorate_test.notAStruct is not a struct: define a struct whose fields are the arguments`,
 			write(quorate.Write[notAStruct]("X", ""))},
 		{`define service "s": operation X: field Arg: quorate_test.unexported has no exported fields: ` +
-			`export the fields to store, or use another type, such as a string`, write(quorate.Write[command[unexported, int]]("X", ""))},
-		{`define service "s": operation X: field Arg: netip.Addr has no exported fields: ` +
-			`export the fields to store, or use another type, such as a string`, write(quorate.Write[command[netip.Addr, int]]("X", ""))},
+			`export the fields to store, or use another type, such as a string` + orAdapt, write(quorate.Write[command[unexported, int]]("X", ""))},
+		{`define service "s": operation X: field Arg: big.Float has no exported fields: ` +
+			`export the fields to store, or use another type, such as a string` + orAdapt, write(quorate.Write[command[big.Float, int]]("X", ""))},
 		{`define service "s": operation X: field Arg: field note of quorate_test.mixed is not exported and would be lost: ` +
-			"begin its name with a capital letter, or tag it `json:\"-\"`", write(quorate.Write[command[mixed, int]]("X", ""))},
+			"begin its name with a capital letter, or tag it `json:\"-\"`" + orAdapt, write(quorate.Write[command[mixed, int]]("X", ""))},
 		{`define service "s": operation X: field Arg: quorate_test.embedded embeds a pointer: embed quorate_test.base itself`,
 			write(quorate.Write[command[embedded, int]]("X", ""))},
 		{`define service "s": operation X: field Arg: field Children: quorate_test.tree contains itself: ` +
 			`store the inner values as rows of a table, and only their keys here`, write(quorate.Write[command[tree, int]]("X", ""))},
 		{`define service "s": operation X: field Arg: map[quorate_test.base]int has keys of type quorate_test.base: ` +
-			`use a slice of structs, or a map whose keys are strings or integers`, write(quorate.Write[command[map[base]int, int]]("X", ""))},
+			`use a slice of structs, or a map whose keys are strings or integers, or have MarshalText and UnmarshalText`, write(quorate.Write[command[map[base]int, int]]("X", ""))},
 		{`define service "s": operation X: field Arg: two fields of quorate_test.sameJSON are "b" in JSON: rename one, or tag it ` + "`json:\"another\"`",
 			write(quorate.Write[command[sameJSON, int]]("X", ""))},
 		{`define service "s": operation X: field Arg: two fields of quorate_test.sameEmbedded are "id" in JSON: rename one, or tag it ` + "`json:\"another\"`",

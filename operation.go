@@ -93,7 +93,7 @@ func newOperation[C, R any](name, doc string) (Operation, *args.Binder[C]) {
 		return op, nil
 	}
 	binder := args.NewBinder[C](codec)
-	op.signature = args.Signature{Codec: codec, Result: result}
+	op.signature = args.NewSignature(codec, op.result, result)
 	op.encode, op.decode = codec.FromStruct, binder.New
 	op.check = func(args [][]byte) error { return binder.Check(name, args) }
 	return op, binder
@@ -216,7 +216,7 @@ func (o *Operation) recoverPanic(v *Value, err *error) {
 		return
 	}
 	*v = Value{}
-	if failed, ok := p.(failure); ok {
+	if failed, ok := asFailure(p); ok {
 		*err = replicableError(failed.err)
 		return
 	}
@@ -258,7 +258,7 @@ func (f failure) Error() string { return cmp.Or(f.err.cause, error(f.err)).Error
 
 func recoverFailure(err *error) {
 	if p := recover(); p != nil {
-		failed, ok := p.(failure)
+		failed, ok := asFailure(p)
 		if !ok {
 			panic(p)
 		}

@@ -27,8 +27,14 @@
 // and pointers, slices, arrays, maps and structs of these. A key is a string, []byte, integer,
 // bool, time or a struct of these, and is sorted field by field.
 //
-// In JSON, names are in snake case, times in RFC 3339, and durations like "1m30s". Fields tagged
-// json:"-" are left out.
+// Any other type, such as netip.Addr, big.Int or a decimal, needs methods like MarshalText and
+// UnmarshalText, or an adapter: see [values.Register].
+//
+// In JSON, names are in snake case, times in RFC 3339, and durations like "1m30s". A type with
+// MarshalJSON or MarshalText is shown by that method in all APIs; this never changes how it is stored.
+//
+// A field tagged json:"-" is neither shown nor stored, and a node logs a warning if it is exported.
+// Add the tag quorate:"store" to store it, or quorate:"-" to say that it should be omitted.
 //
 // An argument can have two tags: doc:"text" describes it, and default:"10" replaces 0, even if the
 // caller wrote 0. In JSON and in the Redis protocol, an argument is required unless it has a

@@ -3,7 +3,7 @@ package quorate_test
 import (
 	"fmt"
 	"math"
-	"net/netip"
+	"math/big"
 	"reflect"
 	"runtime"
 	"slices"
@@ -121,10 +121,10 @@ func TestRow_RoundTrip(t *testing.T) {
 		fullRows.Put(onState(state), "key", written)
 		fullRows.Put(onState(state), "zero", fullRow{})
 		got, found := fullRows.Get(internal.NewView(nil, state, engine.ApplyContext{}), "key")
-		if !found || !sameRow(got, row) {
+		if !found || !sameRow(got, withMaps(row)) {
 			t.Fatalf("%+v\ndecodes to\n%+v, %v", row, got, found)
 		}
-		if zero, _ := fullRows.Get(internal.NewView(nil, state, engine.ApplyContext{}), "zero"); !sameRow(zero, fullRow{}) {
+		if zero, _ := fullRows.Get(internal.NewView(nil, state, engine.ApplyContext{}), "zero"); !sameRow(zero, withMaps(fullRow{})) {
 			t.Fatalf("a row of zeros, decoded after another row, is\n%+v", zero)
 		}
 		_, first := stored(fullRows, "key", row)
@@ -132,6 +132,38 @@ func TestRow_RoundTrip(t *testing.T) {
 			t.Fatalf("first encoded as %x, then as %x", first, second)
 		}
 	})
+}
+
+// withMaps returns a value as it is decoded: an empty map replaces each nil one. It modifies what the value refers to.
+func withMaps[T any](value T) T {
+	makeMaps(reflect.ValueOf(&value).Elem())
+	return value
+}
+
+func makeMaps(v reflect.Value) {
+	switch v.Kind() {
+	case reflect.Map:
+		made := reflect.MakeMap(v.Type())
+		for key, old := range v.Seq2() {
+			element := reflect.New(old.Type()).Elem()
+			element.Set(old)
+			makeMaps(element)
+			made.SetMapIndex(key, element)
+		}
+		v.Set(made)
+	case reflect.Pointer:
+		makeMaps(v.Elem())
+	case reflect.Slice, reflect.Array:
+		for i := range v.Len() {
+			makeMaps(v.Index(i))
+		}
+	case reflect.Struct:
+		for _, field := range v.Fields() {
+			if field.CanSet() {
+				makeMaps(field)
+			}
+		}
+	}
 }
 
 // sameRow compares rows. Unlike reflect.DeepEqual it treats NaNs as equal.
@@ -247,7 +279,7 @@ var (
 func TestRow_OlderRelease(t *testing.T) {
 	state := inmem.State{}
 	accountsV1.Put(onState(state), "k", oldAccount)
-	if row, _ := accountsV2.Get(internal.NewView(nil, state, engine.ApplyContext{}), "k"); !reflect.DeepEqual(row, asNew) {
+	if row, _ := accountsV2.Get(internal.NewView(nil, state, engine.ApplyContext{}), "k"); !reflect.DeepEqual(row, withMaps(asNew)) {
 		t.Errorf("got %+v, want %+v", row, asNew)
 	}
 }
@@ -261,7 +293,7 @@ func TestRow_OlderRelease_SameBytes(t *testing.T) {
 	}
 	state := inmem.State{}
 	accountsV2.Put(onState(state), "k", asNew)
-	if row, _ := accountsV1.Get(internal.NewView(nil, state, engine.ApplyContext{}), "k"); !reflect.DeepEqual(row, oldAccount) {
+	if row, _ := accountsV1.Get(internal.NewView(nil, state, engine.ApplyContext{}), "k"); !reflect.DeepEqual(row, withMaps(oldAccount)) {
 		t.Errorf("the older release reads %+v, want %+v", row, oldAccount)
 	}
 }
@@ -284,7 +316,7 @@ func TestTable_Get_IgnoresFieldsOfANewerRelease(t *testing.T) {
 	newer := asNew
 	newer.Tags, newer.Ratio = []string{"a"}, 1.5
 	accountsV2.Put(onState(state), "k", newer)
-	if row, _ := accountsV1.Get(onState(state), "k"); !reflect.DeepEqual(row, oldAccount) {
+	if row, _ := accountsV1.Get(onState(state), "k"); !reflect.DeepEqual(row, withMaps(oldAccount)) {
 		t.Errorf("got %+v, want %+v", row, oldAccount)
 	}
 }
@@ -474,18 +506,22 @@ type (
 	}
 )
 
+// orAdapt ends the error about a type with unexported fields.
+const orAdapt = "; or give the type MarshalText and UnmarshalText, or an adapter with values.Register " +
+	"(register it in a variable above the tables that use it, or in a package that they import; func init runs too late)"
+
 func TestRow_UnsupportedTypes(t *testing.T) {
 	const (
 		itself = " contains itself: store the inner values as rows of a table, and only their keys here"
-		keys   = ": use a slice of structs, or a map whose keys are strings or integers"
+		keys   = ": use a slice of structs, or a map whose keys are strings or integers, or have MarshalText and UnmarshalText"
 		remove = ` cannot be stored or sent to another node: remove it, or tag its field ` + "`json:\"-\"`"
 	)
 	for want, define := range map[string]func(){
 		`field Children: quorate_test.treeRow` + itself: func() { quorate.NewTable[string, treeRow]("t") },
 		`field Next: quorate_test.loopRow` + itself:     func() { quorate.NewTable[string, loopRow]("t") },
 		`quorate_test.mapLoop` + itself:                 func() { quorate.NewTable[string, mapLoop]("t") },
-		`netip.Addr has no exported fields: export the fields to store, or use another type, such as a string`: func() {
-			quorate.NewTable[string, netip.Addr]("t")
+		`big.Float has no exported fields: export the fields to store, or use another type, such as a string` + orAdapt: func() {
+			quorate.NewTable[string, big.Float]("t")
 		},
 		`field Bad: field Ready: a chan int` + remove: func() { quorate.NewTable[string, chanRow]("t") },
 		`a func()` + remove:                           func() { quorate.NewTable[string, func()]("t") },

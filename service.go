@@ -16,6 +16,7 @@ type Service struct {
 	name       string
 	operations []Operation // the commands and queries, of which TXN is the last; then the watches
 	callable   int         // number of commands and queries
+	ownResults bool        // an operation has an args.Signature.OwnResult
 	byName     map[string]*Operation
 	byType     map[reflect.Type]*Operation
 	tables     map[string]*tableInfo
@@ -70,6 +71,7 @@ func (s *Service) define(parts []Part) error {
 	for i := range s.operations {
 		op := &s.operations[i]
 		op.service = s
+		s.ownResults = s.ownResults || op.signature.OwnResult != nil
 		s.byName[op.name], s.byType[op.kind] = op, op
 	}
 	return s.checkMigrations()

@@ -38,7 +38,7 @@ func golden[K, V any](name string, key K, row V) goldenRow {
 		write: func(tx *quorate.Tx) { table.Put(tx, key, row) },
 		check: func(view *quorate.View) error {
 			for gotKey, got := range table.Range(view) {
-				if !reflect.DeepEqual(gotKey, key) || !reflect.DeepEqual(got, row) {
+				if !reflect.DeepEqual(gotKey, key) || !reflect.DeepEqual(got, withMaps(row)) {
 					return fmt.Errorf("it is %+v: %+v, want %+v: %+v", gotKey, got, key, row)
 				}
 				return nil
@@ -162,7 +162,7 @@ func TestTable_GoldenFile_NewerRelease(t *testing.T) {
 			continue
 		}
 		row, found := accounts.Get(internal.NewView(nil, mustGoldenState(t, line), engine.ApplyContext{}), "k")
-		if !found || !reflect.DeepEqual(row, asNew) {
+		if !found || !reflect.DeepEqual(row, withMaps(asNew)) {
 			t.Errorf("got %+v, %v, want %+v", row, found, asNew)
 		}
 		return

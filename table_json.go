@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorate/quorate/internal/args"
 	"github.com/quorate/quorate/internal/codec"
+	"github.com/quorate/quorate/internal/gotype"
 	"github.com/quorate/quorate/internal/jsonwire"
 	"github.com/quorate/quorate/internal/schema"
 	"github.com/quorate/quorate/values"
@@ -28,11 +29,25 @@ import (
 //
 // A table whose version is above 1 has "version" too. Rows are exported as the service reads them, after all
 // its migrations, and a row of an older version or of a table that is moved is converted when it is imported.
+//
+// A line has "own_json":true if its types are written by their marshaling methods. Release 6dd6c22 wrote their plain form,
+// which may look the same and mean something else. So in a line without it, the plain form comes first.
+
+// purpose says what a line is for.
+type purpose uint8
+
+const (
+	// forExport loses nothing.
+	forExport purpose = iota
+	// forDisplay omits what marshalers and tags hide.
+	forDisplay
+)
 
 // lineFields are the fields of a line that do not depend on the types of the table.
 type lineFields struct {
 	Table     string     `json:"table"`
 	Version   int        `json:"version"`
+	OwnJSON   bool       `json:"own_json"`
 	StoredKey []byte     `json:"stored_key"`
 	StoredRow []byte     `json:"stored_row"`
 	Expires   *time.Time `json:"expires"`
@@ -41,10 +56,10 @@ type lineFields struct {
 // jsonTable converts the rows of a table to JSON and back.
 type jsonTable interface {
 	// appendLine appends the fields of a row, each with a comma before it.
-	appendLine(dst, key, stored []byte) []byte
+	appendLine(dst, key, stored []byte, p purpose) []byte
 	// keyFromJSON and rowFromJSON return what is stored for the JSON of a key or a row.
-	keyFromJSON(raw json.RawMessage) ([]byte, error)
-	rowFromJSON(raw json.RawMessage) ([]byte, error)
+	keyFromJSON(raw json.RawMessage, own bool) ([]byte, error)
+	rowFromJSON(raw json.RawMessage, own bool) ([]byte, error)
 	// check returns an error if the table cannot read what is stored.
 	check(key, stored []byte) error
 }
@@ -60,21 +75,25 @@ type (
 )
 
 // fromJSON sets the only field of a struct from JSON, as for an argument of an operation, but missing fields are zero.
-func fromJSON[T any](name string, raw json.RawMessage) (field T, err error) {
+func fromJSON[T any](name string, raw json.RawMessage, own bool) (field T, err error) {
 	c, err := args.CodecOf(reflect.TypeFor[T]())
 	if err != nil {
 		return field, err
 	}
-	return field, c.ReadStored(reflect.ValueOf(&field).Elem(), map[string]json.RawMessage{name: raw})
+	return field, c.ReadStored(reflect.ValueOf(&field).Elem(), map[string]json.RawMessage{name: raw}, !own)
 }
 
-func (t *table[K, V]) keyFromJSON(raw json.RawMessage) ([]byte, error) {
-	field, err := fromJSON[keyField[K]]("key", raw)
-	return t.key.Append(nil, reflect.ValueOf(&field.Key).Elem()), err
+func (t *table[K, V]) keyFromJSON(raw json.RawMessage, own bool) (key []byte, err error) {
+	field, err := fromJSON[keyField[K]]("key", raw, own)
+	if err != nil {
+		return nil, err
+	}
+	defer gotype.Recover(&err)
+	return t.key.Append(nil, reflect.ValueOf(&field.Key).Elem()), nil
 }
 
-func (t *table[K, V]) rowFromJSON(raw json.RawMessage) ([]byte, error) {
-	field, err := fromJSON[rowField[V]]("row", raw)
+func (t *table[K, V]) rowFromJSON(raw json.RawMessage, own bool) ([]byte, error) {
+	field, err := fromJSON[rowField[V]]("row", raw, own)
 	if err != nil {
 		return nil, err
 	}
@@ -93,28 +112,41 @@ func (t *table[K, V]) check(key, stored []byte) error {
 	return nil
 }
 
-func (t *table[K, V]) appendLine(dst, key, stored []byte) []byte {
+func (t *table[K, V]) appendLine(dst, key, stored []byte, p purpose) []byte {
 	var k K
 	var v V
+	ownKey, ownRow := !gotype.ShownAsStored(reflect.TypeFor[K]()), !gotype.ShownAsStored(reflect.TypeFor[V]())
+	parseKey, parseRow := t.keyFromJSON, t.rowFromJSON
+	if p == forDisplay && ownKey {
+		parseKey = nil
+	}
+	if p == forDisplay && ownRow {
+		parseRow = nil
+	}
+	if p == forExport && (ownKey || ownRow) {
+		dst = append(dst, `,"own_json":true`...)
+	}
 	_, readable := t.key.Read(reflect.ValueOf(&k).Elem(), key)
-	dst = appendExact(dst, "key", k, readable, key, t.keyFromJSON)
+	dst = appendExact(dst, "key", k, readable, key, parseKey)
 	readable = t.row.Read(new(codec.Reader), stored, reflect.ValueOf(&v).Elem()) == nil
-	return appendExact(dst, "row", v, readable, stored, t.rowFromJSON)
+	return appendExact(dst, "row", v, readable, stored, parseRow)
 }
 
-// appendExact appends a value as JSON if that is exactly what is stored, and otherwise the stored bytes.
-func appendExact(dst []byte, name string, value any, readable bool, stored []byte, parse func(json.RawMessage) ([]byte, error)) []byte {
+// appendExact appends a value as JSON if that is exactly what is stored, and otherwise the stored bytes. Without
+// parse, the JSON need not be exact.
+func appendExact(dst []byte, name string, value any, readable bool, stored []byte, parse func(json.RawMessage, bool) ([]byte, error)) []byte {
 	if readable {
 		var text []byte
-		converted, err := values.Of(value)
+		converted, err := values.Show(value)
 		if err == nil {
 			text, err = converted.AppendJSON(nil)
 		}
-		if err == nil {
-			var again []byte
-			if again, err = parse(text); err == nil && bytes.Equal(again, stored) {
-				return append(fmt.Appendf(dst, ",%q:", name), text...)
-			}
+		again := stored
+		if err == nil && parse != nil {
+			again, err = parse(text, true)
+		}
+		if err == nil && bytes.Equal(again, stored) {
+			return append(fmt.Appendf(dst, ",%q:", name), text...)
 		}
 	}
 	return fmt.Appendf(dst, ",%q:%q", "stored_"+name, base64.StdEncoding.EncodeToString(stored))
@@ -142,15 +174,15 @@ func exportRange(view *View, within keyRange, write func(line []byte) error) err
 		var err error
 		switch {
 		case retired == nil:
-			line, err = t.appendRow(line[:0], view, stateKey, stored, view.expiry(stateKey))
+			line, err = t.appendRow(line[:0], view, stateKey, stored, view.expiry(stateKey), forExport)
 		case retired.to != nil:
 			newKey, row := retired.forward(view, stateKey, stored)
-			line, err = retired.to.appendRow(line[:0], view, newKey, retired.to.storable(view, newKey, row), view.expiry(stateKey))
+			line, err = retired.to.appendRow(line[:0], view, newKey, retired.to.storable(view, newKey, row), view.expiry(stateKey), forExport)
 		default:
 			if stage, _ := schema.StageOf(view.state, t.recordKey); stage == schema.Retiring {
 				continue // a part of the table is deleted already
 			}
-			line, err = t.appendRow(line[:0], view, stateKey, stored, view.expiry(stateKey))
+			line, err = t.appendRow(line[:0], view, stateKey, stored, view.expiry(stateKey), forExport)
 		}
 		if err != nil {
 			return err
@@ -175,7 +207,7 @@ func (s *Service) storedTable(name string) (*tableInfo, *move) {
 }
 
 // appendRow appends a row of the table as a JSON object.
-func (t *tableInfo) appendRow(dst []byte, view *View, stateKey, stored []byte, expires time.Time) ([]byte, error) {
+func (t *tableInfo) appendRow(dst []byte, view *View, stateKey, stored []byte, expires time.Time, p purpose) ([]byte, error) {
 	dst, err := values.Bytes(t.name).AppendJSON(append(dst, `{"table":`...))
 	if err != nil {
 		return nil, err
@@ -184,7 +216,7 @@ func (t *tableInfo) appendRow(dst []byte, view *View, stateKey, stored []byte, e
 		dst = fmt.Appendf(dst, `,"version":%d`, t.version)
 		stored = t.currentRow(view, stateKey, stored)
 	}
-	dst = t.json.appendLine(dst, stateKey[len(t.prefix):], stored)
+	dst = t.json.appendLine(dst, stateKey[len(t.prefix):], stored, p)
 	if !expires.IsZero() {
 		dst = fmt.Appendf(dst, `,"expires":%q`, expires.Format(time.RFC3339Nano))
 	}
@@ -200,7 +232,7 @@ func tableRows(view *View, name string, from []byte, yield func(key, line []byte
 	within := prefixRange(t.prefix)
 	within.start = append([]byte(t.prefix), from...)
 	for stateKey, stored := range view.unexpired(view.scan(t, within, false)) {
-		line, err := t.appendRow(nil, view, stateKey, stored, view.expiry(stateKey))
+		line, err := t.appendRow(nil, view, stateKey, stored, view.expiry(stateKey), forDisplay)
 		if err != nil || !yield(stateKey[len(t.prefix):], line) {
 			return err
 		}
@@ -280,12 +312,12 @@ func (t *tableInfo) parseRow(view *View, fields *lineFields, key, row json.RawMe
 	}
 	storedKey, stored := fields.StoredKey, fields.StoredRow
 	if key != nil {
-		if storedKey, err = typed.json.keyFromJSON(key); err != nil {
+		if storedKey, err = typed.json.keyFromJSON(key, fields.OwnJSON); err != nil {
 			return nil, nil, err
 		}
 	}
 	if row != nil {
-		if stored, err = typed.json.rowFromJSON(row); err != nil {
+		if stored, err = typed.json.rowFromJSON(row, fields.OwnJSON); err != nil {
 			return nil, nil, err
 		}
 	}

@@ -342,7 +342,7 @@ func TestTable_Get_ReturnsCopies(t *testing.T) {
 	first, _ := table.Get(tx, "k")
 	first.Raw[0], first.Shades[0], first.ByName["c"] = 'Y', 8, rowPart{}
 	want := fullRow{Raw: []byte("raw"), Shades: []shade{1}, ByName: map[string]rowPart{"a": {"b", 1}}}
-	if second, _ := table.Get(tx, "k"); !reflect.DeepEqual(second, want) {
+	if second, _ := table.Get(tx, "k"); !reflect.DeepEqual(second, withMaps(want)) {
 		t.Errorf("got %+v, want %+v", second, want)
 	}
 }

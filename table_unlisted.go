@@ -121,13 +121,13 @@ type storedTable struct{}
 
 var errNoTypes = errors.New("this program does not know its types: use stored_key and stored_row")
 
-func (storedTable) appendLine(dst, key, stored []byte) []byte {
+func (storedTable) appendLine(dst, key, stored []byte, _ purpose) []byte {
 	encode := base64.StdEncoding.EncodeToString
 	return fmt.Appendf(dst, `,"stored_key":%q,"stored_row":%q`, encode(key), encode(stored))
 }
 
-func (storedTable) keyFromJSON(json.RawMessage) ([]byte, error) { return nil, errNoTypes }
+func (storedTable) keyFromJSON(json.RawMessage, bool) ([]byte, error) { return nil, errNoTypes }
 
-func (storedTable) rowFromJSON(json.RawMessage) ([]byte, error) { return nil, errNoTypes }
+func (storedTable) rowFromJSON(json.RawMessage, bool) ([]byte, error) { return nil, errNoTypes }
 
 func (storedTable) check(_, _ []byte) error { return nil }

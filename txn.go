@@ -156,7 +156,7 @@ func (t *Tx) met(c args.Condition) (bool, error) {
 	case err != nil:
 		return false, nil
 	}
-	return c.Met(value)
+	return c.Met(t.service.byName[c.Call.Name].signature.Typed(value))
 }
 
 // txnError says which call of a transaction an error is from.

@@ -330,7 +330,7 @@ func prefixBound[K any](prefix string) (b Bound[K], err error) {
 		return b, nil
 	case key.Kind() == reflect.String:
 		key.SetString(prefix)
-	case key.Kind() == reflect.Slice:
+	case key.Kind() == reflect.Slice && key.Type().Elem().Kind() == reflect.Uint8:
 		key.SetBytes([]byte(prefix))
 	default:
 		return b, Errorf(CodeInvalid, "a prefix needs a table whose keys are strings")
@@ -359,11 +359,11 @@ func changesJSON[K, V any](rows []Change[K, V], showKey func(K) bool, showRow fu
 		if showKey != nil && !showKey(row.Key) {
 			continue
 		}
-		c := engine.Change{Key: add(valueFrom(row.Key)), Deleted: row.Row == nil, Expired: row.Expired}
+		c := engine.Change{Key: add(shownFrom(row.Key)), Deleted: row.Row == nil, Expired: row.Expired}
 		if row.Row != nil && showRow != nil {
 			c.Value = add(showRow(*row.Row), nil)
 		} else if row.Row != nil {
-			c.Value = add(valueFrom(*row.Row))
+			c.Value = add(shownFrom(*row.Row))
 		}
 		converted = append(converted, c)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/gotype"
 	"github.com/quorate/quorate/values"
 )
 
@@ -110,6 +111,21 @@ const milliseconds = "ms"
 
 // typeWord names the type of an argument as it is typed.
 func typeWord(t reflect.Type) string {
+	switch own := gotype.Of(t); {
+	case t == gotype.RawMessage:
+		return "json"
+	case own.Readable() && own.Methods.PrefersString():
+		return "string"
+	case own.Readable():
+		return "value"
+	case own.Adapter != nil:
+		return typeWord(own.Adapter.Stored)
+	}
+	return plainTypeWord(t)
+}
+
+// plainTypeWord is typeWord without regard to the methods of the type.
+func plainTypeWord(t reflect.Type) string {
 	switch {
 	case t == reflect.TypeFor[quorate.Value]():
 		return "int|string"
@@ -184,6 +200,9 @@ func (f *argumentFlag) isSwitch() bool {
 // readsInput reports whether - means standard input. In a string, such as a key, it is a plain -.
 func (f *argumentFlag) readsInput() bool {
 	word := typeWord(f.argument.Type)
+	if own := gotype.Of(f.argument.Type); own.Readable() && own.Adapter == nil || word == "value" {
+		word = plainTypeWord(f.argument.Type)
+	}
 	return word == "int|string" || word == "bytes" || word == "json"
 }
 

@@ -1,12 +1,14 @@
 package cli
 
 import (
+	"cmp"
 	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/gotype"
 	"github.com/quorate/quorate/internal/jsonwire"
 	"github.com/quorate/quorate/values"
 )
@@ -66,6 +68,17 @@ func isJSON(word string) bool { return strings.HasPrefix(word, "{") || strings.H
 
 // exampleWord returns a value of a type as text, which is JSON for one with parts.
 func exampleWord(name string, t reflect.Type) string {
+	switch own := gotype.Of(t); {
+	case t.Kind() == reflect.Pointer:
+		return exampleWord(name, t.Elem())
+	case t == gotype.RawMessage:
+		return "{}"
+	case own.Readable():
+		zero, _ := values.Show(reflect.Zero(t).Interface()) // the only value that is known
+		return cmp.Or(content(zero), name)
+	case own.Adapter != nil:
+		return exampleWord(name, own.Adapter.Stored)
+	}
 	switch typeWord(t) {
 	case "string", "bytes":
 		return name
@@ -87,8 +100,6 @@ func exampleJSON(name string, t reflect.Type) string {
 		return string(internal.AppendTextJSON(nil, t, exampleWord(name, t)))
 	}
 	switch t.Kind() {
-	case reflect.Pointer:
-		return exampleJSON(name, t.Elem())
 	case reflect.Map:
 		return "{}"
 	case reflect.Slice:

@@ -136,6 +136,9 @@ func (l *session) run(call quorate.Call, writes bool) (quorate.Reply, error) {
 	defer cancel()
 	reply := l.client.Execute(ctx, []quorate.Call{call})[0]
 	if reply.Err == nil {
+		reply.Value, reply.Err = internal.Shown(reply.Value)
+	}
+	if reply.Err == nil {
 		return reply, nil
 	}
 	return reply, l.outcome(call, writes, reply.Err)

@@ -48,7 +48,7 @@ func (c *Client) Execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 			replies[i] = retry.AnswerLookup(refusal, replies[i])
 		}
 	}
-	return internal.WithOldFields(invalid.Merge(replies))
+	return internal.WithOldFields(internal.WithTypes(c.service, calls, invalid.Merge(replies)))
 }
 
 // execute executes valid calls, which it changes.

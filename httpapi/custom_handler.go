@@ -36,7 +36,7 @@ func WriteResult(w http.ResponseWriter, result any, err error) {
 	var body []byte
 	if err == nil {
 		var value quorate.Value
-		if value, err = values.Of(result); err == nil {
+		if value, err = values.Show(result); err == nil {
 			body, err = value.AppendJSON([]byte(`{"value":`))
 		}
 	}

@@ -113,7 +113,11 @@ func (s *Server) run(r *http.Request, name string, op *quorate.Operation, memory
 	if len(replies) != 1 {
 		return call, reply, fmt.Errorf("the executor gave %d replies to one call", len(replies))
 	}
-	return call, replies[0], nil
+	reply = replies[0]
+	if reply.Err == nil {
+		reply.Value, reply.Err = internal.Shown(reply.Value)
+	}
+	return call, reply, nil
 }
 
 // readArgs sets the arguments of a call to those in the body. After an error, it sets the refusal of a call that

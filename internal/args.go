@@ -1,6 +1,7 @@
 package internal
 
 import (
+	"encoding/json"
 	"reflect"
 	"strconv"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/args"
+	"github.com/quorate/quorate/internal/gotype"
 	"github.com/quorate/quorate/values"
 )
 
@@ -111,7 +113,13 @@ func AppendTextJSON(dst []byte, t reflect.Type, text string) []byte {
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	switch {
+	switch own := gotype.Of(t); {
+	case own.Readable():
+		if own.Methods.PrefersString() || !json.Valid([]byte(text)) {
+			return appendQuoted(dst, text)
+		}
+	case own.Adapter != nil:
+		return AppendTextJSON(dst, own.Adapter.Stored, text)
 	case t == reflect.TypeFor[quorate.Value]():
 		if n, err := strconv.ParseInt(text, 10, 64); err != nil || strconv.FormatInt(n, 10) != text {
 			return appendQuoted(dst, text)

@@ -14,7 +14,7 @@ import (
 )
 
 var hooks = engine.Quorate.(*engine.Hooks[
-	quorate.Service, quorate.Operation, quorate.Call, quorate.Value, quorate.Tx, quorate.View, quorate.Executor,
+	quorate.Service, quorate.Operation, quorate.Call, quorate.Reply, quorate.Value, quorate.Tx, quorate.View, quorate.Executor,
 ])
 
 // Functions that engine.Hooks describes.

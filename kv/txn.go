@@ -39,11 +39,7 @@ type TxnResult struct {
 // Do runs the transaction as quorate.Do runs a command: it is retried until ctx ends, and
 // takes effect once.
 func (t Txn) Do(ctx context.Context, on quorate.Executor, options ...quorate.Option) (TxnResult, error) {
-	args, err := t.args(on.Service(), options)
-	if err != nil {
-		return TxnResult{}, err
-	}
-	call, err := on.Service().ParseCall("TXN", args, options...)
+	call, err := t.call(on.Service(), options)
 	if err != nil {
 		return TxnResult{}, err
 	}
@@ -53,6 +49,18 @@ func (t Txn) Do(ctx context.Context, on quorate.Executor, options ...quorate.Opt
 		return TxnResult{}, &quorate.Error{Code: quorate.CodeInternal, OutcomeUnknown: true, Message: "the executor did not answer"}
 	}
 	return readTxnResult(replies[0])
+}
+
+func (t Txn) call(s *quorate.Service, options []quorate.Option) (quorate.Call, error) {
+	if t.hasOwnTypes(s) {
+		return t.encodedCall(s, options)
+	}
+	// A retry must have the arguments that earlier releases have made of this JSON.
+	args, err := t.args(s, options)
+	if err != nil {
+		return quorate.Call{}, err
+	}
+	return s.ParseCall("TXN", args, options...)
 }
 
 // args returns the JSON object that the operation TXN takes, such as

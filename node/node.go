@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/replica"
 	"github.com/quorate/quorate/internal/statemachine"
@@ -107,6 +108,9 @@ func Start(service *quorate.Service, config Config) (*Node, error) {
 		}
 	}
 	config.Log = config.Log.With("node", string(dir.identity().Node))
+	for _, warning := range internal.HiddenFields(service) {
+		config.Log.Warn("a field is not stored", "error", warning)
+	}
 	n := &Node{service: service, config: config, dir: dir, wrongCluster: newWrongCluster(config, dir), opened: make(chan struct{}), done: make(chan struct{})}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.replica = replica.New(n.ctx, replica.Config{

@@ -68,7 +68,7 @@ func (c *Local) Execute(ctx context.Context, calls []quorate.Call) []quorate.Rep
 			replies[i] = c.machine.Read([]quorate.Call{call}, 0)[0]
 		}
 	}
-	return internal.WithOldFields(replies)
+	return internal.WithOldFields(internal.WithTypes(c.service, calls, replies))
 }
 
 // recall returns the cached reply of a refused call, or else its error.

@@ -61,7 +61,7 @@ func (a Answer) Is(result any) bool {
 	if err != nil {
 		panic(fmt.Sprintf("quoratetest: a model compares an answer with a %T: %v", result, err))
 	}
-	return a.err == nil && sameJSON(a.value, want)
+	return a.err == nil && sameJSON(a.value.As(nil), want)
 }
 
 // sameJSON reports whether two values are the same in JSON, where numbers have no Go type.

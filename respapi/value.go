@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/values"
 )
@@ -37,7 +38,11 @@ func Array(list ...Value) Value { return resp.ArrayValue(list...) }
 func Answer(reply quorate.Reply) Value {
 	switch {
 	case reply.Err == nil:
-		return replyValue(reply.Value)
+		shown, err := internal.Shown(reply.Value)
+		if err != nil {
+			return ErrorReply(err)
+		}
+		return replyValue(shown)
 	case quorate.CodeOf(reply.Err) == quorate.CodeNotFound:
 		return Value{}
 	}
@@ -63,7 +68,7 @@ func replyValue(v quorate.Value) Value {
 	case values.KindList:
 		return resp.ArrayValue(replyValues(v.List())...)
 	case values.KindMap:
-		return resp.MapValue(replyValues(v.List())...)
+		return resp.MapValue(replyValues(v.Visible())...)
 	}
 	return Value{}
 }

@@ -9,12 +9,13 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/quorate/quorate/internal/gotype"
 	"github.com/quorate/quorate/internal/jsonwire"
 )
 
 // Of converts a Go value whose type CheckType accepts. A time becomes an RFC 3339 string in UTC,
 // and a Duration a string such as "1m30s". A nil pointer becomes None. The entries of a map are
-// sorted by key.
+// sorted by key. Marshaling methods count only for a type that cannot be stored without them; see Show.
 func Of(result any) (Value, error) {
 	switch r := result.(type) {
 	case nil:
@@ -30,10 +31,16 @@ func Of(result any) (Value, error) {
 	case bool:
 		return Bool(r), nil
 	}
-	return valueOf(reflect.ValueOf(result))
+	return valueOf(reflect.ValueOf(result), false)
 }
 
-func valueOf(r reflect.Value) (Value, error) {
+// valueOf is Show if shown is true, and otherwise Of.
+func valueOf(r reflect.Value, shown bool) (Value, error) {
+	if shown {
+		if v, ok, err := byMethods(r); ok || err != nil {
+			return v, err
+		}
+	}
 	switch {
 	case r.Type() == valueType:
 		return r.Interface().(Value), nil
@@ -41,6 +48,18 @@ func valueOf(r reflect.Value) (Value, error) {
 		return Bytes(time.Duration(r.Int()).String()), nil
 	case IsTime(r.Type()):
 		return timeOf(r.Convert(timeType).Interface().(time.Time))
+	case gotype.MayBeAdapted(r.Type()):
+		own := gotype.Of(r.Type())
+		if own.Adapter != nil {
+			stored, err := own.Adapter.To(r)
+			if err != nil {
+				return Value{}, err
+			}
+			return valueOf(stored, shown)
+		}
+		if r.Kind() == reflect.Struct {
+			return structOf(r, own, shown)
+		}
 	}
 	switch r.Kind() {
 	case reflect.Bool:
@@ -57,13 +76,11 @@ func valueOf(r reflect.Value) (Value, error) {
 		if r.IsNil() {
 			return Value{}, nil
 		}
-		return valueOf(r.Elem())
+		return valueOf(r.Elem(), shown)
 	case reflect.Slice, reflect.Array:
-		return listOf(r)
+		return listOf(r, shown)
 	case reflect.Map:
-		return mapOf(r)
-	case reflect.Struct:
-		return structOf(r)
+		return mapOf(r, shown)
 	}
 	return Value{}, CheckType(r.Type())
 }
@@ -78,13 +95,13 @@ func timeOf(t time.Time) (Value, error) {
 	return Bytes(t.Format(time.RFC3339Nano)), nil
 }
 
-func listOf(r reflect.Value) (Value, error) {
-	if r.Type().Elem().Kind() == reflect.Uint8 && r.Kind() == reflect.Slice {
+func listOf(r reflect.Value, shown bool) (Value, error) {
+	if r.Type().Elem().Kind() == reflect.Uint8 && r.Kind() == reflect.Slice && !(shown && gotype.Of(r.Type().Elem()).Methods != nil) {
 		return Bytes(r.Bytes()), nil
 	}
 	list := make([]Value, r.Len())
 	for i := range list {
-		v, err := valueOf(r.Index(i))
+		v, err := valueOf(r.Index(i), shown)
 		if err != nil {
 			return Value{}, err
 		}
@@ -93,30 +110,71 @@ func listOf(r reflect.Value) (Value, error) {
 	return List(list...), nil
 }
 
-func mapOf(r reflect.Value) (Value, error) {
+func mapOf(r reflect.Value, shown bool) (_ Value, err error) {
+	defer gotype.Recover(&err)
 	pairs := make([]Value, 0, 2*r.Len())
 	for _, key := range SortedKeys(r) {
-		v, err := valueOf(r.MapIndex(key))
+		v, err := valueOf(r.MapIndex(key), shown)
 		if err != nil {
 			return Value{}, err
 		}
-		name, err := valueOf(key)
+		name, err := nameOf(key, shown)
 		if err != nil {
 			return Value{}, err
 		}
-		pairs = append(pairs, Bytes(name.String()), v)
+		pairs = append(pairs, Bytes(name), v)
 	}
 	return Map(pairs...), nil
 }
 
-// SortedKeys returns the keys of a map, strings or integers, in ascending order.
+// nameOf returns the name of a key of a map.
+func nameOf(key reflect.Value, shown bool) (string, error) {
+	if (shown || !isBasicKey(key)) && gotype.Of(key.Type()).NamesKeys() {
+		if name, err := gotype.Of(key.Type()).Methods.Name(key); err == nil || !isInteger(key) {
+			return name, err
+		}
+	}
+	name, err := valueOf(key, false)
+	return name.String(), err
+}
+
+func isBasicKey(key reflect.Value) bool { return key.Kind() == reflect.String || isInteger(key) }
+
+// keyText returns the text by which a key sorts that is not an integer. It panics with a *gotype.Error.
+func keyText(key reflect.Value) string {
+	if key.Kind() == reflect.String || !gotype.Of(key.Type()).NamesKeys() {
+		return key.String()
+	}
+	name, err := gotype.Of(key.Type()).Methods.Name(key)
+	if err != nil {
+		panic(err)
+	}
+	return name
+}
+
+// SortedKeys returns the keys of a map in the order of CompareKeys.
 func SortedKeys(m reflect.Value) []reflect.Value {
 	keys := m.MapKeys()
-	slices.SortFunc(keys, CompareKeys)
+	if len(keys) == 0 || isBasicKey(keys[0]) {
+		slices.SortFunc(keys, CompareKeys)
+		return keys
+	}
+	type named struct {
+		key  reflect.Value
+		text string
+	}
+	list := make([]named, len(keys))
+	for i, key := range keys {
+		list[i] = named{gotype.Addressable(key), keyText(key)}
+	}
+	slices.SortFunc(list, func(a, b named) int { return cmp.Compare(a.text, b.text) })
+	for i := range list {
+		keys[i] = list[i].key
+	}
 	return keys
 }
 
-// CompareKeys compares two keys of a map, strings or integers.
+// CompareKeys compares two keys of a map: strings and integers by value, and all others by their MarshalText.
 func CompareKeys(a, b reflect.Value) int {
 	switch {
 	case a.CanInt():
@@ -124,23 +182,40 @@ func CompareKeys(a, b reflect.Value) int {
 	case a.CanUint():
 		return cmp.Compare(a.Uint(), b.Uint())
 	}
-	return cmp.Compare(a.String(), b.String())
+	return cmp.Compare(keyText(a), keyText(b))
 }
 
-func structOf(r reflect.Value) (Value, error) {
+func structOf(r reflect.Value, own *gotype.Type, shown bool) (Value, error) {
 	if r.NumField() == 0 {
 		return Value{}, nil
 	}
-	fields := jsonwire.Fields(r.Type())
+	pairs, err := pairsOf(r, own.Shown, shown)
+	switch {
+	case err != nil:
+	case shown:
+		pairs, err = showEmbedded(r, own.Shown, pairs)
+	case len(own.Hidden) > 0:
+		var hidden []Value
+		hidden, err = pairsOf(r, own.Hidden, false)
+		pairs = append(pairs, Value{}, Map(hidden...)) // see Visible
+	}
+	if err != nil {
+		return Value{}, err
+	}
+	return Map(pairs...), nil
+}
+
+// pairsOf returns the alternating names and values of some fields of a struct.
+func pairsOf(r reflect.Value, fields []jsonwire.Field, shown bool) ([]Value, error) {
 	pairs := make([]Value, 0, 2*len(fields))
 	for i := range fields {
-		v, err := valueOf(r.FieldByIndex(fields[i].Index))
+		v, err := valueOf(r.FieldByIndex(fields[i].Index), shown)
 		if err != nil {
-			return Value{}, fmt.Errorf("field %s: %w", fields[i].JSON, err)
+			return nil, fmt.Errorf("field %s: %w", fields[i].JSON, err)
 		}
 		pairs = append(pairs, Bytes(fields[i].JSON), v)
 	}
-	return Map(pairs...), nil
+	return pairs, nil
 }
 
 // Into converts the value back and stores it in the target of a pointer. None leaves the target
@@ -182,6 +257,13 @@ func (v Value) into(r reflect.Value) error {
 		r.Set(reflect.New(r.Type().Elem()))
 		return v.into(r.Elem())
 	}
+	var own *gotype.Type
+	if gotype.MayBeAdapted(r.Type()) {
+		own = gotype.Of(r.Type())
+		if own.Adapter != nil {
+			return v.intoAdapted(r, own.Adapter)
+		}
+	}
 	if v.kind == KindBytes {
 		return v.textInto(r)
 	}
@@ -202,9 +284,20 @@ func (v Value) into(r reflect.Value) error {
 	case v.kind == KindMap && r.Kind() == reflect.Map:
 		return v.intoMap(r)
 	case v.kind == KindMap && r.Kind() == reflect.Struct:
-		return v.intoStruct(r)
+		return v.intoStruct(r, own)
 	default:
 		return v.misfit(r)
+	}
+	return nil
+}
+
+func (v Value) intoAdapted(r reflect.Value, a *gotype.Adapter) error {
+	stored := reflect.New(a.Stored).Elem()
+	if err := v.into(stored); err != nil {
+		return err
+	}
+	if err := a.From(stored, r); err != nil {
+		return fmt.Errorf("a result %w", err)
 	}
 	return nil
 }
@@ -254,9 +347,11 @@ func (v Value) intoMap(r reflect.Value) error {
 	return nil
 }
 
-// SetKey sets a map key, a string or an integer, from its name in JSON.
+// SetKey sets a map key from the name that Of gives it.
 func SetKey(key reflect.Value, name string) error {
 	switch {
+	case !isBasicKey(key) && gotype.Of(key.Type()).NamesKeys():
+		return gotype.Of(key.Type()).Methods.ReadName(key, name)
 	case key.Type() == durationType:
 		d, err := time.ParseDuration(name)
 		key.SetInt(int64(d))
@@ -274,8 +369,17 @@ func SetKey(key reflect.Value, name string) error {
 	return nil
 }
 
-func (v Value) intoStruct(r reflect.Value) error {
-	for _, f := range jsonwire.Fields(r.Type()) {
+func (v Value) intoStruct(r reflect.Value, own *gotype.Type) error {
+	if n := len(v.list); len(v.Visible()) < n {
+		if err := v.list[n-1].intoFields(r, own.Hidden); err != nil {
+			return err
+		}
+	}
+	return v.intoFields(r, own.Shown)
+}
+
+func (v Value) intoFields(r reflect.Value, fields []jsonwire.Field) error {
+	for _, f := range fields {
 		for p := 0; p+1 < len(v.list); p += 2 {
 			if v.list[p].text != f.JSON {
 				continue

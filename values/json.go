@@ -1,7 +1,9 @@
 package values
 
 import (
+	"bytes"
 	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -14,7 +16,8 @@ import (
 )
 
 // MarshalJSON returns the canonical JSON of the value. Bytes are a string if they are valid UTF-8
-// and {"base64":"…"} otherwise. A float that JSON cannot represent is a string.
+// and {"base64":"…"} otherwise. A float that JSON cannot represent is a string. A result of an
+// Executor is written as Shown returns it.
 func (v Value) MarshalJSON() ([]byte, error) { return v.AppendJSON(nil) }
 
 // AppendJSON appends the result of MarshalJSON to dst.
@@ -42,6 +45,9 @@ func (v Value) WriteJSON(w io.Writer) error {
 
 // appendJSON is AppendJSON. It calls flush, if not nil, after each piece.
 func (v Value) appendJSON(dst []byte, flush func([]byte) ([]byte, error)) ([]byte, error) {
+	if v.form != plain {
+		return v.appendShown(dst, flush)
+	}
 	switch v.kind {
 	case KindNone:
 		return append(dst, "null"...), nil
@@ -67,6 +73,23 @@ func (v Value) appendJSON(dst []byte, flush func([]byte) ([]byte, error)) ([]byt
 	return v.appendJSONMap(dst, flush)
 }
 
+// appendShown is appendJSON for a value that is not plain.
+func (v Value) appendShown(dst []byte, flush func([]byte) ([]byte, error)) ([]byte, error) {
+	if v.form != literal {
+		shown, err := v.Shown()
+		if err != nil {
+			return nil, err
+		}
+		return shown.appendJSON(dst, flush)
+	}
+	if !strings.ContainsAny(v.text, "\r\n") {
+		return append(dst, v.text...), nil
+	}
+	line := bytes.NewBuffer(dst) // watches and exports have one value in each line
+	err := json.Compact(line, []byte(v.text))
+	return line.Bytes(), err
+}
+
 func (v Value) appendJSONList(dst []byte, flush func([]byte) ([]byte, error)) (_ []byte, err error) {
 	dst = append(dst, '[')
 	for i, element := range v.list {
@@ -84,7 +107,7 @@ func (v Value) appendJSONList(dst []byte, flush func([]byte) ([]byte, error)) (_
 }
 
 func (v Value) appendJSONMap(dst []byte, flush func([]byte) ([]byte, error)) (_ []byte, err error) {
-	dst = append(dst, '{')
+	dst, v.list = append(dst, '{'), v.Visible()
 	for i := 0; i+1 < len(v.list); i += 2 {
 		if i > 0 {
 			dst = append(dst, ',')

@@ -18,6 +18,9 @@ func IsTime(t reflect.Type) bool { return gotype.IsTime(t) }
 
 // CheckType returns an error if arguments, results and rows cannot have type t, and says what to
 // use instead. They can be bools, numbers, strings, []byte, time.Time, time.Duration and Value, and
-// pointers, slices, arrays, maps and structs of these. The keys of a map are strings or integers. A
-// struct must not have unexported fields, except those tagged json:"-", which are omitted.
+// pointers, slices, arrays, maps and structs of these. The keys of a map are strings or integers, or have
+// MarshalText and UnmarshalText. A struct must not have unexported fields, except those tagged json:"-" or
+// quorate:"-", which are omitted.
+//
+// Any other named type is accepted if it has both methods for text, binary or JSON, or an adapter: see Register.
 func CheckType(t reflect.Type) error { return gotype.Check(t) }

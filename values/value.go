@@ -1,7 +1,8 @@
 // Package values defines Value, the type of results in every API, and of arguments that can be an
 // integer or a string.
 //
-// Commands return plain Go values. Of converts them to a Value, and Into converts them back.
+// Commands return plain Go values. Of converts them to a Value, and Into converts them back. Register
+// adapts types of other packages.
 package values
 
 import (
@@ -38,6 +39,7 @@ func (k Kind) String() string {
 // None. An argument is an integer or a string.
 type Value struct {
 	kind Kind
+	form form    // see show.go
 	num  uint64  // Bool, Int, Uint and Float, as bits
 	text string  // Bytes
 	list []Value // List; for Map, alternating names and values
@@ -106,6 +108,15 @@ func (v Value) Text() string { return v.text }
 // List returns the elements of a List, or the alternating names and values of a Map. The caller
 // must not modify it.
 func (v Value) List() []Value { return v.list }
+
+// Visible is List without the entry of a Map whose name is of kind None. That entry is the last one, and holds
+// the fields of a struct that are tagged json:"-" quorate:"store". Only Into reads it.
+func (v Value) Visible() []Value {
+	if n := len(v.list); v.kind == KindMap && n >= 2 && v.list[n-2].kind == KindNone && v.list[n-1].kind == KindMap {
+		return v.list[:n-2]
+	}
+	return v.list
+}
 
 // Field returns the value of a name in a Map, of kind None if there is none.
 func (v Value) Field(name string) Value {

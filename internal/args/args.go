@@ -15,6 +15,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/quorate/quorate/internal/codec"
+	"github.com/quorate/quorate/internal/gotype"
 	"github.com/quorate/quorate/internal/jsonwire"
 	"github.com/quorate/quorate/values"
 )
@@ -31,6 +33,8 @@ import (
 //	                 that would read as an integer, or that begins with a zero
 //	                 byte, has one zero byte in front
 //	all others       as in a row: see package codec
+//
+// Marshaling methods change the JSON and the text of an argument, and never these bytes.
 //
 // A pointer is an optional argument, and so is a field with a default. Fields are only ever
 // appended: a call of an older release has fewer arguments and still means the same. An appended
@@ -72,19 +76,46 @@ type Argument struct {
 // Signature is the arguments and the result of an operation.
 type Signature struct {
 	Codec
+	// Result describes the result as nodes send it. Schemas describes it as the APIs show it.
 	Result Schema
+	// OwnResult is the Go type of the result if these two differ, and otherwise nil.
+	OwnResult reflect.Type
+}
+
+// NewSignature returns the signature of an operation whose result has a Go type and the schema of ResultSchema.
+func NewSignature(c Codec, result reflect.Type, schema Schema) Signature {
+	s := Signature{Codec: c, Result: schema}
+	if !gotype.ShownAsStored(result) {
+		s.OwnResult = result
+	}
+	return s
+}
+
+// Typed returns a result with the note by which the APIs show it: see values.Value.As.
+func (s *Signature) Typed(result values.Value) values.Value {
+	if s.OwnResult == nil {
+		return result
+	}
+	result, _ = s.Result.WithOwnNames(result)
+	return result.As(s.OwnResult)
 }
 
 // Schemas returns the JSON Schemas, of the edition 2020-12, of the arguments in JSON and of the
 // result. A type of an argument that has its own UnmarshalJSON describes itself with a method
 // JSONSchema() string.
 func (s *Signature) Schemas() (arguments, result json.RawMessage) {
-	return appendSchema(nil, s.Schema()), appendSchema(nil, s.Result)
+	shown := s.Result
+	if s.OwnResult != nil {
+		shown = resultSchema(s.OwnResult, true)
+	}
+	return appendSchema(nil, s.Schema()), appendSchema(nil, shown)
 }
 
 // StructCodec converts the fields of one struct type to arguments and back.
 type StructCodec struct {
 	fields []field
+	// shown is the positions of the fields that JSON and text can set: all but the hidden ones.
+	shown []int
 	// defaulted is the number of fields up to the last one with a default. They are set even if
 	// a call has fewer arguments.
 	defaulted int
@@ -98,8 +129,11 @@ type field struct {
 	codec      typeCodec
 	doc, unit  string // tags of the field
 	optional   bool
-	collection bool   // a slice or map; an empty one is left out
+	hidden     bool   // only Go callers can set it
+	collection bool   // a slice or map; an empty slice and a nil map are left out
 	defaultArg []byte // replaces a missing or zero argument; nil for none
+	// isZero reports whether the default applies to a value.
+	isZero func(reflect.Value) bool
 	// applyDefaults sets defaults inside the field, and checkKinds checks the Values inside it;
 	// nil if there is nothing to do.
 	applyDefaults, checkKinds visitor
@@ -119,8 +153,11 @@ func CodecOf(t reflect.Type) (*StructCodec, error) {
 	if err := values.CheckType(t); err != nil {
 		return nil, err
 	}
+	if gotype.Of(t).Adapter != nil {
+		return nil, fmt.Errorf("%s is not stored by its fields: define a struct with a field of that type", t)
+	}
 	c := new(StructCodec)
-	for _, f := range jsonwire.Fields(t) {
+	for _, f := range jsonwire.StoredFields(t) {
 		converted, err := fieldOf(f)
 		if err != nil {
 			return nil, fmt.Errorf("field %s: %w", f.Name, err)
@@ -128,29 +165,45 @@ func CodecOf(t reflect.Type) (*StructCodec, error) {
 		if c.fields = append(c.fields, converted); converted.defaultArg != nil {
 			c.defaulted = len(c.fields)
 		}
+		if !f.Hidden {
+			c.shown = append(c.shown, len(c.fields)-1)
+		}
 	}
-	if last := len(c.fields) - 1; last >= 0 && c.fields[last].collection && c.fields[last].typ.Kind() == reflect.Slice {
-		element, err := typeCodecOf(c.fields[last].typ.Elem())
+	if last := c.lastShown(); last != nil && last.collection && last.typ.Kind() == reflect.Slice {
+		element, err := typeCodecOf(last.typ.Elem())
 		if err != nil {
 			return nil, err
 		}
-		c.fields[last].element = &element
+		last.element = &element
 	}
 	structCodecs.Store(t, c)
 	return c, nil
+}
+
+// lastShown returns the last field that text can set, or nil.
+func (c *StructCodec) lastShown() *field {
+	if len(c.shown) == 0 {
+		return nil
+	}
+	return &c.fields[c.shown[len(c.shown)-1]]
 }
 
 func fieldOf(from jsonwire.Field) (field, error) {
 	f := field{
 		name: from.JSON, index: from.Index, typ: from.Type, doc: strings.TrimSpace(from.Tag.Get("doc")), unit: from.Tag.Get("unit"),
 		applyDefaults: applyDefaults.visitor(from.Type), checkKinds: checkKinds.visitor(from.Type),
+		hidden: from.Hidden, isZero: reflect.Value.IsZero,
 	}
 	if from.Type.Kind() == reflect.Pointer {
 		f.optional, f.typ = true, from.Type.Elem()
 	}
-	f.optional = f.optional || isEmptyStruct(from.Type)
+	f.optional = f.optional || f.hidden || isEmptyStruct(from.Type)
 	if k := from.Type.Kind(); k == reflect.Map || k == reflect.Slice && from.Type.Elem().Kind() != reflect.Uint8 {
-		f.collection, f.optional = true, true
+		f.collection, f.optional = gotype.Of(from.Type).Adapter == nil, true
+	}
+	if k := from.Type.Kind(); k == reflect.Map || k == reflect.Struct || k == reflect.Array {
+		stored := codec.ValueOf(from.Type) // the maps inside a decoded value are empty, and not nil
+		f.isZero = func(v reflect.Value) bool { return stored.IsZero(gotype.Addressable(v)) }
 	}
 	var err error
 	if f.codec, err = typeCodecOf(f.typ); err != nil {
@@ -163,7 +216,7 @@ func fieldOf(from jsonwire.Field) (field, error) {
 	if _, err := strconv.ParseInt(text, 10, 64); err == nil && f.typ == durationType {
 		text += "ns" // as in release 92da7ba
 	}
-	if f.defaultArg, err = f.codec.fromText([]byte(text)); err != nil {
+	if f.defaultArg, err = f.codec.fromDefault([]byte(text)); err != nil {
 		return field{}, fmt.Errorf("its default %w", err)
 	}
 	if from.Type.Kind() == reflect.Bool && string(f.defaultArg) == "1" {
@@ -175,7 +228,8 @@ func fieldOf(from jsonwire.Field) (field, error) {
 
 // FromStruct returns the arguments of a command or query. Missing ones are nil, and left out at the
 // end.
-func (c *StructCodec) FromStruct(operation reflect.Value) ([][]byte, error) {
+func (c *StructCodec) FromStruct(operation reflect.Value) (_ [][]byte, err error) {
+	defer gotype.Recover(&err)
 	args := make([][]byte, 0, 8) // on the stack: most of the optional ones are left out
 	for i := range c.fields {
 		f := &c.fields[i]
@@ -190,7 +244,10 @@ func (c *StructCodec) FromStruct(operation reflect.Value) ([][]byte, error) {
 
 // format returns the argument for a value of the field, or nil if it is missing.
 func (f *field) format(from reflect.Value) ([]byte, error) {
-	if f.defaultArg != nil && from.IsZero() || from.Kind() == reflect.Pointer && from.IsNil() {
+	if (f.defaultArg != nil || f.hidden) && f.isZero(from) {
+		return nil, nil
+	}
+	if k := from.Kind(); (k == reflect.Pointer || k == reflect.Map) && from.IsNil() {
 		return nil, nil
 	}
 	if f.checkKinds != nil {
@@ -201,13 +258,17 @@ func (f *field) format(from reflect.Value) ([]byte, error) {
 	return f.omitEmpty(f.codec.format(reflect.Indirect(from))), nil
 }
 
-// omitEmpty returns the argument of the field, or nil for an empty slice or map.
+// omitEmpty returns the argument of the field, or nil for an empty slice. An empty map is sent: the operation
+// can assign to it, and can tell it from one that was left out.
 func (f *field) omitEmpty(arg []byte) []byte {
-	if f.collection && string(arg) == "\x00" {
+	if f.collection && f.typ.Kind() == reflect.Slice && string(arg) == emptyCollection {
 		return nil
 	}
 	return arg
 }
+
+// emptyCollection is the argument of an empty slice or map.
+const emptyCollection = "\x00"
 
 // trim drops missing arguments at the end.
 func trim(args [][]byte) [][]byte {
@@ -242,20 +303,19 @@ func (c *StructCodec) Newer(args [][]byte) bool {
 
 // FromText implements Codec.
 func (c *StructCodec) FromText(operation string, text [][]byte) ([][]byte, error) {
-	last := len(c.fields) - 1
-	variadic := last >= 0 && c.fields[last].element != nil
-	if len(text) > len(c.fields) && !variadic {
+	if last := c.lastShown(); len(text) > len(c.shown) && (last == nil || last.element == nil) {
 		return nil, errorf("", "%s takes %s", operation, c.Usage())
 	}
-	args := make([][]byte, min(len(text), len(c.fields)))
-	for i := range args {
-		f := &c.fields[i]
+	given := c.shown[:min(len(text), len(c.shown))]
+	args := make([][]byte, len(given)+len(c.fields)-len(c.shown))
+	for i, position := range given {
+		f := &c.fields[position]
 		var err error
 		switch {
-		case i == last && variadic:
-			args[i], err = f.listFromText(text[i:])
+		case f.element != nil:
+			args[position], err = f.listFromText(text[i:])
 		case text[i] != nil:
-			args[i], err = f.codec.fromText(text[i])
+			args[position], err = f.codec.fromText(text[i])
 		}
 		if err != nil {
 			return nil, argumentError(f.name, err)
@@ -270,19 +330,23 @@ func (f *field) listFromText(text [][]byte) ([]byte, error) {
 	if len(text) == 0 {
 		return nil, nil
 	}
+	if whole := reflect.New(f.typ).Elem(); len(text) == 1 && f.codec.methods != nil && f.codec.methods.ReadText(whole, text[0]) == nil {
+		return f.codec.tryFormat(whole) // as a result shows it
+	}
 	list := reflect.MakeSlice(f.typ, len(text), len(text))
 	for i := range text {
 		if err := f.element.setFromText(list.Index(i), text[i]); err != nil {
 			return nil, atPath(fmt.Sprintf("[%d]", i), err)
 		}
 	}
-	return f.codec.format(list), nil
+	return f.codec.tryFormat(list)
 }
 
 // Usage implements Codec.
 func (c *StructCodec) Usage() string {
 	var words []string
-	for _, f := range c.fields {
+	for _, position := range c.shown {
+		f := &c.fields[position]
 		word := f.name + " (" + f.word()
 		if f.optional && f.element == nil {
 			word += ", optional"
@@ -305,9 +369,9 @@ func (f *field) word() string {
 
 // Arguments implements Codec.
 func (c *StructCodec) Arguments() []Argument {
-	list := make([]Argument, len(c.fields))
-	for i := range c.fields {
-		f := &c.fields[i]
+	list := make([]Argument, len(c.shown))
+	for i, position := range c.shown {
+		f := &c.fields[position]
 		list[i] = Argument{
 			Name: f.name, Type: f.typ, Optional: f.optional, List: f.element != nil,
 			Default: f.defaultValue(), Doc: f.doc, Unit: f.unit,
@@ -328,9 +392,9 @@ func (f *field) defaultValue() values.Value {
 	if err := f.codec.parse(refTo(v), f.defaultArg, nil); err != nil {
 		return values.Value{} // cannot happen: the codec has formatted it
 	}
-	value, err := values.Of(v.Interface())
+	value, err := values.Show(v.Interface())
 	if err != nil {
-		return values.Value{} // cannot happen: each type of an argument can be a result
+		return values.Value{} // its marshaler has failed
 	}
 	return value
 }

@@ -172,7 +172,7 @@ func (f *field) set(to fieldRef, arg []byte, arena *stringArena) error {
 			return err
 		}
 	}
-	if f.defaultArg != nil && to.IsZero() {
+	if f.defaultArg != nil && f.isZero(to.Value) {
 		if err := f.parse(to, f.defaultArg, arena); err != nil {
 			return err
 		}

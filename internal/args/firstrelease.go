@@ -70,6 +70,24 @@ func (c TxnCodec) convertNested(list [][]byte, convert func(Codec, [][]byte) ([]
 	return t.Encode()
 }
 
+// WithoutEmptyMaps returns arguments as release 6dd6c22 has them, which leaves out a map that is empty. It does not modify
+// list.
+func WithoutEmptyMaps(codec Codec, list [][]byte) ([][]byte, error) {
+	switch c := codec.(type) {
+	case *StructCodec:
+		list = slices.Clone(list)
+		for i := range min(len(list), len(c.fields)) {
+			if c.fields[i].collection && string(list[i]) == emptyCollection {
+				list[i] = nil
+			}
+		}
+		return trim(list), nil
+	case TxnCodec:
+		return c.convertNested(list, WithoutEmptyMaps)
+	}
+	return list, nil
+}
+
 // FromStructWithZeros returns the arguments of a command or query. It does not omit a zero field
 // that has a default, so that Binder.KeepZeros finds it.
 func FromStructWithZeros(operation reflect.Value) ([][]byte, error) {

@@ -8,8 +8,8 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/quorate/quorate/internal/gotype"
 	"github.com/quorate/quorate/internal/jsonwire"
-	"github.com/quorate/quorate/values"
 )
 
 // FromJSON implements Codec.
@@ -19,11 +19,11 @@ func (c *StructCodec) FromJSON(operation string, body []byte) ([][]byte, error) 
 		return nil, err
 	}
 	args := make([][]byte, len(c.fields))
-	for i := range c.fields {
+	for _, i := range c.shown {
 		f := &c.fields[i]
 		raw, ok := given[f.name]
 		delete(given, f.name)
-		if !ok || string(raw) == "null" {
+		if !ok || f.isMissing(raw) {
 			if !f.optional {
 				return nil, errorf(f.name, "field %q is missing: %s takes %s", f.name, operation, c.Usage())
 			}
@@ -39,6 +39,12 @@ func (c *StructCodec) FromJSON(operation string, body []byte) ([][]byte, error) 
 		return nil, errorf(name, "field %.64q is not known: %s takes %s", name, operation, c.Usage())
 	}
 	return trim(args), nil
+}
+
+// isMissing reports whether the JSON of the field is the same as leaving it out. For a type whose zero value is shown as
+// null, null is that value.
+func (f *field) isMissing(raw json.RawMessage) bool {
+	return string(raw) == "null" && (f.optional || f.codec.methods == nil || !f.codec.methods.Nullable())
 }
 
 // ReadJSON sets the fields of a command or query from a JSON object, and then its defaults. A field
@@ -60,9 +66,9 @@ func (c *StructCodec) ReadJSON(operation reflect.Value, body []byte) error {
 }
 
 // ReadStored sets the fields of a struct from those of a JSON object, as those of a row: missing ones are zero, also
-// if they have a default.
-func (c *StructCodec) ReadStored(v reflect.Value, given map[string]json.RawMessage) error {
-	err := (&jsonDecoder{stored: true}).decodeFields(c, v, given)
+// if they have a default. plainFirst is for JSON that was written without marshaling methods.
+func (c *StructCodec) ReadStored(v reflect.Value, given map[string]json.RawMessage, plainFirst bool) error {
+	err := (&jsonDecoder{stored: true, plainFirst: plainFirst}).decodeFields(c, v, given)
 	if inner, ok := errors.AsType[*pathError](err); ok {
 		return fieldError(inner)
 	}
@@ -88,16 +94,36 @@ func splitObject(body []byte) (map[string]json.RawMessage, error) {
 type jsonDecoder struct {
 	elements int  // those of all lists and maps, up to CountMax
 	stored   bool // no field is required
+	// plainFirst prefers the plain form of a type with methods: see methods.go.
+	plainFirst bool
 }
 
 func (d *jsonDecoder) decode(v reflect.Value, raw json.RawMessage) error {
+	switch t := v.Type(); {
+	case gotype.Of(t).Readable():
+		return d.decodeByMethods(v, raw)
+	case isNamedBytes(t) && raw[0] == '[':
+		return d.decodeList(v, raw)
+	}
+	return d.decodePlain(v, raw)
+}
+
+// decodePlain is decode without the methods that read back what the type of v shows.
+func (d *jsonDecoder) decodePlain(v reflect.Value, raw json.RawMessage) error {
 	t := v.Type()
+	if adapter := gotype.Of(t).Adapter; adapter != nil {
+		stored := reflect.New(adapter.Stored).Elem()
+		if err := d.decode(stored, raw); err != nil {
+			return err
+		}
+		return adapter.From(stored, v)
+	}
 	if _, plain := plainCodec(t); plain {
 		c, err := typeCodecOf(t)
 		if err != nil {
 			return err
 		}
-		arg, err := c.fromJSON(raw)
+		arg, err := c.plainJSON(raw)
 		if err != nil {
 			return err
 		}
@@ -191,7 +217,7 @@ func (d *jsonDecoder) decodeMap(v reflect.Value, given map[string]json.RawMessag
 	v.Set(reflect.MakeMapWithSize(v.Type(), len(given)))
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		key, element := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
-		if err := values.SetKey(key, name); err != nil {
+		if err := d.setKey(key, name); err != nil {
 			return fmt.Errorf("has the key %.40q, which is no %s", name, key.Type())
 		}
 		if v.MapIndex(key).IsValid() { // such as 1 and 01
@@ -207,13 +233,13 @@ func (d *jsonDecoder) decodeMap(v reflect.Value, given map[string]json.RawMessag
 
 // decodeFields sets the fields of a struct, of which some may be set already: see ReadJSON.
 func (d *jsonDecoder) decodeFields(c *StructCodec, v reflect.Value, given map[string]json.RawMessage) error {
-	for i := range c.fields {
+	for _, i := range c.shown {
 		f := &c.fields[i]
 		to := v.FieldByIndex(f.index)
 		value, ok := given[f.name]
 		delete(given, f.name)
 		switch {
-		case ok && string(value) != "null":
+		case ok && !f.isMissing(value):
 			if err := d.decodeField(to, value); err != nil {
 				return atPath(f.name, err)
 			}

@@ -8,12 +8,13 @@ import (
 	"reflect"
 
 	"github.com/quorate/quorate/internal/codec"
+	"github.com/quorate/quorate/internal/gotype"
 	"github.com/quorate/quorate/internal/jsonwire"
 	"github.com/quorate/quorate/values"
 )
 
-// nestedCodec returns the codec of a struct, slice, array, map or inner pointer. Its text is JSON;
-// that of a pointer is what it points to.
+// nestedCodec returns the codec of a struct, slice, array, map, adapted type or inner pointer. Its text is JSON;
+// that of a pointer is what it points to, and that of an adapted type is what is stored.
 func nestedCodec(t reflect.Type) (typeCodec, error) {
 	schema, err := nestedSchema(t)
 	if err != nil {
@@ -28,26 +29,44 @@ func nestedCodec(t reflect.Type) (typeCodec, error) {
 			}
 			return check(to.Value)
 		},
-		format: func(v reflect.Value) []byte { return stored.Append(nil, addressable(v)) },
+		format: func(v reflect.Value) []byte { return stored.Append(nil, gotype.Addressable(v)) },
 		newer: func(arg []byte) bool {
 			return errors.Is(stored.Read(arg, reflect.New(t).Elem(), CountMax), codec.ErrNewer)
 		},
 	}
-	c.fromJSON = func(raw json.RawMessage) ([]byte, error) {
+	decode := func(d jsonDecoder, raw json.RawMessage) ([]byte, error) {
 		v := reflect.New(t).Elem()
-		if err := new(jsonDecoder).decode(v, raw); err != nil {
+		if err := d.decode(v, raw); err != nil {
 			return nil, err
 		}
-		return c.format(v), nil
+		return c.tryFormat(v)
 	}
-	c.fromText = func(text []byte) ([]byte, error) {
+	decodeText := func(d jsonDecoder, text []byte) ([]byte, error) {
 		if !json.Valid(text) {
 			return nil, fmt.Errorf("is %.40q, not %s in JSON", text, withArticle(c.word))
 		}
-		return c.fromJSON(bytes.Trim(text, jsonwire.Space))
+		return decode(d, bytes.Trim(text, jsonwire.Space))
 	}
-	switch t.Kind() {
-	case reflect.Pointer:
+	c.fromJSON = func(raw json.RawMessage) ([]byte, error) { return decode(jsonDecoder{}, raw) }
+	c.fromText = func(text []byte) ([]byte, error) { return decodeText(jsonDecoder{}, text) }
+	c.fromDefault = func(text []byte) ([]byte, error) { return decodeText(jsonDecoder{plainFirst: true}, text) }
+	switch adapter := gotype.Of(t).Adapter; {
+	case adapter != nil:
+		inner, err := typeCodecOf(adapter.Stored)
+		c.word = inner.word
+		c.fromText = func(text []byte) ([]byte, error) {
+			v, stored := reflect.New(t).Elem(), reflect.New(adapter.Stored).Elem()
+			if err := inner.setFromText(stored, text); err != nil {
+				return nil, err
+			}
+			if err := adapter.From(stored, v); err != nil {
+				return nil, err
+			}
+			return c.tryFormat(v)
+		}
+		c.fromDefault = c.fromText
+		return c, err
+	case t.Kind() == reflect.Pointer:
 		element, err := typeCodecOf(t.Elem())
 		c.word = element.word
 		c.fromText = func(text []byte) ([]byte, error) {
@@ -56,10 +75,10 @@ func nestedCodec(t reflect.Type) (typeCodec, error) {
 			if err := element.setFromText(v.Elem(), text); err != nil {
 				return nil, err
 			}
-			return c.format(v), nil
+			return c.tryFormat(v)
 		}
 		return c, err
-	case reflect.Slice, reflect.Array:
+	case t.Kind() == reflect.Slice || t.Kind() == reflect.Array:
 		c.word = "list"
 	default:
 		c.word = "object"
@@ -86,7 +105,7 @@ func (purpose visit) visitor(t reflect.Type) visitor {
 	if t == valueType && purpose == checkKinds {
 		return checkKind
 	}
-	if _, plain := plainCodec(t); plain {
+	if _, plain := plainCodec(t); plain || gotype.Of(t).Adapter != nil {
 		return nil
 	}
 	if t.Kind() == reflect.Struct {
@@ -135,7 +154,7 @@ func (purpose visit) structVisitor(t reflect.Type) visitor {
 		for _, f := range fields {
 			if to := v.FieldByIndex(f.index); purpose == applyDefaults {
 				err = f.set(refTo(to), nil, nil)
-			} else if f.defaultArg == nil || !to.IsZero() {
+			} else if f.defaultArg == nil && !f.hidden || !f.isZero(to) {
 				err = f.checkKinds(to)
 			}
 			if err != nil {
@@ -149,7 +168,7 @@ func (purpose visit) structVisitor(t reflect.Type) visitor {
 func (purpose visit) mapVisitor(inner visitor) visitor {
 	return func(v reflect.Value) error {
 		for _, key := range values.SortedKeys(v) {
-			element := addressable(v.MapIndex(key))
+			element := gotype.Addressable(v.MapIndex(key))
 			if err := inner(element); err != nil {
 				return atPath(fmt.Sprint(key), err)
 			}

@@ -27,6 +27,7 @@ func (s Schema) WithOwnNames(result values.Value) (values.Value, bool) {
 		return result, false
 	}
 	list, changed := result.List(), false
+	visible := len(result.Visible())
 	set := func(i int, v values.Value) {
 		if !changed {
 			list, changed = slices.Clone(list), true
@@ -40,7 +41,7 @@ func (s Schema) WithOwnNames(result values.Value) (values.Value, bool) {
 		element, _ = s.Keyword("items").(Schema)
 		properties, first, step = nil, 0, 1
 	}
-	for i := first; i < len(list); i += step {
+	for i := first; i < visible; i += step {
 		if len(properties) > i && properties[i-1] != list[i-1].Text() && properties.renames(result.List(), i-1) {
 			set(i-1, values.Bytes(properties[i-1].(string)))
 		}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/quorate/quorate/internal/gotype"
 	"github.com/quorate/quorate/internal/jsonwire"
 	"github.com/quorate/quorate/values"
 )
@@ -138,10 +139,21 @@ func customSchema(t reflect.Type) Schema {
 	return anyOf(json.RawMessage(custom.JSONSchema()))
 }
 
+// methodsSchema returns the schema of what the marshaler of a type writes.
+func methodsSchema(t reflect.Type, m *gotype.Methods) Schema {
+	switch custom := customSchema(t); {
+	case len(custom) > 0 || !m.IsText():
+		return custom
+	case m.Zero() == nil && t.Kind() >= reflect.Int && t.Kind() <= reflect.Uint64:
+		return anyOf(Schema{"type", "string"}, numberSchema(t)) // a constant without a name is shown as its number
+	}
+	return Schema{"type", "string"}
+}
+
 // Schema implements Codec.
 func (c *StructCodec) Schema() Schema {
 	properties, required := Schema{}, []string{}
-	for i := range c.fields {
+	for _, i := range c.shown {
 		f := &c.fields[i]
 		properties = append(properties, f.name, f.schema())
 		if !f.optional {
@@ -164,7 +176,7 @@ func (f *field) schema() (s Schema) {
 	switch {
 	case f.optional:
 		s = append(s, orNull(f.codec.schema)...)
-	case len(f.codec.schema) == 0:
+	case len(f.codec.schema) == 0 && f.isMissing([]byte("null")):
 		s = append(s, "not", Schema{"type", "null"}) // it would count as missing
 	default:
 		s = append(s, f.codec.schema...)
@@ -177,9 +189,16 @@ func (f *field) schema() (s Schema) {
 	return s
 }
 
-// ResultSchema returns the schema of a result of a Go type.
-func ResultSchema(t reflect.Type) Schema {
-	switch {
+// ResultSchema returns the schema of a result of a Go type, as values.Of converts it.
+func ResultSchema(t reflect.Type) Schema { return resultSchema(t, false) }
+
+// resultSchema is ResultSchema, or the same for values.Show.
+func resultSchema(t reflect.Type, shown bool) Schema {
+	switch own := gotype.Of(t); {
+	case shown && own.Methods != nil:
+		return methodsSchema(t, own.Methods)
+	case own.Adapter != nil:
+		return resultSchema(own.Adapter.Stored, shown)
 	case t == valueType:
 		return Schema{}
 	case t == durationType:
@@ -196,34 +215,37 @@ func ResultSchema(t reflect.Type) Schema {
 		// JSON has no numbers for these.
 		return anyOf(Schema{"type", "number"}, Schema{"enum", []string{"NaN", "+Inf", "-Inf"}})
 	case reflect.Pointer:
-		return orNull(ResultSchema(t.Elem()))
+		return orNull(resultSchema(t.Elem(), shown))
 	case reflect.Slice:
-		if t.Elem().Kind() == reflect.Uint8 {
+		if t.Elem().Kind() == reflect.Uint8 && !(shown && isNamedBytes(t)) {
 			return bytesSchema()
 		}
-		return Schema{"type", "array", "items", ResultSchema(t.Elem())}
+		return Schema{"type", "array", "items", resultSchema(t.Elem(), shown)}
 	case reflect.Array:
-		return Schema{"type", "array", "items", ResultSchema(t.Elem()), "minItems", t.Len(), "maxItems", t.Len()}
+		return Schema{"type", "array", "items", resultSchema(t.Elem(), shown), "minItems", t.Len(), "maxItems", t.Len()}
 	case reflect.Map:
-		return Schema{"type", "object", "additionalProperties", ResultSchema(t.Elem())}
+		return Schema{"type", "object", "additionalProperties", resultSchema(t.Elem(), shown)}
 	case reflect.Struct:
-		return structSchema(t)
+		return structSchema(t, shown)
 	}
 	return numberSchema(t)
 }
 
 // structSchema returns the schema of a struct as a result, which always has all of its fields.
-func structSchema(t reflect.Type) Schema {
+func structSchema(t reflect.Type, shown bool) Schema {
 	if t.NumField() == 0 {
 		return Schema{"type", "null"}
 	}
 	properties, required := Schema{}, []string{}
 	for _, f := range jsonwire.Fields(t) {
+		if shown && gotype.HidingPath(t, f) != nil {
+			return Schema{"type", "object"} // a marshaler chooses the fields
+		}
 		var s Schema
 		if doc := strings.TrimSpace(f.Tag.Get("doc")); doc != "" {
 			s = Schema{"description", doc}
 		}
-		properties = append(properties, f.JSON, append(s, ResultSchema(f.Type)...))
+		properties = append(properties, f.JSON, append(s, resultSchema(f.Type, shown)...))
 		required = append(required, f.JSON)
 	}
 	return Schema{"type", "object", "properties", properties, "required", required, "additionalProperties", false}
@@ -231,6 +253,10 @@ func structSchema(t reflect.Type) Schema {
 
 // nestedSchema returns the schema of an argument whose type has no plainCodec.
 func nestedSchema(t reflect.Type) (Schema, error) {
+	if adapter := gotype.Of(t).Adapter; adapter != nil {
+		stored, err := typeCodecOf(adapter.Stored)
+		return stored.schema, err
+	}
 	if t.Kind() == reflect.Struct {
 		c, err := CodecOf(t)
 		if err != nil {

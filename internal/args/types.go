@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/codec"
+	"github.com/quorate/quorate/internal/gotype"
 	"github.com/quorate/quorate/internal/jsonwire"
 	"github.com/quorate/quorate/values"
 )
@@ -40,6 +41,23 @@ type typeCodec struct {
 	newer func(arg []byte) bool
 	// schema is the JSON Schema of what fromJSON accepts.
 	schema Schema
+	// methods is nil unless the type has methods that show it and read it back.
+	methods *gotype.Methods
+	// plainJSON is fromJSON as it would be without such methods, for a type that has a plainCodec.
+	plainJSON func(raw json.RawMessage) ([]byte, error)
+	// fromDefault is fromText for the tag default.
+	fromDefault func(text []byte) ([]byte, error)
+}
+
+// tryFormat is format with the error of an adapter.
+func (c *typeCodec) tryFormat(v reflect.Value) (arg []byte, err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("is not valid: %w", err)
+		}
+	}()
+	defer gotype.Recover(&err)
+	return c.format(v), nil
 }
 
 // setFromText sets a value to what a person typed.
@@ -61,12 +79,15 @@ func typeCodecOf(t reflect.Type) (typeCodec, error) {
 		return cached.(typeCodec), nil
 	}
 	c, err := newTypeCodec(t)
-	if err == nil {
-		typeCodecs.Store(t, c)
+	if err != nil {
+		return c, err
 	}
-	return c, err
+	c = withMethods(t, c)
+	typeCodecs.Store(t, c)
+	return c, nil
 }
 
+// newTypeCodec returns the codec that a type has without a marshaler.
 func newTypeCodec(t reflect.Type) (typeCodec, error) {
 	c, ok := plainCodec(t)
 	if !ok {
@@ -74,14 +95,15 @@ func newTypeCodec(t reflect.Type) (typeCodec, error) {
 	}
 	if t != valueType && !values.IsTime(t) && reflect.PointerTo(t).Implements(unmarshalerType) {
 		c.fromJSON = func(raw json.RawMessage) ([]byte, error) {
-			v := reflect.New(t)
-			if err := v.Interface().(json.Unmarshaler).UnmarshalJSON(raw); err != nil {
+			v := reflect.New(t).Elem()
+			if err := gotype.UnmarshalJSON(v, raw); err != nil {
 				return nil, err
 			}
-			return c.format(v.Elem()), nil
+			return c.format(v), nil
 		}
 		c.schema = customSchema(t)
 	}
+	c.plainJSON, c.fromDefault = c.fromJSON, c.fromText
 	return c, nil
 }
 
@@ -347,7 +369,7 @@ func timeCodec(t reflect.Type) typeCodec {
 	c := typeCodec{
 		word:   "time",
 		parse:  func(to fieldRef, arg []byte, _ *stringArena) error { return stored.Read(arg, to.Value, 1) },
-		format: func(v reflect.Value) []byte { return stored.Append(nil, addressable(v)) },
+		format: func(v reflect.Value) []byte { return stored.Append(nil, gotype.Addressable(v)) },
 		schema: Schema{"type", "string", "format", "date-time"},
 	}
 	c.fromText = func(text []byte) ([]byte, error) {
@@ -373,14 +395,4 @@ func fromJSONString(raw json.RawMessage, wanted string, fromText func([]byte) ([
 		return nil, err
 	}
 	return fromText([]byte(text))
-}
-
-// addressable returns v, or an addressable copy.
-func addressable(v reflect.Value) reflect.Value {
-	if v.CanAddr() {
-		return v
-	}
-	addr := reflect.New(v.Type()).Elem()
-	addr.Set(v)
-	return addr
 }

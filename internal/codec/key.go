@@ -12,6 +12,7 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/quorate/quorate/internal/gotype"
 	"github.com/quorate/quorate/internal/jsonwire"
 	"github.com/quorate/quorate/values"
 )
@@ -28,6 +29,7 @@ import (
 //	time.Time       the seconds since the year 1 as an int64 and the nanoseconds
 //	                as a uint32: every Time has a key; it comes back in UTC
 //	struct          its fields, one after the other
+//	adapted         what its adapter stores: see gotype.KeyAdapter
 //
 // It is the tuple layer of FoundationDB (design/tuple.md in its repository)
 // without type codes, because the type of the key is known. Without them any byte can
@@ -77,7 +79,8 @@ func fieldOf(v reflect.Value, index int) reflect.Value {
 // Key encodes a type as a key, field by field.
 type Key []keyField
 
-// Append appends the bytes of a key. v is addressable, as everywhere in this package.
+// Append appends the bytes of a key. v is addressable, as everywhere in this package. It panics with a
+// *gotype.Error if an adapter fails.
 func (k Key) Append(dst []byte, v reflect.Value) []byte {
 	for i := range k {
 		dst = k[i].append(dst, fieldOf(v, k[i].index))
@@ -107,7 +110,7 @@ const StringEndBytes = 2
 
 // keyOf is KeyOf for a part of a key. last means that it is the last part.
 func keyOf(t reflect.Type, last bool) (Key, error) {
-	if t.Kind() != reflect.Struct || values.IsTime(t) {
+	if t.Kind() != reflect.Struct || values.IsTime(t) || gotype.Of(t).Adapter != nil {
 		form, err := keyCodecOf(t, last)
 		return Key{{form, whole}}, err
 	}
@@ -118,7 +121,11 @@ func keyOf(t reflect.Type, last bool) (Key, error) {
 	for i := range parts {
 		f := t.Field(i)
 		if !jsonwire.Stored(f) {
-			return nil, fmt.Errorf("keys could differ in field %s of %s, which is not stored: export it, or use another type, such as a string", f.Name, t)
+			advice := "export it, or use another type, such as a string"
+			if !f.IsExported() {
+				advice += gotype.OrAdapt
+			}
+			return nil, fmt.Errorf("keys could differ in field %s of %s, which is not stored: %s", f.Name, t, advice)
 		}
 		form, err := keyCodecOf(f.Type, last && i == len(parts)-1)
 		if err != nil {
@@ -130,6 +137,9 @@ func keyOf(t reflect.Type, last bool) (Key, error) {
 }
 
 func keyCodecOf(t reflect.Type, last bool) (keyCodec, error) {
+	if a := gotype.KeyAdapter(t); a != nil {
+		return adaptedKey(a, last)
+	}
 	switch kind := t.Kind(); {
 	case values.IsTime(t):
 		return timeKey, nil
@@ -157,6 +167,19 @@ func keyCodecOf(t reflect.Type, last bool) (keyCodec, error) {
 		return keyCodec{}, fmt.Errorf("a pointer cannot be a key: use %s", t.Elem())
 	}
 	return keyCodec{}, fmt.Errorf("a %s cannot be a key: use a string, []byte, an integer, a bool, a time or a struct of these", t)
+}
+
+// adaptedKey is a type that an adapter converts.
+func adaptedKey(a *gotype.Adapter, last bool) (keyCodec, error) {
+	inner, err := keyCodecOf(a.Stored, last)
+	return keyCodec{
+		append: func(dst []byte, v reflect.Value) []byte { return inner.append(dst, a.MustTo(v)) },
+		read: func(v reflect.Value, b []byte) ([]byte, bool) {
+			stored := reflect.New(a.Stored).Elem()
+			rest, ok := inner.read(stored, b)
+			return rest, ok && a.From(stored, v) == nil
+		},
+	}, err
 }
 
 func isInt(kind reflect.Kind) bool { return kind >= reflect.Int && kind <= reflect.Int64 }

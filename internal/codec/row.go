@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"unsafe"
 
+	"github.com/quorate/quorate/internal/gotype"
 	"github.com/quorate/quorate/internal/jsonwire"
 	"github.com/quorate/quorate/values"
 )
@@ -30,6 +31,7 @@ import (
 //	[n]T             the n elements
 //	map              as a slice, of alternating keys and values, in order of the keys
 //	struct           a uvarint of the length in bytes, and its fields by position
+//	adapted          what its adapter stores: see package gotype
 //
 // Zero fields at the end of a struct are omitted, and missing fields are zero. So a row of an
 // older release equals, byte for byte, a row whose new fields are zero: during an upgrade, nodes
@@ -67,6 +69,8 @@ type rowCodec struct {
 	skip func(r *Reader)
 	// zero reports whether v is equal to a missing field.
 	zero func(v reflect.Value) bool
+	// missing makes the empty maps in v, which is zero, for a missing field. It is nil if there are none.
+	missing func(v reflect.Value)
 }
 
 // rowField is a field of a struct row, or the whole row if it is not a struct.
@@ -74,6 +78,8 @@ type rowField struct {
 	rowCodec
 	name  string
 	index int // of the field, or whole
+	// mapsFollow is true if missing is set for this field or a later one.
+	mapsFollow bool
 }
 
 // Row encodes a type as a row.
@@ -108,6 +114,7 @@ func (f Row) zero(v reflect.Value) bool {
 func (f Row) read(r *Reader, v reflect.Value) {
 	for i := range f {
 		if len(r.bytes) == 0 {
+			f[i:].missing(v)
 			return
 		}
 		if f[i].read(r, fieldOf(v, f[i].index)); r.err != nil {
@@ -119,10 +126,19 @@ func (f Row) read(r *Reader, v reflect.Value) {
 	}
 }
 
+// missing makes the empty maps in all fields.
+func (f Row) missing(v reflect.Value) {
+	for i := 0; i < len(f) && f[i].mapsFollow; i++ {
+		if f[i].missing != nil {
+			f[i].missing(fieldOf(v, f[i].index))
+		}
+	}
+}
+
 // Append appends a row and the unknown fields that Unknown returned. It fails if a Value is nested
-// too deeply.
+// too deeply, or if an adapter fails.
 func (f Row) Append(dst []byte, v reflect.Value, unknown []byte) (row []byte, err error) {
-	defer recoverDepth(&err)
+	defer recoverAppend(&err)
 	dst = append(dst, RowVersion)
 	if len(unknown) == 0 {
 		return f.appendKnown(dst, v), nil
@@ -157,7 +173,10 @@ type Value struct{ codec rowCodec }
 // ValueOf returns the Value of a type that values.CheckType accepts.
 func ValueOf(t reflect.Type) Value { return Value{rowCodecOf(t)} }
 
-// Append appends the bytes of v.
+// IsZero reports whether v is equal to a missing field. An empty map is.
+func (f Value) IsZero(v reflect.Value) bool { return f.codec.zero(v) }
+
+// Append appends the bytes of v. It panics with a *gotype.Error if an adapter fails.
 func (f Value) Append(dst []byte, v reflect.Value) []byte { return f.codec.append(dst, v) }
 
 // Read decodes b into v, which is zero. It creates at most elementsMax elements of slices and maps,
@@ -190,20 +209,27 @@ func RowOf(t reflect.Type) (Row, error) {
 
 // rowOf is RowOf for a type that values.CheckType accepts.
 func rowOf(t reflect.Type) Row {
-	if t.Kind() != reflect.Struct || values.IsTime(t) || t == valueType {
-		return Row{{rowCodec: rowCodecOf(t), index: whole}}
+	if t.Kind() != reflect.Struct || values.IsTime(t) || t == valueType || gotype.Of(t).Adapter != nil {
+		only := rowCodecOf(t)
+		return Row{{rowCodec: only, index: whole, mapsFollow: only.missing != nil}}
 	}
 	var fields Row
 	for i := range t.NumField() {
 		if f := t.Field(i); jsonwire.Stored(f) {
-			fields = append(fields, rowField{rowCodecOf(f.Type), f.Name, i})
+			fields = append(fields, rowField{rowCodec: rowCodecOf(f.Type), name: f.Name, index: i})
 		}
+	}
+	for i, follow := len(fields)-1, false; i >= 0; i-- {
+		follow = follow || fields[i].missing != nil
+		fields[i].mapsFollow = follow
 	}
 	return fields
 }
 
 func rowCodecOf(t reflect.Type) rowCodec {
-	switch kind := t.Kind(); {
+	switch kind, adapter := t.Kind(), gotype.Of(t).Adapter; {
+	case adapter != nil:
+		return adaptedRow(adapter, rowCodecOf(adapter.Stored))
 	case t == valueType:
 		return valueRow
 	case values.IsTime(t):

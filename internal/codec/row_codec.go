@@ -2,11 +2,13 @@ package codec
 
 import (
 	"encoding/binary"
+	"fmt"
 	"math"
 	"reflect"
 	"slices"
 	"time"
 
+	"github.com/quorate/quorate/internal/gotype"
 	"github.com/quorate/quorate/values"
 )
 
@@ -213,7 +215,16 @@ func sliceRow(element rowCodec) rowCodec {
 }
 
 func arrayRow(size int, element rowCodec) rowCodec {
+	var missing func(reflect.Value)
+	if element.missing != nil {
+		missing = func(v reflect.Value) {
+			for i := range size {
+				element.missing(v.Index(i))
+			}
+		}
+	}
 	return rowCodec{
+		missing: missing,
 		append: func(dst []byte, v reflect.Value) []byte {
 			for i := range v.Len() {
 				dst = element.append(dst, v.Index(i))
@@ -240,7 +251,12 @@ func arrayRow(size int, element rowCodec) rowCodec {
 // structRow encodes a nested struct with a length prefix, so that it can get new fields as the row
 // can.
 func structRow(fields Row) rowCodec {
+	var missing func(reflect.Value)
+	if len(fields) > 0 && fields[0].mapsFollow {
+		missing = fields.missing
+	}
 	return rowCodec{
+		missing: missing,
 		append: func(dst []byte, v reflect.Value) []byte {
 			began := len(dst)
 			return insertSize(fields.appendKnown(dst, v), began)
@@ -268,13 +284,37 @@ func insertSize(dst []byte, began int) []byte {
 	return slices.Insert(dst, began, size[:n]...)
 }
 
-func mapRow(t reflect.Type, key, element rowCodec) rowCodec {
+// adaptedRow encodes a type as its adapter converts it. A missing field is the zero value, without the adapter.
+func adaptedRow(a *gotype.Adapter, inner rowCodec) rowCodec {
 	return rowCodec{
+		append: func(dst []byte, v reflect.Value) []byte { return inner.append(dst, a.MustTo(v)) },
+		read: func(r *Reader, v reflect.Value) {
+			stored := reflect.New(a.Stored).Elem()
+			if inner.read(r, stored); r.err != nil {
+				return
+			}
+			if err := a.From(stored, v); err != nil {
+				r.fail(fmt.Errorf("it %w", err))
+			}
+		},
+		skip: inner.skip,
+		zero: reflect.Value.IsZero,
+	}
+}
+
+// mapRow encodes a map. An empty one is never read as nil, so that a command can assign to it.
+func mapRow(t reflect.Type, key, element rowCodec) rowCodec {
+	byText := t.Key().Kind() != reflect.String && !isInt(t.Key().Kind()) && !isUint(t.Key().Kind())
+	return rowCodec{
+		missing: func(v reflect.Value) { v.Set(reflect.MakeMap(t)) },
 		append: func(dst []byte, v reflect.Value) []byte {
 			dst = binary.AppendUvarint(dst, uint64(v.Len()))
 			keys := values.SortedKeys(v)
 			at := reflect.New(t.Elem()).Elem()
-			for _, k := range keys {
+			for i, k := range keys {
+				if byText && i > 0 && values.CompareKeys(keys[i-1], k) == 0 {
+					panic(gotype.Errorf("two keys of a %s have the same text", t))
+				}
 				at.Set(v.MapIndex(k))
 				dst = element.append(key.append(dst, k), at)
 			}
@@ -282,15 +322,15 @@ func mapRow(t reflect.Type, key, element rowCodec) rowCodec {
 		},
 		read: func(r *Reader, v reflect.Value) {
 			n := r.count()
+			v.Set(reflect.MakeMap(t))
 			if n == 0 {
 				return
 			}
-			v.Set(reflect.MakeMap(t))
 			last, k, at := reflect.New(t.Key()).Elem(), reflect.New(t.Key()).Elem(), reflect.New(t.Elem()).Elem()
 			for i := 0; i < n && r.err == nil; i++ {
 				k.SetZero()
 				at.SetZero()
-				if key.read(r, k); i > 0 && values.CompareKeys(last, k) >= 0 {
+				if key.read(r, k); i > 0 && r.err == nil && !ascends(last, k, byText) {
 					r.fail(errRowOrder)
 				}
 				element.read(r, at)
@@ -306,4 +346,12 @@ func mapRow(t reflect.Type, key, element rowCodec) rowCodec {
 		},
 		zero: stringRow.zero,
 	}
+}
+
+// ascends reports whether two keys of a map are in order. Damaged keys may have no text.
+func ascends(a, b reflect.Value, byText bool) (yes bool) {
+	if byText {
+		defer gotype.Recover(new(error))
+	}
+	return values.CompareKeys(a, b) < 0
 }

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/quorate/quorate/internal/gotype"
 	"github.com/quorate/quorate/values"
 )
 
@@ -41,7 +42,7 @@ func appendValue(dst []byte, v *values.Value, depth int) []byte {
 		if depth == 0 {
 			panic(errRowDeep)
 		}
-		list := v.List()
+		list := v.Visible()
 		dst = binary.AppendUvarint(dst, uint64(len(list)))
 		for i := range list {
 			dst = appendValue(dst, &list[i], depth-1)
@@ -50,10 +51,11 @@ func appendValue(dst []byte, v *values.Value, depth int) []byte {
 	return dst
 }
 
-// recoverDepth turns the panic of appendValue into an error.
-func recoverDepth(err *error) {
-	if p := recover(); p == errRowDeep {
-		*err = errRowDeep
+// recoverAppend turns the panic of appendValue or of an adapter into an error.
+func recoverAppend(err *error) {
+	p := recover()
+	if _, adapter := p.(*gotype.Error); adapter || p == errRowDeep {
+		*err = p.(error)
 	} else if p != nil {
 		panic(p)
 	}

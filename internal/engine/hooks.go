@@ -14,7 +14,7 @@ var Quorate any
 
 // Hooks are unexported functions of package quorate. Its type parameters are types of that package,
 // which this one cannot import.
-type Hooks[Service, Operation, Call, Value, Tx, View, Executor any] struct {
+type Hooks[Service, Operation, Call, Reply, Value, Tx, View, Executor any] struct {
 	// Raw returns the inner part of a call, to read or change it.
 	Raw func(*Call) *Raw
 	// NewCall returns the call of an operation by its name, with encoded arguments.
@@ -50,6 +50,13 @@ type Hooks[Service, Operation, Call, Value, Tx, View, Executor any] struct {
 	// RunView runs a function that uses a view. It returns the first error of a table, or else
 	// that of the function.
 	RunView func(*View, func() error) error
+
+	// WithTypes notes the Go types of results in their replies, so that the APIs use the marshaling methods of those
+	// types. It returns the replies.
+	WithTypes func(*Service, []Call, []Reply) []Reply
+	// HiddenFields returns a sentence for each exported field in the rows, arguments and results of a service that is
+	// lost because of its tag json:"-", and has no tag quorate.
+	HiddenFields func(*Service) []string
 
 	// ExportRows calls write with a line of JSON for each row of the state, and ImportRow stores the
 	// row in such a line.

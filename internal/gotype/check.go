@@ -28,9 +28,14 @@ func Check(t reflect.Type) error { return checkType(t, nil) }
 
 // checkType is Check for a type nested in others.
 func checkType(t reflect.Type, within []reflect.Type) error {
-	if isValue(t) || IsTime(t) {
+	if own := Of(t); own.Adapter != nil || isValue(t) || IsTime(t) {
 		return nil
 	}
+	return checkStructure(t, within)
+}
+
+// checkStructure is checkType for a type without an adapter.
+func checkStructure(t reflect.Type, within []reflect.Type) error {
 	if slices.Contains(within, t) {
 		return fmt.Errorf("%s contains itself: store the inner values as rows of a table, and only their keys here", t)
 	}
@@ -53,8 +58,11 @@ func checkType(t reflect.Type, within []reflect.Type) error {
 		}
 		return checkType(t.Elem(), within)
 	case reflect.Map:
-		if k := t.Key().Kind(); k != reflect.String && !isInteger(k) {
-			return fmt.Errorf("%s has keys of type %s: use a slice of structs, or a map whose keys are strings or integers", t, t.Key())
+		if k := t.Key().Kind(); !Of(t.Key()).NamesKeys() && k != reflect.String && !isInteger(k) {
+			return fmt.Errorf("%s has keys of type %s: use a slice of structs, or a map whose keys are strings or integers, or have MarshalText and UnmarshalText", t, t.Key())
+		}
+		if err := checkType(t.Key(), within); err != nil {
+			return err
 		}
 		return checkType(t.Elem(), within)
 	case reflect.Struct:
@@ -64,6 +72,10 @@ func checkType(t reflect.Type, within []reflect.Type) error {
 }
 
 func isInteger(k reflect.Kind) bool { return k >= reflect.Int && k <= reflect.Uint64 }
+
+func isBytes(t reflect.Type) bool {
+	return t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8
+}
 
 func unsupported(t reflect.Type) error {
 	switch {
@@ -87,16 +99,20 @@ func interfaceName(t reflect.Type) string {
 }
 
 func checkFields(t reflect.Type, within []reflect.Type) error {
-	stored := jsonwire.Fields(t)
+	stored := jsonwire.StoredFields(t)
 	for i := range t.NumField() {
 		f := t.Field(i)
 		switch {
-		case f.Tag.Get("json") == "-":
+		case jsonwire.Omitted(f):
 			continue
+		case f.Tag.Get("quorate") == "store" && !jsonwire.Stored(f):
+			return fmt.Errorf("field %s of %s is tagged `quorate:\"store\"` but is not exported: begin its name with a capital letter", f.Name, t)
+		case jsonwire.Embedded(f) && Of(f.Type).Adapter != nil:
+			return fmt.Errorf("%s embeds %s, which is not stored by its fields: give the field a name", t, f.Type)
 		case f.Anonymous && f.Type.Kind() == reflect.Pointer:
 			return fmt.Errorf("%s embeds a pointer: embed %s itself", t, f.Type.Elem())
 		case !jsonwire.Stored(f) && len(stored) > 0:
-			return fmt.Errorf("field %s of %s is not exported and would be lost: begin its name with a capital letter, or tag it `json:\"-\"`", f.Name, t)
+			return fmt.Errorf("field %s of %s is not exported and would be lost: begin its name with a capital letter, or tag it `json:\"-\"`%s", f.Name, t, OrAdapt)
 		case !jsonwire.Stored(f):
 			return errHidden(t)
 		}
@@ -108,7 +124,7 @@ func checkFields(t reflect.Type, within []reflect.Type) error {
 		return errHidden(t)
 	}
 	named := make(map[string]bool)
-	for _, f := range stored {
+	for _, f := range jsonwire.Fields(t) {
 		if named[f.JSON] {
 			return fmt.Errorf("two fields of %s are %q in JSON: rename one, or tag it `json:\"another\"`", t, f.JSON)
 		}
@@ -118,5 +134,8 @@ func checkFields(t reflect.Type, within []reflect.Type) error {
 }
 
 func errHidden(t reflect.Type) error {
-	return fmt.Errorf("%s has no exported fields: export the fields to store, or use another type, such as a string", t)
+	return fmt.Errorf("%s has no exported fields: export the fields to store, or use another type, such as a string%s", t, OrAdapt)
 }
+
+// OrAdapt is the advice for a type of another package.
+const OrAdapt = "; or give the type MarshalText and UnmarshalText, or an adapter with values.Register (" + registerFirst + ")"

@@ -58,7 +58,7 @@ func (e *Executor) Execute(_ context.Context, calls []quorate.Call) []quorate.Re
 	for i, call := range calls {
 		replies[i] = e.run(call)
 	}
-	return replies
+	return internal.WithTypes(e.service, calls, replies)
 }
 
 // AwaitRevision waits until the state has reached a revision, and returns the one that it has.

@@ -2,6 +2,7 @@ package jsonwire
 
 import (
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"unicode"
@@ -11,14 +12,24 @@ import (
 type Field struct {
 	reflect.StructField        // Index starts at the outermost struct
 	JSON                string // its name in JSON
+	Hidden              bool   // it is stored, but JSON neither shows nor accepts it
 }
 
-// fields caches the fields of each type. Concurrent writers store equal entries.
+// fields caches the stored fields of each type. Concurrent writers store equal entries.
 var fields sync.Map // reflect.Type to []Field
 
 // Fields returns the fields of a struct type that are stored and shown, in their order.
 // Those of an embedded struct are among them, as in encoding/json.
 func Fields(t reflect.Type) []Field {
+	all, hidden := StoredFields(t), func(f Field) bool { return f.Hidden }
+	if !slices.ContainsFunc(all, hidden) {
+		return all
+	}
+	return slices.DeleteFunc(slices.Clone(all), hidden)
+}
+
+// StoredFields is Fields with the hidden ones.
+func StoredFields(t reflect.Type) []Field {
 	if known, ok := fields.Load(t); ok {
 		return known.([]Field)
 	}
@@ -28,27 +39,32 @@ func Fields(t reflect.Type) []Field {
 		switch {
 		case !Stored(f):
 		case Embedded(f):
-			for _, inner := range Fields(f.Type) {
+			for _, inner := range StoredFields(f.Type) {
 				inner.Index = append([]int{i}, inner.Index...)
 				all = append(all, inner)
 			}
 		default:
-			all = append(all, Field{f, FieldName(f)})
+			all = append(all, Field{f, FieldName(f), f.Tag.Get("json") == "-"})
 		}
 	}
 	fields.Store(t, all)
 	return all
 }
 
-// Stored reports whether a field of a struct is stored and shown: it is exported, or an
-// embedded struct with such fields, and not tagged json:"-".
-func Stored(f reflect.StructField) bool {
-	return f.Tag.Get("json") != "-" && (f.IsExported() || Embedded(f))
+// Stored reports whether a field of a struct is stored: it is exported, or an embedded struct with
+// such fields, and not omitted.
+func Stored(f reflect.StructField) bool { return !Omitted(f) && (f.IsExported() || Embedded(f)) }
+
+// Omitted reports whether the tags of a field say that it is not stored: it has quorate:"-", or json:"-" without
+// quorate:"store".
+func Omitted(f reflect.StructField) bool {
+	tag := f.Tag.Get("quorate")
+	return tag == "-" || tag != "store" && f.Tag.Get("json") == "-"
 }
 
 // Embedded reports whether the fields of f are promoted to the struct around it.
 func Embedded(f reflect.StructField) bool {
-	return f.Anonymous && f.Type.Kind() == reflect.Struct && tagName(f) == "" && len(Fields(f.Type)) > 0
+	return f.Anonymous && f.Type.Kind() == reflect.Struct && tagName(f) == "" && len(StoredFields(f.Type)) > 0
 }
 
 func tagName(f reflect.StructField) string {
@@ -58,7 +74,7 @@ func tagName(f reflect.StructField) string {
 
 // FieldName returns the name in the json tag of a field, or its Go name in snake case.
 func FieldName(f reflect.StructField) string {
-	if tag := tagName(f); tag != "" {
+	if tag := tagName(f); tag != "" && f.Tag.Get("json") != "-" {
 		return tag
 	}
 	var name strings.Builder

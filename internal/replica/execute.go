@@ -31,7 +31,8 @@ const (
 
 // Execute implements quorate.Executor; see node.Node.Execute.
 func (r *Replica) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
-	return internal.WithOldFields(r.execute(ctx, internal.ResolveCalls(r.config.Service, calls)))
+	calls = internal.ResolveCalls(r.config.Service, calls)
+	return internal.WithOldFields(internal.WithTypes(r.config.Service, calls, r.execute(ctx, calls)))
 }
 
 func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []quorate.Reply) {

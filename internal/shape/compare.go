@@ -54,7 +54,7 @@ func topFields(t *Type) []Field {
 }
 
 func compare(u use, path string, old, own *Type) error {
-	if old.Kind != own.Kind || old.Len != own.Len || !u.allowsWidth(old, own) {
+	if old.Kind != own.Kind || old.Len != own.Len || old.Form != own.Form || !u.allowsWidth(old, own) {
 		return fmt.Errorf("%s was %s and is now %s", subject(path), old, own)
 	}
 	switch old.Kind {
@@ -75,7 +75,7 @@ func compare(u use, path string, old, own *Type) error {
 		return compare(u, path+"[]", old.Elem, own.Elem)
 	case Slice, Array:
 		return compare(u, path+"[]", old.Elem, own.Elem)
-	case Pointer:
+	case Pointer, Adapted:
 		return compare(u, path, old.Elem, own.Elem)
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/quorate/quorate/internal/gotype"
 	"github.com/quorate/quorate/internal/jsonwire"
 	"github.com/quorate/quorate/values"
 )
@@ -32,6 +33,7 @@ const (
 	Array   Kind = "array"
 	Map     Kind = "map"
 	Struct  Kind = "struct"
+	Adapted Kind = "adapted" // Elem is what is stored
 )
 
 // Type is the shape of a Go type. It is immutable.
@@ -44,6 +46,7 @@ type Type struct {
 	Len       int     `json:"len,omitempty"` // of an array
 	Key       *Type   `json:"key,omitempty"` // of a map
 	Elem      *Type   `json:"elem,omitempty"`
+	Form      string  `json:"form,omitempty"` // of an adapted type: see gotype.Adapter
 	Fields    []Field `json:"fields,omitempty"`
 }
 
@@ -75,6 +78,8 @@ func (t *Type) String() string {
 		return "[]" + t.Elem.String()
 	case Array:
 		return "[" + strconv.Itoa(t.Len) + "]" + t.Elem.String()
+	case Adapted:
+		return t.Elem.String() + " (" + t.Form + ")"
 	case Map:
 		return "map[" + t.Key.String() + "]" + t.Elem.String()
 	}
@@ -87,7 +92,7 @@ func (t *Type) Valid() bool {
 		return false
 	}
 	switch t.Kind {
-	case Pointer, Slice, Array:
+	case Pointer, Slice, Array, Adapted:
 		return t.Elem.Valid()
 	case Map:
 		return t.Key.Valid() && t.Elem.Valid()
@@ -114,7 +119,9 @@ func Of(t reflect.Type) *Type {
 }
 
 func describe(t reflect.Type) *Type {
-	switch kind := t.Kind(); {
+	switch kind, adapter := t.Kind(), gotype.Of(t).Adapter; {
+	case adapter != nil:
+		return &Type{Kind: Adapted, Form: adapter.Form, Elem: Of(adapter.Stored)}
 	case t == reflect.TypeFor[values.Value]():
 		return &Type{Kind: Value}
 	case values.IsTime(t):
@@ -161,7 +168,7 @@ func bits(t reflect.Type) int {
 // arguments of their own, and a pointer only makes an argument optional.
 func Arguments(t reflect.Type) *Type {
 	s := &Type{Kind: Struct}
-	for _, f := range jsonwire.Fields(t) {
+	for _, f := range jsonwire.StoredFields(t) {
 		argument := Of(f.Type)
 		if argument.Kind == Pointer {
 			argument = argument.Elem

@@ -9,6 +9,18 @@ import (
 // migratedBelow is above the revision of every reply of release 92da7ba. A migrated state continues above it.
 const migratedBelow = 1 << 40
 
+// matchesOlderRelease reports whether an older release can have given a call this fingerprint.
+func (r *runner) matchesOlderRelease(call *quorate.Call, known fingerprint, revision uint64) bool {
+	op, ok := internal.Lookup(r.machine.service, call)
+	if !ok {
+		return false
+	}
+	list, err := args.WithoutEmptyMaps(internal.Signature(op).Codec, internal.Raw(call).Args)
+	old := *call
+	internal.Raw(&old).Args = list
+	return err == nil && r.fingerprint(&old) == known || r.matchesFirstRelease(call, known, revision)
+}
+
 // matchesFirstRelease reports whether release 92da7ba can have given a call this fingerprint. A migrated state has
 // such fingerprints for one window, and they cannot be converted: they hash the old form of the arguments.
 func (r *runner) matchesFirstRelease(call *quorate.Call, known fingerprint, revision uint64) bool {

@@ -14,7 +14,8 @@ const module = "github.com/quorate/quorate"
 // layers is the layer of every package. A package imports packages of lower layers
 // only. A folder that is not listed belongs to the nearest package above it.
 var layers = map[string]int{
-	"internal/jsonwire":     -5,
+	"internal/jsonwire":     -6,
+	"internal/gotype":       -5,
 	"internal/level":        -5,
 	"internal/logtime":      -5,
 	"internal/acl":          -5,

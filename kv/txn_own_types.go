@@ -1,0 +1,69 @@
+package kv
+
+//lint:file-ignore SA1019 quorate.Txn is the only transaction that keeps the encoded arguments of its calls
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/gotype"
+	"github.com/quorate/quorate/internal/jsonwire"
+	"github.com/quorate/quorate/values"
+)
+
+// hasOwnTypes reports whether an operation of another package has arguments, or a query has a result, whose JSON
+// differs from its stored form. JSON could change such values, omit a hidden field, or make a nil map empty.
+func (t Txn) hasOwnTypes(s *quorate.Service) bool {
+	return slices.ContainsFunc(t.Then, hasOwnArguments) || slices.ContainsFunc(t.Else, hasOwnArguments) || slices.ContainsFunc(t.If, func(c Condition) bool {
+		call, _ := s.Call(c.Query) // an error is reported later
+		op, known := internal.Lookup(s, &call)
+		return hasOwnArguments(c.Query) || known && internal.Signature(op).OwnResult != nil
+	})
+}
+
+func hasOwnArguments(operation any) bool {
+	v := reflect.Indirect(reflect.ValueOf(operation))
+	if v.Kind() != reflect.Struct {
+		return false
+	}
+	isMap := func(f jsonwire.Field) bool { return f.Type.Kind() == reflect.Map }
+	return !gotype.ShownAsStored(v.Type()) || slices.ContainsFunc(gotype.Of(v.Type()).Shown, isMap)
+}
+
+// encodedCall returns the call of the transaction without converting its operations to JSON.
+func (t Txn) encodedCall(s *quorate.Service, options []quorate.Option) (quorate.Call, error) {
+	var failure error
+	call := func(list string, i int, operation any) quorate.Call {
+		made, err := s.Call(operation, options...)
+		if err != nil {
+			failure = cmp.Or(failure, fmt.Errorf("%s[%d]: %w", list, i, err))
+		}
+		return made
+	}
+	txn := quorate.Txn{Each: t.Each}
+	for i, c := range t.If {
+		want, err := values.Of(c.Equals)
+		if err == nil && (c.Equals == nil) == (c.Fails == "") {
+			err = errors.New("a condition has either Equals or Fails")
+		}
+		if err != nil {
+			return quorate.Call{}, quorate.Errorf(quorate.CodeInvalid, "if[%d]: %v", i, err)
+		}
+		txn.If = append(txn.If, quorate.Condition{Call: call("if", i, c.Query), Equals: want, Fails: c.Fails})
+	}
+	for i, operation := range t.Then {
+		txn.Then = append(txn.Then, call("then", i, operation))
+	}
+	for i, operation := range t.Else {
+		txn.Else = append(txn.Else, call("else", i, operation))
+	}
+	if failure != nil {
+		return quorate.Call{}, failure
+	}
+	return s.Call(txn, options...)
+}
