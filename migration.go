@@ -18,7 +18,7 @@ import (
 // So convert must depend only on its arguments. Rows keep their expiry. An index keeps its entries, unless
 // it gets a new name: it needs one if the converted rows have other keys in it.
 //
-// The migration begins when every voter that runs has it. Until then the older release can return, and
+// The migration begins when every voter that runs has it, at cluster level 2 or above. Until then the older release can return, and
 // only that release writes the table: a command that both releases have is executed by the older one, and
 // other writes wait. Afterwards the older release is refused.
 func Migrate[K, Old, V any](old Table[K, Old], convert func(key K, row Old) V) Table[K, V] {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorate/quorate/internal/codec"
 	"github.com/quorate/quorate/internal/schema"
 	"github.com/quorate/quorate/internal/shape"
 )
@@ -63,11 +64,21 @@ func Rename(from, to Part) Part {
 		return &move{err: errors.New("quorate.Rename needs two tables from quorate.NewTable or quorate.NewCounters")}
 	}
 	old, t := m.from.shape(), m.to.shape()
-	if err := errors.Join(shape.CompareKeys(old.Key, t.Key), shape.CompareRows(old.Row, t.Row)); err != nil {
+	err := errors.Join(shape.CompareKeys(old.Key, t.Key), shape.CompareRows(old.Row, t.Row))
+	if err == nil && !shape.Covers(t.Row, old.Row) {
+		err = errors.New("its rows would lose a field")
+	}
+	if err != nil {
 		m.err = fmt.Errorf("table %q cannot be renamed to %q: %w: use quorate.Move", m.from.name, m.to.name, err)
 	}
 	m.forward = func(view *View, rowKey, stored []byte) ([]byte, []byte) {
-		return append([]byte(m.to.prefix), rowKey[len(m.from.prefix):]...), m.from.currentRow(view, rowKey, stored)
+		// The new table starts a record of its own, which has no fields that an earlier release has left behind.
+		row := m.from.currentRow(view, rowKey, stored)
+		unknown, err := m.from.row.Unknown(new(codec.Reader), row)
+		if err != nil {
+			view.fault("row %.64q of table %s is damaged: %v", rowKey[len(m.from.prefix):], m.from.name, err)
+		}
+		return append([]byte(m.to.prefix), rowKey[len(m.from.prefix):]...), row[:len(row)-len(unknown)]
 	}
 	m.back = func(_ *View, newKey []byte) []byte {
 		return append([]byte(m.from.prefix), newKey[len(m.to.prefix):]...)

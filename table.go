@@ -25,7 +25,6 @@ type Table[K, V any] struct{ impl *table[K, V] }
 type table[K, V any] struct {
 	tableInfo
 	key     codec.Key
-	row     codec.Row
 	scratch sync.Pool // of *tableRoom[K, V]
 }
 
@@ -36,6 +35,7 @@ type tableInfo struct {
 	json   jsonTable
 	// keyType and rowType are nil if only the name of the table is known.
 	keyType, rowType reflect.Type
+	row              codec.Row
 	recordKey        []byte // of its recorded shape
 	// version counts from 1. previous is the version before it, if the table comes from Migrate. upgrade then
 	// returns what this version stores for a row of an earlier one.

@@ -13,7 +13,8 @@ var ErrShape = statemachine.ErrShape
 // MigrationStatus describes a quorate.Migrate, Move, Rename or Drop that has not finished.
 type MigrationStatus struct {
 	Table string `json:"table"`
-	// Phase is "waiting" until every voter that runs has the declaration, and then "converting", "moving" or "deleting".
+	// Phase is "waiting" until every voter that runs has the declaration and the cluster is at level 2 or above,
+	// and then "converting", "moving" or "deleting".
 	Phase string `json:"phase"`
 	// Done is how many rows the phase has passed.
 	Done uint64 `json:"done"`

@@ -67,13 +67,19 @@ func TestOpen_UnrecordedRows_TakeTheFirstShape(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := startPurses(t, 1, 10, nil)
 		defer c.close()
-		rows := exportRows(t, oldPurseService, c.mustBackup(0))
+		rows := exportRows(t, oldPurseService, c.mustBackup(0)) + `{"table":"wallets","stored_key":"AA==","stored_row":"AQ=="}`
 		c.stop(0)
 		c.disks[0] = vfs.NewMem()
 		_, err := node.Restore(oldPurseService, c.config(0), strings.NewReader(rows)) // which records nothing
 		c.must(err)
+		second := func() quorate.Table[int64, centPurse] {
+			return quorate.NewTable[int64, centPurse]("purses").AtVersion(2)
+		}
+		c.mustRefuse(c.open(0, quorate.Define("purses", second())), "rows of version 1")
+		c.mustRefuse(c.open(0, quorate.Define("purses", quorate.Rename(euroTable("purses"), euroTable("wallets")))), "exists already")
 		c.must(c.open(0, oldPurseService))
 		c.stop(0)
+		c.mustRefuse(c.open(0, quorate.Define("purses", quorate.Migrate(second(), func(_ int64, p centPurse) centPurse { return p }))), "rows of version 1")
 		c.mustRefuse(c.open(0, misreading()), "field Owner")
 	})
 }
@@ -99,6 +105,49 @@ func TestNode_RecordThatConflicts_StopsIt(t *testing.T) {
 		<-other.Done()
 		c.nodes[2] = nil
 		c.mustRefuse(other.Err(), `table "new"`)
+	})
+}
+
+// A follower with a newer release writes with Update. The older leader knows neither its field nor its table.
+func TestUpdate_OnAFollower_RecordsItsShapes(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		short := quorate.Define("purses", quorate.NewTable[int64, uint32]("purses"))
+		longer, added := euroTable("purses"), euroTable("added")
+		c := purseCluster{censusCluster: startCensus(t, short, short, quorate.Define("purses", longer, added))}
+		defer c.close()
+		c.lead(0)
+		c.must(c.nodes[2].Update(t.Context(), func(tx *quorate.Tx) error {
+			longer.Put(tx, 1, euroPurse{1, "ann"})
+			added.Put(tx, 1, euroPurse{1, "ann"})
+			return nil
+		}))
+		c.must(c.nodes[0].Update(t.Context(), func(*quorate.Tx) error { return nil }))
+		c.converged()
+		c.stop(2)
+		c.mustRefuse(c.open(2, quorate.Define("purses", quorate.NewTable[int64, otherPurse]("purses"))), "field Bank would read the values of the field Owner")
+		c.mustRefuse(c.open(2, quorate.Define("purses", quorate.NewTable[int64, centPurse]("added"))), `table "added"`)
+	})
+}
+
+type otherPurse struct {
+	Euros uint32
+	Bank  string
+}
+
+// A field that was removed at the end stays in the rows. A renamed table starts a new record, so its rows must lose it.
+func TestRename_LeavesNoFieldBehind(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startPurses(t, 1, 3, nil)
+		defer c.close()
+		wallets := quorate.NewTable[int64, otherPurse]("wallets")
+		c.replace(0, quorate.Define("purses", quorate.Rename(quorate.NewTable[int64, uint32]("purses"), wallets)))
+		c.awaitMigrated(0)
+		c.must(c.nodes[0].View(t.Context(), func(view *quorate.View) error {
+			if row, _ := wallets.Get(view, 2); row != (otherPurse{Euros: 3}) {
+				t.Errorf("the row is %+v", row)
+			}
+			return nil
+		}))
 	})
 }
 

@@ -110,8 +110,13 @@ func upgradePurses(t *testing.T, r *rand.Rand, release *quorate.Service, moves b
 	c.replace(0, release)
 	c.replace(1, release)
 	c.lead(1)
-	c.exercise(r, rows, 30, false)
+	c.payInOneSlice(1)
+	c.lead(1)
+	for range 2 { // a leader looks at the indexes in its first entry, and after each change of the record
+		c.must(c.nodes[1].Update(t.Context(), func(*quorate.Tx) error { return nil }))
+	}
 	c.must(c.verify(2))
+	c.exercise(r, rows, 30, false)
 
 	// The migration begins when the last node of the old release stops. Its first leader is lost.
 	c.lead(1)
@@ -135,6 +140,20 @@ func upgradePurses(t *testing.T, r *rand.Rand, release *quorate.Service, moves b
 	if log := c.log.String(); strings.Contains(log, "stuck") || strings.Contains(log, "not part of this release") {
 		t.Errorf("the log has complaints:\n%s", log)
 	}
+}
+
+// payInOneSlice makes a call that waits for the older release, and after it one that need not.
+func (c purseCluster) payInOneSlice(i int) {
+	c.t.Helper()
+	pay, n := Pay{ID: 1, Euros: 1}, c.nodes[i]
+	first, err := n.Service().Call(newPay(pay))
+	c.must(err)
+	second, err := n.Service().Call(quorate.Txn{})
+	c.must(err)
+	for _, reply := range n.Execute(c.t.Context(), []quorate.Call{first, second}) {
+		c.must(reply.Err)
+	}
+	c.paid(pay)
 }
 
 // verifyStale reads from the state of a node in the middle of a migration.

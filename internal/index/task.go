@@ -24,11 +24,18 @@ func Reconcile(state State, known []ID) (changed bool) {
 // Reconciled reports whether Reconcile would change nothing.
 func Reconciled(state Reader, known []ID) bool { return len(newTasks(state, known)) == 0 }
 
+// Ready returns the indexes that are ready in a state.
+func Ready(state Reader) (ids []ID) {
+	for key := range state.Scan([]byte(readyPrefix), end(readyPrefix)) {
+		ids = append(ids, idOf(key, readyPrefix))
+	}
+	return ids
+}
+
 // newTasks returns the tasks that a leader with some indexes has to add or replace.
 func newTasks(state Reader, known []ID) (tasks []Task) {
 	present := make(map[ID]bool)
-	for key := range state.Scan([]byte(readyPrefix), end(readyPrefix)) {
-		id := idOf(key, readyPrefix)
+	for _, id := range Ready(state) {
 		present[id] = true
 		if !slices.Contains(known, id) {
 			tasks = append(tasks, Task{ID: id, Phase: Dropping})

@@ -29,7 +29,9 @@ type migrator struct {
 	service *quorate.Service
 	port    *transport.Transport
 	self    transport.NodeID
-	log     *slog.Logger
+	// caughtUp is router.caughtUp.
+	caughtUp func(transport.NodeID) bool
+	log      *slog.Logger
 }
 
 // migration is what a migrator remembers about a table during one term.
@@ -40,6 +42,8 @@ type migration struct {
 	// logged is when its phase was last logged.
 	logged time.Time
 	phase  schema.Phase
+	// transferred is when leadership was last offered to the older release.
+	transferred time.Time
 }
 
 func (m migrator) run(ctx context.Context) {
@@ -63,6 +67,9 @@ func (m migrator) run(ctx context.Context) {
 
 // attend makes one step of each migration that is due, so that none holds up the others. It returns when the next is due.
 func (m migrator) attend(ctx context.Context, known map[string]*migration) (next time.Time, unfinished bool) {
+	if len(m.machine.ShapeConflicts()) > 0 {
+		return next, false // the node is about to stop
+	}
 	for _, task := range m.machine.Migrations() {
 		if _, declared := m.machine.Release().Tables[task.Table]; !declared {
 			continue
@@ -91,7 +98,7 @@ func (m migrator) advance(ctx context.Context, task schema.Task, state *migratio
 	}
 	var err error
 	if task.Phase == schema.Waiting {
-		err = m.begin(ctx, task.Table, log)
+		err = m.begin(ctx, task.Table, state, log)
 		state.due = time.Now().Add(askVotersInterval)
 	} else {
 		err = m.step(ctx, task.Table, log)
@@ -122,13 +129,15 @@ func (m migrator) step(ctx context.Context, table string, log *slog.Logger) erro
 
 // begin begins a migration if no voter that answers would have to stop. Otherwise such a voter gets the
 // leadership as soon as a call needs the older release.
-func (m migrator) begin(ctx context.Context, table string, log *slog.Logger) error {
+func (m migrator) begin(ctx context.Context, table string, state *migration, log *slog.Logger) error {
 	body, err := json.Marshal(schema.Begun(m.machine.RecordedSchema().Tables[table], m.machine.Release(), table))
 	if err != nil {
 		return err
 	}
 	older, majority := m.askVoters(ctx, body)
-	if older != "" && m.machine.OlderReleaseWanted() {
+	// A transfer that fails stops all writes for a while, so it is not repeated soon in the same term.
+	if older != "" && m.caughtUp(older) && time.Since(state.transferred) >= transferInterval && m.machine.OlderReleaseWanted() {
+		state.transferred = time.Now()
 		log.Info("leadership goes to the older release, which writes the table until its migration begins", "member", string(older))
 		m.group.TransferLeadership(ctx, older)
 	}
@@ -142,8 +151,8 @@ func (m migrator) begin(ctx context.Context, table string, log *slog.Logger) err
 	return nil
 }
 
-// askVoters asks the voters whether they can run with some records. It returns one that cannot, or else whether a
-// majority can.
+// askVoters asks the voters whether they can run with some records. It returns one that cannot, if possible one
+// that has caught up, or else whether a majority can.
 func (m migrator) askVoters(ctx context.Context, records []byte) (older transport.NodeID, majority bool) {
 	ctx, cancel := context.WithTimeout(ctx, askVotersTimeout)
 	defer cancel()
@@ -163,8 +172,12 @@ func (m migrator) askVoters(ctx context.Context, records []byte) (older transpor
 			mu.Lock()
 			defer mu.Unlock()
 			if _, refused := errors.AsType[*transport.RemoteError](err); refused { // 6dd6c22 refuses the method
-				older = member.ID
-				cancel()
+				if older == "" || m.caughtUp(member.ID) {
+					older = member.ID
+				}
+				if m.caughtUp(older) {
+					cancel()
+				}
 			} else if err == nil {
 				able++
 			}

@@ -216,7 +216,9 @@ func (r *Replica) Start(members Members) error {
 	r.background.Go(func() { router.proposer.expireKeys(r.closing, r.config.Log) })
 	r.background.Go(func() { indexer{router.proposer, r.config.Service, r.config.Log}.run(r.closing) })
 	r.background.Go(func() { r.guardShapes(r.closing, router.reader) })
-	r.background.Go(func() { migrator{router.proposer, r.config.Service, r.port, members.Self, r.config.Log}.run(r.closing) })
+	r.background.Go(func() {
+		migrator{router.proposer, r.config.Service, r.port, members.Self, router.caughtUp, r.config.Log}.run(r.closing)
+	})
 	r.background.Go(func() { r.clock.synchronize(r.closing, group) })
 	r.background.Go(func() { r.clock.keepNote(r.closing) })
 	r.background.Go(func() { router.members.run(r.closing) })

@@ -101,6 +101,12 @@ func (r *router) routeForwarded(ctx context.Context, calls []quorate.Call) []quo
 // transferLagMax is how many committed entries a member may lack and still be given leadership.
 const transferLagMax = 100
 
+// caughtUp reports whether a member may be given leadership. One that lags cannot win the election: the
+// transfer would only stop writes.
+func (r *router) caughtUp(id transport.NodeID) bool {
+	return r.storedIndex(id)+transferLagMax >= r.group.Status().CommitIndex
+}
+
 // supported returns how many of the first calls that another node forwarded this release of the
 // service supports, and the error of the call after them. The other node has checked the calls:
 // what this node does not know is newer, and not wrong. So they are to be retried, and soon on the
@@ -111,8 +117,7 @@ func (r *router) supported(from transport.Member, calls []quorate.Call) (int, er
 		if ok && !internal.Signature(op).Newer(internal.Raw(&calls[i]).Args) {
 			continue
 		}
-		// A follower that lags cannot win the election: the transfer would only stop writes.
-		if r.storedIndex(from.ID)+transferLagMax >= r.group.Status().CommitIndex {
+		if r.caughtUp(from.ID) {
 			r.transfers.start(from.ID)
 		}
 		return i, quorate.Errorf(quorate.CodeUnavailable, "the leader runs an older release of the service, which does not know this form of %.64q yet", calls[i].Name)

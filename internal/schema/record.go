@@ -125,7 +125,7 @@ const recordBytesMax = 1 << 20
 // Reconcile makes the record of a state describe what a release stores too, and reports whether that has changed
 // it. The release must not conflict with recorded, which is the record so far.
 func Reconcile(state index.State, recorded, release *shape.Schema) (changed bool) {
-	next := follow(state, recorded, release)
+	next := follow(recorded, release)
 	store := func(key string, value []byte) {
 		if stored, _ := state.Get([]byte(key)); !bytes.Equal(stored, value) && len(value) <= recordBytesMax {
 			state.Set([]byte(key), value)
@@ -153,7 +153,7 @@ func Reconcile(state index.State, recorded, release *shape.Schema) (changed bool
 // Overdue reports whether Reconcile would change the record of a table that has rows. Otherwise the
 // record can wait for the first write.
 func Overdue(state index.Reader, recorded, release *shape.Schema) bool {
-	for name, t := range follow(state, recorded, release).Tables {
+	for name, t := range follow(recorded, release).Tables {
 		value := encodeTable(t)
 		if stored, _ := state.Get(TableKey(name)); !bytes.Equal(stored, value) && len(value) <= recordBytesMax && hasRows(state, name) {
 			return true
@@ -163,14 +163,9 @@ func Overdue(state index.Reader, recorded, release *shape.Schema) bool {
 }
 
 // follow returns the record after a release has led.
-func follow(state index.Reader, recorded, release *shape.Schema) *shape.Schema {
+func follow(recorded, release *shape.Schema) *shape.Schema {
 	next := newSchema()
 	maps.Copy(next.Tables, recorded.Tables)
-	if len(recorded.Tables) == 0 {
-		for name := range StoredTables(state) {
-			next.Tables[name] = shape.Table{}
-		}
-	}
 	for name, own := range release.Tables {
 		_, known := next.Tables[name]
 		if _, arrived := recorded.Tables[own.MovedTo]; arrived && !known { // the cluster is younger than the move
@@ -184,8 +179,12 @@ func follow(state index.Reader, recorded, release *shape.Schema) *shape.Schema {
 			delete(next.Tables, own.MovedTo) // Begin records it
 		}
 	}
-	maps.Copy(next.Indexes, HeldIndexes(recorded, release))
 	maps.Copy(next.Indexes, release.Indexes)
+	for name, x := range recorded.Indexes {
+		if Holds(recorded, release, x.Table) {
+			next.Indexes[name] = x
+		}
+	}
 	maps.Copy(next.Operations, recorded.Operations)
 	for name, own := range release.Operations {
 		// An operation keeps its first shape, which is that of callers that tell none.
@@ -216,14 +215,10 @@ func mergeTable(stored, own shape.Table) shape.Table {
 	return stored
 }
 
-// HeldIndexes returns the recorded indexes of the tables that a release retires, where that has not begun. A leader
-// of that release writes none of their rows, so they stay valid for the older release.
-func HeldIndexes(recorded, release *shape.Schema) map[string]shape.Index {
-	held := maps.Clone(recorded.Indexes)
-	maps.DeleteFunc(held, func(_ string, x shape.Index) bool {
-		return !release.Tables[x.Table].Retired || recorded.Tables[x.Table].Retired
-	})
-	return held
+// Holds reports whether a release retires a table, and that has not begun. A leader of that release writes none of
+// its rows, so its indexes stay valid for the older release.
+func Holds(recorded, release *shape.Schema, table string) bool {
+	return release.Tables[table].Retired && !recorded.Tables[table].Retired
 }
 
 // StoredTables yields the names of the tables that have rows.

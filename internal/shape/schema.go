@@ -112,11 +112,16 @@ func (s *Schema) tableConflict(release *Schema, name string) error {
 	case stored.Retired && (declared || targetDeclared) && own.MovedTo != stored.MovedTo:
 		return &transientError{fmt.Errorf("it is being %s: keep that declaration until the status no longer lists the migration", stored.fate())}
 	case !stored.Retired && targetRecorded:
-		return fmt.Errorf("it cannot be moved to the table %q, which exists already: copy its rows with a command, and then declare quorate.Drop(%q)", own.MovedTo, name)
+		return TargetExists(name, own.MovedTo)
 	case stored.Row == nil || own.Row == nil:
 		return nil
 	}
 	return compareTables(stored, own)
+}
+
+// TargetExists describes a move to a table that is in use.
+func TargetExists(table, target string) error {
+	return fmt.Errorf("it cannot be moved to the table %q, which exists already: copy its rows with a command, and then declare quorate.Drop(%q)", target, table)
 }
 
 func (t Table) fate() string {

@@ -73,7 +73,7 @@ type Machine struct {
 	// olderReleaseWanted is set by each call that waits for the beginning of a migration.
 	olderReleaseWanted atomic.Bool
 	// reconciled is when the state last knew the shapes and the indexes of the service. Only Execute uses it.
-	reconciled reconciliation
+	reconciled storage.ShapesStamp
 	// abandoned counts the abandoned calls that are still running.
 	abandoned atomic.Int64
 	// written is about how many bytes were written by all executions.

@@ -23,6 +23,8 @@ type shapes struct {
 	recorded *shape.Schema
 	// conflicts is why this release must not use the state.
 	conflicts []error
+	// uncovered is schema.Uncovered.
+	uncovered map[string][]byte
 }
 
 // shapesOf returns the shapes of a view. Nearly always they are those of the view before it.
@@ -32,12 +34,15 @@ func (m *Machine) shapesOf(view *storage.View) *shapes {
 		return known
 	}
 	recorded, err := schema.Load(view)
-	s := &shapes{stamp: stamp, recorded: recorded, conflicts: recorded.Conflicts(m.release)}
+	s := &shapes{stamp: stamp, recorded: recorded, conflicts: schema.Conflicts(view, recorded, m.release)}
 	if view.Err() != nil { // a closed state looks empty, and its readers fail
 		return s
 	}
 	if err != nil {
 		s.conflicts = []error{err}
+	}
+	if len(s.conflicts) == 0 {
+		s.uncovered = schema.Uncovered(recorded, m.release)
 	}
 	m.shapes.Store(s)
 	return s
@@ -109,38 +114,44 @@ func (m *Machine) ShapeWarnings() []error {
 	return warnings
 }
 
-// reconciliation is a term and a record.
-type reconciliation struct {
-	term  uint64
-	stamp storage.ShapesStamp
-}
-
 // reconcile writes down the shapes of this release and the indexes that it maintains, in the first entry of a term,
 // and after each change of the record. An entry may be lost while the term goes on, so only a state that needs no
 // change ends that.
 func (r *runner) reconcile(s *shapes) {
-	m, now := r.machine, reconciliation{r.base.Term, s.stamp}
-	if m.reconciled == now {
+	m := r.machine
+	if m.reconciled == s.stamp {
 		return
 	}
 	state := storage.DataState{Batch: r.batch}
 	changed := m.recordsShapes.Load() && schema.Reconcile(state, s.recorded, m.release)
 	if !index.Reconcile(state, m.knownIndexes(state, s.recorded)) && !changed {
-		m.reconciled = now
+		m.reconciled = s.stamp
 	}
 	r.batch.Accept()
 }
 
 // knownIndexes returns the indexes that stay valid while this node leads.
 func (m *Machine) knownIndexes(state index.Reader, recorded *shape.Schema) []index.ID {
-	known, held := internal.Indexes(m.service), schema.HeldIndexes(recorded, m.release)
-	for _, name := range slices.Sorted(maps.Keys(held)) {
-		id := index.ID{Table: held[name].Table, Name: name}
-		if _, ready := state.Get(id.ReadyKey()); ready {
+	known := internal.Indexes(m.service)
+	for _, id := range index.Ready(state) {
+		if schema.Holds(recorded, m.release, id.Table) {
 			known = append(known, id)
 		}
 	}
 	return known
+}
+
+// recordWritten adds the shapes of the tables that a transaction of a follower has written to its writes, where the
+// record lacks a part of them. The leader may run an older release, which would never record them.
+func (m *Machine) recordWritten(s *shapes, r *recorder) {
+	if !m.recordsShapes.Load() {
+		return
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.tables)) {
+		if value := s.uncovered[name]; value != nil {
+			r.Set(schema.TableKey(name), value)
+		}
+	}
 }
 
 // watchRefusal returns why a table cannot be watched in the current state, or nil.

@@ -45,7 +45,8 @@ func (m *Machine) RunTransaction(view *storage.View, clock logtime.Time, actor A
 			panic(p)
 		}
 	}()
-	if err := m.shapesOf(view).refusal(); err != nil {
+	shapes := m.shapesOf(view)
+	if err := shapes.refusal(); err != nil {
 		return nil, err
 	}
 	at := ContextOf(view, 0)
@@ -62,16 +63,17 @@ func (m *Machine) RunTransaction(view *storage.View, clock logtime.Time, actor A
 	}
 	at.Time = max(at.Time, clock)
 	batch := view.Begin()
-	r := &recorder{DataState: storage.DataState{Batch: batch}, limit: limitedView{timeout: m.timeout}, keys: make(map[string]struct{})}
+	r := &recorder{DataState: storage.DataState{Batch: batch}, limit: limitedView{timeout: m.timeout}, keys: make(map[string]struct{}), tables: make(map[string]bool)}
 	if user != nil {
 		r.recordKey(acl.Key(user.Name)) // fn runs again if the rights change before the commit
 	}
 	if err := internal.RunTx(internal.NewTx(m.service, r, at), fn); err != nil {
 		return nil, err
 	}
-	if !r.wrote {
+	if len(r.tables) == 0 {
 		return nil, view.Err() // a closed state looks empty
 	}
+	m.recordWritten(shapes, r)
 	data := binary.AppendUvarint(nil, view.Meta().Revision)
 	data = binary.AppendUvarint(data, uint64(at.Time))
 	data = binary.AppendUvarint(data, uint64(len(r.keys)))
@@ -95,7 +97,8 @@ type recorder struct {
 	limit  limitedView
 	keys   map[string]struct{}
 	ranges []*keyRange
-	wrote  bool
+	// tables has the names of those that were written; "" for keys outside of tables.
+	tables map[string]bool
 }
 
 func (r *recorder) recordKey(key []byte) {
@@ -106,7 +109,9 @@ func (r *recorder) recordKey(key []byte) {
 }
 
 func (r *recorder) recordWrite(key []byte) {
-	r.wrote = true
+	if name, _, _ := bytes.Cut(key, []byte{0}); !r.tables[string(name)] {
+		r.tables[string(name)] = true
+	}
 	r.recordKey(key)
 }
 

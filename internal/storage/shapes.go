@@ -4,18 +4,21 @@ import (
 	"github.com/quorate/quorate/internal/schema"
 )
 
-// ShapesStamp identifies the record of shapes in a state: states with equal stamps have the same record. Each call
-// depends on the record, and must not read it.
+// ShapesStamp identifies the record of shapes in a state: states with equal stamps have the same record, and end
+// in the same term. Each call depends on the record, and has no time to read it.
 type ShapesStamp struct {
-	store    *Store
-	sequence uint64
+	store          *Store
+	sequence, term uint64
 }
 
 // ShapesStamp returns the stamp of the view.
-func (v *View) ShapesStamp() ShapesStamp { return ShapesStamp{v.store, v.shapesSequence} }
+func (v *View) ShapesStamp() ShapesStamp { return ShapesStamp{v.store, v.shapesSequence, v.meta.Term} }
 
 // ShapesStamp returns the stamp of the current state.
-func (s *Store) ShapesStamp() ShapesStamp { return ShapesStamp{s, s.current.Load().shapesSequence} }
+func (s *Store) ShapesStamp() ShapesStamp {
+	now := s.current.Load()
+	return ShapesStamp{s, now.shapesSequence, now.meta.Term}
+}
 
 // writesShapes reports whether writes change the record of shapes.
 func writesShapes(all []write) bool {
