@@ -19,6 +19,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/index"
 	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/internal/linger"
 	"github.com/quorate/quorate/internal/retry"
@@ -362,12 +363,15 @@ func deliver(proposals []*proposal, replies []quorate.Reply, err error) (waiting
 		} else {
 			p.replies = append(p.replies, replies[:n]...)
 		}
+		if p.err == nil && n > 0 && replies[n-1].Err != nil && index.Awaited(replies[n-1].Err) {
+			p.err = replies[n-1].Err // it will be retried, so the next calls must not overtake it
+		}
 		if replies = replies[n:]; n < missing {
-			if n == 0 || err == nil {
+			if n == 0 || p.err == nil {
 				break
 			}
 			skipped = missing - n
-			p.replies = appendErrors(p.replies, skipped, errNotTried(err))
+			p.replies = appendErrors(p.replies, skipped, errNotTried(p.err))
 		}
 		p.done <- struct{}{} // from here on the caller may reuse p
 		proposals = proposals[1:]
@@ -385,6 +389,9 @@ func (b *Batcher) claimBatch(batch []*proposal, buffer []quorate.Call) (claimed 
 		if p.claim() {
 			claimed = append(claimed, p)
 			calls = append(calls, p.calls...)
+			for i := range p.calls {
+				internal.Raw(&calls[len(calls)-len(p.calls)+i]).Follows = i > 0
+			}
 		}
 	}
 	copyArgs(calls)

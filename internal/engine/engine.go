@@ -107,6 +107,8 @@ type Raw struct {
 	// Once tells the executor to retry a call without an id safely: under an id that it assigns, or on the leader
 	// with a receipt.
 	Once bool
+	// Follows means that the call before it in a batch is of the same caller. The batcher sets it.
+	Follows bool
 	// Port is that of the client, 0 if unknown. It tells the connections of an Address apart.
 	Port uint16
 	// Checked means that the arguments were created and validated in this process.
