@@ -41,10 +41,11 @@ var layers = map[string]int{
 	"internal/glob":         0,
 	"internal/test/testkit": 0,
 
-	"internal":            1,
-	"internal/lua":        1,
-	"internal/platform":   1,
-	"internal/test/seeds": 1,
+	"internal":              1,
+	"internal/lua":          1,
+	"internal/platform":     1,
+	"internal/test/seeds":   1,
+	"internal/test/wallets": 1,
 
 	"auth":                2,
 	"internal/collection": 2,
