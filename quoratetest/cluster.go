@@ -38,17 +38,18 @@ const (
 const waitMax = 30 * time.Second
 
 // Cluster is a cluster of nodes in this process. It is a quorate.DB: calls go in turn through the
-// nodes that run and reach a majority. It is safe for concurrent use, but Leader, Follower and
-// WaitConverged may end the test, and so belong on its goroutine.
+// nodes that run and reach a majority. It is safe for concurrent use, but Leader, Follower, Upgrade,
+// RollBack, WaitConverged and WaitMigrated may end the test, and so belong on its goroutine.
 type Cluster struct {
 	t       testing.TB
-	service *quorate.Service
 	net     *memnet.Network
 	all     []*Node
 	log     *slog.Logger
 	limits  limits
 	answers *answerChecker
 	times   revisionTimes
+	// newest is the release of the last Upgrade, or else the first release.
+	newest atomic.Pointer[quorate.Service]
 	// running counts the goroutines that watch or close a node.
 	running  sync.WaitGroup
 	nextNode atomic.Uint64 // counts calls, to take the nodes in turn
@@ -75,7 +76,7 @@ type limits struct{ snapshotEntries, trailingEntries uint64 }
 //     that of a command is higher than all before, that of a query at least as high, and no two
 //     commands have the same.
 //   - The answer to a stale query is not older than its Age.
-//   - No node stops by itself.
+//   - No node stops by itself, except one of an old release after a migration; see Upgrade.
 //
 // When the test ends without a failure, all cuts and pauses are undone and all nodes started, and
 // then:
@@ -99,9 +100,12 @@ func newCluster(t testing.TB, service *quorate.Service, count int, log *slog.Log
 	if count < 1 || count > nodesMax {
 		t.Fatalf("a cluster has from 1 to %d nodes, not %d", nodesMax, count)
 	}
-	c := &Cluster{t: t, service: service, net: memnet.New(), log: log, limits: l, answers: newAnswerChecker(), links: newLinks()}
+	c := &Cluster{t: t, net: memnet.New(), log: log, limits: l, answers: newAnswerChecker(), links: newLinks()}
+	c.newest.Store(service)
 	for i := range count {
-		c.all = append(c.all, &Node{cluster: c, index: i, lock: make(chan struct{}, 1), disk: vfs.NewCrashableMem()})
+		n := &Node{cluster: c, index: i, lock: make(chan struct{}, 1), disk: vfs.NewCrashableMem()}
+		n.release.Store(service)
+		c.all = append(c.all, n)
 	}
 	c.delay(func(*Node, *Node) func() time.Duration { return func() time.Duration { return linkDelay } })
 	return c
@@ -127,35 +131,46 @@ func (c *Cluster) open() error {
 // All returns all nodes, running or not.
 func (c *Cluster) All() []*Node { return slices.Clone(c.all) }
 
-// Service implements quorate.Executor.
-func (c *Cluster) Service() *quorate.Service { return c.service }
+// Service implements quorate.Executor. After Upgrade it returns the new release, unless all nodes were
+// rolled back. See As for the callers of another release.
+func (c *Cluster) Service() *quorate.Service {
+	newest := c.newest.Load()
+	if slices.ContainsFunc(c.all, func(n *Node) bool { return n.Service() == newest }) {
+		return newest
+	}
+	return c.all[0].Service()
+}
 
 // Execute implements quorate.Executor.
 func (c *Cluster) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
-	return c.next().Execute(ctx, calls)
+	return c.As(c.Service()).Execute(ctx, calls)
 }
 
 // Update implements quorate.DB.
 func (c *Cluster) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error {
-	return c.next().Update(ctx, fn)
+	return c.As(c.Service()).Update(ctx, fn)
 }
 
 // View implements quorate.DB.
 func (c *Cluster) View(ctx context.Context, fn func(view *quorate.View) error, options ...quorate.Option) error {
-	return c.next().View(ctx, fn, options...)
+	return c.As(c.Service()).View(ctx, fn, options...)
 }
 
 var _, _ quorate.DB = (*Cluster)(nil), (*Node)(nil)
 
-// next returns the next node that can serve calls, or any if none can.
-func (c *Cluster) next() *Node {
-	turn := int(c.nextNode.Add(1) % uint64(len(c.all)))
-	for i := range c.all {
-		if n := c.all[(turn+i)%len(c.all)]; c.serves(n) {
+// next returns the next of some nodes that can serve calls, any of them if none can, or nil if there
+// are none.
+func (c *Cluster) next(nodes []*Node) *Node {
+	if len(nodes) == 0 {
+		return nil
+	}
+	turn := int(c.nextNode.Add(1) % uint64(len(nodes)))
+	for i := range nodes {
+		if n := nodes[(turn+i)%len(nodes)]; c.serves(n) {
 			return n
 		}
 	}
-	return c.all[turn]
+	return nodes[turn]
 }
 
 // serves reports whether a node runs and reaches a majority.
@@ -173,17 +188,17 @@ func (c *Cluster) serves(n *Node) bool {
 }
 
 // check compares the answers of a node with earlier ones.
-func (c *Cluster) check(n *Node, calls []quorate.Call, replies []quorate.Reply, when callStart) {
+func (c *Cluster) check(n *Node, service *quorate.Service, calls []quorate.Call, replies []quorate.Reply, when callStart) {
 	if len(replies) != len(calls) {
 		c.t.Errorf("%s gave %d replies to %d calls", n.Name(), len(replies), len(calls))
 		return
 	}
-	if internal.IsWatch(c.service, calls) {
+	if internal.IsWatch(service, calls) {
 		return // a page may be of an earlier revision than other answers
 	}
-	stale := !anyWrites(c.service, calls) && !slices.ContainsFunc(calls, func(call quorate.Call) bool { return call.StaleMax == 0 })
+	stale := !anyWrites(service, calls) && !slices.ContainsFunc(calls, func(call quorate.Call) bool { return call.StaleMax == 0 })
 	for i, call := range calls {
-		op, ok := internal.Lookup(c.service, &call)
+		op, ok := internal.Lookup(service, &call)
 		if !ok {
 			continue
 		}
@@ -195,8 +210,8 @@ func (c *Cluster) check(n *Node, calls []quorate.Call, replies []quorate.Reply, 
 }
 
 // unknown reports whether the outcome of calls is unknown if their answers are lost.
-func (c *Cluster) unknown(calls []quorate.Call) bool {
-	return anyWrites(c.service, calls)
+func (c *Cluster) unknown(l *process, calls []quorate.Call) bool {
+	return anyWrites(l.service, calls) || anyWrites(c.newest.Load(), calls)
 }
 
 // Leader waits for a leader that reaches a majority and is not paused, and returns it.

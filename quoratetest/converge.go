@@ -66,6 +66,9 @@ func (c *Cluster) sameState() (same bool, err error) {
 			continue
 		}
 		hash, index, err := l.node.ContentHash(context.Background())
+		if c.isOutdated(l.service, l.node.Err()) {
+			return false, nil // it is about to be upgraded
+		}
 		if err != nil {
 			return false, fmt.Errorf("read the state of %s: %w", n.Name(), err)
 		}

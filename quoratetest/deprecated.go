@@ -51,7 +51,7 @@ func CheckDeterminism(t testing.TB, service *quorate.Service, generator func(r *
 	random := newRand(e.seed, "calls")
 	calls := make([]quorate.Call, e.calls)
 	for i := range calls {
-		_, calls[i] = mustGenerate(t, service, generator, random)
+		calls[i] = generatedCall(t, service, generator(random))
 	}
 	effects := make([][]string, len(calls))
 	for _, runs := range []int{runsEach, 1} {

@@ -25,9 +25,12 @@
 //   - NewTx returns a transaction on an empty state, for tests that call Apply.
 //   - NewLocal returns a quorate.DB in memory, with a clock that the test sets.
 //   - NewCluster starts real nodes on a network and on disks in memory. A test can Stop, Start,
-//     Kill, Cut and Pause them.
+//     Kill, Cut, Pause, Upgrade and RollBack them.
 //   - CheckLinearizable makes random calls under random faults and compares the answers with a
-//     model.
+//     model. With UpgradeFrom it does so during a rolling upgrade.
+//
+// CheckSchema compares the types of a service with those in a committed file, and so finds a change
+// that would misread stored rows before it is deployed.
 //
 // A cluster checks itself: no answer may contradict an earlier one, and at the end of the test all
 // nodes must have the same state, with every write that was acknowledged.

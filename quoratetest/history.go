@@ -45,6 +45,8 @@ type history struct {
 	// unknown counts the commands of unknown outcome in each part. Each may have taken effect at
 	// any later time, and the time to check the history grows exponentially with them.
 	unknown map[string]int
+	// refusal says why the last dropped operation was not applied.
+	refusal string
 }
 
 func newHistory() *history { return &history{unknown: make(map[string]int)} }
@@ -73,10 +75,18 @@ func (h *history) finish(o *operation, reply quorate.Reply, known bool) {
 }
 
 // drop records that an operation was not applied.
-func (h *history) drop(o *operation) {
+func (h *history) drop(o *operation, why error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	o.void = true
+	h.refusal = fmt.Sprintf("%s: %v", o.text, why)
+}
+
+// lastRefusal says why the last dropped operation was not applied.
+func (h *history) lastRefusal() string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return cmp.Or(h.refusal, "none")
 }
 
 // unknownCount returns how many commands of a part have an unknown outcome.

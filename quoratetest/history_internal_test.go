@@ -69,7 +69,7 @@ func TestHistory_Check_UnansweredCommands(t *testing.T) {
 		if doubt {
 			h.finish(o, quorate.Reply{}, false)
 		} else {
-			h.drop(o)
+			h.drop(o, nil)
 		}
 		h.all = append(h.all, answered(read{}, 3, 4, 5))
 		if err := h.check(counter); (err == nil) != doubt {

@@ -1,6 +1,7 @@
 package quoratetest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -31,7 +32,7 @@ const (
 // CheckLinearizable tests a service on a cluster under faults, and fails t if an answer does not
 // agree with the model. Callers make the random calls that generator returns, through all nodes.
 // Meanwhile nodes are cut off, paused, stopped and killed, one or all at a time, and leadership is
-// transferred.
+// transferred. With UpgradeFrom, the nodes are also upgraded from an older release.
 //
 // It runs rounds until its time is over, each with a new cluster and the next seed. Each round
 // checks:
@@ -67,6 +68,9 @@ func runCheck(t testing.TB, l check) {
 	if l.callers < 1 {
 		t.Fatalf("Callers(%d): at least one is needed", l.callers)
 	}
+	if l.upgrades && l.old == nil {
+		t.Fatal("UpgradeFrom(nil): the older release is needed")
+	}
 	began, total := time.Now(), totals{faults: make(map[string]int)}
 	for seed := l.seed; ; seed++ {
 		r := l.runRound(t, seed)
@@ -93,7 +97,8 @@ type round struct {
 	nodes    *Cluster
 	history  *history
 	nemesis  *nemesis
-	calls    atomic.Int64
+	// callsLeft is how many calls the callers may still make.
+	callsLeft atomic.Int64
 	// overtime is how long callers may continue after the faults until there are answersMin answers. Only
 	// a round in real time has any: on a busy machine it makes few calls.
 	overtime time.Duration
@@ -126,7 +131,7 @@ func (r *round) run(t testing.TB) {
 	defer stop()
 	r.over, r.recorder.TB, r.recorder.stop = over, t, stop
 	r.recorder.run(func() {
-		c := newCluster(r.recorder, r.trial.service, r.trial.nodes, discardLog(), limits{snapshotEntries: 60, trailingEntries: 20})
+		c := newCluster(r.recorder, cmp.Or(r.trial.old, r.trial.service), r.trial.nodes, discardLog(), limits{snapshotEntries: 60, trailingEntries: 20})
 		r.nodes = c
 		defer c.end()
 		if err := c.open(); err != nil {
@@ -153,10 +158,18 @@ func (r *round) runWorkload() {
 	network, power := newRand(r.seed, "network"), newRand(r.seed, "power")
 	faults.Go(func() { r.recorder.run(func() { r.nemesis.run(network, r.nemesis.networkFault) }) })
 	faults.Go(func() { r.recorder.run(func() { r.nemesis.run(power, r.nemesis.nodeFault) }) })
-	sleep(r.over, r.length)
-	stopFaults()
-	faults.Wait()
-	r.nodes.Heal()
+	endFaults := func() {
+		stopFaults()
+		faults.Wait()
+		r.nodes.Heal()
+	}
+	if r.trial.upgrades {
+		r.recorder.run(func() { r.upgrade(endFaults) })
+	} else {
+		r.callsLeft.Store(callsMax)
+		sleep(r.over, r.length)
+	}
+	endFaults()
 	for end := time.Now().Add(r.overtime); r.over.Err() == nil && r.history.answered().all() < answersMin && time.Now().Before(end); {
 		sleep(r.over, 10*time.Millisecond)
 	}

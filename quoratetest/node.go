@@ -26,6 +26,9 @@ type Node struct {
 	// lock is held while the node starts or stops. It is a channel because that takes time, and
 	// virtual time stands still while a goroutine waits for a mutex.
 	lock chan struct{}
+	// release is the service that the node runs, or starts with. It changes only while lock is held
+	// and the node does not run.
+	release atomic.Pointer[quorate.Service]
 
 	// mu guards the fields below.
 	mu sync.Mutex
@@ -39,9 +42,10 @@ type Node struct {
 
 // process is one run of a node, from Start to Stop or Kill.
 type process struct {
-	node *node.Node
-	disk *vfs.MemFS
-	host *memnet.Host
+	node    *node.Node
+	service *quorate.Service
+	disk    *vfs.MemFS
+	host    *memnet.Host
 	// dead is set once it has ended. What its goroutines still do after a power cut is ignored.
 	dead atomic.Bool
 	// closing is set while it shuts down. Its last answers count.
@@ -79,7 +83,7 @@ func (n *Node) exclusive(do func()) {
 // Execute implements quorate.Executor.
 func (n *Node) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	c := n.cluster
-	calls = internal.ResolveCalls(c.service, calls)
+	calls = internal.ResolveCalls(n.Service(), calls)
 	l, err := n.serving(ctx)
 	if err != nil {
 		return refused(calls, false, "%v", err)
@@ -87,9 +91,9 @@ func (n *Node) Execute(ctx context.Context, calls []quorate.Call) []quorate.Repl
 	when := c.answers.begin()
 	replies := l.node.Execute(ctx, calls)
 	if err := n.unheard(ctx, l); err != nil {
-		return refused(calls, c.unknown(calls), "%v", err)
+		return refused(calls, c.unknown(l, calls), "%v", err)
 	}
-	c.check(n, calls, replies, when)
+	c.check(n, l.service, calls, replies, when)
 	return replies
 }
 
@@ -104,8 +108,8 @@ func (n *Node) unheard(ctx context.Context, l *process) error {
 	return nil
 }
 
-// Service implements quorate.Executor.
-func (n *Node) Service() *quorate.Service { return n.cluster.service }
+// Service implements quorate.Executor. It returns the release of the node; see Cluster.Upgrade.
+func (n *Node) Service() *quorate.Service { return n.release.Load() }
 
 // Update implements quorate.DB. Its answers are not compared with others.
 func (n *Node) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error {
@@ -153,29 +157,38 @@ func refused(calls []quorate.Call, unknown bool, format string, args ...any) []q
 	return internal.WithOldFields(replies)
 }
 
-// start starts the node on its disk. n.lock must be held.
+// start starts the node unless it runs, with the newest release if its own is outdated. n.lock must
+// be held.
 func (n *Node) start() error {
-	c := n.cluster
-	n.mu.Lock()
-	l := &process{disk: n.disk, host: c.net.Host(n.Name())}
-	runs := n.process != nil
-	n.mu.Unlock()
-	if runs {
+	if n.running() != nil {
 		return nil
 	}
+	_, err := n.launch()
+	if n.replaceOutdated(err) {
+		_, err = n.launch()
+	}
+	return err
+}
+
+// launch starts a stopped node on its disk. n.lock must be held.
+func (n *Node) launch() (*process, error) {
+	c := n.cluster
+	n.mu.Lock()
+	l := &process{service: n.Service(), disk: n.disk, host: c.net.Host(n.Name())}
+	n.mu.Unlock()
 	err := c.runLabeled(func() (err error) {
-		l.node, err = node.Start(c.service, c.config(n, l))
+		l.node, err = node.Start(l.service, c.config(n, l))
 		return err
 	})
 	if err != nil {
 		l.host.PowerOff()
-		return fmt.Errorf("start %s: %w", n.Name(), err)
+		return nil, fmt.Errorf("start %s: %w", n.Name(), err)
 	}
 	n.mu.Lock()
 	n.process = l
 	n.mu.Unlock()
 	c.running.Go(func() { n.watch(l) })
-	return nil
+	return l, nil
 }
 
 // config returns the configuration of a node.
@@ -197,14 +210,31 @@ func (c *Cluster) config(n *Node, l *process) node.Config {
 	return config
 }
 
-// watch fails the test if the node stops by itself.
+// watch fails the test if the node stops by itself. It upgrades a node that stops because its release is
+// outdated.
 func (n *Node) watch(l *process) {
 	<-l.node.Done()
 	if l.dead.Load() || l.closing.Load() {
 		return
 	}
-	n.cluster.t.Errorf("%s stopped by itself: %v", n.Name(), l.node.Err())
-	n.clearProcess(l)
+	c := n.cluster
+	if err := l.node.Err(); !c.isOutdated(l.service, err) {
+		c.t.Errorf("%s stopped by itself: %v", n.Name(), err)
+		n.clearProcess(l)
+		return
+	}
+	n.exclusive(func() {
+		if n.running() != l {
+			return
+		}
+		err := n.stop(ended())
+		if err == nil {
+			err = n.start()
+		}
+		if err != nil {
+			c.t.Error(err)
+		}
+	})
 }
 
 // clearProcess forgets a process, and reports whether it was the current one.
@@ -235,7 +265,7 @@ func (n *Node) stop(ctx context.Context) error {
 	n.mu.Lock()
 	n.disk = l.disk
 	n.mu.Unlock()
-	if err != nil {
+	if err != nil && !n.replaceOutdated(err) {
 		return fmt.Errorf("stop %s: %w", n.Name(), err)
 	}
 	return nil

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/quorate/quorate"
 )
 
 // Option configures CheckLinearizable.
@@ -22,6 +24,9 @@ type settings struct {
 	callers int
 	nodes   int
 	calls   int
+	// upgrades is set if each round begins with the release old.
+	upgrades bool
+	old      *quorate.Service
 }
 
 // With the defaults a check takes a few seconds, which suits a plain `go test`.
@@ -81,8 +86,12 @@ func settingsOf(t testing.TB, options []Option) settings {
 
 // rerunHint returns the command that repeats a seed.
 func rerunHint(t testing.TB, seed uint64) string {
-	name := strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^")
-	return fmt.Sprintf("seed %d; repeat it with: %s=%d go test -run '^%s$' -count=1", seed, seedVariable, seed, name)
+	return fmt.Sprintf("seed %d; repeat it with: %s=%d go test -run '%s' -count=1", seed, seedVariable, seed, runPattern(t))
+}
+
+// runPattern returns the value of the flag -run that selects a test.
+func runPattern(t testing.TB) string {
+	return "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
 }
 
 // newRand returns the random numbers of one part of a check. They do not depend on what other parts

@@ -36,16 +36,21 @@ type worker struct {
 
 // run makes calls until quit ends.
 func (c *worker) run(quit context.Context) {
-	for quit.Err() == nil && c.calls.Add(1) <= callsMax {
+	for quit.Err() == nil {
 		sleep(quit, time.Millisecond+time.Duration(c.random.Int64N(int64(pauseMax))))
-		c.callOnce()
+		if c.callsLeft.Load() > 0 {
+			c.callsLeft.Add(-1)
+			c.callOnce()
+		}
 	}
 }
 
 // callOnce makes one call, and repeats it under its id until its outcome is known.
 func (c *worker) callOnce() {
-	made, call := mustGenerate(c.recorder, c.trial.service, c.trial.generator, c.random)
-	op, _ := internal.Lookup(c.trial.service, &call)
+	made := c.trial.generator(c.random)
+	release := c.trial.releaseOf(made)
+	call := generatedCall(c.recorder, release, made)
+	op, _ := internal.Lookup(release, &call)
 	o := &operation{
 		caller: c.number, call: made, text: describe(call),
 		part: c.trial.model.part(made), writes: op.Writes(),
@@ -71,7 +76,10 @@ func (c *worker) callOnce() {
 			unknown = true
 		case !unknown:
 			// No attempt was applied.
-			c.history.drop(o)
+			c.history.drop(o, reply.Err)
+			if c.trial.upgrades {
+				c.callsLeft.Add(1) // an outage must not use up the calls of a stage
+			}
 			return
 		}
 		if call.ID == "" {
@@ -82,17 +90,16 @@ func (c *worker) callOnce() {
 	c.history.finish(o, quorate.Reply{}, false)
 }
 
-// mustGenerate returns a random call of the service.
-func mustGenerate(t testing.TB, service *quorate.Service, generator func(r *rand.Rand) any, random *rand.Rand) (operation any, call quorate.Call) {
+// generatedCall returns the call of a command or query that a generator returned.
+func generatedCall(t testing.TB, service *quorate.Service, operation any) quorate.Call {
 	t.Helper()
-	operation = generator(random)
 	call, err := service.Call(operation)
 	if err != nil {
 		t.Fatalf("the generator returned %#v: %v", operation, err)
 	}
 	// Some calls must stay without an id, so that their outcome may stay unknown.
 	internal.Raw(&call).Once = false
-	return operation, call
+	return call
 }
 
 // attempt sends a call through a random running node, if there is one.

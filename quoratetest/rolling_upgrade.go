@@ -1,0 +1,99 @@
+package quoratetest
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"github.com/quorate/quorate"
+)
+
+// UpgradeFrom makes each round of CheckLinearizable a rolling upgrade from an older release of the
+// service. The cluster begins with the older release. Under faults and calls its nodes are upgraded in
+// random order, and in half of the rounds one is rolled back in between; see Cluster.Upgrade. Then all
+// migrations must finish, and the calls continue on the migrated rows.
+//
+// The generator may return the operations of either release, and the model must know those that it
+// returns. They go through all nodes during the whole round, as the calls of old and new clients do. A
+// call that a node refuses, such as one that its release lacks, is not given to the model.
+func UpgradeFrom(old *quorate.Service) Option {
+	return func(e *settings) { e.upgrades, e.old = true, old }
+}
+
+// releaseOf returns the release that has the type of a command or query.
+func (l check) releaseOf(operation any) *quorate.Service {
+	if l.upgrades {
+		if _, err := l.service.Call(operation); quorate.CodeOf(err) == quorate.CodeUnknownOperation {
+			return l.old
+		}
+	}
+	return l.service
+}
+
+// upgradeStep restarts one node.
+type upgradeStep struct {
+	node *Node
+	back bool // with the older release
+}
+
+// planUpgrade returns the steps of a rolling upgrade.
+func planUpgrade(random *rand.Rand, nodes []*Node) (steps []upgradeStep) {
+	rollBackAfter := random.IntN(2 * len(nodes))
+	order := random.Perm(len(nodes))
+	for done, i := range order {
+		steps = append(steps, upgradeStep{node: nodes[i]})
+		if done == rollBackAfter {
+			n := nodes[order[random.IntN(done+1)]]
+			steps = append(steps, upgradeStep{node: n, back: true}, upgradeStep{node: n})
+		}
+	}
+	return steps
+}
+
+// upgrade upgrades all nodes while the callers run. endFaults ends the faults and heals the cluster.
+func (r *round) upgrade(endFaults func()) {
+	random := newRand(r.seed, "upgrade")
+	steps := planUpgrade(random, r.nodes.all)
+	// Each stage has an equal share of the calls, so that the last one has some too.
+	share := int64(callsMax / (len(steps) + 2))
+	r.callsLeft.Store(share)
+	r.awaitAnswers("before the upgrade")
+	for _, step := range steps {
+		sleep(r.over, between(random, quietMin, quietMax))
+		if r.over.Err() != nil {
+			return
+		}
+		r.callsLeft.Store(share)
+		switch {
+		case !step.back:
+			r.nemesis.count("upgrades")
+			r.nodes.Upgrade(step.node, r.trial.service)
+		case r.nodes.RollBack(step.node, r.trial.old) == nil:
+			r.nemesis.count("rollbacks")
+		default:
+			r.nemesis.count("refused rollbacks")
+		}
+	}
+	sleep(r.over, between(random, quietMin, quietMax))
+	endFaults()
+	if r.over.Err() != nil {
+		return
+	}
+	r.nodes.WaitMigrated()
+	r.callsLeft.Store(share)
+	r.awaitAnswers("after the upgrade")
+	sleep(r.over, quietMax/4)
+}
+
+// awaitAnswers waits for answersMin further answers, without which a stage of an upgrade proves nothing.
+func (r *round) awaitAnswers(when string) {
+	before := r.history.answered().all()
+	for end := time.Now().Add(waitMax + r.overtime); r.over.Err() == nil; sleep(r.over, 10*time.Millisecond) {
+		got := r.history.answered().all() - before
+		if got >= answersMin {
+			return
+		}
+		if time.Now().After(end) {
+			r.recorder.Fatalf("only %d calls were answered %s, too few for a result; the last refusal was: %v", got, when, r.history.lastRefusal())
+		}
+	}
+}
