@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/node"
 )
 
 // clusterSize is the number of nodes in each cluster.
@@ -40,6 +41,8 @@ type settings struct {
 	own bool
 	// program is that of a release, which the nodes run at first.
 	program string
+	// release is nodeConfig.Release at first. It requires own.
+	release string
 	// resp opens the Redis port of each node.
 	resp bool
 	// wired connects the nodes through proxies. It requires own.
@@ -65,7 +68,7 @@ func newCluster(t testing.TB, s settings) *cluster {
 			index: i, own: s.own, program: s.program, log: filepath.Join(c.dir, fmt.Sprintf("node%d.log", i)),
 			config: nodeConfig{
 				Dir: filepath.Join(c.dir, fmt.Sprintf("node%d", i)), HTTP: testkit.FreeAddr(t),
-				Peer: peers[i], Join: peers, ElectionTimeout: cmp.Or(s.election, electionTimeout),
+				Peer: peers[i], Join: peers, Release: s.release, ElectionTimeout: cmp.Or(s.election, electionTimeout),
 				SnapshotEntries: cmp.Or(s.snapshot, 8192), TrailingEntries: cmp.Or(s.trailing, 4096),
 			},
 		})
@@ -167,15 +170,16 @@ func (c *cluster) waitReady(i int) {
 
 // status is the part of GET /v1/status that the tests use.
 type status struct {
-	ID            string `json:"id"`
-	Role          string `json:"role"`
-	Leader        string `json:"leader"`
-	AppliedIndex  uint64 `json:"applied_index"`
-	FirstIndex    uint64 `json:"first_index"`
-	SnapshotIndex uint64 `json:"snapshot_index"`
-	StateHash     string `json:"state_hash"`
-	ContentHash   string `json:"content_hash"`
-	ContentIndex  uint64 `json:"content_index"`
+	ID            string                 `json:"id"`
+	Role          string                 `json:"role"`
+	Leader        string                 `json:"leader"`
+	AppliedIndex  uint64                 `json:"applied_index"`
+	FirstIndex    uint64                 `json:"first_index"`
+	SnapshotIndex uint64                 `json:"snapshot_index"`
+	StateHash     string                 `json:"state_hash"`
+	ContentHash   string                 `json:"content_hash"`
+	ContentIndex  uint64                 `json:"content_index"`
+	Migrations    []node.MigrationStatus `json:"migrations"`
 }
 
 // status returns the status of a node. parameters may ask for its content hash.

@@ -35,6 +35,8 @@ type nodeConfig struct {
 	TrailingEntries uint64
 	// Dials maps peer addresses to those of proxies. The program has no such setting.
 	Dials map[string]string
+	// Release names one of releases, which this test binary runs instead of the built-in service.
+	Release string
 }
 
 // args returns the command line of the program.
@@ -80,7 +82,11 @@ func (c nodeConfig) run() error {
 	if err != nil {
 		return err
 	}
-	n, err := node.Start(redis.Service, platform.With(node.Config{
+	service, table := redis.Service, redis.Table()
+	if c.Release != "" {
+		service, table = releases[c.Release], respapi.Table{}
+	}
+	n, err := node.Start(service, platform.With(node.Config{
 		Dir: c.Dir, Peer: c.Peer, RESP: c.RESP, Join: c.Join, Log: log,
 		ElectionTimeout: c.ElectionTimeout, SnapshotEntries: c.SnapshotEntries, TrailingEntries: c.TrailingEntries,
 	}, platform.Platform{Dial: c.dial}))
@@ -88,13 +94,13 @@ func (c nodeConfig) run() error {
 		return err
 	}
 	api := httpapi.New(httpapi.Config{
-		Service: redis.Service, Executor: n, Log: log,
+		Service: service, Executor: n, Log: log,
 		Status:      func(ctx context.Context) any { return n.Status(ctx) },
 		ContentHash: n.ContentHash, Ready: n.Ready,
 	})
 	served := make(chan error, 1)
 	go func() { served <- api.Serve(listener) }()
-	commands := respapi.New(respapi.Config{Executor: n, Table: redis.Table(), Address: c.RESP, Log: log})
+	commands := respapi.New(respapi.Config{Executor: n, Table: table, Address: c.RESP, Log: log})
 	if c.RESP != "" {
 		listener, err := net.Listen("tcp", c.RESP)
 		if err != nil {
