@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate/cli"
-	"github.com/quorate/quorate/examples/guide/queue"
 	"github.com/quorate/quorate/examples/internal/doctest"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv/redis"
@@ -27,7 +26,7 @@ func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) == "quorate" {
 		cli.Main(redis.Service, cli.Redis(redis.Table()))
 	}
-	os.Exit(doctest.Main(m, queue.Service))
+	os.Exit(doctest.Main(m, releaseOf(os.Getenv(doctest.ReleaseVariable))))
 }
 
 func TestOperations_Transcripts(t *testing.T) {
@@ -38,8 +37,6 @@ func TestOperations_Transcripts(t *testing.T) {
 	}
 	doctest.RunProgram(t, "quorate", self, root+"/docs/OPERATIONS.md")
 }
-
-func TestGuide_Transcripts(t *testing.T) { doctest.Run(t, queue.Service, guide) }
 
 func TestGuide_Listings(t *testing.T) { doctest.CheckListings(t, root, guide) }
 

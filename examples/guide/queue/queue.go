@@ -21,7 +21,7 @@ type Person struct {
 }
 
 var (
-	last    = quorate.NewCounters[string]("last")
+	next    = quorate.NewCounters[string]("next")
 	waiting = quorate.NewTable[Ticket, Person]("waiting")
 )
 
@@ -33,7 +33,7 @@ type Take struct {
 
 // Apply implements quorate.Command.
 func (t Take) Apply(tx *quorate.Tx) (int64, error) {
-	number := last.Add(tx, t.Queue, 1)
+	number := next.Add(tx, t.Queue, 1)
 	waiting.Put(tx, Ticket{t.Queue, number}, Person{number, t.Name, tx.Now()})
 	return number, nil
 }
@@ -81,7 +81,7 @@ func (l Line) Read(view *quorate.View) (page []Person, err error) {
 }
 
 // Service lists the tables and the operations.
-var Service = quorate.Define("tickets", last, waiting,
+var Service = quorate.Define("tickets", next, waiting,
 	quorate.Write[Take]("TAKE", "Take the next ticket of a queue."),
 	quorate.Write[Next]("NEXT", "Call the next person in a queue."),
 	quorate.Read[Line]("LINE", "Return the people in a queue, one page at a time."),

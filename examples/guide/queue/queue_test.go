@@ -34,8 +34,8 @@ func TestNext_CallsInOrder(t *testing.T) {
 		db.Advance(time.Minute)
 	}
 	called, err := quorate.Do(t.Context(), db, queue.Next{Queue: "visa"})
-	if want := (queue.Person{Ticket: 1, Name: "ann", Since: start}); called != want || err != nil {
-		t.Errorf("got %v, %v, want %v", called, err, want)
+	if called.Ticket != 1 || called.Name != "ann" || !called.Since.Equal(start) || err != nil {
+		t.Errorf("got %v, %v, want ann with ticket 1 since %v", called, err, start)
 	}
 	if _, err := quorate.Do(t.Context(), db, queue.Next{Queue: "permit"}); quorate.CodeOf(err) != queue.Empty {
 		t.Errorf("empty queue: got %v, want code %q", err, queue.Empty)

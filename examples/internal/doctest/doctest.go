@@ -17,6 +17,8 @@
 //
 //	<!-- examples/tickets/main.go -->
 //
+// In a page that changes its program, a listing can begin a new release; see RunReleases.
+//
 // The flag -rewrite replaces the expected output in the pages by the actual one.
 package doctest
 

@@ -52,6 +52,7 @@ type shell struct {
 
 // server is a process in the background. It stops when its stdin is closed.
 type server struct {
+	line   string // that started it
 	health string // address of /readyz
 	stdin  io.Closer
 	done   chan struct{} // closed when it has exited
@@ -61,15 +62,31 @@ type server struct {
 // acts as the program of the service.
 func Run(t *testing.T, service *quorate.Service, path string) {
 	t.Helper()
+	RunReleases(t, service.Name(), path)
+}
+
+// ReleaseVariable is the environment variable that tells the test binary which release of its service
+// it is: one of the files that RunReleases got.
+const ReleaseVariable = "DOCTEST_RELEASE"
+
+// RunReleases is Run for a page that changes its program. From the first listing of each of the files on,
+// commands run that release, and dev is restarted with it on the same data directory.
+func RunReleases(t *testing.T, name, path string, files ...string) {
+	t.Helper()
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
-	RunProgram(t, service.Name(), self, path)
+	run(t, name, self, path, files)
 }
 
 // RunProgram is Run with a binary of the service.
 func RunProgram(t *testing.T, name, binary, path string) {
+	t.Helper()
+	run(t, name, binary, path, nil)
+}
+
+func run(t *testing.T, name, binary, path string, releases []string) {
 	t.Helper()
 	if runtime.GOOS == "windows" {
 		t.Skip("the transcripts need a Unix shell")
@@ -79,6 +96,10 @@ func RunProgram(t *testing.T, name, binary, path string) {
 	s := newShell(t, name, binary)
 	count, shift := 0, 0
 	for _, b := range blocks(slices.Clone(lines)) {
+		if len(releases) > 0 && b.file == releases[0] {
+			s.changeRelease(b.file)
+			releases = releases[1:]
+		}
 		if b.language != "console" {
 			continue
 		}
@@ -92,6 +113,9 @@ func RunProgram(t *testing.T, name, binary, path string) {
 		if want, have := masked(b.lines), masked(got); want != have {
 			t.Errorf("%s:%d: the page says\n%s\nbut the output is\n%s", path, b.first+1, want, have)
 		}
+	}
+	if len(releases) > 0 {
+		t.Fatalf("%s has no listing of %s", path, releases[0])
 	}
 	if count == 0 {
 		t.Fatalf("%s has no transcript", path)
@@ -135,6 +159,19 @@ func newShell(t *testing.T, name, binary string) *shell {
 		}
 	})
 	return s
+}
+
+// changeRelease makes later commands run a release, and restarts the servers that were started without &.
+func (s *shell) changeRelease(file string) {
+	s.t.Helper()
+	s.env = append(s.env, ReleaseVariable+"="+file) // the last value counts
+	for _, srv := range slices.Clone(s.servers) {
+		if !slices.Contains(s.jobs, srv) {
+			srv.stop()
+			s.servers = slices.DeleteFunc(s.servers, func(other *server) bool { return other == srv })
+			s.serve(srv.line, strings.Fields(srv.line))
+		}
+	}
 }
 
 // install links a program into a directory, or its stand-in if this machine does not have it.
@@ -230,7 +267,7 @@ func (s *shell) execute(line string) string {
 // serve starts a server and returns its first output.
 func (s *shell) serve(line string, words []string) string {
 	s.t.Helper()
-	srv := &server{done: make(chan struct{})}
+	srv := &server{line: line, done: make(chan struct{})}
 	// The server exits with the test, which closes the stdin of read, or by itself.
 	cmd := exec.Command("sh", "-c", "exec 3<&0; "+line+" & server=$!; { read end; kill $server; } <&3 >/dev/null 2>&1 & reader=$!; wait $server; kill $reader 2>/dev/null")
 	cmd.Dir, cmd.Env = s.dir, s.env
