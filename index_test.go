@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -107,7 +108,9 @@ func writeAnyhow(tx *quorate.Tx, r *rand.Rand) {
 
 var errUndo = errors.New("undo")
 
-func TestIndex_EqualsAScan_AfterAnyWrite(t *testing.T) {
+func TestIndex_EqualsAScan_AfterAnyWrite(t *testing.T) { synctest.Test(t, compareIndexesWithScans) }
+
+func compareIndexesWithScans(t *testing.T) {
 	db, r := quoratetest.NewLocal(t, registry), rand.New(rand.NewPCG(1, 2))
 	conflicts := 0
 	for step := range 1000 {
@@ -139,7 +142,10 @@ func TestIndex_EqualsAScan_AfterAnyWrite(t *testing.T) {
 }
 
 // An entry deletes only a part of the keys that have expired, so a row and its entries go at different times.
-func TestIndex_Expiry_OfManyRowsAtOnce(t *testing.T) {
+// In the bubble, no function runs into its time limit.
+func TestIndex_Expiry_OfManyRowsAtOnce(t *testing.T) { synctest.Test(t, expireManyRows) }
+
+func expireManyRows(t *testing.T) {
 	db := quoratetest.NewLocal(t, registry)
 	mustUpdate(t, db, func(tx *quorate.Tx) {
 		for i := range 1500 {

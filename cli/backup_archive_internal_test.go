@@ -41,7 +41,7 @@ func startArchiving(t *testing.T) *archiving {
 // inc increments a counter, and returns the log entry.
 func (a *archiving) inc() uint64 {
 	a.Helper()
-	if _, err := quorate.Do(a.Context(), a.n, kv.Inc{Key: "hits"}); err != nil {
+	if _, err := quorate.Do(testkit.Context(a.T), a.n, kv.Inc{Key: "hits"}); err != nil {
 		a.Fatal(err)
 	}
 	return a.n.Status(a.Context()).AppliedIndex
@@ -91,7 +91,7 @@ func (a *archiving) restored(until string) (value int64, err error) {
 		return 0, err
 	}
 	defer n.Close(context.Background())
-	v, err := quorate.Ask(a.Context(), n, kv.Get{Key: "hits"})
+	v, err := quorate.Ask(testkit.Context(a.T), n, kv.Get{Key: "hits"})
 	return v.Int(), err
 }
 

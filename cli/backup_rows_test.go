@@ -29,10 +29,10 @@ func TestBackupRows_Restore(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer backup.Close()
-	if err := n.Backup(t.Context(), backup); err != nil {
+	if err := n.Backup(testkit.Context(t), backup); err != nil {
 		t.Fatal(err)
 	}
-	if v, err := quorate.Ask(t.Context(), n, kv.Get{Key: "color"}); err != nil || v.String() != "hello" {
+	if v, err := quorate.Ask(testkit.Context(t), n, kv.Get{Key: "color"}); err != nil || v.String() != "hello" {
 		t.Errorf("the value is %v, %v", v, err)
 	}
 	if got := run(t, "", "backup", "rows", file); got.exit != 0 || !strings.HasSuffix(got.out, "}\n"+rows) {

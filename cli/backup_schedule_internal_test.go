@@ -46,7 +46,7 @@ func TestSchedule(t *testing.T) {
 	step := func(what string, write, fails bool, want int) {
 		t.Helper()
 		if write {
-			if _, err := quorate.Do(t.Context(), n, kv.Inc{Key: "hits"}); err != nil {
+			if _, err := quorate.Do(testkit.Context(t), n, kv.Inc{Key: "hits"}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -70,7 +70,7 @@ func TestClient_RedisServer_PasswordAndTLS(t *testing.T) {
 
 func TestClient_RedisServer_LargestCalls(t *testing.T) {
 	l := testkit.Listen(t)
-	serveRedis(t, l, respapi.Config{Users: auth.New(nil, auth.Config{Password: "secret"})})
+	serveRedis(t, l, respapi.Config{Users: auth.New(nil, auth.Config{Password: "secret"}), Timeout: testkit.Timeout})
 	c := mustOpen(t, client.Config{Addrs: []string{l.Addr().String()}, Password: "secret", Timeout: testkit.Timeout})
 	defer mustClose(t, c)
 	value := values.Bytes(strings.Repeat("v", quorate.ArgsBytesMax-100))

@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 )
 
@@ -33,7 +34,7 @@ func startState(t *testing.T, cachedMax uint64) *state {
 		t.Fatal(err)
 	}
 	limits := statemachine.Limits{Window: time.Hour, CachedRepliesMax: cachedMax}
-	s := &state{t: t, machine: statemachine.New(statemachine.Config{Service: kv.Service, Store: opened, Limits: limits, Log: log})}
+	s := &state{t: t, machine: statemachine.New(statemachine.Config{Service: kv.Service, Store: opened, Limits: limits, Log: log, Timeout: testkit.Timeout})}
 	t.Cleanup(func() { _ = s.machine.Close() })
 	return s
 }

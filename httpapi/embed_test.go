@@ -38,7 +38,7 @@ func TestServer_OnAMuxOfTheProgram(t *testing.T) {
 	defer web.Close()
 
 	listener := testkit.Listen(t)
-	testkit.Serve(t, respapi.New(respapi.Config{Service: kv.Service, Executor: n}), listener)
+	testkit.Serve(t, respapi.New(respapi.Config{Service: kv.Service, Executor: n, Timeout: testkit.Timeout}), listener)
 
 	if body := fetch(t, http.MethodGet, web.URL+"/mine", ""); body != "my own page" {
 		t.Errorf("the page of the program is %q", body)
@@ -65,6 +65,7 @@ func fetch(t *testing.T, method, url, body string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	request.Header.Set("Quorate-Timeout", "60s") // the default is too short for a busy disk
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		t.Fatal(err)

@@ -37,7 +37,7 @@ func memoryInUse() uint64 {
 // A backup takes a small part of the memory that the state would.
 func TestNode_Backup_Memory(t *testing.T) {
 	testkit.Long(t)
-	n, err := node.Open(t.Context(), kv.Service, node.Config{Dir: t.TempDir(), Peer: testkit.FreeAddr(t), Alone: true})
+	n, err := node.Open(t.Context(), kv.Service, node.Config{Dir: t.TempDir(), Peer: testkit.FreeAddr(t), Alone: true, CallTimeout: testkit.Timeout})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,16 +47,16 @@ func TestNode_Backup_Memory(t *testing.T) {
 	for i := range keys {
 		value := make([]byte, 1<<20-1<<10)
 		_, _ = random.Read(value) // it never fails
-		if _, err := quorate.Do(t.Context(), n, kv.Put{Key: kv.Key(fmt.Sprint(i)), Value: values.Bytes(string(value))}); err != nil {
+		if _, err := quorate.Do(testkit.Context(t), n, kv.Put{Key: kv.Key(fmt.Sprint(i)), Value: values.Bytes(string(value))}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, _, err := n.ContentHash(t.Context()); err != nil { // fills the cache
+	if _, _, err := n.ContentHash(testkit.Context(t)); err != nil { // fills the cache
 		t.Fatal(err)
 	}
 	before := memoryInUse()
 	var sent memoryWriter
-	if err := n.Backup(t.Context(), &sent); err != nil {
+	if err := n.Backup(testkit.Context(t), &sent); err != nil {
 		t.Fatal(err)
 	}
 	if more := int64(sent.peak) - int64(before); sent.written < keys<<20*9/10 || more > 32<<20 {

@@ -363,7 +363,7 @@ func TestDataDir_OnlyOwnerReadsFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := quorate.Do(t.Context(), n, kv.Inc{Key: "hits"}); err != nil {
+	if _, err := quorate.Do(testkit.Context(t), n, kv.Inc{Key: "hits"}); err != nil {
 		t.Error(err)
 	}
 	if err := n.Close(t.Context()); err != nil {

@@ -103,7 +103,7 @@ func TestDataDir_Removed_CanBeRestored(t *testing.T) {
 		return n
 	}
 	n := open()
-	if _, err := quorate.Do(t.Context(), n, kv.Inc{Key: "hits"}); err != nil {
+	if _, err := quorate.Do(testkit.Context(t), n, kv.Inc{Key: "hits"}); err != nil {
 		t.Fatal(err)
 	}
 	away := config.Dir + ".away"
@@ -128,7 +128,7 @@ func TestDataDir_Removed_CanBeRestored(t *testing.T) {
 		t.Fatal(err)
 	}
 	n = open()
-	got, err := quorate.Ask(t.Context(), n, kv.Get{Key: "hits"})
+	got, err := quorate.Ask(testkit.Context(t), n, kv.Get{Key: "hits"})
 	if err != nil || got.Int() != 1 {
 		t.Errorf("hits = %v, %v; want 1", got, err)
 	}

@@ -92,7 +92,7 @@ func TestNode_Close_ClosesEveryFile(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := quorate.Do(t.Context(), n, Visit{Page: "home"}); err != nil {
+		if _, err := quorate.Do(testkit.Context(t), n, Visit{Page: "home"}); err != nil {
 			t.Fatal(err)
 		}
 		if err := n.Close(t.Context()); err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/kv"
@@ -13,7 +14,8 @@ import (
 
 // A node embedded in a program.
 func ExampleOpen() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
 	dir, err := os.MkdirTemp("", "example")
 	if err != nil {
 		panic(err)

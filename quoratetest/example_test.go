@@ -97,7 +97,7 @@ func ExampleLocal_View() {
 func ExampleNewCluster() {
 	example(func(t testing.TB) { // func TestLeaderDies(t *testing.T)
 		c := quoratetest.NewCluster(t, Tickets, 3)
-		ctx := context.Background()
+		ctx := t.Context()
 		quorate.Do(ctx, c, Take{Queue: "visa"})
 
 		old := c.Leader()
@@ -120,15 +120,15 @@ func ExampleCluster_Cut() {
 		c := quoratetest.NewCluster(t, Tickets, 3)
 		old := c.Leader()
 		c.Cut(old)
-		quorate.Do(context.Background(), c.Leader(), Take{Queue: "visa"})
+		quorate.Do(t.Context(), c.Leader(), Take{Queue: "visa"})
 
-		ctx, cancel := context.WithTimeout(context.Background(), 500*time.Millisecond)
+		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 		defer cancel()
 		_, err := quorate.Ask(ctx, old, Last{Queue: "visa"})
 		fmt.Println(quorate.CodeOf(err))
 
 		c.Heal()
-		fmt.Println(quorate.Ask(context.Background(), old, Last{Queue: "visa"}))
+		fmt.Println(quorate.Ask(t.Context(), old, Last{Queue: "visa"}))
 	})
 	// Output:
 	// unavailable
@@ -142,7 +142,7 @@ func ExampleCluster_Pause() {
 		slow := c.Follower()
 		c.Pause(slow)
 		time.AfterFunc(50*time.Millisecond, func() { c.Resume(slow) })
-		fmt.Println(quorate.Do(context.Background(), slow, Take{Queue: "visa"}))
+		fmt.Println(quorate.Do(t.Context(), slow, Take{Queue: "visa"}))
 	})
 	// Output: 1 <nil>
 }
@@ -153,7 +153,7 @@ func ExampleCluster_Stop() {
 		c := quoratetest.NewCluster(t, Tickets, 3)
 		for _, n := range c.All() {
 			c.Stop(n)
-			fmt.Println(quorate.Do(context.Background(), c, Take{Queue: "visa"}))
+			fmt.Println(quorate.Do(t.Context(), c, Take{Queue: "visa"}))
 			c.Start(n)
 			c.WaitConverged()
 		}

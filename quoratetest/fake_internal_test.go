@@ -1,10 +1,13 @@
 package quoratetest
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"sync"
 	"testing"
+
+	"github.com/quorate/quorate/internal/test/testkit"
 )
 
 // Fake is a testing.TB that records failures, for tests of the kit itself.
@@ -41,6 +44,13 @@ func (f *Fake) add(text string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.found = append(f.found, text)
+}
+
+// Context has a deadline, so that a call on real time does not end after the default of five seconds.
+func (f *Fake) Context() context.Context {
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Timeout)
+	f.Cleanup(cancel)
+	return ctx
 }
 
 func (f *Fake) Failed() bool {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/quoratetest"
 	"github.com/quorate/quorate/values"
@@ -15,7 +16,7 @@ import (
 // mustDo runs a command and returns its result.
 func mustDo[R any](t testing.TB, on quorate.Executor, cmd quorate.Command[R], options ...quorate.Option) R {
 	t.Helper()
-	result, err := quorate.Do(context.Background(), on, cmd, options...)
+	result, err := quorate.Do(testkit.Context(t), on, cmd, options...)
 	if err != nil {
 		t.Fatalf("%+v: %v", cmd, err)
 	}
@@ -25,7 +26,7 @@ func mustDo[R any](t testing.TB, on quorate.Executor, cmd quorate.Command[R], op
 // mustAsk asks a query and returns its result.
 func mustAsk[R any](t testing.TB, on quorate.Executor, q quorate.Query[R]) R {
 	t.Helper()
-	result, err := quorate.Ask(context.Background(), on, q)
+	result, err := quorate.Ask(testkit.Context(t), on, q)
 	if err != nil {
 		t.Fatalf("%+v: %v", q, err)
 	}

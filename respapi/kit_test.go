@@ -2,6 +2,7 @@ package respapi_test
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	_ "embed"
 	"errors"
@@ -233,6 +234,7 @@ func mustServe(t testing.TB, config respapi.Config) (*respapi.Server, string) {
 	if config.Table.Commands == nil {
 		config.Table = mustTable(t)
 	}
+	config.Timeout = cmp.Or(config.Timeout, testkit.Timeout)
 	server, listener := respapi.New(config), testkit.Listen(t)
 	testkit.Serve(t, server, listener)
 	return server, listener.Addr().String()

@@ -21,10 +21,16 @@ func (member) RESPAddrs() []string { return []string{"n1:7301", "n2:7301"} }
 func (member) Ended() []string     { return []string{"c0"} }
 
 func TestQuorate_Members(t *testing.T) {
-	var got []any
+	// The timeout of a change lies between two times, however slow the machine is.
+	type call struct {
+		member      string
+		least, most time.Duration
+	}
+	var got []call
+	began := time.Now()
 	change := func(ctx context.Context, member string) error {
 		deadline, _ := ctx.Deadline()
-		got = append(got, member, time.Until(deadline).Round(time.Second))
+		got = append(got, call{member, time.Until(deadline), deadline.Sub(began)})
 		if member == "n9" {
 			return quorate.Errorf(quorate.CodeUnavailable, "n5 is catching up; nothing was removed")
 		}
@@ -37,7 +43,7 @@ func TestQuorate_Members(t *testing.T) {
 		return map[string]any{"confirmed": confirmed, "lost": lost}, nil
 	}
 	_, address := mustServe(t, respapi.Config{Executor: member{inmem.New(notes), "c1"}, RemoveMember: change, MakeLeader: change, Recover: find,
-		FinishUpgrade: func(ctx context.Context) error { return change(ctx, "all") }})
+		FinishUpgrade: func(ctx context.Context) error { return change(ctx, "all") }, Timeout: -1}) // the default of the server
 	c := mustDial(t, address)
 	for _, tt := range []struct{ command, answer string }{
 		{"QUORATE CLUSTER", "*4 $2 c1 $7 n1:7301 $7 n2:7301 $2 c0"},
@@ -55,9 +61,13 @@ func TestQuorate_Members(t *testing.T) {
 	} {
 		c.mustAnswer(tt.command, tt.answer)
 	}
-	want := []any{"n3", 5 * time.Second, "n2", time.Minute, "n9", 5 * time.Second, "all", 9 * time.Second}
-	for i := range want {
-		if len(got) != len(want) || got[i] != want[i] {
+	want := []struct {
+		member  string
+		timeout time.Duration
+	}{{"n3", 5 * time.Second}, {"n2", time.Minute}, {"n9", 5 * time.Second}, {"all", 9 * time.Second}}
+	for i, w := range want {
+		// A shared deadline may be early by a 64th.
+		if len(got) != len(want) || got[i].member != w.member || got[i].least > w.timeout || got[i].most < w.timeout-w.timeout/64 {
 			t.Fatalf("the changes are %v, want %v", got, want)
 		}
 	}

@@ -48,8 +48,9 @@ func TestScripts(t *testing.T) {
 			// A program with the race detector would wait a second before each
 			// of its ends, of which there are hundreds here.
 			env.Setenv("GORACE", "atexit_sleep_ms=10")
-			// The default is too short for a busy machine.
+			// The defaults are too short for a busy machine.
 			env.Setenv("QUORATE_TIMEOUT", testkit.Timeout.String())
+			env.Setenv("QUORATE_CALL_TIMEOUT", testkit.Timeout.String())
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){

@@ -17,12 +17,12 @@ import (
 func TestBank_MovesAsText(t *testing.T) {
 	old := openBank(t, t.TempDir())
 	for _, name := range names {
-		if _, err := quorate.Do(t.Context(), old, Open{Account: name, Balance: openingBalance}); err != nil {
+		if _, err := quorate.Do(testkit.Context(t), old, Open{Account: name, Balance: openingBalance}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	var backup, rows bytes.Buffer
-	if err := old.Backup(t.Context(), &backup); err != nil {
+	if err := old.Backup(testkit.Context(t), &backup); err != nil {
 		t.Fatal(err)
 	}
 	if err := node.ExportRows(service, node.Config{Dir: t.TempDir()}, &backup, &rows); err != nil {
@@ -34,7 +34,7 @@ func TestBank_MovesAsText(t *testing.T) {
 	if _, err := node.Restore(service, node.Config{Dir: dir}, strings.NewReader(edited)); err != nil {
 		t.Fatal(err)
 	}
-	if sum, err := quorate.Ask(t.Context(), openBank(t, dir), Total{}); err != nil || sum != 4*openingBalance+75 {
+	if sum, err := quorate.Ask(testkit.Context(t), openBank(t, dir), Total{}); err != nil || sum != 4*openingBalance+75 {
 		t.Errorf("the new bank has %d, %v", sum, err)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/statemachine"
+	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
@@ -60,7 +61,7 @@ func newTestStore(t testing.TB, fs vfs.FS) *testStore {
 	if s.SnapshotStore, err = OpenSnapshots(o); err != nil {
 		t.Fatal(err)
 	}
-	s.machine = statemachine.New(statemachine.Config{Service: marks, Store: s.Store(), Limits: statemachine.DefaultLimits, Log: o.Log})
+	s.machine = newMachine(s.Store(), o.Log)
 	t.Cleanup(func() { mustSucceed(t, s.discardStaged(), s.machine.Close()) })
 	return s
 }
@@ -148,7 +149,7 @@ func TestOpenSnapshots_AfterARestart(t *testing.T) {
 	if len(list) != 1 || list[0].Index != 22 || list[0].Term != 1 || list[0].ConfigurationIndex != 1 || list[0].Configuration.Servers[0] != members.Servers[0] {
 		t.Errorf("the snapshot is %+v", list)
 	}
-	s.machine = statemachine.New(statemachine.Config{Service: marks, Store: again.Store(), Limits: statemachine.DefaultLimits, Log: s.dir.Log})
+	s.machine = newMachine(again.Store(), s.dir.Log)
 	s.mustHave(22, 20, "state-1")
 }
 
@@ -258,7 +259,7 @@ func TestOpenSnapshots_RemovesOldStates(t *testing.T) {
 	mustSucceed(t, s.machine.Close(), fs.MkdirAll("data/state-2/half", 0o755), fs.MkdirAll("data/state-17", 0o755), fs.MkdirAll("data/wal", 0o755))
 	again, err := OpenSnapshots(testOptions(fs))
 	mustSucceed(t, err)
-	s.machine = statemachine.New(statemachine.Config{Service: marks, Store: again.Store(), Limits: statemachine.DefaultLimits, Log: s.dir.Log})
+	s.machine = newMachine(again.Store(), s.dir.Log)
 	s.mustHave(5, 5, "state-1")
 	if _, err := fs.Stat("data/wal"); err != nil {
 		t.Errorf("the directory of the log was removed: %v", err)
@@ -348,4 +349,9 @@ func TestOpenSnapshots_UnreadableFile(t *testing.T) {
 	if _, err := OpenSnapshots(testOptions(fs)); err == nil || errors.Is(err, os.ErrNotExist) {
 		t.Errorf("OpenSnapshots: %v", err)
 	}
+}
+
+// newMachine returns a machine for tests on real time, whose commands have a generous limit.
+func newMachine(store *storage.Store, log *slog.Logger) *statemachine.Machine {
+	return statemachine.New(statemachine.Config{Service: marks, Store: store, Limits: statemachine.DefaultLimits, Log: log, Timeout: testkit.Timeout})
 }

@@ -40,7 +40,7 @@ func startQuorate(t testing.TB) server {
 	var nodes []*node.Node
 	for i, peer := range join {
 		n, err := node.Start(redis.Service, platform.With(node.Config{
-			Dir: "data", Peer: peer, Join: join,
+			Dir: "data", Peer: peer, Join: join, CallTimeout: testkit.Timeout,
 		}, platform.Platform{FS: vfs.NewMem(), Listen: network.Listen, Dial: network.Host(fmt.Sprintf("n%d", i)).Dial}))
 		if err != nil {
 			t.Fatal(err)

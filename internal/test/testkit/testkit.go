@@ -6,6 +6,7 @@ package testkit
 
 import (
 	"bytes"
+	"context"
 	"runtime"
 	"runtime/debug"
 	"strconv"
@@ -18,6 +19,14 @@ import (
 // Timeout bounds the wait for something that must happen. On a machine that runs many tests at
 // once, an election or a single round trip may take seconds. Only a test that fails waits so long.
 const Timeout = time.Minute
+
+// Context returns the context of the test with a deadline after Timeout. Use it for calls on real time:
+// a call without a deadline gets five seconds, and a busy machine may need more for one fsync.
+func Context(t testing.TB) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
+	t.Cleanup(cancel)
+	return ctx
+}
 
 // WaitFor polls until condition returns nil. It fails the test if that takes longer than Timeout.
 func WaitFor(t testing.TB, what string, condition func() error) {

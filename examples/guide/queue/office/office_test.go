@@ -12,9 +12,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/examples/guide/queue"
 	"github.com/quorate/quorate/examples/guide/queue/office"
+	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/quoratetest"
@@ -25,9 +28,9 @@ func TestServe(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	served := make(chan error, 1)
 	go func() {
-		served <- office.Serve(ctx, web, redis, node.Config{
-			Dir: t.TempDir(), Peer: testkit.FreeAddr(t), Alone: true, ElectionTimeout: 50 * time.Millisecond,
-		})
+		served <- office.Serve(ctx, web, redis, platform.With(node.Config{
+			Dir: "data", Peer: testkit.FreeAddr(t), Alone: true, ElectionTimeout: 50 * time.Millisecond,
+		}, platform.Platform{FS: vfs.NewMem()})) // on a busy disk, a call could exceed its five seconds
 	}()
 	defer func() {
 		stop()
