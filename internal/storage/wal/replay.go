@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"bytes"
 	"fmt"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -173,7 +174,7 @@ func (p *replay) searchLaterBatches(s *segment, data []byte, end int64) error {
 		// Without a record header, there is no other sign of its length.
 		last = end + min(recordBytes, size-end)
 	}
-	for offset := end; offset+recordBytes <= size; offset += alignment {
+	for offset, used := end, usedBytes(data); offset < used && offset+recordBytes <= size; offset += alignment {
 		r, ok := parseRecord(data[offset:], s.seed)
 		if ok && r.batch > p.last+1 {
 			return damaged(p.gapPath, p.gapOffset, fmt.Sprintf(
@@ -188,6 +189,16 @@ func (p *replay) searchLaterBatches(s *segment, data []byte, end int64) error {
 		p.torn = tornTail{s.path, start, last - start}
 	}
 	return nil
+}
+
+// usedBytes returns an offset from which a segment holds only zeros, so no record begins there. That is
+// most of the newest segment.
+func usedBytes(data []byte) int64 {
+	var zeros [512]byte
+	for bytes.HasSuffix(data, zeros[:]) {
+		data = data[:len(data)-len(zeros)]
+	}
+	return int64(len(data))
 }
 
 // mark returns the mark after the last batch of the segment, which ends at end. It is zero if the
