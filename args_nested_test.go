@@ -16,6 +16,7 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/inmem"
 	"github.com/quorate/quorate/internal/test/seeds"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/values"
 )
 
@@ -281,6 +282,7 @@ func TestArgs_Nested_Limits(t *testing.T) {
 
 // Bodies of 1.4 MB with as many elements as possible.
 func TestParseCall_MemoryIsBounded(t *testing.T) {
+	testkit.Long(t)
 	many := func(open, element, end string) string {
 		return open + strings.Repeat(element+",", 1_400_000/(len(element)+1)) + element + end
 	}

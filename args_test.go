@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/values"
 )
 
@@ -305,6 +306,7 @@ func TestArgs_FromJSON_Integers(t *testing.T) {
 }
 
 func TestArgs_FromJSON_LongNames(t *testing.T) {
+	testkit.Sequential(t)
 	op := mustOperation(t, all, "ALL")
 	long := strings.Repeat("n", 1<<20)
 	for _, body := range []string{

@@ -16,6 +16,7 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/index"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/quoratetest"
 )
 
@@ -113,7 +114,7 @@ func TestIndex_EqualsAScan_AfterAnyWrite(t *testing.T) { synctest.Test(t, compar
 func compareIndexesWithScans(t *testing.T) {
 	db, r := quoratetest.NewLocal(t, registry), rand.New(rand.NewPCG(1, 2))
 	conflicts := 0
-	for step := range 1000 {
+	for step := range testkit.Size(200, 1000) {
 		err := db.Update(t.Context(), func(tx *quorate.Tx) error {
 			for range 1 + r.IntN(3) {
 				writeAnyhow(tx, r)
@@ -146,6 +147,7 @@ func compareIndexesWithScans(t *testing.T) {
 func TestIndex_Expiry_OfManyRowsAtOnce(t *testing.T) { synctest.Test(t, expireManyRows) }
 
 func expireManyRows(t *testing.T) {
+	testkit.Sequential(t)
 	db := quoratetest.NewLocal(t, registry)
 	mustUpdate(t, db, func(tx *quorate.Tx) {
 		for i := range 1500 {

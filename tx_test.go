@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/values"
 )
 
@@ -245,6 +246,7 @@ func TestTx_Savepoint(t *testing.T) {
 
 // Writes that were rolled back do not count towards the limit of a command.
 func TestTx_Savepoint_FreesItsBytes(t *testing.T) {
+	testkit.Sequential(t)
 	err := internal.RunTx(onState(inmem.State{}), func(tx *quorate.Tx) error {
 		for range 3 {
 			_ = tx.Savepoint(func() error { _, err := scripts["all that a command may"](tx); return cmp.Or(err, errForeign) })

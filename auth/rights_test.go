@@ -97,6 +97,7 @@ func paths(s *server, sample string) map[string]func(*user) string {
 
 // TestRights_EveryCommandOnEveryPath runs each command in each way as each kind of user.
 func TestRights_EveryCommandOnEveryPath(t *testing.T) {
+	testkit.Long(t)
 	onFollower(t, func(s *server, _ *quoratetest.Cluster) {
 		const keys = " ~own ~k:* ~table(tickets) &k:*"
 		admin, owner, minus := s.dial(), s.newUser("owner", keys), s.newUser("minus", keys)
@@ -122,9 +123,7 @@ func TestRights_EveryCommandOnEveryPath(t *testing.T) {
 				s.acl("SETUSER owner -@all +eval +" + name)
 				s.acl("SETUSER minus +@all -" + name)
 				all := paths(s, sample)
-				names := slices.Sorted(maps.Keys(all))
-				// The small size takes one path for each command, in turns.
-				for _, path := range testkit.Size([]string{names[len(covered)%len(names)]}, names) {
+				for _, path := range slices.Sorted(maps.Keys(all)) {
 					run := all[path]
 					check := func(u *user, refused bool) {
 						runs++

@@ -13,11 +13,13 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/args"
 	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
 )
 
 func TestOperation_ArgumentsOfKV(t *testing.T) {
+	testkit.Sequential(t)
 	text, number := values.Bytes[string], values.Int
 	deletion := internal.Txn{Then: []args.Call{{Name: "DELETE", Args: [][]byte{[]byte("a")}}}}
 
@@ -215,6 +217,7 @@ func TestOutput_ErrorsAsJSON(t *testing.T) {
 }
 
 func TestRun_InvalidCommandLine(t *testing.T) {
+	testkit.Sequential(t)
 	large := strings.Repeat("x", 1<<20+1)
 	empty := mustWrite(t, "empty", "\n")
 	for _, c := range []struct {

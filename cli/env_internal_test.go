@@ -74,18 +74,14 @@ func parse(t *testing.T, command, flag string, args ...string) (string, error) {
 }
 
 func TestEnvironment_EveryFlag(t *testing.T) {
+	testkit.Long(t)
 	p := newProgram(kv.Service, "quorate", nil, nil, nil)
 	tested := 0
-	seen := make(map[string]bool)
 	for _, cmd := range p.rootCommand().Commands() {
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
 			if isArgument(f) {
 				return // it is data
 			}
-			if testkit.Size(seen[f.Name], false) {
-				return // the small size tests a flag with one of its commands
-			}
-			seen[f.Name] = true
 			tested++
 			t.Run(cmd.Name()+" "+f.Name, func(t *testing.T) { checkVariable(t, cmd.Name(), f) })
 		})

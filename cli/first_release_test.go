@@ -13,6 +13,7 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/args"
 	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
 )
@@ -55,6 +56,7 @@ func runLine(t *testing.T, service *quorate.Service, addr, line string) result {
 }
 
 func TestFirstRelease_CommandLines(t *testing.T) {
+	testkit.Sequential(t)
 	text, number := values.Bytes[string], values.Int
 	t.Chdir(t.TempDir())
 	for name, content := range map[string]string{"seven": "7", "txn": `{"then":[{"delete":{"key":"a"}}]}`} {

@@ -13,6 +13,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/values"
@@ -245,6 +246,7 @@ func TestOutput_Rows(t *testing.T) {
 }
 
 func TestScan_Pages(t *testing.T) {
+	testkit.Sequential(t)
 	state := inmem.New(kv.Service)
 	node := mustServe(t, state)
 	var pairs []quorate.Value

@@ -69,6 +69,7 @@ func TestClient_RedisServer_PasswordAndTLS(t *testing.T) {
 }
 
 func TestClient_RedisServer_LargestCalls(t *testing.T) {
+	testkit.Long(t)
 	l := testkit.Listen(t)
 	serveRedis(t, l, respapi.Config{Users: auth.New(nil, auth.Config{Password: "secret"}), Timeout: testkit.Timeout})
 	c := mustOpen(t, client.Config{Addrs: []string{l.Addr().String()}, Password: "secret", Timeout: testkit.Timeout})

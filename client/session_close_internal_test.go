@@ -92,6 +92,7 @@ func closingCalls(l *sessionTracker) (calls []quorate.Call) {
 // With one slow call in each session and all others answered, the nodes cache the replies to the
 // last slice only.
 func TestSessionTracker_SlowCalls_DoNotFillTheReplyCache(t *testing.T) {
+	testkit.Long(t)
 	const slice = 4096
 	var l sessionTracker
 	s := startState(t, 2*sessionSpan)
@@ -115,6 +116,7 @@ func TestSessionTracker_SlowCalls_DoNotFillTheReplyCache(t *testing.T) {
 // A client that becomes idle after a large slice closes the session, as no later call lets the
 // replies go.
 func TestSessionTracker_LargeSlice_ClosesItsSession(t *testing.T) {
+	testkit.Long(t)
 	var l sessionTracker
 	s := startState(t, 4*sessionSpan)
 	p, calls := mustAdmit(t, &l, "INC", 2*sessionSpan) // more keys than one closing call drops

@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/values"
 )
 
@@ -32,6 +33,7 @@ func front[C quorate.Command[R], R any](on quorate.Executor, given C) http.Handl
 }
 
 func TestFront_AnswersLikeTheBuiltInRoute(t *testing.T) {
+	testkit.Sequential(t)
 	route, own := mustNew(t, forms).Handler(), front(inmem.New(forms), Forms{})
 	bodies := []string{`{}`, `{"text":"t"`, `[]`, `null`, `7`, " ", "\xff", `{"text":"a","text":"b"}`, formsWith("text", `"\ud800"`)}
 	for name := range fitting {

@@ -21,6 +21,7 @@ import (
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
 )
@@ -244,6 +245,7 @@ func TestHandler_LargeBody(t *testing.T) {
 }
 
 func TestHandler_LargestArgumentsInBase64(t *testing.T) {
+	testkit.Sequential(t)
 	on := inmem.New(kv.Service)
 	api := httpapi.New(httpapi.Config{Service: kv.Service, Executor: on}).Handler()
 	value := bytes.Repeat([]byte{0xff}, quorate.ArgsBytesMax-1)

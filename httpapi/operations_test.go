@@ -17,6 +17,7 @@ import (
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/inmem"
 	"github.com/quorate/quorate/internal/test/seeds"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
 )
@@ -285,6 +286,7 @@ func agree(t testing.TB, api *httpapi.Server, schema *jsonschema.Schema, path, b
 }
 
 func TestOperations_SchemaMatchesTheAPI(t *testing.T) {
+	testkit.Sequential(t)
 	api := mustNew(t, forms)
 	ops := mustList(t, api)
 	schema := mustCompile(t, ops["FORMS"].Arguments)

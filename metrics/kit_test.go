@@ -43,7 +43,7 @@ func startMachine(t *testing.T, network *memnet.Network, name string, join []str
 			return node.BackupStatus{Last: time.Now().Add(-time.Duration(m.backupAge.Load()))}
 		},
 	}, platform.Platform{
-		Listen: network.Listen, Dial: network.Host(name).Dial,
+		Listen: network.Listen, Dial: network.Host(name).Dial, SegmentBytes: 128 << 10,
 		Now: func() time.Time { return time.Now().Add(time.Duration(m.clockOffset.Load())) },
 		FS: errorfs.Wrap(m.disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
 			if op.Kind == errorfs.OpFileSyncData && strings.HasSuffix(op.Path, ".wal") {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/values"
@@ -51,6 +52,7 @@ func TestExecute_CommandReturnsUnavailable_IsNotRetried(t *testing.T) {
 }
 
 func TestExecute_LargeReplies_ArriveInOrder(t *testing.T) {
+	testkit.Long(t)
 	inBubble(t, func(t *testing.T) {
 		c := startCluster(t, 3)
 		defer c.close()

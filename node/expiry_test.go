@@ -202,6 +202,7 @@ func TestExpiry_ManyKeysAtOnce(t *testing.T) {
 // Of the next expiry the node may know only a lower bound, which may be long past. A key set then
 // must still expire on time.
 func TestExpiry_IsInTheLogWhenItIsDue(t *testing.T) {
+	testkit.Long(t)
 	for _, c := range []struct {
 		after, slow time.Duration // when the second key is set, and how much that is delayed
 	}{

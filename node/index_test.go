@@ -261,6 +261,7 @@ func TestIndex_NewCluster_NoWait(t *testing.T) {
 
 // Leadership goes back and forth between a release with an index and one without.
 func TestIndex_OlderLeader(t *testing.T) {
+	testkit.Long(t)
 	inBubble(t, func(t *testing.T) {
 		c := startCensus(t, plainRelease, plainRelease, plainRelease)
 		defer c.close()

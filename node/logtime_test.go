@@ -186,6 +186,7 @@ func TestLogTime_KeyLivesAsLongAsItsTTL(t *testing.T) {
 
 // No node can know how long the outage was: keys live longer, and the nodes log it.
 func TestLogTime_ClocksAreSetWhileAllNodesAreDown(t *testing.T) {
+	testkit.Long(t)
 	inBubble(t, func(t *testing.T) {
 		c := startClocks(t, 0, 0, 0)
 		defer c.close()
@@ -292,6 +293,7 @@ func TestNow_FollowsTheMedianClock_NeverGoesBack(t *testing.T) {
 }
 
 func TestExpireAt_IsNotMovedByCorrectionsOfTheTimeOfDay(t *testing.T) {
+	testkit.Long(t)
 	inBubble(t, func(t *testing.T) {
 		c := startCluster(t, 3)
 		defer c.close()

@@ -308,6 +308,7 @@ func TestMembers_LostDisk_Heals(t *testing.T) {
 }
 
 func TestMembers_TwoLostDisks_FormNoNewCluster(t *testing.T) {
+	testkit.Long(t)
 	inBubble(t, func(t *testing.T) {
 		c := startCluster(t, 3)
 		defer c.close()
@@ -394,6 +395,7 @@ func TestMembers_Returned_CatchesUpAtOnce(t *testing.T) {
 // Two members exchange their addresses or their names, and one of them starts much later than the other.
 // Then they change back in the same way.
 func TestMembers_Swap_RemovesNobody(t *testing.T) {
+	testkit.Long(t)
 	for _, named := range []bool{false, true} {
 		inBubble(t, func(t *testing.T) {
 			c := newCluster(t, 3)

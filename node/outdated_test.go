@@ -49,6 +49,7 @@ func (c *cluster) outdated(i int, want string) {
 // TestOutdated_OlderCopy_IsRefused covers each way to detect an older copy. The error says to
 // restore the newest directory, and that works.
 func TestOutdated_OlderCopy_IsRefused(t *testing.T) {
+	testkit.Long(t)
 	for _, tt := range []struct {
 		name   string
 		starts int  // of the node after the copy was made

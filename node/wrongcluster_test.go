@@ -204,6 +204,7 @@ func TestWrongCluster_NodeAtTheAddressOfAMember_IsReported(t *testing.T) {
 // A node of another cluster replaces the leader before its follower notices. It must not serve the
 // calls that the follower forwards.
 func TestForward_StaysInTheCluster(t *testing.T) {
+	testkit.Long(t)
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.change = func(_ int, config *node.Config) { config.ElectionTimeout = 20 * time.Second }

@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 }
 
 // smallScripts are the scripts of the small size. Each line of a script starts a process.
-var smallScripts = []string{"cluster", "dev", "durable"}
+var smallScripts = []string{"cluster", "dev"}
 
 func TestScripts(t *testing.T) {
 	var files []string

@@ -190,6 +190,7 @@ func sortedNames(scores map[string]float64) []string {
 
 // A queue, a stack and a window keep few and full nodes.
 func TestLarge_NodesStayFull(t *testing.T) {
+	testkit.Long(t)
 	for name, push := range map[string]func(l *collection.Large, v quorate.Value){
 		"at the start": func(l *collection.Large, v quorate.Value) { l.Splice(0, 0, []quorate.Value{v}) },
 		"at the end":   func(l *collection.Large, v quorate.Value) { l.Splice(l.Len(), l.Len(), []quorate.Value{v}) },

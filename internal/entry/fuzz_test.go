@@ -98,6 +98,7 @@ func hostile() map[string][]byte {
 }
 
 func TestDecoders_HostileBytesAllocateLittle(t *testing.T) {
+	testkit.Long(t)
 	for name, input := range hostile() {
 		t.Run(name, func(t *testing.T) {
 			testkit.CheckDecodeAlloc(t, input, func() int { return decodeWrites(input) })

@@ -107,6 +107,7 @@ func TestRun_Limits(t *testing.T) {
 
 // A match that would take years ends, too.
 func TestRun_Patterns(t *testing.T) {
+	testkit.Long(t)
 	if _, err := run(t, "return ('a'):rep(100000):find('a*a*a*b')"); !errors.Is(err, lua.ErrTime) {
 		t.Errorf("the match ended with %v", err)
 	}
@@ -221,6 +222,7 @@ func TestRun_HasNoWayOut(t *testing.T) {
 }
 
 func TestCompile_ForgetsScripts(t *testing.T) {
+	testkit.Long(t)
 	lua.Flush()
 	first, err := lua.Compile("return 1")
 	if err != nil {

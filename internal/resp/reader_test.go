@@ -33,6 +33,7 @@ func mixed() string {
 }
 
 func TestReader_Fragmented(t *testing.T) {
+	testkit.Sequential(t)
 	packet := mixed()
 	want := describe(readCalls(resp.NewReader(strings.NewReader(packet), after())))
 	for _, line := range []string{`"PING"`, `"set" "a b" "\x00\r\n"`, `"SET" "a" ""`, `"MGET" "0" "1"`, `"2999"`} {
@@ -167,6 +168,7 @@ func TestReader_LengthsAboveLimits(t *testing.T) {
 
 // A call over a limit is skipped: the calls around it are not affected, and it needs no memory.
 func TestReader_SkipsLargeCalls(t *testing.T) {
+	testkit.Long(t)
 	bulk := func(n int) string { return fmt.Sprintf("$%d\r\n%s\r\n", n, strings.Repeat("a", n)) }
 	const ping, rpush = "*1\r\n$4\r\nPING\r\n", "$5\r\nRPUSH\r\n"
 	for _, tt := range []struct{ name, packet, refused string }{

@@ -43,6 +43,7 @@ func limitsOf(who string) resp.Limits {
 }
 
 func TestReader_HostilePackets_LikeRedis(t *testing.T) {
+	testkit.Sequential(t)
 	lines := mustReadLines(t, hostileFile)
 	if len(lines) < 2*100 {
 		t.Fatalf("%d lines, want 100 packets and answers at least", len(lines))

@@ -162,6 +162,7 @@ func nested(depth int) resp.Value {
 }
 
 func TestReplyReader_Invalid(t *testing.T) {
+	testkit.Sequential(t)
 	limits := resp.ReplyLimits{Bytes: 1 << 20, BulkBytes: 1000, Values: 100}
 	for packet, want := range map[string]string{
 		"$?\r\n;1\r\na\r\n;0\r\n":      "streamed strings",
@@ -277,6 +278,7 @@ func replyClaims() map[string]string {
 }
 
 func TestReplyReader_AllocatesByArrivedBytes(t *testing.T) {
+	testkit.Long(t)
 	for name, packet := range replyClaims() {
 		most := uint64(2*len(packet) + 64<<10)
 		if n := allocates(func() {

@@ -84,6 +84,7 @@ func TestMachine_Execute_RepliesAreBounded(t *testing.T) {
 // A call that acknowledges many others deletes only some of their replies, and the calls after it
 // are not delayed.
 func TestSessions_AckBelow_IsBounded(t *testing.T) {
+	testkit.Long(t)
 	r := newPair(t, kv.Service, statemachine.DefaultLimits)
 	const answers, each = 20_000, 5_000
 	session := strings.Repeat("s", 80)

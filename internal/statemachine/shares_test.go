@@ -12,6 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 )
 
@@ -128,6 +129,7 @@ func fromPort(address string, port uint16, id string, call quorate.Call) quorate
 // One connection takes the whole share of its address. Others there still get ids, but cannot use up what other
 // addresses need, however many connections they open.
 func TestDedup_AddressAtItsShare(t *testing.T) {
+	testkit.Long(t)
 	const limit = 40_000
 	r := newReplica(t, kv.Service, statemachine.Limits{Window: time.Hour, CachedRepliesMax: limit})
 	ids := 0

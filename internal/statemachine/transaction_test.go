@@ -141,6 +141,7 @@ func TestCommitTransaction_Conflicts(t *testing.T) {
 // A transaction that scanned a range, in either direction, conflicts with writes to the keys that
 // it saw or missed, and with no others. If it stopped early, it did not see the rest.
 func TestCommitTransaction_ConflictsWithAScan(t *testing.T) {
+	testkit.Sequential(t)
 	rng := seeds.Random(t)
 	r := newPair(t, service, statemachine.DefaultLimits)
 	key := func() string { return fmt.Sprintf("k%02d", rng.IntN(30)) }

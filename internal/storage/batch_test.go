@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/test/seeds"
+	"github.com/quorate/quorate/internal/test/testkit"
 )
 
 // modeled is a batch and a map that gets the same writes.
@@ -167,6 +168,7 @@ func (m *modeled) begin() {
 }
 
 func TestBatch_AgainstAModel(t *testing.T) {
+	testkit.Sequential(t)
 	rng := seeds.Random(t)
 	for _, memtableBytes := range memtableSizes {
 		batchAgainstAModel(t, rng, memtableBytes)
@@ -254,6 +256,7 @@ func TestBatch_Scan_EndBeforeStart(t *testing.T) {
 // TestBatch_Scan_AlternatingWithWrites does what a queue does in one entry. Sorting all writes for
 // each scan would take a minute.
 func TestBatch_Scan_AlternatingWithWrites(t *testing.T) {
+	testkit.Long(t)
 	b := begin(mustOpenMem(t))
 	const count = 10_000
 	for i := range count {

@@ -19,6 +19,7 @@ import (
 
 // TestBatch_Commit_Allocations commits to a memtable that is not full.
 func TestBatch_Commit_Allocations(t *testing.T) {
+	testkit.Sequential(t)
 	s, err := Open(Options{FS: vfs.NewMem(), Dir: "data", Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)

@@ -120,6 +120,7 @@ func (r *replicas) compare(t *rapid.T) {
 // TestMerge_SameStateAsTheLeader checks the rule that replication depends on: committing a batch
 // and merging its encoded writes on another store result in the same state.
 func TestMerge_SameStateAsTheLeader(t *testing.T) {
+	testkit.Sequential(t)
 	seeds.Check(t, func(t *rapid.T) {
 		r := &replicas{now: 1}
 		for _, s := range []**storage.Store{&r.leader, &r.follower, &r.unpatched} {

@@ -47,7 +47,7 @@ func (f *fault) fatal() bool {
 // the second, ... I/O. Afterwards the store must open at a committed state that includes everything
 // flushed.
 func TestStore_AnyOperationOfTheDiskFails(t *testing.T) {
-	for n := int64(1); ; n += testkit.Size[int64](7, 1) {
+	for n := int64(1); ; n += testkit.Size[int64](17, 1) {
 		f := &fault{}
 		f.countdown.Store(n)
 		disk := memdisk.New()

@@ -84,6 +84,7 @@ func losses(seed uint64, n, random int) []memdisk.Loss {
 // TestOpen_AfterPowerFailureAtAnyOperation crashes after each operation in turn, with several kinds
 // of power failure.
 func TestOpen_AfterPowerFailureAtAnyOperation(t *testing.T) {
+	testkit.Sequential(t)
 	for seed := range seeds.From(t, 2) {
 		// Even seeds flush with each commit, odd ones use the default memtable size.
 		f, images := live(t, rand.New(rand.NewPCG(seed, 1)), 8, int(1-seed%2)), 0
@@ -124,6 +125,7 @@ func mustRecover(t *testing.T, fs vfs.FS, states map[uint64]model, minIndex uint
 // TestRestore_PowerFailureAtAnyOperation crashes after each operation of a Restore in turn. The
 // remains must open as an empty state or as the complete one, or fail to open.
 func TestRestore_PowerFailureAtAnyOperation(t *testing.T) {
+	testkit.Sequential(t)
 	for seed := range seeds.From(t, 1) {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		from := mustOpenMem(t)

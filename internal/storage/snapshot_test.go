@@ -65,6 +65,7 @@ func sample(t testing.TB) *storage.Store {
 }
 
 func TestSnapshot_HasTheWholeState(t *testing.T) {
+	testkit.Sequential(t)
 	mustBeCopied(t, mustOpenMem(t))
 	mustBeCopied(t, sample(t))
 	rng := seeds.Random(t)
@@ -289,6 +290,7 @@ func TestRestore_ForgedRecords(t *testing.T) {
 }
 
 func TestRestore_ForgedBlocksAllocateLittle(t *testing.T) {
+	testkit.Long(t)
 	const limit = 512<<10 + quorate.KeyBytesMax + quorate.RowBytesMax + 1<<10
 	zeros := make([]byte, 64<<20)
 	for name, forgeIt := range map[string]func(*forged){

@@ -12,6 +12,7 @@ import (
 )
 
 func TestFrameReader_AllocatesByArrivedBytes(t *testing.T) {
+	testkit.Long(t)
 	type hostile struct {
 		name  string
 		input []byte

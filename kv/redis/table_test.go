@@ -173,6 +173,7 @@ func TestScan_Continues(t *testing.T) {
 
 // Clients may begin any number of scans and never finish them.
 func TestScan_BoundsPositions(t *testing.T) {
+	testkit.Long(t)
 	on := newOurs(t)
 	_, _ = on.do("SET", "a", "v"), on.do("SET", "b", "v")
 	_, _ = on.do("SET", "c", "v"), on.do("SET", "d", "v")

@@ -52,6 +52,7 @@ func openFlipped(t *testing.T, changed image, where string) (l *wal.Log, logged 
 }
 
 func TestOpen_FlippedBitAfterClose(t *testing.T) {
+	testkit.Sequential(t)
 	_, want, _, closed := build(t)
 	flips(t, closed, func(t *testing.T, changed image, where string) string {
 		l, _ := openFlipped(t, changed, where)
@@ -67,6 +68,7 @@ func TestOpen_FlippedBitAfterClose(t *testing.T) {
 }
 
 func TestOpen_FlippedBitAfterCrash(t *testing.T) {
+	testkit.Sequential(t)
 	before, after, open, _ := build(t)
 	flips(t, open, func(t *testing.T, changed image, where string) string {
 		l, logged := openFlipped(t, changed, where)

@@ -40,7 +40,7 @@ func (f *fault) MaybeError(op errorfs.Op) error {
 // second, ... I/O. After the failure the log must acknowledge nothing, and the disk must hold
 // everything acknowledged before.
 func TestLog_AnyOperationOfTheDiskFails(t *testing.T) {
-	for n := int64(1); ; n += testkit.Size[int64](13, 1) {
+	for n := int64(1); ; n += testkit.Size[int64](29, 1) {
 		f := &fault{}
 		f.countdown.Store(n)
 		mem := vfs.NewCrashableMem()

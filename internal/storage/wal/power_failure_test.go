@@ -132,6 +132,7 @@ func conflict() func(state) step {
 }
 
 func TestLog_TruncateBack_PowerFailureAtAnyOperation(t *testing.T) {
+	testkit.Sequential(t)
 	for seed := range seeds.From(t, 1) {
 		h := &history{disk: memdisk.New()}
 		h.allow(state{})
@@ -142,6 +143,7 @@ func TestLog_TruncateBack_PowerFailureAtAnyOperation(t *testing.T) {
 }
 
 func TestLog_PowerFailureAtAnyOperation(t *testing.T) {
+	testkit.Sequential(t)
 	for seed := range seeds.From(t, testkit.Size[uint64](1, 2)) {
 		rng := rand.New(rand.NewPCG(seed, 4))
 		h := &history{disk: memdisk.New()}

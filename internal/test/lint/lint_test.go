@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/fstest"
 )
@@ -27,8 +28,11 @@ var rules = []struct {
 	{"packages have comments", checkPackageComments},
 }
 
+// moduleFiles returns the files of the module. Tests do not change them.
+var moduleFiles = sync.OnceValues(func() ([]file, error) { return load(os.DirFS(root)) })
+
 func TestSource_KeepsTheRules(t *testing.T) {
-	files, err := load(os.DirFS(root))
+	files, err := moduleFiles()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -47,7 +47,7 @@ func logKeys(files []file) map[string]string {
 
 // Each key has one meaning, which docs/MONITORING.md gives.
 func TestLogKeys_AreThoseOfTheManual(t *testing.T) {
-	files, err := load(os.DirFS(root))
+	files, err := moduleFiles()
 	if err != nil {
 		t.Fatal(err)
 	}

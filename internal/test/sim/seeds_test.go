@@ -25,7 +25,7 @@ var (
 
 // Without -seeds or -duration, a run has a fixed number of seeds and leaves out those that take the
 // most time. The seedsFull others up to 25 have every kind of fault.
-const seedsSmall, seedsFull = 3, 20
+const seedsSmall, seedsFull = 2, 20
 
 var (
 	slowSeeds      = []uint64{2, 4, 12, 15, 22}

@@ -10,18 +10,21 @@ import (
 
 // buildTags returns the build tags of the test binary. Constants in files with build constraints
 // would make the go command compile every test again for each size.
-var buildTags = sync.OnceValue(func() []string {
+var buildTags = sync.OnceValue(func() []string { return strings.Split(buildSetting("-tags"), ",") })
+
+// buildSetting returns the value of a flag with which the test binary was built, or "".
+func buildSetting(flag string) string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		panic("testkit: the test binary has no build information, so the size of its tests is unknown")
 	}
 	for _, setting := range info.Settings {
-		if setting.Key == "-tags" {
-			return strings.Split(setting.Value, ",")
+		if setting.Key == flag {
+			return setting.Value
 		}
 	}
-	return nil
-})
+	return ""
+}
 
 // Size returns the value for the size of this run, which the build tags select:
 //
@@ -47,6 +50,15 @@ func Long(t testing.TB) {
 	t.Helper()
 	if Size(true, false) {
 		t.Skip("runs with -tags=long")
+	}
+}
+
+// Sequential marks a costly test that makes one call at a time, in which the race detector has little
+// to find. With the detector it runs only if the build tag long is set.
+func Sequential(t testing.TB) {
+	t.Helper()
+	if buildSetting("-race") == "true" {
+		Long(t)
 	}
 }
 
