@@ -52,8 +52,8 @@ func TestFirstRelease_Examples(t *testing.T) {
 	write("go.work", "go 1.26\n\nuse .\nuse "+strconv.Quote(here)+"\n")
 	// The first two pass 0 for a field with a default, which 6dd6c22 replaces. The others take seconds.
 	const skipped = "^(TestWhatMakesNoSenseIsRefused|TestTTLIsBounded|TestBankIsLinearizableUnderFaults|TestSumNeverChangesInAnyView)$"
-	test := exec.Command("go", "test", "-vet=off", "-count=1", "-skip", skipped, "./...")
-	test.Dir, test.Env = dir, append(os.Environ(), "GOWORK="+filepath.Join(dir, "go.work"), "GOFLAGS=")
+	test := exec.Command("go", "test", "-mod=readonly", "-vet=off", "-count=1", "-skip", skipped, "./...")
+	test.Dir, test.Env = dir, append(os.Environ(), "GOWORK="+filepath.Join(dir, "go.work"))
 	if out, err := test.CombinedOutput(); err != nil || strings.Count(string(out), "ok  \tuser/") != 3 {
 		t.Errorf("%v\n%s", err, out)
 	}

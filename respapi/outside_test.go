@@ -38,9 +38,9 @@ func TestCommand_InAnotherModule(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	build := exec.Command("go", "build", ".")
+	build := exec.Command("go", "build", "-mod=mod", ".")
 	build.Dir = dir
-	build.Env = append(os.Environ(), "GOWORK=off", "GOPROXY=off", "GOFLAGS=-mod=mod")
+	build.Env = append(os.Environ(), "GOWORK=off", "GOPROXY=off")
 	if output, err := build.CombinedOutput(); err != nil {
 		t.Errorf("go build: %v\n%s", err, output)
 	}

@@ -44,6 +44,7 @@ func TestServer_HostilePackets(t *testing.T) {
 		t.Fatalf("%d lines, want 100 packets and answers at least", len(packets))
 	}
 	var before, after runtime.MemStats
+	runtime.GC() // after a test with a large heap, the next collection would come late
 	runtime.ReadMemStats(&before)
 	for i := 0; i < len(packets); i += 2 {
 		who, quoted, _ := strings.Cut(packets[i], " ")

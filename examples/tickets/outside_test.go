@@ -38,16 +38,16 @@ func TestProgram_InOwnModule(t *testing.T) {
 		"-require=github.com/quorate/quorate@v0.0.0", "-replace=github.com/quorate/quorate="+root)
 	mustCopy(t, filepath.Join(dir, "go.sum"), filepath.Join(root, "go.sum"))
 	mustCopy(t, filepath.Join(dir, "main.go"), "main.go")
-	mustRun(t, dir, "go", "build", "-o", "outside", ".")
+	mustRun(t, dir, "go", "build", "-mod=readonly", "-buildvcs=false", "-o", "outside", ".")
 	doctest.RunProgram(t, service.Name(), filepath.Join(dir, "outside"), "README.md")
 }
 
-// mustRun runs a command offline, without the Go settings of this module.
+// mustRun runs a command offline and outside any workspace. It keeps GOFLAGS, so that nothing is compiled again.
 func mustRun(t *testing.T, dir, name string, args ...string) {
 	t.Helper()
 	command := exec.CommandContext(t.Context(), name, args...)
 	command.Dir = dir
-	command.Env = append(os.Environ(), "GOWORK=off", "GOPROXY=off", "GOFLAGS=-buildvcs=false")
+	command.Env = append(os.Environ(), "GOWORK=off", "GOPROXY=off")
 	if out, err := command.CombinedOutput(); err != nil {
 		t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
 	}

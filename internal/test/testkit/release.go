@@ -60,7 +60,9 @@ func build(archive []byte, folder, name string) error {
 	if err := os.CopyFS(source, files); err != nil {
 		return err
 	}
-	cmd := exec.Command("go", "build", "-buildvcs=false", "-o", name, "./cmd/quorate")
+	// Without inlining and debug information, compiling takes two fifths less.
+	const quickly = "-gcflags=github.com/quorate/quorate/...=-l -c=1 -dwarf=false"
+	cmd := exec.Command("go", "build", quickly, "-ldflags=-w", "-buildvcs=false", "-o", name, "./cmd/quorate")
 	cmd.Dir, cmd.Env = source, append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w\n%s", err, out)
