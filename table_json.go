@@ -303,6 +303,9 @@ func importRow(tx *Tx, line []byte) error {
 
 // parseRow returns what the table stores for the key and the row of a line. Either is nil if the line has it as bytes.
 func (t *tableInfo) parseRow(view *View, fields *lineFields, key, row json.RawMessage) (stateKey, stored []byte, err error) {
+	if fields.Version == 0 && t.rowType != nil { // a release without the table exports the version as a part of the row
+		fields.Version, fields.StoredRow = codec.SplitVersion(fields.StoredRow)
+	}
 	typed, version := t, cmp.Or(fields.Version, 1)
 	for typed != nil && max(typed.version, 1) != version {
 		typed = typed.previous

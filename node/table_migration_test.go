@@ -256,7 +256,7 @@ func TestMigration_FaultyFunction(t *testing.T) {
 	}
 }
 
-// Rows are converted whether the old release or the new one has exported them.
+// Rows are converted whether the old release or the new one has exported them, or one without the table.
 func TestMigration_ExportAndImport(t *testing.T) {
 	testkit.Long(t)
 	for _, d := range declarations {
@@ -264,7 +264,10 @@ func TestMigration_ExportAndImport(t *testing.T) {
 			c := startPurses(t, 1, 10, nil)
 			defer c.close()
 			release, backup := nextRelease(d.release()), c.mustBackup(0)
-			for _, exporter := range []*quorate.Service{oldPurseService, release} {
+			for i, exporter := range []*quorate.Service{oldPurseService, release, quorate.Define("purses", euroTable("other"))} {
+				if i == 2 {
+					backup = c.mustBackup(0)
+				}
 				c.stop(0)
 				c.disks[0] = vfs.NewMem()
 				_, err := node.Restore(release, c.config(0), strings.NewReader(exportRows(t, exporter, backup)))
