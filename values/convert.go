@@ -274,6 +274,10 @@ func (v Value) into(r reflect.Value) error {
 		r.SetInt(v.Int())
 	case v.kind == KindUint && r.CanUint() && !r.OverflowUint(v.num):
 		r.SetUint(v.num)
+	case v.kind == KindInt && r.CanUint() && v.Int() >= 0 && !r.OverflowUint(v.num): // another release has changed the sign
+		r.SetUint(v.num)
+	case v.kind == KindUint && r.CanInt() && int64(v.num) >= 0 && !r.OverflowInt(int64(v.num)):
+		r.SetInt(int64(v.num))
 	case v.kind == KindFloat && r.CanFloat():
 		r.SetFloat(v.Float())
 	case v.kind == KindList && r.Kind() == reflect.Slice:

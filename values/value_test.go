@@ -180,6 +180,17 @@ func TestValue_Equal(t *testing.T) {
 	}
 }
 
+func TestValue_Into_AnotherSign(t *testing.T) {
+	var signed int16
+	var unsigned uint8
+	if err := values.Uint(300).Into(&signed); err != nil || signed != 300 {
+		t.Errorf("an unsigned 300 is %d, %v", signed, err)
+	}
+	if err := values.Int(200).Into(&unsigned); err != nil || unsigned != 200 {
+		t.Errorf("a signed 200 is %d, %v", unsigned, err)
+	}
+}
+
 func TestValue_Into_Errors(t *testing.T) {
 	for _, c := range []struct {
 		value  values.Value
@@ -188,6 +199,8 @@ func TestValue_Into_Errors(t *testing.T) {
 	}{
 		{values.Int(300), new(int8), "a result of kind integer does not fit a int8"},
 		{values.Uint(300), new(uint8), "a result of kind unsigned integer does not fit a uint8"},
+		{values.Int(-1), new(uint64), "a result of kind integer does not fit a uint64"},
+		{values.Uint(1 << 63), new(int64), "a result of kind unsigned integer does not fit a int64"},
 		{values.Bytes("x"), new(int64), "a result of kind string does not fit a int64"},
 		{values.Int(1), new(string), "a result of kind integer does not fit a string"},
 		{values.List(values.Int(1)), new([2]int), "a result of kind list does not fit a [2]int"},
