@@ -38,6 +38,10 @@ var _ = func() bool {
 		ResetView: (*View).reset,
 		Alloc:     (*View).alloc,
 
+		Shapes:        shapesOf,
+		CheckShapes:   (*Service).checkShapes,
+		ShapeConflict: shapeConflict,
+
 		Watches:      (*Service).watches,
 		WatchedTable: (*Operation).watchedTable,
 		ReadStep:     (*Operation).readStep,

@@ -192,9 +192,10 @@ type Call struct {
 }
 
 // Args returns the command or query, such as a Take, so that a wrapper can authorize it. For TXN,
-// which runs several calls as one, it returns them as a []Call.
+// which runs several calls as one, it returns them as a []Call. It returns nil if the arguments
+// cannot be read, as when the caller's release has reordered them.
 func (c Call) Args() any {
-	if c.op == nil || c.op.decode == nil || c.raw.Guessed {
+	if c.op == nil || c.op.decode == nil || c.raw.Guessed || c.op.service.checkShapes(&c) != nil {
 		return nil
 	}
 	operation, err := c.op.decode(c.raw.Args)

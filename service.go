@@ -6,9 +6,11 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/quorate/quorate/internal/args"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/shape"
 )
 
 // Service is a set of tables and operations. It is immutable.
@@ -21,6 +23,7 @@ type Service struct {
 	byType     map[reflect.Type]*Operation
 	tables     map[string]*tableInfo
 	indexes    map[string]*indexInfo
+	shapes     func() *shape.Calls
 	// retired has the declarations that move or drop a table, by its name, and moves the former by their new table.
 	retired map[string]*move
 	moves   map[*tableInfo]*move
@@ -44,6 +47,7 @@ func Define(name string, parts ...Part) *Service {
 		name: name, byName: make(map[string]*Operation), byType: make(map[reflect.Type]*Operation), tables: make(map[string]*tableInfo),
 		indexes: make(map[string]*indexInfo), retired: make(map[string]*move), moves: make(map[*tableInfo]*move),
 	}
+	s.shapes = sync.OnceValue(s.describeCalls)
 	if err := s.define(parts); err != nil {
 		panic(fmt.Sprintf("quorate: define service %q: %v", name, err))
 	}
@@ -246,6 +250,9 @@ func (s *Service) check(call Call) (*Operation, error) {
 	}
 	if call.raw.Checked && op == call.op {
 		return op, nil
+	}
+	if err := s.checkShapes(&call); err != nil {
+		return nil, err
 	}
 	return op, op.checkArgs(call.raw.Args)
 }

@@ -51,7 +51,7 @@ func resultShape(t reflect.Type) *shape.Type {
 	if t == nil || t == txnResultType {
 		return nil
 	}
-	return shape.Of(t)
+	return shape.Result(t)
 }
 
 // checkMigrations notes whether a service that is being defined has migrations, and returns why they cannot run.

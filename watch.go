@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/shape"
 )
 
 // Changes is what one or more whole transactions wrote to a table, or a page of all its rows.
@@ -122,6 +123,8 @@ type watcher struct {
 	on   Executor
 	op   *Operation
 	step engine.Step
+	// shapes has the table as the watcher reads it.
+	shapes *shape.Calls
 	// affinity has no node unless the step asks for more rows.
 	affinity engine.Affinity
 	// follow is false if the watch ends when it has reached the present.
@@ -144,12 +147,13 @@ func (t Table[K, V]) watcher(ctx context.Context, on Executor, after uint64, bou
 	}
 	for i, op := range service.watches() {
 		if op.watch.table == &t.impl.tableInfo {
-			w.op = &service.watches()[i]
+			w.op, w.shapes = &service.watches()[i], shapesOf(service)
 			return w, nil
 		}
 	}
 	op := Watch(t, unpublishedName, "")
 	w.op, op.service = &op, service
+	w.shapes = shape.NewCalls(&shape.Schema{Tables: map[string]shape.Table{t.impl.name: t.impl.shape()}})
 	return w, nil
 }
 
@@ -246,6 +250,7 @@ func (w *watcher) try(ctx context.Context) (page engine.Page, err error) {
 	if call.raw.Args, err = w.op.encode(reflect.ValueOf(watchStep(w.step))); err != nil {
 		return page, argsError(err)
 	}
+	call.raw.Shapes = w.shapes
 	call.raw.Wait = max(w.step.Wait, time.Second) // a step that does not wait may read the log for as long
 	ctx, cancel := context.WithTimeout(engine.WithAffinity(ctx, &w.affinity), stepTimeout)
 	defer cancel()

@@ -225,8 +225,12 @@ func (w *wire) handle(conn net.Conn) {
 	}
 }
 
-// answer answers QUORATE CLUSTER and EXECUTE. False ends the connection.
+// answer answers QUORATE CLUSTER, SHAPES and EXECUTE. False ends the connection.
 func (w *wire) answer(conn net.Conn, frame resp.Call) bool {
+	if string(frame[1]) == "SHAPES" {
+		_, err := conn.Write(resp.AppendSimple(nil, "OK"))
+		return err == nil
+	}
 	if string(frame[1]) == "CLUSTER" {
 		_, err := conn.Write(resp.AppendBulk(resp.AppendArray(nil, 1), ""))
 		return err == nil

@@ -33,11 +33,16 @@ func (c *Client) Execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 	valid := make([]quorate.Call, 0, len(calls)) // copies, which get ids
 	var invalid retry.Refused
 	for i := range calls {
-		switch refusal, err := internal.Raw(&calls[i]).Refusal, checkCall(&calls[i]); {
+		refusal := internal.Raw(&calls[i]).Refusal
+		if refusal == nil { // the node takes each call to have the shapes of this client
+			refusal = internal.CheckShapes(c.service, &calls[i])
+		}
+		switch err := checkCall(&calls[i]); {
 		case refusal == nil && err == nil:
 			valid = append(valid, calls[i])
 		case err == nil && internal.Recallable(c.service, &calls[i]):
 			valid = append(valid, retry.Lookup(calls[i]))
+			internal.Raw(&valid[len(valid)-1]).Refusal = refusal
 		default:
 			invalid.Add(i, cmp.Or(refusal, err))
 		}

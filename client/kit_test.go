@@ -189,6 +189,10 @@ func (d *fakeNode) handle(nc net.Conn) {
 
 // answer serves a frame or injects a fault. It returns false to end the connection.
 func (d *fakeNode) answer(nc net.Conn, call resp.Call) bool {
+	if string(call[1]) == "SHAPES" {
+		_, err := nc.Write(resp.AppendSimple(nil, "OK"))
+		return err == nil
+	}
 	if string(call[1]) == "CLUSTER" {
 		d.mu.Lock()
 		members := d.members

@@ -11,8 +11,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/rawconn"
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/shape"
 )
 
 const (
@@ -106,7 +108,7 @@ func (c *Client) connect(ctx context.Context, n *node) (*greeted, error) {
 		wire = tls.Client(wire, tlsFor(c.config.TLS, n.addr))
 	}
 	user, password := c.config.Login()
-	made, err := handshake(wire, resp.AppendAuth(nil, user, password))
+	made, err := handshake(wire, resp.AppendAuth(nil, user, password), internal.Shapes(c.service))
 	if err == nil && !stop() {
 		err = context.Cause(ctx)
 	}
@@ -127,14 +129,14 @@ func tlsFor(config *tls.Config, addr string) *tls.Config {
 	return config
 }
 
-// handshake sends AUTH, if there is one in hello, and asks for the cluster. Calls go only to a server that answers: it
-// is a node, it is running, and it accepts this client.
-func handshake(wire net.Conn, hello []byte) (*greeted, error) {
+// handshake sends AUTH, if there is one in hello, asks for the cluster, and tells the shapes of the calls. Calls go
+// only to a server that answers: it is a node, it is running, and it accepts this client.
+func handshake(wire net.Conn, hello []byte, shapes *shape.Calls) (*greeted, error) {
 	lines := 1
 	if len(hello) > 0 {
 		lines++
 	}
-	if _, err := wire.Write(appendClusterCall(hello)); err != nil {
+	if _, err := wire.Write(appendShapesCall(appendClusterCall(hello), shapes, helloShapesBytesMax)); err != nil {
 		return nil, fmt.Errorf("handshake: %w", err)
 	}
 	replies := resp.NewReplyReader(wire, resp.ReplyLimits{Bytes: answerBytesMax, BulkBytes: answerBytesMax, Values: nodesMax})
@@ -142,20 +144,29 @@ func handshake(wire net.Conn, hello []byte) (*greeted, error) {
 	for range lines {
 		var err error
 		answer, err = replies.Read()
-		switch {
-		case err != nil:
-			return nil, fmt.Errorf("handshake: %w", err)
-		case answer.IsError() && isPermanent(answer):
-			return nil, rejection{answer.Text()}
-		case answer.IsError():
-			return nil, fmt.Errorf("handshake: %s", answer.Text())
+		if err := handshakeError(answer, err); err != nil {
+			return nil, err
 		}
 	}
 	found, err := readCluster(answer)
 	if err != nil {
 		return nil, fmt.Errorf("handshake: %w", err)
 	}
-	return &greeted{wire, replies, found}, nil
+	made := &greeted{wire, replies, found}
+	return made, made.confirmShapes(shapes)
+}
+
+// handshakeError returns the error, if any, in the result of reading an answer in the handshake.
+func handshakeError(answer resp.Value, err error) error {
+	switch {
+	case err != nil:
+		return fmt.Errorf("handshake: %w", err)
+	case answer.IsError() && isPermanent(answer):
+		return rejection{answer.Text()}
+	case answer.IsError():
+		return fmt.Errorf("handshake: %s", answer.Text())
+	}
+	return nil
 }
 
 // isPermanent reports whether a node will give the same error later.

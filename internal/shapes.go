@@ -9,6 +9,10 @@ import (
 var (
 	ListsTables = hooks.ListsTables
 	MigrateRow  = hooks.MigrateRow
+
+	Shapes        = hooks.Shapes
+	CheckShapes   = hooks.CheckShapes
+	ShapeConflict = hooks.ShapeConflict
 )
 
 // Schema returns the shapes that a service declares.

@@ -49,6 +49,7 @@ func Formats() map[string]int {
 		"raft":     raftgroup.CodecVersion,
 		"snapshot": storage.StreamVersion,
 		"execute":  implied,
+		"calls":    implied,
 
 		"backup":  level.Max,
 		"archive": entry.ArchiveVersion,

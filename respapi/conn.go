@@ -14,6 +14,7 @@ import (
 
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/shape"
 	"github.com/quorate/quorate/internal/share"
 	"github.com/quorate/quorate/internal/tlsconn"
 )
@@ -43,6 +44,8 @@ type conn struct {
 	replyMode  replyMode
 	queue      *queue  // of the transaction between MULTI and EXEC, nil outside
 	watched    []watch // of WATCH
+	// shapes is what QUORATE SHAPES has told, or shape.Untold.
+	shapes *shape.Calls
 
 	pipeline pipeline
 	// writing is held while calls are served, and while messages are written. It guards out, version
@@ -74,7 +77,7 @@ type conn struct {
 
 // newConn returns a connection. It does no I/O before serve.
 func newConn(s *Server, id uint64, nc net.Conn) *conn {
-	c := &conn{server: s, id: id, version: resp.RESP2, unlimited: nc}
+	c := &conn{server: s, id: id, version: resp.RESP2, unlimited: nc, shapes: shape.Untold}
 	c.net, c.address = s.wrap(nc), share.Caller(nc)
 	c.held, c.replies = s.memory.Account(c.address), s.memory.Account(c.address)
 	c.out.net, c.out.buffers = c.net, &s.buffers

@@ -21,6 +21,10 @@ func quorateCommands() map[string]*command {
 					docs:    NewDocs("quorate|execute", 4, "write", "server", "Runs calls in the binary format of Quorate's clients"),
 					handler: addFrame, noMulti: true, batched: true,
 				},
+				"SHAPES": {
+					docs:    NewDocs("quorate|shapes", -3, "noscript", "server", "Tells the shapes of the arguments and results in QUORATE EXECUTE on this connection"),
+					handler: quorateShapes, noMulti: true,
+				},
 				"CLUSTER": {docs: NewDocs("quorate|cluster", 2, "noscript", "server", "Returns the id of the node's cluster, the Redis addresses of its members, and the ids of clusters that were recovered as this one"), handler: quorateCluster},
 				"STATUS":  {docs: NewDocs("quorate|status", 2, "noscript", "server", "Returns the status of the node as JSON"), handler: quorateStatus},
 				"REMOVE-MEMBER": {

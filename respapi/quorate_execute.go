@@ -94,6 +94,9 @@ func (fs *frames) add(f *frame) {
 func addFrame(c *conn, args [][]byte) {
 	f := c.server.readFrame(args)
 	c.translateFrame(f)
+	for i := range f.calls {
+		internal.Raw(&f.calls[i]).Shapes = c.shapes
+	}
 	f.muted = c.replyMode.muted()
 	if len(c.pipeline.calls) > 0 || !c.pipeline.frames.fits(f) {
 		c.flush()

@@ -16,6 +16,7 @@
 //	QUORATE RECOVER PLAN [n2 ...]   what is left without a majority, as JSON; YES instead of PLAN goes on with it
 //	QUORATE EXECUTE <ms> <calls>    calls in the binary format of package entry,
 //	                                and replies in the same format
+//	QUORATE SHAPES <digest> [<json>] the shapes by which the client encodes those calls
 //
 // Calls that follow each other in a pipeline run as one Execute if they tolerate the same age, and
 // their replies are sent with one write. Commands of Redis that this server does not have are

@@ -50,7 +50,8 @@ type Server struct {
 	// memory is for calls and replies.
 	memory *share.Pool
 	// turns is for long pipelines.
-	turns share.Turns
+	turns  share.Turns
+	shapes clientShapes
 
 	watcher *watcher
 	feed    *feed
@@ -240,6 +241,7 @@ func (s *Server) forget(c *conn) {
 	endSubscriptions(c)
 	c.writing.Unlock()
 	endTracking(c)
+	s.shapes.release(c.shapes)
 	c.held.Close()
 	c.replies.Close()
 	s.places.Return(share.Caller(c.net), 1)

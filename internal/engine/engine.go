@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/logtime"
+	"github.com/quorate/quorate/internal/shape"
 	"github.com/quorate/quorate/internal/share"
 )
 
@@ -89,6 +90,9 @@ type ApplyContext struct {
 type Raw struct {
 	// Args holds the arguments by position. nil is an omitted one.
 	Args [][]byte
+	// Shapes is what Args were encoded by, if the call comes from another process, and what its reply will be
+	// decoded by. It is nil for the shapes of the service that executes the call.
+	Shapes *shape.Calls
 	// AckedBelow means that the client has the replies to all calls of its session with lower
 	// numbers.
 	AckedBelow uint64

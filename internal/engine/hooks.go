@@ -26,6 +26,14 @@ type Hooks[Service, Operation, Call, Reply, Value, Tx, View, Executor any] struc
 	// Bind sets the operation of a call that was received as bytes, so that Call.Args works.
 	Bind func(*Operation, *Call)
 
+	// Shapes returns the shapes of the calls of a service, which may be nil.
+	Shapes func(*Service) *shape.Calls
+	// CheckShapes returns why a service, which may be nil, would misread a call that another one has encoded.
+	CheckShapes func(*Service, *Call) error
+	// ShapeConflict returns why an executor would misread a call, or nil. An operation that the shapes of its
+	// sender lack is taken to have the assumed ones.
+	ShapeConflict func(call *Call, sent, assumed, executor *shape.Calls) error
+
 	// Signature returns the arguments and the result of an operation.
 	Signature func(*Operation) *args.Signature
 	// ArgsError returns an error of package args as a *quorate.Error.

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"slices"
+
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/retry"
@@ -32,4 +34,21 @@ func check(service *quorate.Service, calls []quorate.Call, admit func(*quorate.C
 		valid = append(valid, call)
 	}
 	return valid, invalid
+}
+
+// withShapeRefusals refuses the calls that this release would misread, before Validate can find fault with a
+// misread value. It does not modify its argument.
+func (r *Replica) withShapeRefusals(calls []quorate.Call) []quorate.Call {
+	cloned := false
+	for i := range calls {
+		err := r.machine.CheckCall(&calls[i])
+		if err == nil || internal.Raw(&calls[i]).Refusal != nil {
+			continue
+		}
+		if !cloned {
+			calls, cloned = slices.Clone(calls), true
+		}
+		internal.Raw(&calls[i]).Refusal = err
+	}
+	return calls
 }

@@ -46,6 +46,7 @@ func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []
 	}
 	defer r.calls.remove()
 	calls = withOrigin(ctx, calls) // first: a context with a shared deadline may have another one
+	calls = r.withShapeRefusals(calls)
 	calls = withFence(r.config.Service, calls, Leadership{r}.fenceOf(ctx))
 	ctx, cancel := r.withDeadline(ctx)
 	defer cancel()

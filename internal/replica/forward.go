@@ -12,13 +12,15 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/retry"
+	"github.com/quorate/quorate/internal/shape"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/transport"
 )
 
 // Forwarded calls are a uvarint of the milliseconds until their deadline, their term (uvarint) and
 // the tag of the first (u64), both 0 if any leader may execute them, then entry.AppendCalls, and the
-// trace id if there is one. The reply is entry.AppendReplies.
+// trace id if there is one. The reply is entry.AppendReplies. That is methodExecute, and forward_shapes.go has
+// the form that names their shapes.
 
 const (
 	// forwardTimeMax bounds the time that another node may ask for.
@@ -33,8 +35,8 @@ const (
 // Even if no reply fits, their errors do.
 const _ = uint(forwardedBytesMax - entry.CallsMax*droppedBytesMax)
 
-// forward sends calls to the leader. They are not waited for once there may be another leader: this
-// one may be paused. If they may not be repeated, the log then has their replies.
+// forward sends calls to the leader, or the first of them. They are not waited for once there may be another
+// leader: this one may be paused. If they may not be repeated, the log then has their replies.
 func (r *router) forward(ctx context.Context, leader transport.Member, calls []quorate.Call, changed <-chan struct{}) (replies []quorate.Reply) {
 	defer func() {
 		for i := range replies {
@@ -62,15 +64,35 @@ func (r *router) repeatable(calls []quorate.Call) bool {
 	return true
 }
 
-// send sends calls to the leader and returns its replies.
+// requestBytesUsual holds a request with a small call.
+const requestBytesUsual = 192
+
+// send sends the first calls that have the same shapes to the leader, and returns its replies.
 func (r *router) send(ctx context.Context, leader transport.Member, calls []quorate.Call, sent sentCalls) []quorate.Reply {
-	body, err := appendTimeLeft(ctx)
+	calls, shapes := r.shapes.leading(calls)
+	current := leaderTerm{leader.ID, r.group.Term.Index()}
+	older := r.shapes.isOlder(current)
+	left, err := appendTimeLeft(ctx)
+	if older && err == nil {
+		calls, err = r.readableByOlder(calls, shapes)
+	}
 	if err != nil {
 		return refuse(len(calls), err)
 	}
-	body = binary.LittleEndian.AppendUint64(binary.AppendUvarint(body, sent.term), sent.tag)
+	method, body := methodExecute, make([]byte, 0, requestBytesUsual)
+	if !older {
+		method, body = methodExecuteShaped, appendShapesHeader(body, shapes)
+	}
+	body = binary.LittleEndian.AppendUint64(binary.AppendUvarint(append(body, left...), sent.term), sent.tag)
 	body = append(entry.AppendCalls(body, calls), stats.SourceOf(ctx).Trace...)
-	answer, err := callLeader(ctx, r.port, leader, transport.Calls, methodExecute, body, sent.later)
+	answer, err := callLeader(ctx, r.port, leader, transport.Calls, method, body, sent.later)
+	if err == nil && len(answer) == 0 && !older {
+		answer, err = callLeader(ctx, r.port, leader, transport.Calls, method, withShapes(body, shapes), sent.later)
+	}
+	if err != nil && transport.IsNotServed(err, transport.Calls, methodExecuteShaped) {
+		r.shapes.older.Store(new(current))
+		return r.send(ctx, leader, calls, sent)
+	}
 	if err != nil {
 		return refuse(len(calls), r.unanswered(calls, !errors.Is(err, transport.ErrUnsent), err))
 	}
@@ -133,10 +155,15 @@ func callLeader(ctx context.Context, port *transport.Transport, leader transport
 	return answer, err
 }
 
-// serveExecute executes calls that another node forwarded, if this node leads. It does not forward
-// them again.
+// serveExecute serves the calls of a node that tells no shapes.
 func (r *Replica) serveExecute(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
-	if !r.calls.run(func(ctx context.Context) { reply(r.executeForwarded(ctx, from, body), nil) }) {
+	r.serveCalls(from, shape.Untold, body, reply)
+}
+
+// serveCalls executes calls that another node forwarded, if this node leads. It does not forward
+// them again.
+func (r *Replica) serveCalls(from transport.Member, shapes *shape.Calls, body []byte, reply func([]byte, error)) {
+	if !r.calls.run(func(ctx context.Context) { reply(r.executeForwarded(ctx, from, shapes, body), nil) }) {
 		calls, _, _, _ := readForwarded(body)
 		reply(entry.AppendReplies(nil, refuse(max(len(calls), 1), closed())), nil)
 	}
@@ -165,7 +192,7 @@ func readForwarded(body []byte) (calls []quorate.Call, left time.Duration, trace
 
 // executeForwarded executes calls as the leader and returns the encoded replies. The caller may
 // give up meanwhile, but its calls are in the log.
-func (r *Replica) executeForwarded(ctx context.Context, from transport.Member, body []byte) []byte {
+func (r *Replica) executeForwarded(ctx context.Context, from transport.Member, shapes *shape.Calls, body []byte) []byte {
 	began := time.Now()
 	calls, left, trace, err := readForwarded(body)
 	if err != nil {
@@ -179,6 +206,11 @@ func (r *Replica) executeForwarded(ctx context.Context, from transport.Member, b
 	router := r.router.Load()
 	if router == nil {
 		return entry.AppendReplies(nil, refuse(len(calls), notLeader()))
+	}
+	for i := range calls {
+		raw := internal.Raw(&calls[i])
+		raw.Shapes = shapes
+		raw.Refusal = r.machine.CheckCall(&calls[i])
 	}
 	// The other node checked them, perhaps with another release of the service.
 	supported, older := router.supported(from, calls)

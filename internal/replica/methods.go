@@ -19,6 +19,7 @@ const (
 	methodHeadroom      transport.Method = 18
 	MethodPing          transport.Method = 19 // has no body and no reply
 	MethodRaiseLevel    transport.Method = 20
+	methodExecuteShaped transport.Method = 21
 	methodSettle        transport.Method = 22
 	methodRecord        transport.Method = 23
 	methodCanRun        transport.Method = 24

@@ -10,6 +10,7 @@
 //
 //	execute.go         calls of this node, with retries
 //	router.go          one attempt: execute it here, or forward.go it to the leader
+//	forward_shapes.go  the shapes of forwarded calls
 //	lost.go            replies to forwarded calls that were lost with the leader
 //	read.go, stale.go  linearizable and stale reads
 //	propose.go         commands on the leader, and their entry in the log
@@ -91,6 +92,7 @@ type Replica struct {
 	config   Config
 	policy   retry.Policy
 	counters counters
+	shapes   *forwardedShapes
 	// closing is done when the replica begins to close.
 	closing context.Context
 	calls   inflight
@@ -122,7 +124,7 @@ type Replica struct {
 
 // New returns a replica that is not open yet. It begins to close when ctx ends.
 func New(ctx context.Context, config Config) *Replica {
-	r := &Replica{config: config, closing: ctx, counters: newCounters(config.Service)}
+	r := &Replica{config: config, closing: ctx, counters: newCounters(config.Service), shapes: newForwardedShapes(config.Service)}
 	r.policy.Writes = func(call *quorate.Call) bool { return writes(config.Service, call) }
 	r.calls.forced, r.calls.force = context.WithCancel(context.Background())
 	r.retries, r.stopRetries = context.WithCancel(r.calls.forced)
@@ -170,6 +172,7 @@ func (r *Replica) Serve(port *transport.Transport) {
 	r.port, r.clock.port = port, port
 	r.rpc = raftgroup.NewRPC(port)
 	port.Handle(transport.Calls, methodExecute, r.serveExecute)
+	port.Handle(transport.Calls, methodExecuteShaped, r.serveExecuteShaped)
 	port.Handle(transport.Calls, methodUpdate, r.serveUpdate)
 	port.Handle(transport.Calls, methodSettle, r.serveSettle)
 	port.Handle(transport.Control, methodReadIndex, r.serveReadIndex)
@@ -203,6 +206,7 @@ func (r *Replica) Start(members Members) error {
 	slow := &slowLog{log: r.config.Log}
 	router := &router{
 		service: r.config.Service, policy: &r.policy, port: r.port, group: group, storedIndex: members.StoredIndex, transfers: transfers, counters: r.counters,
+		shapes:   r.shapes,
 		members:  newMembership(group, members, r.config.ElectionTimeout, r.config.Log),
 		reader:   newReader(group, r.machine, r.clock, r.port),
 		proposer: newProposer(group, r.machine, r.clock, space, transfers, r.retries, slow),

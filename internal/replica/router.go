@@ -31,6 +31,7 @@ type router struct {
 	transfers   *transfers
 	members     *membership
 	counters    counters
+	shapes      *forwardedShapes
 	// tags numbers forwarded calls. It begins anywhere, so that calls of other nodes have other
 	// numbers.
 	tags atomic.Uint64
@@ -114,7 +115,7 @@ func (r *router) caughtUp(id transport.NodeID) bool {
 func (r *router) supported(from transport.Member, calls []quorate.Call) (int, error) {
 	for i := range calls {
 		op, ok := internal.Lookup(r.service, &calls[i])
-		if ok && !internal.Signature(op).Newer(internal.Raw(&calls[i]).Args) {
+		if raw := internal.Raw(&calls[i]); raw.Refusal != nil || ok && !internal.Signature(op).Newer(raw.Args) {
 			continue
 		}
 		if r.caughtUp(from.ID) {

@@ -31,7 +31,7 @@ func (s *Schema) Changes(release *Schema) []error {
 		if old == nil || own == nil {
 			continue
 		}
-		if err := compareResults("", old, own); err != nil {
+		if err := compareResults(inSchema, "", old, own); err != nil {
 			changes = append(changes, fmt.Errorf("operation %s: in its result, %w: restore the field or its name in JSON, or give the operation a new name", name, err))
 		}
 	}
@@ -51,33 +51,4 @@ func (s *Schema) settled() *Schema {
 		settled.Tables[name] = t
 	}
 	return settled
-}
-
-// compareResults returns nil if a caller that expects one result can read another. Results are read by the
-// names of their fields in JSON.
-func compareResults(path string, old, own *Type) error {
-	for old.Kind == Pointer {
-		old = old.Elem
-	}
-	for own.Kind == Pointer {
-		own = own.Elem
-	}
-	switch {
-	case old.Kind == Value || old.isInteger() && own.isInteger():
-		return nil
-	case old.Kind != own.Kind || old.Len != own.Len:
-		return fmt.Errorf("%s was %s and is now %s", subject(path), old, own)
-	case old.Elem != nil:
-		return compareResults(path+"[]", old.Elem, own.Elem)
-	}
-	for _, f := range old.Fields {
-		at := slices.IndexFunc(own.Fields, func(other Field) bool { return other.JSON == f.JSON })
-		if at < 0 {
-			return fmt.Errorf("%s is gone, and callers read it by the name %q", subject(join(path, f.Name)), f.JSON)
-		}
-		if err := compareResults(join(path, f.Name), f.Type, own.Fields[at].Type); err != nil {
-			return err
-		}
-	}
-	return nil
 }

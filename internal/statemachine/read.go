@@ -74,6 +74,10 @@ func (m *Machine) read(state *storage.View, calls []quorate.Call, clock logtime.
 			replies[i].Err = quorate.Errorf(quorate.CodeUnknownOperation, "service %s has no query %.64q", m.service.Name(), call.Name)
 			continue
 		}
+		if err := m.CheckCall(call); err != nil {
+			replies[i].Err = err
+			continue
+		}
 		if _, err := actorOf(call).authorize(&at, users); err != nil {
 			replies[i] = quorate.Reply{Revision: at.Revision, Err: err}
 			continue

@@ -59,7 +59,7 @@ type runner struct {
 	// sessionUnits is the replyUnits that the entry has added to sessions, less those that it has deleted.
 	sessionUnits int64
 	// refused is set if the last call was refused for lack of headroom, time, an index, or memory for its
-	// reply. It is not remembered, whatever id it has: it may succeed later.
+	// reply, or for its shapes. It is not remembered, whatever id it has: it may succeed later.
 	refused bool
 	// limited is set if slow calls may have to be refused.
 	limited bool
@@ -162,6 +162,10 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 	op, ok := internal.Lookup(r.machine.service, call)
 	if !ok {
 		return r.refuse(quorate.Errorf(quorate.CodeUnknownOperation, "service %s has no operation %.64q", r.machine.service.Name(), call.Name))
+	}
+	if err := r.machine.CheckCall(call); err != nil {
+		r.refused = true
+		return quorate.Reply{Err: err}
 	}
 	if r.limited {
 		if err := r.machine.timeShares.refusal(call, r.meta.Clock.Time); err != nil {

@@ -21,6 +21,8 @@ var ErrShape = errors.New("this release would misread the data of the cluster")
 type shapes struct {
 	stamp    storage.ShapesStamp
 	recorded *shape.Schema
+	// calls is the operations of the record.
+	calls *shape.Calls
 	// conflicts is why this release must not use the state.
 	conflicts []error
 	// uncovered is schema.Uncovered.
@@ -35,6 +37,7 @@ func (m *Machine) shapesOf(view *storage.View) *shapes {
 	}
 	recorded, err := schema.Load(view)
 	s := &shapes{stamp: stamp, recorded: recorded, conflicts: schema.Conflicts(view, recorded, m.release)}
+	s.calls = shape.NewCalls(&shape.Schema{Operations: recorded.Operations})
 	if view.Err() != nil { // a closed state looks empty, and its readers fail
 		return s
 	}

@@ -40,7 +40,11 @@ func (m *Machine) ReadStep(call *quorate.Call) (engine.Step, acl.Ranges, error) 
 	if err := m.watchRefusal(internal.WatchedTable(op)); err != nil {
 		return engine.Step{}, nil, err
 	}
-	return internal.ReadStep(op, internal.NewView(m.service, nil, at), internal.Raw(call).Args)
+	step, keys, err := internal.ReadStep(op, internal.NewView(m.service, nil, at), internal.Raw(call).Args)
+	if err == nil {
+		err = m.checkWatcher(call, internal.WatchedTable(op), &step)
+	}
+	return step, keys, err
 }
 
 // Actor is for whom a function runs.

@@ -34,6 +34,18 @@ type RemoteError struct {
 // Error returns the address and the text.
 func (e *RemoteError) Error() string { return e.From.Addr + ": " + e.Text }
 
+// notServed is the answer to a call of a method without a handler. Its text is part of the protocol.
+func notServed(method Method, class Class) error {
+	return fmt.Errorf("method %d is not served on %s connections", method, class)
+}
+
+// IsNotServed reports whether a call failed because the other node has no handler for its method, as in an
+// older release.
+func IsNotServed(err error, class Class, method Method) bool {
+	remote, ok := errors.AsType[*RemoteError](err)
+	return ok && remote.Text == notServed(method, class).Error()
+}
+
 // errorBytesMax bounds the text of an error in a reply.
 const errorBytesMax = 4 << 10
 

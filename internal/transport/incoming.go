@@ -265,7 +265,7 @@ func (in *incoming) serve() error {
 func (in *incoming) call(f frame) (err error) {
 	handler, ok := in.transport.handlers.calls[f.method]
 	if !ok || handler.class != in.class {
-		return in.answer(f.id, nil, fmt.Errorf("method %d is not served on %s connections", f.method, in.class))
+		return in.answer(f.id, nil, notServed(f.method, in.class))
 	}
 	select {
 	case in.unanswered <- struct{}{}:

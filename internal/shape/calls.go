@@ -1,0 +1,136 @@
+package shape
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+)
+
+// The shapes of calls are sent as the JSON of a Schema. It has the operations, and the tables that watches
+// publish. Its digest is the first half of its SHA-256, as hexadecimal digits.
+
+// DigestBytes is the length of a digest.
+const DigestBytes = 32
+
+// Missing is the answer to a digest whose shapes the receiver does not know.
+const Missing = "MISSING"
+
+// Calls is the shapes by which a program encodes its calls and decodes their replies. Compatibility is not
+// transitive, so a call keeps the shapes of the program that has encoded it, however it is passed on.
+type Calls struct {
+	schema  *Schema
+	encoded []byte
+	digest  string
+	// compared caches the last result of Conflicts.
+	compared atomic.Pointer[comparison]
+}
+
+type comparison struct {
+	executor  string // its digest
+	conflicts map[string]error
+}
+
+// Untold stands for a sender that tells no shapes, such as a client or follower of release 6dd6c22.
+var Untold = NewCalls(new(Schema))
+
+// NewCalls returns the calls of the operations and the watches of the tables in a schema.
+func NewCalls(s *Schema) *Calls {
+	encoded, _ := json.Marshal(s) // a schema has nothing that JSON lacks
+	return &Calls{schema: s, encoded: encoded, digest: digestOf(encoded)}
+}
+
+// DecodeCalls is the reverse of Digest and Encoded.
+func DecodeCalls(digest string, encoded []byte) (*Calls, error) {
+	if digest != digestOf(encoded) {
+		return nil, errors.New("the shapes do not match their digest")
+	}
+	s := new(Schema)
+	if json.Unmarshal(encoded, s) != nil || !s.Valid() {
+		return nil, errors.New("the shapes are malformed")
+	}
+	return &Calls{schema: s, encoded: slices.Clone(encoded), digest: digest}, nil
+}
+
+func digestOf(encoded []byte) string {
+	sum := sha256.Sum256(encoded)
+	return hex.EncodeToString(sum[:DigestBytes/2])
+}
+
+// Encoded returns the shapes as they are sent. The bytes must not be modified.
+func (c *Calls) Encoded() []byte { return c.encoded }
+
+// Digest identifies the encoded shapes.
+func (c *Calls) Digest() string { return c.digest }
+
+// Has reports whether the shapes include an operation.
+func (c *Calls) Has(operation string) bool {
+	_, ok := c.schema.Operations[operation]
+	return ok
+}
+
+// WithoutResults returns the shapes of the same calls from a caller that accepts any result, except of some
+// operations.
+func (c *Calls) WithoutResults(except ...string) *Calls {
+	operations := make(map[string]Operation)
+	for name, op := range c.schema.Operations {
+		if !slices.Contains(except, name) {
+			op.Result = nil
+		}
+		operations[name] = op
+	}
+	return NewCalls(&Schema{Operations: operations})
+}
+
+// Conflicts returns, by operation, why an executor would misread these calls, or their caller its results. The
+// map is usually empty, and must not be modified.
+func (c *Calls) Conflicts(executor *Calls) map[string]error {
+	if c.digest == executor.digest || len(c.schema.Operations) == 0 {
+		return nil
+	}
+	if known := c.compared.Load(); known != nil && known.executor == executor.digest {
+		return known.conflicts
+	}
+	conflicts := make(map[string]error)
+	for name, own := range executor.schema.Operations {
+		if sent, ok := c.schema.Operations[name]; ok {
+			if err := compareCalls(sent, own); err != nil {
+				conflicts[name] = fmt.Errorf("operation %s differs between the caller's release and the one that would execute it: %w", name, err)
+			}
+		}
+	}
+	c.compared.Store(&comparison{executor.digest, conflicts})
+	return conflicts
+}
+
+func compareCalls(sent, own Operation) error {
+	if err := CompareArguments(sent.Arguments, own.Arguments); err != nil {
+		return fmt.Errorf("in its arguments, %w: restore the order and the types of the fields, or give the changed operation a new name", err)
+	}
+	if sent.Result == nil || own.Result == nil {
+		return nil
+	}
+	if err := compareResults(inCall, "", sent.Result, own.Result); err != nil {
+		return fmt.Errorf("in its result, %w: restore the field, or give the changed operation a new name", err)
+	}
+	return nil
+}
+
+// WatchConflict returns why this caller would misread the changes of a table, or nil. own is the shape of the
+// table in the release of the node, and recorded that in the state, if it has one.
+func (c *Calls) WatchConflict(table string, own, recorded Table) error {
+	watcher := c.schema.Tables[table]
+	if recorded.Row == nil {
+		recorded = own
+	}
+	switch {
+	case recorded.Row == nil, watcher.Key == own.Key && watcher.Row == own.Row && watcher.Version == own.Version:
+		return nil // nothing is known, or the watcher has the types of the node
+	case watcher.Row == nil:
+		watcher = Table{Version: 1, Key: recorded.Key, Row: recorded.Row} // release 6dd6c22 has no other version
+	}
+	return compareTables(recorded, watcher)
+}
