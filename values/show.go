@@ -119,7 +119,7 @@ func jsonValue(text, trimmed []byte, t reflect.Type, m *gotype.Methods) Value {
 		return Value{}
 	case t == gotype.RawMessage:
 	case trimmed[0] == '"':
-		if content, err := jsonwire.Text(trimmed); err == nil && (m.PrefersString() || !json.Valid([]byte(content))) {
+		if content, err := jsonwire.Text(trimmed); err == nil && (m.IsText() || !json.Valid([]byte(content)) || m.PrefersString()) {
 			return Bytes(content)
 		}
 	default:

@@ -31,7 +31,7 @@ func withMethods(t reflect.Type, plain typeCodec) typeCodec {
 		return plain.tryFormat(v)
 	}
 	if !own.Readable() {
-		c.schema = Schema{"type", "array", "items", resultSchema(t.Elem(), true), "maxItems", CountMax}
+		c.schema = Schema{"type", "array", "items", methodsSchema(t.Elem(), gotype.Of(t.Elem()).Methods), "maxItems", CountMax}
 		c.fromText = func(text []byte) ([]byte, error) {
 			if bytes.HasPrefix(text, []byte("[")) && json.Valid(text) {
 				return c.fromJSON(bytes.Trim(text, jsonwire.Space))
@@ -110,7 +110,7 @@ func ignoresMembers(v reflect.Value, m *gotype.Methods, input []byte) bool {
 // acceptsPlainText reports whether v, the plain form of text, may replace what its methods have refused.
 func acceptsPlainText(v reflect.Value, text []byte) bool {
 	m := gotype.Of(v.Type()).Methods
-	if jsonwire.IsNumber(m.Zero()) && jsonwire.IsNumber(text) || v.Type() == gotype.RawMessage {
+	if jsonwire.IsNumber(text) && jsonwire.IsNumber(m.Zero()) || v.Type() == gotype.RawMessage {
 		return false // the methods have understood it, and a plain number may have another unit
 	}
 	return acceptsPlainString(v)
@@ -123,7 +123,8 @@ func acceptsPlainString(v reflect.Value) bool {
 	case v.Kind() == reflect.String:
 		m, again := gotype.Of(v.Type()).Methods, reflect.New(v.Type()).Elem()
 		text, err := m.JSON(v)
-		return err == nil && m.ReadJSON(again, bytes.TrimSpace(text)) == nil && again.String() == v.String()
+		survives := err == nil && m.ReadJSON(again, bytes.TrimSpace(text)) == nil && again.String() == v.String()
+		return survives || v.Len() == 0 && m.IsText() // answers contain the zero value
 	case v.Kind() == reflect.Slice && v.Type().Elem().Kind() == reflect.Uint8:
 		return slices.ContainsFunc(v.Bytes(), func(b byte) bool { return b < ' ' || b > '~' })
 	}

@@ -141,11 +141,8 @@ func customSchema(t reflect.Type) Schema {
 
 // methodsSchema returns the schema of what the marshaler of a type writes.
 func methodsSchema(t reflect.Type, m *gotype.Methods) Schema {
-	switch custom := customSchema(t); {
-	case len(custom) > 0 || !m.IsText():
+	if custom := customSchema(t); len(custom) > 0 || !m.IsText() {
 		return custom
-	case m.Zero() == nil && t.Kind() >= reflect.Int && t.Kind() <= reflect.Uint64:
-		return anyOf(Schema{"type", "string"}, numberSchema(t)) // a constant without a name is shown as its number
 	}
 	return Schema{"type", "string"}
 }
@@ -195,6 +192,8 @@ func ResultSchema(t reflect.Type) Schema { return resultSchema(t, false) }
 // resultSchema is ResultSchema, or the same for values.Show.
 func resultSchema(t reflect.Type, shown bool) Schema {
 	switch own := gotype.Of(t); {
+	case shown && own.Methods != nil && own.Methods.IsText() && isInteger(t) && own.Methods.Zero() == nil:
+		return anyOf(methodsSchema(t, own.Methods), numberSchema(t)) // a constant without a name is shown as its number
 	case shown && own.Methods != nil:
 		return methodsSchema(t, own.Methods)
 	case own.Adapter != nil:
@@ -230,6 +229,8 @@ func resultSchema(t reflect.Type, shown bool) Schema {
 	}
 	return numberSchema(t)
 }
+
+func isInteger(t reflect.Type) bool { return t.Kind() >= reflect.Int && t.Kind() <= reflect.Uint64 }
 
 // structSchema returns the schema of a struct as a result, which always has all of its fields.
 func structSchema(t reflect.Type, shown bool) Schema {

@@ -298,7 +298,7 @@ func adaptedRow(a *gotype.Adapter, inner rowCodec) rowCodec {
 			}
 		},
 		skip: inner.skip,
-		zero: reflect.Value.IsZero,
+		zero: a.IsZero,
 	}
 }
 

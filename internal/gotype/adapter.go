@@ -1,6 +1,7 @@
 package gotype
 
 import (
+	"bytes"
 	"fmt"
 	"math/big"
 	"reflect"
@@ -10,9 +11,11 @@ import (
 type Adapter struct {
 	// Stored is the type that is stored.
 	Stored reflect.Type
-	// Form tells conversions apart that have the same stored type. It is the name of a registered adapter, or the kind
-	// of the methods and their result for zero. Recorded shapes hold it, so it must not change.
-	Form string
+	// Form tells conversions apart that have the same stored type. It returns the name of a registered adapter, or the
+	// kind of the methods and their result for zero. Recorded shapes hold it, so it must not change.
+	Form func() string
+	// IsZero reports whether an addressable value may be omitted, and read back as the zero value.
+	IsZero func(v reflect.Value) bool
 
 	registered bool
 	// to and from take addressable values.
@@ -91,12 +94,18 @@ func (c codings) adapter(t reflect.Type) *Adapter {
 // adapter returns an adapter that stores the marshaled value as a string.
 func (c coding) adapter(t reflect.Type, kind string) *Adapter {
 	// Many types refuse their own zero value. It is then stored as the empty string.
-	zero, err := c.encode(reflect.Zero(t))
-	zeroIsEmpty := err != nil || c.decode(reflect.New(t).Elem(), zero) != nil
+	refusesZero := func() bool {
+		zero, err := c.encode(reflect.Zero(t))
+		return err != nil || c.decode(reflect.New(t).Elem(), zero) != nil
+	}
 	return &Adapter{
-		Stored: reflect.TypeFor[string](), Form: fmt.Sprintf("%s like %.40q", kind, zero),
+		Stored: reflect.TypeFor[string](), IsZero: c.isZero,
+		Form: func() string {
+			zero, _ := c.encode(reflect.Zero(t)) // nil if it fails
+			return fmt.Sprintf("%s like %.40q", kind, zero)
+		},
 		to: func(v, stored reflect.Value) error {
-			if zeroIsEmpty && v.IsZero() {
+			if v.IsZero() && refusesZero() {
 				return nil
 			}
 			data, err := c.encode(v)
@@ -107,13 +116,27 @@ func (c coding) adapter(t reflect.Type, kind string) *Adapter {
 			return c.verify(v, data)
 		},
 		from: func(stored, v reflect.Value) error {
-			if zeroIsEmpty && stored.Len() == 0 {
+			if stored.Len() == 0 && refusesZero() {
 				v.SetZero()
 				return nil
 			}
 			return c.decode(v, []byte(stored.String()))
 		},
 	}
+}
+
+// isZero reports whether v is the zero value, or a number such as a decimal that is marshaled like it. Such a number
+// has many representations in memory, and equal rows should have equal bytes.
+func (c coding) isZero(v reflect.Value) bool {
+	if v.IsZero() {
+		return true
+	}
+	if number, ok := v.Addr().Interface().(interface{ Sign() int }); !ok || number.Sign() != 0 {
+		return false
+	}
+	data, err := c.encode(v)
+	zero, zeroErr := c.encode(reflect.Zero(v.Type()))
+	return err == nil && zeroErr == nil && bytes.Equal(data, zero)
 }
 
 // verify returns an error unless the marshaled form of v can be read back. Methods are written for other

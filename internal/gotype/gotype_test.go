@@ -201,6 +201,7 @@ func TestMethods_BadInput_IsRefused(t *testing.T) {
 		json, text, want string
 	}{
 		{cents(0), `-5`, `-5`, "it is negative"},
+		{price{}, `{"amount":"x"}`, `{"amount":"x"}`, "invalid syntax"},
 		{color(0), `"blue"`, `blue`, "is not a valid gotype_test.color: no such color"},
 		{id{}, `"0102030405"`, `0102030405`, "panic"},
 		{email(""), `"ann"`, `ann`, "it has no @"},
@@ -221,6 +222,14 @@ func TestMethods_BadInput_IsRefused(t *testing.T) {
 			t.Errorf("%T: %v and %v, want %q", c.value, errJSON, errText, c.want)
 		}
 	}
+}
+
+func TestMethods_UsedDuringInitialization_AreNotCached(t *testing.T) {
+	sizeNames = nil
+	a := argumentOf(size(0))
+	sizeNames = map[size]string{0: "null"}
+	list, err := a.fromJSON("null")
+	a.check(t, "null", list, err)
 }
 
 func TestAdapter_Failure_IsAnError(t *testing.T) {
@@ -329,6 +338,10 @@ func TestAdaptedTypes_StoredBytes(t *testing.T) {
 		"\x01\x04-256":                         must(storedRow(*big.NewInt(-256))),
 		"\x01\x02\x04\x02":                     must(storedRow(point{1, 2})),
 		"\x01":                                 must(storedRow(struct{ N big.Int }{})),
+		"\x01\x02": must(storedRow(struct {
+			A int
+			N big.Int
+		}{1, *new(big.Int).Sub(big.NewInt(5), big.NewInt(5))})),
 		`{"kind":"adapted","elem":{"kind":"string"},"form":"text like \"0\""}`:     must(json.Marshal(shape.Of(reflect.TypeFor[big.Int]()))),
 		`{"kind":"adapted","elem":{"kind":"string"},"form":"adapter \"message\""}`: must(json.Marshal(shape.Of(reflect.TypeFor[message]()))),
 	} {

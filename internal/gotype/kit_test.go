@@ -161,6 +161,15 @@ func (s *sealed) UnmarshalText(text []byte) error {
 	return nil
 }
 
+// size gets its names after its type was first used, as it does if a table is declared above them.
+type size int
+
+var sizeNames map[size]string
+
+func (s size) MarshalJSON() ([]byte, error) { return []byte(sizeNames[s]), nil }
+
+func (s *size) UnmarshalJSON([]byte) error { return errors.New("it is not used") }
+
 type storedPoint struct{ Y, X int16 }
 
 var _ = values.Register("point",

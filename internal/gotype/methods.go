@@ -19,8 +19,6 @@ import (
 type Methods struct {
 	typ        reflect.Type
 	json, text coding
-	// zero is the JSON of the zero value; nil if it has none.
-	zero []byte
 }
 
 // RawMessage is the type whose text is always its JSON.
@@ -31,11 +29,7 @@ func (c codings) methods(t reflect.Type) *Methods {
 	if c.json.marshal == nil && c.text.marshal == nil {
 		return nil
 	}
-	m := &Methods{typ: t, json: c.json, text: c.text}
-	if zero, err := m.JSON(reflect.Zero(t)); err == nil {
-		m.zero = bytes.TrimSpace(zero)
-	}
-	return m
+	return &Methods{typ: t, json: c.json, text: c.text}
 }
 
 func (m *Methods) readable() bool { return m.json.unmarshal != nil || m.text.unmarshal != nil }
@@ -43,14 +37,18 @@ func (m *Methods) readable() bool { return m.json.unmarshal != nil || m.text.unm
 // IsText reports whether the JSON of each value is a string from MarshalText.
 func (m *Methods) IsText() bool { return m.json.marshal == nil }
 
-// Zero returns the JSON of the zero value, or nil if its marshaler fails.
-func (m *Methods) Zero() []byte { return m.zero }
+// Zero returns the JSON of the zero value, or nil if its marshaler fails. It is not cached: types are described while
+// packages are initialized, when a marshaler may still lack its table of names.
+func (m *Methods) Zero() []byte {
+	zero, _ := m.JSON(reflect.Zero(m.typ))
+	return bytes.TrimSpace(zero)
+}
 
 // Nullable reports whether the zero value is shown as null, and null is therefore read as the zero value.
-func (m *Methods) Nullable() bool { return string(m.zero) == "null" }
+func (m *Methods) Nullable() bool { return !m.IsText() && string(m.Zero()) == "null" }
 
 // PrefersString reports whether text that is also valid JSON, such as 12, is read as a string first.
-func (m *Methods) PrefersString() bool { return m.IsText() || len(m.zero) > 0 && m.zero[0] == '"' }
+func (m *Methods) PrefersString() bool { return m.IsText() || bytes.HasPrefix(m.Zero(), []byte{'"'}) }
 
 // JSON returns valid JSON for v.
 func (m *Methods) JSON(v reflect.Value) ([]byte, error) {
@@ -79,7 +77,7 @@ func (m *Methods) JSON(v reflect.Value) ([]byte, error) {
 // ReadJSON replaces v, which is addressable, by the value of valid JSON. The type is Readable. The error continues
 // the name of the value.
 func (m *Methods) ReadJSON(v reflect.Value, raw []byte) error {
-	if m.Nullable() && string(raw) == "null" {
+	if string(raw) == "null" && m.Nullable() {
 		v.SetZero()
 		return nil
 	}
@@ -99,11 +97,8 @@ func (m *Methods) ReadJSON(v reflect.Value, raw []byte) error {
 	case err == nil:
 		return fmt.Errorf("is %s, not a string", jsonwire.Describe(raw))
 	}
-	if err != nil && !bytes.Equal(raw, m.zero) {
-		return invalid(m.typ, err)
-	}
 	if err != nil {
-		v.SetZero() // a type may refuse its zero value, which answers contain
+		return invalid(m.typ, err)
 	}
 	return nil
 }

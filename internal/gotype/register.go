@@ -127,7 +127,8 @@ func MayBeAdapted(t reflect.Type) bool {
 // newAdapter returns an adapter of T, or of the type that T points to.
 func newAdapter[T, S any](name string, to func(T) (S, error), from func(S) (T, error)) *Adapter {
 	return &Adapter{
-		Stored: reflect.TypeFor[S](), Form: fmt.Sprintf("adapter %q", name), registered: true,
+		Stored: reflect.TypeFor[S](), IsZero: reflect.Value.IsZero, registered: true,
+		Form: func() string { return fmt.Sprintf("adapter %q", name) },
 		to: func(v, stored reflect.Value) (err error) {
 			*stored.Addr().Interface().(*S), err = to(load[T](v.Addr().Interface()))
 			return err

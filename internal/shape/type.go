@@ -121,7 +121,7 @@ func Of(t reflect.Type) *Type {
 func describe(t reflect.Type) *Type {
 	switch kind, adapter := t.Kind(), gotype.Of(t).Adapter; {
 	case adapter != nil:
-		return &Type{Kind: Adapted, Form: adapter.Form, Elem: Of(adapter.Stored)}
+		return &Type{Kind: Adapted, Form: adapter.Form(), Elem: Of(adapter.Stored)}
 	case t == reflect.TypeFor[values.Value]():
 		return &Type{Kind: Value}
 	case values.IsTime(t):
