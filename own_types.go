@@ -43,7 +43,7 @@ func (s *Service) typed(op *Operation, list [][]byte, result Value) Value {
 			ran.Results[i].Value = inner.signature.Typed(ran.Results[i].Value)
 		}
 	}
-	return ran.Value()
+	return ran.Value().As(reflect.TypeFor[Value]())
 }
 
 // shownFrom is values.Show for a key or a row. It does not allocate common ones.

@@ -30,6 +30,7 @@ import (
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
+	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/values"
 )
 
@@ -143,6 +144,10 @@ func TestOwnTypes_OnANode(t *testing.T) {
 		reply := n.Execute(ctx, []quorate.Call{call})[0]
 		if text, err := json.Marshal(reply.Value); string(text) != "12.34" || reply.Value.Int() != 1234 {
 			t.Errorf("an API of the program gets %s (%v), and the integer %d", text, err, reply.Value.Int())
+		}
+		call, _ = leaseService.ParseCall("TXN", []byte(`{"then":[{"fee":{"addr":"10.0.0.9"}}]}`))
+		if results := respapi.Answer(n.Execute(ctx, []quorate.Call{call})[0]).List()[3]; results.List()[0].List()[1].Text() != "12.34" {
+			t.Errorf("in the Redis protocol a transaction has the results %v", results)
 		}
 		for _, equals := range []any{cents(1234), values.Int(1234)} {
 			txn := kv.Txn{If: []kv.Condition{{Query: Fee{leased}, Equals: equals}}, Then: []any{Lease{Addr: leased, Token: "t", Fee: 1234}}}

@@ -25,6 +25,8 @@ const (
 	plain form = iota
 	// literal is the form of bytes that are JSON themselves.
 	literal
+	// markedParts is the form of a list or map whose elements may have marks.
+	markedParts
 	// firstMark and the forms above it are the types in marks.
 	firstMark
 )
@@ -37,7 +39,8 @@ var marks struct {
 }
 
 // As returns the value with a note that Of has made it from a t. Shown and the JSON of the value then use the marshaling
-// methods in t; nothing else changes. The replies of an Executor have such a note. A nil t removes it.
+// methods in t; nothing else changes. The replies of an Executor have such a note. A nil t removes it, and the
+// type Value says that the elements of a list or map have notes of their own.
 func (v Value) As(t reflect.Type) Value {
 	if v.form != literal {
 		v.form = formOf(t)
@@ -48,6 +51,9 @@ func (v Value) As(t reflect.Type) Value {
 func formOf(t reflect.Type) form {
 	if t == nil {
 		return plain
+	}
+	if t == valueType {
+		return markedParts
 	}
 	if known, ok := marks.forms.Load(t); ok {
 		return known.(form)
@@ -66,6 +72,9 @@ func formOf(t reflect.Type) form {
 // Shown returns the value as Show would have converted it, if it is a result of an Executor or of As. Otherwise it
 // returns the value itself. MarshalJSON calls it; an API that reads the parts of a result must call it first.
 func (v Value) Shown() (Value, error) {
+	if v.form == markedParts {
+		return v.shownParts()
+	}
 	if v.form < firstMark {
 		return v, nil
 	}
@@ -76,6 +85,19 @@ func (v Value) Shown() (Value, error) {
 		return Value{}, err
 	}
 	return valueOf(r, true)
+}
+
+func (v Value) shownParts() (_ Value, err error) {
+	v.form, v.list = plain, slices.Clone(v.list)
+	for i, part := range v.list {
+		if part.form == plain {
+			part.form = markedParts
+		}
+		if v.list[i], err = part.Shown(); err != nil {
+			return Value{}, err
+		}
+	}
+	return v, nil
 }
 
 // Show converts a Go value as the APIs show it. Unlike Of, it calls MarshalJSON or MarshalText of each type that has
