@@ -116,6 +116,8 @@ type StructCodec struct {
 	fields []field
 	// shown is the positions of the fields that JSON and text can set: all but the hidden ones.
 	shown []int
+	// ownJSON is the type of the struct if it has methods that show it and read it back, and otherwise nil.
+	ownJSON reflect.Type
 	// defaulted is the number of fields up to the last one with a default. They are set even if
 	// a call has fewer arguments.
 	defaulted int
@@ -157,6 +159,9 @@ func CodecOf(t reflect.Type) (*StructCodec, error) {
 		return nil, fmt.Errorf("%s is not stored by its fields: define a struct with a field of that type", t)
 	}
 	c := new(StructCodec)
+	if gotype.Of(t).Readable() {
+		c.ownJSON = t
+	}
 	for _, f := range jsonwire.StoredFields(t) {
 		converted, err := fieldOf(f)
 		if err != nil {

@@ -18,6 +18,9 @@ func (c *StructCodec) FromJSON(operation string, body []byte) ([][]byte, error) 
 	if err != nil {
 		return nil, err
 	}
+	if operation, ok := c.readOwnJSON(body, given); ok {
+		return c.FromStruct(operation)
+	}
 	args := make([][]byte, len(c.fields))
 	for _, i := range c.shown {
 		f := &c.fields[i]
@@ -55,7 +58,11 @@ func (c *StructCodec) ReadJSON(operation reflect.Value, body []byte) error {
 	if err != nil {
 		return err
 	}
-	err = new(jsonDecoder).decodeFields(c, operation, given)
+	if own, ok := c.readOwnJSON(body, given); ok && operation.IsZero() {
+		operation.Set(own)
+	} else {
+		err = new(jsonDecoder).decodeFields(c, operation, given)
+	}
 	if inner, ok := errors.AsType[*pathError](err); ok {
 		return fieldError(inner)
 	}

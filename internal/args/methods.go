@@ -3,6 +3,7 @@ package args
 import (
 	"bytes"
 	"encoding/json"
+	"maps"
 	"reflect"
 	"slices"
 
@@ -105,6 +106,22 @@ func ignoresMembers(v reflect.Value, m *gotype.Methods, input []byte) bool {
 		}
 	}
 	return false
+}
+
+// readOwnJSON returns the operation in a body that has exactly the members which its own marshaler writes. A struct may be
+// both an operation and a result, and its methods may use other names or units than its fields. ok is false for any other
+// body, which is read field by field.
+func (c *StructCodec) readOwnJSON(body []byte, given map[string]json.RawMessage) (operation reflect.Value, ok bool) {
+	if c.ownJSON == nil {
+		return operation, false
+	}
+	operation, m := reflect.New(c.ownJSON).Elem(), gotype.Of(c.ownJSON).Methods
+	if m.ReadJSON(operation, bytes.Trim(body, jsonwire.Space)) != nil {
+		return operation, false
+	}
+	text, _ := m.JSON(operation)
+	shown, err := jsonwire.Object(text) // fails if the marshaler has failed
+	return operation, err == nil && maps.EqualFunc(given, shown, func(_, _ json.RawMessage) bool { return true })
 }
 
 // acceptsPlainText reports whether v, the plain form of text, may replace what its methods have refused.

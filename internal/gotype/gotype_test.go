@@ -232,6 +232,25 @@ func TestMethods_UsedDuringInitialization_AreNotCached(t *testing.T) {
 	a.check(t, "null", list, err)
 }
 
+func TestMethods_OfAnOperation_ReadWhatTheyWrite(t *testing.T) {
+	prices, persons := must(args.CodecOf(reflect.TypeFor[price]())), must(args.CodecOf(reflect.TypeFor[person]()))
+	var read price
+	err := prices.ReadJSON(reflect.ValueOf(&read).Elem(), []byte(`{"amount":12}`))
+	if got := bind[price](prices.FromJSON("OP", []byte(`{"amount":12}`))); got.Amount != 1200 || read != got || err != nil {
+		t.Errorf("the operation gets %v and %v: %v", got, read, err)
+	}
+	for _, body := range []string{`{"firstName":"Ann"}`, `{"first_name":"Ann"}`} {
+		if got := bind[person](persons.FromJSON("OP", []byte(body))); got.FirstName != "Ann" {
+			t.Errorf("from %s the operation gets %v", body, got)
+		}
+	}
+	for _, body := range []string{`{}`, `{"first_name":"Ann","more":1}`} {
+		if _, err := persons.FromJSON("OP", []byte(body)); err == nil {
+			t.Errorf("%s is accepted", body)
+		}
+	}
+}
+
 func TestAdapter_Failure_IsAnError(t *testing.T) {
 	for _, value := range []any{sealed{"s3cret"}, &message{"fail"}} {
 		a := argumentOf(value)
