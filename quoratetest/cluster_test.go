@@ -2,6 +2,7 @@ package quoratetest_test
 
 import (
 	"context"
+	"errors"
 	"strconv"
 	"testing"
 	"testing/synctest"
@@ -137,6 +138,8 @@ func TestCluster_Pause_HoldsAnswersUntilResume(t *testing.T) {
 		defer cancel()
 		if _, err := quorate.Do(ctx, paused, transfer{1, 2, 10}); quorate.CodeOf(err) != quorate.CodeUnavailable || quorate.OutcomeUnknown(err) {
 			t.Errorf("a call on a paused node returned %v", err)
+		} else if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(paused.Update(ctx, nil), context.DeadlineExceeded) {
+			t.Errorf("errors.Is does not find the deadline in the errors of a paused node, such as %v", err)
 		}
 		c.Heal()
 		if _, err := quorate.Do(ctx, paused, transfer{1, 2, 10}); err == nil {

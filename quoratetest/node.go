@@ -86,12 +86,12 @@ func (n *Node) Execute(ctx context.Context, calls []quorate.Call) []quorate.Repl
 	calls = internal.ResolveCalls(n.Service(), calls)
 	l, err := n.serving(ctx)
 	if err != nil {
-		return refused(calls, false, "%v", err)
+		return internal.Interrupted(ctx, refused(calls, false, "%v", err))
 	}
 	when := c.answers.begin()
 	replies := l.node.Execute(ctx, calls)
 	if err := n.unheard(ctx, l); err != nil {
-		return refused(calls, c.unknown(l, calls), "%v", err)
+		return internal.Interrupted(ctx, refused(calls, c.unknown(l, calls), "%v", err))
 	}
 	c.check(n, l.service, calls, replies, when)
 	return replies
@@ -119,7 +119,9 @@ func (n *Node) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error 
 	}
 	err = l.node.Update(ctx, fn)
 	if silent := n.unheard(ctx, l); silent != nil {
-		return internal.WithOutcome(&quorate.Error{Code: quorate.CodeUnavailable, OutcomeUnknown: true, Message: silent.Error()})
+		lost := quorate.Errorf(quorate.CodeUnavailable, "%w", silent)
+		lost.OutcomeUnknown = true
+		return internal.WithOutcome(lost)
 	}
 	return err
 }
@@ -132,7 +134,7 @@ func (n *Node) View(ctx context.Context, fn func(view *quorate.View) error, opti
 	}
 	err = l.node.View(ctx, fn, options...)
 	if silent := n.unheard(ctx, l); silent != nil {
-		return quorate.Errorf(quorate.CodeUnavailable, "%v", silent)
+		return quorate.Errorf(quorate.CodeUnavailable, "%w", silent)
 	}
 	return err
 }
@@ -140,7 +142,7 @@ func (n *Node) View(ctx context.Context, fn func(view *quorate.View) error, opti
 // serving waits until the node is not paused, and returns the process if it runs.
 func (n *Node) serving(ctx context.Context) (*process, error) {
 	if err := n.waitResumed(ctx); err != nil {
-		return nil, quorate.Errorf(quorate.CodeUnavailable, "%s is paused: %v", n.Name(), err)
+		return nil, quorate.Errorf(quorate.CodeUnavailable, "%s is paused: %w", n.Name(), err)
 	}
 	if l := n.running(); l != nil {
 		return l, nil
