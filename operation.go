@@ -140,7 +140,7 @@ func structType[C any]() reflect.Type {
 }
 
 // operationNameMax bounds the name of an operation, which is part of every call.
-const operationNameMax = 64
+const operationNameMax = engine.NameBytesMax
 
 // operationLetters are the characters that the name of an operation may have.
 const operationLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"

@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
@@ -96,7 +95,7 @@ func (r *router) settleLeader(ctx context.Context, changed <-chan struct{}) erro
 		return err
 	}
 	_, err = callLeader(ctx, r.port, leader, transport.Calls, methodSettle, body, changed)
-	if remote, ok := errors.AsType[*transport.RemoteError](err); ok && strings.Contains(remote.Text, "is not served") {
+	if transport.IsNotServed(err, transport.Calls, methodSettle) {
 		return nil // a leader of release 6dd6c22 shows only what it has committed
 	}
 	return err
