@@ -75,7 +75,7 @@ func TestClient_RealCluster_AllNodesReplaced(t *testing.T) {
 			select {
 			case <-done:
 				return
-			default:
+			case <-time.After(2 * time.Millisecond):
 			}
 		}
 	}()

@@ -203,7 +203,8 @@ func TestLogTime_ClocksAreSetWhileAllNodesAreDown(t *testing.T) {
 func TestCallID_AfterAnIdleTime_IsCachedForAnHour(t *testing.T) {
 	testkit.Long(t)
 	inBubble(t, func(t *testing.T) {
-		c := startClocks(t, 0, 0, 0)
+		// An hour of heartbeats takes ten seconds, so only the soak size has followers.
+		c := startClocks(t, make([]time.Duration, testkit.Size(1, 1, 3))...)
 		defer c.close()
 		c.hold(0, Hold{Key: "first", Seconds: 1})
 		call, err := leases.Call(Hold{Key: "a", Seconds: 10_000, Count: 1})

@@ -422,7 +422,7 @@ func TestNode_Close_AnswersCallsInFlight(t *testing.T) {
 		for i := range 30 {
 			callers.Go(func() { readUntilClosed(t, c.nodes[i%3], i%2 == 0) })
 		}
-		time.Sleep(testkit.Size(50*time.Millisecond, time.Second))
+		time.Sleep(testkit.Size(50*time.Millisecond, 200*time.Millisecond, time.Second))
 		for i := range c.nodes {
 			c.stop(i)
 		}

@@ -142,7 +142,7 @@ func TestGroup_Status(t *testing.T) {
 // shuts down, so a caller would wait forever. Here, all calls end with the raft instance. The
 // bubble fails if a goroutine is left.
 func TestGroup_Close_AnswersProposals(t *testing.T) {
-	for seed := range seeds.From(t, testkit.Size[uint64](1, 10)) {
+	for seed := range seeds.From(t, testkit.Size[uint64](1, 3, 10)) {
 		inCluster(t, 3, func(t *testing.T, c *cluster) {
 			rng := rand.New(rand.NewPCG(seed, 4))
 			closing := c.leader()
@@ -190,7 +190,7 @@ func TestGroup_Close_AnswersQueuedFutures(t *testing.T) {
 // This is H9 on a single node, where entries are committed as soon as they are written, and are
 // queued to be applied.
 func TestGroup_Close_AnswersProposalsOfASingleNode(t *testing.T) {
-	for seed := range seeds.From(t, testkit.Size[uint64](2, 20)) {
+	for seed := range seeds.From(t, testkit.Size[uint64](2, 6, 20)) {
 		inCluster(t, 1, func(t *testing.T, c *cluster) {
 			rng := rand.New(rand.NewPCG(seed, 5))
 			n := c.nodes[0]
