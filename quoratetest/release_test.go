@@ -215,3 +215,15 @@ func TestUpgradeFrom_FindsMistakes(t *testing.T) {
 		})
 	}
 }
+
+// Arguments go by position, so the node must notice that a caller of another release has swapped them.
+func TestCluster_As_CallWithAnotherShapeIsRefused(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		swapped := quorate.Define("bank", balances, quorate.Write[reversed]("TRANSFER", ""))
+		c := quoratetest.NewCluster(t, bank, 1)
+		_, err := quorate.Do(t.Context(), c.As(swapped), reversed{To: 1, From: 2, Amount: 10})
+		if err == nil || quorate.OutcomeUnknown(err) || mustAsk(t, c, balance{1}) != opening {
+			t.Errorf("the call returns %v, want a refusal without an effect", err)
+		}
+	})
+}

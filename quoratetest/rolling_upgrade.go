@@ -14,7 +14,8 @@ import (
 //
 // The generator may return the operations of either release, and the model must know those that it
 // returns. They go through all nodes during the whole round, as the calls of old and new clients do. A
-// call that a node refuses, such as one that its release lacks, is not given to the model.
+// call that a node refuses, such as one that its release lacks, is not given to the model: use
+// CheckSchema to find operations that have changed in a way that breaks their callers.
 func UpgradeFrom(old *quorate.Service) Option {
 	return func(e *settings) { e.upgrades, e.old = true, old }
 }
