@@ -24,9 +24,9 @@ type personV1 struct {
 // Person is a row: someone waiting in a queue.
 type Person struct {
 	Ticket int64
-	Label  string
 	Name   string
 	Since  time.Time
+	Label  string
 }
 
 func label(queue string, number int64) string { return fmt.Sprintf("%s-%d", queue, number) }
@@ -35,7 +35,7 @@ var (
 	next      = quorate.NewCounters[string]("next")
 	waitingV1 = quorate.NewTable[Ticket, personV1]("waiting")
 	waiting   = quorate.Migrate(waitingV1, func(t Ticket, old personV1) Person {
-		return Person{old.Ticket, label(t.Queue, t.Number), old.Name, old.Since}
+		return Person{old.Ticket, old.Name, old.Since, label(t.Queue, t.Number)}
 	})
 )
 
@@ -48,7 +48,7 @@ type Take struct {
 // Apply implements quorate.Command.
 func (t Take) Apply(tx *quorate.Tx) (int64, error) {
 	number := next.Add(tx, t.Queue, 1)
-	waiting.Put(tx, Ticket{t.Queue, number}, Person{number, label(t.Queue, number), t.Name, tx.Now()})
+	waiting.Put(tx, Ticket{t.Queue, number}, Person{number, t.Name, tx.Now(), label(t.Queue, number)})
 	return number, nil
 }
 
