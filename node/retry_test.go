@@ -261,7 +261,10 @@ func TestRetry_RefusedByTheLeader_GetsTheFirstAnswer(t *testing.T) {
 			first := doBook(t.Context(), c.nodes[0], "applied")
 			c.upgrade(1, later)
 			c.upgrade(2, later)
-			c.lead(1)
+			if err := c.nodes[1].MakeLeader(t.Context(), addr(1)); err != nil {
+				t.Fatal(err)
+			}
+			c.converged()
 			short, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 			defer cancel()
 			if got := doBook(short, c.nodes[0], "applied"); got != first || short.Err() != nil {
