@@ -106,15 +106,16 @@ func (c *Calls) Conflicts(executor *Calls) map[string]error {
 	return conflicts
 }
 
+// compareCalls bounds the text of its error, since the sender chooses the names in it and each refusal repeats it.
 func compareCalls(sent, own Operation) error {
 	if err := CompareArguments(sent.Arguments, own.Arguments); err != nil {
-		return fmt.Errorf("in its arguments, %w: restore the order and the types of the fields, or give the changed operation a new name", err)
+		return fmt.Errorf("in its arguments, %.400v: restore the order and the types of the fields, or give the changed operation a new name", err)
 	}
 	if sent.Result == nil || own.Result == nil {
 		return nil
 	}
 	if err := compareResults(inCall, "", sent.Result, own.Result); err != nil {
-		return fmt.Errorf("in its result, %w: restore the field, or give the changed operation a new name", err)
+		return fmt.Errorf("in its result, %.400v: restore the field, or give the changed operation a new name", err)
 	}
 	return nil
 }

@@ -71,6 +71,17 @@ func TestCalls_Conflicts_DependOnTheExecutor(t *testing.T) {
 	}
 }
 
+func TestCalls_Conflicts_AreShort(t *testing.T) {
+	long := shape.Field{Name: strings.Repeat("x", 1<<20), Type: &shape.Type{Kind: shape.Bool}}
+	moved := shape.Field{Name: "A", Type: long.Type}
+	op := shape.Operation{Arguments: &shape.Type{Kind: shape.Struct, Fields: []shape.Field{long, moved}}}
+	sent := shape.NewCalls(&shape.Schema{Operations: map[string]shape.Operation{"X": op}})
+	text := fmt.Sprint(sent.Conflicts(callsOf(t, struct{ A bool }{}, true))["X"])
+	if len(text) > 1000 || !strings.HasSuffix(text, "a new name") {
+		t.Errorf("the error has %d bytes: %.1000s", len(text), text)
+	}
+}
+
 // Clients live for years, so what this release sends must stay readable.
 func TestCalls_Encoded_NeverChanges(t *testing.T) {
 	const encoded = `{"operations":{"X":{"arguments":{"kind":"struct","fields":[{"name":"ToUser","json":"to_user","type":{"kind":"string"}}]},` +

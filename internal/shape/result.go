@@ -51,12 +51,13 @@ func compareResults(u resultUse, path string, old, own *Type) error {
 	case old.Elem != nil:
 		return compareResults(u, path+"[]", old.Elem, own.Elem)
 	}
+	findsRenamed := u == inCall && keepsPositions(old.Fields, own.Fields)
 	for i, f := range old.Fields {
 		at := positionOf(own.Fields, f.JSON)
 		if at < 0 && u == inCall && i >= len(own.Fields) {
 			continue // the caller's release has appended it
 		}
-		if at < 0 && u == inCall && keepsPositions(old.Fields, own.Fields) {
+		if at < 0 && findsRenamed {
 			at = i
 		}
 		if at < 0 {

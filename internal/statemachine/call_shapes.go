@@ -40,7 +40,7 @@ func (m *Machine) checkWatcher(call *quorate.Call, table string, step *engine.St
 			"upgrade the watcher, or give the changed operation a new name", call.Name, table, wanted)
 	}
 	if err := sent.WatchConflict(table, m.release.Tables[table], m.RecordedSchema().Tables[table]); err != nil {
-		return quorate.Errorf(quorate.CodeInvalid, "operation %s: the watcher's release would misread the table %q: %v", call.Name, table, err)
+		return quorate.Errorf(quorate.CodeInvalid, "operation %s: the watcher's release would misread the table %q: %.1000v", call.Name, table, err)
 	}
 	return nil
 }
