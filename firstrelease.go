@@ -143,7 +143,19 @@ func (s *Service) txnCall(t Txn, options []Option) (Call, error) {
 	if err != nil {
 		return Call{}, argsError(err)
 	}
-	return s.newCall(s.byName[args.TxnName], list, options)
+	call, err := s.newCall(s.byName[args.TxnName], list, options)
+	if err == nil && call.raw.Refusal == nil {
+		return call, nil
+	}
+	parts := slices.Concat(t.Then, t.Else)
+	for _, c := range t.If {
+		parts = append(parts, c.Call)
+	}
+	if i := slices.IndexFunc(parts, func(c Call) bool { return c.raw.Guessed }); i >= 0 {
+		call.raw.Guessed = true
+		return refuse(call, parts[i].raw.Refusal)
+	}
+	return call, err
 }
 
 // resolve returns the transaction with the names that its operations have in a service, which may be nil.

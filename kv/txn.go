@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/values"
 )
 
@@ -57,6 +59,9 @@ func (t Txn) call(s *quorate.Service, options []quorate.Option) (quorate.Call, e
 	}
 	// A retry must have the arguments that earlier releases have made of this JSON.
 	args, err := t.args(s, options)
+	if errors.Is(err, errGuessed) {
+		return t.encodedCall(s, options)
+	}
 	if err != nil {
 		return quorate.Call{}, err
 	}
@@ -96,6 +101,9 @@ func (t Txn) args(s *quorate.Service, options []quorate.Option) ([]byte, error) 
 	return json.Marshal(map[string]any{"if": conditions, "then": then, "else": otherwise, "each": t.Each})
 }
 
+// errGuessed means that the service cannot encode an operation. In JSON, its name could select another one.
+var errGuessed = errors.New("the operation has no JSON form")
+
 // named returns operations as objects such as {"get":{"key":"a"}}. A nil option is null, which
 // means that it is absent. A transaction with an id may be a retry, so it keeps the operations that
 // the service refuses: the Executor decides.
@@ -105,6 +113,9 @@ func named(s *quorate.Service, list string, operations []any, id quorate.CallID)
 		call, err := s.Call(operation, quorate.Once(id))
 		if err != nil && (id == "" || call.Name == "") {
 			return nil, fmt.Errorf("%s[%d]: %w", list, i, err)
+		}
+		if internal.Raw(&call).Guessed {
+			return nil, errGuessed
 		}
 		args, err := values.Of(operation)
 		if err != nil {

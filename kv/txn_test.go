@@ -171,3 +171,26 @@ func TestTxn_ExecutorThatDoesNotAnswer(t *testing.T) {
 type silent struct{ quorate.Executor }
 
 func (silent) Execute(context.Context, []quorate.Call) []quorate.Reply { return nil }
+
+func TestTxn_UnknownTypeWithTheNameOfAnOperation_DoesNotRun(t *testing.T) {
+	type Delete struct{ Key string }
+	type Get struct{ Key string }
+	on := inmem.New(kv.Service)
+	doTxn(t, on, kv.Txn{Then: []any{kv.Inc{Key: "a"}}})
+	for _, txn := range []kv.Txn{
+		{Then: []any{Delete{"a"}}},
+		{Else: []any{Delete{"a"}}, Each: true},
+		{If: []kv.Condition{{Query: Get{"a"}, Equals: 1}}, Then: []any{kv.Delete{Key: "a"}}},
+	} {
+		if _, err := txn.Do(t.Context(), on, quorate.Once("id")); quorate.CodeOf(err) != quorate.CodeUnknownOperation {
+			t.Errorf("%+v: got %v", txn, err)
+		}
+		// Otherwise the retry of a transaction that another release has applied would get not_applied.
+		if !internal.Raw(&on.Calls[len(on.Calls)-1]).Guessed {
+			t.Errorf("%+v: the call does not count as guessed", txn)
+		}
+	}
+	if _, err := quorate.Ask(t.Context(), on, kv.Get{Key: "a"}); err != nil {
+		t.Error(err)
+	}
+}
