@@ -49,7 +49,7 @@ type Batcher struct {
 	worker    sync.WaitGroup
 	gate      *linger.Gate
 	proposals sync.Pool // of *proposal
-	// finished counts the batches that were answered.
+	// finished is the number of the batch up to which all were answered.
 	finished watermark.Mark
 
 	// claims guards proposal.claimed and proposal.abandoned. It is held for no longer than it takes
@@ -63,7 +63,8 @@ type Batcher struct {
 	queue queue
 	// shared is how many more batches leave room for short proposals.
 	shared int
-	// begun counts the batches that were taken from the queue.
+	// begun counts the batches that were taken from the queue, including those that joined another one. Only the
+	// worker changes it.
 	begun  uint64
 	closed bool
 }
@@ -72,6 +73,7 @@ type Batcher struct {
 type proposal struct {
 	calls []quorate.Call // their arguments are read only by the worker, after it has claimed them
 	bytes int
+	batch uint64 // the number of its batch; only the worker uses it
 	// claimed is set by the first of two: the worker, which then executes the calls, or the caller,
 	// who gives up before that. Guarded by Batcher.claims.
 	claimed bool
@@ -127,7 +129,7 @@ func (b *Batcher) Do(ctx context.Context, calls []quorate.Call) []quorate.Reply 
 	return replies
 }
 
-// Settle waits until the batch in flight is answered, and then the next one if calls are queued. It proposes
+// Settle waits until the batches in flight are answered, and then the next ones if calls are queued. It proposes
 // nothing, so it returns at once on an idle batcher.
 func (b *Batcher) Settle(ctx context.Context) error {
 	for range 2 {
@@ -257,14 +259,14 @@ func (b *Batcher) enqueue(p *proposal) error {
 func (b *Batcher) run() {
 	defer b.finished.Advance(math.MaxUint64)
 	var buffer []quorate.Call
-	for count := uint64(1); ; count++ {
+	for {
 		batch, ok := b.nextBatch()
 		if !ok {
 			return
 		}
 		began := time.Now()
 		buffer = b.replicateBatch(batch, buffer)
-		b.finished.Advance(count)
+		b.finished.Advance(b.begun)
 		b.gate.Wait(time.Since(began))
 	}
 }
@@ -276,7 +278,6 @@ func (b *Batcher) nextBatch() ([]*proposal, bool) {
 	for b.queue.empty() && !b.closed {
 		b.wake.Wait()
 	}
-	b.begun++
 	return b.takeBatch(), !b.closed
 }
 
@@ -286,10 +287,16 @@ func (b *Batcher) takeBatch() []*proposal {
 	if b.shared = max(b.shared-1, 0); len(batch) > 0 {
 		b.shared = longBatches
 	}
+	most := longBytes
 	if b.shared == 0 {
-		return b.queue.take(batch, long, BytesMax)
+		most = BytesMax
 	}
-	return b.queue.take(batch, long, longBytes)
+	batch = b.queue.take(batch, long, most)
+	b.begun++
+	for _, p := range batch {
+		p.batch = b.begun
+	}
+	return batch
 }
 
 // refuseQueue answers all queued proposals. The caller holds mu.
@@ -315,6 +322,7 @@ func (b *Batcher) replicateBatch(batch []*proposal, buffer []quorate.Call) []quo
 		var skipped int
 		waiting, skipped = deliver(waiting, replies, err)
 		if calls = calls[len(replies)+skipped:]; len(waiting) > 0 {
+			b.finished.Advance(waiting[0].batch - 1) // under load, batches join without end
 			waiting, calls = b.dropAbandoned(waiting, calls)
 			waiting, calls = b.joinBatch(waiting, calls)
 		}

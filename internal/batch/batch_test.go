@@ -839,3 +839,33 @@ func TestBatcher_Do_JoinsABatchThatTakesSeveralEntries(t *testing.T) {
 		}
 	})
 }
+
+// Each entry takes one call, so the callers join the batch in flight without end.
+func TestBatcher_Settle_UnderSustainedLoad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var answered atomic.Int64
+		b := batch.New(func([]quorate.Call) ([]quorate.Reply, error) {
+			time.Sleep(2 * time.Millisecond)
+			answered.Add(1)
+			return make([]quorate.Reply, 1), nil
+		})
+		defer b.Close()
+		const count = 10
+		var callers sync.WaitGroup
+		defer callers.Wait()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		for range count {
+			callers.Go(func() {
+				for ctx.Err() == nil {
+					b.Do(ctx, calls("a"))
+				}
+			})
+		}
+		time.Sleep(51 * time.Millisecond)
+		before := answered.Load()
+		if err := b.Settle(ctx); err != nil || ctx.Err() != nil || answered.Load()-before < count {
+			t.Errorf("Settle returned %v after %d calls; %d were waiting", err, answered.Load()-before, count)
+		}
+	})
+}
