@@ -30,6 +30,7 @@ func refuseGuessed(op *Operation, name string, guess func() ([][]byte, bool), op
 		option(&call)
 	}
 	possible := call.ID != ""
+	call.raw.Args = args.NoGuess()
 	if possible && guess != nil {
 		call.raw.Args, possible = guess()
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/args"
 	"github.com/quorate/quorate/internal/share"
 	"github.com/quorate/quorate/internal/stats"
 )
@@ -131,7 +132,7 @@ func (s *Server) readArgs(r *http.Request, op *quorate.Operation, call *quorate.
 	}
 	if !memory.Grow(int(length)) {
 		if call.ID != "" {
-			internal.RefuseGuessed(call, nil, internal.ErrNoMemory)
+			internal.RefuseGuessed(call, args.NoGuess(), internal.ErrNoMemory)
 		}
 		return internal.ErrNoMemory
 	}

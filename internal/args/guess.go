@@ -11,16 +11,20 @@ import (
 // guessBytesMax bounds the bodies that are parsed a second time, so that an invalid call stays cheap.
 const guessBytesMax = 64 << 10
 
+// NoGuess returns the guess for arguments that are unknown. An empty list would match a call without arguments. No
+// codec ends a list with an argument that is left out.
+func NoGuess() [][]byte { return [][]byte{[]byte("\x00no guess"), nil} }
+
 // GuessFromJSON returns the arguments that another release has probably made of a JSON object which this
 // one refuses. They serve only to recognize a retry, and must never be executed. ok is false if no
 // release accepts the body.
 //
 // A known field has its position. Each other one, in the order of the body, is taken as a new name for a
 // required argument that is missing, or else as an appended one. Only strings, integers and bools are
-// likely to be right, and a large body gets no arguments.
+// likely to be right, and a large body gets NoGuess.
 func GuessFromJSON(known []Argument, body []byte) (list [][]byte, ok bool) {
 	if len(body) > guessBytesMax {
-		return nil, true
+		return NoGuess(), true
 	}
 	given, err := jsonwire.Object(body)
 	if err != nil {
