@@ -33,10 +33,11 @@ const (
 // may have been applied: UNKNOWN if so, and any other if surely not. The client does not see the
 // message of any other error: it goes to the default logger of package slog.
 func ErrorReply(err error) Value {
-	if e, ok := errors.AsType[*Error](err); ok {
-		return resp.ErrorValue(e.Prefix, e.Text)
-	}
 	e, ok := errors.AsType[*quorate.Error](err)
+	// An *Error that is the cause of a *quorate.Error does not count: only the leader has it.
+	if own, isOwn := errors.AsType[*Error](err); isOwn && !ok {
+		return resp.ErrorValue(own.Prefix, own.Text)
+	}
 	if !ok {
 		slog.Error("answer a Redis client without a code", "error", err)
 		return resp.ErrorValue(prefixUnknown, "internal error; see the node's log")

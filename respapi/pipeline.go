@@ -96,7 +96,7 @@ func (c *conn) addCall(cmd *command, args [][]byte, with callOptions) {
 	one := &p.calls[len(p.calls)-1]
 	if c.server.prepare(one); one.refused == nil {
 		one.refused = one.with(with)
-	} else if with.id != "" {
+	} else if with.id != "" && !asksForScript(one.refused) {
 		one.recall(with.id)
 	}
 }

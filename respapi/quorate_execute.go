@@ -145,15 +145,16 @@ func isNodeSession(call *quorate.Call) bool {
 	return strings.HasPrefix(string(call.ID), engine.NodeSession) && internal.Raw(call).AckedBelow > 0
 }
 
-// classify sets writes and age from the operations of the calls. Unknown operations have no effect.
+// classify sets writes and age from the operations of the calls. An unknown operation has no effect, but with an
+// id it may get the cached reply of a command. That includes the lookups of clients.
 func (f *frame) classify(service *quorate.Service) {
 	reads := false
 	for i := range f.calls {
 		call := &f.calls[i]
 		op, ok := internal.Lookup(service, call)
 		switch {
-		case !ok:
-		case op.Writes():
+		case !ok && call.ID == "":
+		case !ok || op.Writes():
 			f.writes, f.age = true, 0
 			return
 		case !reads:

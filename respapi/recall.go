@@ -21,6 +21,12 @@ func asRefusal(err error) error {
 	return err
 }
 
+// asksForScript reports whether an error makes the client send EVAL under the same id, which gets the cached reply.
+func asksForScript(err error) bool {
+	own, ok := errors.AsType[*Error](err)
+	return ok && own.Prefix == "NOSCRIPT"
+}
+
 // guessCall returns the refused call for a command that has none. Strings and integers are the same as text
 // and as arguments.
 func guessCall(name string, text [][]byte, err error) quorate.Call {

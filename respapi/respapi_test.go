@@ -84,6 +84,9 @@ func TestErrorReply_Prefix(t *testing.T) {
 		{unknown(quorate.CodeInternal), "-UNKNOWN internal: m"},
 		{unknown(quorate.CodeTooStale), "-UNKNOWN m"},
 		{fmt.Errorf("wrapped: %w", unknown(quorate.CodeUnavailable)), "-UNKNOWN m"},
+		{quorate.Errorf(quorate.CodeFailed, "%w", &respapi.Error{Prefix: "BUSY", Text: "m"}), "-ERR BUSY m"},
+		{quorate.Errorf(quorate.CodeInvalid, "%w: %w", unknown(quorate.CodeUnavailable), &respapi.Error{Prefix: "BUSY", Text: "m"}), "-UNKNOWN m: BUSY m"},
+		{fmt.Errorf("wrapped: %w", &respapi.Error{Prefix: "BUSY", Text: "m"}), "-BUSY m"},
 		{errors.New("secret"), "-UNKNOWN internal error; see the node's log"},
 		{&respapi.Error{Prefix: "ERR", Text: "syntax\r\nerror"}, "-ERR syntax  error"},
 	} {

@@ -1,0 +1,24 @@
+package respapi
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/values"
+)
+
+func TestFrame_CachedReplyWithoutMemory_IsUnknown(t *testing.T) {
+	for _, name := range []string{"BOOK", "?BOOK", "??BOOK", "?TXN"} {
+		f := frame{
+			calls:   []quorate.Call{{Name: name, ID: "id"}},
+			replies: []quorate.Reply{{Value: values.Bytes(strings.Repeat("x", 2*droppedBytesMax)), Revision: 7}},
+		}
+		f.classify(quorate.Define("empty"))
+		replies, err := entry.ReadReplies(f.body(nil, false))
+		if err != nil || quorate.CodeOf(replies[0].Err) != quorate.CodeOverloaded || !quorate.OutcomeUnknown(replies[0].Err) {
+			t.Errorf("%s: got %+v, %v", name, replies, err)
+		}
+	}
+}
