@@ -214,6 +214,60 @@ func TestLimits_Retry(t *testing.T) {
 	})
 }
 
+// Refused calls beyond the rate share one request to the leader every 50 ms, and keep their errors.
+func TestLimits_RefusedCallsShareLookups(t *testing.T) {
+	onFollower(t, func(s *server, _ *quoratetest.Cluster) {
+		ann := s.newUser("ann", "+@all ~* rate=1/s")
+		ann.want("INCR a", "1")
+		for kind, tt := range [][2]string{{"INCR a", "TRYAGAIN .* 1 calls a second"}, {"INCRBY a x", "ERR .*"}} {
+			var callers sync.WaitGroup
+			began := time.Now()
+			for i := range 8 {
+				u := s.dial()
+				u.want("AUTH ann "+ann.password, "OK")
+				callers.Go(func() {
+					for k := range 3 {
+						u.want(fmt.Sprintf("ONCE id-%d-%d-%d %s", kind, i, k, tt[0]), tt[1])
+					}
+				})
+			}
+			callers.Wait()
+			if took := time.Since(began); took < 150*time.Millisecond || took > 400*time.Millisecond {
+				t.Errorf("%s: 8 callers with 3 calls each took %v", tt[0], took)
+			}
+		}
+	})
+}
+
+// A node that lacks the script asks for it, so that the library sends EVAL under the same id.
+func TestRetry_UnknownScript(t *testing.T) {
+	onFollower(t, func(s *server, _ *quoratetest.Cluster) {
+		u := s.dial()
+		const eval = "ONCE id EVAL return(redis.call('incr','a')) 0"
+		u.want(eval, "1")
+		u.want("ONCE id EVALSHA "+strings.Repeat("0", 40)+" 0", "NOSCRIPT .*")
+		u.want(eval, "1")
+	})
+}
+
+// A call whose arguments cannot be guessed is no retry of a call without arguments.
+func TestRetry_WithoutAGuess(t *testing.T) {
+	onFollower(t, func(s *server, _ *quoratetest.Cluster) {
+		post := func(body string) *httptest.ResponseRecorder {
+			r, w := httptest.NewRequest("POST", "/flush", strings.NewReader(body)), httptest.NewRecorder()
+			r.Header.Set("Idempotency-Key", "id")
+			s.http.ServeHTTP(w, r)
+			return w
+		}
+		if w := post("{}"); w.Code != 200 {
+			t.Fatalf("the first call gets %d %s", w.Code, w.Body)
+		}
+		if w := post(strings.Repeat("x", 65<<10)); w.Code != 400 {
+			t.Errorf("a large invalid body gets %d %s", w.Code, w.Body)
+		}
+	})
+}
+
 func TestLimits_Bytes(t *testing.T) {
 	onFollower(t, func(s *server, c *quoratetest.Cluster) {
 		const over = "TRYAGAIN user ann stores .*"

@@ -1,8 +1,11 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"sync/atomic"
+	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
@@ -14,6 +17,20 @@ import (
 // operation, by a rate or a full queue. It may be the retry of a call that was applied. So each node looks up
 // the ids of refused calls in its own state, whichever check has refused them. That is a read: a refused call
 // enters no log, and is not remembered.
+
+// sharedRoundPause is the time before each round that the users over their rate share.
+const sharedRoundPause = 50 * time.Millisecond
+
+// lookups bounds the load of refused calls on the leader. A round is one run of awaitSettled.
+type lookups struct {
+	// rates counts the rounds of each user, apart from its calls.
+	rates rates
+	// turn holds a value while a caller runs a shared round. It guards settled.
+	turn chan struct{}
+	// begun counts the shared rounds, and settled is the number of the last successful one.
+	begun   atomic.Uint64
+	settled uint64
+}
 
 // recall replaces the refusals among the replies to calls by cached replies, and returns the replies.
 func (r *Replica) recall(ctx context.Context, calls []quorate.Call, replies []quorate.Reply) []quorate.Reply {
@@ -31,7 +48,11 @@ func (r *Replica) recall(ctx context.Context, calls []quorate.Call, replies []qu
 	if len(open) == 0 {
 		return replies
 	}
-	unsettled := r.awaitSettled(ctx)
+	await := r.awaitSettled
+	if r.lookups.rates.take(r.machine.Users(), internal.Raw(&calls[open[0]]).Login) != nil {
+		await = r.awaitSharedRound
+	}
+	unsettled := await(ctx)
 	for _, i := range open {
 		found, err := r.machine.Recall(&calls[i], &replies[i])
 		if err = errors.Join(unsettled, err); !found && err != nil {
@@ -69,6 +90,31 @@ func (r *Replica) awaitSettled(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// awaitSharedRound is awaitSettled for a user who is over its rate. One round serves all callers that arrived
+// before it began.
+func (r *Replica) awaitSharedRound(ctx context.Context) error {
+	l := &r.lookups
+	before := l.begun.Load()
+	select {
+	case l.turn <- struct{}{}:
+		defer func() { <-l.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if l.settled > before {
+		return nil
+	}
+	if !r.pause(ctx, nil, sharedRoundPause) {
+		return cmp.Or(ctx.Err(), error(closed()))
+	}
+	round := l.begun.Add(1)
+	if err := r.awaitSettled(ctx); err != nil {
+		return err
+	}
+	l.settled = round
+	return nil
 }
 
 // settle is one attempt of awaitSettled. If the leader changes meanwhile, the first entry of the next one decides

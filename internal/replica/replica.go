@@ -116,6 +116,7 @@ type Replica struct {
 	// transactionBytes is the size of the transactions of other nodes that wait here.
 	transactionBytes atomic.Int64
 	rates            rates
+	lookups          lookups
 	// termWithoutTasks is a term in whose entries UnreadyIndexes has found no work on indexes.
 	termWithoutTasks atomic.Uint64
 	// shapeWarnings has the texts that ReportShapes has logged.
@@ -125,6 +126,7 @@ type Replica struct {
 // New returns a replica that is not open yet. It begins to close when ctx ends.
 func New(ctx context.Context, config Config) *Replica {
 	r := &Replica{config: config, closing: ctx, counters: newCounters(config.Service), shapes: newForwardedShapes(config.Service)}
+	r.lookups.turn = make(chan struct{}, 1)
 	r.policy.Writes = func(call *quorate.Call) bool { return writes(config.Service, call) }
 	r.calls.forced, r.calls.force = context.WithCancel(context.Background())
 	r.retries, r.stopRetries = context.WithCancel(r.calls.forced)
