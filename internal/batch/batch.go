@@ -19,10 +19,10 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/entry"
-	"github.com/quorate/quorate/internal/index"
 	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/internal/linger"
 	"github.com/quorate/quorate/internal/retry"
+	"github.com/quorate/quorate/internal/schema"
 	"github.com/quorate/quorate/internal/watermark"
 )
 
@@ -371,8 +371,8 @@ func deliver(proposals []*proposal, replies []quorate.Reply, err error) (waiting
 		} else {
 			p.replies = append(p.replies, replies[:n]...)
 		}
-		if p.err == nil && n > 0 && replies[n-1].Err != nil && index.Awaited(replies[n-1].Err) {
-			p.err = replies[n-1].Err // it will be retried, so the next calls must not overtake it
+		if p.err == nil && n > 0 && replies[n-1].Err != nil && schema.NotBegun(replies[n-1].Err) {
+			p.err = replies[n-1].Err // the older release will execute it, so the next calls must not overtake it
 		}
 		if replies = replies[n:]; n < missing {
 			if n == 0 || p.err == nil {

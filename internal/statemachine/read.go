@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/logtime"
+	"github.com/quorate/quorate/internal/schema"
 	"github.com/quorate/quorate/internal/share"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -89,6 +90,10 @@ func (m *Machine) read(state *storage.View, calls []quorate.Call, clock logtime.
 		answered += replyBytes(&replies[i])
 		if full = limited.releaseRows() || !internal.HoldReply(call, &replies[i]); full {
 			replies[i] = quorate.Reply{Err: internal.ErrNoMemory}
+		}
+		if replies[i].Err != nil && schema.NotBegun(replies[i].Err) {
+			// The older release will answer the query. It can be retried only together with the next ones.
+			return append(replies[:i], slices.Repeat(replies[i:i+1], len(calls)-i)...)
 		}
 	}
 	return replies

@@ -110,7 +110,7 @@ func (r *runner) executeAll() {
 		reply := r.execute(&r.calls[i])
 		r.answer(reply)
 		r.repliesBytes += replyBytes(&reply)
-		if reply.Err != nil && i+1 < len(r.calls) && internal.Raw(&r.calls[i+1]).Follows && index.Awaited(reply.Err) {
+		if reply.Err != nil && i+1 < len(r.calls) && internal.Raw(&r.calls[i+1]).Follows && schema.NotBegun(reply.Err) {
 			return // the call can be retried only if the next ones of its caller are not executed
 		}
 		if r.guard.wroteUsers {
