@@ -42,8 +42,8 @@ func (c *StructCodec) packRest(list [][]byte) ([][]byte, error) {
 	return append(slices.Clone(list[:at]), f.codec.format(elements)), nil
 }
 
-// convertNested converts each call in a transaction. It leaves a call that a transaction cannot contain
-// as it is: the check of the transaction refuses that call, and says which one it is.
+// convertNested converts each call in a transaction. The codec is nil for a call that a transaction cannot
+// contain: the check of the transaction refuses that call, and says which one it is.
 func (c TxnCodec) convertNested(list [][]byte, convert func(Codec, [][]byte) ([][]byte, error)) ([][]byte, error) {
 	t, err := DecodeTxn(list)
 	if err != nil {
@@ -59,10 +59,7 @@ func (c TxnCodec) convertNested(list [][]byte, convert func(Codec, [][]byte) ([]
 		}
 	}
 	for _, call := range calls {
-		codec, err := c.Lookup(call.Name)
-		if err != nil {
-			continue
-		}
+		codec, _ := c.Lookup(call.Name)
 		if call.Args, err = convert(codec, call.Args); err != nil {
 			return nil, err
 		}
@@ -70,22 +67,28 @@ func (c TxnCodec) convertNested(list [][]byte, convert func(Codec, [][]byte) ([]
 	return t.Encode()
 }
 
-// WithoutEmptyMaps returns arguments as release 6dd6c22 has them, which leaves out a map that is empty. It does not modify
-// list.
+// MayHaveEmptyMaps reports whether WithoutEmptyMaps can change arguments. It is cheap.
+func MayHaveEmptyMaps(list [][]byte) bool {
+	return slices.ContainsFunc(list, func(arg []byte) bool { return string(arg) == emptyCollection })
+}
+
+// WithoutEmptyMaps returns arguments as release 6dd6c22 has them, which leaves out a map that is empty. It takes an
+// argument for a map if the codec, which may be nil, does not know it. It does not modify list.
 func WithoutEmptyMaps(codec Codec, list [][]byte) ([][]byte, error) {
+	var fields []field
 	switch c := codec.(type) {
 	case *StructCodec:
-		list = slices.Clone(list)
-		for i := range min(len(list), len(c.fields)) {
-			if c.fields[i].collection && string(list[i]) == emptyCollection {
-				list[i] = nil
-			}
-		}
-		return trim(list), nil
+		fields = c.fields
 	case TxnCodec:
 		return c.convertNested(list, WithoutEmptyMaps)
 	}
-	return list, nil
+	list = slices.Clone(list)
+	for i := range list {
+		if string(list[i]) == emptyCollection && (i >= len(fields) || fields[i].collection) {
+			list[i] = nil
+		}
+	}
+	return trim(list), nil
 }
 
 // FromStructWithZeros returns the arguments of a command or query. It does not omit a zero field

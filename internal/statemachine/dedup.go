@@ -229,12 +229,13 @@ func (r *runner) ageKeyAt(t logtime.Time) []byte {
 // fingerprint identifies the content of a call.
 type fingerprint [fingerprintBytes]byte
 
-func (r *runner) fingerprint(call *quorate.Call) fingerprint {
+// fingerprintWith returns the fingerprint of a call with the given arguments.
+func (r *runner) fingerprintWith(call *quorate.Call, list [][]byte) fingerprint {
 	if cap(r.buf) > bufBytesMax {
 		r.buf = nil
 	}
 	r.callBuf[0] = quorate.Call{Name: call.Name, Caller: call.Caller}
-	internal.Raw(&r.callBuf[0]).Args = internal.Raw(call).Args
+	internal.Raw(&r.callBuf[0]).Args = list
 	// With the user, so that no other one gets the reply; without its password, which may change.
 	r.buf = append(entry.AppendCalls(r.buf[:0], r.callBuf[:]), internal.Raw(call).Login.Caller()...)
 	r.callBuf[0] = quorate.Call{}

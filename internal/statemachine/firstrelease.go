@@ -9,16 +9,27 @@ import (
 // migratedBelow is above the revision of every reply of release 92da7ba. A migrated state continues above it.
 const migratedBelow = 1 << 40
 
-// matchesOlderRelease reports whether an older release can have given a call this fingerprint.
-func (r *runner) matchesOlderRelease(call *quorate.Call, known fingerprint, revision uint64) bool {
-	op, ok := internal.Lookup(r.machine.service, call)
-	if !ok {
-		return false
+// fingerprint returns the fingerprint of a call. It is that of release 6dd6c22, whose nodes and clients leave out an empty
+// map: a retry may come through one of them.
+func (r *runner) fingerprint(call *quorate.Call) fingerprint {
+	list := internal.Raw(call).Args
+	if !args.MayHaveEmptyMaps(list) {
+		return r.fingerprintWith(call, list)
 	}
-	list, err := args.WithoutEmptyMaps(internal.Signature(op).Codec, internal.Raw(call).Args)
-	old := *call
-	internal.Raw(&old).Args = list
-	return err == nil && r.fingerprint(&old) == known || r.matchesFirstRelease(call, known, revision)
+	var codec args.Codec
+	if op, ok := internal.Lookup(r.machine.service, call); ok {
+		codec = internal.Signature(op).Codec
+	}
+	if shorter, err := args.WithoutEmptyMaps(codec, list); err == nil {
+		list = shorter
+	}
+	return r.fingerprintWith(call, list)
+}
+
+// matchesOlderRelease reports whether another release can have given a call this fingerprint. That release may have
+// known that an argument is not a map.
+func (r *runner) matchesOlderRelease(call *quorate.Call, known fingerprint, revision uint64) bool {
+	return r.fingerprintWith(call, internal.Raw(call).Args) == known || r.matchesFirstRelease(call, known, revision)
 }
 
 // matchesFirstRelease reports whether release 92da7ba can have given a call this fingerprint. A migrated state has
@@ -31,9 +42,7 @@ func (r *runner) matchesFirstRelease(call *quorate.Call, known fingerprint, revi
 	}
 	for _, omitted := range []args.Omitted{args.LeftOut, args.AsZero, args.AsDefault} {
 		list, err := args.ToFirstRelease(internal.Signature(op).Codec, internal.Raw(call).Args, omitted)
-		old := *call
-		internal.Raw(&old).Args = list
-		if err == nil && r.fingerprint(&old) == known {
+		if err == nil && r.fingerprintWith(call, list) == known {
 			return true
 		}
 	}
