@@ -29,7 +29,8 @@ import (
 //	pointer          00, or 01 and what it points to
 //	slice            a uvarint of the length, and the elements
 //	[n]T             the n elements
-//	map              as a slice, of alternating keys and values, in order of the keys
+//	map              as a slice, of alternating keys and values, in order of the keys: strings
+//	                 and integers by value, and all others by their encoded bytes
 //	struct           a uvarint of the length in bytes, and its fields by position
 //	adapted          what its adapter stores: see package gotype
 //

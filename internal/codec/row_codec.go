@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -304,17 +305,17 @@ func adaptedRow(a *gotype.Adapter, inner rowCodec) rowCodec {
 
 // mapRow encodes a map. An empty one is never read as nil, so that a command can assign to it.
 func mapRow(t reflect.Type, key, element rowCodec) rowCodec {
-	byText := t.Key().Kind() != reflect.String && !isInt(t.Key().Kind()) && !isUint(t.Key().Kind())
+	byBytes := t.Key().Kind() != reflect.String && !isInt(t.Key().Kind()) && !isUint(t.Key().Kind())
 	return rowCodec{
 		missing: func(v reflect.Value) { v.Set(reflect.MakeMap(t)) },
 		append: func(dst []byte, v reflect.Value) []byte {
 			dst = binary.AppendUvarint(dst, uint64(v.Len()))
 			keys := values.SortedKeys(v)
 			at := reflect.New(t.Elem()).Elem()
-			for i, k := range keys {
-				if byText && i > 0 && values.CompareKeys(keys[i-1], k) == 0 {
-					panic(gotype.Errorf("two keys of a %s have the same text", t))
-				}
+			if byBytes {
+				sortByBytes(keys, key)
+			}
+			for _, k := range keys {
 				at.Set(v.MapIndex(k))
 				dst = element.append(key.append(dst, k), at)
 			}
@@ -327,12 +328,19 @@ func mapRow(t reflect.Type, key, element rowCodec) rowCodec {
 				return
 			}
 			last, k, at := reflect.New(t.Key()).Elem(), reflect.New(t.Key()).Elem(), reflect.New(t.Elem()).Elem()
+			var lastBytes []byte
 			for i := 0; i < n && r.err == nil; i++ {
 				k.SetZero()
 				at.SetZero()
-				if key.read(r, k); i > 0 && r.err == nil && !ascends(last, k, byText) {
+				encoded := r.bytes
+				if key.read(r, k); r.err != nil {
+					return
+				}
+				encoded = encoded[:len(encoded)-len(r.bytes)]
+				if i > 0 && (byBytes && bytes.Compare(lastBytes, encoded) >= 0 || !byBytes && values.CompareKeys(last, k) >= 0) {
 					r.fail(errRowOrder)
 				}
+				lastBytes = encoded
 				element.read(r, at)
 				v.SetMapIndex(k, at)
 				last.Set(k)
@@ -348,10 +356,25 @@ func mapRow(t reflect.Type, key, element rowCodec) rowCodec {
 	}
 }
 
-// ascends reports whether two keys of a map are in order. Damaged keys may have no text.
-func ascends(a, b reflect.Value, byText bool) (yes bool) {
-	if byText {
-		defer gotype.Recover(new(error))
+// sortByBytes sorts keys of a map, which are in the order of their text, by their encoding. Recorded shapes do not
+// cover the text, so a stored order must not depend on it.
+func sortByBytes(keys []reflect.Value, codec rowCodec) {
+	type encoded struct {
+		key   reflect.Value
+		bytes []byte
 	}
-	return values.CompareKeys(a, b) < 0
+	list := make([]encoded, len(keys))
+	for i, key := range keys {
+		if i > 0 && values.CompareKeys(keys[i-1], key) == 0 {
+			panic(gotype.Errorf("two keys of type %s in a map have the same text", key.Type()))
+		}
+		list[i] = encoded{key, codec.append(nil, key)}
+	}
+	slices.SortFunc(list, func(a, b encoded) int { return bytes.Compare(a.bytes, b.bytes) })
+	for i := range list {
+		if i > 0 && bytes.Equal(list[i-1].bytes, list[i].bytes) {
+			panic(gotype.Errorf("two keys of type %s in a map are stored alike", list[i].key.Type()))
+		}
+		keys[i] = list[i].key
+	}
 }
