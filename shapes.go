@@ -13,7 +13,7 @@ func (t *tableInfo) shape() shape.Table {
 	if t.rowType == nil {
 		return shape.Table{}
 	}
-	s := shape.Table{Version: t.version, Key: shape.Of(t.keyType), Row: shape.Of(t.rowType)}
+	s := shape.Table{Version: t.version, Key: shape.OfKey(t.keyType), Row: shape.Of(t.rowType)}
 	if t.previous != nil {
 		s.Older = t.previous.shape().Rows()
 	}
@@ -37,7 +37,7 @@ func schemaOf(s *Service) *shape.Schema {
 		declared.Tables[name] = t
 	}
 	for name, x := range s.indexes {
-		declared.Indexes[name] = shape.Index{Table: x.Table, Key: shape.Of(x.keyType)}
+		declared.Indexes[name] = shape.Index{Table: x.Table, Key: shape.OfKey(x.keyType)}
 	}
 	for _, op := range s.Operations() {
 		if op.name != args.TxnName {

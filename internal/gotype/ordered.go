@@ -19,9 +19,9 @@ func KeyAdapter(t reflect.Type) *Adapter {
 	case a == nil || a.registered:
 		return a
 	case t == reflect.TypeFor[big.Int]():
-		return newAdapter("", intKey, intOfKey)
+		return newAdapter("ordered big.Int", intKey, intOfKey)
 	case t == reflect.TypeFor[netip.Addr]():
-		return newAdapter("", addrKey, addrOfKey)
+		return newAdapter("ordered netip.Addr", addrKey, addrOfKey)
 	default:
 		return a
 	}

@@ -7,6 +7,7 @@ package shape
 
 import (
 	"reflect"
+	"slices"
 	"strconv"
 	"sync"
 
@@ -116,6 +117,19 @@ func Of(t reflect.Type) *Type {
 	s := describe(t)
 	shapes.Store(t, s)
 	return s
+}
+
+// OfKey is Of for the key of a table or index, in which some types have another adapter.
+func OfKey(t reflect.Type) *Type {
+	if adapter := gotype.KeyAdapter(t); adapter != nil {
+		return &Type{Kind: Adapted, Form: adapter.Form(), Elem: OfKey(adapter.Stored)}
+	}
+	s := *Of(t)
+	s.Fields = slices.Clone(s.Fields)
+	for i := range s.Fields {
+		s.Fields[i].Type = OfKey(t.Field(i).Type) // all fields of a key are stored
+	}
+	return &s
 }
 
 func describe(t reflect.Type) *Type {
