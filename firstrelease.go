@@ -162,7 +162,7 @@ func (s *Service) txnCall(t Txn, options []Option) (Call, error) {
 func (t Txn) resolve(s *Service) args.Txn {
 	txn := args.Txn{Each: t.Each}
 	for _, c := range t.If {
-		txn.If = append(txn.If, args.Condition{Call: s.nested(c.Call), Equals: s.expected(c), Fails: string(c.Fails)})
+		txn.If = append(txn.If, args.Condition{Call: s.nested(c.Call), Equals: c.Equals, Fails: string(c.Fails)})
 	}
 	for _, call := range t.Then {
 		txn.Then = append(txn.Then, s.nested(call))
@@ -171,21 +171,6 @@ func (t Txn) resolve(s *Service) args.Txn {
 		txn.Else = append(txn.Else, s.nested(call))
 	}
 	return txn
-}
-
-// expected returns what a condition expects as the APIs show it, which is how it is compared. An object cannot be
-// expected in that form.
-func (s *Service) expected(c Condition) Value {
-	if s == nil {
-		return c.Equals
-	}
-	if op := s.byName[s.nested(c.Call).Name]; op != nil && op.signature.OwnResult != nil {
-		typed := op.signature.Typed(c.Equals)
-		if text, err := typed.MarshalJSON(); err == nil && text[0] != '{' {
-			return typed
-		}
-	}
-	return c.Equals
 }
 
 // calls returns all calls of the transaction.

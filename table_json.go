@@ -133,7 +133,7 @@ func (t *table[K, V]) appendLine(dst, key, stored []byte, p purpose) []byte {
 }
 
 // appendExact appends a value as JSON if that is exactly what is stored, and otherwise the stored bytes. Without
-// parse, the JSON need not be exact.
+// parse, the JSON need not be exact, and null replaces the stored bytes, which may have secrets.
 func appendExact(dst []byte, name string, value any, readable bool, stored []byte, parse func(json.RawMessage, bool) ([]byte, error)) []byte {
 	if readable {
 		var text []byte
@@ -148,6 +148,9 @@ func appendExact(dst []byte, name string, value any, readable bool, stored []byt
 		if err == nil && bytes.Equal(again, stored) {
 			return append(fmt.Appendf(dst, ",%q:", name), text...)
 		}
+	}
+	if parse == nil {
+		return fmt.Appendf(dst, ",%q:null", name)
 	}
 	return fmt.Appendf(dst, ",%q:%q", "stored_"+name, base64.StdEncoding.EncodeToString(stored))
 }

@@ -18,9 +18,13 @@ const txnDoc = "Run several calls as one transaction. If all conditions in if ho
 
 // txnOperation returns the operation TXN of a service, which HTTP and MULTI use.
 func txnOperation(s *Service) Operation {
+	codec := args.TxnCodec{
+		Lookup: s.codecInTxn, Operations: s.operationsInTxn,
+		OwnResult: func(name string) reflect.Type { return s.byName[name].signature.OwnResult },
+	}
 	return Operation{
 		name: args.TxnName, writes: true, container: true, kind: reflect.TypeFor[args.Txn](), doc: txnDoc,
-		signature: args.Signature{Codec: args.TxnCodec{Lookup: s.codecInTxn, Operations: s.operationsInTxn}, Result: args.TxnResultSchema()},
+		signature: args.Signature{Codec: codec, Result: args.TxnResultSchema()},
 		check: func(list [][]byte) error {
 			t, err := args.DecodeTxn(list)
 			if err != nil {
@@ -156,7 +160,7 @@ func (t *Tx) met(c args.Condition) (bool, error) {
 	case err != nil:
 		return false, nil
 	}
-	return c.Met(t.service.byName[c.Call.Name].signature.Typed(value))
+	return c.Met(value)
 }
 
 // txnError says which call of a transaction an error is from.

@@ -123,12 +123,15 @@ func TestOwnTypes_OnANode(t *testing.T) {
 			{"POST /lease", "a", `{"addr":"10.0.0.10","fee":12.34}`, `{"value":` + shownLease},
 			// The cached reply. Release 6dd6c22 takes an empty map for a missing one.
 			{"POST /lease", "a", `{"addr":"10.0.0.10","fee":12.34,"labels":{}}`, `{"value":` + shownLease},
+			{"POST /lease", "b", `{"addr":"10.0.0.10","fee":12.34,"labels":{}}`, `{"value":` + shownLease},
+			{"POST /lease", "b", `{"addr":"10.0.0.10","fee":12.34}`, `{"value":` + shownLease},
 			{"POST /lease", "", `{"addr":"10.0.0.10","fee":1,"token":"t"}`, `field \"token\" is not known`},
 			{"POST /lease", "", `{"addr":"10.0.0","fee":1}`, `field \"addr\" is not a valid netip.Addr`},
 			{"POST /txn", "", `{"if":[{"fee":{"addr":"10.0.0.9"},"equals":12.34}],"then":[{"fee":{"addr":"10.0.0.9"}}]}`, `{"held":true,"results":[{"value":12.34}]}`},
 			{"GET /v1/leases?follow=false", "", "", `[{"key":"10.0.0.9","row":` + shownLease + `},{"key":"10.0.0.10"`},
 			{"GET /v1/tables/leases", "", "", `[{"table":"leases","key":"10.0.0.9","row":` + shownLease},
-			{"POST /lease", "", `{"addr":"::1","fee":-1}`, `it is negative","code":"internal","outcome":"unknown"`},
+			{"POST /lease", "", `{"addr":"::1","fee":-1}`, `{"value":{"fee":"(the marshaler of httpapi_test.money has failed)","bytes":1`},
+			{"GET /v1/tables/leases", "", "", `"key":"::1","row":{"fee":"(the marshaler`},
 		} {
 			method, path, _ := strings.Cut(c.request, " ")
 			local := context.WithValue(ctx, http.LocalAddrContextKey, &net.TCPAddr{IP: net.IPv6loopback})

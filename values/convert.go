@@ -130,7 +130,7 @@ func mapOf(r reflect.Value, shown bool) (_ Value, err error) {
 // nameOf returns the name of a key of a map.
 func nameOf(key reflect.Value, shown bool) (string, error) {
 	if (shown || !isBasicKey(key)) && gotype.Of(key.Type()).NamesKeys() {
-		if name, err := gotype.Of(key.Type()).Methods.Name(key); err == nil || !isInteger(key) {
+		if name, err := gotype.Of(key.Type()).Methods.Name(key); err == nil || !isBasicKey(key) {
 			return name, err
 		}
 	}

@@ -2,12 +2,16 @@ package values
 
 import (
 	"bytes"
+	"encoding/base32"
+	"encoding/base64"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"reflect"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/quorate/quorate/internal/gotype"
@@ -118,18 +122,77 @@ func byMethods(r reflect.Value) (v Value, ok bool, err error) {
 	}
 	text, err := m.JSON(r)
 	switch {
-	case err != nil && (r.Type() == gotype.RawMessage || m.IsText() && isInteger(r)):
-		// Bytes that are not JSON, or a constant without a name. Arguments accept the number of a constant.
-		return v, false, nil
-	case err != nil:
+	case err != nil && own.Adapter != nil:
 		return v, false, err
+	case err != nil:
+		v, ok = placeholder(r, own)
+		return v, ok, nil
 	}
 	trimmed := bytes.Trim(text, jsonwire.Space)
-	if !own.Readable() && (isInteger(r) || r.CanFloat()) && jsonwire.IsNumber(trimmed) && !bytes.Equal(trimmed, m.Zero()) {
-		// Without an unmarshaler, 12.00 for 1200 would be read back as 12.
+	if !own.Readable() && misleads(r, m, trimmed) {
 		return v, false, nil
 	}
 	return jsonValue(text, trimmed, r.Type(), m), true, nil
+}
+
+// placeholder returns what is shown for a value whose marshaler fails. Such a value may be stored, and must not make its
+// whole row unreadable. ok is false if the plain form is shown: it can be neither a secret nor a number in another unit.
+func placeholder(r reflect.Value, own *gotype.Type) (_ Value, ok bool) {
+	m := own.Methods
+	switch {
+	case r.IsZero() || r.Type() == gotype.RawMessage:
+		return Value{}, false
+	case isInteger(r) && (m.IsText() || own.Readable() && !jsonwire.IsNumber(m.Zero())): // a constant without a name
+		return Value{}, false
+	case !own.Readable():
+	case isInteger(r) || r.CanFloat():
+		number, _ := valueOf(r, false) // a number never fails
+		return Bytes("(stored as " + number.String() + ")"), true
+	case isText(r) && m.IsText():
+		// A marshaler that masks does not read back even the zero value.
+		if zero, _ := m.Reread(reflect.Zero(r.Type())); zero.Len() == 0 {
+			return Value{}, false
+		}
+	}
+	return Bytes("(the marshaler of " + r.Type().String() + " has failed)"), true
+}
+
+// misleads reports whether text, the JSON of a value without an unmarshaler, would be read back as another value although
+// it hides nothing: 12.00 for 1200, or "0a0b" for two bytes.
+func misleads(r reflect.Value, m *gotype.Methods, text []byte) bool {
+	if isInteger(r) || r.CanFloat() {
+		return jsonwire.IsNumber(text) && !bytes.Equal(text, m.Zero())
+	}
+	if !isText(r) || r.Len() == 0 || text[0] != '"' {
+		return false
+	}
+	exact, _ := valueOf(r, false) // text never fails
+	content, _ := jsonwire.Text(text)
+	if !spellsOut(content, []byte(exact.text)) {
+		return false
+	}
+	// A short secret may be a part of its mask by chance. Then another value has the same mask.
+	other, changed := reflect.New(r.Type()).Elem(), []byte(exact.text)
+	changed[0] ^= 1
+	_ = Bytes(changed).textInto(other) // it is text
+	otherText, _ := m.JSON(other)
+	return !bytes.Equal(bytes.Trim(otherText, jsonwire.Space), text)
+}
+
+var withoutSeparators = strings.NewReplacer(":", "", "-", "", "_", "", "+", "", "/", "", "=", "", " ", "")
+
+// spellsOut reports whether text contains all of data, as it is or in a common encoding. Case and separators do not count.
+func spellsOut(text string, data []byte) bool {
+	text = withoutSeparators.Replace(strings.ToLower(text))
+	encodings := []string{string(data), hex.EncodeToString(data), base64.StdEncoding.EncodeToString(data), base32.StdEncoding.EncodeToString(data)}
+	return slices.ContainsFunc(encodings, func(encoded string) bool {
+		encoded = withoutSeparators.Replace(strings.ToLower(encoded))
+		return encoded != "" && strings.Contains(text, encoded)
+	})
+}
+
+func isText(r reflect.Value) bool {
+	return r.Kind() == reflect.String || r.Kind() == reflect.Slice && r.Type().Elem().Kind() == reflect.Uint8
 }
 
 func isInteger(r reflect.Value) bool { return r.CanInt() || r.CanUint() }
@@ -152,22 +215,21 @@ func jsonValue(text, trimmed []byte, t reflect.Type, m *gotype.Methods) Value {
 	return Value{kind: KindBytes, form: literal, text: string(text)}
 }
 
-// showEmbedded replaces the fields of each embedded struct that has a marshaler but no unmarshaler, as one that hides
-// a secret does. pairs has an entry for each field. A struct that has both is shown by its fields, as arguments are.
+// showEmbedded replaces the fields of each embedded struct that has a marshaler, which may hide a secret. pairs has an
+// entry for each field.
 func showEmbedded(r reflect.Value, fields []jsonwire.Field, pairs []Value) ([]Value, error) {
 	var shown []Value
-	var last []int
-	for i, f := range fields {
-		path := gotype.HidingPath(r.Type(), f)
+	for i, end := 0, 0; i < len(fields); i = end {
+		end = i + 1
+		path := gotype.HidingPath(r.Type(), fields[i])
 		if path == nil {
-			shown = append(shown, pairs[2*i:2*i+2]...)
+			shown = append(shown, pairs[2*i:2*end]...)
 			continue
 		}
-		if slices.Equal(path, last) {
-			continue
+		for end < len(fields) && slices.Equal(gotype.HidingPath(r.Type(), fields[end]), path) {
+			end++
 		}
-		last = path
-		members, err := membersOf(r, path)
+		members, err := membersOf(r, path, fields[i:end], pairs[2*i:2*end])
 		if err != nil {
 			return nil, err
 		}
@@ -176,22 +238,41 @@ func showEmbedded(r reflect.Value, fields []jsonwire.Field, pairs []Value) ([]Va
 	return shown, nil
 }
 
-// membersOf returns the members of the JSON object of an embedded struct, or its name and any other JSON.
-func membersOf(outer reflect.Value, path []int) ([]Value, error) {
+// membersOf returns the members of an embedded struct. A field that its methods read back is no secret, and keeps its
+// pair, because arguments are read by field. If there are other fields, the members of its JSON object replace them, or its
+// name with any other JSON.
+func membersOf(outer reflect.Value, path []int, fields []jsonwire.Field, pairs []Value) (shown []Value, _ error) {
 	f := outer.Type().FieldByIndex(path)
+	own := gotype.Of(f.Type)
 	// A pointer to the field makes it accessible even if the name of its type is not exported.
 	r := reflect.NewAt(f.Type, gotype.Addressable(outer).FieldByIndex(path).Addr().UnsafePointer()).Elem()
+	kept := make(map[string]bool)
+	if own.Readable() {
+		again, _ := own.Methods.Reread(r)
+		for i, field := range fields {
+			a, errA := valueOf(r.FieldByIndex(field.Index[len(path):]), false)
+			b, errB := valueOf(again.FieldByIndex(field.Index[len(path):]), false)
+			if errA == nil && errB == nil && a.Equal(b) {
+				kept[field.JSON] = true
+				shown = append(shown, pairs[2*i:2*i+2]...)
+			}
+		}
+	}
+	if len(kept) == len(fields) {
+		return shown, nil
+	}
 	v, _, err := byMethods(r)
 	if err != nil {
 		return nil, fmt.Errorf("field %s: %w", f.Name, err)
 	}
 	members, err := jsonwire.Object([]byte(v.text))
 	if v.form != literal || err != nil {
-		return []Value{Bytes(jsonwire.FieldName(f)), v}, nil
+		return append(shown, Bytes(jsonwire.FieldName(f)), v), nil
 	}
-	var pairs []Value
 	for _, name := range slices.Sorted(maps.Keys(members)) {
-		pairs = append(pairs, Bytes(name), jsonValue(members[name], members[name], f.Type, gotype.Of(f.Type).Methods))
+		if !kept[name] {
+			shown = append(shown, Bytes(name), jsonValue(members[name], members[name], f.Type, own.Methods))
+		}
 	}
-	return pairs, nil
+	return shown, nil
 }

@@ -18,8 +18,11 @@ func (c *StructCodec) FromJSON(operation string, body []byte) ([][]byte, error) 
 	if err != nil {
 		return nil, err
 	}
-	if operation, ok := c.readOwnJSON(body, given); ok {
-		return c.FromStruct(operation)
+	switch own, ok, err := c.readOwnJSON(reflect.Value{}, body, given); {
+	case err != nil:
+		return nil, err
+	case ok:
+		return c.FromStruct(own)
 	}
 	args := make([][]byte, len(c.fields))
 	for _, i := range c.shown {
@@ -58,9 +61,13 @@ func (c *StructCodec) ReadJSON(operation reflect.Value, body []byte) error {
 	if err != nil {
 		return err
 	}
-	if own, ok := c.readOwnJSON(body, given); ok && operation.IsZero() {
-		operation.Set(own)
-	} else {
+	own, ok, err := c.readOwnJSON(operation, body, given)
+	switch {
+	case err != nil:
+		return err
+	case ok:
+		err = c.adopt(operation, own)
+	default:
 		err = new(jsonDecoder).decodeFields(c, operation, given)
 	}
 	if inner, ok := errors.AsType[*pathError](err); ok {
@@ -184,7 +191,10 @@ func splitNestedObject(raw json.RawMessage) (map[string]json.RawMessage, error) 
 	return given, nil
 }
 
-var errDuplicate = errors.New("is given twice")
+var (
+	errDuplicate     = errors.New("is given twice")
+	errOtherThanPath = errors.New("has another value than in the path of the request")
+)
 
 // count refuses more elements than an argument may have.
 func (d *jsonDecoder) count(more int) error {
@@ -270,7 +280,7 @@ func (d *jsonDecoder) decodeField(to reflect.Value, raw json.RawMessage) error {
 		return err
 	}
 	if !reflect.DeepEqual(given.Interface(), to.Interface()) {
-		return errors.New("has another value than in the path of the request")
+		return errOtherThanPath
 	}
 	return nil
 }

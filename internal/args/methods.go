@@ -3,6 +3,8 @@ package args
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"maps"
 	"reflect"
 	"slices"
@@ -14,7 +16,8 @@ import (
 
 // A type with a marshaler and an unmarshaler is read by its methods. If it is stored by its structure, it also has a plain
 // form, the only one that release 6dd6c22 knew: the number of a constant, or the 16 numbers of a UUID. That form is
-// accepted where the methods refuse the input, unless it would turn bad input into a value.
+// accepted where the methods refuse the input, unless it would turn bad input into a value. It never replaces what
+// the methods have read.
 //
 // A default tag and an export of 6dd6c22 must keep their meaning, so there the plain form comes first.
 
@@ -82,10 +85,79 @@ func choose(v reflect.Value, input []byte, plainFirst bool, err error, readPlain
 	if !readPlain(plain) {
 		return err
 	}
-	if _, invalid := own.Methods.JSON(plain); err != nil || invalid == nil {
-		v.Set(plain)
+	switch {
+	case plainFirst:
+		if _, invalid := own.Methods.JSON(plain); err == nil && invalid != nil {
+			return nil
+		}
+	case err == nil:
+		return addIgnored(v, plain, input)
+	case !acceptsPlainParts(plain, input):
+		return err
+	}
+	v.Set(plain)
+	return nil
+}
+
+// acceptsPlainParts reports whether v, the plain form of input, may replace what its methods have refused. A struct, list
+// or map must be a value that the methods read back, in JSON that cannot have been meant for them.
+func acceptsPlainParts(v reflect.Value, input []byte) bool {
+	if _, word := plainCodec(v.Type()); word {
+		return true
+	}
+	m := gotype.Of(v.Type()).Methods
+	text, err := m.JSON(v)
+	if err != nil {
+		return v.IsZero() // answers contain it in the plain form
+	}
+	if bytes.HasPrefix(bytes.TrimSpace(input), bytes.TrimSpace(text)[:1]) && !ignoresMembers(v, m, input) {
+		return false
+	}
+	again, ok := m.Reread(v)
+	return ok && same(again, v) || (v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.Len() == 0
+}
+
+// addIgnored completes the struct v, which its methods have read from input, with the fields of the plain form whose
+// members they have skipped. It adds only values that the methods read back.
+func addIgnored(v, plain reflect.Value, input []byte) error {
+	own := gotype.Of(v.Type())
+	given, _ := jsonwire.Object(input) // the plain form was read from it
+	read, shown := reflect.ValueOf(v.Interface()), membersOf(v, own.Methods)
+	for _, f := range own.Shown {
+		to, from := v.FieldByIndex(f.Index), plain.FieldByIndex(f.Index)
+		if given[f.JSON] == nil || shown[f.JSON] != nil || from.IsZero() || same(to, from) {
+			continue
+		}
+		others, without := maps.Clone(given), reflect.New(v.Type()).Elem()
+		delete(others, f.JSON)
+		text, err := json.Marshal(others)
+		if err != nil || own.Methods.ReadJSON(without, text) != nil || !same(without.FieldByIndex(f.Index), to) {
+			continue // the unmarshaler reads the member
+		}
+		to.Set(from)
+		if again, _ := own.Methods.Reread(v); same(again.FieldByIndex(f.Index), from) {
+			continue
+		}
+		if same(without, read) {
+			return atPath(f.JSON, fmt.Errorf("is ignored by the unmarshaler of %s", v.Type()))
+		}
+		to.Set(read.FieldByIndex(f.Index)) // the unmarshaler has put the member into another field
 	}
 	return nil
+}
+
+// same reports whether two values of a type are stored alike.
+func same(a, b reflect.Value) bool {
+	x, errX := values.Of(a.Interface())
+	y, errY := values.Of(b.Interface())
+	return errX == nil && errY == nil && x.Equal(y)
+}
+
+// membersOf returns the members of the JSON of v; nil if that is not an object.
+func membersOf(v reflect.Value, m *gotype.Methods) map[string]json.RawMessage {
+	text, _ := m.JSON(v)
+	members, _ := jsonwire.Object(text) // nil after either error
+	return members
 }
 
 // ignoresMembers reports whether input is an object with a member, not zero, that the JSON of the struct v lacks.
@@ -98,8 +170,7 @@ func ignoresMembers(v reflect.Value, m *gotype.Methods, input []byte) bool {
 	if err != nil {
 		return false
 	}
-	text, _ := m.JSON(v)
-	shown, _ := jsonwire.Object(text) // nil after either error
+	shown := membersOf(v, m)
 	for name, raw := range given {
 		if _, ok := shown[name]; !ok && !slices.Contains([]string{"null", "false", "0", `""`, "[]", "{}"}, string(raw)) {
 			return true
@@ -108,20 +179,51 @@ func ignoresMembers(v reflect.Value, m *gotype.Methods, input []byte) bool {
 	return false
 }
 
-// readOwnJSON returns the operation in a body that has exactly the members which its own marshaler writes. A struct may be
-// both an operation and a result, and its methods may use other names or units than its fields. ok is false for any other
-// body, which is read field by field.
-func (c *StructCodec) readOwnJSON(body []byte, given map[string]json.RawMessage) (operation reflect.Value, ok bool) {
+// readOwnJSON returns the operation that its own unmarshaler reads from a body. A struct may be both an operation and a
+// result, and its methods may use other names or units than its fields. preset, if valid, has the fields that are set
+// already: see ReadJSON. Without an error, ok is false if the body is to be read field by field: that has the same
+// result, or finds a missing or unknown member.
+func (c *StructCodec) readOwnJSON(preset reflect.Value, body []byte, given map[string]json.RawMessage) (own reflect.Value, ok bool, err error) {
 	if c.ownJSON == nil {
-		return operation, false
+		return own, false, nil
 	}
-	operation, m := reflect.New(c.ownJSON).Elem(), gotype.Of(c.ownJSON).Methods
-	if m.ReadJSON(operation, bytes.Trim(body, jsonwire.Space)) != nil {
-		return operation, false
+	own, plain, m := reflect.New(c.ownJSON).Elem(), reflect.New(c.ownJSON).Elem(), gotype.Of(c.ownJSON).Methods
+	if preset.IsValid() {
+		plain.Set(preset)
 	}
-	text, _ := m.JSON(operation)
-	shown, err := jsonwire.Object(text) // fails if the marshaler has failed
-	return operation, err == nil && maps.EqualFunc(given, shown, func(_, _ json.RawMessage) bool { return true })
+	err = m.ReadJSON(own, bytes.Trim(body, jsonwire.Space))
+	if err == nil && maps.EqualFunc(given, membersOf(own, m), func(_, _ json.RawMessage) bool { return true }) {
+		return own, true, nil
+	}
+	if m.IsText() || new(jsonDecoder).decodeFields(c, plain, maps.Clone(given)) != nil {
+		return own, false, nil
+	}
+	err = choose(own, body, false, err, func(to reflect.Value) bool {
+		to.Set(plain)
+		return true
+	})
+	if inner, ok := errors.AsType[*pathError](err); ok {
+		return own, false, fieldError(inner)
+	}
+	if err != nil {
+		return own, false, errorf("", "the body %v", err)
+	}
+	return own, !same(own, plain), nil
+}
+
+// adopt sets an operation to own, except for the fields that are set already. own must not have other values for them.
+func (c *StructCodec) adopt(operation, own reflect.Value) error {
+	for i := range c.fields {
+		switch set, to := operation.FieldByIndex(c.fields[i].index), own.FieldByIndex(c.fields[i].index); {
+		case set.IsZero():
+		case to.IsZero():
+			to.Set(set)
+		case !same(to, set):
+			return atPath(c.fields[i].name, errOtherThanPath)
+		}
+	}
+	operation.Set(own)
+	return nil
 }
 
 // acceptsPlainText reports whether v, the plain form of text, may replace what its methods have refused.
@@ -138,10 +240,9 @@ func acceptsPlainText(v reflect.Value, text []byte) bool {
 func acceptsPlainString(v reflect.Value) bool {
 	switch {
 	case v.Kind() == reflect.String:
-		m, again := gotype.Of(v.Type()).Methods, reflect.New(v.Type()).Elem()
-		text, err := m.JSON(v)
-		survives := err == nil && m.ReadJSON(again, bytes.TrimSpace(text)) == nil && again.String() == v.String()
-		return survives || v.Len() == 0 && m.IsText() // answers contain the zero value
+		m := gotype.Of(v.Type()).Methods
+		again, ok := m.Reread(v)
+		return ok && again.String() == v.String() || v.Len() == 0 && m.IsText() // answers contain the zero value
 	case v.Kind() == reflect.Slice && v.Type().Elem().Kind() == reflect.Uint8:
 		return slices.ContainsFunc(v.Bytes(), func(b byte) bool { return b < ' ' || b > '~' })
 	}

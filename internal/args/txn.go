@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -94,7 +95,19 @@ func (c Condition) encodeExpectation() ([]byte, error) {
 	if c.Fails != "" {
 		return append([]byte{markFails}, c.Fails...), nil
 	}
-	return c.Equals.AppendJSON([]byte{markEquals})
+	return untyped(c.Equals).AppendJSON([]byte{markEquals})
+}
+
+// untyped returns a value whose JSON is its exact form, even if it is made of the replies of an Executor.
+func untyped(v values.Value) values.Value {
+	if v.Kind() != values.KindList {
+		return v.As(nil)
+	}
+	list := make([]values.Value, len(v.List()))
+	for i, element := range v.List() {
+		list[i] = untyped(element)
+	}
+	return values.List(list...)
 }
 
 // DecodeTxn returns the transaction that Encode has encoded.
@@ -190,6 +203,8 @@ type TxnCodec struct {
 	Lookup func(name string) (Codec, error)
 	// Operations returns the operations that a transaction can contain.
 	Operations func() []TxnOperation
+	// OwnResult returns Signature.OwnResult of an operation that Lookup has found, by its name in upper case.
+	OwnResult func(name string) reflect.Type
 }
 
 // TxnOperation is an operation that a transaction can contain.
@@ -314,19 +329,46 @@ func (d *txnJSONDecoder) condition(raw json.RawMessage) (condition Condition, er
 	if hasEquals == hasFails {
 		return condition, errorf("", `a condition has either "equals" or "fails"`)
 	}
-	if hasEquals {
-		if condition.Equals, err = d.values.anyValue(equals, valueDepthMax); err != nil {
-			return condition, errorf("equals", `field "equals" %v`, err)
-		}
-	} else {
+	if hasFails {
 		code, err := jsonwire.Bytes(fails, "a string")
 		if err != nil || code == "" {
 			return condition, errorf("fails", `field "fails" is %s, not a code such as "not_found"`, jsonwire.Describe(fails))
 		}
 		condition.Fails = code
 	}
-	condition.Call, err = d.onlyCall(fields)
-	return condition, err
+	if condition.Call, err = d.onlyCall(fields); err != nil || hasFails {
+		return condition, err
+	}
+	if condition.Equals, err = d.expected(d.codec.OwnResult(condition.Call.Name), equals); err != nil {
+		return condition, errorf("equals", `field "equals" %v`, err)
+	}
+	return condition, nil
+}
+
+// expected returns the exact form of an expected result. If the result has its own type, raw is read like an argument
+// of that type.
+func (d *txnJSONDecoder) expected(own reflect.Type, raw json.RawMessage) (values.Value, error) {
+	if own == nil {
+		return d.values.anyValue(raw, valueDepthMax)
+	}
+	v := reflect.New(own).Elem()
+	if err := new(jsonDecoder).decode(v, raw); err != nil {
+		if string(raw) == "null" {
+			return values.Value{}, nil
+		}
+		return values.Value{}, err
+	}
+	exact, err := values.Of(v.Interface())
+	if err == nil {
+		raw, err = exact.MarshalJSON()
+	}
+	if err != nil {
+		return values.Value{}, fmt.Errorf("is not valid: %w", err)
+	}
+	if exact.Kind() == values.KindMap {
+		return values.Value{}, fmt.Errorf("cannot be compared with a %s, which is stored by its fields: use a query that returns one field", own)
+	}
+	return d.values.anyValue(raw, valueDepthMax)
 }
 
 // onlyCall decodes the one call that an object must have.

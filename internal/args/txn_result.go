@@ -3,9 +3,7 @@ package args
 import (
 	"bytes"
 	"fmt"
-	"strconv"
 
-	"github.com/quorate/quorate/internal/jsonwire"
 	"github.com/quorate/quorate/values"
 )
 
@@ -59,25 +57,8 @@ func TxnResultOf(v values.Value) (TxnResult, error) {
 
 // Met reports whether a result is the one that the condition expects. They are compared as JSON,
 // where a number has no type: 1 and 1e0 are equal to the integer 1, and to the float 1 too.
-// Both are compared as the APIs show them.
-func (c Condition) Met(result values.Value) (bool, error) {
-	shown, err := result.Shown()
-	if err != nil {
-		return false, err
-	}
-	want, err := c.Equals.Shown()
-	if err != nil {
-		return false, err
-	}
-	met, err := equalJSON(shown, want)
-	if met || err != nil || shown.Kind() != values.KindBytes || result.Kind() == values.KindBytes {
-		return met, err
-	}
-	if text, _ := shown.AppendJSON(nil); jsonwire.IsNumber(text) {
-		return false, nil // the plain number may have another unit
-	}
-	return equalJSON(result.As(nil), want) // the plain form, such as the number of a constant
-}
+// Both have the exact form, as in every release: see values.Of.
+func (c Condition) Met(result values.Value) (bool, error) { return equalJSON(result, c.Equals) }
 
 func equalJSON(result, want values.Value) (bool, error) {
 	if f, ok := asFloat(want); ok && result.Kind() == values.KindFloat {
@@ -91,24 +72,7 @@ func equalJSON(result, want values.Value) (bool, error) {
 		return false, err
 	}
 	right, err := want.AppendJSON(nil)
-	if string(left) == result.Text() && equalWritten(result.Text(), want) {
-		return true, nil
-	}
 	return bytes.Equal(left, right), err
-}
-
-// exactDigitsMax is how many digits a float64 always preserves.
-const exactDigitsMax = 15
-
-// equalWritten reports whether JSON that a marshaler has written is the wanted number, or the text of the wanted string.
-// Only a string can expect an object or a long number.
-func equalWritten(text string, want values.Value) bool {
-	f, isNumber := asFloat(want)
-	if !isNumber || len(text) > exactDigitsMax {
-		return text == want.Text()
-	}
-	parsed, err := strconv.ParseFloat(text, 64)
-	return err == nil && parsed == f
 }
 
 func equalLists(result, want []values.Value) (bool, error) {

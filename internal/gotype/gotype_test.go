@@ -109,6 +109,12 @@ func TestOwnTypes_ReadAndSentBack_AreUnchanged(t *testing.T) {
 		{price{1200}, `{"amount":12.00}`, `{"amount":12.00}`},
 		{person{"Ann"}, `{"firstName":"Ann"}`, `{"firstName":"Ann"}`},
 		{percent(200), `200`, `200`},
+		{digest{10, 11}, `"\n\u000b"`, "\n\v"},
+		{extended{Base{"a"}, 1}, `{"extra":1,"name":"a"}`, `{"extra":1,"name":"a"}`},
+		{struct {
+			price
+			N int
+		}{price{1200}, 1}, `{"amount":1200,"n":1}`, ""},
 		{event{christmas, "eve"}, `{"time":"2026-12-24T00:00:00Z","name":"eve"}`, ""},
 		{net.ParseIP("127.0.0.1"), `"127.0.0.1"`, `127.0.0.1`},
 		{json.RawMessage(`{"b": 1e400,"a":"<"}`), `{"b": 1e400,"a":"<"}`, `{"b": 1e400,"a":"<"}`},
@@ -202,6 +208,8 @@ func TestMethods_BadInput_IsRefused(t *testing.T) {
 	}{
 		{cents(0), `-5`, `-5`, "it is negative"},
 		{price{}, `{"amount":"x"}`, `{"amount":"x"}`, "invalid syntax"},
+		{price{}, `{"amount":-5}`, `{"amount":-5}`, "it is negative"},
+		{payment{}, `{"amount":-5,"card":"4111"}`, `{"amount":-5,"card":"4111"}`, "it is negative"},
 		{color(0), `"blue"`, `blue`, "is not a valid gotype_test.color: no such color"},
 		{id{}, `"0102030405"`, `0102030405`, "panic"},
 		{email(""), `"ann"`, `ann`, "it has no @"},
@@ -251,6 +259,59 @@ func TestMethods_OfAnOperation_ReadWhatTheyWrite(t *testing.T) {
 	}
 }
 
+func TestMethods_AreNotBypassed(t *testing.T) {
+	for body, want := range map[string]any{
+		`{"amount":12,"card":"4111"}`:        payment{1200, "4111"},
+		`{"userName":"ann","password":"a"}`:  signup{"ann", "61"},
+		`{"user_name":"ann","password":"a"}`: signup{"ann", "61"},
+	} {
+		a := argumentOf(want)
+		list, err := a.fromJSON(body)
+		a.check(t, body, list, err)
+	}
+	if _, err := argumentOf(tags{}).fromJSON(`["a,b"]`); err == nil {
+		t.Error("the plain form gives a value that the methods cannot read")
+	}
+	payments := must(args.CodecOf(reflect.TypeFor[payment]()))
+	if got := bind[payment](payments.FromJSON("OP", []byte(`{"amount":12,"card":"4111"}`))); got != (payment{1200, "4111"}) {
+		t.Errorf("the operation gets %v", got)
+	}
+	if _, err := payments.FromJSON("OP", []byte(`{"amount":-5,"card":"4111"}`)); !strings.Contains(fmt.Sprint(err), "it is negative") {
+		t.Errorf("an operation that its unmarshaler refuses: %v", err)
+	}
+	fromPath := payment{Card: "4111"}
+	if err := payments.ReadJSON(reflect.ValueOf(&fromPath).Elem(), []byte(`{"amount":12}`)); err != nil || fromPath != (payment{1200, "4111"}) {
+		t.Errorf("with a field from the path, the operation gets %v: %v", fromPath, err)
+	}
+	if err := payments.ReadJSON(reflect.ValueOf(&payment{Card: "1"}).Elem(), []byte(`{"amount":12,"card":"2"}`)); err == nil {
+		t.Error("the body replaces a field from the path")
+	}
+}
+
+func TestMethods_ThatFail_LeaveTheRestReadable(t *testing.T) {
+	row := struct {
+		IP       net.IP
+		Refund   refund
+		Vault    vault
+		Password password
+	}{net.IP("127.0.0.1"), -5, vault{"s3cret"}, "s3cret"}
+	const want = `{"ip":"127.0.0.1","refund":"(stored as -5)","vault":"(the marshaler of gotype_test.vault has failed)","password":"***"}`
+	if got, err := answer(row).MarshalJSON(); string(got) != want {
+		t.Errorf("the answer is %s: %v", got, err)
+	}
+}
+
+func TestMaps_StoredOrder_DoesNotDependOnText(t *testing.T) {
+	value := map[backward]bool{{1}: true, {2}: false}
+	stored := must(storedRow(value))
+	if got, err := readRow(reflect.TypeOf(value), stored); string(stored) != "\x01\x02\x01\x01\x02\x00" || !reflect.DeepEqual(got, value) {
+		t.Errorf("the row is %q, and is read as %v: %v", stored, got, err)
+	}
+	if _, err := readRow(reflect.TypeOf(value), []byte("\x01\x02\x02\x00\x01\x01")); err == nil {
+		t.Error("a map that is not in order is read")
+	}
+}
+
 func TestAdapter_Failure_IsAnError(t *testing.T) {
 	for _, value := range []any{sealed{"s3cret"}, &message{"fail"}} {
 		a := argumentOf(value)
@@ -270,11 +331,17 @@ func TestMethods_HideSecrets(t *testing.T) {
 		Login
 		Until int
 	}
+	type readable struct {
+		Session
+		Until int
+	}
 	for want, value := range map[string]any{
 		`"***"`:                    password("s3cret"),
 		`{"a":["***"]}`:            map[string][]*password{"a": {new(password("s3cret"))}},
 		`{"user":"ann"}`:           Login{"ann", "s3cret"},
 		`{"user":"ann","until":1}`: session{Login{"ann", "s3cret"}, 1},
+		`{"user":"ann","until":2}`: readable{Session{"ann", "s3cret"}, 2},
+		`"redacted"`:               redacted("red"),
 		`{"name":"ann","age":1}`:   account{Name: "ann", Hash: "s3cret", Age: 1},
 	} {
 		result, into := answer(value), reflect.New(reflect.TypeOf(value))
@@ -382,6 +449,26 @@ func TestShape_AnotherAdapterIsNoticed(t *testing.T) {
 	}
 }
 
+func TestShape_OrderedKeysDiffer(t *testing.T) {
+	type named struct{ Addr netip.Addr }
+	for _, pair := range [][2]any{
+		{home, netip.Prefix{}},
+		{struct{ netip.Addr }{}, netip.Prefix{}},
+		{named{}, struct{ Addr netip.Prefix }{}},
+		{big.Int{}, big.Rat{}},
+	} {
+		if shape.CompareKeys(shape.OfKey(reflect.TypeOf(pair[0])), shape.OfKey(reflect.TypeOf(pair[1]))) == nil {
+			t.Errorf("a key may change from %T to %T", pair[0], pair[1])
+		}
+	}
+	for _, key := range []any{named{home}, struct{ netip.Addr }{home}} {
+		err := shape.CompareKeys(shape.OfKey(reflect.TypeOf(home)), shape.OfKey(reflect.TypeOf(key)))
+		if err != nil || !bytes.Equal(storedKey(key), storedKey(home)) {
+			t.Errorf("%T has the key %x: %v", key, storedKey(key), err)
+		}
+	}
+}
+
 func TestPlainFirst_DefaultsAndOldExportsKeepTheirMeaning(t *testing.T) {
 	type defaults struct {
 		Fee   cents      `default:"100"`
@@ -423,24 +510,36 @@ func TestSchemas(t *testing.T) {
 	}
 }
 
-func TestCondition_ComparesWhatIsShown(t *testing.T) {
+func TestCondition_ComparesTheExactForm(t *testing.T) {
+	const long = "100000000000000000001"
 	for _, c := range []struct {
-		result any
-		equals values.Value
-		want   bool
+		result, fromGo any
+		fromJSON       string
+		want           bool
 	}{
-		{cents(1234), values.Float(12.34), true},
-		{cents(1200), values.Int(12), true},
-		{cents(1200), values.Int(1200), false},
-		{cents(1200), answer(cents(1200)), true},
-		{color(1), values.Bytes("red"), true},
-		{color(1), values.Int(1), true},
-		{password("x"), values.Bytes("x"), false},
-		{bigInt("100000000000000000001"), values.Float(1e20), false},
-		{bigInt("100000000000000000001"), values.Bytes("100000000000000000001"), true},
+		{cents(1234), cents(1234), `12.34`, true},
+		{cents(1200), 1200, `12`, true},
+		{cents(1200), 12, `1200`, false},
+		{[]cents{1}, []cents{1}, `[0.01]`, true},
+		{color(1), color(1), `"red"`, true},
+		{color(1), 1, `1`, true},
+		{password("x"), password("x"), `"x"`, true},
+		{password("x"), password("wrong"), `"***"`, false},
+		{bigInt(long), bigInt(long), long, true},
+		{bigInt(long), bigInt("100000000000000000000"), `100000000000000000000`, false},
+		{(*big.Int)(nil), (*big.Int)(nil), `null`, true},
 	} {
-		if met, err := (args.Condition{Equals: c.equals}).Met(answer(c.result)); met != c.want || err != nil {
-			t.Errorf("%T %v equals %v: %v, %v", c.result, c.result, c.equals, met, err)
+		txns := args.TxnCodec{
+			Lookup:    func(string) (args.Codec, error) { return args.CodecOf(reflect.TypeFor[struct{}]()) },
+			OwnResult: func(string) reflect.Type { return reflect.TypeOf(c.result) },
+		}
+		for how, list := range map[string][][]byte{
+			"Go":   must(args.Txn{If: []args.Condition{{Equals: answer(c.fromGo)}}}.Encode()),
+			"JSON": must(txns.FromJSON("TXN", []byte(`{"if":[{"q":{},"equals":`+c.fromJSON+`}]}`))),
+		} {
+			if met, err := must(args.DecodeTxn(list)).If[0].Met(must(values.Of(c.result))); met != c.want || err != nil {
+				t.Errorf("%T %v, expected from %s as %s: %v, %v", c.result, c.result, how, list[len(list)-1], met, err)
+			}
 		}
 	}
 }

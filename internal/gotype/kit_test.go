@@ -1,6 +1,7 @@
 package gotype_test
 
 import (
+	"bytes"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -131,6 +132,93 @@ func (l Login) MarshalJSON() ([]byte, error) { return json.Marshal(map[string]st
 func (p percent) MarshalJSON() ([]byte, error) { return json.Marshal(p.fraction()) }
 
 func (p percent) fraction() float64 { return float64(p) / 100 }
+
+// More types that release 6dd6c22 accepted.
+type (
+	// payment has a member that only its unmarshaler knows.
+	payment struct {
+		Amount int64
+		Card   string
+	}
+	// signup hashes its password, and has another name for UserName in its JSON.
+	signup struct{ UserName, Password string }
+	// Session hides its token, and has both methods.
+	Session struct{ User, Token string }
+	// Base has only an unmarshaler, and extended only a marshaler.
+	Base     struct{ Name string }
+	extended struct {
+		Base
+		Extra int
+	}
+	// digest has no unmarshaler.
+	digest []byte
+	// redacted hides itself unless it is empty.
+	redacted string
+	// backward has text that sorts unlike its bytes.
+	backward [1]byte
+	// refund has a marshaler that fails for negative amounts.
+	refund int
+	// vault has a marshaler that always fails.
+	vault struct{ Secret string }
+)
+
+func (p payment) MarshalJSON() ([]byte, error) { return price{p.Amount}.MarshalJSON() }
+
+func (p *payment) UnmarshalJSON(raw []byte) error {
+	var own struct {
+		Amount cents
+		Card   string
+	}
+	err := json.Unmarshal(raw, &own)
+	*p = payment{int64(own.Amount), own.Card}
+	return err
+}
+
+func (s signup) MarshalJSON() ([]byte, error) {
+	return json.Marshal(map[string]string{"userName": s.UserName})
+}
+
+func (s *signup) UnmarshalJSON(raw []byte) error {
+	err := json.Unmarshal(raw, (*struct{ UserName, Password string })(s))
+	s.Password = hex.EncodeToString([]byte(s.Password))
+	return err
+}
+
+func (s Session) MarshalJSON() ([]byte, error) { return Login(s).MarshalJSON() }
+
+func (s *Session) UnmarshalJSON(raw []byte) error { return json.Unmarshal(raw, (*Login)(s)) }
+
+func (b *Base) UnmarshalJSON(raw []byte) error {
+	return json.Unmarshal(raw, (*struct{ Name string })(b))
+}
+
+func (e extended) MarshalJSON() ([]byte, error) {
+	return json.Marshal(map[string]any{"name": e.Name, "extra": e.Extra})
+}
+
+func (d digest) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, d), nil }
+
+func (r redacted) MarshalText() ([]byte, error) {
+	return bytes.Repeat([]byte("redacted"), min(len(r), 1)), nil
+}
+
+func (b backward) MarshalText() ([]byte, error) { return []byte{'z' - b[0]}, nil }
+
+func (b *backward) UnmarshalText(text []byte) error {
+	b[0] = 'z' - text[0]
+	return nil
+}
+
+func (r refund) MarshalJSON() ([]byte, error) {
+	if r < 0 {
+		return nil, errors.New("it is negative")
+	}
+	return cents(r).MarshalJSON()
+}
+
+func (r *refund) UnmarshalJSON(raw []byte) error { return json.Unmarshal(raw, (*int)(r)) }
+
+func (vault) MarshalJSON() ([]byte, error) { return nil, errors.New("it is secret") }
 
 // Types that need an adapter.
 type (

@@ -103,6 +103,17 @@ func (m *Methods) ReadJSON(v reflect.Value, raw []byte) error {
 	return nil
 }
 
+// Reread returns what the methods read from the JSON that they write for v. If either fails, it returns the zero value
+// and false.
+func (m *Methods) Reread(v reflect.Value) (_ reflect.Value, ok bool) {
+	again := reflect.New(m.typ).Elem()
+	text, err := m.JSON(v)
+	if err != nil || m.ReadJSON(again, bytes.Trim(text, jsonwire.Space)) != nil {
+		return reflect.Zero(m.typ), false
+	}
+	return again, true
+}
+
 // ReadText is ReadJSON for text.
 func (m *Methods) ReadText(v reflect.Value, text []byte) error {
 	if !utf8.Valid(text) {

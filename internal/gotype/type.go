@@ -60,10 +60,10 @@ func describe(t reflect.Type) *Type {
 func (t *Type) Readable() bool { return t.Methods != nil && t.Methods.readable() }
 
 // HidingPath returns the index of the embedded struct from which a field of t is promoted, if that struct has a
-// marshaler but no unmarshaler. Otherwise it returns nil.
+// marshaler, which may hide the field. Otherwise it returns nil.
 func HidingPath(t reflect.Type, f jsonwire.Field) []int {
 	for n := 1; n < len(f.Index); n++ {
-		if own := Of(t.FieldByIndex(f.Index[:n]).Type); own.Methods != nil && !own.Readable() {
+		if Of(t.FieldByIndex(f.Index[:n]).Type).Methods != nil {
 			return f.Index[:n]
 		}
 	}
