@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/codec"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/shape"
 )
@@ -28,7 +29,8 @@ type Change[K, V any] struct {
 }
 
 // Watch yields the changes after a revision, each once, through any node or client. If the revision is
-// 0 or no longer in the log, it yields all rows of one moment first. A slow loop delays no writer: changes
+// 0 or no longer in the log, it yields all rows of one moment first. So too if the log has rows of a version
+// that the table no longer converts: see AtVersion. A slow loop delays no writer: changes
 // are read from the log when it asks for them. Transactions that were committed together show only
 // the last value of each row.
 //
@@ -210,6 +212,10 @@ func (w *watcher) next(ctx context.Context) (engine.Page, error) {
 	for ctx.Err() == nil {
 		began := time.Now()
 		page, err := w.try(ctx)
+		if err == nil && w.step.After > 0 && len(w.step.From) == 0 && w.hasOlderRows(page.Changes) {
+			w.step.After = 0 // as if the log did not reach back
+			continue
+		}
 		if err == nil {
 			w.advance(&page)
 			return page, nil
@@ -229,6 +235,25 @@ func (w *watcher) next(ctx context.Context) (engine.Page, error) {
 		}
 	}
 	return engine.Page{}, ctx.Err()
+}
+
+// hasOlderRows reports whether changes have a row from before a migration that the watcher's release no longer has.
+func (w *watcher) hasOlderRows(changes []byte) bool {
+	oldest := w.op.watch.table
+	for oldest.previous != nil {
+		oldest = oldest.previous
+	}
+	for oldest.version > 1 && len(changes) > 0 {
+		c, rest, ok := engine.ReadChange(changes)
+		if !ok {
+			break // readChanges reports it
+		}
+		if version, _ := codec.SplitVersion(c.Value); !c.Deleted && version < oldest.version {
+			return true
+		}
+		changes = rest
+	}
+	return false
 }
 
 // advance sets the step that follows a page.

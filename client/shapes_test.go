@@ -22,13 +22,16 @@ type (
 	inserted struct{ From, Memo, To string }
 	// shortened lacks the first field of the result.
 	shortened transfer
+	// shuffled has renamed it and moved it to the end.
+	shuffled transfer
 
 	quote        transfer
 	swappedQuote swapped
 
-	receipt        struct{ Route, Rest string }
-	renamedReceipt struct{ Way, Rest string }
-	shortReceipt   struct{ Rest string }
+	receipt         struct{ Route, Rest string }
+	renamedReceipt  struct{ Way, Rest string }
+	shortReceipt    struct{ Rest string }
+	shuffledReceipt struct{ Rest, Way string }
 )
 
 var transfers = quorate.NewCounters[string]("transfers")
@@ -52,6 +55,11 @@ func (c shortened) Apply(tx *quorate.Tx) (shortReceipt, error) {
 	return shortReceipt{r.Rest}, err
 }
 
+func (c shuffled) Apply(tx *quorate.Tx) (shuffledReceipt, error) {
+	r, err := pay(tx, c.From, c.To)
+	return shuffledReceipt{r.Rest, r.Route}, err
+}
+
 func (q quote) Read(*quorate.View) (string, error)        { return q.From + ">" + q.To, nil }
 func (q swappedQuote) Read(*quorate.View) (string, error) { return q.From + ">" + q.To, nil }
 
@@ -62,6 +70,7 @@ var (
 	appendedBank  = quorate.Define("bank", transfers, quorate.Write[appended]("TRANSFER", ""))
 	insertedBank  = quorate.Define("bank", transfers, quorate.Write[inserted]("TRANSFER", ""))
 	shortenedBank = quorate.Define("bank", transfers, quorate.Write[shortened]("TRANSFER", ""))
+	shuffledBank  = quorate.Define("bank", transfers, quorate.Write[shuffled]("TRANSFER", ""))
 )
 
 // annToBob transfers from ann to bob, in the release of an executor, and returns the route in the receipt.
@@ -166,9 +175,14 @@ func TestShapes_Client_AgainstOneNode(t *testing.T) {
 		mustTransfer(t, first, quorate.Once("before"))
 		r.mustCount(0, 4)
 
-		r.restart(0, shortenedBank)
+		r.restart(0, shuffledBank)
 		mustRefuseTransfer(t, first, "in its result, field Route")
-		r.mustCount(0, 4)
+
+		// To this node, the client's release has inserted a field.
+		r.restart(0, shortenedBank)
+		if got, err := quorate.Do(t.Context(), first, transfer{}); got != (receipt{Rest: "5"}) || err != nil {
+			t.Errorf("the receipt is %+v, %v; want only the rest 5", got, err)
+		}
 	})
 }
 
@@ -210,7 +224,7 @@ func TestShapes_Follower_AgainstTheLeader(t *testing.T) {
 		r.mustCount(1, 4)
 
 		// A call by name accepts the result of any leader.
-		r.restart(2, shortenedBank)
+		r.restart(2, shuffledBank)
 		r.lead(2)
 		mustRefuseTransfer(t, r.nodes[0], "field Route")
 		byName := internal.Wire{Name: "TRANSFER", Args: [][]byte{[]byte("ann"), []byte("bob")}}.Call()
@@ -254,9 +268,13 @@ func TestShapes_Watch(t *testing.T) {
 	wrong := quorate.Define("bank", quorate.Watch(swappedAccounts, "ACCOUNTS", ""))
 	moved := quorate.Define("bank", quorate.Watch(ledger, "ACCOUNTS", ""))
 	next := quorate.Define("bank", quorate.Watch(migrated, "ACCOUNTS", ""))
+	settled := quorate.NewTable[string, swappedAccount]("accounts").AtVersion(2)
+	last := quorate.Define("bank", quorate.Watch(settled, "ACCOUNTS", ""))
 	inBubble(t, func(t *testing.T) {
 		r := startReleases(t, first)
-		err := r.nodes[0].Update(t.Context(), func(tx *quorate.Tx) error {
+		empty, err := firstChanges(t, accounts, r.nodes[0], 0)
+		r.must(err)
+		err = r.nodes[0].Update(t.Context(), func(tx *quorate.Tx) error {
 			accounts.Put(tx, "ann", account{Balance: 100, Limit: 5000})
 			return nil
 		})
@@ -288,18 +306,33 @@ func TestShapes_Watch(t *testing.T) {
 			row, err = firstRow(t, accounts, on)
 			mustBeRefused(t, row, err, "operation ACCOUNTS", "version 2")
 		}
+
+		// The log has a row of version 1. Only a watcher that cannot convert it begins again.
+		if changes, err := firstChanges(t, migrated, r.client(next, 0), empty.Revision); changes.Reset || err != nil {
+			t.Errorf("with Migrate, the watch resumes with %+v, %v", changes, err)
+		}
+		changes, err := firstChanges(t, settled, r.client(last, 0), empty.Revision)
+		if !changes.Reset || len(changes.Rows) != 1 {
+			t.Fatalf("with AtVersion, the watch resumes with %+v, %v", changes, err)
+		}
+		mustWatch(*changes.Rows[0].Row, err, swappedAccount{Balance: 100, Limit: 5000})
 	})
 }
 
 // firstRow returns the first row that a watch yields, or nil.
 func firstRow[V any](t *testing.T, table quorate.Table[string, V], on quorate.Executor) (any, error) {
-	for changes, err := range table.Watch(t.Context(), on, 0) {
-		if len(changes.Rows) > 0 {
-			return *changes.Rows[0].Row, err
-		}
-		return nil, err
+	changes, err := firstChanges(t, table, on, 0)
+	if len(changes.Rows) > 0 {
+		return *changes.Rows[0].Row, err
 	}
-	return nil, nil
+	return nil, err
+}
+
+func firstChanges[V any](t *testing.T, table quorate.Table[string, V], on quorate.Executor, after uint64) (changes quorate.Changes[string, V], err error) {
+	for changes, err = range table.Watch(t.Context(), on, after) {
+		break
+	}
+	return changes, err
 }
 
 // Shapes that are too large for the first write are sent when the node asks for them.

@@ -52,6 +52,9 @@ func DecodeCalls(digest string, encoded []byte) (*Calls, error) {
 	if json.Unmarshal(encoded, s) != nil || !s.Valid() {
 		return nil, errors.New("the shapes are malformed")
 	}
+	if !s.validWith(func(t *Type) bool { return t.fits(sentDepthMax) }) {
+		return nil, fmt.Errorf("the shapes have a type that is nested more than %d deep, or a name of more than %d bytes", sentDepthMax, sentNameBytesMax)
+	}
 	return &Calls{schema: s, encoded: slices.Clone(encoded), digest: digest}, nil
 }
 
@@ -124,8 +127,8 @@ func compareCalls(sent, own Operation) error {
 // table in the release of the node, and recorded that in the state, if it has one.
 func (c *Calls) WatchConflict(table string, own, recorded Table) error {
 	watcher := c.schema.Tables[table]
-	if recorded.Row == nil {
-		recorded = own
+	if recorded.Row == nil { // no migration has begun without a record
+		recorded = Table{Version: own.Oldest(), Key: own.Key, Row: own.Rows()[0]}
 	}
 	switch {
 	case recorded.Row == nil, watcher.Key == own.Key && watcher.Row == own.Row && watcher.Version == own.Version:

@@ -22,6 +22,43 @@ func callsOf(t *testing.T, arguments, result any) *shape.Calls {
 	return received
 }
 
+// Two structs that embed fields of one Go name, in either order.
+type (
+	Src struct {
+		ID string `json:"src"`
+	}
+	Dst struct {
+		ID string `json:"dst"`
+	}
+	forth struct {
+		Src
+		Dst
+	}
+	back struct {
+		Dst
+		Src
+	}
+)
+
+func TestCalls_Conflicts_EmbeddedFieldsOfOneName(t *testing.T) {
+	conflict := func(sent, own any) error { return callsOf(t, sent, true).Conflicts(callsOf(t, own, true))["X"] }
+	check(t, "swapped", conflict(forth{}, back{}), "field dst has moved")
+	check(t, "inserted", conflict(Src{}, back{}), "has moved")
+	check(t, "appended", conflict(Src{}, forth{}), "")
+	check(t, "not yet appended", conflict(forth{}, Src{}), "")
+}
+
+func TestCalls_WatchConflict_WithoutARecord(t *testing.T) {
+	first := shape.Table{Version: 1, Key: of(""), Row: of(0)}
+	own := shape.Table{Version: 2, Key: of(""), Row: of(""), Older: []*shape.Type{of(0)}}
+	conflict := func(watcher shape.Table) error {
+		return shape.NewCalls(&shape.Schema{Tables: map[string]shape.Table{"t": watcher}}).WatchConflict("t", own, shape.Table{})
+	}
+	check(t, "untold", shape.Untold.WatchConflict("t", own, shape.Table{}), "")
+	check(t, "version 1", conflict(first), "")
+	check(t, "another row", conflict(shape.Table{Version: 1, Key: of(""), Row: of(true)}), "was int64 and is now bool")
+}
+
 func TestCalls_Conflicts_Results(t *testing.T) {
 	type AB struct{ A, B int64 }
 	type ABC struct{ A, B, C int64 }
@@ -41,9 +78,13 @@ func TestCalls_Conflicts_Results(t *testing.T) {
 			C int64
 		}{}, ""},
 		{values.Value{}, AB{}, ""},
-		{ABC{}, struct{ A, C int64 }{}, "field B is gone"},
+		{ABC{}, struct{ A, C int64 }{}, ""},
+		{ABC{}, struct{ C, B int64 }{}, ""},
+		{forth{}, back{}, ""},
+		{ABC{}, struct{ A, C string }{}, "field A was int64 and is now string"},
+		{ABC{}, struct{ A, C, X int64 }{}, "field B is gone"},
 		{ABC{}, struct{ B, X, C int64 }{}, "field A is gone"},
-		{[]ABC{}, []struct{ A, C int64 }{}, "[].B is gone"},
+		{[]ABC{}, []struct{ A, C, X int64 }{}, "[].B is gone"},
 		{AB{}, struct{ X, Y string }{}, "field A was int64 and is now string"},
 		{int64(0), struct{}{}, "was int64 and is now struct"},
 	} {

@@ -52,10 +52,11 @@ func compareResults(u resultUse, path string, old, own *Type) error {
 		return compareResults(u, path+"[]", old.Elem, own.Elem)
 	}
 	findsRenamed := u == inCall && keepsPositions(old.Fields, own.Fields)
+	knowsAll := !slices.ContainsFunc(own.Fields, func(f Field) bool { return positionOf(old.Fields, f.JSON) < 0 })
 	for i, f := range old.Fields {
 		at := positionOf(own.Fields, f.JSON)
-		if at < 0 && u == inCall && i >= len(own.Fields) {
-			continue // the caller's release has appended it
+		if at < 0 && u == inCall && (knowsAll || i >= len(own.Fields)) {
+			continue // the caller's release has inserted or appended it
 		}
 		if at < 0 && findsRenamed {
 			at = i

@@ -49,27 +49,6 @@ type Operation struct {
 	Result    *Type `json:"result,omitempty"`
 }
 
-// Valid reports whether a schema that was decoded has all its parts.
-func (s *Schema) Valid() bool {
-	for _, t := range s.Tables {
-		named := t.Key == nil && t.Row == nil && t.Older == nil && t.Version == 0
-		if !named && (!t.Key.Valid() || t.Oldest() < 1 || slices.ContainsFunc(t.Rows(), func(row *Type) bool { return !row.Valid() })) {
-			return false
-		}
-	}
-	for _, x := range s.Indexes {
-		if !x.Key.Valid() {
-			return false
-		}
-	}
-	for _, op := range s.Operations {
-		if !op.Arguments.Valid() || op.Result != nil && !op.Result.Valid() {
-			return false
-		}
-	}
-	return true
-}
-
 // transientError is a conflict that a later record of the same cluster may not have.
 type transientError struct{ error }
 

@@ -87,25 +87,6 @@ func (t *Type) String() string {
 	return string(t.Kind)
 }
 
-// Valid reports whether a type that was decoded has all the parts that its kind needs.
-func (t *Type) Valid() bool {
-	if t == nil {
-		return false
-	}
-	switch t.Kind {
-	case Pointer, Slice, Array, Adapted:
-		return t.Elem.Valid()
-	case Map:
-		return t.Key.Valid() && t.Elem.Valid()
-	}
-	for _, f := range t.Fields {
-		if !f.Type.Valid() {
-			return false
-		}
-	}
-	return t.Key == nil && t.Elem == nil
-}
-
 // shapes caches the results of Of.
 var shapes sync.Map // reflect.Type to *Type
 
@@ -181,8 +162,15 @@ func bits(t reflect.Type) int {
 // Arguments returns the shape of the arguments of an operation. The fields of an embedded struct are
 // arguments of their own, and a pointer only makes an argument optional.
 func Arguments(t reflect.Type) *Type {
-	s := &Type{Kind: Struct}
-	for _, f := range jsonwire.StoredFields(t) {
+	s, fields := &Type{Kind: Struct}, jsonwire.StoredFields(t)
+	uses := make(map[string]int)
+	for _, f := range fields {
+		uses[f.Name]++
+	}
+	for _, f := range fields {
+		if uses[f.Name] > 1 { // in several embedded structs, so only JSON tells them apart
+			f.Name = f.JSON
+		}
 		argument := Of(f.Type)
 		if argument.Kind == Pointer {
 			argument = argument.Elem
