@@ -16,7 +16,9 @@
 //   - The outcome of an error covers all attempts: it is not_applied only if none of them can have
 //     had an effect.
 //   - A call is refused, with CodeInvalid, if the release of the nodes would misread its arguments, or
-//     the client its result. Fields may be appended or renamed, and integers widened.
+//     the client its result. Fields may be appended or renamed, and integers widened. A node of release
+//     6dd6c22 checks nothing. If another service has built a call of an operation that the client's
+//     service lacks, its arguments are taken to have the shape that the cluster has recorded.
 //   - All calls go to one cluster, that of the first node to answer. If the addresses turn out to
 //     belong to two clusters before the first call, every call fails with an error that names both.
 //   - It learns the addresses of all members from the node that it uses, and keeps working when the
