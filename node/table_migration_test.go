@@ -148,7 +148,7 @@ func (c purseCluster) payInOneSlice(i int) {
 	pay, n := Pay{ID: 1, Euros: 1}, c.nodes[i]
 	first, err := n.Service().Call(newPay(pay))
 	c.must(err)
-	second, err := n.Service().Call(quorate.Txn{})
+	second, err := n.Service().ParseCall("TXN", []byte("{}"))
 	c.must(err)
 	for _, reply := range n.Execute(c.t.Context(), []quorate.Call{first, second}) {
 		c.must(reply.Err)
