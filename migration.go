@@ -29,7 +29,7 @@ func Migrate[K, Old, V any](old Table[K, Old], convert func(key K, row Old) V) T
 	t.impl.version, t.impl.previous = from.version+1, &from.tableInfo
 	t.impl.upgrade = func(view *View, rowKey, stored []byte) []byte {
 		defer from.explainPanic(view, rowKey)
-		return t.impl.encodeRow(view, convert(from.readKey(view, rowKey), from.readRow(view, rowKey, stored)), nil)
+		return t.impl.writeRow(view, nil, convert(from.readKey(view, rowKey), from.readRow(view, rowKey, stored)))
 	}
 	return t
 }

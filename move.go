@@ -42,14 +42,14 @@ func Move[OldKey, Old, K, V any](from Table[OldKey, Old], to Table[K, V], conver
 	m.forward = func(view *View, rowKey, stored []byte) ([]byte, []byte) {
 		defer old.explainPanic(view, rowKey)
 		key, row := convert(old.readKey(view, rowKey), old.readRow(view, rowKey, stored))
-		newKey := t.encodeKey(view, key)
-		return newKey, t.currentRow(view, newKey, t.encodeRow(view, row, nil))
+		newKey := t.stateKey(view, key, noAccess)
+		return newKey, t.currentRow(view, newKey, t.writeRow(view, nil, row))
 	}
 	if oldKey != nil {
 		m.back = func(view *View, newKey []byte) []byte {
 			defer t.explainPanic(view, newKey)
 			if key, ok := oldKey(t.readKey(view, newKey)); ok {
-				return old.encodeKey(view, key)
+				return old.stateKey(view, key, noAccess)
 			}
 			return nil
 		}

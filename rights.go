@@ -29,6 +29,8 @@ type access uint8
 const (
 	toRead access = 1 << iota
 	toWrite
+	// noAccess needs no right.
+	noAccess access = 0
 )
 
 // checkRow ends the transaction unless its user has access to a row.

@@ -183,7 +183,7 @@ func (t Table[K, V]) Overwrite(tx *Tx, key K, row V) {
 func (t Table[K, V]) OverwriteWithExpiry(tx *Tx, key K, row V, expiry time.Time) {
 	rowKey := t.open(&tx.View).stateKey(&tx.View, key, toWrite)
 	old := tx.beforeWrite(&t.impl.tableInfo, rowKey)
-	tx.setWithExpiry(rowKey, t.impl.encodeRow(&tx.View, row, nil), expiry)
+	tx.setWithExpiry(rowKey, t.impl.writeRow(&tx.View, nil, row), expiry)
 	tx.afterWrite(old)
 }
 
@@ -290,18 +290,13 @@ func (t *table[K, V]) rows(view *View, scan iter.Seq2[[]byte, []byte]) iter.Seq2
 
 // stateKey returns the key of a row in the state, and checks the rights for it.
 func (t *table[K, V]) stateKey(view *View, key K, to access) []byte {
-	rowKey := t.encodeKey(view, key)
-	view.checkRow(&t.tableInfo, rowKey, to)
-	return rowKey
-}
-
-func (t *table[K, V]) encodeKey(view *View, key K) []byte {
 	r := t.scratch.Get().(*rowScratch[K, V])
 	r.key = key
 	r.buf = t.key.Append(append(r.buf, t.prefix...), r.keyValue)
 	rowKey := append(view.alloc(len(r.buf)), r.buf...)
 	r.key = *new(K)
 	t.release(r)
+	view.checkRow(&t.tableInfo, rowKey, to)
 	return rowKey
 }
 
@@ -334,17 +329,12 @@ func (t *table[K, V]) readKey(view *View, rowKey []byte) (key K) {
 }
 
 // writeRow returns an encoded row to store under rowKey. It keeps the fields of the existing row
-// that only a newer release knows.
+// that only a newer release knows, unless rowKey is nil.
 func (t *table[K, V]) writeRow(view *View, rowKey []byte, row V) []byte {
-	return t.encodeRow(view, row, rowKey)
-}
-
-// encodeRow returns an encoded row. It has the unknown fields of the row under keptFrom, unless that is nil.
-func (t *table[K, V]) encodeRow(view *View, row V, keptFrom []byte) []byte {
 	r := t.scratch.Get().(*rowScratch[K, V])
 	r.row = row
 	var err error
-	if r.buf, err = t.row.Append(codec.AppendVersion(r.buf, t.version), r.rowValue, t.unknownFields(view, keptFrom, &r.reader)); err != nil {
+	if r.buf, err = t.row.Append(codec.AppendVersion(r.buf, t.version), r.rowValue, t.unknownFields(view, rowKey, &r.reader)); err != nil {
 		view.fail(Errorf(CodeInvalid, "a row of table %s cannot be stored: %v", t.name, err))
 	}
 	stored := append(view.alloc(len(r.buf)), r.buf...)
@@ -355,7 +345,7 @@ func (t *table[K, V]) encodeRow(view *View, row V, keptFrom []byte) []byte {
 
 // unknownFields returns the encoded fields of the row under rowKey that V does not have.
 func (t *table[K, V]) unknownFields(view *View, rowKey []byte, r *codec.Reader) []byte {
-	if rowKey == nil || !t.row.Grows() {
+	if !t.row.Grows() || rowKey == nil {
 		return nil
 	}
 	stored, found := view.get(rowKey)
