@@ -42,8 +42,8 @@ type migration struct {
 	// logged is when its phase was last logged.
 	logged time.Time
 	phase  schema.Phase
-	// transferred is when leadership was last offered to the older release.
-	transferred time.Time
+	// offered is when each member of the older release was last offered the leadership.
+	offered map[transport.NodeID]time.Time
 }
 
 func (m migrator) run(ctx context.Context) {
@@ -76,7 +76,7 @@ func (m migrator) attend(ctx context.Context, known map[string]*migration) (next
 		}
 		state := known[task.Table]
 		if state == nil || state.phase != task.Phase {
-			state = &migration{phase: task.Phase}
+			state = &migration{phase: task.Phase, offered: make(map[transport.NodeID]time.Time)}
 			known[task.Table] = state
 		}
 		if !time.Now().Before(state.due) {
@@ -134,10 +134,13 @@ func (m migrator) begin(ctx context.Context, table string, state *migration, log
 	if err != nil {
 		return err
 	}
-	older, majority := m.askVoters(ctx, body)
-	// A transfer that fails stops all writes for a while, so it is not repeated soon in the same term.
-	if older != "" && m.caughtUp(older) && time.Since(state.transferred) >= transferInterval && m.machine.OlderReleaseWanted() {
-		state.transferred = time.Now()
+	// A transfer that fails stops all writes for a while, so the same member is not tried again soon.
+	mayLead := func(id transport.NodeID) bool {
+		return m.caughtUp(id) && time.Since(state.offered[id]) >= transferInterval
+	}
+	older, majority := m.askVoters(ctx, body, mayLead)
+	if older != "" && mayLead(older) && m.machine.OlderReleaseWanted() {
+		state.offered[older] = time.Now()
 		log.Info("leadership goes to the older release, which writes the table until its migration begins", "member", string(older))
 		m.group.TransferLeadership(ctx, older)
 	}
@@ -152,8 +155,8 @@ func (m migrator) begin(ctx context.Context, table string, state *migration, log
 }
 
 // askVoters asks the voters whether they can run with some records. It returns one that cannot, if possible one
-// that has caught up, or else whether a majority can.
-func (m migrator) askVoters(ctx context.Context, records []byte) (older transport.NodeID, majority bool) {
+// that may lead, or else whether a majority can.
+func (m migrator) askVoters(ctx context.Context, records []byte, mayLead func(transport.NodeID) bool) (older transport.NodeID, majority bool) {
 	ctx, cancel := context.WithTimeout(ctx, askVotersTimeout)
 	defer cancel()
 	var asking sync.WaitGroup
@@ -172,10 +175,10 @@ func (m migrator) askVoters(ctx context.Context, records []byte) (older transpor
 			mu.Lock()
 			defer mu.Unlock()
 			if _, refused := errors.AsType[*transport.RemoteError](err); refused { // 6dd6c22 refuses the method
-				if older == "" || m.caughtUp(member.ID) {
+				if older == "" || mayLead(member.ID) {
 					older = member.ID
 				}
-				if m.caughtUp(older) {
+				if mayLead(older) {
 					cancel()
 				}
 			} else if err == nil {
