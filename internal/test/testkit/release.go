@@ -14,7 +14,7 @@ import (
 )
 
 // Release returns the path of the quorate program of a released commit. The program is built from git
-// history, and kept in the git directory for later runs. Release skips the test in the small size, and
+// history, and kept in the user's cache directory, since it never changes. Release skips the test in the small size, and
 // if the checkout lacks the commit.
 func Release(t testing.TB, commit string) string {
 	t.Helper()
@@ -24,7 +24,15 @@ func Release(t testing.TB, commit string) string {
 		SkipMissing(t, "release %s cannot be built outside a git checkout", commit)
 	}
 	gitDir := strings.TrimSpace(string(out))
-	folder := filepath.Join(gitDir, "releases", commit+"-"+runtime.GOOS+"-"+runtime.GOARCH)
+	archive, err := exec.Command("git", "--git-dir", gitDir, "archive", "--format=zip", commit).Output()
+	if err != nil {
+		SkipMissing(t, "the checkout lacks release %s: run git fetch --unshallow", commit)
+	}
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		cache = gitDir
+	}
+	folder := filepath.Join(cache, "quorate-releases", strings.Join([]string{commit, runtime.Version(), runtime.GOOS, runtime.GOARCH}, "-"))
 	name := "quorate"
 	if runtime.GOOS == "windows" {
 		name += ".exe"
@@ -32,10 +40,6 @@ func Release(t testing.TB, commit string) string {
 	program := filepath.Join(folder, name)
 	if _, err := os.Stat(program); err == nil {
 		return program
-	}
-	archive, err := exec.Command("git", "--git-dir", gitDir, "archive", "--format=zip", commit).Output()
-	if err != nil {
-		SkipMissing(t, "the checkout lacks release %s: run git fetch --unshallow", commit)
 	}
 	if err := build(archive, folder, name); err != nil {
 		t.Fatalf("build release %s: %v", commit, err)
