@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -123,6 +124,7 @@ func (r *releases) restart(i int, service *quorate.Service) {
 func (r *releases) lead(i int) {
 	r.t.Helper()
 	r.must(r.nodes[i].MakeLeader(r.t.Context(), hostOf(i)+":7302"))
+	synctest.Wait() // until the other nodes know it
 }
 
 // client returns a client that reaches one node only.

@@ -91,7 +91,7 @@ func TestNode_RecordThatConflicts_StopsIt(t *testing.T) {
 		first, second := quorate.Define("purses", euros), quorate.Define("purses", cents)
 		c := purseCluster{censusCluster: startCensus(t, first, first, second)}
 		defer c.close()
-		c.lead(0)
+		c.must(c.nodes[0].MakeLeader(t.Context(), addr(0))) // without a write, which would record shapes
 		c.must(c.nodes[0].Update(t.Context(), func(tx *quorate.Tx) error { euros.Put(tx, 1, euroPurse{1, "ann"}); return nil }))
 		other := c.nodes[2]
 		err := other.View(t.Context(), func(view *quorate.View) error {
@@ -115,7 +115,7 @@ func TestUpdate_OnAFollower_RecordsItsShapes(t *testing.T) {
 		longer, added := euroTable("purses"), euroTable("added")
 		c := purseCluster{censusCluster: startCensus(t, short, short, quorate.Define("purses", longer, added))}
 		defer c.close()
-		c.lead(0)
+		c.must(c.nodes[0].MakeLeader(t.Context(), addr(0))) // without a write, which would record shapes
 		c.must(c.nodes[2].Update(t.Context(), func(tx *quorate.Tx) error {
 			longer.Put(tx, 1, euroPurse{1, "ann"})
 			added.Put(tx, 1, euroPurse{1, "ann"})

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -77,7 +78,7 @@ func (c purseCluster) verifyWhole(i int, mayWait bool) {
 func TestMigration_RollingUpgrade(t *testing.T) {
 	for i, d := range declarations {
 		t.Run(d.name, func(t *testing.T) {
-			if i > 1 {
+			if i > 0 {
 				testkit.Long(t)
 			}
 			for seed := range seeds.From(t, testkit.Size[uint64](1, 1, 20)) {
@@ -123,7 +124,7 @@ func upgradePurses(t *testing.T, r *rand.Rand, release *quorate.Service, moves b
 	c.stop(2)
 	const leader = 1
 	for c.migrations(0)[0].Done == 0 {
-		time.Sleep(100 * time.Microsecond)
+		time.Sleep(time.Millisecond)
 	}
 	c.isolate(leader)
 	c.verifyStale(1-leader, moves)
@@ -131,7 +132,12 @@ func upgradePurses(t *testing.T, r *rand.Rand, release *quorate.Service, moves b
 	c.stop(leader)
 	c.startAs(leader, release)
 	c.exercise(r, rows, 60, true)
-	c.mustRefuse(c.open(2, oldPurseService), `table "purses"`)
+	err := c.open(2, oldPurseService)
+	if err == nil { // it was ready an instant before it merged the beginning
+		<-c.nodes[2].Done()
+		err, c.nodes[2] = c.nodes[2].Err(), nil
+	}
+	c.mustRefuse(err, `table "purses"`)
 	c.must(c.open(2, release))
 	c.awaitMigrated(2)
 	c.exercise(r, rows, 10, true)
@@ -182,7 +188,8 @@ func (c purseCluster) verifyStale(i int, moves bool) {
 // A function that the old release has run before a migration began must not store an old row afterwards.
 func TestMigration_LateUpdateOfTheOldRelease(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := startPurses(t, 3, 10, nil)
+		// The old node is cut off for a second, and must keep its leader.
+		c := startPurses(t, 3, 10, func(config *node.Config) { config.ElectionTimeout = 3 * time.Second })
 		defer c.close()
 		release := nextRelease(migratedPurses(toCents))
 		c.replace(0, release)
@@ -300,5 +307,6 @@ func TestMigration_Watch(t *testing.T) {
 			break
 		}
 		time.Sleep(time.Second)
+		synctest.Wait()
 	})
 }

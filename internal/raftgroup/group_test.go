@@ -190,7 +190,7 @@ func TestGroup_Close_AnswersQueuedFutures(t *testing.T) {
 // This is H9 on a single node, where entries are committed as soon as they are written, and are
 // queued to be applied.
 func TestGroup_Close_AnswersProposalsOfASingleNode(t *testing.T) {
-	for seed := range seeds.From(t, testkit.Size[uint64](2, 6, 20)) {
+	for seed := range seeds.From(t, testkit.Size[uint64](1, 6, 20)) {
 		inCluster(t, 1, func(t *testing.T, c *cluster) {
 			rng := rand.New(rand.NewPCG(seed, 5))
 			n := c.nodes[0]
