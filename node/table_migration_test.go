@@ -76,6 +76,7 @@ func (c purseCluster) verifyWhole(i int, mayWait bool) {
 }
 
 func TestMigration_RollingUpgrade(t *testing.T) {
+	testkit.Sequential(t)
 	for i, d := range declarations {
 		t.Run(d.name, func(t *testing.T) {
 			if i > 0 {
