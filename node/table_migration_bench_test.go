@@ -18,7 +18,7 @@ import (
 // converted, and ns/row must not grow with the rows. The memory is the largest live heap meanwhile, which only
 // the caches of the storage may raise. Without cgo they are part of that heap.
 func BenchmarkMigration(b *testing.B) {
-	for _, rows := range []int64{100_000, 1_000_000} {
+	for _, rows := range []int64{100_000, 1_000_000, 3_000_000} {
 		b.Run(fmt.Sprint(rows), func(b *testing.B) {
 			var peak uint64
 			for b.Loop() {
