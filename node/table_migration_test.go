@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -196,8 +197,13 @@ func TestMigration_LateUpdateOfTheOldRelease(t *testing.T) {
 		c.replace(0, release)
 		c.replace(1, release)
 		c.lead(0)
-		c.must(c.nodes[0].Update(t.Context(), func(*quorate.Tx) error { return nil }))
 		old, runs := c.nodes[2], 0
+		// This connects the old node to the leader, so that its next transaction is sent in spite of the cut.
+		c.must(old.Update(t.Context(), func(tx *quorate.Tx) error {
+			state, _ := internal.StateOf(tx)
+			state.Delete([]byte("no table\x00key"))
+			return nil
+		}))
 		err := old.Update(t.Context(), func(tx *quorate.Tx) error {
 			if runs++; runs == 1 {
 				c.net.CutOneWay(host(0), host(2))
@@ -207,13 +213,12 @@ func TestMigration_LateUpdateOfTheOldRelease(t *testing.T) {
 			oldPurses.put(tx, 77, centPurse{"late", 100}, time.Time{})
 			return nil
 		})
-		if err == nil {
-			t.Error("the old release has written the table")
-		}
 		<-old.Done()
 		c.nodes[2] = nil
 		c.mustRefuse(old.Err(), "version 2")
-		c.must(c.verify(0))
+		if wrong := c.verify(0); err == nil || wrong != nil {
+			t.Errorf("the old release has written the table: its Update returned %v, and %v", err, wrong)
+		}
 	})
 }
 
