@@ -37,5 +37,5 @@ func logFiles(limit int) int { return min(logMax, limit/16) }
 
 func connections(limit int, memory int64) int {
 	files := (limit-stateFiles(limit)-logFiles(limit)-reserve)/servers - OverflowMax
-	return max(1, min(connectionsMax, files, int(memory/4/connectionBytes)))
+	return max(1, min(files, int(min(connectionsMax, memory/4/connectionBytes))))
 }
