@@ -9,16 +9,15 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"path"
-	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/node"
+
+	"github.com/quorate/quorate/internal/atomicfile"
 )
 
 // stdio is the file name that stands for standard output or standard input.
@@ -46,7 +45,7 @@ complete and verified. For standard output, only exit code 0 means that it is.`,
 				return err
 			}
 			var info node.BackupInfo
-			err := replaceFile(words[0], func(w io.Writer) (err error) {
+			err := atomicfile.Write(words[0], func(w io.Writer) (err error) {
 				info, err = nodes.backup(cmd.Context(), w)
 				return err
 			})
@@ -100,37 +99,6 @@ func asFailure(err error) error {
 	}
 	return failed("%v", err)
 }
-
-// openFile opens a backup that the user named, which may be in S3.
-func (p *program) openFile(ctx context.Context, name string) (io.ReadCloser, error) {
-	if name == stdio {
-		return io.NopCloser(p.in), nil
-	}
-	return openBackup(ctx, name)
-}
-
-// openBackup opens a backup in a file or in S3.
-func openBackup(ctx context.Context, name string) (io.ReadCloser, error) {
-	place, ok := strings.CutPrefix(name, s3Scheme)
-	if !ok {
-		return os.Open(name)
-	}
-	b, err := newBucket(path.Dir(place))
-	if err != nil {
-		return nil, err
-	}
-	object, err := b.get(ctx, path.Base(place))
-	return namedReader{object, name}, err
-}
-
-// namedReader has a name for error messages, as files have.
-type namedReader struct {
-	io.ReadCloser
-	name string
-}
-
-// Name returns the name.
-func (n namedReader) Name() string { return n.name }
 
 // printBackup describes a backup.
 func (p *program) printBackup(output string, info node.BackupInfo) error {
@@ -199,39 +167,6 @@ func (r *clientFlags) requestBackup(ctx context.Context, m node.Member) (io.Read
 		return nil, failed("%s", answer.Error)
 	}
 	return nil, unavailable(false, "%s does not send a backup: %s", m.Name, answer.Error)
-}
-
-// partSuffix is added to the name of a file that is not complete yet, and then a random number.
-const partSuffix = ".part-"
-
-// replaceFile writes a file beside the one that it replaces once it is complete and on disk. Only the
-// user can read it.
-func replaceFile(name string, write func(io.Writer) error) error {
-	file, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+partSuffix+"*")
-	if err != nil {
-		return err
-	}
-	platform.MakePrivate(file)
-	err = write(file)
-	if err == nil {
-		err = file.Sync()
-	}
-	err = errors.Join(err, file.Close())
-	if err == nil {
-		err = platform.Rename(file.Name(), name)
-	}
-	if err != nil {
-		return errors.Join(err, removeFile(file.Name()))
-	}
-	if dir, err := os.Open(filepath.Dir(name)); err == nil {
-		defer dir.Close()
-		_ = dir.Sync() // some systems cannot sync a directory
-	}
-	return nil
-}
-
-func removeFile(name string) error {
-	return platform.Patiently(func() error { return os.Remove(name) })
 }
 
 // removeTemporary removes a temporary directory, if it can.

@@ -2,19 +2,13 @@ package cli
 
 import (
 	"bufio"
-	"bytes"
-	"context"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/quorate/quorate/internal/entry"
-	"github.com/quorate/quorate/internal/index"
-	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/backup"
 )
 
 // entryTime is the form in which the time of a log entry is printed. It is rounded down, so that --until
@@ -42,8 +36,13 @@ or the time of an entry restores the state before it.`,
 				return failed("%v", err)
 			}
 			out := bufio.NewWriter(p.out)
-			if err := listWrites(cmd.Context(), store, p.service.Name(), since, out); err != nil {
-				return failed("%v", errors.Join(err, out.Flush()))
+			for e, err := range backup.Entries(cmd.Context(), store, p.service.Name(), backup.Point(since)) {
+				if err == nil {
+					_, err = fmt.Fprintln(out, describeEntry(e))
+				}
+				if err != nil {
+					return failed("%v", errors.Join(err, out.Flush()))
+				}
 			}
 			return printed(out.Flush())
 		},
@@ -52,93 +51,26 @@ or the time of an entry restores the state before it.`,
 	return cmd
 }
 
-// listWrites prints the archived log entries of a service since a moment.
-func listWrites(ctx context.Context, store backupStore, service string, since moment, out io.Writer) error {
-	names, err := store.list(ctx)
-	if err != nil {
-		return err
-	}
-	from, made := since.index, time.Time{}
-	for _, backup := range scheduled(service, names) {
-		if backup.made.Add(time.Minute).Before(since.time) && backup.made.After(made) { // clocks differ by a little
-			from, made = backup.index, backup.made
-		}
-	}
-	var last, revision uint64 // of the cluster
-	cluster := ""
-	for _, segment := range segments(service, names) {
-		if segment.cluster != cluster {
-			cluster, last, revision = segment.cluster, 0, 0
-		}
-		if segment.last < from || segment.last <= last {
-			continue
-		}
-		err := readSegment(ctx, store, segment, func(e entry.Archived) (more bool, err error) {
-			if e.Index <= last {
-				return true, nil
-			}
-			var written time.Time
-			if written, revision, err = effect(e, revision); err != nil {
-				return false, err
-			}
-			last = e.Index
-			if written.IsZero() || since != (moment{}) && !since.reachedBy(e.Index, written) {
-				return true, nil
-			}
-			return true, printEntry(out, e, written)
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // keysShown is how many keys of a log entry are printed.
 const keysShown = 8
 
-// printEntry prints which keys an entry has written, if any, and whether it raises the level.
-func printEntry(w io.Writer, e entry.Archived, written time.Time) error {
-	h, writes, err := entry.Read(e.Data)
-	if err != nil {
-		return err
-	}
+// describeEntry returns a line with the keys that an entry has written, and whether it raises the level.
+func describeEntry(e backup.Entry) string {
 	var text strings.Builder
-	if h.Level > 0 {
-		fmt.Fprintf(&text, "  finish the upgrade to level %d", h.Level)
+	fmt.Fprintf(&text, "%d  %s", e.Index, e.Time.Format(entryTime))
+	if e.Level > 0 {
+		fmt.Fprintf(&text, "  finish the upgrade to level %d", e.Level)
 	}
-	shown, verb := 0, ""
-	decoder := entry.NewWriteDecoder(writes, nil)
-	for one, ok := decoder.Next(); ok; one, ok = decoder.Next() {
-		does := ""
-		switch space := storage.Space(one.Key[0]); {
-		case bytes.HasPrefix(one.Key[1:], []byte(index.Prefix)):
-			continue // they would crowd out the rows
-		case space == storage.Data && one.Deleted:
-			does = "delete"
-		case space == storage.Data:
-			does = "set"
-		case space == storage.Expiry && !one.Deleted:
-			does = "expire"
-		default:
-			continue
+	var action backup.Action
+	for _, change := range e.Changes[:min(len(e.Changes), keysShown)] {
+		if change.Action != action {
+			action = change.Action
+			fmt.Fprintf(&text, "  %s", action)
 		}
-		if shown++; shown > keysShown {
-			continue
-		}
-		if does != verb {
-			verb = does
-			text.WriteString("  " + verb)
-		}
-		table, key, _ := bytes.Cut(one.Key[1:], []byte{0})
-		fmt.Fprintf(&text, " %s %q", table, key)
+		fmt.Fprintf(&text, " %s %q", change.Table, change.Key)
 	}
-	if err := decoder.Err(); err != nil || text.Len() == 0 {
-		return err
+	if len(e.Changes) > keysShown {
+		fmt.Fprintf(&text, " and %d more", len(e.Changes)-keysShown)
 	}
-	if shown > keysShown {
-		fmt.Fprintf(&text, " and %d more", shown-keysShown)
-	}
-	_, err = fmt.Fprintf(w, "%d  %s%s\n", e.Index, written.Format(entryTime), &text)
-	return err
+	return text.String()
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/values"
+
+	"github.com/quorate/quorate/internal/atomicfile"
 )
 
 // An exported key is a line of JSON, the body of POST /put: {"key":"color","value":"green","ttl":60000}.
@@ -51,7 +53,7 @@ With --stale, a node exports its own state even if there is no majority.`,
 			if words[0] == stdio {
 				return s.export(p.out)
 			}
-			if err := replaceFile(words[0], s.export); err != nil {
+			if err := atomicfile.Write(words[0], s.export); err != nil {
 				return asFailure(err)
 			}
 			return nil

@@ -20,6 +20,8 @@ import (
 
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/node"
+
+	"github.com/quorate/quorate/backup"
 )
 
 // drainMax limits how long a node takes to transfer leadership and answer the calls in flight, and
@@ -41,7 +43,8 @@ type server struct {
 	httpHosts []string
 	resp      respFlags
 	security  securityFlags
-	backups   schedule
+	backups   backupFlags
+	scheduler *backup.Scheduler // nil without --backup-to
 	logs      logFlags
 	// endsWithTerminal leaves SIGHUP its default meaning, so that closing the window ends the node.
 	endsWithTerminal bool
@@ -99,7 +102,11 @@ func (s *server) check() error {
 			return usage("--join: %v", err)
 		}
 	}
-	if err := s.backups.check(s.config.Log); err != nil {
+	schedule, err := s.backups.schedule(s.config.Log)
+	if err == nil && schedule.Store != nil {
+		s.scheduler, err = backup.NewScheduler(schedule)
+	}
+	if err != nil {
 		return err
 	}
 	return s.secure()
@@ -164,8 +171,8 @@ func (s *server) runNode(ctx context.Context, log *nodeLog, hangup <-chan os.Sig
 	if config.RESP != "" {
 		config.RecoverCommand = s.program.name + " recover" + typedAddrs([]string{config.RESP}) + s.security.typed(s.program.shell)
 	}
-	if s.backups.store != nil {
-		config.Backups = s.backups.describe
+	if s.scheduler != nil {
+		config.Backups = s.scheduler.Status
 	}
 	n, err := node.Start(s.program.service, config)
 	if err != nil {
@@ -179,7 +186,9 @@ func (s *server) runNode(ctx context.Context, log *nodeLog, hangup <-chan os.Sig
 	running := opened.serve(s.apis(n, users, dashboard, config.RESP))
 	tasks, stopTasks := context.WithCancel(ctx)
 	var background sync.WaitGroup
-	background.Go(func() { s.backups.run(tasks, n) })
+	if s.scheduler != nil {
+		background.Go(func() { s.scheduler.Run(tasks, n) })
+	}
 	background.Go(func() { dashboard.Run(tasks) })
 	background.Go(func() { notifySystemd(ctx, tasks, n, s.config.Log) })
 

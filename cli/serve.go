@@ -8,6 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate/node"
+
+	"github.com/quorate/quorate/backup"
 )
 
 // claimMargin is the time that a busy machine may need to dial and answer, several times over.
@@ -23,7 +25,7 @@ func (p *program) serveCommand() *cobra.Command { return serveWith(p, (*server).
 // serveWith returns the command serve, which ends with a call of run.
 func serveWith(p *program, run func(*server, context.Context) error) *cobra.Command {
 	s := server{program: p}
-	var backup string
+	var restore string
 	var until moment
 	cmd := &cobra.Command{
 		Use:   "serve",
@@ -55,15 +57,15 @@ or of another service or cluster. The last line says what to do.`,
 			if s.config.ReplaceAfter == 0 {
 				s.config.ReplaceAfter = -1
 			}
-			if backup == "" && until != (moment{}) {
+			if restore == "" && until != (moment{}) {
 				return usage("--restore-until needs --restore")
 			}
 			if s.config.LogRetention == 0 || cmd.Flags().Changed("trailing-entries") && !cmd.Flags().Changed("log-retention") {
 				s.config.LogRetention = -1
 			}
-			s.config.Restore = p.restoreFrom(backup, until)
+			s.config.Restore = p.restoreFrom(restore, until)
 			if s.backups.to != "" {
-				s.config.LogRetention = max(s.config.LogRetention, trailingTime)
+				s.config.LogRetention = max(s.config.LogRetention, backup.LogRetention)
 			}
 			if isLoopback(s.config.Peer) {
 				s.config.AloneAfter = claimWait(s.config.ElectionTimeout)
@@ -78,7 +80,7 @@ or of another service or cluster. The last line says what to do.`,
 	flags := cmd.Flags()
 	flags.StringSliceVar(&s.config.Join, "join", nil, "peer addresses of members, with or without this node")
 	flags.BoolVar(&s.config.Alone, "alone", false, "form a cluster of one node")
-	flags.StringVar(&backup, "restore", "", "backup, or place of regular backups, with which a new cluster begins")
+	flags.StringVar(&restore, "restore", "", "backup, or place of regular backups, with which a new cluster begins")
 	flags.Var(&until, "restore-until", untilHelp)
 	flags.DurationVar(&s.config.ReplaceAfter, "replace-after", 10*time.Minute, "time after which a standby replaces a lost voter; 0 for never")
 	flags.Uint64Var(&s.config.SnapshotEntries, "snapshot-entries", 8192, "log entries between snapshots")

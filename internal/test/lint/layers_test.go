@@ -47,6 +47,7 @@ var layers = map[string]int{
 	"internal/test/seeds":   1,
 	"internal/test/wallets": 1,
 
+	"internal/atomicfile": 2,
 	"auth":                2,
 	"internal/collection": 2,
 
@@ -79,13 +80,15 @@ var layers = map[string]int{
 
 	"node": 8,
 
+	"backup":           9,
 	"metrics":          9,
 	"migrate":          9,
 	"internal/monitor": 9,
 	"internal/demo":    9,
 	"quoratetest":      9,
 
-	"web": 10,
+	"backup/s3": 10,
+	"web":       10,
 
 	"cli": 11,
 
@@ -168,7 +171,7 @@ var alone = []struct {
 	{path: "github.com/yuin/gopher-lua", packages: []string{"internal/lua"}},
 	{path: "github.com/hashicorp/raft", packages: []string{"internal/raftgroup"}},
 	{path: "github.com/prometheus", packages: []string{"metrics"}},
-	{path: "github.com/rhnvrm/simples3", packages: []string{"cli"}},
+	{path: "github.com/rhnvrm/simples3", packages: []string{"backup/s3"}},
 	{path: "go.yaml.in/yaml", packages: []string{"cli"}, tests: true},
 	{path: "github.com/spf13", packages: []string{"cli", "cmd/quorate"}},
 	{

@@ -1,4 +1,4 @@
-package cli
+package backup
 
 import (
 	"context"
@@ -29,9 +29,9 @@ const (
 	archivePoll  = time.Second
 	// leaderPoll is how often a node looks whether it leads.
 	leaderPoll = 5 * time.Second
-	// trailingTime is how long entries stay in the logs of the nodes: a leader may write no segment for an
+	// LogRetention is how long entries stay in the logs of the nodes: a leader may write no segment for an
 	// interval, fail, and need another one to be replaced.
-	trailingTime = 3 * archiveEvery
+	LogRetention = 3 * archiveEvery
 )
 
 // segment is the name of a file with archived log entries, SERVICE-FIRST-LAST-CLUSTER.qlog, which is
@@ -70,7 +70,7 @@ func segments(service string, names []string) (all []segment) {
 }
 
 // runArchive copies the log until ctx ends.
-func (s *schedule) runArchive(ctx context.Context, n *node.Node) {
+func (s *Scheduler) runArchive(ctx context.Context, n *node.Node) {
 	ticker := time.NewTicker(archivePoll)
 	defer ticker.Stop()
 	due, last := time.Now(), uint64(0)
@@ -93,8 +93,8 @@ func (s *schedule) runArchive(ctx context.Context, n *node.Node) {
 }
 
 // archive writes the log entries that are not in the store yet as a segment.
-func (s *schedule) archive(ctx context.Context, n *node.Node, status node.Status) error {
-	names, err := s.store.list(ctx)
+func (s *Scheduler) archive(ctx context.Context, n *node.Node, status node.Status) error {
+	names, err := list(ctx, s.store)
 	if err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (s *schedule) archive(ctx context.Context, n *node.Node, status node.Status
 		return nil
 	}
 	name := segment{status.Service, last + 1, status.AppliedIndex, status.Cluster}
-	return s.store.put(ctx, name.String(), func(w io.Writer) error {
+	return s.store.Put(ctx, name.String(), func(w io.Writer) error {
 		packed, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
 		if err != nil {
 			return err
@@ -120,7 +120,7 @@ func (s *schedule) archive(ctx context.Context, n *node.Node, status node.Status
 
 // archived returns the newest backup of this cluster, and the log entry after which this node continues the
 // archived log. That is complete if it has no gap after the backup.
-func (s *schedule) archived(ctx context.Context, status node.Status, names []string) (newest backupName, last uint64, complete bool) {
+func (s *Scheduler) archived(ctx context.Context, status node.Status, names []string) (newest backupName, last uint64, complete bool) {
 	first := uint64(0) // after the last gap
 	for _, segment := range segments(status.Service, names) {
 		if segment.cluster != status.Cluster {
@@ -143,8 +143,8 @@ func (s *schedule) archived(ctx context.Context, status node.Status, names []str
 }
 
 // describe reads the beginning of a backup.
-func describe(ctx context.Context, store backupStore, name backupName) (node.BackupInfo, error) {
-	file, err := store.get(ctx, name.String())
+func describe(ctx context.Context, store Store, name backupName) (node.BackupInfo, error) {
+	file, err := store.Get(ctx, name.String())
 	if err != nil {
 		return node.BackupInfo{}, err
 	}

@@ -1,4 +1,4 @@
-package cli
+package backup
 
 import (
 	"bufio"
@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,50 +19,38 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// untilHelp describes the flag --until.
-const untilHelp = "restore the state before this log entry or time"
-
-// moment is a flag that names a log entry or a time. The zero value is none.
-type moment struct {
-	index uint64
-	time  time.Time
+// Point is a moment in a location: just before the log entry with an index, or before the first entry at or after a
+// time. With neither, it is the newest state.
+type Point struct {
+	Index uint64
+	Time  time.Time
+	// History is the id of a cluster, or its beginning. It decides if the moment alone is ambiguous.
+	History string
 }
 
-// String implements pflag.Value.
-func (m *moment) String() string {
+// String returns the index or the time.
+func (p Point) String() string {
 	switch {
-	case m.index > 0:
-		return strconv.FormatUint(m.index, 10)
-	case !m.time.IsZero():
-		return m.time.Format(time.RFC3339Nano)
+	case p.Index > 0:
+		return strconv.FormatUint(p.Index, 10)
+	case !p.Time.IsZero():
+		return p.Time.Format(time.RFC3339Nano)
 	}
 	return ""
 }
 
-// Set implements pflag.Value.
-func (m *moment) Set(text string) (err error) {
-	*m = moment{}
-	if m.index, err = strconv.ParseUint(text, 10, 64); err == nil && m.index > 0 {
-		return nil
-	}
-	if m.time, err = time.Parse(time.RFC3339, text); err != nil {
-		return errors.New("must be the number of a log entry, or a time such as 2026-12-21T14:03:52Z")
-	}
-	return nil
-}
-
-// Type implements pflag.Value.
-func (m *moment) Type() string { return "entry|time" }
+// entryTime is the form of the time of a log entry in messages. It is rounded down, so it is before the entry.
+const entryTime = "2006-01-02T15:04:05.000000Z"
 
 // reachedBy reports whether an entry that was written at a time is the moment or later. No entry reaches
 // the zero moment.
-func (m *moment) reachedBy(index uint64, written time.Time) bool {
-	return m.index > 0 && index >= m.index || !m.time.IsZero() && !written.Before(m.time)
+func (p Point) reachedBy(index uint64, written time.Time) bool {
+	return p.Index > 0 && index >= p.Index || !p.Time.IsZero() && !written.Before(p.Time)
 }
 
 // history is a backup and the archived log after it.
 type history struct {
-	store  backupStore
+	store  Store
 	backup io.ReadCloser
 	name   backupName
 	node.BackupInfo
@@ -74,8 +61,8 @@ type history struct {
 }
 
 // openHistory returns the newest backup before a moment and the log after it.
-func openHistory(ctx context.Context, store backupStore, service string, until moment) (*history, error) {
-	names, err := store.list(ctx)
+func openHistory(ctx context.Context, store Store, service string, until Point) (*history, error) {
+	names, err := list(ctx, store)
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +84,7 @@ func openHistory(ctx context.Context, store backupStore, service string, until m
 				return nil, err
 			}
 			h.name = name
-			h.backup, err = store.get(ctx, name.String())
+			h.backup, err = store.Get(ctx, name.String())
 			return h, err
 		}
 		next = h.BackupInfo
@@ -105,11 +92,11 @@ func openHistory(ctx context.Context, store backupStore, service string, until m
 	if next.Index == 0 {
 		return nil, fmt.Errorf("there are no regular backups of the service %q", service)
 	}
-	return nil, fmt.Errorf("there is no backup from before %s: the oldest one is of entry %d, written at %s", &until, next.Index, next.LastWrite.Format(entryTime))
+	return nil, fmt.Errorf("there is no backup from before %s: the oldest one is of entry %d, written at %s", until, next.Index, next.LastWrite.Format(entryTime))
 }
 
 // follow finds the segments after the backup. It returns an error if they surely do not reach the moment.
-func (h *history) follow(all []segment, next node.BackupInfo, until moment) error {
+func (h *history) follow(all []segment, next node.BackupInfo, until Point) error {
 	last := h.Index
 	for _, s := range all {
 		if s.cluster != h.Cluster || s.last <= last {
@@ -122,22 +109,22 @@ func (h *history) follow(all []segment, next node.BackupInfo, until moment) erro
 		h.segments, last = append(h.segments, s), s.last
 	}
 	switch {
-	case until.index > 0 && until.index <= last+1:
+	case until.Index > 0 && until.Index <= last+1:
 		h.gap = nil
 	case h.gap != nil:
-	case until.index > 0:
-		h.gap = missingEntries(last+1, until.index-1)
+	case until.Index > 0:
+		h.gap = missingEntries(last+1, until.Index-1)
 	case next.Cluster == h.Cluster && next.Index > last:
 		h.gap = missingEntries(last+1, next.Index)
 	}
-	if until.time.IsZero() {
+	if until.Time.IsZero() {
 		return h.gap
 	}
 	return nil
 }
 
 // write writes the backup, and the entries after it up to a moment.
-func (h *history) write(ctx context.Context, to io.Writer, until moment) error {
+func (h *history) write(ctx context.Context, to io.Writer, until Point) error {
 	if _, err := io.Copy(to, h.backup); err != nil {
 		return err
 	}
@@ -159,8 +146,8 @@ func (h *history) write(ctx context.Context, to io.Writer, until moment) error {
 			return err
 		}
 	}
-	if h.gap == nil && !until.time.IsZero() {
-		return fmt.Errorf("the log ends with entry %d, and nothing from %s on is there: wait for the writes of the last minute, or leave out --until for the newest state", last, &until)
+	if h.gap == nil && !until.Time.IsZero() {
+		return fmt.Errorf("the log ends with entry %d, and nothing from %s on is there: wait for the writes of the last minute, or leave out --until for the newest state", last, until)
 	}
 	return h.gap
 }
@@ -171,8 +158,8 @@ func missingEntries(first, last uint64) error {
 }
 
 // readSegment calls f with each entry of a segment while it returns true.
-func readSegment(ctx context.Context, store backupStore, name segment, f func(entry.Archived) (more bool, err error)) error {
-	file, err := store.get(ctx, name.String())
+func readSegment(ctx context.Context, store Store, name segment, f func(entry.Archived) (more bool, err error)) error {
+	file, err := store.Get(ctx, name.String())
 	if err != nil {
 		return err
 	}
@@ -215,41 +202,30 @@ func effect(e entry.Archived, revision uint64) (written time.Time, after uint64,
 	return written, after, err
 }
 
-// openRestore opens what a cluster is restored from: a backup, or the newest one in a place with regular
-// backups and the log after it, in both cases as of before a moment.
-func (p *program) openRestore(ctx context.Context, from string, until moment) (io.ReadCloser, error) {
-	if !holdsBackups(from) {
-		if until != (moment{}) {
-			return nil, fmt.Errorf("%s is not a directory or s3://BUCKET/PREFIX with regular backups, which a restore to a moment needs", from)
-		}
-		return p.openFile(ctx, from)
-	}
-	store, err := openStore(from)
+// Reader is a backup and the archived log after it, as node.Restore reads them. It must be closed.
+type Reader struct {
+	io.ReadCloser
+	name string
+}
+
+// Name returns the location and the name of the backup.
+func (r *Reader) Name() string { return r.name }
+
+// OpenAt opens the state of a service at a point, for node.Restore, node.Config.Restore or node.ExportRows.
+func OpenAt(ctx context.Context, store Store, service string, at Point) (*Reader, error) {
+	h, err := openHistory(ctx, store, service, at)
 	if err != nil {
-		return nil, err
-	}
-	h, err := openHistory(ctx, store, p.service.Name(), until)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", from, err)
+		return nil, fmt.Errorf("%s: %w", store, err)
 	}
 	r, w := io.Pipe()
 	go func() { // it ends when r is closed
 		buffer := bufio.NewWriterSize(w, 64<<10)
-		err := h.write(ctx, buffer, until)
+		err := h.write(ctx, buffer, at)
 		// Also after an error in the log: the backup before it is complete, and must not be blamed.
 		if err = errors.Join(err, buffer.Flush(), h.backup.Close()); err != nil {
-			err = fmt.Errorf("%s: %w", from, err)
+			err = fmt.Errorf("%s: %w", store, err)
 		}
 		w.CloseWithError(err)
 	}()
-	return namedReader{r, strings.TrimSuffix(from, "/") + "/" + h.name.String()}, nil
-}
-
-// holdsBackups reports whether a place is one with regular backups, and not a backup.
-func holdsBackups(place string) bool {
-	if strings.HasPrefix(place, s3Scheme) {
-		return !strings.HasSuffix(place, backupSuffix)
-	}
-	info, err := os.Stat(place)
-	return err == nil && info.IsDir()
+	return &Reader{r, strings.TrimSuffix(store.String(), "/") + "/" + h.name.String()}, nil
 }

@@ -1,7 +1,6 @@
-package cli
+package backup
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,13 +8,14 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
@@ -24,7 +24,7 @@ import (
 // archiving is a node whose log is archived step by step.
 type archiving struct {
 	*testing.T
-	*schedule
+	*Scheduler
 	n *node.Node
 }
 
@@ -35,7 +35,7 @@ func startArchiving(t *testing.T) *archiving {
 	}
 	t.Cleanup(func() { _ = n.Close(context.Background()) })
 	dir := t.TempDir()
-	return &archiving{t, &schedule{to: dir, keep: day, store: directoryStore(dir), log: slog.New(slog.DiscardHandler), needed: make(chan struct{}, 1)}, n}
+	return &archiving{t, &Scheduler{keep: 24 * time.Hour, store: Dir(dir), log: slog.New(slog.DiscardHandler), needed: make(chan struct{}, 1)}, n}
 }
 
 // inc increments a counter, and returns the log entry.
@@ -64,7 +64,7 @@ func (a *archiving) mustBackUp() {
 // stored returns the names of the backups and of the segments.
 func (a *archiving) stored() (backups []backupName, log []segment) {
 	a.Helper()
-	names, err := a.store.list(a.Context())
+	names, err := list(a.Context(), a.store)
 	if err != nil {
 		a.Fatal(err)
 	}
@@ -74,14 +74,10 @@ func (a *archiving) stored() (backups []backupName, log []segment) {
 // restored returns the counter before a moment.
 func (a *archiving) restored(until string) (value int64, err error) {
 	a.Helper()
-	var m moment
-	if until != "" {
-		if err := m.Set(until); err != nil {
-			a.Fatal(err)
-		}
-	}
-	p := &program{service: kv.Service}
-	stream, err := p.openRestore(a.Context(), a.to, m)
+	var m Point
+	m.Index, _ = strconv.ParseUint(until, 10, 64)
+	m.Time, _ = time.Parse(time.RFC3339, until)
+	stream, err := OpenAt(a.Context(), a.store, "kv", m)
 	if err != nil {
 		return 0, err
 	}
@@ -117,15 +113,17 @@ func TestSchedule_Archive(t *testing.T) {
 		t.Errorf("there are %v and %v", backups, log)
 	}
 
-	var list bytes.Buffer
-	if err := listWrites(t.Context(), a.store, "kv", moment{index: third}, &list); err != nil {
-		t.Error(err)
+	var entries []Entry
+	for e, err := range Entries(t.Context(), a.store, "kv", Point{Index: third}) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		entries = append(entries, e)
 	}
-	lines := strings.Split(strings.TrimSpace(list.String()), "\n")
-	if len(lines) != 2 || !strings.HasPrefix(lines[0], fmt.Sprint(third, "  ")) || !strings.HasSuffix(lines[0], `set kv "hits"`) {
-		t.Fatalf("the list is %q", lines)
+	if len(entries) != 2 || entries[0].Index != third || !reflect.DeepEqual(entries[0].Changes, []Change{{Set, "kv", []byte("hits")}}) {
+		t.Fatalf("the list is %v", entries)
 	}
-	written := func(line int) string { return strings.Fields(lines[line])[1] }
+	written := func(line int) string { return entries[line].Time.Format(entryTime) }
 	for _, tt := range []struct {
 		until string
 		want  int64
@@ -191,7 +189,7 @@ func TestSchedule_Archive_Gap(t *testing.T) {
 	last := a.inc()
 	a.mustBackUp()
 	_, log := a.stored()
-	if err := a.store.remove(t.Context(), log[0].String()); err != nil {
+	if err := a.store.Delete(t.Context(), log[0].String()); err != nil {
 		t.Fatal(err)
 	}
 	want := fmt.Sprintf("entries %d to %d are missing: the newest state before them is that of --until %d", lost, lost, lost)
@@ -232,7 +230,7 @@ func TestRestore_DamagedFiles(t *testing.T) {
 		{newest, "move it away", "--until"},
 		{log[len(log)-1].String(), "--until", "move it away"},
 	} {
-		path := filepath.Join(a.to, tt.name)
+		path := filepath.Join(a.store.String(), tt.name)
 		whole, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
@@ -251,7 +249,7 @@ func TestRestore_DamagedFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := os.Remove(filepath.Join(a.to, newest)); err != nil {
+	if err := os.Remove(filepath.Join(a.store.String(), newest)); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := a.restored(""); got != 4 || err != nil {
@@ -263,7 +261,7 @@ func TestRestore_DamagedFiles(t *testing.T) {
 func TestSchedule_Archive_AfterRecovery(t *testing.T) {
 	testkit.Long(t)
 	old, recovered := startArchiving(t), startArchiving(t)
-	recovered.to, recovered.store = old.to, old.store
+	recovered.store = old.store
 	for range 5 {
 		old.inc()
 	}
@@ -287,7 +285,7 @@ func TestSchedule_Archived(t *testing.T) {
 	a := startArchiving(t)
 	a.inc()
 	a.mustBackUp()
-	names, err := a.store.list(t.Context())
+	names, err := list(t.Context(), a.store)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -325,7 +323,7 @@ func TestSchedule_Status(t *testing.T) {
 	step := func(what string, err error, want string, failures uint64) {
 		t.Helper()
 		a.report(what, err)
-		got := a.describe()
+		got := a.Status()
 		if got.Error != want || got.Failures != failures {
 			t.Errorf("after %s (%v) the status is %+v, want the error %q", what, err, got, want)
 		}
@@ -333,19 +331,19 @@ func TestSchedule_Status(t *testing.T) {
 	full := errors.New("the disk is full")
 	step("a regular backup", full, "a regular backup failed: the disk is full", 1)
 	step("the copy of the log", nil, "a regular backup failed: the disk is full", 1)
-	if last := a.describe().Last; !last.IsZero() {
+	if last := a.Status().Last; !last.IsZero() {
 		t.Errorf("the last backup is of %v, and there is none", last)
 	}
 	began := time.Now()
 	a.mustBackUp()
 	step("a regular backup", nil, "", 1)
-	made := a.describe().Last
+	made := a.Status().Last
 	if made.Before(began) {
 		t.Errorf("the last backup is of %v", made)
 	}
 	a.mustBackUp() // nothing has changed, so it is up to date
 	step("a regular backup", nil, "", 1)
-	if last := a.describe().Last; !last.After(made) {
+	if last := a.Status().Last; !last.After(made) {
 		t.Errorf("the last backup is said to be of %v, not later than %v", last, made)
 	}
 }
@@ -355,15 +353,5 @@ func TestSegments(t *testing.T) {
 	names := []string{two.String(), one.String(), segment{"kv-test", 1, 2, "cc"}.String(), one.String() + ".part-1", "kv-1-2-3.qlog", "notes", ""}
 	if got := segments("kv", names); !slices.Equal(got, []segment{one, two}) {
 		t.Errorf("%v", got)
-	}
-}
-
-// The entry that finishes an upgrade is listed, since the state before it is the way back.
-func TestPrintEntry_RaisesTheLevel(t *testing.T) {
-	var out bytes.Buffer
-	h := entry.Header{Level: 2, Term: 1, Count: 1}
-	err := printEntry(&out, entry.Archived{Index: 7, Data: h.Append(nil)}, time.Unix(0, 0).UTC())
-	if want := "7  1970-01-01T00:00:00.000000Z  finish the upgrade to level 2\n"; err != nil || out.String() != want {
-		t.Errorf("%q, %v; want %q", &out, err, want)
 	}
 }

@@ -1,6 +1,7 @@
-package cli
+package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,35 +13,40 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"github.com/quorate/quorate/node"
 )
 
-// backupStore keeps scheduled backups.
-type backupStore interface {
-	// put stores what write writes. If write fails, nothing is stored.
-	put(ctx context.Context, name string, write func(io.Writer) error) error
-	get(ctx context.Context, name string) (io.ReadCloser, error)
-	list(ctx context.Context) (names []string, err error)
-	remove(ctx context.Context, name string) error
+// Schedule configures a Scheduler.
+type Schedule struct {
+	Store Store
+	// Every is the time between backups, at least 1 s. Default 1 hour.
+	Every time.Duration
+	// Keep is the age at which backups are deleted. Default 7 days. If it is negative, only the newest is kept.
+	Keep time.Duration
+	// Log receives a line for each backup and each failure. The default discards them.
+	Log *slog.Logger
 }
 
-// openStore returns the store at a place, which is s3://bucket/prefix or a directory.
-func openStore(place string) (backupStore, error) {
-	if rest, ok := strings.CutPrefix(place, s3Scheme); ok {
-		return newBucket(rest)
+// NewScheduler returns a Scheduler, or an error if the schedule is invalid. It does not use the Store yet.
+func NewScheduler(s Schedule) (*Scheduler, error) {
+	if s.Store == nil {
+		return nil, errors.New("a schedule of backups needs a Store")
 	}
-	return directoryStore(place), nil
+	if s.Every != 0 && s.Every < time.Second {
+		return nil, fmt.Errorf("the time between backups is %v: must be at least 1s", s.Every)
+	}
+	return &Scheduler{
+		store: s.Store, every: cmp.Or(s.Every, time.Hour), keep: max(cmp.Or(s.Keep, 7*24*time.Hour), 0),
+		log: cmp.Or(s.Log, slog.New(slog.DiscardHandler)), needed: make(chan struct{}, 1), failed: make(map[string]error),
+	}, nil
 }
 
-// schedule makes backups while this node leads.
-type schedule struct {
-	to    string
+// Scheduler makes backups while its node leads.
+type Scheduler struct {
 	every time.Duration
-	keep  lifetime
+	keep  time.Duration
 
-	store backupStore
+	store Store
 	log   *slog.Logger
 	// needed receives when the archived log has a gap after the newest backup.
 	needed chan struct{}
@@ -53,25 +59,25 @@ type schedule struct {
 }
 
 // setLast sets node.BackupStatus.Last.
-func (s *schedule) setLast(at time.Time) {
+func (s *Scheduler) setLast(at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.status.Last = at
 }
 
 // report notes how a part of the schedule went, and logs an error.
-func (s *schedule) report(part string, err error) {
+func (s *Scheduler) report(part string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if delete(s.failed, part); err != nil {
-		s.log.Error(part+" failed and is tried again", "place", s.to, "error", err)
+		s.log.Error(part+" failed and is tried again", "place", s.store.String(), "error", err)
 		s.failed[part] = err
 		s.status.Failures++
 	}
 }
 
-// describe is node.Config.Backups.
-func (s *schedule) describe() node.BackupStatus {
+// Status is for node.Config.Backups.
+func (s *Scheduler) Status() node.BackupStatus {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	status := s.status
@@ -81,37 +87,12 @@ func (s *schedule) describe() node.BackupStatus {
 	return status
 }
 
-func (s *schedule) addTo(cmd *cobra.Command) {
-	s.keep = 7 * day
-	flags := cmd.Flags()
-	flags.StringVar(&s.to, "backup-to", "", "directory or s3://BUCKET/PREFIX for regular backups")
-	flags.DurationVar(&s.every, "backup-every", time.Hour, "time between regular backups")
-	flags.Var(&s.keep, "backup-keep", "age at which regular backups are deleted")
-}
-
-func (s *schedule) check(log *slog.Logger) (err error) {
-	if s.to == "" {
-		return nil
-	}
-	if s.every < time.Second {
-		return usage("--backup-every is %v: must be at least 1s", s.every)
-	}
-	if s.store, err = openStore(s.to); err != nil {
-		return usage("--backup-to: %v", err)
-	}
-	s.log, s.needed, s.failed = log, make(chan struct{}, 1), make(map[string]error)
-	return nil
-}
-
 // pollMax is the longest time between two looks at whether a backup is due: another node may have led
 // until now.
 const pollMax = time.Minute
 
-// run makes backups until ctx ends.
-func (s *schedule) run(ctx context.Context, n *node.Node) {
-	if s.store == nil {
-		return
-	}
+// Run makes backups until ctx ends.
+func (s *Scheduler) Run(ctx context.Context, n *node.Node) {
 	var archive sync.WaitGroup
 	archive.Go(func() { s.runArchive(ctx, n) })
 	defer archive.Wait()
@@ -133,8 +114,8 @@ func (s *schedule) run(ctx context.Context, n *node.Node) {
 
 // backUp makes a backup if one is due and anything has changed since the newest one, or if the archived log
 // has a gap after it. Old ones and their log are deleted after the new one was read back.
-func (s *schedule) backUp(ctx context.Context, n *node.Node, status node.Status) error {
-	names, err := s.store.list(ctx)
+func (s *Scheduler) backUp(ctx context.Context, n *node.Node, status node.Status) error {
+	names, err := list(ctx, s.store)
 	if err != nil {
 		return err
 	}
@@ -150,30 +131,30 @@ func (s *schedule) backUp(ctx context.Context, n *node.Node, status node.Status)
 		}
 	}
 	name := backupName{status.Service, status.AppliedIndex, now}.String()
-	if err := s.store.put(ctx, name, func(w io.Writer) error { return n.Backup(ctx, w) }); err != nil {
+	if err := s.store.Put(ctx, name, func(w io.Writer) error { return n.Backup(ctx, w) }); err != nil {
 		return err
 	}
-	file, err := s.store.get(ctx, name)
+	file, err := s.store.Get(ctx, name)
 	if err != nil {
 		return err
 	}
 	info, err := node.VerifyBackup(file)
 	if err := errors.Join(err, file.Close()); err != nil {
-		return errors.Join(fmt.Errorf("read %s back: %w", name, err), s.store.remove(ctx, name))
+		return errors.Join(fmt.Errorf("read %s back: %w", name, err), s.store.Delete(ctx, name))
 	}
-	s.log.Info("a regular backup was made", "place", s.to, "file", name, "revision", info.Revision, "took", time.Since(now).Round(time.Millisecond).String())
+	s.log.Info("a regular backup was made", "place", s.store.String(), "file", name, "revision", info.Revision, "took", time.Since(now).Round(time.Millisecond).String())
 	s.setLast(now)
 	needed := status.AppliedIndex // the log after the backups that stay
 	for _, old := range all {
-		if now.Sub(old.made) > time.Duration(s.keep) {
-			err = errors.Join(err, s.store.remove(ctx, old.String()))
+		if now.Sub(old.made) > s.keep {
+			err = errors.Join(err, s.store.Delete(ctx, old.String()))
 		} else {
 			needed = min(needed, old.index)
 		}
 	}
 	for _, segment := range segments(status.Service, names) {
 		if segment.last <= needed {
-			err = errors.Join(err, s.store.remove(ctx, segment.String()))
+			err = errors.Join(err, s.store.Delete(ctx, segment.String()))
 		}
 	}
 	return err
@@ -213,34 +194,3 @@ func scheduled(service string, names []string) (all []backupName) {
 	slices.SortFunc(all, func(a, b backupName) int { return strings.Compare(a.String(), b.String()) })
 	return all
 }
-
-// day is a unit that package time does not have.
-const day = 24 * lifetime(time.Hour)
-
-// lifetime is a duration flag that can be in days, such as 7d.
-type lifetime time.Duration
-
-// String implements pflag.Value.
-func (l *lifetime) String() string {
-	if *l%day == 0 {
-		return strconv.Itoa(int(*l/day)) + "d"
-	}
-	return time.Duration(*l).String()
-}
-
-// Set implements pflag.Value.
-func (l *lifetime) Set(text string) error {
-	if days, err := strconv.ParseUint(strings.TrimSuffix(text, "d"), 10, 16); err == nil && strings.HasSuffix(text, "d") {
-		*l = lifetime(days) * day
-		return nil
-	}
-	d, err := time.ParseDuration(text)
-	if err != nil || d < 0 {
-		return errors.New("must be a duration such as 7d or 12h")
-	}
-	*l = lifetime(d)
-	return nil
-}
-
-// Type implements pflag.Value.
-func (l *lifetime) Type() string { return "duration" }

@@ -1,16 +1,13 @@
-package cli
+package backup
 
 import (
 	"bytes"
 	"context"
-	"errors"
 	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -18,16 +15,18 @@ import (
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
+
+	"github.com/quorate/quorate/internal/atomicfile"
 )
 
 // damagingStore stores files with a flipped bit while damages is true.
 type damagingStore struct {
-	directoryStore
+	directory
 	damages bool
 }
 
-func (d *damagingStore) get(ctx context.Context, name string) (io.ReadCloser, error) {
-	content, err := os.ReadFile(filepath.Join(string(d.directoryStore), name))
+func (d *damagingStore) Get(ctx context.Context, name string) (io.ReadCloser, error) {
+	content, err := os.ReadFile(filepath.Join(string(d.directory), name))
 	if err == nil && d.damages {
 		content[len(content)/2] ^= 1
 	}
@@ -41,8 +40,8 @@ func TestSchedule(t *testing.T) {
 	}
 	defer n.Close(context.Background())
 	dir := filepath.Join(t.TempDir(), "backups")
-	store := &damagingStore{directoryStore: directoryStore(dir)}
-	s := schedule{to: dir, keep: lifetime(time.Hour), store: store, log: slog.New(slog.DiscardHandler)}
+	store := &damagingStore{directory: directory(dir)}
+	s := Scheduler{keep: time.Hour, store: store, log: slog.New(slog.DiscardHandler)}
 	step := func(what string, write, fails bool, want int) {
 		t.Helper()
 		if write {
@@ -53,7 +52,7 @@ func TestSchedule(t *testing.T) {
 		if err := s.backUp(t.Context(), n, n.Status(t.Context())); (err != nil) != fails {
 			t.Errorf("%s: %v", what, err)
 		}
-		names, err := store.list(t.Context())
+		names, err := list(t.Context(), store)
 		if err != nil || len(names) != want {
 			t.Errorf("%s: there are %q, want %d backups (%v)", what, names, want, err)
 		}
@@ -70,14 +69,14 @@ func TestSchedule(t *testing.T) {
 	store.damages = true
 	step("the new one cannot be read back", true, true, 2)
 	store.damages = false
-	part := filepath.Join(dir, "kv-1-2.qbk"+partSuffix+"7")
+	part := filepath.Join(dir, "kv-1-2.qbk"+atomicfile.PartSuffix+"7")
 	if err := os.WriteFile(part, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	step("a new one, so that the old ones can go", false, false, 1)
 
-	names, _ := store.list(t.Context())
-	file, err := openBackup(t.Context(), filepath.Join(dir, names[0]))
+	names, _ := list(t.Context(), store)
+	file, err := store.Get(t.Context(), names[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,59 +94,5 @@ func TestScheduled(t *testing.T) {
 	}
 	if got := scheduled("kv", names); !slices.Equal(got, []backupName{older, newer}) {
 		t.Errorf("%v", got)
-	}
-}
-
-func TestNewBucket(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("backups in S3 are not possible on Windows")
-	}
-	for place, want := range map[string]string{"b": "k", "b/": "k", "b/daily/kv/": "daily/kv/k"} {
-		if b, err := newBucket(place); err != nil || b.name != "b" || b.key("k") != want {
-			t.Errorf("%q: %+v, %v", place, b, err)
-		}
-	}
-	for _, place := range []string{"", "/daily", "b/my cluster", "b/a+b", "b/ü"} {
-		if _, err := newBucket(place); err == nil {
-			t.Errorf("%q is accepted", place)
-		}
-	}
-}
-
-func TestLifetime(t *testing.T) {
-	for text, want := range map[string]string{"7d": "7d", "48h": "2d", "90m": "1h30m0s", "0d": "0d"} {
-		var l lifetime
-		if err := l.Set(text); err != nil || l.String() != want {
-			t.Errorf("%s: %s, %v", text, l.String(), err)
-		}
-	}
-	for _, text := range []string{"", "7", "d", "-1h", "-1d"} {
-		if err := new(lifetime).Set(text); err == nil {
-			t.Errorf("%q is accepted", text)
-		}
-	}
-}
-
-// A file that cannot be completed does not replace the one that is there.
-func TestReplaceFile(t *testing.T) {
-	name := filepath.Join(t.TempDir(), "state.qbk")
-	write := func(text string, err error) error {
-		return replaceFile(name, func(w io.Writer) error {
-			_, failed := io.WriteString(w, text)
-			return errors.Join(failed, err)
-		})
-	}
-	if err := write("old", nil); err != nil {
-		t.Fatal(err)
-	}
-	if err := write("new", errors.New("the node stops")); err == nil || !strings.Contains(err.Error(), "the node stops") {
-		t.Error(err)
-	}
-	content, err := os.ReadFile(name)
-	if string(content) != "old" || err != nil {
-		t.Errorf("the file has %q (%v)", content, err)
-	}
-	if files, _ := filepath.Glob(name + "*"); len(files) != 1 {
-		t.Errorf("there are %q", files)
 	}
 }

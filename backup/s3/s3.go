@@ -1,4 +1,5 @@
-package cli
+// Package s3 keeps backups in S3, or in a server that speaks its protocol.
+package s3
 
 import (
 	"bufio"
@@ -17,6 +18,8 @@ import (
 	"time"
 
 	"github.com/rhnvrm/simples3"
+
+	"github.com/quorate/quorate/backup"
 )
 
 const (
@@ -38,6 +41,18 @@ type bucket struct{ name, prefix string }
 // signable matches names that the library signs correctly. On Windows it signs none: it takes keys for
 // paths of files.
 var signable = regexp.MustCompile(`^[a-zA-Z0-9/._~-]*$`)
+
+// Open returns the store at a location of the form s3://BUCKET/PREFIX.
+func Open(location string) (backup.Store, error) {
+	b, err := newBucket(strings.TrimPrefix(location, s3Scheme))
+	if err != nil {
+		return nil, err
+	}
+	return b, nil
+}
+
+// String implements backup.Store.
+func (b *bucket) String() string { return s3Scheme + path.Join(b.name, b.prefix) }
 
 // newBucket returns the bucket at a place of the form BUCKET/PREFIX.
 func newBucket(place string) (*bucket, error) {
@@ -71,7 +86,8 @@ func (b *bucket) connect(ctx context.Context) (s3 *simples3.S3, err error) {
 
 func (b *bucket) key(name string) string { return path.Join(b.prefix, name) }
 
-func (b *bucket) put(ctx context.Context, name string, write func(io.Writer) error) error {
+// Put implements backup.Store.
+func (b *bucket) Put(ctx context.Context, name string, write func(io.Writer) error) error {
 	s3, err := b.connect(ctx)
 	if err != nil {
 		return err
@@ -99,7 +115,8 @@ func (b *bucket) put(ctx context.Context, name string, write func(io.Writer) err
 	return err
 }
 
-func (b *bucket) get(ctx context.Context, name string) (io.ReadCloser, error) {
+// Get implements backup.Store.
+func (b *bucket) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 	s3, err := b.connect(ctx)
 	if err != nil {
 		return nil, err
@@ -111,7 +128,8 @@ func (b *bucket) get(ctx context.Context, name string) (io.ReadCloser, error) {
 	return object, nil
 }
 
-func (b *bucket) list(ctx context.Context) (names []string, err error) {
+// List implements backup.Store.
+func (b *bucket) List(ctx context.Context, begin string) (found []backup.Object, err error) {
 	s3, err := b.connect(ctx)
 	if err != nil {
 		return nil, err
@@ -120,14 +138,15 @@ func (b *bucket) list(ctx context.Context) (names []string, err error) {
 	if b.prefix == "" {
 		prefix = ""
 	}
-	objects, finish := s3.ListAll(simples3.ListInput{Bucket: b.name, Prefix: prefix})
+	objects, finish := s3.ListAll(simples3.ListInput{Bucket: b.name, Prefix: prefix + begin})
 	for object := range objects {
-		names = append(names, strings.TrimPrefix(object.Key, prefix))
+		found = append(found, backup.Object{Name: strings.TrimPrefix(object.Key, prefix), Size: object.Size})
 	}
-	return names, finish()
+	return found, finish()
 }
 
-func (b *bucket) remove(ctx context.Context, name string) error {
+// Delete implements backup.Store.
+func (b *bucket) Delete(ctx context.Context, name string) error {
 	s3, err := b.connect(ctx)
 	if err != nil {
 		return err

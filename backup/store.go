@@ -1,0 +1,38 @@
+// Package backup makes scheduled backups of a cluster, archives its log beside them, and restores any moment
+// from both. Package server runs a Scheduler, and package backup/s3 is a Store in S3. The format of a single backup
+// belongs to package node.
+package backup
+
+import (
+	"context"
+	"io"
+)
+
+// Store is a location for backups: a flat set of named files. Its methods may be called concurrently, also by
+// several nodes. They return soon after their context ends, and fail by themselves if they make no progress.
+type Store interface {
+	// Put stores what write writes, and replaces a file of that name. The file appears whole or not at all.
+	Put(ctx context.Context, name string, write func(io.Writer) error) error
+	// Get opens a file. If there is none, the error wraps fs.ErrNotExist. Often only the first KiB is read.
+	Get(ctx context.Context, name string) (io.ReadCloser, error)
+	// List returns the files whose names begin with prefix, in any order.
+	List(ctx context.Context, prefix string) ([]Object, error)
+	// Delete removes a file. It returns nil if there is none.
+	Delete(ctx context.Context, name string) error
+	// String names the location in messages. It holds no secret.
+	String() string
+}
+
+// Object is a file in a Store.
+type Object struct {
+	Name string
+	Size int64 // in bytes
+}
+
+func list(ctx context.Context, store Store) (names []string, err error) {
+	objects, err := store.List(ctx, "")
+	for _, object := range objects {
+		names = append(names, object.Name)
+	}
+	return names, err
+}

@@ -1,0 +1,99 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"log/slog"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorate/quorate/backup"
+)
+
+// backupFlags is the flags of a node for scheduled backups.
+type backupFlags struct {
+	to    string
+	every time.Duration
+	keep  lifetime
+}
+
+func (f *backupFlags) addTo(cmd *cobra.Command) {
+	f.keep = 7 * day
+	flags := cmd.Flags()
+	flags.StringVar(&f.to, "backup-to", "", "directory or s3://BUCKET/PREFIX for regular backups")
+	flags.DurationVar(&f.every, "backup-every", time.Hour, "time between regular backups")
+	flags.Var(&f.keep, "backup-keep", "age at which regular backups are deleted")
+}
+
+// schedule returns the schedule that the flags describe. Without --backup-to, it has no Store.
+func (f *backupFlags) schedule(log *slog.Logger) (backup.Schedule, error) {
+	if f.to == "" {
+		return backup.Schedule{}, nil
+	}
+	if f.every < time.Second {
+		return backup.Schedule{}, usage("--backup-every is %v: must be at least 1s", f.every)
+	}
+	store, err := openStore(f.to)
+	if err != nil {
+		return backup.Schedule{}, usage("--backup-to: %v", err)
+	}
+	return backup.Schedule{Store: store, Every: f.every, Keep: cmp.Or(time.Duration(f.keep), -1), Log: log}, nil
+}
+
+// day is a unit that package time does not have.
+const day = 24 * lifetime(time.Hour)
+
+// lifetime is a duration flag that can be in days, such as 7d.
+type lifetime time.Duration
+
+// String implements pflag.Value.
+func (l *lifetime) String() string {
+	if *l%day == 0 {
+		return strconv.Itoa(int(*l/day)) + "d"
+	}
+	return time.Duration(*l).String()
+}
+
+// Set implements pflag.Value.
+func (l *lifetime) Set(text string) error {
+	if days, err := strconv.ParseUint(strings.TrimSuffix(text, "d"), 10, 16); err == nil && strings.HasSuffix(text, "d") {
+		*l = lifetime(days) * day
+		return nil
+	}
+	d, err := time.ParseDuration(text)
+	if err != nil || d < 0 {
+		return errors.New("must be a duration such as 7d or 12h")
+	}
+	*l = lifetime(d)
+	return nil
+}
+
+// Type implements pflag.Value.
+func (l *lifetime) Type() string { return "duration" }
+
+// untilHelp describes the flag --until.
+const untilHelp = "restore the state before this log entry or time"
+
+// moment is a flag that names a log entry or a time. The zero value is none.
+type moment backup.Point
+
+// String implements pflag.Value.
+func (m *moment) String() string { return backup.Point(*m).String() }
+
+// Set implements pflag.Value.
+func (m *moment) Set(text string) (err error) {
+	*m = moment{}
+	if m.Index, err = strconv.ParseUint(text, 10, 64); err == nil && m.Index > 0 {
+		return nil
+	}
+	if m.Time, err = time.Parse(time.RFC3339, text); err != nil {
+		return errors.New("must be the number of a log entry, or a time such as 2026-12-21T14:03:52Z")
+	}
+	return nil
+}
+
+// Type implements pflag.Value.
+func (m *moment) Type() string { return "entry|time" }
