@@ -20,7 +20,7 @@ type admission struct {
 	// Since is the index of a configuration that has the member.
 	Since    uint64     `json:"since"`
 	Profiles []profile  `json:"profiles"`
-	Lineage  []ancestor `json:"lineage,omitempty"`
+	Lineage  []Ancestor `json:"lineage,omitempty"`
 	// Level is the level of the cluster.
 	Level int `json:"level,omitempty"`
 }

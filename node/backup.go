@@ -58,13 +58,20 @@ type BackupStatus struct {
 	// after a success.
 	Failures uint64 `json:"failures"`
 	Error    string `json:"error,omitempty"`
+	// Member is the name of the member that makes the backups. In the result of Config.Backups, it is empty on the
+	// other members.
+	Member string `json:"member,omitempty"`
+	// Archived is a time up to which the archived log has all writes; zero if none is known.
+	Archived time.Time `json:"archived,omitzero"`
+	// Refused is true if the location belongs to another cluster, or to two. Error then says what to do.
+	Refused bool `json:"refused,omitempty"`
 }
 
 // backupHeader is the header of a backup. Keys and ContentHash are known only at the end, and empty.
 type backupHeader struct {
 	BackupInfo
 	// Lineage is that of the cluster.
-	Lineage []ancestor `json:"lineage,omitempty"`
+	Lineage []Ancestor `json:"lineage,omitempty"`
 }
 
 // errOtherBackup refuses a second backup at the same time.
@@ -153,6 +160,12 @@ func readBackupHeader(r io.Reader) (h backupHeader, err error) {
 func ReadBackupInfo(r io.Reader) (BackupInfo, error) {
 	h, err := readBackupHeader(r)
 	return h.BackupInfo, err
+}
+
+// ReadBackupLineage is ReadBackupInfo, and also returns the Node.Lineage of the cluster that made the backup.
+func ReadBackupLineage(r io.Reader) (BackupInfo, []Ancestor, error) {
+	h, err := readBackupHeader(r)
+	return h.BackupInfo, h.Lineage, err
 }
 
 // VerifyBackup reads a backup to its end and describes it. It returns an error if anything is missing,

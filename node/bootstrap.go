@@ -227,7 +227,10 @@ func (b *bootstrap) form(found []memberInfo) (done bool, missing []string, err e
 	case first.Node != self.Node:
 		return false, nil, nil
 	case first.Restores:
-		return true, nil, b.restore()
+		if err := b.restore(); !errors.Is(err, ErrNothingToRestore) {
+			return true, nil, err
+		}
+		b.config.Log.Warn("there is no backup to restore, so the cluster begins empty")
 	}
 	return true, nil, b.enter(transport.NewClusterID().String(), initial, admission{Since: 1, Profiles: profiles, Level: common})
 }

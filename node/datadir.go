@@ -65,7 +65,7 @@ type identity struct {
 	// Cluster is empty until the node is in a cluster.
 	Cluster string `json:"cluster,omitempty"`
 	// Lineage is the clusters from which this one goes on, the newest last.
-	Lineage []ancestor `json:"lineage,omitempty"`
+	Lineage []Ancestor `json:"lineage,omitempty"`
 	// Since is the index of a configuration that has this node. Removed is set when a newer one has
 	// not, or when the cluster was recovered without this node: it takes no part in it any more.
 	Since   uint64 `json:"since,omitempty"`

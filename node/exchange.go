@@ -33,7 +33,7 @@ type memberInfo struct {
 	Profiles []profile `json:"profiles,omitempty"`
 	// Lineage and Recovery are as in node.json. End is the end of the log; if Frozen is true, that does
 	// not change.
-	Lineage  []ancestor       `json:"lineage,omitempty"`
+	Lineage  []Ancestor       `json:"lineage,omitempty"`
 	Recovery *recoveryPlan    `json:"recovery,omitempty"`
 	End      raftgroup.LogEnd `json:"end,omitzero"`
 	Frozen   bool             `json:"frozen,omitempty"`

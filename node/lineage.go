@@ -5,13 +5,17 @@ import (
 	"time"
 )
 
-// ancestor is a cluster that another one goes on from, with its log or its state up to an entry. The new
-// cluster has an id of its own, so the nodes of both never take each other for members.
-type ancestor struct {
-	Cluster string    `json:"cluster"`
-	Term    uint64    `json:"term"`
-	Index   uint64    `json:"index"`
-	When    time.Time `json:"when"`
+// Ancestor is a cluster from which another one was restored or recovered. The new cluster has an id of its own, so
+// the nodes of both never take each other for members.
+type Ancestor struct {
+	Cluster string `json:"cluster"`
+	// Term and Index are of the last log entry that the new cluster has taken over.
+	Term  uint64 `json:"term"`
+	Index uint64 `json:"index"`
+	// When is the time at which the restored backup was made, or the time of the recovery.
+	When time.Time `json:"when"`
+	// Forked is the time of the restore or recovery. Release 6dd6c22 does not record it.
+	Forked time.Time `json:"forked,omitzero"`
 	// Recovered is true if the cluster had lost its majority and has ended with that entry. Its other
 	// nodes stop when they hear of it. A cluster whose backup was restored may run on.
 	Recovered bool `json:"recovered,omitempty"`
@@ -20,15 +24,18 @@ type ancestor struct {
 // lineageMax bounds a lineage. Nodes that were away for more recoveries are not recognized.
 const lineageMax = 16
 
+// Lineage returns the last 16 ancestors of the cluster, its parent last.
+func (n *Node) Lineage() []Ancestor { return slices.Clone(n.dir.identity().Lineage) }
+
 // extend returns the lineage with one more ancestor.
-func extend(lineage []ancestor, a ancestor) []ancestor {
+func extend(lineage []Ancestor, a Ancestor) []Ancestor {
 	lineage = append(slices.Clone(lineage), a)
 	return lineage[max(0, len(lineage)-lineageMax):]
 }
 
 // recoveredFrom returns the ancestor with an id if its nodes have to stop, or nil.
-func recoveredFrom(lineage []ancestor, cluster string) *ancestor {
-	at := slices.IndexFunc(lineage, func(a ancestor) bool { return a.Recovered && a.Cluster == cluster })
+func recoveredFrom(lineage []Ancestor, cluster string) *Ancestor {
+	at := slices.IndexFunc(lineage, func(a Ancestor) bool { return a.Recovered && a.Cluster == cluster })
 	if at < 0 {
 		return nil
 	}

@@ -144,12 +144,13 @@ func (e *exchange) decide(infos []memberInfo) (missing string, err error) {
 	case !newest:
 		return "the survivor with the newest log", nil
 	}
+	now := e.config.platform.Now().UTC()
 	cluster, decided := transport.NewClusterID().String(), false
 	err = e.dir.update(func(id *identity) {
 		if !id.Recovery.equal(self.Recovery) {
 			return // it heard of another survivor meanwhile
 		}
-		id.Lineage = extend(id.Lineage, ancestor{Cluster: id.Cluster, Term: end.Term, Index: end.Index, When: e.config.platform.Now().UTC(), Recovered: true})
+		id.Lineage = extend(id.Lineage, Ancestor{Cluster: id.Cluster, Term: end.Term, Index: end.Index, When: now, Forked: now, Recovered: true})
 		id.Cluster, id.Since, id.InitialMembers = cluster, end.Index+1, []initialMember{{id.Node, id.Peer}}
 		id.Recovery, id.Migration, decided = nil, nil, true
 	})
@@ -185,7 +186,7 @@ var ErrRecovered error = permanentError{errors.New("the cluster of this node was
 
 // succeeded stops the node, because its cluster goes on as another one. A survivor that has nothing which
 // the new cluster lacks joins that by itself.
-func (e *exchange) succeeded(by memberInfo, at *ancestor) {
+func (e *exchange) succeeded(by memberInfo, at *Ancestor) {
 	own, end := e.dir.identity(), e.replica.LogEnd()
 	if own.Removed {
 		return

@@ -21,6 +21,9 @@ import (
 // its nodes must not take part in this one. It begins with one node. The others join it with the usual
 // command, and get the state from that node.
 
+// ErrNothingToRestore is for Config.Restore. If its error wraps this one, the cluster begins empty, as without it.
+var ErrNothingToRestore = errors.New("there is nothing to restore")
+
 // nameBackup adds to the error of a backup its name, if it is a file or has a Name method as files have.
 func nameBackup(backup io.Reader, err error) error {
 	name := "the backup"
@@ -98,7 +101,7 @@ func restore(config Config, dir *directory, r *replica.Replica, backup io.Reader
 	err = dir.update(func(id *identity) {
 		id.Cluster, id.Since = cluster, to.Index
 		if info.Cluster != "" {
-			id.Lineage = extend(header.Lineage, ancestor{Cluster: info.Cluster, Term: from.Term, Index: from.Index, When: info.MadeAt})
+			id.Lineage = extend(header.Lineage, Ancestor{Cluster: info.Cluster, Term: from.Term, Index: from.Index, When: info.MadeAt, Forked: config.platform.Now().UTC()})
 		}
 	})
 	if err != nil {
