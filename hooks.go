@@ -8,7 +8,7 @@ import (
 // The packages that run services need unexported parts of this one. They cannot be exported, and
 // an internal package that this one imports cannot import it to reach them. So this package hands
 // functions to internal/engine, and package internal gives them to the rest of the module.
-var _ = func() bool {
+func init() {
 	engine.Quorate = &engine.Hooks[Service, Operation, Call, Reply, Value, Tx, View, Executor]{
 		Raw:       func(c *Call) *engine.Raw { return &c.raw },
 		NewCall:   func(name string, args [][]byte) Call { return Call{Name: name, raw: engine.Raw{Args: args}} },
@@ -71,5 +71,4 @@ var _ = func() bool {
 		ResolveCalls: resolveCalls,
 		WithOutcome:  withOutcome,
 	}
-	return true
-}()
+}

@@ -92,10 +92,9 @@ type Config struct {
 	platform platform.Platform
 }
 
-var _ = func() bool {
+func init() {
 	platform.Of = func(config any) *platform.Platform { return &config.(*Config).platform }
-	return true
-}()
+}
 
 const (
 	// membersMax bounds the members of a cluster: nine voters survive the loss of four, and each

@@ -12,10 +12,9 @@ import (
 	"github.com/quorate/quorate/internal/transport"
 )
 
-var _ = func() bool {
+func init() {
 	platform.CompleteMigrated = completeMigrated
-	return true
-}()
+}
 
 // completeMigrated implements platform.CompleteMigrated.
 func completeMigrated(p platform.Platform, m platform.Migrated) (hash uint64, err error) {

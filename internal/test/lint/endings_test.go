@@ -16,6 +16,25 @@ func (f file) selected(expr *ast.SelectorExpr) (imported, name string) {
 	return f.imports[qualifier.Name], expr.Sel.Name
 }
 
+// onlySetsHooks reports whether each statement assigns to a variable of internal/engine or internal/platform.
+func (f file) onlySetsHooks(body *ast.BlockStmt) bool {
+	for _, statement := range body.List {
+		assignment, ok := statement.(*ast.AssignStmt)
+		if !ok || len(assignment.Lhs) != 1 {
+			return false
+		}
+		target, ok := assignment.Lhs[0].(*ast.SelectorExpr)
+		if !ok {
+			return false
+		}
+		imported, _ := f.selected(target)
+		if imported != module+"/internal/engine" && imported != module+"/internal/platform" {
+			return false
+		}
+	}
+	return true
+}
+
 // checkEndings finds code that ends the process where a library must not, and
 // code that runs before main.
 func checkEndings(files []file) (broken []string) {
@@ -28,8 +47,8 @@ func checkEndings(files []file) (broken []string) {
 		ast.Inspect(f.syntax, func(node ast.Node) bool {
 			switch n := node.(type) {
 			case *ast.FuncDecl:
-				if n.Recv == nil && n.Name.Name == "init" {
-					broken = append(broken, f.at(n)+": no init functions")
+				if n.Recv == nil && n.Name.Name == "init" && !f.onlySetsHooks(n.Body) {
+					broken = append(broken, f.at(n)+": an init function may only set the hooks of internal/engine and internal/platform")
 				}
 			case *ast.SelectorExpr:
 				imported, name := f.selected(n)

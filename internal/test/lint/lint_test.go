@@ -243,9 +243,26 @@ import "github.com/cockroachdb/pebble/v2"
 		name: "an init function",
 		files: map[string]string{"node/a.go": `// Package node is one.
 package node
-func init() {}
+func init() { start() }
 `},
-		want: "node/a.go:3: no init functions",
+		want: "node/a.go:3: an init function may only set the hooks",
+	},
+	{
+		name: "an init function that changes another package",
+		files: map[string]string{"node/a.go": `// Package node is one.
+package node
+import "net/http"
+func init() { http.DefaultClient = nil }
+`},
+		want: "node/a.go:4: an init function may only set the hooks",
+	},
+	{
+		name: "an init function may set a hook",
+		files: map[string]string{"node/a.go": `// Package node is one.
+package node
+import "github.com/quorate/quorate/internal/platform"
+func init() { platform.Of = nil }
+`},
 	},
 	{
 		name: "a library that ends the process",
