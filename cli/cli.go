@@ -159,13 +159,13 @@ and serve 9 for a node that was removed from its cluster.`,
 		&cobra.Group{ID: groupOperations, Title: "Operations of the " + p.service.Name() + " service:"},
 	)
 	root.AddCommand(p.devCommand(), p.serveCommand(), p.restoreCommand(), p.recoverCommand(), p.statusCommand(), p.membersCommand(), p.backupCommand(), p.benchCommand(), p.versionCommand())
-	root.AddCommand(secretCommand(p), caCommand(p), usersCommand(p), auditCommand(p), topCommand(p))
-	root.AddCommand(configCommand(p), healthCommand(p), manCommand(p), serviceCommand(p))
+	root.AddCommand(p.secretCommand(), p.caCommand(), p.usersCommand(), p.auditCommand(), p.topCommand())
+	root.AddCommand(p.configCommand(), p.healthCommand(), p.manCommand(), p.serviceCommand())
 	if p.isKV() {
-		root.AddCommand(p.exportCommand(), p.importCommand(), demoCommand(p))
+		root.AddCommand(p.exportCommand(), p.importCommand(), p.demoCommand())
 	}
 	if len(internal.Watches(p.service)) > 0 {
-		root.AddCommand(watchCommand(p))
+		root.AddCommand(p.watchCommand())
 	}
 	root.AddCommand(p.operationCommands(root.Commands())...)
 	p.addYielding(root)

@@ -171,7 +171,7 @@ func setFromFile(f *pflag.Flag, value *yaml.Node, place string) error {
 	return nil
 }
 
-func configCommand(p *program) *cobra.Command {
+func (p *program) configCommand() *cobra.Command {
 	var check *cobra.Command
 	check = serveWith(p, func(s *server, _ context.Context) error {
 		s.config.Log = slog.New(slog.DiscardHandler)
@@ -181,7 +181,7 @@ func configCommand(p *program) *cobra.Command {
 		if err := s.config.Check(); err != nil {
 			return usage("%v", err)
 		}
-		return printed(printSettings(p, check.Flags()))
+		return printed(p.printSettings(check.Flags()))
 	})
 	check.Use, check.GroupID = "check", ""
 	check.Short = "Check the settings of serve without starting a node"
@@ -203,7 +203,7 @@ It prints the settings that were given, as a configuration file, and where each 
 }
 
 // printSettings prints the flags that have a value as YAML, with its source in a comment.
-func printSettings(p *program, flags *pflag.FlagSet) error {
+func (p *program) printSettings(flags *pflag.FlagSet) error {
 	onCommandLine := make(map[*pflag.Flag]bool)
 	flags.Visit(func(f *pflag.Flag) { onCommandLine[f] = true })
 	settings := yaml.Node{Kind: yaml.MappingNode}

@@ -26,7 +26,7 @@ import (
 // demoInterval is how often the page of the demo changes. An election takes about as long.
 const demoInterval = 200 * time.Millisecond
 
-func demoCommand(p *program) *cobra.Command {
+func (p *program) demoCommand() *cobra.Command {
 	s := server{program: p}
 	var noBrowser bool
 	cmd := &cobra.Command{

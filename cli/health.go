@@ -15,7 +15,7 @@ import (
 // healthBytesMax bounds the answer of /readyz, which is a sentence about at most 32 addresses.
 const healthBytesMax = 64 << 10
 
-func healthCommand(p *program) *cobra.Command {
+func (p *program) healthCommand() *cobra.Command {
 	var addr string
 	var local bool
 	timeout := positiveDuration(5 * time.Second)

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-func manCommand(p *program) *cobra.Command {
+func (p *program) manCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "man",
 		Short:   "Print the help of all commands as a man page",

@@ -8,7 +8,7 @@ import (
 	"github.com/quorate/quorate/migrate"
 )
 
-func migrateCommand(p *program) *cobra.Command {
+func (p *program) migrateCommand() *cobra.Command {
 	var config migrate.Config
 	var file string
 	cmd := &cobra.Command{

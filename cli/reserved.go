@@ -16,7 +16,7 @@ func (p *program) addYielding(root *cobra.Command) {
 	taken := func(name string) bool {
 		return slices.ContainsFunc(root.Commands(), func(other *cobra.Command) bool { return other.Name() == name || other.HasAlias(name) })
 	}
-	for _, cmd := range []*cobra.Command{upgradeCommand(p), migrateCommand(p)} {
+	for _, cmd := range []*cobra.Command{p.upgradeCommand(), p.migrateCommand()} {
 		reserved := reservedPrefix + cmd.Name()
 		for taken(reserved) {
 			reserved = reservedPrefix + reserved

@@ -11,7 +11,7 @@ import (
 	"github.com/quorate/quorate/pki"
 )
 
-func secretCommand(p *program) *cobra.Command {
+func (p *program) secretCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "secret",
 		Short: "Print a new secret for a cluster",
@@ -38,7 +38,7 @@ func printSecret(w io.Writer, line string) error {
 	return printed(err)
 }
 
-func caCommand(p *program) *cobra.Command {
+func (p *program) caCommand() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:     "ca",

@@ -21,7 +21,7 @@ type windowsService struct {
 var serviceName = regexp.MustCompile(`^[\pL\d_.-]{1,80}$`)
 
 // serviceCommand exists on all systems, so that an operation SERVICE has the same command on each.
-func serviceCommand(p *program) *cobra.Command {
+func (p *program) serviceCommand() *cobra.Command {
 	var s windowsService
 	install := &cobra.Command{
 		Use:   "install [flags] serve [flags of serve]",
@@ -33,7 +33,7 @@ the environment variables of this shell.
 Windows restarts a node that fails, unless its exit code is 2 or 9. The node logs to
 the Application log of the Event Viewer, or to --log-file.`,
 		Example: "  " + p.name + ` service install serve --alone --data-dir C:\ProgramData\` + p.dirName() + " --http " + defaultHTTP + " --peer " + defaultPeer,
-		Args:    func(_ *cobra.Command, words []string) error { return checkServe(p, words) },
+		Args:    func(_ *cobra.Command, words []string) error { return p.checkServe(words) },
 		RunE:    func(_ *cobra.Command, words []string) error { return s.install(p, words) },
 	}
 	install.Flags().StringVar(&s.account, "account", "", `account without a password, such as "NT SERVICE\`+p.dirName()+`" (default: LocalSystem)`)
@@ -72,7 +72,7 @@ the Application log of the Event Viewer, or to --log-file.`,
 }
 
 // checkServe returns an error unless the words are a serve command with valid flags.
-func checkServe(p *program, words []string) error {
+func (p *program) checkServe(words []string) error {
 	if len(words) == 0 || words[0] != "serve" {
 		return usage("type the command of the node after install, as in: %s service install serve --data-dir DIR ...", p.name)
 	}

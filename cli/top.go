@@ -23,7 +23,7 @@ const (
 	clearScreen = "\x1b[H\x1b[J"
 )
 
-func topCommand(p *program) *cobra.Command {
+func (p *program) topCommand() *cobra.Command {
 	nodes := p.newClientFlags()
 	var count uint64
 	cmd := &cobra.Command{

@@ -19,7 +19,7 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-func upgradeCommand(p *program) *cobra.Command {
+func (p *program) upgradeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "upgrade",
 		Short: "Show how far an upgrade is, or finish it",

@@ -20,7 +20,7 @@ import (
 	"github.com/quorate/quorate/internal/resp"
 )
 
-func usersCommand(p *program) *cobra.Command {
+func (p *program) usersCommand() *cobra.Command {
 	nodes := p.newClientFlags()
 	cmd := &cobra.Command{
 		Use:     "users",
@@ -46,11 +46,11 @@ func usersCommand(p *program) *cobra.Command {
 		},
 	}
 	nodes.addTo(cmd)
-	cmd.AddCommand(setUserCommand(p), deleteUserCommand(p))
+	cmd.AddCommand(p.setUserCommand(), p.deleteUserCommand())
 	return cmd
 }
 
-func setUserCommand(p *program) *cobra.Command {
+func (p *program) setUserCommand() *cobra.Command {
 	nodes := p.newClientFlags()
 	var generate bool
 	var addFile, removeFile string
@@ -101,7 +101,7 @@ has no rights. Quote the rules, and write -- before them if they begin with a mi
 	return cmd
 }
 
-func deleteUserCommand(p *program) *cobra.Command {
+func (p *program) deleteUserCommand() *cobra.Command {
 	nodes := p.newClientFlags()
 	cmd := &cobra.Command{
 		Use:   "delete NAME",
@@ -124,7 +124,7 @@ func deleteUserCommand(p *program) *cobra.Command {
 	return cmd
 }
 
-func auditCommand(p *program) *cobra.Command {
+func (p *program) auditCommand() *cobra.Command {
 	nodes := p.newClientFlags()
 	cmd := &cobra.Command{
 		Use:     "audit",

@@ -16,7 +16,7 @@ import (
 )
 
 // watchCommand returns the command for the tables that the service publishes, of which there is at least one.
-func watchCommand(p *program) *cobra.Command {
+func (p *program) watchCommand() *cobra.Command {
 	nodes := p.newClientFlags()
 	watches := internal.Watches(p.service)
 	var tables []string
@@ -49,7 +49,7 @@ Tables: ` + strings.Join(tables, ", "),
 				return usage("name one of the tables that can be watched: %s", strings.Join(tables, ", "))
 			}
 			watch.Table = &watches[slices.Index(tables, args[0])]
-			return printWatch(cmd, p, nodes, watch)
+			return p.printWatch(cmd, nodes, watch)
 		},
 	}
 	flags := cmd.Flags()
@@ -64,7 +64,7 @@ Tables: ` + strings.Join(tables, ", "),
 }
 
 // printWatch prints changes until the user interrupts it. Once it has begun, it outlasts any outage.
-func printWatch(cmd *cobra.Command, p *program, nodes *clientFlags, watch engine.JSONWatch) error {
+func (p *program) printWatch(cmd *cobra.Command, nodes *clientFlags, watch engine.JSONWatch) error {
 	s, err := nodes.open(cmd.Context())
 	if err != nil {
 		return err

@@ -55,7 +55,7 @@ func (s *Server) newMux() *http.ServeMux {
 	mux.HandleFunc("GET "+livePath, s.live)
 	mux.HandleFunc("GET "+readyPath, s.ready)
 	mux.HandleFunc(otherRoutes, s.refuseRoute)
-	addWatches(s, mux)
+	s.addWatches(mux)
 	return mux
 }
 

@@ -36,7 +36,7 @@ func ServeWatch[K, V any](w http.ResponseWriter, r *http.Request, on quorate.Exe
 }
 
 // addWatches adds the routes of the tables that the service publishes. Other routes keep their paths.
-func addWatches(s *Server, mux *http.ServeMux) {
+func (s *Server) addWatches(mux *http.ServeMux) {
 	watches := internal.Watches(s.config.Service)
 	for i := range watches {
 		op := &watches[i]

@@ -12,7 +12,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/level"
-	"github.com/quorate/quorate/internal/replica"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -85,7 +84,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) error {
 		return errOtherBackup
 	}
 	defer n.backingUp.Store(false)
-	snapshot, err := replica.Backups{Replica: n.replica}.Snapshot(ctx)
+	snapshot, err := n.replica.Snapshot(ctx)
 	if err != nil {
 		return err
 	}
@@ -111,12 +110,12 @@ func (i *BackupInfo) reflect(state storage.Meta) {
 // backup, and so goes back to any entry. It fails if the log of this node no longer has all of them; see
 // Config.LogRetention.
 func (n *Node) ArchiveLog(ctx context.Context, w io.Writer, first, last uint64) error {
-	return replica.Backups{Replica: n.replica}.Log(ctx, w, first, last)
+	return n.replica.ArchiveLog(ctx, w, first, last)
 }
 
 // LogBytes returns the size of the log entries after an index that this node has.
 func (n *Node) LogBytes(after uint64) int64 {
-	return replica.Backups{Replica: n.replica}.LogBytes(after)
+	return n.replica.LogBytes(after)
 }
 
 func (h backupHeader) encode(version int) ([]byte, error) {

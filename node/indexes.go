@@ -14,7 +14,7 @@ type IndexStatus struct {
 }
 
 func unreadyIndexes(r *replica.Replica) (all []IndexStatus) {
-	for _, task := range replica.UnreadyIndexes(r) {
+	for _, task := range r.UnreadyIndexes() {
 		all = append(all, IndexStatus{task.Name, task.Table, task.Phase.String(), task.Done})
 	}
 	return all

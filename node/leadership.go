@@ -2,8 +2,6 @@ package node
 
 import (
 	"context"
-
-	"github.com/quorate/quorate/internal/replica"
 )
 
 // RunOnLeader calls run whenever this node becomes the leader. If every node calls it, one of them does the
@@ -16,5 +14,5 @@ import (
 // with quorate.CodeUnavailable, and is not forwarded to the next leader. For systems outside the cluster, term
 // is a fencing token: it is greater than that of every earlier leader.
 func (n *Node) RunOnLeader(ctx context.Context, run func(ctx context.Context, term uint64) error) error {
-	return replica.Leadership{Replica: n.replica}.Run(ctx, run)
+	return n.replica.RunOnLeader(ctx, run)
 }

@@ -277,14 +277,17 @@ func (n *Node) Ready(ctx context.Context) error {
 	}
 }
 
-// LocallyReady returns nil if the node runs, its state is open and its disk answers. Unlike Node.Ready, it
+// LocallyReady returns nil if the node runs, its state is open and its disk answers. Unlike Ready, it
 // does not depend on the other nodes.
-func LocallyReady(n *Node) error {
+func (n *Node) LocallyReady() error {
 	if n.ctx.Err() != nil {
 		return n.stopped()
 	}
 	return n.replica.Status().Stalled
 }
+
+// LocallyReady is the same as Node.LocallyReady.
+func LocallyReady(n *Node) error { return n.LocallyReady() }
 
 // notReadyError says what a node still waits for, and wraps the error of the context that ended first.
 type notReadyError struct{ missing, cause error }
@@ -352,7 +355,7 @@ func (n *Node) AwaitRevision(ctx context.Context, revision uint64) (uint64, erro
 }
 
 // ACL returns the users in the state of this node. It is for package auth.
-func (n *Node) ACL() *acl.List { return replica.Users(n.replica) }
+func (n *Node) ACL() *acl.List { return n.replica.Users() }
 
 // TransferLeadership transfers leadership to another node if this one leads, which spares the
 // cluster an election timeout. It returns when another node leads, when ctx ends, or after 2 s. The

@@ -132,7 +132,7 @@ func restoreState(dir *directory, r *replica.Replica, backup io.Reader) (header 
 	if header.Service != own.Service {
 		return header, from, to, fmt.Errorf("the backup is of the service %q, and this program runs %q", header.Service, own.Service)
 	}
-	from, to, err = replica.Backups{Replica: r}.Restore(own.Node, state)
+	from, to, err = r.Restore(own.Node, state)
 	if errors.Is(err, raftgroup.ErrSnapshot) {
 		err = explainBackup(backup, err)
 	}

@@ -36,7 +36,7 @@ func ExportRows(service *quorate.Service, config Config, backup io.Reader, w io.
 		}
 		out := bufio.NewWriter(w)
 		fmt.Fprintf(out, "{\"revision\":%d}\n", state.Revision) // Flush returns the error
-		err = replica.Backups{Replica: r}.Read(func(view *quorate.View) error {
+		err = r.ReadRestored(func(view *quorate.View) error {
 			return internal.ExportRows(view, func(line []byte) error {
 				_, err := out.Write(line)
 				return err
@@ -62,7 +62,7 @@ func loadRows(r *replica.Replica, from io.Reader) (state io.ReadCloser, count ui
 	if err != nil {
 		return nil, 0, err
 	}
-	state, err = replica.Backups{Replica: r}.Load(revision, func(tx *quorate.Tx) (more bool, err error) {
+	state, err = r.Load(revision, func(tx *quorate.Tx) (more bool, err error) {
 		for rows, size := 0, 0; rows < loadRowsMax && size < loadBytesMax; rows++ {
 			line, err := lines.next()
 			if line == nil || err != nil {

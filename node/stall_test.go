@@ -72,7 +72,7 @@ func TestNode_DiskHangs_OthersGoOn(t *testing.T) {
 				if err := c.nodes[victim].Ready(ctx); err == nil || !strings.Contains(err.Error(), hangs) {
 					t.Errorf("Ready returned %v", err)
 				}
-				if err := node.LocallyReady(c.nodes[victim]); err == nil || node.LocallyReady(c.nodes[other]) != nil {
+				if err := c.nodes[victim].LocallyReady(); err == nil || node.LocallyReady(c.nodes[other]) != nil {
 					t.Errorf("LocallyReady returned %v, and %v for another node", err, node.LocallyReady(c.nodes[other]))
 				}
 				for _, i := range []int{victim, other} {

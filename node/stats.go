@@ -1,13 +1,12 @@
 package node
 
 import (
-	"github.com/quorate/quorate/internal/replica"
 	"github.com/quorate/quorate/internal/stats"
 )
 
 // Stats returns what the node has counted since it started. It is for package metrics.
 func (n *Node) Stats() stats.Snapshot {
-	s, port := replica.Measure(n.replica), n.port.Stats()
+	s, port := n.replica.Measure(), n.port.Stats()
 	s.PeerConnections, s.PeerRefusals = port.Connections, port.Refusals
 	return s
 }

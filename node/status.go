@@ -231,7 +231,7 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) Status {
 	var status statusReply
 	var err error
 	if to.ID == n.dir.identity().Node {
-		status, err = replyOf(n)
+		status, err = n.ownReply()
 	} else {
 		var answer []byte
 		if answer, err = n.port.Call(ctx, to, transport.Control, replica.MethodStatus, nil); err == nil {
@@ -287,12 +287,12 @@ type statusReply struct {
 	LevelMax int   `json:"level_max"`
 }
 
-// replyOf returns the status of a node for the others. The leader adds when it heard from them.
-func replyOf(n *Node) (statusReply, error) {
+// ownReply returns the status of this node for the others. The leader adds when it heard from them.
+func (n *Node) ownReply() (statusReply, error) {
 	if err := n.replica.Status().Stalled; err != nil {
 		return statusReply{}, err
 	}
-	reply := statusReply{n.own(), callsOf(replica.Counters(n.replica)), n.config.platform.Now().UnixMilli(), n.dir.levelMax}
+	reply := statusReply{n.own(), callsOf(n.replica.Counters()), n.config.platform.Now().UnixMilli(), n.dir.levelMax}
 	if reply.Role == Leader {
 		reply.Members = n.Members()
 	}
@@ -300,7 +300,7 @@ func replyOf(n *Node) (statusReply, error) {
 }
 
 func (n *Node) serveStatus(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
-	status, err := replyOf(n)
+	status, err := n.ownReply()
 	if err != nil {
 		reply(nil, err)
 		return

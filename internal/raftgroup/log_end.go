@@ -70,7 +70,7 @@ func newestProven(log *wal.Log, last wal.Entry) wal.Entry {
 
 // CurrentEnd returns the end of the log of a node that is in the group. Its state reflects all that was acknowledged
 // before confirmed.
-func CurrentEnd(g *Group, confirmed time.Time) LogEnd {
+func (g *Group) CurrentEnd(confirmed time.Time) LogEnd {
 	end := EndOf(g.config.WAL, g.config.Snapshots)
 	for _, complete := range []time.Time{confirmed, g.Configurations.majorityContact()} {
 		if complete.After(end.Complete) {

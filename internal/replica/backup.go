@@ -16,30 +16,27 @@ import (
 	"github.com/quorate/quorate/internal/transport"
 )
 
-// Backups copies the state of a replica, and replaces it by a copy.
-type Backups struct{ *Replica }
-
 // Snapshot returns the state as a stream, which reflects everything that was acknowledged before. The
 // stream does not keep the replica from closing; it then ends with an error.
-func (b Backups) Snapshot(ctx context.Context) (*storage.Snapshot, error) {
-	if !b.calls.add() {
+func (r *Replica) Snapshot(ctx context.Context) (*storage.Snapshot, error) {
+	if !r.calls.add() {
 		return nil, closed()
 	}
-	defer b.calls.remove()
-	if err := b.awaitFresh(ctx, 0); err != nil {
+	defer r.calls.remove()
+	if err := r.awaitFresh(ctx, 0); err != nil {
 		return nil, err
 	}
-	view, err := b.machine.FlushedView()
+	view, err := r.machine.FlushedView()
 	if err != nil {
 		return nil, err
 	}
-	return view.Snapshot(b.config.Group)
+	return view.Snapshot(r.config.Group)
 }
 
-// Log writes the committed entries from first to last to w, as an archived log. It fails if this node no
+// ArchiveLog writes the committed entries from first to last to w, as an archived log. It fails if this node no
 // longer has one of them.
-func (b Backups) Log(ctx context.Context, w io.Writer, first, last uint64) error {
-	router := b.router.Load()
+func (r *Replica) ArchiveLog(ctx context.Context, w io.Writer, first, last uint64) error {
+	router := r.router.Load()
 	if router == nil {
 		return closed()
 	}
@@ -58,26 +55,26 @@ func (b Backups) Log(ctx context.Context, w io.Writer, first, last uint64) error
 }
 
 // LogBytes returns the size of the log entries after an index that this node has.
-func (b Backups) LogBytes(after uint64) int64 { return b.wal.BytesAfter(after) }
+func (r *Replica) LogBytes(after uint64) int64 { return r.wal.BytesAfter(after) }
 
 // Load fills the state of this replica, which must be empty, and returns it as a snapshot for Restore. next is
 // called with one transaction after the other, all after a revision, until it returns false or an error.
-func (b Backups) Load(revision uint64, next func(tx *quorate.Tx) (more bool, err error)) (*storage.Snapshot, error) {
+func (r *Replica) Load(revision uint64, next func(tx *quorate.Tx) (more bool, err error)) (*storage.Snapshot, error) {
 	const term = 1
 	began := logtime.Offset(time.Now().UnixNano()) // log time begins now
 	merge := func(index uint64, data []byte) error {
-		_, err := b.machine.Merge([]statemachine.Entry{{Index: index, Term: term, Data: data}})
+		_, err := r.machine.Merge([]statemachine.Entry{{Index: index, Term: term, Data: data}})
 		return err
 	}
 	err := merge(1, statemachine.NoOpAfterGap(term, revision))
 	more := true
-	load := internal.Function(b.config.Service, func(tx *quorate.Tx) (err error) {
+	load := internal.Function(r.config.Service, func(tx *quorate.Tx) (err error) {
 		more, err = next(tx)
 		return err
 	})
 	for index := uint64(2); err == nil && more; index++ {
 		var executed *statemachine.Execution
-		executed, err = b.machine.Execute(logtime.Stamp{Time: logtime.Time(index), Term: term, Offset: began}, []quorate.Call{load})
+		executed, err = r.machine.Execute(logtime.Stamp{Time: logtime.Time(index), Term: term, Offset: began}, []quorate.Call{load})
 		if err == nil {
 			err = executed.Replies[0].Err
 		}
@@ -88,33 +85,33 @@ func (b Backups) Load(revision uint64, next func(tx *quorate.Tx) (more bool, err
 	if err != nil {
 		return nil, err
 	}
-	view, err := b.machine.FlushedView()
+	view, err := r.machine.FlushedView()
 	if err != nil {
 		return nil, err
 	}
-	return view.Snapshot(b.config.Group)
+	return view.Snapshot(r.config.Group)
 }
 
-// readMax bounds Read. It takes hours to write terabytes.
+// readMax bounds ReadRestored. It takes hours to write terabytes.
 const readMax = 24 * time.Hour
 
-// Read calls fn with the state after Restore, as it was at its newest entry.
-func (b Backups) Read(fn func(*quorate.View) error) error {
-	return b.machine.RunView(b.machine.Meta().Clock.Time, statemachine.Actor{}, readMax, fn)
+// ReadRestored calls fn with the state after Restore, as it was at its newest entry.
+func (r *Replica) ReadRestored(fn func(*quorate.View) error) error {
+	return r.machine.RunView(r.machine.Meta().Clock.Time, statemachine.Actor{}, readMax, fn)
 }
 
 // Restore makes the state in a snapshot of another cluster that of this node, and the node the only
 // member of a new group. Archived log entries may follow the snapshot. It is called before Start. It
 // returns the state as it was and as it is.
-func (b Backups) Restore(self transport.NodeID, snapshot io.Reader) (from, to storage.Meta, err error) {
-	if from, to, err = b.snapshots.Restore(b.machine, self, snapshot); err != nil {
+func (r *Replica) Restore(self transport.NodeID, snapshot io.Reader) (from, to storage.Meta, err error) {
+	if from, to, err = r.snapshots.Restore(r.machine, self, snapshot); err != nil {
 		return from, to, err
 	}
-	if err := b.wal.SaveVote(wal.Vote{Term: to.Term}); err != nil {
+	if err := r.wal.SaveVote(wal.Vote{Term: to.Term}); err != nil {
 		return from, to, err
 	}
 	// As after an outage since the newest stamp: the wall clock says how long that took.
 	note := to.Clock.Note()
-	b.clock.NoteWritten(note)
-	return from, to, b.clock.save(note)
+	r.clock.NoteWritten(note)
+	return from, to, r.clock.save(note)
 }

@@ -37,7 +37,7 @@ func (r *Replica) Execute(ctx context.Context, calls []quorate.Call) []quorate.R
 
 func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []quorate.Reply) {
 	if internal.IsWatch(r.config.Service, calls) {
-		return watches{r}.execute(ctx, calls)
+		return r.executeWatch(ctx, calls)
 	}
 	began, api := time.Now(), stats.SourceOf(ctx).API
 	defer func() { r.counters.calls(api, calls, replies, began) }()
@@ -47,7 +47,7 @@ func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []
 	defer r.calls.remove()
 	calls = withOrigin(ctx, calls) // first: a context with a shared deadline may have another one
 	calls = r.withShapeRefusals(calls)
-	calls = withFence(r.config.Service, calls, Leadership{r}.fenceOf(ctx))
+	calls = withFence(r.config.Service, calls, r.fenceOf(ctx))
 	ctx, cancel := r.withDeadline(ctx)
 	defer cancel()
 	users := r.machine.Users()
@@ -114,7 +114,7 @@ func (r *Replica) executeWithRetry(ctx context.Context, calls []quorate.Call) []
 		if slices.ContainsFunc(replies, leaderLost) {
 			leadersLost++
 		}
-		if attempts.Record(replies) && (leadersLost == leadersLostMax || Leadership{r}.isOver(internal.Raw(&pending[0]).Fence) || !r.pause(ctx, changed, backoff(attempts.Count()))) {
+		if attempts.Record(replies) && (leadersLost == leadersLostMax || r.isFencedOff(internal.Raw(&pending[0]).Fence) || !r.pause(ctx, changed, backoff(attempts.Count()))) {
 			attempts.GiveUp()
 		}
 	}

@@ -100,7 +100,7 @@ func logDuplicates(log *slog.Logger, pairs []string) {
 }
 
 // UnreadyIndexes returns the indexes of the service or in the state of a replica that are not ready.
-func UnreadyIndexes(r *Replica) []index.Task {
+func (r *Replica) UnreadyIndexes() []index.Task {
 	if !r.calls.add() {
 		return nil
 	}

@@ -11,25 +11,22 @@ import (
 	"github.com/quorate/quorate/internal/statemachine"
 )
 
-// Leadership runs functions of the program while its replica leads.
-type Leadership struct{ *Replica }
-
 // fenceKey is the context key of the term in which a function runs on a replica.
 type fenceKey struct{ replica *Replica }
 
-// Run is node.Node.RunOnLeader.
-func (l Leadership) Run(ctx context.Context, run func(ctx context.Context, term uint64) error) error {
-	for l.wait(ctx, func(term uint64) bool { return term != 0 }) {
-		term := l.term()
+// RunOnLeader is node.Node.RunOnLeader.
+func (r *Replica) RunOnLeader(ctx context.Context, run func(ctx context.Context, term uint64) error) error {
+	for r.awaitTerm(ctx, func(term uint64) bool { return term != 0 }) {
+		term := r.leaderTerm()
 		if term == 0 {
 			continue
 		}
-		err := l.runInTerm(ctx, term, run)
+		err := r.runInTerm(ctx, term, run)
 		// A call of run may have failed because another node leads, before this one knows.
-		if ctx.Err() == nil && l.closing.Err() == nil && l.confirm(ctx, term) {
+		if ctx.Err() == nil && r.closing.Err() == nil && r.confirmTerm(ctx, term) {
 			return err
 		}
-		l.pause(ctx, l.changed(), retryMax)
+		r.pause(ctx, r.changed(), retryMax)
 	}
 	if err := ctx.Err(); err != nil {
 		return err
@@ -37,21 +34,21 @@ func (l Leadership) Run(ctx context.Context, run func(ctx context.Context, term 
 	return closed()
 }
 
-func (l Leadership) runInTerm(ctx context.Context, term uint64, run func(ctx context.Context, term uint64) error) error {
-	ctx, cancel := context.WithCancelCause(context.WithValue(ctx, fenceKey{l.Replica}, term))
+func (r *Replica) runInTerm(ctx context.Context, term uint64, run func(ctx context.Context, term uint64) error) error {
+	ctx, cancel := context.WithCancelCause(context.WithValue(ctx, fenceKey{r}, term))
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	defer cancel(nil)
 	watching.Go(func() {
-		l.wait(ctx, func(now uint64) bool { return now != term })
+		r.awaitTerm(ctx, func(now uint64) bool { return now != term })
 		cancel(statemachine.ErrDeposed)
 	})
 	return run(ctx, term)
 }
 
-// term returns the term in which the replica serves as the leader; 0 if it does not.
-func (l Leadership) term() uint64 {
-	router := l.router.Load()
+// leaderTerm returns the term in which the replica serves as the leader; 0 if it does not.
+func (r *Replica) leaderTerm() uint64 {
+	router := r.router.Load()
 	if router == nil {
 		return 0
 	}
@@ -59,39 +56,39 @@ func (l Leadership) term() uint64 {
 	return term
 }
 
-// wait waits until the result of term meets a condition. It returns false if ctx ends or the replica closes.
-func (l Leadership) wait(ctx context.Context, met func(term uint64) bool) bool {
-	for ctx.Err() == nil && l.closing.Err() == nil {
-		changed := l.changed()
-		if met(l.term()) {
+// awaitTerm waits until the result of leaderTerm meets a condition. It returns false if ctx ends or the replica closes.
+func (r *Replica) awaitTerm(ctx context.Context, met func(term uint64) bool) bool {
+	for ctx.Err() == nil && r.closing.Err() == nil {
+		changed := r.changed()
+		if met(r.leaderTerm()) {
 			return true
 		}
 		select {
 		case <-changed:
 		case <-time.After(retryMax): // there is no channel before the replica has started
 		case <-ctx.Done():
-		case <-l.closing.Done():
+		case <-r.closing.Done():
 		}
 	}
 	return false
 }
 
-// confirm reports whether a majority still follows this replica in a term.
-func (l Leadership) confirm(ctx context.Context, term uint64) bool {
+// confirmTerm reports whether a majority still follows this replica in a term.
+func (r *Replica) confirmTerm(ctx context.Context, term uint64) bool {
 	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
 	defer cancel()
-	_, err := l.router.Load().reader.confirmLeader(ctx)
-	return err == nil && l.term() == term
+	_, err := r.router.Load().reader.confirmLeader(ctx)
+	return err == nil && r.leaderTerm() == term
 }
 
 // fenceOf returns the term in which the commands of a context must be executed; 0 for any.
-func (l Leadership) fenceOf(ctx context.Context) uint64 {
-	term, _ := ctx.Value(fenceKey{l.Replica}).(uint64)
+func (r *Replica) fenceOf(ctx context.Context) uint64 {
+	term, _ := ctx.Value(fenceKey{r}).(uint64)
 	return term
 }
 
-// isOver reports whether a fence refuses all commands from now on.
-func (l Leadership) isOver(fence uint64) bool { return fence != 0 && l.term() != fence }
+// isFencedOff reports whether a fence refuses all commands from now on.
+func (r *Replica) isFencedOff(fence uint64) bool { return fence != 0 && r.leaderTerm() != fence }
 
 // withFence returns calls that only the leader of a term executes, if any of them writes.
 func withFence(service *quorate.Service, calls []quorate.Call, fence uint64) []quorate.Call {

@@ -197,7 +197,7 @@ func (r *Replica) Start(members Members) error {
 		Appended:        r.clock.Appended,
 		ElectionTimeout: r.config.ElectionTimeout,
 		SnapshotEntries: r.config.SnapshotEntries, TrailingEntries: r.config.TrailingEntries, LogBytes: r.config.Platform.LogBytes,
-		LogRetention: r.config.LogRetention, RetainedBytesMax: watches{r}.retainedBytesMax,
+		LogRetention: r.config.LogRetention, RetainedBytesMax: r.retainedBytesMax,
 	}
 	group, err := raftgroup.Start(c)
 	if err != nil {
@@ -212,7 +212,7 @@ func (r *Replica) Start(members Members) error {
 		members:  newMembership(group, members, r.config.ElectionTimeout, r.config.Log),
 		reader:   newReader(group, r.machine, r.clock, r.port),
 		proposer: newProposer(group, r.machine, r.clock, space, transfers, r.retries, slow),
-		feed:     watches{r}.newFeed(group),
+		feed:     r.newFeed(group),
 	}
 	router.tags.Store(rand.Uint64())
 	router.reader.noLeader, router.reader.slow, router.reader.closing = router.noLeader, slow, r.closing.Done()
@@ -286,7 +286,7 @@ func (r *Replica) LastIndex() uint64 {
 // LogEnd is the newest entry that this node has, in the log or in a snapshot.
 func (r *Replica) LogEnd() raftgroup.LogEnd {
 	if router := r.router.Load(); router != nil {
-		return raftgroup.CurrentEnd(router.group, router.reader.age.confirmedAt())
+		return router.group.CurrentEnd(router.reader.age.confirmedAt())
 	}
 	return raftgroup.EndOf(r.wal, r.snapshots)
 }

@@ -66,10 +66,10 @@ func outcomeOf(err error, command bool) stats.Outcome {
 }
 
 // Counters returns the counts of a replica.
-func Counters(r *Replica) *stats.Counters { return r.counters.Counters }
+func (r *Replica) Counters() *stats.Counters { return r.counters.Counters }
 
 // Measure returns the counts of a replica and what it measures now. The sizes are 0 once it closes.
-func Measure(r *Replica) stats.Snapshot {
+func (r *Replica) Measure() stats.Snapshot {
 	s := stats.Snapshot{
 		Counters: r.counters.Counters, Ready: r.Ready() == nil, FreeBytes: -1,
 		CachedReplies: r.machine.Meta().CachedReplies, KeysExpired: r.machine.Expired(),

@@ -30,7 +30,7 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 	if err != nil {
 		return err
 	}
-	fence := Leadership{r}.fenceOf(ctx)
+	fence := r.fenceOf(ctx)
 	ctx, cancel := r.withDeadline(ctx)
 	defer cancel()
 	for wait := retryMin; ; wait = min(2*wait, retryMax) {
@@ -52,7 +52,7 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 		default:
 			return internal.WithOutcome(internal.Interrupted(ctx, []quorate.Reply{u.reply})[0].Err)
 		}
-		if (Leadership{r}).isOver(fence) || !r.pause(ctx, changed, wait) {
+		if r.isFencedOff(fence) || !r.pause(ctx, changed, wait) {
 			return internal.WithCause(u.reply.Err, internal.ContextError(ctx))
 		}
 	}

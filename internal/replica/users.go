@@ -16,7 +16,7 @@ import (
 )
 
 // Users returns the users in the state of a replica.
-func Users(r *Replica) *acl.List { return r.machine.Users() }
+func (r *Replica) Users() *acl.List { return r.machine.Users() }
 
 // withOrigin gives the origin in ctx to the calls that have none.
 func withOrigin(ctx context.Context, calls []quorate.Call) []quorate.Call {

@@ -14,37 +14,35 @@ import (
 	"github.com/quorate/quorate/internal/storage/wal"
 )
 
-// watches answers the steps of watches from the log and the state of this node. They are never forwarded.
-type watches struct{ *Replica }
-
 // newFeed returns the feed of a replica that has joined its group.
-func (w watches) newFeed(group *raftgroup.Group) *feed.Feed {
-	return feed.New(w.machine, committedLog{w.wal, group}, func(ctx context.Context, age time.Duration) error {
-		if confirmed := w.router.Load().reader.age.confirmedAt(); age > 0 && !confirmed.IsZero() && since(confirmed) <= age {
+func (r *Replica) newFeed(group *raftgroup.Group) *feed.Feed {
+	return feed.New(r.machine, committedLog{r.wal, group}, func(ctx context.Context, age time.Duration) error {
+		if confirmed := r.router.Load().reader.age.confirmedAt(); age > 0 && !confirmed.IsZero() && since(confirmed) <= age {
 			return nil
 		}
-		return w.awaitFresh(ctx, 0)
+		return r.awaitFresh(ctx, 0)
 	})
 }
 
-// execute answers one step. It is not counted as a call: most of its time it waits for a change.
-func (w watches) execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
-	if !w.calls.add() {
+// executeWatch answers one step of a watch from the log and the state of this node; a step is never forwarded.
+// It is not counted as a call: most of its time it waits for a change.
+func (r *Replica) executeWatch(ctx context.Context, calls []quorate.Call) []quorate.Reply {
+	if !r.calls.add() {
 		return refuse(1, closed())
 	}
-	defer w.calls.remove()
+	defer r.calls.remove()
 	calls = withOrigin(ctx, calls)
-	valid, invalid := check(w.config.Service, calls, func(call *quorate.Call) error { return w.rates.take(w.machine.Users(), internal.Raw(call).Login) })
+	valid, invalid := check(r.config.Service, calls, func(call *quorate.Call) error { return r.rates.take(r.machine.Users(), internal.Raw(call).Login) })
 	if len(valid) == 0 {
 		return invalid.Merge(nil)
 	}
-	router := w.router.Load()
+	router := r.router.Load()
 	if router == nil {
 		return refuse(1, forming())
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(w.closing, cancel)()
+	defer context.AfterFunc(r.closing, cancel)()
 	return []quorate.Reply{router.feed.Execute(ctx, &valid[0])}
 }
 
@@ -53,11 +51,11 @@ func (w watches) execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 const retainedShare = 10
 
 // retainedBytesMax returns how much of the log may be kept for Config.LogRetention.
-func (w watches) retainedBytesMax() int64 {
-	c := &w.config
+func (r *Replica) retainedBytesMax() int64 {
+	c := &r.config
 	most := min(c.LogBytesMax, int64(share.LogFiles())*c.Platform.SegmentBytes)
 	if disk, err := c.Platform.FS.GetDiskUsage(c.Dir); err == nil && disk.TotalBytes > 0 {
-		most = min(most, int64(disk.AvailBytes/retainedShare)+w.wal.Bytes()/retainedShare)
+		most = min(most, int64(disk.AvailBytes/retainedShare)+r.wal.Bytes()/retainedShare)
 	}
 	return most
 }
