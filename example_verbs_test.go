@@ -113,6 +113,9 @@ func (a admins) Execute(ctx context.Context, calls []quorate.Call) []quorate.Rep
 	return a.Executor.Execute(ctx, calls)
 }
 
+// Unwrap lets servers find the node behind the wrapper.
+func (a admins) Unwrap() quorate.Executor { return a.Executor }
+
 // A wrapper embeds an Executor and looks at each call. HTTP and Redis servers take it in place of a
 // node.
 func ExampleExecutor() {

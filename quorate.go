@@ -69,6 +69,15 @@ type Validator interface {
 
 // Executor runs the operations of a service. It is a node, a client, or a wrapper that embeds an
 // Executor to authorize, log or count calls.
+//
+// A wrapper should also have this method, which returns the Executor that it wraps:
+//
+//	Unwrap() Executor
+//
+// Packages httpapi, respapi and auth follow Unwrap to the node, and use its users, the id and the members
+// of its cluster, and its notification of changes. If a wrapper has one of the node's methods for those
+// (Cluster, Ended, RESPAddrs, AwaitRevision and others), they use the wrapper's method. Calls always go
+// through the wrapper.
 type Executor interface {
 	Service() *Service
 	// Execute runs calls in order and returns one reply for each. It is not a transaction:

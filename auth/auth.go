@@ -19,6 +19,7 @@ import (
 	"sync/atomic"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/pki"
 )
@@ -38,16 +39,10 @@ type Config struct {
 	Log *slog.Logger
 }
 
-// node is the part of a node.Node that this package needs.
-type node interface {
-	quorate.DB
-	ACL() *acl.List
-}
-
 // Users is the users of a cluster, as one node sees them. It is safe for concurrent use.
 type Users struct {
 	config Config
-	node   node // nil if there is none
+	node   quorate.DB // nil if there is none
 	// list returns the users in the state of the node.
 	list     func() *acl.List
 	verifier *verifier
@@ -58,17 +53,13 @@ type Users struct {
 	delayed atomic.Int64
 }
 
-// New returns the users of a *node.Node. Any other Executor has only the users default and root.
+// New returns the users of a *node.Node, or of a wrapper whose method Unwrap leads to one; see
+// [quorate.Executor]. Any other Executor has only the users default and root.
 func New(on quorate.Executor, config Config) *Users {
 	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
-	u := &Users{config: config, verifier: newVerifier()}
+	member := internal.FindMember(on)
+	u := &Users{config: config, node: member.DB, list: member.ACL, verifier: newVerifier()}
 	u.password.Store(&config.Password)
-	if n, ok := on.(node); ok {
-		u.node, u.list = n, n.ACL
-	} else {
-		initial := acl.Load(nil)
-		u.list = func() *acl.List { return initial }
-	}
 	return u
 }
 

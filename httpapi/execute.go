@@ -67,7 +67,7 @@ func (s *Server) execute(w http.ResponseWriter, r *http.Request, op *quorate.Ope
 	}
 	if err != nil {
 		f := s.failed(op, err)
-		f.leader = internal.FirstReleaseLeader(s.config.Executor, reply)
+		f.leader = internal.FirstReleaseLeader(s.member, reply)
 		sendFailure(w, f)
 		return
 	}

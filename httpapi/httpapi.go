@@ -52,6 +52,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/share"
 )
 
@@ -102,7 +103,7 @@ type Config struct {
 	AlsoPlain bool
 	// Users logs clients in by the header Authorization. Without it that header is ignored, and requests are
 	// of the user default. In either case a handler in front of this one can name the user with auth.As.
-	// Set it if the Executor is a wrapper of a node, or backups and members are open to all clients.
+	// Set it if the Executor is a wrapper without Unwrap, or backups and members are open to all clients.
 	Users *auth.Users
 	// Log receives internal errors. Default: discarded.
 	Log *slog.Logger
@@ -111,6 +112,7 @@ type Config struct {
 // Server serves one service over HTTP.
 type Server struct {
 	config  Config
+	member  internal.Member
 	users   *auth.Users
 	handler http.Handler
 	http    *http.Server
@@ -145,6 +147,7 @@ func New(config Config) *Server {
 	}
 	s := &Server{
 		config:  config,
+		member:  internal.FindMember(config.Executor),
 		routes:  describeRoutes(config),
 		catalog: sync.OnceValue(func() []byte { return newCatalog(config.Service) }),
 		buffers: sync.Pool{New: func() any { return new(bytes.Buffer) }},

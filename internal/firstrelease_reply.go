@@ -12,9 +12,8 @@ import (
 
 // FirstReleaseLeader returns the field leader of an error of release 92da7ba: the peer address of the leader,
 // if the node could not serve the call and another node leads. Otherwise it returns "".
-func FirstReleaseLeader(on quorate.Executor, reply quorate.Reply) string {
-	member, ok := on.(interface{ OtherLeader() string })
-	if !ok || reply.Revision > 0 || quorate.CodeOf(reply.Err) != quorate.CodeUnavailable {
+func FirstReleaseLeader(member Member, reply quorate.Reply) string {
+	if reply.Revision > 0 || quorate.CodeOf(reply.Err) != quorate.CodeUnavailable {
 		return ""
 	}
 	return member.OtherLeader()

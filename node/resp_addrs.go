@@ -1,6 +1,13 @@
 package node
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/quorate/quorate/internal"
+)
+
+// The servers find these methods at run time.
+var _ internal.Member = (*Node)(nil)
 
 // RESPAddrs returns Config.RESP of all members that have it, voters first; none until the node knows
 // them. Package respapi tells them to clients, which must know a new member before the last one that they

@@ -50,11 +50,9 @@ type clusterNode struct {
 // clusterNodes returns all nodes that serve the Redis protocol, this one first.
 func (s *Server) clusterNodes() []clusterNode {
 	nodes := []clusterNode{newClusterNode(s.config.Address, "master")}
-	if member, ok := s.config.Executor.(interface{ RESPAddrs() []string }); ok {
-		for _, addr := range member.RESPAddrs() {
-			if addr != s.config.Address {
-				nodes = append(nodes, newClusterNode(addr, "slave"))
-			}
+	for _, addr := range s.member.RESPAddrs() {
+		if addr != s.config.Address {
+			nodes = append(nodes, newClusterNode(addr, "slave"))
 		}
 	}
 	return nodes

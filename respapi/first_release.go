@@ -70,6 +70,6 @@ func (s *Server) translateResults(f *frame) {
 // clients accept beyond frameReplyBytesMax: each has less than 256 bytes.
 func (s *Server) appendOldReplies(dst []byte, f *frame) []byte {
 	return entry.AppendFirstReleaseReplies(dst, f.replies, func(reply quorate.Reply) string {
-		return internal.FirstReleaseLeader(s.config.Executor, reply)
+		return internal.FirstReleaseLeader(s.member.Member, reply)
 	})
 }

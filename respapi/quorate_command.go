@@ -61,23 +61,18 @@ func quorateCommands() map[string]*command {
 // they send no calls to a node of another cluster, and to learn the addresses of the others.
 func quorateCluster(c *conn, _ [][]byte) {
 	c.dialect.decide(current)
-	var id string
-	if member, ok := c.server.config.Executor.(interface{ Cluster() string }); ok {
-		if id = member.Cluster(); id == "" {
-			c.replyError(prefixAgain, "the node is in no cluster yet")
-			return
-		}
+	member := c.server.member
+	id := member.Cluster()
+	if id == "" && member.Clustered {
+		c.replyError(prefixAgain, "the node is in no cluster yet")
+		return
 	}
 	answer := []resp.Value{resp.BulkValue(id)}
-	if member, ok := c.server.config.Executor.(interface{ RESPAddrs() []string }); ok {
-		for _, addr := range member.RESPAddrs() {
-			answer = append(answer, resp.BulkValue(addr))
-		}
+	for _, addr := range member.RESPAddrs() {
+		answer = append(answer, resp.BulkValue(addr))
 	}
-	if member, ok := c.server.config.Executor.(interface{ Ended() []string }); ok {
-		for _, id := range member.Ended() {
-			answer = append(answer, resp.BulkValue(id))
-		}
+	for _, ended := range member.Ended() {
+		answer = append(answer, resp.BulkValue(ended))
 	}
 	c.reply(resp.ArrayValue(answer...))
 }

@@ -59,9 +59,9 @@ type Config struct {
 	// Service has the operations that can be called by their names. Default: that of the Executor.
 	Service *quorate.Service
 	// Executor runs the calls. It checks arguments and remembers ids. A wrapper of a node should
-	// pass on its methods Cluster, with which clients check that they are connected to the right
-	// cluster, Ended, by which they know it again after a recovery, and RESPAddrs, from which they
-	// learn the other nodes.
+	// have the method Unwrap; see [quorate.Executor]. Without it clients cannot check that they are
+	// connected to the right cluster or learn the other nodes, and the server polls for blocked
+	// clients and subscribers.
 	Executor quorate.Executor
 	// Table holds the Redis commands of the service.
 	Table Table
@@ -72,8 +72,8 @@ type Config struct {
 	TLS *tls.Config
 	// AlsoPlain serves clients without TLS too.
 	AlsoPlain bool
-	// Users logs clients in. Default: the users of the Executor, which must then be the node itself for them
-	// to log in.
+	// Users logs clients in. Default: the users of the Executor, which must then be a node, or a wrapper
+	// with Unwrap, for them to log in.
 	Users *auth.Users
 	// MaxClients bounds the open connections, to what the limit of open files allows. One address
 	// gets at most three quarters of them. Default: 10,000.

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/deadline"
 	"github.com/quorate/quorate/internal/rawconn"
 	"github.com/quorate/quorate/internal/resp"
@@ -24,6 +25,7 @@ import (
 // Server serves one service over the Redis protocol.
 type Server struct {
 	config   Config
+	member   internal.FoundMember
 	commands map[string]*command
 	// limitsBeforeAuth and limitsAfterAuth bound what a client may send.
 	limitsBeforeAuth, limitsAfterAuth resp.Limits
@@ -74,6 +76,7 @@ func New(config Config) *Server {
 	config = config.withDefaults()
 	s := &Server{
 		config:      config,
+		member:      internal.FindMember(config.Executor),
 		runID:       newRunID(),
 		started:     time.Now(),
 		places:      share.NewPool(int64(config.MaxClients)),

@@ -205,8 +205,6 @@ func (w *watcher) idle() bool {
 }
 
 const (
-	// watchInterval is how often the state is looked at if the Executor has no AwaitRevision.
-	watchInterval = 20 * time.Millisecond
 	// watchRest is how much longer than a look the pause after it is, so that many clients which wait
 	// take a bounded part of a processor.
 	watchRest = 3
@@ -231,14 +229,7 @@ func (w *watcher) follow(revision uint64) {
 func (w *watcher) await(revision uint64) uint64 {
 	ctx, cancel := context.WithTimeout(w.server.base, time.Second)
 	defer cancel()
-	node, ok := w.server.config.Executor.(interface {
-		AwaitRevision(ctx context.Context, revision uint64) (uint64, error)
-	})
-	if !ok {
-		time.Sleep(watchInterval)
-		return 0
-	}
-	reached, _ := node.AwaitRevision(ctx, revision) // after an error the state has not changed
+	reached, _ := w.server.member.AwaitRevision(ctx, revision) // after an error the state has not changed
 	return reached
 }
 

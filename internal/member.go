@@ -1,0 +1,107 @@
+package internal
+
+import (
+	"context"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/acl"
+)
+
+// Member is what the servers and package auth use of a node besides its calls. node.Node documents the methods.
+//
+// Each method is optional for an Executor, and FindMember looks for each separately. So Member may gain
+// methods: add an interface to it and to FindMember, and a default to standalone.
+type Member interface {
+	hasCluster
+	hasEnded
+	hasRESPAddrs
+	hasOtherLeader
+	hasAwaitRevision
+	hasACL
+}
+
+type (
+	hasCluster       interface{ Cluster() string }
+	hasEnded         interface{ Ended() []string }
+	hasRESPAddrs     interface{ RESPAddrs() []string }
+	hasOtherLeader   interface{ OtherLeader() string }
+	hasAwaitRevision interface {
+		AwaitRevision(ctx context.Context, revision uint64) (uint64, error)
+	}
+	hasACL interface{ ACL() *acl.List }
+)
+
+// FoundMember is the Member behind an Executor.
+type FoundMember struct {
+	Member
+	// Clustered is true if the method Cluster was found. An empty id then means that the cluster is still forming.
+	Clustered bool
+	// DB holds the users that ACL returns. It is nil if the Executor stores no users.
+	DB quorate.DB
+}
+
+// FindMember returns the Member behind an Executor. Each method is taken from the Executor if it has the method,
+// otherwise from the first Executor in its chain of Unwrap that does, otherwise from standalone. FindMember calls
+// none of the methods.
+func FindMember(on quorate.Executor) FoundMember {
+	fallback := standalone{users: acl.Load(nil)}
+	db := find[quorate.DB](on, nil)
+	users := find[hasACL](on, nil)
+	if db == nil || users == nil { // stored users need both
+		db = nil
+		users = fallback
+	}
+	member := struct {
+		hasCluster
+		hasEnded
+		hasRESPAddrs
+		hasOtherLeader
+		hasAwaitRevision
+		hasACL
+	}{
+		find[hasCluster](on, fallback),
+		find[hasEnded](on, fallback),
+		find[hasRESPAddrs](on, fallback),
+		find[hasOtherLeader](on, fallback),
+		find[hasAwaitRevision](on, fallback),
+		users,
+	}
+	return FoundMember{Member: member, Clustered: find[hasCluster](on, nil) != nil, DB: db}
+}
+
+// wrappersMax bounds a chain of Unwrap, which may be a cycle.
+const wrappersMax = 100
+
+// find returns the first Executor in a chain of Unwrap that implements T, or fallback if none does.
+func find[T any](on quorate.Executor, fallback T) T {
+	for range wrappersMax {
+		if found, ok := on.(T); ok {
+			return found
+		}
+		wrapper, ok := on.(interface{ Unwrap() quorate.Executor })
+		if !ok {
+			break
+		}
+		on = wrapper.Unwrap()
+	}
+	return fallback
+}
+
+// standalone is the Member of an Executor that is not a node.
+type standalone struct{ users *acl.List }
+
+func (standalone) Cluster() string     { return "" }
+func (standalone) Ended() []string     { return nil }
+func (standalone) RESPAddrs() []string { return nil }
+func (standalone) OtherLeader() string { return "" }
+func (s standalone) ACL() *acl.List    { return s.users }
+
+// pollInterval is how often a server reads the state of an Executor that cannot report changes.
+const pollInterval = 20 * time.Millisecond
+
+// AwaitRevision returns the revision 0 after pollInterval, so that its caller polls.
+func (standalone) AwaitRevision(context.Context, uint64) (uint64, error) {
+	time.Sleep(pollInterval)
+	return 0, nil
+}
