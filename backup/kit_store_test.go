@@ -1,0 +1,221 @@
+package backup_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"testing/iotest"
+	"time"
+
+	"github.com/quorate/quorate/backup"
+)
+
+// bucket holds files in memory. Each of its clients is a backup.Store with faults of its own.
+type bucket struct {
+	now func() time.Time
+
+	// mu guards files, and the fields of all clients.
+	mu    sync.Mutex
+	files map[string]file
+}
+
+// file is a file in a bucket. Its data never changes.
+type file struct {
+	data   []byte
+	stored time.Time
+	by     *memStore
+}
+
+func newBucket(now func() time.Time) *bucket {
+	return &bucket{now: now, files: make(map[string]file)}
+}
+
+// client returns a new client without faults.
+func (b *bucket) client() *memStore { return &memStore{bucket: b} }
+
+// contents returns the files by their names.
+func (b *bucket) contents() map[string]file {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return maps.Clone(b.files)
+}
+
+// names returns the sorted names of the files that end with suffix.
+func (b *bucket) names(suffix string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(b.contents())), func(name string) bool {
+		return !strings.HasSuffix(name, suffix)
+	})
+}
+
+// fault is a set of ways in which a client of a bucket fails.
+type fault uint
+
+const (
+	refusesLists fault = 1 << iota
+	refusesReads
+	refusesWrites
+	refusesDeletes
+	losesAnswers   // Put and Delete take effect and return an error
+	damagesUploads // Put drops the second half of a file and returns nil
+	breaksReads    // a reader fails after half of its file
+	stalls         // each request first waits for stallTime
+	hangs          // each request waits until its context ends
+
+	healthy fault = 0
+	fails         = refusesLists | refusesReads | refusesWrites | refusesDeletes
+)
+
+// stallTime is the delay of the fault stalls.
+const stallTime = 4 * time.Second
+
+// errStore is wrapped by the errors that a fault causes.
+var errStore = errors.New("the store has a fault")
+
+// memStore is a client of a bucket.
+type memStore struct {
+	*bucket
+	fault fault
+	usage usage
+}
+
+// usage is what a client has done.
+type usage struct {
+	// stored and deleted are the names of files.
+	stored, deleted []string
+	// open is the number of readers that are not closed, and requests that have not returned.
+	open int
+	// met is the faults that have affected a request.
+	met fault
+}
+
+func (s *memStore) setFault(f fault) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.fault = f
+}
+
+func (s *memStore) used() usage {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.usage
+}
+
+// meets reports whether the client has a fault, and notes that it took effect.
+func (s *memStore) meets(f fault) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.usage.met |= s.fault & f
+	return s.fault&f != 0
+}
+
+func (s *memStore) addOpen(n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.usage.open += n
+}
+
+// admit returns nil when a request may proceed. refusal is the fault that refuses its kind.
+func (s *memStore) admit(ctx context.Context, refusal fault) error {
+	s.addOpen(1)
+	defer s.addOpen(-1)
+	if s.meets(hangs) {
+		<-ctx.Done()
+	}
+	if s.meets(stalls) {
+		select {
+		case <-ctx.Done():
+		case <-time.After(stallTime):
+		}
+	}
+	if s.meets(refusal) {
+		return fmt.Errorf("%w: access denied", errStore)
+	}
+	return ctx.Err()
+}
+
+// answer returns the result of a request that took effect.
+func (s *memStore) answer() error {
+	if s.meets(losesAnswers) {
+		return fmt.Errorf("%w: connection reset", errStore)
+	}
+	return nil
+}
+
+func (s *memStore) Put(ctx context.Context, name string, write func(io.Writer) error) error {
+	var data bytes.Buffer
+	if err := write(&data); err != nil {
+		return err
+	}
+	if err := s.admit(ctx, refusesWrites); err != nil {
+		return err
+	}
+	if s.meets(damagesUploads) {
+		data.Truncate(data.Len() / 2)
+	}
+	s.mu.Lock()
+	s.files[name] = file{data.Bytes(), s.now(), s}
+	s.usage.stored = append(s.usage.stored, name)
+	s.mu.Unlock()
+	return s.answer()
+}
+
+func (s *memStore) Get(ctx context.Context, name string) (io.ReadCloser, error) {
+	if err := s.admit(ctx, refusesReads); err != nil {
+		return nil, err
+	}
+	s.mu.Lock()
+	f, ok := s.files[name]
+	s.mu.Unlock()
+	if !ok {
+		return nil, fmt.Errorf("%s: %w", name, fs.ErrNotExist)
+	}
+	var r io.Reader = bytes.NewReader(f.data)
+	if s.meets(breaksReads) {
+		r = io.MultiReader(io.LimitReader(r, int64(len(f.data)/2)), iotest.ErrReader(fmt.Errorf("%w: connection reset", errStore)))
+	}
+	s.addOpen(1)
+	return &memReader{r, sync.OnceFunc(func() { s.addOpen(-1) })}, nil
+}
+
+type memReader struct {
+	io.Reader
+	release func()
+}
+
+func (r *memReader) Close() error {
+	r.release()
+	return nil
+}
+
+func (s *memStore) List(ctx context.Context, prefix string) ([]backup.Object, error) {
+	if err := s.admit(ctx, refusesLists); err != nil {
+		return nil, err
+	}
+	var objects []backup.Object
+	for name, f := range s.contents() { // in no order, since Store promises none
+		if strings.HasPrefix(name, prefix) {
+			objects = append(objects, backup.Object{Name: name, Size: int64(len(f.data))})
+		}
+	}
+	return objects, nil
+}
+
+func (s *memStore) Delete(ctx context.Context, name string) error {
+	if err := s.admit(ctx, refusesDeletes); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	delete(s.files, name)
+	s.usage.deleted = append(s.usage.deleted, name)
+	s.mu.Unlock()
+	return s.answer()
+}
+
+func (s *memStore) String() string { return "memory" }
