@@ -2,13 +2,11 @@ package replica
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/storage"
@@ -31,27 +29,6 @@ func (r *Replica) Snapshot(ctx context.Context) (*storage.Snapshot, error) {
 		return nil, err
 	}
 	return view.Snapshot(r.config.Group)
-}
-
-// ArchiveLog writes the committed entries from first to last to w, as an archived log. It fails if this node no
-// longer has one of them.
-func (r *Replica) ArchiveLog(ctx context.Context, w io.Writer, first, last uint64) error {
-	router := r.router.Load()
-	if router == nil {
-		return closed()
-	}
-	var record []byte
-	for index := first; index <= last; index++ {
-		e, err := router.group.CommittedEntry(ctx, index)
-		if err != nil {
-			return fmt.Errorf("read log entry %d: %w", index, err)
-		}
-		record = entry.Archived(e).Append(record[:0])
-		if _, err := w.Write(record); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // LogBytes returns the size of the log entries after an index that this node has.

@@ -23,4 +23,5 @@ const (
 	methodSettle        transport.Method = 22
 	methodRecord        transport.Method = 23
 	methodCanRun        transport.Method = 24
+	methodLog           transport.Method = 25
 )

@@ -18,6 +18,7 @@
 //	watch.go           steps of watches
 //	leadership.go      functions that run while this node leads, and their fence
 //	backup.go          copies of the state
+//	archive.go         the committed log, from this node or from other members
 //	expiry_timer.go    deletion of expired keys
 //	indexes.go         filling and deletion of indexes
 //	shapes.go          refusal of a release that would misread the data
@@ -182,6 +183,7 @@ func (r *Replica) Serve(port *transport.Transport) {
 	port.Handle(transport.Control, methodHeadroom, r.serveHeadroom)
 	port.Handle(transport.Probe, methodRecord, r.serveRecord)
 	port.Handle(transport.Calls, methodCanRun, r.serveCanRun)
+	port.Handle(transport.Calls, methodLog, r.serveLog)
 }
 
 // Start takes part in the group, whose members are known now.
