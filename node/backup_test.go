@@ -168,7 +168,7 @@ func TestVerifyBackup_Damaged(t *testing.T) {
 	}
 }
 
-// Only the leader makes regular backups, and every node says how they go.
+// If the leader has a schedule, every node shows the backups of the leader.
 func TestStatus_Backups(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 3)

@@ -81,8 +81,8 @@ type Config struct {
 	// LogBytesMax bounds the entries that are kept for LogRetention, as does a tenth of the space that the disk
 	// has for them. A restart reads about 500 MB of the log per second. Default 1 GiB.
 	LogBytesMax int64
-	// Backups describes regular backups for the status of all nodes while this node leads. Default: there
-	// are none.
+	// Backups describes the scheduled backups of this node; see Status.Backups. It is called for each status, also
+	// concurrently, and must not block. Default: this node makes none.
 	Backups func() BackupStatus
 	// CallTimeout is how long a command or query may take. A slower one is abandoned: it has no
 	// effect, and its error has quorate.CodeTooSlow. All other commands wait meanwhile. Default 1 s.

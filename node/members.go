@@ -29,7 +29,7 @@ func (n *Node) Members() []Member {
 		p := n.exchange.profile(m.ID)
 		members = append(members, Member{
 			ID: string(m.ID), Name: p.title(), Peer: p.Peer, HTTP: p.HTTP, RESP: p.RESP, Version: p.Version,
-			Voter: m.Voter, SilentMS: silent[m.ID].Milliseconds(),
+			Voter: m.Voter, Backups: p.Backups, SilentMS: silent[m.ID].Milliseconds(),
 		})
 	}
 	return members

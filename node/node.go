@@ -54,7 +54,8 @@ type Node struct {
 	// ready is set once the node may take part in its cluster; see run.
 	ready atomic.Bool
 	// backingUp is true while Backup runs.
-	backingUp atomic.Bool
+	backingUp   atomic.Bool
+	backupTimes backupTimes
 
 	// ctx ends when the node begins to close.
 	ctx        context.Context

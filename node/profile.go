@@ -29,6 +29,14 @@ type profile struct {
 	// Moved and Renamed are as in node.json.
 	Moved   bool `json:"moved,omitempty"`
 	Renamed bool `json:"renamed,omitempty"`
+	// Backups is true if the node has Config.Backups.
+	Backups bool `json:"backups,omitempty"`
+}
+
+// relayed returns the profile as release 6dd6c22 passes it on: without the fields that came later.
+func (p profile) relayed() profile {
+	p.Backups = false
+	return p
 }
 
 // title returns what people call the member.
@@ -43,7 +51,7 @@ func (p profile) is(text string) bool {
 func profileOf(c Config, id *identity) profile {
 	return profile{
 		Node: id.Node, Start: id.Starts.Count, Name: c.Name, Peer: id.Peer, HTTP: c.HTTP, RESP: c.RESP, Version: programVersion(),
-		Moved: id.Moved, Renamed: id.Renamed,
+		Moved: id.Moved, Renamed: id.Renamed, Backups: c.Backups != nil,
 	}
 }
 
@@ -69,7 +77,7 @@ func (m *memberRecords) learn(profiles []profile, from transport.NodeID) {
 			continue
 		}
 		a := m.of(p.Node)
-		if p == a.Profile || p.Node != from && (p.Start < a.Profile.Start || p == a.refuted) {
+		if p == a.Profile || p.Node != from && (p.Start < a.Profile.Start || p == a.refuted || p == a.refuted.relayed() || p == a.Profile.relayed()) {
 			continue
 		}
 		if p.Start <= a.Profile.Start && p.Node == from {

@@ -52,7 +52,8 @@ type Status struct {
 	CommitIndex uint64 `json:"commit_index"`
 	// LastIndex is the last entry in the log of this node.
 	LastIndex uint64 `json:"last_index"`
-	// FirstIndex is the oldest entry in the log of this node.
+	// FirstIndex is the oldest entry in the log of this node. If a snapshot has replaced the whole log, it is the
+	// next entry, LastIndex+1.
 	FirstIndex uint64 `json:"first_index"`
 	// SnapshotIndex is the last entry that the newest snapshot reflects.
 	SnapshotIndex uint64 `json:"snapshot_index"`
@@ -65,7 +66,9 @@ type Status struct {
 	FinishDue bool `json:"finish_due,omitempty"`
 	// Members is all members, including this node.
 	Members []Member `json:"members"`
-	// Backups is the result of Config.Backups on the leader, nil if it has none.
+	// Backups is the result of Config.Backups on the member that makes the backups: the leader if it has
+	// Config.Backups, and otherwise a member that sets BackupStatus.Member. If no such member answers, Member is
+	// empty and Error says so. Backups is nil if no member has Config.Backups.
 	Backups *BackupStatus `json:"backups,omitempty"`
 	// Indexes is the indexes that are not ready in the state of this node.
 	Indexes []IndexStatus `json:"indexes,omitempty"`
@@ -114,6 +117,8 @@ type Member struct {
 	Version string `json:"version,omitempty"`
 	// Voter is false for a learner, which is catching up or stands by to replace a voter.
 	Voter bool `json:"voter"`
+	// Backups is true if the member has Config.Backups. A member of release 6dd6c22 reports that only while it leads.
+	Backups bool `json:"backups,omitempty"`
 	// SilentMS is how many milliseconds ago a member that was not reached last answered the leader; 0
 	// if it never did since the leader was elected.
 	SilentMS int64 `json:"silent_ms,omitempty"`
@@ -123,6 +128,8 @@ type Member struct {
 	Role         Role   `json:"role,omitempty"`
 	Term         uint64 `json:"term,omitempty"`
 	AppliedIndex uint64 `json:"applied_index,omitempty"`
+	// FirstIndex is the oldest entry in the log of the member, as in Status; 0 if it has no data yet.
+	FirstIndex uint64 `json:"first_index,omitempty"`
 	// Lag is how many entries the state of the member is behind the newest state of a member.
 	Lag uint64 `json:"lag"`
 	// StateHash is the hash of the state at AppliedIndex.
@@ -152,7 +159,7 @@ func (n *Node) Status(ctx context.Context) Status {
 	s.Indexes, s.Migrations = unreadyIndexes(n.replica), unfinishedMigrations(n.replica)
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	replies := make([]Status, len(s.Members))
+	replies := make([]statusReply, len(s.Members))
 	var asking sync.WaitGroup
 	for i := range s.Members {
 		asking.Go(func() { replies[i] = n.fetchStatus(ctx, &s.Members[i]) })
@@ -160,10 +167,8 @@ func (n *Node) Status(ctx context.Context) Status {
 	asking.Wait()
 	for _, reply := range replies {
 		s.addSilence(reply.Members)
-		if reply.Backups != nil {
-			s.Backups = reply.Backups
-		}
 	}
+	s.Backups = n.clusterBackups(s.Members, replies)
 	newest := s.AppliedIndex
 	for _, m := range s.Members {
 		newest = max(newest, m.AppliedIndex)
@@ -203,12 +208,12 @@ func (n *Node) own() Status {
 	if !r.Started {
 		return s
 	}
-	if s.Role = roleOf(r.Role); s.Role == Leader && n.config.Backups != nil {
-		backups := n.config.Backups()
-		s.Backups = &backups
-	}
+	s.Role = roleOf(r.Role)
 	s.Term, s.Leader, s.LeaderPeer = r.Term, string(r.Leader.ID), r.Leader.Addr
 	s.CommitIndex, s.LastIndex, s.FirstIndex, s.SnapshotIndex = r.CommitIndex, r.LastIndex, r.FirstIndex, r.SnapshotIndex
+	if s.FirstIndex == 0 && s.SnapshotIndex > 0 {
+		s.FirstIndex = s.SnapshotIndex + 1
+	}
 	return s
 }
 
@@ -225,7 +230,7 @@ func roleOf(role raftgroup.Role) Role {
 }
 
 // fetchStatus asks a member for its status, and completes what is known of the member.
-func (n *Node) fetchStatus(ctx context.Context, m *Member) Status {
+func (n *Node) fetchStatus(ctx context.Context, m *Member) statusReply {
 	to := transport.Member{ID: transport.NodeID(m.ID), Addr: m.Peer}
 	asked := n.config.platform.Now()
 	var status statusReply
@@ -241,15 +246,16 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) Status {
 	if err != nil {
 		refused, _ := errors.AsType[*transport.RefusedError](err)
 		m.Error = cmp.Or(describeOther(to, refused), m.silence(err))
-		return Status{}
+		return statusReply{}
 	}
 	m.Reached, m.SilentMS = true, 0
 	m.Role, m.Term, m.AppliedIndex, m.StateHash = status.Role, status.Term, status.AppliedIndex, status.StateHash
 	// The member read its clock between the question and the answer.
 	m.ClockOffsetMS = max(status.NowMS-n.config.platform.Now().UnixMilli(), 0) + min(status.NowMS-asked.UnixMilli(), 0)
-	m.Calls = status.Calls
+	m.Calls, m.FirstIndex = status.Calls, status.FirstIndex
+	m.Backups = status.Backups != nil || status.IdleBackups != nil
 	m.Level, m.LevelMax = max(status.Level, level.First), max(status.LevelMax, level.First) // 6dd6c22 sends neither
-	return status.Status
+	return status
 }
 
 // silence returns why the member did not answer, in a sentence.
@@ -285,6 +291,9 @@ type statusReply struct {
 	// NowMS is its wall clock, in milliseconds since 1970.
 	NowMS    int64 `json:"now_ms"`
 	LevelMax int   `json:"level_max"`
+	// IdleBackups is the result of Config.Backups on a member that neither leads nor makes the backups. It is not in
+	// Status.Backups, which release 6dd6c22 takes for the status of the cluster's backups.
+	IdleBackups *BackupStatus `json:"idle_backups,omitempty"`
 }
 
 // ownReply returns the status of this node for the others. The leader adds when it heard from them.
@@ -292,7 +301,12 @@ func (n *Node) ownReply() (statusReply, error) {
 	if err := n.replica.Status().Stalled; err != nil {
 		return statusReply{}, err
 	}
-	reply := statusReply{n.own(), callsOf(n.replica.Counters()), n.config.platform.Now().UnixMilli(), n.dir.levelMax}
+	reply := statusReply{Status: n.own(), Calls: callsOf(n.replica.Counters()), NowMS: n.config.platform.Now().UnixMilli(), LevelMax: n.dir.levelMax}
+	if backups := n.ownBackups(); backups != nil && (reply.Role == Leader || backups.Member != "") {
+		reply.Backups = backups
+	} else {
+		reply.IdleBackups = backups
+	}
 	if reply.Role == Leader {
 		reply.Members = n.Members()
 	}
