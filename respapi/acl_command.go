@@ -25,7 +25,7 @@ func aclCommand(c *conn, args [][]byte) {
 	for _, arg := range args[1:] {
 		words = append(words, string(arg))
 	}
-	ctx, cancel := contextOf(c, c.server.config.Timeout)
+	ctx, cancel := c.callContext(c.server.config.Timeout)
 	defer cancel()
 	result, err := c.server.config.Users.Command(ctx, words...)
 	if result.Kind() == values.KindBool {
@@ -37,7 +37,7 @@ func aclCommand(c *conn, args [][]byte) {
 
 // aclDryRun answers ACL DRYRUN <user> <command> [<argument> …].
 func aclDryRun(c *conn, args [][]byte) {
-	switch verdict, err := dryRun(c, string(args[2]), args[3:]); {
+	switch verdict, err := c.dryRun(string(args[2]), args[3:]); {
 	case err != nil:
 		c.reply(ErrorReply(err))
 	case verdict == "OK":
@@ -47,7 +47,7 @@ func aclDryRun(c *conn, args [][]byte) {
 	}
 }
 
-func dryRun(c *conn, user string, args [][]byte) (verdict string, err error) {
+func (c *conn) dryRun(user string, args [][]byte) (verdict string, err error) {
 	cmd, err := c.server.find(args, true)
 	switch {
 	case err != nil:
@@ -61,7 +61,7 @@ func dryRun(c *conn, user string, args [][]byte) (verdict string, err error) {
 	if c.server.prepare(&one); one.refused != nil {
 		return "", one.refused
 	}
-	ctx, cancel := contextOf(c, c.server.config.Timeout)
+	ctx, cancel := c.callContext(c.server.config.Timeout)
 	defer cancel()
 	return c.server.config.Users.DryRun(ctx, user, one.call)
 }

@@ -14,7 +14,7 @@ func authCommand(c *conn, args [][]byte) {
 	user, password := []byte(acl.Default), args[len(args)-1]
 	switch len(args) {
 	case 2:
-		if isOpen(c) {
+		if c.isOpen() {
 			c.reply(ErrorReply(errorf("AUTH <password> called without any password configured for the default user. " +
 				"Are you sure your configuration is correct?")))
 			return
@@ -33,10 +33,10 @@ func authCommand(c *conn, args [][]byte) {
 }
 
 // isOpen reports whether clients need no password. Another node may just have set one.
-func isOpen(c *conn) bool {
+func (c *conn) isOpen() bool {
 	_, open := c.server.config.Users.Anonymous(c.address)
 	if open {
-		refreshUsers(c)
+		c.refreshUsers()
 		_, open = c.server.config.Users.Anonymous(c.address)
 	}
 	return open
@@ -45,7 +45,7 @@ func isOpen(c *conn) bool {
 // refreshTimeout bounds the wait for newer users. Without a majority, those of this node decide.
 const refreshTimeout = 300 * time.Millisecond
 
-func refreshUsers(c *conn) {
+func (c *conn) refreshUsers() {
 	ctx, cancel := context.WithTimeout(c.server.base, refreshTimeout)
 	defer cancel()
 	_ = c.server.config.Users.Refresh(ctx)
@@ -54,7 +54,7 @@ func refreshUsers(c *conn) {
 // authenticate logs the client in. After an error it stays who it was, as in Redis.
 func (c *conn) authenticate(user, password []byte) error {
 	if _, open := c.server.config.Users.Anonymous(c.address); open && string(user) == acl.Default {
-		refreshUsers(c) // or a new password would admit the client as anonymous, for a moment
+		c.refreshUsers() // or a new password would admit the client as anonymous, for a moment
 	}
 	session, err := c.server.config.Users.Login(c.server.base, c.address, string(user), string(password))
 	if quorate.CodeOf(err) == quorate.CodeUnauthenticated {
@@ -73,28 +73,28 @@ func (c *conn) setSession(session auth.Session, authenticated bool) {
 	c.reader.reader.SetLimits(c.limits())
 }
 
-// rightsOf returns the user of a client in the state of this node, nil if it has no valid login. Any
+// rights returns the user of a client in the state of this node, nil if it has no valid login. Any
 // goroutine may call it.
-func rightsOf(c *conn) *acl.User { return c.server.config.Users.Rights(*c.info.session.Load()) }
+func (c *conn) rights() *acl.User { return c.server.config.Users.Rights(*c.info.session.Load()) }
 
-// sessionOf returns the session in which a command runs. The state cannot tell that the secret of root was
+// session returns the session in which a command runs. The state cannot tell that the secret of root was
 // dropped, and a client can delay the rest of a pipeline at will, so that is checked again after a second.
-func sessionOf(c *conn) auth.Session {
+func (c *conn) session() auth.Session {
 	session := *c.info.session.Load()
-	if session.User() == acl.Root && time.Since(time.Unix(0, c.info.last.Load())).Abs() > time.Second && rightsOf(c) == nil {
+	if session.User() == acl.Root && time.Since(time.Unix(0, c.info.last.Load())).Abs() > time.Second && c.rights() == nil {
 		return auth.Session{}
 	}
 	return session
 }
 
-// contextOf returns a context whose calls have the rights of a client.
-func contextOf(c *conn, timeout time.Duration) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(sessionOf(c).Context(c.server.base), timeout)
+// callContext returns a context whose calls have the rights of a client.
+func (c *conn) callContext(timeout time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(c.session().Context(c.server.base), timeout)
 }
 
 // endRevoked logs a client out whose login is no longer valid, and reports whether it did.
-func endRevoked(c *conn) bool {
-	if !c.authenticated || rightsOf(c) != nil {
+func (c *conn) endRevoked() bool {
+	if !c.authenticated || c.rights() != nil {
 		return false
 	}
 	c.setSession(auth.Session{}, false)
@@ -112,8 +112,8 @@ func (cmd *command) requireAdmin() {
 		return
 	}
 	cmd.handler = func(c *conn, args [][]byte) {
-		refreshUsers(c)
-		if err := c.server.config.Users.CheckAdmin(sessionOf(c).Context(c.server.base)); err != nil {
+		c.refreshUsers()
+		if err := c.server.config.Users.CheckAdmin(c.session().Context(c.server.base)); err != nil {
 			c.reply(ErrorReply(err))
 			return
 		}
@@ -122,26 +122,26 @@ func (cmd *command) requireAdmin() {
 }
 
 // mayLoadScripts reports whether a client may use SCRIPT, which makes no call.
-func mayLoadScripts(c *conn) bool {
+func (c *conn) mayLoadScripts() bool {
 	may := func(user *acl.User) bool { return user != nil && user.May("eval", acl.Write) }
-	if !may(rightsOf(c)) {
-		refreshUsers(c)
+	if !may(c.rights()) {
+		c.refreshUsers()
 	}
-	return may(rightsOf(c))
+	return may(c.rights())
 }
 
 // mayReceive reports whether a client may get the messages of a channel.
-func mayReceive(c *conn, channel string) bool {
-	user := rightsOf(c)
-	return user != nil && (user.Unrestricted || user.MayUseChannel(channel) && mayListen(c, user))
+func (c *conn) mayReceive(channel string) bool {
+	user := c.rights()
+	return user != nil && (user.Unrestricted || user.MayUseChannel(channel) && c.mayListen(user))
 }
 
 // mayListen reports whether a user may get messages at all.
-func mayListen(c *conn, user *acl.User) bool {
+func (c *conn) mayListen(user *acl.User) bool {
 	return user.Unrestricted || user.May(c.server.config.Table.Messages(nil).Name, acl.Read)
 }
 
 // sameUser reports whether another client is logged in as the user of c.
-func sameUser(c, other *conn) bool {
-	return c.info.user() == other.info.user() && rightsOf(other) != nil
+func (c *conn) sameUser(other *conn) bool {
+	return c.info.user() == other.info.user() && other.rights() != nil
 }

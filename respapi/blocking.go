@@ -11,7 +11,7 @@ import (
 
 // runBlocking returns the reply to a command that waits for keys. It tries the command, and again each time one of the
 // keys has changed, until the reply is not null.
-func runBlocking(c *conn, cmd *command, args [][]byte) resp.Value {
+func (c *conn) runBlocking(cmd *command, args [][]byte) resp.Value {
 	keys, timeout := cmd.table.Wait(args[1:])
 	waiter := c.server.watcher.wait(keys) // before the first try, so that it misses no change
 	defer c.server.watcher.leave(waiter)
@@ -22,21 +22,21 @@ func runBlocking(c *conn, cmd *command, args [][]byte) resp.Value {
 		expired = timer.C
 	}
 	for first := true; ; first = false {
-		reply := try(c, cmd, args)
+		reply := c.try(cmd, args)
 		if !first && (reply.IsError() || !reply.IsNull() && len(keys) > 1) {
 			c.server.watcher.wakeNext(waiter)
 		}
 		if wrong := !first && reply.IsError() && reply.Prefix() == "WRONGTYPE"; !reply.IsNull() && !wrong {
 			return reply
 		}
-		if !pause(c, waiter.woken, expired) {
+		if !c.pause(waiter.woken, expired) {
 			return resp.NullArrayValue()
 		}
 	}
 }
 
 // try runs a command of the table once, and returns the reply.
-func try(c *conn, cmd *command, args [][]byte) resp.Value {
+func (c *conn) try(cmd *command, args [][]byte) resp.Value {
 	one := pendingCall{cmd: cmd, args: args[1:]}
 	if c.server.prepare(&one); one.refused != nil {
 		return one.answer(quorate.Reply{})
@@ -45,7 +45,7 @@ func try(c *conn, cmd *command, args [][]byte) resp.Value {
 }
 
 // pause waits until the client is woken. It returns false if the time is over, or if the connection ends.
-func pause(c *conn, woken <-chan struct{}, expired <-chan time.Time) bool {
+func (c *conn) pause(woken <-chan struct{}, expired <-chan time.Time) bool {
 	if c.out.write() != nil { // the replies to earlier commands
 		c.closing = true
 		return false

@@ -29,7 +29,7 @@ func clientCommands(config Config) map[string]*command {
 			}
 			c.replyOK() // no client is ever evicted
 		}},
-		"GETREDIR":     {handler: func(c *conn, _ [][]byte) { c.reply(redirection(c)) }},
+		"GETREDIR":     {handler: func(c *conn, _ [][]byte) { c.reply(c.redirection()) }},
 		"TRACKINGINFO": {handler: trackingInfo},
 		"TRACKING":     {handler: tracking, arity: -3, hidden: untracked},
 		"CACHING":      {handler: caching, arity: 3, hidden: untracked},

@@ -93,7 +93,7 @@ func configGet(c *conn, args [][]byte) {
 		for _, pattern := range args[2:] {
 			if one.matches(strings.ToLower(string(pattern))) {
 				if one.name == eventsSetting {
-					one.value = eventClasses(c.server)
+					one.value = c.server.eventClasses()
 				}
 				found = append(found, resp.BulkValue(one.nameFor(string(pattern))), resp.BulkValue(one.value))
 				break
@@ -142,7 +142,7 @@ func configSet(c *conn, args [][]byte) {
 		c.reply(ErrorReply(err))
 		return
 	}
-	c.reply(setEventClasses(c, string(args[3])))
+	c.reply(c.setEventClasses(string(args[3])))
 }
 
 func configFailed(name, why string) error {

@@ -193,7 +193,7 @@ func (c *conn) serveCalls(calls []resp.Call) {
 	c.work = c.server.turns.Work()
 	c.work.Add(words)
 	defer c.work.Pause()
-	revoked := endRevoked(c)
+	revoked := c.endRevoked()
 	for _, call := range calls {
 		if c.closing {
 			break
@@ -207,7 +207,7 @@ func (c *conn) serveCalls(calls []resp.Call) {
 	c.closing = c.closing || revoked && !c.authenticated // so that a pool connects again
 	c.flush()
 	c.work.Pause()
-	appendInvalidations(c)
+	c.appendInvalidations()
 	if err := c.out.write(); err != nil {
 		c.closing = true
 		c.server.config.Log.Debug("write to a Redis client failed", "client", c.info.remote, "error", err)
@@ -380,7 +380,7 @@ func (c *conn) reply(v resp.Value) {
 // appendReply sends a value in any case.
 func (c *conn) appendReply(v resp.Value) {
 	if !c.inExec {
-		appendInvalidations(c)
+		c.appendInvalidations()
 	}
 	if v.IsError() {
 		c.errors++

@@ -115,7 +115,7 @@ func (f *feed) passOn(ctx context.Context, changes Changes) {
 		f.caches.apply(f.passed.Index(), changes)
 		f.passed.Advance(changes.Revision)
 		if len(f.listeners) > 0 && len(changes.Keys) > 0 {
-			notify(f.server, changes)
+			f.server.notify(changes)
 		}
 	}
 }

@@ -33,7 +33,7 @@ func bulk(text []byte) resp.Value { return resp.BulkValue(string(text)) }
 
 // ping answers PING. A client with a cache can use it to learn of all writes before it.
 func ping(c *conn, args [][]byte) {
-	catchUpWithLeader(c)
+	c.catchUpWithLeader()
 	if c.subscribed && c.version == resp.RESP2 && len(args) < 3 {
 		c.reply(resp.ArrayValue(resp.BulkValue("pong"), resp.BulkValue(string(bytes.Join(args[1:], nil)))))
 		return
@@ -163,8 +163,8 @@ func printable(text []byte) bool {
 // reset answers RESET: the connection returns to its initial state.
 func reset(c *conn, _ [][]byte) {
 	c.endTransaction()
-	endSubscriptions(c)
-	endTracking(c)
+	c.endSubscriptions()
+	c.endTracking()
 	c.info.setSubscriptions(nil)
 	c.noDatabase = false
 	c.version, c.replyMode = resp.RESP2, replyMode{skip: c.replyMode.skip} // CLIENT REPLY SKIP before RESET still applies to it

@@ -25,9 +25,9 @@ type inbox struct {
 // invalidationChannel is the channel on which a client of RESP2 gets invalidations.
 const invalidationChannel = "__redis__:invalidate"
 
-// inboxOf returns the inbox of a connection, which it has from its first use to the end of the connection.
+// ensureInbox returns the inbox of a connection, which it has from its first use to the end of the connection.
 // trackingTable.mu must be held.
-func inboxOf(c *conn) *inbox {
+func (c *conn) ensureInbox() *inbox {
 	if c.inbox.Load() == nil {
 		in := &inbox{conn: c, ready: make(chan struct{}, 1), ended: make(chan struct{})}
 		in.trackers.Store(new([]*tracker))
@@ -37,8 +37,8 @@ func inboxOf(c *conn) *inbox {
 	return c.inbox.Load()
 }
 
-// sendersTo returns the trackers whose invalidations a connection gets. Any goroutine may call it.
-func sendersTo(c *conn) []*tracker {
+// senders returns the trackers whose invalidations a connection gets. Any goroutine may call it.
+func (c *conn) senders() []*tracker {
 	if in := c.inbox.Load(); in != nil {
 		return *in.trackers.Load()
 	}
@@ -70,7 +70,7 @@ func (in *inbox) run() {
 			return
 		}
 		c.writing.Lock()
-		appendInvalidations(c)
+		c.appendInvalidations()
 		if c.out.write() != nil {
 			_ = c.net.Close() // the goroutine of the connection notices
 		}
@@ -79,12 +79,12 @@ func (in *inbox) run() {
 }
 
 // appendInvalidations adds those that wait for a connection to its output. c.writing must be held.
-func appendInvalidations(c *conn) {
-	for _, t := range sendersTo(c) { // it may have ended or been redirected by now
+func (c *conn) appendInvalidations() {
+	for _, t := range c.senders() { // it may have ended or been redirected by now
 		var messages []resp.Value
 		var bytes int
 		t.table.mu.Lock()
-		if t.to == c.inbox.Load() && t.conn != c && !sameUser(t.conn, c) {
+		if t.to == c.inbox.Load() && t.conn != c && !t.conn.sameUser(c) {
 			t.sendTo(nil)
 		}
 		if t.to == c.inbox.Load() {
@@ -95,11 +95,11 @@ func appendInvalidations(c *conn) {
 		for _, keys := range messages {
 			switch {
 			case c.version == resp.RESP3 && broken:
-				appendPush(c, resp.PushValue(resp.BulkValue("tracking-redir-broken"), resp.IntValue(int64(redirect))))
+				c.appendPush(resp.PushValue(resp.BulkValue("tracking-redir-broken"), resp.IntValue(int64(redirect))))
 			case c.version == resp.RESP3:
-				appendPush(c, resp.PushValue(resp.BulkValue("invalidate"), keys))
+				c.appendPush(resp.PushValue(resp.BulkValue("invalidate"), keys))
 			case c.subscribed && redirect != 0 && !broken: // any other client of RESP2 would take it for a reply
-				appendPush(c, resp.PushValue(resp.BulkValue("message"), resp.BulkValue(invalidationChannel), keys))
+				c.appendPush(resp.PushValue(resp.BulkValue("message"), resp.BulkValue(invalidationChannel), keys))
 			}
 		}
 		t.queued.Shrink(bytes)
@@ -107,7 +107,7 @@ func appendInvalidations(c *conn) {
 }
 
 // appendPush adds a message to the output. c.writing must be held.
-func appendPush(c *conn, message resp.Value) {
+func (c *conn) appendPush(message resp.Value) {
 	c.out.bytes = resp.Append(c.out.pending(), c.version, message)
 	if len(c.out.bytes) >= outputBytesMax {
 		_ = c.out.write() // the next write returns the error too
@@ -115,49 +115,49 @@ func appendPush(c *conn, message resp.Value) {
 }
 
 // cachesKeys reports whether the client has a cache, or gets the invalidations of one.
-func cachesKeys(c *conn) bool { return c.tracker != nil || len(sendersTo(c)) > 0 }
+func (c *conn) cachesKeys() bool { return c.tracker != nil || len(c.senders()) > 0 }
 
 // executeAndCatchUp runs calls, and waits until the invalidations are queued that must precede the replies.
-func executeAndCatchUp(ctx context.Context, c *conn, calls []quorate.Call) []quorate.Reply {
+func (c *conn) executeAndCatchUp(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	replies := c.server.config.Executor.Execute(ctx, calls)
 	var newest uint64
 	for i := range replies {
 		newest = max(newest, replies[i].Revision)
 	}
-	catchUp(c, newest)
+	c.catchUp(newest)
 	return replies
 }
 
 // catchUp waits until the invalidations for a connection are queued up to a revision. If that takes too
 // long, it queues the one for all keys.
-func catchUp(c *conn, revision uint64) {
+func (c *conn) catchUp(revision uint64) {
 	if !c.server.feed.await(revision) {
-		dropCaches(c)
+		c.dropCaches()
 	}
 }
 
 // catchUpWithLeader is catchUp for all writes that were acknowledged before, through any node.
-func catchUpWithLeader(c *conn) {
-	defer letInvalidationsPass(c)()
-	if cachesKeys(c) && !c.server.feed.awaitNewest() {
-		dropCaches(c)
+func (c *conn) catchUpWithLeader() {
+	defer c.letInvalidationsPass()()
+	if c.cachesKeys() && !c.server.feed.awaitNewest() {
+		c.dropCaches()
 	}
 }
 
 // dropCaches drops the caches whose invalidations a connection gets.
-func dropCaches(c *conn) {
+func (c *conn) dropCaches() {
 	table := c.server.feed.caches
 	table.mu.Lock()
 	defer table.mu.Unlock()
-	for _, t := range sendersTo(c) {
+	for _, t := range c.senders() {
 		table.dropCache(t)
 	}
 }
 
 // letInvalidationsPass releases c.writing, until end is called, if the connection gets invalidations. The
 // client goes on using its cache while a slow command runs.
-func letInvalidationsPass(c *conn) (end func()) {
-	if len(sendersTo(c)) == 0 || c.inExec {
+func (c *conn) letInvalidationsPass() (end func()) {
+	if len(c.senders()) == 0 || c.inExec {
 		return func() {}
 	}
 	if c.subscriber != nil {
@@ -174,7 +174,7 @@ func letInvalidationsPass(c *conn) (end func()) {
 
 // lockBetweenCommands locks c.writing for messages. One that tells of a write must not overtake the reply to
 // an older read.
-func lockBetweenCommands(c *conn) {
+func (c *conn) lockBetweenCommands() {
 	for c.writing.Lock(); c.running != nil; c.writing.Lock() {
 		running := c.running
 		c.writing.Unlock()
@@ -183,7 +183,7 @@ func lockBetweenCommands(c *conn) {
 }
 
 // endInbox ends the inbox of a connection that has ended, and that no client can find any more.
-func endInbox(c *conn) {
+func (c *conn) endInbox() {
 	in := c.inbox.Load()
 	if in == nil {
 		return
@@ -191,7 +191,7 @@ func endInbox(c *conn) {
 	table := c.server.feed.caches
 	table.mu.Lock()
 	defer table.mu.Unlock()
-	for _, t := range sendersTo(c) {
+	for _, t := range c.senders() {
 		t.sendTo(nil)
 	}
 	close(in.ended)

@@ -25,7 +25,7 @@ func (s subscription) mayGetNotifications() bool {
 }
 
 // listen lets the feed run while a subscriber may get keyspace notifications.
-func listen(s *subscriber, wanted bool) {
+func (s *subscriber) listen(wanted bool) {
 	f := s.conn.server.feed
 	if wanted == s.listens || f.server.config.Table.Events == nil {
 		return
@@ -43,7 +43,7 @@ func listen(s *subscriber, wanted bool) {
 }
 
 // notify sends the keyspace notifications that notify-keyspace-events selects.
-func notify(s *Server, changes Changes) {
+func (s *Server) notify(changes Changes) {
 	classes := s.feed.ask(s.config.Table.Events(nil), watchStaleMax).Value.Text()
 	keyspace, keyevent, all := strings.Contains(classes, "K"), strings.Contains(classes, "E"), strings.Contains(classes, "A")
 	for _, change := range changes.Keys {
@@ -61,7 +61,7 @@ func notify(s *Server, changes Changes) {
 const eventsSetting = "notify-keyspace-events"
 
 // eventClasses returns its value. Without a majority it is the one that this node knows.
-func eventClasses(s *Server) string {
+func (s *Server) eventClasses() string {
 	if s.config.Table.Events == nil {
 		return ""
 	}
@@ -73,7 +73,7 @@ func eventClasses(s *Server) string {
 }
 
 // setEventClasses returns the reply to CONFIG SET notify-keyspace-events <classes>.
-func setEventClasses(c *conn, classes string) resp.Value {
+func (c *conn) setEventClasses(classes string) resp.Value {
 	err := c.execute([]quorate.Call{c.server.config.Table.Events(&classes)})[0].Err
 	if e, ok := errors.AsType[*quorate.Error](err); ok && e.Code == quorate.CodeInvalid {
 		err = configFailed(eventsSetting, e.Message)

@@ -243,7 +243,7 @@ func (c *conn) execute(calls []quorate.Call) []quorate.Reply {
 	s := c.server
 	ctx, done := s.deadlines.Within(s.base, s.config.Timeout)
 	defer done()
-	defer letInvalidationsPass(c)()
+	defer c.letInvalidationsPass()()
 	replies := c.executeUntil(ctx, calls)
 	c.work.Add(int(c.replies.Held() / replyUnit))
 	return replies
@@ -252,7 +252,7 @@ func (c *conn) execute(calls []quorate.Call) []quorate.Reply {
 // executeUntil runs calls until ctx is cancelled.
 func (c *conn) executeUntil(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	s := c.server
-	ctx = sessionOf(c).Context(ctx) // also for the calls that a wrapper adds
+	ctx = c.session().Context(ctx) // also for the calls that a wrapper adds
 	origin := acl.OriginOf(ctx)
 	for i := range calls {
 		retry.ReceiveLookup(&calls[i])
@@ -265,12 +265,12 @@ func (c *conn) executeUntil(ctx context.Context, calls []quorate.Call) []quorate
 	}
 	var replies []quorate.Reply
 	switch {
-	case !cachesKeys(c):
+	case !c.cachesKeys():
 		replies = s.config.Executor.Execute(ctx, calls)
 	case c.tracker != nil && c.tracker.noLoop:
 		replies = c.tracker.executeNoLoop(ctx, calls)
 	default:
-		replies = executeAndCatchUp(ctx, c, calls)
+		replies = c.executeAndCatchUp(ctx, calls)
 	}
 	invariant.Must(len(replies) == len(calls), "the executor returns one reply for each call")
 	return replies
@@ -281,18 +281,18 @@ const runTimeout = time.Minute
 
 // runTableCommand answers a command of the table that is not one call.
 func (c *conn) runTableCommand(cmd *command, args [][]byte) {
-	if cmd.table.Name == "SCRIPT" && !mayLoadScripts(c) {
+	if cmd.table.Name == "SCRIPT" && !c.mayLoadScripts() {
 		c.replyError(prefixRight, "this user has no permissions to run the 'eval' command")
 		return
 	}
-	ctx, cancel := contextOf(c, max(c.server.config.Timeout, runTimeout))
+	ctx, cancel := c.callContext(max(c.server.config.Timeout, runTimeout))
 	defer cancel()
 	before := c.server.feed.passed.Index() // it reads no older state
 	reply := func() resp.Value {
-		defer letInvalidationsPass(c)()
+		defer c.letInvalidationsPass()()
 		return cmd.table.Run(ctx, c.server.config.Executor, args[1:])
 	}()
-	catchUpWithLeader(c)
+	c.catchUpWithLeader()
 	c.reply(reply)
 	if c.tracker.wants(cmd) {
 		c.tracker.replied(&pendingCall{cmd: cmd, args: args[1:]}, before, false)

@@ -29,11 +29,11 @@ func quorateCommands() map[string]*command {
 				"STATUS":  {docs: NewDocs("quorate|status", 2, "noscript", "server", "Returns the status of the node as JSON"), handler: quorateStatus},
 				"REMOVE-MEMBER": {
 					docs:    NewDocs("quorate|remove-member", -3, "noscript", "server", "Removes a member, given by its name, id or peer address, from the cluster"),
-					handler: func(c *conn, args [][]byte) { changeMember(c, c.server.config.RemoveMember, args) },
+					handler: func(c *conn, args [][]byte) { c.changeMember(c.server.config.RemoveMember, args) },
 				},
 				"MAKE-LEADER": {
 					docs:    NewDocs("quorate|make-leader", -3, "noscript", "server", "Transfers leadership to a member, given by its name, id or peer address"),
-					handler: func(c *conn, args [][]byte) { changeMember(c, c.server.config.MakeLeader, args) },
+					handler: func(c *conn, args [][]byte) { c.changeMember(c.server.config.MakeLeader, args) },
 				},
 				"FINISH-UPGRADE": {
 					docs:    NewDocs("quorate|finish-upgrade", -2, "noscript", "server", "Raises the cluster to the highest level that its members support"),
@@ -78,13 +78,13 @@ func quorateCluster(c *conn, _ [][]byte) {
 }
 
 // changeMember answers QUORATE REMOVE-MEMBER and QUORATE MAKE-LEADER <member> [<milliseconds>].
-func changeMember(c *conn, change func(ctx context.Context, member string) error, args [][]byte) {
+func (c *conn) changeMember(change func(ctx context.Context, member string) error, args [][]byte) {
 	if change == nil {
 		c.reply(ErrorReply(errorf("this server cannot change the members")))
 		return
 	}
 	action := fmt.Sprintf("%s %.128q", bytes.ToLower(args[1]), args[2])
-	administer(c, action, args[3:], func(ctx context.Context) error { return change(ctx, string(args[2])) })
+	c.administer(action, args[3:], func(ctx context.Context) error { return change(ctx, string(args[2])) })
 }
 
 // finishUpgrade answers QUORATE FINISH-UPGRADE [<milliseconds>].
@@ -95,12 +95,12 @@ func finishUpgrade(c *conn, args [][]byte) {
 	case len(args) > 3:
 		c.reply(ErrorReply(errorf("use QUORATE FINISH-UPGRADE, with at most a timeout in milliseconds")))
 	default:
-		administer(c, "finish-upgrade", args[2:], c.server.config.FinishUpgrade)
+		c.administer("finish-upgrade", args[2:], c.server.config.FinishUpgrade)
 	}
 }
 
 // administer runs the action of an administrator. rest may begin with a timeout.
-func administer(c *conn, action string, rest [][]byte, run func(context.Context) error) {
+func (c *conn) administer(action string, rest [][]byte, run func(context.Context) error) {
 	timeout := c.server.config.Timeout
 	if len(rest) > 0 {
 		var err error
@@ -109,7 +109,7 @@ func administer(c *conn, action string, rest [][]byte, run func(context.Context)
 			return
 		}
 	}
-	ctx, cancel := contextOf(c, timeout)
+	ctx, cancel := c.callContext(timeout)
 	defer cancel()
 	err := c.server.config.Users.Administer(ctx, action)
 	if err == nil {
@@ -133,7 +133,7 @@ func recoverCluster(c *conn, args [][]byte) {
 	for _, member := range args[3:] {
 		lost = append(lost, string(member))
 	}
-	ctx, cancel := contextOf(c, c.server.config.Timeout)
+	ctx, cancel := c.callContext(c.server.config.Timeout)
 	defer cancel()
 	if confirmed {
 		c.server.config.Users.LogAction(ctx, "recover")

@@ -241,9 +241,9 @@ func (s *Server) reject(nc net.Conn) {
 func (s *Server) forget(c *conn) {
 	_ = c.net.Close() // it may be closed already
 	c.writing.Lock()
-	endSubscriptions(c)
+	c.endSubscriptions()
 	c.writing.Unlock()
-	endTracking(c)
+	c.endTracking()
 	s.shapes.release(c.shapes)
 	c.held.Close()
 	c.replies.Close()
@@ -251,7 +251,7 @@ func (s *Server) forget(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.conns, c.id)
-	endInbox(c)
+	c.endInbox()
 }
 
 // clients returns all connections, in no order.

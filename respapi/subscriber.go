@@ -133,14 +133,14 @@ func (s *subscriber) write(list []delivery) error {
 	defer s.memory.Shrink(cost)
 	list = slices.DeleteFunc(list, func(m delivery) bool { return !m.to.matches(m.channel) })
 	c := s.conn
-	if len(sendersTo(c)) > 0 {
-		catchUp(c, newest)
+	if len(c.senders()) > 0 {
+		c.catchUp(newest)
 	}
-	lockBetweenCommands(c)
+	c.lockBetweenCommands()
 	defer c.writing.Unlock()
-	appendInvalidations(c)
+	c.appendInvalidations()
 	for _, m := range list {
-		appendPush(c, m.message)
+		c.appendPush(m.message)
 	}
 	return c.out.write()
 }
@@ -151,10 +151,10 @@ func subscribeCommands(config Config) map[string]*command {
 		return nil
 	}
 	all := map[string]*command{"PUBSUB": {subcommands: map[string]*command{
-		"CHANNELS":      {handler: func(c *conn, args [][]byte) { listChannels(c, toChannel, args) }},
-		"SHARDCHANNELS": {handler: func(c *conn, args [][]byte) { listChannels(c, toShard, args) }},
-		"NUMSUB":        {handler: func(c *conn, args [][]byte) { countSubscribers(c, toChannel, args) }},
-		"SHARDNUMSUB":   {handler: func(c *conn, args [][]byte) { countSubscribers(c, toShard, args) }},
+		"CHANNELS":      {handler: func(c *conn, args [][]byte) { c.listChannels(toChannel, args) }},
+		"SHARDCHANNELS": {handler: func(c *conn, args [][]byte) { c.listChannels(toShard, args) }},
+		"NUMSUB":        {handler: func(c *conn, args [][]byte) { c.countSubscribers(toChannel, args) }},
+		"SHARDNUMSUB":   {handler: func(c *conn, args [][]byte) { c.countSubscribers(toShard, args) }},
 		"NUMPAT": {handler: func(c *conn, _ [][]byte) {
 			c.reply(resp.IntValue(int64(len(c.server.watcher.names(toPattern)))))
 		}},
@@ -162,8 +162,8 @@ func subscribeCommands(config Config) map[string]*command {
 	}}}
 	for _, kind := range []subscriptionKind{toChannel, toPattern, toShard} {
 		word := strings.ToUpper(string(kind))
-		all[word+"SUBSCRIBE"] = &command{handler: func(c *conn, args [][]byte) { subscribe(c, kind, args[1:]) }}
-		all[word+"UNSUBSCRIBE"] = &command{handler: func(c *conn, args [][]byte) { unsubscribe(c, kind, args[1:]) }}
+		all[word+"SUBSCRIBE"] = &command{handler: func(c *conn, args [][]byte) { c.subscribe(kind, args[1:]) }}
+		all[word+"UNSUBSCRIBE"] = &command{handler: func(c *conn, args [][]byte) { c.unsubscribe(kind, args[1:]) }}
 	}
 	return all
 }
@@ -171,7 +171,7 @@ func subscribeCommands(config Config) map[string]*command {
 var errLongChannel = errorf("a channel has at most %d bytes, and a pattern %d", ChannelBytesMax, channelPatternMax)
 
 // subscribe answers SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE.
-func subscribe(c *conn, kind subscriptionKind, names [][]byte) {
+func (c *conn) subscribe(kind subscriptionKind, names [][]byte) {
 	if c.subscriber == nil {
 		c.subscriber = &subscriber{
 			conn: c, names: make(map[subscription]uint64), kinds: make(map[subscriptionKind]int), memory: c.replies.Sibling(),
@@ -179,13 +179,13 @@ func subscribe(c *conn, kind subscriptionKind, names [][]byte) {
 		}
 		go c.subscriber.run()
 	}
-	since := newestRevision(c)
+	since := c.newestRevision()
 	for _, name := range names { // each message is checked too, which covers patterns
 		if len(name) > ChannelBytesMax || kind == toPattern && len(name) > channelPatternMax {
 			c.reply(ErrorReply(errLongChannel))
 			return
 		}
-		if !mayReceive(c, string(name)) {
+		if !c.mayReceive(string(name)) {
 			c.replyError(prefixRight, "this user has no permissions to access one of the channels used as arguments")
 			return
 		}
@@ -196,20 +196,20 @@ func subscribe(c *conn, kind subscriptionKind, names [][]byte) {
 			c.replyError(prefixAgain, "your address has its share of the subscriptions")
 			break
 		}
-		replySubscribed(c, string(kind)+"subscribe", resp.BulkValue(string(name)), count)
+		c.replySubscribed(string(kind)+"subscribe", resp.BulkValue(string(name)), count)
 	}
-	noteSubscriptions(c)
+	c.noteSubscriptions()
 }
 
 // newestRevision returns a revision that reflects everything that was acknowledged before, or 0 if there
 // is no majority to ask.
-func newestRevision(c *conn) uint64 {
+func (c *conn) newestRevision() uint64 {
 	return c.execute([]quorate.Call{c.server.config.Table.Messages(Position(lastRevision, 0))})[0].Revision
 }
 
 // unsubscribe answers UNSUBSCRIBE, PUNSUBSCRIBE and SUNSUBSCRIBE. Without names it ends all
 // subscriptions of the kind.
-func unsubscribe(c *conn, kind subscriptionKind, names [][]byte) {
+func (c *conn) unsubscribe(kind subscriptionKind, names [][]byte) {
 	if len(names) == 0 && c.subscriber != nil {
 		for _, s := range c.server.watcher.namesOf(c.subscriber, kind) {
 			names = append(names, []byte(s))
@@ -217,30 +217,30 @@ func unsubscribe(c *conn, kind subscriptionKind, names [][]byte) {
 	}
 	reply := string(kind) + "unsubscribe"
 	for _, name := range names {
-		replySubscribed(c, reply, resp.BulkValue(string(name)), c.server.watcher.unsubscribe(c.subscriber, subscription{kind, string(name)}))
+		c.replySubscribed(reply, resp.BulkValue(string(name)), c.server.watcher.unsubscribe(c.subscriber, subscription{kind, string(name)}))
 	}
 	if len(names) == 0 {
-		replySubscribed(c, reply, resp.Value{}, c.server.watcher.unsubscribe(c.subscriber, subscription{kind: kind}))
+		c.replySubscribed(reply, resp.Value{}, c.server.watcher.unsubscribe(c.subscriber, subscription{kind: kind}))
 	}
-	noteSubscriptions(c)
+	c.noteSubscriptions()
 }
 
-func replySubscribed(c *conn, word string, name resp.Value, count int) {
+func (c *conn) replySubscribed(word string, name resp.Value, count int) {
 	c.appendReply(resp.PushValue(resp.BulkValue(word), name, resp.IntValue(int64(count)))) // CLIENT REPLY does not suppress it
 }
 
 // noteSubscriptions notes how many subscriptions the client has.
-func noteSubscriptions(c *conn) {
+func (c *conn) noteSubscriptions() {
 	counts := c.server.watcher.counts(c.subscriber)
 	c.subscribed = counts[toChannel]+counts[toPattern]+counts[toShard] > 0
 	c.info.setSubscriptions(counts)
 	if c.subscriber != nil {
-		listen(c.subscriber, c.subscriber.notified > 0)
+		c.subscriber.listen(c.subscriber.notified > 0)
 	}
 }
 
 // endSubscriptions ends all of them and the goroutine that sends messages.
-func endSubscriptions(c *conn) {
+func (c *conn) endSubscriptions() {
 	if c.subscriber == nil {
 		return
 	}
@@ -249,7 +249,7 @@ func endSubscriptions(c *conn) {
 			c.server.watcher.unsubscribe(c.subscriber, subscription{kind, name})
 		}
 	}
-	listen(c.subscriber, false)
+	c.subscriber.listen(false)
 	close(c.subscriber.ended)
 	c.subscriber, c.subscribed = nil, false
 }
@@ -280,14 +280,14 @@ func (s *Server) countReceivers() {
 }
 
 // listChannels answers PUBSUB CHANNELS and PUBSUB SHARDCHANNELS.
-func listChannels(c *conn, kind subscriptionKind, args [][]byte) {
+func (c *conn) listChannels(kind subscriptionKind, args [][]byte) {
 	if len(args) > 2 && len(args[2]) > channelPatternMax {
 		c.reply(ErrorReply(errLongChannel))
 		return
 	}
 	list := []resp.Value{}
 	for _, name := range c.server.watcher.names(kind) {
-		if (len(args) < 3 || glob.Match(args[2], []byte(name))) && mayReceive(c, name) {
+		if (len(args) < 3 || glob.Match(args[2], []byte(name))) && c.mayReceive(name) {
 			list = append(list, resp.BulkValue(name))
 		}
 	}
@@ -295,11 +295,11 @@ func listChannels(c *conn, kind subscriptionKind, args [][]byte) {
 }
 
 // countSubscribers answers PUBSUB NUMSUB and PUBSUB SHARDNUMSUB.
-func countSubscribers(c *conn, kind subscriptionKind, args [][]byte) {
+func (c *conn) countSubscribers(kind subscriptionKind, args [][]byte) {
 	var list []resp.Value
 	for name := range slices.Values(args[2:]) {
 		count := 0
-		if mayReceive(c, string(name)) {
+		if c.mayReceive(string(name)) {
 			count = c.server.watcher.subscribers(subscription{kind, string(name)})
 		}
 		list = append(list, bulk(name), resp.IntValue(int64(count)))

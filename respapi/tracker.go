@@ -93,7 +93,7 @@ func (t *tracker) sendTo(to *conn) {
 	if t.broken = to == nil; t.broken {
 		to = t.conn
 	}
-	t.to = inboxOf(to)
+	t.to = to.ensureInbox()
 	t.to.attach(t)
 }
 
@@ -135,12 +135,12 @@ func (t *tracker) executeNoLoop(ctx context.Context, calls []quorate.Call) []quo
 		return ok && op.Writes()
 	}
 	if !slices.ContainsFunc(calls, writes) {
-		return executeAndCatchUp(ctx, t.conn, calls)
+		return t.conn.executeAndCatchUp(ctx, calls)
 	}
 	t.table.mu.Lock()
 	t.writes++
 	t.table.mu.Unlock()
-	replies := executeAndCatchUp(ctx, t.conn, calls)
+	replies := t.conn.executeAndCatchUp(ctx, calls)
 	own := make(map[uint64]bool)
 	for i, reply := range replies {
 		if reply.Revision > 0 && writes(calls[i]) {
@@ -169,8 +169,8 @@ func (t *tracker) take() (messages []resp.Value, bytes int) {
 	if !t.dropped && (len(t.queue) == 0 || t.writes > 0) {
 		return nil, 0
 	}
-	user := rightsOf(t.conn)
-	if user == nil || t.broadcast && !mayListen(t.conn, user) {
+	user := t.conn.rights()
+	if user == nil || t.broadcast && !t.conn.mayListen(user) {
 		_ = t.conn.net.Close() // libraries drop their cache with the connection
 	}
 	if t.dropped || user != t.user || user == nil { // it may have cached keys that it must not hear of now

@@ -22,17 +22,17 @@ const prefixesMax, prefixBytesMax = 1024, 256
 
 // tracking answers CLIENT TRACKING <ON | OFF> [REDIRECT id] [PREFIX prefix …] [BCAST] [OPTIN] [OPTOUT] [NOLOOP].
 func tracking(c *conn, args [][]byte) {
-	options, err := readTrackingOptions(c, args[3:])
+	options, err := c.readTrackingOptions(args[3:])
 	switch {
 	case err != nil:
 	case isWord(args[2], "OFF"):
-		endTracking(c)
+		c.endTracking()
 	case !isWord(args[2], "ON"):
 		err = syntaxError()
 	case c.server.config.Table.Changes == nil:
 		err = errorf("client-side caching is not supported")
 	default:
-		err = beginTracking(c, options)
+		err = c.beginTracking(options)
 	}
 	if err != nil {
 		c.reply(ErrorReply(err))
@@ -41,7 +41,7 @@ func tracking(c *conn, args [][]byte) {
 	c.replyOK()
 }
 
-func readTrackingOptions(c *conn, args [][]byte) (o trackingOptions, err error) {
+func (c *conn) readTrackingOptions(args [][]byte) (o trackingOptions, err error) {
 	for ; len(args) > 0; args = args[1:] {
 		switch name := strings.ToUpper(string(args[0])); {
 		case name == "BCAST":
@@ -59,7 +59,7 @@ func readTrackingOptions(c *conn, args [][]byte) (o trackingOptions, err error) 
 			return o, errorf("A client can only redirect to a single other client")
 		case name == "REDIRECT" && len(args) > 1:
 			args = args[1:]
-			if o.redirect, err = readRedirect(c, args[0]); err != nil {
+			if o.redirect, err = c.readRedirect(args[0]); err != nil {
 				return o, err
 			}
 		default:
@@ -70,7 +70,7 @@ func readTrackingOptions(c *conn, args [][]byte) (o trackingOptions, err error) 
 }
 
 // readRedirect parses the id of a client that may get the invalidations of c.
-func readRedirect(c *conn, arg []byte) (uint64, error) {
+func (c *conn) readRedirect(arg []byte) (uint64, error) {
 	id, err := integer(arg)
 	if err != nil {
 		return 0, err
@@ -81,7 +81,7 @@ func readRedirect(c *conn, arg []byte) (uint64, error) {
 	switch {
 	case to == nil:
 		return 0, errorf("The client ID you want redirect to does not exist")
-	case !sameUser(c, to):
+	case !c.sameUser(to):
 		return 0, &Error{Prefix: prefixRight, Text: "the client you want redirect to is not logged in as this user"}
 	}
 	return to.id, nil
@@ -130,12 +130,12 @@ func checkOverlap(prefix, kind string, others []string) error {
 }
 
 // beginTracking turns tracking on, or changes its options.
-func beginTracking(c *conn, options trackingOptions) error {
+func (c *conn) beginTracking(options trackingOptions) error {
 	s, t := c.server, c.tracker
 	if err := options.check(t); err != nil {
 		return err
 	}
-	if user := rightsOf(c); options.broadcast && (user == nil || !mayListen(c, user)) {
+	if user := c.rights(); options.broadcast && (user == nil || !c.mayListen(user)) {
 		return &Error{Prefix: prefixRight, Text: "this user has no permissions to run the 'subscribe' command, which BCAST needs"}
 	}
 	if t == nil {
@@ -151,7 +151,7 @@ func beginTracking(c *conn, options trackingOptions) error {
 	if c.tracker == nil {
 		s.feed.acquire()
 		s.feed.awaitNewest() // or it hears of older writes, and its reads wait longer
-		c.tracker, t.user = t, rightsOf(c)
+		c.tracker, t.user = t, c.rights()
 	}
 	t.caching = false
 	s.mu.Lock() // the other connection cannot end meanwhile
@@ -162,7 +162,7 @@ func beginTracking(c *conn, options trackingOptions) error {
 }
 
 // endTracking turns tracking off.
-func endTracking(c *conn) {
+func (c *conn) endTracking() {
 	if c.tracker == nil {
 		return
 	}
@@ -193,7 +193,7 @@ func caching(c *conn, args [][]byte) {
 }
 
 // redirection returns what CLIENT GETREDIR answers: the id of a client, 0 for none, -1 without tracking.
-func redirection(c *conn) resp.Value {
+func (c *conn) redirection() resp.Value {
 	if c.tracker == nil {
 		return resp.IntValue(-1)
 	}
@@ -219,7 +219,7 @@ func trackingInfo(c *conn, _ [][]byte) {
 	}
 	c.reply(resp.MapValue(
 		resp.BulkValue("flags"), resp.SetValue(flags...),
-		resp.BulkValue("redirect"), redirection(c),
+		resp.BulkValue("redirect"), c.redirection(),
 		resp.BulkValue("prefixes"), resp.ArrayValue(prefixes...),
 	))
 }

@@ -319,7 +319,7 @@ func (c *conn) runTransaction(txn internal.Txn, id quorate.CallID) (internal.Txn
 		return internal.TxnResult{}, 0, err
 	}
 	call.ID = id
-	defer letInvalidationsPass(c)()
+	defer c.letInvalidationsPass()()
 	return readTransaction(c.executeUntil(ctx, []quorate.Call{call})[0])
 }
 
@@ -334,7 +334,7 @@ func readTransaction(reply quorate.Reply) (internal.TxnResult, uint64, error) {
 
 // replyEach sends the replies of the transaction with a revision.
 func (c *conn) replyEach(calls []queued, ones []pendingCall, results []quorate.Reply, revision uint64) {
-	appendInvalidations(c)
+	c.appendInvalidations()
 	c.inExec = true
 	defer func() { c.inExec = false }()
 	if !c.replyMode.muted() {

@@ -285,11 +285,11 @@ func (w *watcher) send(m published) {
 		}
 		pushed := resp.PushValue(append(message, resp.BulkValue(m.text))...)
 		for s := range w.subscriptions[to] {
-			switch user := rightsOf(s.conn); {
+			switch user := s.conn.rights(); {
 			case m.revision <= s.names[to]:
 			case user == nil:
 				_ = s.conn.net.Close() // or it would wait for messages forever
-			case mayReceive(s.conn, m.channel) && (m.key == "" || user.MayReadKey(m.key)):
+			case s.conn.mayReceive(m.channel) && (m.key == "" || user.MayReadKey(m.key)):
 				s.add(delivery{to, m.channel, m.revision, pushed})
 			}
 		}
