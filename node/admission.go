@@ -26,13 +26,13 @@ type admission struct {
 }
 
 // serveJoin adds a node that asks to join, if this one leads.
-func (c memberChanges) serveJoin(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
-	accepted := c.replica.Go(func(ctx context.Context) {
+func (e *exchange) serveJoin(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+	accepted := e.replica.Go(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 		defer cancel()
 		var info memberInfo
 		err := json.Unmarshal(body, &info)
-		if err == nil && c.wasMember(info.Node) {
+		if err == nil && e.wasMember(info.Node) {
 			reply(json.Marshal(admission{Outdated: true}))
 			return
 		}
@@ -40,19 +40,19 @@ func (c memberChanges) serveJoin(_ context.Context, _ transport.Member, body []b
 			err = info.check()
 		}
 		if err == nil {
-			err = c.checkNew(ctx, info)
+			err = e.checkNew(ctx, info)
 		}
 		var since uint64
 		if err == nil {
-			since, err = c.replica.AddLearner(ctx, info.Node, info.levelMax())
+			since, err = e.replica.AddLearner(ctx, info.Node, info.levelMax())
 		}
 		if err != nil {
 			reply(nil, err)
 			return
 		}
-		c.records.learn([]profile{info.profile}, info.Node)
-		c.config.Log.Info("a node has joined the cluster", "member", string(info.Node), "name", info.title(), "peer", info.Peer)
-		reply(json.Marshal(admission{Since: since, Profiles: append(c.records.profiles(), c.own()), Lineage: c.dir.identity().Lineage, Level: c.dir.Level()}))
+		e.records.learn([]profile{info.profile}, info.Node)
+		e.config.Log.Info("a node has joined the cluster", "member", string(info.Node), "name", info.title(), "peer", info.Peer)
+		reply(json.Marshal(admission{Since: since, Profiles: append(e.records.profiles(), e.own()), Lineage: e.dir.identity().Lineage, Level: e.dir.Level()}))
 	})
 	if !accepted {
 		reply(nil, errors.New("the node is closing"))
@@ -61,14 +61,14 @@ func (c memberChanges) serveJoin(_ context.Context, _ transport.Member, body []b
 
 // wasMember reports whether a node that wants to join has been a member: it was met as one, or it has a
 // vote, which it got for a log that it does not have any more.
-func (c memberChanges) wasMember(id transport.NodeID) bool {
-	return c.records.hasMet(id) || slices.ContainsFunc(c.replica.Members(), func(m raftgroup.Member) bool { return m.ID == id && m.Voter })
+func (e *exchange) wasMember(id transport.NodeID) bool {
+	return e.records.hasMet(id) || slices.ContainsFunc(e.replica.Members(), func(m raftgroup.Member) bool { return m.ID == id && m.Voter })
 }
 
 // checkNew returns why a node cannot join now. It asks again until it can.
-func (c memberChanges) checkNew(ctx context.Context, info memberInfo) error {
-	members, silent := c.replica.Members(), c.replica.Silent()
-	if c.replica.Status().Role != raftgroup.Leader {
+func (e *exchange) checkNew(ctx context.Context, info memberInfo) error {
+	members, silent := e.replica.Members(), e.replica.Silent()
+	if e.replica.Status().Role != raftgroup.Leader {
 		return errors.New("it does not lead any more")
 	}
 	count := 1
@@ -76,9 +76,9 @@ func (c memberChanges) checkNew(ctx context.Context, info memberInfo) error {
 		if m.ID == info.Node {
 			continue
 		}
-		p := c.profile(m.ID)
+		p := e.profile(m.ID)
 		last, heard := silent[m.ID]
-		answers := m.ID == c.dir.identity().Node || heard && last < c.config.ElectionTimeout
+		answers := m.ID == e.dir.identity().Node || heard && last < e.config.ElectionTimeout
 		if info.Name != "" && p.Name == info.Name && answers {
 			return fmt.Errorf("the name %q belongs to the member at %s, which answers: choose another one", info.Name, p.Peer)
 		}
@@ -89,9 +89,9 @@ func (c memberChanges) checkNew(ctx context.Context, info memberInfo) error {
 	if count > membersMax || len(members) >= knownMax {
 		return fmt.Errorf("the cluster has %d members, its limit: remove one first", membersMax)
 	}
-	body, err := json.Marshal(c.info())
+	body, err := json.Marshal(e.info())
 	if err == nil {
-		_, err = c.port.Call(ctx, transport.Member{ID: info.Node, Addr: info.Peer}, transport.Probe, replica.MethodMemberInfo, body)
+		_, err = e.port.Call(ctx, transport.Member{ID: info.Node, Addr: info.Peer}, transport.Probe, replica.MethodMemberInfo, body)
 	}
 	if err != nil {
 		return fmt.Errorf("the leader cannot reach this node at %s (%w): name an address with --advertise at which the others reach it", info.Peer, cause(err))

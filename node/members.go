@@ -43,13 +43,13 @@ func (n *Node) Members() []Member {
 // The last voter cannot be removed, nor one without which no majority would answer. Without a
 // deadline in ctx it takes 30 s at most.
 func (n *Node) RemoveMember(ctx context.Context, member string) error {
-	return memberChanges{n.exchange}.request(ctx, removeMember, member)
+	return n.exchange.requestChange(ctx, removeMember, member)
 }
 
 // MakeLeader transfers leadership to a voter, given by its name, id or peer address. It works on
 // every node. Without a deadline in ctx it takes 30 s at most.
 func (n *Node) MakeLeader(ctx context.Context, member string) error {
-	return memberChanges{n.exchange}.request(ctx, makeLeader, member)
+	return n.exchange.requestChange(ctx, makeLeader, member)
 }
 
 // memberChange is a request to the leader.
@@ -60,35 +60,32 @@ type memberChange struct {
 	Within int64 `json:"within_ms"`
 }
 
-// memberChanges changes the members, through the leader.
-type memberChanges struct{ *exchange }
-
 const (
 	removeMember = "remove"
 	makeLeader   = "make-leader"
 )
 
-// request asks the leader for a change until it is made or cannot be.
-func (c memberChanges) request(ctx context.Context, do, member string) error {
+// requestChange asks the leader for a change until it is made or cannot be.
+func (e *exchange) requestChange(ctx context.Context, do, member string) error {
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, changeTimeout)
 		defer cancel()
 	}
-	id, err := c.find(ctx, member)
+	id, err := e.findMember(ctx, member)
 	if err != nil {
 		return err
 	}
 	for {
 		deadline, _ := ctx.Deadline()
-		err := c.ask(ctx, memberChange{do, id, time.Until(deadline).Milliseconds()})
+		err := e.askLeader(ctx, memberChange{do, id, time.Until(deadline).Milliseconds()})
 		if err == nil || quorate.CodeOf(err) != quorate.CodeUnavailable {
 			return err
 		}
 		select {
 		case <-time.After(changeInterval):
-		case <-c.closing.Done():
-			if own := c.dir.identity(); own.Removed && do == removeMember && id == own.Node {
+		case <-e.closing.Done():
+			if own := e.dir.identity(); own.Removed && do == removeMember && id == own.Node {
 				return nil // it heard so before the leader answered
 			}
 			return err
@@ -98,11 +95,11 @@ func (c memberChanges) request(ctx context.Context, do, member string) error {
 	}
 }
 
-// find returns the id of a member.
-func (c memberChanges) find(ctx context.Context, text string) (transport.NodeID, error) {
+// findMember returns the id of a member.
+func (e *exchange) findMember(ctx context.Context, text string) (transport.NodeID, error) {
 	find := func() (ids []transport.NodeID) {
-		for _, m := range c.members() {
-			if c.profile(m.ID).is(text) {
+		for _, m := range e.members() {
+			if e.profile(m.ID).is(text) {
 				ids = append(ids, m.ID)
 			}
 		}
@@ -110,7 +107,7 @@ func (c memberChanges) find(ctx context.Context, text string) (transport.NodeID,
 	}
 	ids := find()
 	if len(ids) == 0 { // its newest profile may be known elsewhere
-		c.with(ctx, c.addresses())
+		e.with(ctx, e.addresses())
 		ids = find()
 	}
 	switch len(ids) {
@@ -122,11 +119,11 @@ func (c memberChanges) find(ctx context.Context, text string) (transport.NodeID,
 	return "", quorate.Errorf(quorate.CodeInvalid, "%q stands for several members: name one by its id", text)
 }
 
-// ask makes a change if this node leads, and otherwise asks the leader once.
-func (c memberChanges) ask(ctx context.Context, change memberChange) error {
-	leader := c.replica.Status().Leader
-	if leader.ID == c.dir.identity().Node {
-		return c.make(ctx, change)
+// askLeader makes a change if this node leads, and otherwise asks the leader once.
+func (e *exchange) askLeader(ctx context.Context, change memberChange) error {
+	leader := e.replica.Status().Leader
+	if leader.ID == e.dir.identity().Node {
+		return e.makeChange(ctx, change)
 	}
 	if leader.ID == "" {
 		return quorate.Errorf(quorate.CodeUnavailable, "there is no leader that could change the members")
@@ -135,7 +132,7 @@ func (c memberChanges) ask(ctx context.Context, change memberChange) error {
 	if err != nil {
 		return err
 	}
-	answer, err := c.port.Call(ctx, leader, transport.Calls, replica.MethodChangeMembers, body)
+	answer, err := e.port.Call(ctx, leader, transport.Calls, replica.MethodChangeMembers, body)
 	if err != nil {
 		return quorate.Errorf(quorate.CodeUnavailable, "the leader did not answer: %v", err)
 	}
@@ -146,23 +143,23 @@ func (c memberChanges) ask(ctx context.Context, change memberChange) error {
 	return replies[0].Err
 }
 
-// make makes a change if this node leads.
-func (c memberChanges) make(ctx context.Context, change memberChange) error {
+// makeChange makes a change if this node leads.
+func (e *exchange) makeChange(ctx context.Context, change memberChange) error {
 	if change.Do == makeLeader {
-		return c.replica.MakeLeader(ctx, change.Member)
+		return e.replica.MakeLeader(ctx, change.Member)
 	}
-	addr := c.locate(change.Member)
-	if err := c.replica.RemoveMember(ctx, change.Member); err != nil {
+	addr := e.locate(change.Member)
+	if err := e.replica.RemoveMember(ctx, change.Member); err != nil {
 		return err
 	}
-	c.replica.Go(func(ctx context.Context) { c.with(ctx, []string{addr}) }) // tells it
+	e.replica.Go(func(ctx context.Context) { e.with(ctx, []string{addr}) }) // tells it
 	return nil
 }
 
-// serve makes a change for another node.
-func (c memberChanges) serve(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+// serveChange makes a change for another node.
+func (e *exchange) serveChange(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
 	answer := func(err error) { reply(entry.AppendReplies(nil, []quorate.Reply{{Err: err}}), nil) }
-	accepted := c.replica.Go(func(ctx context.Context) {
+	accepted := e.replica.Go(func(ctx context.Context) {
 		var change memberChange
 		if err := json.Unmarshal(body, &change); err != nil {
 			answer(quorate.Errorf(quorate.CodeInternal, "read a change of the members: %v", err))
@@ -171,7 +168,7 @@ func (c memberChanges) serve(_ context.Context, _ transport.Member, body []byte,
 		// The answer, such as what the leader waits for, has to arrive in time.
 		ctx, cancel := context.WithTimeout(ctx, time.Duration(change.Within)*time.Millisecond-answerMargin)
 		defer cancel()
-		answer(c.make(ctx, change))
+		answer(e.makeChange(ctx, change))
 	})
 	if !accepted {
 		answer(quorate.Errorf(quorate.CodeUnavailable, "the leader is closing"))

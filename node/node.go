@@ -160,14 +160,13 @@ func (n *Node) open() error {
 	n.exchange.frozen.Store(n.dir.identity().Recovery != nil)
 	n.presence = newPresence(n.config, n.exchange.describe)
 	n.exchange.presence = n.presence
-	changes := memberChanges{n.exchange}
 	n.port.Handle(transport.Probe, replica.MethodMemberInfo, n.exchange.serve)
-	n.port.Handle(transport.Probe, replica.MethodJoin, changes.serveJoin)
+	n.port.Handle(transport.Probe, replica.MethodJoin, n.exchange.serveJoin)
 	n.port.Handle(transport.Control, replica.MethodStatus, n.serveStatus)
 	n.port.Handle(transport.Control, replica.MethodPing, func(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
 		reply(nil, n.replica.Status().Stalled)
 	})
-	n.port.Handle(transport.Calls, replica.MethodChangeMembers, changes.serve)
+	n.port.Handle(transport.Calls, replica.MethodChangeMembers, n.exchange.serveChange)
 	n.port.Handle(transport.Calls, replica.MethodRaiseLevel, n.serveRaiseLevel)
 	n.replica.Serve(n.port)
 	n.port.Start()
