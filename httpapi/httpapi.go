@@ -148,7 +148,6 @@ func New(config Config) *Server {
 	s := &Server{
 		config:  config,
 		member:  internal.FindMember(config.Executor),
-		routes:  describeRoutes(config),
 		catalog: sync.OnceValue(func() []byte { return newCatalog(config.Service) }),
 		buffers: sync.Pool{New: func() any { return new(bytes.Buffer) }},
 		memory:  share.NewPool(share.Memory()),
@@ -160,7 +159,7 @@ func New(config Config) *Server {
 	foreign := http.NewCrossOriginProtection()
 	foreign.SetDenyHandler(http.HandlerFunc(s.refuseCrossOrigin))
 	s.closing, s.close = context.WithCancel(context.Background())
-	s.mux = s.newMux()
+	s.mux, s.routes = s.newMux()
 	s.handler = s.harden(foreign.Handler(http.HandlerFunc(s.route)))
 	s.http = newHTTPServer(s.checkHost(s.handler), config.Log)
 	s.drain.watch(s.http)

@@ -12,51 +12,59 @@ import (
 	"github.com/quorate/quorate/internal"
 )
 
-// newMux returns the routes of the server: a new endpoint is added here, and to describeRoutes.
-func (s *Server) newMux() *http.ServeMux {
-	mux := http.NewServeMux()
+// newMux returns the routes of the server, and a sentence that lists them for callers who ask for another route.
+func (s *Server) newMux() (mux *http.ServeMux, sentence string) {
+	mux = http.NewServeMux()
 	operations := s.config.Service.Operations()
 	for i := range operations {
 		op := &operations[i]
 		mux.HandleFunc("POST "+pathOf(op), func(w http.ResponseWriter, r *http.Request) { s.execute(w, r, op) })
 	}
 	mux.HandleFunc(namedRoute, s.executeNamed)
-	mux.HandleFunc("GET "+operationsPath, s.operations)
+	var listed []string
+	list := func(pattern string, handler http.HandlerFunc) {
+		mux.Handle(pattern, handler)
+		listed = append(listed, pattern)
+	}
+	list("GET "+operationsPath, s.operations)
+	for _, op := range internal.Watches(s.config.Service) {
+		listed = append(listed, "GET "+watchPath(&op)) // addWatches adds it after the routes that take precedence
+	}
 	if s.config.Status != nil {
-		mux.HandleFunc("GET "+statusPath, s.status)
+		list("GET "+statusPath, s.status)
 	}
 	if s.config.Members != nil {
-		mux.HandleFunc("GET "+membersPath, s.members)
+		list("GET "+membersPath, s.members)
 	}
 	if s.config.RemoveMember != nil {
-		mux.HandleFunc("POST "+removePath, s.changeMember("remove-member", s.config.RemoveMember))
+		list("POST "+removePath, s.changeMember("remove-member", s.config.RemoveMember))
 	}
 	if s.config.MakeLeader != nil {
-		mux.HandleFunc("POST "+makeLeaderPath, s.changeMember("make-leader", s.config.MakeLeader))
+		list("POST "+makeLeaderPath, s.changeMember("make-leader", s.config.MakeLeader))
 	}
 	if s.config.UpgradeStatus != nil && s.config.FinishUpgrade != nil {
-		mux.HandleFunc("GET "+upgradeStatusPath, s.upgradeStatus)
-		mux.HandleFunc("POST "+upgradeFinishPath, s.finishUpgrade)
+		list("GET "+upgradeStatusPath, s.upgradeStatus)
+		list("POST "+upgradeFinishPath, s.finishUpgrade)
 	}
 	if s.config.Backup != nil {
-		mux.HandleFunc("GET "+backupPath, s.backup)
+		list("GET "+backupPath, s.backup)
 	}
 	if s.config.View != nil {
-		mux.HandleFunc("GET "+tablesPath, s.tables)
+		list("GET "+tablesPath, s.tables)
 		mux.HandleFunc("GET "+tablesPath+"/{name}", s.rows)
 	}
-	for pattern, handler := range s.config.Routes {
-		mux.Handle(pattern, untilShutdown(s.closing, handler))
+	for _, pattern := range slices.Sorted(maps.Keys(s.config.Routes)) {
+		list(pattern, untilShutdown(s.closing, s.config.Routes[pattern]).ServeHTTP)
 	}
 	if s.config.Users != nil {
-		mux.HandleFunc("POST "+aclPath, s.aclCommand)
+		list("POST "+aclPath, s.aclCommand)
 		mux.HandleFunc("POST /v1/ACL", s.aclCommand) // as operations are written
 	}
-	mux.HandleFunc("GET "+livePath, s.live)
-	mux.HandleFunc("GET "+readyPath, s.ready)
+	list("GET "+livePath, s.live)
+	list("GET "+readyPath, s.ready)
 	mux.HandleFunc(otherRoutes, s.refuseRoute)
 	s.addWatches(mux)
-	return mux
+	return mux, routesSentence(operations, listed)
 }
 
 const (
@@ -138,48 +146,18 @@ func (s *Server) noRoute(r *http.Request) error {
 // routesNamedMax bounds how many operations the sentence about routes names.
 const routesNamedMax = 32
 
-// describeRoutes lists the routes in a sentence, for callers who ask for another one.
-func describeRoutes(config Config) string {
-	var text strings.Builder
-	text.WriteString("there are POST ")
-	for i, op := range config.Service.Operations() {
+// routesSentence names the routes of the operations, and then the other routes.
+func routesSentence(operations []quorate.Operation, others []string) string {
+	var routes []string
+	for i, op := range operations {
 		if i == routesNamedMax {
-			text.WriteString("and more, ")
+			routes = append(routes, "and more")
 			break
 		}
-		text.WriteString("/" + strings.ToLower(op.Name()) + ", ")
+		routes = append(routes, "/"+strings.ToLower(op.Name()))
 	}
-	text.WriteString("POST /v1/{NAME} for each of them, GET " + operationsPath + ", ")
-	for _, op := range internal.Watches(config.Service) {
-		text.WriteString("GET " + watchPath(&op) + ", ")
-	}
-	if config.Status != nil {
-		text.WriteString("GET " + statusPath + ", ")
-	}
-	if config.Members != nil {
-		text.WriteString("GET " + membersPath + ", ")
-	}
-	if config.RemoveMember != nil {
-		text.WriteString("POST " + removePath + ", ")
-	}
-	if config.MakeLeader != nil {
-		text.WriteString("POST " + makeLeaderPath + ", ")
-	}
-	if config.UpgradeStatus != nil && config.FinishUpgrade != nil {
-		text.WriteString("GET " + upgradeStatusPath + ", POST " + upgradeFinishPath + ", ")
-	}
-	if config.Backup != nil {
-		text.WriteString("GET " + backupPath + ", ")
-	}
-	if config.View != nil {
-		text.WriteString("GET " + tablesPath + ", ")
-	}
-	for _, pattern := range slices.Sorted(maps.Keys(config.Routes)) {
-		text.WriteString(pattern + ", ")
-	}
-	if config.Users != nil {
-		text.WriteString("POST " + aclPath + ", ")
-	}
-	text.WriteString("GET " + livePath + " and GET " + readyPath)
-	return text.String()
+	last := len(others) - 1
+	routes = append(routes, "POST /v1/{NAME} for each of them")
+	routes = append(routes, others[:last]...)
+	return "there are POST " + strings.Join(routes, ", ") + " and " + others[last]
 }
