@@ -3,7 +3,6 @@
 //
 //	peers                compares Quorate with etcd, dragonboat and Redis
 //	strain               finds the limits of Quorate: many keys, memory, snapshots, restarts, overload
-//	groups               what several raft groups in one process would bring: a prototype and a simulation
 //	counter              the same small service on four systems, for the table in docs/GUIDE.md
 //	internal/program     command line, data directory and exit of both programs
 //	internal/cluster     starts and stops the nodes of each system
