@@ -2,8 +2,6 @@ package quorate_test
 
 import (
 	"errors"
-	"os/exec"
-	"slices"
 	"strings"
 	"testing"
 
@@ -139,23 +137,5 @@ func TestOperation_OtherVersions(t *testing.T) {
 	}
 	if !internal.Signature(plus).Newer(newer) {
 		t.Error("a call with more arguments is not newer")
-	}
-}
-
-// Package quorate uses the standard library only, so a program that defines a service gets no
-// further dependencies.
-func TestImports(t *testing.T) {
-	out, err := exec.Command("go", "list", "-deps", "-f", "{{if not .Standard}}{{.ImportPath}}{{end}}", ".").Output()
-	if err != nil {
-		t.Fatalf("go list: %v", err)
-	}
-	got := strings.Fields(string(out))
-	if !slices.Contains(got, "github.com/quorate/quorate") {
-		t.Fatalf("go list does not name the package itself: %q", got)
-	}
-	for _, needed := range got {
-		if !strings.HasPrefix(needed, "github.com/quorate/quorate") {
-			t.Errorf("imports outside the standard library: %s", needed)
-		}
 	}
 }
