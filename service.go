@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate/internal/args"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/session"
 	"github.com/quorate/quorate/internal/shape"
 )
 
@@ -262,7 +263,7 @@ func checkAcked(call *Call) error {
 	if call.raw.AckedBelow == 0 {
 		return nil
 	}
-	if _, number, ok := engine.Session(string(call.ID)); !ok || call.raw.AckedBelow > number {
+	if _, number, ok := session.ParseID(string(call.ID)); !ok || call.raw.AckedBelow > number {
 		return Errorf(CodeInvalid, "call id %.64q cannot acknowledge the calls of its session below %d", string(call.ID), call.raw.AckedBelow)
 	}
 	return nil

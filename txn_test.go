@@ -278,18 +278,6 @@ func TestTxn_NameIsReserved(t *testing.T) {
 }
 
 func TestSessionIDs(t *testing.T) {
-	for id, want := range map[quorate.CallID]string{
-		"s#1": "s 1 true", "a#b#18446744073709551615": "a#b 18446744073709551615 true", "s#0": " 0 false", "s#01": " 0 false", "s#+1": " 0 false",
-		"#1": " 0 false", "s": " 0 false", "s#": " 0 false", "s#18446744073709551616": " 0 false", "": " 0 false",
-	} {
-		session, number, ok := engine.Session(string(id))
-		if got := fmt.Sprint(session, " ", number, " ", ok); got != want {
-			t.Errorf("%q: %s, want %s", id, got, want)
-		}
-		if ok && quorate.CallID(engine.SessionID(session, number)) != id {
-			t.Errorf("%q became %q", id, quorate.CallID(engine.SessionID(session, number)))
-		}
-	}
 	for _, c := range []struct {
 		id      quorate.CallID
 		settled uint64

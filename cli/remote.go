@@ -11,8 +11,8 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/client"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/retry"
+	numbering "github.com/quorate/quorate/internal/session"
 )
 
 // clientFlags is the flags of commands that call a node.
@@ -126,7 +126,7 @@ func (l *session) run(call quorate.Call, writes bool) (quorate.Reply, error) {
 		if call.ID == "" {
 			// An id in a session of its own (130 random bits) does not count among those that callers
 			// choose, of which another client may have used up all.
-			call.ID = quorate.CallID(engine.SessionID(rand.Text(), 1))
+			call.ID = quorate.CallID(numbering.ID(rand.Text(), 1))
 			internal.Raw(&call).AckedBelow = 1
 		}
 	} else {

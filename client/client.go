@@ -43,6 +43,7 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/deadline"
 	"github.com/quorate/quorate/internal/retry"
+	"github.com/quorate/quorate/internal/session"
 )
 
 // Client runs calls on the nodes of a cluster. It must be closed.
@@ -50,7 +51,8 @@ type Client struct {
 	service   *quorate.Service
 	config    Config
 	policy    retry.Policy
-	sessions  sessionTracker
+	inflight  inflight
+	sessions  session.Tracker
 	waiting   waitingConns
 	deadlines deadline.Shared // of calls without a deadline
 	attempts  sync.Pool       // of *attempt

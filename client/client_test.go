@@ -14,7 +14,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/client"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/session"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
@@ -88,11 +88,11 @@ func TestClient_Execute_NumbersCallsInASession(t *testing.T) {
 		}
 		var first string
 		for i, f := range w.nodes[0].seen() {
-			session, number, ok := engine.Session(string(f.calls[0].ID))
+			name, number, ok := session.ParseID(string(f.calls[0].ID))
 			if first == "" {
-				first = session
+				first = name
 			}
-			if !ok || session != first || len(session) < 20 || number != uint64(i)+1 {
+			if !ok || name != first || len(name) < 20 || number != uint64(i)+1 {
 				t.Errorf("call %d has id %q", i, f.calls[0].ID)
 			}
 			if want := uint64(i) + 1; i > 0 && internal.Raw(&f.calls[0]).AckedBelow != want {

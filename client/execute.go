@@ -61,11 +61,13 @@ func (c *Client) execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 	if len(calls) == 0 {
 		return nil
 	}
-	reserved, err := c.sessions.admit(calls)
+	bytes, err := c.inflight.add(calls)
 	if err != nil {
 		return refuse(len(calls), err)
 	}
-	defer c.release(reserved)
+	defer c.inflight.remove(len(calls), bytes)
+	numbers := c.identify(calls)
+	defer c.endCalls(numbers)
 	ctx, cancel := c.bounded(ctx, internal.Raw(&calls[0]).Wait > 0)
 	defer cancel()
 	return c.retry(ctx, calls)

@@ -15,10 +15,10 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/client"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/inmem"
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/session"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/kv"
 )
@@ -386,13 +386,13 @@ func (o *replyCache) Execute(ctx context.Context, calls []quorate.Call) []quorat
 }
 
 func (o *replyCache) run(ctx context.Context, call quorate.Call) quorate.Reply {
-	session, number, ok := engine.Session(string(call.ID))
-	if ok && number < o.settled[session] {
+	name, number, ok := session.ParseID(string(call.ID))
+	if ok && number < o.settled[name] {
 		o.late++
 		return quorate.Reply{Revision: 1, Err: &quorate.Error{Code: quorate.CodeIDReused, OutcomeUnknown: true, Message: "settled"}}
 	}
 	if ok {
-		o.settled[session] = max(o.settled[session], internal.Raw(&call).AckedBelow)
+		o.settled[name] = max(o.settled[name], internal.Raw(&call).AckedBelow)
 	}
 	if reply, ok := o.known[call.ID]; ok {
 		return reply

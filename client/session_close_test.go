@@ -10,7 +10,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/client"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/session"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 )
@@ -42,7 +42,7 @@ func (o *replyCache) kept() (n int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for id := range o.known {
-		if session, number, ok := engine.Session(string(id)); ok && number >= o.settled[session] {
+		if name, number, ok := session.ParseID(string(id)); ok && number >= o.settled[name] {
 			n++
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/args"
 	"github.com/quorate/quorate/internal/gotype"
+	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/values"
 )
 
@@ -59,6 +60,16 @@ func InTxn(call quorate.Call) args.Call { return args.Call{Name: call.Name, Args
 func TxnCall(txn Txn) (quorate.Call, error) {
 	list, err := txn.Encode()
 	return Wire{Name: args.TxnName, Args: list}.Call(), err
+}
+
+// AckCall returns a call that only acknowledges replies in the session of its id: an empty transaction,
+// which every service has.
+func AckCall(id string, ackedBelow uint64) quorate.Call {
+	call, err := TxnCall(Txn{})
+	invariant.Must(err == nil, "an empty transaction is a call")
+	call.ID = quorate.CallID(id)
+	Raw(&call).AckedBelow = ackedBelow
+	return call
 }
 
 // TxnResult is the result of a transaction.

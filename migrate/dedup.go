@@ -8,9 +8,9 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/logtime"
+	"github.com/quorate/quorate/internal/session"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -31,14 +31,14 @@ const (
 // once replays a call with an id, whose arguments have their old form.
 func (r *replayer) once(call *quorate.Call) error {
 	id, acked := []byte(call.ID), internal.Raw(call).AckedBelow
-	session, number, numbered := engine.Session(string(id))
+	name, number, numbered := session.ParseID(string(id))
 	record, known := r.batch.Get(storage.Replies, id)
 	if !known && numbered {
-		record, known = r.batch.Get(storage.Sessions, sessionKey(session, number))
+		record, known = r.batch.Get(storage.Sessions, sessionKey(name, number))
 	}
 	inSession := numbered && acked > 0
 	if inSession {
-		s := r.loadSession(session)
+		s := r.loadSession(name)
 		if number < s.acked {
 			return nil
 		}
@@ -57,7 +57,7 @@ func (r *replayer) once(call *quorate.Call) error {
 	switch {
 	case err != nil || record == nil:
 	case inSession:
-		r.batch.Set(storage.Sessions, sessionKey(session, number), record)
+		r.batch.Set(storage.Sessions, sessionKey(name, number), record)
 		r.meta.Sessions++
 	default:
 		r.batch.Set(storage.Replies, id, record)
@@ -89,23 +89,23 @@ func (r *replayer) first(call *quorate.Call) ([]byte, error) {
 	return entry.AppendReply(head, quorate.Reply{Revision: r.index, Err: tooLarge}), nil
 }
 
-// session is the record of a session.
-type session struct {
+// sessionRecord is what the state keeps of a session.
+type sessionRecord struct {
 	name  string
 	acked uint64
 	age   []byte // nil for a new session
 }
 
-func (r *replayer) loadSession(name string) session {
+func (r *replayer) loadSession(name string) sessionRecord {
 	record, found := r.batch.Get(storage.Sessions, sessionKey(name, 0))
 	if !found {
-		return session{name: name}
+		return sessionRecord{name: name}
 	}
-	return session{name, binary.LittleEndian.Uint64(record[1:]), record[sessionHeadBytes:]}
+	return sessionRecord{name, binary.LittleEndian.Uint64(record[1:]), record[sessionHeadBytes:]}
 }
 
 // acknowledge deletes the replies of a session below a number and renews its age, from time to time.
-func (r *replayer) acknowledge(s session, below uint64) {
+func (r *replayer) acknowledge(s sessionRecord, below uint64) {
 	if s.age != nil && timeOf(s.age) > r.meta.Clock.Time.Add(-window/renewals) && below < s.acked+ackStep {
 		return
 	}

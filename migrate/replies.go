@@ -6,7 +6,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/session"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -99,7 +99,7 @@ func convertSessions(ctx context.Context, store *storage.Store) error {
 			if number == 0 {
 				continue
 			}
-			id := []byte(engine.SessionID(string(name), number))
+			id := []byte(session.ID(string(name), number))
 			w.meta.Revision++ // makes the age unique
 			w.batch.Delete(storage.Sessions, key)
 			w.batch.Set(storage.Replies, id, record)

@@ -12,6 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/session"
 )
 
 // frame is one QUORATE EXECUTE.
@@ -131,7 +132,7 @@ func (s *Server) readFrame(args [][]byte) *frame {
 	}
 	for i := range f.calls {
 		if isNodeSession(&f.calls[i]) {
-			f.calls, f.refused = nil, errorf("only nodes may use a session whose name begins with %s", engine.NodeSession)
+			f.calls, f.refused = nil, errorf("only nodes may use a session whose name begins with %s", session.NodePrefix)
 			return f
 		}
 	}
@@ -142,7 +143,7 @@ func (s *Server) readFrame(args [][]byte) *frame {
 // isNodeSession reports whether a call claims to be of the session of a node. Their cached replies
 // have a limit of their own, which clients must not use up.
 func isNodeSession(call *quorate.Call) bool {
-	return strings.HasPrefix(string(call.ID), engine.NodeSession) && internal.Raw(call).AckedBelow > 0
+	return strings.HasPrefix(string(call.ID), session.NodePrefix) && internal.Raw(call).AckedBelow > 0
 }
 
 // classify sets writes and age from the operations of the calls. An unknown operation has no effect, but with an

@@ -17,9 +17,9 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/inmem"
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/session"
 	"github.com/quorate/quorate/internal/share"
 	"github.com/quorate/quorate/respapi"
 )
@@ -331,7 +331,7 @@ func TestQuorateExecute_RefusesSessionOfNode(t *testing.T) {
 	on := &asked{on: inmem.New(notes)}
 	_, address := mustServe(t, respapi.Config{Executor: on})
 	c := mustDial(t, address)
-	call := internal.Wire{Name: "PUT", Args: args("a", "1"), ID: engine.NodeSession + "x#1", AckedBelow: 1}.Call()
+	call := internal.Wire{Name: "PUT", Args: args("a", "1"), ID: session.NodePrefix + "x#1", AckedBelow: 1}.Call()
 	if _, err := c.Write(frameOf(call)); err != nil {
 		t.Fatal(err)
 	}

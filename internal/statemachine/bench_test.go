@@ -10,8 +10,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/logtime"
+	"github.com/quorate/quorate/internal/session"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/kv"
@@ -111,8 +111,8 @@ func BenchmarkMerge(b *testing.B) {
 // BenchmarkDedup executes and merges entries of 64 increments with an id, in a session or not. The
 // window is short, so replies are evicted all the time.
 func BenchmarkDedup(b *testing.B) {
-	for _, session := range []bool{false, true} {
-		b.Run(map[bool]string{false: "alone", true: "session"}[session], func(b *testing.B) {
+	for _, numbered := range []bool{false, true} {
+		b.Run(map[bool]string{false: "alone", true: "session"}[numbered], func(b *testing.B) {
 			l := newBenchLeader(b, statemachine.Limits{Window: time.Second, CachedRepliesMax: 1 << 20})
 			calls := make([]quorate.Call, callsEach)
 			b.ReportAllocs()
@@ -121,8 +121,8 @@ func BenchmarkDedup(b *testing.B) {
 				for i := range calls {
 					n := (l.index+1)*callsEach + uint64(i)
 					calls[i] = internal.Wire{Name: "INC", Args: [][]byte{benchKey(int(n) * 7919 % 100_000)}}.Call()
-					if session {
-						calls[i].ID, internal.Raw(&calls[i]).AckedBelow = quorate.CallID(engine.SessionID("0123456789abcdef", n)), n-callsEach+1
+					if numbered {
+						calls[i].ID, internal.Raw(&calls[i]).AckedBelow = quorate.CallID(session.ID("0123456789abcdef", n)), n-callsEach+1
 					} else {
 						calls[i].ID = quorate.CallID(fmt.Sprintf("%032d", n))
 					}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/session"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
@@ -87,13 +87,13 @@ func TestSessions_AckBelow_IsBounded(t *testing.T) {
 	testkit.Long(t)
 	r := newPair(t, kv.Service, statemachine.DefaultLimits)
 	const answers, each = 20_000, 5_000
-	session := strings.Repeat("s", 80)
+	name := strings.Repeat("s", 80)
 	for i := 0; i < answers; i += each {
-		r.apply(t, inSession(session, i+1, each)...)
+		r.apply(t, inSession(name, i+1, each)...)
 	}
 	far := callOf("INC", "n")
 	for step := 1; ; step++ {
-		far.ID, internal.Raw(&far).AckedBelow = quorate.CallID(engine.SessionID(session, uint64(apart*(answers+step)))), uint64(apart*(answers+step))
+		far.ID, internal.Raw(&far).AckedBelow = quorate.CallID(session.ID(name, uint64(apart*(answers+step)))), uint64(apart*(answers+step))
 		before := r.machine.Meta().Sessions
 		replies := r.apply(t, far, callOf("INC", "other"))
 		if err := errors.Join(replies[0].Err, replies[1].Err); err != nil {
@@ -112,7 +112,7 @@ func TestSessions_AckBelow_IsBounded(t *testing.T) {
 		}
 	}
 	late := callOf("INC", "n")
-	late.ID, internal.Raw(&late).AckedBelow = quorate.CallID(engine.SessionID(session, 7)), 1
+	late.ID, internal.Raw(&late).AckedBelow = quorate.CallID(session.ID(name, 7)), 1
 	if reply := r.apply(t, late)[0]; quorate.CodeOf(reply.Err) != quorate.CodeIDReused || !quorate.OutcomeUnknown(reply.Err) {
 		t.Errorf("an acknowledged call runs again: %v", reply.Err)
 	}
@@ -123,10 +123,10 @@ func TestSessions_AckBelow_IsBounded(t *testing.T) {
 const apart = 16
 
 // inSession returns calls of a session, whose numbers are apart.
-func inSession(session string, first, count int) []quorate.Call {
+func inSession(name string, first, count int) []quorate.Call {
 	calls := repeated(count, callOf("INC", "n"))
 	for i := range calls {
-		calls[i].ID, internal.Raw(&calls[i]).AckedBelow = quorate.CallID(engine.SessionID(session, uint64(apart*(first+i)))), 1
+		calls[i].ID, internal.Raw(&calls[i]).AckedBelow = quorate.CallID(session.ID(name, uint64(apart*(first+i)))), 1
 	}
 	return calls
 }
@@ -198,7 +198,7 @@ func TestDedup_LargeReplyOfACommand(t *testing.T) {
 	if reply := r.apply(t, withID("chosen", large))[0]; quorate.CodeOf(reply.Err) != quorate.CodeTooLarge || quorate.OutcomeUnknown(reply.Err) {
 		t.Errorf("under an id of its own: %v", reply.Err)
 	}
-	large.ID, internal.Raw(&large).AckedBelow = quorate.CallID(engine.SessionID("s", 1)), 1
+	large.ID, internal.Raw(&large).AckedBelow = quorate.CallID(session.ID("s", 1)), 1
 	if reply := r.apply(t, large)[0]; reply.Err != nil {
 		t.Errorf("in a session: %v", reply.Err)
 	}
@@ -221,7 +221,7 @@ func (largeError) Apply(*quorate.Tx) (int64, error) {
 func TestDedup_LargeErrorOfACommand(t *testing.T) {
 	r := newReplica(t, quorate.Define("talk", quorate.Write[largeError]("TALK", "")), statemachine.DefaultLimits)
 	call := callOf("TALK")
-	call.ID, internal.Raw(&call).AckedBelow = quorate.CallID(engine.SessionID("s", 1)), 1
+	call.ID, internal.Raw(&call).AckedBelow = quorate.CallID(session.ID("s", 1)), 1
 	for range 2 {
 		if reply := r.apply(t, call)[0]; quorate.CodeOf(reply.Err) != "sold_out" || quorate.OutcomeUnknown(reply.Err) {
 			t.Errorf("it ends with %.200v", reply.Err)
@@ -238,7 +238,7 @@ func TestSessions_ClientsDoNotCrowdOutNodes(t *testing.T) {
 	if reply := r.apply(t, inSession("another", 1, 1)...)[0]; quorate.CodeOf(reply.Err) != quorate.CodeOverloaded {
 		t.Errorf("a client gets %v", reply.Err)
 	}
-	for _, reply := range r.apply(t, inSession(engine.NodeSession+"n", 1, 5)...) {
+	for _, reply := range r.apply(t, inSession(session.NodePrefix+"n", 1, 5)...) {
 		if reply.Err != nil {
 			t.Errorf("a node gets %v", reply.Err)
 		}

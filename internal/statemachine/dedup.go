@@ -9,10 +9,10 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/internal/logtime"
+	"github.com/quorate/quorate/internal/session"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -35,7 +35,7 @@ const (
 	// evictMin is how many replies an entry without calls evicts at most. An entry with calls
 	// evicts three more keys for each of them, so eviction is faster than growth, and an hour of replies
 	// that expire at once does not delay the entries after it.
-	evictMin = internal.ClosedMax
+	evictMin = session.DropMin
 	// evictBytesMax bounds the writes of one entry for eviction.
 	evictBytesMax = 1 << 20
 )
@@ -44,22 +44,22 @@ const (
 // the first reply. This includes queries that share a slice with commands: run again, they would
 // see later commands.
 func (r *runner) executeOnce(call *quorate.Call) quorate.Reply {
-	session, number, ok := engine.Session(string(call.ID))
+	name, number, ok := session.ParseID(string(call.ID))
 	if ok && internal.Raw(call).AckedBelow > 0 {
 		before := r.sessionUnits
 		r.machine.sessionReplies.beyond = false // not every call is checked
-		reply := r.executeInSession(call, session, number)
+		reply := r.executeInSession(call, name, number)
 		r.machine.sessionReplies.charge(call, r.sessionUnits-before, r.meta.Clock.Time)
 		return reply
 	}
 	if ok {
 		// The record has the version of the pages, in which the reply may be.
-		if _, err := r.loadSession(session); err != nil {
+		if _, err := r.loadSession(name); err != nil {
 			return quorate.Reply{Err: r.unreadable(err)}
 		}
 	}
 	fp := r.fingerprint(call)
-	if known, ok := r.lookup(call.ID, session, number); ok {
+	if known, ok := r.lookup(call.ID, name, number); ok {
 		return r.cachedReply(call, known, fp)
 	}
 	reply, record := r.executeFirst(call, fp)
@@ -75,14 +75,14 @@ func (r *runner) executeOnce(call *quorate.Call) quorate.Reply {
 
 // lookup returns the cached reply of a call id, which may also be the id of a call in a session. An
 // id is the same whether or not the call acknowledges earlier ones.
-func (r *runner) lookup(id quorate.CallID, session string, number uint64) (record []byte, ok bool) {
+func (r *runner) lookup(id quorate.CallID, name string, number uint64) (record []byte, ok bool) {
 	if r.meta.CachedReplies > 0 {
 		if record, ok = r.batch.Get(storage.Replies, []byte(id)); ok {
 			return record, true
 		}
 	}
-	if session != "" && r.meta.Sessions > 0 {
-		return r.pagesOf(session).reply(number)
+	if name != "" && r.meta.Sessions > 0 {
+		return r.pagesOf(name).reply(number)
 	}
 	return nil, false
 }
@@ -130,7 +130,7 @@ func (r *runner) overLimit(call *quorate.Call) (known uint64, full bool) {
 	known, most, headroom, callers := r.meta.CachedReplies, r.machine.limits.CachedRepliesMax, r.headroom.Replies, &r.machine.cachedReplies
 	if internal.Raw(call).AckedBelow > 0 {
 		known, headroom, callers = r.meta.Sessions, r.headroom.Sessions, &r.machine.sessionReplies
-		if strings.HasPrefix(string(call.ID), engine.NodeSession) {
+		if strings.HasPrefix(string(call.ID), session.NodePrefix) {
 			return known, known >= 2*most // nodes acknowledge their calls soon
 		}
 	}

@@ -24,8 +24,8 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/invariant"
+	"github.com/quorate/quorate/internal/session"
 	"github.com/quorate/quorate/internal/shape"
 	"github.com/quorate/quorate/internal/share"
 	"github.com/quorate/quorate/internal/storage"
@@ -142,7 +142,7 @@ func New(c Config) *Machine {
 	m.timer.Stop()
 	m.release = internal.Schema(c.Service)
 	m.lastSpace.asked.window, m.lastSpace.granted.window = lastSpaceWindow, lastSpaceWindow
-	m.receiptSession = engine.NodeSession + rand.Text()
+	m.receiptSession = session.NodePrefix + rand.Text()
 	m.cachedReplies.setWindow(m.limits.Window)
 	m.sessionReplies.setWindow(m.limits.Window)
 	m.timeShares.window, m.timeShares.runaways.window = timeWindow, runawayWindow

@@ -9,7 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/session"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -118,7 +118,7 @@ func randomCall(t *testing.T, service *quorate.Service, rng *rand.Rand, form str
 		call.ID = quorate.CallID(fmt.Sprint(rng.IntN(200)))
 	case 1:
 		number := 1 + rng.Uint64N(300)
-		call.ID, internal.Raw(&call).AckedBelow = quorate.CallID(engine.SessionID(fmt.Sprint("s", rng.IntN(2)), number)), 1
+		call.ID, internal.Raw(&call).AckedBelow = quorate.CallID(session.ID(fmt.Sprint("s", rng.IntN(2)), number)), 1
 		if rng.IntN(20) == 0 {
 			internal.Raw(&call).AckedBelow += rng.Uint64N(number)
 		}

@@ -3,8 +3,8 @@ package statemachine
 import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/retry"
+	"github.com/quorate/quorate/internal/session"
 )
 
 // Recall replaces the reply to a refused call by the one that the current state has cached for it, and reports
@@ -17,15 +17,15 @@ func (m *Machine) Recall(call *quorate.Call, reply *quorate.Reply) (found bool, 
 	view := m.View()
 	defer view.Release()
 	r := runner{scratch: new(scratch), machine: m, base: view.Meta(), meta: view.Meta(), batch: view.BeginRead()}
-	session, number, _ := engine.Session(string(call.ID))
-	if session != "" {
+	name, number, _ := session.ParseID(string(call.ID))
+	if name != "" {
 		// The record has the version of the pages, in which the reply may be.
-		if _, err := r.loadSession(session); err != nil {
+		if _, err := r.loadSession(name); err != nil {
 			*reply = quorate.Reply{Err: r.unreadable(err)}
 			return true, nil
 		}
 	}
-	record, ok := r.lookup(call.ID, session, number)
+	record, ok := r.lookup(call.ID, name, number)
 	if !ok {
 		return false, view.Err()
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/session"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/test/seeds"
@@ -19,7 +19,7 @@ import (
 
 // putInSession returns a call of the session "s" that is answered with a text of a length.
 func putInSession(number, ackedBelow uint64, length int) quorate.Call {
-	call := withID(engine.SessionID("s", number), callOf("PUT", "key", fmt.Sprint(number, "x", strings.Repeat("x", length))))
+	call := withID(session.ID("s", number), callOf("PUT", "key", fmt.Sprint(number, "x", strings.Repeat("x", length))))
 	internal.Raw(&call).AckedBelow = ackedBelow
 	return call
 }
@@ -103,8 +103,7 @@ func TestSessions_Close_DropsLongReplies(t *testing.T) {
 			calls = append(calls, putInSession(number, 1, 100))
 		}
 		r.apply(t, calls...)
-		call, times := internal.CloseSession("s", next, 1)
-		r.apply(t, repeated(int(times), call)...)
+		r.apply(t, repeated(int(next-1)/session.DropMin+1, internal.AckCall(session.ID("s", next), next))...)
 		if keys := r.machine.Meta().Sessions; keys != 2 {
 			t.Errorf("%d keys are left of %d calls, want the session and one page", keys, next-1)
 		}

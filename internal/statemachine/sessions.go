@@ -42,8 +42,8 @@ const (
 	renewals = 16
 )
 
-// session is the record of a session.
-type session struct {
+// sessionRecord is what the state keeps of a session.
+type sessionRecord struct {
 	name       string
 	ackedBelow uint64
 	age        []byte // nil for a new session
@@ -82,8 +82,8 @@ func (r *runner) executeInSession(call *quorate.Call, name string, number uint64
 }
 
 // loadSession reads the record of a session.
-func (r *runner) loadSession(name string) (session, error) {
-	s := session{name: name}
+func (r *runner) loadSession(name string) (sessionRecord, error) {
+	s := sessionRecord{name: name}
 	record, ok := r.batch.Get(storage.Sessions, r.sessionKey(name, 0))
 	if !ok {
 		return s, nil
@@ -98,7 +98,7 @@ func (r *runner) loadSession(name string) (session, error) {
 
 // ackBelow deletes the replies of calls below a number, from time to time and not too many at once,
 // and renews the age of the session.
-func (r *runner) ackBelow(s session, below uint64) {
+func (r *runner) ackBelow(s sessionRecord, below uint64) {
 	young := s.age != nil && ageTime(s.age) > r.meta.Clock.Time
 	if below < s.ackedBelow+ackStep && young {
 		return
@@ -112,7 +112,7 @@ func (r *runner) ackBelow(s session, below uint64) {
 }
 
 // renew gives a session a new age, which ends with a mark.
-func (r *runner) renew(s *session, mark byte) {
+func (r *runner) renew(s *sessionRecord, mark byte) {
 	if s.age == nil {
 		r.meta.Sessions++
 		r.sessionUnits++
@@ -126,7 +126,7 @@ func (r *runner) renew(s *session, mark byte) {
 }
 
 // storeSession writes the record of a session.
-func (r *runner) storeSession(s session) {
+func (r *runner) storeSession(s sessionRecord) {
 	record := binary.LittleEndian.AppendUint64([]byte{SessionVersion}, s.ackedBelow)
 	r.batch.Set(storage.Sessions, r.sessionKey(s.name, 0), append(record, s.age...))
 	r.batch.Accept()
@@ -134,7 +134,7 @@ func (r *runner) storeSession(s session) {
 
 // dropAcked deletes the pages of a session whose calls are all below a number. It returns that number, or a lower
 // one if there are too many pages.
-func (r *runner) dropAcked(s session, below uint64) uint64 {
+func (r *runner) dropAcked(s sessionRecord, below uint64) uint64 {
 	page, _ := pageOf(s.ackedBelow)
 	end, _ := pageOf(below)
 	pages, count := r.pagesOf(s.name), evictMin

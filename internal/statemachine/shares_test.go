@@ -9,7 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/session"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -175,7 +175,7 @@ func TestSessions_LargeRepliesHaveAShare(t *testing.T) {
 		// What the disk has left for sessions.
 		room := storage.Headroom{Total: 1 << 30, Sessions: (20 - int64(r.machine.Meta().Sessions)) * size}
 		r.machine.SetHeadroom(statemachine.Headroom{Headroom: room})
-		call := fromPort(address, 1, engine.SessionID(address, number), callOf("GET", "large"))
+		call := fromPort(address, 1, session.ID(address, number), callOf("GET", "large"))
 		internal.Raw(&call).AckedBelow = ackedBelow
 		return r.apply(t, call)[0].Err
 	}

@@ -14,12 +14,14 @@ const module = "github.com/quorate/quorate"
 // layers is the layer of every package. A package imports packages of lower layers
 // only. A folder that is not listed belongs to the nearest package above it.
 var layers = map[string]int{
+	"internal/invariant":    -6,
 	"internal/jsonwire":     -6,
 	"internal/gotype":       -5,
 	"internal/level":        -5,
 	"internal/logtime":      -5,
 	"internal/acl":          -5,
 	"internal/index":        -5,
+	"internal/session":      -5,
 	"internal/share":        -5,
 	"internal/stats":        -5,
 	"values":                -4,
@@ -30,7 +32,6 @@ var layers = map[string]int{
 	"internal/engine":       -1,
 	".":                     0,
 	"internal/boottime":     0,
-	"internal/invariant":    0,
 	"internal/watermark":    0,
 	"internal/deadline":     0,
 	"internal/linger":       0,

@@ -1,0 +1,49 @@
+package client
+
+import (
+	"sync"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/invariant"
+)
+
+// callsWaitingMax and bytesWaitingMax bound the calls in flight in one client. More are refused. One
+// node has the same limits.
+const (
+	callsWaitingMax = 64 << 10
+	bytesWaitingMax = 64 << 20
+)
+
+// inflight limits the calls in flight. The zero value is ready.
+type inflight struct {
+	// mu guards the fields below.
+	mu    sync.Mutex
+	calls int
+	bytes int // of these calls
+}
+
+// add counts calls as in flight and returns their size, or refuses all of them.
+func (f *inflight) add(calls []quorate.Call) (bytes int, err error) {
+	for i := range calls {
+		bytes += entry.CallSize(&calls[i])
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	// An idle client accepts any slice: it is in the memory of its caller already.
+	if f.calls > 0 && (f.calls+len(calls) > callsWaitingMax || f.bytes+bytes > bytesWaitingMax) {
+		return 0, quorate.Errorf(quorate.CodeOverloaded, "the client already has %d calls of %d bytes in flight; try later", f.calls, f.bytes)
+	}
+	f.calls += len(calls)
+	f.bytes += bytes
+	return bytes, nil
+}
+
+// remove undoes add once the callers have their replies.
+func (f *inflight) remove(calls, bytes int) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.calls -= calls
+	f.bytes -= bytes
+	invariant.Must(f.calls >= 0 && f.bytes >= 0, "no more calls are removed than were added")
+}
