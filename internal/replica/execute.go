@@ -8,7 +8,6 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/batch"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/stats"
 )
@@ -54,8 +53,8 @@ func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []
 	valid, invalid := check(r.config.Service, calls, func(call *quorate.Call) error { return r.rates.take(users, internal.Raw(call).Login) })
 	replies, final := r.router.Load().executeHere(ctx, valid)
 	if !final {
-		valid, done := r.identify(valid)
-		defer done()
+		valid, numbers := r.identify(valid)
+		defer r.endCalls(numbers)
 		replies = r.executeWithRetry(ctx, valid)
 	}
 	return internal.Interrupted(ctx, r.recall(ctx, calls, invalid.Merge(replies)))
@@ -71,37 +70,6 @@ func (r *Replica) withDeadline(ctx context.Context) (context.Context, func()) {
 		return context.WithTimeout(ctx, callTimeMax)
 	}
 	return ctx, func() {}
-}
-
-// identify gives an id to each command without one that is to take effect once, so that it can be
-// retried when its reply is lost. The queries before it get an id too: a query that is retried must
-// not see what comes after it in the slice. The caller calls done when the calls have their replies.
-func (r *Replica) identify(calls []quorate.Call) (identified []quorate.Call, done func()) {
-	service := r.config.Service
-	retried := func(c *quorate.Call) bool { return (c.ID != "" || internal.Raw(c).Once) && writes(service, c) }
-	anonymous := func(c *quorate.Call) bool { return c.ID == "" && (internal.Raw(c).Once || !writes(service, c)) }
-	last := len(calls) - 1 // the last command that may be retried
-	for last >= 0 && !retried(&calls[last]) {
-		last--
-	}
-	var ends []func()
-	for i := range last + 1 {
-		if !anonymous(&calls[i]) {
-			continue
-		}
-		if ends == nil {
-			calls = slices.Clone(calls) // the caller may use its slice for other calls
-		}
-		session, number, ackedBelow := r.sessions.begin()
-		calls[i].ID = quorate.CallID(engine.SessionID(session.name, number))
-		internal.Raw(&calls[i]).AckedBelow = ackedBelow
-		ends = append(ends, func() { r.endCall(session, number) })
-	}
-	return calls, func() {
-		for _, end := range ends {
-			end()
-		}
-	}
 }
 
 // executeWithRetry executes calls in their order, with as many attempts as it takes until each call has

@@ -52,6 +52,7 @@ import (
 	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/retry"
+	"github.com/quorate/quorate/internal/session"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/storage/wal"
@@ -112,7 +113,7 @@ type Replica struct {
 	// router is nil until Start.
 	router atomic.Pointer[router]
 
-	sessions  sessions
+	sessions  session.Tracker
 	deadlines deadline.Shared // of calls without a deadline
 	// transactionBytes is the size of the transactions of other nodes that wait here.
 	transactionBytes atomic.Int64
@@ -127,6 +128,7 @@ type Replica struct {
 // New returns a replica that is not open yet. It begins to close when ctx ends.
 func New(ctx context.Context, config Config) *Replica {
 	r := &Replica{config: config, closing: ctx, counters: newCounters(config.Service), shapes: newForwardedShapes(config.Service)}
+	r.sessions.Prefix = session.NodePrefix
 	r.lookups.turn = make(chan struct{}, 1)
 	r.policy.Writes = func(call *quorate.Call) bool { return writes(config.Service, call) }
 	r.calls.forced, r.calls.force = context.WithCancel(context.Background())

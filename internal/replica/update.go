@@ -79,9 +79,10 @@ func (u *update) run(ctx context.Context) {
 		u.reply.Err = forming()
 		return
 	}
-	session, number, ackedBelow := r.sessions.begin()
-	defer r.endCall(session, number)
-	u.id, u.ackedBelow = quorate.CallID(engine.SessionID(session.name, number)), ackedBelow
+	numbers := r.sessions.Begin(1)
+	defer r.endCalls(numbers)
+	u.id = quorate.CallID(numbers.ID(0))
+	u.ackedBelow = numbers.AckedBelow
 	switch {
 	case u.router.group.IsLeader():
 		u.runOnLeader(ctx)
