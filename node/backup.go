@@ -54,14 +54,15 @@ type BackupInfo struct {
 type BackupStatus struct {
 	// Last is when the newest one was made, or was last found to have all writes; zero if there is none.
 	Last time.Time `json:"last,omitzero"`
-	// Failures is the number of failed attempts since the leader was started, and Error the last error; empty
+	// Failures is the number of failed attempts since the member was started, and Error the last error; empty
 	// after a success.
 	Failures uint64 `json:"failures"`
 	Error    string `json:"error,omitempty"`
 	// Member is the name of the member that makes the backups. In the result of Config.Backups, it is empty on the
 	// other members.
 	Member string `json:"member,omitempty"`
-	// Archived is a time up to which the archived log has all writes; zero if none is known.
+	// Archived is a time up to which the archived log has all writes; zero if none is known. If it is more than
+	// five minutes ago, Node.Status reports that in Error.
 	Archived time.Time `json:"archived,omitzero"`
 	// Refused is true if the location belongs to another cluster, or to two. Error then says what to do.
 	Refused bool `json:"refused,omitempty"`

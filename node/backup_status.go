@@ -2,14 +2,20 @@ package node
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 	"sync"
 	"time"
 )
 
-// backupErrorMax bounds BackupStatus.Error. The status of a member must fit a frame of 64 KiB, also if JSON
-// escapes each byte of the error with six.
-const backupErrorMax = 4 << 10
+const (
+	// backupErrorMax bounds BackupStatus.Error. The status of a member must fit a frame of 64 KiB, also if JSON
+	// escapes each byte of the error with six.
+	backupErrorMax = 4 << 10
+	// archiveLagMax is the age of BackupStatus.Archived that is reported as an error: five times the interval of
+	// package backup. A store that is slow or hangs returns no error of its own.
+	archiveLagMax = 5 * time.Minute
+)
 
 // ownBackups returns the result of Config.Backups, nil if this node has none.
 func (n *Node) ownBackups() *BackupStatus {
@@ -17,6 +23,10 @@ func (n *Node) ownBackups() *BackupStatus {
 		return nil
 	}
 	backups := n.config.Backups()
+	lag := n.config.platform.Now().Sub(backups.Archived)
+	if backups.Error == "" && !backups.Archived.IsZero() && lag > archiveLagMax {
+		backups.Error = fmt.Sprintf("the archived log is %v behind: check that the location answers and is fast enough", lag.Round(time.Second))
+	}
 	if len(backups.Error) > backupErrorMax {
 		backups.Error = strings.ToValidUTF8(backups.Error[:backupErrorMax], "") + "…"
 	}

@@ -63,6 +63,11 @@ func TestStatus_Backups_LeaderWithoutSchedule(t *testing.T) {
 		check(host(0), first, "")
 		lead(2)
 
+		own[1].Store(&node.BackupStatus{Member: host(1), Last: second, Archived: time.Now().Add(-4 * time.Minute)})
+		check(host(1), second, "")
+		own[1].Store(&node.BackupStatus{Member: host(1), Last: second, Archived: time.Now().Add(-time.Hour)})
+		check(host(1), second, "the archived log is 1h0m0s behind")
+
 		// An error that exceeds a frame must not make the member look lost.
 		own[1].Store(&node.BackupStatus{Member: host(1), Last: second, Error: strings.Repeat("<", 1<<17)})
 		check(host(1), second, "<<<…")

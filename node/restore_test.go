@@ -351,7 +351,7 @@ func TestRestore_ArchivedLog(t *testing.T) {
 			c.inc(0, "hits")
 		}
 		time.Sleep(10 * time.Second)
-		if err := c.nodes[0].ArchiveLog(t.Context(), io.Discard, first, first); err == nil {
+		if c.nodes[0].Status(t.Context()).FirstIndex <= first {
 			t.Error("the log was not truncated")
 		}
 	})
