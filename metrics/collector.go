@@ -23,7 +23,9 @@ func (collector) Describe(chan<- *prometheus.Desc) {}
 // Collect implements prometheus.Collector.
 func (c collector) Collect(out chan<- prometheus.Metric) {
 	s, status, counts := scrape(out), c.Node.Status(context.Background()), c.Node.Stats()
-	s.gauge("build_info", "Version of the program, and id of the cluster.", 1, "version", c.Version, "go", runtime.Version(), "cluster", status.Cluster)
+	// Prometheus renames the label cluster if the target has one too, which is common.
+	s.gauge("build_info", "Version of the program, and id of the cluster.", 1,
+		"version", c.Version, "go", runtime.Version(), "cluster", status.Cluster, "cluster_id", status.Cluster)
 	s.server(status, counts)
 	s.members(status)
 	s.calls(counts)
@@ -42,8 +44,8 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	for use, expiry := range c.Certificates {
 		s.gauge("certificate_expiry_timestamp_seconds", "When a certificate expires. Those from a secret do not.", float64(expiry().Unix()), "of", use)
 	}
-	if backups := status.Backups; backups != nil {
-		s.gauge("backup_last_success_timestamp_seconds", "When the newest regular backup was up to date; 0 if there is none.", float64(max(backups.Last.Unix(), 0)))
+	if status.Backups != nil {
+		s.backups(*status.Backups, status.Name)
 	}
 }
 
@@ -95,6 +97,18 @@ func (s scrape) members(status node.Status) {
 			role = "voter"
 		}
 		s.gauge("members", "Members, and whether they answer this node.", count, "role", role, "reached", strconv.FormatBool(k.reached))
+	}
+}
+
+// backups adds the metrics of the cluster's backups, as the node with a name sees them.
+func (s scrape) backups(b node.BackupStatus, name string) {
+	s.gauge("backup_last_success_timestamp_seconds", "When the newest regular backup was up to date; 0 if there is none.", float64(max(b.Last.Unix(), 0)))
+	s.gauge("backup_log_archived_timestamp_seconds", "Time up to which the archived log has all writes; 0 if none is known.", float64(max(b.Archived.Unix(), 0)))
+	s.gauge("backup_has_member", "1 if a member that answers this node makes the backups.", oneIf(b.Member != ""))
+	s.gauge("backup_failing", "1 if the status of the backups has an error.", oneIf(b.Error != ""))
+	s.gauge("backup_refused", "1 if the backup location belongs to another cluster, or to two.", oneIf(b.Refused))
+	if b.Member == name {
+		s.counter("backup_failures_total", "Failed attempts to write to the backup location. Only the member that makes the backups has it.", b.Failures)
 	}
 }
 

@@ -1,6 +1,7 @@
 package metrics_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -28,8 +29,10 @@ type machine struct {
 	network *memnet.Network
 	api     *httpapi.Server
 	disk    *vfs.MemFS
-	// syncDelay, clockOffset, backupAge and certificateAge are durations.
-	syncDelay, clockOffset, backupAge, certificateAge atomic.Int64
+	// syncDelay, clockOffset and certificateAge are durations.
+	syncDelay, clockOffset, certificateAge atomic.Int64
+	// backups is the result of Config.Backups. If it is nil, they are up to date.
+	backups atomic.Pointer[node.BackupStatus]
 }
 
 // startMachine starts a node, which is alone if it has none to join.
@@ -40,7 +43,7 @@ func startMachine(t *testing.T, network *memnet.Network, name string, join []str
 	config := platform.With(node.Config{
 		Dir: "data", Name: name, Peer: name + ":7302", Join: join, Alone: join == nil,
 		Backups: func() node.BackupStatus {
-			return node.BackupStatus{Last: time.Now().Add(-time.Duration(m.backupAge.Load()))}
+			return *cmp.Or(m.backups.Load(), &node.BackupStatus{Last: time.Now(), Archived: time.Now()})
 		},
 	}, platform.Platform{
 		Listen: network.Listen, Dial: network.Host(name).Dial, SegmentBytes: 128 << 10,
@@ -71,6 +74,13 @@ func (m *machine) stop() {
 	ended, cancel := context.WithCancel(context.Background())
 	cancel()
 	_, _ = m.api.Shutdown(ended), m.Close(ended)
+}
+
+// onlyN2BacksUp takes the schedule from all nodes but n2.
+func onlyN2BacksUp(c *node.Config) {
+	if c.Name != "n2" {
+		c.Backups = nil
+	}
 }
 
 // startCluster starts three nodes, and returns the leader first.

@@ -126,6 +126,25 @@ func TestHandler_LostLeader_HasNoContact(t *testing.T) {
 	})
 }
 
+// Every node has the metrics of the backups, also while a follower makes them, and while no member does.
+func TestHandler_Backups(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		machines := startCluster(t, onlyN2BacksUp)
+		leader, onDuty := machines[0], machines[1]
+		last, archived := time.Now().Add(-time.Hour), time.Now()
+		onDuty.backups.Store(&node.BackupStatus{Member: "n2", Last: last, Archived: archived, Failures: 3, Error: "it is taken", Refused: true})
+		want := map[string]float64{
+			"backup_last_success_timestamp_seconds": float64(last.Unix()), "backup_log_archived_timestamp_seconds": float64(archived.Unix()),
+			"backup_has_member": 1, "backup_failing": 1, "backup_refused": 1,
+		}
+		leader.mustHave(t, want)
+		onDuty.mustHave(t, map[string]float64{"backup_failures_total": 3})
+		onDuty.stop()
+		want["backup_has_member"], want["backup_refused"] = 0, 0
+		leader.mustHave(t, want)
+	})
+}
+
 func TestHandler_CountsSnapshots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		machines := startCluster(t, func(c *node.Config) { c.SnapshotEntries, c.TrailingEntries = 10, 1 })

@@ -22,10 +22,11 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
+	"github.com/quorate/quorate/node"
 )
 
 // prometheus is a server that scrapes nodes with the files in deploy. Its alerts fire at once, and AnswersRemembered
-// at 100 replies, since six million would take minutes.
+// at 100 replies, since six million would take minutes. Its targets have a label cluster, as is common.
 type prometheus struct {
 	t    *testing.T
 	addr string
@@ -33,7 +34,8 @@ type prometheus struct {
 
 func startPrometheus(t *testing.T, targets []string) prometheus {
 	dir, addr := t.TempDir(), testkit.FreeAddr(t)
-	config := regexp.MustCompile(`targets: .*`).ReplaceAllString(readFile(t, "../deploy/prometheus/prometheus.yaml"), "targets: ['"+strings.Join(targets, "', '")+"']")
+	config := regexp.MustCompile(`targets: .*`).ReplaceAllString(readFile(t, "../deploy/prometheus/prometheus.yaml"),
+		"targets: ['"+strings.Join(targets, "', '")+"']\n        labels: {cluster: production}")
 	rules := regexp.MustCompile(`for: \w+`).ReplaceAllString(readFile(t, "../deploy/prometheus/alerts.yaml"), "for: 0s")
 	for name, text := range map[string]string{"prometheus.yaml": strings.ReplaceAll(config, "15s", "1s"), "alerts.yaml": strings.Replace(rules, "6000000", "100", 1)} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
@@ -108,14 +110,17 @@ func TestPrometheus_EachAlertFires(t *testing.T) {
 	}
 	testkit.Program(t, "prometheus")
 	testkit.Program(t, "promtool")
-	machines := startCluster(t)
+	machines := startCluster(t, onlyN2BacksUp)
 	n1, n2, n3 := machines[0], machines[1], machines[2]
+	working := node.BackupStatus{Member: "n2", Last: time.Now(), Archived: time.Now()}
+	n2.backups.Store(&working)
 	targets := []string{testkit.FreeAddr(t), testkit.FreeAddr(t), testkit.FreeAddr(t)}
 	for i, m := range machines {
 		m.serve(t, targets[i])
 	}
 	promtool(t, n1.request("GET", "/metrics", ""), "check", "metrics")
 	promtool(t, "", "check", "config", "../deploy/prometheus/prometheus.yaml") // with its rules
+	promtool(t, "", "test", "rules", "testdata/alerts_test.yaml")
 	p := startPrometheus(t, targets)
 
 	// Errors do not matter below: what was tried is repeated until the alert fires.
@@ -137,11 +142,17 @@ func TestPrometheus_EachAlertFires(t *testing.T) {
 	}
 	provoke("ClocksApart", func() { n3.clockOffset.Store(int64(5 * time.Second)) })
 	provoke("CertificateExpires", func() { n2.certificateAge.Store(int64(88 * 24 * time.Hour)) })
-	provoke("BackupOld", func() {
-		for _, m := range machines {
-			m.backupAge.Store(int64(3 * time.Hour))
-		}
-	})
+	long := time.Now().Add(-3 * time.Hour)
+	for alert, backups := range map[string]node.BackupStatus{
+		"BackupOld":          {Member: "n2", Last: long},
+		"BackupFailing":      {Member: "n2", Last: working.Last, Error: "access denied"},
+		"BackupLogBehind":    {Member: "n2", Last: working.Last, Archived: long},
+		"BackupRefused":      {Member: "n2", Last: working.Last, Error: "it is taken", Refused: true},
+		"NobodyMakesBackups": {},
+	} {
+		provoke(alert, func() { n2.backups.Store(&backups) })
+		p.await(`absent(ALERTS{alertname=~".*Backup.*"})`, func() { n2.backups.Store(&working) })
+	}
 	provoke("DiskFull", func() { n3.disk.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: 100e9, AvailBytes: 900e6}) })
 	n1.syncDelay.Store(int64(300 * time.Millisecond))
 	provoke("DiskSlow", func() { write(1) })
@@ -167,8 +178,10 @@ func TestPrometheus_EachAlertFires(t *testing.T) {
 	n2.stop()
 	provoke("NoMajority", func() {})
 	provoke("NoLeader", func() {})
-	startMachine(t, n1.network, "alone", nil).serve(t, targets[2])
+	startMachine(t, n1.network, "alone", nil, onlyN2BacksUp).serve(t, targets[2])
 	provoke("TwoClusters", func() {})
+	n1.stop() // the last node that knows of a schedule
+	provoke("BackupsSwitchedOff", func() {})
 
 	for _, rule := range regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(readFile(t, "../deploy/prometheus/alerts.yaml"), -1) {
 		if !slices.Contains(provoked, rule[1]) {

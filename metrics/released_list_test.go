@@ -31,7 +31,7 @@ func TestReleased_List(t *testing.T) {
 			}
 			for _, pair := range label.FindAllStringSubmatch(line, -1) {
 				lines = append(lines, fmt.Sprint("metric ", name, " label ", pair[1]))
-				if !slices.Contains([]string{"le", "member", "operation", "version", "go", "cluster"}, pair[1]) {
+				if !slices.Contains([]string{"le", "member", "operation", "version", "go", "cluster", "cluster_id"}, pair[1]) {
 					lines = append(lines, fmt.Sprint("metric ", name, " label ", pair[0]))
 				}
 			}

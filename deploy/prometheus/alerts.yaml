@@ -4,7 +4,7 @@ groups:
   - name: quorate
     rules:
       - alert: NoLeader
-        expr: max by (job) (quorate_server_has_leader) == 0 or absent(quorate_server_has_leader)
+        expr: max by (job) (quorate_server_has_leader) == 0 or max by (job) (up{job=~"quorate.*"}) == 0 or absent(quorate_server_has_leader)
         for: 15s
         labels: {severity: critical}
         annotations:
@@ -39,7 +39,7 @@ groups:
           summary: '{{ $labels.instance }} does not answer. If it has stopped itself, as with a diverged state, the last line of its log says why.'
 
       - alert: TwoClusters
-        expr: count by (job) (count by (job, cluster) (quorate_build_info{cluster!=""})) > 1
+        expr: count by (job) (count by (job, cluster_id) (quorate_build_info{cluster_id!=""})) > 1
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -97,12 +97,50 @@ groups:
           summary: The clocks of {{ $labels.instance }} and {{ $labels.member }} differ by {{ $value | humanizeDuration }}.
 
       - alert: BackupOld
-        # A new leader needs a moment to find the newest backup.
-        expr: time() - quorate_backup_last_success_timestamp_seconds > 7200
+        # A member that takes over needs a moment to find the newest backup.
+        expr: time() - max by (job) (quorate_backup_last_success_timestamp_seconds) > 7200
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: The newest regular backup is more than two hours old. `quorate status` says why.
+
+      - alert: BackupFailing
+        # Refused clusters and backups that nobody makes have their own alerts.
+        expr: max by (job) (quorate_backup_failing == 1 and quorate_backup_has_member == 1 and quorate_backup_refused == 0)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Backups or the archived log cannot be written. `quorate status` has the error.
+
+      - alert: BackupLogBehind
+        # The log is archived at least once a minute.
+        expr: time() - max by (job) (quorate_backup_log_archived_timestamp_seconds > 0) > 600
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: The writes of the last {{ $value | humanizeDuration }} are not in the archived log. `quorate status` says why.
+
+      - alert: BackupRefused
+        expr: max by (job) (quorate_backup_refused) == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: The backup location belongs to another cluster, or to two. `quorate status` says what to do.
+
+      - alert: NobodyMakesBackups
+        expr: max by (job) (quorate_backup_has_member) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: No member that answers makes backups. Give each member the flag --backup-to; `quorate members` shows which have it.
+
+      - alert: BackupsSwitchedOff
+        # A cluster without a schedule has no metrics of backups, so none of the alerts above can fire.
+        expr: count by (job) (quorate_server_has_leader) and count by (job) (last_over_time(quorate_backup_last_success_timestamp_seconds[1d])) unless count by (job) (quorate_backup_last_success_timestamp_seconds)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: No member has the flag --backup-to any more. If that is intended, this alert ends after a day.
 
       - alert: CertificateExpires
         expr: quorate_certificate_expiry_timestamp_seconds - time() < 7 * 86400

@@ -1,0 +1,40 @@
+# Cases for promtool that one live cluster with alerts that fire immediately does not show.
+rule_files: [../../deploy/prometheus/alerts.yaml]
+tests:
+  - name: one of two clusters is entirely down
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate-a", instance="a1"}', values: 1x10}
+      - {series: 'quorate_server_has_leader{job="quorate-a", instance="a1"}', values: 1x10}
+      - {series: 'up{job="quorate-b", instance="b1"}', values: 0x10}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{severity="critical", alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="NoLeader", job="quorate-b"}', value: 1}]
+
+  - name: a node that is cut off says nothing about backups that work
+    interval: 1m
+    input_series:
+      - {series: 'quorate_backup_has_member{job="quorate", instance="n1"}', values: 1x30}
+      - {series: 'quorate_backup_failing{job="quorate", instance="n1"}', values: 0x30}
+      - {series: 'quorate_backup_refused{job="quorate", instance="n1"}', values: 0x30}
+      - {series: 'quorate_backup_last_success_timestamp_seconds{job="quorate", instance="n1"}', values: 0+60x30}
+      - {series: 'quorate_backup_log_archived_timestamp_seconds{job="quorate", instance="n1"}', values: 0+60x30}
+      - {series: 'quorate_backup_has_member{job="quorate", instance="n2"}', values: 0x30}
+      - {series: 'quorate_backup_failing{job="quorate", instance="n2"}', values: 1x30}
+      - {series: 'quorate_backup_refused{job="quorate", instance="n2"}', values: 0x30}
+      - {series: 'quorate_backup_last_success_timestamp_seconds{job="quorate", instance="n2"}', values: -7200x30}
+      - {series: 'quorate_backup_log_archived_timestamp_seconds{job="quorate", instance="n2"}', values: 1x30}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname=~".*Backup.*"}', eval_time: 30m, exp_samples: []}
+
+  - name: one cluster has lost its schedule hours ago, and one never had any
+    interval: 1m
+    input_series:
+      - {series: 'quorate_server_has_leader{job="quorate-a", instance="a1"}', values: 1x300}
+      - {series: 'quorate_backup_last_success_timestamp_seconds{job="quorate-a", instance="a1"}', values: 0+60x10}
+      - {series: 'quorate_server_has_leader{job="quorate-b", instance="b1"}', values: 1x300}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 5h
+        exp_samples: [{labels: '{alertname="BackupsSwitchedOff", job="quorate-a"}', value: 1}]
