@@ -15,6 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/level"
+	"github.com/quorate/quorate/internal/monitor"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/node"
 )
@@ -289,7 +291,11 @@ func unhealthy(status node.Status) string {
 func (p *program) printMembers(w io.Writer, status node.Status) error {
 	fmt.Fprintf(w, "%s\n\n", status.Describe())
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "NAME\tID\tADDRESS\tROLE\tLAG\tCONTACT\tVERSION")
+	fmt.Fprint(table, "NAME\tID\tADDRESS\tROLE\tLAG\tCONTACT\tVERSION")
+	if status.Backups != nil {
+		fmt.Fprint(table, "\tBACKUP SCHEDULE")
+	}
+	fmt.Fprintln(table)
 	byName := slices.SortedFunc(slices.Values(status.Members), func(a, b node.Member) int { return strings.Compare(a.Name, b.Name) })
 	for _, m := range byName {
 		lag, contact := strconv.FormatUint(m.Lag, 10), "now"
@@ -300,7 +306,11 @@ func (p *program) printMembers(w io.Writer, status node.Status) error {
 		if version == "" {
 			version = "-"
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.Name, m.ID, m.Peer, status.RoleOf(m), lag, contact, version)
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s", m.Name, m.ID, m.Peer, status.RoleOf(m), lag, contact, version)
+		if status.Backups != nil {
+			fmt.Fprint(table, "\t", hasSchedule(m))
+		}
+		fmt.Fprintln(table)
 	}
 	if err := table.Flush(); err != nil {
 		return err
@@ -308,7 +318,18 @@ func (p *program) printMembers(w io.Writer, status node.Status) error {
 	if status.Cluster != "" {
 		fmt.Fprintf(w, "\n%s\n", p.withOwnNames(status.Upgrade().Summary))
 	}
+	if status.Backups != nil {
+		fmt.Fprintf(w, "\nbackups  %s\n", monitor.DescribeBackups(status.Backups))
+	}
 	return printReasons(w, status)
+}
+
+// hasSchedule says whether a member has a backup schedule. A follower of release 6dd6c22 does not tell.
+func hasSchedule(m node.Member) string {
+	if !m.Backups && m.Reached && m.LevelMax <= level.First && m.Role != node.Leader {
+		return "unknown"
+	}
+	return yes(m.Backups)
 }
 
 // lastContact returns how long ago a member that does not answer did.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/internal/monitor"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/node"
 )
@@ -92,13 +93,16 @@ func (p *program) printStatus(w io.Writer, s node.Status) error {
 	fmt.Fprintf(w, "%s\n\n", s.Describe())
 	fmt.Fprintf(w, "node     %s at %s, %s in term %d\n", s.ID, s.Peer, s.Role, s.Term)
 	fmt.Fprintf(w, "cluster  %s, service %s, leader %s\n", cluster, s.Service, leader)
-	fmt.Fprintf(w, "log      entries %d to %d, committed %d, applied %d, snapshot at %d\n",
-		s.FirstIndex, s.LastIndex, s.CommitIndex, s.AppliedIndex, s.SnapshotIndex)
+	entries := fmt.Sprintf("entries %d to %d", s.FirstIndex, s.LastIndex)
+	if s.FirstIndex > s.LastIndex {
+		entries = "no entries"
+	}
+	fmt.Fprintf(w, "log      %s, committed %d, applied %d, snapshot at %d\n", entries, s.CommitIndex, s.AppliedIndex, s.SnapshotIndex)
 	if s.Cluster != "" {
 		fmt.Fprintf(w, "upgrade  %s\n", p.withOwnNames(s.Upgrade().Summary))
 	}
 	if s.Backups != nil {
-		fmt.Fprintf(w, "backups  %s\n", describeBackups(*s.Backups))
+		fmt.Fprintf(w, "backups  %s\n", monitor.DescribeBackups(s.Backups))
 	}
 	for _, x := range s.Indexes {
 		fmt.Fprintf(w, "index    %s of table %s is not ready: %s, %d done\n", x.Name, x.Table, x.Phase, x.Done)
@@ -120,18 +124,6 @@ func (p *program) printStatus(w io.Writer, s node.Status) error {
 		return err
 	}
 	return printReasons(w, s)
-}
-
-// describeBackups says how new the regular backups are, and why there is no newer one.
-func describeBackups(b node.BackupStatus) string {
-	text := "none yet"
-	if !b.Last.IsZero() {
-		text = "up to date at " + b.Last.UTC().Format(time.RFC3339)
-	}
-	if b.Error != "" {
-		text += "; " + b.Error
-	}
-	return text
 }
 
 // printReasons prints why members were not reached, and what can be done if too many are lost.

@@ -93,6 +93,9 @@ func printScreen(out io.Writer, view monitor.View, format string, clears bool) e
 	fmt.Fprintf(&screen, "%s\n\n", view.Summary)
 	if len(view.Members) > 0 { // otherwise the last figures would pass for current ones
 		printFigures(&screen, view)
+		if view.Backups != "" {
+			fmt.Fprintf(&screen, "backups  %s\n\n", view.Backups)
+		}
 	}
 	for _, e := range view.Events[max(0, len(view.Events)-topEvents):] {
 		fmt.Fprintf(&screen, "%s  %s\n", time.UnixMilli(e.Time).Format(time.TimeOnly), e.Text)

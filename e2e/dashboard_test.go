@@ -71,11 +71,12 @@ func TestDashboard_Demo(t *testing.T) {
 func TestDashboard_KeysAndMembers(t *testing.T) {
 	browser, addrs := needBrowser(t), freeAddrs(t, 3*clusterSize)
 	pages, resps, peers := addrs[:clusterSize], addrs[clusterSize:2*clusterSize], addrs[2*clusterSize:]
+	backups := filepath.Join(t.TempDir(), "backups")
 	for i := range clusterSize {
 		startInFolder(t, binary, "serve", "--name", fmt.Sprint("n", i+1), "--data-dir", t.TempDir(),
-			"--http", pages[i], "--resp", resps[i], "--peer", peers[i], "--join", strings.Join(peers, ","))
+			"--http", pages[i], "--resp", resps[i], "--peer", peers[i], "--join", strings.Join(peers, ","), "--backup-to", backups, "--backup-every", "1s")
 	}
-	browse(t, browser, "cluster", pages[0], filepath.Dir(binary))
+	browse(t, browser, "cluster", pages[0], filepath.Dir(binary), backups)
 }
 
 func TestDashboard_OwnServiceWithLogin(t *testing.T) {

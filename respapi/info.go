@@ -192,8 +192,9 @@ func (s *Server) infoPersistence(text *bytes.Buffer) {
 	field(text, "rdb_bgsave_in_progress", 0)
 	var status struct {
 		Backups *struct {
-			Last  time.Time
-			Error string
+			Last, Archived time.Time
+			Member, Error  string
+			Refused        bool
 		}
 	}
 	if raw, err := s.status(); err == nil && json.Unmarshal(raw, &status) == nil && status.Backups != nil {
@@ -203,6 +204,13 @@ func (s *Server) infoPersistence(text *bytes.Buffer) {
 		}
 		field(text, "rdb_last_save_time", max(status.Backups.Last.Unix(), 0))
 		field(text, "rdb_last_bgsave_status", result)
+		field(text, "backup_member", strings.Join(strings.Fields(status.Backups.Member), " "))
+		field(text, "backup_log_archived_time", max(status.Backups.Archived.Unix(), 0))
+		refused := 0
+		if status.Backups.Refused {
+			refused = 1
+		}
+		field(text, "backup_refused", refused)
 	}
 	field(text, "aof_enabled", 1)
 	field(text, "aof_last_write_status", "ok")

@@ -3,6 +3,7 @@
 
 const assert = require('node:assert/strict');
 const { execSync } = require('node:child_process');
+const fs = require('node:fs');
 const { chromium } = require('playwright-core');
 
 const [scenario, address, ...args] = process.argv.slice(2);
@@ -115,7 +116,7 @@ async function demo(page) {
   await says(page.locator('#doubled'), /^2$/);
 }
 
-async function cluster(page, folder) {
+async function cluster(page, folder, backups) {
   const call = async (operation, data) => (await page.request.post(`http://${address}/${operation}`, { data, headers: { 'Quorate-Timeout': '30s' } })).text();
   const hostile = '<img src=x onerror="console.error(\'injected\')">';
   await call('put', { key: hostile, value: hostile });
@@ -184,7 +185,17 @@ async function cluster(page, folder) {
   await press(page, `Make leader: ${follower}`);
   await press(page.getByRole('dialog'), 'Make leader');
   await says(page.locator('.events'), new RegExp(`${follower} leads in term`));
+  await says(page.locator('#backups.muted'), new RegExp(`^Backups: made by ${follower}, up to date at \\S+, log archived up to \\S+$`));
   await pictures(page, 'cluster');
+
+  // A file takes the name of the backup directory.
+  await until(() => {
+    fs.rmSync(backups, { recursive: true, force: true });
+    fs.writeFileSync(backups, '');
+  });
+  await says(page.locator('#backups.problem'), /not a directory/);
+  await says(page.locator('.events'), /Backups have a problem/);
+  await pictures(page, 'backups');
 }
 
 async function service(page, folder, resp) {

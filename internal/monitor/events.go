@@ -57,10 +57,8 @@ func changes(now time.Time, before, after node.Status) (events []Event) {
 	if old, leader := leaderOf(before), leaderOf(after); leader.ID != "" && (leader.ID != old.ID || leader.Term != old.Term) {
 		add(Good, "%s leads in term %d", leader.Name, leader.Term)
 	}
-	if old, b := before.Backups, after.Backups; b != nil && b.Error != "" && (old == nil || old.Error == "") {
-		add(Bad, "A regular backup failed: %s", b.Error)
-	} else if b != nil && b.Error == "" && old != nil && old.Error != "" {
-		add(Good, "Regular backups work again")
+	if level, text := backupChange(before.Backups, after.Backups); text != "" {
+		add(level, "%s", text)
 	}
 	return events
 }

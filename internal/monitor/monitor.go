@@ -52,6 +52,8 @@ type View struct {
 	// Summary is the state in a sentence, and Health the same in a word: ok, degraded or down.
 	Summary string `json:"summary"`
 	Health  string `json:"health"`
+	// Backups is the result of DescribeBackups.
+	Backups string `json:"backups,omitempty"`
 	// Status has no members: they are in Members, by name.
 	Status  node.Status `json:"status"`
 	Members []Member    `json:"members"`
@@ -88,7 +90,7 @@ func (m *Monitor) Observe(now time.Time, status node.Status) View {
 		m.view.Members = append(m.view.Members, shown)
 	}
 	slices.SortFunc(m.view.Members, func(a, b Member) int { return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID)) })
-	m.view.Status = status
+	m.view.Backups, m.view.Status = DescribeBackups(status.Backups), status
 	m.view.Status.Members = nil
 	return m.view
 }

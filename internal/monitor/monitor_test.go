@@ -51,6 +51,40 @@ func TestMonitor_Events(t *testing.T) {
 	}
 }
 
+func TestMonitor_Backups(t *testing.T) {
+	var m monitor.Monitor
+	seen := len(m.Observe(time.Unix(0, 0), cluster(1, "n1l")).Events)
+	at := time.Date(2026, 12, 21, 14, 0, 3, 0, time.UTC)
+	for i, step := range []struct {
+		backups     *node.BackupStatus
+		line, event string
+	}{
+		{&node.BackupStatus{Member: "n1"}, "made by n1, none yet", ""},
+		{&node.BackupStatus{Member: "n1", Error: "a\nb"}, "made by n1, none yet; a; b", "Backups have a problem: a; b"},
+		{&node.BackupStatus{Member: "n1", Error: "c"}, "made by n1, none yet; c", ""},
+		{&node.BackupStatus{Member: "n1", Error: "d", Refused: true}, "made by n1, none yet; refused: d", "Backups have a problem: refused: d"},
+		{
+			&node.BackupStatus{Member: "n1", Last: at, Archived: at.Add(time.Minute)},
+			"made by n1, up to date at 2026-12-21T14:00:03Z, log archived up to 2026-12-21T14:01:03Z", "Backups work again",
+		},
+		{&node.BackupStatus{Error: "nobody"}, "none known; nobody", "Backups have a problem: nobody"},
+		{nil, "", "No member has a backup schedule any more"},
+		{nil, "", ""},
+	} {
+		status := cluster(1, "n1l")
+		status.Backups = step.backups
+		view := m.Observe(time.Unix(int64(i), 0), status)
+		var event string
+		for _, e := range view.Events[seen:] {
+			event += e.Text
+		}
+		seen = len(view.Events)
+		if view.Backups != step.line || event != step.event {
+			t.Errorf("step %d: %q with the event %q, want %q with %q", i, view.Backups, event, step.line, step.event)
+		}
+	}
+}
+
 // A member that restarts or was away must cause no spike.
 func TestMonitor_Samples(t *testing.T) {
 	var m monitor.Monitor

@@ -41,7 +41,7 @@ function memberRow(member) {
     update(m) {
       member = m;
       write(name, m.name);
-      write(address, [m.name !== m.peer && m.peer, m.id.slice(0, 8)].filter(Boolean).join(' · '));
+      write(address, [m.name !== m.peer && m.peer, m.id.slice(0, 8), m.backups && 'backup schedule'].filter(Boolean).join(' · '));
       write(why, m.error ?? '');
       write(role, m.duty);
       role.className = `badge ${m.reached ? m.duty : 'lost'}`;

@@ -12,8 +12,8 @@ const samplesMax = 900;
 // silenceMax is after how many milliseconds without a message the node counts as gone. It sends one a second.
 const silenceMax = 5000;
 
-const [summary, advice, login, logout, where, container] =
-  ['summary', 'advice', 'login', 'logout', 'where', 'page'].map((id) => document.getElementById(id));
+const [summary, advice, backups, login, logout, where, container] =
+  ['summary', 'advice', 'backups', 'login', 'logout', 'where', 'page'].map((id) => document.getElementById(id));
 
 // state is the last message, with all samples. page has an element, and may have the functions update and close.
 let state, catalog, page;
@@ -44,6 +44,9 @@ async function receive(message) {
   write(where, state.demo ? 'demo' : `${service} · seen from ${name}`);
   advice.hidden = !recover;
   if (recover && !advice.textContent.endsWith(recover)) fill(advice, 'Start the lost members again. If they are lost for good: ', h('code', {}, recover));
+  backups.hidden = !state.backups;
+  backups.className = state.status.backups?.error ? 'problem' : 'muted';
+  write(backups, `Backups: ${state.backups}`);
   container.classList.remove('stale');
   login.hidden = true;
   container.hidden = false;
@@ -59,7 +62,7 @@ async function askForLogin(error) {
   showSummary('This cluster needs a login', '');
   write(login.querySelector('.error'), loggedIn() ? error.message : '');
   login.hidden = false;
-  container.hidden = true;
+  container.hidden = backups.hidden = true;
   login.elements.user.focus();
   await next(login, 'submit');
   logIn(login.elements.user.value, login.elements.password.value);
@@ -97,6 +100,7 @@ for (;;) {
     }
     showSummary(error.code ? error.message : 'This node does not answer', 'down');
     container.classList.add('stale');
+    backups.classList.add('stale');
   }
   await (document.hidden ? next(document, 'visibilitychange') : new Promise((resolve) => setTimeout(resolve, 500)));
 }

@@ -1,0 +1,29 @@
+package respapi_test
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/quorate/quorate/respapi"
+)
+
+func TestInfo_Persistence_Backups(t *testing.T) {
+	for backups, want := range map[string]string{
+		`null`: "rdb_bgsave_in_progress:0 aof_enabled:1",
+		`{"member":"n2","last":"1970-01-01T00:01:00Z","archived":"1970-01-01T00:02:00Z"}`: "rdb_last_save_time:60 rdb_last_bgsave_status:ok " +
+			"backup_member:n2 backup_log_archived_time:120 backup_refused:0",
+		`{"member":"n2\r\nrole:x","error":"it is taken","refused":true}`: "rdb_last_save_time:0 rdb_last_bgsave_status:err " +
+			"backup_member:n2_role:x backup_log_archived_time:0 backup_refused:1",
+		`{"error":"no member makes backups"}`: "rdb_last_bgsave_status:err backup_member: backup_log_archived_time:0",
+	} {
+		_, address := mustServe(t, respapi.Config{Status: func(context.Context) any { return json.RawMessage(`{"backups":` + backups + `}`) }})
+		c := mustDial(t, address)
+		c.send("INFO persistence")
+		got := strings.NewReplacer(" ", "_", "\r\n", " ").Replace(c.read().Text())
+		if !strings.Contains(got, want) {
+			t.Errorf("with the backups %s INFO has\n%s\nwant %s", backups, got, want)
+		}
+	}
+}
