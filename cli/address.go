@@ -6,6 +6,8 @@ import (
 	"net"
 	"strconv"
 	"strings"
+
+	"github.com/quorate/quorate/internal/ports"
 )
 
 // The default addresses of dev and of clients.
@@ -36,30 +38,12 @@ func checkAddress(addr, example string) error {
 	return nil
 }
 
-// isLoopback reports whether only processes of this machine can reach an address.
-func isLoopback(addr string) bool {
-	host, _, _ := net.SplitHostPort(addr)
-	return host == "localhost" || net.ParseIP(host).IsLoopback()
-}
-
-// leavesMachine reports whether an address resolves to anything but loopback.
-func leavesMachine(addr string) bool {
-	resolved, err := net.ResolveTCPAddr("tcp", addr)
-	return err == nil && !resolved.IP.IsLoopback() // after an error, to listen or dial fails too, and says why
-}
-
-// isWildcard reports whether a host stands for all interfaces of a machine.
-func isWildcard(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "" || ip != nil && ip.IsUnspecified()
-}
-
 // checkPeer returns an error for an address at which other nodes cannot reach this one.
 func checkPeer(addr string) error {
 	if err := checkListen(addr); err != nil {
 		return err
 	}
-	if host, _, _ := net.SplitHostPort(addr); isWildcard(host) {
+	if host, _, _ := net.SplitHostPort(addr); ports.IsWildcard(host) {
 		return fmt.Errorf("address %q: give the host name at which the other nodes reach this one", addr)
 	}
 	return nil

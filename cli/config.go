@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/quorate/quorate/server"
 )
 
 // A configuration file is YAML. Its keys are the flags of serve, and its values are written as on the command
@@ -173,13 +175,14 @@ func setFromFile(f *pflag.Flag, value *yaml.Node, place string) error {
 
 func (p *program) configCommand() *cobra.Command {
 	var check *cobra.Command
-	check = serveWith(p, func(s *server, _ context.Context) error {
+	check = serveWith(p, func(s *serverFlags, _ context.Context) error {
 		s.config.Log = slog.New(slog.DiscardHandler)
-		if err := s.check(); err != nil {
+		config, err := s.serverConfig()
+		if err != nil {
 			return err
 		}
-		if err := s.config.Check(); err != nil {
-			return usage("%v", err)
+		if _, err := server.New(p.service, config); err != nil {
+			return usage("%s", s.failure(err).Message)
 		}
 		return printed(p.printSettings(check.Flags()))
 	})

@@ -1,16 +1,8 @@
 package cli
 
 import (
-	"maps"
-	"net/http"
-	"time"
-
 	"github.com/spf13/cobra"
 
-	"github.com/quorate/quorate/httpapi"
-	"github.com/quorate/quorate/metrics"
-	"github.com/quorate/quorate/node"
-	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/web"
 )
 
@@ -31,36 +23,4 @@ func (p *program) commandLine(flags string) *web.CommandLine {
 		line.Commands[op.Name()] = command
 	}
 	return line
-}
-
-// newDashboard returns the dashboard of a node whose Redis port is at an address. Without one there is no command line.
-func (s *server) newDashboard(n *node.Node, respAddress string) *web.Dashboard {
-	config := web.Config{Status: n.Status}
-	if respAddress != "" {
-		config.CommandLine = s.program.commandLine(typedAddrs([]string{respAddress}) + s.security.typed(s.program.shell))
-	}
-	return web.New(config)
-}
-
-// observingRoutes returns the routes of the dashboard and the metrics. The servers are set before the first request.
-func (s *server) observingRoutes(n *node.Node, dashboard *web.Dashboard, servers *apiServers) map[string]http.Handler {
-	config := metrics.Config{
-		Node: n, Version: version(), Certificates: make(map[string]func() time.Time),
-		Connections: map[string]func() int{
-			"http": func() int { return servers.http.Connections() },
-			"resp": func() int { return servers.resp.Connections() },
-		},
-	}
-	for use, files := range s.security.certificates {
-		config.Certificates[use] = files.Expiry
-	}
-	routes := map[string]http.Handler{"GET /metrics": metrics.Handler(config)}
-	maps.Copy(routes, dashboard.Routes())
-	return routes
-}
-
-// apiServers is the two API servers of a node.
-type apiServers struct {
-	http *httpapi.Server
-	resp *respapi.Server
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/demo"
+	"github.com/quorate/quorate/internal/ports"
 	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/web"
 )
@@ -27,7 +28,7 @@ import (
 const demoInterval = 200 * time.Millisecond
 
 func (p *program) demoCommand() *cobra.Command {
-	s := server{program: p}
+	s := serverFlags{program: p}
 	var noBrowser bool
 	cmd := &cobra.Command{
 		Use:   "demo",
@@ -41,7 +42,7 @@ Its data is in a temporary directory, which is deleted at the end.`,
 		Args:    noWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			for _, addr := range []string{s.http, s.resp.addr} {
-				if err := checkAddress(addr, defaultHTTP); err != nil || leavesMachine(addr) {
+				if err := checkAddress(addr, defaultHTTP); err != nil || ports.LeavesMachine(addr) {
 					return usage("%q is not an address on loopback, such as %s: the demo has no login", addr, defaultHTTP)
 				}
 			}
@@ -55,7 +56,7 @@ Its data is in a temporary directory, which is deleted at the end.`,
 	return cmd
 }
 
-func runDemo(ctx context.Context, s *server, browse bool) error {
+func runDemo(ctx context.Context, s *serverFlags, browse bool) error {
 	p := s.program
 	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
 		var stop context.CancelFunc
@@ -67,11 +68,11 @@ func runDemo(ctx context.Context, s *server, browse bool) error {
 		return err
 	}
 	defer log.close()
-	opened, err := s.open()
+	opened, err := ports.Open(ports.Port{Name: ports.HTTP, Addr: s.http}, ports.Port{Name: ports.RESP, Addr: s.resp.addr})
 	if err != nil {
-		return err
+		return s.failure(err)
 	}
-	defer opened.close()
+	defer opened.Close()
 	dir, err := os.MkdirTemp("", "quorate-demo-")
 	if err != nil {
 		return failed("%v", err)
@@ -85,7 +86,7 @@ func runDemo(ctx context.Context, s *server, browse bool) error {
 	}
 	defer cluster.Close()
 
-	flags := typedAddrs([]string{opened.respAddr()})
+	flags := typedAddrs([]string{opened.Addrs()[ports.RESP]})
 	dashboard := web.New(web.Config{Status: cluster.Status, CommandLine: p.commandLine(flags), Interval: demoInterval, Demo: func() any { return cluster.Report() }})
 	var watching sync.WaitGroup
 	defer watching.Wait()
@@ -95,23 +96,23 @@ func runDemo(ctx context.Context, s *server, browse bool) error {
 
 	routes, status := dashboard.Routes(), func(ctx context.Context) any { return cluster.Status(ctx) }
 	routes["POST /v1/demo/{action}/{node}"] = actionHandler(cluster)
-	running := opened.serve(apiServers{
-		httpapi.New(httpapi.Config{Executor: cluster, Status: status, MakeLeader: cluster.MakeLeader, Page: dashboard.Page(), Routes: routes, Log: log.Logger}),
-		respapi.New(respapi.Config{Executor: cluster, Table: p.table, Status: status, MakeLeader: cluster.MakeLeader, Version: version(), Log: log.Logger}),
+	running := opened.Serve(map[string]ports.Server{
+		ports.HTTP: httpapi.New(httpapi.Config{Executor: cluster, Status: status, MakeLeader: cluster.MakeLeader, Page: dashboard.Page(), Routes: routes, Log: log.Logger}),
+		ports.RESP: respapi.New(respapi.Config{Executor: cluster, Table: p.table, Status: status, MakeLeader: cluster.MakeLeader, Version: version(), Log: log.Logger}),
 	})
-	page := "http://" + opened.http.Addr().String() + "/"
+	page := "http://" + opened.Addrs()[ports.HTTP] + "/"
 	fmt.Fprintf(p.out, "Three nodes run, and six clients count. Try to make them lose an increment:\n\n  %s\n\nIn another terminal: %s top%s\n", page, p.typed(), flags)
 	if browse {
 		openBrowser(page)
 	}
 	select {
 	case <-ctx.Done():
-	case <-running.stopped():
+	case <-running.Stopped():
 	}
 	drain, cancelDrain := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancelDrain()
-	_ = running.shutdown(drain) // calls may wait for a majority that will not come
-	if err := running.wait(); err != nil {
+	_ = running.Shutdown(drain) // calls may wait for a majority that will not come
+	if err := running.Wait(); err != nil {
 		return failed("%v", err)
 	}
 	return nil

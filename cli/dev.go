@@ -12,11 +12,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/ports"
 	"github.com/quorate/quorate/node"
 )
 
 func (p *program) devCommand() *cobra.Command {
-	s := server{program: p}
+	s := serverFlags{program: p}
 	cmd := &cobra.Command{
 		Use:   "dev",
 		Short: "Run one durable node on this machine",
@@ -26,7 +27,7 @@ by each node that is started with serve --join and its peer address.`,
 		Args:    noWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s.endsWithTerminal = isTerminal(p.out)
-			s.listening = func(l listening) { p.greet(l, &s.security) }
+			s.listening = s.greet
 			return s.run(cmd.Context())
 		},
 	}
@@ -37,20 +38,26 @@ by each node that is started with serve --join and its peer address.`,
 }
 
 // greet prints the addresses of the node and commands to try.
-func (p *program) greet(l listening, security *securityFlags) {
+func (s *serverFlags) greet(addrs map[string]string) {
+	p, security := s.program, &s.security
+	http, resp := addrs[ports.HTTP], addrs[ports.RESP]
+	scheme := "http"
+	if security.hasTLS() {
+		scheme = "https"
+	}
 	var text strings.Builder
 	fmt.Fprintf(&text, "http  %s://%s\nredis %s\npeer  %s\ndata  %s (durable)\n\nTry the http address in a browser, and in another terminal:\n",
-		scheme(security.tls), l.http, cmp.Or(l.resp, "(not served)"), l.peer, l.dir)
+		scheme, http, cmp.Or(resp, "(not served)"), s.config.Peer, absolute(s.config.Dir))
 	at := ""
-	if l.resp != defaultRESP {
-		at = " --addr " + l.resp
+	if resp != defaultRESP {
+		at = " --addr " + resp
 	}
 	command, path := p.firstCall()
-	if l.resp != "" {
+	if resp != "" {
 		fmt.Fprintf(&text, "  %s %s%s\n", p.typed(), command, at+security.typed(p.shell))
 	}
-	if security.tls == nil && security.typed(p.shell) == "" {
-		fmt.Fprintf(&text, "  %s http://%s/v1/%s\n", p.shell.curl(), l.http, path)
+	if security.typed(p.shell) == "" {
+		fmt.Fprintf(&text, "  %s http://%s/v1/%s\n", p.shell.curl(), http, path)
 	}
 	io.WriteString(p.out, text.String())
 }

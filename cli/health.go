@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/quorate/quorate/internal/ports"
 )
 
 // healthBytesMax bounds the answer of /readyz, which is a sentence about at most 32 addresses.
@@ -51,7 +53,7 @@ neither helps a cluster to elect a leader.`,
 
 // askReady returns why the node at an HTTP address is not ready.
 func askReady(ctx context.Context, addr string, local bool) error {
-	if host, port, _ := net.SplitHostPort(addr); isWildcard(host) {
+	if host, port, _ := net.SplitHostPort(addr); ports.IsWildcard(host) {
 		addr = net.JoinHostPort("127.0.0.1", port)
 	}
 	url := "http://" + addr + "/readyz"

@@ -1,40 +1,32 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
-	"net"
 	"os"
 	"os/signal"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
-	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/spf13/cobra"
 
-	"github.com/quorate/quorate/auth"
+	"github.com/quorate/quorate/internal/ports"
 	"github.com/quorate/quorate/node"
-
-	"github.com/quorate/quorate/backup"
+	"github.com/quorate/quorate/server"
+	"github.com/quorate/quorate/web"
 )
-
-// drainMax limits how long a node takes to transfer leadership and answer the calls in flight, and
-// again to close.
-const drainMax = 10 * time.Second
 
 // heapShare is the part of the memory of the container or machine that the Go heap may fill before
 // garbage is collected more often. The caches of the state are outside the heap. The variable
 // GOMEMLIMIT overrides it.
 const heapShare = 0.6
 
-// server is a node and its API servers.
-type server struct {
+// serverFlags is the flags of serve and dev, which configure a server.Server.
+type serverFlags struct {
 	program *program
 	config  node.Config
 	http    string
@@ -44,21 +36,17 @@ type server struct {
 	resp      respFlags
 	security  securityFlags
 	backups   backupFlags
-	scheduler *backup.Scheduler // nil without --backup-to
 	logs      logFlags
 	// endsWithTerminal leaves SIGHUP its default meaning, so that closing the window ends the node.
 	endsWithTerminal bool
-	// listening is called with the addresses. No request is answered before it returns, so a
+	// listening is called with the addresses of the open ports, by name. No request is answered before it returns, so a
 	// program that finds the node ready can read what it printed.
-	listening func(listening)
+	listening func(addrs map[string]string)
 }
-
-// listening is the addresses of a server and its data directory. resp may be empty.
-type listening struct{ http, resp, peer, dir string }
 
 // addTo adds the flags for the addresses and the data directory. A flag without a default is
 // required, except for resp.
-func (s *server) addTo(cmd *cobra.Command, defaults node.Config, http, resp string) {
+func (s *serverFlags) addTo(cmd *cobra.Command, defaults node.Config, http, resp string) {
 	flags := cmd.Flags()
 	flags.StringVar(&s.config.Dir, "data-dir", defaults.Dir, "data directory of this node")
 	flags.StringVar(&s.http, "http", http, "address of the HTTP API")
@@ -71,8 +59,8 @@ func (s *server) addTo(cmd *cobra.Command, defaults node.Config, http, resp stri
 	s.resp.addTo(cmd, resp)
 }
 
-// check returns an error for invalid flags.
-func (s *server) check() error {
+// check returns an error for missing flags and invalid addresses.
+func (s *serverFlags) check() error {
 	dir, err := expandDataDir(s.config.Dir)
 	if err != nil {
 		return err
@@ -102,32 +90,38 @@ func (s *server) check() error {
 			return usage("--join: %v", err)
 		}
 	}
-	schedule, err := s.backups.schedule(s.config.Log)
-	if err == nil && schedule.Store != nil {
-		s.scheduler, err = backup.NewScheduler(schedule)
-	}
-	if err != nil {
-		return err
-	}
-	return s.secure()
+	return nil
 }
 
-// hosts returns the host names in the flags. All of them are of this cluster.
-func (s *server) hosts() []string {
-	hosts := slices.Clone(s.httpHosts)
-	for _, addr := range append([]string{s.config.Advertise, s.config.Peer, s.http, s.resp.addr}, s.config.Join...) {
-		if host, _, err := net.SplitHostPort(addr); err == nil && host != "" {
-			hosts = append(hosts, host)
-		}
+// serverConfig checks the flags, reads the files that they name, and returns the configuration of the server.
+func (s *serverFlags) serverConfig() (config server.Config, err error) {
+	if err := s.check(); err != nil {
+		return config, err
 	}
-	if name, err := os.Hostname(); err == nil {
-		hosts = append(hosts, name)
+	p := s.program
+	config = server.Config{
+		Node: s.config, HTTP: s.http, Hosts: s.httpHosts,
+		RESP: s.resp.addr, Redis: p.table, RESPMaxClients: int(s.resp.maxClients),
+		CommandLine: func(resp string) *web.CommandLine {
+			return p.commandLine(typedAddrs([]string{resp}) + s.security.typed(p.shell))
+		},
 	}
-	return hosts
+	// Without a Redis port, only a stopped node can be recovered.
+	config.Node.RecoverCommand = p.name + " recover --data-dir " + p.shell.quote(s.config.Dir)
+	if config.Backups, err = s.backups.schedule(s.config.Log); err != nil {
+		return config, err
+	}
+	if err := s.security.apply(&config); err != nil {
+		return config, err
+	}
+	if s.debug != "" && !config.Insecure && ports.LeavesMachine(s.debug) {
+		return config, usage("--debug-addr %s is not on loopback, and has no login: use 127.0.0.1, or add --insecure if a firewall protects the port", s.debug)
+	}
+	return config, nil
 }
 
 // run serves until ctx ends or the node stops by itself, other than with node.ErrRestart.
-func (s *server) run(ctx context.Context) error {
+func (s *serverFlags) run(ctx context.Context) error {
 	// Without this, a write to a log whose reader has ended kills the process.
 	signal.Ignore(syscall.SIGPIPE)
 	hangup := s.program.hangup
@@ -140,8 +134,19 @@ func (s *server) run(ctx context.Context) error {
 	}
 	defer log.close()
 	s.config.Log = log.Logger
-	if err := s.check(); err != nil {
+	config, err := s.serverConfig()
+	if err != nil {
 		return err
+	}
+	var background sync.WaitGroup
+	defer background.Wait()
+	config.OnStart = func(n *node.Node, addrs map[string]string) {
+		s.listening(addrs)
+		background.Go(func() { notifySystemd(ctx, n, log.Logger) })
+	}
+	srv, err := server.New(s.program.service, config)
+	if err != nil {
+		return s.failure(err)
 	}
 	stopDebug, err := serveDebug(s.debug)
 	if err != nil {
@@ -152,92 +157,30 @@ func (s *server) run(ctx context.Context) error {
 	if _, err := memlimit.Set(memlimit.WithRatio(heapShare), memlimit.WithProvider(machine)); err != nil {
 		s.config.Log.Debug("the size of the memory is not known", slog.Any("error", err))
 	}
+	ended := make(chan error)
+	go func() { ended <- srv.Run(ctx) }()
 	for {
-		if restart, err := s.runNode(ctx, log, hangup); !restart || ctx.Err() != nil {
-			return err
-		}
-	}
-}
-
-// runNode runs the node once. The ports are open before the node is ready, and early calls wait.
-func (s *server) runNode(ctx context.Context, log *nodeLog, hangup <-chan os.Signal) (restart bool, err error) {
-	opened, err := s.open()
-	if err != nil {
-		return false, err
-	}
-	config := s.config
-	config.HTTP, config.RESP = s.reachable(s.http, opened.http), s.reachable(s.resp.addr, opened.resp)
-	config.RecoverCommand = s.program.name + " recover --data-dir " + s.program.shell.quote(config.Dir) // of a stopped node
-	if config.RESP != "" {
-		config.RecoverCommand = s.program.name + " recover" + typedAddrs([]string{config.RESP}) + s.security.typed(s.program.shell)
-	}
-	if s.scheduler != nil {
-		config.Backups = s.scheduler.Status
-	}
-	n, err := node.Start(s.program.service, config)
-	if err != nil {
-		opened.close()
-		f := failed("%v", err)
-		f.exit = exitOfNode(err)
-		return errors.Is(err, node.ErrRestart), f
-	}
-	s.listening(listening{opened.http.Addr().String(), opened.respAddr(), s.config.Peer, absolute(s.config.Dir)})
-	users, dashboard := auth.New(n, s.security.auth), s.newDashboard(n, config.RESP)
-	running := opened.serve(s.apis(n, users, dashboard, config.RESP))
-	tasks, stopTasks := context.WithCancel(ctx)
-	var background sync.WaitGroup
-	if s.scheduler != nil {
-		background.Go(func() { s.scheduler.Run(tasks, n) })
-	}
-	background.Go(func() { dashboard.Run(tasks) })
-	background.Go(func() { notifySystemd(ctx, tasks, n, s.config.Log) })
-
-	for serving := true; serving; {
 		select {
 		case <-hangup:
 			log.rotate()
-			s.security.reloadPassword(users)
-		case <-ctx.Done():
-			s.config.Log.Info("stopping")
-			serving = false
-		case <-n.Done():
-			serving = false
-		case <-running.stopped():
-			serving = false
+			s.security.reloadPassword(srv, log.Logger)
+		case err := <-ended:
+			if err != nil {
+				return s.failure(err)
+			}
+			return nil
 		}
 	}
-	stopTasks()
-	err = s.shutdown(ctx, running, n)
-	background.Wait()
-	return errors.Is(n.Err(), node.ErrRestart), s.failure(n.Err(), cmp.Or(running.wait(), err))
 }
 
-// shutdown transfers leadership, answers the calls in flight and closes the node.
-func (s *server) shutdown(ctx context.Context, running *servers, n *node.Node) error {
-	ctx = context.WithoutCancel(ctx)
-	drain, cancel := context.WithTimeout(ctx, drainMax)
-	defer cancel()
-	// Leadership goes first, so that the other nodes serve while this one drains.
-	n.TransferLeadership(drain)
-	if err := running.shutdown(drain); err != nil {
-		s.config.Log.Warn("some calls were not answered", slog.Any("error", err))
+// failure returns the failure for an error of package server.
+func (s *serverFlags) failure(err error) *failure {
+	if f := s.program.portFailure(err); f != nil {
+		return f
 	}
-	closing, cancel := context.WithTimeout(ctx, drainMax)
-	defer cancel()
-	return n.Close(closing)
-}
-
-// failure returns the failure of a server that stopped by itself. The node has logged its own
-// error.
-func (s *server) failure(inside, around error) error {
-	if inside == nil && around == nil {
-		return nil
-	}
-	if inside == nil {
-		s.config.Log.Error("the node stopped", slog.Any("error", around))
-	}
-	f := failed("the node stopped: %v", cmp.Or(inside, around))
-	f.exit, f.logged = exitOfNode(inside), s.logs.file == ""
+	f := failed("%v", err)
+	f.exit = exitOfNode(err)
+	f.logged = errors.Is(err, server.ErrStopped) && s.logs.file == ""
 	return f
 }
 
@@ -247,25 +190,6 @@ func exitOfNode(err error) int {
 		return exitPermanent
 	}
 	return exitFailure
-}
-
-// reachable returns the address at which clients reach a listener that was opened at an address;
-// "" if there is none.
-func (s *server) reachable(at string, listener net.Listener) string {
-	if listener == nil {
-		return ""
-	}
-	_, port, _ := net.SplitHostPort(listener.Addr().String())
-	for _, addr := range []string{at, s.config.Advertise, s.config.Peer} {
-		if host, _, _ := net.SplitHostPort(addr); !isWildcard(host) {
-			return net.JoinHostPort(host, port)
-		}
-	}
-	host, err := os.Hostname()
-	if err != nil {
-		return ""
-	}
-	return net.JoinHostPort(host, port)
 }
 
 // absolute returns the absolute path, or dir if the working directory does not exist.

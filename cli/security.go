@@ -2,18 +2,14 @@ package cli
 
 import (
 	"cmp"
-	"crypto/tls"
-	"net"
+	"log/slog"
 	"os"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/quorate/quorate/auth"
-	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/pki"
+	"github.com/quorate/quorate/server"
 )
 
 // securityFlags is the flags of a node for TLS and logins.
@@ -22,12 +18,6 @@ type securityFlags struct {
 	cert, key                      string
 	peerCert, peerKey, peerCA      string
 	alsoPlain, anonymous, insecure bool
-
-	// The results of server.secure.
-	tls  *tls.Config // of both APIs
-	auth auth.Config
-	// certificates has those from files, by their use: api or peer.
-	certificates map[string]*pki.Files
 }
 
 func (f *securityFlags) addTo(cmd *cobra.Command) {
@@ -47,9 +37,9 @@ func (f *securityFlags) addTo(cmd *cobra.Command) {
 	})
 }
 
-// secure reads the files that the flags name, and configures the node with them.
-func (s *server) secure() (err error) {
-	f, log := &s.security, s.config.Log
+// apply reads the files that the flags name, and configures a server with them.
+func (f *securityFlags) apply(config *server.Config) (err error) {
+	log := config.Node.Log
 	switch {
 	case (f.cert == "") != (f.key == ""):
 		return usage("--tls-cert and --tls-key must be set together")
@@ -58,100 +48,46 @@ func (s *server) secure() (err error) {
 	case f.alsoPlain && f.secretFile+f.cert+f.peerCert == "":
 		return usage("--tls-also-plain needs --secret-file or certificates")
 	}
-	f.auth = auth.Config{Anonymous: f.anonymous || f.alsoPlain, Aliases: s.program.table.Aliases, Log: log}
-	if f.auth.Password, err = readPassword("resp-password-file", f.passwordFile); err != nil {
+	config.Anonymous = f.anonymous
+	config.Insecure = f.insecure
+	config.Node.AlsoPlain = f.alsoPlain
+	if config.Password, err = readPassword("resp-password-file", f.passwordFile); err != nil {
 		return err
 	}
 	if f.secretFile != "" {
-		if f.auth.Secret, err = pki.OpenSecret(f.secretFile, log); err != nil {
+		if config.Secret, err = pki.OpenSecret(f.secretFile, log); err != nil {
 			return failed("--secret-file: %v", err)
 		}
-		s.config.PeerTLS, f.tls = f.auth.Secret, f.auth.Secret.ServerTLS(s.certificateNames()...)
 	}
-	f.certificates = make(map[string]*pki.Files)
 	if f.cert != "" {
-		files, err := pki.OpenFiles(f.cert, f.key, "", log)
-		if err != nil {
+		if config.Certificate, err = pki.OpenFiles(f.cert, f.key, "", log); err != nil {
 			return failed("--tls-cert: %v", err)
 		}
-		f.tls, f.certificates["api"] = files.ServerTLS(), files
 	}
 	if f.peerCert != "" {
-		files, err := pki.OpenFiles(f.peerCert, f.peerKey, f.peerCA, log)
-		if err != nil {
+		if config.Node.PeerTLS, err = pki.OpenFiles(f.peerCert, f.peerKey, f.peerCA, log); err != nil {
 			return failed("--peer-cert: %v", err)
 		}
-		s.config.PeerTLS, f.certificates["peer"] = files, files
 	}
-	if s.config.AlsoPlain = f.alsoPlain; f.alsoPlain {
-		log.Warn("the cluster is not private until all nodes run without --tls-also-plain")
-	}
-	return s.keepPrivate()
+	return nil
 }
+
+// hasTLS reports whether the APIs use TLS.
+func (f *securityFlags) hasTLS() bool { return f.secretFile != "" || f.cert != "" }
 
 // reloadPassword reads the file with the password again, unless it is a pipe. Package pki does so by
 // itself for the secret and the certificates.
-func (f *securityFlags) reloadPassword(users *auth.Users) {
+func (f *securityFlags) reloadPassword(srv *server.Server, log *slog.Logger) {
 	if info, err := os.Stat(f.passwordFile); f.passwordFile == "" || err == nil && !info.Mode().IsRegular() {
 		return
 	}
 	password, err := readPassword("resp-password-file", f.passwordFile)
 	if err != nil {
-		f.auth.Log.Error("the changed file cannot be used; its old contents stay in use", "file", f.passwordFile, "error", err)
+		log.Error("the changed file cannot be used; its old contents stay in use", "file", f.passwordFile, "error", err)
 		return
 	}
-	f.auth.Password = password
-	users.ReplacePassword(password)
-	f.auth.Log.Info("reloaded", "file", f.passwordFile)
-}
-
-// certificateNames returns the host names and IP addresses at which clients may reach this node.
-func (s *server) certificateNames() []string {
-	names := slices.DeleteFunc(s.hosts(), isWildcard)
-	for i, name := range names {
-		if strings.HasPrefix(name, ".") {
-			names[i] = "*" + name
-		}
-	}
-	interfaces, _ := net.InterfaceAddrs() // --http-host can name them too
-	for _, addr := range interfaces {
-		ip, _, _ := strings.Cut(addr.String(), "/")
-		names = append(names, ip)
-	}
-	return names
-}
-
-// keepPrivate returns an error if other machines are to reach a port that has no login.
-func (s *server) keepPrivate() error {
-	if s.security.insecure {
-		return nil
-	}
-	if s.debug != "" && leavesMachine(s.debug) {
-		return usage("--debug-addr %s is not on loopback, and has no login: use 127.0.0.1, or add --insecure if a firewall protects the port", s.debug)
-	}
-	type port struct{ flag, addr string }
-	var open []port
-	if s.security.auth.Secret == nil && s.security.auth.Password == "" {
-		open = append(open, port{"http", s.http}, port{"resp", s.resp.addr})
-	}
-	if s.config.PeerTLS == nil {
-		open = append(open, port{"peer", s.config.Peer}, port{"advertise", s.config.Advertise})
-	}
-	if s.config.PeerTLS == nil && !isLoopback(s.config.Peer) {
-		// A node listens on all interfaces if its host name resolves to loopback, as on Debian.
-		for _, addr := range s.config.Join {
-			open = append(open, port{"join", addr})
-		}
-		platform.Of(&s.config).Listen = platform.ListenForLoopback
-	}
-	for _, p := range open {
-		if p.addr != "" && leavesMachine(p.addr) {
-			return usage("--%s %s is not on loopback, and other machines could read and destroy all data without a login: "+
-				"run `%s secret > cluster.secret`, and start each node with `--secret-file cluster.secret`; or add --insecure if a firewall protects the ports",
-				p.flag, p.addr, s.program.name)
-		}
-	}
-	return nil
+	srv.ReplacePassword(password)
+	log.Info("reloaded", "file", f.passwordFile)
 }
 
 // typed returns the flags with which a command on this machine logs in to the node.

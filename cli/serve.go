@@ -2,14 +2,12 @@ package cli
 
 import (
 	"context"
-	"log/slog"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/internal/ports"
 	"github.com/quorate/quorate/node"
-
-	"github.com/quorate/quorate/backup"
 )
 
 // claimMargin is the time that a busy machine may need to dial and answer, several times over.
@@ -20,11 +18,11 @@ const claimMargin = 250 * time.Millisecond
 // without a leader, a candidate requests votes within two election timeouts.
 func claimWait(election time.Duration) time.Duration { return 2*election + claimMargin }
 
-func (p *program) serveCommand() *cobra.Command { return serveWith(p, (*server).run) }
+func (p *program) serveCommand() *cobra.Command { return serveWith(p, (*serverFlags).run) }
 
 // serveWith returns the command serve, which ends with a call of run.
-func serveWith(p *program, run func(*server, context.Context) error) *cobra.Command {
-	s := server{program: p}
+func serveWith(p *program, run func(*serverFlags, context.Context) error) *cobra.Command {
+	s := serverFlags{program: p}
 	var restore string
 	var until moment
 	cmd := &cobra.Command{
@@ -64,14 +62,11 @@ or of another service or cluster. The last line says what to do.`,
 				s.config.LogRetention = -1
 			}
 			s.config.Restore = p.restoreFrom(restore, until)
-			if s.backups.to != "" {
-				s.config.LogRetention = max(s.config.LogRetention, backup.LogRetention)
-			}
-			if isLoopback(s.config.Peer) {
+			if ports.IsLoopback(s.config.Peer) {
 				s.config.AloneAfter = claimWait(s.config.ElectionTimeout)
 			}
-			s.listening = func(l listening) {
-				s.config.Log.Info("listening", slog.String("http", l.http), slog.String("resp", l.resp), slog.String("peer", l.peer), slog.String("data", l.dir))
+			s.listening = func(addrs map[string]string) {
+				s.config.Log.Info("listening", "http", addrs[ports.HTTP], "resp", addrs[ports.RESP], "peer", s.config.Peer, "data", absolute(s.config.Dir))
 			}
 			return run(&s, cmd.Context())
 		},

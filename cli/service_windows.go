@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sys/windows/svc/mgr"
 )
 
-// stopMax bounds the time that a node takes to drain, to close, and to write its log.
-const stopMax = 2*drainMax + logCloseMax
+// stopMax bounds the time that server.Run takes to stop, and that the log takes to be written.
+const stopMax = 30*time.Second + logCloseMax
 
 // install creates the service that runs the command line serve. It does not start it.
 func (s windowsService) install(p *program, serve []string) error {

@@ -15,13 +15,13 @@ import (
 // one message.
 const notifyInterval = 2 * time.Second
 
-// notifySystemd reports on a node as sd_notify(3) describes, until running ends. It does nothing unless
+// notifySystemd reports on a node as sd_notify(3) describes, until process ends or the node stops. It does nothing unless
 // systemd has started the process.
 //
 // READY means that the data directory and the ports are open, and not that there is a leader: otherwise
 // members that are started one after the other would wait for each other (etcd issue 13785). STOPPING is sent
 // only if process has ended, because a node may also start again within its process.
-func notifySystemd(process, running context.Context, n *node.Node, log *slog.Logger) {
+func notifySystemd(process context.Context, n *node.Node, log *slog.Logger) {
 	socket := os.Getenv("NOTIFY_SOCKET")
 	if socket == "" {
 		return
@@ -31,18 +31,20 @@ func notifySystemd(process, running context.Context, n *node.Node, log *slog.Log
 	}
 	ticker := time.NewTicker(notifyInterval)
 	defer ticker.Stop()
-	for sent := ""; running.Err() == nil; {
-		if line := statusLine(running, n); line != sent && running.Err() == nil && notify(socket, "STATUS="+line) == nil {
+	for sent := ""; process.Err() == nil; {
+		if line := statusLine(process, n); line != sent && process.Err() == nil && notify(socket, "STATUS="+line) == nil {
 			sent = line
 		}
 		select {
-		case <-running.Done():
+		case <-process.Done():
+		case <-n.Done():
+			if process.Err() == nil {
+				return
+			}
 		case <-ticker.C:
 		}
 	}
-	if process.Err() != nil {
-		_ = notify(socket, "STOPPING=1\nSTATUS=") // systemd sees the end of the process anyway
-	}
+	_ = notify(socket, "STOPPING=1\nSTATUS=") // systemd sees the end of the process anyway
 }
 
 // statusLine returns the summary of the cluster, or what the node waits for.

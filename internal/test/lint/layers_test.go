@@ -35,6 +35,7 @@ var layers = map[string]int{
 	"internal/watermark":    0,
 	"internal/deadline":     0,
 	"internal/linger":       0,
+	"internal/ports":        0,
 	"internal/rawconn":      0,
 	"internal/resp":         0,
 	"internal/tlsconn":      0,
@@ -85,23 +86,26 @@ var layers = map[string]int{
 	"metrics":          9,
 	"migrate":          9,
 	"internal/monitor": 9,
-	"internal/demo":    9,
 	"quoratetest":      9,
 
 	"backup/s3": 10,
 	"web":       10,
 
-	"cli": 11,
+	"server": 11,
 
-	"cmd/quorate":             12,
-	"examples":                12,
-	"internal/test/redisdiff": 12,
-	"examples/platform":       13,
-	"examples/expiry":         13,
-	"internal/test/sim":       12,
-	"internal/test/chaos":     12,
-	"internal/test/mutation":  12,
-	"internal/test/lint":      12,
+	"internal/demo": 12,
+
+	"cli": 13,
+
+	"cmd/quorate":             14,
+	"examples":                14,
+	"internal/test/redisdiff": 14,
+	"examples/platform":       15,
+	"examples/expiry":         15,
+	"internal/test/sim":       14,
+	"internal/test/chaos":     14,
+	"internal/test/mutation":  14,
+	"internal/test/lint":      14,
 }
 
 // packageOf returns the listed package that a folder belongs to: the folder itself or
@@ -171,7 +175,7 @@ var alone = []struct {
 	{path: "github.com/HdrHistogram", packages: []string{"internal/loadgen"}},
 	{path: "github.com/yuin/gopher-lua", packages: []string{"internal/lua"}},
 	{path: "github.com/hashicorp/raft", packages: []string{"internal/raftgroup"}},
-	{path: "github.com/prometheus", packages: []string{"metrics"}},
+	{path: "github.com/prometheus", packages: []string{"metrics", "server"}},
 	{path: "github.com/rhnvrm/simples3", packages: []string{"backup/s3"}},
 	{path: "go.yaml.in/yaml", packages: []string{"cli"}, tests: true},
 	{path: "github.com/spf13", packages: []string{"cli", "cmd/quorate"}},

@@ -1,0 +1,94 @@
+package server
+
+import (
+	"context"
+	"runtime/debug"
+	"time"
+
+	"github.com/quorate/quorate/httpapi"
+	"github.com/quorate/quorate/internal/ports"
+	"github.com/quorate/quorate/metrics"
+	"github.com/quorate/quorate/pki"
+	"github.com/quorate/quorate/respapi"
+)
+
+// newHTTP returns the HTTP API of an instance, with the dashboard and the metrics.
+func (s *Server) newHTTP(in *instance) *httpapi.Server {
+	n := in.node
+	routes := in.dashboard.Routes()
+	routes["GET /metrics"] = metrics.Handler(s.metricsOf(in))
+	return httpapi.New(httpapi.Config{
+		Executor:      n,
+		Status:        func(ctx context.Context) any { return n.Status(ctx) },
+		Members:       func(ctx context.Context) any { return n.Status(ctx).Members },
+		RemoveMember:  n.RemoveMember,
+		MakeLeader:    n.MakeLeader,
+		UpgradeStatus: func(ctx context.Context) any { return n.Status(ctx).Upgrade() },
+		FinishUpgrade: n.FinishUpgrade,
+		ContentHash:   n.ContentHash,
+		Backup:        n.Backup,
+		View:          n.View,
+		Page:          in.dashboard.Page(),
+		Routes:        routes,
+		Ready:         n.Ready,
+		LocallyReady:  n.LocallyReady,
+		TLS:           s.tls,
+		AlsoPlain:     s.config.Node.AlsoPlain,
+		Users:         in.users,
+		Hosts:         s.config.hosts(),
+		Log:           s.config.Log,
+	})
+}
+
+// newRESP returns the server of the Redis protocol, which clients reach at an address.
+func (s *Server) newRESP(in *instance, address string) *respapi.Server {
+	n := in.node
+	return respapi.New(respapi.Config{
+		Executor:      n,
+		Table:         s.config.Redis,
+		Address:       address,
+		TLS:           s.tls,
+		AlsoPlain:     s.config.Node.AlsoPlain,
+		Users:         in.users,
+		MaxClients:    s.config.RESPMaxClients,
+		Status:        func(ctx context.Context) any { return n.Status(ctx) },
+		RemoveMember:  n.RemoveMember,
+		MakeLeader:    n.MakeLeader,
+		FinishUpgrade: n.FinishUpgrade,
+		Recover: func(ctx context.Context, confirmed bool, lost []string) (any, error) {
+			if confirmed {
+				return n.Recover(ctx, lost...)
+			}
+			return n.PlanRecovery(ctx, lost...)
+		},
+		Voters:  n.Voters,
+		Version: version(),
+		Log:     s.config.Log,
+	})
+}
+
+// metricsOf returns what the metrics of an instance are read from.
+func (s *Server) metricsOf(in *instance) metrics.Config {
+	config := metrics.Config{
+		Node: in.node, Version: version(), Certificates: make(map[string]func() time.Time),
+		Connections: map[string]func() int{
+			ports.HTTP: func() int { return in.http.Connections() }, // in.http is set before the first scrape
+			ports.RESP: in.resp.Connections,
+		},
+	}
+	if files := s.config.Certificate; files != nil {
+		config.Certificates["api"] = files.Expiry
+	}
+	if files, ok := s.config.Node.PeerTLS.(*pki.Files); ok {
+		config.Certificates["peer"] = files.Expiry
+	}
+	return config
+}
+
+// version returns the version of the main module, or unknown.
+func version() string {
+	if build, ok := debug.ReadBuildInfo(); ok && build.Main.Version != "" {
+		return build.Main.Version
+	}
+	return "unknown"
+}

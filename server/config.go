@@ -1,0 +1,101 @@
+package server
+
+import (
+	"log/slog"
+	"net"
+	"os"
+	"slices"
+
+	"github.com/quorate/quorate/backup"
+	"github.com/quorate/quorate/internal/ports"
+	"github.com/quorate/quorate/node"
+	"github.com/quorate/quorate/pki"
+	"github.com/quorate/quorate/respapi"
+	"github.com/quorate/quorate/web"
+)
+
+// Config configures a Server. Only Node is required.
+type Config struct {
+	// Node configures the node. Its AlsoPlain applies to all ports, and admits clients without a login. Its HTTP
+	// and RESP, the addresses that clients are told, default to the addresses of the ports below.
+	Node node.Config
+	// Log receives the log of all parts. Default: Node.Log.
+	Log *slog.Logger
+
+	// HTTP is the address (host and port) of the HTTP API, the dashboard and /metrics. Default: no port.
+	HTTP string
+	// Hosts is more names at which clients reach this node, such as the name of a proxy. The names in the
+	// addresses and the name of the machine are included. See httpapi.Config.Hosts.
+	Hosts []string
+	// RESP is the address of the Redis protocol, which the Go client and the command line use. Default: no port.
+	RESP string
+	// Redis adds Redis commands to the service, such as redis.Table of package kv/redis.
+	Redis respapi.Table
+	// RESPMaxClients limits the connections to RESP. Default: 10,000.
+	RESPMaxClients int
+	// CommandLine returns the commands with which a person reaches the Redis port at an address. The dashboard
+	// and the advice to recover the cluster show them. Default: the dashboard shows curl.
+	CommandLine func(resp string) *web.CommandLine
+
+	// Secret is the secret of the cluster. With it, all ports use TLS and both APIs require a login. It is the
+	// default of Node.PeerTLS.
+	Secret *pki.Secret
+	// Anonymous admits clients without a login as the user default, although there is a Secret.
+	Anonymous bool
+	// Password is one more password of the user default. With it, both APIs require a login.
+	Password string
+	// Certificate is the certificate of the ports for clients, from your own PKI. Default: one from Secret.
+	Certificate *pki.Files
+	// Insecure allows ports without a login that other machines can reach. Without it, the ports for clients must
+	// be on loopback unless there is a Secret or a Password, and the peer port unless it has TLS.
+	Insecure bool
+
+	// Backups schedules backups if it has a Store. The node then keeps its log for at least backup.LogRetention.
+	Backups backup.Schedule
+
+	// OnStart is called each time the node has started, with the addresses of the open ports by their names: "http"
+	// and "resp". The node may have no leader yet. No request is answered before OnStart returns.
+	OnStart func(n *node.Node, addrs map[string]string)
+}
+
+// clientPorts returns the ports other than the peer port.
+func (c *Config) clientPorts() []ports.Port {
+	return []ports.Port{{Name: ports.HTTP, Addr: c.HTTP}, {Name: ports.RESP, Addr: c.RESP}}
+}
+
+// hosts returns the host names in the configuration. All of them are of this cluster.
+func (c *Config) hosts() []string {
+	addrs := append([]string{c.Node.Advertise, c.Node.Peer}, c.Node.Join...)
+	for _, port := range c.clientPorts() {
+		addrs = append(addrs, port.Addr)
+	}
+	hosts := slices.Clone(c.Hosts)
+	for _, addr := range addrs {
+		if host, _, err := net.SplitHostPort(addr); err == nil && host != "" {
+			hosts = append(hosts, host)
+		}
+	}
+	if name, err := os.Hostname(); err == nil {
+		hosts = append(hosts, name)
+	}
+	return hosts
+}
+
+// reachable returns the address at which clients reach a listener that was opened at an address;
+// "" if there is none.
+func (c *Config) reachable(at string, listener net.Listener) string {
+	if listener == nil {
+		return ""
+	}
+	_, port, _ := net.SplitHostPort(listener.Addr().String())
+	for _, addr := range []string{at, c.Node.Advertise, c.Node.Peer} {
+		if host, _, _ := net.SplitHostPort(addr); !ports.IsWildcard(host) {
+			return net.JoinHostPort(host, port)
+		}
+	}
+	host, err := os.Hostname()
+	if err != nil {
+		return ""
+	}
+	return net.JoinHostPort(host, port)
+}

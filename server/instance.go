@@ -1,0 +1,128 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/quorate/quorate/auth"
+	"github.com/quorate/quorate/httpapi"
+	"github.com/quorate/quorate/internal/ports"
+	"github.com/quorate/quorate/node"
+	"github.com/quorate/quorate/respapi"
+	"github.com/quorate/quorate/web"
+)
+
+// drainMax limits how long a node takes to transfer leadership and answer the calls in flight, and
+// again to close.
+const drainMax = 10 * time.Second
+
+// instance is one start of the node, with everything that is bound to that node.
+type instance struct {
+	node      *node.Node
+	users     *auth.Users
+	dashboard *web.Dashboard
+	http      *httpapi.Server
+	resp      *respapi.Server
+}
+
+// runNode runs the node once. The ports are open before the node is ready, and early calls wait.
+func (s *Server) runNode(ctx context.Context) error {
+	// The ports come first, because a port in use is the most common mistake.
+	listeners, err := ports.Open(s.config.clientPorts()...)
+	if err != nil {
+		return err
+	}
+	defer listeners.Close()
+	in, err := s.start(listeners)
+	if err != nil {
+		return err
+	}
+	defer s.retire()
+	apis := listeners.Serve(map[string]ports.Server{ports.HTTP: in.http, ports.RESP: in.resp})
+	stopBackground := s.runBackground(ctx, in)
+
+	select {
+	case <-ctx.Done():
+		s.config.Log.Info("stopping")
+	case <-in.node.Done():
+	case <-apis.Stopped():
+	}
+	ctx = context.WithoutCancel(ctx)
+	stopBackground()
+	s.drain(ctx, in, apis)
+	closing, cancel := context.WithTimeout(ctx, drainMax)
+	defer cancel()
+	if err := in.node.Close(closing); err != nil {
+		_ = apis.Wait() // the node's error is the cause, and the node has logged it
+		return fmt.Errorf("%w: %w", ErrStopped, err)
+	}
+	if err := apis.Wait(); err != nil {
+		s.config.Log.Error("the node stopped", "error", err)
+		return fmt.Errorf("%w: %w", ErrStopped, err)
+	}
+	return nil
+}
+
+// start starts the node, creates its API servers, and makes the instance the current one.
+func (s *Server) start(listeners ports.Listeners) (*instance, error) {
+	config := s.config.Node
+	config.HTTP = cmp.Or(config.HTTP, s.config.reachable(s.config.HTTP, listeners[ports.HTTP]))
+	config.RESP = cmp.Or(config.RESP, s.config.reachable(s.config.RESP, listeners[ports.RESP]))
+	var commands *web.CommandLine
+	if config.RESP != "" && s.config.CommandLine != nil {
+		commands = s.config.CommandLine(config.RESP)
+	}
+	if commands != nil {
+		config.RecoverCommand = commands.Program + " recover" + commands.Flags
+	}
+	n, err := node.Start(s.service, config)
+	if err != nil {
+		return nil, err
+	}
+	if s.config.OnStart != nil {
+		s.config.OnStart(n, listeners.Addrs())
+	}
+	in := &instance{node: n, dashboard: web.New(web.Config{Status: n.Status, CommandLine: commands})}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	in.users = auth.New(n, s.logins())
+	in.resp = s.newRESP(in, config.RESP)
+	in.http = s.newHTTP(in)
+	s.current = in
+	return in, nil
+}
+
+// retire records that no node runs.
+func (s *Server) retire() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.current = nil
+}
+
+// runBackground runs the dashboard and the backups until stop is called, even if ctx ends before.
+func (s *Server) runBackground(ctx context.Context, in *instance) (stop func()) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	var running sync.WaitGroup
+	running.Go(func() { in.dashboard.Run(ctx) })
+	if s.scheduler != nil {
+		running.Go(func() { s.scheduler.Run(ctx, in.node) })
+	}
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// drain transfers leadership and answers the calls in flight.
+func (s *Server) drain(ctx context.Context, in *instance, apis *ports.Group) {
+	ctx, cancel := context.WithTimeout(ctx, drainMax)
+	defer cancel()
+	// Leadership goes first, so that the other nodes serve while this one drains.
+	in.node.TransferLeadership(ctx)
+	if err := apis.Shutdown(ctx); err != nil {
+		s.config.Log.Warn("some calls were not answered", "error", err)
+	}
+}

@@ -1,0 +1,94 @@
+package server
+
+import (
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/quorate/quorate/auth"
+	"github.com/quorate/quorate/internal/platform"
+	"github.com/quorate/quorate/internal/ports"
+)
+
+// secure chooses the TLS of all ports, and refuses ports that other machines could use without a login.
+func (s *Server) secure() error {
+	c := &s.config
+	switch {
+	case c.Certificate != nil:
+		s.tls = c.Certificate.ServerTLS()
+	case c.Secret != nil:
+		s.tls = c.Secret.ServerTLS(c.certificateNames()...)
+	}
+	if c.Node.PeerTLS == nil && c.Secret != nil {
+		c.Node.PeerTLS = c.Secret
+	}
+	if c.Node.AlsoPlain {
+		c.Log.Warn("the cluster is not private until all nodes run without --tls-also-plain")
+	}
+	if c.Insecure {
+		return nil
+	}
+	return c.keepPrivate()
+}
+
+// certificateNames returns the host names and IP addresses at which clients may reach this node.
+func (c *Config) certificateNames() []string {
+	names := slices.DeleteFunc(c.hosts(), ports.IsWildcard)
+	for i, name := range names {
+		if strings.HasPrefix(name, ".") {
+			names[i] = "*" + name
+		}
+	}
+	interfaces, _ := net.InterfaceAddrs() // Hosts can name them too
+	for _, addr := range interfaces {
+		ip, _, _ := strings.Cut(addr.String(), "/")
+		names = append(names, ip)
+	}
+	return names
+}
+
+// hasLogin reports whether clients can be required to log in from the first start on.
+func (c *Config) hasLogin() bool { return c.Secret != nil || c.Password != "" }
+
+// keepPrivate returns an error if other machines are to reach a port that has no login.
+func (c *Config) keepPrivate() error {
+	var open []ports.Port
+	if !c.hasLogin() {
+		open = c.clientPorts()
+	}
+	if c.Node.PeerTLS == nil {
+		open = append(open, ports.Port{Name: "peer", Addr: c.Node.Peer}, ports.Port{Name: "advertise", Addr: c.Node.Advertise})
+	}
+	if c.Node.PeerTLS == nil && !ports.IsLoopback(c.Node.Peer) {
+		// A node listens on all interfaces if its host name resolves to loopback, as on Debian.
+		for _, addr := range c.Node.Join {
+			open = append(open, ports.Port{Name: "join", Addr: addr})
+		}
+		platform.Of(&c.Node).Listen = platform.ListenForLoopback
+	}
+	for _, port := range open {
+		if port.Addr != "" && ports.LeavesMachine(port.Addr) {
+			return &ports.ExposedError{Name: port.Name, Addr: port.Addr}
+		}
+	}
+	return nil
+}
+
+// logins returns who can log in besides the users in the state. The caller holds s.mu.
+func (s *Server) logins() auth.Config {
+	c := &s.config
+	return auth.Config{Secret: c.Secret, Anonymous: c.Anonymous || c.Node.AlsoPlain, Password: s.password, Aliases: c.Redis.Aliases, Log: c.Log}
+}
+
+// ReplacePassword replaces Config.Password for future logins. It has no effect if either password is empty.
+func (s *Server) ReplacePassword(password string) {
+	if s.config.Password == "" || password == "" {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.password = password
+	if s.current != nil {
+		s.current.users.ReplacePassword(password)
+	}
+}
