@@ -51,8 +51,8 @@ func (s *Server) runNode(ctx context.Context) error {
 	case <-apis.Stopped():
 	}
 	ctx = context.WithoutCancel(ctx)
-	stopBackground()
 	s.drain(ctx, in, apis)
+	stopBackground() // after the last write, so that the archived log has it
 	closing, cancel := context.WithTimeout(ctx, drainMax)
 	defer cancel()
 	if err := in.node.Close(closing); err != nil {
