@@ -51,9 +51,11 @@ With --stale, a node exports its own state even if there is no majority.`,
 			}
 			defer s.close()
 			if words[0] == stdio {
-				return s.export(p.out)
+				err = s.export(p.out)
+			} else {
+				err = atomicfile.Write(words[0], s.export)
 			}
-			if err := atomicfile.Write(words[0], s.export); err != nil {
+			if err != nil {
 				return asFailure(err)
 			}
 			return nil
