@@ -1,32 +1,18 @@
 package cli
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/values"
-
 	"github.com/quorate/quorate/internal/atomicfile"
-)
-
-// An exported key is a line of JSON, the body of POST /put: {"key":"color","value":"green","ttl":60000}.
-// See elementWriter for hashes, lists, sets and sorted sets.
-
-const (
-	// exportKeysMax is how many keys are read at once: their values fit into one answer.
-	exportKeysMax = 32
-	// importKeysMax is how many keys are stored at once, and importBytesMax how many bytes of JSON.
-	importKeysMax, importBytesMax = 256, 512 << 10
-	// lineBytesMax bounds a line: a value of 1 MiB takes up to six times as much with escapes.
-	lineBytesMax = 8 << 20
+	"github.com/quorate/quorate/internal/dump"
 )
 
 func (p *program) exportCommand() *cobra.Command {
@@ -81,11 +67,7 @@ it names the first line that may be missing, and all lines can be imported again
 		GroupID: groupClient,
 		Args:    oneFile,
 		RunE: func(cmd *cobra.Command, words []string) error {
-			open := p.openFile
-			if isRedis(words[0]) {
-				open = openRedis
-			}
-			file, err := open(cmd.Context(), words[0])
+			file, err := p.openLines(cmd.Context(), words[0])
 			if err != nil {
 				return failed("%v", err)
 			}
@@ -95,9 +77,9 @@ it names the first line that may be missing, and all lines can be imported again
 				return err
 			}
 			defer s.close()
-			stored, err := s.importLines(file)
+			stored, err := s.cluster().Import(s.ctx, file)
 			if err != nil {
-				return err
+				return s.importFailure(stored, err)
 			}
 			_, err = fmt.Fprintln(p.out, stored)
 			return printed(err)
@@ -107,126 +89,38 @@ it names the first line that may be missing, and all lines can be imported again
 	return cmd
 }
 
+// openLines opens a file or a Redis server for import.
+func (p *program) openLines(ctx context.Context, from string) (io.ReadCloser, error) {
+	if dump.IsRedis(from) {
+		return dump.OpenRedis(ctx, from, os.Getenv("REDISCLI_AUTH"))
+	}
+	return p.openFile(ctx, from)
+}
+
+func (l *session) cluster() dump.Cluster {
+	return dump.Cluster{Executor: l.client, Timeout: l.flags.timeout}
+}
+
 // export writes all keys.
 func (l *session) export(to io.Writer) error {
-	w := bufio.NewWriter(to)
-	stale := quorate.Stale(time.Duration(l.flags.stale))
-	for page := values.Map(values.Bytes("next"), values.Bytes(""), values.Bytes("more"), values.Bool(true)); page.Field("more").Bool(); {
-		scan, err := l.flags.service.ParseCall("SCAN", fmt.Appendf(nil, `{"after":%s,"limit":%d}`, jsonOf(page.Field("next")), exportKeysMax), stale)
-		if err != nil {
-			return err
-		}
-		replies, err := l.execute([]quorate.Call{scan}, false)
-		if err != nil {
-			return err
-		}
-		page = replies[0].Value
-		keys := page.Field("keys").List()
-		var calls []quorate.Call // a value and its TTL are read at one moment
-		for _, key := range keys {
-			for _, name := range []string{"GET", "TTL"} {
-				call, err := l.flags.service.ParseCall(name, fmt.Appendf(nil, `{"key":%s}`, jsonOf(key)), stale)
-				if err != nil {
-					return err
-				}
-				calls = append(calls, call)
-			}
-		}
-		if replies, err = l.execute(calls, false); err != nil {
-			return err
-		}
-		for i, key := range keys {
-			value, ttl := replies[2*i], replies[2*i+1].Value.Field("ttl").Int()
-			switch typ, elements := elementsOf(value.Value); {
-			case quorate.CodeOf(value.Err) == quorate.CodeWrongType:
-				tooLarge, _ := errors.AsType[*quorate.Error](value.Err) // its Value is the type
-				err = l.exportPages(newElementWriter(w, key, tooLarge.Value.Text(), ttl), stale)
-			case value.Err != nil: // deleted meanwhile
-			case typ == "":
-				_, err = w.WriteString(putLine(key, value.Value, ttl))
-			default:
-				err = newElementWriter(w, key, typ, ttl).write(elements)
-			}
-			if err != nil {
-				return err
-			}
-		}
+	err := l.cluster().Export(l.ctx, to, time.Duration(l.flags.stale))
+	if call, ok := errors.AsType[*dump.CallError](err); ok {
+		return l.outcome(quorate.Call{}, false, call.Err)
 	}
-	if err := w.Flush(); err != nil {
-		return failed("%v", err)
-	}
-	return nil
+	return err
 }
 
-// putLine returns the line of a key with an integer or a string. ttl is 0 if it does not expire.
-func putLine(key, value quorate.Value, ttl int64) string {
-	expiry := ""
-	if ttl > 0 {
-		expiry = fmt.Sprintf(`,"ttl":%d`, ttl)
+// importFailure returns the failure of an import that has stored some lines.
+func (l *session) importFailure(stored int, err error) *failure {
+	line, ok := errors.AsType[*dump.LineError](err)
+	if !ok {
+		return failed("%v; the %d keys before are stored", err, stored)
 	}
-	return fmt.Sprintf("{\"key\":%s,\"value\":%s%s}\n", jsonOf(key), jsonOf(value), expiry)
-}
-
-// importLines stores the keys in all lines and returns how many there are.
-func (l *session) importLines(r io.Reader) (stored int, err error) {
-	lines := bufio.NewScanner(r)
-	lines.Buffer(nil, lineBytesMax)
-	var calls []quorate.Call
-	size, at := 0, 0
-	first := 1 // line of the first call
-	flush := func() error {
-		if _, err := l.execute(calls, true); err != nil {
-			f, _ := errors.AsType[*failure](err)
-			f.Message = fmt.Sprintf("%s; the lines before %d are stored", f.Message, first)
-			return f
-		}
-		stored, size, first, calls = stored+len(calls), 0, at+1, calls[:0]
-		return nil
+	call, ok := errors.AsType[*dump.CallError](err)
+	if !ok {
+		return usage("%v; the lines before are stored", line)
 	}
-	for lines.Scan() {
-		at++
-		line := bytes.TrimSpace(lines.Bytes())
-		if len(line) == 0 {
-			continue
-		}
-		name := "PUT"
-		if bytes.HasPrefix(line, []byte(`{"then":`)) {
-			name = "TXN"
-		}
-		call, err := l.flags.service.ParseCall(name, line)
-		if err != nil {
-			if flushErr := flush(); flushErr != nil {
-				return stored, flushErr
-			}
-			return stored, usage("line %d: %v; the lines before are stored", at, err)
-		}
-		calls, size = append(calls, call), size+len(line)
-		if len(calls) == importKeysMax || size >= importBytesMax {
-			if err := flush(); err != nil {
-				return stored, err
-			}
-		}
-	}
-	if err := flush(); err != nil {
-		return stored, err
-	}
-	if err := lines.Err(); err != nil {
-		return stored, failed("%v; the %d keys before are stored", err, stored)
-	}
-	return stored, nil
-}
-
-// execute runs calls of the kv service. It returns no error for a key that is not found, nor for one that
-// is read and has a value of another type.
-func (l *session) execute(calls []quorate.Call, writes bool) ([]quorate.Reply, error) {
-	ctx, cancel := context.WithTimeout(l.ctx, l.flags.timeout)
-	defer cancel()
-	replies := l.client.Execute(ctx, calls)
-	for i, reply := range replies {
-		code := quorate.CodeOf(reply.Err)
-		if reply.Err != nil && code != quorate.CodeNotFound && (writes || code != quorate.CodeWrongType) {
-			return nil, l.outcome(calls[i], writes, reply.Err)
-		}
-	}
-	return replies, nil
+	f := l.outcome(quorate.Call{}, true, call.Err)
+	f.Message = fmt.Sprintf("%s; the lines before %d are stored", f.Message, line.Line)
+	return f
 }

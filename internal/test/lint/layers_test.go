@@ -65,6 +65,7 @@ var layers = map[string]int{
 	"client":                    4,
 	"respapi":                   4,
 	"internal/storage":          4,
+	"internal/dump":             4,
 	"internal/test/conformance": 4,
 	"internal/test/memdisk":     4,
 	"internal/test/memnet":      4,

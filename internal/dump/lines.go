@@ -1,52 +1,45 @@
-package cli
+package dump
 
 import (
-	"context"
+	"bytes"
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/values"
 )
 
-// storeCommands are the Redis commands that add elements to a value of each type, and scanCommands those
-// that return some.
-var (
-	storeCommands = map[string]string{"hash": "HSET", "list": "RPUSH", "set": "SADD", "zset": "ZADD"}
-	scanCommands  = map[string]string{"hash": "HSCAN", "set": "SSCAN", "zset": "ZSCAN"}
-)
-
 const (
+	// lineBytesMax bounds a line: a value of 1 MiB takes up to six times as much with escapes.
+	lineBytesMax = 8 << 20
 	// lineBytesMost is how much a line adds at most, unless its first element is larger.
 	lineBytesMost = 512 << 10
 	// elementsMax is how many arguments of a command are written at once: a call takes twice as many. It is
 	// even, so that pairs stay together.
 	elementsMax = 32 << 10
-	// pageElementsMax is how many elements of a large value are read at once.
-	pageElementsMax = 1_000
 )
 
-// elementsOf returns the type of a hash, a list, a set or a sorted set, and what its scan command returns:
-// names alternate with values or scores. The type of other values is "".
-func elementsOf(v quorate.Value) (typ string, elements []quorate.Value) {
-	list := v.List()
-	switch {
-	case len(list) == 0:
-		return "", nil
-	case v.Kind() == values.KindList:
-		return "list", list
-	case list[1].Kind() == values.KindFloat:
-		return "zset", list
-	case list[1].Kind() != values.KindBool:
-		return "hash", list
+// storeCommands are the Redis commands that add elements to a value of each type.
+var storeCommands = map[string]string{"hash": "HSET", "list": "RPUSH", "set": "SADD", "zset": "ZADD"}
+
+// operationOf returns the name of the operation whose arguments a line holds.
+func operationOf(line []byte) string {
+	if bytes.HasPrefix(line, []byte(`{"then":`)) {
+		return "TXN"
 	}
-	for i := 0; i < len(list); i += 2 {
-		elements = append(elements, list[i])
+	return "PUT"
+}
+
+// putLine returns the line of a key with an integer or a string. ttl is 0 if it does not expire.
+func putLine(key, value quorate.Value, ttl int64) string {
+	expiry := ""
+	if ttl > 0 {
+		expiry = fmt.Sprintf(`,"ttl":%d`, ttl)
 	}
-	return "set", elements
+	return fmt.Sprintf("{\"key\":%s,\"value\":%s%s}\n", jsonOf(key), jsonOf(value), expiry)
 }
 
 // elementWriter writes the lines of a hash, a list, a set or a sorted set. Each is the body of POST /txn. The
@@ -94,7 +87,7 @@ func (w *elementWriter) write(elements []quorate.Value) error {
 		}
 		elements = elements[n:]
 		if _, err := fmt.Fprintf(w.to, "{\"then\":[%s%s%s]}\n", w.before, strings.Join(commands, ","), w.after); err != nil {
-			return failed("%v", err)
+			return err
 		}
 		w.before = ""
 	}
@@ -113,42 +106,8 @@ func (w *elementWriter) command(elements []quorate.Value) []quorate.Value {
 	return args
 }
 
-// exportPages writes a value that is too large for GET, in pages. A page of large elements may be too large for
-// an answer, and is then read again with fewer.
-func (l *session) exportPages(w *elementWriter, stale quorate.Option) error {
-	cursor, at, count := "0", 0, pageElementsMax
-	for {
-		args := []string{scanCommands[w.typ], w.name, cursor, "COUNT", strconv.Itoa(count)}
-		if w.typ == "list" {
-			args = []string{"LRANGE", w.name, strconv.Itoa(at), strconv.Itoa(at + count - 1)}
-		}
-		list := make([]quorate.Value, len(args))
-		for i, arg := range args {
-			list[i] = values.Bytes(arg)
-		}
-		call, err := l.flags.service.ParseCall("REDIS_RO", fmt.Appendf(nil, `{"args":%s}`, jsonOf(values.List(list...))), stale)
-		if err != nil {
-			return err
-		}
-		ctx, cancel := context.WithTimeout(l.ctx, l.flags.timeout)
-		reply := l.client.Execute(ctx, []quorate.Call{call})[0]
-		cancel()
-		switch code := quorate.CodeOf(reply.Err); {
-		case code == quorate.CodeTooLarge && count > 1:
-			count = max(count/10, 1)
-			continue
-		case code == quorate.CodeWrongType: // replaced meanwhile
-			return nil
-		case reply.Err != nil:
-			return l.outcome(call, false, reply.Err)
-		}
-		page := reply.Value.List()
-		if w.typ != "list" && len(page) == 2 {
-			cursor, page = page[0].Text(), page[1].List()
-		}
-		if err = w.write(page); err != nil || cursor == "0" && (w.typ != "list" || len(page) == 0) {
-			return err
-		}
-		at += len(page)
-	}
+func jsonOf(v quorate.Value) []byte {
+	text, err := v.MarshalJSON()
+	invariant.Must(err == nil, "every value has a JSON form")
+	return text
 }

@@ -1,4 +1,4 @@
-package cli
+package dump
 
 import (
 	"bufio"
@@ -10,7 +10,6 @@ import (
 	"io"
 	"net"
 	"net/url"
-	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -29,8 +28,8 @@ const (
 	redisTimeout = time.Minute
 )
 
-// isRedis reports whether import reads from a Redis server, and not from a file.
-func isRedis(from string) bool {
+// IsRedis reports whether a source is the URL of a Redis server, and not the name of a file.
+func IsRedis(from string) bool {
 	return strings.HasPrefix(from, "redis://") || strings.HasPrefix(from, "rediss://")
 }
 
@@ -49,8 +48,9 @@ func (s *redisSource) skip(key, why string) {
 	s.firstSkipped = fmt.Sprintf("%.64q, %s", key, why)
 }
 
-// openRedis returns the keys of the Redis server at an URL as the lines that import accepts.
-func openRedis(ctx context.Context, from string) (io.ReadCloser, error) {
+// OpenRedis returns the keys of the Redis server at a URL as the lines that Import accepts. It logs in with
+// defaultPassword if the URL has no password.
+func OpenRedis(ctx context.Context, from, defaultPassword string) (io.ReadCloser, error) {
 	server, err := url.Parse(from)
 	if err != nil {
 		return nil, errors.New("the address is not valid: write redis://USER@HOST:PORT/DATABASE")
@@ -70,7 +70,7 @@ func openRedis(ctx context.Context, from string) (io.ReadCloser, error) {
 		return nil, err
 	}
 	s.replies = resp.NewReplyReader(s.Conn, resp.DefaultReplyLimits())
-	if err := s.login(server); err != nil {
+	if err := s.login(server, defaultPassword); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	r, w := io.Pipe()
@@ -83,10 +83,10 @@ func openRedis(ctx context.Context, from string) (io.ReadCloser, error) {
 }
 
 // login authenticates, and selects the database.
-func (s *redisSource) login(server *url.URL) error {
+func (s *redisSource) login(server *url.URL, defaultPassword string) error {
 	var calls [][]string
 	password, _ := server.User.Password()
-	if password = cmp.Or(password, os.Getenv("REDISCLI_AUTH")); password != "" {
+	if password = cmp.Or(password, defaultPassword); password != "" {
 		auth := []string{"AUTH", password}
 		if user := server.User.Username(); user != "" {
 			auth = []string{"AUTH", user, password}

@@ -1,0 +1,43 @@
+// Package dump exports the keys of the key-value service as lines of JSON, and imports them from such lines
+// or from a Redis server.
+//
+// A string or an integer is one line, the body of POST /put. A hash, a list, a set or a sorted set is one or
+// more lines, each the body of POST /txn:
+//
+//	{"key":"color","value":"green","ttl":60000}
+//	{"then":[{"delete":{"key":"user:7"}},{"redis":{"args":["HSET","user:7","name","ann"]}}]}
+//
+// The first line of a key replaces that key, so importing all lines again gives the same keys. Files,
+// connections to nodes and the advice in error messages are left to the caller.
+package dump
+
+import (
+	"context"
+	"time"
+
+	"github.com/quorate/quorate"
+)
+
+// Cluster is where keys are read and stored.
+type Cluster struct {
+	// Executor runs a service with the operations of package kv.
+	Executor quorate.Executor
+	// Timeout is the time limit of each batch of calls.
+	Timeout time.Duration
+}
+
+// CallError is the error of a call that an export or an import made.
+type CallError struct{ Err error }
+
+// Error implements error.
+func (e *CallError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the error in the reply.
+func (e *CallError) Unwrap() error { return e.Err }
+
+// execute runs calls within the time limit.
+func (c Cluster) execute(ctx context.Context, calls ...quorate.Call) []quorate.Reply {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	return c.Executor.Execute(ctx, calls)
+}
