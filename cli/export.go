@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/atomicfile"
 	"github.com/quorate/quorate/internal/dump"
 )
@@ -105,7 +104,7 @@ func (l *session) cluster() dump.Cluster {
 func (l *session) export(to io.Writer) error {
 	err := l.cluster().Export(l.ctx, to, time.Duration(l.flags.stale))
 	if call, ok := errors.AsType[*dump.CallError](err); ok {
-		return l.outcome(quorate.Call{}, false, call.Err)
+		return l.outcome(false, call.Err)
 	}
 	return err
 }
@@ -120,7 +119,11 @@ func (l *session) importFailure(stored int, err error) *failure {
 	if !ok {
 		return usage("%v; the lines before are stored", line)
 	}
-	f := l.outcome(quorate.Call{}, true, call.Err)
-	f.Message = fmt.Sprintf("%s; the lines before %d are stored", f.Message, line.Line)
+	f := l.outcome(true, call.Err)
+	f.Message += fmt.Sprintf("; the lines before %d are stored", line.Line)
+	if f.mayHaveBeenApplied() {
+		// Not only the later lines: a line that adds to a list would add its elements twice.
+		f.Message += ", and later ones may be: import all lines again"
+	}
 	return f
 }

@@ -18,6 +18,32 @@ func runRedis(t *testing.T, in string, args ...string) result {
 	return runService(t.Context(), t, rediskv.Service, in, args...)
 }
 
+// import has no flag --id, so its advice after a lost reply differs from the advice of other commands.
+func TestImport_UnknownOutcome(t *testing.T) {
+	const batch = 256 // lines that are stored together
+	lines := strings.Repeat(`{"key":"k","value":1}`+"\n", batch+1)
+	for _, output := range []string{"table", "json"} {
+		for _, lost := range []deed{hang, hangUp} {
+			inBubble(t, func(t *testing.T) {
+				node := mustStart(t, &wire{executor: &fake{reply: done}, deed: func(n int) deed {
+					if n == 0 {
+						return serve
+					}
+					return lost
+				}})
+				got := run(t, lines, "import", "-", "--addr", node.addr, "--timeout", "500ms", "-o", output)
+				const want = "; the lines before 257 are stored, and later ones may be: import all lines again"
+				if got.exit != 4 || !strings.Contains(got.log, want) || strings.Contains(got.log, "--id") {
+					t.Errorf("exit %d, errors %q", got.exit, got.log)
+				}
+				if output == "json" && !strings.HasSuffix(got.log, `"outcome":"unknown"}`+"\n") {
+					t.Errorf("in JSON: %q", got.log)
+				}
+			})
+		}
+	}
+}
+
 func TestImport_FromRedis(t *testing.T) {
 	testkit.Long(t)
 	commands := func(c *respapi.Config) { c.Table = rediskv.Table() }

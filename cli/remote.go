@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -141,11 +142,17 @@ func (l *session) run(call quorate.Call, writes bool) (quorate.Reply, error) {
 	if reply.Err == nil {
 		return reply, nil
 	}
-	return reply, l.outcome(call, writes, reply.Err)
+	f := l.outcome(writes, reply.Err)
+	if f.mayHaveBeenApplied() {
+		f.Message += fmt.Sprintf("; it may have been applied: repeat the command with --id %s, under which it takes effect once", call.ID)
+		f.ID = string(call.ID)
+	}
+	return reply, f
 }
 
-// outcome returns the failure of a call, with what is certain about its effect.
-func (l *session) outcome(call quorate.Call, writes bool, err error) *failure {
+// outcome returns the failure of a call, with what is certain about its effect. If that is unknown, the caller
+// adds how to retry.
+func (l *session) outcome(writes bool, err error) *failure {
 	e, ok := errors.AsType[*quorate.Error](err)
 	if !ok {
 		e = &quorate.Error{Code: quorate.CodeInternal, OutcomeUnknown: true, Message: err.Error()}
@@ -156,7 +163,9 @@ func (l *session) outcome(call quorate.Call, writes bool, err error) *failure {
 		if interrupted {
 			e = &quorate.Error{Code: e.Code, Message: "interrupted"}
 		}
-		return mayHaveBeenApplied(call.ID, e)
+		f := unavailable(true, "%s", retry.Reason(e))
+		f.Code = e.Code
+		return f
 	case !isTemporary(e.Code):
 	case interrupted:
 		return failed("interrupted")
@@ -173,11 +182,5 @@ func isTemporary(code quorate.Code) bool {
 	return code == quorate.CodeUnavailable || code == quorate.CodeOverloaded || code == quorate.CodeTooStale
 }
 
-// mayHaveBeenApplied is the failure of a write of unknown outcome. It names the id for a retry.
-func mayHaveBeenApplied(id quorate.CallID, e *quorate.Error) *failure {
-	f := unavailable(true, "%s; it may have been applied: repeat the command with --id %s, under which it takes effect once",
-		retry.Reason(e), id)
-	f.ID = string(id)
-	f.Code = e.Code
-	return f
-}
+// mayHaveBeenApplied reports whether f is the failure of a write of unknown outcome.
+func (f *failure) mayHaveBeenApplied() bool { return f.Outcome == internal.Outcome(true) }

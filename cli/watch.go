@@ -88,9 +88,9 @@ func (p *program) printWatch(cmd *cobra.Command, nodes *clientFlags, watch engin
 		case err == nil, watch.Follow && s.interrupt.Err() != nil:
 			return nil
 		case !failedStep:
-			return s.outcome(quorate.Call{}, false, quorate.Errorf(quorate.CodeUnavailable, "no node served the watch in time"))
+			return s.outcome(false, quorate.Errorf(quorate.CodeUnavailable, "no node served the watch in time"))
 		case !begun || !watch.Follow || !isTemporary(quorate.CodeOf(err)):
-			return s.outcome(quorate.Call{}, false, err)
+			return s.outcome(false, err)
 		}
 		fmt.Fprintf(p.log, "%v; trying again\n", err)
 	}
