@@ -26,7 +26,7 @@ import (
 // Each step is durable before another node hears of it. Support only moves on to a newer log, and never away
 // from a winner, so there is one winner. Its log is the newest of a majority, and so has every acknowledged
 // write (section 5.4.1 of the Raft paper). The cluster depends on the winner until a majority has its state.
-// If it is lost before, a person starts a recovery (recovery.go). That cannot make the choice in every case: it
+// If it is lost before, a person starts a recovery (recovery_protocol.go). That cannot make the choice in every case: it
 // waits for all survivors, and then serves with one voter.
 
 // migration is the part of a member in the choice of a state.
