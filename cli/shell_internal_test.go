@@ -76,7 +76,7 @@ func TestGreet_IsForTheShell(t *testing.T) {
 		var out strings.Builder
 		p := newProgram(kv.Service, "quorate", nil, &out, nil)
 		p.shell, _ = shellOf(program)
-		p.greet(listening{http: "a:1"}, &securityFlags{})
+		(&serverFlags{program: p}).greet(map[string]string{"http": "a:1"})
 		if !strings.HasSuffix(out.String(), want+"\n") {
 			t.Errorf("in %s the greeting is %s", program, &out)
 		}
