@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/quorate/quorate/internal/atomicfile"
 )
@@ -17,18 +18,35 @@ func Dir(path string) Store { return directory(path) }
 type directory string
 
 // Put implements Store.
-func (d directory) Put(ctx context.Context, name string, write func(io.Writer) error) error {
+func (d directory) Put(_ context.Context, name string, write func(io.Writer) error) error {
 	if err := os.MkdirAll(string(d), 0o700); err != nil {
 		return err
 	}
-	// A node that was killed has left a part of such a file.
-	names, err := list(ctx, d)
-	for _, other := range names {
-		if strings.Contains(other, filepath.Ext(name)+atomicfile.PartSuffix) {
-			err = errors.Join(err, d.Delete(ctx, other))
+	d.removeAbandoned()
+	return atomicfile.Write(filepath.Join(string(d), name), write)
+}
+
+// abandonedAfter is the time without a write after which an incomplete file is taken for that of a killed node.
+const abandonedAfter = time.Minute
+
+// removeAbandoned removes incomplete files, as far as it can. A file that stays harms no backup.
+func (d directory) removeAbandoned() {
+	entries, _ := os.ReadDir(string(d))
+	for _, entry := range entries {
+		name, _, incomplete := strings.Cut(entry.Name(), atomicfile.PartSuffix)
+		if !incomplete || !isOurs(name) {
+			continue
+		}
+		if info, err := entry.Info(); err == nil && time.Since(info.ModTime()) > abandonedAfter {
+			_ = atomicfile.Remove(filepath.Join(string(d), entry.Name()))
 		}
 	}
-	return errors.Join(err, atomicfile.Write(filepath.Join(string(d), name), write))
+}
+
+// isOurs reports whether a name is of a kind that a Scheduler stores.
+func isOurs(name string) bool {
+	suffix := filepath.Ext(name)
+	return suffix == backupSuffix || suffix == segmentSuffix || suffix == recordSuffix && strings.Contains(name, recordPrefix(""))
 }
 
 // Get implements Store.
@@ -43,9 +61,14 @@ func (d directory) List(_ context.Context, prefix string) (objects []Object, err
 		return nil, nil
 	}
 	for _, entry := range entries {
-		if info, err := entry.Info(); err == nil && strings.HasPrefix(entry.Name(), prefix) {
-			objects = append(objects, Object{entry.Name(), info.Size()})
+		if entry.IsDir() || !strings.HasPrefix(entry.Name(), prefix) {
+			continue
 		}
+		object := Object{Name: entry.Name()}
+		if info, err := entry.Info(); err == nil { // Get reports what is wrong with the file
+			object.Size = info.Size()
+		}
+		objects = append(objects, object)
 	}
 	return objects, err
 }

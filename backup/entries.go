@@ -3,7 +3,9 @@ package backup
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"iter"
+	"strings"
 	"time"
 
 	"github.com/quorate/quorate/internal/entry"
@@ -40,63 +42,58 @@ const (
 	Expire Action = "expire" // the row was given a TTL
 )
 
-// Entries returns the archived entries of a service from a point on; all of them for the zero Point. An error
-// ends the sequence.
+// Entries returns the archived entries of a service from a point on, history by history; all of them for the zero
+// Point. An error ends the sequence.
 func Entries(ctx context.Context, store Store, service string, since Point) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		if err := readEntries(ctx, store, service, since, yield); err != nil {
+		c, err := readCatalog(ctx, store, service, nil)
+		if err != nil {
 			yield(Entry{}, err)
+			return
+		}
+		histories := filter(c.histories, func(h *history) bool { return strings.HasPrefix(h.cluster, since.History) })
+		if len(histories) == 0 && since.History != "" {
+			yield(Entry{}, fmt.Errorf("there is no log of a cluster %.64q; these have one:%s", since.History, describeAll(c.histories)))
+		}
+		for _, h := range histories {
+			if !h.yieldEntries(ctx, store, since, yield) {
+				return
+			}
 		}
 	}
 }
 
-func readEntries(ctx context.Context, store Store, service string, since Point, yield func(Entry, error) bool) error {
-	names, err := list(ctx, store)
-	if err != nil {
-		return err
+// yieldEntries yields the entries of a history from a point on, and reports whether the sequence continues.
+func (h *history) yieldEntries(ctx context.Context, store Store, since Point, yield func(Entry, error) bool) bool {
+	all := since.Index == 0 && since.Time.IsZero()
+	from := since.Index
+	if base, ok := h.backupBefore(since); ok && !all {
+		from = max(from, base.Index+1)
 	}
-	from, made := since.Index, time.Time{}
-	for _, backup := range scheduled(service, names) {
-		if backup.made.Add(time.Minute).Before(since.Time) && backup.made.After(made) { // clocks differ by a little
-			from, made = backup.index, backup.made
-		}
-	}
-	var last, revision uint64 // of the cluster
-	cluster := ""
-	stopped := false
-	for _, segment := range segments(service, names) {
-		if segment.cluster != cluster {
-			cluster, last, revision = segment.cluster, 0, 0
-		}
-		if segment.last < from || segment.last <= last {
+	log := replay{store: store}
+	for _, segment := range h.segments {
+		if segment.last < from || segment.last <= log.last {
 			continue
 		}
-		err := readSegment(ctx, store, segment, func(e entry.Archived) (more bool, err error) {
-			if e.Index <= last {
-				return true, nil
-			}
-			var written time.Time
-			if written, revision, err = effect(e, revision); err != nil {
-				return false, err
-			}
-			last = e.Index
-			if written.IsZero() || since != (Point{}) && !since.reachedBy(e.Index, written) {
-				return true, nil
+		more, err := log.read(ctx, segment, func(e entry.Archived, written time.Time) bool {
+			if written.IsZero() || !all && !since.reachedBy(e.Index, written) {
+				return true
 			}
 			described, err := describeEntry(e, written)
-			if err != nil || len(described.Changes) == 0 && described.Level == 0 {
-				return true, err
+			if err == nil && len(described.Changes) == 0 && described.Level == 0 {
+				return true
 			}
-			described.History = cluster
-			more = yield(described, nil)
-			stopped = !more
-			return more, nil
+			described.History = h.cluster
+			return yield(described, err) && err == nil
 		})
-		if err != nil || stopped {
-			return err
+		if err != nil {
+			yield(Entry{}, err)
+		}
+		if err != nil || !more {
+			return false
 		}
 	}
-	return nil
+	return true
 }
 
 // describeEntry returns which rows an entry has written.

@@ -5,192 +5,228 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate/node"
 )
 
-// Schedule configures a Scheduler.
+const (
+	// tick is how often the member on duty checks what is due, and the size of the log.
+	tick = time.Second
+	// dutyEvery is how often a member that does not lead checks whether it is on duty.
+	dutyEvery = 5 * time.Second
+	// heartbeatEvery is the time between two versions of the record.
+	heartbeatEvery = 15 * time.Second
+	// archiveEvery is the time between two segments, which is what a cluster loses with all its disks. A segment is
+	// written earlier when the log has grown by archiveBytes.
+	archiveEvery = time.Minute
+	archiveBytes = 8 << 20
+	// catalogEvery is how often the whole location is listed although nothing has happened.
+	catalogEvery = time.Hour
+	// retryAfter is the time after which a failed backup or deletion is tried again.
+	retryAfter = time.Minute
+	// stopWithin bounds the work after the context of Run has ended.
+	stopWithin = 8 * time.Second
+)
+
+// LogRetention is the least node.Config.LogRetention of a cluster with a schedule. A leader may write no segment for
+// a minute, fail, and need another minute to be replaced.
+const LogRetention = 3 * archiveEvery
+
+// Schedule configures a Scheduler. Give all nodes of a cluster the same.
 type Schedule struct {
 	Store Store
-	// Every is the time between backups, at least 1 s. Default 1 hour.
+	// Every is the time between backups, at least 1 s. No backup is made while nothing changes. Default 1 hour.
 	Every time.Duration
-	// Keep is the age at which backups are deleted. Default 7 days. If it is negative, only the newest is kept.
+	// Keep is how far back every moment can be restored. Default 7 days. If it is negative, only the newest backup
+	// and the log after it are kept.
 	Keep time.Duration
+	// Replaces is the ids of clusters, or their first 8 digits or more, from which this cluster takes the location
+	// over once they have stopped. Their files are deleted as they leave the window of Keep. A cluster that was
+	// restored or recovered after its predecessor had stopped does not need it.
+	Replaces []string
 	// Log receives a line for each backup and each failure. The default discards them.
 	Log *slog.Logger
 }
 
+// Scheduler makes the backups of a node's cluster, and archives its log. One member is on duty at a time: the leader
+// if it has a Scheduler, and otherwise the member with the lowest id that has one.
+type Scheduler struct {
+	schedule Schedule // with its defaults
+	// now is the wall clock. It dates files; intervals below an hour are measured on the monotonic clock.
+	now func() time.Time
+	reporter
+}
+
 // NewScheduler returns a Scheduler, or an error if the schedule is invalid. It does not use the Store yet.
-func NewScheduler(s Schedule) (*Scheduler, error) {
-	if s.Store == nil {
+func NewScheduler(schedule Schedule) (*Scheduler, error) {
+	if schedule.Store == nil {
 		return nil, errors.New("a schedule of backups needs a Store")
 	}
-	if s.Every != 0 && s.Every < time.Second {
-		return nil, fmt.Errorf("the time between backups is %v: must be at least 1s", s.Every)
+	if schedule.Every != 0 && schedule.Every < time.Second {
+		return nil, fmt.Errorf("the time between backups is %v: must be at least 1s", schedule.Every)
 	}
-	return &Scheduler{
-		store: s.Store, every: cmp.Or(s.Every, time.Hour), keep: max(cmp.Or(s.Keep, 7*24*time.Hour), 0),
-		log: cmp.Or(s.Log, slog.New(slog.DiscardHandler)), needed: make(chan struct{}, 1), failed: make(map[string]error),
-	}, nil
-}
-
-// Scheduler makes backups while its node leads.
-type Scheduler struct {
-	every time.Duration
-	keep  time.Duration
-
-	store Store
-	log   *slog.Logger
-	// needed receives when the archived log has a gap after the newest backup.
-	needed chan struct{}
-
-	// mu guards the fields below.
-	mu     sync.Mutex
-	status node.BackupStatus // without Error
-	// failed has the last error of each part of the schedule that fails.
-	failed map[string]error
-}
-
-// setLast sets node.BackupStatus.Last.
-func (s *Scheduler) setLast(at time.Time) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.status.Last = at
-}
-
-// report notes how a part of the schedule went, and logs an error.
-func (s *Scheduler) report(part string, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if delete(s.failed, part); err != nil {
-		s.log.Error(part+" failed and is tried again", "place", s.store.String(), "error", err)
-		s.failed[part] = err
-		s.status.Failures++
+	for _, id := range schedule.Replaces {
+		if !isClusterID(id) || len(id) < 8 || len(id) > 32 {
+			return nil, fmt.Errorf("%.64q is not the id of a cluster: give 8 to 32 of the hexadecimal digits that backup list shows", id)
+		}
 	}
-}
-
-// Status is for node.Config.Backups.
-func (s *Scheduler) Status() node.BackupStatus {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	status := s.status
-	for part, err := range s.failed {
-		status.Error = fmt.Sprintf("%s failed: %v", part, err)
+	s := &Scheduler{now: time.Now}
+	s.reporter = reporter{log: cmp.Or(schedule.Log, slog.New(slog.DiscardHandler)).With("place", schedule.Store.String())}
+	s.schedule = Schedule{
+		Store:    watchedStore{schedule.Store, &s.reporter},
+		Every:    cmp.Or(schedule.Every, time.Hour),
+		Keep:     max(cmp.Or(schedule.Keep, 7*24*time.Hour), 0),
+		Replaces: slices.Clone(schedule.Replaces),
 	}
-	return status
+	return s, nil
 }
 
-// pollMax is the longest time between two looks at whether a backup is due: another node may have led
-// until now.
-const pollMax = time.Minute
+// Status is for node.Config.Backups. That tells the other members that this node has a Scheduler.
+func (s *Scheduler) Status() node.BackupStatus { return s.current() }
 
-// Run makes backups until ctx ends.
+// Run works for a node until ctx ends or the node stops. It may be called again when it has returned.
+//
+// When ctx ends, Run takes it that the node is about to be closed, and archives the rest of the log, for at most 8 s.
+// So to stop a node, transfer its leadership, stop its callers, cancel ctx, wait for Run, and then close it.
 func (s *Scheduler) Run(ctx context.Context, n *node.Node) {
-	var archive sync.WaitGroup
-	archive.Go(func() { s.runArchive(ctx, n) })
-	defer archive.Wait()
-	ticker := time.NewTicker(min(s.every, pollMax))
+	work, abort := context.WithCancel(context.WithoutCancel(ctx))
+	defer abort()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		s.serve(ctx, work, n)
+	}()
+	select {
+	case <-done:
+		return
+	case <-ctx.Done():
+	case <-n.Done():
+	}
+	defer time.AfterFunc(stopWithin, abort).Stop()
+	select {
+	case <-done:
+	case <-time.After(stopWithin + tick):
+		// A hung file system ignores contexts, and must not keep the node from stopping.
+		s.log.Error("the location of the backups does not answer; stopping without the rest of the log")
+	}
+}
+
+// serve takes and leaves the duty until ctx ends. It uses the node and the store with the context work.
+func (s *Scheduler) serve(ctx, work context.Context, n *node.Node) {
+	ctx, cancel := context.WithCancel(ctx)
+	lead := leadership{changed: make(chan struct{}, 1)}
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer cancel()
+	watching.Go(func() { lead.watch(ctx, n) })
+	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
+	var d *duty
+	var check timer
 	for ctx.Err() == nil {
-		if status := n.Status(ctx); status.Role == node.Leader {
-			if err := s.backUp(ctx, n, status); ctx.Err() == nil {
-				s.report("a regular backup", err)
-			}
+		if check.due() {
+			check.set(s.atMost(dutyEvery))
+			d = s.assign(work, n, d, &lead)
+		}
+		var finished <-chan jobResult
+		if d != nil {
+			d.step(work)
+			finished = d.job.result
 		}
 		select {
 		case <-ctx.Done():
-		case <-s.needed:
+		case <-n.Done():
+			cancel()
+		case <-lead.changed:
+			check = timer{}
+		case result := <-finished:
+			d.finishJob(result)
 		case <-ticker.C:
 		}
 	}
+	if d == nil {
+		d = s.newDuty(n, n.Status(work))
+	}
+	d.stop(work, &lead)
 }
 
-// backUp makes a backup if one is due and anything has changed since the newest one, or if the archived log
-// has a gap after it. Old ones and their log are deleted after the new one was read back.
-func (s *Scheduler) backUp(ctx context.Context, n *node.Node, status node.Status) error {
-	names, err := list(ctx, s.store)
-	if err != nil {
-		return err
+// assign returns the duty of this member: d, a new one, or nil. It leaves d if that has ended.
+func (s *Scheduler) assign(ctx context.Context, n *node.Node, d *duty, lead *leadership) *duty {
+	if d != nil && lead.leads.Load() && d.cluster == n.Cluster() {
+		return d
 	}
-	all, now := scheduled(status.Service, names), time.Now()
-	if newest, _, complete := s.archived(ctx, status, names); complete {
-		if newest.index == status.AppliedIndex {
-			s.setLast(now)
-			return nil
-		}
-		s.setLast(newest.made)
-		if age := now.Sub(newest.made); age >= 0 && age < s.every {
-			return nil
-		}
+	status := n.Status(ctx)
+	onDuty := isOnDuty(status)
+	if d != nil && (!onDuty || d.cluster != status.Cluster) {
+		d.leave(ctx)
+		d = nil
 	}
-	name := backupName{status.Service, status.AppliedIndex, now}.String()
-	if err := s.store.Put(ctx, name, func(w io.Writer) error { return n.Backup(ctx, w) }); err != nil {
-		return err
-	}
-	file, err := s.store.Get(ctx, name)
-	if err != nil {
-		return err
-	}
-	info, err := node.VerifyBackup(file)
-	if err := errors.Join(err, file.Close()); err != nil {
-		return errors.Join(fmt.Errorf("read %s back: %w", name, err), s.store.Delete(ctx, name))
-	}
-	s.log.Info("a regular backup was made", "place", s.store.String(), "file", name, "revision", info.Revision, "took", time.Since(now).Round(time.Millisecond).String())
-	s.setLast(now)
-	needed := status.AppliedIndex // the log after the backups that stay
-	for _, old := range all {
-		if now.Sub(old.made) > s.keep {
-			err = errors.Join(err, s.store.Delete(ctx, old.String()))
-		} else {
-			needed = min(needed, old.index)
+	if d == nil && onDuty {
+		d = s.newDuty(n, status)
+		s.update(func(b *node.BackupStatus) { b.Member = status.Name })
+		if status.Role != node.Leader && status.Leader != "" {
+			s.log.Warn("the leader has no schedule of backups, so this member makes them; give all nodes the same settings")
 		}
 	}
-	for _, segment := range segments(status.Service, names) {
-		if segment.last <= needed {
-			err = errors.Join(err, s.store.Delete(ctx, segment.String()))
-		}
-	}
-	return err
+	return d
 }
 
-// backupName is the name of a scheduled backup: SERVICE-INDEX-TIME.qbk. The index is a log entry that it
-// reflects at least. Names have the order of the states, also over restores.
-type backupName struct {
-	service string
-	index   uint64
-	made    time.Time
+// isOnDuty reports whether a member makes the backups. Without a leader, the member on duty only archives what was
+// committed. Two members may both be on duty for a moment, which costs only duplicate files.
+func isOnDuty(status node.Status) bool {
+	if status.Role != node.Follower && status.Role != node.Candidate {
+		return status.Role == node.Leader
+	}
+	return !slices.ContainsFunc(status.Members, func(m node.Member) bool {
+		if m.ID == status.Leader {
+			return m.Backups || !m.Reached
+		}
+		return m.Backups && m.Reached && m.ID < status.ID
+	})
 }
 
-const (
-	backupSuffix = ".qbk"
-	nameTime     = "20060102T150405Z"
-)
-
-// String returns the name.
-func (b backupName) String() string {
-	return fmt.Sprintf("%s-%020d-%s%s", b.service, b.index, b.made.UTC().Format(nameTime), backupSuffix)
+// atMost shortens an interval to the time between backups.
+func (s *Scheduler) atMost(interval time.Duration) time.Duration {
+	return min(interval, s.schedule.Every)
 }
 
-// scheduled returns the backups of a service among some names, the newest last. Other files are not
-// touched.
-func scheduled(service string, names []string) (all []backupName) {
-	for _, name := range names {
-		rest, _ := strings.CutPrefix(name, service+"-")
-		index, rest, _ := strings.Cut(rest, "-")
-		b := backupName{service: service}
-		b.index, _ = strconv.ParseUint(index, 10, 64)
-		b.made, _ = time.Parse(nameTime+backupSuffix, rest)
-		if b.String() == name {
-			all = append(all, b)
+// leadership follows whether a node leads.
+type leadership struct {
+	leads atomic.Bool
+	// term is the last term in which it led, and ended the time at which that ended; nil while it lasts.
+	term    atomic.Uint64
+	ended   atomic.Pointer[time.Time]
+	changed chan struct{}
+}
+
+func (l *leadership) watch(ctx context.Context, n *node.Node) {
+	set := func(leads bool) {
+		l.leads.Store(leads)
+		select {
+		case l.changed <- struct{}{}:
+		default:
 		}
 	}
-	slices.SortFunc(all, func(a, b backupName) int { return strings.Compare(a.String(), b.String()) })
-	return all
+	_ = n.RunOnLeader(ctx, func(ctx context.Context, term uint64) error { // it fails only when ctx or the node ends
+		l.term.Store(term)
+		l.ended.Store(nil)
+		set(true)
+		<-ctx.Done()
+		l.ended.Store(new(time.Now()))
+		set(false)
+		return nil
+	})
 }
+
+// timer is a time at which something is due. The zero value is due.
+type timer struct{ at time.Time }
+
+// set makes the timer due at the tick that is closest to the end of an interval.
+func (t *timer) set(interval time.Duration) { t.at = time.Now().Add(interval - tick/2) }
+
+func (t *timer) due() bool { return !time.Now().Before(t.at) }

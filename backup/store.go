@@ -1,6 +1,10 @@
 // Package backup makes scheduled backups of a cluster, archives its log beside them, and restores any moment
 // from both. Package server runs a Scheduler, and package backup/s3 is a Store in S3. The format of a single backup
 // belongs to package node.
+//
+// A location outlives clusters. Each restore and recovery starts a History there, and a cluster writes and deletes
+// only where it is the rightful successor. Retention keeps a window of time that can be restored, however old the
+// files are that this takes.
 package backup
 
 import (
@@ -27,12 +31,4 @@ type Store interface {
 type Object struct {
 	Name string
 	Size int64 // in bytes
-}
-
-func list(ctx context.Context, store Store) (names []string, err error) {
-	objects, err := store.List(ctx, "")
-	for _, object := range objects {
-		names = append(names, object.Name)
-	}
-	return names, err
 }

@@ -77,7 +77,7 @@ something is missing, damaged or added.`,
 		},
 	}
 	verify.Flags().VarP(&output, "output", "o", "output format")
-	cmd.AddCommand(verify, p.backupLogCommand(), p.backupRowsCommand())
+	cmd.AddCommand(verify, p.backupListCommand(), p.backupLogCommand(), p.backupRowsCommand())
 	return cmd
 }
 
@@ -90,6 +90,14 @@ func oneFile(cmd *cobra.Command, words []string) error {
 		return nil
 	}
 	return unexpected(cmd, words[1])
+}
+
+// oneLocation is the cobra.PositionalArgs of a command with the location of regular backups.
+func oneLocation(cmd *cobra.Command, words []string) error {
+	if len(words) == 0 {
+		return missing(cmd, "LOCATION")
+	}
+	return oneFile(cmd, words)
 }
 
 // asFailure returns err, or the failure of a command for it.

@@ -15,9 +15,10 @@ import (
 
 // backupFlags is the flags of a node for scheduled backups.
 type backupFlags struct {
-	to    string
-	every time.Duration
-	keep  lifetime
+	to       string
+	every    time.Duration
+	keep     lifetime
+	replaces []string
 }
 
 func (f *backupFlags) addTo(cmd *cobra.Command) {
@@ -25,7 +26,8 @@ func (f *backupFlags) addTo(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.to, "backup-to", "", "directory or s3://BUCKET/PREFIX for regular backups")
 	flags.DurationVar(&f.every, "backup-every", time.Hour, "time between regular backups")
-	flags.Var(&f.keep, "backup-keep", "age at which regular backups are deleted")
+	flags.Var(&f.keep, "backup-keep", "how far back every moment can be restored")
+	flags.StringSliceVar(&f.replaces, "backup-replaces", nil, "ids of stopped clusters from which this one takes --backup-to over")
 }
 
 // schedule returns the schedule that the flags describe. Without --backup-to, it has no Store.
@@ -40,7 +42,11 @@ func (f *backupFlags) schedule(log *slog.Logger) (backup.Schedule, error) {
 	if err != nil {
 		return backup.Schedule{}, usage("--backup-to: %v", err)
 	}
-	return backup.Schedule{Store: store, Every: f.every, Keep: cmp.Or(time.Duration(f.keep), -1), Log: log}, nil
+	schedule := backup.Schedule{Store: store, Every: f.every, Keep: cmp.Or(time.Duration(f.keep), -1), Replaces: f.replaces, Log: log}
+	if _, err := backup.NewScheduler(schedule); err != nil {
+		return backup.Schedule{}, usage("--backup-replaces: %v", err)
+	}
+	return schedule, nil
 }
 
 // day is a unit that package time does not have.
@@ -74,8 +80,11 @@ func (l *lifetime) Set(text string) error {
 // Type implements pflag.Value.
 func (l *lifetime) Type() string { return "duration" }
 
-// untilHelp describes the flag --until.
-const untilHelp = "restore the state before this log entry or time"
+// The help of the flags --until and --history.
+const (
+	untilHelp   = "restore the state before this log entry or time"
+	historyHelp = "id of the cluster to restore, from backup list (default: the one that was live)"
+)
 
 // moment is a flag that names a log entry or a time. The zero value is none.
 type moment backup.Point
@@ -85,7 +94,7 @@ func (m *moment) String() string { return backup.Point(*m).String() }
 
 // Set implements pflag.Value.
 func (m *moment) Set(text string) (err error) {
-	*m = moment{}
+	*m = moment{History: m.History}
 	if m.Index, err = strconv.ParseUint(text, 10, 64); err == nil && m.Index > 0 {
 		return nil
 	}

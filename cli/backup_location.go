@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"os"
 	"path"
+	"regexp"
 	"strings"
 
 	"github.com/quorate/quorate/backup"
@@ -19,7 +21,22 @@ func openStore(location string) (backup.Store, error) {
 	if strings.HasPrefix(location, s3Scheme) {
 		return s3.Open(location)
 	}
+	if err := checkScheme(location); err != nil {
+		return nil, err
+	}
 	return backup.Dir(location), nil
+}
+
+// urlScheme matches the beginning of a URL, also with one slash or with backslashes. A single letter is a drive.
+var urlScheme = regexp.MustCompile(`^(\s*[a-zA-Z][a-zA-Z0-9+.-]+:+)[/\\]`)
+
+// checkScheme returns an error for a path that is meant as a URL. The error does not repeat the rest, which may hold
+// a password.
+func checkScheme(path string) error {
+	if scheme := urlScheme.FindStringSubmatch(path); scheme != nil {
+		return fmt.Errorf("a location that begins with %q is not supported: use s3://BUCKET/PREFIX, or the path of a directory; begin a path with ./ if it looks like a URL", scheme[0])
+	}
+	return nil
 }
 
 // holdsBackups reports whether a location is one with regular backups, and not a backup.
@@ -36,11 +53,16 @@ func holdsBackups(location string) bool {
 func (p *program) openRestore(ctx context.Context, from string, until moment) (io.ReadCloser, error) {
 	if !holdsBackups(from) {
 		if until != (moment{}) {
-			return nil, fmt.Errorf("%s is not a directory or s3://BUCKET/PREFIX with regular backups, which a restore to a moment needs", from)
+			return nil, cmp.Or(checkScheme(from), fmt.Errorf("%s is not a directory or s3://BUCKET/PREFIX with regular backups, which a restore to a moment needs", from))
 		}
 		return p.openFile(ctx, from)
 	}
-	store, err := openStore(from)
+	return p.openPoint(ctx, from, until)
+}
+
+// openPoint opens the state before a moment in a location with regular backups.
+func (p *program) openPoint(ctx context.Context, location string, until moment) (io.ReadCloser, error) {
+	store, err := openStore(location)
 	if err != nil {
 		return nil, err
 	}
@@ -63,6 +85,9 @@ func (p *program) openFile(ctx context.Context, name string) (io.ReadCloser, err
 func openBackup(ctx context.Context, name string) (io.ReadCloser, error) {
 	place, ok := strings.CutPrefix(name, s3Scheme)
 	if !ok {
+		if err := checkScheme(name); err != nil {
+			return nil, err
+		}
 		return os.Open(name)
 	}
 	b, err := s3.Open(s3Scheme + path.Dir(place))

@@ -18,25 +18,26 @@ const entryTime = "2006-01-02T15:04:05.000000Z"
 func (p *program) backupLogCommand() *cobra.Command {
 	var since moment
 	cmd := &cobra.Command{
-		Use:   "log PLACE",
+		Use:   "log LOCATION",
 		Short: "List what was written, to find a moment for restore --until",
-		Long: `List the log entries beside the regular backups in PLACE, a directory or s3://BUCKET/PREFIX:
+		Long: `List the log entries beside the regular backups in LOCATION, a directory or s3://BUCKET/PREFIX:
 number, time, and which keys of which tables were written. restore --until with the number
 or the time of an entry restores the state before it.`,
 		Example: "  " + p.name + " backup log s3://backups/" + p.dirName() + " --since 2026-12-21T14:00:00Z | grep delete",
-		Args: func(cmd *cobra.Command, words []string) error {
-			if len(words) == 0 {
-				return missing(cmd, "PLACE")
-			}
-			return oneFile(cmd, words)
-		},
+		Args:    oneLocation,
 		RunE: func(cmd *cobra.Command, words []string) error {
 			store, err := openStore(words[0])
 			if err != nil {
 				return failed("%v", err)
 			}
 			out := bufio.NewWriter(p.out)
+			history := ""
 			for e, err := range backup.Entries(cmd.Context(), store, p.service.Name(), backup.Point(since)) {
+				if err == nil && history != "" && e.History != history {
+					err = out.Flush()
+					fmt.Fprintf(p.log, "the following entries are of cluster %s\n", e.History)
+				}
+				history = e.History
 				if err == nil {
 					_, err = fmt.Fprintln(out, describeEntry(e))
 				}
@@ -48,6 +49,7 @@ or the time of an entry restores the state before it.`,
 		},
 	}
 	cmd.Flags().Var(&since, "since", "first log entry or time")
+	cmd.Flags().StringVar(&since.History, "history", "", "id of the cluster whose log is listed (default: all)")
 	return cmd
 }
 

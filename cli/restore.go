@@ -15,15 +15,17 @@ func (p *program) restoreCommand() *cobra.Command {
 	var dir string
 	var until moment
 	cmd := &cobra.Command{
-		Use:   "restore FILE|PLACE",
+		Use:   "restore FILE|LOCATION",
 		Short: "Start a new cluster from a backup",
-		Long: `Make an empty data directory that of the first node of a new cluster, with the state in
-a backup. Then start this node with serve, and the others with serve --join and empty
-directories. FILE can be - for standard input, and can have rows from backup rows.
+		Long: `Initialize a new cluster's first node from a backup, in an empty data directory. Then
+start this node with serve, and the others with serve --join and empty directories. FILE
+can be - for standard input, and can have rows from backup rows.
 
-PLACE is the directory or s3://BUCKET/PREFIX of regular backups (serve --backup-to). The
+LOCATION is the directory or s3://BUCKET/PREFIX of regular backups (serve --backup-to). The
 cluster gets the newest state there. With --until, it gets the state before a log entry or
-a time, without that entry and all later ones. backup log PLACE lists the entries.
+a time, from the cluster that was live then. If several fit, the command lists them and
+changes nothing: choose one with --history. backup list LOCATION shows what can be restored,
+and backup log LOCATION lists the entries.
 
 The cluster of the backup is not touched, and none of its nodes can join the new one
 with its data. serve --restore does the same at the first start.`,
@@ -55,6 +57,7 @@ with its data. serve --restore does the same at the first start.`,
 	}
 	cmd.Flags().StringVar(&dir, "data-dir", "", "data directory of the first node")
 	cmd.Flags().Var(&until, "until", untilHelp)
+	cmd.Flags().StringVar(&until.History, "history", "", historyHelp)
 	return cmd
 }
 

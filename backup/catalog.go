@@ -1,0 +1,191 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"slices"
+	"sync"
+
+	"github.com/quorate/quorate/node"
+)
+
+// headerReaders is the number of headers that are read concurrently. A week of hourly backups has 168.
+const headerReaders = 8
+
+// catalog is what a location holds for a service.
+type catalog struct {
+	store   Store
+	service string
+	// histories is sorted by their starts.
+	histories []*history
+	// unreadable has the backups whose header cannot be read, the newest last. They belong to no history.
+	unreadable []unreadableBackup
+	// damaged has the errors of the damaged records. Their histories count as having no record.
+	damaged []error
+}
+
+type unreadableBackup struct {
+	name backupName
+	err  error
+}
+
+// readCatalog lists a location, and reads its records and the headers of its backups. It takes the headers that
+// previous has from there. previous may be nil.
+func readCatalog(ctx context.Context, store Store, service string, previous *catalog) (*catalog, error) {
+	// Records first: the files that a record speaks of were stored before it, so the listing has them.
+	c := &catalog{store: store, service: service}
+	records, damaged, err := readRecords(ctx, store, service)
+	if err != nil {
+		return nil, err
+	}
+	c.damaged = damaged
+	for cluster, r := range records {
+		h := c.history(cluster)
+		h.record = r
+		h.lineage = r.Lineage
+	}
+	objects, err := store.List(ctx, service+"-")
+	if err != nil {
+		return nil, err
+	}
+	var backups []storedBackup
+	for _, object := range objects {
+		if s, ok := parseSegment(service, object.Name); ok {
+			c.history(s.cluster).add(s, object.Size)
+		} else if name, ok := parseBackupName(service, object.Name); ok {
+			backups = append(backups, storedBackup{name: name, size: object.Size})
+		}
+	}
+	c.addBackups(ctx, backups, previous)
+	for _, h := range c.histories {
+		c.complete(ctx, h)
+	}
+	slices.SortFunc(c.histories, func(a, b *history) int {
+		return cmp.Or(a.start().Compare(b.start()), cmp.Compare(a.cluster, b.cluster))
+	})
+	return c, ctx.Err()
+}
+
+// readRecords returns the records of a service by their clusters, and the errors of those that are damaged.
+func readRecords(ctx context.Context, store Store, service string) (records map[string]*record, damaged []error, err error) {
+	objects, err := store.List(ctx, recordPrefix(service))
+	if err != nil {
+		return nil, nil, err
+	}
+	records = make(map[string]*record)
+	for _, object := range objects {
+		cluster, ok := parseRecordName(service, object.Name)
+		if !ok {
+			continue
+		}
+		switch r, err := readRecord(ctx, store, service, cluster); {
+		case err == nil:
+			records[cluster] = r
+		case isDamage(err):
+			damaged = append(damaged, err)
+		case !errors.Is(err, fs.ErrNotExist):
+			return nil, nil, err
+		}
+	}
+	return records, damaged, nil
+}
+
+// history returns the history of a cluster, which it adds if there is none.
+func (c *catalog) history(cluster string) *history {
+	if h := c.find(cluster); h != nil {
+		return h
+	}
+	h := &history{cluster: cluster}
+	c.histories = append(c.histories, h)
+	return h
+}
+
+// find returns the history of a cluster, or nil.
+func (c *catalog) find(cluster string) *history {
+	for _, h := range c.histories {
+		if h.cluster == cluster {
+			return h
+		}
+	}
+	return nil
+}
+
+func (h *history) add(s segment, size int64) {
+	h.segments = append(h.segments, s)
+	h.archived = max(h.archived, s.last)
+	h.bytes += size
+}
+
+// addBackups reads the headers of backups, and adds each backup to its history.
+func (c *catalog) addBackups(ctx context.Context, backups []storedBackup, previous *catalog) {
+	known := make(map[string]storedBackup)
+	if previous != nil {
+		for _, h := range previous.histories {
+			for _, b := range h.backups {
+				known[b.name.String()] = b
+			}
+		}
+	}
+	slices.SortFunc(backups, func(a, b storedBackup) int {
+		return cmp.Or(a.name.made.Compare(b.name.made), cmp.Compare(a.name.index, b.name.index))
+	})
+	errs := make([]error, len(backups))
+	slots := make(chan struct{}, headerReaders)
+	var readers sync.WaitGroup
+	for i := range backups {
+		b := &backups[i]
+		if same, ok := known[b.name.String()]; ok && same.size == b.size {
+			*b = same
+			continue
+		}
+		slots <- struct{}{}
+		readers.Go(func() {
+			defer func() { <-slots }()
+			errs[i] = read(ctx, c.store, b.name.String(), func(file io.Reader) (err error) {
+				b.BackupInfo, b.lineage, err = node.ReadBackupLineage(file)
+				return err
+			})
+		})
+	}
+	readers.Wait()
+	for i, b := range backups {
+		switch {
+		case errs[i] == nil:
+			h := c.history(b.Cluster)
+			h.backups = append(h.backups, b)
+			h.lineage = b.lineage
+			h.bytes += b.size
+		case !errors.Is(errs[i], fs.ErrNotExist): // else it was deleted after the listing
+			c.unreadable = append(c.unreadable, unreadableBackup{b.name, errs[i]})
+		}
+	}
+}
+
+// complete sets the fields of a history that depend on all its files.
+func (c *catalog) complete(ctx context.Context, h *history) {
+	slices.SortStableFunc(h.backups, func(a, b storedBackup) int { return cmp.Compare(a.Index, b.Index) })
+	slices.SortFunc(h.segments, func(a, b segment) int { return cmp.Or(cmp.Compare(a.first, b.first), cmp.Compare(a.last, b.last)) })
+	hadBackup := len(h.segments) > 0 || h.record != nil && h.record.Verified != ""
+	h.established = len(h.backups) > 0 || hadBackup && len(c.unreadable) > 0
+	if h.archived > h.record.checkpoint().Index {
+		last := slices.MaxFunc(h.segments, func(a, b segment) int { return cmp.Compare(a.last, b.last) })
+		h.lastWrite, _ = lastWrite(ctx, c.store, last) // a restore that needs the segment reports the error
+	}
+}
+
+// isReplaced reports whether any history replaces h.
+func (c *catalog) isReplaced(h *history) bool {
+	return slices.ContainsFunc(c.histories, func(other *history) bool { return other.replaces(h) })
+}
+
+// current returns the established histories that none replaces. In a healthy location there is one.
+func (c *catalog) current() []*history {
+	return filter(c.histories, func(h *history) bool { return h.established && !c.isReplaced(h) })
+}
+
+func filter(histories []*history, keep func(*history) bool) []*history {
+	return slices.DeleteFunc(slices.Clone(histories), func(h *history) bool { return !keep(h) })
+}

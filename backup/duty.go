@@ -1,0 +1,230 @@
+package backup
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/node"
+)
+
+// confirmWithin bounds the wait for a majority, so that a stop without one is quick.
+const confirmWithin = 2 * time.Second
+
+// duty is the work of one member for one cluster. One goroutine uses it. Whatever takes long runs as its job.
+type duty struct {
+	*Scheduler
+	store            Store
+	node             *node.Node
+	service, cluster string
+	succession       succession
+
+	// catalog is the location as it was last read, with the segments stored since; nil at first. own is the history of
+	// the cluster in it. Its record is this member's, and may be newer than the stored one.
+	catalog *catalog
+	own     *history
+	// recorded is the state of the stored record; empty if there is none.
+	recorded State
+	job      job
+	// The timers are due when the catalog must be read again, a heartbeat or a segment must be written, and a backup or
+	// a deletion may begin.
+	reread, heartbeat, segment, mayBackUp, mayDelete timer
+	// archives is true if the last attempt to archive the log succeeded.
+	archives bool
+}
+
+func (s *Scheduler) newDuty(n *node.Node, status node.Status) *duty {
+	return &duty{
+		Scheduler: s, store: s.schedule.Store, node: n, service: status.Service, cluster: status.Cluster,
+		succession: succession{named: s.schedule.Replaces, unrecordedPatience: 2*s.atMost(archiveEvery) + dutyEvery, sightings: make(map[string]sighting)},
+	}
+}
+
+// step does what is due.
+func (d *duty) step(ctx context.Context) {
+	if d.archives && d.node.LogBytes(d.own.archived) >= archiveBytes {
+		d.segment = timer{}
+	} else if !d.heartbeat.due() {
+		return
+	}
+	d.heartbeat.set(d.atMost(heartbeatEvery))
+	d.archives = false
+	r := d.beginRound(ctx)
+	if !d.survey(ctx, &r) {
+		return
+	}
+	refused := d.judge(r)
+	admitted := d.own.record.State == Current
+	if admitted {
+		d.archiveIfDue(ctx, r)
+	}
+	if !r.confirmed {
+		return
+	}
+	// A first backup makes the cluster a current history, so the record must already say what it replaces.
+	if recorded := d.writeRecord(ctx, r); admitted && (recorded || d.own.established) {
+		d.startJob(ctx, r, refused == nil && recorded)
+	}
+}
+
+// round is the cluster and the location at one moment.
+type round struct {
+	look
+	status node.Status
+	// confirmed is true if a majority answered, so that status has all writes that were acknowledged before now.
+	confirmed bool
+	// last is true if the cluster stops, and its whole log is archived.
+	last bool
+}
+
+// beginRound notes the time, and then waits for a majority.
+func (d *duty) beginRound(ctx context.Context) (r round) {
+	r.now = d.now().UTC()
+	r.began = time.Now()
+	ctx, cancel := context.WithTimeout(ctx, confirmWithin)
+	defer cancel()
+	r.confirmed = d.node.View(ctx, func(*quorate.View) error { return nil }) == nil
+	return r
+}
+
+// survey completes a round with the status of the cluster and the contents of the location.
+func (d *duty) survey(ctx context.Context, r *round) (ok bool) {
+	r.status = d.node.Status(ctx)
+	if r.status.Cluster != d.cluster {
+		return false
+	}
+	err := d.refresh(ctx, r.now)
+	d.report(readingLocation, err)
+	r.catalog = d.catalog
+	r.own = d.own
+	r.revision = r.status.Revision
+	return err == nil
+}
+
+// judge decides on the standing of the cluster. Without a majority it keeps the last decision.
+func (d *duty) judge(r round) *refusal {
+	if !r.confirmed {
+		return nil
+	}
+	refused := d.succession.judge(r.look)
+	d.reportStanding(refused)
+	return refused
+}
+
+// refresh brings the catalog up to date. Usually the records suffice, since every other writer changes its record.
+func (d *duty) refresh(ctx context.Context, now time.Time) error {
+	if !d.reread.due() {
+		if ok, err := d.refreshRecords(ctx); ok || err != nil {
+			return err
+		}
+		d.reread = timer{}
+	}
+	c, err := readCatalog(ctx, d.store, d.service, d.catalog)
+	if err != nil {
+		return err
+	}
+	own := c.history(d.cluster)
+	own.lineage = d.node.Lineage()
+	d.recorded = ""
+	if own.record != nil {
+		d.recorded = own.record.State
+	}
+	switch {
+	case d.own != nil && (own.record != nil || own.established) && d.own.record.State == Current:
+		own.record = d.own.record
+	case own.record == nil:
+		own.record = c.firstRecord(own, now)
+	}
+	d.catalog = c
+	d.own = own
+	if err := c.checkNewest(own); err != nil {
+		return err
+	}
+	if own.established {
+		d.reread.set(catalogEvery)
+	} else if own.record.State == Refused || own.record.State == "" {
+		d.reread.set(d.atMost(archiveEvery))
+	}
+	return nil
+}
+
+// refreshRecords reads the records again, and reports whether the rest of the catalog is still valid.
+func (d *duty) refreshRecords(ctx context.Context) (bool, error) {
+	records, _, err := readRecords(ctx, d.store, d.service)
+	if err != nil {
+		return false, err
+	}
+	for _, h := range d.catalog.histories {
+		r := records[h.cluster]
+		delete(records, h.cluster)
+		switch {
+		case h == d.own:
+			if r == nil && d.recorded != "" {
+				return false, nil
+			}
+		case (r == nil) != (h.record == nil), r != nil && (r.Verified != h.record.Verified || r.checkpoint().Index != h.record.checkpoint().Index):
+			return false, nil
+		default:
+			h.record = r
+		}
+	}
+	return len(records) == 0, nil
+}
+
+// firstRecord returns the record for a history that has none. It keeps what the files of release 6dd6c22 imply.
+func (c *catalog) firstRecord(own *history, now time.Time) *record {
+	r := &record{Cluster: own.cluster, Lineage: own.lineage, Arrived: now}
+	if !own.established {
+		return r
+	}
+	r.State = Current
+	r.Start = own.start()
+	r.Arrived = r.Start
+	r.Replaces = make(map[string]mark)
+	for _, h := range c.histories {
+		if own.replaces(h) {
+			r.Replaces[h.cluster] = h.mark()
+		}
+	}
+	return r
+}
+
+// checkNewest returns an error if the store does not deliver a backup that is newer than all others, and was never read
+// back. It may be the cluster's own. Each further backup would be unreadable too, and they would fill the location.
+func (c *catalog) checkNewest(own *history) error {
+	verified, _ := parseBackupName(c.service, own.record.Verified)
+	newest := verified.made
+	for _, h := range c.histories {
+		newest = latest(newest, h.newest().name.made)
+	}
+	for _, u := range c.unreadable {
+		if !isDamage(u.err) && !u.name.made.Before(newest) && u.name.String() != own.record.Verified {
+			return u.err
+		}
+	}
+	return nil
+}
+
+// writeRecord writes a heartbeat, and reports whether that succeeded. A stranger writes none, and a cluster that was
+// refused only one.
+func (d *duty) writeRecord(ctx context.Context, r round) bool {
+	record := d.own.record
+	if record.State == "" || record.State == Refused && d.recorded == Refused {
+		return true
+	}
+	record.Alive = r.now
+	record.Term = r.status.Term
+	record.IntervalMS = d.atMost(heartbeatEvery).Milliseconds()
+	record.Stopped = r.last
+	if len(d.own.backups) > 0 && len(d.catalog.unreadable) == 0 {
+		oldest := d.own.backups[0].Index
+		record.Checkpoints = slices.DeleteFunc(record.Checkpoints, func(c checkpoint) bool { return c.Index < oldest })
+	}
+	err := writeRecord(ctx, d.store, d.service, record)
+	d.report(writingRecord, err)
+	if err == nil {
+		d.recorded = record.State
+	}
+	return err == nil
+}

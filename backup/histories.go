@@ -1,0 +1,122 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// History describes the files of one cluster in a location. Each restore and recovery starts a new one.
+type History struct {
+	Cluster string `json:"cluster"` // its id
+	// Parent is the cluster from which it was restored or recovered, and ForkIndex the last log entry that it has
+	// taken over. Both are empty for a cluster that began empty.
+	Parent    string `json:"parent,omitempty"`
+	ForkIndex uint64 `json:"fork_index,omitempty"`
+	State     State  `json:"state"`
+	// Start is the time from which it used the location, and End the last time at which it is known to have run.
+	Start time.Time `json:"start,omitzero"`
+	End   time.Time `json:"end,omitzero"`
+	// Windows is what can be restored, the oldest first. Between two windows, the archived log has a gap.
+	Windows []Window `json:"windows"`
+	// Backups is the number of its backups, and Bytes their size together with the log.
+	Backups int   `json:"backups"`
+	Bytes   int64 `json:"bytes"`
+}
+
+// State is the standing of a history in its location.
+type State string
+
+// The states of a history.
+const (
+	// Current is the history with the newest state. Two current histories are a conflict: see Schedule.Replaces.
+	Current State = "current"
+	// Replaced is a history from which another has taken over.
+	Replaced State = "replaced"
+	// Waiting is a cluster that has no backup yet. It waits until the current history is silent.
+	Waiting State = "waiting"
+	// Refused is a cluster that ran beside the current history, such as a rehearsal. It has no backups.
+	Refused State = "refused"
+)
+
+// Window is a range of points that a history can be restored to: each time after From and up to To, and each index
+// from FirstIndex to LastIndex.
+type Window struct {
+	From       time.Time `json:"from"`
+	To         time.Time `json:"to"`
+	FirstIndex uint64    `json:"first_index"`
+	LastIndex  uint64    `json:"last_index"`
+}
+
+// Histories returns the histories of a service in a location, the oldest first. It reads the headers of backups, and
+// does not verify their contents. If some files cannot be read, it returns what the others say, and an error.
+func Histories(ctx context.Context, store Store, service string) ([]History, error) {
+	c, err := readCatalog(ctx, store, service, nil)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", store, err)
+	}
+	errs := c.damaged
+	for _, u := range c.unreadable {
+		errs = append(errs, u.err)
+	}
+	var all []History
+	for _, h := range c.histories {
+		if !h.established && h.record == nil {
+			continue // only a rest of its log is left
+		}
+		windows, err := c.windows(ctx, h)
+		if err != nil {
+			errs = append(errs, err)
+		}
+		all = append(all, History{
+			Cluster: h.cluster, Parent: h.parent().Cluster, ForkIndex: h.parent().Index, State: c.stateOf(h),
+			Start: h.start().UTC(), End: h.alive().UTC(), Windows: windows, Backups: len(h.backups), Bytes: h.bytes,
+		})
+	}
+	if len(errs) > 0 {
+		return all, fmt.Errorf("%s: files that cannot be read: %d, among them %w", store, len(errs), errs[0])
+	}
+	return all, nil
+}
+
+func (c *catalog) stateOf(h *history) State {
+	switch {
+	case c.isReplaced(h):
+		return Replaced
+	case h.established:
+		return Current
+	case h.record.State == Refused:
+		return Refused
+	}
+	return Waiting
+}
+
+// windows returns the windows of a history. Each begins with a backup that the log before it does not reach.
+func (c *catalog) windows(ctx context.Context, h *history) (windows []Window, err error) {
+	windows = []Window{}
+	for rest := h.backups; len(rest) > 0; {
+		first, log := rest[0], h.spanAfter(rest[0])
+		w := Window{From: latest(first.written(), h.parent().Forked), FirstIndex: first.Index + 1, LastIndex: log.last + 1}
+		if len(h.lineage) > 0 && h.parent().Forked.IsZero() {
+			w.From = latest(w.From, h.start())
+		}
+		for ; len(rest) > 0 && rest[0].Index <= log.last; rest = rest[1:] {
+			w.To = latest(w.To, h.completeUntil(rest[0], log))
+		}
+		for _, s := range slices.Backward(log.segments) {
+			written, err := lastWrite(ctx, c.store, s)
+			if err != nil {
+				return windows, err
+			}
+			if !written.IsZero() {
+				w.To = latest(w.To, written)
+				break
+			}
+		}
+		w.From = w.From.UTC()
+		w.To = latest(w.From, w.To).UTC()
+		windows = append(windows, w)
+	}
+	return windows, nil
+}

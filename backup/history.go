@@ -1,0 +1,169 @@
+package backup
+
+import (
+	"slices"
+	"time"
+
+	"github.com/quorate/quorate/node"
+)
+
+// history is the files of one cluster in a location.
+type history struct {
+	cluster string
+	lineage []node.Ancestor
+	record  *record        // nil if only release 6dd6c22 wrote the history
+	backups []storedBackup // in the order of their states
+	// segments is sorted by the first entry, and archived is the last entry in any of them.
+	segments []segment
+	archived uint64
+	bytes    int64
+	// established is true if the history has a backup, or may have one that cannot be read.
+	established bool
+	// lastWrite is the time of the last write in the last segment, if the record does not cover that segment.
+	lastWrite time.Time
+}
+
+// storedBackup is a backup and its header.
+type storedBackup struct {
+	node.BackupInfo
+	name    backupName
+	size    int64
+	lineage []node.Ancestor
+}
+
+// written returns the time of the last write in the backup, or the time of the backup if there was no write.
+func (b storedBackup) written() time.Time {
+	if b.LastWrite.Year() <= 1970 {
+		return b.name.made
+	}
+	return b.LastWrite
+}
+
+// newest returns the newest backup, or the zero value.
+func (h *history) newest() storedBackup {
+	if len(h.backups) == 0 {
+		return storedBackup{}
+	}
+	return h.backups[len(h.backups)-1]
+}
+
+// parent returns the cluster from which the history was restored or recovered, or the zero value.
+func (h *history) parent() node.Ancestor {
+	if len(h.lineage) == 0 {
+		return node.Ancestor{}
+	}
+	return h.lineage[len(h.lineage)-1]
+}
+
+// lastIndex returns the last log entry that any file reflects.
+func (h *history) lastIndex() uint64 { return max(h.archived, h.newest().Index) }
+
+// start returns the time from which the history speaks for the location.
+func (h *history) start() (start time.Time) {
+	if h.record != nil {
+		start = h.record.Start
+	}
+	if len(h.backups) == 0 {
+		return start
+	}
+	first := h.backups[0].MadeAt
+	if len(h.lineage) == 0 {
+		first = h.backups[0].written() // it cannot be the write of an ancestor
+	}
+	if start.IsZero() || first.Before(start) {
+		return first
+	}
+	return start
+}
+
+// alive returns the last time at which the cluster is known to have run.
+func (h *history) alive() time.Time {
+	alive := latest(h.newest().MadeAt, h.lastWrite)
+	if h.record != nil {
+		alive = latest(alive, h.record.Alive)
+	}
+	return alive
+}
+
+// stopped reports whether the cluster stopped cleanly, and has stored nothing since.
+func (h *history) stopped() bool {
+	return h.record != nil && h.record.Stopped && h.lastIndex() <= h.record.checkpoint().Index
+}
+
+func (h *history) mark() mark {
+	m := mark{Index: h.lastIndex()}
+	if h.record != nil {
+		m.Alive = h.record.Alive
+	}
+	return m
+}
+
+// ranSince reports whether the cluster has run since it had a mark.
+func (h *history) ranSince(then mark) bool {
+	now := h.mark()
+	return now.Index > then.Index || !now.Alive.IsZero() && !now.Alive.Equal(then.Alive)
+}
+
+// descendsFrom reports whether a cluster is among the ancestors of the history.
+func (h *history) descendsFrom(cluster string) bool {
+	return slices.ContainsFunc(h.lineage, func(a node.Ancestor) bool { return a.Cluster == cluster })
+}
+
+// relatedTo reports whether the history descends from another, or from an ancestor of the other.
+func (h *history) relatedTo(other *history) bool {
+	return h.descendsFrom(other.cluster) || slices.ContainsFunc(other.lineage, func(a node.Ancestor) bool { return h.descendsFrom(a.Cluster) })
+}
+
+// replaces reports whether the history has taken over from another, which has not run since.
+func (h *history) replaces(other *history) bool {
+	switch {
+	case h == other || !h.established:
+		return false
+	case h.record == nil:
+		return h.relatedTo(other) && other.alive().Before(h.start())
+	}
+	end, ok := h.record.Replaces[other.cluster]
+	return ok && !other.ranSince(end)
+}
+
+// span is the archived log after a backup, up to its end or its first gap.
+type span struct {
+	segments []segment
+	last     uint64
+	// resumes is the first entry after the gap; 0 if no file or checkpoint is known beyond last.
+	resumes uint64
+}
+
+// spanAfter returns the log that follows a backup.
+func (h *history) spanAfter(b storedBackup) span {
+	s := span{last: b.Index}
+	for _, next := range h.segments {
+		if next.last <= s.last {
+			continue
+		}
+		if next.first > s.last+1 {
+			s.resumes = next.first
+			return s
+		}
+		s.segments = append(s.segments, next)
+		s.last = next.last
+	}
+	if end := max(h.lastIndex(), h.record.checkpoint().Index); end > s.last {
+		s.resumes = end + 1
+	}
+	return s
+}
+
+// completeUntil returns a time before which no write after a span was acknowledged.
+func (h *history) completeUntil(b storedBackup, s span) time.Time {
+	until := b.name.made
+	if h.record == nil {
+		return until
+	}
+	for _, c := range h.record.Checkpoints {
+		if c.Index <= s.last {
+			until = latest(until, c.Time)
+		}
+	}
+	return until
+}

@@ -1,0 +1,157 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/quorate/quorate/node"
+)
+
+// job is a backup or a deletion, which runs beside the heartbeats and the archiving. The zero value is none.
+type job struct {
+	cancel context.CancelFunc
+	result chan jobResult
+}
+
+type jobResult struct {
+	task   task
+	backup backupName // that was stored or read back
+	err    error
+}
+
+// startJob starts what is due, unless a job runs. Only the sole current history may delete.
+func (d *duty) startJob(ctx context.Context, r round, sole bool) {
+	if d.job.result != nil {
+		return
+	}
+	newest := d.own.newest()
+	if len(d.own.backups) > 0 {
+		if newest.name.String() != d.own.record.Verified {
+			if d.mayBackUp.due() {
+				d.run(ctx, jobResult{task: backingUp, backup: newest.name}, func(ctx context.Context) error {
+					_, err := d.readBack(ctx, newest.name)
+					return err
+				})
+			}
+			return
+		}
+		d.noteBackup(r, newest)
+		if sole && d.mayDelete.due() && d.startDeletion(ctx, r.now.Add(-d.schedule.Keep)) {
+			return
+		}
+	}
+	age := r.now.Sub(newest.name.made)
+	changed := newest.Index < r.status.AppliedIndex
+	if due := d.needsBase() || changed && (age < 0 || age >= d.schedule.Every); !due {
+		d.report(backingUp, nil) // another member may have made it
+	} else if d.mayBackUp.due() {
+		name := backupName{d.service, r.status.AppliedIndex, r.now}
+		d.mayBackUp.set(d.atMost(heartbeatEvery))
+		d.run(ctx, jobResult{task: backingUp, backup: name}, func(ctx context.Context) error { return d.backUp(ctx, name) })
+	}
+}
+
+// needsBase reports whether no backup leads to the end of the archived log.
+func (d *duty) needsBase() bool {
+	return len(d.own.backups) == 0 || d.own.spanAfter(d.own.newest()).resumes > 0
+}
+
+// noteBackup sets node.BackupStatus.Last from the newest backup, which was read back.
+func (d *duty) noteBackup(r round, newest storedBackup) {
+	last := newest.MadeAt
+	if newest.Index >= r.status.AppliedIndex {
+		last = r.now
+	}
+	d.update(func(b *node.BackupStatus) { b.Last = last })
+}
+
+// startDeletion starts to delete the files that no moment from cutoff on needs, and reports whether there are any.
+func (d *duty) startDeletion(ctx context.Context, cutoff time.Time) bool {
+	names := d.catalog.expired(d.own, cutoff)
+	if len(names) == 0 {
+		d.report(deleting, nil)
+		return false
+	}
+	d.run(ctx, jobResult{task: deleting}, func(ctx context.Context) error {
+		for _, name := range names {
+			// The order keeps the remaining backups whole, so nothing is deleted after a failure.
+			if err := d.store.Delete(ctx, name); err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+		}
+		return nil
+	})
+	return true
+}
+
+// run starts a job. work may use only the fields of the duty that never change.
+func (d *duty) run(ctx context.Context, result jobResult, work func(context.Context) error) {
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan jobResult, 1)
+	d.job = job{cancel, done}
+	go func() {
+		result.err = work(ctx)
+		done <- result
+	}()
+}
+
+// finishJob takes the result of the job, and makes the next round due.
+func (d *duty) finishJob(result jobResult) {
+	d.job.cancel()
+	d.job = job{}
+	d.report(result.task, result.err)
+	d.reread = timer{} // also a request that failed may have taken effect
+	d.heartbeat = timer{}
+	switch {
+	case result.task == deleting && result.err != nil:
+		d.mayDelete.set(d.atMost(retryAfter))
+	case result.task == deleting:
+		d.mayDelete.set(tick) // a backup that is due goes first
+	case result.err != nil:
+		d.mayBackUp.set(d.atMost(retryAfter))
+	default:
+		d.own.record.Verified = result.backup.String()
+		d.segment = timer{} // so that the log reaches the backup
+	}
+}
+
+// cancelJob ends the job, if one runs.
+func (d *duty) cancelJob() {
+	if d.job.result != nil {
+		d.job.cancel()
+		<-d.job.result
+		d.job = job{}
+	}
+}
+
+// backUp stores a backup and reads it back.
+func (d *duty) backUp(ctx context.Context, name backupName) error {
+	began := time.Now()
+	if err := d.store.Put(ctx, name.String(), func(w io.Writer) error { return d.node.Backup(ctx, w) }); err != nil {
+		return err
+	}
+	info, err := d.readBack(ctx, name)
+	if err == nil {
+		d.log.Info("a regular backup was made", "file", name.String(), "revision", info.Revision, "took", time.Since(began).Round(time.Millisecond).String())
+	}
+	return err
+}
+
+// readBack verifies a backup, and deletes it if it is damaged. A backup that the store does not deliver stays, and no
+// other is made until it does.
+func (d *duty) readBack(ctx context.Context, name backupName) (info node.BackupInfo, err error) {
+	err = read(ctx, d.store, name.String(), func(file io.Reader) (err error) {
+		info, err = node.VerifyBackup(file)
+		return err
+	})
+	if isDamage(err) {
+		err = errors.Join(err, d.store.Delete(ctx, name.String()))
+	}
+	if err != nil {
+		return info, fmt.Errorf("read back %w", err)
+	}
+	return info, nil
+}

@@ -1,0 +1,134 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"hash/crc32"
+	"io"
+	"time"
+
+	"github.com/quorate/quorate/internal/level"
+	"github.com/quorate/quorate/node"
+)
+
+// The file of a record is JSON. The checksum is over the value of "history", without white space.
+//
+//	{"version": 1, "crc32c": 1234, "history": {…}}
+
+const (
+	recordVersion = 1
+	// recordBytesMax bounds what is read. A lineage takes 3 KiB, and each replaced history 100 bytes.
+	recordBytesMax = 1 << 20
+	// checkpointsMax bounds record.Checkpoints. Without the oldest, only the quiet time before a gap is lost.
+	checkpointsMax = 256
+)
+
+// record is what a cluster says about itself in a location. The member on duty rewrites it as a heartbeat.
+type record struct {
+	Cluster string          `json:"cluster"`
+	Lineage []node.Ancestor `json:"lineage,omitempty"`
+	// State is Waiting, Refused, or Current once the cluster may write backups. Only another record says that a
+	// history is Replaced.
+	State State `json:"state"`
+	// Arrived is the time at which the cluster first read the location, and Start the time of its admission.
+	Arrived time.Time `json:"arrived,omitzero"`
+	Start   time.Time `json:"start,omitzero"`
+	// Alive is the time of the last heartbeat, Term the term of raft then, and IntervalMS the time until the next.
+	Alive      time.Time `json:"alive"`
+	Term       uint64    `json:"term"`
+	IntervalMS int64     `json:"interval_ms"`
+	// Stopped is true if the last leader stopped cleanly, after it had archived the log up to the last checkpoint.
+	Stopped bool `json:"stopped,omitempty"`
+	// Checkpoints has the newest checkpoint last, after one for each gap in the archived log.
+	Checkpoints []checkpoint `json:"checkpoints,omitempty"`
+	// Verified is the name of the newest backup that was read back.
+	Verified string `json:"verified,omitempty"`
+	// Found has the current histories as the cluster first found them. It is empty once the cluster has a backup.
+	Found map[string]mark `json:"found,omitempty"`
+	// Replaces has the histories that the cluster has taken over from, as they ended.
+	Replaces map[string]mark `json:"replaces,omitempty"`
+}
+
+// checkpoint says that no write after the log entry Index was acknowledged before Time.
+type checkpoint struct {
+	Index uint64    `json:"index"`
+	Time  time.Time `json:"time"`
+}
+
+// checkpoint returns the newest checkpoint, or the zero value.
+func (r *record) checkpoint() checkpoint {
+	if r == nil || len(r.Checkpoints) == 0 {
+		return checkpoint{}
+	}
+	return r.Checkpoints[len(r.Checkpoints)-1]
+}
+
+// mark is how far a history had come. Comparing marks shows whether it ran in between, and compares no clocks.
+type mark struct {
+	Alive time.Time `json:"alive,omitzero"` // zero without a record
+	Index uint64    `json:"index"`
+}
+
+type recordFile struct {
+	Version  int             `json:"version"`
+	Checksum uint32          `json:"crc32c"`
+	History  json.RawMessage `json:"history"`
+}
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+func (r *record) encode() ([]byte, error) {
+	history, err := json.Marshal(r)
+	if err != nil {
+		return nil, err
+	}
+	text, err := json.MarshalIndent(recordFile{recordVersion, crc32.Checksum(history, castagnoli), history}, "", "  ")
+	return append(text, '\n'), err
+}
+
+func decodeRecord(text []byte) (*record, error) {
+	var file recordFile
+	if err := json.Unmarshal(text, &file); err != nil {
+		return nil, errors.New("this is not the record of a history, in JSON and UTF-8")
+	}
+	if file.Version > recordVersion {
+		return nil, level.NewerFormat("the record of a history", file.Version, recordVersion)
+	}
+	var history bytes.Buffer
+	if err := json.Compact(&history, file.History); err != nil || crc32.Checksum(history.Bytes(), castagnoli) != file.Checksum {
+		return nil, errors.New("the record of the history is damaged, or was edited")
+	}
+	r := new(record)
+	return r, json.Unmarshal(file.History, r)
+}
+
+func writeRecord(ctx context.Context, store Store, service string, r *record) error {
+	text, err := r.encode()
+	if err != nil {
+		return err
+	}
+	return store.Put(ctx, recordName(service, r.Cluster), func(w io.Writer) error {
+		_, err := w.Write(text)
+		return err
+	})
+}
+
+func readRecord(ctx context.Context, store Store, service, cluster string) (r *record, err error) {
+	err = read(ctx, store, recordName(service, cluster), func(file io.Reader) error {
+		text, err := io.ReadAll(io.LimitReader(file, recordBytesMax))
+		if err != nil {
+			return err
+		}
+		r, err = decodeRecord(text)
+		if err == nil && r.Cluster != cluster {
+			return errors.New("this is the record of another history")
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return r, nil
+}

@@ -1,0 +1,136 @@
+package backup_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorate/quorate/backup"
+	"github.com/quorate/quorate/internal/test/testkit"
+)
+
+func (s *site) expectBackups(what string, want int) {
+	s.t.Helper()
+	if names := s.bucket.names(".qbk"); len(names) != want {
+		s.t.Errorf("%s: there are the backups %v, want %d", what, names, want)
+	}
+}
+
+func TestScheduler_Retention(t *testing.T) {
+	inSite(t, func(s *site) {
+		c := s.launchOne(backup.Schedule{Every: 10 * time.Second, Keep: time.Minute}, nil)
+		s.expectBackups("at the start", 1)
+		c.version(1)
+		s.expectBackups("before the next is due", 1)
+		time.Sleep(20 * time.Second)
+		s.expectBackups("after a change", 2)
+		time.Sleep(2 * time.Minute)
+		s.expectBackups("after a quiet time", 1)
+		if status := c.backups(); s.now().Sub(status.Last) > 10*time.Second || s.now().Sub(status.Archived) > 10*time.Second {
+			t.Errorf("the quiet cluster has the status %+v at %v", status, s.now())
+		}
+
+		_, beforeMistake := c.version(2)
+		time.Sleep(50 * time.Second)
+		s.expectVersion(beforeMistake, 1)
+		time.Sleep(time.Minute)
+		s.expectBackups("after the mistake has left the window", 1)
+		if segments := s.bucket.names(".qlog"); len(segments) > 0 {
+			t.Errorf("%v are left beside the newest backup", segments)
+		}
+		s.expectVersion(*newest, 2)
+	})
+}
+
+// A fault shows in the status, piles nothing up, and costs no state that was restorable. Then backups continue.
+func TestScheduler_FailingStore(t *testing.T) {
+	testkit.Long(t)
+	for name, f := range map[string]fault{
+		"lists": refusesLists, "reads": refusesReads, "writes": refusesWrites, "answers": losesAnswers,
+		"uploads": damagesUploads, "downloads": breaksReads, "hangs": hangs,
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSite(t, func(s *site) {
+				c := s.launchOne(backup.Schedule{Every: 20 * time.Second}, nil)
+				c.version(1)
+				archived()
+				_, before := c.version(2)
+				c.setFault(f)
+				time.Sleep(6 * time.Minute)
+				if status := c.backups(); status.Error == "" || status.Failures == 0 {
+					t.Errorf("the status is %+v", status)
+				}
+				if names := s.bucket.names(".qbk"); len(names) > 3 {
+					t.Errorf("there are the backups %v", names)
+				}
+				c.setFault(healthy)
+				time.Sleep(5 * time.Minute)
+				c.expectRightful()
+				s.expectVersion(before, 1)
+				s.expectVersion(*newest, 2)
+				c.stop(c.members...)
+				if open := c.used().open; open != 0 {
+					t.Errorf("%d requests are open", open)
+				}
+			})
+		})
+	}
+}
+
+// Each way to stop a cluster leaves all writes in the location, and lets a successor begin immediately.
+func TestScheduler_CleanStop(t *testing.T) {
+	testkit.Long(t)
+	for name, stop := range map[string]func(c *cluster){
+		"all together": func(c *cluster) { c.stop(c.members...) },
+		"the leader first": func(c *cluster) {
+			c.stop(c.leader())
+			c.stop(c.leader())
+			time.Sleep(5 * time.Second)
+			c.stop(c.running()...)
+		},
+		"the leader last": func(c *cluster) {
+			c.stop(without(c.members, c.leader())...)
+			time.Sleep(5 * time.Second)
+			c.stop(c.running()...)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSite(t, func(s *site) {
+				c := s.newCluster(3, hourly)
+				c.start(c.members...)
+				c.version(1)
+				c.version(2)
+				stop(c)
+				s.expectVersion(*newest, 2)
+				s.launchOne(hourly, newest).expectRightful()
+			})
+		})
+	}
+}
+
+func TestScheduler_HungStoreDoesNotDelayTheStop(t *testing.T) {
+	inSite(t, func(s *site) {
+		c := s.launchOne(hourly, nil)
+		c.setFault(hangs)
+		c.version(1)
+		began := time.Now()
+		c.stop(c.members...)
+		if took := time.Since(began); took > 10*time.Second || !c.warned() {
+			t.Errorf("the stop took %v, and the log is:\n%s", took, c.log.String())
+		}
+	})
+}
+
+func TestNewScheduler_RefusesInvalidSchedules(t *testing.T) {
+	store := backup.Dir(t.TempDir())
+	for want, schedule := range map[string]backup.Schedule{
+		"needs a Store":    {},
+		"at least 1s":      {Store: store, Every: time.Millisecond},
+		`"" is not the id`: {Store: store, Replaces: []string{""}},
+		`"production" is`:  {Store: store, Replaces: []string{"production"}},
+	} {
+		if _, err := backup.NewScheduler(schedule); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%+v: %v, want %q", schedule, err, want)
+		}
+	}
+}

@@ -1,0 +1,80 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorate/quorate/backup"
+)
+
+func (p *program) backupListCommand() *cobra.Command {
+	output := choice{outputTable, []string{outputTable, outputJSON}}
+	cmd := &cobra.Command{
+		Use:   "list LOCATION",
+		Short: "Show the histories of regular backups, and what can be restored",
+		Long: `Show the histories in LOCATION, a directory or s3://BUCKET/PREFIX with regular backups. Each
+restore and recovery starts a history, which is named by the id of its cluster. restore --until
+accepts the times and log entries in each window; between two windows the log has a gap.
+
+A history is current, replaced by a later one, waiting for its first backup, or refused because
+it ran beside the current one. Exit code 1 means that some files cannot be read.`,
+		Example: "  " + p.name + " backup list s3://backups/" + p.dirName(),
+		Args:    oneLocation,
+		RunE: func(cmd *cobra.Command, words []string) error {
+			store, err := openStore(words[0])
+			if err != nil {
+				return failed("%v", err)
+			}
+			histories, readErr := backup.Histories(cmd.Context(), store, p.service.Name())
+			switch {
+			case len(histories) == 0 && readErr == nil:
+				return failed("%s: %v of the service %q", store, backup.ErrNoBackups, p.service.Name())
+			case len(histories) == 0:
+			case output.value == outputJSON:
+				err = json.NewEncoder(p.out).Encode(histories)
+			default:
+				_, err = io.WriteString(p.out, describeHistories(histories))
+			}
+			if readErr != nil {
+				return failed("%v", readErr)
+			}
+			return printed(err)
+		},
+	}
+	cmd.Flags().VarP(&output, "output", "o", "output format")
+	return cmd
+}
+
+// describeHistories returns a paragraph for each history.
+func describeHistories(histories []backup.History) string {
+	var text strings.Builder
+	for i, h := range histories {
+		if i > 0 {
+			text.WriteString("\n")
+		}
+		fmt.Fprintf(&text, "history   %s  %s\n", h.Cluster, h.State)
+		if h.Parent != "" {
+			fmt.Fprintf(&text, "parent    %s  up to log entry %d\n", h.Parent, h.ForkIndex)
+		}
+		fmt.Fprintf(&text, "last seen %s\n", h.End.Format(time.RFC3339))
+		if h.Backups > 0 {
+			fmt.Fprintf(&text, "backups   %d, %.1f MB with the log\n", h.Backups, float64(h.Bytes)/1e6)
+		}
+		for _, w := range h.Windows {
+			// Both times are rounded inwards, so that --until accepts them.
+			from := w.From.Truncate(time.Microsecond).Add(time.Microsecond)
+			if !from.After(w.To) {
+				fmt.Fprintf(&text, "window    %s to %s, ", from.Format(entryTime), w.To.Format(entryTime))
+			} else {
+				text.WriteString("window    ")
+			}
+			fmt.Fprintf(&text, "log entries %d to %d\n", w.FirstIndex, w.LastIndex)
+		}
+	}
+	return text.String()
+}
