@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/quorate/quorate/internal/progress"
 )
 
 // progressInterval is how often the progress line changes.
@@ -14,12 +16,8 @@ func (r *run) showProgress() (hide func()) {
 	if r.Progress == nil {
 		return func() {}
 	}
-	width := 0
-	show := func(format string, args ...any) {
-		line := fmt.Sprintf(format, args...)
-		fmt.Fprintf(r.Progress, "\r%-*s", width, line)
-		width = len(line)
-	}
+	line := progress.Line{Terminal: r.Progress}
+	show := func(format string, args ...any) { line.Show(fmt.Sprintf(format, args...)) }
 	done := make(chan struct{})
 	var showing sync.WaitGroup
 	showing.Go(func() {
@@ -29,8 +27,7 @@ func (r *run) showProgress() (hide func()) {
 		for {
 			select {
 			case <-done:
-				show("") // erases the line
-				show("") // returns to its beginning
+				line.Clear()
 				return
 			case now := <-ticker.C:
 				left := max(r.end.Sub(now), 0).Round(time.Second)

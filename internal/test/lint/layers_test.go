@@ -37,6 +37,7 @@ var layers = map[string]int{
 	"internal/linger":       0,
 	"internal/ports":        0,
 	"internal/rawconn":      0,
+	"internal/progress":     0,
 	"internal/resp":         0,
 	"internal/tlsconn":      0,
 	"pki":                   0,
