@@ -31,7 +31,10 @@ what they did. Change them after the migration.`,
 			if config.Dir, err = p.dataDirOfServe(config.Dir, file); err != nil {
 				return err
 			}
+			meter := p.showProgress(cmd)
+			config.Progress = meter.Set
 			result, err := migrate.Directory(cmd.Context(), p.service, config)
+			meter.Stop()
 			if err != nil {
 				return failed("%v", err)
 			}

@@ -33,6 +33,9 @@ type Config struct {
 	RenameCounters map[string]string
 	// Log receives one line for each step. The default discards them.
 	Log *slog.Logger
+	// Progress is called when a step begins, and often while it runs, with the bytes that it has processed. Their total
+	// is 0 if it is unknown. The name of the step is text for people. Default: none.
+	Progress func(step string, done, total int64)
 
 	// platform has the disk. Tests replace it.
 	platform platform.Platform
@@ -58,6 +61,9 @@ func Directory(ctx context.Context, service *quorate.Service, config Config) (Re
 	}
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)
+	}
+	if config.Progress == nil {
+		config.Progress = func(string, int64, int64) {}
 	}
 	config.platform = config.platform.WithDefaults().FitDisk(config.Dir)
 	m := migration{Config: config, service: service, dir: directory{config.platform.FS, config.Dir}}
@@ -128,7 +134,7 @@ func (m *migration) stage(ctx context.Context, id identity) error {
 	migrated := platform.Migrated{
 		Service: m.service, Dir: staging.path, Self: platform.Founder{Node: id.Node, Peer: id.Peer}, Cluster: id.Cluster, Founders: id.Founders,
 	}
-	old, err := openSource(ctx, m.dir, staging.sub(logCopyDir))
+	old, err := openSource(ctx, m.dir, staging.sub(logCopyDir), m.Progress)
 	if err != nil {
 		return err
 	}
@@ -168,6 +174,7 @@ func (m *migration) build(ctx context.Context, old *source, staging directory, i
 	if err != nil {
 		return 0, err
 	}
+	m.Progress("checking the result", 0, 0)
 	view := store.View()
 	defer view.Release()
 	return view.ContentHash()

@@ -150,7 +150,7 @@ func TestVerifyState(t *testing.T) {
 		for _, value := range written {
 			want.add(storage.Data, []byte("a"), []byte(value))
 		}
-		if err := verifyState(t.Context(), r.store, want); (err == nil) != slices.Equal(written, []string{"1"}) {
+		if err := verifyState(t.Context(), r.store, want, func(string, int64, int64) {}); (err == nil) != slices.Equal(written, []string{"1"}) {
 			t.Errorf("%v were written: %v", written, err)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -26,9 +27,18 @@ func TestDirectory_KV(t *testing.T) {
 		a, ctx := openArchive(t, "kv"), t.Context()
 		disk := a.disk(t, "killed")
 		old := files(t, disk, dataDir)
-		result, err := run(t, kv.Service, disk)
+		var steps []string
+		result, err := migrate.Directory(ctx, kv.Service, migrate.Config{Dir: dataDir, Progress: func(step string, done, total int64) {
+			steps = append(steps, step)
+			if done < 0 || done > total || total == 0 && step != "checking the result" {
+				t.Errorf("%s: %d of %d bytes", step, done, total)
+			}
+		}}.On(on(disk)))
 		if want := (migrate.Result{Converted: true, OldData: "data/92da7ba"}); result != want || err != nil {
 			t.Fatalf("%+v, %v; want %+v", result, err, want)
+		}
+		if got := strings.Join(slices.Compact(steps), ", "); got != "copying the log, copying the state, verifying the state, replaying the log, checking the result" {
+			t.Errorf("the steps are %s", got)
 		}
 		time.Sleep(30 * time.Minute)
 		n := start(t, kv.Service, memnet.New(), disk)

@@ -53,7 +53,9 @@ type replayer struct {
 func replayLog(ctx context.Context, old *source, service *quorate.Service, rows *rowConverter, store *storage.Store) error {
 	r := &replayer{writer: newWriter(store), service: service, state: replayState{rows: rows}}
 	defer r.release()
+	total := old.log.BytesAfter(old.base.index)
 	for r.index = old.base.index + 1; r.index <= old.end.index; r.index++ {
+		old.progress("replaying the log", total-old.log.BytesAfter(r.index-1), total)
 		e, err := old.log.Entry(r.index)
 		if err == nil && e.Kind == raftCommand {
 			err = r.replayEntry(e.Data)

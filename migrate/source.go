@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -39,11 +40,13 @@ type source struct {
 	state oldState
 	// The entries after base up to end are to be replayed. The state reflects all up to base.
 	base, end position
+	// progress is Config.Progress.
+	progress func(step string, done, total int64)
 }
 
 // openSource opens the old data. It works on a copy of the log, because a log is written to when it is opened.
-func openSource(ctx context.Context, dir, logCopy directory) (_ *source, err error) {
-	s := new(source)
+func openSource(ctx context.Context, dir, logCopy directory, progress func(string, int64, int64)) (_ *source, err error) {
+	s := &source{progress: progress}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.close())
@@ -136,16 +139,31 @@ func (s *source) openLog(ctx context.Context, dir, copied directory) error {
 	if err := copied.create(); err != nil {
 		return err
 	}
-	for _, name := range names {
-		if name != "vote" && !strings.HasSuffix(name, ".wal") {
-			continue
+	names = slices.DeleteFunc(names, func(name string) bool { return name != "vote" && !strings.HasSuffix(name, ".wal") })
+	var total int64
+	offsets := make([]int64, len(names))
+	for i, name := range names {
+		info, err := dir.fs.Stat(dir.join(name))
+		if err != nil {
+			return err
 		}
+		offsets[i] = total
+		total += info.Size()
+	}
+	for i, name := range names {
+		s.progress("copying the log", offsets[i], total)
 		if err := errors.Join(vfs.Copy(dir.fs, dir.join(name), copied.join(name)), ctx.Err()); err != nil {
 			return err
 		}
 	}
 	s.log, err = wal.Open(wal.Options{FS: dir.fs, Dir: copied.path, Group: oldGroup, SegmentBytes: 4 << 10})
 	return err
+}
+
+// bytesUpTo estimates the size of the old state's files up to a key, or returns 0. It is only for reports of progress.
+func (s *source) bytesUpTo(key []byte) int64 {
+	size, _ := s.db.EstimateDiskUsage([]byte{0}, key) // reading the state reports the errors of its files
+	return int64(size)
 }
 
 // findEnd returns the newest entry that the node has. A log that does not lead to the base is from before a state

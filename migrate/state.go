@@ -42,12 +42,20 @@ func eachRecord(ctx context.Context, old *source, rows *rowConverter, fn func(re
 	}
 	defer func() { err = errors.Join(err, ends.Close()) }()
 	found := make(map[storage.Space]uint64)
+	const step = "copying the state"
+	total, unreported := old.bytesUpTo([]byte{0xff}), 0
+	old.progress(step, 0, total)
 	ends.First()
 	for keys.First(); keys.Valid(); keys.Next() {
 		space, key := storage.Space(keys.Key()[0]), keys.Key()[1:]
 		value, err := keys.ValueAndErr()
 		if err != nil {
 			return err
+		}
+		unreported += len(key) + len(value)
+		if unreported >= batchBytesMax {
+			old.progress(step, old.bytesUpTo(keys.Key()), total)
+			unreported = 0
 		}
 		var expiry logtime.Time
 		if space == storage.Data && ends.Valid() && bytes.Equal(ends.Key()[1:], key) { // both spaces have the same order
@@ -128,30 +136,39 @@ func copyState(ctx context.Context, old *source, rows *rowConverter, store *stor
 	if err := errors.Join(w.commit(), store.Flush()); err != nil {
 		return err
 	}
-	return verifyState(ctx, store, written)
+	return verifyState(ctx, store, written, old.progress)
 }
 
 // digest is a hash over a set of keys and values, in any order.
-type digest struct{ keys, sum uint64 }
+type digest struct {
+	keys, sum uint64
+	bytes     int64
+}
 
 func (d *digest) add(space storage.Space, key, value []byte) {
 	var h xxhash.Digest
 	h.ResetWithSeed(xxhash.Sum64(key) + uint64(space))
 	_, _ = h.Write(value) // a Digest never fails to write
 	d.keys++
+	d.bytes += int64(len(key) + len(value))
 	d.sum += h.Sum64()
 }
 
 // verifyState returns an error unless a store has exactly the keys and values that were converted. It also finds two old
 // keys that have become one.
-func verifyState(ctx context.Context, store *storage.Store, want digest) error {
+func verifyState(ctx context.Context, store *storage.Store, want digest, progress func(string, int64, int64)) error {
 	view := store.View()
 	defer view.Release()
 	var got digest
+	var nextReport int64
 	for _, space := range []storage.Space{storage.Data, storage.Expiry, storage.Replies, storage.RepliesByAge, storage.Sessions} {
 		for key, value := range view.Begin().Scan(space, nil, nil).All() {
 			if err := ctx.Err(); err != nil {
 				return err
+			}
+			if got.bytes >= nextReport {
+				progress("verifying the state", got.bytes, want.bytes)
+				nextReport = got.bytes + batchBytesMax
 			}
 			got.add(space, key, value)
 		}
