@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorate/quorate/internal/progress"
 	"github.com/quorate/quorate/internal/replica"
 	"github.com/quorate/quorate/internal/transport"
 )
@@ -239,7 +240,9 @@ func (b *bootstrap) form(found []memberInfo) (done bool, missing []string, err e
 func (b *bootstrap) restore() error {
 	backup, err := b.config.Restore()
 	if err == nil {
-		_, err = restore(b.config, b.dir, b.replica, backup)
+		meter := progress.Log(b.config.Log)
+		_, err = restore(b.config, b.dir, b.replica, meter.Reader("restoring a backup", backup))
+		meter.Stop()
 		err = errors.Join(err, backup.Close())
 	}
 	if err != nil {
