@@ -128,7 +128,8 @@ type Member struct {
 	Role         Role   `json:"role,omitempty"`
 	Term         uint64 `json:"term,omitempty"`
 	AppliedIndex uint64 `json:"applied_index,omitempty"`
-	// FirstIndex is the oldest entry in the log of the member, as in Status; 0 if it has no data yet.
+	// FirstIndex is the oldest entry in the log of the member, as in Status. It is 0 if ArchiveLog cannot get entries
+	// from the member, because it has no data yet or runs release 6dd6c22.
 	FirstIndex uint64 `json:"first_index,omitempty"`
 	// Lag is how many entries the state of the member is behind the newest state of a member.
 	Lag uint64 `json:"lag"`
@@ -252,7 +253,10 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) statusReply {
 	m.Role, m.Term, m.AppliedIndex, m.StateHash = status.Role, status.Term, status.AppliedIndex, status.StateHash
 	// The member read its clock between the question and the answer.
 	m.ClockOffsetMS = max(status.NowMS-n.config.platform.Now().UnixMilli(), 0) + min(status.NowMS-asked.UnixMilli(), 0)
-	m.Calls, m.FirstIndex = status.Calls, status.FirstIndex
+	m.Calls = status.Calls
+	if status.LevelMax > 0 { // not 6dd6c22
+		m.FirstIndex = status.FirstIndex
+	}
 	m.Backups = status.Backups != nil || status.IdleBackups != nil
 	m.Level, m.LevelMax = max(status.Level, level.First), max(status.LevelMax, level.First) // 6dd6c22 sends neither
 	return status
