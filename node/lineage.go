@@ -14,11 +14,14 @@ type Ancestor struct {
 	Index uint64 `json:"index"`
 	// When is the time at which the restored backup was made, or the time of the recovery.
 	When time.Time `json:"when"`
-	// Forked is the time of the restore or recovery. Release 6dd6c22 does not record it.
+	// Forked is the time of the recovery, or of the first start after the restore. Release 6dd6c22 does not record it.
 	Forked time.Time `json:"forked,omitzero"`
 	// Recovered is true if the cluster had lost its majority and has ended with that entry. Its other
 	// nodes stop when they hear of it. A cluster whose backup was restored may run on.
 	Recovered bool `json:"recovered,omitempty"`
+	// Rows is true if the new cluster was restored from exported rows. They may have been edited, and have no
+	// answers to calls with an id.
+	Rows bool `json:"rows,omitempty"`
 }
 
 // lineageMax bounds a lineage. Nodes that were away for more recoveries are not recognized.

@@ -147,7 +147,11 @@ func (n *Node) open() error {
 	// After Listen: a directory is bound to its address permanently, and an address that the node
 	// cannot listen on may be a typo. And before the port starts: no other node may meet a start
 	// that a crash could undo.
-	if err := n.dir.begin(); err != nil {
+	err = n.beginRestored()
+	if err == nil {
+		err = n.dir.begin()
+	}
+	if err != nil {
 		return errors.Join(err, listener.Close())
 	}
 	n.records = openRecords(n.dir.identity().Node, n.dir, n.config.Log, func() transport.Starts { return startsOf(n.dir, n.replica) }, n.replica.Members, n.fail)
@@ -192,6 +196,9 @@ func (n *Node) joinCluster() error {
 				return err
 			}
 		}
+		if err := n.beginRecovered(); err != nil {
+			return err
+		}
 		if n.dir.identity().Migration != nil {
 			if err := n.exchange.chooseState(n.ctx); err != nil {
 				return err
@@ -228,7 +235,6 @@ func (n *Node) joinCluster() error {
 		Removed: n.exchange.noteRemoved,
 		Name:    func(id transport.NodeID) string { return n.exchange.profile(id).title() },
 	}
-	members.FirstIndex = id.Since
 	for _, m := range id.InitialMembers {
 		members.Initial = append(members.Initial, m.Node)
 	}

@@ -44,7 +44,7 @@ type Survivor struct {
 	// Lost is true if the member does not answer, and Error says why.
 	Lost  bool   `json:"lost"`
 	Error string `json:"error,omitempty"`
-	// Term and Index are of its last log entry.
+	// Term and Index are of the last log entry that it has, in its log or in its state.
 	Term  uint64 `json:"term,omitempty"`
 	Index uint64 `json:"index,omitempty"`
 }

@@ -463,7 +463,7 @@ func TestRecover_SaysUpToWhenNothingIsLost(t *testing.T) {
 		before := c.nodes[alone].Status(t.Context()).Revision
 		found := c.recover(alone)
 		c.restart()
-		if after := c.nodes[alone].Status(t.Context()).Revision; after-before < 1<<40 || after-before > 2<<40 {
+		if after := c.nodes[alone].Status(t.Context()).Revision; after <= before+uint64(len(acknowledged)) {
 			t.Errorf("after revision %d, which clients may have seen, the revision is %d", before, after)
 		}
 		kept := int(c.read(alone, "hits"))

@@ -13,8 +13,6 @@ import (
 	"github.com/quorate/quorate/internal/level"
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/replica"
-	"github.com/quorate/quorate/internal/storage"
-	"github.com/quorate/quorate/internal/transport"
 )
 
 // A restored cluster is a new one, with an id of its own: the cluster of the backup may still run, and
@@ -46,9 +44,10 @@ func explainBackup(backup io.Reader, err error) error {
 // other ones with Config.Join. The log from Node.ArchiveLog may follow the backup: without a gap, in one
 // or more parts, which may overlap. The result describes the state after it.
 //
-// The state is complete, with the answers to calls with an id and the sessions of clients. Revisions go
-// on far after those of the other cluster, so that none has two states. Keys whose TTL has passed
-// since the backup, by the wall clocks, expire at once. The new cluster has the level of the state.
+// The state is complete, with the answers to calls with an id and the sessions of clients. Revisions and
+// terms continue from the wall clock at the first start, so they are above those of every earlier cluster if the
+// clocks are right. Keys whose TTL has passed since the backup, by the wall clocks, expire at once. The new cluster
+// has the level of the state.
 //
 // In place of a backup, Restore accepts rows from ExportRows, which have no answers and no sessions.
 // Such a cluster has the highest level.
@@ -91,50 +90,51 @@ func restore(config Config, dir *directory, r *replica.Replica, backup io.Reader
 	if err := dir.write(incompleteFile, nil); err != nil {
 		return BackupInfo{}, err
 	}
-	header, from, to, err := restoreState(dir, r, backup)
-	info := header.BackupInfo
+	info, lineage, err := restoreState(dir, r, backup)
 	if err != nil {
 		return info, err
 	}
-	info.reflect(from)
-	cluster := transport.NewClusterID().String()
-	err = dir.update(func(id *identity) {
-		id.Cluster, id.Since = cluster, to.Index
-		if info.Cluster != "" {
-			id.Lineage = extend(header.Lineage, Ancestor{Cluster: info.Cluster, Term: from.Term, Index: from.Index, When: info.MadeAt, Forked: config.platform.Now().UTC()})
-		}
-	})
-	if err != nil {
+	if err := fork(config, dir, r, lineage); err != nil {
 		return info, err
 	}
-	config.Log.Info("a new cluster goes on from a backup", "cluster", cluster, "old_cluster", info.Cluster, "made_at", info.MadeAt, "revision", from.Revision)
+	config.Log.Info("a new cluster goes on from a backup", "cluster", dir.identity().Cluster, "old_cluster", info.Cluster, "made_at", info.MadeAt, "revision", info.Revision)
 	return info, dir.markComplete()
 }
 
-// restoreState makes the state in a backup, or that of exported rows, the state of a replica. It returns the state as
-// it was and as it is.
-func restoreState(dir *directory, r *replica.Replica, backup io.Reader) (header backupHeader, from, to storage.Meta, err error) {
+// restoreState makes the state in a backup, or that of exported rows, the state of a replica. It describes that
+// state, and returns the lineage of a cluster that continues from it.
+func restoreState(dir *directory, r *replica.Replica, backup io.Reader) (info BackupInfo, lineage []Ancestor, err error) {
 	own, stream := dir.identity(), bufio.NewReader(backup)
-	var state io.Reader = stream
+	var snapshot io.Reader = stream
+	var header backupHeader
 	if first, _ := stream.Peek(1); string(first) == "{" {
-		rows, count, err := loadRows(r, stream)
+		rows, err := loadRows(r, stream)
 		if err != nil {
-			return header, from, to, nameBackup(backup, err)
+			return info, nil, nameBackup(backup, err)
 		}
-		defer rows.Close()
+		defer rows.state.Close()
 		if err := dir.RaiseLevel(dir.levelMax); err != nil { // rows have no level, so this is as any new cluster
-			return header, from, to, err
+			return info, nil, err
 		}
-		state, header.BackupInfo = rows, BackupInfo{Service: own.Service, MadeAt: time.Now().UTC(), Keys: count}
+		snapshot, lineage = rows.state, rows.lineage
+		header.BackupInfo = BackupInfo{Service: own.Service, MadeAt: time.Now().UTC(), Keys: rows.count}
 	} else if header, err = readBackupHeader(stream); err != nil {
-		return header, from, to, explainBackup(backup, err)
+		return info, nil, explainBackup(backup, err)
 	}
-	if header.Service != own.Service {
-		return header, from, to, fmt.Errorf("the backup is of the service %q, and this program runs %q", header.Service, own.Service)
+	info = header.BackupInfo
+	if info.Service != own.Service {
+		return info, nil, fmt.Errorf("the backup is of the service %q, and this program runs %q", info.Service, own.Service)
 	}
-	from, to, err = r.Restore(own.Node, state)
+	state, err := r.Restore(own.Node, snapshot)
 	if errors.Is(err, raftgroup.ErrSnapshot) {
 		err = explainBackup(backup, err)
 	}
-	return header, from, to, err
+	if err != nil {
+		return info, nil, err
+	}
+	info.reflect(state)
+	if info.Cluster != "" {
+		lineage = extend(header.Lineage, Ancestor{Cluster: info.Cluster, Term: state.Term, Index: state.Index, When: info.MadeAt})
+	}
+	return info, lineage, nil
 }

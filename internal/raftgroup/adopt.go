@@ -1,8 +1,6 @@
 package raftgroup
 
 import (
-	"github.com/hashicorp/raft"
-
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/transport"
 )
@@ -18,22 +16,10 @@ const (
 // Adopt makes a state that was built outside a group the first snapshot of a group with some voters. Without
 // voters the snapshot is provisional. The log must be empty. After a crash Adopt can be called again.
 func (s *SnapshotStore) Adopt(machine *statemachine.Machine, voters []transport.NodeID) error {
-	s.disk.lock()
-	defer s.disk.unlock()
 	state := machine.Meta()
-	state.Index = ProvisionalIndex
-	m := snapshotMeta{generation: s.newest.generation}
-	if len(voters) > 0 {
-		state.Index, m.configurationIndex = AdoptedIndex, AdoptedIndex
-		state.Revision += restoreGap // above that of every provisional state
+	if len(voters) == 0 {
+		return s.renumber(machine, ProvisionalIndex, state.Term, state.Revision, nil)
 	}
-	var configuration raft.Configuration
-	for _, id := range voters {
-		configuration.Servers = append(configuration.Servers, raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(id), Address: addressOf(id)})
-	}
-	m.index, m.term, m.flushed, m.configuration = state.Index, state.Term, state.Index, raft.EncodeConfiguration(configuration)
-	if err := machine.Renumber(state.Index, state.Revision); err != nil {
-		return err
-	}
-	return s.save(&m)
+	// The revision is above that of every provisional state.
+	return s.renumber(machine, AdoptedIndex, state.Term, state.Revision+revisionGap, voters)
 }

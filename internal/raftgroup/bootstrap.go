@@ -7,8 +7,7 @@ import (
 )
 
 // bootstrap forms a new cluster: it writes the configuration with the initial members as the first entry
-// of the log, or right after the entries of a cluster that has lost its majority. All of the members
-// write the same entry. After a crash it completes what is missing.
+// of the log. All of the members write the same entry. After a crash it completes what is missing.
 func bootstrap(config *Config, stable *stableStore) error {
 	if len(config.InitialMembers) == 0 {
 		return nil
@@ -17,17 +16,11 @@ func bootstrap(config *Config, stable *stableStore) error {
 	if err := matchLog(config.WAL, snapshot, snapshotTerm); err != nil {
 		return err
 	}
-	first, last := max(config.FirstIndex, 1), max(config.WAL.LastIndex(), snapshot)
-	term := config.WAL.Vote().Term + 1
-	switch {
-	case last >= first:
+	if max(config.WAL.LastIndex(), snapshot) > 0 {
 		return nil
-	case last < first-1:
-		return fmt.Errorf("the cluster was formed after entry %d, but the log ends at %d: put back the newest copy of the whole data directory", first-1, last)
-	case first == 1 && term > 2:
-		return fmt.Errorf("this node has taken part in term %d, but its log is empty: put back the newest copy of the whole data directory", term-1)
-	case first == 1:
-		term = 1 // also after a crash between the term and the entry
+	}
+	if term := config.WAL.Vote().Term; term > 1 { // it is 1 after a crash between the term and the entry
+		return fmt.Errorf("this node has taken part in term %d, but its log is empty: put back the newest copy of the whole data directory", term)
 	}
 	var configuration raft.Configuration
 	for i, id := range config.InitialMembers {
@@ -37,10 +30,10 @@ func bootstrap(config *Config, stable *stableStore) error {
 		}
 		configuration.Servers = append(configuration.Servers, server)
 	}
-	if err := stable.setTerm(term); err != nil {
+	if err := stable.setTerm(1); err != nil {
 		return fmt.Errorf("bootstrap: %w", err)
 	}
-	entry := &raft.Log{Index: first, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(configuration)}
+	entry := &raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(configuration)}
 	store := logStore{log: config.WAL, async: func() bool { return false }}
 	if err := store.StoreLog(entry); err != nil {
 		return fmt.Errorf("bootstrap: %w", err)

@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate/internal/statemachine"
+	"github.com/quorate/quorate/internal/storage/wal"
 )
 
 // mergeCommitted merges the entries up to an index into the state, which are known to be committed. So after a
@@ -16,10 +17,15 @@ func mergeCommitted(config *Config, to uint64) error {
 	if first := config.WAL.FirstIndex(); first == 0 || first > from {
 		return nil
 	}
-	for index := from; index <= min(to, config.WAL.LastIndex()); index++ {
-		e, err := config.WAL.Entry(index)
+	return mergeLog(config.WAL, config.Machine, from, min(to, config.WAL.LastIndex()))
+}
+
+// mergeLog merges the entries from one index to another into the state.
+func mergeLog(log *wal.Log, machine *statemachine.Machine, from, to uint64) error {
+	for index := from; index <= to; index++ {
+		e, err := log.Entry(index)
 		if err == nil && raft.LogType(e.Kind) == raft.LogCommand {
-			_, err = config.Machine.Merge([]statemachine.Entry{{Index: e.Index, Term: e.Term, Data: e.Data}})
+			_, err = machine.Merge([]statemachine.Entry{{Index: e.Index, Term: e.Term, Data: e.Data}})
 		}
 		if err != nil {
 			return err

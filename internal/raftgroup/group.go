@@ -45,10 +45,8 @@ type Config struct {
 	Machine   *statemachine.Machine
 	Log       *slog.Logger
 	// InitialMembers are the members of a new cluster, including this node, in the same order on
-	// all of them. FirstIndex is the index of the configuration with them, by default 1. Both are
-	// ignored if the log has that entry.
+	// all of them. They are ignored if the node has an entry or a snapshot.
 	InitialMembers []transport.NodeID
-	FirstIndex     uint64
 	// Locate returns the address of a member, "" if it is unknown. It is called for each RPC,
 	// because a member may move.
 	Locate func(transport.NodeID) string

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/storage/wal"
 )
 
@@ -35,8 +36,11 @@ func (e LogEnd) Compare(other LogEnd) int {
 	return cmp.Or(cmp.Compare(e.Term, other.Term), cmp.Compare(e.Index, other.Index))
 }
 
-// EndOf returns the end of a log that begins after the newest snapshot, or that covers it.
-func EndOf(log *wal.Log, snapshots *SnapshotStore) LogEnd {
+// EndOf returns the newest entry that a node has: in its state, its log or its newest snapshot.
+func EndOf(log *wal.Log, snapshots *SnapshotStore, state storage.Meta) LogEnd {
+	if snapshots.isAheadOf(log, state) {
+		return LogEnd{Term: state.Term, Index: state.Index}
+	}
 	index, term := snapshots.last()
 	last, err := log.Entry(log.LastIndex())
 	if end := (LogEnd{Term: last.Term, Index: last.Index}); err == nil && end.Compare(LogEnd{Term: term, Index: index}) >= 0 {
@@ -44,6 +48,17 @@ func EndOf(log *wal.Log, snapshots *SnapshotStore) LogEnd {
 		return end
 	}
 	return LogEnd{Term: term, Index: index}
+}
+
+// isAheadOf reports whether a state reflects entries after the newest snapshot that the log does not have. A
+// snapshot from another node has the current state of that node under an older index. The entries in that state are
+// committed, so a log with other entries in their place has nothing to add.
+func (s *SnapshotStore) isAheadOf(log *wal.Log, state storage.Meta) bool {
+	if state.Index <= s.SnapshotIndex() || state.Index > s.flushedIndex() {
+		return false
+	}
+	e, err := log.Entry(state.Index)
+	return err != nil || e.Term != state.Term
 }
 
 // newestProven returns the newest entry of which the log proves that no later leader acknowledged a write
@@ -71,7 +86,7 @@ func newestProven(log *wal.Log, last wal.Entry) wal.Entry {
 // CurrentEnd returns the end of the log of a node that is in the group. Its state reflects all that was acknowledged
 // before confirmed.
 func (g *Group) CurrentEnd(confirmed time.Time) LogEnd {
-	end := EndOf(g.config.WAL, g.config.Snapshots)
+	end := EndOf(g.config.WAL, g.config.Snapshots, g.config.Machine.Meta())
 	for _, complete := range []time.Time{confirmed, g.Configurations.majorityContact()} {
 		if complete.After(end.Complete) {
 			end.Complete = complete

@@ -36,11 +36,7 @@ func (g *Group) commitNoOp(i *instance) bool {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		var gap uint64
-		if isRecovered(&g.config) {
-			gap = restoreGap
-		}
-		index, err = g.propose(i, g.config.Machine.NoOp(term, gap))
+		index, err = g.propose(i, g.config.Machine.NoOp(term))
 	}()
 	select {
 	case <-done:
@@ -53,21 +49,6 @@ func (g *Group) commitNoOp(i *instance) bool {
 	}
 	g.noOpIndex.Store(index)
 	g.noOpTerm.Store(term)
-	return true
-}
-
-// isRecovered reports whether this node has formed a cluster behind the log of one that had lost its
-// majority, and no command was proposed since.
-func isRecovered(config *Config) bool {
-	first, log := config.FirstIndex, config.WAL
-	if len(config.InitialMembers) == 0 || first <= 1 || log.FirstIndex() > first {
-		return false
-	}
-	for index := first; index <= log.LastIndex(); index++ {
-		if e, err := log.Entry(index); err != nil || raft.LogType(e.Kind) == raft.LogCommand {
-			return false
-		}
-	}
 	return true
 }
 

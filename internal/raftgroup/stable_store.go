@@ -48,7 +48,8 @@ type stableStore struct {
 // adopted any term that it hears of, one wrong bit would take the cluster to the highest one, after
 // which no election is possible, also not after a restart.
 //
-// termRiseMax is how many elections a node can have missed: one a second for 136 years.
+// termRiseMax is how many elections a node can have missed: one a second for 136 years. A restored
+// cluster begins below it: see history.go.
 const termRiseMax = 1 << 32
 
 // reachable reports whether elections can have led from the current term to another one: up to

@@ -8,9 +8,9 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/logtime"
+	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/storage"
-	"github.com/quorate/quorate/internal/storage/wal"
 	"github.com/quorate/quorate/internal/transport"
 )
 
@@ -35,9 +35,8 @@ func (r *Replica) Snapshot(ctx context.Context) (*storage.Snapshot, error) {
 func (r *Replica) LogBytes(after uint64) int64 { return r.wal.BytesAfter(after) }
 
 // Load fills the state of this replica, which must be empty, and returns it as a snapshot for Restore. next is
-// called with one transaction after the other, all after a revision, until it returns false or an error.
-func (r *Replica) Load(revision uint64, next func(tx *quorate.Tx) (more bool, err error)) (*storage.Snapshot, error) {
-	const term = 1
+// called with one transaction after the other, all after a revision and in a term, until it returns false or an error.
+func (r *Replica) Load(revision, term uint64, next func(tx *quorate.Tx) (more bool, err error)) (*storage.Snapshot, error) {
 	began := logtime.Offset(time.Now().UnixNano()) // log time begins now
 	merge := func(index uint64, data []byte) error {
 		_, err := r.machine.Merge([]statemachine.Entry{{Index: index, Term: term, Data: data}})
@@ -77,18 +76,21 @@ func (r *Replica) ReadRestored(fn func(*quorate.View) error) error {
 	return r.machine.RunView(r.machine.Meta().Clock.Time, statemachine.Actor{}, readMax, fn)
 }
 
-// Restore makes the state in a snapshot of another cluster that of this node, and the node the only
-// member of a new group. Archived log entries may follow the snapshot. It is called before Start. It
-// returns the state as it was and as it is.
-func (r *Replica) Restore(self transport.NodeID, snapshot io.Reader) (from, to storage.Meta, err error) {
-	if from, to, err = r.snapshots.Restore(r.machine, self, snapshot); err != nil {
-		return from, to, err
-	}
-	if err := r.wal.SaveVote(wal.Vote{Term: to.Term}); err != nil {
-		return from, to, err
+// Restore makes the state in a snapshot of another cluster that of this node, and returns its description.
+// Archived log entries may follow the snapshot. BeginHistory must follow before Start.
+func (r *Replica) Restore(self transport.NodeID, snapshot io.Reader) (storage.Meta, error) {
+	state, err := r.snapshots.Restore(r.machine, self, snapshot)
+	if err != nil {
+		return state, err
 	}
 	// As after an outage since the newest stamp: the wall clock says how long that took.
-	note := to.Clock.Note()
+	note := state.Clock.Note()
 	r.clock.NoteWritten(note)
-	return from, to, r.clock.save(note)
+	return state, r.clock.save(note)
+}
+
+// BeginHistory makes this node the only member of a new group, which has all that the node has, under numbers from
+// the wall clock. It is called before Start.
+func (r *Replica) BeginHistory(self transport.NodeID, now time.Time) (raftgroup.Numbers, error) {
+	return r.snapshots.BeginHistory(r.wal, r.machine, self, now)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/statemachine"
 )
 
@@ -43,6 +44,14 @@ func (r *Replica) runInTerm(ctx context.Context, term uint64, run func(ctx conte
 		r.awaitTerm(ctx, func(now uint64) bool { return now != term })
 		cancel(statemachine.ErrDeposed)
 	})
+	// A token that is ahead of the clock could come again after a restore.
+	if wait := raftgroup.TermWait(term, r.config.Platform.Now()); wait > 0 {
+		select {
+		case <-time.After(wait):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
 	return run(ctx, term)
 }
 

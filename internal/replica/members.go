@@ -14,10 +14,8 @@ import (
 type Members struct {
 	// Self is this node.
 	Self transport.NodeID
-	// Initial is the initial members, in the same order on each of them, and FirstIndex the index of the
-	// configuration with them.
-	Initial    []transport.NodeID
-	FirstIndex uint64
+	// Initial is the initial members, in the same order on each of them.
+	Initial []transport.NodeID
 	// Locate returns the address of a member's peer port, "" if it is not known.
 	Locate func(transport.NodeID) string
 	// StoredIndex returns the last index that a member surely has in its log. SetStoredIndex is

@@ -193,7 +193,7 @@ func (r *Replica) Start(members Members) error {
 	r.clock.locate = members.Locate
 	r.machine.RecordShapes()
 	c := raftgroup.Config{
-		Self: members.Self, InitialMembers: members.Initial, FirstIndex: members.FirstIndex, Locate: members.Locate, SetStoredIndex: members.SetStoredIndex, KnownCommit: members.KnownCommit, Removed: members.Removed,
+		Self: members.Self, InitialMembers: members.Initial, Locate: members.Locate, SetStoredIndex: members.SetStoredIndex, KnownCommit: members.KnownCommit, Removed: members.Removed,
 		RPC: r.rpc, WAL: r.wal, Snapshots: r.snapshots, Machine: r.machine, Log: r.config.Log, Failed: r.config.Failed, Counters: r.counters.Counters,
 		PrepareTerm: func(ctx context.Context, term uint64, others []transport.Member) error {
 			return r.clock.open(ctx, term, r.machine.Meta().Clock, others)
@@ -292,7 +292,7 @@ func (r *Replica) LogEnd() raftgroup.LogEnd {
 	if router := r.router.Load(); router != nil {
 		return router.group.CurrentEnd(router.reader.age.confirmedAt())
 	}
-	return raftgroup.EndOf(r.wal, r.snapshots)
+	return raftgroup.EndOf(r.wal, r.snapshots, r.machine.Meta())
 }
 
 // Missing is the path of a file or directory of the replica that is not in place any more;

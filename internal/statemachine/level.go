@@ -36,10 +36,10 @@ func (r *runner) raisedLevel() int {
 	return 0
 }
 
-// NoOp returns the first entry of a term that this node leads; see NoOpAfterGap. The first such entry of a
-// new cluster brings the state to the level with which the cluster was formed.
-func (m *Machine) NoOp(term, gap uint64) []byte {
-	h := entry.Header{NoOp: true, Term: term, Count: gap}
+// NoOp returns the first entry of a term that this node leads. The first such entry of a new cluster
+// brings the state to the level with which the cluster was formed.
+func (m *Machine) NoOp(term uint64) []byte {
+	h := entry.Header{NoOp: true, Term: term}
 	if m.levelRecord != nil && m.levelRecord.Level() > m.Meta().Level() {
 		h.Level = m.levelRecord.Level()
 	}

@@ -42,8 +42,7 @@ func NoOp(term uint64) []byte {
 	return h.Append(nil)
 }
 
-// NoOpAfterGap is NoOp for a cluster whose state goes back to an earlier revision: clients may have seen
-// later ones, and none may come again with another state.
+// NoOpAfterGap is NoOp for a state that skips revisions. Release 6dd6c22 begins a recovered cluster with it.
 func NoOpAfterGap(term, gap uint64) []byte {
 	h := entry.Header{NoOp: true, Term: term, Count: gap}
 	return h.Append(nil)

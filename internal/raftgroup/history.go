@@ -1,0 +1,137 @@
+package raftgroup
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/quorate/quorate/internal/statemachine"
+	"github.com/quorate/quorate/internal/storage/wal"
+	"github.com/quorate/quorate/internal/transport"
+)
+
+// A restore or a recovery begins a new history. Clients may have seen numbers of other histories that the state
+// knows nothing of: later ones of its own cluster, or those of another restore. Only the wall clock is common to
+// all of them, so a history takes its first numbers from the clock:
+//
+//	index, revision  Unix time in microseconds. A cluster commits less than one transaction a microsecond, so
+//	                 it stays behind the clock. That is below 2^53, and exact in JSON, until the year 2255
+//	term             Unix time in seconds. A node with an empty log refuses a term above termRiseMax, also in
+//	                 release 6dd6c22, so the unit cannot be finer. Elections can be faster for a while: see TermWait
+//
+// docs/decisions/0041-numbers-from-the-clock.md has the reasons.
+
+const (
+	// revisionGap separates a state from the next history if the clock does not. It takes 127 days to commit as
+	// many transactions at 100,000 a second. termGap does the same for terms.
+	revisionGap, termGap = 1 << 40, 1 << 20
+	// RevisionMax is the highest revision after which 256 histories can begin below 2^53, whatever the clock says.
+	RevisionMax = 1<<53 - 512*revisionGap
+	// TermMax is the highest term that a node with an empty log accepts.
+	TermMax = termRiseMax
+	// yearMax is the last year in which a history can begin. Unix time reaches TermMax in 2106.
+	yearMax = 2099
+	// termLeadMax is by how many seconds a burst of elections can take the term past the clock. Beyond that a
+	// clock is or was wrong.
+	termLeadMax = 60
+	// headStart is how long a history waits after it has read the clock. So even by a coarse clock, its first
+	// 50,000 revisions are below those of a history that begins right afterwards.
+	headStart = 50 * time.Millisecond
+)
+
+// Numbers is the position at which a history begins.
+type Numbers struct {
+	// Revision is also the index of its first snapshot.
+	Revision, Term uint64
+	// Ahead is true if the clock had not passed the numbers of the state. The new numbers are then above those
+	// of the cluster of the state, but a later history can be below them.
+	Ahead bool
+}
+
+// nextNumbers returns the numbers of a history that begins now, after a state with a revision and a term.
+func nextNumbers(revision, term uint64, now time.Time) (Numbers, error) {
+	if now.Year() > yearMax {
+		return Numbers{}, fmt.Errorf("the clock of this machine shows %s, and revisions and terms continue from it: set the clock",
+			now.UTC().Format(time.RFC3339))
+	}
+	micros, seconds := uint64(max(now.UnixMicro(), 0)), uint64(max(now.Unix(), 0))
+	next := Numbers{Revision: above(revision, micros, revisionGap), Term: max(term, seconds)}
+	next.Ahead = next.Revision > micros || term > seconds+termLeadMax
+	if next.Ahead {
+		next.Term = above(term, seconds, termGap)
+	}
+	return next, nil
+}
+
+// above returns the clock, unless that is behind a known number or was never set. Then it adds whole gaps to the
+// clock until it is a gap above that number, so that two histories from one state still differ.
+func above(known, clock, gap uint64) uint64 {
+	known = max(known, gap)
+	if known <= clock {
+		return clock
+	}
+	return clock + ((known-clock)/gap+2)*gap
+}
+
+// TermWait returns how long it takes the clock to reach a term. After that, each history that begins has higher
+// terms. It returns 0 if waiting does not help, because a clock is or was wrong.
+func TermWait(term uint64, now time.Time) time.Duration {
+	seconds := uint64(max(now.Unix(), 0))
+	if term <= seconds || term > seconds+termLeadMax {
+		return 0
+	}
+	return time.Unix(int64(term), 0).Sub(now)
+}
+
+// BeginHistory makes all that this node has, committed or not, the first snapshot of a new group whose only member
+// it is. It is called before Start, and can be called again after a crash.
+func (s *SnapshotStore) BeginHistory(log *wal.Log, machine *statemachine.Machine, self transport.NodeID, now time.Time) (Numbers, error) {
+	snapshot, snapshotTerm := s.last()
+	if err := matchLog(log, snapshot, snapshotTerm); err != nil {
+		return Numbers{}, err
+	}
+	if state := machine.Meta(); !s.isAheadOf(log, state) {
+		if err := mergeLog(log, machine, max(state.Index, snapshot)+1, log.LastIndex()); err != nil {
+			return Numbers{}, err
+		}
+	}
+	state, vote := machine.Meta(), log.Vote()
+	next, err := nextNumbers(max(state.Revision, state.Index, snapshot, log.LastIndex()), max(state.Term, vote.Term), now)
+	if err != nil {
+		return Numbers{}, err
+	}
+	vote.Term = next.Term
+	if err := log.SaveVote(vote); err != nil {
+		return Numbers{}, err
+	}
+	if err := s.renumber(machine, next.Revision, next.Term, next.Revision, []transport.NodeID{self}); err != nil {
+		return Numbers{}, err
+	}
+	time.Sleep(headStart)
+	return next, nil
+}
+
+// renumber moves the state to a later index and revision, and makes it the snapshot of a group with some voters.
+// The entries in the log are then before the snapshot, and matchLog deletes them.
+func (s *SnapshotStore) renumber(machine *statemachine.Machine, index, term, revision uint64, voters []transport.NodeID) error {
+	s.disk.lock()
+	defer s.disk.unlock()
+	m := snapshotMeta{index: index, term: term, flushed: index, generation: s.newest.generation, configuration: encodeVoters(voters)}
+	if len(voters) > 0 {
+		m.configurationIndex = index
+	}
+	if err := machine.Renumber(index, revision); err != nil {
+		return err
+	}
+	return s.save(&m)
+}
+
+// encodeVoters returns the configuration of a group with some voters.
+func encodeVoters(voters []transport.NodeID) []byte {
+	var configuration raft.Configuration
+	for _, id := range voters {
+		configuration.Servers = append(configuration.Servers, raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(id), Address: addressOf(id)})
+	}
+	return raft.EncodeConfiguration(configuration)
+}

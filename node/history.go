@@ -1,0 +1,94 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/quorate/quorate/internal/replica"
+	"github.com/quorate/quorate/internal/transport"
+)
+
+// A restore or a recovery begins a new history, whose revisions and terms continue from the wall clock
+// (raftgroup/history.go). The node that begins it is its only member.
+
+const (
+	// clockBehindMax is how far the clock may be behind the times in a state without a warning.
+	clockBehindMax = time.Minute
+	// backupAgeMax is the age of a backup from which a clock that is ahead is the likelier explanation.
+	backupAgeMax = 366 * 24 * time.Hour
+)
+
+// beginHistory takes the numbers of a new history from the clock, and returns its first index. made is when the
+// backup was made; zero if there is none.
+func beginHistory(config Config, r *replica.Replica, self transport.NodeID, made time.Time) (index uint64, err error) {
+	now := config.platform.Now()
+	next, err := r.BeginHistory(self, now)
+	if err != nil {
+		return 0, err
+	}
+	clock := r.Status().State.Clock
+	newest := clock.Time.Date(clock.Offset)
+	if made.After(newest) {
+		newest = made
+	}
+	log := config.Log.With("clock", now.UTC(), "data_time", newest.UTC(), "revision", next.Revision, "term", next.Term)
+	switch {
+	case next.Ahead || newest.Sub(now) > clockBehindMax:
+		log.Warn("the clock of this machine is behind the data: revisions and fencing tokens may be below those of another restore or recovery; check the clock")
+	case !made.IsZero() && now.Sub(newest) > backupAgeMax:
+		log.Warn("the backup is over a year old by the clock of this machine: if the clock is ahead, set it and restore again before clients connect")
+	default:
+		log.Info("revisions and terms continue from the clock")
+	}
+	return next.Revision, nil
+}
+
+// fork makes a restored state that of a new cluster with a lineage.
+func fork(config Config, dir *directory, r *replica.Replica, lineage []Ancestor) error {
+	lineage = slices.Clone(lineage)
+	var made time.Time
+	if len(lineage) > 0 {
+		parent := &lineage[len(lineage)-1]
+		made, parent.Forked = parent.When, config.platform.Now().UTC()
+	}
+	index, err := beginHistory(config, r, dir.identity().Node, made)
+	if err != nil {
+		return err
+	}
+	return dir.update(func(id *identity) {
+		id.Cluster, id.Since, id.Lineage = transport.NewClusterID().String(), index, lineage
+	})
+}
+
+// beginRestored forks a directory from Restore again at its first start: other histories may have begun since the
+// restore, and the directory may be one of several copies. Restore forks too, because release 6dd6c22 may be the
+// first to start the directory.
+func (n *Node) beginRestored() error {
+	id := n.dir.identity()
+	if id.Starts.Count > 0 || id.Since <= 1 {
+		return nil
+	}
+	if err := fork(n.config, n.dir, n.replica, id.Lineage); err != nil {
+		return fmt.Errorf("start the restored cluster: %w", err)
+	}
+	return nil
+}
+
+// beginRecovered begins the history of a cluster that this node has recovered, unless it has begun. Since is then
+// the index after the last entry of the old cluster. Release 6dd6c22 writes a configuration there, and an empty
+// entry after it, before it raises the revision.
+func (n *Node) beginRecovered() error {
+	id := n.dir.identity()
+	end := n.replica.LogEnd().Index
+	if len(id.InitialMembers) == 0 || id.Since <= 1 || min(end, n.replica.LastIndex()) > id.Since+1 {
+		return nil
+	}
+	if max(end, n.replica.Status().State.Index) < id.Since-1 {
+		return fmt.Errorf("the cluster was formed after entry %d, but the log ends at %d: put back the newest copy of the whole data directory", id.Since-1, end)
+	}
+	if _, err := beginHistory(n.config, n.replica, id.Node, time.Time{}); err != nil {
+		return fmt.Errorf("start the recovered cluster: %w", err)
+	}
+	return nil
+}
