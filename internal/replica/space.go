@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorate/quorate/internal/admission"
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/storage"
@@ -79,14 +80,14 @@ func (s *space) wake() {
 func (s *space) run(ctx context.Context) {
 	defer s.tasks.Wait()
 	for {
-		changed, written := s.group.Changed(), s.machine.Written()
+		changed, written := s.group.Changed(), s.machine.Gate().Written()
 		switch headroom, err := s.machine.DiskHeadroom(); {
 		case errors.Is(err, errors.ErrUnsupported):
 			return
 		case err != nil:
 			s.log.Debug("cannot find out the free space", "error", err)
 		default:
-			s.update(ctx, statemachine.Headroom{Headroom: headroom, Member: s.self, Since: written})
+			s.update(ctx, headroom, written)
 		}
 		if !sleep(ctx, spaceIntervalMin) {
 			return
@@ -105,10 +106,15 @@ func (s *space) run(ctx context.Context) {
 	}
 }
 
-// update decides how much the state may grow, given the headroom on this node.
-func (s *space) update(ctx context.Context, headroom statemachine.Headroom) {
-	if headroom.Tight {
-		s.reclaim(ctx, s.full || headroom.Reclaiming)
+// update decides how much the state may grow, given the headroom on this node and the bytes that were written
+// before it was measured.
+func (s *space) update(ctx context.Context, own storage.Headroom, written int64) {
+	if own.Tight {
+		s.reclaim(ctx, s.full || own.Reclaiming)
+	}
+	headroom := admission.Headroom{
+		Total: own.Total, Replies: own.Replies, Sessions: own.Sessions, Reserve: own.Reserve, Reclaiming: own.Reclaiming,
+		Member: s.self.String(), Since: written,
 	}
 	if s.group.IsLeader() {
 		for _, other := range s.others(ctx) {
@@ -121,7 +127,7 @@ func (s *space) update(ctx context.Context, headroom statemachine.Headroom) {
 	if s.full && headroom.Total < spaceStep {
 		headroom.Total = min(headroom.Total, 0) // do not accept one call and refuse the next
 	}
-	s.machine.SetHeadroom(headroom)
+	s.machine.Gate().SetHeadroom(headroom)
 	next := headroom.Total
 	for _, part := range [...]int64{headroom.Replies, headroom.Sessions} {
 		if part > 0 {
@@ -135,7 +141,7 @@ func (s *space) update(ctx context.Context, headroom statemachine.Headroom) {
 	if full := headroom.Total <= 0; full != s.full {
 		s.full = full
 		if full {
-			s.log.Warn("a disk is nearly full: calls that need space are refused until keys are deleted or the disk gets more space", "member", headroom.Member.String())
+			s.log.Warn("a disk is nearly full: calls that need space are refused until keys are deleted or the disk gets more space", "member", headroom.Member)
 		} else {
 			s.log.Info("the disk has room again, and all calls are accepted")
 		}
@@ -143,7 +149,7 @@ func (s *space) update(ctx context.Context, headroom statemachine.Headroom) {
 }
 
 // others returns the headroom on the other voters that answer.
-func (s *space) others(ctx context.Context) (headrooms []statemachine.Headroom) {
+func (s *space) others(ctx context.Context) (headrooms []admission.Headroom) {
 	ctx, cancel := context.WithTimeout(ctx, spacePatience)
 	defer cancel()
 	var mu sync.Mutex
@@ -154,12 +160,13 @@ func (s *space) others(ctx context.Context) (headrooms []statemachine.Headroom) 
 			if err != nil || len(answer) != headroomBytes {
 				return
 			}
-			headroom := storage.Headroom{
+			headroom := admission.Headroom{
 				Total: int64(binary.LittleEndian.Uint64(answer)), Reclaiming: answer[8] == 1, Reserve: int64(binary.LittleEndian.Uint64(answer[9:])),
+				Member: other.String(),
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			headrooms = append(headrooms, statemachine.Headroom{Headroom: headroom, Member: other})
+			headrooms = append(headrooms, headroom)
 		})
 	}
 	asking.Wait()

@@ -5,10 +5,10 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
-	"strings"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/admission"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/internal/logtime"
@@ -47,9 +47,8 @@ func (r *runner) executeOnce(call *quorate.Call) quorate.Reply {
 	name, number, ok := session.ParseID(string(call.ID))
 	if ok && internal.Raw(call).AckedBelow > 0 {
 		before := r.sessionUnits
-		r.machine.sessionReplies.beyond = false // not every call is checked
 		reply := r.executeInSession(call, name, number)
-		r.machine.sessionReplies.charge(call, r.sessionUnits-before, r.meta.Clock.Time)
+		r.admission.ChargeReply(call, r.sessionUnits-before)
 		return reply
 	}
 	if ok {
@@ -67,7 +66,7 @@ func (r *runner) executeOnce(call *quorate.Call) quorate.Reply {
 		r.batch.Set(storage.Replies, []byte(call.ID), record)
 		r.batch.Set(storage.RepliesByAge, r.ageKey(), r.copyToBatch([]byte(call.ID)))
 		r.meta.CachedReplies++
-		r.machine.cachedReplies.charge(call, replyUnits(record), r.meta.Clock.Time)
+		r.admission.ChargeReply(call, admission.ReplyUnits(record))
 	}
 	r.batch.Accept()
 	return reply
@@ -90,9 +89,8 @@ func (r *runner) lookup(id quorate.CallID, name string, number uint64) (record [
 // executeFirst runs a call with an id for the first time. The record is the reply to cache; it is
 // nil if the call was refused and left no trace.
 func (r *runner) executeFirst(call *quorate.Call, fp fingerprint) (reply quorate.Reply, record []byte) {
-	if known, full := r.overLimit(call); full {
-		return r.refuse(quorate.Errorf(quorate.CodeOverloaded,
-			"the cluster keeps the replies of %d calls with an id, and has no room for more of this caller; try again later", known)), nil
+	if err := r.admission.AdmitReply(call, r.cached()); err != nil {
+		return r.refuse(err), nil
 	}
 	inSession := internal.Raw(call).AckedBelow > 0
 	if reply = r.invoke(call); r.refused {
@@ -121,23 +119,6 @@ func (r *runner) executeFirst(call *quorate.Call, fp fingerprint) (reply quorate
 	r.batch.Rollback()
 	return r.refuse(quorate.Errorf(quorate.CodeTooLarge,
 		"a reply of %d bytes is too large to keep for a call with an id", len(record))), nil
-}
-
-// overLimit reports whether no further reply is kept for a call like this one, and how many are.
-// Ids that users choose, sessions of clients and sessions of nodes have a limit each, so that none
-// crowds out another. Of the first two each caller has a fair share.
-func (r *runner) overLimit(call *quorate.Call) (known uint64, full bool) {
-	known, most, headroom, callers := r.meta.CachedReplies, r.machine.limits.CachedRepliesMax, r.headroom.Replies, &r.machine.cachedReplies
-	if internal.Raw(call).AckedBelow > 0 {
-		known, headroom, callers = r.meta.Sessions, r.headroom.Sessions, &r.machine.sessionReplies
-		if strings.HasPrefix(string(call.ID), session.NodePrefix) {
-			return known, known >= 2*most // nodes acknowledge their calls soon
-		}
-	}
-	if known >= most || headroom <= 0 {
-		return known, true
-	}
-	return known, !callers.allows(call, min(int64(most-known), headroom/replyBytesUsual+1), r.meta.Clock.Time)
 }
 
 // copyToBatch copies data into memory that the batch may keep.

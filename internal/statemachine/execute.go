@@ -91,7 +91,7 @@ func (m *Machine) Execute(stamp logtime.Stamp, calls []quorate.Call) (*Execution
 	}
 	x := r.finish()
 	m.proposed.Store(x)
-	m.written.Add(int64(x.Bytes))
+	r.admission.End(x.Bytes)
 	return x, nil
 }
 
@@ -128,7 +128,7 @@ func (r *runner) watch(done <-chan struct{}) {
 		if elapsed >= m.timeout && g.abandon(at) {
 			m.log.Error("call abandoned after its timeout; nothing of it was applied", "operation", r.calls[at].Name, "limit", m.timeout)
 			m.abandoned.Add(1)
-			m.timeShares.noteRunaway(&r.calls[at], r.meta.Clock.Time)
+			r.admission.ChargeRunaway(&r.calls[at])
 			r.scratch = new(scratch) // the call may still use the old one
 			r.rollBackAbandoned(quorate.Errorf(quorate.CodeTooSlow, "operation %s took longer than %v; nothing of it was applied", r.calls[at].Name, m.timeout))
 			return
@@ -139,7 +139,7 @@ func (r *runner) watch(done <-chan struct{}) {
 // noteSlow counts the time of a call that was found running more than once.
 func (r *runner) noteSlow(at int, elapsed time.Duration) {
 	if elapsed > 0 {
-		r.machine.timeShares.note(&r.calls[at], elapsed, r.meta.Clock.Time)
+		r.admission.ChargeSlow(&r.calls[at], elapsed)
 	}
 }
 

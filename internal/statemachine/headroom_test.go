@@ -1,14 +1,13 @@
 package statemachine_test
 
 import (
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/admission"
 	"github.com/quorate/quorate/internal/statemachine"
-	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/kv"
 )
 
@@ -19,8 +18,7 @@ func TestMachine_Execute_WithoutHeadroom(t *testing.T) {
 	for _, key := range []string{"a", "b", "c", "d"} {
 		must(t, r.apply(t, callOf("PUT", key, large))[0].Err)
 	}
-	full := storage.Headroom{Total: 0, Replies: 1, Sessions: 1}
-	r.machine.SetHeadroom(statemachine.Headroom{Headroom: full})
+	r.machine.Gate().SetHeadroom(admission.Headroom{Total: 0, Replies: 1, Sessions: 1})
 	for _, tt := range []struct {
 		call quorate.Call
 		want quorate.Code
@@ -50,7 +48,7 @@ func TestMachine_Execute_WithoutHeadroom(t *testing.T) {
 func TestMachine_Execute_WithoutHeadroom_RightAfterADeletion(t *testing.T) {
 	r := newPair(t, kv.Service, statemachine.DefaultLimits)
 	must(t, r.apply(t, callOf("PUT", "a", strings.Repeat("x", 1000)))[0].Err)
-	r.machine.SetHeadroom(statemachine.Headroom{Headroom: storage.Headroom{Total: 0, Replies: 1, Sessions: 1}})
+	r.machine.Gate().SetHeadroom(admission.Headroom{Total: 0, Replies: 1, Sessions: 1})
 	write := func(after string, want quorate.Code) {
 		t.Helper()
 		if err := r.apply(t, callOf("INC", "n"))[0].Err; quorate.CodeOf(err) != want {
@@ -70,15 +68,15 @@ func TestMachine_Execute_WithoutHeadroom_MayBeRepeated(t *testing.T) {
 	r := newPair(t, kv.Service, statemachine.DefaultLimits)
 	inc := withID("once", callOf("INC", "n"))
 	for _, tt := range []struct {
-		headroom storage.Headroom
+		headroom admission.Headroom
 		want     quorate.Code
 	}{
-		{storage.Headroom{Total: 0, Replies: 1}, quorate.CodeOverloaded},
-		{storage.Headroom{Total: 0, Replies: 1, Reclaiming: true}, quorate.CodeUnavailable}, // nodes retry it
-		{storage.Headroom{Total: 1 << 20, Replies: 0}, quorate.CodeOverloaded},
-		{storage.Headroom{Total: 1 << 20, Replies: 1}, ""},
+		{admission.Headroom{Total: 0, Replies: 1}, quorate.CodeOverloaded},
+		{admission.Headroom{Total: 0, Replies: 1, Reclaiming: true}, quorate.CodeUnavailable}, // nodes retry it
+		{admission.Headroom{Total: 1 << 20, Replies: 0}, quorate.CodeOverloaded},
+		{admission.Headroom{Total: 1 << 20, Replies: 1}, ""},
 	} {
-		r.machine.SetHeadroom(statemachine.Headroom{Headroom: tt.headroom})
+		r.machine.Gate().SetHeadroom(tt.headroom)
 		if reply := r.apply(t, inc)[0]; quorate.CodeOf(reply.Err) != tt.want {
 			t.Errorf("with %+v the answer is %v, want code %q", tt.headroom, reply.Err, tt.want)
 		}
@@ -88,37 +86,19 @@ func TestMachine_Execute_WithoutHeadroom_MayBeRepeated(t *testing.T) {
 	}
 }
 
-// On a full disk the address that writes much is refused, and one that writes little is not.
-func TestMachine_Execute_WithoutHeadroom_SharesTheLastSpace(t *testing.T) {
-	const reserve = 16 << 20
+// The bytes of each call count towards the share of its caller in the last space, and the bytes of each entry
+// towards the headroom.
+func TestMachine_Execute_CountsWhatIsWritten(t *testing.T) {
 	r := newReplica(t, kv.Service, statemachine.DefaultLimits)
-	r.machine.SetHeadroom(statemachine.Headroom{Headroom: storage.Headroom{Total: -1, Reserve: reserve}})
-	keys, stored := 0, 0
-	put := func(address string, size int) error {
-		keys++
-		err := r.apply(t, from(address, callOf("PUT", strconv.Itoa(keys), strings.Repeat("x", size)))...)[0].Err
-		if err == nil {
-			stored += size
-		}
-		return err
+	put := func(address string, size int) quorate.Code {
+		return quorate.CodeOf(r.apply(t, from(address, callOf("PUT", address, strings.Repeat("x", size)))...)[0].Err)
 	}
-	for put("greedy", 50_000) == nil {
+	r.machine.Gate().SetHeadroom(admission.Headroom{Total: 15_000})
+	if first, second := put("a", 10_000), put("b", 10_000); first != "" || second != quorate.CodeUnavailable {
+		t.Errorf("with room for one, two writes are answered with %q and %q", first, second)
 	}
-	for put("greedy", 1000) == nil {
-	}
-	for range 100 {
-		must(t, put("polite", 100))
-	}
-	for i := range 100 {
-		_ = put(strconv.Itoa(i), 20_000) // most are refused
-	}
-	if stored > reserve/16 {
-		t.Errorf("many addresses have stored %d bytes", stored)
-	}
-	r.pass(2 * time.Hour)
-	must(t, put("polite", 100))
-	r.machine.SetHeadroom(statemachine.Headroom{Headroom: storage.Headroom{Total: -reserve / 2, Reserve: reserve}})
-	if err := put("polite", 100); quorate.CodeOf(err) != quorate.CodeOverloaded {
-		t.Errorf("without much of the reserve a write is answered with %v", err)
+	r.machine.Gate().SetHeadroom(admission.Headroom{Total: -1, Reserve: 16 * 10_000})
+	if large, small := put("c", 10_000), put("d", 100); large != quorate.CodeOverloaded || small != "" {
+		t.Errorf("on a full disk a large write is answered with %q, and a small one with %q", large, small)
 	}
 }

@@ -10,11 +10,12 @@
 // that a deposed leader proposed can undo later writes.
 //
 // It also keeps the replies of calls that carry an id, deletes expired keys, and answers queries.
-// It knows nothing of raft.
+// It knows nothing of raft, and leaves the limits on callers to package admission.
 package statemachine
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"log/slog"
 	"sync"
@@ -24,6 +25,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/admission"
 	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/internal/session"
 	"github.com/quorate/quorate/internal/shape"
@@ -76,25 +78,14 @@ type Machine struct {
 	reconciled storage.ShapesStamp
 	// abandoned counts the abandoned calls that are still running.
 	abandoned atomic.Int64
-	// written is about how many bytes were written by all executions.
-	written atomic.Int64
 	// expired counts the keys that executions have deleted because their time was over.
 	expired atomic.Uint64
-	// cachedReplies counts the replies under ids that callers chose, and sessionReplies those of
-	// sessions, for each caller.
-	cachedReplies, sessionReplies replyShares
-	timeShares                    timeShares
+	// gate applies the limits on callers to executions.
+	gate *admission.Gate
 	// users is those of the state. It is nil while they change, so a view is never newer than they are.
-	users  atomic.Pointer[acl.List]
-	quotas quotas
+	users atomic.Pointer[acl.List]
 	// turns is for long reads.
 	turns share.Turns
-	// headroom is how much the state may grow; nil while that is not known.
-	headroom atomic.Pointer[Headroom]
-	// lastSpace counts what callers write while a disk is full.
-	lastSpace lastSpace
-	// roomExpected is the log time until which a full disk may get room from what was deleted.
-	roomExpected atomic.Int64
 	// expiryChanged is notified when the next expiry is earlier than was known.
 	expiryChanged notifier
 }
@@ -141,11 +132,8 @@ func New(c Config) *Machine {
 	}
 	m.timer.Stop()
 	m.release = internal.Schema(c.Service)
-	m.lastSpace.asked.window, m.lastSpace.granted.window = lastSpaceWindow, lastSpaceWindow
 	m.receiptSession = session.NodePrefix + rand.Text()
-	m.cachedReplies.setWindow(m.limits.Window)
-	m.sessionReplies.setWindow(m.limits.Window)
-	m.timeShares.window, m.timeShares.runaways.window = timeWindow, runawayWindow
+	m.gate = admission.NewGate(admission.Config{ReplyWindow: c.Limits.Window, RepliesMax: c.Limits.CachedRepliesMax, Measure: m.measureRows})
 	if m.onMerge == nil {
 		m.onMerge = func(storage.Meta, storage.Meta) {}
 	}
@@ -161,6 +149,9 @@ func (m *Machine) Abandoned() int { return int(m.abandoned.Load()) }
 
 // Applied returns the watermark of the applied index.
 func (m *Machine) Applied() *watermark.Mark { return &m.applied }
+
+// Gate returns the limits on callers that Execute applies.
+func (m *Machine) Gate() *admission.Gate { return m.gate }
 
 // state returns the current store.
 func (m *Machine) state() *storage.Store {
@@ -180,6 +171,15 @@ func (m *Machine) FlushedView() (*storage.View, error) { return m.state().Flushe
 
 // Flush makes the current state durable.
 func (m *Machine) Flush() error { return m.state().Flush() }
+
+// DiskHeadroom returns how much the state may grow on the disk of this node.
+func (m *Machine) DiskHeadroom() (storage.Headroom, error) { return m.state().Headroom() }
+
+// DiskBytes returns the size of the state on the disk of this node.
+func (m *Machine) DiskBytes() int64 { return m.state().DiskBytes() }
+
+// Reclaim frees the space of deleted and overwritten data on the disk of this node.
+func (m *Machine) Reclaim(ctx context.Context) error { return m.state().Reclaim(ctx) }
 
 // ReplaceStore replaces the state with a snapshot received from another node. It closes the old
 // store, whose views fail from then on. Merge must not run meanwhile.
@@ -207,6 +207,6 @@ func (m *Machine) ReplaceStore(s *storage.Store) error {
 
 // Close closes the state.
 func (m *Machine) Close() error {
-	defer m.quotas.measuring.Wait() // which ends when the state is closed
+	defer m.gate.Wait() // measurements end when the state is closed
 	return m.state().Close()
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/admission"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/index"
@@ -53,16 +54,15 @@ type runner struct {
 	// forwarded is Header.Forwarded, and lastTag the tag of the newest call in it.
 	forwarded []byte
 	lastTag   uint64
-	headroom  *Headroom
+	// admission applies the limits on callers.
+	admission admission.Entry
 	// receipt is the number that the entry has written as its receipt, 0 if none.
 	receipt uint64
-	// sessionUnits is the replyUnits that the entry has added to sessions, less those that it has deleted.
+	// sessionUnits is the admission.ReplyUnits that the entry has added to sessions, less those that it has deleted.
 	sessionUnits int64
 	// refused is set if the last call was refused for lack of headroom, time, an index, or memory for its
 	// reply, or for its shapes. It is not remembered, whatever id it has: it may succeed later.
 	refused bool
-	// limited is set if slow calls may have to be refused.
-	limited bool
 	// stop is set when no further call may start.
 	stop atomic.Bool
 }
@@ -83,7 +83,7 @@ func (m *Machine) newRunner(view *storage.View, stamp logtime.Stamp, calls []quo
 	meta := view.Meta()
 	r := &runner{
 		scratch: m.scratch, machine: m, stamp: stamp, base: meta, meta: meta, batch: view.Begin(), users: m.usersOf(view),
-		calls: calls, replies: make([]quorate.Reply, 0, len(calls)), headroom: m.currentHeadroom(),
+		calls: calls, replies: make([]quorate.Reply, 0, len(calls)),
 	}
 	// The machine gets it back in finish, unless an abandoned call may still use it.
 	m.scratch = nil
@@ -95,8 +95,7 @@ func (m *Machine) newRunner(view *storage.View, stamp logtime.Stamp, calls []quo
 	}
 	r.guard = &guard{recentWrites: &m.recentWrites, batch: storage.DataState{Batch: r.batch}, running: -1}
 	r.meta.Clock = meta.Clock.Advance(stamp.Time, stamp.Term, stamp.Offset)
-	r.limited = m.timeShares.begin(calls, r.meta.Clock.Time)
-	r.measureQuotas()
+	r.admission = m.gate.Begin(calls, r.users, batchWrites{r.batch}, stamp.Term, r.meta.Clock.Time)
 	r.reconcile(m.shapesOf(view))
 	r.deleteExpired()
 	r.evictReplies(evictMin + 3*len(calls))
@@ -167,11 +166,9 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 		r.refused = true
 		return quorate.Reply{Err: err}
 	}
-	if r.limited {
-		if err := r.machine.timeShares.refusal(call, r.meta.Clock.Time); err != nil {
-			r.refused = true
-			return quorate.Reply{Err: err}
-		}
+	if err := r.admission.Admit(call); err != nil {
+		r.refused = true
+		return quorate.Reply{Err: err}
 	}
 	at := engine.ApplyContext{Revision: r.revision(), Time: r.meta.Clock.Time, Offset: r.meta.Clock.Offset, NextExpiry: r.batch.ExpiryStats().NextExpiry}
 	user, err := actorOf(call).authorize(&at, r.users)
@@ -192,15 +189,14 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 	}
 	r.guard.leave(r.machine)
 	if err != nil && quorate.CodeOf(err) == quorate.CodeTooSlow {
-		r.machine.timeShares.noteRunaway(call, r.meta.Clock.Time)
+		r.admission.ChargeRunaway(call)
 	}
 	if wrote := r.batch.Bytes() - before; err == nil && wrote > callBytesMax {
 		err = quorate.Errorf(quorate.CodeTooLarge, "one command writes %d bytes including log and expiry overhead; the limit is %d", wrote, callBytesMax)
 	}
 	if err == nil && op.Writes() && !r.guard.wroteUsers { // the user who fills the disk can be disabled
-		if err = r.errNoHeadroom(call, r.batch.Bytes()-before); err == nil {
-			err = r.chargeQuota(user)
-		}
+		err = r.admission.Charge(call, user, before, r.batch.Bytes())
+		r.refused = err != nil
 	}
 	reply := r.machine.newReply(op, at.Revision, value, err)
 	if !internal.HoldReply(call, &reply) {

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/admission"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/internal/storage"
@@ -107,7 +108,7 @@ func (p pages) keep(number uint64, record []byte) {
 		return
 	}
 	p.batch.Set(storage.Sessions, key, page)
-	*p.units += replyUnits(page) - replyUnits(before)
+	*p.units += admission.ReplyUnits(page) - admission.ReplyUnits(before)
 }
 
 // drop deletes a page and its long replies. It returns how many long ones there were, but at least 1 if there was a page.
@@ -155,7 +156,7 @@ func (p pages) dropRange(first, end uint64, enough func() bool) (left uint64) {
 func (p pages) add(key, record []byte) {
 	p.batch.Set(storage.Sessions, key, record)
 	*p.keys++
-	*p.units += replyUnits(record)
+	*p.units += admission.ReplyUnits(record)
 }
 
 // delete deletes a key that has a record.
@@ -163,7 +164,7 @@ func (p pages) delete(key, record []byte) {
 	invariant.Must(*p.keys > 0, "keys of sessions are counted")
 	p.batch.Delete(storage.Sessions, key)
 	*p.keys--
-	*p.units -= replyUnits(record)
+	*p.units -= admission.ReplyUnits(record)
 }
 
 // key returns the key of a page, and longKey that of a long reply. Both are valid until the next key is encoded.

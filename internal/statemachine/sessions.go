@@ -62,11 +62,7 @@ func (r *runner) executeInSession(call *quorate.Call, name string, number uint64
 	}
 	fp := r.fingerprint(call)
 	known, again := r.lookup(call.ID, name, number)
-	full := false
-	if !again && s.age == nil {
-		_, full = r.overLimit(call)
-	}
-	if !full {
+	if again || s.age != nil || r.admission.HasRoomForReply(call, r.cached()) {
 		// Also if the call is refused, since this frees space. But a new session would take some.
 		r.ackBelow(s, internal.Raw(call).AckedBelow)
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/admission"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/kv"
 )
@@ -29,7 +30,7 @@ func TestUsers_ChangeHoldsFromTheNextCall(t *testing.T) {
 			t.Errorf("call %d: %v, want %q", i, replies[i].Err, want)
 		}
 	}
-	r.machine.SetHeadroom(statemachine.Headroom{})
+	r.machine.Gate().SetHeadroom(admission.Headroom{})
 	must(t, r.apply(t, set("on ~* +@all -put -inc -append"))[0].Err)
 	other := newReplica(t, kv.Service, statemachine.DefaultLimits)
 	other.receive(t, r)

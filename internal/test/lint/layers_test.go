@@ -52,6 +52,7 @@ var layers = map[string]int{
 
 	"internal/atomicfile": 2,
 	"auth":                2,
+	"internal/admission":  2,
 	"internal/collection": 2,
 
 	"kv":                        3,

@@ -1,4 +1,4 @@
-package statemachine
+package admission
 
 import (
 	"maps"
@@ -9,7 +9,6 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/storage"
 )
 
 // The rule bytes= of a user bounds the size of the rows that the user may write. The leader measures that
@@ -23,12 +22,15 @@ const (
 	// measureWait is how long an entry waits for the first measurement of a user: enough for
 	// some megabytes.
 	measureWait = 20 * time.Millisecond
-	// measureTimeMax bounds a measurement, which holds a snapshot.
-	measureTimeMax = 10 * time.Minute
 )
 
-// quotas holds the usage of the users with a limit. Only Execute uses it, and Close waits.
+// Measure takes a snapshot of the state, and returns a function that measures the rows of a user in it. That
+// function is called once, in the background. ok is false if it has failed.
+type Measure func(user *acl.User) func() (bytes int64, ok bool)
+
+// quotas holds the usage of the users with a limit.
 type quotas struct {
+	measure   Measure
 	byName    map[string]*quota
 	term      uint64 // in which they were counted
 	measuring sync.WaitGroup
@@ -44,66 +46,55 @@ type quota struct {
 	due atomic.Pointer[time.Time]
 }
 
-// measureQuotas starts the measurements that are due for the callers of an entry.
-func (r *runner) measureQuotas() {
-	all := &r.machine.quotas
-	if all.byName == nil || all.term != r.stamp.Term {
-		all.byName, all.term = make(map[string]*quota), r.stamp.Term
+// begin starts the measurements that are due for the callers of an entry.
+func (all *quotas) begin(calls []quorate.Call, users *acl.List, term uint64) {
+	if all.byName == nil || all.term != term {
+		all.byName, all.term = make(map[string]*quota), term
 	}
 	var last acl.Login
-	for i := range r.calls {
-		login := internal.Raw(&r.calls[i]).Login
+	for i := range calls {
+		login := internal.Raw(&calls[i]).Login
 		if login == last {
 			continue
 		}
 		last = login
-		user := r.users.LoggedIn(login)
+		user := users.LoggedIn(login)
 		if user == nil || user.Bytes == 0 {
 			continue
 		}
 		if q := all.byName[user.Name]; q == nil {
-			maps.DeleteFunc(all.byName, func(name string, _ *quota) bool { return r.users.Named(name) == nil })
+			maps.DeleteFunc(all.byName, func(name string, _ *quota) bool { return users.Named(name) == nil })
 			all.byName[user.Name] = new(quota)
 			select {
-			case <-r.machine.measure(user, all.byName[user.Name]):
+			case <-all.start(user, all.byName[user.Name]):
 			case <-time.After(measureWait):
 			}
 		} else if due := q.due.Load(); due != nil && time.Now().After(*due) {
-			r.machine.measure(user, q)
+			all.start(user, q)
 		}
 	}
 }
 
-// measure measures the rows of a user in the current state, and closes the channel at the end.
-func (m *Machine) measure(user *acl.User, q *quota) <-chan struct{} {
-	state, grown, began, done := m.View(), q.grown, time.Now(), make(chan struct{})
+// start measures the rows of a user in the current state, and closes the channel at the end.
+func (all *quotas) start(user *acl.User, q *quota) <-chan struct{} {
+	measure := all.measure(user)
+	grown, began, done := q.grown, time.Now(), make(chan struct{})
 	q.due.Store(nil)
-	m.quotas.measuring.Go(func() {
+	all.measuring.Go(func() {
 		defer close(done)
-		defer state.Release()
-		limited := &limitedView{View: state, timeout: measureTimeMax, work: m.turns.Work()}
-		defer limited.work.Pause()
-		err := m.runView(limited, ContextOf(state, 0), func(view *quorate.View) error {
-			q.offset.Store(internal.StoredBytes(view, user.Writable) - grown)
-			return nil
-		})
-		if err != nil && state.Err() == nil {
-			m.log.Warn("the rows of a user could not be measured", "user", user.Name, "error", err)
+		if bytes, ok := measure(); ok {
+			q.offset.Store(bytes - grown)
 		}
 		q.due.Store(new(time.Now().Add(max(measureInterval, measureRest*time.Since(began)))))
 	})
 	return done
 }
 
-// chargeQuota counts what the running call has written, or returns an error if that exceeds the limit of
-// its user. A call that does not grow the rows always passes.
-func (r *runner) chargeQuota(user *acl.User) error {
-	if user == nil || user.Bytes == 0 {
-		return nil
-	}
-	q, growth := r.machine.quotas.byName[user.Name], r.batch.Growth(storage.Data)
+// charge counts by how much a call has grown the rows of a user with a limit, or returns an error if that exceeds
+// the limit. A call that does not grow the rows always passes.
+func (all *quotas) charge(user *acl.User, growth int64) error {
+	q := all.byName[user.Name]
 	if used := q.offset.Load() + q.grown; growth > 0 && used+growth > user.Bytes {
-		r.refused = true
 		return quorate.Errorf(quorate.CodeOverloaded, "user %s stores %d bytes, and %d more are over its limit of %d: delete keys, or raise bytes=",
 			user.Name, used, growth, user.Bytes)
 	}

@@ -1,0 +1,63 @@
+// Package admission decides whether a caller may have more of what all callers share.
+//
+// The leader begins an [Entry] of its [Gate] for each log entry. It calls [Entry.Admit] before a call and
+// [Entry.Charge] after it; for a call with a new id also [Entry.AdmitReply] and [Entry.ChargeReply]. Each node
+// calls [Rates.Admit] for the calls that arrive there.
+//
+// The package keeps one rule: nothing that it counts is a part of the state. Each node counts for itself, and
+// begins at zero when it starts. So a limit may change with a release, and a refusal is never cached.
+//
+// # All limits on callers
+//
+// The table also has the limits that other packages enforce. A caller is the user who has logged in, or else the
+// client's address (internal.CallerOf). A fair share is at most three times as much as is still free
+// (share.Fair), so whoever holds most is refused first. The code of an error is overloaded unless the table says
+// otherwise. Limits on the size and duration of a single call are the same for everybody, and not listed.
+//
+//	resource           counted by        for each    rule                            error
+//	─────────────────  ────────────────  ──────────  ──────────────────────────────  ─────────────────────────────────
+//	calls a second     each node:        user        rate=, with a burst of          user … is over its limit of …
+//	                   rates.go                      one second                      calls a second
+//	lookups of         each node:        user        rate=, apart from its calls     none: the lookup waits for a
+//	refused ids        replica                                                       shared round
+//	stored rows        leader: quota.go  user        bytes=; a command that does     user … stores … bytes
+//	                                                 not grow the rows passes
+//	time of slow       leader: time.go   caller      1 s in 10 s, while there are    slow calls of this caller have
+//	calls                                            other callers                   blocked others
+//	calls that ran     leader: time.go   caller      no repetition for 1 to 2 min,   such a call of this caller has
+//	out of time                                      while there are other callers   blocked others
+//	cached replies     leader:           caller      fair share of RepliesMax and    the cluster keeps the replies of
+//	                   replies.go                    of the disk, then a few more    … calls with an id
+//	disk space         leader:           caller      without headroom, a fair share  the disk of … is nearly full
+//	                   headroom.go                   of 1/16 of the reserve an hour  (unavailable if room is expected)
+//	waiting calls      leader: batch     caller      fair share of 64 MiB; callers   too many calls are waiting
+//	                                                 take turns
+//	waiting Updates    leader: replica   all         64 MiB                          … bytes of transactions are
+//	of followers                                                                     waiting
+//	queries of         each node:        slice       the time of one call, and       the queries before this one took
+//	one slice          statemachine                  80 MiB of replies               more than
+//	long reads and     each node:        all         all processors but one, in      none: the work waits
+//	pipelines          share.Turns                   turns
+//	pages of watches   each node: feed   all         fewer and larger pages while    none: the page is delayed
+//	                                                 writers are busy
+//	backups            each node: node   all         one at a time                   this node is sending another
+//	                                                                                 backup
+//	connections        httpapi, respapi  address     fair share of                   too many connections are open;
+//	                                                 share.Connections               ERR max number of clients reached
+//	memory for calls   httpapi, respapi  address     fair share of share.Memory;     your address has its share of the
+//	and replies                                      16 KiB a connection are free    memory
+//	subscriptions      respapi           address     fair share of 96 MiB            your address has its share of the
+//	                                                                                 subscriptions
+//	tracked keys       respapi           address     fair share of a quarter of      a cache is flushed; for prefixes,
+//	                                                 share.Memory                    … share of the tracked keys
+//	unread messages,   respapi           connection  8 MiB                           the connection is closed; its
+//	invalidations                                                                    cache is flushed
+//	dashboards         web               address     fair share of 128               too many dashboards are open
+//	failed logins      auth              all         a delay that grows with the     unauthenticated, after the delay
+//	                                                 failures under way
+//	peer handshakes    transport         address     fair share of 128               the connection is closed
+//	calls in flight    client            Client      65,536 calls and 64 MiB         the client already has … calls
+//
+// Package share has the pools for the limits of the servers. It is separate because the root package, storage and
+// transport depend on it, whereas this package needs the calls and errors of the root package.
+package admission

@@ -1,0 +1,46 @@
+package statemachine
+
+import (
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/admission"
+	"github.com/quorate/quorate/internal/storage"
+)
+
+// This file gives package admission what it needs to know of the state.
+
+// batchWrites implements admission.Writes.
+type batchWrites struct{ *storage.Batch }
+
+// RowsGrowth implements admission.Writes.
+func (w batchWrites) RowsGrowth() int64 { return w.Growth(storage.Data) }
+
+// cached returns the number of cached replies, including those of the entry so far.
+func (r *runner) cached() admission.Cached {
+	return admission.Cached{Replies: r.meta.CachedReplies, Sessions: r.meta.Sessions}
+}
+
+// measureTimeMax bounds a measurement of the rows of a user, which holds a snapshot.
+const measureTimeMax = 10 * time.Minute
+
+// measureRows implements admission.Measure.
+func (m *Machine) measureRows(user *acl.User) func() (bytes int64, ok bool) {
+	state := m.View()
+	return func() (bytes int64, ok bool) {
+		defer state.Release()
+		limited := &limitedView{View: state, timeout: measureTimeMax, work: m.turns.Work()}
+		defer limited.work.Pause()
+		err := m.runView(limited, ContextOf(state, 0), func(view *quorate.View) error {
+			bytes = internal.StoredBytes(view, user.Writable)
+			ok = true
+			return nil
+		})
+		if err != nil && state.Err() == nil {
+			m.log.Warn("the rows of a user could not be measured", "user", user.Name, "error", err)
+		}
+		return bytes, ok
+	}
+}
