@@ -35,6 +35,10 @@ type Gate struct {
 	lastSpace lastSpace
 	// roomExpected is the log time until which a full disk may get room from what was deleted.
 	roomExpected logtime.Time
+	// limited is set if slow calls of the current entry may have to be refused.
+	limited bool
+	// beyond is the last call of the current entry if its reply was admitted beyond the share of its caller, or nil.
+	beyond *quorate.Call
 }
 
 // NewGate returns a gate that has counted nothing, and knows no limit of the disk.
@@ -66,27 +70,23 @@ type Writes interface {
 // Entry applies the limits to the calls of one log entry, which run one after the other.
 type Entry struct {
 	gate     *Gate
-	writes   Writes
 	headroom *Headroom
 	now      logtime.Time
-	// beyond is the last call whose reply was admitted beyond the share of its caller, or nil.
-	beyond *quorate.Call
-	// limited is set if slow calls may have to be refused.
-	limited bool
 }
 
 // Begin begins an entry with calls, in a term and at a log time. It waits for up to measureWait for each user
 // whose rows were not measured in that term.
-func (g *Gate) Begin(calls []quorate.Call, users *acl.List, writes Writes, term uint64, now logtime.Time) Entry {
-	e := Entry{gate: g, writes: writes, headroom: g.headroom.Load(), now: now}
-	e.limited = g.time.begin(calls, now)
+func (g *Gate) Begin(calls []quorate.Call, users *acl.List, term uint64, now logtime.Time) Entry {
+	e := Entry{gate: g, headroom: g.headroom.Load(), now: now}
+	g.beyond = nil
+	g.limited = g.time.begin(calls, now)
 	g.quotas.begin(calls, users, term)
 	return e
 }
 
 // Admit is called before a call runs. If it returns an error, the call must not run.
 func (e *Entry) Admit(call *quorate.Call) error {
-	if !e.limited {
+	if !e.gate.limited {
 		return nil
 	}
 	return e.gate.time.refusal(call, e.now)
@@ -94,16 +94,16 @@ func (e *Entry) Admit(call *quorate.Call) error {
 
 // Charge is called after a command has succeeded, with the size of the entry in bytes before and after it. The
 // user is nil for the process itself. If Charge returns an error, the command must be rolled back.
-func (e *Entry) Charge(call *quorate.Call, user *acl.User, before, after int) error {
+func (e *Entry) Charge(call *quorate.Call, user *acl.User, writes Writes, before, after int) error {
 	if e.gate.Written()-e.headroom.Since+int64(after) >= e.headroom.Total {
-		if err := e.chargeFullDisk(call, after-before); err != nil {
+		if err := e.chargeFullDisk(call, after-before, writes.Shrinks()); err != nil {
 			return err
 		}
 	}
 	if user == nil || user.Bytes == 0 {
 		return nil
 	}
-	return e.gate.quotas.charge(user, e.writes.RowsGrowth())
+	return e.gate.quotas.charge(user, writes.RowsGrowth())
 }
 
 // End ends an entry that has so many bytes.

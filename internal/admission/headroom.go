@@ -37,9 +37,9 @@ func (g *Gate) Written() int64 { return g.written.Load() }
 const roomDelay = 2 * time.Second
 
 // chargeFullDisk returns the error of a call for which there is no headroom, or nil if the call may
-// write nevertheless. The call has written so many bytes.
-func (e *Entry) chargeFullDisk(call *quorate.Call, wrote int) error {
-	g, shrinks := e.gate, e.writes.Shrinks()
+// write nevertheless. The call has written so many bytes, and shrinks is the result of Writes.Shrinks.
+func (e *Entry) chargeFullDisk(call *quorate.Call, wrote int, shrinks bool) error {
+	g := e.gate
 	if shrinks && wrote != 0 || e.headroom.Reclaiming {
 		g.roomExpected = e.now.Add(roomDelay)
 	}

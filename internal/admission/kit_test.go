@@ -26,16 +26,16 @@ func newLeader(c admission.Config) *leader {
 // pass advances log time.
 func (l *leader) pass(d time.Duration) { l.now = l.now.Add(d) }
 
-// begin begins an entry with one call, which grows the rows by so many bytes.
-func (l *leader) begin(call quorate.Call, bytes int) admission.Entry {
-	return l.Begin([]quorate.Call{call}, l.users, growth(bytes), l.term, l.now)
+// begin begins an entry with one call.
+func (l *leader) begin(call quorate.Call) admission.Entry {
+	return l.Begin([]quorate.Call{call}, l.users, l.term, l.now)
 }
 
 // write charges an entry with one command that grows the rows by so many bytes.
 func (l *leader) write(call quorate.Call, bytes int) error {
-	e := l.begin(call, bytes)
+	e := l.begin(call)
 	size := max(bytes, 1)
-	if err := e.Charge(&call, l.users.LoggedIn(internal.Raw(&call).Login), 0, size); err != nil {
+	if err := e.Charge(&call, l.users.LoggedIn(internal.Raw(&call).Login), growth(bytes), 0, size); err != nil {
 		return err
 	}
 	e.End(size)

@@ -30,7 +30,7 @@ func TestCharge_Quota_FollowsMeasurements(t *testing.T) {
 		measure := func(bytes int64, ok bool) {
 			stored, measurable = bytes, ok
 			time.Sleep(2 * time.Second)
-			l.begin(call, 0)
+			l.begin(call)
 			l.Wait()
 		}
 		write("over the limit", 401, false)

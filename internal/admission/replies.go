@@ -63,9 +63,9 @@ func (e *Entry) HasRoomForReply(call *quorate.Call, cached Cached) bool {
 		return false
 	}
 	allowed, beyond := e.gate.sharesOf(call).allows(call, min(int64(most-known), headroom/replyBytesUsual+1), e.now)
-	e.beyond = nil
+	e.gate.beyond = nil
 	if beyond {
-		e.beyond = call
+		e.gate.beyond = call
 	}
 	return allowed
 }
@@ -74,7 +74,7 @@ func (e *Entry) HasRoomForReply(call *quorate.Call, cached Cached) bool {
 func (e *Entry) ChargeReply(call *quorate.Call, units int64) {
 	s, caller := e.gate.sharesOf(call), internal.CallerOf(call)
 	s.add(caller, units, e.now)
-	if e.beyond == call && units > 0 {
+	if e.gate.beyond == call && units > 0 {
 		s.extra.add(caller, units, e.now)
 	}
 }

@@ -17,7 +17,7 @@ func TestAdmitReply_AddressAtItsShare(t *testing.T) {
 	ids := 0
 	accepted := func(address string, count int, port func() uint16) (n int) {
 		call := from(address)
-		e := l.begin(call, 0)
+		e := l.begin(call)
 		for range count {
 			ids++
 			internal.Raw(&call).Port = port()

@@ -26,10 +26,10 @@ func TestAdmit_RunawayCall_IsNotRepeated(t *testing.T) {
 		{2 * time.Minute, "a", true, true},
 	} {
 		l.pass(step.after)
-		l.begin(from("polite"), 0)
+		l.begin(from("polite"))
 		call := from("greedy")
 		internal.Raw(&call).Args = [][]byte{[]byte(step.script)}
-		e := l.begin(call, 0)
+		e := l.begin(call)
 		err := e.Admit(&call)
 		if step.admitted && err != nil || !step.admitted && !isOverloaded(err) {
 			t.Errorf("step %d: got %v, want admitted = %v", i, err, step.admitted)

@@ -95,7 +95,7 @@ func (m *Machine) newRunner(view *storage.View, stamp logtime.Stamp, calls []quo
 	}
 	r.guard = &guard{recentWrites: &m.recentWrites, batch: storage.DataState{Batch: r.batch}, running: -1}
 	r.meta.Clock = meta.Clock.Advance(stamp.Time, stamp.Term, stamp.Offset)
-	r.admission = m.gate.Begin(calls, r.users, batchWrites{r.batch}, stamp.Term, r.meta.Clock.Time)
+	r.admission = m.gate.Begin(calls, r.users, stamp.Term, r.meta.Clock.Time)
 	r.reconcile(m.shapesOf(view))
 	r.deleteExpired()
 	r.evictReplies(evictMin + 3*len(calls))
@@ -195,7 +195,7 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 		err = quorate.Errorf(quorate.CodeTooLarge, "one command writes %d bytes including log and expiry overhead; the limit is %d", wrote, callBytesMax)
 	}
 	if err == nil && op.Writes() && !r.guard.wroteUsers { // the user who fills the disk can be disabled
-		err = r.admission.Charge(call, user, before, r.batch.Bytes())
+		err = r.admission.Charge(call, user, batchWrites{r.batch}, before, r.batch.Bytes())
 		r.refused = err != nil
 	}
 	reply := r.machine.newReply(op, at.Revision, value, err)
