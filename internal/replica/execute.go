@@ -50,7 +50,7 @@ func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []
 	ctx, cancel := r.withDeadline(ctx)
 	defer cancel()
 	users := r.machine.Users()
-	valid, invalid := check(r.config.Service, calls, func(call *quorate.Call) error { return r.rates.take(users, internal.Raw(call).Login) })
+	valid, invalid := check(r.config.Service, calls, func(call *quorate.Call) error { return r.rates.Admit(users, internal.Raw(call).Login) })
 	replies, final := r.router.Load().executeHere(ctx, valid)
 	if !final {
 		valid, numbers := r.identify(valid)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/admission"
 	"github.com/quorate/quorate/internal/retry"
 	"github.com/quorate/quorate/internal/transport"
 )
@@ -24,7 +25,7 @@ const sharedRoundPause = 50 * time.Millisecond
 // lookups bounds the load of refused calls on the leader. A round is one run of awaitSettled.
 type lookups struct {
 	// rates counts the rounds of each user, apart from its calls.
-	rates rates
+	rates admission.Rates
 	// turn holds a value while a caller runs a shared round. It guards settled.
 	turn chan struct{}
 	// begun counts the shared rounds, and settled is the number of the last successful one.
@@ -49,7 +50,7 @@ func (r *Replica) recall(ctx context.Context, calls []quorate.Call, replies []qu
 		return replies
 	}
 	await := r.awaitSettled
-	if r.lookups.rates.take(r.machine.Users(), internal.Raw(&calls[open[0]]).Login) != nil {
+	if r.lookups.rates.Admit(r.machine.Users(), internal.Raw(&calls[open[0]]).Login) != nil {
 		await = r.awaitSharedRound
 	}
 	unsettled := await(ctx)

@@ -47,6 +47,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/admission"
 	"github.com/quorate/quorate/internal/deadline"
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/platform"
@@ -117,7 +118,7 @@ type Replica struct {
 	deadlines deadline.Shared // of calls without a deadline
 	// transactionBytes is the size of the transactions of other nodes that wait here.
 	transactionBytes atomic.Int64
-	rates            rates
+	rates            admission.Rates
 	lookups          lookups
 	// termWithoutTasks is a term in whose entries UnreadyIndexes has found no work on indexes.
 	termWithoutTasks atomic.Uint64

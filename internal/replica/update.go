@@ -26,7 +26,7 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 		return closed()
 	}
 	defer r.calls.remove()
-	actor, err := r.rates.admitFunction(ctx, r.machine.Users()) // first: a context with a shared deadline may name another one
+	actor, err := r.admitFunction(ctx) // first: a context with a shared deadline may name another one
 	if err != nil {
 		return err
 	}

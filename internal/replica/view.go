@@ -16,7 +16,7 @@ const viewMax = 10 * time.Minute
 func (r *Replica) View(ctx context.Context, fn func(view *quorate.View) error, options ...quorate.Option) (err error) {
 	began, api := time.Now(), stats.SourceOf(ctx).API
 	defer func() { r.counters.function(api, stats.View, began, err) }()
-	actor, err := r.rates.admitFunction(ctx, r.machine.Users())
+	actor, err := r.admitFunction(ctx)
 	if err != nil {
 		return err
 	}

@@ -32,7 +32,7 @@ func (r *Replica) executeWatch(ctx context.Context, calls []quorate.Call) []quor
 	}
 	defer r.calls.remove()
 	calls = withOrigin(ctx, calls)
-	valid, invalid := check(r.config.Service, calls, func(call *quorate.Call) error { return r.rates.take(r.machine.Users(), internal.Raw(call).Login) })
+	valid, invalid := check(r.config.Service, calls, func(call *quorate.Call) error { return r.rates.Admit(r.machine.Users(), internal.Raw(call).Login) })
 	if len(valid) == 0 {
 		return invalid.Merge(nil)
 	}
