@@ -1,191 +1,152 @@
-// Package s3 keeps backups in S3, or in a server that speaks its protocol.
+// Package s3 is a backup.Store in Amazon S3, or in a server that speaks its protocol. It finds its settings and
+// credentials as the tools of AWS do; docs/BACKUPS.md lists them, and the rights that it needs.
+//
+// A server that fails costs bounded time, sockets and memory: each request is retried a few times, and ends if it
+// makes no progress. What is stored, and when, is left to package backup.
 package s3
 
 import (
-	"bufio"
-	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"io/fs"
 	"net/http"
-	"os"
 	"path"
 	"regexp"
-	"runtime"
 	"strings"
-	"time"
+	"sync"
+	"unicode"
+	"unicode/utf8"
 
-	"github.com/rhnvrm/simples3"
+	"github.com/minio/minio-go/v7"
 
 	"github.com/quorate/quorate/backup"
 )
 
 const (
-	s3Scheme = "s3://"
-	// partBytes is the size of the parts of an upload. S3 allows 10,000, which is 80 GB.
-	partBytes = 8 << 20
-	// partAttempts is how often a part is sent if that fails.
-	partAttempts = 3
-	// s3Timeout is how long S3 may take to answer, and abortTimeout how long to abort an upload.
-	s3Timeout    = 30 * time.Second
-	abortTimeout = 5 * time.Second
+	scheme = "s3://"
+	// maxPages ends a listing that has no end. At 1,000 names a page, it allows a file a minute for nine years.
+	maxPages = 5000
 )
 
-// bucket is a prefix in a bucket of S3, or of a server that speaks its protocol. The standard variables
-// have the credentials and the server: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN,
-// AWS_REGION and AWS_ENDPOINT_URL. Without a key, those of the role of the machine are used.
-type bucket struct{ name, prefix string }
+// Config replaces settings of the environment. What it leaves empty comes from there.
+type Config struct {
+	// Endpoint is the URL of the server, such as http://127.0.0.1:8333. The default is Amazon S3.
+	Endpoint string
+	// Region is the region of the bucket. The default is us-east-1, until the server names another region.
+	Region string
+	// AccessKeyID and SecretAccessKey are the credentials, and SessionToken belongs to temporary ones.
+	AccessKeyID, SecretAccessKey, SessionToken string
+	// Transport makes all requests, also those for credentials. It replaces AWS_CA_BUNDLE and the proxy variables.
+	Transport http.RoundTripper
+}
 
-// signable matches names that the library signs correctly. On Windows it signs none: it takes keys for
-// paths of files.
-var signable = regexp.MustCompile(`^[a-zA-Z0-9/._~-]*$`)
+// Open returns the store at s3://BUCKET/PREFIX, with the settings of the environment. It makes no request.
+func Open(location string) (backup.Store, error) { return New(location, Config{}) }
 
-// Open returns the store at a location of the form s3://BUCKET/PREFIX.
-func Open(location string) (backup.Store, error) {
-	b, err := newBucket(strings.TrimPrefix(location, s3Scheme))
+// New is Open with settings that replace those of the environment.
+func New(location string, config Config) (backup.Store, error) {
+	bucket, prefix, err := parseLocation(location)
 	if err != nil {
 		return nil, err
 	}
-	return b, nil
+	settings, err := loadSettings(config)
+	if err != nil {
+		return nil, fmt.Errorf("open %s: %w", location, err)
+	}
+	return &store{
+		bucket:      bucket,
+		prefix:      prefix,
+		settings:    settings,
+		credentials: credentialCache{fetch: settings.fetchCredentials},
+		region:      settings.region,
+	}, nil
+}
+
+var bucketName = regexp.MustCompile(`^[\w.~-]+$`)
+
+// parseLocation returns the bucket and the prefix, which is empty or ends with a slash.
+func parseLocation(location string) (bucket, prefix string, err error) {
+	rest, ok := strings.CutPrefix(location, scheme)
+	bucket, prefix, _ = strings.Cut(rest, "/")
+	valid := ok && bucketName.MatchString(bucket) && strings.Trim(bucket, ".") != ""
+	switch {
+	case !valid && strings.Contains(location, "@"): // the error must not repeat a key
+		return "", "", errors.New("the name of a bucket cannot have an @: give a key with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+	case strings.Contains(location, "?"): // nor must this one
+		return "", "", errors.New("a location in S3 takes no options after a ?: set AWS_REGION, AWS_ENDPOINT_URL and the like")
+	case !valid:
+		return "", "", fmt.Errorf("%.100q: name a bucket, as in s3://backups/quorate", location)
+	case !utf8.ValidString(prefix) || strings.ContainsFunc(prefix, unicode.IsControl):
+		return "", "", fmt.Errorf("%.100q: a prefix in S3 must be UTF-8 without control characters", location)
+	}
+	prefix = path.Clean(strings.Trim(prefix, "/"))
+	if prefix == "." {
+		return bucket, "", nil
+	}
+	return bucket, prefix + "/", nil
+}
+
+// store is a prefix in a bucket.
+type store struct {
+	bucket      string
+	prefix      string // empty, or with a slash at its end
+	settings    *settings
+	credentials credentialCache
+	sweeper     sweeper
+
+	mu     sync.Mutex // guards region
+	region string     // settings.region, until the server names another region
 }
 
 // String implements backup.Store.
-func (b *bucket) String() string { return s3Scheme + path.Join(b.name, b.prefix) }
-
-// newBucket returns the bucket at a place of the form BUCKET/PREFIX.
-func newBucket(place string) (*bucket, error) {
-	name, prefix, _ := strings.Cut(place, "/")
-	switch {
-	case name == "":
-		return nil, errors.New("name a bucket, as in s3://backups/quorate")
-	case strings.Contains(place, "@"): // the error must not repeat a key
-		return nil, errors.New("the name in S3 cannot have an @: give a key with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
-	case !signable.MatchString(place):
-		return nil, fmt.Errorf("%.100q: the name in S3 can only have letters, digits and the characters / . - _ ~", place)
-	case runtime.GOOS == "windows":
-		return nil, errors.New("backups in S3 are not possible on Windows: use a directory")
-	}
-	return &bucket{name, strings.Trim(prefix, "/")}, nil
-}
-
-// connect returns a client whose calls end with ctx.
-func (b *bucket) connect(ctx context.Context) (s3 *simples3.S3, err error) {
-	region, key := cmp.Or(os.Getenv("AWS_REGION"), "us-east-1"), os.Getenv("AWS_ACCESS_KEY_ID")
-	if key == "" {
-		if s3, err = simples3.NewUsingIAM(region); err != nil {
-			return nil, fmt.Errorf("AWS_ACCESS_KEY_ID is not set, and this machine has no role: %w", err)
-		}
-	} else {
-		s3 = simples3.New(region, key, os.Getenv("AWS_SECRET_ACCESS_KEY")).SetToken(os.Getenv("AWS_SESSION_TOKEN"))
-	}
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, ResponseHeaderTimeout: s3Timeout, DisableKeepAlives: true}
-	return s3.SetEndpoint(os.Getenv("AWS_ENDPOINT_URL")).SetClient(&http.Client{Transport: contextTransport{ctx, transport}}), nil
-}
-
-func (b *bucket) key(name string) string { return path.Join(b.prefix, name) }
-
-// Put implements backup.Store.
-func (b *bucket) Put(ctx context.Context, name string, write func(io.Writer) error) error {
-	s3, err := b.connect(ctx)
-	if err != nil {
-		return err
-	}
-	begun, err := s3.InitiateMultipartUpload(simples3.InitiateMultipartUploadInput{Bucket: b.name, ObjectKey: b.key(name), ContentType: "application/octet-stream"})
-	if err != nil {
-		return fmt.Errorf("begin an upload to S3: %w", err)
-	}
-	u := &upload{s3: s3, bucket: b.name, key: b.key(name), id: begun.UploadID}
-	buffer := bufio.NewWriterSize(u, partBytes)
-	if err = write(buffer); err == nil {
-		err = buffer.Flush()
-	}
-	if err == nil {
-		_, err = s3.CompleteMultipartUpload(simples3.CompleteMultipartUploadInput{Bucket: u.bucket, ObjectKey: u.key, UploadID: u.id, Parts: u.parts})
-	}
-	if err != nil {
-		// The parts would cost money forever. The node may be stopping.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
-		defer cancel()
-		if s3, connectErr := b.connect(ctx); connectErr == nil {
-			err = errors.Join(err, s3.AbortMultipartUpload(simples3.AbortMultipartUploadInput{Bucket: u.bucket, ObjectKey: u.key, UploadID: u.id}))
-		}
-	}
-	return err
-}
-
-// Get implements backup.Store.
-func (b *bucket) Get(ctx context.Context, name string) (io.ReadCloser, error) {
-	s3, err := b.connect(ctx)
-	if err != nil {
-		return nil, err
-	}
-	object, err := s3.FileDownload(simples3.DownloadInput{Bucket: b.name, ObjectKey: b.key(name)})
-	if err != nil {
-		return nil, fmt.Errorf("read %s%s/%s: %w", s3Scheme, b.name, b.key(name), err)
-	}
-	return object, nil
-}
+func (s *store) String() string { return strings.TrimSuffix(scheme+s.bucket+"/"+s.prefix, "/") }
 
 // List implements backup.Store.
-func (b *bucket) List(ctx context.Context, begin string) (found []backup.Object, err error) {
-	s3, err := b.connect(ctx)
-	if err != nil {
-		return nil, err
+func (s *store) List(ctx context.Context, prefix string) ([]backup.Object, error) {
+	var objects []backup.Object
+	var token string
+	for range maxPages {
+		var page minio.ListBucketV2Result
+		r := &request{verb: "list", key: s.prefix + prefix, right: "s3:ListBucket"}
+		err := s.do(ctx, r, func(c *client) (err error) {
+			page, err = c.ListObjectsV2(standIn, r.key, "", token, "/", 0)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		for _, object := range page.Contents {
+			name, ok := s.nameOf(object.Key)
+			if ok && strings.HasPrefix(name, prefix) {
+				objects = append(objects, backup.Object{Name: name, Size: object.Size})
+			}
+		}
+		if !page.IsTruncated {
+			return objects, nil
+		}
+		if page.NextContinuationToken == token {
+			return nil, fmt.Errorf("list %s: the server repeats a page", s)
+		}
+		token = page.NextContinuationToken
 	}
-	prefix := b.key("") + "/"
-	if b.prefix == "" {
-		prefix = ""
-	}
-	objects, finish := s3.ListAll(simples3.ListInput{Bucket: b.name, Prefix: prefix + begin})
-	for object := range objects {
-		found = append(found, backup.Object{Name: strings.TrimPrefix(object.Key, prefix), Size: object.Size})
-	}
-	return found, finish()
+	return nil, fmt.Errorf("list %s: the listing has more than %d pages: give the backups a prefix of their own", s, maxPages)
+}
+
+// nameOf returns the name of a key, and whether the key is directly below the prefix.
+func (s *store) nameOf(key string) (string, bool) {
+	name, ok := strings.CutPrefix(key, s.prefix)
+	return name, ok && name != "" && !strings.Contains(name, "/")
 }
 
 // Delete implements backup.Store.
-func (b *bucket) Delete(ctx context.Context, name string) error {
-	s3, err := b.connect(ctx)
-	if err != nil {
-		return err
+func (s *store) Delete(ctx context.Context, name string) error {
+	r := &request{verb: "delete", key: s.prefix + name, right: "s3:DeleteObject"}
+	err := s.do(ctx, r, func(c *client) error {
+		return c.RemoveObject(ctx, standIn, r.key, minio.RemoveObjectOptions{})
+	})
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
 	}
-	return s3.FileDelete(simples3.DeleteInput{Bucket: b.name, ObjectKey: b.key(name)})
-}
-
-// upload is an upload in parts. Each Write is one.
-type upload struct {
-	s3              *simples3.S3
-	bucket, key, id string
-	parts           []simples3.CompletedPart
-}
-
-// Write implements io.Writer.
-func (u *upload) Write(p []byte) (int, error) {
-	number := len(u.parts) + 1
-	for attempt := 1; ; attempt++ {
-		part, err := u.s3.UploadPart(simples3.UploadPartInput{
-			Bucket: u.bucket, ObjectKey: u.key, UploadID: u.id, PartNumber: number, Body: bytes.NewReader(p), Size: int64(len(p)),
-		})
-		if err == nil {
-			u.parts = append(u.parts, simples3.CompletedPart{PartNumber: number, ETag: part.ETag})
-			return len(p), nil
-		}
-		if attempt == partAttempts {
-			return 0, fmt.Errorf("upload part %d to S3: %w", number, err)
-		}
-		time.Sleep(time.Second)
-	}
-}
-
-// contextTransport ends all requests with a context, which the library does not take.
-type contextTransport struct {
-	ctx context.Context
-	http.RoundTripper
-}
-
-// RoundTrip implements http.RoundTripper.
-func (c contextTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	return c.RoundTripper.RoundTrip(r.WithContext(c.ctx))
+	return err
 }

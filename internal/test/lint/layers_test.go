@@ -179,7 +179,7 @@ var alone = []struct {
 	{path: "github.com/yuin/gopher-lua", packages: []string{"internal/lua"}},
 	{path: "github.com/hashicorp/raft", packages: []string{"internal/raftgroup"}},
 	{path: "github.com/prometheus", packages: []string{"metrics", "server"}},
-	{path: "github.com/rhnvrm/simples3", packages: []string{"backup/s3"}},
+	{path: "github.com/minio/minio-go", packages: []string{"backup/s3"}},
 	{path: "go.yaml.in/yaml", packages: []string{"cli"}, tests: true},
 	{path: "github.com/spf13", packages: []string{"cli", "cmd/quorate"}},
 	{

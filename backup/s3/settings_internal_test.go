@@ -1,0 +1,150 @@
+//go:build long
+
+package s3
+
+import (
+	"context"
+	"encoding/pem"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/quorate/quorate/backup"
+)
+
+const configFile = `# a comment
+[default]
+region = eu-north-1 ; a comment
+[profile  own ] # a comment
+endpoint_url = http://own
+[profile services]
+endpoint_url = http://own
+services = local
+s3 =
+  addressing_style = virtual
+  region = nested
+region = garage
+[services local]
+dynamodb =
+  endpoint_url = http://other
+s3 =
+  endpoint_url = http://local:9000
+[profile paths]
+s3 =
+	addressing_style = path
+`
+
+func TestOpen_RegionAndEndpoint(t *testing.T) {
+	file := "AWS_CONFIG_FILE=" + writeFile(t, strings.ReplaceAll(configFile, "\n", "\r\n"))
+	for _, c := range []struct {
+		variables []string
+		config    Config
+		want      string
+	}{
+		{want: "us-east-1 bkt.s3.us-east-1.amazonaws.com/p/a"},
+		{variables: []string{file}, want: "eu-north-1 bkt.s3.eu-north-1.amazonaws.com/p/a"},
+		{variables: []string{file, "AWS_DEFAULT_REGION=eu-central-1"}, want: "eu-central-1 bkt.s3.eu-central-1.amazonaws.com/p/a"},
+		{variables: []string{"AWS_REGION=xx-new-1", "AWS_DEFAULT_REGION=b"}, want: "xx-new-1 bkt.s3.xx-new-1.amazonaws.com/p/a"},
+		{variables: []string{"AWS_REGION=cn-north-1"}, want: "cn-north-1 bkt.s3.cn-north-1.amazonaws.com.cn/p/a"},
+		{variables: []string{file, "AWS_PROFILE=paths"}, want: "us-east-1 s3.us-east-1.amazonaws.com/bkt/p/a"},
+		{variables: []string{file, "AWS_PROFILE=own"}, want: "us-east-1 own/bkt/p/a"},
+		{variables: []string{file, "AWS_PROFILE=services"}, want: "garage bkt.local:9000/p/a"},
+		{variables: []string{file, "AWS_PROFILE=own", "AWS_ENDPOINT_URL=all:9000"}, want: "us-east-1 all:9000/bkt/p/a"},
+		{variables: []string{"AWS_ENDPOINT_URL=all", "AWS_ENDPOINT_URL_S3=http://[::1]:9000/"}, want: "us-east-1 [::1]:9000/bkt/p/a"},
+		{variables: []string{"AWS_ENDPOINT_URL=https://u:p@gateway/storage/v1/s3/"}, want: "us-east-1 gateway/storage/v1/s3/bkt/p/a"},
+		{variables: []string{"AWS_ENDPOINT_URL=https://s3.dualstack.eu-west-1.amazonaws.com"}, want: "us-east-1 s3.dualstack.eu-west-1.amazonaws.com/bkt/p/a"},
+		{variables: []string{"AWS_ENDPOINT_URL_S3=a", "AWS_REGION=b"}, config: Config{Endpoint: "http://set", Region: "auto"}, want: "auto set/bkt/p/a"},
+	} {
+		t.Run("", func(t *testing.T) {
+			withMock(t, func(t *testing.T, m *mock) {
+				setenv(t, c.variables...)
+				must(t, m.storeAt("s3://bkt/p", c.config).Delete(t.Context(), "a"))
+				r := m.last()
+				if _, region := signedBy(r); region+" "+r.Host+r.URL.Path != c.want {
+					t.Errorf("%v: signed for %s at %s%s; want %s", c.variables, region, r.Host, r.URL.Path, c.want)
+				}
+			})
+		})
+	}
+}
+
+func TestSettings_BucketURL(t *testing.T) {
+	endpoint, err := parseEndpoint("host")
+	must(t, err)
+	for want, u := range map[string]fmt.Stringer{
+		"https://host/bkt":                new((&settings{endpoint: endpoint}).bucketURL("bkt", "r")),
+		"https://s3.r.amazonaws.com/a.b":  new(new(settings).bucketURL("a.b", "r")),
+		"https://s3.r.amazonaws.com/Old_": new(new(settings).bucketURL("Old_", "r")),
+	} {
+		if u.String() != want {
+			t.Errorf("%s; want %s", u, want)
+		}
+	}
+}
+
+func TestOpen_BadSettings(t *testing.T) {
+	for want, variables := range map[string][]string{
+		"must be a URL":      {"AWS_ENDPOINT_URL=ftp://ann:sesame@host"},
+		"AWS_ENDPOINT_URL":   {"AWS_ENDPOINT_URL=http://ann:sesame@host:port"},
+		"name of a region":   {"AWS_ENDPOINT_URL=", "AWS_REGION=example.com/"},
+		"read AWS_CA_BUNDLE": {"AWS_CA_BUNDLE=missing"},
+		"no certificate":     {"AWS_CA_BUNDLE=" + writeFile(t, "text")},
+		"AWS_CONFIG_FILE":    {"AWS_CONFIG_FILE=" + t.TempDir()},
+	} {
+		t.Run(want, func(t *testing.T) {
+			setenv(t, variables...)
+			_, err := Open("s3://bkt")
+			wantError(t, err, want)
+			if strings.Contains(err.Error(), "sesame") {
+				t.Error(err)
+			}
+		})
+	}
+	_, err := New("s3://bkt", Config{AccessKeyID: "half"})
+	wantError(t, err, "Config.SecretAccessKey")
+}
+
+// onLoopback returns a store with real sockets, which refuses all addresses but 127.0.0.1.
+func onLoopback(t *testing.T, location string, config Config) backup.Store {
+	s, err := New(location, config)
+	must(t, err)
+	transport := s.(*store).settings.transport.(*http.Transport)
+	dial := transport.DialContext
+	transport.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if to, err := netip.ParseAddrPort(addr); err != nil || !to.Addr().IsLoopback() {
+			return nil, fmt.Errorf("a test must not connect to %s", addr)
+		}
+		return dial(ctx, network, addr)
+	}
+	t.Cleanup(transport.CloseIdleConnections)
+	return s
+}
+
+func TestOpen_CABundle(t *testing.T) {
+	server := httptest.NewUnstartedServer(reply("<ListBucketResult/>"))
+	server.Config.ErrorLog = log.New(io.Discard, "", 0)
+	server.StartTLS()
+	defer server.Close()
+	config := Config{Endpoint: server.URL, AccessKeyID: "key", SecretAccessKey: "secret"}
+	_, err := onLoopback(t, "s3://bkt", config).List(t.Context(), "")
+	wantError(t, err, "certificate")
+	t.Setenv("AWS_CA_BUNDLE", writeFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))))
+	_, err = onLoopback(t, "s3://bkt", config).List(t.Context(), "")
+	must(t, err)
+}
+
+// It makes no request. Package net/http reads the variables once, so TestMain sets them.
+func TestProxyFor(t *testing.T) {
+	for host, want := range map[string]bool{"s3.example": true, "169.254.169.254": false, "169.254.170.23:80": false, "[fd00:ec2::23]": false} {
+		proxy, err := proxyFor(httptest.NewRequest("GET", "http://"+host, nil))
+		if err != nil || (proxy != nil) != want {
+			t.Errorf("%s: proxy %v, %v", host, proxy, err)
+		}
+	}
+}

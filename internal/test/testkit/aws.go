@@ -1,0 +1,31 @@
+package testkit
+
+import (
+	"os"
+	"strings"
+)
+
+// IsolateFromAWS removes every source of credentials for AWS from the environment of this process and its children.
+// Package s3 makes no request without credentials, so a test reaches only the server that it names itself. Call it
+// in TestMain.
+func IsolateFromAWS() {
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") {
+			os.Unsetenv(name)
+		}
+	}
+	for name, value := range WithoutAWS() {
+		os.Setenv(name, value)
+	}
+}
+
+// WithoutAWS returns the variables that IsolateFromAWS sets. The endpoint is for a test that sets a key and forgets
+// its server.
+func WithoutAWS() map[string]string {
+	return map[string]string{
+		"AWS_CONFIG_FILE":             os.DevNull,
+		"AWS_SHARED_CREDENTIALS_FILE": os.DevNull,
+		"AWS_EC2_METADATA_DISABLED":   "true",
+		"AWS_ENDPOINT_URL":            "http://127.0.0.1:1",
+	}
+}
