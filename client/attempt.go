@@ -22,6 +22,14 @@ type history struct {
 	lastErr error
 	// rejected is set if no node accepts this client, so that another attempt is useless.
 	rejected bool
+	// cluster is the id of the cluster that received the last attempt, and unknownIn that of the first cluster
+	// which may have applied a call.
+	cluster, unknownIn string
+}
+
+// mayRepeatIn reports whether a cluster would recognize a call that an earlier attempt has applied.
+func (h *history) mayRepeatIn(c *cluster) bool {
+	return h.unknownIn == "" || h.unknownIn == c.id || !c.Rows
 }
 
 // attempt is one frame on one connection: calls of one caller, who waits.
@@ -81,6 +89,8 @@ var (
 	errNoAnswer = errors.New("no answer")
 	// errDeadline ends an attempt when its caller stops waiting.
 	errDeadline = errors.New("the deadline passed")
+	// errRows ends the attempts at a call that could take effect twice.
+	errRows = errors.New("the cluster has been restored from rows, which have no answers to calls")
 )
 
 // unsent wraps the error of a frame that was surely not sent.
@@ -97,11 +107,14 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 		c.active.Store(true)
 	}
 	cn, err := c.pick(ctx, h.node)
+	if err == nil && !h.mayRepeatIn(cn.cluster) {
+		err = errRows
+	}
 	if err != nil {
-		h.node, h.rejected = nil, errors.Is(err, errRejected)
+		h.node, h.rejected = nil, errors.Is(err, errRejected) || err == errRows
 		return refuse(len(calls), h.failure(unsent(err)))
 	}
-	h.node = cn.node
+	h.node, h.cluster = cn.node, cn.cluster.id
 	deadline, _ := ctx.Deadline()
 	a := c.newAttempt(calls)
 	a.timeout = attemptTimeout(deadline.Sub(a.started), h.attempts)

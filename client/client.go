@@ -21,6 +21,8 @@
 //     service lacks, its arguments are taken to have the shape that the cluster has recorded.
 //   - All calls go to one cluster, that of the first node to answer. If the addresses turn out to
 //     belong to two clusters before the first call, every call fails with an error that names both.
+//   - It follows that cluster through recoveries and restores, once no node of the old one answers. It never
+//     changes to an unrelated cluster, and never goes back. Watches are reset.
 //   - It learns the addresses of all members from the node that it uses, and keeps working when the
 //     nodes at the addresses given to it have been replaced.
 //   - No call returns after its deadline. A node that does not answer is given up after a part of
@@ -71,11 +73,9 @@ type Client struct {
 	preferred int
 	// lastDial is when dialNext last dialed a node.
 	lastDial time.Time
-	// clusterKnown is set once findCluster has decided on cluster. Until then firstAnswer is when
-	// the first node answered.
-	clusterKnown bool
-	cluster      string
-	firstAnswer  time.Time
+	// cluster is nil until findCluster has decided. Until then firstAnswer is when the first node answered.
+	cluster     *cluster
+	firstAnswer time.Time
 	// changed is closed and replaced when the state of a node changes.
 	changed chan struct{}
 	closed  bool

@@ -11,9 +11,8 @@ import (
 //
 // The first node to answer may be in the wrong cluster: one that lost its disk may have been
 // started as a new cluster. So the client connects to all addresses before its first call, and
-// refuses to choose if they name different clusters. After that it stays with its cluster until it
-// is closed, and connects to one node. If the cluster loses its majority and is recovered under another
-// id, the client goes with it.
+// refuses to choose if they name different clusters. After that it connects to one node, and stays
+// with its cluster unless that is restored or recovered: see follow.go.
 
 // surveyTimeout bounds how long the first call waits for silent addresses after the first answer: a
 // hundred times what a node in the same data center takes (2 ms), so that a busy one is included. A
@@ -43,7 +42,7 @@ func clusterName(id string) string {
 	return "cluster " + id
 }
 
-// findCluster decides which cluster this client talks to, and sets clusterKnown. Until then it
+// findCluster decides which cluster this client talks to, and sets c.cluster. Until then it
 // returns how long to wait before the next call, or why there never will be one. c.mu must be held.
 func (c *Client) findCluster(now time.Time) (wait time.Duration, err error) {
 	var first *node
@@ -75,14 +74,14 @@ func (c *Client) findCluster(now time.Time) (wait time.Duration, err error) {
 	if left := surveyTimeout - now.Sub(c.firstAnswer); dialling && left > 0 {
 		return left, nil
 	}
-	c.clusterKnown, c.cluster = true, first.cluster.id
+	c.cluster = first.cluster
 	c.setMembers(first.cluster.members)
 	c.running.Go(c.refreshMembers)
 	c.closeOthers(c.healthyNode(nil, now))
 	return 0, nil
 }
 
-// closeOthers closes the connections to all nodes but one. c.mu must be held.
+// closeOthers closes the connections to all nodes but one, which may be nil. c.mu must be held.
 func (c *Client) closeOthers(used *node) {
 	var others []*conn
 	for _, n := range c.nodes {

@@ -32,6 +32,8 @@ type conn struct {
 	client *Client
 	node   *node
 	wire   net.Conn
+	// cluster is what the node named in the handshake.
+	cluster *cluster
 	// outstanding is how many frames are queued or in flight.
 	outstanding atomic.Int64
 	// wake tells the writer that a frame is queued or that the connection has ended.
@@ -59,8 +61,8 @@ var (
 	errUnexpected = errors.New("an answer without a call")
 )
 
-func newConn(n *node, c *Client, wire net.Conn) *conn {
-	cn := &conn{client: c, node: n, wire: wire, wake: make(chan struct{}, 1), opened: time.Now()}
+func newConn(n *node, c *Client, wire *greeted) *conn {
+	cn := &conn{client: c, node: n, wire: wire.Conn, cluster: &wire.cluster, wake: make(chan struct{}, 1), opened: time.Now()}
 	cn.watchdog = time.AfterFunc(silentMin, cn.checkAlive)
 	cn.watchdog.Stop()
 	return cn

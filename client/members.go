@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/resp"
 )
 
@@ -60,10 +61,17 @@ func (c *Client) askMembers() {
 		return
 	}
 	answer, err := readCluster(got.value)
+	if err != nil {
+		return
+	}
+	if answer.id != cn.cluster.id {
+		c.redial(cn.node)
+		return
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err == nil && answer.id == cn.node.cluster.id {
-		c.setMembers(answer.members)
+	if answer.id == c.cluster.id {
+		c.learn(&answer)
 	}
 }
 
@@ -72,28 +80,31 @@ func appendClusterCall(dst []byte) []byte {
 	return resp.AppendCall(dst, "QUORATE", []byte("CLUSTER"))
 }
 
-// cluster is what a node says about its cluster.
+// cluster is what a node says about its cluster. It never changes.
 type cluster struct {
 	id string
 	// members is the Redis addresses of its members.
 	members []string
 	// ended is the ids of clusters that had lost their majority, and go on as this one.
 	ended []string
+	internal.Descent
 }
 
 // goesOnFrom reports whether a cluster with an id goes on as this one.
 func (c *cluster) goesOnFrom(id string) bool { return slices.Contains(c.ended, id) }
 
-// readCluster reads the answer of a node: the id of its cluster, then addresses, and ids of clusters that
-// have ended.
+// readCluster reads the answer of a node: the id of its cluster, then addresses, ids of clusters that have
+// ended, and its descent.
 func readCluster(answer resp.Value) (c cluster, err error) {
 	list := answer.List()
 	if answer.Kind() != resp.Array || len(list) == 0 {
 		return c, errors.New("the answer to QUORATE CLUSTER is malformed")
 	}
 	c.id = list[0].Text()
-	for _, text := range list[1:min(len(list), 1+addrsMax)] {
+	for _, text := range list[1:] {
 		switch {
+		case strings.HasPrefix(text.Text(), ":"):
+			c.ReadField(text.Text())
 		case !strings.Contains(text.Text(), ":"):
 			c.ended = append(c.ended, text.Text())
 		case checkAddress(text.Text()) == nil:

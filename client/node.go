@@ -40,7 +40,7 @@ type node struct {
 	conns    []*conn // established ones
 	dialling int     // dials under way
 	// cluster is what it says about its cluster, as of the newest connection.
-	cluster cluster
+	cluster *cluster
 	// backoffUntil is how long the node is avoided; zero if it is not.
 	backoffUntil time.Time
 	// failures counts failed dials and lost connections since the node last served a call.
@@ -72,8 +72,9 @@ func (c *Client) runConn(n *node) {
 		c.dialFailed(n, err)
 		return
 	}
-	cn := newConn(n, c, wire.Conn)
-	if err := c.connected(cn, wire); err != nil {
+	c.follow(n, &wire.cluster)
+	cn := newConn(n, c, wire)
+	if err := c.connected(cn); err != nil {
 		_ = wire.Close() // the error says more
 		c.dialFailed(n, err)
 		return
@@ -156,11 +157,16 @@ func handshake(wire net.Conn, hello []byte, shapes *shape.Calls) (*greeted, erro
 	return made, made.confirmShapes(shapes)
 }
 
+// errNoRoom is the answer of a node that has too many connections.
+var errNoRoom = errors.New("ERR max number of clients reached")
+
 // handshakeError returns the error, if any, in the result of reading an answer in the handshake.
 func handshakeError(answer resp.Value, err error) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("handshake: %w", err)
+	case answer.IsError() && answer.Text() == errNoRoom.Error():
+		return fmt.Errorf("handshake: %w", errNoRoom)
 	case answer.IsError() && isPermanent(answer):
 		return rejection{answer.Text()}
 	case answer.IsError():
@@ -175,32 +181,34 @@ func isPermanent(answer resp.Value) bool {
 	case "TRYAGAIN", "LOADING", "BUSY", "MASTERDOWN":
 		return false
 	}
-	return answer.Text() != "ERR max number of clients reached"
+	return true
 }
 
 // connected registers a new connection, unless the node is in another cluster than this client.
-func (c *Client) connected(cn *conn, wire *greeted) error {
+func (c *Client) connected(cn *conn) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := cn.node
-	if c.clusterKnown && wire.cluster.goesOnFrom(c.cluster) {
-		c.cluster = wire.cluster.id
-	}
-	if c.clusterKnown && wire.cluster.id != c.cluster {
-		return rejection{fmt.Sprintf("it is in %s, and the client uses %s", clusterName(wire.cluster.id), clusterName(c.cluster))}
+	if c.cluster != nil && cn.cluster.id != c.cluster.id {
+		return rejection{describeOther(cn.cluster.id, c.cluster.id)}
 	}
 	if c.firstAnswer.IsZero() {
 		c.firstAnswer = time.Now()
 	}
 	n.dialling--
-	n.lastErr, n.rejected, n.cluster = nil, false, wire.cluster
+	n.lastErr, n.rejected, n.cluster = nil, false, cn.cluster
 	n.conns = append(n.conns, cn)
-	if c.clusterKnown {
-		c.setMembers(wire.cluster.members)
+	if c.cluster != nil {
+		c.learn(cn.cluster)
 	}
 	c.config.Log.Info("connected", "resp", n.addr)
 	c.broadcast()
 	return nil
+}
+
+// describeOther says why a node of another cluster gets no calls.
+func describeOther(named, own string) string {
+	return fmt.Sprintf("it is in %s, and the client uses %s", clusterName(named), clusterName(own))
 }
 
 // dialFailed notes the error of a dial.

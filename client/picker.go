@@ -63,8 +63,8 @@ func (c *Client) tryPick(avoid *node, anyNode bool) (cn *conn, wait time.Duratio
 	if c.closed {
 		return nil, 0, nil, errClosed
 	}
-	if !c.clusterKnown {
-		if wait, err := c.findCluster(now); !c.clusterKnown {
+	if c.cluster == nil {
+		if wait, err := c.findCluster(now); c.cluster == nil {
 			return nil, wait, c.changed, err
 		}
 	}

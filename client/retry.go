@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -35,7 +36,11 @@ func (c *Client) retry(ctx context.Context, calls []quorate.Call) []quorate.Repl
 	var h history
 	for pending := calls; len(pending) > 0; pending = attempts.Pending() {
 		h.attempts = attempts.Count()
-		again := attempts.Record(c.try(ctx, pending[:entry.Fitting(pending, frameCallsBytesMax)], &h))
+		replies := c.try(ctx, pending[:entry.Fitting(pending, frameCallsBytesMax)], &h)
+		again := attempts.Record(replies)
+		if again && h.unknownIn == "" && slices.ContainsFunc(replies, func(r quorate.Reply) bool { return internal.OutcomeUnknown(r.Err) }) {
+			h.unknownIn = h.cluster
+		}
 		c.reportResult(h.node, !again)
 		switch {
 		case !again:

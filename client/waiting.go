@@ -2,7 +2,7 @@ package client
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -42,7 +42,7 @@ func (c *Client) runStep(ctx context.Context, h *history, a *attempt) ([]quorate
 	if bound {
 		h.node = n
 	}
-	replies, err := c.runWaiting(ctx, h.node, a)
+	replies, err := c.runWaiting(ctx, h.node, h.cluster, a)
 	affinity.Node = nil
 	if err == nil && (replies[0].Err == nil || bound && quorate.CodeOf(replies[0].Err) == quorate.CodeOverloaded) {
 		affinity.Node = h.node
@@ -50,12 +50,12 @@ func (c *Client) runStep(ctx context.Context, h *history, a *attempt) ([]quorate
 	return replies, err
 }
 
-// runWaiting sends a frame to a node on a connection of its own, and waits for its answer.
-func (c *Client) runWaiting(ctx context.Context, n *node, a *attempt) ([]quorate.Reply, error) {
-	cn := c.waiting.take(n)
+// runWaiting sends a frame to a node of a cluster on a connection of its own, and waits for its answer.
+func (c *Client) runWaiting(ctx context.Context, n *node, cluster string, a *attempt) ([]quorate.Reply, error) {
+	cn := c.waiting.take(n, cluster)
 	if cn == nil {
 		var err error
-		if cn, err = c.dialWaiting(ctx, n); err != nil {
+		if cn, err = c.dialWaiting(ctx, n, cluster); err != nil {
 			return nil, unsent(err)
 		}
 	}
@@ -92,7 +92,7 @@ func (cn *waitingConn) exchange(a *attempt) ([]quorate.Reply, error) {
 	return a.decode(value)
 }
 
-func (c *Client) dialWaiting(ctx context.Context, n *node) (*waitingConn, error) {
+func (c *Client) dialWaiting(ctx context.Context, n *node, cluster string) (*waitingConn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
@@ -100,21 +100,20 @@ func (c *Client) dialWaiting(ctx context.Context, n *node) (*waitingConn, error)
 	if err != nil {
 		return nil, err
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if wire.cluster.id != c.cluster {
+	if wire.cluster.id != cluster {
 		_ = wire.Close() // the error says more
-		return nil, fmt.Errorf("it is in %s, and the client uses %s", clusterName(wire.cluster.id), clusterName(c.cluster))
+		c.redial(n)
+		return nil, errors.New(describeOther(wire.cluster.id, cluster))
 	}
 	return &waitingConn{greeted: wire, node: n}, nil
 }
 
-// take returns an idle connection to a node, or nil.
-func (w *waitingConns) take(n *node) *waitingConn {
+// take returns an idle connection to a node of a cluster, or nil.
+func (w *waitingConns) take(n *node, cluster string) *waitingConn {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for i, cn := range slices.Backward(w.idle) {
-		if cn.node == n && cn.stop() {
+		if cn.node == n && cn.cluster.id == cluster && cn.stop() {
 			w.idle = slices.Delete(w.idle, i, i+1)
 			return cn
 		}

@@ -15,6 +15,7 @@ import (
 type Member interface {
 	hasCluster
 	hasEnded
+	hasDescent
 	hasRESPAddrs
 	hasOtherLeader
 	hasAwaitRevision
@@ -24,6 +25,7 @@ type Member interface {
 type (
 	hasCluster       interface{ Cluster() string }
 	hasEnded         interface{ Ended() []string }
+	hasDescent       interface{ Descent() []string }
 	hasRESPAddrs     interface{ RESPAddrs() []string }
 	hasOtherLeader   interface{ OtherLeader() string }
 	hasAwaitRevision interface {
@@ -55,6 +57,7 @@ func FindMember(on quorate.Executor) FoundMember {
 	member := struct {
 		hasCluster
 		hasEnded
+		hasDescent
 		hasRESPAddrs
 		hasOtherLeader
 		hasAwaitRevision
@@ -62,6 +65,7 @@ func FindMember(on quorate.Executor) FoundMember {
 	}{
 		find[hasCluster](on, fallback),
 		find[hasEnded](on, fallback),
+		find[hasDescent](on, fallback),
 		find[hasRESPAddrs](on, fallback),
 		find[hasOtherLeader](on, fallback),
 		find[hasAwaitRevision](on, fallback),
@@ -93,6 +97,7 @@ type standalone struct{ users *acl.List }
 
 func (standalone) Cluster() string     { return "" }
 func (standalone) Ended() []string     { return nil }
+func (standalone) Descent() []string   { return nil }
 func (standalone) RESPAddrs() []string { return nil }
 func (standalone) OtherLeader() string { return "" }
 func (s standalone) ACL() *acl.List    { return s.users }

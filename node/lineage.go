@@ -3,6 +3,8 @@ package node
 import (
 	"slices"
 	"time"
+
+	"github.com/quorate/quorate/internal"
 )
 
 // Ancestor is a cluster from which another one was restored or recovered. The new cluster has an id of its own, so
@@ -29,6 +31,19 @@ const lineageMax = 16
 
 // Lineage returns the last 16 ancestors of the cluster, its parent last.
 func (n *Node) Lineage() []Ancestor { return slices.Clone(n.dir.identity().Lineage) }
+
+// Descent is for package respapi, which tells it to clients so that they follow a restored cluster. Its strings are
+// opaque: use Lineage.
+func (n *Node) Descent() []string {
+	id := n.dir.identity()
+	// Indexes and revisions of a history begin at the same number, and a node that has just joined has no state.
+	d := internal.Descent{Revision: max(n.replica.Status().State.Revision, id.Since)}
+	for _, a := range id.Lineage {
+		d.Ancestors = append(d.Ancestors, a.Cluster)
+		d.Rows = d.Rows || a.Rows
+	}
+	return d.Fields()
+}
 
 // extend returns the lineage with one more ancestor.
 func extend(lineage []Ancestor, a Ancestor) []Ancestor {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/quorate/quorate/internal/resp"
@@ -25,7 +26,7 @@ func quorateCommands() map[string]*command {
 					docs:    NewDocs("quorate|shapes", -3, "noscript", "server", "Tells the shapes of the arguments and results in QUORATE EXECUTE on this connection"),
 					handler: quorateShapes, noMulti: true,
 				},
-				"CLUSTER": {docs: NewDocs("quorate|cluster", 2, "noscript", "server", "Returns the id of the node's cluster, the Redis addresses of its members, and the ids of clusters that were recovered as this one"), handler: quorateCluster},
+				"CLUSTER": {docs: NewDocs("quorate|cluster", 2, "noscript", "server", "Returns the id of the node's cluster, the Redis addresses of its members, and the clusters from which it was recovered or restored"), handler: quorateCluster},
 				"STATUS":  {docs: NewDocs("quorate|status", 2, "noscript", "server", "Returns the status of the node as JSON"), handler: quorateStatus},
 				"REMOVE-MEMBER": {
 					docs:    NewDocs("quorate|remove-member", -3, "noscript", "server", "Removes a member, given by its name, id or peer address, from the cluster"),
@@ -68,11 +69,8 @@ func quorateCluster(c *conn, _ [][]byte) {
 		return
 	}
 	answer := []resp.Value{resp.BulkValue(id)}
-	for _, addr := range member.RESPAddrs() {
-		answer = append(answer, resp.BulkValue(addr))
-	}
-	for _, ended := range member.Ended() {
-		answer = append(answer, resp.BulkValue(ended))
+	for _, field := range slices.Concat(member.RESPAddrs(), member.Ended(), member.Descent()) {
+		answer = append(answer, resp.BulkValue(field))
 	}
 	c.reply(resp.ArrayValue(answer...))
 }

@@ -30,6 +30,9 @@ func changes(now time.Time, before, after node.Status) (events []Event) {
 	add := func(level Level, format string, args ...any) {
 		events = append(events, Event{now.UnixMilli(), level, fmt.Sprintf(format, args...)})
 	}
+	if before.Cluster != "" && after.Cluster != "" && after.Cluster != before.Cluster {
+		add(Bad, "Cluster %.8s has replaced cluster %.8s: it was restored, recovered or formed again", after.Cluster, before.Cluster)
+	}
 	for _, m := range after.Members {
 		old, known := find(before, m.ID)
 		switch {

@@ -2,6 +2,7 @@ package monitor_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -48,6 +49,17 @@ func TestMonitor_Events(t *testing.T) {
 		if seen = len(view.Events); view.Health != step.health || !slices.Equal(texts, step.events) {
 			t.Errorf("step %d: %s with %q, want %s with %q", i, view.Health, texts, step.health, step.events)
 		}
+	}
+}
+
+func TestMonitor_AnotherCluster(t *testing.T) {
+	var m monitor.Monitor
+	status := cluster(1, "n1l")
+	status.Cluster = "old"
+	m.Observe(time.Unix(0, 0), status)
+	status.Cluster = "new"
+	if events := m.Observe(time.Unix(1, 0), status).Events; len(events) != 2 || !strings.HasPrefix(events[1].Text, "Cluster new has replaced cluster old") {
+		t.Errorf("the events are %v", events)
 	}
 }
 

@@ -359,7 +359,7 @@ func (srv *server) stop() {
 }
 
 var (
-	revision = regexp.MustCompile(`("revision":|"lag":|revision |entry )\d+`)
+	revision = regexp.MustCompile(`("revision":|"lag":|"term":|"index":|revision |entry )\d+`)
 	// The guides do not show the deprecated field index of a reply.
 	index  = regexp.MustCompile(`("revision":\d+),"index":\d+`)
 	date   = regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z`)

@@ -1,0 +1,110 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+)
+
+// A restore or a recovery gives a cluster another id. The client follows its cluster to a successor at one of the
+// addresses that it knows, and never goes back:
+//
+//	the new cluster was                          the client follows
+//	recovered from its own                       immediately: the old nodes stop when they hear of it
+//	restored from its own, in one or more steps  once no node of its own answers: it may be a rehearsal
+//	restored from an ancestor of its own         the same, if it began later: its revisions are higher
+//
+// Only a new connection for calls makes that decision. If a refresh of the members or a connection for waiting
+// calls finds another cluster at an address, it closes the connections there, so that the client dials again.
+//
+// Sessions continue. A call number is never used twice, and a restored state has either both the effect and the
+// answer of a call, or neither. That is not so after a restore from rows: see history.mayRepeatIn.
+
+// errOtherCluster ends a connection whose node is in another cluster than at the handshake.
+var errOtherCluster = errors.New("the node is in another cluster now")
+
+// succeeds reports whether a cluster is a later history of another one.
+func (c *cluster) succeeds(other *cluster) bool {
+	switch {
+	case c.id == other.id, slices.Contains(other.Ancestors, c.id):
+		return false
+	case c.goesOnFrom(other.id), slices.Contains(c.Ancestors, other.id):
+		return true
+	}
+	related := slices.ContainsFunc(c.Ancestors, func(id string) bool { return slices.Contains(other.Ancestors, id) })
+	return related && c.Revision > other.Revision
+}
+
+// recoveredFrom reports whether only recoveries lead from the cluster with an id to this one.
+func (c *cluster) recoveredFrom(id string) bool {
+	later := c.Ancestors[slices.Index(c.Ancestors, id)+1:]
+	return c.goesOnFrom(id) && !slices.ContainsFunc(later, func(id string) bool { return !c.goesOnFrom(id) })
+}
+
+// follow changes to the cluster that a node has named, if that has replaced the cluster of the client.
+func (c *Client) follow(n *node, named *cluster) {
+	c.mu.Lock()
+	own, nodes := c.cluster, slices.Clone(c.nodes)
+	c.mu.Unlock()
+	if own == nil || !named.succeeds(own) {
+		return
+	}
+	others := slices.DeleteFunc(nodes, func(other *node) bool { return other == n })
+	hasPriority := func(found *cluster) bool {
+		return found.id == own.id || found.id != named.id && found.recoveredFrom(own.id) || found.succeeds(named)
+	}
+	if !named.recoveredFrom(own.id) && c.anyNames(others, hasPriority) {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.cluster.id != own.id {
+		return // another connection was faster
+	}
+	c.cluster = named
+	c.closeOthers(nil)
+	c.config.Log.Warn("the cluster was restored or recovered, and the client follows it", "resp", n.addr, "cluster", named.id, "old_cluster", own.id)
+}
+
+// anyNames connects to some nodes at once, and reports whether one names a cluster that meets a condition. A node
+// that has no room for the connection may be in such a cluster.
+func (c *Client) anyNames(nodes []*node, met func(*cluster) bool) bool {
+	ctx, cancel := context.WithCancel(c.ctx)
+	defer cancel()
+	var found atomic.Bool
+	var asking sync.WaitGroup
+	for _, n := range nodes {
+		asking.Go(func() {
+			wire, err := c.connect(ctx, n)
+			if err == nil {
+				_ = wire.Close() // nothing is in flight
+			}
+			if err == nil && met(&wire.cluster) || errors.Is(err, errNoRoom) {
+				found.Store(true)
+				cancel()
+			}
+		})
+	}
+	asking.Wait()
+	return found.Load()
+}
+
+// redial closes the connections for calls to a node that has named another cluster than that of the client.
+func (c *Client) redial(n *node) {
+	c.mu.Lock()
+	conns := slices.Clone(n.conns)
+	c.mu.Unlock()
+	for _, cn := range conns {
+		cn.close(errOtherCluster)
+	}
+}
+
+// learn keeps what a node says about the cluster of the client. c.mu must be held.
+func (c *Client) learn(named *cluster) {
+	if named.Revision >= c.cluster.Revision { // a node of release 6dd6c22 names no descent
+		c.cluster = named
+	}
+	c.setMembers(named.members)
+}
