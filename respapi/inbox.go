@@ -131,7 +131,7 @@ func (c *conn) executeAndCatchUp(ctx context.Context, calls []quorate.Call) []qu
 // catchUp waits until the invalidations for a connection are queued up to a revision. If that takes too
 // long, it queues the one for all keys.
 func (c *conn) catchUp(revision uint64) {
-	if !c.server.feed.await(revision) {
+	if !c.server.invalidator.await(revision) {
 		c.dropCaches()
 	}
 }
@@ -139,14 +139,14 @@ func (c *conn) catchUp(revision uint64) {
 // catchUpWithLeader is catchUp for all writes that were acknowledged before, through any node.
 func (c *conn) catchUpWithLeader() {
 	defer c.letInvalidationsPass()()
-	if c.cachesKeys() && !c.server.feed.awaitNewest() {
+	if c.cachesKeys() && !c.server.invalidator.awaitNewest() {
 		c.dropCaches()
 	}
 }
 
 // dropCaches drops the caches whose invalidations a connection gets.
 func (c *conn) dropCaches() {
-	table := c.server.feed.caches
+	table := c.server.invalidator.caches
 	table.mu.Lock()
 	defer table.mu.Unlock()
 	for _, t := range c.senders() {
@@ -188,7 +188,7 @@ func (c *conn) endInbox() {
 	if in == nil {
 		return
 	}
-	table := c.server.feed.caches
+	table := c.server.invalidator.caches
 	table.mu.Lock()
 	defer table.mu.Unlock()
 	for _, t := range c.senders() {

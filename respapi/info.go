@@ -159,7 +159,7 @@ func (s *Server) infoClients(text *bytes.Buffer) {
 	field(text, "connected_clients", len(s.clients()))
 	field(text, "maxclients", s.config.MaxClients)
 	field(text, "blocked_clients", s.watcher.blocked())
-	field(text, "tracking_clients", s.feed.caches.counts().clients)
+	field(text, "tracking_clients", s.invalidator.caches.counts().clients)
 }
 
 // Metrics of the Go runtime.
@@ -223,7 +223,7 @@ func (s *Server) infoStats(text *bytes.Buffer) {
 	field(text, "total_error_replies", s.stats.errors.Load())
 	field(text, "pubsub_channels", len(s.watcher.names(toChannel)))
 	field(text, "pubsub_patterns", len(s.watcher.names(toPattern)))
-	tracked := s.feed.caches.counts()
+	tracked := s.invalidator.caches.counts()
 	field(text, "tracking_total_keys", tracked.keys)
 	field(text, "tracking_total_items", tracked.items)
 	field(text, "tracking_total_prefixes", tracked.prefixes)

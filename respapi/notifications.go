@@ -24,27 +24,27 @@ func (s subscription) mayGetNotifications() bool {
 	return false
 }
 
-// listen lets the feed run while a subscriber may get keyspace notifications.
+// listen lets the invalidator run while a subscriber may get keyspace notifications.
 func (s *subscriber) listen(wanted bool) {
-	f := s.conn.server.feed
-	if wanted == s.listens || f.server.config.Table.Events == nil {
+	inv := s.conn.server.invalidator
+	if wanted == s.listens || inv.server.config.Table.Events == nil {
 		return
 	}
 	if s.listens = wanted; wanted {
-		f.acquire()
+		inv.acquire()
 	} else {
-		defer f.release()
+		defer inv.release()
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.listeners[s] = struct{}{}; !wanted {
-		delete(f.listeners, s)
+	inv.mu.Lock()
+	defer inv.mu.Unlock()
+	if inv.listeners[s] = struct{}{}; !wanted {
+		delete(inv.listeners, s)
 	}
 }
 
 // notify sends the keyspace notifications that notify-keyspace-events selects.
 func (s *Server) notify(changes Changes) {
-	classes := s.feed.ask(s.config.Table.Events(nil), watchStaleMax).Value.Text()
+	classes := s.invalidator.ask(s.config.Table.Events(nil), watchStaleMax).Value.Text()
 	keyspace, keyevent, all := strings.Contains(classes, "K"), strings.Contains(classes, "E"), strings.Contains(classes, "A")
 	for _, change := range changes.Keys {
 		selected := all || strings.ContainsAny(classes, change.Classes)
@@ -65,9 +65,9 @@ func (s *Server) eventClasses() string {
 	if s.config.Table.Events == nil {
 		return ""
 	}
-	reply := s.feed.ask(s.config.Table.Events(nil), 0)
+	reply := s.invalidator.ask(s.config.Table.Events(nil), 0)
 	if reply.Err != nil {
-		reply = s.feed.ask(s.config.Table.Events(nil), watchStaleMax)
+		reply = s.invalidator.ask(s.config.Table.Events(nil), watchStaleMax)
 	}
 	return reply.Value.Text()
 }

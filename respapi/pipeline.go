@@ -287,7 +287,7 @@ func (c *conn) runTableCommand(cmd *command, args [][]byte) {
 	}
 	ctx, cancel := c.callContext(max(c.server.config.Timeout, runTimeout))
 	defer cancel()
-	before := c.server.feed.passed.Index() // it reads no older state
+	before := c.server.invalidator.passed.Index() // it reads no older state
 	reply := func() resp.Value {
 		defer c.letInvalidationsPass()()
 		return cmd.table.Run(ctx, c.server.config.Executor, args[1:])

@@ -55,8 +55,8 @@ type Server struct {
 	turns  share.Turns
 	shapes clientShapes
 
-	watcher *watcher
-	feed    *feed
+	watcher     *watcher
+	invalidator *invalidator
 
 	mu        sync.Mutex // guards the fields below
 	lastID    uint64
@@ -87,7 +87,7 @@ func New(config Config) *Server {
 		callBuffers: sync.Pool{New: func() any { return new(callBuffer) }},
 		buffers:     sync.Pool{New: func() any { return new(outputBuffer) }},
 	}
-	s.watcher, s.feed = newWatcher(s), newFeed(s)
+	s.watcher, s.invalidator = newWatcher(s), newInvalidator(s)
 	s.commands = newCommands(config)
 	s.countReceivers()
 	s.base, s.cancel = context.WithCancel(stats.WithSource(context.Background(), stats.Source{API: stats.RESP}))

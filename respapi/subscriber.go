@@ -65,7 +65,7 @@ type subscriber struct {
 	names map[subscription]uint64 // guarded by watcher.mu
 	// kinds counts the names.
 	kinds map[subscriptionKind]int // guarded by watcher.mu
-	// notified counts the names that may get keyspace notifications, and listens is true while the feed runs
+	// notified counts the names that may get keyspace notifications, and listens is true while the invalidator runs
 	// for them. The goroutine of conn owns both.
 	notified int
 	listens  bool

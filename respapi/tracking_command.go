@@ -139,7 +139,7 @@ func (c *conn) beginTracking(options trackingOptions) error {
 		return &Error{Prefix: prefixRight, Text: "this user has no permissions to run the 'subscribe' command, which BCAST needs"}
 	}
 	if t == nil {
-		table := s.feed.caches
+		table := s.invalidator.caches
 		t = &tracker{conn: c, table: table, tracked: table.memory.Account(c.address), queued: c.replies.Sibling(), keys: make(map[string]struct{})}
 	}
 	if options.broadcast && len(options.prefixes) == 0 && !slices.Contains(t.prefixes, "") {
@@ -149,8 +149,8 @@ func (c *conn) beginTracking(options trackingOptions) error {
 		return &Error{Prefix: prefixAgain, Text: "your address has its share of the tracked keys"}
 	}
 	if c.tracker == nil {
-		s.feed.acquire()
-		s.feed.awaitNewest() // or it hears of older writes, and its reads wait longer
+		s.invalidator.acquire()
+		s.invalidator.awaitNewest() // or it hears of older writes, and its reads wait longer
 		c.tracker, t.user = t, c.rights()
 	}
 	t.caching = false
@@ -167,7 +167,7 @@ func (c *conn) endTracking() {
 		return
 	}
 	c.tracker.table.remove(c.tracker)
-	c.server.feed.release()
+	c.server.invalidator.release()
 	c.tracker = nil
 	c.info.setTracking(nil)
 }

@@ -11,7 +11,7 @@ import (
 
 // trackingTable knows which clients may have cached a key, and queues invalidations for them.
 //
-// A key is tracked after the reply to its read, when the feed may have passed a later write already. So the
+// A key is tracked after the reply to its read, when the invalidator may have passed a later write already. So the
 // table also knows, roughly, when each key was last written. If that is after the read, the key is
 // invalidated at once, which is after the reply.
 type trackingTable struct {
@@ -26,7 +26,7 @@ type trackingTable struct {
 	// key costs no more lookups than it has bytes.
 	prefixes map[int]map[string][]*tracker
 	// written holds, by the hash of a key, a revision at or after its last write. skipped is one for all
-	// keys: the feed has not seen the writes before it.
+	// keys: the invalidator has not seen the writes before it.
 	written []uint64
 	skipped uint64
 }

@@ -1,0 +1,175 @@
+package respapi
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/watermark"
+)
+
+// Changes is what some consecutive transactions did to the keys. See Table.Changes.
+type Changes struct {
+	// Revision is that of the last transaction.
+	Revision uint64
+	// Reset is true if the changes are no longer known. The other fields mean nothing then.
+	Reset bool
+	Keys  []Change
+}
+
+// Change is a write to a key.
+type Change struct {
+	Key string
+	// Event names it in keyspace notifications, and Classes has the letters of notify-keyspace-events that
+	// select it: x for a key that has expired.
+	Event, Classes string
+}
+
+// invalidator follows the changes of all keys, for client-side caches and keyspace notifications. Its goroutines
+// run only while a client uses either.
+type invalidator struct {
+	server *Server
+	// lagMax is how long a client waits for the invalidator. After that it drops its whole cache.
+	lagMax time.Duration
+	// passed is the revision up to which all invalidations are queued.
+	passed watermark.Mark
+	caches *trackingTable
+
+	mu sync.Mutex // guards the fields below, and is held while changes are passed on
+	// users counts the clients that need the invalidator, and stop ends it.
+	users int
+	stop  context.CancelFunc
+	// listeners holds the subscribers of keyspace notifications.
+	listeners map[*subscriber]struct{}
+}
+
+const (
+	// checkInterval is how often the invalidator is compared with the leader. So a cache is out of date for this
+	// time and lagMax at most.
+	checkInterval = time.Second
+	// retryPause is the pause after an error of Table.Changes.
+	retryPause = 100 * time.Millisecond
+)
+
+func newInvalidator(s *Server) *invalidator {
+	return &invalidator{server: s, lagMax: s.config.Timeout / 5, caches: newTrackingTable(), listeners: make(map[*subscriber]struct{})}
+}
+
+// acquire lets the invalidator run until release. It misses no write that is made after acquire has returned.
+func (inv *invalidator) acquire() {
+	after := inv.revision(watchStaleMax)
+	inv.mu.Lock()
+	defer inv.mu.Unlock()
+	if inv.users++; inv.users > 1 {
+		return
+	}
+	ctx, stop := context.WithCancel(inv.server.base)
+	inv.stop = stop
+	inv.skipTo(after)
+	inv.server.serving.Go(func() { inv.follow(ctx) })
+	inv.server.serving.Go(func() { inv.check(ctx) })
+}
+
+func (inv *invalidator) release() {
+	inv.mu.Lock()
+	defer inv.mu.Unlock()
+	if inv.users--; inv.users == 0 {
+		inv.stop()
+	}
+}
+
+// skipTo goes on after a revision without the changes before it. inv.mu must be held.
+func (inv *invalidator) skipTo(revision uint64) {
+	inv.caches.skipTo(revision)
+	for s := range inv.listeners {
+		_ = s.conn.net.Close() // so the client knows that it has missed notifications
+	}
+	inv.passed.Advance(revision)
+}
+
+// follow passes on the changes until ctx ends.
+func (inv *invalidator) follow(ctx context.Context) {
+	config := &inv.server.config
+	for ok := true; ok; ok = sleep(ctx, retryPause) {
+		for changes, err := range config.Table.Changes(ctx, config.Executor, inv.passed.Index()) {
+			if err != nil {
+				break // if it lasts, check drops the caches
+			}
+			if inv.deliver(ctx, changes); changes.Reset {
+				break
+			}
+		}
+	}
+}
+
+// deliver queues the invalidations and notifications for changes.
+func (inv *invalidator) deliver(ctx context.Context, changes Changes) {
+	inv.mu.Lock()
+	defer inv.mu.Unlock()
+	switch {
+	case ctx.Err() != nil: // the next invalidator may run already
+	case changes.Reset:
+		inv.skipTo(inv.revision(watchStaleMax))
+	default:
+		inv.caches.apply(inv.passed.Index(), changes)
+		inv.passed.Advance(changes.Revision)
+		if len(inv.listeners) > 0 && len(changes.Keys) > 0 {
+			inv.server.notify(changes)
+		}
+	}
+}
+
+// check drops all caches whenever the invalidator cannot show that it keeps up with the leader. A node that is cut
+// off sees no changes, and neither does one whose disk hangs.
+func (inv *invalidator) check(ctx context.Context) {
+	for sleep(ctx, checkInterval) {
+		if inv.caches.counts().clients > 0 && !inv.awaitNewest() {
+			inv.caches.invalidateAll()
+		}
+	}
+}
+
+// await waits until the invalidator has passed a revision, and returns false if that takes too long.
+func (inv *invalidator) await(revision uint64) bool {
+	if inv.passed.Index() >= revision {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(inv.server.base, inv.lagMax)
+	defer cancel()
+	if inv.revision(watchStaleMax) < revision {
+		inv.revision(0) // a follower hears of the last commit only with the next append, or when it reads
+	}
+	return inv.passed.Wait(ctx, revision) == nil
+}
+
+// awaitNewest is await for all writes that were acknowledged before, through any node.
+func (inv *invalidator) awaitNewest() bool {
+	ctx, cancel := context.WithTimeout(inv.server.base, inv.lagMax)
+	defer cancel()
+	revision := inv.revision(0)
+	return revision > 0 && inv.passed.Wait(ctx, revision) == nil
+}
+
+// revision returns the revision of a state that is at most so old, or 0 if there is none.
+func (inv *invalidator) revision(age time.Duration) uint64 {
+	return inv.ask(inv.server.config.Table.Watch([]byte("any")), age).Revision
+}
+
+// ask runs a query with all rights, on a state that is at most so old.
+func (inv *invalidator) ask(query quorate.Call, age time.Duration) quorate.Reply {
+	ctx, cancel := context.WithTimeout(inv.server.base, inv.lagMax)
+	defer cancel()
+	query.StaleMax = age
+	return inv.server.config.Executor.Execute(ctx, []quorate.Call{query})[0]
+}
+
+// sleep returns true after some time, or false when ctx ends.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
