@@ -296,59 +296,6 @@ func (c *conn) reject(cmd *command, err error) {
 	c.reply(ErrorReply(err))
 }
 
-// output holds the replies that are not written yet.
-type output struct {
-	net   net.Conn
-	bytes []byte
-	// buffer owns the memory of bytes, and buffers is the pool that it is from. Both are returned
-	// after a write. It is nil while there are no bytes.
-	buffer  *outputBuffer
-	buffers *sync.Pool
-	// written counts the bytes of all writes.
-	written int
-	// deadline is the current write deadline.
-	deadline time.Time
-	// err is the error of an earlier write, after which nothing more is written.
-	err error
-}
-
-// outputBuffer is memory for replies. Connections share a pool, so an idle one needs none.
-type outputBuffer struct{ bytes []byte }
-
-// pending returns the slice to which replies are appended.
-func (o *output) pending() []byte {
-	if o.bytes == nil {
-		o.buffer = o.buffers.Get().(*outputBuffer)
-		o.bytes = o.buffer.bytes
-	}
-	return o.bytes
-}
-
-// total returns how many bytes of replies there were.
-func (o *output) total() int { return o.written + len(o.bytes) }
-
-// write writes all replies. After an error it drops them, so that the server does not wait again
-// for a client that did not read.
-func (o *output) write() error {
-	if len(o.bytes) == 0 || o.err != nil {
-		o.bytes, o.buffer = nil, nil
-		return o.err
-	}
-	// Each change costs, so set the deadline only when half of it has passed.
-	if now := time.Now(); o.deadline.Sub(now) < writeTimeout/2 {
-		o.deadline = now.Add(writeTimeout)
-		_ = o.net.SetWriteDeadline(o.deadline) // if it fails, so does the write
-	}
-	o.written += len(o.bytes)
-	_, o.err = o.net.Write(o.bytes)
-	if cap(o.bytes) <= 2*outputBytesMax {
-		o.buffer.bytes = o.bytes[:0]
-		o.buffers.Put(o.buffer)
-	}
-	o.bytes, o.buffer = nil, nil
-	return o.err
-}
-
 // replyMode is the state of CLIENT REPLY.
 type replyMode struct {
 	// off suppresses all replies, skip those to this call, next those to the next call.
@@ -375,41 +322,6 @@ func (c *conn) reply(v resp.Value) {
 	if size > outputBytesMax {
 		c.replies.Shrink(size)
 	}
-}
-
-// appendReply sends a value in any case.
-func (c *conn) appendReply(v resp.Value) {
-	if !c.inExec {
-		c.appendInvalidations()
-	}
-	if v.IsError() {
-		c.errors++
-		c.server.stats.errors.Add(1)
-		c.server.errorStats.count(v)
-	}
-	if v.Size() > outputBytesMax {
-		c.out.bytes = resp.AppendPieces(c.out.pending(), c.version, v, outputBytesMax, c.writePiece)
-	} else {
-		c.out.bytes = resp.Append(c.out.pending(), c.version, v)
-	}
-	if len(c.out.bytes) >= outputBytesMax {
-		c.out.bytes = c.writePiece(c.out.bytes)
-	}
-}
-
-// writePiece writes encoded replies before the end of the pipeline, and returns a slice for more.
-func (c *conn) writePiece(encoded []byte) []byte {
-	c.work.Pause()
-	// Not for all clients: some send a whole pipeline before they read, and need the kernel to hold its short replies.
-	if c.unlimited != nil {
-		share.LimitUnsent(c.unlimited)
-		c.unlimited = nil
-	}
-	if c.out.bytes = encoded; c.out.write() != nil {
-		c.closing = true // the write at the end of the pipeline logs the error
-	}
-	c.work.Resume()
-	return c.out.pending()
 }
 
 // replySimple answers with a word.

@@ -106,14 +106,6 @@ func (c *conn) appendInvalidations() {
 	}
 }
 
-// appendPush adds a message to the output. c.writing must be held.
-func (c *conn) appendPush(message resp.Value) {
-	c.out.bytes = resp.Append(c.out.pending(), c.version, message)
-	if len(c.out.bytes) >= outputBytesMax {
-		_ = c.out.write() // the next write returns the error too
-	}
-}
-
 // cachesKeys reports whether the client has a cache, or gets the invalidations of one.
 func (c *conn) cachesKeys() bool { return c.tracker != nil || len(c.senders()) > 0 }
 
@@ -151,34 +143,6 @@ func (c *conn) dropCaches() {
 	defer table.mu.Unlock()
 	for _, t := range c.senders() {
 		table.dropCache(t)
-	}
-}
-
-// letInvalidationsPass releases c.writing, until end is called, if the connection gets invalidations. The
-// client goes on using its cache while a slow command runs.
-func (c *conn) letInvalidationsPass() (end func()) {
-	if len(c.senders()) == 0 || c.inExec {
-		return func() {}
-	}
-	if c.subscriber != nil {
-		c.running = make(chan struct{})
-	}
-	c.writing.Unlock()
-	return func() {
-		if c.writing.Lock(); c.running != nil {
-			close(c.running)
-			c.running = nil
-		}
-	}
-}
-
-// lockBetweenCommands locks c.writing for messages. One that tells of a write must not overtake the reply to
-// an older read.
-func (c *conn) lockBetweenCommands() {
-	for c.writing.Lock(); c.running != nil; c.writing.Lock() {
-		running := c.running
-		c.writing.Unlock()
-		<-running
 	}
 }
 
