@@ -2,8 +2,22 @@ package respapi
 
 import (
 	"bytes"
+	"maps"
 	"slices"
+	"sync"
+
+	"github.com/quorate/quorate"
 )
+
+// blockedKeys holds the clients whose commands wait for keys, such as BLPOP. The poller tells it which keys
+// have changed.
+type blockedKeys struct {
+	mu sync.Mutex // guards waiting
+	// waiting holds the clients that wait for a key, first come, first served.
+	waiting map[string][]*waiter
+}
+
+func newBlockedKeys() *blockedKeys { return &blockedKeys{waiting: make(map[string][]*waiter)} }
 
 // waiter is a client that waits for one of several keys.
 type waiter struct {
@@ -12,30 +26,29 @@ type waiter struct {
 	woken chan struct{}
 }
 
-// wait adds a client that waits for keys, until leave.
-func (w *watcher) wait(keys [][]byte) *waiter {
+// wait adds a client that waits for keys, until leave. The caller must start the poller.
+func (b *blockedKeys) wait(keys [][]byte) *waiter {
 	keys = slices.CompactFunc(slices.SortedFunc(slices.Values(keys), bytes.Compare), bytes.Equal) // or it would be next after itself
 	one := &waiter{keys: keys, woken: make(chan struct{}, 1)}
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	for _, key := range keys {
-		w.waiting[string(key)] = append(w.waiting[string(key)], one)
+		b.waiting[string(key)] = append(b.waiting[string(key)], one)
 	}
-	w.run(0)
 	return one
 }
 
 // leave removes a client. If it was woken again, the next one is.
-func (w *watcher) leave(one *waiter) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (b *blockedKeys) leave(one *waiter) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	for _, key := range one.keys {
 		name := string(key)
-		if w.waiting[name] = slices.DeleteFunc(w.waiting[name], func(other *waiter) bool { return other == one }); len(w.waiting[name]) == 0 {
-			delete(w.waiting, name)
+		if b.waiting[name] = slices.DeleteFunc(b.waiting[name], func(other *waiter) bool { return other == one }); len(b.waiting[name]) == 0 {
+			delete(b.waiting, name)
 		}
 		if len(one.woken) > 0 {
-			wakeFirst(w.waiting[name])
+			wakeFirst(b.waiting[name])
 		}
 	}
 }
@@ -51,25 +64,47 @@ func wakeFirst(clients []*waiter) {
 	}
 }
 
+// wake wakes the first client that waits for a key that has changed.
+func (b *blockedKeys) wake(key string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	wakeFirst(b.waiting[key])
+}
+
 // wakeNext wakes the clients after one that was woken and may have left something for them.
-func (w *watcher) wakeNext(one *waiter) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (b *blockedKeys) wakeNext(one *waiter) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	for _, key := range one.keys {
-		clients := w.waiting[string(key)]
+		clients := b.waiting[string(key)]
 		wakeFirst(clients[slices.Index(clients, one)+1:])
 	}
 }
 
-// blocked returns how many clients wait.
-func (w *watcher) blocked() int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+// count returns how many clients wait.
+func (b *blockedKeys) count() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	all := make(map[*waiter]struct{})
-	for _, clients := range w.waiting {
+	for _, clients := range b.waiting {
 		for _, one := range clients {
 			all[one] = struct{}{}
 		}
 	}
 	return len(all)
+}
+
+// empty reports whether no client waits.
+func (b *blockedKeys) empty() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.waiting) == 0
+}
+
+// keys returns the keys for which clients wait, and deletes all other keys from versions.
+func (b *blockedKeys) keys(versions map[string]quorate.Value) []string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	maps.DeleteFunc(versions, func(key string, _ quorate.Value) bool { return b.waiting[key] == nil })
+	return slices.Collect(maps.Keys(b.waiting))
 }

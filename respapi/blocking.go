@@ -13,8 +13,9 @@ import (
 // keys has changed, until the reply is not null.
 func (c *conn) runBlocking(cmd *command, args [][]byte) resp.Value {
 	keys, timeout := cmd.table.Wait(args[1:])
-	waiter := c.server.watcher.wait(keys) // before the first try, so that it misses no change
-	defer c.server.watcher.leave(waiter)
+	waiter := c.server.blocked.wait(keys) // before the first try, so that it misses no change
+	defer c.server.blocked.leave(waiter)
+	c.server.poller.start(0)
 	var expired <-chan time.Time
 	if timeout > 0 {
 		timer := time.NewTimer(timeout)
@@ -24,7 +25,7 @@ func (c *conn) runBlocking(cmd *command, args [][]byte) resp.Value {
 	for first := true; ; first = false {
 		reply := c.try(cmd, args)
 		if !first && (reply.IsError() || !reply.IsNull() && len(keys) > 1) {
-			c.server.watcher.wakeNext(waiter)
+			c.server.blocked.wakeNext(waiter)
 		}
 		if wrong := !first && reply.IsError() && reply.Prefix() == "WRONGTYPE"; !reply.IsNull() && !wrong {
 			return reply

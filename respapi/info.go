@@ -158,7 +158,7 @@ func (s *Server) infoServer(text *bytes.Buffer) {
 func (s *Server) infoClients(text *bytes.Buffer) {
 	field(text, "connected_clients", len(s.clients()))
 	field(text, "maxclients", s.config.MaxClients)
-	field(text, "blocked_clients", s.watcher.blocked())
+	field(text, "blocked_clients", s.blocked.count())
 	field(text, "tracking_clients", s.invalidator.caches.counts().clients)
 }
 
@@ -221,8 +221,8 @@ func (s *Server) infoStats(text *bytes.Buffer) {
 	field(text, "total_commands_processed", s.stats.commands.Load())
 	field(text, "rejected_connections", s.stats.rejected.Load())
 	field(text, "total_error_replies", s.stats.errors.Load())
-	field(text, "pubsub_channels", len(s.watcher.names(toChannel)))
-	field(text, "pubsub_patterns", len(s.watcher.names(toPattern)))
+	field(text, "pubsub_channels", len(s.pubsub.names(toChannel)))
+	field(text, "pubsub_patterns", len(s.pubsub.names(toPattern)))
 	tracked := s.invalidator.caches.counts()
 	field(text, "tracking_total_keys", tracked.keys)
 	field(text, "tracking_total_items", tracked.items)

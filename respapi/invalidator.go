@@ -58,7 +58,7 @@ func newInvalidator(s *Server) *invalidator {
 
 // acquire lets the invalidator run until release. It misses no write that is made after acquire has returned.
 func (inv *invalidator) acquire() {
-	after := inv.revision(watchStaleMax)
+	after := inv.revision(localStaleMax)
 	inv.mu.Lock()
 	defer inv.mu.Unlock()
 	if inv.users++; inv.users > 1 {
@@ -110,7 +110,7 @@ func (inv *invalidator) deliver(ctx context.Context, changes Changes) {
 	switch {
 	case ctx.Err() != nil: // the next invalidator may run already
 	case changes.Reset:
-		inv.skipTo(inv.revision(watchStaleMax))
+		inv.skipTo(inv.revision(localStaleMax))
 	default:
 		inv.caches.apply(inv.passed.Index(), changes)
 		inv.passed.Advance(changes.Revision)
@@ -137,7 +137,7 @@ func (inv *invalidator) await(revision uint64) bool {
 	}
 	ctx, cancel := context.WithTimeout(inv.server.base, inv.lagMax)
 	defer cancel()
-	if inv.revision(watchStaleMax) < revision {
+	if inv.revision(localStaleMax) < revision {
 		inv.revision(0) // a follower hears of the last commit only with the next append, or when it reads
 	}
 	return inv.passed.Wait(ctx, revision) == nil

@@ -44,15 +44,15 @@ func (s *subscriber) listen(wanted bool) {
 
 // notify sends the keyspace notifications that notify-keyspace-events selects.
 func (s *Server) notify(changes Changes) {
-	classes := s.invalidator.ask(s.config.Table.Events(nil), watchStaleMax).Value.Text()
+	classes := s.invalidator.ask(s.config.Table.Events(nil), localStaleMax).Value.Text()
 	keyspace, keyevent, all := strings.Contains(classes, "K"), strings.Contains(classes, "E"), strings.Contains(classes, "A")
 	for _, change := range changes.Keys {
 		selected := all || strings.ContainsAny(classes, change.Classes)
 		if selected && keyspace {
-			s.watcher.send(published{changes.Revision, toChannel, keyspacePrefix + change.Key, change.Event, change.Key})
+			s.pubsub.send(published{changes.Revision, toChannel, keyspacePrefix + change.Key, change.Event, change.Key})
 		}
 		if selected && keyevent {
-			s.watcher.send(published{changes.Revision, toChannel, keyeventPrefix + change.Event, change.Key, change.Key})
+			s.pubsub.send(published{changes.Revision, toChannel, keyeventPrefix + change.Event, change.Key, change.Key})
 		}
 	}
 }
@@ -67,7 +67,7 @@ func (s *Server) eventClasses() string {
 	}
 	reply := s.invalidator.ask(s.config.Table.Events(nil), 0)
 	if reply.Err != nil {
-		reply = s.invalidator.ask(s.config.Table.Events(nil), watchStaleMax)
+		reply = s.invalidator.ask(s.config.Table.Events(nil), localStaleMax)
 	}
 	return reply.Value.Text()
 }

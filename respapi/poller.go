@@ -3,108 +3,120 @@ package respapi
 import (
 	"context"
 	"encoding/binary"
-	"maps"
 	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/quorate/quorate"
 )
 
-// run starts the goroutine unless it runs. It passes on messages after a revision.
-func (w *watcher) run(since uint64) {
-	if w.running {
-		return
-	}
-	w.running = true
-	go w.follow(since)
-}
+// poller queries the state of this node after each change, for the server's pubsub and blockedKeys. Its
+// goroutine runs only while one of them has clients.
+type poller struct {
+	server *Server
 
-// idle ends the goroutine if nobody needs it.
-func (w *watcher) idle() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.running = len(w.subscriptions)+len(w.waiting) > 0 && w.server.base.Err() == nil
-	return !w.running
+	mu      sync.Mutex // guards running. It is locked before the mutexes of pubsub and blockedKeys
+	running bool
 }
 
 const (
-	// watchRest is how much longer than a look the pause after it is, so that many clients which wait
-	// take a bounded part of a processor.
-	watchRest = 3
-	// watchStaleMax lets the state of this node answer in any case.
-	watchStaleMax = 365 * 24 * time.Hour
+	// pollBackoff is the ratio of the pause after a poll to the duration of that poll, so that many waiting
+	// clients use a bounded part of a processor.
+	pollBackoff = 3
+	// localStaleMax lets the state of this node answer in any case.
+	localStaleMax = 365 * 24 * time.Hour
 )
 
-// follow looks at the state after each change.
-func (w *watcher) follow(revision uint64) {
+// start starts the goroutine unless it runs; it then delivers the messages after a revision. Call start after
+// adding a client, or the goroutine may end without having seen that client.
+func (p *poller) start(since uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.running {
+		p.running = true
+		go p.run(since)
+	}
+}
+
+// stopIfIdle reports whether the goroutine must end, because it has no clients or the server has ended.
+func (p *poller) stopIfIdle() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s := p.server
+	idle := s.pubsub.empty() && s.blocked.empty() || s.base.Err() != nil
+	p.running = !idle
+	return idle
+}
+
+// run polls after each change.
+func (p *poller) run(revision uint64) {
 	position := Position(revision, math.MaxUint32)
 	versions := make(map[string]quorate.Value)
-	for !w.idle() {
-		revision = w.await(revision + 1)
+	for !p.stopIfIdle() {
+		revision = p.await(revision + 1)
 		began := time.Now()
-		position = w.passOn(position)
-		w.wake(versions)
-		time.Sleep(watchRest * time.Since(began))
+		position = p.deliver(position)
+		p.wakeBlocked(versions)
+		time.Sleep(pollBackoff * time.Since(began))
 	}
 }
 
 // await waits until the state has reached a revision, for a second at most, and returns its revision.
-func (w *watcher) await(revision uint64) uint64 {
-	ctx, cancel := context.WithTimeout(w.server.base, time.Second)
+func (p *poller) await(revision uint64) uint64 {
+	ctx, cancel := context.WithTimeout(p.server.base, time.Second)
 	defer cancel()
-	reached, _ := w.server.member.AwaitRevision(ctx, revision) // after an error the state has not changed
+	reached, _ := p.server.member.AwaitRevision(ctx, revision) // after an error the state has not changed
 	return reached
 }
 
-// look runs queries on the state of this node.
-func (w *watcher) look(calls []quorate.Call) []quorate.Reply {
+// queryLocal runs queries on the state of this node.
+func (p *poller) queryLocal(calls []quorate.Call) []quorate.Reply {
 	for i := range calls {
-		calls[i].StaleMax = watchStaleMax
+		calls[i].StaleMax = localStaleMax
 	}
-	return w.server.config.Executor.Execute(w.server.base, calls)
+	return p.server.config.Executor.Execute(p.server.base, calls)
 }
 
-// passOn sends the messages after a position to their subscribers, and returns the position of the last one.
-func (w *watcher) passOn(position []byte) []byte {
-	w.mu.Lock()
-	needed := len(w.subscriptions) > 0
-	w.mu.Unlock()
-	for needed {
-		reply := w.look([]quorate.Call{w.server.config.Table.Messages(position)})[0]
-		if len(reply.Value.List()) == 0 {
-			break
+// deliver sends the messages after a position to their subscribers, and returns the position of the last message.
+func (p *poller) deliver(position []byte) []byte {
+	s := p.server
+	if s.pubsub.empty() {
+		return position
+	}
+	for {
+		messages := p.queryLocal([]quorate.Call{s.config.Table.Messages(position)})[0].Value.List()
+		if len(messages) == 0 {
+			return position
 		}
-		for _, m := range reply.Value.List() {
-			fields, kind := m.List(), toChannel
-			if position = []byte(fields[0].Text()); fields[3].Bool() {
+		for _, m := range messages {
+			fields := m.List()
+			position = []byte(fields[0].Text())
+			kind := toChannel
+			if fields[3].Bool() {
 				kind = toShard
 			}
-			w.send(published{revision: binary.BigEndian.Uint64(position), kind: kind, channel: fields[1].Text(), text: fields[2].Text()})
+			s.pubsub.send(published{revision: binary.BigEndian.Uint64(position), kind: kind, channel: fields[1].Text(), text: fields[2].Text()})
 		}
 	}
-	return position
 }
 
-// wake wakes a client for each key that exists and has changed. versions holds what was seen of the keys.
-func (w *watcher) wake(versions map[string]quorate.Value) {
-	w.mu.Lock()
-	keys := slices.Collect(maps.Keys(w.waiting))
-	maps.DeleteFunc(versions, func(key string, _ quorate.Value) bool { return w.waiting[key] == nil })
-	w.mu.Unlock()
-	for some := range slices.Chunk(keys, batchSizeMax) {
-		calls := make([]quorate.Call, len(some))
-		for i, key := range some {
-			calls[i] = w.server.config.Table.Watch([]byte(key))
+// wakeBlocked wakes a client for each key that exists and has changed. versions holds the versions of the keys
+// at the previous poll.
+func (p *poller) wakeBlocked(versions map[string]quorate.Value) {
+	s := p.server
+	for keys := range slices.Chunk(s.blocked.keys(versions), batchSizeMax) {
+		calls := make([]quorate.Call, len(keys))
+		for i, key := range keys {
+			calls[i] = s.config.Table.Watch([]byte(key))
 		}
-		for i, reply := range w.look(calls) {
-			if reply.Err != nil || reply.Value.Equal(versions[some[i]]) {
+		for i, reply := range p.queryLocal(calls) {
+			if reply.Err != nil || reply.Value.Equal(versions[keys[i]]) {
 				continue
 			}
-			if versions[some[i]] = reply.Value; reply.Value.Uint() != 0 {
-				w.mu.Lock()
-				wakeFirst(w.waiting[some[i]])
-				w.mu.Unlock()
+			versions[keys[i]] = reply.Value
+			if reply.Value.Uint() != 0 {
+				s.blocked.wake(keys[i])
 			}
 		}
 	}

@@ -13,28 +13,32 @@ import (
 	"github.com/quorate/quorate/internal/share"
 )
 
-// watcher looks at the state of this node after each change, for clients that have subscribed to channels
-// or wait for keys. Its goroutine runs only while there are any.
-type watcher struct {
-	server *Server
+// pubsub holds the subscriptions of a server's clients, and queues messages for their subscribers. The poller
+// sends it the published messages, and the invalidator the keyspace notifications.
+type pubsub struct {
 	// memory is for subscriptions.
 	memory *share.Pool
 
-	mu sync.Mutex // guards the fields below
+	mu sync.Mutex // guards the fields below, and the fields of subscribers that say so
 	// subscriptions holds the subscribers of each name.
 	subscriptions map[subscription]map[*subscriber]struct{}
 	// patterns holds the names of kind toPattern, each with the text before its first wildcard.
 	patterns map[string]string
-	// waiting holds the clients that wait for a key, first come, first served.
-	waiting map[string][]*waiter
-	running bool
 }
 
-func newWatcher(s *Server) *watcher {
-	return &watcher{
-		server: s, subscriptions: make(map[subscription]map[*subscriber]struct{}), patterns: make(map[string]string),
-		waiting: make(map[string][]*waiter), memory: share.NewPool(subscriptionsBytesMax),
+func newPubsub() *pubsub {
+	return &pubsub{
+		memory:        share.NewPool(subscriptionsBytesMax),
+		subscriptions: make(map[subscription]map[*subscriber]struct{}),
+		patterns:      make(map[string]string),
 	}
+}
+
+// empty reports whether there are no subscriptions.
+func (ps *pubsub) empty() bool {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	return len(ps.subscriptions) == 0
 }
 
 // lastRevision is after all revisions.
@@ -47,11 +51,12 @@ func Position(revision uint64, number uint32) []byte {
 }
 
 // subscribe adds a subscription, and returns how many the client has, or false if it has its share.
-func (w *watcher) subscribe(s *subscriber, to subscription, since uint64) (int, bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+// The caller must start the poller.
+func (ps *pubsub) subscribe(s *subscriber, to subscription, since uint64) (int, bool) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
 	if _, has := s.names[to]; !has {
-		if !w.memory.Take(s.conn.address, to.cost()) {
+		if !ps.memory.Take(s.conn.address, to.cost()) {
 			return 0, false
 		}
 		s.names[to] = since
@@ -59,14 +64,13 @@ func (w *watcher) subscribe(s *subscriber, to subscription, since uint64) (int, 
 		if to.mayGetNotifications() {
 			s.notified++
 		}
-		if w.subscriptions[to] == nil {
-			w.subscriptions[to] = make(map[*subscriber]struct{})
+		if ps.subscriptions[to] == nil {
+			ps.subscriptions[to] = make(map[*subscriber]struct{})
 		}
-		w.subscriptions[to][s] = struct{}{}
+		ps.subscriptions[to][s] = struct{}{}
 		if to.kind == toPattern {
-			w.patterns[to.name] = literalPrefix(to.name)
+			ps.patterns[to.name] = literalPrefix(to.name)
 		}
-		w.run(since)
 	}
 	return s.count(to.kind), true
 }
@@ -75,25 +79,25 @@ func (w *watcher) subscribe(s *subscriber, to subscription, since uint64) (int, 
 func literalPrefix(pattern string) string { return pattern[:strings.IndexAny(pattern+"*", `*?[\`)] }
 
 // unsubscribe ends a subscription, if the client has it, and returns how many are left.
-func (w *watcher) unsubscribe(s *subscriber, from subscription) int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (ps *pubsub) unsubscribe(s *subscriber, from subscription) int {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
 	if s == nil {
 		return 0
 	}
 	if _, has := s.names[from]; has {
-		w.memory.Return(s.conn.address, from.cost())
+		ps.memory.Return(s.conn.address, from.cost())
 		s.kinds[from.kind]--
 		if from.mayGetNotifications() {
 			s.notified--
 		}
 	}
 	delete(s.names, from)
-	delete(w.subscriptions[from], s)
-	if len(w.subscriptions[from]) == 0 {
-		delete(w.subscriptions, from)
+	delete(ps.subscriptions[from], s)
+	if len(ps.subscriptions[from]) == 0 {
+		delete(ps.subscriptions, from)
 		if from.kind == toPattern {
-			delete(w.patterns, from.name)
+			delete(ps.patterns, from.name)
 		}
 	}
 	return s.count(from.kind)
@@ -109,13 +113,13 @@ func (s *subscriber) count(kind subscriptionKind) int {
 }
 
 // counts returns the number of subscriptions of each kind.
-func (w *watcher) counts(s *subscriber) map[subscriptionKind]int {
+func (ps *pubsub) counts(s *subscriber) map[subscriptionKind]int {
 	counts := make(map[subscriptionKind]int)
 	if s == nil {
 		return counts
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
 	for kind, n := range s.kinds {
 		if n > 0 {
 			counts[kind] = n
@@ -125,17 +129,17 @@ func (w *watcher) counts(s *subscriber) map[subscriptionKind]int {
 }
 
 // namesOf returns the names of a kind to which a client has subscribed.
-func (w *watcher) namesOf(s *subscriber, kind subscriptionKind) []string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (ps *pubsub) namesOf(s *subscriber, kind subscriptionKind) []string {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
 	return ofKind(maps.Keys(s.names), kind)
 }
 
 // names returns the names of a kind that have subscribers.
-func (w *watcher) names(kind subscriptionKind) []string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return ofKind(maps.Keys(w.subscriptions), kind)
+func (ps *pubsub) names(kind subscriptionKind) []string {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	return ofKind(maps.Keys(ps.subscriptions), kind)
 }
 
 func ofKind(all iter.Seq[subscription], kind subscriptionKind) (names []string) {
@@ -149,20 +153,20 @@ func ofKind(all iter.Seq[subscription], kind subscriptionKind) (names []string) 
 }
 
 // subscribers returns the number of subscribers of a name.
-func (w *watcher) subscribers(to subscription) int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return len(w.subscriptions[to])
+func (ps *pubsub) subscribers(to subscription) int {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	return len(ps.subscriptions[to])
 }
 
 // receivers returns how many subscriptions a message is for.
-func (w *watcher) receivers(kind subscriptionKind, channel string) (n int) {
-	w.mu.Lock()
-	candidates := w.candidates(kind, channel)
-	w.mu.Unlock()
+func (ps *pubsub) receivers(kind subscriptionKind, channel string) (n int) {
+	ps.mu.Lock()
+	candidates := ps.candidates(kind, channel)
+	ps.mu.Unlock()
 	for _, to := range candidates {
 		if to.matches(channel) {
-			n += w.subscribers(to)
+			n += ps.subscribers(to)
 		}
 	}
 	return n
@@ -170,12 +174,12 @@ func (w *watcher) receivers(kind subscriptionKind, channel string) (n int) {
 
 // candidates returns the subscriptions that may match a channel. A pattern can be slow, so clients match
 // them on their own goroutines.
-func (w *watcher) candidates(kind subscriptionKind, channel string) []subscription {
+func (ps *pubsub) candidates(kind subscriptionKind, channel string) []subscription {
 	selected := []subscription{{kind, channel}}
 	if kind == toShard {
 		return selected
 	}
-	for pattern, prefix := range w.patterns {
+	for pattern, prefix := range ps.patterns {
 		if strings.HasPrefix(channel, prefix) {
 			selected = append(selected, subscription{toPattern, pattern})
 		}
@@ -193,11 +197,11 @@ type published struct {
 }
 
 // send queues a message for its subscribers.
-func (w *watcher) send(m published) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, to := range w.candidates(m.kind, m.channel) {
-		if len(w.subscriptions[to]) == 0 {
+func (ps *pubsub) send(m published) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	for _, to := range ps.candidates(m.kind, m.channel) {
+		if len(ps.subscriptions[to]) == 0 {
 			continue
 		}
 		message := []resp.Value{resp.BulkValue(string(to.kind) + "message"), resp.BulkValue(to.name)}
@@ -205,7 +209,7 @@ func (w *watcher) send(m published) {
 			message = append(message, resp.BulkValue(m.channel))
 		}
 		pushed := resp.PushValue(append(message, resp.BulkValue(m.text))...)
-		for s := range w.subscriptions[to] {
+		for s := range ps.subscriptions[to] {
 			switch user := s.conn.rights(); {
 			case m.revision <= s.names[to]:
 			case user == nil:

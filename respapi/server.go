@@ -55,7 +55,9 @@ type Server struct {
 	turns  share.Turns
 	shapes clientShapes
 
-	watcher     *watcher
+	pubsub      *pubsub
+	blocked     *blockedKeys
+	poller      *poller
 	invalidator *invalidator
 
 	mu        sync.Mutex // guards the fields below
@@ -82,12 +84,15 @@ func New(config Config) *Server {
 		places:      share.NewPool(int64(config.MaxClients)),
 		memory:      share.NewPool(share.Memory()),
 		turns:       share.NewTurns(),
+		pubsub:      newPubsub(),
+		blocked:     newBlockedKeys(),
 		conns:       make(map[uint64]*conn),
 		listeners:   make(map[net.Listener]struct{}),
 		callBuffers: sync.Pool{New: func() any { return new(callBuffer) }},
 		buffers:     sync.Pool{New: func() any { return new(outputBuffer) }},
 	}
-	s.watcher, s.invalidator = newWatcher(s), newInvalidator(s)
+	s.poller = &poller{server: s}
+	s.invalidator = newInvalidator(s)
 	s.commands = newCommands(config)
 	s.countReceivers()
 	s.base, s.cancel = context.WithCancel(stats.WithSource(context.Background(), stats.Source{API: stats.RESP}))

@@ -62,9 +62,9 @@ const (
 type subscriber struct {
 	conn *conn
 	// names holds the revision of the state when the client subscribed. Older messages are not for it.
-	names map[subscription]uint64 // guarded by watcher.mu
+	names map[subscription]uint64 // guarded by pubsub.mu
 	// kinds counts the names.
-	kinds map[subscriptionKind]int // guarded by watcher.mu
+	kinds map[subscriptionKind]int // guarded by pubsub.mu
 	// notified counts the names that may get keyspace notifications, and listens is true while the invalidator runs
 	// for them. The goroutine of conn owns both.
 	notified int
@@ -156,7 +156,7 @@ func subscribeCommands(config Config) map[string]*command {
 		"NUMSUB":        {handler: func(c *conn, args [][]byte) { c.countSubscribers(toChannel, args) }},
 		"SHARDNUMSUB":   {handler: func(c *conn, args [][]byte) { c.countSubscribers(toShard, args) }},
 		"NUMPAT": {handler: func(c *conn, _ [][]byte) {
-			c.reply(resp.IntValue(int64(len(c.server.watcher.names(toPattern)))))
+			c.reply(resp.IntValue(int64(len(c.server.pubsub.names(toPattern)))))
 		}},
 		"HELP": {handler: help},
 	}}}
@@ -191,11 +191,12 @@ func (c *conn) subscribe(kind subscriptionKind, names [][]byte) {
 		}
 	}
 	for _, name := range names {
-		count, ok := c.server.watcher.subscribe(c.subscriber, subscription{kind, string(name)}, since)
+		count, ok := c.server.pubsub.subscribe(c.subscriber, subscription{kind, string(name)}, since)
 		if !ok {
 			c.replyError(prefixAgain, "your address has its share of the subscriptions")
 			break
 		}
+		c.server.poller.start(since)
 		c.replySubscribed(string(kind)+"subscribe", resp.BulkValue(string(name)), count)
 	}
 	c.noteSubscriptions()
@@ -211,16 +212,16 @@ func (c *conn) newestRevision() uint64 {
 // subscriptions of the kind.
 func (c *conn) unsubscribe(kind subscriptionKind, names [][]byte) {
 	if len(names) == 0 && c.subscriber != nil {
-		for _, s := range c.server.watcher.namesOf(c.subscriber, kind) {
+		for _, s := range c.server.pubsub.namesOf(c.subscriber, kind) {
 			names = append(names, []byte(s))
 		}
 	}
 	reply := string(kind) + "unsubscribe"
 	for _, name := range names {
-		c.replySubscribed(reply, resp.BulkValue(string(name)), c.server.watcher.unsubscribe(c.subscriber, subscription{kind, string(name)}))
+		c.replySubscribed(reply, resp.BulkValue(string(name)), c.server.pubsub.unsubscribe(c.subscriber, subscription{kind, string(name)}))
 	}
 	if len(names) == 0 {
-		c.replySubscribed(reply, resp.Value{}, c.server.watcher.unsubscribe(c.subscriber, subscription{kind: kind}))
+		c.replySubscribed(reply, resp.Value{}, c.server.pubsub.unsubscribe(c.subscriber, subscription{kind: kind}))
 	}
 	c.noteSubscriptions()
 }
@@ -231,7 +232,7 @@ func (c *conn) replySubscribed(word string, name resp.Value, count int) {
 
 // noteSubscriptions notes how many subscriptions the client has.
 func (c *conn) noteSubscriptions() {
-	counts := c.server.watcher.counts(c.subscriber)
+	counts := c.server.pubsub.counts(c.subscriber)
 	c.subscribed = counts[toChannel]+counts[toPattern]+counts[toShard] > 0
 	c.info.setSubscriptions(counts)
 	if c.subscriber != nil {
@@ -245,8 +246,8 @@ func (c *conn) endSubscriptions() {
 		return
 	}
 	for _, kind := range []subscriptionKind{toChannel, toPattern, toShard} {
-		for _, name := range c.server.watcher.namesOf(c.subscriber, kind) {
-			c.server.watcher.unsubscribe(c.subscriber, subscription{kind, name})
+		for _, name := range c.server.pubsub.namesOf(c.subscriber, kind) {
+			c.server.pubsub.unsubscribe(c.subscriber, subscription{kind, name})
 		}
 	}
 	c.subscriber.listen(false)
@@ -273,7 +274,7 @@ func (s *Server) countReceivers() {
 			if reply.Err != nil {
 				return ErrorReply(reply.Err)
 			}
-			return resp.IntValue(int64(s.watcher.receivers(kind, string(args[0]))))
+			return resp.IntValue(int64(s.pubsub.receivers(kind, string(args[0]))))
 		}
 		cmd.table = &counted
 	}
@@ -286,7 +287,7 @@ func (c *conn) listChannels(kind subscriptionKind, args [][]byte) {
 		return
 	}
 	list := []resp.Value{}
-	for _, name := range c.server.watcher.names(kind) {
+	for _, name := range c.server.pubsub.names(kind) {
 		if (len(args) < 3 || glob.Match(args[2], []byte(name))) && c.mayReceive(name) {
 			list = append(list, resp.BulkValue(name))
 		}
@@ -300,7 +301,7 @@ func (c *conn) countSubscribers(kind subscriptionKind, args [][]byte) {
 	for name := range slices.Values(args[2:]) {
 		count := 0
 		if c.mayReceive(string(name)) {
-			count = c.server.watcher.subscribers(subscription{kind, string(name)})
+			count = c.server.pubsub.subscribers(subscription{kind, string(name)})
 		}
 		list = append(list, bulk(name), resp.IntValue(int64(count)))
 	}
