@@ -46,14 +46,16 @@ func (c *conn) try(cmd *command, args [][]byte) resp.Value {
 }
 
 // pause waits until the client is woken. It returns false if the time is over, or if the connection ends.
-func (c *conn) pause(woken <-chan struct{}, expired <-chan time.Time) bool {
-	if c.out.write() != nil { // the replies to earlier commands
+func (c *conn) pause(woken <-chan struct{}, expired <-chan time.Time) (retry bool) {
+	if c.out.whileBlocked(func() { retry = c.awaitWake(woken, expired) }) != nil {
 		c.closing = true
-		return false
 	}
+	return retry
+}
+
+// awaitWake is the wait of pause, during which the client gets pushes.
+func (c *conn) awaitWake(woken <-chan struct{}, expired <-chan time.Time) bool {
 	c.work.Pause()
-	c.writing.Unlock()
-	defer c.writing.Lock()
 	gone, stop := c.reader.watch()
 	defer stop()
 	select {

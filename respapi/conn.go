@@ -8,7 +8,6 @@ import (
 	"net"
 	"runtime/debug"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -24,8 +23,6 @@ type conn struct {
 	server *Server
 	id     uint64
 	net    net.Conn
-	// unlimited is the connection below TLS, until its first long reply.
-	unlimited net.Conn
 	// address and port are those of the client.
 	address string
 	port    uint16
@@ -39,7 +36,6 @@ type conn struct {
 	// noDatabase is true after SELECT of a database that does not exist. Some clients ignore the error,
 	// and what they send next is not meant for database 0.
 	noDatabase bool
-	version    resp.Version
 	dialect    dialect
 	replyMode  replyMode
 	queue      *queue  // of the transaction between MULTI and EXEC, nil outside
@@ -48,20 +44,11 @@ type conn struct {
 	shapes *shape.Calls
 
 	pipeline pipeline
-	// writing is held while calls are served, and while messages are written. It guards out, version
-	// and subscribed.
-	writing sync.Mutex
-	out     output
-	// subscriber is nil until the first subscription, and subscribed is true while there is one.
+	out      output // shared
+	// subscriber is nil until the first subscription.
 	subscriber *subscriber
-	subscribed bool
-	// tracker is nil without CLIENT TRACKING ON, and inbox until the connection gets invalidations.
+	// tracker is nil without CLIENT TRACKING ON.
 	tracker *tracker
-	inbox   atomic.Pointer[inbox] // shared
-	// inExec is true while the elements of the reply to EXEC are sent. No message may come between them.
-	inExec bool
-	// running is not nil while a command of a subscriber has released writing, and is closed after that.
-	running chan struct{} // guarded by writing
 	// errors counts the errors that were sent.
 	errors int
 	// held is the memory of large calls that arrive, and of transactions; replies that of replies
@@ -77,10 +64,10 @@ type conn struct {
 
 // newConn returns a connection. It does no I/O before serve.
 func newConn(s *Server, id uint64, nc net.Conn) *conn {
-	c := &conn{server: s, id: id, version: resp.RESP2, unlimited: nc, shapes: shape.Untold}
+	c := &conn{server: s, id: id, shapes: shape.Untold}
 	c.net, c.address = s.wrap(nc), share.Caller(nc)
 	c.held, c.replies = s.memory.Account(c.address), s.memory.Account(c.address)
-	c.out.net, c.out.buffers = c.net, &s.buffers
+	c.out.init(c.net, nc, &s.buffers, &c.work)
 	c.reader.net, c.reader.idleTimeout = c.net, s.config.IdleTimeout
 	c.reader.reader = resp.NewReader(&c.reader, c.limits())
 	c.info.init(id, nc)
@@ -142,7 +129,7 @@ func (c *conn) handshake() error {
 	if err := secure.Handshake(); err != nil || secure.TLS() != nil || c.server.config.AlsoPlain {
 		return err
 	}
-	_, _ = secure.Write(resp.AppendError(nil, prefixError, errPlain.Error())) // the client may be gone
+	_ = c.out.respond(func() { c.out.appendReply(resp.ErrorValue(prefixError, errPlain.Error())) }) // the client may be gone
 	if secure.CloseWrite() == nil {
 		_, _ = io.CopyN(io.Discard, secure, rejectBytesMax) // as in Server.reject
 	}
@@ -153,11 +140,8 @@ var errPlain = errors.New("this port requires TLS")
 
 // end sends a protocol error to the client. A client that speaks HTTP gets no reply.
 func (c *conn) end(err error) {
-	c.writing.Lock()
-	defer c.writing.Unlock()
 	if wrong, ok := errors.AsType[*resp.ProtocolError](err); ok {
-		c.replyError(prefixError, wrong.Error())
-		_ = c.out.write() // the client may be gone
+		_ = c.out.respond(func() { c.replyError(prefixError, wrong.Error()) }) // the client may be gone
 		c.server.config.Log.Debug("protocol error of a Redis client", "client", c.info.remote, "error", err)
 		return
 	}
@@ -168,15 +152,13 @@ func (c *conn) end(err error) {
 
 // refuseLarge answers a call over a limit, which was skipped.
 func (c *conn) refuseLarge(large *resp.TooLargeError) {
-	c.writing.Lock()
-	defer c.writing.Unlock()
 	cmd, err := c.server.find(resp.Call{large.Name}, c.authenticated)
 	if err == nil && large.Text == "" {
 		err = internal.ErrNoMemory
 	} else if err == nil {
 		err = errorf("%s", large.Text)
 	}
-	c.reject(cmd, err)
+	_ = c.out.respond(func() { c.reject(cmd, err) }) // the next write returns the error too
 	c.replyMode.callDone()
 }
 
@@ -184,18 +166,24 @@ func (c *conn) refuseLarge(large *resp.TooLargeError) {
 func (c *conn) serveCalls(calls []resp.Call) {
 	c.server.stats.commands.Add(int64(len(calls)))
 	c.info.touch()
-	c.writing.Lock()
-	defer c.writing.Unlock()
+	if err := c.out.respond(func() { c.dispatchAll(calls) }); err != nil {
+		c.closing = true
+		c.server.config.Log.Debug("write to a Redis client failed", "client", c.info.remote, "error", err)
+	}
+}
+
+// dispatchAll runs calls and appends their replies.
+func (c *conn) dispatchAll(calls []resp.Call) {
 	words := 0
 	for _, call := range calls {
 		words += len(call)
 	}
 	c.work = c.server.turns.Work()
 	c.work.Add(words)
-	defer c.work.Pause()
+	defer c.work.Pause() // before the replies are written, which waits for the client
 	revoked := c.endRevoked()
 	for _, call := range calls {
-		if c.closing {
+		if c.closing || c.out.replyLost {
 			break
 		}
 		c.dispatch(call)
@@ -206,12 +194,6 @@ func (c *conn) serveCalls(calls []resp.Call) {
 	}
 	c.closing = c.closing || revoked && !c.authenticated // so that a pool connects again
 	c.flush()
-	c.work.Pause()
-	c.appendInvalidations()
-	if err := c.out.write(); err != nil {
-		c.closing = true
-		c.server.config.Log.Debug("write to a Redis client failed", "client", c.info.remote, "error", err)
-	}
 }
 
 // dispatch answers one call, or adds it to the calls that run together.
@@ -265,7 +247,7 @@ func (c *conn) check(cmd *command, args resp.Call) error {
 		return noAuth()
 	case cmd.replicated() && (c.noDatabase || c.queue != nil && c.queue.noDatabase):
 		return errorf("the selected database does not exist; there is only SELECT 0")
-	case c.subscribed && c.version == resp.RESP2 && !cmd.allowsSubscriber():
+	case c.out.subscribed && c.out.version == resp.RESP2 && !cmd.allowsSubscriber():
 		return errorf("Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context", cmd.name)
 	case c.queue != nil && !cmd.immediate && !cmd.queueable():
 		return errorf("Command not allowed inside a transaction")
@@ -322,6 +304,16 @@ func (c *conn) reply(v resp.Value) {
 	if size > outputBytesMax {
 		c.replies.Shrink(size)
 	}
+}
+
+// appendReply sends a value in any case.
+func (c *conn) appendReply(v resp.Value) {
+	if v.IsError() {
+		c.errors++
+		c.server.stats.errors.Add(1)
+		c.server.errorStats.count(v)
+	}
+	c.out.appendReply(v)
 }
 
 // replySimple answers with a word.

@@ -34,7 +34,7 @@ func bulk(text []byte) resp.Value { return resp.BulkValue(string(text)) }
 // ping answers PING. A client with a cache can use it to learn of all writes before it.
 func ping(c *conn, args [][]byte) {
 	c.catchUpWithLeader()
-	if c.subscribed && c.version == resp.RESP2 && len(args) < 3 {
+	if c.out.subscribed && c.out.version == resp.RESP2 && len(args) < 3 {
 		c.reply(resp.ArrayValue(resp.BulkValue("pong"), resp.BulkValue(string(bytes.Join(args[1:], nil)))))
 		return
 	}
@@ -78,7 +78,7 @@ func syntaxError() error { return errorf("syntax error") }
 
 // hello answers HELLO [version [AUTH user password] [SETNAME name]].
 func hello(c *conn, args [][]byte) {
-	version := c.version
+	version := c.out.version
 	if len(args) > 1 {
 		n, err := integer(args[1])
 		switch {
@@ -95,7 +95,7 @@ func hello(c *conn, args [][]byte) {
 		c.reply(ErrorReply(err))
 		return
 	}
-	c.version = version
+	c.out.version = version
 	c.info.setVersion(version)
 	c.reply(resp.MapValue(
 		resp.BulkValue("server"), resp.BulkValue("quorate"),
@@ -167,8 +167,10 @@ func reset(c *conn, _ [][]byte) {
 	c.endTracking()
 	c.info.setSubscriptions(nil)
 	c.noDatabase = false
-	c.version, c.replyMode = resp.RESP2, replyMode{skip: c.replyMode.skip} // CLIENT REPLY SKIP before RESET still applies to it
-	c.info.setVersion(c.version)
+	c.out.version = resp.RESP2
+	c.out.subscribed = false
+	c.replyMode = replyMode{skip: c.replyMode.skip} // CLIENT REPLY SKIP before RESET still applies to it
+	c.info.setVersion(c.out.version)
 	c.info.setName("")
 	c.setSession(c.server.config.Users.Anonymous(c.address))
 	c.replySimple("RESET")

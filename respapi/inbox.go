@@ -28,21 +28,13 @@ const invalidationChannel = "__redis__:invalidate"
 // ensureInbox returns the inbox of a connection, which it has from its first use to the end of the connection.
 // trackingTable.mu must be held.
 func (c *conn) ensureInbox() *inbox {
-	if c.inbox.Load() == nil {
+	if c.out.inbox.Load() == nil {
 		in := &inbox{conn: c, ready: make(chan struct{}, 1), ended: make(chan struct{})}
 		in.trackers.Store(new([]*tracker))
-		c.inbox.Store(in)
+		c.out.inbox.Store(in)
 		c.server.serving.Go(in.run)
 	}
-	return c.inbox.Load()
-}
-
-// senders returns the trackers whose invalidations a connection gets. Any goroutine may call it.
-func (c *conn) senders() []*tracker {
-	if in := c.inbox.Load(); in != nil {
-		return *in.trackers.Load()
-	}
-	return nil
+	return c.out.inbox.Load()
 }
 
 func (in *inbox) attach(t *tracker) {
@@ -63,43 +55,40 @@ func (in *inbox) wake() {
 
 // run writes the invalidations that no reply takes with it, until the connection ends.
 func (in *inbox) run() {
-	for c := in.conn; ; {
+	for {
 		select {
 		case <-in.ready:
 		case <-in.ended:
 			return
 		}
-		c.writing.Lock()
-		c.appendInvalidations()
-		if c.out.write() != nil {
-			_ = c.net.Close() // the goroutine of the connection notices
+		if in.conn.out.pushInvalidations() != nil {
+			_ = in.conn.net.Close() // the goroutine of the connection notices
 		}
-		c.writing.Unlock()
 	}
 }
 
-// appendInvalidations adds those that wait for a connection to its output. c.writing must be held.
-func (c *conn) appendInvalidations() {
-	for _, t := range c.senders() { // it may have ended or been redirected by now
+// drain removes the queued invalidations, and calls push with each in the form that the client understands.
+func (in *inbox) drain(version resp.Version, subscribed bool, push func(resp.Value)) {
+	for _, t := range *in.trackers.Load() { // it may have ended or been redirected by now
 		var messages []resp.Value
 		var bytes int
 		t.table.mu.Lock()
-		if t.to == c.inbox.Load() && t.conn != c && !t.conn.sameUser(c) {
+		if t.to == in && t.conn != in.conn && !t.conn.sameUser(in.conn) {
 			t.sendTo(nil)
 		}
-		if t.to == c.inbox.Load() {
+		if t.to == in {
 			messages, bytes = t.take()
 		}
 		redirect, broken := t.redirect, t.broken
 		t.table.mu.Unlock()
 		for _, keys := range messages {
 			switch {
-			case c.version == resp.RESP3 && broken:
-				c.appendPush(resp.PushValue(resp.BulkValue("tracking-redir-broken"), resp.IntValue(int64(redirect))))
-			case c.version == resp.RESP3:
-				c.appendPush(resp.PushValue(resp.BulkValue("invalidate"), keys))
-			case c.subscribed && redirect != 0 && !broken: // any other client of RESP2 would take it for a reply
-				c.appendPush(resp.PushValue(resp.BulkValue("message"), resp.BulkValue(invalidationChannel), keys))
+			case version == resp.RESP3 && broken:
+				push(resp.PushValue(resp.BulkValue("tracking-redir-broken"), resp.IntValue(int64(redirect))))
+			case version == resp.RESP3:
+				push(resp.PushValue(resp.BulkValue("invalidate"), keys))
+			case subscribed && redirect != 0 && !broken: // any other client of RESP2 would take it for a reply
+				push(resp.PushValue(resp.BulkValue("message"), resp.BulkValue(invalidationChannel), keys))
 			}
 		}
 		t.queued.Shrink(bytes)
@@ -107,7 +96,7 @@ func (c *conn) appendInvalidations() {
 }
 
 // cachesKeys reports whether the client has a cache, or gets the invalidations of one.
-func (c *conn) cachesKeys() bool { return c.tracker != nil || len(c.senders()) > 0 }
+func (c *conn) cachesKeys() bool { return c.tracker != nil || len(c.out.senders()) > 0 }
 
 // executeAndCatchUp runs calls, and waits until the invalidations are queued that must precede the replies.
 func (c *conn) executeAndCatchUp(ctx context.Context, calls []quorate.Call) []quorate.Reply {
@@ -130,10 +119,11 @@ func (c *conn) catchUp(revision uint64) {
 
 // catchUpWithLeader is catchUp for all writes that were acknowledged before, through any node.
 func (c *conn) catchUpWithLeader() {
-	defer c.letInvalidationsPass()()
-	if c.cachesKeys() && !c.server.invalidator.awaitNewest() {
-		c.dropCaches()
-	}
+	c.out.whileExecuting(func() {
+		if c.cachesKeys() && !c.server.invalidator.awaitNewest() {
+			c.dropCaches()
+		}
+	})
 }
 
 // dropCaches drops the caches whose invalidations a connection gets.
@@ -141,21 +131,21 @@ func (c *conn) dropCaches() {
 	table := c.server.invalidator.caches
 	table.mu.Lock()
 	defer table.mu.Unlock()
-	for _, t := range c.senders() {
+	for _, t := range c.out.senders() {
 		table.dropCache(t)
 	}
 }
 
 // endInbox ends the inbox of a connection that has ended, and that no client can find any more.
 func (c *conn) endInbox() {
-	in := c.inbox.Load()
+	in := c.out.inbox.Load()
 	if in == nil {
 		return
 	}
 	table := c.server.invalidator.caches
 	table.mu.Lock()
 	defer table.mu.Unlock()
-	for _, t := range c.senders() {
+	for _, t := range c.out.senders() {
 		t.sendTo(nil)
 	}
 	close(in.ended)

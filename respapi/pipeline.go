@@ -243,9 +243,11 @@ func (c *conn) execute(calls []quorate.Call) []quorate.Reply {
 	s := c.server
 	ctx, done := s.deadlines.Within(s.base, s.config.Timeout)
 	defer done()
-	defer c.letInvalidationsPass()()
-	replies := c.executeUntil(ctx, calls)
-	c.work.Add(int(c.replies.Held() / replyUnit))
+	var replies []quorate.Reply
+	c.out.whileExecuting(func() {
+		replies = c.executeUntil(ctx, calls)
+		c.work.Add(int(c.replies.Held() / replyUnit))
+	})
 	return replies
 }
 
@@ -288,10 +290,8 @@ func (c *conn) runTableCommand(cmd *command, args [][]byte) {
 	ctx, cancel := c.callContext(max(c.server.config.Timeout, runTimeout))
 	defer cancel()
 	before := c.server.invalidator.passed.Index() // it reads no older state
-	reply := func() resp.Value {
-		defer c.letInvalidationsPass()()
-		return cmd.table.Run(ctx, c.server.config.Executor, args[1:])
-	}()
+	var reply resp.Value
+	c.out.whileExecuting(func() { reply = cmd.table.Run(ctx, c.server.config.Executor, args[1:]) })
 	c.catchUpWithLeader()
 	c.reply(reply)
 	if c.tracker.wants(cmd) {

@@ -11,7 +11,6 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/entry"
-	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/session"
 )
 
@@ -268,10 +267,7 @@ func (c *conn) replyFrame(f *frame) int {
 	if f.old != nil {
 		body = c.server.appendOldReplies(body[:0], f)
 	}
-	c.out.bytes = resp.AppendBulkPieces(c.out.pending(), body, outputBytesMax, c.writePiece)
-	if len(c.out.bytes) >= outputBytesMax {
-		c.out.bytes = c.writePiece(c.out.bytes)
-	}
+	c.out.appendFrame(body)
 	if fits {
 		c.replies.Shrink(size)
 	}

@@ -58,7 +58,7 @@ func (c *conn) recall(call quorate.Call, id quorate.CallID) (quorate.Reply, bool
 // recallUnknown returns the reply to a command after ONCE that this server lacks, or has with other arguments. It
 // returns false if it is no such command, or was never applied.
 func (c *conn) recallUnknown(id quorate.CallID, args [][]byte, err error) (resp.Value, bool) {
-	if len(args) == 0 || c.queue != nil || c.subscribed {
+	if len(args) == 0 || c.queue != nil || c.out.subscribed {
 		return resp.Value{}, false
 	}
 	if cmd, unknown := c.server.find(args, true); unknown == nil && (!cmd.isCall() || cmd.validArity(len(args))) {

@@ -245,9 +245,7 @@ func (s *Server) reject(nc net.Conn) {
 // forget closes and unregisters a connection.
 func (s *Server) forget(c *conn) {
 	_ = c.net.Close() // it may be closed already
-	c.writing.Lock()
 	c.endSubscriptions()
-	c.writing.Unlock()
 	c.endTracking()
 	s.shapes.release(c.shapes)
 	c.held.Close()

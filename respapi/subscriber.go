@@ -133,16 +133,10 @@ func (s *subscriber) write(list []delivery) error {
 	defer s.memory.Shrink(cost)
 	list = slices.DeleteFunc(list, func(m delivery) bool { return !m.to.matches(m.channel) })
 	c := s.conn
-	if len(c.senders()) > 0 {
+	if len(c.out.senders()) > 0 {
 		c.catchUp(newest)
 	}
-	c.lockBetweenCommands()
-	defer c.writing.Unlock()
-	c.appendInvalidations()
-	for _, m := range list {
-		c.appendPush(m.message)
-	}
-	return c.out.write()
+	return c.out.pushMessages(list)
 }
 
 // subscribeCommands returns the commands that receive messages.
@@ -233,7 +227,7 @@ func (c *conn) replySubscribed(word string, name resp.Value, count int) {
 // noteSubscriptions notes how many subscriptions the client has.
 func (c *conn) noteSubscriptions() {
 	counts := c.server.pubsub.counts(c.subscriber)
-	c.subscribed = counts[toChannel]+counts[toPattern]+counts[toShard] > 0
+	c.out.subscribed = counts[toChannel]+counts[toPattern]+counts[toShard] > 0
 	c.info.setSubscriptions(counts)
 	if c.subscriber != nil {
 		c.subscriber.listen(c.subscriber.notified > 0)
@@ -252,7 +246,7 @@ func (c *conn) endSubscriptions() {
 	}
 	c.subscriber.listen(false)
 	close(c.subscriber.ended)
-	c.subscriber, c.subscribed = nil, false
+	c.subscriber = nil
 }
 
 // allowsSubscriber reports whether a client of RESP2 may call the command while it has subscriptions.

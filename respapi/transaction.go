@@ -319,8 +319,9 @@ func (c *conn) runTransaction(txn internal.Txn, id quorate.CallID) (internal.Txn
 		return internal.TxnResult{}, 0, err
 	}
 	call.ID = id
-	defer c.letInvalidationsPass()()
-	return readTransaction(c.executeUntil(ctx, []quorate.Call{call})[0])
+	var reply quorate.Reply
+	c.out.whileExecuting(func() { reply = c.executeUntil(ctx, []quorate.Call{call})[0] })
+	return readTransaction(reply)
 }
 
 // readTransaction returns the result and the revision in the reply to a transaction.
@@ -334,12 +335,8 @@ func readTransaction(reply quorate.Reply) (internal.TxnResult, uint64, error) {
 
 // replyEach sends the replies of the transaction with a revision.
 func (c *conn) replyEach(calls []queued, ones []pendingCall, results []quorate.Reply, revision uint64) {
-	c.appendInvalidations()
-	c.inExec = true
-	defer func() { c.inExec = false }()
-	if !c.replyMode.muted() {
-		c.out.bytes = resp.AppendArray(c.out.pending(), len(calls))
-	}
+	c.out.beginExec(len(calls), c.replyMode.muted())
+	defer c.out.endExec()
 	for i, call := range calls {
 		errors := c.errors
 		switch {
