@@ -5,4 +5,4 @@ package respapi
 const debugBuild = false
 
 // debugged does nothing: DEBUG is only in builds for tests.
-func debugged(*conn, [][]byte) bool { return false }
+func (*conn) debugged([][]byte) bool { return false }

@@ -11,7 +11,7 @@ import (
 const debugBuild = true
 
 // debugged answers DEBUG SLEEP <seconds>: the connection is blocked for that time.
-func debugged(c *conn, args [][]byte) bool {
+func (c *conn) debugged(args [][]byte) bool {
 	if len(args) != 3 || !isWord(args[1], "SLEEP") {
 		return false
 	}

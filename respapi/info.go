@@ -68,7 +68,7 @@ func wait(c *conn, args [][]byte) {
 
 // debugCommand answers DEBUG, which only works in builds for tests.
 func debugCommand(c *conn, args [][]byte) {
-	if !debugged(c, args) {
+	if !c.debugged(args) {
 		c.reply(ErrorReply(errorf("unknown subcommand or wrong number of arguments for '%s'. Try DEBUG HELP.", cstring(args[1], unknownBytesMax))))
 	}
 }
