@@ -321,6 +321,17 @@ func TestTracking_Redirect(t *testing.T) {
 	})
 }
 
+// After RESET a subscriber of RESP2 may call every command again.
+func TestReset_EndsSubscriptions(t *testing.T) {
+	onLocal(t, func(r *rig, writer *talker) {
+		c := r.dial("c")
+		c.do("SUBSCRIBE news")
+		c.mustAnswer("RESET", "+RESET")
+		writer.mustAnswer("PUBLISH news x", ":0")
+		c.mustAnswer("GET a", "_")
+	})
+}
+
 // onLittleMemory is onLocal with 1 MiB for tracked keys, and 4 MiB for calls, replies and queues.
 func onLittleMemory(t *testing.T, test func(r *rig, writer *talker)) {
 	synctest.Test(t, func(t *testing.T) {
