@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks that the manifests are what the chart renders.
+# Checks that the manifests are what the chart renders, and its service account.
 # shellcheck source=deploy/test/common.sh
 source "$(dirname "$0")/common.sh"
 
@@ -13,3 +13,16 @@ needs helm
 
 helm lint --quiet --strict "$deploy/helm/quorate"
 helm template quorate "$deploy/helm/quorate" | diff --ignore-blank-lines "$deploy/kubernetes/quorate.yaml" - || fail 'run make manifests'
+
+# renders SETTINGS TEXT... checks that the manifests for some settings have each text.
+renders() {
+  local manifests text
+  manifests=$(helm template quorate "$deploy/helm/quorate" --set "$1")
+  for text in "${@:2}"; do
+    [[ $manifests == *"$text"* ]] || fail "with $1, the manifests lack $text"
+  done
+}
+renders serviceAccount=null 'automountServiceAccountToken: false'
+renders serviceAccount.name=backups 'serviceAccountName: "backups"' 'automountServiceAccountToken: true'
+renders serviceAccount.create=true,serviceAccount.annotations.role=arn \
+  $'kind: ServiceAccount\nmetadata:\n  name: "quorate"' 'annotations: {"role":"arn"}' 'serviceAccountName: "quorate"'

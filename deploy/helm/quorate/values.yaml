@@ -18,6 +18,12 @@ resources:
   requests: {cpu: 250m, memory: 1Gi}
   limits: {memory: 1Gi}
 
+# The service account of the pods, for a role that may write backups to S3. Without one, the pods get no token.
+serviceAccount:
+  name: "" # an existing one; with create, the default is the name of the release
+  create: false
+  annotations: {} # of the one that is created, such as eks.amazonaws.com/role-arn
+
 # Further flags of serve, such as --backup-to=s3://bucket/prefix, and what they need.
 extraArgs: []
 extraEnv: []

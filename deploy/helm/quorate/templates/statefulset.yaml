@@ -27,7 +27,12 @@ spec:
       terminationGracePeriodSeconds: 30
       # The variables of a Service named quorate would begin with QUORATE_, like those of the flags.
       enableServiceLinks: false
+      {{- with include "quorate.serviceAccount" . }}
+      serviceAccountName: {{ quote . }}
+      automountServiceAccountToken: true
+      {{- else }}
       automountServiceAccountToken: false
+      {{- end }}
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
