@@ -55,6 +55,7 @@ func (w withoutSettings) Run() int {
 	for _, variable := range timeoutVariables {
 		os.Setenv(variable, testkit.Timeout.String())
 	}
+	testkit.IsolateFromAWS()
 	return w.tests.Run()
 }
 
@@ -65,6 +66,7 @@ func TestScripts(t *testing.T) {
 		Dir:           "testdata/script",
 		UpdateScripts: *rewrite,
 		Setup: func(env *testscript.Env) error {
+			env.Setenv("AWS_EC2_METADATA_DISABLED", "true") // a script has no other variable, and no home
 			// A program with the race detector would wait a second before it ends.
 			env.Setenv("GORACE", "atexit_sleep_ms=10")
 			for _, variable := range timeoutVariables {

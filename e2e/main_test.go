@@ -28,6 +28,7 @@ func TestMain(m *testing.M) {
 }
 
 func run(m *testing.M) int {
+	testkit.IsolateFromAWS()
 	logging.Disable() // it prints each dial that fails, and nodes are killed here
 	dir, err := os.MkdirTemp("", "e2e")
 	if err != nil {

@@ -27,6 +27,7 @@ import (
 // types, and what comes of it.
 
 func TestMain(m *testing.M) {
+	testkit.IsolateFromAWS() // also in the program that a script starts
 	testscript.Main(m, map[string]func(){"quorate": main})
 }
 

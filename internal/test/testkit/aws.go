@@ -14,18 +14,8 @@ func IsolateFromAWS() {
 			os.Unsetenv(name)
 		}
 	}
-	for name, value := range WithoutAWS() {
-		os.Setenv(name, value)
-	}
-}
-
-// WithoutAWS returns the variables that IsolateFromAWS sets. The endpoint is for a test that sets a key and forgets
-// its server.
-func WithoutAWS() map[string]string {
-	return map[string]string{
-		"AWS_CONFIG_FILE":             os.DevNull,
-		"AWS_SHARED_CREDENTIALS_FILE": os.DevNull,
-		"AWS_EC2_METADATA_DISABLED":   "true",
-		"AWS_ENDPOINT_URL":            "http://127.0.0.1:1",
-	}
+	os.Setenv("AWS_CONFIG_FILE", os.DevNull)
+	os.Setenv("AWS_SHARED_CREDENTIALS_FILE", os.DevNull)
+	os.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	os.Setenv("AWS_ENDPOINT_URL", "http://127.0.0.1:1") // for a test that sets a key and forgets its server
 }
