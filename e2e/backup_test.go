@@ -1,95 +1,16 @@
 package e2e
 
 import (
-	"bytes"
-	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
-	"net/http/httptest"
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/johannesboyne/gofakes3"
-	"github.com/johannesboyne/gofakes3/backend/s3mem"
 	goredis "github.com/redis/go-redis/v9"
 )
-
-// A node makes regular backups in a bucket, deletes old ones, and another cluster goes on from the newest.
-// The state takes an upload of several parts.
-func TestBackup_S3(t *testing.T) {
-	storage := s3mem.New()
-	if err := storage.CreateBucket("backups"); err != nil {
-		t.Fatal(err)
-	}
-	server := httptest.NewServer(gofakes3.New(storage, gofakes3.WithoutVersioning()).Server())
-	defer server.Close()
-	for name, value := range map[string]string{
-		"AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret", "AWS_ENDPOINT_URL": server.URL, "AWS_REGION": "eu-central-1",
-	} {
-		t.Setenv(name, value)
-	}
-	list := func() (keys []string) {
-		objects, err := storage.ListBucket("backups", &gofakes3.Prefix{}, gofakes3.ListBucketPage{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, object := range objects.Contents {
-			if strings.HasSuffix(object.Key, ".qbk") { // and not the log
-				keys = append(keys, object.Key)
-			}
-		}
-		return keys
-	}
-
-	addrs := freeAddrs(t, 3)
-	serve := func(args ...string) (*process, *goredis.Client) {
-		node := newProcess(t, binary, append([]string{"serve", "--http", addrs[0], "--resp", addrs[1], "--peer", addrs[2], "--alone"}, args...)...)
-		node.start()
-		client := goredis.NewClient(&goredis.Options{Addr: addrs[1], MaxRetries: -1})
-		t.Cleanup(func() { client.Close() })
-		waitFor(t, 20*time.Second, "the node answers", func() error { return client.Incr(context.Background(), "starts").Err() })
-		return node, client
-	}
-	node, client := serve("--data-dir", t.TempDir(), "--backup-to", "s3://backups/daily", "--backup-every", "1s", "--backup-keep", "0d")
-	value := make([]byte, 1_000_000)
-	for i := range 12 {
-		_, _ = rand.Read(value) // it never fails
-		if err := client.Set(t.Context(), fmt.Sprint("large", i), value, 0).Err(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	newest := ""
-	waitFor(t, 60*time.Second, "one backup with everything is left", func() error {
-		keys := list()
-		if len(keys) != 1 {
-			return fmt.Errorf("there are %q", keys)
-		}
-		object, err := storage.HeadObject("backups", keys[0])
-		if err != nil || object.Size < 12_000_000 {
-			return errors.Join(fmt.Errorf("%s is too small", keys[0]), err)
-		}
-		newest = "s3://backups/" + keys[0]
-		return nil
-	})
-	node.kill()
-
-	if out, err := exec.Command(binary, "backup", "verify", newest).CombinedOutput(); err != nil || !bytes.Contains(out, []byte(", 13 keys")) {
-		t.Errorf("verify: %v\n%s", err, out)
-	}
-	dir := filepath.Join(t.TempDir(), "restored")
-	if out, err := exec.Command(binary, "restore", "s3://backups/daily", "--data-dir", dir).CombinedOutput(); err != nil {
-		t.Fatalf("restore: %v\n%s", err, out)
-	}
-	_, client = serve("--data-dir", dir)
-	if got, err := client.Get(t.Context(), "large11").Bytes(); !bytes.Equal(got, value) {
-		t.Errorf("a value of %d bytes is another one after the restore (%v)", len(got), err)
-	}
-}
 
 // All keys are deleted right after the leader has died. The log names the entry, and the cluster goes on from
 // the state before it, by its number and by its time.

@@ -10,7 +10,9 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -243,8 +245,11 @@ func TestCredentials_FailingServices(t *testing.T) {
 	}
 }
 
-// The program is git, which the tests need anyway.
+// The program is git, which the tests need anyway. Wine has none.
 func TestCredentials_Process(t *testing.T) {
+	if _, err := exec.LookPath("git"); err != nil && runtime.GOOS == "windows" {
+		t.Skip(err)
+	}
 	file := writeFile(t, `[a "b c"]`+"\n"+`keys = {\"Version\":1,\"AccessKeyId\":\"key\",\"SecretAccessKey\":\"secret\",\"Expiration\":\"2030-01-01T00:00:00Z\"}`+"\ntext = sesame")
 	command := `git config --file="` + file + `" `
 	keys, err := fromProcess(t.Context(), command+`'a.b c.keys'`)

@@ -1,0 +1,87 @@
+package testkit
+
+import (
+	"bytes"
+	"errors"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+// seaweedIdentities are the keys of StartSeaweedFS.
+const seaweedIdentities = `{"identities": [
+	{"name": "full", "credentials": [{"accessKey": "full", "secretKey": "secret"}], "actions": ["Read", "Write", "List"]},
+	{"name": "blind", "credentials": [{"accessKey": "blind", "secretKey": "secret"}], "actions": ["Write", "List"]},
+	{"name": "anonymous", "actions": ["List"]}
+]}`
+
+// StartSeaweedFS runs an S3 server on 127.0.0.1 until the test ends, and returns its URL. It has the bucket "backups"
+// and checks signatures. The key "full" may read, write and list, and "blind" may not read; the secret of both is
+// "secret". Anyone may list. It skips the test below the soak size, and if there is no weed.
+func StartSeaweedFS(t testing.TB) (endpoint string) {
+	t.Helper()
+	if !Soaking() {
+		t.Skip("it needs SeaweedFS: run .ci/run s3")
+	}
+	weed, dir := Program(t, "weed"), t.TempDir()
+	identities := filepath.Join(dir, "identities.json")
+	if err := os.WriteFile(identities, []byte(seaweedIdentities), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	args := []string{
+		"-logtostderr", "server", "-s3", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-s3.port.iceberg=0",
+		"-dir=.", "-s3.config=" + identities, "-filer.localSocket=filer.sock", "-s3.localSocket=s3.sock",
+		"-master.volumeSizeLimitMB=1024", "-volume.max=100", "-volume.minFreeSpace=0",
+	}
+	urls := map[string]string{}
+	for _, server := range []string{"master", "volume", "filer", "s3"} {
+		_, port, _ := net.SplitHostPort(FreeAddr(t))
+		_, grpcPort, _ := net.SplitHostPort(FreeAddr(t))
+		args = append(args, "-"+server+".port="+port, "-"+server+".port.grpc="+grpcPort)
+		urls[server] = "http://127.0.0.1:" + port
+		t.Cleanup(func() { _ = os.Remove("/tmp/seaweedfs-" + server + "-grpc-" + grpcPort + ".sock") }) // no flag moves it
+	}
+	var log Buffer
+	cmd := exec.Command(weed, args...)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &log, &log
+	cmd.Env = []string{"HOME=" + dir, "TMPDIR=" + dir} // it would read the settings and keys of the user
+	KillWithTest(cmd)
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait() // it was killed
+		if text := log.String(); t.Failed() {
+			t.Logf("the log of weed ends with:\n%s", text[max(0, len(text)-4000):])
+		}
+	})
+	// A bucket is a folder. The first write to it waits for its volumes, for 15 s after the start.
+	awaitStatus(t, http.MethodPut, urls["filer"]+"/buckets/backups/first", http.StatusCreated)
+	awaitStatus(t, http.MethodDelete, urls["filer"]+"/buckets/backups/first", http.StatusNoContent)
+	awaitStatus(t, http.MethodGet, urls["s3"]+"/backups/first", http.StatusForbidden)
+	return urls["s3"]
+}
+
+func awaitStatus(t testing.TB, method, url string, status int) {
+	t.Helper()
+	WaitFor(t, method+" "+url, func() error {
+		request, err := http.NewRequestWithContext(Context(t), method, url, bytes.NewReader(make([]byte, 64<<10))) // a small file needs no volume
+		if err != nil {
+			return err
+		}
+		request.Close = true
+		response, err := http.DefaultClient.Do(request)
+		if err != nil {
+			return err
+		}
+		defer response.Body.Close()
+		if response.StatusCode != status {
+			return errors.New(response.Status)
+		}
+		return nil
+	})
+}
