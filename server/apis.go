@@ -3,12 +3,9 @@ package server
 import (
 	"context"
 	"runtime/debug"
-	"time"
 
 	"github.com/quorate/quorate/httpapi"
-	"github.com/quorate/quorate/internal/ports"
 	"github.com/quorate/quorate/metrics"
-	"github.com/quorate/quorate/pki"
 	"github.com/quorate/quorate/respapi"
 )
 
@@ -65,24 +62,6 @@ func (s *Server) newRESP(in *instance, address string) *respapi.Server {
 		Version: version(),
 		Log:     s.config.Log,
 	})
-}
-
-// metricsOf returns what the metrics of an instance are read from.
-func (s *Server) metricsOf(in *instance) metrics.Config {
-	config := metrics.Config{
-		Node: in.node, Version: version(), Certificates: make(map[string]func() time.Time),
-		Connections: map[string]func() int{
-			ports.HTTP: func() int { return in.http.Connections() }, // in.http is set before the first scrape
-			ports.RESP: in.resp.Connections,
-		},
-	}
-	if files := s.config.Certificate; files != nil {
-		config.Certificates["api"] = files.Expiry
-	}
-	if files, ok := s.config.Node.PeerTLS.(*pki.Files); ok {
-		config.Certificates["peer"] = files.Expiry
-	}
-	return config
 }
 
 // version returns the version of the main module, or unknown.

@@ -1,10 +1,15 @@
 package server
 
 import (
+	"crypto/tls"
+	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"os"
 	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quorate/quorate/backup"
 	"github.com/quorate/quorate/internal/ports"
@@ -21,8 +26,12 @@ type Config struct {
 	Node node.Config
 	// Log receives the log of all parts. Default: Node.Log.
 	Log *slog.Logger
+	// Metrics gets the metrics of the node while Run runs. /metrics serves them in either case. Servers that share a
+	// registry need a label each: see prometheus.WrapRegistererWith.
+	Metrics prometheus.Registerer
 
-	// HTTP is the address (host and port) of the HTTP API, the dashboard and /metrics. Default: no port.
+	// HTTP is the address (host and port) of the HTTP API, the dashboard and /metrics. Default: no port;
+	// see Server.ServeHTTP.
 	HTTP string
 	// Hosts is more names at which clients reach this node, such as the name of a proxy. The names in the
 	// addresses and the name of the machine are included. See httpapi.Config.Hosts.
@@ -46,6 +55,8 @@ type Config struct {
 	Password string
 	// Certificate is the certificate of the ports for clients, from your own PKI. Default: one from Secret.
 	Certificate *pki.Files
+	// TLS is an alternative to Certificate, for certificates that are not in files.
+	TLS *tls.Config
 	// Insecure allows ports without a login that other machines can reach. Without it, the ports for clients must
 	// be on loopback unless there is a Secret or a Password, and the peer port unless it has TLS.
 	Insecure bool
@@ -53,14 +64,49 @@ type Config struct {
 	// Backups schedules backups if it has a Store. The node then keeps its log for at least backup.LogRetention.
 	Backups backup.Schedule
 
-	// OnStart is called each time the node has started, with the addresses of the open ports by their names: "http"
-	// and "resp". The node may have no leader yet. No request is answered before OnStart returns.
+	// Tasks run beside the node.
+	Tasks []Task
+	// Listeners is ports for protocols of your own.
+	Listeners []Listener
+	// OnStart is called each time the node has started, with the addresses of the open ports by their names: "http",
+	// "resp" and the name of each listener. The node may have no leader yet. The server waits for OnStart to return
+	// before it answers requests.
 	OnStart func(n *node.Node, addrs map[string]string)
+}
+
+// check returns an error for settings that neither the node nor the scheduler checks.
+func (c *Config) check() error {
+	switch {
+	case c.Certificate != nil && c.TLS != nil:
+		return errors.New("set Certificate or TLS, not both")
+	case c.RESPMaxClients < 0:
+		return fmt.Errorf("RESPMaxClients is %d: it must not be negative", c.RESPMaxClients)
+	case c.Backups.Store == nil && (c.Backups.Every != 0 || c.Backups.Keep != 0):
+		return errors.New("the schedule in Backups has no Store")
+	}
+	for i, task := range c.Tasks {
+		if task == nil {
+			return fmt.Errorf("task %d is nil", i+1)
+		}
+	}
+	if err := checkListeners(c.Listeners); err != nil {
+		return err
+	}
+	for _, port := range c.clientPorts() {
+		if _, _, err := net.SplitHostPort(port.Addr); port.Addr != "" && err != nil {
+			return fmt.Errorf("the %s address: %w", port.Name, err)
+		}
+	}
+	return nil
 }
 
 // clientPorts returns the ports other than the peer port.
 func (c *Config) clientPorts() []ports.Port {
-	return []ports.Port{{Name: ports.HTTP, Addr: c.HTTP}, {Name: ports.RESP, Addr: c.RESP}}
+	all := []ports.Port{{Name: ports.HTTP, Addr: c.HTTP}, {Name: ports.RESP, Addr: c.RESP}}
+	for _, l := range c.Listeners {
+		all = append(all, ports.Port{Name: l.Name, Addr: l.Addr})
+	}
+	return all
 }
 
 // hosts returns the host names in the configuration. All of them are of this cluster.

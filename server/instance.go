@@ -26,6 +26,8 @@ type instance struct {
 	dashboard *web.Dashboard
 	http      *httpapi.Server
 	resp      *respapi.Server
+	// mounted is the requests in Server.ServeHTTP.
+	mounted requests
 }
 
 // runNode runs the node once. The ports are open before the node is ready, and early calls wait.
@@ -43,15 +45,22 @@ func (s *Server) runNode(ctx context.Context) error {
 	defer s.retire()
 	apis := listeners.Serve(map[string]ports.Server{ports.HTTP: in.http, ports.RESP: in.resp})
 	stopBackground := s.runBackground(ctx, in)
+	own := s.startTasks(ctx, in.node, listeners)
 
 	select {
-	case <-ctx.Done():
-		s.config.Log.Info("stopping")
+	case <-own.serving.Done():
 	case <-in.node.Done():
 	case <-apis.Stopped():
 	}
+	var failure error
+	if ctx.Err() != nil {
+		s.config.Log.Info("stopping")
+	} else {
+		failure = context.Cause(own.serving)
+	}
+	own.fail(nil) // later errors are only logged
 	ctx = context.WithoutCancel(ctx)
-	s.drain(ctx, in, apis)
+	s.drain(ctx, in, apis, own)
 	stopBackground() // after the last write, so that the archived log has it
 	closing, cancel := context.WithTimeout(ctx, drainMax)
 	defer cancel()
@@ -59,7 +68,7 @@ func (s *Server) runNode(ctx context.Context) error {
 		_ = apis.Wait() // the node's error is the cause, and the node has logged it
 		return fmt.Errorf("%w: %w", ErrStopped, err)
 	}
-	if err := apis.Wait(); err != nil {
+	if err := cmp.Or(failure, apis.Wait()); err != nil {
 		s.config.Log.Error("the node stopped", "error", err)
 		return fmt.Errorf("%w: %w", ErrStopped, err)
 	}
@@ -92,6 +101,7 @@ func (s *Server) start(listeners ports.Listeners) (*instance, error) {
 	in.resp = s.newRESP(in, config.RESP)
 	in.http = s.newHTTP(in)
 	s.current = in
+	s.announce()
 	return in, nil
 }
 
@@ -116,13 +126,20 @@ func (s *Server) runBackground(ctx context.Context, in *instance) (stop func()) 
 	}
 }
 
-// drain transfers leadership and answers the calls in flight.
-func (s *Server) drain(ctx context.Context, in *instance, apis *ports.Group) {
+// drain transfers leadership, answers the calls in flight, and stops the caller's functions.
+func (s *Server) drain(ctx context.Context, in *instance, apis *ports.Group, own *tasks) {
 	ctx, cancel := context.WithTimeout(ctx, drainMax)
 	defer cancel()
 	// Leadership goes first, so that the other nodes serve while this one drains.
 	in.node.TransferLeadership(ctx)
-	if err := apis.Shutdown(ctx); err != nil {
+	own.cancel()
+	idle := in.mounted.close()
+	err := apis.Shutdown(ctx)
+	if !closesBefore(ctx, idle) {
+		err = cmp.Or(err, ctx.Err())
+	}
+	if err != nil {
 		s.config.Log.Warn("some calls were not answered", "error", err)
 	}
+	own.wait(ctx)
 }

@@ -14,6 +14,8 @@ import (
 func (s *Server) secure() error {
 	c := &s.config
 	switch {
+	case c.TLS != nil:
+		s.tls = c.TLS
 	case c.Certificate != nil:
 		s.tls = c.Certificate.ServerTLS()
 	case c.Secret != nil:

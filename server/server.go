@@ -28,10 +28,10 @@ import (
 )
 
 // ErrStopped is wrapped by the error of a server that had started, and then stopped because of a failure. The log
-// has that failure too.
+// has that failure too. Server.Node returns it after a clean stop.
 var ErrStopped = errors.New("the node stopped")
 
-// Server is a node and its API servers. It is safe for concurrent use.
+// Server is a node and its API servers. It is an http.Handler, and is safe for concurrent use.
 type Server struct {
 	service   *quorate.Service
 	config    Config
@@ -44,6 +44,11 @@ type Server struct {
 	password string
 	// current is nil while no node runs.
 	current *instance
+	// ran is set when Run is called. ended is nil until Run returns, and is the error of Node from then on.
+	ran   bool
+	ended error
+	// changed is closed and replaced when current or ended is set.
+	changed chan struct{}
 }
 
 // Run is New followed by Server.Run.
@@ -57,9 +62,15 @@ func Run(ctx context.Context, service *quorate.Service, config Config) error {
 
 // New checks a configuration and returns its server. It opens neither ports nor the data directory.
 func New(service *quorate.Service, config Config) (*Server, error) {
+	if service == nil {
+		return nil, errors.New("a server needs a service")
+	}
+	if err := config.check(); err != nil {
+		return nil, err
+	}
 	config.Log = cmp.Or(config.Log, config.Node.Log, slog.New(slog.DiscardHandler))
 	config.Node.Log = cmp.Or(config.Node.Log, config.Log)
-	s := &Server{service: service, config: config, password: config.Password}
+	s := &Server{service: service, config: config, password: config.Password, changed: make(chan struct{})}
 	if err := s.schedule(); err != nil {
 		return nil, err
 	}
@@ -92,12 +103,63 @@ func (s *Server) schedule() (err error) {
 // Run serves until ctx ends, and then returns nil. It starts the node again after node.ErrRestart. It returns an
 // error if the server cannot start, or if it fails later: see ErrStopped and node.ErrPermanent.
 //
-// To stop, the server transfers leadership, answers the calls in flight, archives the rest of the log, and closes
-// the node. That takes less than 30 s, and usually milliseconds.
-func (s *Server) Run(ctx context.Context) error {
+// To stop, the server transfers leadership, answers the calls in flight, stops tasks and listeners, archives the
+// rest of the log, and closes the node. That takes less than 30 s.
+func (s *Server) Run(ctx context.Context) (err error) {
+	s.mu.Lock()
+	ran := s.ran
+	s.ran = true
+	s.mu.Unlock()
+	if ran {
+		return errors.New("a server runs only once: create another with New")
+	}
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.ended = cmp.Or(err, ErrStopped)
+		s.announce()
+	}()
+	unregister, err := s.register()
+	if err != nil {
+		return err
+	}
+	defer unregister()
 	for {
 		if err := s.runNode(ctx); !errors.Is(err, node.ErrRestart) || ctx.Err() != nil {
 			return err
 		}
 	}
+}
+
+// Node waits until Run has started the node, and returns it. The node may have no leader yet. Do not keep it,
+// because node.ErrRestart replaces it. After Run has returned, the error is the error of Run, or ErrStopped.
+func (s *Server) Node(ctx context.Context) (*node.Node, error) {
+	in, err := s.await(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return in.node, nil
+}
+
+// await waits until there is a current instance.
+func (s *Server) await(ctx context.Context) (*instance, error) {
+	for {
+		s.mu.Lock()
+		in, ended, changed := s.current, s.ended, s.changed
+		s.mu.Unlock()
+		if in != nil || ended != nil {
+			return in, ended
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// announce wakes the callers of await. The caller holds s.mu.
+func (s *Server) announce() {
+	close(s.changed)
+	s.changed = make(chan struct{})
 }

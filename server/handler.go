@@ -1,0 +1,101 @@
+package server
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/url"
+	"sync"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/httpapi"
+	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/ports"
+)
+
+// startWaitMax is how long a request waits for the node to start, like a call without a deadline.
+const startWaitMax = 5 * time.Second
+
+var (
+	errNotServing = quorate.Errorf(quorate.CodeUnavailable, "this node is not running: use another node, or retry")
+	errExposed    = quorate.Errorf(quorate.CodeForbidden, "without a login, the API is served at localhost and loopback addresses only: "+
+		"set server.Config.Secret, name the user with auth.As, or set Insecure if a firewall protects the port")
+)
+
+// ServeHTTP serves all routes of the port Config.HTTP in your own HTTP server, while Run runs:
+//
+//	mux.Handle("/quorate/", http.StripPrefix("/quorate", s))
+//
+// Your server provides TLS and limits connections. If there is no port Config.HTTP, set Config.Node.HTTP to
+// the address and the prefix, such as "10.0.0.1:8080/quorate", so that the command backup finds the routes.
+//
+// Without Config.Secret, Password or Insecure, it serves only requests to a loopback address, and requests
+// whose user a handler in front of it has named with auth.As.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if !s.config.hasLogin() && !s.config.Insecure && isExposed(r) {
+		httpapi.WriteResult(w, nil, errExposed)
+		return
+	}
+	starting, cancel := context.WithTimeout(r.Context(), startWaitMax)
+	in, err := s.await(starting)
+	cancel()
+	if err != nil || !in.mounted.begin() {
+		httpapi.WriteResult(w, nil, errNotServing)
+		return
+	}
+	defer in.mounted.end()
+	in.http.Handler().ServeHTTP(w, r)
+}
+
+// isExposed reports whether a request without a user may come from another machine. A host name other than
+// localhost points to a proxy, or to a page of another site (DNS rebinding).
+func isExposed(r *http.Request) bool {
+	local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	if !ok || acl.OriginOf(r.Context()).Login != "" {
+		return false
+	}
+	host := (&url.URL{Host: r.Host}).Hostname()
+	return !local.IP.IsLoopback() || !ports.IsLoopback(net.JoinHostPort(host, "0"))
+}
+
+// requests counts the requests in flight in ServeHTTP. The caller's HTTP server knows them, but does not know
+// when the node stops.
+type requests struct {
+	// mu guards the fields below.
+	mu    sync.Mutex
+	count int
+	// idle is nil until close is called. It is closed when count is 0 after that.
+	idle chan struct{}
+}
+
+// begin counts a request. It returns false after close.
+func (r *requests) begin() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.idle != nil {
+		return false
+	}
+	r.count++
+	return true
+}
+
+func (r *requests) end() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.count--
+	if r.idle != nil && r.count == 0 {
+		close(r.idle)
+	}
+}
+
+// close refuses new requests, and returns a channel that is closed when the others have ended.
+func (r *requests) close() <-chan struct{} {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.idle = make(chan struct{})
+	if r.count == 0 {
+		close(r.idle)
+	}
+	return r.idle
+}

@@ -1,0 +1,89 @@
+package server
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+
+	"github.com/quorate/quorate/internal/ports"
+	"github.com/quorate/quorate/internal/tlsconn"
+	"github.com/quorate/quorate/node"
+)
+
+// Listener is a TCP port for a protocol of your own. The server opens it with its other ports, gives it the
+// TLS of the APIs, and refuses the addresses that it refuses for them: see Config.Insecure.
+//
+// The server does not log clients in on this port. Calls on the node have all rights, unless Serve names a
+// user with auth.As.
+type Listener struct {
+	// Name identifies the port in errors and in Config.OnStart. With package cli, it is the name of a flag.
+	Name string
+	// Addr is the host and port. If it is empty, there is no port and Serve is not called.
+	Addr string
+	// Protocols is the protocols that TLS negotiates (ALPN). gRPC needs "h2".
+	Protocols []string
+	// Serve accepts and serves connections. It is called each time the node has started, when the node may have no
+	// leader yet. When the server stops, ctx ends and the listener is closed. Serve should then answer the
+	// requests in flight, close its connections and return. The node stays open for that, for at most 10 s.
+	// If Serve returns earlier, the server stops with an error.
+	//
+	// With node.Config.AlsoPlain, the client's first byte selects TLS, so the client must send first.
+	Serve func(ctx context.Context, listener net.Listener, n *node.Node) error
+}
+
+// checkListeners returns an error for listeners that cannot run or cannot be told apart.
+func checkListeners(listeners []Listener) error {
+	taken := map[string]bool{ports.HTTP: true, ports.RESP: true, "peer": true}
+	for _, l := range listeners {
+		switch {
+		case l.Name == "":
+			return errors.New("a listener needs a Name")
+		case taken[l.Name]:
+			return fmt.Errorf("listener %q: another port has that name", l.Name)
+		case l.Serve == nil:
+			return fmt.Errorf("listener %q: Serve is nil", l.Name)
+		}
+		taken[l.Name] = true
+	}
+	return nil
+}
+
+// serve calls Serve, and closes the port when ctx ends.
+func (l Listener) serve(ctx context.Context, port net.Listener, n *node.Node) error {
+	defer context.AfterFunc(ctx, func() { _ = port.Close() })() // Serve may have closed it
+	err := l.Serve(ctx, port, n)
+	if err == nil && ctx.Err() == nil {
+		return errors.New("its function returned before the server stopped")
+	}
+	return err
+}
+
+// withTLS returns a port with the TLS of the APIs, if they have any.
+func (s *Server) withTLS(port net.Listener, protocols []string) net.Listener {
+	if s.tls == nil {
+		return port
+	}
+	config := s.tls.Clone()
+	config.NextProtos = protocols
+	if s.config.Node.AlsoPlain {
+		return alsoPlainListener{port, config}
+	}
+	return tls.NewListener(port, config)
+}
+
+// alsoPlainListener accepts clients with and without TLS.
+type alsoPlainListener struct {
+	net.Listener
+	config *tls.Config
+}
+
+// Accept implements net.Listener.
+func (l alsoPlainListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return tlsconn.Server(conn, l.config), nil
+}
