@@ -30,6 +30,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/respapi"
+	"github.com/quorate/quorate/server"
 )
 
 // Main runs the command line of the process and exits with its exit code. Each flag has an
@@ -43,12 +44,6 @@ func Main(service *quorate.Service, options ...Option) {
 	os.Exit(Run(ctx, service, os.Args[1:], os.Stdin, os.Stdout, os.Stderr, options...))
 }
 
-// Option configures the program.
-type Option func(*program)
-
-// Redis adds Redis commands to the service, such as redis.Table of package kv/redis.
-func Redis(table respapi.Table) Option { return func(p *program) { p.table = table } }
-
 // Run runs one command and returns its exit code. If ctx is canceled, it stops the command
 // gracefully.
 func Run(ctx context.Context, service *quorate.Service, args []string, in io.Reader, out, log io.Writer, options ...Option) int {
@@ -61,6 +56,10 @@ func Run(ctx context.Context, service *quorate.Service, args []string, in io.Rea
 
 // run runs one command and returns its exit code.
 func (p *program) run(ctx context.Context, args []string) int {
+	if f := p.checkListeners(); f != nil {
+		f.print(p.log, p.wantsJSON(args))
+		return f.exit
+	}
 	root := p.rootCommand()
 	if len(args) > 0 && (args[0] == "completion" || strings.HasPrefix(args[0], cobra.ShellCompRequestCmd)) {
 		root.Use = filepath.Base(p.name) // the shell completes it by this name
@@ -85,6 +84,9 @@ func (p *program) run(ctx context.Context, args []string) int {
 type program struct {
 	service *quorate.Service
 	table   respapi.Table
+	// tasks and listeners run beside the node of serve and dev.
+	tasks     []server.Task
+	listeners []server.Listener
 	// commandOf has the name of the command of each operation.
 	commandOf map[string]string
 	// yielded has pairs of names: that of a built-in command which an operation has taken, and its reserved name.

@@ -46,8 +46,11 @@ func (s *serverFlags) greet(addrs map[string]string) {
 		scheme = "https"
 	}
 	var text strings.Builder
-	fmt.Fprintf(&text, "http  %s://%s\nredis %s\npeer  %s\ndata  %s (durable)\n\nTry the http address in a browser, and in another terminal:\n",
-		scheme, http, cmp.Or(resp, "(not served)"), s.config.Peer, absolute(s.config.Dir))
+	fmt.Fprintf(&text, "http  %s://%s\nredis %s\n", scheme, http, cmp.Or(resp, "(not served)"))
+	for _, l := range s.listeners {
+		fmt.Fprintf(&text, "%-5s %s\n", l.Name, cmp.Or(addrs[l.Name], "(not served)"))
+	}
+	fmt.Fprintf(&text, "peer  %s\ndata  %s (durable)\n\nTry the http address in a browser, and in another terminal:\n", s.config.Peer, absolute(s.config.Dir))
 	at := ""
 	if resp != defaultRESP {
 		at = " --addr " + resp

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -34,6 +35,8 @@ type serverFlags struct {
 	// httpHosts is names of the HTTP API, besides those in other flags.
 	httpHosts []string
 	resp      respFlags
+	// listeners is the listeners of the program, with the addresses in their flags.
+	listeners []server.Listener
 	security  securityFlags
 	backups   backupFlags
 	logs      logFlags
@@ -57,6 +60,10 @@ func (s *serverFlags) addTo(cmd *cobra.Command, defaults node.Config, http, resp
 	flags.StringVar(&s.debug, "debug-addr", "", "address for go tool pprof, such as 127.0.0.1:7303; it has no login")
 	s.security.addTo(cmd)
 	s.resp.addTo(cmd, resp)
+	s.listeners = slices.Clone(s.program.listeners)
+	for i, l := range s.listeners {
+		flags.StringVar(&s.listeners[i].Addr, l.Name, l.Addr, "address of the "+l.Name+" port; empty for none")
+	}
 }
 
 // check returns an error for missing flags and invalid addresses.
@@ -76,6 +83,11 @@ func (s *serverFlags) check() error {
 	}
 	if err := s.resp.check(); err != nil {
 		return err
+	}
+	for _, l := range s.listeners {
+		if err := checkAddress(l.Addr, "127.0.0.1:7310"); l.Addr != "" && err != nil {
+			return usage("--%s: %v", l.Name, err)
+		}
 	}
 	if err := checkListen(s.config.Peer); err != nil {
 		return usage("--peer: %v", err)
@@ -102,6 +114,7 @@ func (s *serverFlags) serverConfig() (config server.Config, err error) {
 	config = server.Config{
 		Node: s.config, HTTP: s.http, Hosts: s.httpHosts,
 		RESP: s.resp.addr, Redis: p.table, RESPMaxClients: int(s.resp.maxClients),
+		Tasks: p.tasks, Listeners: s.listeners,
 		CommandLine: func(resp string) *web.CommandLine {
 			return p.commandLine(typedAddrs([]string{resp}) + s.security.typed(p.shell))
 		},

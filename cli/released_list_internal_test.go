@@ -72,6 +72,19 @@ func TestReleased_NewClientFlagsHaveTheReservedPrefix(t *testing.T) {
 	}
 }
 
+// A flag of serve or dev without a dash would take its name from a listener of a user's program.
+func TestReleased_NewServerFlagsHaveADash(t *testing.T) {
+	released := []string{"http", "resp", "peer", "advertise", "name", "insecure", "join", "alone", "restore", "config"}
+	p := newProgram(redis.Service, "quorate", nil, nil, nil)
+	for _, cmd := range []*cobra.Command{p.serveCommand(), p.devCommand()} {
+		cmd.Flags().VisitAll(func(f *pflag.Flag) {
+			if listenerName.MatchString(f.Name) && !slices.Contains(released, f.Name) {
+				t.Errorf("--%s of %s may be the name of a listener: give it a name with a dash", f.Name, cmd.Name())
+			}
+		})
+	}
+}
+
 // surface collects the lines of the list.
 type surface struct {
 	t     *testing.T

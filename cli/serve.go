@@ -67,6 +67,11 @@ or of another service or cluster. The last line says what to do.`,
 			}
 			s.listening = func(addrs map[string]string) {
 				s.config.Log.Info("listening", "http", addrs[ports.HTTP], "resp", addrs[ports.RESP], "peer", s.config.Peer, "data", absolute(s.config.Dir))
+				for _, l := range s.listeners {
+					if addr := addrs[l.Name]; addr != "" {
+						s.config.Log.Info("listening for a protocol of the program", "listener", l.Name, "address", addr)
+					}
+				}
 			}
 			return run(&s, cmd.Context())
 		},

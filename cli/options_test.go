@@ -1,0 +1,75 @@
+package cli_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/quorate/quorate/cli"
+	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/node"
+	"github.com/quorate/quorate/server"
+)
+
+func runWith(t *testing.T, options []cli.Option, args ...string) result {
+	var out, log bytes.Buffer
+	exit := cli.Run(testkit.Context(t), tickets, args, strings.NewReader(""), &out, &log, options...)
+	return result{exit, out.String(), log.String()}
+}
+
+func listeners(names ...string) (options []cli.Option) {
+	for _, name := range names {
+		options = append(options, cli.Listener(server.Listener{Name: name, Addr: "127.0.0.1:1",
+			Serve: func(context.Context, net.Listener, *node.Node) error { return errors.New("broken") }}))
+	}
+	return options
+}
+
+func TestListener_InvalidName(t *testing.T) {
+	for names, want := range map[string]string{
+		"http": "serve already has the flag --http", "help": "--help", "config": "--config", "addr": "the variable TICKETS_ADDR",
+		"a a": "another listener has that name", "my-port": "lower-case letters and digits",
+	} {
+		if got := runWith(t, listeners(strings.Fields(names)...), "serve"); got.exit != 2 || !strings.Contains(got.log, want) {
+			t.Errorf("%s: %+v, want %q", names, got, want)
+		}
+	}
+}
+
+func TestListener_Settings(t *testing.T) {
+	check := func(exit int, want string, args ...string) {
+		t.Helper()
+		args = append([]string{"config", "check", "--data-dir=data", "--http=127.0.0.1:2", "--peer=127.0.0.1:3"}, args...)
+		if got := runWith(t, listeners("grpc"), args...); got.exit != exit || !strings.Contains(got.out+got.log, want) {
+			t.Errorf("%s: %+v, want %q", args, got, want)
+		}
+	}
+	check(0, "grpc: 127.0.0.1:4 # ", "--config", mustWrite(t, "node.yaml", "grpc: 127.0.0.1:4"))
+	check(0, `grpc: "" # --grpc`, "--grpc=")
+	check(2, `--grpc: address "4"`, "--grpc=4")
+	check(2, "--grpc :4 is not on loopback", "--grpc=:4")
+	t.Setenv("TICKETS_GRPC", "127.0.0.1:5")
+	check(0, "grpc: 127.0.0.1:5 # $TICKETS_GRPC")
+}
+
+func TestOwnCode_Fails(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	task := []cli.Option{cli.Task(func(context.Context, *node.Node) error { return errors.New("broken") })}
+	for _, c := range []struct {
+		options    []cli.Option
+		flag, want string
+	}{
+		{listeners("grpc"), "--grpc=" + listen(t).Addr().String(), "; choose another with --grpc\n"},
+		{listeners("grpc"), "--grpc=127.0.0.1:0", "listener grpc: broken"},
+		{task, "--resp=", "task 1: broken"},
+	} {
+		got := runWith(t, c.options, "dev", "--data-dir", t.TempDir(), "--http=127.0.0.1:0", "--resp=", "--peer", nobody(t), c.flag)
+		if got.exit != 1 || strings.Count(got.log, c.want) != 1 {
+			t.Errorf("%+v, want %q once", got, c.want)
+		}
+	}
+}

@@ -1,0 +1,82 @@
+// Command outbox is a cluster that accepts messages, also on a TCP port of its own, and delivers each at least
+// once: the leader prints it.
+package main
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/cli"
+	"github.com/quorate/quorate/examples/outbox"
+	"github.com/quorate/quorate/node"
+	"github.com/quorate/quorate/server"
+)
+
+// Send puts a message into the outbox, and returns its key.
+type Send struct{ To, Body string }
+
+var sent = quorate.NewCounters[string]("sent")
+
+// Apply implements quorate.Command.
+func (s Send) Apply(tx *quorate.Tx) (string, error) {
+	key := fmt.Sprint(s.To, "/", sent.Add(tx, s.To, 1))
+	outbox.Pending.Put(tx, key, outbox.Message(s))
+	return key, nil
+}
+
+var service = quorate.Define("outbox", outbox.Pending, sent, quorate.Write[Send]("SEND", "Send a message."))
+
+func main() {
+	cli.Main(service,
+		cli.Task(relay),
+		cli.Listener(server.Listener{Name: "lines", Addr: "127.0.0.1:7310", Serve: serveLines}))
+}
+
+// relay prints each message, on the leader.
+func relay(ctx context.Context, n *node.Node) error {
+	return outbox.Relay(ctx, n, func(_ context.Context, key string, m outbox.Message) error {
+		_, err := fmt.Printf("delivered %s: %s\n", key, m.Body)
+		return err
+	})
+}
+
+// serveLines serves connections until the listener is closed, and then waits for them.
+func serveLines(ctx context.Context, listener net.Listener, n *node.Node) error {
+	var conns sync.WaitGroup
+	defer conns.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	for {
+		conn, err := listener.Accept()
+		if err != nil {
+			return err
+		}
+		conns.Go(func() { answer(ctx, conn, n) })
+	}
+}
+
+// answer sends a message for each line "TO BODY", and replies with its key. When ctx ends, it stops reading, and
+// still answers the lines that it has read.
+func answer(ctx context.Context, conn net.Conn, n *node.Node) {
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.SetReadDeadline(time.Now()) })()
+	lines := bufio.NewReader(conn)
+	for {
+		line, err := lines.ReadSlice('\n') // up to 4 KiB
+		if err != nil {
+			return
+		}
+		to, body, _ := strings.Cut(strings.TrimSpace(string(line)), " ")
+		reply, err := quorate.Do(context.WithoutCancel(ctx), n, Send{To: to, Body: body})
+		if err != nil {
+			reply = "error: " + err.Error()
+		}
+		fmt.Fprintln(conn, reply)
+	}
+}
