@@ -21,6 +21,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -83,7 +84,9 @@ func (p *program) run(ctx context.Context, args []string) int {
 // program is one run of the binary.
 type program struct {
 	service *quorate.Service
-	table   respapi.Table
+	// hasKV is the result of findKV.
+	hasKV bool
+	table respapi.Table
 	// tasks and listeners run beside the node of serve and dev.
 	tasks     []server.Task
 	listeners []server.Listener
@@ -109,22 +112,12 @@ type program struct {
 }
 
 func newProgram(service *quorate.Service, name string, in io.Reader, out, log io.Writer) *program {
-	return &program{
+	p := &program{
 		service: service, name: name, in: in, out: out, log: log,
 		shell: parentShell(), hangup: make(chan os.Signal, 1), connect: connectTCP,
 	}
-}
-
-// isKV reports whether the program runs the built-in service.
-func (p *program) isKV() bool { return p.service.Name() == "kv" }
-
-// project returns the name in environment variables and in the data directory of dev. It does not
-// depend on the file name of the program.
-func (p *program) project() string {
-	if p.isKV() {
-		return "quorate"
-	}
-	return p.service.Name()
+	p.hasKV = p.findKV()
+	return p
 }
 
 // programName returns the program's name as the user typed it, such as ./quorate.
@@ -163,14 +156,15 @@ and serve 9 for a node that was removed from its cluster.`,
 	root.AddCommand(p.devCommand(), p.serveCommand(), p.restoreCommand(), p.recoverCommand(), p.statusCommand(), p.membersCommand(), p.backupCommand(), p.benchCommand(), p.versionCommand())
 	root.AddCommand(p.secretCommand(), p.caCommand(), p.usersCommand(), p.auditCommand(), p.topCommand())
 	root.AddCommand(p.configCommand(), p.healthCommand(), p.manCommand(), p.serviceCommand())
-	if p.isKV() {
-		root.AddCommand(p.exportCommand(), p.importCommand(), p.demoCommand())
-	}
 	if len(internal.Watches(p.service)) > 0 {
 		root.AddCommand(p.watchCommand())
 	}
-	root.AddCommand(p.operationCommands(root.Commands())...)
-	p.addYielding(root)
+	builtIn, kvCommands := root.Commands(), p.kvCommands()
+	if p.namedKV() {
+		builtIn = slices.Concat(builtIn, kvCommands) // here they win over operations, as in release 6dd6c22
+	}
+	root.AddCommand(p.operationCommands(builtIn)...)
+	p.addYielding(root, kvCommands)
 	p.addExec(root)
 	p.bindEnvironment(root)
 	return root

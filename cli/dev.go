@@ -67,8 +67,8 @@ func (s *serverFlags) greet(addrs map[string]string) {
 
 // firstCall returns a call to try: what is typed after the program, and after /v1/ in a URL.
 func (p *program) firstCall() (command, path string) {
-	if p.isKV() {
-		return "inc hits", p.shell.call("INC -d", `{"key":"hits"}`)
+	if p.hasKV {
+		return p.commandOf["INC"] + " hits", p.shell.call("INC -d", `{"key":"hits"}`)
 	}
 	op := p.exampleOperation()
 	if internal.Signature(op).Arguments() == nil {
@@ -78,14 +78,17 @@ func (p *program) firstCall() (command, path string) {
 	return p.shell.call(commandName(op.Name()), words...), p.shell.call(op.Name()+" -d", string(internal.JSONFromText(op, words)))
 }
 
-// dirName returns the name of the project for file names.
+// dirName returns the name of the service for file names. It does not depend on the file name of the program.
 func (p *program) dirName() string {
+	if p.namedKV() {
+		return builtInName
+	}
 	return strings.Map(func(r rune) rune {
 		if unicode.IsLetter(r) || unicode.IsDigit(r) || r == '-' || r == '_' {
 			return r
 		}
 		return '-'
-	}, p.project())
+	}, p.service.Name())
 }
 
 // typed returns what the user types to run this program, which can be go run.

@@ -54,12 +54,19 @@ func isArgument(f *pflag.Flag) bool {
 
 // variable returns the environment variable of a flag.
 func (p *program) variable(flag string) string {
+	if builtIn := variableName(builtInName, flag); p.namedKV() && (p.hasKV || os.Getenv(builtIn) != "") {
+		return builtIn
+	}
+	return variableName(p.service.Name(), flag)
+}
+
+func variableName(prefix, flag string) string {
 	name := strings.Map(func(r rune) rune {
 		if r < unicode.MaxASCII && (unicode.IsLetter(r) || unicode.IsDigit(r)) {
 			return unicode.ToUpper(r)
 		}
 		return '_'
-	}, p.project()+"_"+flag)
+	}, prefix+"_"+flag)
 	if unicode.IsDigit(rune(name[0])) {
 		return "_" + name
 	}

@@ -438,7 +438,7 @@ func (c *oldCommand) scan(words []string) error {
 			return err
 		}
 	}
-	if c.program.isKV() {
+	if c.program.has("SCAN", kv.Scan{}) {
 		c.flag("limit").convert = func(text string) string {
 			if n, err := strconv.ParseInt(text, 10, 64); err == nil && n > kv.ScanMax {
 				return strconv.Itoa(kv.ScanMax)

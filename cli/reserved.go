@@ -12,23 +12,36 @@ const reservedPrefix = "quorate-"
 
 // addYielding adds the built-in commands that came after release 6dd6c22. An operation of the same name
 // keeps its command, so these are added last. A new built-in command belongs here.
-func (p *program) addYielding(root *cobra.Command) {
+func (p *program) addYielding(root *cobra.Command, kvCommands []*cobra.Command) {
+	for _, cmd := range []*cobra.Command{p.upgradeCommand(), p.migrateCommand()} {
+		name := cmd.Name()
+		addReserved(root, cmd)
+		if cmd.Name() != name {
+			p.yielded = append(p.yielded, " "+name+" ", " "+cmd.Name()+" ")
+		}
+	}
+	for _, cmd := range kvCommands {
+		addReserved(root, cmd)
+	}
+}
+
+// addReserved adds a command under its reserved name, and under its own name unless that is taken.
+func addReserved(root, cmd *cobra.Command) {
 	taken := func(name string) bool {
 		return slices.ContainsFunc(root.Commands(), func(other *cobra.Command) bool { return other.Name() == name || other.HasAlias(name) })
 	}
-	for _, cmd := range []*cobra.Command{p.upgradeCommand(), p.migrateCommand()} {
-		reserved := reservedPrefix + cmd.Name()
-		for taken(reserved) {
-			reserved = reservedPrefix + reserved
-		}
-		if taken(cmd.Name()) {
-			p.yielded = append(p.yielded, " "+cmd.Name()+" ", " "+reserved+" ")
-			cmd.Use = reserved + strings.TrimPrefix(cmd.Use, cmd.Name())
-		} else {
-			cmd.Aliases = append(cmd.Aliases, reserved)
-		}
-		root.AddCommand(cmd)
+	name := cmd.Name()
+	reserved := reservedPrefix + name
+	for taken(reserved) {
+		reserved = reservedPrefix + reserved
 	}
+	if taken(name) {
+		cmd.Use = reserved + strings.TrimPrefix(cmd.Use, name)
+		cmd.Example = strings.ReplaceAll(cmd.Example, " "+name+" ", " "+reserved+" ")
+	} else {
+		cmd.Aliases = append(cmd.Aliases, reserved)
+	}
+	root.AddCommand(cmd)
 }
 
 // withOwnNames returns a message of package node in which built-in commands have the names that they have in this

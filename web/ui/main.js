@@ -18,9 +18,12 @@ const [summary, advice, backups, login, logout, where, container] =
 // state is the last message, with all samples. page has an element, and may have the functions update and close.
 let state, catalog, page;
 
+// isKV reports whether a service is the built-in one. A service that includes it under another name has tables to show.
+const isKV = ({ service, operations }) => service === 'kv' && ['SCAN', 'GETEX', 'MPUT'].every(name => operations.some(op => op.name === name));
+
 function showPage() {
   const [name, detail] = location.hash.slice(1).split('/');
-  const pages = { cluster: clusterPage, data: catalog.service === 'kv' ? keysPage : tablesPage, operations: operationsPage };
+  const pages = { cluster: clusterPage, data: isKV(catalog) ? keysPage : tablesPage, operations: operationsPage };
   const shown = Object.hasOwn(pages, name) ? name : 'cluster';
   for (const link of document.querySelectorAll('header nav a')) link.ariaCurrent = link.hash === `#${shown}` ? 'page' : null;
   page?.close?.();
