@@ -1,31 +1,20 @@
 package cli
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
-	"net/http"
 	"os"
 	"os/exec"
 	"os/signal"
 	"runtime"
-	"sync"
 	"syscall"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/demo"
 	"github.com/quorate/quorate/internal/ports"
-	"github.com/quorate/quorate/respapi"
-	"github.com/quorate/quorate/web"
+	"github.com/quorate/quorate/kv"
 )
-
-// demoInterval is how often the page of the demo changes. An election takes about as long.
-const demoInterval = 200 * time.Millisecond
 
 func (p *program) demoCommand() *cobra.Command {
 	s := serverFlags{program: p}
@@ -78,7 +67,12 @@ func runDemo(ctx context.Context, s *serverFlags, browse bool) error {
 		return failed("%v", err)
 	}
 	defer removeTemporary(dir)
-	cluster, err := demo.Start(ctx, dir, nil, log.Logger)
+	addrs := opened.Addrs()
+	service := p.service
+	if !p.hasKV {
+		service = kv.Service // see namedKV
+	}
+	cluster, err := demo.Start(ctx, demo.Config{Service: service, Dir: dir, HTTP: addrs[ports.HTTP], Log: log.Logger})
 	if ctx.Err() != nil && err != nil {
 		return nil
 	} else if err != nil {
@@ -86,50 +80,16 @@ func runDemo(ctx context.Context, s *serverFlags, browse bool) error {
 	}
 	defer cluster.Close()
 
-	flags := typedAddrs([]string{opened.Addrs()[ports.RESP]})
-	dashboard := web.New(web.Config{Status: cluster.Status, CommandLine: p.commandLine(flags), Interval: demoInterval, Demo: func() any { return cluster.Report() }})
-	var watching sync.WaitGroup
-	defer watching.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	watching.Go(func() { dashboard.Run(ctx) })
-
-	routes, status := dashboard.Routes(), func(ctx context.Context) any { return cluster.Status(ctx) }
-	routes["POST /v1/demo/{action}/{node}"] = actionHandler(cluster)
-	running := opened.Serve(map[string]ports.Server{
-		ports.HTTP: httpapi.New(httpapi.Config{Executor: cluster, Status: status, MakeLeader: cluster.MakeLeader, Page: dashboard.Page(), Routes: routes, Log: log.Logger}),
-		ports.RESP: respapi.New(respapi.Config{Executor: cluster, Table: p.table, Status: status, MakeLeader: cluster.MakeLeader, Version: version(), Log: log.Logger}),
-	})
-	page := "http://" + opened.Addrs()[ports.HTTP] + "/"
+	flags := typedAddrs([]string{addrs[ports.RESP]})
+	page := "http://" + addrs[ports.HTTP] + "/"
 	fmt.Fprintf(p.out, "Three nodes run, and six clients count. Try to make them lose an increment:\n\n  %s\n\nIn another terminal: %s top%s\n", page, p.typed(), flags)
 	if browse {
 		openBrowser(page)
 	}
-	select {
-	case <-ctx.Done():
-	case <-running.Stopped():
-	}
-	drain, cancelDrain := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-	defer cancelDrain()
-	_ = running.Shutdown(drain) // calls may wait for a majority that will not come
-	if err := running.Wait(); err != nil {
+	if err := cluster.Serve(ctx, demo.Front{Listeners: opened, Redis: p.table, CommandLine: p.commandLine(flags), Version: version()}); err != nil {
 		return failed("%v", err)
 	}
 	return nil
-}
-
-// actionHandler serves the buttons of the demo.
-func actionHandler(cluster *demo.Cluster) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		var answer any = struct{}{}
-		err := cluster.Act(r.Context(), r.PathValue("action"), r.PathValue("node"))
-		if err != nil {
-			answer = problem{Message: err.Error(), Code: cmp.Or(quorate.CodeOf(err), quorate.CodeFailed)}
-		}
-		w.Header().Set("Content-Type", "application/json")
-		w.WriteHeader(httpapi.StatusOf(err))
-		_ = json.NewEncoder(w).Encode(answer) // the client is gone
-	}
 }
 
 // openBrowser shows a page, if the machine has a browser.

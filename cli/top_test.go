@@ -59,6 +59,10 @@ func TestTop_ShowsTheDemo(t *testing.T) {
 		}
 		return nil
 	})
+	awaitPage(t, "GET", "http://"+page+"/metrics", `quorate_members\{reached="true",role="voter"\} 2`)
+	if got := run(t, "", "backup", "-", "--addr", resp, "--timeout", "1m"); got.exit != 0 {
+		t.Errorf("backup: exit %d, errors %s", got.exit, got.log)
+	}
 }
 
 func TestDev_MetricsAndProfiles(t *testing.T) {

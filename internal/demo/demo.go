@@ -1,6 +1,6 @@
 // Package demo is the cluster of quorate demo: three nodes in one process, clients that count, and faults on request.
 //
-// The nodes are real ones, each with its data directory. Only the network between them is in memory, and the faults
+// The nodes are real servers, each with its data directory. Only the network between them is in memory, and the faults
 // are made there: a node that is killed loses its connections and its port in one moment, before it closes. Nothing
 // that the demo shows is made up. Each client increments a key of its own and checks every reply, so it would see an
 // increment that was lost or applied twice.
@@ -23,8 +23,8 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/stats"
-	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
+	"github.com/quorate/quorate/server"
 )
 
 // State is what was done to a node.
@@ -41,11 +41,21 @@ const (
 // nodes is the size of the cluster.
 const nodes = 3
 
+// Config configures a Cluster.
+type Config struct {
+	// Service must include kv.Service.
+	Service *quorate.Service
+	// Dir has the data directories. With a Disk of nil, it is on the disk of the machine.
+	Dir  string
+	Disk vfs.FS
+	// HTTP is the address of the HTTP port in Front, from which the command backup downloads.
+	HTTP string
+	Log  *slog.Logger
+}
+
 // Cluster is the nodes and their clients. It executes calls through a node that runs.
 type Cluster struct {
-	dir     string
-	disk    vfs.FS
-	log     *slog.Logger
+	config  Config
 	network *network
 	// lives has the newest life of each node.
 	lives [nodes]atomic.Pointer[life]
@@ -60,14 +70,23 @@ type Cluster struct {
 // life is a node from its start until it is killed, in one state.
 type life struct {
 	*node.Node
+	server *server.Server
+	// stop ends Server.Run, and waits for it.
+	stop  func()
 	host  *host
 	state State
 }
 
-// Start starts the nodes in a directory, and their clients once they have formed a cluster. With a disk of nil, the
-// directory is on that of the machine.
-func Start(ctx context.Context, dir string, disk vfs.FS, log *slog.Logger) (*Cluster, error) {
-	c := &Cluster{dir: dir, disk: platform.Platform{FS: disk}.WithDefaults().FS, log: log, network: newNetwork(), acting: make(chan struct{}, 1)}
+// in returns the same life in another state.
+func (l life) in(state State) *life {
+	l.state = state
+	return &l
+}
+
+// Start starts the nodes, and their clients once they have formed a cluster.
+func Start(ctx context.Context, config Config) (*Cluster, error) {
+	config.Disk = platform.Platform{FS: config.Disk}.WithDefaults().FS
+	c := &Cluster{config: config, network: newNetwork(), acting: make(chan struct{}, 1)}
 	c.seen.Store(new(node.Status))
 	c.clients = newClients(c)
 	var err error
@@ -100,18 +119,38 @@ func addr(i int) string { return name(i) + ":7302" }
 
 func (c *Cluster) start(i int) error {
 	h := c.network.add(addr(i))
-	config := node.Config{Dir: filepath.Join(c.dir, name(i)), Name: name(i), Peer: addr(i), Join: []string{addr(0), addr(1), addr(2)}, Log: c.log.With("name", name(i))}
-	n, err := node.Start(kv.Service, platform.With(config, platform.Platform{
+	config := node.Config{
+		Dir: filepath.Join(c.config.Dir, name(i)), Name: name(i), Peer: addr(i), Join: []string{addr(0), addr(1), addr(2)}, HTTP: c.config.HTTP,
+	}
+	config = platform.With(config, platform.Platform{
 		Listen: func(string) (net.Listener, error) { return h, nil },
 		Dial:   h.dial,
-		FS:     c.disk,
-	}))
+		FS:     c.config.Disk,
+	})
+	// The server has no ports, and its peers are in memory.
+	s, err := server.New(c.config.Service, server.Config{Node: config, Log: c.config.Log.With("name", name(i)), Insecure: true})
+	l := &life{server: s, host: h, state: Running}
+	if err == nil {
+		l.stop = runInBackground(s)
+		l.Node, err = s.Node(context.Background()) // it fails only if Run has returned
+	}
 	if err != nil {
 		h.kill()
 		return fmt.Errorf("start %s: %w", name(i), err)
 	}
-	c.lives[i].Store(&life{n, h, Running})
+	c.lives[i].Store(l)
 	return nil
+}
+
+// runInBackground runs a server until stop is called.
+func runInBackground(s *server.Server) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { _ = s.Run(ctx) }) // Server.Node or the log has the error
+	return func() {
+		cancel()
+		running.Wait()
+	}
 }
 
 func (c *Cluster) kill(i int) {
@@ -119,11 +158,12 @@ func (c *Cluster) kill(i int) {
 	if l == nil || l.state == Killed {
 		return
 	}
-	c.lives[i].Store(&life{l.Node, l.host, Killed})
+	c.lives[i].Store(l.in(Killed))
 	l.host.kill()
 	now, cancel := context.WithCancel(context.Background())
 	cancel()
 	_ = l.Close(now) // its log has the error
+	l.stop()
 }
 
 // Act does something to a node: kill, pause, cut, wipe, or heal, which undoes the first three. To the target "clients"
@@ -153,7 +193,7 @@ func (c *Cluster) Act(ctx context.Context, action, target string) error {
 	case !reversible:
 		return quorate.Errorf(quorate.CodeInvalid, "the action is %.40q, not kill, pause, cut, wipe or heal", action)
 	case l.state != Killed:
-		c.lives[i].Store(&life{l.Node, l.host, state})
+		c.lives[i].Store(l.in(state))
 		l.host.hold(state != Running)
 	case state == Running:
 		return c.start(i)
@@ -169,7 +209,7 @@ func (c *Cluster) wipe(ctx context.Context, i int) error {
 		return quorate.Errorf(quorate.CodeConflict, "both other nodes must answer and vote: without them the cluster would lose its majority for good")
 	}
 	c.kill(i)
-	return errors.Join(c.disk.RemoveAll(filepath.Join(c.dir, name(i))), c.start(i))
+	return errors.Join(c.config.Disk.RemoveAll(filepath.Join(c.config.Dir, name(i))), c.start(i))
 }
 
 // best returns a node that runs, one that is ready if it can; nil if all are killed or paused.
@@ -214,7 +254,7 @@ func (c *Cluster) Status(ctx context.Context) node.Status {
 var errNoNode = quorate.Errorf(quorate.CodeUnavailable, "no node runs")
 
 // Service implements quorate.Executor.
-func (c *Cluster) Service() *quorate.Service { return kv.Service }
+func (c *Cluster) Service() *quorate.Service { return c.config.Service }
 
 // Execute implements quorate.Executor.
 func (c *Cluster) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {

@@ -22,7 +22,7 @@ type run struct {
 
 func withDemo(t *testing.T, f func(r run)) {
 	synctest.Test(t, func(t *testing.T) {
-		cluster, err := demo.Start(t.Context(), "demo", vfs.NewMem(), slog.New(slog.DiscardHandler))
+		cluster, err := demo.Start(t.Context(), demo.Config{Service: kv.Service, Dir: "demo", Disk: vfs.NewMem(), Log: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}
