@@ -7,6 +7,8 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"path"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -33,7 +35,8 @@ neither helps a cluster to elect a leader.`,
 		GroupID: groupClient,
 		Args:    noWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := checkAddress(addr, defaultHTTP); err != nil {
+			hostPort, _, _ := strings.Cut(addr, "/")
+			if err := checkAddress(hostPort, defaultHTTP); err != nil {
 				return usage("--http: %v", err)
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), time.Duration(timeout))
@@ -45,7 +48,7 @@ neither helps a cluster to elect a leader.`,
 			return printed(err)
 		},
 	}
-	cmd.Flags().StringVar(&addr, "http", defaultHTTP, "address of the node's HTTP API; without a host, on this machine")
+	cmd.Flags().StringVar(&addr, "http", defaultHTTP, "address of the node's HTTP API, with its path prefix if it has one; without a host, on this machine")
 	cmd.Flags().BoolVar(&local, "local", false, "need no leader: only that the node runs and its disk answers")
 	cmd.Flags().Var(&timeout, "timeout", "time limit")
 	return cmd
@@ -53,10 +56,11 @@ neither helps a cluster to elect a leader.`,
 
 // askReady returns why the node at an HTTP address is not ready.
 func askReady(ctx context.Context, addr string, local bool) error {
+	addr, prefix, _ := strings.Cut(addr, "/")
 	if host, port, _ := net.SplitHostPort(addr); ports.IsWildcard(host) {
 		addr = net.JoinHostPort("127.0.0.1", port)
 	}
-	url := "http://" + addr + "/readyz"
+	url := "http://" + addr + path.Join("/", prefix, "readyz")
 	if local {
 		url += "?local"
 	}
