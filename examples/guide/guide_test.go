@@ -40,6 +40,8 @@ func TestOperations_Transcripts(t *testing.T) {
 
 func TestGuide_Listings(t *testing.T) { doctest.CheckListings(t, root, guide) }
 
+func TestEmbedding_Listings(t *testing.T) { doctest.CheckListings(t, root, root+"/docs/EMBEDDING.md") }
+
 // counters lists the programs in bench/counter in the order of the columns of the table.
 var counters = []string{"etcd", "dragonboat", "hashicorp", "quorate"}
 

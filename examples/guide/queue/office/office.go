@@ -3,7 +3,6 @@ package office
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -11,34 +10,29 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/client"
 	"github.com/quorate/quorate/examples/guide/queue"
-	"github.com/quorate/quorate/httpapi"
-	"github.com/quorate/quorate/node"
-	"github.com/quorate/quorate/respapi"
+	"github.com/quorate/quorate/server"
 )
 
-// Serve runs a node, its APIs and the web pages of the office until ctx ends or one of them fails.
-func Serve(ctx context.Context, web, redis net.Listener, config node.Config) (err error) {
-	n, err := node.Open(ctx, queue.Service, config)
+// Run runs a node and the web pages of the office until ctx ends or the node fails.
+func Run(ctx context.Context, web net.Listener, config server.Config) error {
+	s, err := server.New(queue.Service, config)
 	if err != nil {
 		return err
 	}
-	api := httpapi.New(httpapi.Config{Executor: n, Ready: n.Ready})
 	mux := http.NewServeMux()
-	mux.Handle("/api/", http.StripPrefix("/api", api.Handler()))
-	mux.HandleFunc("POST /visa", func(w http.ResponseWriter, r *http.Request) { visa(w, r, n) })
+	mux.Handle("/api/", http.StripPrefix("/api", s))
+	mux.HandleFunc("POST /visa", func(w http.ResponseWriter, r *http.Request) {
+		n, err := s.Node(r.Context())
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			return
+		}
+		visa(w, r, n)
+	})
 	pages := &http.Server{Handler: mux}
-	commands := respapi.New(respapi.Config{Executor: n})
-
-	failed := make(chan error, 2)
-	go func() { failed <- pages.Serve(web) }()
-	go func() { failed <- commands.Serve(redis) }()
-	select {
-	case <-ctx.Done():
-	case <-n.Done():
-	case err = <-failed:
-	}
-	ctx = context.WithoutCancel(ctx)
-	return errors.Join(err, pages.Shutdown(ctx), commands.Shutdown(ctx), n.Close(ctx))
+	go pages.Serve(web)
+	defer pages.Shutdown(context.WithoutCancel(ctx))
+	return s.Run(ctx)
 }
 
 // visa takes a ticket for the person in the form.

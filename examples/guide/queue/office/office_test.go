@@ -15,30 +15,55 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/cli"
 	"github.com/quorate/quorate/examples/guide/queue"
 	"github.com/quorate/quorate/examples/guide/queue/office"
 	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/quoratetest"
+	"github.com/quorate/quorate/server"
 )
 
 func TestServe(t *testing.T) {
 	web, redis := testkit.Listen(t), testkit.Listen(t)
+	testOffice(t, web.Addr().String(), redis.Addr().String(), func(ctx context.Context, config node.Config) error {
+		return office.Serve(ctx, web, redis, config)
+	})
+}
+
+// The commands find the routes under their prefix.
+func TestRun(t *testing.T) {
+	web, redis := testkit.Listen(t), testkit.FreeAddr(t)
+	api := web.Addr().String() + "/api"
+	testOffice(t, web.Addr().String(), redis, func(ctx context.Context, config node.Config) error {
+		config.HTTP = api
+		return office.Run(ctx, web, server.Config{Node: config, RESP: redis})
+	})
+	for _, args := range [][]string{{"members", "--addr", redis}, {"backup", "-", "--addr", redis}, {"health", "--http", api}} {
+		var log strings.Builder
+		if exit := cli.Run(t.Context(), queue.Service, append(args, "--timeout=1m"), nil, io.Discard, &log); exit != 0 {
+			t.Errorf("%s: exit code %d: %s", args, exit, &log)
+		}
+	}
+}
+
+// testOffice runs the office until the test ends, and uses it.
+func testOffice(t *testing.T, web, redis string, run func(context.Context, node.Config) error) {
 	ctx, stop := context.WithCancel(t.Context())
 	served := make(chan error, 1)
 	go func() {
-		served <- office.Serve(ctx, web, redis, platform.With(node.Config{
+		served <- run(ctx, platform.With(node.Config{
 			Dir: "data", Peer: testkit.FreeAddr(t), Alone: true, ElectionTimeout: 50 * time.Millisecond,
 		}, platform.Platform{FS: vfs.NewMem()})) // on a busy disk, a call could exceed its five seconds
 	}()
-	defer func() {
+	t.Cleanup(func() {
 		stop()
 		if err := <-served; err != nil {
 			t.Error(err)
 		}
-	}()
-	base := "http://" + web.Addr().String()
+	})
+	base := "http://" + web
 	if got := mustPost(t, base+"/visa", "application/x-www-form-urlencoded", url.Values{"name": {"ann"}}.Encode()); got != "ticket 1\n" {
 		t.Errorf("POST /visa: got %q", got)
 	}
@@ -46,15 +71,15 @@ func TestServe(t *testing.T) {
 		t.Errorf("POST /api/take: got %s", got)
 	}
 	for range 2 { // the second is a retry
-		called, err := office.CallNext(t.Context(), "desk-4/1", redis.Addr().String())
+		called, err := office.CallNext(t.Context(), "desk-4/1", redis)
 		if called.Ticket != 1 || called.Name != "ann" || err != nil {
 			t.Errorf("first person: got %+v, %v", called, err)
 		}
 	}
-	if called, err := office.CallNext(t.Context(), "desk-4/2", redis.Addr().String()); called.Ticket != 2 || err != nil {
+	if called, err := office.CallNext(t.Context(), "desk-4/2", redis); called.Ticket != 2 || err != nil {
 		t.Errorf("second person: got %+v, %v", called, err)
 	}
-	if called, err := office.CallNext(t.Context(), "desk-4/3", redis.Addr().String()); called != (queue.Person{}) || err != nil {
+	if called, err := office.CallNext(t.Context(), "desk-4/3", redis); called != (queue.Person{}) || err != nil {
 		t.Errorf("empty queue: got %+v, %v", called, err)
 	}
 }

@@ -1,0 +1,39 @@
+package office
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+
+	"github.com/quorate/quorate/examples/guide/queue"
+	"github.com/quorate/quorate/httpapi"
+	"github.com/quorate/quorate/node"
+	"github.com/quorate/quorate/respapi"
+)
+
+// Serve is Run without package server: it connects only a node, the operations of its APIs and the web pages. It
+// runs until ctx ends or one of them fails.
+func Serve(ctx context.Context, web, redis net.Listener, config node.Config) (err error) {
+	n, err := node.Open(ctx, queue.Service, config)
+	if err != nil {
+		return err
+	}
+	api := httpapi.New(httpapi.Config{Executor: n, Ready: n.Ready})
+	mux := http.NewServeMux()
+	mux.Handle("/api/", http.StripPrefix("/api", api.Handler()))
+	mux.HandleFunc("POST /visa", func(w http.ResponseWriter, r *http.Request) { visa(w, r, n) })
+	pages := &http.Server{Handler: mux}
+	commands := respapi.New(respapi.Config{Executor: n})
+
+	failed := make(chan error, 2)
+	go func() { failed <- pages.Serve(web) }()
+	go func() { failed <- commands.Serve(redis) }()
+	select {
+	case <-ctx.Done():
+	case <-n.Done():
+	case err = <-failed:
+	}
+	ctx = context.WithoutCancel(ctx)
+	return errors.Join(err, pages.Shutdown(ctx), commands.Shutdown(ctx), n.Close(ctx))
+}
