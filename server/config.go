@@ -70,7 +70,7 @@ type Config struct {
 	Listeners []Listener
 	// OnStart is called each time the node has started, with the addresses of the open ports by their names: "http",
 	// "resp" and the name of each listener. The node may have no leader yet. The server waits for OnStart to return
-	// before it answers requests.
+	// before it answers requests, and before Server.Node returns.
 	OnStart func(n *node.Node, addrs map[string]string)
 }
 
@@ -111,7 +111,7 @@ func (c *Config) clientPorts() []ports.Port {
 
 // hosts returns the host names in the configuration. All of them are of this cluster.
 func (c *Config) hosts() []string {
-	addrs := append([]string{c.Node.Advertise, c.Node.Peer}, c.Node.Join...)
+	addrs := append([]string{c.Node.Advertise, c.Node.Peer, c.Node.HTTP, c.Node.RESP}, c.Node.Join...)
 	for _, port := range c.clientPorts() {
 		addrs = append(addrs, port.Addr)
 	}

@@ -15,7 +15,9 @@ func (s *Server) secure() error {
 	c := &s.config
 	switch {
 	case c.TLS != nil:
-		s.tls = c.TLS
+		// The caller's own HTTP server may offer HTTP/2, which the HTTP API does not speak.
+		s.tls = c.TLS.Clone()
+		s.tls.NextProtos = slices.DeleteFunc(slices.Clone(s.tls.NextProtos), func(name string) bool { return name == "h2" })
 	case c.Certificate != nil:
 		s.tls = c.Certificate.ServerTLS()
 	case c.Secret != nil:

@@ -124,11 +124,12 @@ func (s *Server) Run(ctx context.Context) (err error) {
 		return err
 	}
 	defer unregister()
-	for {
-		if err := s.runNode(ctx); !errors.Is(err, node.ErrRestart) || ctx.Err() != nil {
+	for ctx.Err() == nil {
+		if err := s.runNode(ctx); !errors.Is(err, node.ErrRestart) {
 			return err
 		}
 	}
+	return nil
 }
 
 // Node waits until Run has started the node, and returns it. The node may have no leader yet. Do not keep it,

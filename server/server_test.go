@@ -231,6 +231,28 @@ func TestListener_TLS(t *testing.T) {
 	}
 }
 
+// The port serves the caller's certificate under the name that clients are told, also to a client that prefers HTTP/2.
+func TestRun_OwnTLS(t *testing.T) {
+	testkit.Long(t)
+	config := onLoopback(t)
+	config.HTTP = testkit.FreeAddr(t)
+	config.Node.HTTP = "db.example:443"
+	var trusting *tls.Config
+	config.TLS, trusting = testkit.Certificate(t)
+	config.TLS.NextProtos = []string{"h2", "http/1.1"}
+	_, err := start(t, config).Node(t.Context())
+	must(t, err)
+	r, err := http.NewRequest("GET", "https://"+config.HTTP+"/v1/operations", nil)
+	must(t, err)
+	r.Host = config.Node.HTTP
+	response, err := (&http.Transport{TLSClientConfig: trusting, ForceAttemptHTTP2: true, DisableKeepAlives: true}).RoundTrip(r)
+	must(t, err)
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		t.Error(response.Status)
+	}
+}
+
 func TestListener_Fails(t *testing.T) {
 	config := onLoopback(t)
 	config.HTTP = testkit.FreeAddr(t)
