@@ -40,15 +40,20 @@ complete and verified. For standard output, only exit code 0 means that it is.`,
 			if err := nodes.check(); err != nil {
 				return err
 			}
+			const step = "backing up"
+			meter := p.showProgress(cmd)
+			defer meter.Stop()
+			meter.Set(step, 0, 0)
 			if words[0] == stdio {
-				_, err := nodes.backup(cmd.Context(), p.out)
+				_, err := nodes.backup(cmd.Context(), p.meteredOutput(meter, step))
 				return err
 			}
 			var info node.BackupInfo
 			err := atomicfile.Write(words[0], func(w io.Writer) (err error) {
-				info, err = nodes.backup(cmd.Context(), w)
+				info, err = nodes.backup(cmd.Context(), meter.Writer(step, w))
 				return err
 			})
+			meter.Stop()
 			if err != nil {
 				return asFailure(err)
 			}
@@ -69,7 +74,9 @@ something is missing, damaged or added.`,
 				return failed("%v", err)
 			}
 			defer file.Close()
-			info, err := node.VerifyBackup(file)
+			meter := p.showProgress(cmd)
+			info, err := node.VerifyBackup(meter.Reader("verifying", file))
+			meter.Stop()
 			if err != nil {
 				return failed("%s: %v", words[0], err)
 			}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path"
 	"regexp"
@@ -75,11 +76,20 @@ func (p *program) openPoint(ctx context.Context, location string, until moment) 
 
 // openFile opens a backup that the user named, which may be in S3.
 func (p *program) openFile(ctx context.Context, name string) (io.ReadCloser, error) {
-	if name == stdio {
-		return io.NopCloser(p.in), nil
+	if name != stdio {
+		return openBackup(ctx, name)
 	}
-	return openBackup(ctx, name)
+	if file, ok := p.in.(fs.File); ok {
+		return borrowedFile{file}, nil
+	}
+	return io.NopCloser(p.in), nil
 }
+
+// borrowedFile is a file that stays open. Unlike io.NopCloser it keeps Stat, which gives the size for a meter.
+type borrowedFile struct{ fs.File }
+
+// Close does nothing.
+func (borrowedFile) Close() error { return nil }
 
 // openBackup opens a backup in a file or in S3.
 func openBackup(ctx context.Context, name string) (io.ReadCloser, error) {

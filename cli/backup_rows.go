@@ -31,7 +31,9 @@ directory for temporary files meanwhile, which TMPDIR changes.`,
 				return failed("%v", err)
 			}
 			defer removeTemporary(dir)
-			if err := node.ExportRows(p.service, node.Config{Dir: dir}, file, p.out); err != nil {
+			meter := p.showProgress(cmd)
+			defer meter.Stop()
+			if err := node.ExportRows(p.service, node.Config{Dir: dir}, meter.Reader("unpacking", file), p.meteredOutput(meter, "writing rows")); err != nil {
 				return failed("%v", err)
 			}
 			return nil

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"io"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -18,4 +19,25 @@ func (p *program) showProgress(cmd *cobra.Command) *progress.Meter {
 		return nil
 	}
 	return progress.Show(p.log)
+}
+
+// meteredOutput returns standard output as a step of a meter. If the output is a terminal too, its first byte stops
+// the meter instead, whose line would garble it.
+func (p *program) meteredOutput(meter *progress.Meter, step string) io.Writer {
+	if isTerminal(p.out) {
+		return afterMeter{meter, p.out}
+	}
+	return meter.Writer(step, p.out)
+}
+
+// afterMeter stops a meter before it writes.
+type afterMeter struct {
+	meter *progress.Meter
+	w     io.Writer
+}
+
+// Write implements io.Writer.
+func (a afterMeter) Write(p []byte) (int, error) {
+	a.meter.Stop()
+	return a.w.Write(p)
 }

@@ -42,7 +42,9 @@ with its data. serve --restore does the same at the first start.`,
 				return failed("%v", err)
 			}
 			defer file.Close()
-			info, err := node.Restore(p.service, node.Config{Dir: dir, Log: slog.New(slog.DiscardHandler)}, file)
+			meter := p.showProgress(cmd)
+			info, err := node.Restore(p.service, node.Config{Dir: dir, Log: slog.New(slog.DiscardHandler)}, meter.Reader("restoring", file))
+			meter.Stop()
 			if err != nil {
 				return failed("%v", err)
 			}

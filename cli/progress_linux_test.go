@@ -1,0 +1,66 @@
+package cli_test
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/quorate/quorate/cli"
+	"github.com/quorate/quorate/kv"
+)
+
+// onTerminal runs a command with a file as its input and a pseudo-terminal for both outputs, and returns what that got.
+func onTerminal(t *testing.T, input string, args ...string) string {
+	t.Helper()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	if err != nil {
+		t.Skipf("there are no pseudo-terminals: %v", err)
+	}
+	defer master.Close()
+	check(unix.IoctlSetPointerInt(int(master.Fd()), unix.TIOCSPTLCK, 0))
+	number, err := unix.IoctlGetUint32(int(master.Fd()), unix.TIOCGPTN)
+	check(err)
+	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	check(err)
+	in, err := os.Open(input)
+	check(err)
+	defer in.Close()
+	go func() {
+		defer terminal.Close()
+		cli.Run(t.Context(), kv.Service, args, in, terminal, terminal)
+	}()
+	shown, _ := io.ReadAll(master) // it ends with an error when the terminal is closed
+	return string(shown)
+}
+
+// The line of progress is erased before results and errors.
+func TestProgress_OnTerminal(t *testing.T) {
+	const file = "../node/testdata/backup-v1.qbk"
+	const erased = `[^\n]*\r {10,}\r`
+	for _, c := range []struct {
+		args []string
+		want string
+	}{
+		{[]string{"backup", "verify", file}, `\rverifying  0 B of 513 B \(0%\)` + erased + `made `},
+		{[]string{"backup", "verify", "-"}, `\rverifying  0 B of 513 B \(0%\)` + erased + `made `},
+		{[]string{"backup", "verify", "cli.go"}, `\rverifying ` + erased + `cli.go: this is not a backup\r\n$`},
+		{[]string{"backup", "verify", file, "-o", "json"}, `\{"service"`},
+		{[]string{"backup", "rows", file}, `\runpacking ` + erased + `\{"revision"[^\r]*(\r\n[^\r]*)*$`},
+		{[]string{"restore", file, "--data-dir", t.TempDir()}, `\rrestoring ` + erased + `restored revision `},
+		{[]string{"restore", "cli.go", "--data-dir", t.TempDir()}, `\rrestoring ` + erased + `cli.go: this is not a backup`},
+	} {
+		if got := onTerminal(t, file, c.args...); !regexp.MustCompile("^" + c.want).MatchString(got) {
+			t.Errorf("%v shows %q, want %s", c.args, got, c.want)
+		}
+	}
+}
