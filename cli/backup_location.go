@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -40,7 +41,8 @@ func checkScheme(path string) error {
 	return nil
 }
 
-// holdsBackups reports whether a location is one with regular backups, and not a backup.
+// holdsBackups reports whether a location is one with regular backups, and not a backup. In S3, it may turn out to be
+// a backup all the same.
 func holdsBackups(location string) bool {
 	if strings.HasPrefix(location, s3Scheme) {
 		return !strings.HasSuffix(location, ".qbk")
@@ -58,7 +60,22 @@ func (p *program) openRestore(ctx context.Context, from string, until moment) (i
 		}
 		return p.openFile(ctx, from)
 	}
-	return p.openPoint(ctx, from, until)
+	state, err := p.openPoint(ctx, from, until)
+	// A key that may only read one object cannot list.
+	noPrefix := errors.Is(err, backup.ErrNoBackups) || errors.Is(err, fs.ErrPermission)
+	if !noPrefix || until != (moment{}) || !namesObject(from) {
+		return state, err
+	}
+	object, objectErr := openObject(ctx, from)
+	switch {
+	case errors.Is(objectErr, fs.ErrNotExist):
+		return nil, err
+	case objectErr != nil:
+		return nil, fmt.Errorf("%w; as a single backup: %v", err, objectErr)
+	case object.Size() == 0: // some servers and tools show a folder so
+		return nil, errors.Join(err, object.Close())
+	}
+	return object, nil
 }
 
 // openPoint opens the state before a moment in a location with regular backups.
@@ -93,26 +110,42 @@ func (borrowedFile) Close() error { return nil }
 
 // openBackup opens a backup in a file or in S3.
 func openBackup(ctx context.Context, name string) (io.ReadCloser, error) {
-	place, ok := strings.CutPrefix(name, s3Scheme)
-	if !ok {
+	if !strings.HasPrefix(name, s3Scheme) {
 		if err := checkScheme(name); err != nil {
 			return nil, err
 		}
 		return os.Open(name)
 	}
-	b, err := s3.Open(s3Scheme + path.Dir(place))
-	if err != nil {
-		return nil, err
+	if !namesObject(name) {
+		return nil, errors.New("name a single backup, as in s3://BUCKET/PREFIX/NAME")
 	}
-	object, err := b.Get(ctx, path.Base(place))
-	return namedReader{object, name}, err
+	return openObject(ctx, name)
 }
 
-// namedReader has a name for error messages, as files have.
-type namedReader struct {
+// namesObject reports whether a location has the form s3://BUCKET/KEY, and does not end with a slash.
+func namesObject(location string) bool {
+	rest, ok := strings.CutPrefix(location, s3Scheme)
+	return ok && strings.Contains(rest, "/") && !strings.HasSuffix(rest, "/")
+}
+
+func openObject(ctx context.Context, location string) (s3Object, error) {
+	folder, name := path.Split(location)
+	store, err := s3.Open(folder)
+	if err != nil {
+		return s3Object{}, err
+	}
+	body, err := store.Get(ctx, name)
+	return s3Object{body, location}, err
+}
+
+// s3Object has a name for error messages and a size for a meter, as files have.
+type s3Object struct {
 	io.ReadCloser
 	name string
 }
 
-// Name returns the name.
-func (n namedReader) Name() string { return n.name }
+// Name returns the location.
+func (o s3Object) Name() string { return o.name }
+
+// Size returns the number of bytes, or -1 if the server does not tell.
+func (o s3Object) Size() int64 { return o.ReadCloser.(interface{ Size() int64 }).Size() }

@@ -81,6 +81,13 @@ func (d *download) open(c *client) error {
 	return nil
 }
 
+// Size returns the size of the object, or -1 if the server does not tell.
+func (d *download) Size() int64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.object.Size
+}
+
 // Read implements io.Reader.
 func (d *download) Read(p []byte) (n int, err error) {
 	d.mu.Lock()
