@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/sample"
 )
 
 // nowhere is a state that keeps nothing.
@@ -23,7 +24,7 @@ func TestService_Call_Allocations(t *testing.T) {
 	service := quorate.Define("few", puts, quorate.Write[Put]("PUT", ""), quorate.Read[Look]("LOOK", ""))
 	args := [][]byte{[]byte("a key of some length"), []byte("a value"), []byte("12345678")}
 	put := internal.Wire{Name: "PUT", Args: args}.Call()
-	putting, looking := mustOperation(t, service, "PUT"), mustOperation(t, service, "LOOK")
+	putting, looking := sample.MustOperation(t, service, "PUT"), sample.MustOperation(t, service, "LOOK")
 	var tx quorate.Tx
 	for name, run := range map[string]func() error{
 		"check": func() error { _, err := internal.Check(service, put); return err },

@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/values"
 )
 
@@ -33,7 +34,7 @@ func TestService_Call_UnknownOperation(t *testing.T) {
 			t.Errorf("%T: %v", operation, err)
 		}
 	}
-	if _, err := small.Call(All{}); quorate.CodeOf(err) != quorate.CodeUnknownOperation {
+	if _, err := small.Call(Script{}); quorate.CodeOf(err) != quorate.CodeUnknownOperation {
 		t.Errorf("an operation of another service: %v", err)
 	}
 }
@@ -82,7 +83,7 @@ func TestCall_Args(t *testing.T) {
 	if got := sent.Args(); got != nil {
 		t.Errorf("an encoded call has the arguments %+v", got)
 	}
-	internal.Bind(mustOperation(t, small, "PLUS"), &sent)
+	internal.Bind(sample.MustOperation(t, small, "PLUS"), &sent)
 	if got, want := sent.Args(), (Add{Key: "k", By: 1}); got != want {
 		t.Errorf("after binding it has the arguments %+v, want %+v", got, want)
 	}

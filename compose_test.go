@@ -8,6 +8,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/sample"
 )
 
 // A service of people, and two services that include it.
@@ -133,7 +134,7 @@ func TestDefine_ConflictingServices(t *testing.T) {
 		`quorate_test.Send is operation SEND and operation POST: define a type of its own for one of them`: {
 			mail, quorate.Define("other", quorate.Write[Send]("POST", ""))},
 	} {
-		if _, got := panicking(func() bool { quorate.Define("s", parts...); return true }); got != `quorate: define service "s": `+want {
+		if _, got := sample.Panicking(func() bool { quorate.Define("s", parts...); return true }); got != `quorate: define service "s": `+want {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
 	}

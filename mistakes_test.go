@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/sample"
 )
 
 // command is a command with result R, whose arguments are of a type that tests vary.
@@ -73,11 +74,11 @@ func TestDefine_Mistakes(t *testing.T) {
 		{`define service "s": operation X: quorate_test.notAStruct is not a struct: define a struct whose fields are the arguments`,
 			write(quorate.Write[notAStruct]("X", ""))},
 		{`define service "s": operation X: field Arg: quorate_test.unexported has no exported fields: ` +
-			`export the fields to store, or use another type, such as a string` + orAdapt, write(quorate.Write[command[unexported, int]]("X", ""))},
+			`export the fields to store, or use another type, such as a string` + sample.OrAdapt, write(quorate.Write[command[unexported, int]]("X", ""))},
 		{`define service "s": operation X: field Arg: big.Float has no exported fields: ` +
-			`export the fields to store, or use another type, such as a string` + orAdapt, write(quorate.Write[command[big.Float, int]]("X", ""))},
+			`export the fields to store, or use another type, such as a string` + sample.OrAdapt, write(quorate.Write[command[big.Float, int]]("X", ""))},
 		{`define service "s": operation X: field Arg: field note of quorate_test.mixed is not exported and would be lost: ` +
-			"begin its name with a capital letter, or tag it `json:\"-\"`" + orAdapt, write(quorate.Write[command[mixed, int]]("X", ""))},
+			"begin its name with a capital letter, or tag it `json:\"-\"`" + sample.OrAdapt, write(quorate.Write[command[mixed, int]]("X", ""))},
 		{`define service "s": operation X: field Arg: quorate_test.embedded embeds a pointer: embed quorate_test.base itself`,
 			write(quorate.Write[command[embedded, int]]("X", ""))},
 		{`define service "s": operation X: field Arg: field Children: quorate_test.tree contains itself: ` +
@@ -107,7 +108,7 @@ func TestDefine_Mistakes(t *testing.T) {
 		{`table "t": key: a pointer cannot be a key: use quorate_test.base`, func() { quorate.NewTable[*base, int]("t") }},
 		{`table "": a name has 1 to 64 bytes`, func() { quorate.NewTable[string, int]("") }},
 	} {
-		if _, got := panicking(func() bool { c.run(); return true }); got != "quorate: "+c.want {
+		if _, got := sample.Panicking(func() bool { c.run(); return true }); got != "quorate: "+c.want {
 			t.Errorf("got  %s\nwant quorate: %s", got, c.want)
 		}
 	}

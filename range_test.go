@@ -13,6 +13,7 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/internal/test/seeds"
 )
 
@@ -61,22 +62,22 @@ func boundsOf[K any](list []bounded[K]) (bounds []quorate.Bound[K]) {
 func TestTable_Range_Bounds(t *testing.T) {
 	table, counters := quorate.NewTable[string, bool]("t"), quorate.NewCounters[string]("u")
 	seeds.Check(t, func(t *rapid.T) {
-		tx := onState(inmem.State{"s\x00a": {}, "t\x01a": {}, "t": {}, "u\x01a": {}, "v\x00a": {}})
+		tx := sample.OnState(inmem.State{"s\x00a": {}, "t\x01a": {}, "t": {}, "u\x01a": {}, "v\x00a": {}})
 		var keys []string
 		for range rapid.IntRange(0, 12).Draw(t, "rows") {
-			key := drawText(t)
+			key := sample.DrawText(t)
 			table.Put(tx, key, true)
 			counters.Add(tx, key, 1)
 			keys = append(keys, key)
 		}
 		slices.Sort(keys)
 		keys = slices.Compact(keys)
-		bounds := drawBounds(t, drawText, strings.Compare)
-		if prefix := drawText(t); rapid.Bool().Draw(t, "prefix") {
+		bounds := drawBounds(t, sample.DrawText, strings.Compare)
+		if prefix := sample.DrawText(t); rapid.Bool().Draw(t, "prefix") {
 			bounds = append(bounds, bounded[string]{
 				quorate.Prefix(prefix), func(key string) bool { return strings.HasPrefix(key, prefix) }, fmt.Sprintf("prefix %q", prefix)})
 		}
-		mustHold(t, keysOf(table, &tx.View, boundsOf(bounds)...), keys, bounds)
+		mustHold(t, sample.KeysOf(table, &tx.View, boundsOf(bounds)...), keys, bounds)
 		mustHold(t, slices.Collect(table.Keys(tx, boundsOf(bounds)...)), keys, bounds)
 		var backward []string
 		for key := range table.Backward(tx, boundsOf(bounds)...) {
@@ -94,16 +95,16 @@ func TestTable_Range_Bounds(t *testing.T) {
 
 // A prefix can have any type of text.
 func TestPrefix_NamedTypesAndBytes(t *testing.T) {
-	tx := onState(inmem.State{})
-	names, raws := quorate.NewTable[keyName, bool]("names"), quorate.NewTable[[]byte, bool]("raws")
+	tx := sample.OnState(inmem.State{})
+	names, raws := quorate.NewTable[sample.KeyName, bool]("names"), quorate.NewTable[[]byte, bool]("raws")
 	for _, key := range []string{"a", "ab", "b", "\xff", "\xff\xff\x00"} {
-		names.Put(tx, keyName(key), true)
+		names.Put(tx, sample.KeyName(key), true)
 		raws.Put(tx, []byte(key), true)
 	}
-	if got := keysOf(names, &tx.View, quorate.Prefix(keyName("a"))); !slices.Equal(got, []keyName{"a", "ab"}) {
+	if got := sample.KeysOf(names, &tx.View, quorate.Prefix(sample.KeyName("a"))); !slices.Equal(got, []sample.KeyName{"a", "ab"}) {
 		t.Errorf("got %q", got)
 	}
-	if got := keysOf(raws, &tx.View, quorate.Prefix([]byte("\xff"))); len(got) != 2 || string(got[1]) != "\xff\xff\x00" {
+	if got := sample.KeysOf(raws, &tx.View, quorate.Prefix([]byte("\xff"))); len(got) != 2 || string(got[1]) != "\xff\xff\x00" {
 		t.Errorf("got %q", got)
 	}
 }
@@ -111,9 +112,9 @@ func TestPrefix_NamedTypesAndBytes(t *testing.T) {
 // ledgerKey is for prefixes that end after each of its fields.
 type ledgerKey struct {
 	Account string
-	Place   keyPlace
+	Place   sample.KeyPlace
 	Number  int8
-	Note    keyName
+	Note    sample.KeyName
 }
 
 func compareLedger(a, b ledgerKey) int {
@@ -123,14 +124,14 @@ func compareLedger(a, b ledgerKey) int {
 
 func drawLedger(t *rapid.T) ledgerKey {
 	text := rapid.SampledFrom([]string{"", "\x00", "a", "a\x00", "ab", "\xff"})
-	return ledgerKey{text.Draw(t, "account"), keyPlace{text.Draw(t, "shelf"), rapid.Uint32Range(0, 1).Draw(t, "row")},
-		int8(rapid.IntRange(-1, 1).Draw(t, "number")), keyName(text.Draw(t, "note"))}
+	return ledgerKey{text.Draw(t, "account"), sample.KeyPlace{Shelf: text.Draw(t, "shelf"), Row: rapid.Uint32Range(0, 1).Draw(t, "row")},
+		int8(rapid.IntRange(-1, 1).Draw(t, "number")), sample.KeyName(text.Draw(t, "note"))}
 }
 
 func TestPrefixFields(t *testing.T) {
 	table := quorate.NewTable[ledgerKey, bool]("t")
 	seeds.Check(t, func(t *rapid.T) {
-		tx := onState(inmem.State{})
+		tx := sample.OnState(inmem.State{})
 		var keys []ledgerKey
 		for range rapid.IntRange(0, 30).Draw(t, "rows") {
 			keys = append(keys, drawLedger(t))
@@ -145,7 +146,7 @@ func TestPrefixFields(t *testing.T) {
 			return key.Account == like.Account && (fields < 2 || key.Place == like.Place) && (fields < 3 || key.Number == like.Number)
 		}
 		bounds = append(bounds, bounded[ledgerKey]{quorate.PrefixFields(like, fields), holds, fmt.Sprintf("%d fields of %+v", fields, like)})
-		mustHold(t, keysOf(table, &tx.View, boundsOf(bounds)...), keys, bounds)
+		mustHold(t, sample.KeysOf(table, &tx.View, boundsOf(bounds)...), keys, bounds)
 	})
 }
 
@@ -169,7 +170,7 @@ func TestPrefixFields_InvalidCount(t *testing.T) {
 			quorate.NewCounters[string]("t").Range(&view, quorate.PrefixFields("a", 2))
 		},
 	} {
-		if _, refusal := panicking(func() bool { run(); return true }); refusal != want {
+		if _, refusal := sample.Panicking(func() bool { run(); return true }); refusal != want {
 			t.Errorf("got %q, want %q", refusal, want)
 		}
 	}
@@ -178,7 +179,7 @@ func TestPrefixFields_InvalidCount(t *testing.T) {
 // Pages of any size show every key once.
 func TestTable_Range_Pages(t *testing.T) {
 	table := quorate.NewTable[string, int]("t")
-	tx := onState(inmem.State{})
+	tx := sample.OnState(inmem.State{})
 	var want []string
 	for i := range 20 {
 		want = append(want, fmt.Sprintf("a/%02d", i))
@@ -213,8 +214,8 @@ func TestTable_Range_Pages(t *testing.T) {
 func TestTable_Range_ReadsOnlyWhatIsUsed(t *testing.T) {
 	table := quorate.NewTable[string, int]("t")
 	state := inmem.State{"t\x00c": {Value: "damaged"}}
-	table.Put(onState(state), "a", 1)
-	table.Put(onState(state), "b", 2)
+	table.Put(sample.OnState(state), "a", 1)
+	table.Put(sample.OnState(state), "b", 2)
 	view := internal.NewView(nil, state, engine.ApplyContext{})
 	sum := 0
 	for _, n := range table.Range(view) {
@@ -230,7 +231,7 @@ func TestTable_Range_ReadsOnlyWhatIsUsed(t *testing.T) {
 // A command may change a table during a loop over it, and in a nested loop.
 func TestTable_Range_DuringWrites(t *testing.T) {
 	table := quorate.NewTable[string, int]("t")
-	tx := onState(inmem.State{})
+	tx := sample.OnState(inmem.State{})
 	for i, key := range []string{"a", "b", "c"} {
 		table.Put(tx, key, i+1)
 	}
@@ -242,7 +243,7 @@ func TestTable_Range_DuringWrites(t *testing.T) {
 		}
 		table.Delete(tx, key)
 	}
-	if want := []string{"a1b2", "a1c3", "b20c30"}; !slices.Equal(got, want) || len(keysOf(table, &tx.View)) != 0 {
-		t.Errorf("saw %v, want %v; left are %v", got, want, keysOf(table, &tx.View))
+	if want := []string{"a1b2", "a1c3", "b20c30"}; !slices.Equal(got, want) || len(sample.KeysOf(table, &tx.View)) != 0 {
+		t.Errorf("saw %v, want %v; left are %v", got, want, sample.KeysOf(table, &tx.View))
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/sample"
 )
 
 // Add and the types below are minimal operations.
@@ -69,11 +70,11 @@ func TestService_Operations(t *testing.T) {
 	if small.Name() != "small" || len(small.Operations()) != 5 {
 		t.Errorf("%s has %d operations", small.Name(), len(small.Operations()))
 	}
-	plus := mustOperation(t, small, "PLUS")
+	plus := sample.MustOperation(t, small, "PLUS")
 	if plus.Name() != "PLUS" || !plus.Writes() || internal.Signature(plus).Usage() != "key (string), by (integer, optional)" {
 		t.Errorf("%s %v %q", plus.Name(), plus.Writes(), internal.Signature(plus).Usage())
 	}
-	sum := mustOperation(t, small, "SUM")
+	sum := sample.MustOperation(t, small, "SUM")
 	if sum.Writes() || internal.Signature(sum).Usage() != "of (integer, list)" {
 		t.Errorf("SUM %v %q", sum.Writes(), internal.Signature(sum).Usage())
 	}
@@ -91,31 +92,31 @@ func TestService_Check(t *testing.T) {
 		code quorate.Code
 		want string
 	}{
-		{wire("PLUS", "k"), "", ""},
-		{wire("PLUS", "k", "2"), "", ""},
+		{sample.Wire("PLUS", "k"), "", ""},
+		{sample.Wire("PLUS", "k", "2"), "", ""},
 		{left, "", ""},
-		{with(wire("PLUS", "k"), strings.Repeat("i", quorate.CallIDBytesMax)), "", ""},
-		{wire("PLUS", strings.Repeat("k", quorate.ArgsBytesMax)), "", ""},
-		{wire("SUM"), "", ""},
-		{wire("SUM", "\x03\x02\x04\x06"), "", ""},
-		{wire("plus"), quorate.CodeUnknownOperation, `service small has no operation "plus"`},
+		{with(sample.Wire("PLUS", "k"), strings.Repeat("i", quorate.CallIDBytesMax)), "", ""},
+		{sample.Wire("PLUS", strings.Repeat("k", quorate.ArgsBytesMax)), "", ""},
+		{sample.Wire("SUM"), "", ""},
+		{sample.Wire("SUM", "\x03\x02\x04\x06"), "", ""},
+		{sample.Wire("plus"), quorate.CodeUnknownOperation, `service small has no operation "plus"`},
 		{quorate.Call{}, quorate.CodeUnknownOperation, `service small has no operation ""`},
-		{wire("PLUS"), quorate.CodeInvalid, "argument key is missing: PLUS takes key (string), by (integer, optional)"},
+		{sample.Wire("PLUS"), quorate.CodeInvalid, "argument key is missing: PLUS takes key (string), by (integer, optional)"},
 		{leftFirst, quorate.CodeInvalid, "argument key is missing: PLUS takes key (string), by (integer, optional)"},
-		{wire("PLUS", "k", "2", "3"), quorate.CodeInvalid, "PLUS takes key (string), by (integer, optional)"},
-		{wire("PLUS", "k", "two"), quorate.CodeInvalid, `argument by is "two", not an integer`},
-		{wire("SUM", "\x01"), quorate.CodeInvalid, `argument of cannot be read: it ends too early`},
-		{wire("SUM", "\x01\x02\x02"), quorate.CodeInvalid, `argument of cannot be read: it has fields that only a newer release knows`},
-		{with(wire("PLUS", "k"), strings.Repeat("i", quorate.CallIDBytesMax+1)), quorate.CodeInvalid, "a call id of 97 bytes is over the limit of 96"},
-		{wire("PLUS", strings.Repeat("k", quorate.ArgsBytesMax), "1"),
+		{sample.Wire("PLUS", "k", "2", "3"), quorate.CodeInvalid, "PLUS takes key (string), by (integer, optional)"},
+		{sample.Wire("PLUS", "k", "two"), quorate.CodeInvalid, `argument by is "two", not an integer`},
+		{sample.Wire("SUM", "\x01"), quorate.CodeInvalid, `argument of cannot be read: it ends too early`},
+		{sample.Wire("SUM", "\x01\x02\x02"), quorate.CodeInvalid, `argument of cannot be read: it has fields that only a newer release knows`},
+		{with(sample.Wire("PLUS", "k"), strings.Repeat("i", quorate.CallIDBytesMax+1)), quorate.CodeInvalid, "a call id of 97 bytes is over the limit of 96"},
+		{sample.Wire("PLUS", strings.Repeat("k", quorate.ArgsBytesMax), "1"),
 			quorate.CodeTooLarge, "arguments of 1048577 bytes are over the limit of 1048576"},
-		{wire("SUM", "\x80\x80\x04"+strings.Repeat("\x00", internal.ArgsMax)), "", ""},
-		{wire("SUM", "\x81\x80\x04"+strings.Repeat("\x00", internal.ArgsMax+1)), quorate.CodeInvalid, "argument of has more than 65536 elements"},
-		{wire("PLUS", "forbidden"), quorate.CodeInvalid, "this key is forbidden"},
-		{wire("PLUS", "huge"), quorate.CodeTooLarge, "this key is huge"},
-		{wire("PLUS", "broken"), quorate.CodePanicked, "operation PLUS panicked"},
-		{wire("POINTED", ""), quorate.CodeInvalid, "the key is empty"},
-		{wire("CHECKED", "k"), quorate.CodeInvalid, "never"},
+		{sample.Wire("SUM", "\x80\x80\x04"+strings.Repeat("\x00", internal.ArgsMax)), "", ""},
+		{sample.Wire("SUM", "\x81\x80\x04"+strings.Repeat("\x00", internal.ArgsMax+1)), quorate.CodeInvalid, "argument of has more than 65536 elements"},
+		{sample.Wire("PLUS", "forbidden"), quorate.CodeInvalid, "this key is forbidden"},
+		{sample.Wire("PLUS", "huge"), quorate.CodeTooLarge, "this key is huge"},
+		{sample.Wire("PLUS", "broken"), quorate.CodePanicked, "operation PLUS panicked"},
+		{sample.Wire("POINTED", ""), quorate.CodeInvalid, "the key is empty"},
+		{sample.Wire("CHECKED", "k"), quorate.CodeInvalid, "never"},
 	} {
 		_, err := internal.Check(small, c.call)
 		if quorate.CodeOf(err) != c.code || err != nil && err.Error() != c.want || quorate.OutcomeUnknown(err) {
@@ -126,13 +127,13 @@ func TestService_Check(t *testing.T) {
 
 // Calls encoded by an older release have fewer arguments, those by a newer one more.
 func TestOperation_OtherVersions(t *testing.T) {
-	plus := mustOperation(t, small, "PLUS")
+	plus := sample.MustOperation(t, small, "PLUS")
 	older, newer := [][]byte{[]byte("k")}, [][]byte{[]byte("k"), []byte("2"), []byte("3")}
 	value, err := internal.Apply(plus, internal.NewTx(nil, inmem.State{}, engine.ApplyContext{}), older)
 	if err != nil || value.Int() != 1 || internal.Signature(plus).Newer(older) {
 		t.Errorf("a call with fewer arguments: %v %v, newer %v", value, err, internal.Signature(plus).Newer(older))
 	}
-	if got := mustCall(t, small, Add{Key: "k"}); !sameArgs(got, older) {
+	if got := sample.MustCall(t, small, Add{Key: "k"}); !sample.SameArgs(got, older) {
 		t.Errorf("a call that leaves out By has the arguments %q, which an older release without By refuses", got)
 	}
 	if !internal.Signature(plus).Newer(newer) {

@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/values"
 )
 
@@ -35,7 +36,7 @@ func TestTable_Allocations(t *testing.T) {
 	key := leanKey{7, "a\x00b", goldenMoment}
 	row := leanRow{Balance: 300, Owner: 1, Changed: goldenMoment, Any: values.Int(7)}
 	row.Part.Ratio = 1.5
-	_, value := stored(table, key, row)
+	_, value := sample.Stored(table, key, row)
 	count, account := engine.State(constant{value: []byte("\x01\x02")}), engine.State(constant{value: []byte(value)})
 	newer := engine.State(constant{value: []byte(value + "\x02")}) // a row with an additional field
 	var tx quorate.Tx

@@ -8,6 +8,7 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/sample"
 )
 
 // constant is a state that has the same value under every key and ignores writes.
@@ -34,10 +35,10 @@ func BenchmarkTables(b *testing.B) {
 	counters := quorate.NewCounters[string]("hits")
 	numbers := quorate.NewTable[string, int64]("numbers")
 	accounts := quorate.NewTable[ledgerKey, benchAccount]("accounts")
-	key := ledgerKey{Account: "account/000042", Place: keyPlace{"eu", 7}, Number: -1, Note: "note"}
+	key := ledgerKey{Account: "account/000042", Place: sample.KeyPlace{Shelf: "eu", Row: 7}, Number: -1, Note: "note"}
 	row := benchAccount{"eve", 300, time.Unix(1764_000_000, 0), []string{"new", "small"}, map[string]int64{"day": 100, "month": 1000}}
-	_, number := stored(numbers, "k", 300)
-	_, account := stored(accounts, key, row)
+	_, number := sample.Stored(numbers, "k", 300)
+	_, account := sample.Stored(accounts, key, row)
 	var tx quorate.Tx
 	for _, c := range []struct {
 		name  string

@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/values"
 )
 
@@ -38,7 +39,7 @@ func golden[K, V any](name string, key K, row V) goldenRow {
 		write: func(tx *quorate.Tx) { table.Put(tx, key, row) },
 		check: func(view *quorate.View) error {
 			for gotKey, got := range table.Range(view) {
-				if !reflect.DeepEqual(gotKey, key) || !reflect.DeepEqual(got, withMaps(row)) {
+				if !reflect.DeepEqual(gotKey, key) || !reflect.DeepEqual(got, sample.WithMaps(row)) {
 					return fmt.Errorf("it is %+v: %+v, want %+v: %+v", gotKey, got, key, row)
 				}
 				return nil
@@ -88,8 +89,8 @@ var goldenRows = []goldenRow{
 		Number int16
 		By     string
 	}{"a\x00b", -2, "eve"}, true),
-	golden("key struct", wideKey{
-		Text: "a\x00", Raw: []byte{0, 0xff}, Tiny: math.MinInt8, Place: keyPlace{"", 7}, Port: 80, Yes: true,
+	golden("key struct", sample.WideKey{
+		Text: "a\x00", Raw: []byte{0, 0xff}, Tiny: math.MinInt8, Place: sample.KeyPlace{Shelf: "", Row: 7}, Port: 80, Yes: true,
 		At: goldenMoment, Wait: -1, ID: [3]byte{1, 2, 3}, Number: -1, Count: 1, Name: "n\x00",
 	}, true),
 
@@ -105,25 +106,25 @@ var goldenRows = []goldenRow{
 	golden("row time", "k", goldenMoment),
 	golden("row value", "k", values.Int(-1)),
 	golden("row nothing", "k", struct{}{}),
-	golden("row pointer", "k", &rowPart{"a", 1}),
-	golden("row list", "k", []rowPart{{"a", 1}, {}, {"", -1}}),
+	golden("row pointer", "k", &sample.RowPart{Name: "a", Count: 1}),
+	golden("row list", "k", []sample.RowPart{{Name: "a", Count: 1}, {}, {Name: "", Count: -1}}),
 	golden("row map", "k", map[int16]string{2: "two", -1: "", 1: "one"}),
-	golden("row all", "k", fullRow{
+	golden("row all", "k", sample.FullRow{
 		Yes: true, Tiny: -1, Number: math.MaxInt64, Port: 443, Count: math.MaxUint64, Half: 0.5, Ratio: -1.5,
-		Text: "text", Raw: []byte{0, 1}, ID: [3]byte{7, 8, 9}, At: goldenMoment, Stamp: stamp(goldenMoment), Wait: time.Hour,
+		Text: "text", Raw: []byte{0, 1}, ID: [3]byte{7, 8, 9}, At: goldenMoment, Stamp: sample.Stamp(goldenMoment), Wait: time.Hour,
 		Any:   values.Map(values.Bytes("k"), values.List(values.Bool(true), values.Uint(300), values.Float(1), quorate.Value{})),
-		Maybe: new(int64(0)), Part: rowPart{"part", 0}, MaybeOne: &rowPart{}, Shades: []shade{1, 2}, Lists: [][]int32{nil, {-1, 1}},
-		Parts: []rowPart{{"", 3}}, Pair: [2]rowPart{{}, {"pair", 0}}, ByName: map[string]rowPart{"b": {}, "a": {"x", 1}},
+		Maybe: new(int64(0)), Part: sample.RowPart{Name: "part", Count: 0}, MaybeOne: &sample.RowPart{}, Shades: []sample.Shade{1, 2}, Lists: [][]int32{nil, {-1, 1}},
+		Parts: []sample.RowPart{{Name: "", Count: 3}}, Pair: [2]sample.RowPart{{}, {Name: "pair", Count: 0}}, ByName: map[string]sample.RowPart{"b": {}, "a": {Name: "x", Count: 1}},
 		ByNumber: map[int16][]string{1: {""}, -1: nil}, Set: map[uint8]struct{}{0: {}, 255: {}}, Last: "last",
 	}),
-	golden("account v1", "k", oldAccount),
+	golden("account v1", "k", sample.OldAccount),
 }
 
 func TestTable_GoldenFile(t *testing.T) {
 	var written strings.Builder
 	for _, g := range goldenRows {
 		state := inmem.State{}
-		g.write(onState(state))
+		g.write(sample.OnState(state))
 		for place, item := range state {
 			fmt.Fprintf(&written, "%-24s %+q %+q\n", g.name, place, item.Value)
 		}
@@ -156,14 +157,14 @@ func TestTable_GoldenFile_NewerRelease(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	accounts := quorate.NewTable[string, accountV2]("t")
+	accounts := quorate.NewTable[string, sample.AccountV2]("t")
 	for line := range strings.Lines(string(file)) {
 		if !strings.HasPrefix(line, "account v1 ") {
 			continue
 		}
 		row, found := accounts.Get(internal.NewView(nil, mustGoldenState(t, line), engine.ApplyContext{}), "k")
-		if !found || !reflect.DeepEqual(row, withMaps(asNew)) {
-			t.Errorf("got %+v, %v, want %+v", row, found, asNew)
+		if !found || !reflect.DeepEqual(row, sample.WithMaps(sample.AsNew)) {
+			t.Errorf("got %+v, %v, want %+v", row, found, sample.AsNew)
 		}
 		return
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/inmem"
 	"github.com/quorate/quorate/internal/logtime"
+	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/internal/test/seeds"
 )
 
@@ -34,7 +35,7 @@ func mustOverflow(t *testing.T, tx *quorate.Tx, counters quorate.Counters[string
 func TestCounters(t *testing.T) {
 	counters := quorate.NewCounters[string]("hits")
 	state := inmem.State{}
-	tx := onState(state)
+	tx := sample.OnState(state)
 	value := func() int64 { n, _ := counters.Get(tx, "k"); return n }
 	for _, c := range []struct{ by, want int64 }{{1, 1}, {0, 1}, {-4, -3}, {math.MaxInt64, math.MaxInt64 - 3}, {3, math.MaxInt64}} {
 		if n := counters.Add(tx, "k", c.by); n != c.want || value() != c.want {
@@ -42,8 +43,8 @@ func TestCounters(t *testing.T) {
 		}
 	}
 	before := maps.Clone(state)
-	mustOverflow(t, onState(state), counters, 1, `counter k of hits is 9223372036854775807: adding 1 does not fit 64 bits`)
-	mustOverflow(t, onState(state), counters, math.MaxInt64, `counter k of hits is 9223372036854775807: adding 9223372036854775807 does not fit 64 bits`)
+	mustOverflow(t, sample.OnState(state), counters, 1, `counter k of hits is 9223372036854775807: adding 1 does not fit 64 bits`)
+	mustOverflow(t, sample.OnState(state), counters, math.MaxInt64, `counter k of hits is 9223372036854775807: adding 9223372036854775807 does not fit 64 bits`)
 	if !maps.Equal(state, before) {
 		t.Errorf("a sum that does not fit changed the state to %v", state)
 	}
@@ -52,15 +53,15 @@ func TestCounters(t *testing.T) {
 		t.Errorf("deleted, the counter is %d in %v", n, state)
 	}
 	counters.Add(tx, "k", math.MinInt64)
-	mustOverflow(t, onState(state), counters, -1, `counter k of hits is -9223372036854775808: adding -1 does not fit 64 bits`)
-	mustOverflow(t, onState(state), counters, math.MinInt64, `counter k of hits is -9223372036854775808: adding -9223372036854775808 does not fit 64 bits`)
+	mustOverflow(t, sample.OnState(state), counters, -1, `counter k of hits is -9223372036854775808: adding -1 does not fit 64 bits`)
+	mustOverflow(t, sample.OnState(state), counters, math.MinInt64, `counter k of hits is -9223372036854775808: adding -9223372036854775808 does not fit 64 bits`)
 }
 
 // Add keeps the expiry of a counter. After it has expired, the counter begins at zero.
 func TestCounters_Add_KeepsTheExpiry(t *testing.T) {
-	counters := quorate.NewCounters[keyPlace]("visits")
+	counters := quorate.NewCounters[sample.KeyPlace]("visits")
 	state := inmem.State{}
-	tx, key := onState(state), keyPlace{"a", 1}
+	tx, key := sample.OnState(state), sample.KeyPlace{Shelf: "a", Row: 1}
 	expiry := tx.Now().Add(second)
 	counters.PutWithExpiry(tx, key, 5, expiry)
 	if n := counters.Add(tx, key, 2); n != 7 || !counters.Expiry(tx, key).Equal(expiry) {
@@ -75,7 +76,7 @@ func TestCounters_Add_KeepsTheExpiry(t *testing.T) {
 
 func TestCounters_Range(t *testing.T) {
 	counters := quorate.NewCounters[string]("hits")
-	tx := onState(inmem.State{})
+	tx := sample.OnState(inmem.State{})
 	for i, key := range []string{"b", "", "a/2", "a/1", "c"} {
 		counters.Add(tx, key, int64(i))
 	}
@@ -101,7 +102,7 @@ func TestCounters_Damaged(t *testing.T) {
 		"": "it ends too early", "\x02\x02": "its form is 2", "\x01\xff": "it ends too early",
 		"\x01" + strings.Repeat("\xff", 10) + "\x01": "a number is out of range",
 	} {
-		tx := onState(inmem.State{"hits\x00k": {Value: value}})
+		tx := sample.OnState(inmem.State{"hits\x00k": {Value: value}})
 		want := `quorate: row "k" of table hits is not a int64: ` + what + `; a newer release wrote it, or it is damaged`
 		for name, run := range map[string]func() int64{
 			"get": func() int64 { n, _ := counters.Get(tx, "k"); return n },
@@ -113,7 +114,7 @@ func TestCounters_Damaged(t *testing.T) {
 				return sum
 			},
 		} {
-			if _, refusal := panicking(run); refusal != want {
+			if _, refusal := sample.Panicking(run); refusal != want {
 				t.Errorf("%s of %x: %s, want %s", name, value, refusal, want)
 			}
 		}
@@ -121,20 +122,20 @@ func TestCounters_Damaged(t *testing.T) {
 }
 
 func TestTable_Put(t *testing.T) {
-	table := quorate.NewTable[keyPlace, rowPart]("parts")
+	table := quorate.NewTable[sample.KeyPlace, sample.RowPart]("parts")
 	state := inmem.State{}
-	tx := onState(state)
-	here, there := keyPlace{"a", 1}, keyPlace{"a", 2}
-	table.Put(tx, here, rowPart{"bolt", 7})
-	table.Put(tx, there, rowPart{})
-	table.Put(tx, here, rowPart{"nut", 8})
-	for key, want := range map[keyPlace]rowPart{here: {"nut", 8}, there: {}} {
+	tx := sample.OnState(state)
+	here, there := sample.KeyPlace{Shelf: "a", Row: 1}, sample.KeyPlace{Shelf: "a", Row: 2}
+	table.Put(tx, here, sample.RowPart{Name: "bolt", Count: 7})
+	table.Put(tx, there, sample.RowPart{})
+	table.Put(tx, here, sample.RowPart{Name: "nut", Count: 8})
+	for key, want := range map[sample.KeyPlace]sample.RowPart{here: {Name: "nut", Count: 8}, there: {}} {
 		if row, found := table.Get(tx, key); row != want || !found {
 			t.Errorf("%v is %v, %v, want %v", key, row, found, want)
 		}
 	}
 	table.Delete(tx, here)
-	if row, found := table.Get(tx, here); row != (rowPart{}) || found || len(state) != 1 {
+	if row, found := table.Get(tx, here); row != (sample.RowPart{}) || found || len(state) != 1 {
 		t.Errorf("deleted, it is %v, %v in %v", row, found, state)
 	}
 }
@@ -142,7 +143,7 @@ func TestTable_Put(t *testing.T) {
 func TestTable_Expiry(t *testing.T) {
 	table := quorate.NewTable[string, int]("leases")
 	state := inmem.State{}
-	tx := onState(state)
+	tx := sample.OnState(state)
 	expiry := tx.Now().Add(second)
 	table.Put(tx, "stays", 1)
 	table.PutWithExpiry(tx, "soon", 2, expiry)
@@ -170,7 +171,7 @@ func TestTable_Expiry(t *testing.T) {
 // Backward and Keys, like Range, see the state as it was when the loop began.
 func TestTable_Backward_DuringWrites(t *testing.T) {
 	table := quorate.NewTable[string, int]("t")
-	tx := onState(inmem.State{})
+	tx := sample.OnState(inmem.State{})
 	for i, key := range []string{"a", "b", "c"} {
 		table.Put(tx, key, i+1)
 	}
@@ -194,7 +195,7 @@ func TestTable_Backward_DuringWrites(t *testing.T) {
 func TestTable_PutWithExpiry(t *testing.T) {
 	table := quorate.NewTable[string, int]("leases")
 	state := inmem.State{}
-	tx := onState(state)
+	tx := sample.OnState(state)
 	table.PutWithExpiry(tx, "past", 1, tx.Now())
 	table.PutWithExpiry(tx, "soon", 2, tx.Now().Add(second))
 	table.PutWithExpiry(tx, "kept", 3, tx.Now().Add(second))
@@ -205,7 +206,7 @@ func TestTable_PutWithExpiry(t *testing.T) {
 		want []string
 	}{{end.Add(-1), []string{"kept", "soon"}}, {end, []string{"kept"}}} {
 		view := internal.NewView(nil, state, engine.ApplyContext{Time: logtime.Time(c.at.UnixNano()), NextExpiry: logtime.Time(end.UnixNano())})
-		if got := keysOf(table, view); !slices.Equal(got, c.want) {
+		if got := sample.KeysOf(table, view); !slices.Equal(got, c.want) {
 			t.Errorf("at %v: %v, want %v", c.at, got, c.want)
 		}
 		if _, found := table.Get(view, "soon"); found != slices.Contains(c.want, "soon") {
@@ -220,10 +221,10 @@ func TestTable_SeveralTables(t *testing.T) {
 		return string(rapid.SliceOfN(rapid.SampledFrom([]byte{1, 'k', 'v', 0xfe, 0xff}), 1, 3).Draw(t, "name"))
 	})
 	seeds.Check(t, func(t *rapid.T) {
-		tx := onState(inmem.State{})
+		tx := sample.OnState(inmem.State{})
 		tables := make(map[string]map[string]int64)
 		for range rapid.IntRange(1, 20).Draw(t, "writes") {
-			name, key, n := name.Draw(t, "table"), drawText(t), rapid.Int64Range(1, 9).Draw(t, "n")
+			name, key, n := name.Draw(t, "table"), sample.DrawText(t), rapid.Int64Range(1, 9).Draw(t, "n")
 			quorate.NewTable[string, int64](name).Put(tx, key, n)
 			if tables[name] == nil {
 				tables[name] = make(map[string]int64)
@@ -240,7 +241,7 @@ func TestTable_SeveralTables(t *testing.T) {
 
 func TestTable_Range_KeepsToItsTable(t *testing.T) {
 	state := inmem.State{}
-	tx := onState(state)
+	tx := sample.OnState(state)
 	for _, name := range []string{"a", "ab", "abc", "a\xff", "a\x01"} {
 		table := quorate.NewTable[string, int](name)
 		clear(state)
@@ -248,7 +249,7 @@ func TestTable_Range_KeepsToItsTable(t *testing.T) {
 			table.Put(tx, key, 1)
 		}
 		for _, other := range []string{"a", "ab", "abc", "a\xff", "a\x01"} {
-			rows := len(keysOf(quorate.NewTable[string, int](other), &tx.View))
+			rows := len(sample.KeysOf(quorate.NewTable[string, int](other), &tx.View))
 			if want := map[bool]int{true: 7}[other == name]; rows != want {
 				t.Errorf("after writes to table %q, table %q has %d rows, want %d", name, other, rows, want)
 			}
@@ -312,7 +313,7 @@ func TestTable_ZeroValue(t *testing.T) {
 		counters quorate.Counters[string]
 		table    quorate.Table[string, int]
 	)
-	tx := onState(inmem.State{})
+	tx := sample.OnState(inmem.State{})
 	for name, run := range map[string]func(){
 		"add":                func() { counters.Add(tx, "k", 1) },
 		"get":                func() { table.Get(tx, "k") },
@@ -325,7 +326,7 @@ func TestTable_ZeroValue(t *testing.T) {
 		"keys":               func() { table.Keys(tx) },
 	} {
 		const want = "quorate: a table is the zero Table: create it with quorate.NewTable"
-		if _, refusal := panicking(func() bool { run(); return true }); refusal != want {
+		if _, refusal := sample.Panicking(func() bool { run(); return true }); refusal != want {
 			t.Errorf("%s: got %q, want %q", name, refusal, want)
 		}
 	}
@@ -333,26 +334,26 @@ func TestTable_ZeroValue(t *testing.T) {
 
 // Callers may modify the rows that they store and receive.
 func TestTable_Get_ReturnsCopies(t *testing.T) {
-	table := quorate.NewTable[string, fullRow]("rows")
+	table := quorate.NewTable[string, sample.FullRow]("rows")
 	state := inmem.State{}
-	tx := onState(state)
-	row := fullRow{Raw: []byte("raw"), Shades: []shade{1}, ByName: map[string]rowPart{"a": {"b", 1}}}
+	tx := sample.OnState(state)
+	row := sample.FullRow{Raw: []byte("raw"), Shades: []sample.Shade{1}, ByName: map[string]sample.RowPart{"a": {Name: "b", Count: 1}}}
 	table.Put(tx, "k", row)
-	row.Raw[0], row.Shades[0], row.ByName["c"] = 'X', 9, rowPart{}
+	row.Raw[0], row.Shades[0], row.ByName["c"] = 'X', 9, sample.RowPart{}
 	first, _ := table.Get(tx, "k")
-	first.Raw[0], first.Shades[0], first.ByName["c"] = 'Y', 8, rowPart{}
-	want := fullRow{Raw: []byte("raw"), Shades: []shade{1}, ByName: map[string]rowPart{"a": {"b", 1}}}
-	if second, _ := table.Get(tx, "k"); !reflect.DeepEqual(second, withMaps(want)) {
+	first.Raw[0], first.Shades[0], first.ByName["c"] = 'Y', 8, sample.RowPart{}
+	want := sample.FullRow{Raw: []byte("raw"), Shades: []sample.Shade{1}, ByName: map[string]sample.RowPart{"a": {Name: "b", Count: 1}}}
+	if second, _ := table.Get(tx, "k"); !reflect.DeepEqual(second, sample.WithMaps(want)) {
 		t.Errorf("got %+v, want %+v", second, want)
 	}
 }
 
 // Many goroutines may read a table at the same time.
 func TestTable_Get_Concurrent(t *testing.T) {
-	table := quorate.NewTable[keyPlace, fullRow]("rows")
+	table := quorate.NewTable[sample.KeyPlace, sample.FullRow]("rows")
 	state := inmem.State{}
 	for i := range 10 {
-		table.Put(onState(state), keyPlace{fmt.Sprint(i), uint32(i)}, fullRow{Text: fmt.Sprint(i), Lists: [][]int32{{int32(i)}}})
+		table.Put(sample.OnState(state), sample.KeyPlace{Shelf: fmt.Sprint(i), Row: uint32(i)}, sample.FullRow{Text: fmt.Sprint(i), Lists: [][]int32{{int32(i)}}})
 	}
 	var all sync.WaitGroup
 	for range 8 {

@@ -10,7 +10,13 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/internal/test/seeds"
+)
+
+var (
+	fullRows   = quorate.NewTable[string, sample.FullRow]("full")
+	accountsV1 = quorate.NewTable[string, sample.AccountV1]("accounts")
 )
 
 // Release 2 of the service gym adds the field Email to the rows of members.
@@ -150,8 +156,8 @@ func TestTable_Put_KeepsFieldsOfANewerRelease(t *testing.T) {
 
 func TestTable_Overwrite_KeepsNoFieldsOfANewerRelease(t *testing.T) {
 	for _, expiry := range []time.Time{{}, time.Unix(1<<32, 0).UTC()} {
-		place, value := stored(fullRows, "key", fullRow{Yes: true, Set: map[uint8]struct{}{1: {}}})
-		tx := onState(inmem.State{place: {Value: value}})
+		place, value := sample.Stored(fullRows, "key", sample.FullRow{Yes: true, Set: map[uint8]struct{}{1: {}}})
+		tx := sample.OnState(inmem.State{place: {Value: value}})
 		older := quorate.NewTable[string, fullRowV1]("full")
 		if expiry.IsZero() {
 			older.Overwrite(tx, "key", fullRowV1{Port: 7})
@@ -231,17 +237,17 @@ type (
 		Raw      []byte
 		ID       [3]byte
 		At       time.Time
-		Stamp    stamp
+		Stamp    sample.Stamp
 		Wait     time.Duration
 		Any      quorate.Value
 		Maybe    *int64
-		Part     rowPart
-		MaybeOne *rowPart
-		Shades   []shade
+		Part     sample.RowPart
+		MaybeOne *sample.RowPart
+		Shades   []sample.Shade
 		Lists    [][]int32
-		Parts    []rowPart
-		Pair     [2]rowPart
-		ByName   map[string]rowPart
+		Parts    []sample.RowPart
+		Pair     [2]sample.RowPart
+		ByName   map[string]sample.RowPart
 		ByNumber map[int16][]string
 		Set      map[uint8]struct{}
 	}
@@ -250,7 +256,7 @@ type (
 // While both releases run, a command that changes a row must write the same bytes on all nodes.
 func TestTable_Put_WritesTheBytesOfANewerRelease(t *testing.T) {
 	seeds.Check(t, func(t *rapid.T) {
-		before, change := drawRow(t), drawRow(t)
+		before, change := sample.DrawRow(t), sample.DrawRow(t)
 		mustWriteAsNewer[fullRowV0](t, before, change)
 		mustWriteAsNewer[fullRowV1](t, before, change)
 		mustWriteAsNewer[fullRowV2](t, before, change)
@@ -258,7 +264,7 @@ func TestTable_Put_WritesTheBytesOfANewerRelease(t *testing.T) {
 }
 
 // mustWriteAsNewer changes the fields of a row that Older has.
-func mustWriteAsNewer[Older any](t *rapid.T, before, change fullRow) {
+func mustWriteAsNewer[Older any](t *rapid.T, before, change sample.FullRow) {
 	var row Older
 	after := before
 	older, newer, from := reflect.ValueOf(&row).Elem(), reflect.ValueOf(&after).Elem(), reflect.ValueOf(change)
@@ -266,10 +272,10 @@ func mustWriteAsNewer[Older any](t *rapid.T, before, change fullRow) {
 		older.Field(i).Set(from.Field(i))
 		newer.Field(i).Set(from.Field(i))
 	}
-	place, value := stored(fullRows, "key", before)
+	place, value := sample.Stored(fullRows, "key", before)
 	state := inmem.State{place: {Value: value}}
-	quorate.NewTable[string, Older]("full").Put(onState(state), "key", row)
-	if _, want := stored(fullRows, "key", after); state[place].Value != want {
+	quorate.NewTable[string, Older]("full").Put(sample.OnState(state), "key", row)
+	if _, want := sample.Stored(fullRows, "key", after); state[place].Value != want {
 		t.Fatalf("%T replaces\n%x by\n%x, and the newer release by\n%x", row, value, state[place].Value, want)
 	}
 }
@@ -282,12 +288,12 @@ func TestTable_Put_RefusesToReplaceADamagedRow(t *testing.T) {
 		"\x01\x00\x00\x02\x00": "it ends too early",
 	} {
 		state := inmem.State{"accounts\x00k": {Value: value}}
-		put := func() bool { accountsV1.Put(onState(state), "k", oldAccount); return true }
-		if _, refusal := panicking(put); !strings.Contains(refusal, `row "k" of table accounts is not a quorate_test.accountV1: `+want+";") {
+		put := func() bool { accountsV1.Put(sample.OnState(state), "k", sample.OldAccount); return true }
+		if _, refusal := sample.Panicking(put); !strings.Contains(refusal, `row "k" of table accounts is not a sample.AccountV1: `+want+";") {
 			t.Errorf("%x: %q, want %s", value, refusal, want)
 		}
-		accountsV1.Delete(onState(state), "k")
-		if _, refusal := panicking(put); refusal != "" {
+		accountsV1.Delete(sample.OnState(state), "k")
+		if _, refusal := sample.Panicking(put); refusal != "" {
 			t.Errorf("%x, deleted: %s", value, refusal)
 		}
 	}

@@ -1,6 +1,7 @@
 package quorate_test
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -9,11 +10,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unsafe"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/values"
 )
@@ -203,7 +206,7 @@ func TestTx_RevisionAndTime(t *testing.T) {
 func TestTx_Savepoint(t *testing.T) {
 	table := quorate.NewTable[string, int]("t")
 	state := inmem.State{}
-	tx := onState(state)
+	tx := sample.OnState(state)
 	table.Put(tx, "a", 1)
 	table.PutWithExpiry(tx, "b", 1, tx.Now().Add(second))
 	before := maps.Clone(state)
@@ -247,7 +250,7 @@ func TestTx_Savepoint(t *testing.T) {
 // Writes that were rolled back do not count towards the limit of a command.
 func TestTx_Savepoint_FreesItsBytes(t *testing.T) {
 	testkit.Sequential(t)
-	err := internal.RunTx(onState(inmem.State{}), func(tx *quorate.Tx) error {
+	err := internal.RunTx(sample.OnState(inmem.State{}), func(tx *quorate.Tx) error {
 		for range 3 {
 			_ = tx.Savepoint(func() error { _, err := scripts["all that a command may"](tx); return cmp.Or(err, errForeign) })
 		}
@@ -256,5 +259,54 @@ func TestTx_Savepoint_FreesItsBytes(t *testing.T) {
 	})
 	if err != nil {
 		t.Error(err)
+	}
+}
+
+// Slices from Alloc do not overlap, even after appends.
+func TestView_Alloc(t *testing.T) {
+	var view quorate.View
+	var slices [][]byte
+	sizes := []int{0, 1, 3, 20, 255, 256, 257, 2048, 5000}
+	for i := range 2000 {
+		if i%100 == 0 {
+			internal.ResetView(&view, nil, inmem.State{}, engine.ApplyContext{})
+		}
+		size := sizes[i%len(sizes)]
+		slice := internal.Alloc(&view, size)
+		if len(slice) != 0 || cap(slice) != size {
+			t.Fatalf("a slice for %d bytes has length %d and capacity %d", size, len(slice), cap(slice))
+		}
+		for range size {
+			slice = append(slice, byte(i))
+		}
+		// An append beyond the capacity reallocates.
+		if more := append(slice, 0xee); size > 0 && unsafe.SliceData(more) == unsafe.SliceData(slice) {
+			t.Fatalf("a slice for %d holds %d", size, len(more))
+		}
+		slices = append(slices, slice)
+	}
+	for i, slice := range slices {
+		if !bytes.Equal(slice, bytes.Repeat([]byte{byte(i)}, len(slice))) {
+			t.Fatalf("slice %d holds %x, want %x only", i, slice, byte(i))
+		}
+	}
+}
+
+// A reset transaction keeps nothing of the previous command.
+func TestTx_Reset(t *testing.T) {
+	at := engine.ApplyContext{Revision: 5}
+	var tx quorate.Tx
+	internal.ResetTx(&tx, scripted, inmem.State{}, engine.ApplyContext{Revision: 4})
+	op := sample.MustOperation(t, scripted, "SCRIPT")
+	if _, err := internal.Apply(op, &tx, [][]byte{[]byte("goes on after a limit")}); err == nil {
+		t.Fatal("a key that is too large was stored")
+	}
+	state := inmem.State{}
+	internal.ResetTx(&tx, scripted, state, at)
+	if _, err := internal.Apply(op, &tx, [][]byte{[]byte("all that a command may")}); err != nil || tx.Revision() != at.Revision {
+		t.Errorf("after a reset, at %d: %v", tx.Revision(), err)
+	}
+	if len(state) != 16 {
+		t.Errorf("the state has %d keys", len(state))
 	}
 }

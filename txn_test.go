@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate/internal/args"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/values"
 )
 
@@ -54,20 +55,11 @@ func (Kinds) Read(*quorate.View) (quorate.Value, error) {
 
 var notes = quorate.Define("notes", noted, quorate.Write[Note]("NOTE", ""), quorate.Read[Find]("FIND", ""), quorate.Read[Kinds]("KINDS", ""))
 
-// wire returns an encoded call.
-func wire(name string, args ...string) quorate.Call {
-	w := internal.Wire{Name: name}
-	for _, arg := range args {
-		w.Args = append(w.Args, []byte(arg))
-	}
-	return w.Call()
-}
+func note(key, value string) quorate.Call { return sample.Wire("NOTE", key, value) }
 
-func note(key, value string) quorate.Call { return wire("NOTE", key, value) }
+func failing(key, code string) quorate.Call { return sample.Wire("NOTE", key, "fails", code) }
 
-func failing(key, code string) quorate.Call { return wire("NOTE", key, "fails", code) }
-
-func find(key string) quorate.Call { return wire("FIND", key) }
+func find(key string) quorate.Call { return sample.Wire("FIND", key) }
 
 // tooLarge is a command that continues after a table has refused its key.
 func tooLarge() quorate.Call { return note(strings.Repeat("k", quorate.KeyBytesMax), "x") }
@@ -155,7 +147,7 @@ func TestTxn_Conditions(t *testing.T) {
 		{"what is missing equals nothing", []internal.Condition{is("x", "")}, false},
 		{"missing", []internal.Condition{missing}, true},
 		{"not missing", []internal.Condition{{Call: internal.InTxn(find("a")), Fails: string(quorate.CodeNotFound)}}, false},
-		{"values of each kind", []internal.Condition{{Call: internal.InTxn(wire("KINDS")), Equals: kinds}}, true},
+		{"values of each kind", []internal.Condition{{Call: internal.InTxn(sample.Wire("KINDS")), Equals: kinds}}, true},
 	} {
 		on := inmem.New(notes)
 		quorate.Do(t.Context(), on, Note{Key: "a", Value: "1"})
@@ -171,7 +163,7 @@ func TestTxn_Conditions(t *testing.T) {
 }
 
 func TestTxn_JSON(t *testing.T) {
-	op := mustOperation(t, notes, "TXN")
+	op := sample.MustOperation(t, notes, "TXN")
 	on := inmem.New(notes)
 	run := func(body string) string {
 		args, err := internal.ArgsFromJSON(op, []byte(body))
@@ -234,7 +226,7 @@ func FuzzTxnArgs(f *testing.F) {
 	} {
 		f.Add(seed)
 	}
-	op := mustOperation(f, notes, "TXN")
+	op := sample.MustOperation(f, notes, "TXN")
 	f.Fuzz(func(t *testing.T, text string) {
 		var args [][]byte
 		for _, word := range strings.Fields(text) {
@@ -253,7 +245,7 @@ func FuzzTxnArgs(f *testing.F) {
 }
 
 func TestTxn_UnknownOperations(t *testing.T) {
-	op := mustOperation(t, notes, "TXN")
+	op := sample.MustOperation(t, notes, "TXN")
 	for text, want := range map[string]bool{
 		"all 0 1 NOTE 2 a 1": false, "all 0 1 NEW 0": true, "all 1 0 NEW 0 =1": true, "all 0 0 NEW 0": true,
 		"all 0 1 NOTE 4 a 1 x more": true, "some 0 0": true,

@@ -15,7 +15,7 @@ type fieldOf struct {
 	Count int
 }
 
-// The tests of package quorate compare the bytes of keys and rows with testdata, and damage them.
+// A test of package quorate compares the bytes of keys and rows with the golden file.
 func TestValue(t *testing.T) {
 	form := codec.ValueOf(reflect.TypeFor[[]fieldOf]())
 	want := []fieldOf{{"a", 1}, {}}

@@ -70,6 +70,7 @@ var layers = map[string]int{
 	"internal/dump":             4,
 	"internal/test/conformance": 4,
 	"internal/test/memdisk":     4,
+	"internal/test/sample":      4,
 	"internal/test/memnet":      4,
 	"internal/batch":            4,
 	"internal/readindex":        4,

@@ -1,4 +1,4 @@
-package quorate_test
+package codec_test
 
 import (
 	"bytes"
@@ -18,55 +18,11 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/internal/test/seeds"
 )
 
-// onState returns a transaction on an in-memory state, without a service.
-func onState(state inmem.State) *quorate.Tx {
-	return internal.NewTx(nil, state, engine.ApplyContext{Revision: 1, Time: 1000e9})
-}
-
-// stored returns the bytes that a table writes for one row.
-func stored[K, V any](table quorate.Table[K, V], key K, row V) (place, value string) {
-	state := inmem.State{}
-	table.Put(onState(state), key, row)
-	for place, item := range state {
-		return place, item.Value
-	}
-	panic("nothing was stored")
-}
-
-// keysOf returns the keys of a table in order.
-func keysOf[K, V any](table quorate.Table[K, V], view *quorate.View, bounds ...quorate.Bound[K]) (keys []K) {
-	for key := range table.Range(view, bounds...) {
-		keys = append(keys, key)
-	}
-	return keys
-}
-
-type (
-	keyName  string
-	keyPlace struct {
-		Shelf string
-		Row   uint32
-	}
-	// wideKey has a field of each kind that can precede others in a key.
-	wideKey struct {
-		Text   string
-		Raw    []byte
-		Tiny   int8
-		Place  keyPlace
-		Port   uint16
-		Yes    bool
-		At     time.Time
-		Wait   time.Duration
-		ID     [3]byte
-		Number int
-		Count  uint64
-		Name   keyName
-	}
-	keyTail struct{ Place struct{ Raw []byte } }
-)
+type keyTail struct{ Place struct{ Raw []byte } }
 
 func compareBool(a, b bool) int {
 	if a == b {
@@ -78,7 +34,7 @@ func compareBool(a, b bool) int {
 	return 1
 }
 
-func compareWide(a, b wideKey) int {
+func compareWide(a, b sample.WideKey) int {
 	return cmp.Or(
 		strings.Compare(a.Text, b.Text), bytes.Compare(a.Raw, b.Raw), cmp.Compare(a.Tiny, b.Tiny),
 		strings.Compare(a.Place.Shelf, b.Place.Shelf), cmp.Compare(a.Place.Row, b.Place.Row),
@@ -88,46 +44,33 @@ func compareWide(a, b wideKey) int {
 	)
 }
 
-// drawText draws short strings of bytes around those with a meaning in keys, so that two are often
-// similar.
-func drawText(t *rapid.T) string {
-	return string(rapid.SliceOfN(rapid.SampledFrom([]byte{0, 0, 1, 2, 'a', 0xfe, 0xff}), 0, 4).Draw(t, "text"))
-}
-
-func drawTime(t *rapid.T) time.Time {
-	seconds := rapid.OneOf(rapid.Int64(), rapid.Int64Range(-2, 2),
-		rapid.SampledFrom([]int64{math.MinInt64, math.MaxInt64, -62135596800, 1764_000_000})).Draw(t, "seconds")
-	nanos := rapid.SampledFrom([]int64{0, 1, 255, 256, 999_999_999}).Draw(t, "nanoseconds")
-	return time.Unix(seconds, nanos).In(time.FixedZone("", 3600*rapid.IntRange(-12, 12).Draw(t, "zone")))
-}
-
-func drawWide(t *rapid.T) wideKey {
-	return wideKey{
-		Text: drawText(t), Raw: []byte(drawText(t)), Tiny: rapid.Int8().Draw(t, "tiny"),
-		Place: keyPlace{drawText(t), rapid.Uint32().Draw(t, "row")}, Port: rapid.Uint16().Draw(t, "port"),
-		Yes: rapid.Bool().Draw(t, "yes"), At: drawTime(t), Wait: time.Duration(rapid.Int64().Draw(t, "wait")),
-		ID: [3]byte([]byte(drawText(t) + "xyz")), Number: rapid.Int().Draw(t, "number"),
-		Count: rapid.Uint64().Draw(t, "count"), Name: keyName(drawText(t)),
+func drawWide(t *rapid.T) sample.WideKey {
+	return sample.WideKey{
+		Text: sample.DrawText(t), Raw: []byte(sample.DrawText(t)), Tiny: rapid.Int8().Draw(t, "tiny"),
+		Place: sample.KeyPlace{Shelf: sample.DrawText(t), Row: rapid.Uint32().Draw(t, "row")}, Port: rapid.Uint16().Draw(t, "port"),
+		Yes: rapid.Bool().Draw(t, "yes"), At: sample.DrawTime(t), Wait: time.Duration(rapid.Int64().Draw(t, "wait")),
+		ID: [3]byte([]byte(sample.DrawText(t) + "xyz")), Number: rapid.Int().Draw(t, "number"),
+		Count: rapid.Uint64().Draw(t, "count"), Name: sample.KeyName(sample.DrawText(t)),
 	}
 }
 
 // Encoded keys sort like the keys themselves, and decode to them. Pairs of keys begin with the same
 // fields.
 func TestKey_OrderOfBytes(t *testing.T) {
-	table := quorate.NewTable[wideKey, bool]("wide")
+	table := quorate.NewTable[sample.WideKey, bool]("wide")
 	seeds.Check(t, func(t *rapid.T) {
 		a, b := drawWide(t), drawWide(t)
-		for i := range rapid.IntRange(0, reflect.TypeFor[wideKey]().NumField()).Draw(t, "alike") {
+		for i := range rapid.IntRange(0, reflect.TypeFor[sample.WideKey]().NumField()).Draw(t, "alike") {
 			reflect.ValueOf(&b).Elem().Field(i).Set(reflect.ValueOf(a).Field(i))
 		}
-		placeA, _ := stored(table, a, true)
-		placeB, _ := stored(table, b, true)
+		placeA, _ := sample.Stored(table, a, true)
+		placeB, _ := sample.Stored(table, b, true)
 		if got, want := strings.Compare(placeA, placeB), compareWide(a, b); got != want {
 			t.Fatalf("%+v is %x and\n%+v is %x: compared %d, want %d", a, placeA, b, placeB, got, want)
 		}
 		state := inmem.State{}
-		table.Put(onState(state), a, true)
-		keys := keysOf(table, internal.NewView(nil, state, engine.ApplyContext{}))
+		table.Put(sample.OnState(state), a, true)
+		keys := sample.KeysOf(table, internal.NewView(nil, state, engine.ApplyContext{}))
 		if len(keys) != 1 || compareWide(keys[0], a) != 0 {
 			t.Fatalf("%+v is encoded as %x, which decodes to %+v", a, placeA, keys)
 		}
@@ -146,16 +89,16 @@ func mustSort[K any](t *testing.T, keys ...K) {
 	table := quorate.NewTable[K, bool]("sorted")
 	state := inmem.State{}
 	for _, key := range slices.Backward(keys) {
-		table.Put(onState(state), key, true)
+		table.Put(sample.OnState(state), key, true)
 	}
-	if got := keysOf(table, internal.NewView(nil, state, engine.ApplyContext{})); !reflect.DeepEqual(got, keys) {
+	if got := sample.KeysOf(table, internal.NewView(nil, state, engine.ApplyContext{})); !reflect.DeepEqual(got, keys) {
 		t.Errorf("the keys are in the order\n%v, want\n%v", got, keys)
 	}
 }
 
 func TestKey_Order(t *testing.T) {
 	mustSort(t, "", "\x00", "\x00\x00", "\x00\x01", "\x00\xff", "\x01", "a", "a\x00", "a\x00\x01", "a\x01", "ab", "b", "é", "\xff", "\xff\xff")
-	mustSort(t, keyName("a"), keyName("b"))
+	mustSort(t, sample.KeyName("a"), sample.KeyName("b"))
 	mustSort(t, []byte{}, []byte{0}, []byte{0, 1}, []byte{1}, []byte{0xff})
 	mustSort(t, [2]byte{0, 1}, [2]byte{1, 0}, [2]byte{0xff, 0})
 	mustSort(t, false, true)
@@ -172,7 +115,7 @@ func TestKey_Order(t *testing.T) {
 	mustSort(t, time.Duration(math.MinInt64), -time.Nanosecond, 0, time.Nanosecond, time.Hour)
 	mustSort(t, firstTime, time.Time{}, time.Time{}.Add(1),
 		time.Unix(-1, 999_999_999).UTC(), time.Unix(0, 0).UTC(), time.Unix(0, 1).UTC(), time.Date(2026, 11, 23, 0, 0, 0, 0, time.UTC), lastTime)
-	mustSort(t, keyPlace{"", 7}, keyPlace{"\x00", 0}, keyPlace{"a", math.MaxUint32}, keyPlace{"a\x00", 0}, keyPlace{"ab", 0})
+	mustSort(t, sample.KeyPlace{Shelf: "", Row: 7}, sample.KeyPlace{Shelf: "\x00", Row: 0}, sample.KeyPlace{Shelf: "a", Row: math.MaxUint32}, sample.KeyPlace{Shelf: "a\x00", Row: 0}, sample.KeyPlace{Shelf: "ab", Row: 0})
 	mustSort(t, keyTail{struct{ Raw []byte }{[]byte{0}}}, keyTail{struct{ Raw []byte }{[]byte("a")}})
 }
 
@@ -180,8 +123,8 @@ func TestKey_Order(t *testing.T) {
 func TestKey_TimeInAnyZone(t *testing.T) {
 	table := quorate.NewTable[time.Time, bool]("moments")
 	now := time.Now()
-	a, _ := stored(table, now, true)
-	b, _ := stored(table, now.Round(0).In(time.FixedZone("", 7200)), true)
+	a, _ := sample.Stored(table, now, true)
+	b, _ := sample.Stored(table, now.Round(0).In(time.FixedZone("", 7200)), true)
 	if a != b {
 		t.Errorf("%x and %x", a, b)
 	}
@@ -193,7 +136,7 @@ func mustRefuseKeys[K any](t *testing.T, keys ...string) {
 	table := quorate.NewTable[K, bool]("t")
 	for _, key := range keys {
 		view := internal.NewView(nil, inmem.State{"t\x00" + key: {Value: "\x01"}}, engine.ApplyContext{})
-		got, refusal := panicking(func() []K { return keysOf(table, view) })
+		got, refusal := sample.Panicking(func() []K { return sample.KeysOf(table, view) })
 		want := fmt.Sprintf("quorate: key %q of table t is not a %s: it is damaged, or the table had another type of key", key, reflect.TypeFor[K]())
 		if refusal != want {
 			t.Errorf("%q is read as %v: %s, want %s", key, got, refusal, want)
@@ -207,15 +150,15 @@ func TestKey_Damaged(t *testing.T) {
 	mustRefuseKeys[bool](t, "", "\x02", "\x00\x00")
 	mustRefuseKeys[[3]byte](t, "ab", "abcd")
 	mustRefuseKeys[time.Time](t, "", strings.Repeat("\x80", 7), strings.Repeat("\x80", 11), strings.Repeat("\x80", 8)+"\x3b\x9a\xca\x00", strings.Repeat("\x00", 13))
-	mustRefuseKeys[keyPlace](t, "", "a", "a\x00", "a\x00\x02\x00\x00\x00\x00", "a\x00\x01\x00\x00\x00", "a\x00\xff\x00\x00\x00\x00")
+	mustRefuseKeys[sample.KeyPlace](t, "", "a", "a\x00", "a\x00\x02\x00\x00\x00\x00", "a\x00\x01\x00\x00\x00", "a\x00\xff\x00\x00\x00\x00")
 }
 
 // FuzzKeys decodes arbitrary bytes as keys. They are refused with an error that names the table, or
 // encode to the same bytes.
 func FuzzKeys(f *testing.F) {
-	wide, narrow := quorate.NewTable[wideKey, bool]("w"), quorate.NewTable[keyPlace, bool]("w")
-	for _, key := range []wideKey{{}, {Text: "a\x00b", Raw: []byte{0xff}, Tiny: -1, At: time.Unix(0, 0), Name: "n"}} {
-		place, _ := stored(wide, key, true)
+	wide, narrow := quorate.NewTable[sample.WideKey, bool]("w"), quorate.NewTable[sample.KeyPlace, bool]("w")
+	for _, key := range []sample.WideKey{{}, {Text: "a\x00b", Raw: []byte{0xff}, Tiny: -1, At: time.Unix(0, 0), Name: "n"}} {
+		place, _ := sample.Stored(wide, key, true)
 		f.Add([]byte(place[len("w\x00"):]))
 	}
 	f.Add([]byte("a\x00\x01\x00\x00\x00\x07"))
@@ -230,7 +173,7 @@ func mustReadOrRefuse[K any](t *testing.T, table quorate.Table[K, bool], key []b
 	t.Helper()
 	place := "w\x00" + string(key)
 	view := internal.NewView(nil, inmem.State{place: {Value: "\x01"}}, engine.ApplyContext{})
-	keys, refusal := panicking(func() []K { return keysOf(table, view) })
+	keys, refusal := sample.Panicking(func() []K { return sample.KeysOf(table, view) })
 	if refusal != "" {
 		if !strings.HasPrefix(refusal, "quorate: key ") || !strings.HasSuffix(refusal, "it is damaged, or the table had another type of key") {
 			t.Fatalf("%x: %s", key, refusal)
@@ -240,19 +183,9 @@ func mustReadOrRefuse[K any](t *testing.T, table quorate.Table[K, bool], key []b
 	if len(keys) != 1 {
 		t.Fatalf("%x is %d keys", key, len(keys))
 	}
-	if again, _ := stored(table, keys[0], true); again != place {
+	if again, _ := sample.Stored(table, keys[0], true); again != place {
 		t.Fatalf("%x decodes to %+v, which is encoded as %x", place, keys[0], again)
 	}
-}
-
-// panicking returns the result of run, or the value it panicked with.
-func panicking[R any](run func() R) (result R, refusal string) {
-	defer func() {
-		if p := recover(); p != nil {
-			refusal = fmt.Sprint(p)
-		}
-	}()
-	return run(), ""
 }
 
 type (
@@ -267,10 +200,10 @@ type (
 func TestKey_UnsupportedTypes(t *testing.T) {
 	const instead = "use a string, []byte, an integer, a bool, a time or a struct of these"
 	for want, define := range map[string]func(){
-		`"t": key: keys could differ in field prec of big.Float, which is not stored: export it, or use another type, such as a string` + orAdapt: func() {
+		`"t": key: keys could differ in field prec of big.Float, which is not stored: export it, or use another type, such as a string` + sample.OrAdapt: func() {
 			quorate.NewTable[big.Float, bool]("t")
 		},
-		`"t": key: keys could differ in field Note of quorate_test.skippedKey, which is not stored: export it, or use another type, such as a string`: func() {
+		`"t": key: keys could differ in field Note of codec_test.skippedKey, which is not stored: export it, or use another type, such as a string`: func() {
 			quorate.NewTable[skippedKey, bool]("t")
 		},
 		`"t": key: field Ratio: a float64 cannot be a key: ` + instead:                       func() { quorate.NewTable[floatKey, bool]("t") },
@@ -283,7 +216,7 @@ func TestKey_UnsupportedTypes(t *testing.T) {
 		`"a\x00": a name cannot contain a zero byte`:                                         func() { quorate.NewCounters[string]("a\x00") },
 		`"` + strings.Repeat("n", 65) + `": a name has 1 to 64 bytes`:                        func() { quorate.NewCounters[string](strings.Repeat("n", 65)) },
 	} {
-		if _, got := panicking(func() bool { define(); return true }); got != "quorate: table "+want {
+		if _, got := sample.Panicking(func() bool { define(); return true }); got != "quorate: table "+want {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
 	}

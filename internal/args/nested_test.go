@@ -1,4 +1,4 @@
-package quorate_test
+package args_test
 
 import (
 	"encoding/json"
@@ -15,6 +15,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/values"
@@ -142,7 +143,7 @@ func TestArgs_Nested(t *testing.T) {
 	if err := json.Unmarshal([]byte(givenJSON), &fields); err != nil {
 		t.Fatal(err)
 	}
-	op := mustOperation(t, nested, "ENQUEUE")
+	op := sample.MustOperation(t, nested, "ENQUEUE")
 	var words [][]byte
 	for _, a := range internal.Signature(op).Arguments() {
 		switch raw := fields[a.Name]; {
@@ -193,9 +194,9 @@ func TestArgs_Nested_NewerRelease(t *testing.T) {
 		Count, More int
 	}
 	newer := quorate.Define("s", quorate.Write[carry[newerPart]]("CARRY", ""))
-	older := quorate.Define("s", quorate.Write[carry[rowPart]]("CARRY", ""))
+	older := quorate.Define("s", quorate.Write[carry[sample.RowPart]]("CARRY", ""))
 	for more, want := range map[int]string{0: "<nil>", 1: "argument value cannot be read: it has fields that only a newer release knows"} {
-		call := wire("CARRY", string(mustCall(t, newer, carry[newerPart]{newerPart{"a", 1, more}})[0]))
+		call := sample.Wire("CARRY", string(sample.MustCall(t, newer, carry[newerPart]{newerPart{"a", 1, more}})[0]))
 		if _, err := internal.Check(older, call); fmt.Sprint(err) != want {
 			t.Errorf("got %v, want %s", err, want)
 		}
@@ -203,7 +204,7 @@ func TestArgs_Nested_NewerRelease(t *testing.T) {
 }
 
 func TestArgs_Nested_ErrorsNameTheField(t *testing.T) {
-	op := mustOperation(t, nested, "ENQUEUE")
+	op := sample.MustOperation(t, nested, "ENQUEUE")
 	const object = "the object takes queue (string), priority (integer, optional), after (duration, optional), " +
 		"notify (bool, optional), labels (object, optional), retry (object, optional)"
 	for _, c := range []struct{ name, value, field, want string }{
@@ -280,9 +281,19 @@ func TestArgs_Nested_Limits(t *testing.T) {
 	}
 }
 
+// find is a query with an argument, and kinds is a query without.
+type (
+	find  struct{ Key string }
+	kinds struct{}
+)
+
+func (f find) Read(*quorate.View) (Name, error) { return Name(f.Key), nil }
+func (kinds) Read(*quorate.View) (Name, error)  { return "", nil }
+
 // Bodies of 1.4 MB with as many elements as possible.
 func TestParseCall_MemoryIsBounded(t *testing.T) {
 	testkit.Long(t)
+	notes := quorate.Define("notes", quorate.Read[find]("FIND", ""), quorate.Read[kinds]("KINDS", ""))
 	many := func(open, element, end string) string {
 		return open + strings.Repeat(element+",", 1_400_000/(len(element)+1)) + element + end
 	}
@@ -334,11 +345,11 @@ func mustCarry[T any](t testing.TB, list ...T) {
 		t.Fatal(err)
 	}
 	service := quorate.Define("carry", quorate.Write[carry[T]]("CARRY", ""))
-	op := mustOperation(t, service, "CARRY")
+	op := sample.MustOperation(t, service, "CARRY")
 	run := func(call quorate.Call) (back T) {
 		t.Helper()
 		// Each call has a table of its own.
-		value, err := internal.Apply(op, onState(inmem.State{}), internal.Raw(&call).Args)
+		value, err := internal.Apply(op, sample.OnState(inmem.State{}), internal.Raw(&call).Args)
 		if err == nil {
 			err = value.Into(&back)
 		}
@@ -387,10 +398,10 @@ func TestArgs_Nested_Types(t *testing.T) {
 	mustCarry[region](t, "", "eu")
 	mustCarry(t, []byte{}, []byte("\x00\xff"))
 	mustCarry(t, [3]byte{1, 2, 3})
-	mustCarry(t, shade(7))
-	mustCarry(t, []shade{1, 2})
+	mustCarry(t, sample.Shade(7))
+	mustCarry(t, []sample.Shade{1, 2})
 	mustCarry(t, time.Time{}, nestedMoment)
-	mustCarry(t, stamp(nestedMoment))
+	mustCarry(t, sample.Stamp(nestedMoment))
 	mustCarry(t, time.Duration(0), -time.Minute)
 	mustCarry(t, values.Int(-7), values.Bytes("7"), values.Bytes(""))
 	mustCarry(t, nil, new(values.Int(0)))
@@ -407,24 +418,24 @@ func TestArgs_Nested_Types(t *testing.T) {
 	mustCarry(t, nil, [][2]bool{{true, false}})
 	mustCarry(t, nil, map[string]int{"a": 1, "": 0})
 	mustCarry(t, nil, map[uint8]struct{}{0: {}, 255: {}})
-	mustCarry(t, nil, map[int][]map[string]*rowPart{-1: {{"a": {"b", 2}, "c": nil}, nil}})
-	mustCarry(t, rowPart{}, rowPart{"a", -1})
+	mustCarry(t, nil, map[int][]map[string]*sample.RowPart{-1: {{"a": {Name: "b", Count: 2}, "c": nil}, nil}})
+	mustCarry(t, sample.RowPart{}, sample.RowPart{Name: "a", Count: -1})
 	mustCarry(t, taken)
 }
 
 // The same for random values of a struct with a field of each kind.
 func TestArgs_Nested_RandomValues(t *testing.T) {
 	seeds.Check(t, func(rt *rapid.T) {
-		row := drawRow(rt)
+		row := sample.DrawRow(rt)
 		// Leave out what JSON, RFC 3339 and an argument of type Value cannot represent.
-		if row.Any = values.Bytes(drawText(rt)); rapid.Bool().Draw(rt, "integer") {
+		if row.Any = values.Bytes(sample.DrawText(rt)); rapid.Bool().Draw(rt, "integer") {
 			row.Any = values.Int(row.Number)
 		}
-		row.At, row.Stamp = time.Unix(row.At.Unix()%1e9, 7).UTC(), stamp(nestedMoment)
+		row.At, row.Stamp = time.Unix(row.At.Unix()%1e9, 7).UTC(), sample.Stamp(nestedMoment)
 		if row.Ratio-row.Ratio != 0 || row.Half-row.Half != 0 {
 			row.Ratio, row.Half = 0, 0
 		}
-		byName := make(map[string]rowPart)
+		byName := make(map[string]sample.RowPart)
 		for name, part := range row.ByName {
 			byName[fmt.Sprintf("%x", name)] = part
 		}

@@ -1,20 +1,21 @@
-package quorate_test
+package args_test
 
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"reflect"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
-	"unsafe"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/values"
 )
 
@@ -200,7 +201,7 @@ func (k keeper) Apply(*quorate.Tx) (quorate.Value, error) {
 // The arguments of one call do not overwrite those of another.
 func TestBinder_ArgumentsAreNotReused(t *testing.T) {
 	service := quorate.Define("keepers", quorate.Write[keeper]("KEEP", ""))
-	op := mustOperation(t, service, "KEEP")
+	op := sample.MustOperation(t, service, "KEEP")
 	kept = nil
 	const calls = 500
 	var answers []quorate.Value
@@ -264,7 +265,7 @@ func TestBinder_PointerReceivers(t *testing.T) {
 	for i := range 10 {
 		key := strconv.Itoa(i)
 		for _, name := range []string{"ITSELF", "CHECKED"} {
-			call := wire(name, key)
+			call := sample.Wire(name, key)
 			op, err := internal.Check(service, call)
 			if err != nil {
 				t.Fatal(err)
@@ -288,8 +289,20 @@ func TestBinder_PointerReceivers(t *testing.T) {
 	}
 }
 
+// guarded refuses one key.
+type guarded struct{ Key string }
+
+func (g guarded) Validate() error {
+	if g.Key == "forbidden" {
+		return errors.New("this key is forbidden")
+	}
+	return nil
+}
+
+func (g guarded) Apply(*quorate.Tx) (string, error) { return g.Key, nil }
+
 func TestBinder_Concurrent(t *testing.T) {
-	service := quorate.Define("adders", added, quorate.Write[Add]("ADD", ""))
+	service := quorate.Define("guarded", quorate.Write[guarded]("GUARDED", ""))
 	var all sync.WaitGroup
 	for g := range 8 {
 		all.Go(func() {
@@ -298,7 +311,7 @@ func TestBinder_Concurrent(t *testing.T) {
 				if i%3 == 0 {
 					key = "forbidden"
 				}
-				_, err := internal.Check(service, wire("ADD", key))
+				_, err := internal.Check(service, sample.Wire("GUARDED", key))
 				if (key == "forbidden") != (err != nil) {
 					t.Errorf("%s: %v", key, err)
 				}
@@ -306,53 +319,4 @@ func TestBinder_Concurrent(t *testing.T) {
 		})
 	}
 	all.Wait()
-}
-
-// Slices from Alloc do not overlap, even after appends.
-func TestView_Alloc(t *testing.T) {
-	var view quorate.View
-	var slices [][]byte
-	sizes := []int{0, 1, 3, 20, 255, 256, 257, 2048, 5000}
-	for i := range 2000 {
-		if i%100 == 0 {
-			internal.ResetView(&view, nil, inmem.State{}, engine.ApplyContext{})
-		}
-		size := sizes[i%len(sizes)]
-		slice := internal.Alloc(&view, size)
-		if len(slice) != 0 || cap(slice) != size {
-			t.Fatalf("a slice for %d bytes has length %d and capacity %d", size, len(slice), cap(slice))
-		}
-		for range size {
-			slice = append(slice, byte(i))
-		}
-		// An append beyond the capacity reallocates.
-		if more := append(slice, 0xee); size > 0 && unsafe.SliceData(more) == unsafe.SliceData(slice) {
-			t.Fatalf("a slice for %d holds %d", size, len(more))
-		}
-		slices = append(slices, slice)
-	}
-	for i, slice := range slices {
-		if !bytes.Equal(slice, bytes.Repeat([]byte{byte(i)}, len(slice))) {
-			t.Fatalf("slice %d holds %x, want %x only", i, slice, byte(i))
-		}
-	}
-}
-
-// A reset transaction keeps nothing of the previous command.
-func TestTx_Reset(t *testing.T) {
-	at := engine.ApplyContext{Revision: 5}
-	var tx quorate.Tx
-	internal.ResetTx(&tx, scripted, inmem.State{}, engine.ApplyContext{Revision: 4})
-	op := mustOperation(t, scripted, "SCRIPT")
-	if _, err := internal.Apply(op, &tx, [][]byte{[]byte("goes on after a limit")}); err == nil {
-		t.Fatal("a key that is too large was stored")
-	}
-	state := inmem.State{}
-	internal.ResetTx(&tx, scripted, state, at)
-	if _, err := internal.Apply(op, &tx, [][]byte{[]byte("all that a command may")}); err != nil || tx.Revision() != at.Revision {
-		t.Errorf("after a reset, at %d: %v", tx.Revision(), err)
-	}
-	if len(state) != 16 {
-		t.Errorf("the state has %d keys", len(state))
-	}
 }

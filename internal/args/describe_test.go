@@ -1,4 +1,4 @@
-package quorate_test
+package args_test
 
 import (
 	"encoding/json"
@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/values"
 )
 
@@ -41,7 +42,7 @@ func (t Take) Apply(*quorate.Tx) (int64, error) {
 var takes = quorate.Define("takes", quorate.Write[Take]("TAKE", "\nTake a ticket. Or more.\n"))
 
 func TestOperation_Signature(t *testing.T) {
-	op := mustOperation(t, takes, "TAKE")
+	op := sample.MustOperation(t, takes, "TAKE")
 	if op.Doc() != "Take a ticket. Or more." {
 		t.Errorf("the doc is %q", op.Doc())
 	}
@@ -55,14 +56,14 @@ func TestOperation_Signature(t *testing.T) {
 	if got := internal.Signature(op).Arguments(); !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}
-	txn := mustOperation(t, takes, "TXN")
+	txn := sample.MustOperation(t, takes, "TXN")
 	if internal.Signature(txn).Arguments() != nil || !strings.HasPrefix(txn.Doc(), "Run several calls as one transaction. If all ") {
 		t.Errorf("TXN has arguments %+v and the doc %q", internal.Signature(txn).Arguments(), txn.Doc())
 	}
 }
 
 func TestOperation_Defaults(t *testing.T) {
-	op := mustOperation(t, quorate.Define("presets", quorate.Write[presets]("PRESETS", "")), "PRESETS")
+	op := sample.MustOperation(t, quorate.Define("presets", quorate.Write[presets]("PRESETS", "")), "PRESETS")
 	var got []string
 	for _, a := range internal.Signature(op).Arguments() {
 		got = append(got, fmt.Sprintf("%s %s", a.Default.Kind(), a.Default))
@@ -112,7 +113,7 @@ func TestArgs_Default_EachType(t *testing.T) {
 
 // The API tests check that the schemas match the accepted requests. This test pins their text.
 func TestOperation_Schema_FieldOrder(t *testing.T) {
-	arguments, result := internal.Signature(mustOperation(t, takes, "TAKE")).Schemas()
+	arguments, result := internal.Signature(sample.MustOperation(t, takes, "TAKE")).Schemas()
 	const (
 		base64 = `{"type":"object","properties":{"base64":{"type":"string","contentEncoding":"base64","pattern":"^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}[AEIMQUYcgkosw048]=|[A-Za-z0-9+/][AQgw]==)?$"}},"required":["base64"],"additionalProperties":false}`
 		number = `"minimum":-9223372036854775808,"maximum":9223372036854775807`
@@ -142,10 +143,10 @@ func TestOperation_Schema_FieldOrder(t *testing.T) {
 
 func TestError_Field(t *testing.T) {
 	on := inmem.New(takes)
-	op := mustOperation(t, takes, "TAKE")
-	txn := mustOperation(t, takes, "TXN")
+	op := sample.MustOperation(t, takes, "TAKE")
+	txn := sample.MustOperation(t, takes, "TXN")
 	execute := func(args ...string) error {
-		return on.Execute(t.Context(), []quorate.Call{wire("TAKE", args...)})[0].Err
+		return on.Execute(t.Context(), []quorate.Call{sample.Wire("TAKE", args...)})[0].Err
 	}
 	fromJSON := func(op *quorate.Operation, body string) error {
 		args, err := internal.ArgsFromJSON(op, []byte(body))
@@ -193,9 +194,9 @@ func TestError_Field(t *testing.T) {
 }
 
 func TestArgs_FromText_Nil(t *testing.T) {
-	op := mustOperation(t, takes, "TAKE")
+	op := sample.MustOperation(t, takes, "TAKE")
 	args, err := internal.ArgsFromText(op, [][]byte{[]byte("a"), nil, {}, nil})
-	if want := [][]byte{[]byte("a"), nil, {}}; err != nil || !sameArgs(args, want) {
+	if want := [][]byte{[]byte("a"), nil, {}}; err != nil || !sample.SameArgs(args, want) {
 		t.Errorf("%q: %v, want %q", args, err, want)
 	}
 	if args, err = internal.ArgsFromText(op, [][]byte{nil, nil}); err != nil || len(args) != 0 {

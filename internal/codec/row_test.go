@@ -1,4 +1,4 @@
-package quorate_test
+package codec_test
 
 import (
 	"fmt"
@@ -17,157 +17,36 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/values"
 )
 
-type (
-	shade   uint8
-	stamp   time.Time
-	rowPart struct {
-		Name  string
-		Count int
-	}
-	// fullRow has a field of each kind that rows support.
-	fullRow struct {
-		Yes      bool
-		Tiny     int8
-		Number   int64
-		Port     uint16
-		Count    uint64
-		Half     float32
-		Ratio    float64
-		Text     string
-		Raw      []byte
-		ID       [3]byte
-		At       time.Time
-		Stamp    stamp
-		Wait     time.Duration
-		Any      quorate.Value
-		Maybe    *int64
-		Part     rowPart
-		MaybeOne *rowPart
-		Shades   []shade
-		Lists    [][]int32
-		Parts    []rowPart
-		Pair     [2]rowPart
-		ByName   map[string]rowPart
-		ByNumber map[int16][]string
-		Set      map[uint8]struct{}
-		Skipped  string `json:"-"`
-		hidden   int    `json:"-"`
-		Last     keyName
-	}
-)
-
 // fullRows is a table with fields of all kinds.
-var fullRows = quorate.NewTable[string, fullRow]("full")
-
-// orNil returns nil for an empty list, as decoding does.
-func orNil[L ~[]E, E any](list L) L {
-	if len(list) == 0 {
-		return nil
-	}
-	return list
-}
-
-func drawPart(t *rapid.T) rowPart {
-	return rowPart{drawText(t), rapid.IntRange(-2, 2).Draw(t, "count")}
-}
-
-func drawRow(t *rapid.T) fullRow {
-	times := func(n int) int { return rapid.IntRange(0, n).Draw(t, "times") }
-	row := fullRow{
-		Yes: rapid.Bool().Draw(t, "yes"), Tiny: rapid.Int8().Draw(t, "tiny"), Number: rapid.Int64().Draw(t, "number"),
-		Port: rapid.Uint16().Draw(t, "port"), Count: rapid.Uint64().Draw(t, "count"),
-		Half: rapid.Float32().Draw(t, "half"), Ratio: rapid.Float64().Draw(t, "ratio"),
-		Text: drawText(t), Raw: orNil([]byte(drawText(t))), ID: [3]byte([]byte(drawText(t) + "\x00\x00\x00")),
-		At: drawTime(t).UTC(), Stamp: stamp(drawTime(t).UTC()), Wait: time.Duration(rapid.Int64().Draw(t, "wait")),
-		Part: drawPart(t), Pair: [2]rowPart{drawPart(t), drawPart(t)}, Last: keyName(drawText(t)),
-	}
-	row.Any = drawValue(t, 3)
-	if rapid.Bool().Draw(t, "maybe") {
-		row.Maybe, row.MaybeOne = new(rapid.Int64Range(-1, 1).Draw(t, "number")), new(drawPart(t))
-	}
-	for range times(20) {
-		row.Shades = append(row.Shades, shade(rapid.Uint8().Draw(t, "shade")))
-		row.Lists = append(row.Lists, orNil(rapid.SliceOfN(rapid.Int32(), 0, 3).Draw(t, "list")))
-		row.Parts = append(row.Parts, drawPart(t))
-	}
-	for range times(3) {
-		if row.ByName == nil {
-			row.ByName, row.ByNumber, row.Set = map[string]rowPart{}, map[int16][]string{}, map[uint8]struct{}{}
-		}
-		row.ByName[drawText(t)] = drawPart(t)
-		row.ByNumber[rapid.Int16().Draw(t, "key")] = orNil([]string{drawText(t), ""}[:times(2)])
-		row.Set[rapid.Uint8().Draw(t, "member")] = struct{}{}
-	}
-	// Trailing zeros are not stored, so let them begin at any field.
-	v := reflect.ValueOf(&row).Elem()
-	for i := rapid.IntRange(0, v.NumField()).Draw(t, "zero from"); i < v.NumField(); i++ {
-		if v.Field(i).CanSet() {
-			v.Field(i).SetZero()
-		}
-	}
-	return row
-}
+var fullRows = quorate.NewTable[string, sample.FullRow]("full")
 
 func TestRow_RoundTrip(t *testing.T) {
 	seeds.Check(t, func(t *rapid.T) {
-		row := drawRow(t)
+		row := sample.DrawRow(t)
 		state := inmem.State{}
-		written := row
-		written.Skipped, written.hidden = "not stored", 7
-		fullRows.Put(onState(state), "key", written)
-		fullRows.Put(onState(state), "zero", fullRow{})
+		fullRows.Put(sample.OnState(state), "key", sample.WithUnstored(row))
+		fullRows.Put(sample.OnState(state), "zero", sample.FullRow{})
 		got, found := fullRows.Get(internal.NewView(nil, state, engine.ApplyContext{}), "key")
-		if !found || !sameRow(got, withMaps(row)) {
+		if !found || !sameRow(got, sample.WithMaps(row)) {
 			t.Fatalf("%+v\ndecodes to\n%+v, %v", row, got, found)
 		}
-		if zero, _ := fullRows.Get(internal.NewView(nil, state, engine.ApplyContext{}), "zero"); !sameRow(zero, withMaps(fullRow{})) {
+		if zero, _ := fullRows.Get(internal.NewView(nil, state, engine.ApplyContext{}), "zero"); !sameRow(zero, sample.WithMaps(sample.FullRow{})) {
 			t.Fatalf("a row of zeros, decoded after another row, is\n%+v", zero)
 		}
-		_, first := stored(fullRows, "key", row)
-		if _, second := stored(fullRows, "key", got); second != first {
+		_, first := sample.Stored(fullRows, "key", row)
+		if _, second := sample.Stored(fullRows, "key", got); second != first {
 			t.Fatalf("first encoded as %x, then as %x", first, second)
 		}
 	})
 }
 
-// withMaps returns a value as it is decoded: an empty map replaces each nil one. It modifies what the value refers to.
-func withMaps[T any](value T) T {
-	makeMaps(reflect.ValueOf(&value).Elem())
-	return value
-}
-
-func makeMaps(v reflect.Value) {
-	switch v.Kind() {
-	case reflect.Map:
-		made := reflect.MakeMap(v.Type())
-		for key, old := range v.Seq2() {
-			element := reflect.New(old.Type()).Elem()
-			element.Set(old)
-			makeMaps(element)
-			made.SetMapIndex(key, element)
-		}
-		v.Set(made)
-	case reflect.Pointer:
-		makeMaps(v.Elem())
-	case reflect.Slice, reflect.Array:
-		for i := range v.Len() {
-			makeMaps(v.Index(i))
-		}
-	case reflect.Struct:
-		for _, field := range v.Fields() {
-			if field.CanSet() {
-				makeMaps(field)
-			}
-		}
-	}
-}
-
 // sameRow compares rows. Unlike reflect.DeepEqual it treats NaNs as equal.
-func sameRow(a, b fullRow) bool {
+func sameRow(a, b sample.FullRow) bool {
 	same := math.Float32bits(a.Half) == math.Float32bits(b.Half) || a.Half != a.Half && b.Half != b.Half
 	same = same && (math.Float64bits(a.Ratio) == math.Float64bits(b.Ratio) || a.Ratio != a.Ratio && b.Ratio != b.Ratio)
 	same = same && sameValue(a.Any, b.Any)
@@ -199,9 +78,9 @@ func TestRow_MapOrder(t *testing.T) {
 	for i := range 20 {
 		names[fmt.Sprint("name ", i)] = i
 	}
-	_, first := stored(table, "k", names)
+	_, first := sample.Stored(table, "k", names)
 	for range 20 {
-		if _, again := stored(table, "k", names); again != first {
+		if _, again := sample.Stored(table, "k", names); again != first {
 			t.Fatalf("encoded as\n%x and as\n%x", first, again)
 		}
 	}
@@ -215,12 +94,12 @@ func TestRow_NaN(t *testing.T) {
 		Any   quorate.Value
 	}
 	table := quorate.NewTable[string, floats]("floats")
-	_, want := stored(table, "k", floats{math.NaN(), float32(math.NaN()), values.Float(math.NaN())})
+	_, want := sample.Stored(table, "k", floats{math.NaN(), float32(math.NaN()), values.Float(math.NaN())})
 	for bits32, bits64 := range map[uint32]uint64{
 		0x7fc00001: 0x7ff8000000000001, 0xffc00000: 0xfff8000000000000, 0x7f800001: 0x7ff0000000000001, 0xffffffff: 0xffffffffffffffff,
 	} {
 		half, ratio := math.Float32frombits(bits32), math.Float64frombits(bits64)
-		if _, got := stored(table, "k", floats{ratio, half, values.Float(ratio)}); got != want {
+		if _, got := sample.Stored(table, "k", floats{ratio, half, values.Float(ratio)}); got != want {
 			t.Errorf("%x and %x are encoded as %x, want %x", bits64, bits32, got, want)
 		}
 	}
@@ -234,67 +113,37 @@ func TestRow_NegativeZero(t *testing.T) {
 	table := quorate.NewTable[string, floats]("floats")
 	state := inmem.State{}
 	minus := math.Copysign(0, -1)
-	table.Put(onState(state), "k", floats{float32(minus), minus})
+	table.Put(sample.OnState(state), "k", floats{float32(minus), minus})
 	row, _ := table.Get(internal.NewView(nil, state, engine.ApplyContext{}), "k")
 	if !math.Signbit(row.Ratio) || !math.Signbit(float64(row.Half)) {
 		t.Errorf("-0 decodes to %v", row)
 	}
 }
 
-// Two versions of a row type.
-type (
-	ownerV1 struct{ Name string }
-	ownerV2 struct {
-		Name  string
-		Email string
-	}
-	accountV1 struct {
-		Owner   ownerV1
-		Balance int32
-		Past    []ownerV1
-		ByRole  map[string]ownerV1
-	}
-	accountV2 struct {
-		Owner   ownerV2
-		Balance int64 // wider
-		Past    []ownerV2
-		ByRole  map[string]ownerV2
-		Limit   *int64
-		Tags    []string
-		Opened  time.Time
-		Any     quorate.Value
-		Nested  ownerV2
-		Ratio   float64
-	}
-)
-
 var (
-	accountsV1 = quorate.NewTable[string, accountV1]("accounts")
-	accountsV2 = quorate.NewTable[string, accountV2]("accounts")
-
-	oldAccount = accountV1{ownerV1{"eve"}, 300, []ownerV1{{"ann"}, {}}, map[string]ownerV1{"": {}, "admin": {"bob"}}}
-	asNew      = accountV2{Owner: ownerV2{Name: "eve"}, Balance: 300, Past: []ownerV2{{Name: "ann"}, {}}, ByRole: map[string]ownerV2{"": {}, "admin": {Name: "bob"}}}
+	accountsV1 = quorate.NewTable[string, sample.AccountV1]("accounts")
+	accountsV2 = quorate.NewTable[string, sample.AccountV2]("accounts")
 )
 
 func TestRow_OlderRelease(t *testing.T) {
 	state := inmem.State{}
-	accountsV1.Put(onState(state), "k", oldAccount)
-	if row, _ := accountsV2.Get(internal.NewView(nil, state, engine.ApplyContext{}), "k"); !reflect.DeepEqual(row, withMaps(asNew)) {
-		t.Errorf("got %+v, want %+v", row, asNew)
+	accountsV1.Put(sample.OnState(state), "k", sample.OldAccount)
+	if row, _ := accountsV2.Get(internal.NewView(nil, state, engine.ApplyContext{}), "k"); !reflect.DeepEqual(row, sample.WithMaps(sample.AsNew)) {
+		t.Errorf("got %+v, want %+v", row, sample.AsNew)
 	}
 }
 
 // During an upgrade, a command that does not use the new fields must write the same bytes in both
 // releases.
 func TestRow_OlderRelease_SameBytes(t *testing.T) {
-	_, old := stored(accountsV1, "k", oldAccount)
-	if _, row := stored(accountsV2, "k", asNew); row != old {
+	_, old := sample.Stored(accountsV1, "k", sample.OldAccount)
+	if _, row := sample.Stored(accountsV2, "k", sample.AsNew); row != old {
 		t.Errorf("the newer release writes\n%x, the older\n%x", row, old)
 	}
 	state := inmem.State{}
-	accountsV2.Put(onState(state), "k", asNew)
-	if row, _ := accountsV1.Get(internal.NewView(nil, state, engine.ApplyContext{}), "k"); !reflect.DeepEqual(row, withMaps(oldAccount)) {
-		t.Errorf("the older release reads %+v, want %+v", row, oldAccount)
+	accountsV2.Put(sample.OnState(state), "k", sample.AsNew)
+	if row, _ := accountsV1.Get(internal.NewView(nil, state, engine.ApplyContext{}), "k"); !reflect.DeepEqual(row, sample.WithMaps(sample.OldAccount)) {
+		t.Errorf("the older release reads %+v, want %+v", row, sample.OldAccount)
 	}
 }
 
@@ -304,7 +153,7 @@ func TestRow_BecomesAStruct(t *testing.T) {
 		Currency string
 	}
 	state := inmem.State{}
-	quorate.NewTable[string, int32]("amounts").Put(onState(state), "k", 300)
+	quorate.NewTable[string, int32]("amounts").Put(sample.OnState(state), "k", 300)
 	row, _ := quorate.NewTable[string, amount]("amounts").Get(internal.NewView(nil, state, engine.ApplyContext{}), "k")
 	if want := (amount{Cents: 300}); row != want {
 		t.Errorf("got %v, want %v", row, want)
@@ -313,27 +162,27 @@ func TestRow_BecomesAStruct(t *testing.T) {
 
 func TestTable_Get_IgnoresFieldsOfANewerRelease(t *testing.T) {
 	state := inmem.State{}
-	newer := asNew
+	newer := sample.AsNew
 	newer.Tags, newer.Ratio = []string{"a"}, 1.5
-	accountsV2.Put(onState(state), "k", newer)
-	if row, _ := accountsV1.Get(onState(state), "k"); !reflect.DeepEqual(row, withMaps(oldAccount)) {
-		t.Errorf("got %+v, want %+v", row, oldAccount)
+	accountsV2.Put(sample.OnState(state), "k", newer)
+	if row, _ := accountsV1.Get(sample.OnState(state), "k"); !reflect.DeepEqual(row, sample.WithMaps(sample.OldAccount)) {
+		t.Errorf("got %+v, want %+v", row, sample.OldAccount)
 	}
 }
 
 // A nested struct would lose its newer fields if an older release read the row and stored it again.
 func TestRow_NewerRelease_NestedStruct(t *testing.T) {
 	for _, c := range []struct {
-		row  accountV2
+		row  sample.AccountV2
 		want string
 	}{
-		{accountV2{Owner: ownerV2{"eve", "e@x"}}, "field Owner: it has fields that only a newer release knows"},
-		{accountV2{Past: []ownerV2{{}, {Email: "x"}}}, "field Past: it has fields that only a newer release knows"},
-		{accountV2{ByRole: map[string]ownerV2{"a": {Email: "x"}}}, "field ByRole: it has fields that only a newer release knows"},
-		{accountV2{Balance: math.MaxInt32 + 1}, "field Balance: a number is out of range"},
-		{accountV2{Balance: math.MinInt32 - 1}, "field Balance: a number is out of range"},
+		{sample.AccountV2{Owner: sample.OwnerV2{Name: "eve", Email: "e@x"}}, "field Owner: it has fields that only a newer release knows"},
+		{sample.AccountV2{Past: []sample.OwnerV2{{}, {Email: "x"}}}, "field Past: it has fields that only a newer release knows"},
+		{sample.AccountV2{ByRole: map[string]sample.OwnerV2{"a": {Email: "x"}}}, "field ByRole: it has fields that only a newer release knows"},
+		{sample.AccountV2{Balance: math.MaxInt32 + 1}, "field Balance: a number is out of range"},
+		{sample.AccountV2{Balance: math.MinInt32 - 1}, "field Balance: a number is out of range"},
 	} {
-		_, value := stored(accountsV2, "k", c.row)
+		_, value := sample.Stored(accountsV2, "k", c.row)
 		mustRefuse(t, value, c.want)
 	}
 	mustRefuse(t, "\x02", "its form is 2")
@@ -362,7 +211,7 @@ func TestRow_Damaged(t *testing.T) {
 	} {
 		table := quorate.NewTable[string, *quorate.Value]("values")
 		view := internal.NewView(nil, inmem.State{"values\x00k": {Value: value}}, engine.ApplyContext{})
-		_, refusal := panicking(func() bool { _, found := table.Get(view, "k"); return found })
+		_, refusal := sample.Panicking(func() bool { _, found := table.Get(view, "k"); return found })
 		if !strings.Contains(refusal, "values.Value: "+want+";") {
 			t.Errorf("%x: %s, want %s", value, refusal, want)
 		}
@@ -378,18 +227,18 @@ func TestRow_NumberOutOfRange(t *testing.T) {
 func mustNotFit[V any](t *testing.T, value, what string) {
 	t.Helper()
 	view := internal.NewView(nil, inmem.State{"t\x00k": {Value: value}}, engine.ApplyContext{})
-	_, refusal := panicking(func() bool { _, found := quorate.NewTable[string, V]("t").Get(view, "k"); return found })
+	_, refusal := sample.Panicking(func() bool { _, found := quorate.NewTable[string, V]("t").Get(view, "k"); return found })
 	if !strings.HasSuffix(refusal, ": a number is out of range; a newer release wrote it, or it is damaged") {
 		t.Errorf("%s: %q", what, refusal)
 	}
 }
 
-// mustRefuse decodes a row as an accountV1, which must fail.
+// mustRefuse decodes a row as an AccountV1, which must fail.
 func mustRefuse(t *testing.T, value, want string) {
 	t.Helper()
 	view := internal.NewView(nil, inmem.State{"accounts\x00k": {Value: value}}, engine.ApplyContext{})
-	_, refusal := panicking(func() bool { _, found := accountsV1.Get(view, "k"); return found })
-	if full := `quorate: row "k" of table accounts is not a quorate_test.accountV1: ` + want + `; a newer release wrote it, or it is damaged`; refusal != full {
+	_, refusal := sample.Panicking(func() bool { _, found := accountsV1.Get(view, "k"); return found })
+	if full := `quorate: row "k" of table accounts is not a sample.AccountV1: ` + want + `; a newer release wrote it, or it is damaged`; refusal != full {
 		t.Errorf("%x\ngot  %s\nwant %s", value, refusal, full)
 	}
 }
@@ -397,12 +246,12 @@ func mustRefuse(t *testing.T, value, want string) {
 // FuzzRows decodes arbitrary bytes as rows. They are refused with an error that names the row, or
 // can be stored and read again.
 func FuzzRows(f *testing.F) {
-	for _, row := range []fullRow{
+	for _, row := range []sample.FullRow{
 		{}, {Last: "x"}, {Yes: true, Any: values.List(values.Map(values.Bytes("k"), values.Float(1))), Last: "x"},
-		{Maybe: new(int64(1)), Part: rowPart{"a", 1}, MaybeOne: &rowPart{}, Shades: []shade{1, 2}, Lists: [][]int32{nil, {1}}, Parts: []rowPart{{}, {"b", 2}},
-			ByName: map[string]rowPart{"": {}, "c": {"d", 3}}, ByNumber: map[int16][]string{-1: {"e"}, 1: nil}, Set: map[uint8]struct{}{9: {}}},
+		{Maybe: new(int64(1)), Part: sample.RowPart{Name: "a", Count: 1}, MaybeOne: &sample.RowPart{}, Shades: []sample.Shade{1, 2}, Lists: [][]int32{nil, {1}}, Parts: []sample.RowPart{{}, {Name: "b", Count: 2}},
+			ByName: map[string]sample.RowPart{"": {}, "c": {Name: "d", Count: 3}}, ByNumber: map[int16][]string{-1: {"e"}, 1: nil}, Set: map[uint8]struct{}{9: {}}},
 	} {
-		_, value := stored(fullRows, "k", row)
+		_, value := sample.Stored(fullRows, "k", row)
 		f.Add([]byte(value))
 	}
 	f.Add([]byte{2})
@@ -410,23 +259,23 @@ func FuzzRows(f *testing.F) {
 	f.Fuzz(func(t *testing.T, value []byte) {
 		state := inmem.State{"full\x00k": {Value: string(value)}}
 		view := internal.NewView(nil, state, engine.ApplyContext{})
-		row, refusal := panicking(func() fullRow { row, _ := fullRows.Get(view, "k"); return row })
+		row, refusal := sample.Panicking(func() sample.FullRow { row, _ := fullRows.Get(view, "k"); return row })
 		if refusal != "" {
-			if !strings.HasPrefix(refusal, `quorate: row "k" of table full is not a quorate_test.fullRow: `) ||
+			if !strings.HasPrefix(refusal, `quorate: row "k" of table full is not a sample.FullRow: `) ||
 				!strings.HasSuffix(refusal, "; a newer release wrote it, or it is damaged") {
 				t.Fatalf("%x: %s", value, refusal)
 			}
 			return
 		}
-		_, first := stored(fullRows, "k", row)
+		_, first := sample.Stored(fullRows, "k", row)
 		// A row that can be read can be replaced, and keeps the fields of newer releases.
-		fullRows.Put(onState(state), "k", row)
+		fullRows.Put(sample.OnState(state), "k", row)
 		if replaced, _ := fullRows.Get(view, "k"); !sameRow(replaced, row) {
 			t.Fatalf("%x decodes to %+v, and after it was stored again to %+v", value, row, replaced)
 		}
 		state["full\x00k"] = inmem.Item{Value: first}
 		again, _ := fullRows.Get(view, "k")
-		if _, second := stored(fullRows, "k", again); second != first || len(first) > len(value) {
+		if _, second := sample.Stored(fullRows, "k", again); second != first || len(first) > len(value) {
 			t.Fatalf("%x is encoded as %x, and then as %x", value, first, second)
 		}
 	})
@@ -455,7 +304,7 @@ func TestRow_DamagedLength_Allocations(t *testing.T) {
 		} {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			_, refusal := panicking(read)
+			_, refusal := sample.Panicking(read)
 			runtime.ReadMemStats(&after)
 			refused = refused || refusal != ""
 			// The state copies the row when it is read.
@@ -478,16 +327,16 @@ func TestRow_DeepValue(t *testing.T) {
 		return v
 	}
 	state := inmem.State{}
-	table.Put(onState(state), "k", deep(32))
+	table.Put(sample.OnState(state), "k", deep(32))
 	if got, _ := table.Get(internal.NewView(nil, state, engine.ApplyContext{}), "k"); !got.Equal(deep(32)) {
 		t.Errorf("got %v", got)
 	}
-	err := internal.RunTx(onState(state), func(tx *quorate.Tx) error { table.Put(tx, "k", deep(33)); return nil })
+	err := internal.RunTx(sample.OnState(state), func(tx *quorate.Tx) error { table.Put(tx, "k", deep(33)); return nil })
 	if want := "a row of table values cannot be stored: a Value in it is more than 32 deep"; quorate.CodeOf(err) != quorate.CodeInvalid || err.Error() != want {
 		t.Errorf("%v, want %s", err, want)
 	}
 	state["values\x00k"] = inmem.Item{Value: "\x01" + strings.Repeat("\x06\x01", 33) + "\x00"}
-	_, refusal := panicking(func() bool {
+	_, refusal := sample.Panicking(func() bool {
 		_, found := table.Get(internal.NewView(nil, state, engine.ApplyContext{}), "k")
 		return found
 	})
@@ -506,10 +355,6 @@ type (
 	}
 )
 
-// orAdapt ends the error about a type with unexported fields.
-const orAdapt = "; or give the type MarshalText and UnmarshalText, or an adapter with values.Register " +
-	"(register it in a variable above the tables that use it, or in a package that they import; func init runs too late)"
-
 func TestRow_UnsupportedTypes(t *testing.T) {
 	const (
 		itself = " contains itself: store the inner values as rows of a table, and only their keys here"
@@ -517,10 +362,10 @@ func TestRow_UnsupportedTypes(t *testing.T) {
 		remove = ` cannot be stored or sent to another node: remove it, or tag its field ` + "`json:\"-\"`"
 	)
 	for want, define := range map[string]func(){
-		`field Children: quorate_test.treeRow` + itself: func() { quorate.NewTable[string, treeRow]("t") },
-		`field Next: quorate_test.loopRow` + itself:     func() { quorate.NewTable[string, loopRow]("t") },
-		`quorate_test.mapLoop` + itself:                 func() { quorate.NewTable[string, mapLoop]("t") },
-		`big.Float has no exported fields: export the fields to store, or use another type, such as a string` + orAdapt: func() {
+		`field Children: codec_test.treeRow` + itself: func() { quorate.NewTable[string, treeRow]("t") },
+		`field Next: codec_test.loopRow` + itself:     func() { quorate.NewTable[string, loopRow]("t") },
+		`codec_test.mapLoop` + itself:                 func() { quorate.NewTable[string, mapLoop]("t") },
+		`big.Float has no exported fields: export the fields to store, or use another type, such as a string` + sample.OrAdapt: func() {
 			quorate.NewTable[string, big.Float]("t")
 		},
 		`field Bad: field Ready: a chan int` + remove: func() { quorate.NewTable[string, chanRow]("t") },
@@ -528,48 +373,15 @@ func TestRow_UnsupportedTypes(t *testing.T) {
 		`any can hold a value of any type, which could not be read back: use a concrete type, or quorate.Value`: func() {
 			quorate.NewTable[string, []any]("t")
 		},
-		`a complex128 cannot be written in JSON: use a struct of two floats`:        func() { quorate.NewTable[string, complex128]("t") },
-		`a uintptr differs between machines: use a uint64`:                          func() { quorate.NewTable[string, *uintptr]("t") },
-		`[0]int cannot hold anything: use a slice`:                                  func() { quorate.NewTable[string, [0]int]("t") },
-		`map[bool]int has keys of type bool` + keys:                                 func() { quorate.NewTable[string, map[bool]int]("t") },
-		`map[quorate_test.rowPart]int has keys of type quorate_test.rowPart` + keys: func() { quorate.NewTable[string, map[rowPart]int]("t") },
+		`a complex128 cannot be written in JSON: use a struct of two floats`: func() { quorate.NewTable[string, complex128]("t") },
+		`a uintptr differs between machines: use a uint64`:                   func() { quorate.NewTable[string, *uintptr]("t") },
+		`[0]int cannot hold anything: use a slice`:                           func() { quorate.NewTable[string, [0]int]("t") },
+		`map[bool]int has keys of type bool` + keys:                          func() { quorate.NewTable[string, map[bool]int]("t") },
+		`map[sample.RowPart]int has keys of type sample.RowPart` + keys:      func() { quorate.NewTable[string, map[sample.RowPart]int]("t") },
 	} {
-		_, got := panicking(func() bool { define(); return true })
+		_, got := sample.Panicking(func() bool { define(); return true })
 		if got != `quorate: table "t": row: `+want {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
 	}
-}
-
-// drawValue draws a Value with others nested in it up to a depth.
-func drawValue(t *rapid.T, deep int) quorate.Value {
-	kinds := 7
-	if deep == 0 {
-		kinds = 5
-	}
-	switch rapid.IntRange(0, kinds).Draw(t, "kind") {
-	case 1:
-		return values.Bool(rapid.Bool().Draw(t, "bool"))
-	case 2:
-		return values.Int(rapid.Int64().Draw(t, "int"))
-	case 3:
-		return values.Uint(rapid.Uint64().Draw(t, "uint"))
-	case 4:
-		return values.Float(rapid.Float64().Draw(t, "float"))
-	case 5:
-		return values.Bytes(drawText(t))
-	case 6:
-		var list []quorate.Value
-		for range rapid.IntRange(0, 3).Draw(t, "elements") {
-			list = append(list, drawValue(t, deep-1))
-		}
-		return values.List(list...)
-	case 7:
-		var pairs []quorate.Value
-		for i := range rapid.IntRange(0, 3).Draw(t, "pairs") {
-			pairs = append(pairs, values.Bytes(string(rune('a'+i))), drawValue(t, deep-1))
-		}
-		return values.Map(pairs...)
-	}
-	return quorate.Value{}
 }

@@ -1,4 +1,4 @@
-package quorate_test
+package args_test
 
 import (
 	"bytes"
@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/values"
 )
@@ -42,16 +43,6 @@ func (a All) Apply(*quorate.Tx) (All, error) { return a, nil }
 
 var all = quorate.Define("all", quorate.Write[All]("ALL", ""))
 
-// mustOperation finds an operation by name.
-func mustOperation(t testing.TB, service *quorate.Service, name string) *quorate.Operation {
-	t.Helper()
-	op, ok := internal.Lookup(service, &quorate.Call{Name: name})
-	if !ok {
-		t.Fatalf("there is no operation %s", name)
-	}
-	return op
-}
-
 // mustFill decodes arguments into an All.
 func mustFill(t testing.TB, args [][]byte) All {
 	t.Helper()
@@ -72,22 +63,7 @@ func mustFill(t testing.TB, args [][]byte) All {
 
 func mustArgs(t testing.TB, operation All) [][]byte {
 	t.Helper()
-	return mustCall(t, all, operation)
-}
-
-// mustCall returns the arguments of the call that a service creates for an operation.
-func mustCall(t testing.TB, service *quorate.Service, operation any) [][]byte {
-	t.Helper()
-	call, err := service.Call(operation)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return internal.Raw(&call).Args
-}
-
-// sameArgs compares arguments. An omitted one differs from an empty one.
-func sameArgs(a, b [][]byte) bool {
-	return slices.EqualFunc(a, b, func(x, y []byte) bool { return bytes.Equal(x, y) && (x == nil) == (y == nil) })
+	return sample.MustCall(t, all, operation)
 }
 
 const required = `"text":"t","raw":"r","yes":true,"small":-8,"big":1,"count":2,"ratio":0.5,"half":0.25,"any":7`
@@ -111,7 +87,7 @@ func FuzzArgs(f *testing.F) {
 	}
 	f.Add([]byte(`{}{`))
 	f.Add([]byte(`{"text":"\ud800\u`))
-	op := mustOperation(f, all, "ALL")
+	op := sample.MustOperation(f, all, "ALL")
 	f.Fuzz(func(t *testing.T, body []byte) {
 		args, err := internal.ArgsFromJSON(op, body)
 		if err != nil {
@@ -137,7 +113,7 @@ func FuzzArgs(f *testing.F) {
 				t.Fatalf("%q: argument %d is %q and then %q", body, i, arg, again[i])
 			}
 		}
-		if third := mustArgs(t, mustFill(t, again)); !sameArgs(again, third) {
+		if third := mustArgs(t, mustFill(t, again)); !sample.SameArgs(again, third) {
 			t.Fatalf("%q: %q became %q", body, again, third)
 		}
 	})
@@ -170,7 +146,7 @@ func TestArgs_Encoding(t *testing.T) {
 // A default also replaces a zero that the caller passed.
 func TestArgs_Default(t *testing.T) {
 	zero := mustFill(t, mustArgs(t, All{Any: values.Int(0)}))
-	args, err := internal.ArgsFromJSON(mustOperation(t, all, "ALL"), []byte(`{`+required+`,"preset":0,"the_word":""}`))
+	args, err := internal.ArgsFromJSON(sample.MustOperation(t, all, "ALL"), []byte(`{`+required+`,"preset":0,"the_word":""}`))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -182,7 +158,7 @@ func TestArgs_Default(t *testing.T) {
 }
 
 func TestArgs_TrailingOptional(t *testing.T) {
-	op := mustOperation(t, all, "ALL")
+	op := sample.MustOperation(t, all, "ALL")
 	args, err := internal.ArgsFromJSON(op, []byte(`{`+required+`}`))
 	if err != nil || len(args) != 9 {
 		t.Fatalf("%d arguments, %v", len(args), err)
@@ -198,7 +174,7 @@ func TestArgs_TrailingOptional(t *testing.T) {
 }
 
 func TestArgs_FromText(t *testing.T) {
-	op := mustOperation(t, all, "ALL")
+	op := sample.MustOperation(t, all, "ALL")
 	text := []string{"t", "r", "true", "+8", "-1", "2", "1.50", ".5", "007", "x", "5", "\x00", "1", "w", "7", "seven"}
 	want := []string{"t", "r", "1", "8", "-1", "2", "1.5", "0.5", "007", "x", "5", "\x00\x00", "1", "w", "\x02\x02\x0e\x05\x05seven"}
 	typed := make([][]byte, len(text))
@@ -221,7 +197,7 @@ func TestArgs_FromText(t *testing.T) {
 }
 
 func TestArgs_FromText_Errors(t *testing.T) {
-	op := mustOperation(t, all, "ALL")
+	op := sample.MustOperation(t, all, "ALL")
 	good := []string{"t", "r", "1", "8", "-1", "2", "1.5", "0.5", "7", "x", "5"}
 	for _, c := range []struct {
 		at         int
@@ -247,7 +223,7 @@ func TestArgs_FromText_Errors(t *testing.T) {
 }
 
 func TestArgs_FromJSON_Errors(t *testing.T) {
-	op := mustOperation(t, all, "ALL")
+	op := sample.MustOperation(t, all, "ALL")
 	for field, want := range map[string]string{
 		`"text":7`:             `field "text" is the number 7, not a string`,
 		`"raw":{"base64":7}`:   `field "raw" is an object, not a string`,
@@ -285,7 +261,7 @@ func TestArgs_FromJSON_Errors(t *testing.T) {
 // In JSON Schema, 1.0 is an integer, and some encoders write 1.0 or 1e+14. Floats and strings are
 // not converted.
 func TestArgs_FromJSON_Integers(t *testing.T) {
-	op := mustOperation(t, all, "ALL")
+	op := sample.MustOperation(t, all, "ALL")
 	for field, want := range map[string]string{
 		`"small":-1.28e2`: "-128", `"small":-0`: "0", `"big":9007199254740993.0`: "9007199254740993", `"big":1e+14`: "100000000000000",
 		`"count":18446744073709551615.0`: "18446744073709551615", `"count":-0.0`: "0", `"count":0e999999999999`: "0",
@@ -307,7 +283,7 @@ func TestArgs_FromJSON_Integers(t *testing.T) {
 
 func TestArgs_FromJSON_LongNames(t *testing.T) {
 	testkit.Sequential(t)
-	op := mustOperation(t, all, "ALL")
+	op := sample.MustOperation(t, all, "ALL")
 	long := strings.Repeat("n", 1<<20)
 	for _, body := range []string{
 		`{` + required + `,"` + long + `":1}`,
@@ -352,7 +328,7 @@ type Greet struct{ Who Name }
 func (g Greet) Read(*quorate.View) (Name, error) { return g.Who, nil }
 
 func TestArgs_FromJSON_CustomUnmarshaler(t *testing.T) {
-	greet := mustOperation(t, quorate.Define("greet", quorate.Read[Greet]("GREET", "")), "GREET")
+	greet := sample.MustOperation(t, quorate.Define("greet", quorate.Read[Greet]("GREET", "")), "GREET")
 	if args, err := internal.ArgsFromJSON(greet, []byte(`{"who":"ann"}`)); err != nil || len(args) != 1 || string(args[0]) != "Ann" {
 		t.Errorf("ann became %q, %v", args, err)
 	}
@@ -378,9 +354,14 @@ func TestArgs_FromJSON_Strings(t *testing.T) {
 	}
 }
 
+// count is a query with a list of integers.
+type count struct{ Of []int64 }
+
+func (c count) Read(*quorate.View) (int64, error) { return int64(len(c.Of)), nil }
+
 // Whitespace is allowed wherever JSON allows it.
 func TestArgs_FromJSON_Whitespace(t *testing.T) {
-	op := mustOperation(t, small, "SUM")
+	op := sample.MustOperation(t, quorate.Define("counts", quorate.Read[count]("COUNT", "")), "COUNT")
 	for _, body := range []string{
 		`{"of":[1,2]}`, " \t\r\n{ \"of\" : [ 1 , 2 ] } \n", "{\n\t\"of\":\n[1,\r\n2]\n}",
 	} {
