@@ -16,6 +16,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/codec"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
@@ -83,15 +84,25 @@ var (
 	lastTime  = time.Unix(math.MaxInt64-62_135_596_800, 999_999_999).UTC()
 )
 
-// mustSort stores keys, which are given in order, and reads them back.
+// mustSort encodes keys, which are given in order, and decodes them in the order of their bytes.
 func mustSort[K any](t *testing.T, keys ...K) {
 	t.Helper()
-	table := quorate.NewTable[K, bool]("sorted")
-	state := inmem.State{}
-	for _, key := range slices.Backward(keys) {
-		table.Put(sample.OnState(state), key, true)
+	form, err := codec.KeyOf(reflect.TypeFor[K]())
+	if err != nil {
+		t.Fatal(err)
 	}
-	if got := sample.KeysOf(table, internal.NewView(nil, state, engine.ApplyContext{})); !reflect.DeepEqual(got, keys) {
+	var encoded [][]byte
+	for i := range keys {
+		encoded = append(encoded, form.Append([]byte{}, reflect.ValueOf(&keys[i]).Elem()))
+	}
+	slices.SortFunc(encoded, bytes.Compare)
+	got := make([]K, len(keys))
+	for i, key := range encoded {
+		if rest, ok := form.Read(reflect.ValueOf(&got[i]).Elem(), key); !ok || len(rest) > 0 {
+			t.Fatalf("the key %x cannot be decoded", key)
+		}
+	}
+	if !reflect.DeepEqual(got, keys) {
 		t.Errorf("the keys are in the order\n%v, want\n%v", got, keys)
 	}
 }
@@ -199,22 +210,28 @@ type (
 
 func TestKey_UnsupportedTypes(t *testing.T) {
 	const instead = "use a string, []byte, an integer, a bool, a time or a struct of these"
+	for want, key := range map[string]reflect.Type{
+		`keys could differ in field prec of big.Float, which is not stored: export it, or use another type, such as a string` + sample.OrAdapt: reflect.TypeFor[big.Float](),
+		`keys could differ in field Note of codec_test.skippedKey, which is not stored: export it, or use another type, such as a string`:      reflect.TypeFor[skippedKey](),
+		`field Ratio: a float64 cannot be a key: ` + instead:                       reflect.TypeFor[floatKey](),
+		`field Names: a []string cannot be a key: ` + instead:                      reflect.TypeFor[listKey](),
+		`a pointer cannot be a key: use string`:                                    reflect.TypeFor[*string](),
+		`a uintptr cannot be a key: ` + instead:                                    reflect.TypeFor[uintptr](),
+		`a [0]uint8 cannot be a key: ` + instead:                                   reflect.TypeFor[[0]byte](),
+		`struct {} has no fields, so that all rows would have one key: ` + instead: reflect.TypeFor[struct{}](),
+	} {
+		if _, err := codec.KeyOf(key); fmt.Sprint(err) != want {
+			t.Errorf("got  %v\nwant %s", err, want)
+		}
+	}
+}
+
+// The name of a table begins its keys.
+func TestKey_InvalidTableNames(t *testing.T) {
 	for want, define := range map[string]func(){
-		`"t": key: keys could differ in field prec of big.Float, which is not stored: export it, or use another type, such as a string` + sample.OrAdapt: func() {
-			quorate.NewTable[big.Float, bool]("t")
-		},
-		`"t": key: keys could differ in field Note of codec_test.skippedKey, which is not stored: export it, or use another type, such as a string`: func() {
-			quorate.NewTable[skippedKey, bool]("t")
-		},
-		`"t": key: field Ratio: a float64 cannot be a key: ` + instead:                       func() { quorate.NewTable[floatKey, bool]("t") },
-		`"t": key: field Names: a []string cannot be a key: ` + instead:                      func() { quorate.NewTable[listKey, bool]("t") },
-		`"t": key: a pointer cannot be a key: use string`:                                    func() { quorate.NewTable[*string, bool]("t") },
-		`"t": key: a uintptr cannot be a key: ` + instead:                                    func() { quorate.NewTable[uintptr, bool]("t") },
-		`"t": key: a [0]uint8 cannot be a key: ` + instead:                                   func() { quorate.NewTable[[0]byte, bool]("t") },
-		`"t": key: struct {} has no fields, so that all rows would have one key: ` + instead: func() { quorate.NewTable[struct{}, bool]("t") },
-		`"": a name has 1 to 64 bytes`:                                                       func() { quorate.NewTable[string, bool]("") },
-		`"a\x00": a name cannot contain a zero byte`:                                         func() { quorate.NewCounters[string]("a\x00") },
-		`"` + strings.Repeat("n", 65) + `": a name has 1 to 64 bytes`:                        func() { quorate.NewCounters[string](strings.Repeat("n", 65)) },
+		`"": a name has 1 to 64 bytes`:                                func() { quorate.NewTable[string, bool]("") },
+		`"a\x00": a name cannot contain a zero byte`:                  func() { quorate.NewCounters[string]("a\x00") },
+		`"` + strings.Repeat("n", 65) + `": a name has 1 to 64 bytes`: func() { quorate.NewCounters[string](strings.Repeat("n", 65)) },
 	} {
 		if _, got := sample.Panicking(func() bool { define(); return true }); got != "quorate: table "+want {
 			t.Errorf("got  %s\nwant %s", got, want)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/codec"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
@@ -361,27 +362,26 @@ func TestRow_UnsupportedTypes(t *testing.T) {
 		keys   = ": use a slice of structs, or a map whose keys are strings or integers, or have MarshalText and UnmarshalText"
 		remove = ` cannot be stored or sent to another node: remove it, or tag its field ` + "`json:\"-\"`"
 	)
-	for want, define := range map[string]func(){
-		`field Children: codec_test.treeRow` + itself: func() { quorate.NewTable[string, treeRow]("t") },
-		`field Next: codec_test.loopRow` + itself:     func() { quorate.NewTable[string, loopRow]("t") },
-		`codec_test.mapLoop` + itself:                 func() { quorate.NewTable[string, mapLoop]("t") },
-		`big.Float has no exported fields: export the fields to store, or use another type, such as a string` + sample.OrAdapt: func() {
-			quorate.NewTable[string, big.Float]("t")
-		},
-		`field Bad: field Ready: a chan int` + remove: func() { quorate.NewTable[string, chanRow]("t") },
-		`a func()` + remove:                           func() { quorate.NewTable[string, func()]("t") },
-		`any can hold a value of any type, which could not be read back: use a concrete type, or quorate.Value`: func() {
-			quorate.NewTable[string, []any]("t")
-		},
-		`a complex128 cannot be written in JSON: use a struct of two floats`: func() { quorate.NewTable[string, complex128]("t") },
-		`a uintptr differs between machines: use a uint64`:                   func() { quorate.NewTable[string, *uintptr]("t") },
-		`[0]int cannot hold anything: use a slice`:                           func() { quorate.NewTable[string, [0]int]("t") },
-		`map[bool]int has keys of type bool` + keys:                          func() { quorate.NewTable[string, map[bool]int]("t") },
-		`map[sample.RowPart]int has keys of type sample.RowPart` + keys:      func() { quorate.NewTable[string, map[sample.RowPart]int]("t") },
+	for want, row := range map[string]reflect.Type{
+		`field Children: codec_test.treeRow` + itself: reflect.TypeFor[treeRow](),
+		`field Next: codec_test.loopRow` + itself:     reflect.TypeFor[loopRow](),
+		`codec_test.mapLoop` + itself:                 reflect.TypeFor[mapLoop](),
+		`big.Float has no exported fields: export the fields to store, or use another type, such as a string` + sample.OrAdapt: reflect.TypeFor[big.Float](),
+		`field Bad: field Ready: a chan int` + remove: reflect.TypeFor[chanRow](),
+		`a func()` + remove:                           reflect.TypeFor[func()](),
+		`any can hold a value of any type, which could not be read back: use a concrete type, or quorate.Value`: reflect.TypeFor[[]any](),
+		`a complex128 cannot be written in JSON: use a struct of two floats`:                                    reflect.TypeFor[complex128](),
+		`a uintptr differs between machines: use a uint64`:                                                      reflect.TypeFor[*uintptr](),
+		`[0]int cannot hold anything: use a slice`:                                                              reflect.TypeFor[[0]int](),
+		`map[bool]int has keys of type bool` + keys:                                                             reflect.TypeFor[map[bool]int](),
+		`map[sample.RowPart]int has keys of type sample.RowPart` + keys:                                         reflect.TypeFor[map[sample.RowPart]int](),
 	} {
-		_, got := sample.Panicking(func() bool { define(); return true })
-		if got != `quorate: table "t": row: `+want {
-			t.Errorf("got  %s\nwant %s", got, want)
+		if _, err := codec.RowOf(row); fmt.Sprint(err) != want {
+			t.Errorf("got  %v\nwant %s", err, want)
 		}
+	}
+	_, got := sample.Panicking(func() bool { quorate.NewTable[string, func()]("t"); return true })
+	if want := `quorate: table "t": row: a func()` + remove; got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }
