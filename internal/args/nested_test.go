@@ -14,6 +14,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/codec"
 	"github.com/quorate/quorate/internal/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/internal/test/seeds"
@@ -326,17 +327,21 @@ func TestParseCall_MemoryIsBounded(t *testing.T) {
 	}
 }
 
-// carry is a command that stores its argument in a row and returns the row.
+// carry is a command that encodes its argument as a row, and returns the decoded row.
 type carry[T any] struct{ Value T }
 
-func (c carry[T]) Apply(tx *quorate.Tx) (T, error) {
-	table := carried[T]()
-	table.Put(tx, "k", c.Value)
-	row, _ := table.Get(tx, "k")
-	return row, nil
+func (c carry[T]) Apply(*quorate.Tx) (row T, err error) {
+	form, err := codec.RowOf(reflect.TypeFor[T]())
+	if err != nil {
+		return row, err
+	}
+	stored, err := form.Append(nil, reflect.ValueOf(&c.Value).Elem(), nil)
+	if err != nil {
+		return row, err
+	}
+	err = form.Read(new(codec.Reader), stored, reflect.ValueOf(&row).Elem())
+	return row, err
 }
-
-func carried[T any]() quorate.Table[string, T] { return quorate.NewTable[string, T]("carried") }
 
 // mustCarry passes values to a command and compares its results, in Go and in JSON.
 func mustCarry[T any](t testing.TB, list ...T) {
@@ -348,7 +353,6 @@ func mustCarry[T any](t testing.TB, list ...T) {
 	op := sample.MustOperation(t, service, "CARRY")
 	run := func(call quorate.Call) (back T) {
 		t.Helper()
-		// Each call has a table of its own.
 		value, err := internal.Apply(op, sample.OnState(inmem.State{}), internal.Raw(&call).Args)
 		if err == nil {
 			err = value.Into(&back)
