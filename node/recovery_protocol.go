@@ -20,7 +20,7 @@ import (
 //	         its cluster that answers. They follow it
 //	decided  when all survivors are frozen, the one with the newest log writes a new cluster id into its
 //	         node.json, and the old one into the lineage. This is the moment that counts
-//	formed   it forms the new cluster behind its log, with itself as the only member (raftgroup/bootstrap.go)
+//	formed   all that it has becomes the first snapshot of the new cluster, with itself as the only member (history.go)
 //
 // Each step is durable before the next one, and a node goes on from there after a crash. All other nodes
 // of the old cluster hear of the lineage as soon as they reach the new one, and stop. A survivor then

@@ -56,6 +56,7 @@ func (w *simulation) loseMajority() {
 		return err
 	})
 	w.checkKept(kept, acknowledged, found)
+	w.checkRevisions(survivors, acknowledged)
 
 	lost := w.startAgain(all[left:])
 	defer lost.close()
@@ -92,6 +93,21 @@ func (w *simulation) checkKept(kept map[int64][]uint64, acknowledged []write, fo
 	for _, a := range acknowledged {
 		if at := kept[a.token]; len(at) > 1 || len(at) == 1 && (at[0] != a.revision || at[0] > firstLost) {
 			w.fail("recovery", "the write of revision %d is now at %d, and that of %d is lost", a.revision, at, firstLost)
+		}
+	}
+}
+
+// checkRevisions checks that a recovered cluster continues above all revisions of the old one, also those that it lost.
+func (w *simulation) checkRevisions(survivors *revived, acknowledged []write) {
+	var revision uint64
+	survivors.await("answers a read", func(n *node.Node) error {
+		reply := n.Execute(w.ctx, []quorate.Call{mustCall(marks{})})[0]
+		revision = reply.Revision
+		return reply.Err
+	})
+	for _, a := range acknowledged {
+		if w.ctx.Err() == nil && (revision <= a.revision || revision >= 1<<53) {
+			w.fail("recovery", "the recovered cluster is at revision %d, and the old one has acknowledged %d", revision, a.revision)
 		}
 	}
 }
