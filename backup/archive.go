@@ -37,9 +37,6 @@ func (d *duty) nextEntry() uint64 {
 	if len(d.own.backups) > 0 {
 		next = max(next, d.own.backups[0].Index+1) // retention may have deleted all segments
 	}
-	if parent := d.own.parent(); parent.Recovered {
-		next = max(next, parent.Index+1) // the log still has the entries of the parent
-	}
 	return next
 }
 
@@ -53,7 +50,7 @@ func (d *duty) archive(ctx context.Context, r round) error {
 		}
 		d.own.add(name, 0)
 		if name.first > next && d.own.established {
-			d.log.Warn("the archived log has a gap, because no member has the entries any more", "first", next, "last", name.first-1)
+			d.log.Warn("the archived log has a gap, because no member has the entries any more", "index", next, "count", name.first-next)
 		}
 	}
 	if r.confirmed && r.status.AppliedIndex <= d.own.lastIndex() {
