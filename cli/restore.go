@@ -2,12 +2,16 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"path"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/backup"
 	"github.com/quorate/quorate/node"
 )
 
@@ -63,10 +67,29 @@ with its data. serve --restore does the same at the first start.`,
 	return cmd
 }
 
-// restoreFrom returns the node.Config.Restore for openRestore; nil if from is "".
-func (p *program) restoreFrom(from string, until moment) func() (io.ReadCloser, error) {
+// restoreFrom returns the node.Config.Restore for openRestore; nil if from is "". If the node makes its own backups
+// in that location, the location is empty at the very first start, and the cluster then begins empty.
+func (p *program) restoreFrom(from string, until moment, backupTo string) func() (io.ReadCloser, error) {
 	if from == "" {
 		return nil
 	}
-	return func() (io.ReadCloser, error) { return p.openRestore(context.Background(), from, until) }
+	return func() (io.ReadCloser, error) {
+		ctx := context.Background()
+		if until != (moment{}) || !sameLocation(from, backupTo) {
+			return p.openRestore(ctx, from, until)
+		}
+		state, err := p.openPoint(ctx, from, until)
+		if errors.Is(err, backup.ErrNoBackups) {
+			return nil, fmt.Errorf("%w: %w", node.ErrNothingToRestore, err)
+		}
+		return state, err
+	}
+}
+
+// sameLocation reports whether two locations differ at most in their spelling.
+func sameLocation(a, b string) bool {
+	if strings.HasPrefix(a, s3Scheme) || b == "" {
+		return path.Clean(a) == path.Clean(b) && b != ""
+	}
+	return absolute(a) == absolute(b)
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -40,7 +41,8 @@ form a second cluster. On a loopback address it waits for 2 s instead, and forms
 a cluster of one if no cluster knows its address.
 
 With --restore, a new cluster begins with the state in a backup. Once there is a cluster,
-the flag has no effect, so it can stay.
+the flag has no effect, so it can stay. If it names the location of --backup-to and that
+has no backups yet, the cluster begins empty.
 
 The node logs to standard error, or to --log-file. SIGHUP opens that file again and
 reads --resp-password-file again. Exit code 9 means that a restart does not help: the
@@ -55,13 +57,19 @@ or of another service or cluster. The last line says what to do.`,
 			if s.config.ReplaceAfter == 0 {
 				s.config.ReplaceAfter = -1
 			}
+			if restore == "" && until.History != "" {
+				return usage("--restore-history needs --restore")
+			}
 			if restore == "" && until != (moment{}) {
 				return usage("--restore-until needs --restore")
+			}
+			if err := checkScheme(restore); err != nil && !strings.HasPrefix(restore, s3Scheme) {
+				return usage("--restore: %v", err)
 			}
 			if s.config.LogRetention == 0 || cmd.Flags().Changed("trailing-entries") && !cmd.Flags().Changed("log-retention") {
 				s.config.LogRetention = -1
 			}
-			s.config.Restore = p.restoreFrom(restore, until)
+			s.config.Restore = p.restoreFrom(restore, until, s.backups.to)
 			if ports.IsLoopback(s.config.Peer) {
 				s.config.AloneAfter = claimWait(s.config.ElectionTimeout)
 			}
@@ -80,8 +88,9 @@ or of another service or cluster. The last line says what to do.`,
 	flags := cmd.Flags()
 	flags.StringSliceVar(&s.config.Join, "join", nil, "peer addresses of members, with or without this node")
 	flags.BoolVar(&s.config.Alone, "alone", false, "form a cluster of one node")
-	flags.StringVar(&restore, "restore", "", "backup, or place of regular backups, with which a new cluster begins")
+	flags.StringVar(&restore, "restore", "", "backup file or location to restore from on first start")
 	flags.Var(&until, "restore-until", untilHelp)
+	flags.StringVar(&until.History, "restore-history", "", historyHelp)
 	flags.DurationVar(&s.config.ReplaceAfter, "replace-after", 10*time.Minute, "time after which a standby replaces a lost voter; 0 for never")
 	flags.Uint64Var(&s.config.SnapshotEntries, "snapshot-entries", 8192, "log entries between snapshots")
 	flags.Uint64Var(&s.config.TrailingEntries, "trailing-entries", 4096, "log entries to keep before a snapshot")
