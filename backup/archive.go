@@ -15,7 +15,7 @@ import (
 // member has them any more, there is a gap, and a new backup is due immediately.
 
 func (d *duty) archiveIfDue(ctx context.Context, r round) {
-	if !d.segment.due() && r.status.AppliedIndex >= d.nextEntry() {
+	if r.confirmed && !d.segment.due() && r.status.AppliedIndex >= d.nextEntry() {
 		d.archives = true
 		return
 	}

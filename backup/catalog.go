@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"math"
 	"slices"
 	"sync"
 
@@ -13,7 +14,7 @@ import (
 )
 
 // headerReaders is the number of headers that are read concurrently. A week of hourly backups has 168.
-const headerReaders = 8
+const headerReaders = 16
 
 // catalog is what a location holds for a service.
 type catalog struct {
@@ -25,6 +26,8 @@ type catalog struct {
 	unreadable []unreadableBackup
 	// damaged has the errors of the damaged records. Their histories count as having no record.
 	damaged []error
+	// partial is true if older backups were left out.
+	partial bool
 }
 
 type unreadableBackup struct {
@@ -32,9 +35,18 @@ type unreadableBackup struct {
 	err  error
 }
 
-// readCatalog lists a location, and reads its records and the headers of its backups. It takes the headers that
-// previous has from there. previous may be nil.
-func readCatalog(ctx context.Context, store Store, service string, previous *catalog) (*catalog, error) {
+// readCatalog lists a location, and reads its records and the headers of its backups.
+func readCatalog(ctx context.Context, store Store, service string) (*catalog, error) {
+	return new(catalogReader).read(ctx, store, service, math.MaxInt)
+}
+
+// catalogReader reads a location again and again, and each header only once.
+type catalogReader struct {
+	headers map[string]storedBackup // by name
+}
+
+// read is readCatalog, but leaves out all backups before the newest few.
+func (r *catalogReader) read(ctx context.Context, store Store, service string, few int) (*catalog, error) {
 	// Records first: the files that a record speaks of were stored before it, so the listing has them.
 	c := &catalog{store: store, service: service}
 	records, damaged, err := readRecords(ctx, store, service)
@@ -42,10 +54,10 @@ func readCatalog(ctx context.Context, store Store, service string, previous *cat
 		return nil, err
 	}
 	c.damaged = damaged
-	for cluster, r := range records {
+	for cluster, record := range records {
 		h := c.history(cluster)
-		h.record = r
-		h.lineage = r.Lineage
+		h.record = record
+		h.lineage = record.Lineage
 	}
 	objects, err := store.List(ctx, service+"-")
 	if err != nil {
@@ -59,7 +71,7 @@ func readCatalog(ctx context.Context, store Store, service string, previous *cat
 			backups = append(backups, storedBackup{name: name, size: object.Size})
 		}
 	}
-	c.addBackups(ctx, backups, previous)
+	r.addBackups(ctx, c, backups, few)
 	for _, h := range c.histories {
 		c.complete(ctx, h)
 	}
@@ -120,24 +132,18 @@ func (h *history) add(s segment, size int64) {
 }
 
 // addBackups reads the headers of backups, and adds each backup to its history.
-func (c *catalog) addBackups(ctx context.Context, backups []storedBackup, previous *catalog) {
-	known := make(map[string]storedBackup)
-	if previous != nil {
-		for _, h := range previous.histories {
-			for _, b := range h.backups {
-				known[b.name.String()] = b
-			}
-		}
-	}
+func (r *catalogReader) addBackups(ctx context.Context, c *catalog, backups []storedBackup, few int) {
 	slices.SortFunc(backups, func(a, b storedBackup) int {
 		return cmp.Or(a.name.made.Compare(b.name.made), cmp.Compare(a.name.index, b.name.index))
 	})
+	c.partial = len(backups) > few
+	backups = backups[max(0, len(backups)-few):]
 	errs := make([]error, len(backups))
 	slots := make(chan struct{}, headerReaders)
 	var readers sync.WaitGroup
 	for i := range backups {
 		b := &backups[i]
-		if same, ok := known[b.name.String()]; ok && same.size == b.size {
+		if same, ok := r.headers[b.name.String()]; ok && same.size == b.size {
 			*b = same
 			continue
 		}
@@ -151,9 +157,11 @@ func (c *catalog) addBackups(ctx context.Context, backups []storedBackup, previo
 		})
 	}
 	readers.Wait()
+	r.headers = make(map[string]storedBackup)
 	for i, b := range backups {
 		switch {
 		case errs[i] == nil:
+			r.headers[b.name.String()] = b
 			h := c.history(b.Cluster)
 			h.backups = append(h.backups, b)
 			h.lineage = b.lineage
@@ -169,7 +177,8 @@ func (c *catalog) complete(ctx context.Context, h *history) {
 	slices.SortStableFunc(h.backups, func(a, b storedBackup) int { return cmp.Compare(a.Index, b.Index) })
 	slices.SortFunc(h.segments, func(a, b segment) int { return cmp.Or(cmp.Compare(a.first, b.first), cmp.Compare(a.last, b.last)) })
 	hadBackup := len(h.segments) > 0 || h.record != nil && h.record.Verified != ""
-	h.established = len(h.backups) > 0 || hadBackup && len(c.unreadable) > 0
+	admitted := h.record == nil || h.record.State == Current
+	h.established = admitted && (len(h.backups) > 0 || hadBackup && (len(c.unreadable) > 0 || c.partial))
 	if h.archived > h.record.checkpoint().Index {
 		last := slices.MaxFunc(h.segments, func(a, b segment) int { return cmp.Compare(a.last, b.last) })
 		h.lastWrite, _ = lastWrite(ctx, c.store, last) // a restore that needs the segment reports the error

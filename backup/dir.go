@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/quorate/quorate/internal/atomicfile"
 )
@@ -27,17 +26,22 @@ func (d directory) Put(_ context.Context, name string, write func(io.Writer) err
 }
 
 // abandonedAfter is the time without a write after which an incomplete file is taken for that of a killed node.
-const abandonedAfter = time.Minute
+const abandonedAfter = 2 * stallAfter
 
 // removeAbandoned removes incomplete files, as far as it can. A file that stays harms no backup.
 func (d directory) removeAbandoned() {
+	// The directory changes with each heartbeat, so its time is that of the file server, whose clock may differ.
+	dir, err := os.Stat(string(d))
+	if err != nil {
+		return
+	}
 	entries, _ := os.ReadDir(string(d))
 	for _, entry := range entries {
 		name, _, incomplete := strings.Cut(entry.Name(), atomicfile.PartSuffix)
 		if !incomplete || !isOurs(name) {
 			continue
 		}
-		if info, err := entry.Info(); err == nil && time.Since(info.ModTime()) > abandonedAfter {
+		if info, err := entry.Info(); err == nil && dir.ModTime().Sub(info.ModTime()) > abandonedAfter {
 			_ = atomicfile.Remove(filepath.Join(string(d), entry.Name()))
 		}
 	}

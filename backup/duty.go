@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -19,6 +20,9 @@ type duty struct {
 	node             *node.Node
 	service, cluster string
 	succession       succession
+	// reader outlives the duty. headersMax is the number of the newest backups that it reads.
+	reader     *catalogReader
+	headersMax int
 
 	// catalog is the location as it was last read, with the segments stored since; nil at first. own is the history of
 	// the cluster in it. Its record is this member's, and may be newer than the stored one.
@@ -30,20 +34,22 @@ type duty struct {
 	// The timers are due when the catalog must be read again, a heartbeat or a segment must be written, and a backup or
 	// a deletion may begin.
 	reread, heartbeat, segment, mayBackUp, mayDelete timer
+	// standsInFor is the id of the last leader without a schedule.
+	standsInFor string
 	// archives is true if the last attempt to archive the log succeeded.
 	archives bool
 }
 
-func (s *Scheduler) newDuty(n *node.Node, status node.Status) *duty {
+func (s *Scheduler) newDuty(n *node.Node, status node.Status, reader *catalogReader) *duty {
 	return &duty{
-		Scheduler: s, store: s.schedule.Store, node: n, service: status.Service, cluster: status.Cluster,
+		Scheduler: s, store: s.schedule.Store, node: n, service: status.Service, cluster: status.Cluster, reader: reader, headersMax: math.MaxInt,
 		succession: succession{named: s.schedule.Replaces, unrecordedPatience: 2*s.atMost(archiveEvery) + dutyEvery, sightings: make(map[string]sighting)},
 	}
 }
 
 // step does what is due.
 func (d *duty) step(ctx context.Context) {
-	if d.archives && d.node.LogBytes(d.own.archived) >= archiveBytes {
+	if d.archives && d.node.LogBytes(d.nextEntry()-1) >= archiveBytes {
 		d.segment = timer{}
 	} else if !d.heartbeat.due() {
 		return
@@ -58,6 +64,8 @@ func (d *duty) step(ctx context.Context) {
 	admitted := d.own.record.State == Current
 	if admitted {
 		d.archiveIfDue(ctx, r)
+	} else {
+		d.cancelJob()
 	}
 	if !r.confirmed {
 		return
@@ -94,12 +102,26 @@ func (d *duty) survey(ctx context.Context, r *round) (ok bool) {
 	if r.status.Cluster != d.cluster {
 		return false
 	}
+	r.now = r.now.Add(clockOffset(r.status))
 	err := d.refresh(ctx, r.now)
 	d.report(readingLocation, err)
 	r.catalog = d.catalog
 	r.own = d.own
 	r.revision = r.status.Revision
 	return err == nil
+}
+
+// clockOffset returns by how much the clocks of the members are ahead of this one, in the median. So one wrong clock
+// among three neither deletes the window nor vouches for a time that has not come.
+func clockOffset(status node.Status) time.Duration {
+	offsets := []int64{0}
+	for _, m := range status.Members {
+		if m.Reached && m.ID != status.ID {
+			offsets = append(offsets, m.ClockOffsetMS)
+		}
+	}
+	slices.Sort(offsets)
+	return time.Duration(offsets[(len(offsets)-1)/2]) * time.Millisecond
 }
 
 // judge decides on the standing of the cluster. Without a majority it keeps the last decision.
@@ -120,7 +142,7 @@ func (d *duty) refresh(ctx context.Context, now time.Time) error {
 		}
 		d.reread = timer{}
 	}
-	c, err := readCatalog(ctx, d.store, d.service, d.catalog)
+	c, err := d.reader.read(ctx, d.store, d.service, d.headersMax)
 	if err != nil {
 		return err
 	}
@@ -131,19 +153,16 @@ func (d *duty) refresh(ctx context.Context, now time.Time) error {
 		d.recorded = own.record.State
 	}
 	switch {
-	case d.own != nil && (own.record != nil || own.established) && d.own.record.State == Current:
+	case d.own != nil && (d.own.record.State == Current || own.record == nil && !own.established):
 		own.record = d.own.record
 	case own.record == nil:
 		own.record = c.firstRecord(own, now)
 	}
 	d.catalog = c
 	d.own = own
-	if err := c.checkNewest(own); err != nil {
-		return err
-	}
-	if own.established {
-		d.reread.set(catalogEvery)
-	} else if own.record.State == Refused || own.record.State == "" {
+	if own.established && c.checkNewest(own) == nil {
+		d.reread.set(d.atMost(catalogEvery))
+	} else if own.established || own.record.State == Refused || own.record.State == "" {
 		d.reread.set(d.atMost(archiveEvery))
 	}
 	return nil
@@ -217,7 +236,7 @@ func (d *duty) writeRecord(ctx context.Context, r round) bool {
 	record.Term = r.status.Term
 	record.IntervalMS = d.atMost(heartbeatEvery).Milliseconds()
 	record.Stopped = r.last
-	if len(d.own.backups) > 0 && len(d.catalog.unreadable) == 0 {
+	if len(d.own.backups) > 0 && len(d.catalog.unreadable) == 0 && !d.catalog.partial {
 		oldest := d.own.backups[0].Index
 		record.Checkpoints = slices.DeleteFunc(record.Checkpoints, func(c checkpoint) bool { return c.Index < oldest })
 	}

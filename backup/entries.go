@@ -37,16 +37,16 @@ type Action string
 
 // The actions of a Change.
 const (
-	Set    Action = "set"
-	Delete Action = "delete"
-	Expire Action = "expire" // the row was given a TTL
+	ActionSet    Action = "set"
+	ActionDelete Action = "delete"
+	ActionExpire Action = "expire" // the row was given a TTL
 )
 
 // Entries returns the archived entries of a service from a point on, history by history; all of them for the zero
 // Point. An error ends the sequence.
 func Entries(ctx context.Context, store Store, service string, since Point) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		c, err := readCatalog(ctx, store, service, nil)
+		c, err := readCatalog(ctx, store, service)
 		if err != nil {
 			yield(Entry{}, err)
 			return
@@ -110,11 +110,11 @@ func describeEntry(e entry.Archived, written time.Time) (Entry, error) {
 		case bytes.HasPrefix(one.Key[1:], []byte(index.Prefix)):
 			continue // they would crowd out the rows
 		case space == storage.Data && one.Deleted:
-			action = Delete
+			action = ActionDelete
 		case space == storage.Data:
-			action = Set
+			action = ActionSet
 		case space == storage.Expiry && !one.Deleted:
-			action = Expire
+			action = ActionExpire
 		default:
 			continue
 		}

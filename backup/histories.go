@@ -41,18 +41,18 @@ const (
 )
 
 // Window is a range of points that a history can be restored to: each time after From and up to To, and each index
-// from FirstIndex to LastIndex.
+// from FromIndex to ToIndex. As in a Point, an index means the state before that entry.
 type Window struct {
-	From       time.Time `json:"from"`
-	To         time.Time `json:"to"`
-	FirstIndex uint64    `json:"first_index"`
-	LastIndex  uint64    `json:"last_index"`
+	From      time.Time `json:"from"`
+	To        time.Time `json:"to"`
+	FromIndex uint64    `json:"from_index"`
+	ToIndex   uint64    `json:"to_index"`
 }
 
 // Histories returns the histories of a service in a location, the oldest first. It reads the headers of backups, and
 // does not verify their contents. If some files cannot be read, it returns what the others say, and an error.
 func Histories(ctx context.Context, store Store, service string) ([]History, error) {
-	c, err := readCatalog(ctx, store, service, nil)
+	c, err := readCatalog(ctx, store, service)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", store, err)
 	}
@@ -97,7 +97,7 @@ func (c *catalog) windows(ctx context.Context, h *history) (windows []Window, er
 	windows = []Window{}
 	for rest := h.backups; len(rest) > 0; {
 		first, log := rest[0], h.spanAfter(rest[0])
-		w := Window{From: latest(first.written(), h.parent().Forked), FirstIndex: first.Index + 1, LastIndex: log.last + 1}
+		w := Window{From: latest(first.written(), h.parent().Forked), FromIndex: first.Index + 1, ToIndex: log.last + 1}
 		if len(h.lineage) > 0 && h.parent().Forked.IsZero() {
 			w.From = latest(w.From, h.start())
 		}

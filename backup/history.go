@@ -17,7 +17,7 @@ type history struct {
 	segments []segment
 	archived uint64
 	bytes    int64
-	// established is true if the history has a backup, or may have one that cannot be read.
+	// established is true if the cluster was admitted and has a backup, or may have one that cannot be read.
 	established bool
 	// lastWrite is the time of the last write in the last segment, if the record does not cover that segment.
 	lastWrite time.Time
@@ -101,7 +101,22 @@ func (h *history) mark() mark {
 // ranSince reports whether the cluster has run since it had a mark.
 func (h *history) ranSince(then mark) bool {
 	now := h.mark()
-	return now.Index > then.Index || !now.Alive.IsZero() && !now.Alive.Equal(then.Alive)
+	if !now.Alive.IsZero() && !now.Alive.Equal(then.Alive) {
+		return true
+	}
+	// Release 6dd6c22 runs without heartbeats. But a member that is left without a majority still archives the writes
+	// from just after the last one.
+	return now.Index > then.Index && h.outlivedRecord()
+}
+
+// patience returns the time without a heartbeat after which the cluster of a record counts as silent.
+func (r *record) patience() time.Duration {
+	return missedHeartbeats*time.Duration(r.IntervalMS)*time.Millisecond + heartbeatMargin
+}
+
+// outlivedRecord reports whether the history has no record, or has files from long after its last heartbeat.
+func (h *history) outlivedRecord() bool {
+	return h.record == nil || h.alive().Sub(h.record.Alive) > h.record.patience()
 }
 
 // descendsFrom reports whether a cluster is among the ancestors of the history.

@@ -27,6 +27,10 @@ func (d *duty) startJob(ctx context.Context, r round, sole bool) {
 	if d.job.result != nil {
 		return
 	}
+	if err := d.catalog.checkNewest(d.own); err != nil {
+		d.report(backingUp, err)
+		return
+	}
 	newest := d.own.newest()
 	if len(d.own.backups) > 0 {
 		if newest.name.String() != d.own.record.Verified {

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"github.com/quorate/quorate/node"
@@ -12,6 +13,8 @@ const (
 	handedOverWithin = 15 * time.Second
 	// othersStopWithin is how long a member that has handed over looks whether the others stop too.
 	othersStopWithin = time.Second
+	// admissionWithin is how long a stop waits for the end of the predecessor's heartbeats.
+	admissionWithin = stopWithin - 3*time.Second
 )
 
 // leave ends the duty of a member that keeps running, and archives what the location lacks.
@@ -32,31 +35,53 @@ func (d *duty) stop(ctx context.Context, lead *leadership) {
 	if d.cluster == "" || d.node.LocallyReady() != nil {
 		return
 	}
+	d.headersMax = headerReaders // there may be thousands, and only the newest matter now
 	r := d.beginRound(ctx)
 	last := d.isLast(ctx, lead)
 	if !d.surveyAgain(ctx, &r) {
 		return
 	}
-	last = last && d.own.record.Term <= r.status.Term
-	if last {
-		d.judge(r)
+	if !last || d.own.record.Term > r.status.Term {
+		d.archiveRest(ctx, r)
+		return
 	}
-	if d.archiveRest(ctx, r) && last {
+	if ended := lead.ended.Load(); ended != nil && !r.confirmed {
+		r.now = r.now.Add(-max(r.began.Sub(*ended), 0)) // others may have continued without this member since
+	}
+	if d.recorded != Current && r.confirmed && !d.seekAdmission(ctx, &r) {
+		return
+	}
+	// A cluster that is still waiting stores its state too. It stays a candidate that only a person can choose.
+	if d.archiveRest(ctx, r) || d.own.record.State == Waiting {
 		d.conclude(ctx, r)
-	} else if last && d.own.record.State == Waiting {
-		d.log.Error("stopping before the first backup: the writes of this cluster are not in the location")
 	}
+}
+
+// seekAdmission judges the standing of a cluster that stops before it was admitted, and waits if that takes only a
+// moment more. It reports whether the location could be read.
+func (d *duty) seekAdmission(ctx context.Context, r *round) bool {
+	d.headersMax = math.MaxInt
+	for waited := false; d.surveyAgain(ctx, r); waited = true {
+		refused := d.judge(*r)
+		if refused == nil || !refused.passing || refused.remaining > admissionWithin || waited {
+			return true
+		}
+		time.Sleep(refused.remaining + tick/10)
+		*r = d.beginRound(ctx)
+	}
+	return false
 }
 
 // isLast reports whether the cluster stops with this member: it was the last leader, or has just handed over to
 // members that stop too.
 func (d *duty) isLast(ctx context.Context, lead *leadership) bool {
-	term := lead.term.Load()
-	if term == 0 {
+	term, status := lead.term.Load(), d.node.Status(ctx)
+	switch {
+	case status.Role == node.Leader:
+		return true
+	case term == 0:
 		return false
-	}
-	status := d.node.Status(ctx)
-	if status.Term == term && (status.Leader == "" || status.Leader == status.ID) {
+	case status.Term == term && status.Leader == "":
 		return true
 	}
 	if ended := lead.ended.Load(); ended != nil && time.Since(*ended) > handedOverWithin {
@@ -109,7 +134,12 @@ func (d *duty) archiveRest(ctx context.Context, r round) bool {
 
 // conclude makes the state of a cluster that stops restorable, and records the stop.
 func (d *duty) conclude(ctx context.Context, r round) {
-	if r.confirmed && d.needsBase() && (d.writeRecord(ctx, r) || d.own.established) {
+	waiting := d.own.record.State == Waiting
+	if waiting && !r.confirmed {
+		d.log.Error("stopping before the first backup: the writes of this cluster are not in the location")
+		return
+	}
+	if r.confirmed && (waiting || d.needsBase()) && (d.writeRecord(ctx, r) || d.own.established) {
 		name := backupName{d.service, r.status.AppliedIndex, r.now}
 		if err := d.backUp(ctx, name); err != nil {
 			d.log.Error("the last backup failed", "error", err)

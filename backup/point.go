@@ -50,7 +50,7 @@ var (
 
 // choose returns the history of a point.
 func (c *catalog) choose(at Point) (*history, error) {
-	established := filter(c.histories, func(h *history) bool { return h.established })
+	established := filter(c.histories, func(h *history) bool { return h.established || len(h.backups) > 0 })
 	var found []*history
 	switch {
 	case len(established) == 0:
@@ -65,7 +65,7 @@ func (c *catalog) choose(at Point) (*history, error) {
 	case !at.Time.IsZero():
 		found = c.liveAt(at.Time)
 	default:
-		found = c.current()
+		found = append(c.current(), filter(c.histories, c.mayBeSuccessor)...)
 	}
 	switch len(found) {
 	case 0:
@@ -74,6 +74,22 @@ func (c *catalog) choose(at Point) (*history, error) {
 		return found[0], nil
 	}
 	return nil, fmt.Errorf("%w; choose one with --history (serve --restore-history, Point.History):%s", ErrAmbiguous, describeAll(found))
+}
+
+// mayBeSuccessor reports whether a cluster that is not established may have a newer state than the current history: it
+// came after that history had ended, and did not begin with the same state, or has or had a backup.
+func (c *catalog) mayBeSuccessor(h *history) bool {
+	if h.established || h.record == nil || h.record.State == Refused {
+		return false
+	}
+	return slices.ContainsFunc(c.current(), func(current *history) bool {
+		end, ok := h.record.Found[current.cluster]
+		if !ok {
+			end, ok = h.record.Replaces[current.cluster]
+		}
+		sameState := h.parent().Cluster == current.cluster && h.parent().Index >= current.lastIndex()
+		return ok && !current.ranSince(end) && (!sameState || h.record.Verified != "")
+	})
 }
 
 // withEntry returns the histories that have the state before a log entry. If none has, it returns the history that
@@ -129,7 +145,12 @@ func (h *history) bornAfter(alive time.Time) time.Time {
 func describeAll(histories []*history) string {
 	var text strings.Builder
 	for _, h := range histories {
-		fmt.Fprintf(&text, "\n  %s  from %s to %s, up to log entry %d", h.cluster, h.start().UTC().Format(time.RFC3339), h.alive().UTC().Format(time.RFC3339), h.lastIndex())
+		fmt.Fprintf(&text, "\n  %s  last seen %s", h.cluster, h.alive().UTC().Format(time.RFC3339))
+		if len(h.backups) == 0 {
+			text.WriteString(", no backup")
+		} else {
+			fmt.Fprintf(&text, ", since %s, up to log entry %d", h.start().UTC().Format(time.RFC3339), h.lastIndex())
+		}
 		if parent := h.parent(); parent.Cluster != "" {
 			fmt.Fprintf(&text, ", forked from %s at entry %d", parent.Cluster, parent.Index)
 		}

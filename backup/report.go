@@ -64,7 +64,7 @@ func (r *reporter) reportStanding(now *refusal) {
 	switch {
 	case now == nil && before != nil:
 		r.log.Info("this cluster has taken over the location of the backups")
-	case now == nil, before != nil && *before == *now:
+	case now == nil, before != nil && before.text == now.text:
 	case now.passing:
 		r.log.Warn(now.text)
 	default:

@@ -86,7 +86,7 @@ func planRestore(ctx context.Context, store Store, service string, at Point) (*r
 	if at.Index > 0 && !at.Time.IsZero() {
 		return nil, errors.New("a point has an index or a time, not both")
 	}
-	c, err := readCatalog(ctx, store, service, nil)
+	c, err := readCatalog(ctx, store, service)
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +119,7 @@ func (c *catalog) plan(at Point) (*restorePlan, error) {
 		return nil, err
 	}
 	if len(h.backups) == 0 {
-		return nil, fmt.Errorf("cluster %s was live then, and has no backup", h.cluster)
+		return nil, fmt.Errorf("cluster %s was live then, and has no backup; --history chooses another", h.cluster)
 	}
 	base, ok := h.backupBefore(at)
 	if !ok {
@@ -138,8 +138,8 @@ func (c *catalog) plan(at Point) (*restorePlan, error) {
 		p.short = p.missing(p.log.resumes - 1)
 	case at.Index > 0:
 		p.short = p.missing(at.Index - 1)
-	case !at.Time.IsZero() && (!h.stopped() || at.Time.After(time.Now())):
-		p.short = fmt.Errorf("the log ends with entry %d, and nothing from %s on is there: wait for the writes of the last minute, or use --until %d%s for the state after that entry",
+	case !at.Time.IsZero():
+		p.short = fmt.Errorf("the log ends with entry %d, and nothing from %s on is there: if the cluster runs, wait a minute; otherwise use --until %d%s for the state after that entry",
 			p.log.last, at, p.log.last+1, p.option)
 	}
 	return p, nil

@@ -120,7 +120,7 @@ func TestOpenAt(t *testing.T) {
 			s.must("read the entries", err)
 			entries = append(entries, e)
 		}
-		set := []backup.Change{{Action: backup.Set, Table: "kv", Key: []byte("version")}}
+		set := []backup.Change{{Action: backup.ActionSet, Table: "kv", Key: []byte("version")}}
 		if len(entries) != 2 || entries[0].Index != second.Index || entries[0].History != c.id() || !reflect.DeepEqual(entries[1].Changes, set) {
 			t.Fatalf("the entries are %+v", entries)
 		}
@@ -149,7 +149,7 @@ func TestOpenAt_Gap(t *testing.T) {
 		s.expectVersion(lost, 1)
 		s.expectVersion(backup.Point{}, 4)
 		windows := s.histories()[0].Windows
-		if len(windows) != 2 || windows[0].LastIndex != lost.Index || windows[1].FirstIndex != last.Index+1 {
+		if len(windows) != 2 || windows[0].ToIndex != lost.Index || windows[1].FromIndex != last.Index+1 {
 			t.Errorf("the windows are %+v", windows)
 		}
 	})

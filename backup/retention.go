@@ -5,6 +5,10 @@ import (
 	"time"
 )
 
+// refusalKept is how long the record of a refused cluster outlasts the window. It keeps a rehearsal refused that is
+// started again while production is down.
+const refusalKept = 30 * 24 * time.Hour
+
 // expired returns the names of the files that no moment from cutoff on needs, in the order in which to delete them.
 // own must be the only current history, and its newest backup must have been read back.
 func (c *catalog) expired(own *history, cutoff time.Time) (names []string) {
@@ -31,7 +35,7 @@ func (c *catalog) expired(own *history, cutoff time.Time) (names []string) {
 // this backup or a newer one, so it stays however old it is.
 func (h *history) baseAt(t time.Time) int {
 	for i, b := range slices.Backward(h.backups) {
-		if b.MadeAt.Before(t) {
+		if latest(b.MadeAt, b.LastWrite).Before(t) { // MadeAt is by the clock of one node, which may have been behind
 			return i
 		}
 	}
@@ -40,6 +44,9 @@ func (h *history) baseAt(t time.Time) int {
 
 // endedBefore reports whether a history has no moment from a time on.
 func (c *catalog) endedBefore(h *history, t time.Time) bool {
+	if h.record != nil && h.record.State == Refused && len(h.backups) == 0 {
+		t = t.Add(-refusalKept)
+	}
 	if !h.alive().Before(t) {
 		return false
 	}

@@ -26,7 +26,7 @@ const (
 	archiveEvery = time.Minute
 	archiveBytes = 8 << 20
 	// catalogEvery is how often the whole location is listed although nothing has happened.
-	catalogEvery = time.Hour
+	catalogEvery = 10 * time.Minute
 	// retryAfter is the time after which a failed backup or deletion is tried again.
 	retryAfter = time.Minute
 	// stopWithin bounds the work after the context of Run has ended.
@@ -42,8 +42,8 @@ type Schedule struct {
 	Store Store
 	// Every is the time between backups, at least 1 s. No backup is made while nothing changes. Default 1 hour.
 	Every time.Duration
-	// Keep is how far back every moment can be restored. Default 7 days. If it is negative, only the newest backup
-	// and the log after it are kept.
+	// Keep is how far back every moment can be restored. Default 7 days. However short it is, the newest backup
+	// and the log after it stay.
 	Keep time.Duration
 	// Replaces is the ids of clusters, or their first 8 digits or more, from which this cluster takes the location
 	// over once they have stopped. Their files are deleted as they leave the window of Keep. A cluster that was
@@ -70,6 +70,9 @@ func NewScheduler(schedule Schedule) (*Scheduler, error) {
 	if schedule.Every != 0 && schedule.Every < time.Second {
 		return nil, fmt.Errorf("the time between backups is %v: must be at least 1s", schedule.Every)
 	}
+	if schedule.Keep < 0 {
+		return nil, fmt.Errorf("the time to keep backups is %v: must not be negative", schedule.Keep)
+	}
 	for _, id := range schedule.Replaces {
 		if !isClusterID(id) || len(id) < 8 || len(id) > 32 {
 			return nil, fmt.Errorf("%.64q is not the id of a cluster: give 8 to 32 of the hexadecimal digits that backup list shows", id)
@@ -80,7 +83,7 @@ func NewScheduler(schedule Schedule) (*Scheduler, error) {
 	s.schedule = Schedule{
 		Store:    watchedStore{schedule.Store, &s.reporter},
 		Every:    cmp.Or(schedule.Every, time.Hour),
-		Keep:     max(cmp.Or(schedule.Keep, 7*24*time.Hour), 0),
+		Keep:     cmp.Or(schedule.Keep, 7*24*time.Hour),
 		Replaces: slices.Clone(schedule.Replaces),
 	}
 	return s, nil
@@ -128,10 +131,13 @@ func (s *Scheduler) serve(ctx, work context.Context, n *node.Node) {
 	defer ticker.Stop()
 	var d *duty
 	var check timer
+	var reader catalogReader
 	for ctx.Err() == nil {
 		if check.due() {
-			check.set(s.atMost(dutyEvery))
-			d = s.assign(work, n, d, &lead)
+			if n.Cluster() != "" {
+				check.set(s.atMost(dutyEvery))
+			}
+			d = s.assign(work, n, d, &lead, &reader)
 		}
 		var finished <-chan jobResult
 		if d != nil {
@@ -144,47 +150,52 @@ func (s *Scheduler) serve(ctx, work context.Context, n *node.Node) {
 			cancel()
 		case <-lead.changed:
 			check = timer{}
+			if d != nil {
+				d.heartbeat = timer{}
+			}
 		case result := <-finished:
 			d.finishJob(result)
 		case <-ticker.C:
 		}
 	}
 	if d == nil {
-		d = s.newDuty(n, n.Status(work))
+		d = s.newDuty(n, n.Status(work), &reader)
 	}
 	d.stop(work, &lead)
 }
 
 // assign returns the duty of this member: d, a new one, or nil. It leaves d if that has ended.
-func (s *Scheduler) assign(ctx context.Context, n *node.Node, d *duty, lead *leadership) *duty {
+func (s *Scheduler) assign(ctx context.Context, n *node.Node, d *duty, lead *leadership, reader *catalogReader) *duty {
 	if d != nil && lead.leads.Load() && d.cluster == n.Cluster() {
 		return d
 	}
 	status := n.Status(ctx)
-	onDuty := isOnDuty(status)
+	onDuty := isOnDuty(status, d != nil && d.standsInFor == status.Leader)
 	if d != nil && (!onDuty || d.cluster != status.Cluster) {
 		d.leave(ctx)
 		d = nil
 	}
 	if d == nil && onDuty {
-		d = s.newDuty(n, status)
+		d = s.newDuty(n, status, reader)
 		s.update(func(b *node.BackupStatus) { b.Member = status.Name })
-		if status.Role != node.Leader && status.Leader != "" {
-			s.log.Warn("the leader has no schedule of backups, so this member makes them; give all nodes the same settings")
-		}
+	}
+	if d != nil && status.Role != node.Leader && status.Leader != "" && status.Leader != d.standsInFor {
+		d.standsInFor = status.Leader
+		s.log.Warn("the leader has no schedule of backups, so this member makes them; give all nodes the same settings")
 	}
 	return d
 }
 
 // isOnDuty reports whether a member makes the backups. Without a leader, the member on duty only archives what was
-// committed. Two members may both be on duty for a moment, which costs only duplicate files.
-func isOnDuty(status node.Status) bool {
+// committed. Two members may both be on duty for a moment, which costs only duplicate files. A member that stands
+// in for its leader continues if that leader is slow to answer.
+func isOnDuty(status node.Status, standsIn bool) bool {
 	if status.Role != node.Follower && status.Role != node.Candidate {
 		return status.Role == node.Leader
 	}
 	return !slices.ContainsFunc(status.Members, func(m node.Member) bool {
 		if m.ID == status.Leader {
-			return m.Backups || !m.Reached
+			return m.Backups || !m.Reached && !standsIn
 		}
 		return m.Backups && m.Reached && m.ID < status.ID
 	})

@@ -125,6 +125,7 @@ func TestNewScheduler_RefusesInvalidSchedules(t *testing.T) {
 	store := backup.Dir(t.TempDir())
 	for want, schedule := range map[string]backup.Schedule{
 		"needs a Store":    {},
+		"not be negative":  {Store: store, Keep: -1},
 		"at least 1s":      {Store: store, Every: time.Millisecond},
 		`"" is not the id`: {Store: store, Replaces: []string{""}},
 		`"production" is`:  {Store: store, Replaces: []string{"production"}},

@@ -28,8 +28,9 @@ const (
 // refusal says why a cluster is not the only current history.
 type refusal struct {
 	text string
-	// passing is true while the cluster only waits.
-	passing bool
+	// passing is true while the cluster only waits, and remaining is for how long.
+	passing   bool
+	remaining time.Duration
 }
 
 // succession decides on the standing of one cluster in a location, and keeps it in the cluster's record.
@@ -100,7 +101,8 @@ func (s *succession) admit(l look, rivals []*history) *refusal {
 	}
 	if !slices.ContainsFunc(rivals, func(h *history) bool { return s.isNamed(h) || l.succeeds(h) }) {
 		r.State = "" // a stranger leaves no record
-		return refuse(rivals[0], "owns the location, and this cluster was not restored from it, so no backups are made")
+		return refuse(rivals[0], "owns the location, and this cluster was not restored from it, so no backups are made. "+
+			"To get its data back, stop the nodes, empty their data directories, and restore from the location. To keep this cluster instead")
 	}
 	if r.Found == nil {
 		r.Found = make(map[string]mark)
@@ -114,7 +116,7 @@ func (s *succession) admit(l look, rivals []*history) *refusal {
 		}
 		switch {
 		case s.isNamed(h):
-		case r.State == Refused, h.ranSince(found) && !h.stopped():
+		case r.State == Refused, h.ranSince(found):
 			r.State = Refused
 			return refuse(h, "owns the location and ran beside this cluster, as in a rehearsal, so no backups are made")
 		case l.revision < h.newest().Revision:
@@ -130,7 +132,7 @@ func (s *succession) admit(l look, rivals []*history) *refusal {
 			r.State = Waiting
 		}
 		text := fmt.Sprintf("backups begin when cluster %s, which did not stop cleanly, has been silent for %v", awaited.cluster, s.patience(awaited))
-		return &refusal{text: text, passing: true}
+		return &refusal{text: text, passing: true, remaining: s.patience(awaited) - l.now.Sub(awaited.alive())}
 	}
 	return nil
 }
@@ -151,10 +153,10 @@ func (s *succession) isNamed(h *history) bool {
 }
 
 func (s *succession) patience(h *history) time.Duration {
-	if h.record == nil {
+	if h.outlivedRecord() {
 		return s.unrecordedPatience
 	}
-	return missedHeartbeats*time.Duration(h.record.IntervalMS)*time.Millisecond + heartbeatMargin
+	return h.record.patience()
 }
 
 // isSilent reports whether a history has stopped, or has missed its heartbeats. The sightings decide if its clock was

@@ -94,7 +94,7 @@ func TestSuccession_Rehearsal(t *testing.T) {
 		productionID := production.id()
 		production.version(1)
 		archived()
-		rehearsal := s.launchOne(backup.Schedule{Keep: -1}, newest)
+		rehearsal := s.launchOne(backup.Schedule{Keep: time.Nanosecond}, newest)
 		rehearsal.version(100)
 		archived()
 		rehearsal.expectRefused(productionID)
@@ -210,10 +210,101 @@ func TestSuccession_StrangersOfTheRelease(t *testing.T) {
 		s.forgetRecords()
 		s.expectError(*newest, goodID, "--history")
 
-		empty.schedule = backup.Schedule{Keep: -1}
+		empty.schedule = backup.Schedule{Keep: time.Nanosecond}
 		empty.start(empty.members...)
 		archived()
 		empty.expectRefused(goodID)
 		s.expectVersion(backup.Point{History: goodID}, 1)
+	})
+}
+
+// A cluster that stops while it waits keeps its writes. Whether it was the successor or a rehearsal shows only later.
+func TestSuccession_StopWhileWaiting(t *testing.T) {
+	testkit.Long(t)
+	for name, rehearsal := range map[string]bool{"successor": false, "rehearsal": true} {
+		t.Run(name, func(t *testing.T) {
+			inSite(t, func(s *site) {
+				old := s.launchOne(hourly, nil)
+				old.version(1)
+				archived()
+				if !rehearsal {
+					old.crash(old.members...)
+				}
+				next := s.launchOne(hourly, newest)
+				nextID := next.id()
+				next.version(2)
+				next.stop(next.members...)
+				s.expectError(*newest, nextID, "--history")
+				s.expectVersion(backup.Point{History: nextID}, 2)
+
+				next.start(next.members...)
+				archived()
+				if rehearsal {
+					old.expectRightful()
+					next.expectRefused(old.id())
+					s.expectVersion(*newest, 1)
+				} else {
+					next.expectRightful()
+					s.expectVersion(*newest, 2)
+				}
+			})
+		})
+	}
+}
+
+// A rehearsal stays refused if production keeps only the newest backup, and if production then stops cleanly.
+func TestSuccession_RehearsalOutlastsProduction(t *testing.T) {
+	testkit.Long(t)
+	for name, together := range map[string]time.Duration{"briefly": 0, "for long": time.Minute} {
+		t.Run(name, func(t *testing.T) {
+			inSite(t, func(s *site) {
+				production := s.launchOne(backup.Schedule{Keep: time.Nanosecond}, nil)
+				rehearsal := s.launchOne(hourly, newest)
+				rehearsal.version(100)
+				time.Sleep(together)
+				production.version(1)
+				production.stop(production.members...)
+				rehearsal.stop(rehearsal.members...)
+				s.expectVersion(*newest, 1)
+			})
+		})
+	}
+}
+
+// A restored node that stops immediately, before RunOnLeader has begun, has stored its write.
+func TestSuccession_StopAtOnce(t *testing.T) {
+	testkit.Long(t)
+	for name, crash := range map[string]bool{"after a stop": false, "after a crash": true} {
+		t.Run(name, func(t *testing.T) {
+			inSite(t, func(s *site) {
+				schedule := backup.Schedule{Every: time.Second}
+				old := s.launchOne(schedule, nil)
+				if crash {
+					old.crash(old.members...)
+				} else {
+					old.stop(old.members...)
+				}
+				next := s.newCluster(1, schedule)
+				next.from = newest
+				next.start(next.members...)
+				next.put("version", "000002")
+				next.stop(next.members...)
+				s.expectVersion(*newest, 2)
+			})
+		})
+	}
+}
+
+// The only backup of a restored cluster is lost. The history before it is not the newest state.
+func TestSuccession_SuccessorLosesItsBackup(t *testing.T) {
+	testkit.Long(t)
+	inSite(t, func(s *site) {
+		old := s.launchOne(hourly, nil)
+		oldID := old.id()
+		old.stop(old.members...)
+		next := s.launchOne(hourly, newest)
+		next.stop(next.members...)
+		s.bucket.replace(s.bucket.names(".qbk")[1], nil)
+		s.expectError(*newest, oldID, "no backup", "--history")
 	})
 }

@@ -42,7 +42,7 @@ func (f *backupFlags) schedule(log *slog.Logger) (backup.Schedule, error) {
 	if err != nil {
 		return backup.Schedule{}, usage("--backup-to: %v", err)
 	}
-	schedule := backup.Schedule{Store: store, Every: f.every, Keep: cmp.Or(time.Duration(f.keep), -1), Replaces: f.replaces, Log: log}
+	schedule := backup.Schedule{Store: store, Every: f.every, Keep: cmp.Or(time.Duration(f.keep), time.Nanosecond), Replaces: f.replaces, Log: log}
 	if _, err := backup.NewScheduler(schedule); err != nil {
 		return backup.Schedule{}, usage("--backup-replaces: %v", err)
 	}

@@ -73,7 +73,7 @@ func describeHistories(histories []backup.History) string {
 			} else {
 				text.WriteString("window    ")
 			}
-			fmt.Fprintf(&text, "log entries %d to %d\n", w.FirstIndex, w.LastIndex)
+			fmt.Fprintf(&text, "before log entries %d to %d\n", w.FromIndex, w.ToIndex)
 		}
 	}
 	return text.String()
