@@ -67,6 +67,8 @@ const (
 	breaksReads    // a reader fails after half of its file
 	stalls         // each request first waits for stallTime
 	hangs          // each request waits until its context ends
+	onlyBackups    // the other faults of the set spare reads of files that are not backups
+	sometimes      // the other faults of the set affect only some requests
 
 	healthy fault = 0
 	fails         = refusesLists | refusesReads | refusesWrites | refusesDeletes
@@ -75,6 +77,10 @@ const (
 // stallTime is the delay of the fault stalls.
 const stallTime = 4 * time.Second
 
+// faultPeriod is the number of chances of which the fault sometimes takes one. It is prime, so that each kind of
+// request gets its turn.
+const faultPeriod = 11
+
 // errStore is wrapped by the errors that a fault causes.
 var errStore = errors.New("the store has a fault")
 
@@ -82,7 +88,9 @@ var errStore = errors.New("the store has a fault")
 type memStore struct {
 	*bucket
 	fault fault
-	usage usage
+	// chances counts how often a fault could have affected a request.
+	chances int
+	usage   usage
 }
 
 // usage is what a client has done.
@@ -111,8 +119,15 @@ func (s *memStore) used() usage {
 func (s *memStore) meets(f fault) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.usage.met |= s.fault & f
-	return s.fault&f != 0
+	if s.fault&f == 0 {
+		return false
+	}
+	s.chances++
+	if s.fault&sometimes != 0 && s.chances%faultPeriod != 0 {
+		return false
+	}
+	s.usage.met |= f
+	return true
 }
 
 func (s *memStore) addOpen(n int) {
@@ -167,7 +182,11 @@ func (s *memStore) Put(ctx context.Context, name string, write func(io.Writer) e
 }
 
 func (s *memStore) Get(ctx context.Context, name string) (io.ReadCloser, error) {
-	if err := s.admit(ctx, refusesReads); err != nil {
+	refusal, breakage := refusesReads, breaksReads
+	if !strings.HasSuffix(name, ".qbk") && s.meets(onlyBackups) {
+		refusal, breakage = healthy, healthy
+	}
+	if err := s.admit(ctx, refusal); err != nil {
 		return nil, err
 	}
 	s.mu.Lock()
@@ -177,7 +196,7 @@ func (s *memStore) Get(ctx context.Context, name string) (io.ReadCloser, error) 
 		return nil, fmt.Errorf("%s: %w", name, fs.ErrNotExist)
 	}
 	var r io.Reader = bytes.NewReader(f.data)
-	if s.meets(breaksReads) {
+	if s.meets(breakage) {
 		r = io.MultiReader(io.LimitReader(r, int64(len(f.data)/2)), iotest.ErrReader(fmt.Errorf("%w: connection reset", errStore)))
 	}
 	s.addOpen(1)

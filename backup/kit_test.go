@@ -183,7 +183,11 @@ func (c *cluster) launch(m *member) {
 	}
 	if from := c.from; from != nil {
 		config.Restore = func() (io.ReadCloser, error) {
-			return backup.OpenAt(context.Background(), p.store, kv.Service.Name(), *from)
+			r, err := backup.OpenAt(context.Background(), p.store, kv.Service.Name(), *from)
+			if errors.Is(err, backup.ErrNoBackups) {
+				return nil, node.ErrNothingToRestore
+			}
+			return r, err
 		}
 	}
 	var err error
@@ -193,6 +197,7 @@ func (c *cluster) launch(m *member) {
 		schedule.Log = slog.New(slog.NewTextHandler(&c.log, nil)).With("member", m.name)
 		p.scheduler, err = backup.NewScheduler(schedule)
 		c.must("make a scheduler", err)
+		p.scheduler.SetClock(c.now)
 		config.Backups = p.scheduler.Status
 	}
 	p.node, err = node.Start(kv.Service, platform.With(config, platform.Platform{
