@@ -60,9 +60,6 @@ func changes(now time.Time, before, after node.Status) (events []Event) {
 	if old, leader := leaderOf(before), leaderOf(after); leader.ID != "" && (leader.ID != old.ID || leader.Term != old.Term) {
 		add(Good, "%s leads in term %d", leader.Name, leader.Term)
 	}
-	if level, text := backupChange(before.Backups, after.Backups); text != "" {
-		add(level, "%s", text)
-	}
 	return events
 }
 

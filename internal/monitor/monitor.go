@@ -69,6 +69,8 @@ type Monitor struct {
 	last, sampled node.Status
 	sampledAt     time.Time
 	rates         map[string]float32 // by member id
+	// backups is the status of the backups in the newest status with a leader.
+	backups *node.BackupStatus
 }
 
 // Observe adds the status of a moment, and returns the cluster as it is then.
@@ -78,6 +80,12 @@ func (m *Monitor) Observe(now time.Time, status node.Status) View {
 		m.note(Event{now.UnixMilli(), Info, "Began to watch: " + status.Describe()})
 	} else {
 		m.note(changes(now, m.last, status)...)
+	}
+	if leaderOf(status).ID != "" { // otherwise each election would be a problem of the backups too
+		if level, text := backupChange(m.backups, status.Backups); text != "" {
+			m.note(Event{now.UnixMilli(), level, text})
+		}
+		m.backups = status.Backups
 	}
 	if now.Sub(m.sampledAt) >= sampleMin {
 		m.sample(now, status)

@@ -97,6 +97,19 @@ func TestMonitor_Backups(t *testing.T) {
 	}
 }
 
+func TestMonitor_Backups_ElectionIsNoEvent(t *testing.T) {
+	var m monitor.Monitor
+	status := cluster(1, "n1v")
+	status.Backups = &node.BackupStatus{Error: "no member makes backups"}
+	m.Observe(time.Unix(0, 0), cluster(1, "n1v"))
+	m.Observe(time.Unix(1, 0), status)
+	status = cluster(2, "n1l")
+	status.Backups = &node.BackupStatus{Member: "n1"}
+	if events := m.Observe(time.Unix(2, 0), status).Events; len(events) != 2 || events[1].Text != "n1 leads in term 2" {
+		t.Errorf("the events are %v", events)
+	}
+}
+
 // A member that restarts or was away must cause no spike.
 func TestMonitor_Samples(t *testing.T) {
 	var m monitor.Monitor
