@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/index"
+	"github.com/quorate/quorate/internal/schema"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -107,8 +108,8 @@ func describeEntry(e entry.Archived, written time.Time) (Entry, error) {
 	for one, ok := decoder.Next(); ok; one, ok = decoder.Next() {
 		var action Action
 		switch space := storage.Space(one.Key[0]); {
-		case bytes.HasPrefix(one.Key[1:], []byte(index.Prefix)):
-			continue // they would crowd out the rows
+		case bytes.HasPrefix(one.Key[1:], []byte(index.Prefix)), bytes.HasPrefix(one.Key[1:], []byte(schema.Prefix)):
+			continue // indexes and recorded shapes would crowd out the rows
 		case space == storage.Data && one.Deleted:
 			action = ActionDelete
 		case space == storage.Data:
