@@ -44,7 +44,7 @@ func TestArchitecture_TracesNameFunctions(t *testing.T) {
 			}
 		}
 	}
-	for _, flow := range []string{"write", "read", "watch"} {
+	for _, flow := range []string{"write", "read", "watch", "backup"} {
 		if !slices.Contains(flows, flow) {
 			t.Errorf("there is no trace of a %s", flow)
 		}
