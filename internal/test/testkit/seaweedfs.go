@@ -1,7 +1,6 @@
 package testkit
 
 import (
-	"bytes"
 	"errors"
 	"net"
 	"net/http"
@@ -59,17 +58,17 @@ func StartSeaweedFS(t testing.TB) (endpoint string) {
 			t.Logf("the log of weed ends with:\n%s", text[max(0, len(text)-4000):])
 		}
 	})
-	// A bucket is a folder. The first write to it waits for its volumes, for 15 s after the start.
-	awaitStatus(t, http.MethodPut, urls["filer"]+"/buckets/backups/first", http.StatusCreated)
-	awaitStatus(t, http.MethodDelete, urls["filer"]+"/buckets/backups/first", http.StatusNoContent)
-	awaitStatus(t, http.MethodGet, urls["s3"]+"/backups/first", http.StatusForbidden)
+	awaitStatus(t, http.MethodPost, urls["filer"]+"/buckets/backups/", http.StatusCreated) // a bucket is a folder
+	// The master delays writes, and every volume but the first, for 15 s after its start.
+	awaitStatus(t, http.MethodGet, urls["master"]+"/vol/grow?collection=backups&count=2", http.StatusOK)
+	awaitStatus(t, http.MethodGet, urls["s3"]+"/backups/key", http.StatusForbidden)
 	return urls["s3"]
 }
 
 func awaitStatus(t testing.TB, method, url string, status int) {
 	t.Helper()
 	WaitFor(t, method+" "+url, func() error {
-		request, err := http.NewRequestWithContext(Context(t), method, url, bytes.NewReader(make([]byte, 64<<10))) // a small file needs no volume
+		request, err := http.NewRequestWithContext(Context(t), method, url, nil)
 		if err != nil {
 			return err
 		}
