@@ -215,7 +215,7 @@ func (r *run) checkStorage(made time.Time) {
 		}
 		// The window begins with one older backup of each history that reaches into it.
 		needed := 0
-		if h.life().to.After(edge) || len(h.promised) > 0 && h.safe().After(edge) {
+		if h.life().to.After(edge) || h == r.latestAt(edge) {
 			needed = 1
 		}
 		if len(backups) > needed {
@@ -227,6 +227,16 @@ func (r *run) checkStorage(made time.Time) {
 			}
 		}
 	}
+}
+
+// latestAt returns the last rightful history that had begun at a time, or nil.
+func (r *run) latestAt(t time.Time) (last *history) {
+	for _, h := range r.rightful() {
+		if h.life().from.Before(t) {
+			last = h
+		}
+	}
+	return last
 }
 
 // exactMax is the first integer that a JSON client may confuse with the next one.

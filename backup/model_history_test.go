@@ -49,8 +49,6 @@ type history struct {
 	runs []span
 	// rightful is true if the cluster has ever been entitled to the location.
 	rightful bool
-	// overruled is true if it ran beside another rightful cluster, and the operator chose the other one.
-	overruled bool
 	// promised is the times that must be restorable while they are within Keep. Only a failure separates two.
 	promised []span
 	// revision and token are the highest that the cluster has shown.
@@ -183,8 +181,7 @@ func (m *model) expectOf(h *history, at backup.Point) expectation {
 	return expectation{states: h.during(h.safe(), never), promised: h == m.current || h == m.rival || h.safe().After(m.now().Add(-m.keep))}
 }
 
-// expectEntry is expect for an index, which several histories can have: a recovered cluster continues the
-// indexes of the survivor, and so does the cluster that was recovered if it has run longer.
+// expectEntry is expect for an index, which several histories can have: each cluster that begins empty counts from 1.
 func (m *model) expectEntry(at backup.Point) (e expectation) {
 	const others = 100 // more than the entries without a write in one history
 	count := 0
@@ -218,11 +215,8 @@ func (m *model) expectTime(at backup.Point) (e expectation) {
 		}
 	}
 	e.contested = len(existing) > 1
+	e.ambiguous = len(running) > 1 && at.Time.After(m.now().Add(-m.keep))
 	sources := running
-	if len(running) > 1 {
-		sources = slices.DeleteFunc(running, func(h *history) bool { return h.overruled })
-		e.ambiguous = len(sources) > 1
-	}
 	if len(running) == 0 {
 		sources = existing
 		if ended != nil && !slices.ContainsFunc(existing, func(h *history) bool { return h.life().has(at.Time, -blur) }) {

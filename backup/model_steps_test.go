@@ -36,6 +36,7 @@ func steps() []step {
 		{"quiet days", 0, (*run).quietDays},
 		{"quiet weeks", 0, (*run).quietWeeks},
 		{"restore", 0, (*run).restoreAnyMoment},
+		{"restored cluster stops while it waits", 1, (*run).stopWhileWaiting},
 		{"start over", 0, (*run).startOver},
 		{"stranger", 0, (*run).stranger},
 		{"replaced cluster returns", 0, (*run).replacedReturns},
@@ -145,9 +146,9 @@ func (r *run) replace(source *history, at backup.Point, cleanly bool) {
 	} else {
 		r.cutPower(old)
 	}
-	r.pass(r.between(0, r.keep/100))
-	if cleanly {
-		old.promiseUntil(r.now().Add(-blur))
+	time.Sleep(2 * blur)
+	if r.chance() {
+		r.pass(r.between(0, r.keep/100))
 	}
 	r.succeed(source, at, cleanly)
 }
@@ -240,6 +241,22 @@ func (r *run) intrude(h *history) {
 	r.checkRefused(h)
 }
 
+// stopWhileWaiting stops a restored cluster before it may take over from one that has crashed. Its write is the
+// newest, so a restore must not silently give the predecessor.
+func (r *run) stopWhileWaiting() {
+	old := r.current
+	r.cutPower(old)
+	h := r.begin(1, &backup.Point{}, old.root)
+	r.write(h, 1)
+	r.stopCleanly(h)
+	for _, at := range []backup.Point{{}, {History: h.id}} {
+		got, err := r.restored(r.reader, at)
+		r.judge(at, expectation{states: []rows{h.newest().rows}, promised: true, contested: at.History == ""}, got, err)
+	}
+	r.restart(h)
+	r.takeOver(h, r.silence())
+}
+
 // startOver hands the location to an empty cluster on purpose.
 func (r *run) startOver() {
 	old := r.current
@@ -305,7 +322,7 @@ func (r *run) replacedReturns() {
 	winner.schedule.Replaces = []string{loser.id}
 	r.restart(winner)
 	time.Sleep(r.silence())
-	r.current, r.rival, loser.overruled = winner, nil, true
+	r.current, r.rival = winner, nil
 }
 
 // replacedReturnsLate starts a replaced cluster again when its files have expired. It is an intruder then.
@@ -411,16 +428,18 @@ func (r *run) recover(survivor *member, want expectation) {
 	r.takeOver(h, r.silence())
 }
 
-// cleanStop stops the cluster right after a write, and starts it again later.
+// cleanStop stops the cluster right after a write, and starts it again later, at first without the store.
 func (r *run) cleanStop() {
 	h := r.current
 	r.write(h, 2)
 	r.stopCleanly(h)
 	r.check()
 	r.pass(r.between(0, 2*r.keep))
-	h.promiseUntil(r.now())
 	r.check()
-	r.restart(h)
+	r.restartWith(h, fails)
+	r.write(h, 1) // while the location still says that the cluster has stopped
+	r.check()
+	r.heal(h)
 }
 
 // powerFailure keeps the disks, so nothing explains a gap.

@@ -74,8 +74,6 @@ func newRun(t *testing.T, seed uint64, taken map[string]bool) *run {
 		checked: make(map[backup.Point]bool), states: make(map[string]rows),
 	}
 	r.model = &model{now: s.now, keep: pick(r.random, []time.Duration{2 * day, week, 30 * day})}
-	// OpenAt refuses a time in the future of the bubble, so the wall clock stays behind that.
-	time.Sleep(time.Until(time.Date(2070, 1, 1, 0, 0, 0, 0, time.UTC)))
 	s.skipped.Store(int64(time.Until(time.Date(2027+r.random.IntN(30), 1, 1, 0, 0, 0, 0, time.UTC))))
 	return r
 }
@@ -313,10 +311,16 @@ func (r *run) cutPower(h *history) {
 }
 
 // restart starts the members of a halted cluster again.
-func (r *run) restart(h *history) {
+func (r *run) restart(h *history) { r.restartWith(h, healthy) }
+
+func (r *run) restartWith(h *history, f fault) {
 	r.note("%s starts again", h.name)
 	h.runs = append(h.runs, span{r.now(), never})
-	h.start(h.members...)
+	for _, m := range h.members {
+		h.launch(m)
+	}
+	h.setFault(f)
+	h.start()
 	time.Sleep(2 * time.Second) // see site.skip
 }
 
