@@ -132,17 +132,13 @@ func TestClient_OpenConnection_ChangesItsCluster(t *testing.T) {
 	})
 	t.Run("watch", func(t *testing.T) {
 		withWatch(t, func(t *testing.T, w *watched) {
-			for _, d := range w.nodes {
-				d.become("old")
-			}
-			c := w.open()
+			w.nodes[0].become("old")
+			c := w.open(func(config *client.Config) { config.Addrs = config.Addrs[:1] })
 			defer mustClose(t, c)
 			if _, err := inc(t.Context(), c, "k"); err != nil {
 				t.Fatal(err)
 			}
-			for _, d := range w.nodes {
-				d.become("new old")
-			}
+			w.nodes[0].become("new old")
 			for _, err := range kv.Watch(within(t, 900*time.Millisecond), c, 0) { // before the next refresh
 				if err != nil {
 					t.Errorf("the watch does not follow: %v", err)
