@@ -49,7 +49,7 @@ func TestFirstRelease_Examples(t *testing.T) {
 		t.Fatal(err)
 	}
 	write("go.mod", "module user\n\ngo 1.26\n")
-	write("go.work", "go 1.26.0\n\nuse .\nuse "+strconv.Quote(here)+"\n")
+	write("go.work", "go 1.26\n\nuse .\nuse "+strconv.Quote(here)+"\n")
 	// The first two pass 0 for a field with a default, which 6dd6c22 replaces. The others take seconds.
 	const skipped = "^(TestWhatMakesNoSenseIsRefused|TestTTLIsBounded|TestBankIsLinearizableUnderFaults|TestSumNeverChangesInAnyView)$"
 	test := exec.Command("go", "test", "-mod=readonly", "-vet=off", "-count=1", "-skip", skipped, "./...")
