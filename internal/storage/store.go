@@ -59,6 +59,9 @@ var spaces = [...]Space{Data, Expiry, ExpiryQueue, Replies, RepliesByAge, Sessio
 // keyBytesMax is the maximum length of a key without its space.
 const keyBytesMax = engine.RawPrefixBytes + quorate.KeyBytesMax + expiryBytes
 
+// The longest key and its space must fit a record of the memtable.
+const _ = uint(memtable.KeyBytesMax - (keyBytesMax + 1))
+
 // withinLimits reports whether the state can hold a value of a length under a key, which begins
 // with its space.
 func withinLimits(key []byte, valueBytes int) bool {
