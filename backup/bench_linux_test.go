@@ -116,7 +116,8 @@ func hasBackup(s node.BackupStatus) bool { return !s.Last.IsZero() }
 func (r *benchRun) put(n *node.Node, first, end int, key func(int) uint64) {
 	random, value := rand.NewChaCha8([32]byte{byte(first), byte(first >> 8), byte(first >> 16), byte(first >> 24)}), make([]byte, benchValueBytes)
 	for from := first; from < end; from += benchBatch {
-		r.check(n.Update(r.Context(), func(tx *quorate.Tx) error {
+		ctx, cancel := context.WithTimeout(r.Context(), testkit.Timeout) // the disk may be slower than the writer
+		r.check(n.Update(ctx, func(tx *quorate.Tx) error {
 			for i := from; i < min(from+benchBatch, end); i++ {
 				random.Read(value)
 				if _, err := (kv.Put{Key: kv.Key(fmt.Sprintf("%016x", key(i))), Value: values.Bytes(string(value))}).Apply(tx); err != nil {
@@ -125,6 +126,7 @@ func (r *benchRun) put(n *node.Node, first, end int, key func(int) uint64) {
 			}
 			return nil
 		}))
+		cancel()
 	}
 }
 
