@@ -15,9 +15,9 @@ import (
 func (p *program) backupListCommand() *cobra.Command {
 	output := choice{outputTable, []string{outputTable, outputJSON}}
 	cmd := &cobra.Command{
-		Use:   "list LOCATION",
+		Use:   "list PLACE",
 		Short: "Show the histories of regular backups, and what can be restored",
-		Long: `Show the histories in LOCATION, a directory or s3://BUCKET/PREFIX with regular backups. Each
+		Long: `Show the histories in PLACE, a directory or s3://BUCKET/PREFIX with regular backups. Each
 restore and recovery starts a history, which is named by the id of its cluster. restore --until
 accepts the times and log entries in each window; between two windows the log has a gap.
 

@@ -18,9 +18,9 @@ const entryTime = "2006-01-02T15:04:05.000000Z"
 func (p *program) backupLogCommand() *cobra.Command {
 	var since moment
 	cmd := &cobra.Command{
-		Use:   "log LOCATION",
+		Use:   "log PLACE",
 		Short: "List what was written, to find a moment for restore --until",
-		Long: `List the log entries beside the regular backups in LOCATION, a directory or s3://BUCKET/PREFIX:
+		Long: `List the log entries beside the regular backups in PLACE, a directory or s3://BUCKET/PREFIX:
 number, time, and which keys of which tables were written. restore --until with the number
 or the time of an entry restores the state before it.`,
 		Example: "  " + p.name + " backup log s3://backups/" + p.dirName() + " --since 2026-12-21T14:00:00Z | grep delete",

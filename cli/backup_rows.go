@@ -11,12 +11,12 @@ import (
 func (p *program) backupRowsCommand() *cobra.Command {
 	var until moment
 	cmd := &cobra.Command{
-		Use:   "rows FILE|LOCATION",
+		Use:   "rows FILE|PLACE",
 		Short: "Write the rows in a backup as lines of JSON",
 		Long: `Write the rows of all tables in a backup to standard output, each as a line of JSON.
 restore makes a new cluster of such lines, which may be edited before.
 
-- stands for standard input, and LOCATION is as for restore. The state is unpacked to the
+- stands for standard input, and PLACE is as for restore. The state is unpacked to the
 directory for temporary files meanwhile, which TMPDIR changes.`,
 		Example: "  " + p.name + " backup - | " + p.name + " backup rows - > rows.json",
 		Args:    oneFile,

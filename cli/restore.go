@@ -19,17 +19,17 @@ func (p *program) restoreCommand() *cobra.Command {
 	var dir string
 	var until moment
 	cmd := &cobra.Command{
-		Use:   "restore FILE|LOCATION",
+		Use:   "restore FILE|PLACE",
 		Short: "Start a new cluster from a backup",
 		Long: `Initialize a new cluster's first node from a backup, in an empty data directory. Then
 start this node with serve, and the others with serve --join and empty directories. FILE
 can be - for standard input, and can have rows from backup rows.
 
-LOCATION is the directory or s3://BUCKET/PREFIX of regular backups (serve --backup-to). The
+PLACE is the directory or s3://BUCKET/PREFIX of regular backups (serve --backup-to). The
 cluster gets the newest state there. With --until, it gets the state before a log entry or
 a time, from the cluster that was live then. If several fit, the command lists them and
-changes nothing: choose one with --history. backup list LOCATION shows what can be restored,
-and backup log LOCATION lists the entries.
+changes nothing: choose one with --history. backup list PLACE shows what can be restored,
+and backup log PLACE lists the entries.
 
 The cluster of the backup is not touched, and none of its nodes can join the new one
 with its data. serve --restore does the same at the first start.`,
