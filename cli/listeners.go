@@ -13,6 +13,10 @@ import (
 // portFailure returns the failure for an error about a port, which names its flag; nil for other errors.
 func (p *program) portFailure(err error) *failure {
 	if e, ok := errors.AsType[*ports.ExposedError](err); ok {
+		if e.Own {
+			return usage("--%s %s is not on loopback, and that port has no login, even with a secret or a password: "+
+				"use 127.0.0.1, or add --insecure if a firewall protects the port", e.Name, e.Addr)
+		}
 		return usage("--%s %s is not on loopback, and other machines could read and destroy all data without a login: "+
 			"run `%s secret > cluster.secret`, and start each node with `--secret-file cluster.secret`; or add --insecure if a firewall protects the ports",
 			e.Name, e.Addr, p.name)

@@ -51,6 +51,8 @@ func TestListener_Settings(t *testing.T) {
 	check(0, `grpc: "" # --grpc`, "--grpc=")
 	check(2, `--grpc: address "4"`, "--grpc=4")
 	check(2, "--grpc :4 is not on loopback", "--grpc=:4")
+	check(2, "that port has no login", "--grpc=:4", "--resp-password-file", mustWrite(t, "password", "a long password"))
+	check(0, "--grpc", "--grpc=:4", "--insecure")
 	t.Setenv("TICKETS_GRPC", "127.0.0.1:5")
 	check(0, "grpc: 127.0.0.1:5 # $TICKETS_GRPC")
 }

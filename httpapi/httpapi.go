@@ -96,7 +96,7 @@ type Config struct {
 	// Hosts is the names of this server in the requests of its clients, without a port. One that
 	// begins with a dot stands for all names that end with it. Serve refuses requests for other names,
 	// except localhost and IP addresses: they may come from a page of another site. A server of your
-	// own that uses Handler must check the names itself.
+	// own that uses Handler must check the names itself, or with Server.CheckHost.
 	Hosts []string
 	// TLS, if not nil, is used by Serve. Only health checks are answered without it, unless AlsoPlain is set.
 	TLS       *tls.Config
@@ -161,11 +161,11 @@ func New(config Config) *Server {
 	s.closing, s.close = context.WithCancel(context.Background())
 	s.mux, s.routes = s.newMux()
 	s.handler = s.harden(foreign.Handler(http.HandlerFunc(s.route)))
-	s.http = newHTTPServer(s.checkHost(s.handler), config.Log)
+	s.http = newHTTPServer(s.CheckHost(s.handler), config.Log)
 	s.drain.watch(s.http)
 	return s
 }
 
 // Handler returns the handler of all routes, for a server of your own. It limits bodies; that
-// server must limit connections, and check the header Host: see Config.Hosts.
+// server must limit connections, and check the header Host: see CheckHost.
 func (s *Server) Handler() http.Handler { return s.handler }

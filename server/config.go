@@ -34,7 +34,8 @@ type Config struct {
 	// see Server.ServeHTTP.
 	HTTP string
 	// Hosts is more names at which clients reach this node, such as the name of a proxy. The names in the
-	// addresses and the name of the machine are included. See httpapi.Config.Hosts.
+	// addresses and the name of the machine are included. HTTP and Server.ServeHTTP refuse other names. See
+	// httpapi.Config.Hosts.
 	Hosts []string
 	// RESP is the address of the Redis protocol, which the Go client and the command line use. Default: no port.
 	RESP string
@@ -57,8 +58,9 @@ type Config struct {
 	Certificate *pki.Files
 	// TLS is an alternative to Certificate, for certificates that are not in files.
 	TLS *tls.Config
-	// Insecure allows ports without a login that other machines can reach. Without it, the ports for clients must
-	// be on loopback unless there is a Secret or a Password, and the peer port unless it has TLS.
+	// Insecure allows ports without a login that other machines can reach. Without it, the ports of the APIs must
+	// be on loopback unless there is a Secret or a Password, the peer port unless it has TLS, and a Listener unless
+	// it has Authenticates.
 	Insecure bool
 
 	// Backups schedules backups if it has a Store. The node then keeps its log for at least backup.LogRetention.
@@ -100,9 +102,14 @@ func (c *Config) check() error {
 	return nil
 }
 
+// apiPorts returns the ports of the APIs.
+func (c *Config) apiPorts() []ports.Port {
+	return []ports.Port{{Name: ports.HTTP, Addr: c.HTTP}, {Name: ports.RESP, Addr: c.RESP}}
+}
+
 // clientPorts returns the ports other than the peer port.
 func (c *Config) clientPorts() []ports.Port {
-	all := []ports.Port{{Name: ports.HTTP, Addr: c.HTTP}, {Name: ports.RESP, Addr: c.RESP}}
+	all := c.apiPorts()
 	for _, l := range c.Listeners {
 		all = append(all, ports.Port{Name: l.Name, Addr: l.Addr})
 	}

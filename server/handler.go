@@ -19,7 +19,7 @@ const startWaitMax = 5 * time.Second
 
 var (
 	errNotServing = quorate.Errorf(quorate.CodeUnavailable, "this node is not running: use another node, or retry")
-	errExposed    = quorate.Errorf(quorate.CodeForbidden, "without a login, the API is served at localhost and loopback addresses only: "+
+	errExposed    = quorate.Errorf(quorate.CodeForbidden, "without a login, the API is served at localhost and loopback TCP addresses only: "+
 		"set server.Config.Secret, name the user with auth.As, or set Insecure if a firewall protects the port")
 )
 
@@ -30,8 +30,9 @@ var (
 // Your server provides TLS and limits connections. If there is no port Config.HTTP, set Config.Node.HTTP to
 // the address and the prefix, such as "10.0.0.1:8080/quorate", so that the command backup finds the routes.
 //
-// Without Config.Secret, Password or Insecure, it serves only requests to a loopback address, and requests
-// whose user a handler in front of it has named with auth.As.
+// Like the port, it refuses unknown host names: see Config.Hosts. Without Config.Secret, Password or Insecure, it
+// serves only requests to localhost or a loopback address over TCP. Neither rule applies to a request whose
+// user a handler in front of it has named with auth.As.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !s.config.hasLogin() && !s.config.Insecure && isExposed(r) {
 		httpapi.WriteResult(w, nil, errExposed)
@@ -45,18 +46,18 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer in.mounted.end()
-	in.http.Handler().ServeHTTP(w, r)
+	in.handler.ServeHTTP(w, r)
 }
 
 // isExposed reports whether a request without a user may come from another machine. A host name other than
-// localhost points to a proxy, or to a page of another site (DNS rebinding).
+// localhost points to a proxy, or to a page of another site (DNS rebinding). A Unix socket may have a proxy too.
 func isExposed(r *http.Request) bool {
-	local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
-	if !ok || acl.OriginOf(r.Context()).Login != "" {
+	if acl.OriginOf(r.Context()).Login != "" {
 		return false
 	}
+	local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	host := (&url.URL{Host: r.Host}).Hostname()
-	return !local.IP.IsLoopback() || !ports.IsLoopback(net.JoinHostPort(host, "0"))
+	return !ok || !local.IP.IsLoopback() || !ports.IsLoopback(net.JoinHostPort(host, "0"))
 }
 
 // requests counts the requests in flight in ServeHTTP. The caller's HTTP server knows them, but does not know

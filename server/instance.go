@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"sync"
 	"time"
 
@@ -26,6 +27,8 @@ type instance struct {
 	dashboard *web.Dashboard
 	http      *httpapi.Server
 	resp      *respapi.Server
+	// handler is the handler of http with its check of the header Host, for Server.ServeHTTP.
+	handler http.Handler
 	// mounted is the requests in Server.ServeHTTP.
 	mounted requests
 }
@@ -45,7 +48,7 @@ func (s *Server) runNode(ctx context.Context) error {
 	defer s.retire()
 	apis := listeners.Serve(map[string]ports.Server{ports.HTTP: in.http, ports.RESP: in.resp})
 	stopBackground := s.runBackground(ctx, in)
-	own := s.startTasks(ctx, in.node, listeners)
+	own := s.startTasks(s.withUsers(ctx, in.users), in.node, listeners)
 
 	select {
 	case <-own.serving.Done():
@@ -100,6 +103,7 @@ func (s *Server) start(listeners ports.Listeners) (*instance, error) {
 	in.users = auth.New(n, s.logins())
 	in.resp = s.newRESP(in, config.RESP)
 	in.http = s.newHTTP(in)
+	in.handler = in.http.CheckHost(in.http.Handler())
 	s.current = in
 	s.announce()
 	return in, nil

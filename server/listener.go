@@ -12,11 +12,12 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// Listener is a TCP port for a protocol of your own. The server opens it with its other ports, gives it the
-// TLS of the APIs, and refuses the addresses that it refuses for them: see Config.Insecure.
+// Listener is a TCP port for a protocol of your own. The server opens it with its other ports, and gives it
+// the TLS of the APIs.
 //
-// The server does not log clients in on this port. Calls on the node have all rights, unless Serve names a
-// user with auth.As.
+// The server does not log clients in on this port, even with Config.Secret or Password. Calls on the node have all
+// rights, unless Serve names a user with Login or auth.As. So Addr must be on loopback, unless Authenticates or
+// Config.Insecure is set.
 type Listener struct {
 	// Name identifies the port in errors and in Config.OnStart. With package cli, it is the name of a flag.
 	Name string
@@ -24,6 +25,9 @@ type Listener struct {
 	Addr string
 	// Protocols is the protocols that TLS negotiates (ALPN). gRPC needs "h2".
 	Protocols []string
+	// Authenticates declares that Serve authenticates each client, with Login or in its own way. It allows an Addr
+	// that other machines can reach.
+	Authenticates bool
 	// Serve accepts and serves connections. It is called each time the node has started, when the node may have no
 	// leader yet. When the server stops, ctx ends and the listener is closed. Serve should then answer the
 	// requests in flight, close its connections and return. The node stays open for that, for at most 10 s.

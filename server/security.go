@@ -56,9 +56,14 @@ func (c *Config) hasLogin() bool { return c.Secret != nil || c.Password != "" }
 
 // keepPrivate returns an error if other machines are to reach a port that has no login.
 func (c *Config) keepPrivate() error {
+	for _, l := range c.Listeners {
+		if !l.Authenticates && l.Addr != "" && ports.LeavesMachine(l.Addr) {
+			return &ports.ExposedError{Name: l.Name, Addr: l.Addr, Own: true}
+		}
+	}
 	var open []ports.Port
 	if !c.hasLogin() {
-		open = c.clientPorts()
+		open = c.apiPorts()
 	}
 	if c.Node.PeerTLS == nil {
 		open = append(open, ports.Port{Name: "peer", Addr: c.Node.Peer}, ports.Port{Name: "advertise", Addr: c.Node.Advertise})

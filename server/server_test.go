@@ -15,6 +15,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/backup"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -42,6 +43,10 @@ func TestNew_Refuses(t *testing.T) {
 		{server.Config{HTTP: ":1"}, "", "the http address :1 is not on loopback"},
 		{server.Config{RESP: "0.0.0.0:1"}, "", "the resp address"},
 		{server.Config{Listeners: own("grpc", ":1")}, "", "the grpc address"},
+		{server.Config{Listeners: own("grpc", ":1"), Secret: secret}, "", "that listener has no login"},
+		{server.Config{Listeners: own("grpc", ":1"), Password: "sesame"}, "", "that listener has no login"},
+		{server.Config{Listeners: own("grpc", ":1"), Insecure: true}, "", ""},
+		{server.Config{Listeners: []server.Listener{{Name: "grpc", Addr: ":1", Authenticates: true, Serve: idle}}}, "", ""},
 		{server.Config{Password: "sesame"}, ":1", "the peer address"},
 		{server.Config{HTTP: ":1", Password: "sesame"}, "", ""},
 		{server.Config{HTTP: ":1", Secret: secret}, ":1", ""},
@@ -83,6 +88,11 @@ func TestServeHTTP_UnderAPrefix(t *testing.T) {
 		rebound.Host = "other.example"
 		expect(t, mux, remote, 403, "without a login")
 		expect(t, mux, rebound, 403, "without a login")
+		for _, local := range []net.Addr{&net.UnixAddr{Name: "api.sock", Net: "unix"}, nil} {
+			ctx := context.WithValue(t.Context(), http.LocalAddrContextKey, local)
+			expect(t, mux, request("GET", "/q/v1/status", "").WithContext(ctx), 403, "without a login")
+			expect(t, mux, request("GET", "/q/v1/status", "").WithContext(auth.As(ctx, "default")), 200, "leader")
+		}
 		expect(t, mux, remote.WithContext(auth.As(remote.Context(), "default")), 200, "leader")
 
 		go expect(t, mux, request("GET", "/q/v1/events", ""), 200, "data: ")
@@ -98,6 +108,55 @@ func TestServeHTTP_UnderAPrefix(t *testing.T) {
 		}
 		wantError(t, s.Run(t.Context()), "only once")
 	})
+}
+
+func TestServeHTTP_ChecksTheHost(t *testing.T) {
+	secret := newSecret(t)
+	for name, admit := range map[string]func(*server.Config){
+		"Insecure":  func(c *server.Config) { c.Insecure = true },
+		"Anonymous": func(c *server.Config) { c.Secret, c.Anonymous = secret, true },
+		"AlsoPlain": func(c *server.Config) { c.Secret, c.Node.AlsoPlain = secret, true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				config := inMemory(1)[0]
+				config.Hosts = []string{"proxy.example"}
+				config.Node.HTTP = "db.example:8080/q"
+				admit(&config)
+				s := start(t, config)
+				for host, status := range map[string]int{"other.example": 403, "proxy.example": 200, "db.example:8080": 200, "192.0.2.1": 200} {
+					r, probe := request("GET", "/v1/operations", ""), request("GET", "/livez", "")
+					r.Host, probe.Host = host, host
+					expect(t, s, r, status, "")
+					expect(t, s, r.WithContext(auth.As(r.Context(), "default")), 200, "")
+					expect(t, s, probe, 200, "")
+				}
+			})
+		})
+	}
+}
+
+func TestLogin(t *testing.T) {
+	for password, want := range map[string]string{"sesame": "password is wrong", "": "a secret or a password"} {
+		config := onLoopback(t)
+		config.Password = password
+		config.Node.ElectionTimeout = 50 * time.Millisecond
+		serving := make(chan context.Context, 1)
+		config.Listeners = []server.Listener{{Name: "own", Addr: "127.0.0.1:0", Serve: func(ctx context.Context, l net.Listener, n *node.Node) error {
+			serving <- ctx
+			return idle(ctx, l, n)
+		}}}
+		start(t, config).ready(t)
+		ctx := <-serving
+		// After a wrong password, the node may be too slow to ask itself for newer users.
+		if _, err := server.Login(ctx, "127.0.0.1:1", "default", "guess"); quorate.CodeOf(err) != quorate.CodeUnavailable {
+			wantError(t, err, want)
+		}
+		session, err := server.Login(ctx, "127.0.0.1:1", "default", password)
+		if admitted := err == nil && session.User() == "default"; admitted != (password != "") {
+			t.Errorf("with the password %q: user %q, %v", password, session.User(), err)
+		}
+	}
 }
 
 func TestTask_Fails(t *testing.T) {

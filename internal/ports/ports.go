@@ -28,10 +28,18 @@ func (e *ListenError) Error() string { return fmt.Sprintf("open the %s port: %v"
 func (e *ListenError) Unwrap() error { return e.Err }
 
 // ExposedError is the refusal of an address that other machines could use without a login.
-type ExposedError struct{ Name, Addr string }
+type ExposedError struct {
+	Name, Addr string
+	// Own is true for a server.Listener, which a secret does not protect.
+	Own bool
+}
 
 // Error implements error.
 func (e *ExposedError) Error() string {
+	if e.Own {
+		return fmt.Sprintf("the %s address %s is not on loopback, and that listener has no login, even with a secret or a password: "+
+			"authenticate its clients and set Listener.Authenticates, or set Insecure if a firewall protects the port", e.Name, e.Addr)
+	}
 	return fmt.Sprintf("the %s address %s is not on loopback, and other machines could read and destroy all data without a login: "+
 		"set server.Config.Secret, or set Insecure if a firewall protects the ports", e.Name, e.Addr)
 }
