@@ -16,6 +16,7 @@ import (
 // Reader is a backup and the archived log after it, as node.Restore reads them. It must be closed.
 type Reader struct {
 	pipe   *io.PipeReader
+	ctx    context.Context
 	cancel context.CancelFunc
 	done   chan struct{} // closed when the writer of the pipe has ended
 	name   string
@@ -23,7 +24,12 @@ type Reader struct {
 }
 
 // Read implements io.Reader. It fails at the end if the log does not reach the point.
-func (r *Reader) Read(p []byte) (int, error) { return r.pipe.Read(p) }
+func (r *Reader) Read(p []byte) (int, error) {
+	if err := r.ctx.Err(); err != nil { // a store may ignore the context, as a directory does
+		return 0, err
+	}
+	return r.pipe.Read(p)
+}
 
 // Close implements io.Closer.
 func (r *Reader) Close() error {
@@ -54,7 +60,7 @@ func OpenAt(ctx context.Context, store Store, service string, at Point) (*Reader
 	}
 	pipe, w := io.Pipe()
 	name := strings.TrimSuffix(store.String(), "/") + "/" + plan.backup.name.String()
-	r := &Reader{pipe: pipe, cancel: cancel, done: make(chan struct{}), name: name, size: plan.backup.size}
+	r := &Reader{pipe: pipe, ctx: ctx, cancel: cancel, done: make(chan struct{}), name: name, size: plan.backup.size}
 	go func() {
 		defer close(r.done)
 		buffer := bufio.NewWriterSize(w, 64<<10)

@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"path"
 	"strings"
@@ -69,12 +71,13 @@ with its data. serve --restore does the same at the first start.`,
 
 // restoreFrom returns the node.Config.Restore for openRestore; nil if from is "". If the node makes its own backups
 // in that location, the location is empty at the very first start, and the cluster then begins empty.
-func (p *program) restoreFrom(from string, until moment, backupTo string) func() (io.ReadCloser, error) {
+//
+// When ctx ends, the restore fails with the error of ctx. The node takes context.Canceled for a clean stop.
+func (p *program) restoreFrom(ctx context.Context, from string, until moment, backupTo string) func() (io.ReadCloser, error) {
 	if from == "" {
 		return nil
 	}
-	return func() (io.ReadCloser, error) {
-		ctx := context.Background()
+	open := func() (io.ReadCloser, error) {
 		if until != (moment{}) || !sameLocation(from, backupTo) {
 			return p.openRestore(ctx, from, until)
 		}
@@ -84,6 +87,51 @@ func (p *program) restoreFrom(from string, until moment, backupTo string) func()
 		}
 		return state, err
 	}
+	return func() (io.ReadCloser, error) {
+		state, err := open()
+		if err != nil {
+			return nil, cmp.Or(ctx.Err(), err)
+		}
+		return interruptible{state, ctx}, nil
+	}
+}
+
+// interruptible is a backup that cannot be read after its context has ended. Files ignore contexts.
+type interruptible struct {
+	io.ReadCloser
+	ctx context.Context
+}
+
+// Read implements io.Reader.
+func (r interruptible) Read(p []byte) (int, error) {
+	if err := r.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return r.ReadCloser.Read(p)
+}
+
+// Close also returns the error of the context, because a restore of rows does not wrap the errors of Read.
+func (r interruptible) Close() error { return errors.Join(r.ReadCloser.Close(), r.ctx.Err()) }
+
+// Name returns the name of the backup, for error messages.
+func (r interruptible) Name() string {
+	if file, ok := r.ReadCloser.(interface{ Name() string }); ok {
+		return file.Name()
+	}
+	return "the backup"
+}
+
+// Size returns the number of bytes for a meter, or 0 if it is unknown.
+func (r interruptible) Size() int64 {
+	switch file := r.ReadCloser.(type) {
+	case interface{ Size() int64 }:
+		return file.Size()
+	case fs.File:
+		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
+			return info.Size()
+		}
+	}
+	return 0
 }
 
 // sameLocation reports whether two locations differ at most in their spelling.

@@ -69,7 +69,7 @@ or of another service or cluster. The last line says what to do.`,
 			if s.config.LogRetention == 0 || cmd.Flags().Changed("trailing-entries") && !cmd.Flags().Changed("log-retention") {
 				s.config.LogRetention = -1
 			}
-			s.config.Restore = p.restoreFrom(restore, until, s.backups.to)
+			s.config.Restore = p.restoreFrom(cmd.Context(), restore, until, s.backups.to)
 			if ports.IsLoopback(s.config.Peer) {
 				s.config.AloneAfter = claimWait(s.config.ElectionTimeout)
 			}

@@ -104,7 +104,9 @@ func (s *Server) schedule() (err error) {
 // error if the server cannot start, or if it fails later: see ErrStopped and node.ErrPermanent.
 //
 // To stop, the server transfers leadership, answers the calls in flight, stops tasks and listeners, archives the
-// rest of the log, and closes the node. That takes less than 30 s.
+// rest of the log, and closes the node. That takes less than 30 s, except during a restore: the server waits until
+// the reader from node.Config.Restore ends or fails. If that reader fails with context.Canceled, as the one from
+// backup.OpenAt does when its context is canceled, Run returns nil, and the next start restores again.
 func (s *Server) Run(ctx context.Context) (err error) {
 	s.mu.Lock()
 	ran := s.ran

@@ -3,6 +3,7 @@ package server_test
 import (
 	"context"
 	"io"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -48,8 +49,22 @@ func TestRun_StopsInOrder(t *testing.T) {
 		synctest.Wait()
 		must(t, s.stop())
 
+		// A stop interrupts a restore, and the next start restores again.
 		config = inMemory(1)[0]
-		config.Node.Restore = func() (io.ReadCloser, error) { return backup.OpenAt(t.Context(), store, "kv", backup.Point{}) }
+		ctx, stop := context.WithCancel(t.Context())
+		config.Node.Restore = func() (io.ReadCloser, error) {
+			defer stop()
+			return backup.OpenAt(ctx, store, "kv", backup.Point{})
+		}
+		must(t, server.Run(ctx, kv.Service, config))
+		var restored atomic.Bool
+		config.Node.Restore = func() (io.ReadCloser, error) {
+			restored.Store(true)
+			return backup.OpenAt(t.Context(), store, "kv", backup.Point{})
+		}
 		expect(t, start(t, config), request("POST", "/get", `{"key":"last"}`), 200, `{"value":2,`)
+		if !restored.Load() {
+			t.Error("the stop did not interrupt the restore")
+		}
 	})
 }
