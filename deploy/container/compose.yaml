@@ -14,7 +14,7 @@ x-node: &node
   cap_drop: [ALL]
   security_opt: [no-new-privileges]
   restart: unless-stopped
-  stop_grace_period: 30s # 10 s to hand over and answer, 8 s to archive the log, 10 s to close
+  stop_grace_period: 40s # 10 s to hand over and answer, 9 s to archive the log, 10 s to close, 5 s to write the last messages
 
 # A node tells the others its host name.
 services:

@@ -23,8 +23,9 @@ spec:
       annotations: {{ toJson . }}
       {{- end }}
     spec:
-      # 10 s to hand over and answer, 10 s to close. There is no preStop hook: to stop a member never removes it.
-      terminationGracePeriodSeconds: 30
+      # 10 s to hand over and answer, 9 s to archive the log, 10 s to close, 5 s to write the last messages.
+      # There is no preStop hook: to stop a member never removes it.
+      terminationGracePeriodSeconds: 40
       # The variables of a Service named quorate would begin with QUORATE_, like those of the flags.
       enableServiceLinks: false
       {{- with include "quorate.serviceAccount" . }}
