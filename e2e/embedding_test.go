@@ -98,6 +98,10 @@ func TestEmbedded_IsOperated(t *testing.T) {
 	}
 	mustRun(t, dir, "go", "mod", "edit", "-module=example.com/embedded", "-require=github.com/quorate/quorate@v0.0.0", "-replace=github.com/quorate/quorate="+root)
 	mustRun(t, dir, "go", "build", "-buildvcs=false", "-o", "embedded", ".")
+	// The other six addresses have defaults. With these three, no port is opened.
+	if out, err := output(t, dir, filepath.Join(dir, "embedded"), "a", "b", "c"); err != nil || strings.Count(out, "stopped: ") != 3 {
+		t.Errorf("with three invalid addresses: %v\n%s", err, out)
+	}
 	addrs := freeAddrs(t, 9)
 	program := newProcess(t, filepath.Join(dir, "embedded"), addrs...)
 	program.dir = dir
@@ -205,4 +209,15 @@ func TestOwnCode_OnThreeProcesses(t *testing.T) {
 			t.Errorf("node %d did not stop cleanly:\n%s", i, log)
 		}
 	}
+}
+
+func TestOwnCode_Schedule(t *testing.T) {
+	skipWithoutSignals(t)
+	dir, addrs := t.TempDir(), freeAddrs(t, 2)
+	program := filepath.Join(dir, "schedule")
+	mustRun(t, "..", "go", "build", "-o", program, "./examples/schedule/cmd/schedule")
+	node := newProcess(t, program, "serve", "--alone", "--data-dir", filepath.Join(dir, "data"), "--http", addrs[0], "--peer", addrs[1])
+	node.start()
+	awaitMatch(t, `report of \d`, func() (string, error) { return node.printed(), nil })
+	node.stopCleanly(syscall.SIGTERM)
 }

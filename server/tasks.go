@@ -16,7 +16,8 @@ import (
 // it calls Node.RunOnLeader.
 //
 // It is called once the node is ready, and again with the new node after each node.ErrRestart. It may return nil at
-// any time. If it returns an error, the server stops and Run returns that error.
+// any time. If it returns an error, the server stops and Run returns that error. So after an error that may
+// pass, such as a failed call on the node, it should pause and retry until ctx ends.
 //
 // ctx ends when the server stops. The node stays open until the task has returned, for at most 10 s. An error
 // is only logged then.

@@ -1,10 +1,9 @@
-// Command embedded runs three nodes. Its arguments are their peer, HTTP and Redis addresses, three of each.
+// Command embedded runs three nodes. Optional arguments replace their peer, HTTP and Redis addresses, three of each.
 package main
 
 import (
 	"context"
 	"fmt"
-	"log"
 	"os"
 	"os/signal"
 	"sync"
@@ -18,13 +17,14 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	addrs := os.Args[1:]
+	addrs := []string{"127.0.0.1:7302", "127.0.0.1:7312", "127.0.0.1:7322",
+		"127.0.0.1:7300", "127.0.0.1:7310", "127.0.0.1:7320", "127.0.0.1:7301", "127.0.0.1:7311", "127.0.0.1:7321"}
+	copy(addrs, os.Args[1:])
 	var nodes sync.WaitGroup
 	for i := range 3 {
-		config := server.Config{HTTP: addrs[3+i], RESP: addrs[6+i]}
+		config := server.Config{HTTP: addrs[3+i], RESP: addrs[6+i], Backups: backup.Schedule{Store: backup.Dir("backups")}}
 		config.Node = node.Config{Dir: fmt.Sprint("data/", i), Peer: addrs[i], Join: addrs[:3]}
-		config.Backups = backup.Schedule{Store: backup.Dir("backups")}
-		nodes.Go(func() { log.Println("stopped:", server.Run(ctx, kv.Service, config)) })
+		nodes.Go(func() { fmt.Println("stopped:", server.Run(ctx, kv.Service, config)) })
 	}
 	nodes.Wait()
 }

@@ -4,6 +4,7 @@ package office_test
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"net/url"
@@ -62,6 +63,14 @@ func testOffice(t *testing.T, web, redis string, run func(context.Context, node.
 		if err := <-served; err != nil {
 			t.Error(err)
 		}
+	})
+	var log strings.Builder
+	testkit.WaitFor(t, "the node to be ready", func() error {
+		log.Reset()
+		if cli.Run(t.Context(), queue.Service, []string{"health", "--http", web + "/api"}, nil, io.Discard, &log) != 0 {
+			return errors.New(log.String())
+		}
+		return nil
 	})
 	base := "http://" + web
 	if got := mustPost(t, base+"/visa", "application/x-www-form-urlencoded", url.Values{"name": {"ann"}}.Encode()); got != "ticket 1\n" {

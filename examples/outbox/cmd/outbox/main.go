@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"log"
 	"net"
 	"strings"
 	"sync"
@@ -40,25 +41,41 @@ func main() {
 
 // relay prints each message, on the leader.
 func relay(ctx context.Context, n *node.Node) error {
-	return outbox.Relay(ctx, n, func(_ context.Context, key string, m outbox.Message) error {
-		_, err := fmt.Printf("delivered %s: %s\n", key, m.Body)
-		return err
+	return retry(ctx, func() error {
+		return outbox.Relay(ctx, n, func(_ context.Context, key string, m outbox.Message) error {
+			_, err := fmt.Printf("delivered %s: %s\n", key, m.Body)
+			return err
+		})
 	})
 }
 
-// serveLines serves connections until the listener is closed, and then waits for them.
+// retry calls run until ctx ends, with a pause after each error. To return the error would stop the node, although
+// the cause may pass: a full queue, or too many open files.
+func retry(ctx context.Context, run func() error) error {
+	for {
+		err := run()
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(time.Second):
+			log.Println("retrying:", err)
+		}
+	}
+}
+
+// serveLines serves connections until ctx ends, which closes the listener, and then waits for them.
 func serveLines(ctx context.Context, listener net.Listener, n *node.Node) error {
 	var conns sync.WaitGroup
 	defer conns.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	for {
-		conn, err := listener.Accept()
-		if err != nil {
-			return err
+	return retry(ctx, func() error {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return err
+			}
+			conns.Go(func() { answer(ctx, conn, n) })
 		}
-		conns.Go(func() { answer(ctx, conn, n) })
-	}
+	})
 }
 
 // answer sends a message for each line "TO BODY", and replies with its key. When ctx ends, it stops reading, and

@@ -4,6 +4,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"log"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -23,10 +24,19 @@ func (Due) Read(view *quorate.View) (time.Time, error) {
 
 var service = quorate.Define("schedule", schedule.Next, quorate.Read[Due]("DUE", "Return when the next report is due."))
 
+// makeReports retries after an error, because to return the error would stop the node.
 func makeReports(ctx context.Context, n *node.Node) error {
-	return schedule.Every(ctx, n, "report", 10*time.Second, func(context.Context) {
-		fmt.Println("report of", time.Now().Format(time.RFC3339))
-	})
+	for {
+		err := schedule.Every(ctx, n, "report", 10*time.Second, func(context.Context) {
+			fmt.Println("report of", time.Now().Format(time.RFC3339))
+		})
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(time.Second):
+			log.Println("retrying the schedule:", err)
+		}
+	}
 }
 
 func main() { cli.Main(service, cli.Task(makeReports)) }

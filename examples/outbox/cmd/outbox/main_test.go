@@ -1,0 +1,69 @@
+//go:build soak
+
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/auth"
+	"github.com/quorate/quorate/examples/outbox"
+	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/quoratetest"
+)
+
+// failsOnce is a listener whose first Accept fails.
+type failsOnce struct {
+	net.Listener
+	failed bool
+}
+
+func (l *failsOnce) Accept() (net.Conn, error) {
+	if !l.failed {
+		l.failed = true
+		return nil, errors.New("too many open files")
+	}
+	return l.Listener.Accept()
+}
+
+// The first Accept fails, and the calls of the relay fail until its user exists.
+func TestFunctions_Retry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := quoratetest.NewCluster(t, service, 1).Leader().Node()
+		ctx, stop := context.WithCancel(t.Context())
+		port, ended := testkit.NewPipeListener(), make(chan error, 2)
+		context.AfterFunc(ctx, func() { port.Close() })
+		go func() { ended <- serveLines(ctx, &failsOnce{Listener: port}, n) }()
+		go func() { ended <- relay(auth.As(ctx, "ann"), n) }()
+		time.Sleep(3 * time.Second)
+		if len(ended) > 0 {
+			t.Fatal(<-ended)
+		}
+		conn := port.Dial(t)
+		fmt.Fprintln(conn, "bob hello")
+		if key, err := bufio.NewReader(conn).ReadString('\n'); key != "bob/1\n" {
+			t.Errorf("got %q, %v", key, err)
+		}
+		if _, err := auth.New(n, auth.Config{}).Command(ctx, "SETUSER", "ann", "on", "nopass", "~*", "+@all"); err != nil {
+			t.Error(err)
+		}
+		time.Sleep(3 * time.Second)
+		err := n.View(ctx, func(view *quorate.View) error {
+			if _, pending := outbox.Pending.Get(view, "bob/1"); pending {
+				return errors.New("the message was not delivered")
+			}
+			return nil
+		})
+		stop()
+		if err := errors.Join(err, <-ended, <-ended); err != nil {
+			t.Error(err)
+		}
+	})
+}
