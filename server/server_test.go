@@ -137,6 +137,7 @@ func TestServeHTTP_ChecksTheHost(t *testing.T) {
 }
 
 func TestLogin(t *testing.T) {
+	testkit.Long(t)
 	for password, want := range map[string]string{"sesame": "password is wrong", "": "a secret or a password"} {
 		config := onLoopback(t)
 		config.Password = password
