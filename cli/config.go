@@ -175,7 +175,7 @@ func setFromFile(f *pflag.Flag, value *yaml.Node, place string) error {
 
 func (p *program) configCommand() *cobra.Command {
 	var check *cobra.Command
-	check = serveWith(p, func(s *serverFlags, _ context.Context) error {
+	check = p.serveWith(func(s *serverFlags, _ context.Context) error {
 		s.config.Log = slog.New(slog.DiscardHandler)
 		config, err := s.serverConfig()
 		if err != nil {

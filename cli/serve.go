@@ -19,10 +19,10 @@ const claimMargin = 250 * time.Millisecond
 // without a leader, a candidate requests votes within two election timeouts.
 func claimWait(election time.Duration) time.Duration { return 2*election + claimMargin }
 
-func (p *program) serveCommand() *cobra.Command { return serveWith(p, (*serverFlags).run) }
+func (p *program) serveCommand() *cobra.Command { return p.serveWith((*serverFlags).run) }
 
 // serveWith returns the command serve, which ends with a call of run.
-func serveWith(p *program, run func(*serverFlags, context.Context) error) *cobra.Command {
+func (p *program) serveWith(run func(*serverFlags, context.Context) error) *cobra.Command {
 	s := serverFlags{program: p}
 	var restore string
 	var until moment
