@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
@@ -72,12 +73,12 @@ func TestNode_ArchiveLog_FromOtherMembers(t *testing.T) {
 		c.net.Cut(host(0), host(keeper))
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if _, err := archive(ctx, 0, 1, 2); !errors.Is(err, context.Canceled) || errors.Is(err, node.ErrLogTruncated) {
+		if _, err := archive(ctx, 0, 1, 2); !errors.Is(err, context.Canceled) || hasNoSource(err) {
 			t.Errorf("with a canceled context: %v", err)
 		}
 		c.heal()
 		c.stop(keeper)
-		if _, err := archive(t.Context(), 0, 1, status.AppliedIndex); !errors.Is(err, node.ErrLogTruncated) {
+		if _, err := archive(t.Context(), 0, 1, status.AppliedIndex); !hasNoSource(err) {
 			t.Errorf("without the member that has the entries: %v", err)
 		}
 	})
@@ -110,8 +111,12 @@ func TestStatus_FirstIndex_EmptyLog(t *testing.T) {
 		if err := n.ArchiveLog(t.Context(), io.Discard, s.FirstIndex, s.AppliedIndex); err != nil {
 			t.Errorf("from the first index: %v", err)
 		}
-		if err := n.ArchiveLog(t.Context(), io.Discard, s.FirstIndex-1, s.AppliedIndex); !errors.Is(err, node.ErrLogTruncated) {
+		if err := n.ArchiveLog(t.Context(), io.Discard, s.FirstIndex-1, s.AppliedIndex); !hasNoSource(err) {
 			t.Errorf("from before the first index: %v", err)
 		}
 	})
+}
+
+func hasNoSource(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "no member that answers has the entry")
 }

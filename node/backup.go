@@ -12,7 +12,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/level"
-	"github.com/quorate/quorate/internal/replica"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -108,13 +107,10 @@ func (i *BackupInfo) reflect(state storage.Meta) {
 	i.Index, i.Revision, i.LastWrite = state.Index, state.Revision, state.Clock.Time.Date(state.Clock.Offset)
 }
 
-// ErrLogTruncated is wrapped by the error of ArchiveLog if no member that answers has an entry in its log any
-// more; see Config.LogRetention. Members of release 6dd6c22 send no entries.
-var ErrLogTruncated = replica.ErrLogTruncated
-
 // ArchiveLog writes the committed log entries from first to last to w. Restore accepts them after a
 // backup, and so goes back to any entry. Entries that the log of this node lacks are read from other
-// members; Member.FirstIndex says how far back their logs reach.
+// members; Member.FirstIndex says how far back their logs reach; see Config.LogRetention. Members of release
+// 6dd6c22 send no entries.
 func (n *Node) ArchiveLog(ctx context.Context, w io.Writer, first, last uint64) error {
 	return n.replica.ArchiveLog(ctx, w, first, last)
 }

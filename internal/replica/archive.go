@@ -40,8 +40,8 @@ const (
 // A piece that ends with the largest entry must fit one frame, with 1 KiB for the header of its record.
 const _ = uint(transport.LogBytesMax - logPieceBytes - entry.BytesMax - 1<<10)
 
-// ErrLogTruncated is node.ErrLogTruncated.
-var ErrLogTruncated = errors.New("no member that answers has the entry in its log")
+// errNoSource may be temporary: a member that is silent now may have the entry.
+var errNoSource = errors.New("no member that answers has the entry in its log")
 
 // ArchiveLog writes the committed entries from first to last to w, as an archived log. It reads entries that
 // the log of this node lacks from other members.
@@ -113,9 +113,9 @@ func (s *logSources) read(ctx context.Context, first, last uint64) (records []by
 		reasons = append(reasons, fmt.Sprintf("%s: %v", m.Addr, err))
 	}
 	if len(reasons) == 0 {
-		return nil, 0, ErrLogTruncated
+		return nil, 0, errNoSource
 	}
-	return nil, 0, fmt.Errorf("%w (%s)", ErrLogTruncated, strings.Join(reasons, "; "))
+	return nil, 0, fmt.Errorf("%w (%s)", errNoSource, strings.Join(reasons, "; "))
 }
 
 // checkLogPiece returns the index of the last record in a reply, or an error unless the reply consists of
