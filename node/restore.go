@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"syscall"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -31,12 +32,37 @@ func nameBackup(backup io.Reader, err error) error {
 	return fmt.Errorf("%s: %w", name, err)
 }
 
-// explainBackup is nameBackup for a backup that cannot be read, and says what to do.
-func explainBackup(backup io.Reader, err error) error {
-	if errors.Is(err, level.ErrNewer) {
-		return permanentError{nameBackup(backup, err)}
+// backupSource reads a backup, and tells a failure to deliver it from wrong or missing bytes.
+type backupSource struct {
+	backup io.Reader
+	// err is the first error of backup other than io.EOF. Each later Read returns it.
+	err error
+}
+
+// Read implements io.Reader.
+func (s *backupSource) Read(p []byte) (n int, err error) {
+	if s.err != nil {
+		return 0, s.err
 	}
-	return fmt.Errorf("%w; if it is damaged, move it away and restore the backup before it", nameBackup(backup, err))
+	n, err = s.backup.Read(p)
+	if err != io.EOF {
+		s.err = err
+	}
+	return n, err
+}
+
+// explain is nameBackup for a backup that cannot be restored. If its bytes are to blame, it says what to do.
+func (s *backupSource) explain(err error) error {
+	_, diskFailed := errors.AsType[syscall.Errno](err)
+	switch {
+	case errors.Is(err, level.ErrNewer):
+		return permanentError{nameBackup(s.backup, err)}
+	case s.err != nil:
+		return nameBackup(s.backup, s.err)
+	case diskFailed:
+		return nameBackup(s.backup, err)
+	}
+	return fmt.Errorf("%w; if it is damaged, move it away and restore the backup before it", nameBackup(s.backup, err))
 }
 
 // Restore makes an empty data directory that of the first member of a new cluster, with the state in a
@@ -104,7 +130,8 @@ func restore(config Config, dir *directory, r *replica.Replica, backup io.Reader
 // restoreState makes the state in a backup, or that of exported rows, the state of a replica. It describes that
 // state, and returns the lineage of a cluster that continues from it.
 func restoreState(dir *directory, r *replica.Replica, backup io.Reader) (info BackupInfo, lineage []Ancestor, err error) {
-	own, stream := dir.identity(), bufio.NewReader(backup)
+	source := &backupSource{backup: backup}
+	own, stream := dir.identity(), bufio.NewReader(source)
 	var snapshot io.Reader = stream
 	var header backupHeader
 	if first, _ := stream.Peek(1); string(first) == "{" {
@@ -119,7 +146,7 @@ func restoreState(dir *directory, r *replica.Replica, backup io.Reader) (info Ba
 		snapshot, lineage = rows.state, rows.lineage
 		header.BackupInfo = BackupInfo{Service: own.Service, MadeAt: time.Now().UTC(), Keys: rows.count}
 	} else if header, err = readBackupHeader(stream); err != nil {
-		return info, nil, explainBackup(backup, err)
+		return info, nil, source.explain(err)
 	}
 	info = header.BackupInfo
 	if info.Service != own.Service {
@@ -127,7 +154,7 @@ func restoreState(dir *directory, r *replica.Replica, backup io.Reader) (info Ba
 	}
 	state, err := r.Restore(own.Node, snapshot)
 	if errors.Is(err, raftgroup.ErrSnapshot) {
-		err = explainBackup(backup, err)
+		err = source.explain(err)
 	}
 	if err != nil {
 		return info, nil, err

@@ -2,17 +2,20 @@ package node_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/iotest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/platform"
@@ -269,17 +272,33 @@ func TestRestore_Refused(t *testing.T) {
 		if err := into(vfs.NewMem(), quorate.Define("other"), bytes.NewReader(backup)); err == nil || !strings.Contains(err.Error(), `is of the service "kv"`) {
 			t.Errorf("to another service: %v", err)
 		}
+		blames := func(err error) bool { return err != nil && strings.Contains(err.Error(), "move it away") }
 		// After any failure the same directory can be used again, for a backup or for a new node.
 		disk := vfs.NewMem()
 		for _, at := range []int{0, 100, len(backup) / 2, len(backup) - 1} {
 			damaged := slices.Clone(backup)
 			damaged[at] ^= 1
-			if err := into(disk, kv.Service, bytes.NewReader(damaged)); err == nil {
-				t.Errorf("with a flipped bit in byte %d: restored", at)
+			if err := into(disk, kv.Service, bytes.NewReader(damaged)); !blames(err) {
+				t.Errorf("with a flipped bit in byte %d: %v", at, err)
 			}
-			if err := into(disk, kv.Service, io.MultiReader(bytes.NewReader(backup[:at]), iotest.ErrReader(io.ErrClosedPipe))); err == nil {
-				t.Errorf("after %d bytes: restored", at)
+			// That is the error of a broken HTTP connection too.
+			failing := io.MultiReader(bytes.NewReader(backup[:at]), iotest.ErrReader(io.ErrUnexpectedEOF))
+			if err := into(disk, kv.Service, failing); !errors.Is(err, io.ErrUnexpectedEOF) || blames(err) {
+				t.Errorf("with a source that fails after %d bytes: %v", at, err)
 			}
+		}
+		if err := into(disk, kv.Service, bytes.NewReader(backup[:len(backup)-1])); !blames(err) {
+			t.Errorf("without the last byte: %v", err)
+		}
+		source := bytes.NewReader(backup)
+		full := errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind == errorfs.OpMkdirAll && source.Len() < len(backup) {
+				return syscall.ENOSPC
+			}
+			return nil
+		}))
+		if err := into(full, kv.Service, source); err == nil || blames(err) {
+			t.Errorf("with a full disk: %v", err)
 		}
 		if err := into(disk, kv.Service, bytes.NewReader(backup)); err != nil {
 			t.Error(err)
