@@ -20,10 +20,10 @@ const (
 )
 
 // beginHistory takes the numbers of a new history from the clock, and returns its first index. made is when the
-// backup was made; zero if there is none.
-func beginHistory(config Config, r *replica.Replica, self transport.NodeID, made time.Time) (index uint64, err error) {
+// backup was made; zero if there is none. unseen is true if the numbers of the state are from a restore.
+func beginHistory(config Config, r *replica.Replica, self transport.NodeID, made time.Time, unseen bool) (index uint64, err error) {
 	now := config.platform.Now()
-	next, err := r.BeginHistory(self, now)
+	next, err := r.BeginHistory(self, unseen, now)
 	if err != nil {
 		return 0, err
 	}
@@ -44,7 +44,8 @@ func beginHistory(config Config, r *replica.Replica, self transport.NodeID, made
 	return next.Revision, nil
 }
 
-// fork makes a restored state that of a new cluster with a lineage.
+// fork makes a restored state that of a new cluster with a lineage. A directory that was forked before keeps its
+// numbers while they are above the clock.
 func fork(config Config, dir *directory, r *replica.Replica, lineage []Ancestor) error {
 	lineage = slices.Clone(lineage)
 	var made time.Time
@@ -52,7 +53,8 @@ func fork(config Config, dir *directory, r *replica.Replica, lineage []Ancestor)
 		parent := &lineage[len(lineage)-1]
 		made, parent.Forked = parent.When, config.platform.Now().UTC()
 	}
-	index, err := beginHistory(config, r, dir.identity().Node, made)
+	own := dir.identity()
+	index, err := beginHistory(config, r, own.Node, made, own.Cluster != "")
 	if err != nil {
 		return err
 	}
@@ -76,18 +78,20 @@ func (n *Node) beginRestored() error {
 }
 
 // beginRecovered begins the history of a cluster that this node has recovered, unless it has begun. Since is then
-// the index after the last entry of the old cluster. Release 6dd6c22 writes a configuration there, and an empty
-// entry after it, before it raises the revision.
+// the index after the last entry of the old cluster.
 func (n *Node) beginRecovered() error {
 	id := n.dir.identity()
-	end := n.replica.LogEnd().Index
-	if len(id.InitialMembers) == 0 || id.Since <= 1 || min(end, n.replica.LastIndex()) > id.Since+1 {
+	if len(id.InitialMembers) == 0 || id.Since <= 1 {
 		return nil
 	}
+	if begun, err := n.replica.HasBegun(id.Since); begun || err != nil {
+		return err
+	}
+	end := n.replica.LogEnd().Index
 	if max(end, n.replica.Status().State.Index) < id.Since-1 {
 		return fmt.Errorf("the cluster was formed after entry %d, but the log ends at %d: put back the newest copy of the whole data directory", id.Since-1, end)
 	}
-	if _, err := beginHistory(n.config, n.replica, id.Node, time.Time{}); err != nil {
+	if _, err := beginHistory(n.config, n.replica, id.Node, time.Time{}, false); err != nil {
 		return fmt.Errorf("start the recovered cluster: %w", err)
 	}
 	return nil

@@ -206,6 +206,31 @@ func TestHistory_WrongClock(t *testing.T) {
 	})
 }
 
+// The clock is fast during the restore, and is set before the first start.
+func TestHistory_ClockSetAfterTheRestore(t *testing.T) {
+	testkit.Long(t)
+	inBubble(t, func(t *testing.T) {
+		c := startCluster(t, 1)
+		defer c.close()
+		c.inc(0, "hits")
+		backup := c.mustBackup(0)
+		var seen numbers
+		for _, fast := range []time.Duration{30 * time.Second, 0, time.Hour} {
+			c.change = func(_ int, config *node.Config) {
+				platform.Of(config).Now = func() time.Time { return time.Now().Add(fast) }
+			}
+			c.restoreFirst(backup)
+			var log testkit.Buffer
+			c.change = func(_ int, config *node.Config) { config.Log = slog.New(slog.NewTextHandler(&log, nil)) }
+			c.start(0)
+			seen.rise(c, fmt.Sprintf("a restore with a clock that is %v fast", fast))
+			if warned := strings.Contains(log.String(), "behind the data"); warned != (fast == time.Hour) {
+				t.Errorf("after a clock that was %v fast, the log is:\n%s", fast, log.String())
+			}
+		}
+	})
+}
+
 func TestRestore_RowsHeader_Refused(t *testing.T) {
 	testkit.Long(t)
 	const ancestor = `{"cluster":"875a7b9134ec69e85d064c3e5e047820"}`
@@ -213,6 +238,7 @@ func TestRestore_RowsHeader_Refused(t *testing.T) {
 		`{"revision":9007199254740992}`:              "exact in JSON",
 		`{"revision":1,"lineage":[{"cluster":"x"}]}`: "line 1: lineage",
 		`{"revision":1,"lineage":[{"cluster":"875a7b9134ec69e85d064c3e5e047820","term":4294967297}]}`: "the term 4294967297",
+		`{"revision":1,"lineage":[{"cluster":"875a7b9134ec69e85d064c3e5e047820","term":4294967296}]}`: "too close to the highest term",
 		`{"revision":1,"lineage":[` + strings.Repeat(ancestor+",", 16) + ancestor + `]}`:              "17 ancestors",
 	} {
 		if _, err := node.Restore(kv.Service, onDisk(vfs.NewMem()), strings.NewReader(header)); err == nil || !strings.Contains(err.Error(), want) {

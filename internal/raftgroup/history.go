@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate/internal/statemachine"
+	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/storage/wal"
 	"github.com/quorate/quorate/internal/transport"
 )
@@ -26,7 +27,7 @@ const (
 	// revisionGap separates a state from the next history if the clock does not. It takes 127 days to commit as
 	// many transactions at 100,000 a second. termGap does the same for terms.
 	revisionGap, termGap = 1 << 40, 1 << 20
-	// RevisionMax is the highest revision after which 256 histories can begin below 2^53, whatever the clock says.
+	// RevisionMax is the highest revision after which 255 histories can begin below 2^53, whatever the clock says.
 	RevisionMax = 1<<53 - 512*revisionGap
 	// TermMax is the highest term that a node with an empty log accepts.
 	TermMax = termRiseMax
@@ -49,8 +50,9 @@ type Numbers struct {
 	Ahead bool
 }
 
-// nextNumbers returns the numbers of a history that begins now, after a state with a revision and a term.
-func nextNumbers(revision, term uint64, now time.Time) (Numbers, error) {
+// nextNumbers returns the numbers of a history that begins now, after a state with a revision and a term. If unseen
+// is set, those are from a restore and no client has seen them, so they need not be exceeded.
+func nextNumbers(revision, term uint64, unseen bool, now time.Time) (Numbers, error) {
 	if now.Year() > yearMax {
 		return Numbers{}, fmt.Errorf("the clock of this machine shows %s, and revisions and terms continue from it: set the clock",
 			now.UTC().Format(time.RFC3339))
@@ -58,8 +60,19 @@ func nextNumbers(revision, term uint64, now time.Time) (Numbers, error) {
 	micros, seconds := uint64(max(now.UnixMicro(), 0)), uint64(max(now.Unix(), 0))
 	next := Numbers{Revision: above(revision, micros, revisionGap), Term: max(term, seconds)}
 	next.Ahead = next.Revision > micros || term > seconds+termLeadMax
-	if next.Ahead {
+	switch {
+	case unseen:
+		next.Revision = max(revision, micros)
+		next.Ahead = revision > micros+termLeadMax*1e6 || term > seconds+termLeadMax
+	case next.Ahead:
 		next.Term = above(term, seconds, termGap)
+	}
+	// The history needs room to grow. The old numbers count too, because the new ones may have overflowed.
+	if max(next.Term, term) > TermMax-termGap {
+		return Numbers{}, fmt.Errorf("a history after the term %d would be too close to the highest term, %d: restore exported rows with a lower term in their first line", term, uint64(TermMax))
+	}
+	if max(next.Revision, revision) > 1<<53-revisionGap {
+		return Numbers{}, fmt.Errorf("a history after the revision %d would be too close to 2^53, up to which revisions are exact in JSON: restore exported rows with a lower revision in their first line", revision)
 	}
 	return next, nil
 }
@@ -85,8 +98,9 @@ func TermWait(term uint64, now time.Time) time.Duration {
 }
 
 // BeginHistory makes all that this node has, committed or not, the first snapshot of a new group whose only member
-// it is. It is called before Start, and can be called again after a crash.
-func (s *SnapshotStore) BeginHistory(log *wal.Log, machine *statemachine.Machine, self transport.NodeID, now time.Time) (Numbers, error) {
+// it is. It is called before Start, and can be called again after a crash. If unseen is set, the node has not run
+// since a restore, and keeps its numbers unless the clock has passed them.
+func (s *SnapshotStore) BeginHistory(log *wal.Log, machine *statemachine.Machine, self transport.NodeID, unseen bool, now time.Time) (Numbers, error) {
 	snapshot, snapshotTerm := s.last()
 	if err := matchLog(log, snapshot, snapshotTerm); err != nil {
 		return Numbers{}, err
@@ -97,7 +111,7 @@ func (s *SnapshotStore) BeginHistory(log *wal.Log, machine *statemachine.Machine
 		}
 	}
 	state, vote := machine.Meta(), log.Vote()
-	next, err := nextNumbers(max(state.Revision, state.Index, snapshot, log.LastIndex()), max(state.Term, vote.Term), now)
+	next, err := nextNumbers(max(state.Revision, state.Index, snapshot, log.LastIndex()), max(state.Term, vote.Term), unseen, now)
 	if err != nil {
 		return Numbers{}, err
 	}
@@ -110,6 +124,33 @@ func (s *SnapshotStore) BeginHistory(log *wal.Log, machine *statemachine.Machine
 	}
 	time.Sleep(headStart)
 	return next, nil
+}
+
+// HasBegun reports whether a node has begun the history of a cluster that it has recovered. since is the index after
+// the last entry of the old cluster. It is called before Start.
+//
+// BeginHistory leaves a snapshot after since. Release 6dd6c22 writes a configuration at since, and continues the log.
+// Its history has begun once a command takes effect or the members change. Its commands have no effect while the
+// state of the old cluster is ahead of the log.
+func (s *SnapshotStore) HasBegun(log *wal.Log, state storage.Meta, since uint64) (bool, error) {
+	if s.SnapshotIndex() >= since {
+		return true, nil
+	}
+	for index := since; index <= log.LastIndex(); index++ {
+		e, err := log.Entry(index)
+		if err != nil {
+			return false, fmt.Errorf("read log entry %d: %w", index, err)
+		}
+		switch kind := raft.LogType(e.Kind); {
+		case index == since && kind != raft.LogConfiguration:
+			return false, nil // an entry of the old cluster that was never committed
+		case index > since && kind == raft.LogConfiguration:
+			return true, nil
+		case kind == raft.LogCommand && (e.Index > state.Index || e.Term <= state.Term):
+			return true, nil // it will be merged, or the state has a term of the new cluster
+		}
+	}
+	return false, nil
 }
 
 // renumber moves the state to a later index and revision, and makes it the snapshot of a group with some voters.

@@ -90,7 +90,12 @@ func (r *Replica) Restore(self transport.NodeID, snapshot io.Reader) (storage.Me
 }
 
 // BeginHistory makes this node the only member of a new group, which has all that the node has, under numbers from
-// the wall clock. It is called before Start.
-func (r *Replica) BeginHistory(self transport.NodeID, now time.Time) (raftgroup.Numbers, error) {
-	return r.snapshots.BeginHistory(r.wal, r.machine, self, now)
+// the wall clock. It is called before Start. See raftgroup.SnapshotStore.BeginHistory.
+func (r *Replica) BeginHistory(self transport.NodeID, unseen bool, now time.Time) (raftgroup.Numbers, error) {
+	return r.snapshots.BeginHistory(r.wal, r.machine, self, unseen, now)
+}
+
+// HasBegun is raftgroup.SnapshotStore.HasBegun.
+func (r *Replica) HasBegun(since uint64) (bool, error) {
+	return r.snapshots.HasBegun(r.wal, r.machine.Meta(), since)
 }
