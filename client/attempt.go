@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -22,14 +23,21 @@ type history struct {
 	lastErr error
 	// rejected is set if no node accepts this client, so that another attempt is useless.
 	rejected bool
-	// cluster is the id of the cluster that received the last attempt, and unknownIn that of the first cluster
-	// which may have applied a call.
-	cluster, unknownIn string
+	// cluster is the id of the cluster that received the last attempt.
+	cluster string
+	// unknownIn is the ids of the clusters that may have applied a call.
+	unknownIn []string
 }
 
 // mayRepeatIn reports whether a cluster would recognize a call that an earlier attempt has applied.
 func (h *history) mayRepeatIn(c *cluster) bool {
-	return h.unknownIn == "" || h.unknownIn == c.id || !c.Rows
+	return !slices.ContainsFunc(h.unknownIn, c.LostAnswersOf)
+}
+
+// mayWrite reports whether a call is neither a query nor the lookup of an answer.
+func (c *Client) mayWrite(call quorate.Call) bool {
+	operation, known := internal.Lookup(c.service, &call)
+	return c.policy.Writes(&call) && (!known || operation.Writes())
 }
 
 // attempt is one frame on one connection: calls of one caller, who waits.
@@ -107,7 +115,7 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 		c.active.Store(true)
 	}
 	cn, err := c.pick(ctx, h.node)
-	if err == nil && !h.mayRepeatIn(cn.cluster) {
+	if err == nil && !h.mayRepeatIn(cn.cluster) && slices.ContainsFunc(calls, c.mayWrite) {
 		err = errRows
 	}
 	if err != nil {

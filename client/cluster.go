@@ -77,7 +77,11 @@ func (c *Client) findCluster(now time.Time) (wait time.Duration, err error) {
 	c.cluster = first.cluster
 	c.setMembers(first.cluster.members)
 	c.running.Go(c.refreshMembers)
-	c.closeOthers(c.healthyNode(nil, now))
+	used := c.healthyNode(nil, now)
+	if used == nil || used.cluster.id != c.cluster.id { // a node of an ended cluster may answer too
+		used = first
+	}
+	c.closeOthers(used)
 	return 0, nil
 }
 

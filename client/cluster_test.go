@@ -103,6 +103,18 @@ func TestClient_GoesWithARecoveredCluster(t *testing.T) {
 		if n, err := inc(t.Context(), early, "k"); n != 2 || err != nil {
 			t.Errorf("with nodes of both, inc is %d, %v", n, err)
 		}
+		for range 16 { // the preferred address is drawn
+			late := w.open()
+			before := w.nodes[1].frames.Load()
+			_, err := inc(t.Context(), late, "other")
+			mustClose(t, late)
+			if err != nil || w.nodes[1].frames.Load() != before+1 {
+				t.Fatalf("with nodes of both, the call did not go to the recovered cluster: %v", err)
+			}
+		}
+		if n := w.nodes[0].frames.Load(); n != 1 {
+			t.Errorf("the ended cluster got %d frames, and one before the recovery", n)
+		}
 		w.nodes[0].close()
 		time.Sleep(time.Millisecond)
 		if n, err := inc(t.Context(), c, "k"); n != 3 || err != nil {

@@ -16,8 +16,11 @@ import (
 //	restored from its own, in one or more steps  once no node of its own answers: it may be a rehearsal
 //	restored from an ancestor of its own         the same, if it began later: its revisions are higher
 //
-// Only a new connection for calls makes that decision. If a refresh of the members or a connection for waiting
-// calls finds another cluster at an address, it closes the connections there, so that the client dials again.
+// An open connection for calls counts as an answer: the refresh of the members ends it if its node is silent.
+//
+// Only a new connection for calls makes that decision. If a refresh finds that a node has changed its cluster, or a
+// connection for waiting calls finds the recovered cluster, the connections to that address are closed, so that the
+// client dials again.
 //
 // Sessions continue. A call number is never used twice, and a restored state has either both the effect and the
 // answer of a call, or neither. That is not so after a restore from rows: see history.mayRepeatIn.
@@ -62,6 +65,9 @@ func (c *Client) follow(n *node, named *cluster) {
 	defer c.mu.Unlock()
 	if c.cluster.id != own.id {
 		return // another connection was faster
+	}
+	if !named.recoveredFrom(own.id) && slices.ContainsFunc(c.nodes, func(n *node) bool { return len(n.conns) > 0 }) {
+		return // one address may lead to both clusters
 	}
 	c.cluster = named
 	c.closeOthers(nil)

@@ -5,8 +5,11 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"net"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -149,38 +152,109 @@ func TestClient_OpenConnection_ChangesItsCluster(t *testing.T) {
 	})
 }
 
-// A call was applied, its reply was lost, and the cluster is restored before the next attempt.
+// One address leads to the cluster of the client, and for new connections to a restore of it.
+func TestClient_OpenConnection_KeepsItsCluster(t *testing.T) {
+	for _, path := range []string{"calls", "watch"} {
+		withWatch(t, func(t *testing.T, w *watched) {
+			own, rehearsal := w.nodes[0], w.nodes[1]
+			own.become("a")
+			rehearsal.become("b :ancestor=a :revision=100")
+			var target atomic.Int64
+			c := w.open(func(config *client.Config) {
+				dial := config.Dial
+				config.Addrs = config.Addrs[:1]
+				config.Dial = func(ctx context.Context, _ string) (net.Conn, error) { return dial(ctx, address(int(target.Load()))) }
+			})
+			defer mustClose(t, c)
+			call := func() {
+				if _, err := inc(t.Context(), c, "k"); err != nil {
+					t.Errorf("%s: %v", path, err)
+				}
+			}
+			call()
+			target.Store(1)
+			frames, accepted := rehearsal.frames.Load(), rehearsal.accepted.Load()
+			if path == "watch" {
+				for range kv.Watch(within(t, 3*time.Second), c, 0) {
+					break
+				}
+			} else {
+				own.freeze()
+				var callers sync.WaitGroup
+				for range 20 { // so many that the client dials again
+					callers.Go(call)
+					synctest.Wait()
+				}
+				time.Sleep(100 * time.Millisecond)
+				own.thaw()
+				callers.Wait()
+			}
+			call()
+			if got, dials := rehearsal.frames.Load()-frames, rehearsal.accepted.Load()-accepted; got > 0 || dials == 0 {
+				t.Errorf("%s: the rehearsal got %d frames after %d dials", path, got, dials)
+			}
+			own.freeze() // its connection stays open, as after a power failure
+			defer own.thaw()
+			call()
+			if rehearsal.frames.Load() == frames {
+				t.Errorf("%s: the client does not follow when its cluster is silent", path)
+			}
+		})
+	}
+}
+
+// A call was applied in cluster b, its reply was lost, and another cluster takes over before the next attempt.
 func TestClient_UnknownOutcome_AcrossARestore(t *testing.T) {
-	for _, rows := range []bool{false, true} {
+	for name, tt := range map[string]struct {
+		successor      string
+		query, unknown bool
+	}{
+		"a backup":             {successor: "c :ancestor=a :ancestor=b"},
+		"rows":                 {successor: "c :ancestor=a :ancestor=b :rows=b", unknown: true},
+		"rows, then a backup":  {successor: "d :ancestor=a :ancestor=b :ancestor=c :rows=b", unknown: true},
+		"a backup, then rows":  {successor: "d :ancestor=a :ancestor=b :ancestor=c :rows=c", unknown: true},
+		"rows before the call": {successor: "c b :ancestor=a :ancestor=b :rows=a"},
+		"rows of an ancestor":  {successor: "c :ancestor=a :revision=100 :rows=a"},
+		"a query":              {successor: "c :ancestor=a :ancestor=b :rows=b", query: true},
+	} {
 		inBubble(t, func(t *testing.T) {
 			w := startCluster(t, 2)
 			defer w.close()
 			w.stop(1)
 			old := w.nodes[0]
-			old.become("a")
+			old.become("b :ancestor=a")
+			w.nodes[1].become(tt.successor)
+			if tt.unknown {
+				w.nodes[1].executor = newReplyCache(w.state)
+			}
 			restored := make(chan struct{})
 			old.fault = func(int, frame) fault {
 				go func() {
 					defer close(restored)
 					old.close()
-					w.nodes[1].cluster, w.nodes[1].members = "b", []string{":ancestor=a"}
-					if rows {
-						w.nodes[1].executor = newReplyCache(w.state)
-						w.nodes[1].members = append(w.nodes[1].members, ":rows")
-					}
 					w.restart(1)
 				}()
 				return runAndHide
 			}
 			c := w.open()
 			defer mustClose(t, c)
+			if tt.query {
+				if _, err := inc(t.Context(), w.state, "k"); err != nil {
+					t.Fatal(err)
+				}
+				if _, err := quorate.Ask(t.Context(), c, kv.Get{Key: "k"}); err != nil {
+					t.Errorf("%s: %v", name, err)
+				}
+				<-restored
+				return
+			}
 			n, err := inc(t.Context(), c, "k")
 			<-restored
-			if rows && !quorate.OutcomeUnknown(err) || !rows && (n != 1 || err != nil) {
-				t.Errorf("with rows %v the call returns %d, %v", rows, n, err)
+			if tt.unknown && !quorate.OutcomeUnknown(err) || !tt.unknown && (n != 1 || err != nil) {
+				t.Errorf("%s: the call returns %d, %v", name, n, err)
 			}
 			if n, err := inc(t.Context(), c, "k"); n != 2 || err != nil {
-				t.Errorf("with rows %v the next call returns %d, %v", rows, n, err)
+				t.Errorf("%s: the next call returns %d, %v", name, n, err)
 			}
 		})
 	}

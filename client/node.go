@@ -233,6 +233,7 @@ func (c *Client) disconnected(cn *conn, cause error) {
 		return // closeOthers removed it
 	}
 	n.conns = slices.Delete(n.conns, i, i+1)
+	n.rejected = false // this connection may have kept the client from following a cluster at the address
 	n.delayDial()
 	c.config.Log.Info("connection lost", "resp", n.addr, "error", cause)
 	c.broadcast()

@@ -38,8 +38,8 @@ func (c *Client) retry(ctx context.Context, calls []quorate.Call) []quorate.Repl
 		h.attempts = attempts.Count()
 		replies := c.try(ctx, pending[:entry.Fitting(pending, frameCallsBytesMax)], &h)
 		again := attempts.Record(replies)
-		if again && h.unknownIn == "" && slices.ContainsFunc(replies, func(r quorate.Reply) bool { return internal.OutcomeUnknown(r.Err) }) {
-			h.unknownIn = h.cluster
+		if again && !slices.Contains(h.unknownIn, h.cluster) && slices.ContainsFunc(replies, func(r quorate.Reply) bool { return internal.OutcomeUnknown(r.Err) }) {
+			h.unknownIn = append(h.unknownIn, h.cluster)
 		}
 		c.reportResult(h.node, !again)
 		switch {

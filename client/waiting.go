@@ -102,7 +102,9 @@ func (c *Client) dialWaiting(ctx context.Context, n *node, cluster string) (*wai
 	}
 	if wire.cluster.id != cluster {
 		_ = wire.Close() // the error says more
-		c.redial(n)
+		if wire.cluster.recoveredFrom(cluster) {
+			c.redial(n)
+		}
 		return nil, errors.New(describeOther(wire.cluster.id, cluster))
 	}
 	return &waitingConn{greeted: wire, node: n}, nil

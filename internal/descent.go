@@ -1,6 +1,7 @@
 package internal
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -10,18 +11,30 @@ import (
 //
 //	:ancestor=ID   once for each ancestor, the parent last
 //	:revision=N
-//	:rows          if Rows is true
+//	:rows=ID       once for each of Rows
 //
 // A client of release 6dd6c22 takes them for addresses without a host, and ignores them.
 type Descent struct {
 	Ancestors []string
 	// Revision is one that the cluster has reached. It is below all revisions of a history that began later.
 	Revision uint64
-	// Rows is true if the cluster or an ancestor was restored from rows, which lose the answers to calls.
-	Rows bool
+	// Rows is the ancestors whose child was restored from rows, which lose the answers to calls.
+	Rows []string
 }
 
-const ancestorField, revisionField, rowsField = ":ancestor=", ":revision=", ":rows"
+// DescentFunc returns the descent of a node. The node embeds it, so that FindMember finds it and the node has no
+// public method for it.
+type DescentFunc func() Descent
+
+func (f DescentFunc) descent() Descent { return f() }
+
+// LostAnswersOf reports whether the cluster may have the effect of a call in an ancestor, and not its answer.
+func (d *Descent) LostAnswersOf(ancestor string) bool {
+	at := slices.Index(d.Ancestors, ancestor)
+	return at >= 0 && slices.ContainsFunc(d.Ancestors[at:], func(id string) bool { return slices.Contains(d.Rows, id) })
+}
+
+const ancestorField, revisionField, rowsField = ":ancestor=", ":revision=", ":rows="
 
 // Fields returns the fields of the descent; none for a cluster without ancestors.
 func (d *Descent) Fields() (fields []string) {
@@ -32,8 +45,8 @@ func (d *Descent) Fields() (fields []string) {
 		fields = append(fields, ancestorField+id)
 	}
 	fields = append(fields, revisionField+strconv.FormatUint(d.Revision, 10))
-	if d.Rows {
-		fields = append(fields, rowsField)
+	for _, id := range d.Rows {
+		fields = append(fields, rowsField+id)
 	}
 	return fields
 }
@@ -44,7 +57,7 @@ func (d *Descent) ReadField(field string) {
 		d.Ancestors = append(d.Ancestors, id)
 	} else if number, ok := strings.CutPrefix(field, revisionField); ok {
 		d.Revision, _ = strconv.ParseUint(number, 10, 64) // 0 is a valid lower bound
-	} else if field == rowsField {
-		d.Rows = true
+	} else if id, ok := strings.CutPrefix(field, rowsField); ok {
+		d.Rows = append(d.Rows, id)
 	}
 }

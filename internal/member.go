@@ -15,7 +15,6 @@ import (
 type Member interface {
 	hasCluster
 	hasEnded
-	hasDescent
 	hasRESPAddrs
 	hasOtherLeader
 	hasAwaitRevision
@@ -25,7 +24,7 @@ type Member interface {
 type (
 	hasCluster       interface{ Cluster() string }
 	hasEnded         interface{ Ended() []string }
-	hasDescent       interface{ Descent() []string }
+	hasDescent       interface{ descent() Descent }
 	hasRESPAddrs     interface{ RESPAddrs() []string }
 	hasOtherLeader   interface{ OtherLeader() string }
 	hasAwaitRevision interface {
@@ -41,6 +40,8 @@ type FoundMember struct {
 	Clustered bool
 	// DB holds the users that ACL returns. It is nil if the Executor stores no users.
 	DB quorate.DB
+	// Descent is never nil.
+	Descent DescentFunc
 }
 
 // FindMember returns the Member behind an Executor. Each method is taken from the Executor if it has the method,
@@ -57,7 +58,6 @@ func FindMember(on quorate.Executor) FoundMember {
 	member := struct {
 		hasCluster
 		hasEnded
-		hasDescent
 		hasRESPAddrs
 		hasOtherLeader
 		hasAwaitRevision
@@ -65,13 +65,12 @@ func FindMember(on quorate.Executor) FoundMember {
 	}{
 		find[hasCluster](on, fallback),
 		find[hasEnded](on, fallback),
-		find[hasDescent](on, fallback),
 		find[hasRESPAddrs](on, fallback),
 		find[hasOtherLeader](on, fallback),
 		find[hasAwaitRevision](on, fallback),
 		users,
 	}
-	return FoundMember{Member: member, Clustered: find[hasCluster](on, nil) != nil, DB: db}
+	return FoundMember{Member: member, Clustered: find[hasCluster](on, nil) != nil, DB: db, Descent: find[hasDescent](on, fallback).descent}
 }
 
 // wrappersMax bounds a chain of Unwrap, which may be a cycle.
@@ -97,7 +96,7 @@ type standalone struct{ users *acl.List }
 
 func (standalone) Cluster() string     { return "" }
 func (standalone) Ended() []string     { return nil }
-func (standalone) Descent() []string   { return nil }
+func (standalone) descent() Descent    { return Descent{} }
 func (standalone) RESPAddrs() []string { return nil }
 func (standalone) OtherLeader() string { return "" }
 func (s standalone) ACL() *acl.List    { return s.users }

@@ -32,17 +32,21 @@ const lineageMax = 16
 // Lineage returns the last 16 ancestors of the cluster, its parent last.
 func (n *Node) Lineage() []Ancestor { return slices.Clone(n.dir.identity().Lineage) }
 
-// Descent is for package respapi, which tells it to clients so that they follow a restored cluster. Its strings are
-// opaque: use Lineage.
-func (n *Node) Descent() []string {
+// descentFunc has an unexported name, so that a Node can embed it.
+type descentFunc = internal.DescentFunc
+
+// currentDescent returns what package respapi tells clients, so that they follow a restored cluster.
+func (n *Node) currentDescent() internal.Descent {
 	id := n.dir.identity()
 	// Indexes and revisions of a history begin at the same number, and a node that has just joined has no state.
 	d := internal.Descent{Revision: max(n.replica.Status().State.Revision, id.Since)}
 	for _, a := range id.Lineage {
 		d.Ancestors = append(d.Ancestors, a.Cluster)
-		d.Rows = d.Rows || a.Rows
+		if a.Rows {
+			d.Rows = append(d.Rows, a.Cluster)
+		}
 	}
-	return d.Fields()
+	return d
 }
 
 // extend returns the lineage with one more ancestor.

@@ -42,6 +42,7 @@ var ErrDiverged = statemachine.ErrDiverged
 
 // Node is one running copy of a service.
 type Node struct {
+	descentFunc
 	service      *quorate.Service
 	config       Config
 	dir          *directory
@@ -113,6 +114,7 @@ func Start(service *quorate.Service, config Config) (*Node, error) {
 		config.Log.Warn("a field is not stored", "error", warning)
 	}
 	n := &Node{service: service, config: config, dir: dir, wrongCluster: newWrongCluster(config, dir), opened: make(chan struct{}), done: make(chan struct{})}
+	n.descentFunc = n.currentDescent
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.replica = replica.New(n.ctx, replica.Config{
 		Group: group, Service: service, Dir: config.Dir, Platform: config.platform, Log: config.Log, Failed: n.fail,

@@ -69,7 +69,8 @@ func quorateCluster(c *conn, _ [][]byte) {
 		return
 	}
 	answer := []resp.Value{resp.BulkValue(id)}
-	for _, field := range slices.Concat(member.RESPAddrs(), member.Ended(), member.Descent()) {
+	descent := member.Descent()
+	for _, field := range slices.Concat(member.RESPAddrs(), member.Ended(), descent.Fields()) {
 		answer = append(answer, resp.BulkValue(field))
 	}
 	c.reply(resp.ArrayValue(answer...))

@@ -15,12 +15,12 @@ import (
 // wholeMember has all methods of a node.
 type wholeMember struct {
 	quorate.DB
+	internal.DescentFunc
 	users *acl.List
 }
 
 func (wholeMember) Cluster() string     { return "c1" }
 func (wholeMember) Ended() []string     { return []string{"c0"} }
-func (wholeMember) Descent() []string   { return []string{"d"} }
 func (wholeMember) RESPAddrs() []string { return []string{"n1:7301"} }
 func (wholeMember) OtherLeader() string { return "n2:7302" }
 func (m wholeMember) ACL() *acl.List    { return m.users }
@@ -53,7 +53,7 @@ type cyclic struct{ quorate.Executor }
 func (w cyclic) Unwrap() quorate.Executor { return w }
 
 func TestWrapper_KeepsTheMethodsOfANode(t *testing.T) {
-	node := wholeMember{users: acl.Load(nil)}
+	node := wholeMember{users: acl.Load(nil), DescentFunc: func() internal.Descent { return internal.Descent{Ancestors: []string{"d"}} }}
 	const (
 		all  = `true "c1" [c0] [d] [n1:7301] "n2:7302" 7 true true`
 		none = `false "" [] [] [] "" 0 false false`
@@ -75,7 +75,7 @@ func TestWrapper_KeepsTheMethodsOfANode(t *testing.T) {
 		m := internal.FindMember(tt.on)
 		reached, _ := m.AwaitRevision(t.Context(), 7)
 		got := fmt.Sprintf("%t %q %v %v %v %q %d %t %t",
-			m.Clustered, m.Cluster(), m.Ended(), m.Descent(), m.RESPAddrs(), m.OtherLeader(), reached, m.ACL() == node.users, m.DB != nil)
+			m.Clustered, m.Cluster(), m.Ended(), m.Descent().Ancestors, m.RESPAddrs(), m.OtherLeader(), reached, m.ACL() == node.users, m.DB != nil)
 		if got != tt.want {
 			t.Errorf("%s: found %s, want %s", name, got, tt.want)
 		}
