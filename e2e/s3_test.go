@@ -42,11 +42,11 @@ func TestBackup_SeaweedFS(t *testing.T) {
 		}
 		awaitOneBackup(0)
 		value := make([]byte, 1_000_000)
-		for i := range 12 {
+		for i := range 18 {
 			_, _ = rand.Read(value) // it never fails
 			waitFor(t, testkit.Timeout, "a value is set", func() error { return client.Set(t.Context(), fmt.Sprint("large", i), value, 0).Err() })
 		}
-		awaitOneBackup(12_000_000)
+		awaitOneBackup(18_000_000)
 		for _, node := range c.nodes {
 			node.kill()
 		}
@@ -56,7 +56,7 @@ func TestBackup_SeaweedFS(t *testing.T) {
 			t.Fatal(err)
 		}
 		out, err := exec.Command(binary, "backup", "verify", "s3://backups/"+backups[0].Key).CombinedOutput()
-		if err != nil || !bytes.Contains(out, []byte(", 12 keys")) {
+		if err != nil || !bytes.Contains(out, []byte(", 18 keys")) {
 			t.Errorf("verify: %v\n%s", err, out)
 		}
 		dir := filepath.Join(t.TempDir(), "restored")
@@ -69,7 +69,7 @@ func TestBackup_SeaweedFS(t *testing.T) {
 		defer restored.Close()
 		var got []byte
 		waitFor(t, testkit.Timeout, "the restored node has the key", func() (err error) {
-			got, err = restored.Get(t.Context(), "large11").Bytes()
+			got, err = restored.Get(t.Context(), "large17").Bytes()
 			return err
 		})
 		if !bytes.Equal(got, value) {

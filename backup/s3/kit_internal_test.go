@@ -103,6 +103,7 @@ func (m *mock) storeAt(location string, config Config) backup.Store {
 	if err != nil {
 		m.t.Fatal(err)
 	}
+	s.(*store).firstPart = mockPartBytes
 	transport := s.(*store).settings.transport.(*http.Transport)
 	transport.Proxy, transport.DialContext, transport.DialTLSContext = nil, m.dial, m.dial
 	m.t.Cleanup(transport.CloseIdleConnections)
@@ -391,8 +392,10 @@ func content(size int) []byte {
 	return data
 }
 
-// twoParts is the smallest object that needs an upload in parts.
-var twoParts = content(firstPartBytes + 1)
+const mockPartBytes = 4 << 20
+
+// twoParts is the smallest object that needs an upload in parts to the mock.
+var twoParts = content(mockPartBytes + 1)
 
 func put(ctx context.Context, s backup.Store, name string, data []byte) error {
 	return s.Put(ctx, name, func(w io.Writer) error {

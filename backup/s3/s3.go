@@ -57,6 +57,7 @@ func New(location string, config Config) (backup.Store, error) {
 	return &store{
 		bucket:      bucket,
 		prefix:      prefix,
+		firstPart:   firstPartBytes,
 		settings:    settings,
 		credentials: credentialCache{fetch: settings.fetchCredentials},
 		region:      settings.region,
@@ -91,6 +92,7 @@ func parseLocation(location string) (bucket, prefix string, err error) {
 type store struct {
 	bucket      string
 	prefix      string // empty, or with a slash at its end
+	firstPart   int    // firstPartBytes, but less in tests
 	settings    *settings
 	credentials credentialCache
 	sweeper     sweeper

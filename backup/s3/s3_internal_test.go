@@ -107,7 +107,7 @@ func TestList_WrongAnswersAreErrors(t *testing.T) {
 		"NoSuchBucket":       refuse(404, "NoSuchBucket"),
 		"repeats a page":     reply(truncated, "<NextContinuationToken>x</NextContinuationToken>"),
 		"continuation token": reply(truncated, ""),
-		"larger than 8 MiB":  func(w http.ResponseWriter, _ *http.Request) { w.Write(twoParts) },
+		"larger than 8 MiB":  func(w http.ResponseWriter, _ *http.Request) { w.Write(make([]byte, maxAnswerBytes+1)) },
 	} {
 		withMock(t, func(t *testing.T, m *mock) {
 			m.fail("list", always, handler)

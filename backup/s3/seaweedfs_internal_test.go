@@ -19,6 +19,7 @@ import (
 
 func TestSeaweedFS(t *testing.T) {
 	endpoint := testkit.StartSeaweedFS(t)
+	large := content(firstPartBytes + 1)
 	open := func(t *testing.T, location, key, secret string) backup.Store {
 		return onLoopback(t, location, Config{Endpoint: endpoint, Region: "eu-central-1", AccessKeyID: key, SecretAccessKey: secret})
 	}
@@ -29,13 +30,13 @@ func TestSeaweedFS(t *testing.T) {
 	})
 
 	t.Run("parts", func(t *testing.T) {
-		s, data := open(t, "s3://backups/parts", "full", "secret"), content(25*firstPartBytes+1)
+		s, data := open(t, "s3://backups/parts", "full", "secret"), content(12*firstPartBytes+1)
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		must(t, put(t.Context(), s, "a", data))
 		runtime.ReadMemStats(&after)
 		if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 4*firstPartBytes {
-			t.Errorf("an upload of 200 MiB allocated %d MiB", allocated>>20)
+			t.Errorf("an upload of 192 MiB allocated %d MiB", allocated>>20)
 		}
 		file, err := s.Get(t.Context(), "a")
 		must(t, err)
@@ -60,7 +61,7 @@ func TestSeaweedFS(t *testing.T) {
 		}
 		failure := errors.New("the backup failed")
 		err := s.Put(t.Context(), backupName, func(w io.Writer) error {
-			w.Write(twoParts)
+			w.Write(large)
 			must(t, put(t.Context(), open(t, s.String(), "full", "secret"), "heartbeat", nil)) // another node sweeps
 			running := uploads()
 			if len(running) != 1 || running[0].Key != s.prefix+backupName {
@@ -98,7 +99,7 @@ func TestSeaweedFS(t *testing.T) {
 
 	t.Run("refusals", func(t *testing.T) {
 		blind := open(t, "s3://backups/blind", "blind", "secret")
-		must(t, put(t.Context(), blind, "a", twoParts))
+		must(t, put(t.Context(), blind, "a", large))
 		_, err := blind.Get(t.Context(), "a")
 		wantError(t, err, "AccessDenied", "s3:GetObject")
 		wantError(t, put(t.Context(), open(t, "s3://backups", "full", "wrong"), "a", nil), "SignatureDoesNotMatch")

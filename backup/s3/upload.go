@@ -20,18 +20,18 @@ import (
 
 const (
 	// S3 allows maxParts, and the size of a backup is not known in advance. The first half of the parts have
-	// firstPartBytes, which is 39 GiB. Then the size doubles after each 1,000 parts, up to 256 MiB: 523 GiB in all.
+	// firstPartBytes, which is 78 GiB. Then the size doubles after each 1,000 parts, up to 256 MiB: 796 GiB in all.
 	maxParts       = 10_000
-	firstPartBytes = 8 << 20
+	firstPartBytes = 16 << 20
 	// assemblyPerPart is how long a server may be silent for each part when it joins them: some copy them, at 80 MiB/s.
-	assemblyPerPart = 100 * time.Millisecond
+	assemblyPerPart = 200 * time.Millisecond
 	// abortLimit bounds the abort of a failed upload. The node may be stopping.
 	abortLimit = 5 * time.Second
 )
 
 // partBytes returns the size of the part that follows some parts.
-func partBytes(parts int) int {
-	return firstPartBytes << max(0, parts/1000-4)
+func (s *store) partBytes(parts int) int {
+	return s.firstPart << min(max(0, parts/1000-4), 4)
 }
 
 // Put implements backup.Store.
@@ -72,7 +72,7 @@ func (u *upload) run(write func(io.Writer) error) error {
 // Write implements io.Writer.
 func (u *upload) Write(p []byte) (n int, err error) {
 	for u.err == nil && n < len(p) {
-		size := partBytes(len(u.parts))
+		size := u.store.partBytes(len(u.parts))
 		if len(u.pending) == size {
 			u.err = u.sendPart()
 			continue

@@ -95,25 +95,28 @@ func TestPut_LostPart(t *testing.T) {
 }
 
 func TestPut_Limits(t *testing.T) {
+	opened, err := Open("s3://bkt")
+	must(t, err)
+	partBytes := opened.(*store).partBytes
 	var total int64
 	for parts := range maxParts {
 		total += int64(partBytes(parts))
 	}
-	if total>>30 != 523 || partBytes(4999) != 8<<20 || partBytes(maxParts-1) != 256<<20 {
+	if total>>30 != 796 || partBytes(0) != 16<<20 || partBytes(4999) != 16<<20 || partBytes(maxParts-1) != 256<<20 {
 		t.Errorf("%d GiB, with a last part of %d bytes", total>>30, partBytes(maxParts-1))
 	}
 	withMock(t, func(t *testing.T, m *mock) {
 		err := m.store().Put(t.Context(), "a", func(w io.Writer) error {
 			u := w.(*upload)
-			for _, size := range []int{300, firstPartBytes} {
+			for _, size := range []int{300, mockPartBytes} {
 				w.Write(twoParts[:size])
-				if cap(u.pending) > min(2*size, firstPartBytes) {
+				if cap(u.pending) > min(2*size, mockPartBytes) {
 					t.Errorf("%d bytes are held in %d", size, cap(u.pending))
 				}
 			}
 			u.parts, u.sent = make([]minio.CompletePart, maxParts), total
 			return nil
 		})
-		wantError(t, err, "limited to 523 GiB")
+		wantError(t, err, "limited to 796 GiB")
 	})
 }
