@@ -81,12 +81,16 @@ func (c *client) address(r *http.Request) *http.Request {
 	r = r.Clone(c.ctx)
 	r.URL, r.Host = &u, u.Host
 	r.Header.Set("Accept-Encoding", "identity") // offsets and sizes are those of the object
+	return c.sign(r)
+}
+
+func (c *client) sign(r *http.Request) *http.Request {
 	return signer.SignV4(*r, c.keys.AccessKeyID, c.keys.SecretAccessKey, c.keys.SessionToken, c.region)
 }
 
 // exchange sends a request. Unless the answer is a download, it is read to its end, which frees the connection.
 func (c *client) exchange(r *http.Request) (*http.Response, error) {
-	response, err := sendWatched(c.store.settings.transport, r, c.limit)
+	response, err := c.follow(r)
 	if err != nil {
 		return nil, err
 	}
@@ -96,6 +100,9 @@ func (c *client) exchange(r *http.Request) (*http.Response, error) {
 	}
 	ok := response.StatusCode == http.StatusOK || response.StatusCode == http.StatusPartialContent
 	if ok && r.Method == http.MethodGet && r.URL.RawQuery == "" {
+		// minio-go fails without Last-Modified, and with an Expires that is not a date. A download needs neither.
+		response.Header.Set("Last-Modified", c.date.UTC().Format(http.TimeFormat))
+		response.Header.Del("Expires")
 		return response, nil
 	}
 	body, err := buffer(response)

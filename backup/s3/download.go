@@ -66,7 +66,9 @@ func (d *download) open(c *client) error {
 		d.object = object
 	}
 	switch span := header.Get("Content-Range"); {
-	case object.ETag != d.object.ETag || object.ETag == "" && !object.LastModified.Equal(d.object.LastModified):
+	case d.offset > 0 && d.object.ETag == "":
+		err = permanent{errors.New("the download broke off, and cannot resume since the server sends no ETag")}
+	case object.ETag != d.object.ETag:
 		err = permanent{errors.New("the object was replaced during the download")}
 	case span == "": // the server ignores ranges
 		_, err = io.CopyN(io.Discard, body, d.offset)

@@ -3,6 +3,7 @@
 package s3
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -63,9 +64,14 @@ func TestGet_Fails(t *testing.T) {
 		}))
 	}
 	for want, fault := range map[string]func(m *mock){
-		"no progress":         func(m *mock) { m.fail("get", always, m.cut(4, hang)) },
-		"unexpected EOF":      func(m *mock) { m.fail("get", always, m.cut(4, hangUp)) },
-		"was replaced":        func(m *mock) { change(m, func() { m.objects["p/a"] = make([]byte, 1000) }) },
+		"no progress":    func(m *mock) { m.fail("get", always, m.cut(4, hang)) },
+		"unexpected EOF": func(m *mock) { m.fail("get", always, m.cut(4, hangUp)) },
+		"was replaced":   func(m *mock) { change(m, func() { m.objects["p/a"] = make([]byte, 1000) }) },
+		"no ETag": func(m *mock) { // it could be another object, written in the same second
+			m.fail("get", always, func(w http.ResponseWriter, r *http.Request) {
+				http.ServeContent(&cutWriter{w, 600}, r, "", time.Unix(1, 0), bytes.NewReader(content(1000)))
+			})
+		},
 		"deleted or replaced": func(m *mock) { change(m, func() { delete(m.objects, "p/a") }) },
 	} {
 		withMock(t, func(t *testing.T, m *mock) {

@@ -136,10 +136,11 @@ func TestStore_EndsWithItsContext(t *testing.T) {
 }
 
 func TestStore_FollowsTheBucketToItsRegion(t *testing.T) {
-	for status, code := range map[int]string{301: "PermanentRedirect", 400: "AuthorizationHeaderMalformed"} {
+	for status, code := range map[int]string{301: "PermanentRedirect", 307: "TemporaryRedirect", 400: "AuthorizationHeaderMalformed"} {
 		eachOperation(t, func(t *testing.T, m *mock, kind string, operation func() error) {
 			m.fail(kind, 1, func(w http.ResponseWriter, r *http.Request) {
 				w.Header().Set("X-Amz-Bucket-Region", "eu-west-3")
+				w.Header().Set("Location", "http://other/")
 				refuse(status, code)(w, r)
 			})
 			must(t, operation())
