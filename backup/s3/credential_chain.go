@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -26,8 +27,9 @@ const (
 	noCredentials = "none are set: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or give this machine or pod a role"
 )
 
-// fetchCredentials asks the first source that is configured. If that source fails, no later one is asked: it
-// would be another identity. minio-go has a chain too, but it hides errors and ends with anonymous requests.
+// fetchCredentials asks the first source that is configured, in the order of AWS's SDK for Go. If that source fails,
+// no later one is asked: it would be another identity. minio-go has a chain too, but it hides errors and ends with
+// anonymous requests.
 func (s *settings) fetchCredentials(ctx context.Context) (credentials.Value, error) {
 	if isComplete(s.keys) {
 		return s.keys, nil
@@ -42,10 +44,10 @@ func (s *settings) fetchCredentials(ctx context.Context) (credentials.Value, err
 	c := chain{settings: s, files: files}
 	name := profileName()
 	switch {
-	case hasCredentials(files.profile(name)), files.profile(name) == nil && name != "default":
-		return c.fromProfile(ctx, name, nil)
 	case os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "":
 		return c.fromWebIdentity(ctx, files.profile(name))
+	case hasCredentials(files.profile(name)), files.profile(name) == nil && name != "default":
+		return c.fromProfile(ctx, name, nil)
 	case inContainer():
 		return c.fromContainer(ctx)
 	}
@@ -122,6 +124,8 @@ func (c chain) assumeRole(ctx context.Context, name string, via []string) (sourc
 		source, err = fromVariables()
 	case from == "EcsContainer" && inContainer():
 		source, err = c.fromContainer(ctx)
+	case from == "Ec2InstanceMetadata" && inContainer(): // minio-go would take the role of the container
+		return misconfigured("profile %q needs the role of the instance: unset AWS_CONTAINER_CREDENTIALS_RELATIVE_URI and _FULL_URI", name)
 	case from == "Ec2InstanceMetadata":
 		source, err = c.fromInstance(ctx)
 	default:
@@ -130,9 +134,13 @@ func (c chain) assumeRole(ctx context.Context, name string, via []string) (sourc
 	if err != nil {
 		return credentials.Value{}, err
 	}
-	seconds, _ := strconv.Atoi(profile["duration_seconds"]) // 0 is the default of the server
+	endpoint, err := resolveSTS(c.settings.sts, c.settings.region)
+	if err != nil {
+		return misconfigured("assume role: %w", err)
+	}
+	seconds, _ := strconv.Atoi(profile["duration_seconds"]) // minio-go asks for an hour at least
 	return c.retrieve(ctx, "assume role "+profile["role_arn"], &credentials.STSAssumeRole{
-		STSEndpoint: c.settings.sts,
+		STSEndpoint: endpoint,
 		Options: credentials.STSAssumeRoleOptions{
 			AccessKey:       source.AccessKeyID,
 			SecretKey:       source.SecretAccessKey,
@@ -149,7 +157,11 @@ func (c chain) assumeRole(ctx context.Context, name string, via []string) (sourc
 // The next three sources are one type in minio-go. It reads the variables of each source itself, in this order.
 
 func (c chain) fromWebIdentity(ctx context.Context, profile map[string]string) (credentials.Value, error) {
-	provider := &credentials.IAM{Endpoint: c.settings.sts}
+	endpoint, err := resolveSTS(c.settings.sts, c.settings.region)
+	if err != nil {
+		return misconfigured("web identity: %w", err)
+	}
+	provider := &credentials.IAM{Endpoint: endpoint}
 	provider.EKSIdentity.TokenFile = profile["web_identity_token_file"]
 	provider.EKSIdentity.RoleARN = profile["role_arn"]
 	provider.EKSIdentity.RoleSessionName = cmp.Or(profile["role_session_name"], sessionName)
@@ -157,7 +169,24 @@ func (c chain) fromWebIdentity(ctx context.Context, profile map[string]string) (
 }
 
 func (c chain) fromContainer(ctx context.Context) (credentials.Value, error) {
-	return c.retrieve(ctx, "role of the container", &credentials.IAM{})
+	provider := &credentials.IAM{}
+	if os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") == "" {
+		provider.Endpoint = os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI")
+		if !mayGetToken(provider.Endpoint) { // minio-go would send a token from a file to any host
+			return misconfigured("AWS_CONTAINER_CREDENTIALS_FULL_URI must be https, or have a loopback address or that of the agent of ECS or EKS")
+		}
+	}
+	return c.retrieve(withoutProxy(ctx), "role of the container", provider)
+}
+
+// mayGetToken reports whether the token of a container may be sent to a URL, by the rule of AWS.
+func mayGetToken(endpoint string) bool {
+	u, err := url.Parse(endpoint)
+	if err != nil {
+		return false
+	}
+	return u.Scheme == "https" || net.ParseIP(u.Hostname()).IsLoopback() ||
+		slices.Contains([]string{"localhost", "169.254.170.2", "169.254.170.23", "fd00:ec2::23"}, u.Hostname())
 }
 
 func (c chain) fromInstance(ctx context.Context) (credentials.Value, error) {
@@ -167,7 +196,7 @@ func (c chain) fromInstance(ctx context.Context) (credentials.Value, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, instanceLimit, stallError(instanceLimit))
 	defer cancel()
 	endpoint := cmp.Or(os.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT"), c.files.profile(profileName())["ec2_metadata_service_endpoint"])
-	keys, err := c.retrieve(ctx, "role of the instance", &credentials.IAM{Endpoint: strings.TrimRight(endpoint, "/")})
+	keys, err := c.retrieve(withoutProxy(ctx), "role of the instance", &credentials.IAM{Endpoint: strings.TrimRight(endpoint, "/")})
 	if _, unreachable := errors.AsType[*url.Error](err); unreachable || err != nil && ctx.Err() != nil {
 		return misconfigured("%s (%w)", noCredentials, err)
 	}
@@ -218,7 +247,7 @@ func fromProcess(ctx context.Context, command string) (credentials.Value, error)
 		words[i] = quoted.ReplaceAllString(word, "$1$2")
 	}
 	process := exec.CommandContext(ctx, words[0], words[1:]...)
-	process.WaitDelay = time.Second // a child may keep the output open
+	process.WaitDelay = 5 * time.Second // a child may keep the output open
 	output, err := process.Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		err = fmt.Errorf("%w: %s", cmp.Or(context.Cause(ctx), err), oneLine(string(exit.Stderr)))

@@ -117,7 +117,10 @@ func TestCredentials_Chain(t *testing.T) {
 	}
 	for want, variables := range map[string][]string{
 		"env":  append(web, withTask, "AWS_PROFILE=missing"),
-		"file": append(web, noKey, withTask),
+		"file": {noKey, withTask},
+		"pod for jwt at sts.us-east-1.amazonaws.com": append(web, noKey, withTask),
+		"pod for jwt at first":                       profile("machine", append(web, "AWS_ENDPOINT_URL_STS=first")...),
+		"task at agent word":                         profile("region", "AWS_CONTAINER_CREDENTIALS_FULL_URI=https://agent/task", "AWS_CONTAINER_AUTHORIZATION_TOKEN=word"),
 		"pod for jwt at sts.eu-west-1.amazonaws.com": profile("region", append(web, withTask)...),
 		"pod for jwt at sts":                         profile("region", append(web, "AWS_ENDPOINT_URL_STS=http://sts")...),
 		"profile for jwt at all":                     profile("web", "AWS_ENDPOINT_URL=http://all"),
@@ -136,6 +139,10 @@ func TestCredentials_Chain(t *testing.T) {
 		`error: no profile "missing"`:            profile("missing"),
 		"error: needs both aws_access_key_id":    profile("half"),
 		"error: leads back":                      profile("cycle"),
+		"error: needs the role of the instance":  profile("machine", withTask),
+		"error: FULL_URI must be https":          profile("region", "AWS_CONTAINER_CREDENTIALS_FULL_URI=http://agent/task", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE="+token),
+		"error: not the name of a region":        profile("web", "AWS_ENDPOINT_URL_S3=server", "AWS_REGION=example/"),
+		"error: assume role: the endpoint":       profile("role", "AWS_ENDPOINT_URL_STS=http://ann:sesame@sts:port"),
 		"error: MFA":                             profile("mfa"),
 		"error: web identity: open missing":      profile("region", "AWS_WEB_IDENTITY_TOKEN_FILE=missing"),
 		"error: role of the container: 400":      profile("region", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI=/other"),
@@ -149,7 +156,7 @@ func TestCredentials_Chain(t *testing.T) {
 				_, err := m.store().Get(t.Context(), "a")
 				if text, ok := strings.CutPrefix(want, "error: "); ok {
 					wantError(t, err, "get credentials", text)
-					if m.count("get") > 0 || errors.Is(err, fs.ErrNotExist) {
+					if m.count("get") > 0 || errors.Is(err, fs.ErrNotExist) || strings.Contains(err.Error(), "sesame") {
 						t.Errorf("%v, after %d requests", err, m.count("get"))
 					}
 					return

@@ -2,13 +2,13 @@ package s3
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"os"
 	"regexp"
@@ -30,7 +30,7 @@ type settings struct {
 	region    string
 	endpoint  *url.URL          // nil for Amazon S3
 	style     string            // "virtual" or "path", if the profile says where the name of the bucket belongs
-	sts       string            // the endpoint that gives out roles
+	sts       string            // the endpoint that gives out roles; empty for that of Amazon
 	keys      credentials.Value // of Config
 	transport http.RoundTripper
 }
@@ -54,17 +54,17 @@ func loadSettings(config Config) (*settings, error) {
 	s := &settings{
 		region:    cmp.Or(config.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), profile["region"], "us-east-1"),
 		style:     profile["s3.addressing_style"],
+		sts:       endpointOf("sts"),
 		keys:      credentials.Value{AccessKeyID: config.AccessKeyID, SecretAccessKey: config.SecretAccessKey, SessionToken: config.SessionToken},
 		transport: config.Transport,
 	}
 	if s.keys != (credentials.Value{}) && !isComplete(s.keys) {
 		return nil, errors.New("set both Config.AccessKeyID and Config.SecretAccessKey, or no credentials")
 	}
-	s.sts = withScheme(cmp.Or(endpointOf("sts"), amazonHost("sts", s.region)))
 	if endpoint := cmp.Or(config.Endpoint, endpointOf("s3")); endpoint != "" {
 		s.endpoint, err = parseEndpoint(endpoint)
-	} else if !regionName.MatchString(s.region) {
-		err = fmt.Errorf("%.100q is not the name of a region, such as eu-central-1", s.region)
+	} else {
+		err = checkRegion(s.region)
 	}
 	if err == nil && s.transport == nil {
 		s.transport, err = newTransport(cmp.Or(os.Getenv("AWS_CA_BUNDLE"), profile["ca_bundle"]))
@@ -72,16 +72,32 @@ func loadSettings(config Config) (*settings, error) {
 	return s, err
 }
 
-func withScheme(endpoint string) string {
-	if strings.Contains(endpoint, "://") {
-		return endpoint
+// checkRegion refuses a region that would lead to a host outside Amazon.
+func checkRegion(region string) error {
+	if !regionName.MatchString(region) {
+		return fmt.Errorf("%.100q is not the name of a region, such as eu-central-1", region)
 	}
-	return "https://" + endpoint
+	return nil
+}
+
+// resolveSTS returns the URL that gives out roles. It is checked late, since most sources of credentials do not need it.
+func resolveSTS(endpoint, region string) (string, error) {
+	if endpoint == "" {
+		return "https://" + amazonHost("sts", region), checkRegion(region)
+	}
+	u, err := parseEndpoint(endpoint)
+	if err != nil {
+		return "", err
+	}
+	return u.String(), nil
 }
 
 // parseEndpoint accepts [SCHEME://]HOST[:PORT][/PATH]. Its error does not repeat the text, which may hold a password.
 func parseEndpoint(text string) (*url.URL, error) {
-	u, err := url.Parse(withScheme(text))
+	if !strings.Contains(text, "://") {
+		text = "https://" + text
+	}
+	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.RawQuery != "" {
 		return nil, errors.New("the endpoint (AWS_ENDPOINT_URL) must be a URL such as https://s3.example.com:9000")
 	}
@@ -145,11 +161,16 @@ func newTransport(caBundle string) (*http.Transport, error) {
 	return transport, nil
 }
 
-// proxyFor follows HTTPS_PROXY, HTTP_PROXY and NO_PROXY, except for the services that give out the credentials of
-// this machine: a proxy would reach those of its own machine.
+type directKey struct{}
+
+// withoutProxy marks the requests for the credentials of this machine: a proxy would get those of its own machine.
+func withoutProxy(ctx context.Context) context.Context {
+	return context.WithValue(ctx, directKey{}, true)
+}
+
+// proxyFor follows HTTPS_PROXY, HTTP_PROXY and NO_PROXY.
 func proxyFor(r *http.Request) (*url.URL, error) {
-	ip, err := netip.ParseAddr(r.URL.Hostname())
-	if err == nil && (ip.IsLinkLocalUnicast() || netip.MustParsePrefix("fd00:ec2::/32").Contains(ip)) {
+	if r.Context().Value(directKey{}) != nil {
 		return nil, nil
 	}
 	return http.ProxyFromEnvironment(r)

@@ -139,12 +139,20 @@ func TestOpen_CABundle(t *testing.T) {
 	must(t, err)
 }
 
-// It makes no request. Package net/http reads the variables once, so TestMain sets them.
-func TestProxyFor(t *testing.T) {
-	for host, want := range map[string]bool{"s3.example": true, "169.254.169.254": false, "169.254.170.23:80": false, "[fd00:ec2::23]": false} {
-		proxy, err := proxyFor(httptest.NewRequest("GET", "http://"+host, nil))
-		if err != nil || (proxy != nil) != want {
-			t.Errorf("%s: proxy %v, %v", host, proxy, err)
-		}
+// Package net/http reads the proxy variables once, so TestMain sets them.
+func TestProxy_IsNotForTheRolesOfThisMachine(t *testing.T) {
+	for _, source := range [][]string{{withTask}, {withInstance, "AWS_EC2_METADATA_SERVICE_ENDPOINT=http://metadata"}} {
+		withMock(t, func(t *testing.T, m *mock) {
+			setenv(t, append(source, noKey, "AWS_ENDPOINT_URL=http://server")...)
+			m.fail("credentials", always, issue)
+			s := m.store()
+			s.(*store).settings.transport.(*http.Transport).Proxy = proxyFor // the mock is also the proxy
+			must(t, s.Delete(t.Context(), "a"))
+			for _, r := range m.requests {
+				if proxied := r.URL.IsAbs(); proxied != (kindOf(r) == "delete") {
+					t.Errorf("%s%s: through the proxy: %v", r.Host, r.URL.Path, proxied)
+				}
+			}
+		})
 	}
 }
