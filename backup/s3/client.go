@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"strings"
 	"time"
 
@@ -24,6 +25,8 @@ const (
 	// maxAnswerBytes bounds each answer but a download. A page of 1,000 escaped keys of 1 KiB has about 3.5 MiB.
 	maxAnswerBytes = 8 << 20
 )
+
+var listingElement = regexp.MustCompile(`<(\w+:)?List(Bucket|Objects)`)
 
 // client makes one attempt at a request. minio-go writes the request and reads the answer. The client is its
 // transport, and adds the address, the context and the stall limit.
@@ -110,7 +113,7 @@ func (c *client) exchange(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	// minio-go takes any XML or HTML for an empty listing, and so for a location without backups.
-	if ok && r.URL.Query().Has("list-type") && !bytes.Contains(body, []byte("ListBucket")) && !bytes.Contains(body, []byte("ListObjects")) {
+	if ok && r.URL.Query().Has("list-type") && !listingElement.Match(body) {
 		return nil, fmt.Errorf("the answer is not a listing; check the endpoint: %.100q", body)
 	}
 	return response, nil

@@ -48,6 +48,7 @@ type mock struct {
 	// fault sees each request first, and returns true if it has answered.
 	fault       func(w http.ResponseWriter, r *http.Request) bool
 	objects     map[string][]byte
+	marks       map[string]string // by key
 	uploads     map[string]*mockUpload
 	requests    []*http.Request
 	dials, open int
@@ -55,7 +56,7 @@ type mock struct {
 }
 
 type mockUpload struct {
-	key           string
+	key, mark     string
 	begun, active time.Time
 	parts         map[int][]byte
 }
@@ -65,7 +66,7 @@ func withMock(t *testing.T, test func(*testing.T, *mock)) {
 	t.Helper()
 	setenv(t, "AWS_ACCESS_KEY_ID=env", "AWS_SECRET_ACCESS_KEY=secret of env", "AWS_ENDPOINT_URL=")
 	synctest.Test(t, func(t *testing.T) {
-		m := &mock{t: t, network: memnet.New(), objects: map[string][]byte{}, uploads: map[string]*mockUpload{}, pageSize: 1000}
+		m := &mock{t: t, network: memnet.New(), objects: map[string][]byte{}, marks: map[string]string{}, uploads: map[string]*mockUpload{}, pageSize: 1000}
 		listener, err := m.network.Listen("server")
 		if err != nil {
 			t.Fatal(err)
@@ -236,13 +237,15 @@ func (m *mock) execute(r *http.Request, key string, body []byte) http.HandlerFun
 		return refuse(404, "NoSuchUpload")
 	}
 	switch kindOf(r) {
-	case "get":
+	case "get", "head":
+		mark := m.marks[key]
 		object, ok := m.objects[key]
 		if !ok {
 			return refuse(404, "NoSuchKey")
 		}
 		return func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("ETag", fmt.Sprintf(`"%x"`, crc32.ChecksumIEEE(object)))
+			w.Header().Set(markHeader, mark)
 			if span, ok := r.Context().Value(otherRange{}).(string); ok {
 				r.Header.Set("Range", span)
 			}
@@ -268,7 +271,7 @@ func (m *mock) execute(r *http.Request, key string, body []byte) http.HandlerFun
 		return reply("<ListBucketResult>%s</ListBucketResult>", &page)
 	case "begin": // with the root element of rclone
 		id = fmt.Sprint(len(m.requests))
-		m.uploads[id] = &mockUpload{key: key, begun: time.Now(), parts: map[int][]byte{}}
+		m.uploads[id] = &mockUpload{key: key, mark: r.Header.Get(markHeader), begun: time.Now(), parts: map[int][]byte{}}
 		return reply("<InitiateMultipartUpload><UploadId>%s</UploadId></InitiateMultipartUpload>", id)
 	case "part":
 		number, _ := strconv.Atoi(query.Get("partNumber"))
@@ -281,7 +284,7 @@ func (m *mock) execute(r *http.Request, key string, body []byte) http.HandlerFun
 		for _, part := range named.Part {
 			parts = append(parts, upload.parts[part.PartNumber])
 		}
-		m.objects[key] = slices.Concat(parts...)
+		m.objects[key], m.marks[key] = slices.Concat(parts...), upload.mark
 		delete(m.uploads, id)
 		return reply("<CompleteMultipartUploadResult><Bucket>bkt</Bucket></CompleteMultipartUploadResult>")
 	case "uploads":

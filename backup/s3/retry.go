@@ -98,6 +98,7 @@ func (s *store) adaptTo(answer minio.ErrorResponse) bool {
 		s.credentials.forget()
 		return false
 	}
+	answer.Region = strings.TrimSpace(answer.Region)
 	misdirected := answer.StatusCode/100 == 3 || answer.StatusCode == http.StatusBadRequest
 	if !misdirected || !regionName.MatchString(answer.Region) {
 		return false

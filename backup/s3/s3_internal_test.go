@@ -104,6 +104,7 @@ func TestList_WrongAnswersAreErrors(t *testing.T) {
 	for want, handler := range map[string]http.HandlerFunc{
 		"<html>":             reply("<html><body>Log in</body></html>"),
 		"not a listing":      reply(""),
+		"<Error>":            reply("<Error><Message>s3:ListBucket is denied</Message></Error>"),
 		"NoSuchBucket":       refuse(404, "NoSuchBucket"),
 		"repeats a page":     reply(truncated, "<NextContinuationToken>x</NextContinuationToken>"),
 		"continuation token": reply(truncated, ""),

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// An upload is abandoned if it has got no part for abandonedAfter. If its parts cannot be listed, it is abandoned
-	// when it is older than maxUploadAge.
+	// An upload is abandoned if it has got no part for abandonedAfter. If the times of its parts are unknown, it is
+	// abandoned when it is older than maxUploadAge.
 	abandonedAfter = 10 * time.Minute
 	maxUploadAge   = 24 * time.Hour
 	// sweepLimit bounds a sweep, which delays a Put. The next sweep does the rest.
@@ -99,7 +99,8 @@ func (s *store) isAbandoned(ctx context.Context, u minio.ObjectMultipartInfo, no
 			page, err = c.ListObjectParts(ctx, standIn, u.Key, u.UploadID, marker, 0)
 			return err
 		})
-		if err != nil || page.IsTruncated && page.NextPartNumberMarker <= marker {
+		undated := slices.ContainsFunc(page.ObjectParts, func(part minio.ObjectPart) bool { return part.LastModified.IsZero() })
+		if err != nil || undated || page.IsTruncated && page.NextPartNumberMarker <= marker {
 			return !u.Initiated.IsZero() && now.Sub(u.Initiated) > maxUploadAge
 		}
 		for _, part := range page.ObjectParts {

@@ -19,6 +19,7 @@ func TestPut_AbortsAbandonedUploads(t *testing.T) {
 	for denied, want := range map[string][]string{
 		"":        {"below", "elsewhere", "foreign", "new", "running"},
 		"parts":   {"below", "elsewhere", "foreign", "killed", "new", "running"},
+		"times":   {"below", "elsewhere", "foreign", "killed", "new", "running"},
 		"uploads": {"ancient", "below", "elsewhere", "foreign", "killed", "new", "running"},
 	} {
 		withMock(t, func(t *testing.T, m *mock) {
@@ -34,6 +35,9 @@ func TestPut_AbortsAbandonedUploads(t *testing.T) {
 				"elsewhere": {key: "p2/" + backupName, begun: week},
 			}
 			m.fail(denied, always, refuse(403, "AccessDenied"))
+			if denied == "times" {
+				m.fail("parts", always, reply("<ListPartsResult><Part/></ListPartsResult>"))
+			}
 			s := m.store()
 			for range 3 {
 				must(t, put(t.Context(), s, "heartbeat", nil))

@@ -4,18 +4,16 @@ import (
 	"bytes"
 	"context"
 	"crypto/md5"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/minio/minio-go/v7"
-
-	"github.com/quorate/quorate/backup"
 )
 
 const (
@@ -27,6 +25,8 @@ const (
 	assemblyPerPart = 200 * time.Millisecond
 	// abortLimit bounds the abort of a failed upload. The node may be stopping.
 	abortLimit = 5 * time.Second
+	// markHeader holds a random text that tells the object of an upload from an earlier one of the same name.
+	markHeader = "X-Amz-Meta-Upload"
 )
 
 // partBytes returns the size of the part that follows some parts.
@@ -52,6 +52,7 @@ type upload struct {
 
 	pending []byte // not yet sent; at most partBytes
 	id      string // empty until the first part is sent
+	mark    string // the value of markHeader
 	parts   []minio.CompletePart
 	sent    int64 // bytes in parts
 	err     error // of the first Write that failed
@@ -122,8 +123,9 @@ func (u *upload) sendWhole() error {
 
 func (u *upload) begin() error {
 	r := u.request()
+	u.mark = rand.Text()
 	return u.store.do(u.ctx, r, func(c *client) (err error) {
-		u.id, err = c.NewMultipartUpload(u.ctx, standIn, r.key, minio.PutObjectOptions{})
+		u.id, err = c.NewMultipartUpload(u.ctx, standIn, r.key, minio.PutObjectOptions{UserMetadata: map[string]string{markHeader: u.mark}})
 		if err == nil && u.id == "" {
 			return errors.New("the server did not name the upload")
 		}
@@ -164,8 +166,12 @@ func (u *upload) complete() error {
 		return err
 	})
 	if r.failures > 1 && hasCode(err, "NoSuchUpload") { // an earlier attempt may have succeeded, and lost its answer
-		objects, _ := u.store.List(u.ctx, u.name) // if this fails too, the first error stands
-		if slices.Contains(objects, backup.Object{Name: u.name, Size: u.sent}) {
+		var object minio.ObjectInfo
+		_ = u.store.do(u.ctx, &request{}, func(c *client) (err error) { // if this fails too, the first error stands
+			object, err = c.StatObject(u.ctx, standIn, r.key, minio.StatObjectOptions{})
+			return err
+		})
+		if object.Metadata.Get(markHeader) == u.mark {
 			return nil
 		}
 	}

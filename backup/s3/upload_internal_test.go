@@ -32,6 +32,17 @@ func TestPut_PartsOvercomeFaults(t *testing.T) {
 	})
 }
 
+func TestPut_EarlierObjectIsNoSuccess(t *testing.T) {
+	withMock(t, func(t *testing.T, m *mock) {
+		m.objects["p/a"], m.marks["p/a"] = make([]byte, len(twoParts)), "earlier"
+		m.fail("complete", 1, func(w http.ResponseWriter, r *http.Request) {
+			m.with(func() { clear(m.uploads) })
+			hangUp(w, r)
+		})
+		wantError(t, put(t.Context(), m.store(), "a", twoParts), "NoSuchUpload")
+	})
+}
+
 func TestPut_SlowServerIsNoStall(t *testing.T) {
 	withMock(t, func(t *testing.T, m *mock) {
 		m.fail("put", always, func(_ http.ResponseWriter, r *http.Request) {
