@@ -27,7 +27,8 @@ func TestBackup_SeaweedFS(t *testing.T) {
 	t.Run("a cluster makes backups, deletes old ones, and is restored", func(t *testing.T) {
 		t.Setenv("AWS_ACCESS_KEY_ID", "full")
 		const location = "s3://backups/env=prod"
-		c := startCluster(t, "--backup-to", location, "--backup-every", "1s", "--backup-keep", "0d")
+		flags := []string{"--restore", location, "--backup-to", location, "--backup-every", "1s", "--backup-keep", "0d"}
+		c := startCluster(t, flags...) // the location has no backups, so it begins empty
 		client := goredis.NewClient(&goredis.Options{Addr: c.resp[c.leader()], ReadTimeout: testkit.Timeout})
 		defer client.Close()
 		var backups []object
@@ -75,6 +76,30 @@ func TestBackup_SeaweedFS(t *testing.T) {
 		if !bytes.Equal(got, value) {
 			t.Errorf("the value has %d other bytes after the restore", len(got))
 		}
+
+		// After the loss of all disks, the same command restores the state and continues the backups.
+		c = startCluster(t, flags...)
+		successor := goredis.NewClient(&goredis.Options{Addr: c.resp[c.leader()], ReadTimeout: testkit.Timeout})
+		defer successor.Close()
+		waitFor(t, testkit.Timeout, "the new cluster has the key", func() (err error) {
+			got, err = successor.Get(t.Context(), "large17").Bytes()
+			return err
+		})
+		if !bytes.Equal(got, value) {
+			t.Errorf("the value has %d other bytes in the new cluster", len(got))
+		}
+		waitFor(t, testkit.Timeout, "a value is set", func() error { return successor.Set(t.Context(), "new", 1, 0).Err() })
+		waitFor(t, testkit.Timeout, "the newest backup has the old keys and the new one", func() error {
+			backups, err := listBackups(endpoint, "env=prod/")
+			if err != nil || len(backups) == 0 {
+				return fmt.Errorf("there are %v: %v", backups, err)
+			}
+			out, err := exec.Command(binary, "backup", "verify", "s3://backups/"+backups[len(backups)-1].Key).CombinedOutput()
+			if err != nil || !bytes.Contains(out, []byte(", 19 keys")) {
+				return fmt.Errorf("verify: %v\n%s", err, out)
+			}
+			return nil
+		})
 	})
 
 	t.Run("the status names the right that a key lacks", func(t *testing.T) {
