@@ -294,6 +294,9 @@ func (m *mock) execute(r *http.Request, key string, body []byte) http.HandlerFun
 		}
 		return reply("<ListMultipartUploadsResult>%s</ListMultipartUploadsResult>", page)
 	case "parts":
+		if upload.active.IsZero() {
+			return reply("<ListPartsResult/>")
+		}
 		return reply("<ListPartsResult><Part><LastModified>%s</LastModified></Part></ListPartsResult>", upload.active.Format(time.RFC3339))
 	case "abort":
 		delete(m.uploads, id)
@@ -323,7 +326,7 @@ func isSigned(r *http.Request, body []byte) bool {
 		return false
 	}
 	scope, signedHeaders := match[2], match[4]
-	path, _, _ := strings.Cut(r.RequestURI, "?")
+	path, _, _ := strings.Cut(strings.TrimPrefix(r.RequestURI, "http://"+r.Host), "?")
 	canonical := fmt.Sprintf("%s\n%s\n%s\n", r.Method, path, strings.ReplaceAll(r.URL.Query().Encode(), "+", "%20"))
 	r.Header.Set("Host", r.Host)
 	for name := range strings.SplitSeq(signedHeaders, ";") {
