@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 
 	"github.com/klauspost/compress/zstd"
@@ -45,6 +46,10 @@ func (d *duty) archive(ctx context.Context, r round) error {
 	next := d.nextEntry()
 	name := segment{d.service, max(next, firstAvailable(r.status)), r.status.AppliedIndex, d.cluster}
 	if name.first <= name.last {
+		if name.first > next && !knowsMembers(r.status) {
+			// A gap is never filled later.
+			return fmt.Errorf("this node lacks log entry %d, and does not know yet which members have it", next)
+		}
 		if err := d.storeSegment(ctx, name); err != nil {
 			return err
 		}

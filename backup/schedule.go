@@ -193,12 +193,21 @@ func isOnDuty(status node.Status, standsIn bool) bool {
 	if status.Role != node.Follower && status.Role != node.Candidate {
 		return status.Role == node.Leader
 	}
-	return !slices.ContainsFunc(status.Members, func(m node.Member) bool {
+	return knowsMembers(status) && !slices.ContainsFunc(status.Members, func(m node.Member) bool {
 		if m.ID == status.Leader {
 			return m.Backups || !m.Reached && !standsIn
 		}
 		return m.Backups && m.Reached && m.ID < status.ID
 	})
+}
+
+// knowsMembers reports whether the members in a status include the node and its leader. A node that joins has no
+// members, or earlier ones, until it has caught up.
+func knowsMembers(status node.Status) bool {
+	has := func(id string) bool {
+		return slices.ContainsFunc(status.Members, func(m node.Member) bool { return m.ID == id })
+	}
+	return has(status.ID) && (status.Leader == "" || has(status.Leader))
 }
 
 // atMost shortens an interval to the time between backups.

@@ -135,3 +135,20 @@ func TestNewScheduler_RefusesInvalidSchedules(t *testing.T) {
 		}
 	}
 }
+
+// A member that joins does not know the others at first. It must not take that for a cluster without a schedule
+// and without the older entries.
+func TestScheduler_JoiningMemberIsNotOnDuty(t *testing.T) {
+	inSite(t, func(s *site) {
+		c := s.launchOne(backup.Schedule{Every: time.Second}, nil)
+		leader, joiner := c.leader(), c.add()
+		c.net.Delay(leader.name, joiner.name, func() time.Duration { return 250 * time.Millisecond })
+		c.launch(joiner)
+		c.await("the new member to vote", func() bool {
+			if joiner.scheduler.Status().Member != "" {
+				s.t.Fatalf("the new member is on duty beside the leader:\n%s", c.log.String())
+			}
+			return joiner.node.Voters() == 2
+		})
+	})
+}
