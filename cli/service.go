@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"runtime"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 )
@@ -18,7 +19,8 @@ type windowsService struct {
 }
 
 // serviceName matches what is valid as the name of a service and of a source of events, and needs no quotes.
-var serviceName = regexp.MustCompile(`^[\pL\d_.-]{1,80}$`)
+// A repetition such as {1,80} would take milliseconds to compile at each start of the program.
+var serviceName = regexp.MustCompile(`^[\pL\d_.-]+$`)
 
 // serviceCommand exists on all systems, so that an operation SERVICE has the same command on each.
 func (p *program) serviceCommand() *cobra.Command {
@@ -57,7 +59,7 @@ the Application log of the Event Viewer, or to --log-file.`,
 		GroupID: groupServer,
 		Hidden:  runtime.GOOS != "windows",
 		PersistentPreRunE: func(*cobra.Command, []string) error {
-			if !serviceName.MatchString(s.name) {
+			if !serviceName.MatchString(s.name) || utf8.RuneCountInString(s.name) > 80 {
 				return usage("--service-name is %q: it can have up to 80 letters, digits and the characters . - _", s.name)
 			}
 			return nil
