@@ -147,7 +147,7 @@ func compareIndexesWithScans(t *testing.T) {
 func TestIndex_Expiry_OfManyRowsAtOnce(t *testing.T) { synctest.Test(t, expireManyRows) }
 
 func expireManyRows(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.Long(t)
 	db := quoratetest.NewLocal(t, registry)
 	mustUpdate(t, db, func(tx *quorate.Tx) {
 		for i := range 1500 {

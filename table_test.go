@@ -8,7 +8,6 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -346,28 +345,4 @@ func TestTable_Get_ReturnsCopies(t *testing.T) {
 	if second, _ := table.Get(tx, "k"); !reflect.DeepEqual(second, sample.WithMaps(want)) {
 		t.Errorf("got %+v, want %+v", second, want)
 	}
-}
-
-// Many goroutines may read a table at the same time.
-func TestTable_Get_Concurrent(t *testing.T) {
-	table := quorate.NewTable[sample.KeyPlace, sample.FullRow]("rows")
-	state := inmem.State{}
-	for i := range 10 {
-		table.Put(sample.OnState(state), sample.KeyPlace{Shelf: fmt.Sprint(i), Row: uint32(i)}, sample.FullRow{Text: fmt.Sprint(i), Lists: [][]int32{{int32(i)}}})
-	}
-	var all sync.WaitGroup
-	for range 8 {
-		all.Go(func() {
-			view := internal.NewView(nil, state, engine.ApplyContext{})
-			for range 20 {
-				for key, row := range table.Range(view) {
-					again, _ := table.Get(view, key)
-					if row.Text != key.Shelf || row.Lists[0][0] != int32(key.Row) || !reflect.DeepEqual(again, row) {
-						t.Errorf("%v: %v and %v", key, row, again)
-					}
-				}
-			}
-		})
-	}
-	all.Wait()
 }

@@ -249,7 +249,7 @@ func TestTx_Savepoint(t *testing.T) {
 
 // Writes that were rolled back do not count towards the limit of a command.
 func TestTx_Savepoint_FreesItsBytes(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.Long(t)
 	err := internal.RunTx(sample.OnState(inmem.State{}), func(tx *quorate.Tx) error {
 		for range 3 {
 			_ = tx.Savepoint(func() error { _, err := scripts["all that a command may"](tx); return cmp.Or(err, errForeign) })

@@ -116,6 +116,7 @@ func TestLogin_GuessesOfAClosedConnection(t *testing.T) {
 
 // TestLogin_OnOutdatedNode logs in with a removed password at a node that has not heard of it.
 func TestLogin_OnOutdatedNode(t *testing.T) {
+	testkit.Long(t)
 	onFollower(t, func(s *server, c *quoratetest.Cluster) {
 		ann := s.newUser("ann", "+@all ~*")
 		c.Cut(c.All()[slices.IndexFunc(c.All(), func(n *quoratetest.Node) bool { return n.Node() == s.node })])
@@ -269,6 +270,7 @@ func TestRetry_WithoutAGuess(t *testing.T) {
 }
 
 func TestLimits_Bytes(t *testing.T) {
+	testkit.Long(t)
 	onFollower(t, func(s *server, c *quoratetest.Cluster) {
 		const over = "TRYAGAIN user ann stores .*"
 		ann, large := s.newUser("ann", "+@all ~ann:* bytes=10KiB"), strings.Repeat("x", 6000)

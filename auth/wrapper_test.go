@@ -19,6 +19,7 @@ func (w wrapper) Unwrap() quorate.Executor { return w.Executor }
 
 // A server on a wrapper of a node has the node's users and cluster.
 func TestWrapper_KeepsTheNode(t *testing.T) {
+	testkit.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		n := quoratetest.NewCluster(t, service, 1).Leader().Node()
 		s := serve(t, n, auth.Config{})

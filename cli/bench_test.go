@@ -16,6 +16,7 @@ import (
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/values"
@@ -241,6 +242,7 @@ func TestBench_SLO(t *testing.T) {
 }
 
 func TestBench_Table(t *testing.T) {
+	testkit.Long(t)
 	inBubble(t, func(t *testing.T) {
 		addr := mustServe(t, inmem.New(kv.Service))
 		got := run(t, "", "bench", "--addr", addr, "--duration", "100ms", "--warmup", "0s", "--clients", "2")
@@ -303,6 +305,7 @@ func TestBench_Backlog(t *testing.T) {
 }
 
 func TestBench_InvalidFlags(t *testing.T) {
+	testkit.Long(t)
 	for _, c := range []struct {
 		args []string
 		want string

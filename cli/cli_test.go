@@ -318,6 +318,7 @@ func TestRun_Completion(t *testing.T) {
 }
 
 func TestPut_LargestValue(t *testing.T) {
+	testkit.Long(t)
 	for _, text := range []string{"x", "\x00", "<", "\xff", "\"", "\u2028"} {
 		node := &fake{reply: done}
 		// A byte each for the key and what tells bytes from digits.

@@ -56,7 +56,7 @@ func runLine(t *testing.T, service *quorate.Service, addr, line string) result {
 }
 
 func TestFirstRelease_CommandLines(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.Long(t)
 	text, number := values.Bytes[string], values.Int
 	t.Chdir(t.TempDir())
 	for name, content := range map[string]string{"seven": "7", "txn": `{"then":[{"delete":{"key":"a"}}]}`} {

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/quorate/quorate/cli"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 )
 
@@ -45,6 +46,7 @@ func onTerminal(t *testing.T, input string, args ...string) string {
 
 // The line of progress is erased before results and errors.
 func TestProgress_OnTerminal(t *testing.T) {
+	testkit.Concurrent(t)
 	const file = "../node/testdata/backup-v1.qbk"
 	const erased = `[^\n]*\r {10,}\r`
 	for _, c := range []struct {

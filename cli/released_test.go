@@ -120,7 +120,7 @@ func mustRunStored(t *testing.T, args ...string) {
 
 // Everything that a release has stored opens, and gives the answers that the release gave.
 func TestReleased_Opens(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.Long(t)
 	commits, err := os.ReadDir(released)
 	must(t, err)
 	for _, commit := range commits {

@@ -58,6 +58,7 @@ func TestAddr_OneNodeAnswers(t *testing.T) {
 }
 
 func TestAddr_NotANode(t *testing.T) {
+	testkit.Long(t)
 	web := httptest.NewServer(nil)
 	t.Cleanup(web.Close)
 	certified, ca := mustCertify(t)
@@ -246,7 +247,7 @@ func TestOutput_Rows(t *testing.T) {
 }
 
 func TestScan_Pages(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.Long(t)
 	state := inmem.New(kv.Service)
 	node := mustServe(t, state)
 	var pairs []quorate.Value

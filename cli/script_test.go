@@ -62,6 +62,7 @@ func (w withoutSettings) Run() int {
 var rewrite = flag.Bool("rewrite", false, "write the golden parts of the scripts anew; review them as prose")
 
 func TestScripts(t *testing.T) {
+	testkit.Concurrent(t)
 	testscript.Run(t, testscript.Params{
 		Dir:           "testdata/script",
 		UpdateScripts: *rewrite,

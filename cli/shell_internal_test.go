@@ -41,6 +41,7 @@ func TestShell_Quote(t *testing.T) {
 }
 
 func TestShell_Quote_InTheDashboard(t *testing.T) {
+	testkit.Long(t)
 	if runtime.GOOS == "windows" {
 		t.Skip("the script of the dashboard is the same on every system, and Wine has no Node.js")
 	}

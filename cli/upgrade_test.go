@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/respapi"
 )
 
@@ -16,6 +17,7 @@ const finishDue = `{"id":"1","cluster":"c1","leader":"1","level":1,"members":[{"
 
 // The step cannot be undone, so the command never says that it was not applied if it may have been.
 func TestUpgrade_Finish_SaysTheOutcome(t *testing.T) {
+	testkit.Long(t)
 	silent := quorate.Errorf(quorate.CodeUnavailable, "n3 is silent")
 	lost := &quorate.Error{Code: quorate.CodeUnavailable, OutcomeUnknown: true, Message: "the leader was lost"}
 	old := quorate.Errorf(quorate.CodeFailed, "n2 is too old")

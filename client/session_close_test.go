@@ -88,6 +88,7 @@ func (s *slowly) end(key string) {
 }
 
 func TestClient_ReplacedSession_ClosesAfterItsLastCall(t *testing.T) {
+	testkit.Concurrent(t)
 	inBubble(t, func(t *testing.T) {
 		w := startCluster(t, 1)
 		defer w.close()
@@ -194,6 +195,7 @@ func TestClient_CloseSession_GivesUpWithoutDelayingCalls(t *testing.T) {
 }
 
 func TestClient_Close_DoesNotWaitForSessions(t *testing.T) {
+	testkit.Concurrent(t)
 	inBubble(t, func(t *testing.T) {
 		w := startCluster(t, 2)
 		defer w.close()

@@ -33,7 +33,7 @@ func front[C quorate.Command[R], R any](on quorate.Executor, given C) http.Handl
 }
 
 func TestFront_AnswersLikeTheBuiltInRoute(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.Long(t)
 	route, own := mustNew(t, forms).Handler(), front(inmem.New(forms), Forms{})
 	bodies := []string{`{}`, `{"text":"t"`, `[]`, `null`, `7`, " ", "\xff", `{"text":"a","text":"b"}`, formsWith("text", `"\ud800"`)}
 	for name := range fitting {

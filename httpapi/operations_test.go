@@ -286,7 +286,7 @@ func agree(t testing.TB, api *httpapi.Server, schema *jsonschema.Schema, path, b
 }
 
 func TestOperations_SchemaMatchesTheAPI(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.Long(t)
 	api := mustNew(t, forms)
 	ops := mustList(t, api)
 	schema := mustCompile(t, ops["FORMS"].Arguments)

@@ -285,6 +285,7 @@ func packet(path, body string) string {
 // Clients that do not read, or do not finish their request, hold a bounded part of the memory. After that
 // they are refused, and small requests are not.
 func TestServer_BoundsMemory(t *testing.T) {
+	testkit.Concurrent(t)
 	unfinished := packet("/put", `{"key":"new","value":"`+strings.Repeat("x", largeBytes)+`"}`)
 	const large = `{"keys":["n0","n1","n2","n3"]}`
 	for name, sent := range map[string]string{
@@ -385,6 +386,7 @@ func TestServer_RefusesForeignHosts(t *testing.T) {
 
 // Many clients read no response before they have sent all of the body.
 func TestServer_AnswersClientsThatStillSend(t *testing.T) {
+	testkit.Concurrent(t)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

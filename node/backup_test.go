@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
 )
@@ -140,6 +141,7 @@ func TestNode_Backup_Fails(t *testing.T) {
 
 // No part of a backup is valid, nor is one with a flipped bit or anything behind it.
 func TestVerifyBackup_Damaged(t *testing.T) {
+	testkit.Long(t)
 	var backup []byte
 	inBubble(t, func(t *testing.T) {
 		c := startCluster(t, 1)

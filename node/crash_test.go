@@ -123,6 +123,7 @@ func TestNode_PowerFailure_RightAfterTheFirstReply(t *testing.T) {
 }
 
 func TestNode_PowerFailure_DuringBootstrapAndUnderLoad(t *testing.T) {
+	testkit.Concurrent(t)
 	for seed := range seeds.From(t, testkit.Size[uint64](1, 2)) {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
 			inBubble(t, func(t *testing.T) { powerFailures(t, seed) })

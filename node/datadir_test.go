@@ -318,6 +318,7 @@ func writeFile(t *testing.T, fs vfs.FS, name, text string) {
 }
 
 func TestBootstrap_LossOfAnyMemberRightAfter(t *testing.T) {
+	testkit.Long(t)
 	for lost := range 3 {
 		t.Run(host(lost), func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {

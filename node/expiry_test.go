@@ -156,6 +156,7 @@ func TestExpiry_CostsOneEntry(t *testing.T) {
 }
 
 func TestExpiry_CommandFindsNoExpiredKey(t *testing.T) {
+	testkit.Long(t)
 	inBubble(t, func(t *testing.T) {
 		c := startLeases(t, new([3]atomic.Int64))
 		defer c.close()
@@ -171,6 +172,7 @@ func TestExpiry_CommandFindsNoExpiredKey(t *testing.T) {
 }
 
 func TestExpiry_ManyKeysAtOnce(t *testing.T) {
+	testkit.Long(t)
 	inBubble(t, func(t *testing.T) {
 		c := startLeases(t, new([3]atomic.Int64))
 		defer c.close()

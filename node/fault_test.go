@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/values"
@@ -38,6 +39,7 @@ func TestDataDir_Incomplete_MarkIsRemoved(t *testing.T) {
 // Pebble leaks goroutines when its disk fails, and a synctest bubble allows none. So this test runs
 // in real time.
 func TestStart_DiskFails(t *testing.T) {
+	testkit.Long(t)
 	for _, again := range []bool{false, true} {
 		for at := int64(0); at < 60; at += 5 {
 			t.Run(fmt.Sprintf("again %v, write %d", again, at), func(t *testing.T) {

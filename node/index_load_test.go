@@ -91,6 +91,7 @@ func relocateAnyhow(ctx context.Context, n *node.Node, r *rand.Rand, rows int64)
 // A rolling upgrade adds an index to a table that callers write to. No call fails or waits longer than a command may
 // run, and in the end the index equals a scan. The soak size runs in real time and on real disks.
 func TestIndex_RollingUpgrade_UnderLoad(t *testing.T) {
+	testkit.Concurrent(t)
 	if !testkit.Soaking() {
 		inBubble(t, func(t *testing.T) {
 			c := startCensus(t, plainRelease, plainRelease, plainRelease)

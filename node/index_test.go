@@ -339,6 +339,7 @@ func TestIndex_UpdateOnFollower(t *testing.T) {
 
 // No call gets a partial answer while an index is filled. Each waits, and none is answered from the cache later.
 func TestIndex_NotReady_CallsWait(t *testing.T) {
+	testkit.Concurrent(t)
 	inBubble(t, func(t *testing.T) {
 		c := startCensus(t, plainRelease, plainRelease, plainRelease)
 		defer c.close()
@@ -425,6 +426,7 @@ func TestIndex_Fill_DiskIsFull(t *testing.T) {
 }
 
 func TestIndex_Fill_ContinuesUnderTheNextLeader(t *testing.T) {
+	testkit.Long(t)
 	inBubble(t, func(t *testing.T) {
 		c := startCensus(t, plainRelease, plainRelease, plainRelease)
 		defer c.close()

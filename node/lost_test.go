@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
 )
@@ -17,6 +18,7 @@ import (
 // Callers increment a counter through a follower, in calls without an id, while the leader is lost.
 // Each increment is answered, and gets its own number.
 func TestForward_LeaderLost_CallsWithoutAnIDAreAnswered(t *testing.T) {
+	testkit.Concurrent(t)
 	for name, lose := range map[string]func(c *cluster, leader int){
 		"killed": func(c *cluster, leader int) {
 			c.isolate(leader)
@@ -113,6 +115,7 @@ func (fatal) Apply(*quorate.Tx) (int64, error) {
 }
 
 func TestForward_CallThatEndsItsLeader_IsNotSentToAThird(t *testing.T) {
+	testkit.Concurrent(t)
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 5)
 		c.service = quorate.Define("mortal", kv.Service, quorate.Write[fatal]("FATAL", ""))

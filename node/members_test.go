@@ -155,6 +155,7 @@ func TestMembers_Leader_IsRemoved(t *testing.T) {
 
 // Calls that are under way through a member when it is removed get their answer.
 func TestMembers_Removed_AnswersItsCalls(t *testing.T) {
+	testkit.Concurrent(t)
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 4)
 		c.change = func(i int, config *node.Config) { config.RESP = addrOf(i, 7301) }
@@ -286,6 +287,7 @@ func TestMembers_RemovedNode_JoinsAnew(t *testing.T) {
 }
 
 func TestMembers_LostDisk_Heals(t *testing.T) {
+	testkit.Long(t)
 	inBubble(t, func(t *testing.T) {
 		c := startCluster(t, 3)
 		defer c.close()
@@ -375,6 +377,7 @@ func TestMembers_AllMoveAtOnce(t *testing.T) {
 
 // However long a member was away, it stores writes soon after its return, so the next one can be restarted.
 func TestMembers_Returned_CatchesUpAtOnce(t *testing.T) {
+	testkit.Long(t)
 	inBubble(t, func(t *testing.T) {
 		c := startCluster(t, 3)
 		defer c.close()

@@ -6,12 +6,14 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/internal/transport"
 )
 
 // Members hear of each other at random, and late. At most one wins, with a log that is at least as new as those of a
 // majority. Once any majority and the members that it supports hear each other, one does.
 func TestNextSupport(t *testing.T) {
+	testkit.Long(t)
 	for seed := range uint64(500) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		members := make([]memberInfo, 2+random.IntN(6))

@@ -256,6 +256,7 @@ func TestRead_WhileTheLeaderIsSilent(t *testing.T) {
 }
 
 func TestSnapshot_ForAFollowerBehindTheTruncatedLog(t *testing.T) {
+	testkit.Concurrent(t)
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.change = func(_ int, config *node.Config) { config.SnapshotEntries, config.TrailingEntries = 10, 5 }
@@ -342,6 +343,7 @@ func TestNode_WriteErrorOfTheLog_StopsTheNode(t *testing.T) {
 
 // Calls in flight continue on the next leader.
 func TestNode_Close_OfALeader(t *testing.T) {
+	testkit.Concurrent(t)
 	inBubble(t, func(t *testing.T) {
 		c := startCluster(t, 3)
 		defer c.close()
@@ -397,6 +399,7 @@ func TestNode_Close_WithoutAMajority(t *testing.T) {
 }
 
 func TestNode_Close_AnswersCallsInFlight(t *testing.T) {
+	testkit.Concurrent(t)
 	inBubble(t, func(t *testing.T) {
 		c := startCluster(t, 3)
 		var acknowledged, unknown atomic.Int64

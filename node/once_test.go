@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/values"
@@ -152,6 +153,7 @@ func TestDo_LostReply_IsAppliedOnce(t *testing.T) {
 // A leader is cut off with a command of its own process in its last entry, and gets a snapshot when it is back. Whether
 // the others have committed that entry or not, the command succeeds and takes effect once.
 func TestDo_OnADeposedLeader_SurvivesASnapshot(t *testing.T) {
+	testkit.Concurrent(t)
 	for _, reachesOthers := range []bool{true, false} {
 		inBubble(t, func(t *testing.T) {
 			c := newCluster(t, 3)
@@ -231,6 +233,7 @@ func TestExecute_QueryBeforeACommand_DoesNotSeeIt(t *testing.T) {
 // Connections break and each direction is cut in turn. Still each call through any node succeeds
 // and gets its own number.
 func TestDo_LostReplies_EachCallIsAppliedOnce(t *testing.T) {
+	testkit.Concurrent(t)
 	inBubble(t, func(t *testing.T) {
 		const callers, each = 6, 50
 		c := startCluster(t, 3)

@@ -192,6 +192,7 @@ func TestOutdated_OtherCopies_AreAccepted(t *testing.T) {
 // A follower is ahead of a leader that lost entries. It must stop at the first read, before the
 // leader's first append.
 func TestRead_AheadOfTheLeader_StopsTheNode(t *testing.T) {
+	testkit.Long(t)
 	const setupsMax = 20
 	for range setupsMax {
 		checked := false

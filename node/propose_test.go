@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
 )
@@ -62,6 +63,7 @@ func (s stray) Apply(tx *quorate.Tx) (int64, error) {
 // The command delays other calls by the timeout at most, and it is in no log, so a restart does not
 // run it again. A leader with several of them transfers its leadership.
 func TestExecute_CommandNeverReturns(t *testing.T) {
+	testkit.Concurrent(t)
 	inBubble(t, func(t *testing.T) {
 		over.Store(false)
 		c := newCluster(t, 3)

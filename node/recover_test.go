@@ -132,6 +132,7 @@ func TestRecover_LostMembersAreSilent(t *testing.T) {
 }
 
 func TestRecover_OnBothSurvivorsAtOnce(t *testing.T) {
+	testkit.Concurrent(t)
 	inBubble(t, func(t *testing.T) {
 		c := startCluster(t, 5)
 		defer c.close()
@@ -208,6 +209,7 @@ func TestRecover_NewestLogGoesOn(t *testing.T) {
 
 // The leader is one of the survivors. It does not know yet that it has no majority.
 func TestRecover_LeaderStillLeads(t *testing.T) {
+	testkit.Long(t)
 	inBubble(t, func(t *testing.T) {
 		c := startCluster(t, 5)
 		defer c.close()
@@ -297,7 +299,7 @@ func TestRecover_Refused(t *testing.T) {
 
 // Both survivors lose their power at random moments of the recovery, again and again.
 func TestRecover_PowerFailures(t *testing.T) {
-	for seed := range seeds.From(t, testkit.Size[uint64](2, 20)) {
+	for seed := range seeds.From(t, testkit.Size[uint64](1, 20)) {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
 			inBubble(t, func(t *testing.T) { crashWhileRecovering(t, rand.New(rand.NewPCG(seed, 0))) })
 		})

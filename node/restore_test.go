@@ -45,6 +45,7 @@ type written struct {
 // A backup under load is the state at one revision: of each key it has the last value up to that one. The
 // restored cluster has the same content, and never a revision that the other one had.
 func TestRestore_BackupUnderLoad(t *testing.T) {
+	testkit.Concurrent(t)
 	const writers = 8
 	var backups [][]byte
 	replies := make([][]written, writers)

@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/schema"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/node"
 )
 
@@ -20,6 +21,7 @@ func misreading() *quorate.Service {
 }
 
 func TestOpen_ChangedType_IsRefused(t *testing.T) {
+	testkit.Long(t)
 	inBubble(t, func(t *testing.T) {
 		c := startPurses(t, 3, 10, nil)
 		defer c.close()
@@ -64,6 +66,7 @@ func TestOpen_ChangedType_DoesNotJoin(t *testing.T) {
 
 // Rows of release 6dd6c22 have no record. The first release that opens them records its shapes, without any write.
 func TestOpen_UnrecordedRows_TakeTheFirstShape(t *testing.T) {
+	testkit.Long(t)
 	inBubble(t, func(t *testing.T) {
 		c := startPurses(t, 1, 10, nil)
 		defer c.close()

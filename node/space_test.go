@@ -7,12 +7,14 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
 )
 
 // One member with a full disk is enough: it would stop, and the others soon after it.
 func TestNode_Execute_DiskOfAMemberIsFull(t *testing.T) {
+	testkit.Long(t)
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		free := func(node int, bytes uint64) {

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
 )
@@ -40,6 +41,7 @@ func startOnHangingDisks(t *testing.T, n int, kind errorfs.OpKind) (*cluster, *h
 
 // The others go on, all nodes say what is wrong, and the node takes part again without a restart.
 func TestNode_DiskHangs_OthersGoOn(t *testing.T) {
+	testkit.Concurrent(t)
 	for name, test := range map[string]struct {
 		victim func(*cluster) int
 		kind   errorfs.OpKind
@@ -95,6 +97,7 @@ func TestNode_DiskHangs_OthersGoOn(t *testing.T) {
 
 // Disks that hang together, as with shared storage, cost no node its life.
 func TestNode_AllDisksHang_GoOnAfterwards(t *testing.T) {
+	testkit.Long(t)
 	for _, n := range []int{1, 3} {
 		inBubble(t, func(t *testing.T) {
 			c, disks := startOnHangingDisks(t, n, errorfs.OpFileSyncData)

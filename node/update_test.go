@@ -80,6 +80,7 @@ func (c *cluster) spread(delay time.Duration) {
 // Clients transfer money between ten accounts through three nodes while leadership moves. The sum
 // never changes, and the history is linearizable.
 func TestUpdate_HotAccounts_FromEveryNode(t *testing.T) {
+	testkit.Concurrent(t)
 	inBubble(t, func(t *testing.T) {
 		const count, balance, callers, each = 10, 100, 4, 40
 		c := startBank(t, 3, count, balance)

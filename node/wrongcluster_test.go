@@ -252,6 +252,7 @@ func TestForward_StaysInTheCluster(t *testing.T) {
 }
 
 func TestStart_ConfigAndDataDisagree_Warns(t *testing.T) {
+	testkit.Long(t)
 	for _, tt := range []struct {
 		name  string
 		nodes int
@@ -292,6 +293,7 @@ func TestStart_ConfigAndDataDisagree_Warns(t *testing.T) {
 // A node answers for another cluster, and joins this one while the search still waits for a silent address. Its
 // old answer must not stop this node, which after a recovery has the only copy of the data.
 func TestWrongCluster_NodeJoinsDuringTheSearch_IsNoError(t *testing.T) {
+	testkit.Long(t)
 	for after := time.Duration(0); after <= 3*time.Second; after += 500 * time.Millisecond {
 		inBubble(t, func(t *testing.T) {
 			c := newCluster(t, 3)

@@ -111,6 +111,7 @@ func TestCluster_End_FindsALostCommand(t *testing.T) {
 }
 
 func TestCluster_End_FindsALeakedGoroutine(t *testing.T) {
+	testkit.Long(t)
 	mustSay(t, ends(t, func(t testing.TB, c *Cluster) {
 		mustPut(t, c)
 		// by a goroutine of a node

@@ -14,6 +14,7 @@ import (
 )
 
 func TestCheckLinearizable_Bank(t *testing.T) {
+	testkit.Concurrent(t)
 	quoratetest.CheckLinearizable(t, bank, bankModel, banking, quoratetest.For(testkit.Size(0, time.Second)))
 }
 

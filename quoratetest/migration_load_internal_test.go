@@ -14,6 +14,7 @@ import (
 // middle. No call waits longer than its budget, and a release without the migration finds every row right.
 // internal/test/chaos does the same with real processes and in real time.
 func TestMigration_RollingUpgrade_UnderLoad(t *testing.T) {
+	testkit.Concurrent(t)
 	synctest.Test(t, func(t *testing.T) {
 		rows := testkit.Size[int64](4000, 10_000, 1_000_000)
 		c := NewCluster(t, wallets.Old, 3)

@@ -107,6 +107,7 @@ func TestCluster_Upgrade_AndRollBack(t *testing.T) {
 
 // The migration begins while an old node is away. The node returns, is refused and upgraded.
 func TestCluster_Upgrade_ReplacesARefusedOldNode(t *testing.T) {
+	testkit.Long(t)
 	for _, way := range []string{"cut", "killed until the end"} {
 		t.Run(way, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {

@@ -39,6 +39,7 @@ const noMemory = "-TRYAGAIN your address has its share of the memory for calls a
 // Clients that do not read hold a bounded part of the memory. After that they are refused, and calls
 // with small replies are not.
 func TestServer_UnreadReplies(t *testing.T) {
+	testkit.Concurrent(t)
 	for _, tt := range []struct {
 		name, ask string
 		reads     int // how many replies the client reads
@@ -91,6 +92,7 @@ func TestServer_LargePipeline(t *testing.T) {
 
 // Calls of which half has arrived, and the queues of transactions, count as well.
 func TestServer_UnfinishedCalls(t *testing.T) {
+	testkit.Concurrent(t)
 	half := string(resp.AppendCall(nil, "SET", []byte("key"), []byte(strings.Repeat("x", largeBytes))))
 	half = half[:len(half)-1000]
 	queue := "MULTI\r\n" + strings.Repeat("SET key "+strings.Repeat("x", 10<<10)+"\r\n", largeBytes/(10<<10))

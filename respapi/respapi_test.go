@@ -21,6 +21,7 @@ import (
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/session"
 	"github.com/quorate/quorate/internal/share"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/respapi"
 )
 
@@ -191,6 +192,7 @@ func TestPipeline_RunsAsOneExecute(t *testing.T) {
 }
 
 func TestPipeline_BatchSize(t *testing.T) {
+	testkit.Long(t)
 	on := &asked{on: inmem.New(notes)}
 	_, address := mustServe(t, respapi.Config{Executor: on})
 	c := mustDial(t, address)
@@ -483,6 +485,7 @@ func TestMulti_BoundsQueue(t *testing.T) {
 }
 
 func TestMulti_BoundsQueue_EmptyArguments(t *testing.T) {
+	testkit.Long(t)
 	_, address := mustServe(t, respapi.Config{})
 	c := mustDial(t, address)
 	const arguments = 60_000

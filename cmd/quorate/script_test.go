@@ -46,6 +46,9 @@ func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Files: files,
 		Setup: func(env *testscript.Env) error {
+			if t := env.T().(testing.TB); t.Name() == "TestScripts/cluster" {
+				testkit.Concurrent(t)
+			}
 			// A program with the race detector would wait a second before each
 			// of its ends, of which there are hundreds here.
 			env.Setenv("GORACE", "atexit_sleep_ms=10")

@@ -20,6 +20,7 @@ import (
 	"github.com/quorate/quorate/internal/batch"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/test/seeds"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/values"
 )
 
@@ -259,6 +260,7 @@ func TestBatcher_Do_ShortCallsPassLongOnes(t *testing.T) {
 // A short call waits for the entry before its own, so long ones share few entries only while there are
 // no short ones.
 func TestBatcher_Do_LongCallsLeaveRoomForShortOnes(t *testing.T) {
+	testkit.Concurrent(t)
 	inBubble(t, func(t *testing.T, l *raftLog, b *batch.Batcher) {
 		short := start(t.Context(), b, call("short"))
 		var long []chan []quorate.Reply

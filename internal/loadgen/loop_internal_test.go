@@ -130,6 +130,7 @@ func TestRun_ClosedLoop_HidesStall(t *testing.T) {
 }
 
 func TestRun_Rate_IsOfAllClients(t *testing.T) {
+	testkit.Concurrent(t)
 	for _, c := range []struct {
 		clients, pipeline uint64
 		rate              uint64
@@ -369,6 +370,7 @@ func TestRun_OpenFails(t *testing.T) {
 }
 
 func TestRun_ClosesWorkers(t *testing.T) {
+	testkit.Concurrent(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := &server{takes: time.Millisecond}
 		mustRun(t, t.Context(), Config{Clients: 100, Duration: time.Second}, s.open)

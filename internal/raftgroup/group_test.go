@@ -59,6 +59,7 @@ func TestGroup_Restart_AppliesEntriesOnce(t *testing.T) {
 // and truncate their logs early. Each acknowledged Add must be in the state once, and all states
 // must be equal.
 func TestGroup_RandomFaults(t *testing.T) {
+	testkit.Concurrent(t)
 	var applied int64
 	for seed := range seeds.From(t, testkit.Size[uint64](1, 6)) {
 		inClusterOf(t, 3, func(_ int, config *raftgroup.Config, _ *wal.Options) {
@@ -190,6 +191,7 @@ func TestGroup_Close_AnswersQueuedFutures(t *testing.T) {
 // This is H9 on a single node, where entries are committed as soon as they are written, and are
 // queued to be applied.
 func TestGroup_Close_AnswersProposalsOfASingleNode(t *testing.T) {
+	testkit.Concurrent(t)
 	for seed := range seeds.From(t, testkit.Size[uint64](1, 6, 20)) {
 		inCluster(t, 1, func(t *testing.T, c *cluster) {
 			rng := rand.New(rand.NewPCG(seed, 5))

@@ -2,6 +2,8 @@ package raftgroup_test
 
 import (
 	"testing"
+
+	"github.com/quorate/quorate/internal/test/testkit"
 )
 
 // This is H1 (hashicorp/raft issue 695).
@@ -16,6 +18,7 @@ import (
 // writes the term. Here it runs only where it has nothing to write, and the store would refuse a
 // lower term: see TestStableStore_TermNeverDecreases.
 func TestHeartbeat_FromANewLeader_ToTheOldOne(t *testing.T) {
+	testkit.Concurrent(t)
 	const old = 0
 	inClusterOf(t, 3, withLongTimeout(old), func(t *testing.T, c *cluster) {
 		c.lead(old)

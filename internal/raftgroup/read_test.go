@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/readindex"
 	"github.com/quorate/quorate/internal/storage/wal"
+	"github.com/quorate/quorate/internal/test/testkit"
 )
 
 // read reads the counter of a node as a linearizable read does.
@@ -33,6 +34,7 @@ func (c *cluster) read(i int) (int64, error) {
 // A round of package readindex sends a request of its own after the read has arrived, and counts
 // only the responses to that.
 func TestRead_NotConfirmedByEarlierResponses(t *testing.T) {
+	testkit.Concurrent(t)
 	const old = 0
 	inClusterOf(t, 3, withLongTimeout(old), func(t *testing.T, c *cluster) {
 		c.lead(old)

@@ -57,6 +57,7 @@ func TestGroup_Snapshot_RaftRemembersAnOlderOne(t *testing.T) {
 }
 
 func TestGroup_Snapshot_DuringWrites(t *testing.T) {
+	testkit.Concurrent(t)
 	inClusterOf(t, 3, func(_ int, config *raftgroup.Config, _ *wal.Options) {
 		config.SnapshotEntries, config.TrailingEntries = 50, 10
 	}, func(t *testing.T, c *cluster) {

@@ -12,6 +12,7 @@ import (
 )
 
 func TestGroup_TransferLeadership_UnderLoad(t *testing.T) {
+	testkit.Concurrent(t)
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
 		applied := int64(0)
 		unknown := int64(0)

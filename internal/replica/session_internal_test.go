@@ -10,12 +10,14 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/session"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 )
 
 // The cluster caches a limited number of replies for an hour and refuses further calls beyond that.
 // Replies that their callers have received must not count.
 func TestSession_AfterASlowCall_LeavesNoCachedReplies(t *testing.T) {
+	testkit.Concurrent(t)
 	synctest.Test(t, func(t *testing.T) {
 		r, stop := startAlone(t)
 		defer stop()

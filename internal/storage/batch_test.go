@@ -168,7 +168,7 @@ func (m *modeled) begin() {
 }
 
 func TestBatch_AgainstAModel(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.Long(t)
 	rng := seeds.Random(t)
 	for _, memtableBytes := range memtableSizes {
 		batchAgainstAModel(t, rng, memtableBytes)

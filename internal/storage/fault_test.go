@@ -154,6 +154,7 @@ func TestOpen_DiskFails(t *testing.T) {
 
 // TestView_Get_DiskFails reads a state that is only on disk, with an error at each I/O in turn.
 func TestView_Get_DiskFails(t *testing.T) {
+	testkit.Long(t)
 	value := string(bytes.Repeat([]byte("v"), 3000))
 	var pairs []string
 	for i := range 200 {

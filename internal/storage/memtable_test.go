@@ -316,7 +316,7 @@ func transferMoney(t *testing.T, rng *rand.Rand, memtableBytes int) {
 
 // TestView_Scan_ManyKeysInMemory scans memtables with keys of all lengths, in many sorted runs.
 func TestView_Scan_ManyKeysInMemory(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.Long(t)
 	rng := seeds.Random(t)
 	s := mustOpenMem(t)
 	want := model{}

@@ -140,6 +140,7 @@ func TestMerge_SameStateAsTheLeader(t *testing.T) {
 // TestBatch_Append_LargeValues changes values of a megabyte like commands do. The log only takes
 // the difference.
 func TestBatch_Append_LargeValues(t *testing.T) {
+	testkit.Long(t)
 	rng := seeds.Random(t)
 	const size = 1 << 20
 	old := value(rng, size)

@@ -88,7 +88,7 @@ func TestOpen_AfterPowerFailureAtAnyOperation(t *testing.T) {
 	for seed := range seeds.From(t, 2) {
 		// Even seeds flush with each commit, odd ones use the default memtable size.
 		f, images := live(t, rand.New(rand.NewPCG(seed, 1)), 8, int(1-seed%2)), 0
-		for n := 0; n <= f.disk.Len(); n += testkit.Size(7, 1) {
+		for n := 0; n <= f.disk.Len(); n += testkit.Size(19, 1) {
 			for i, loss := range losses(seed, n, 1) {
 				fs, err := f.disk.After(n, loss)
 				must(t, err)

@@ -16,6 +16,7 @@ import (
 const mib = 1 << 20
 
 func TestStore_Headroom(t *testing.T) {
+	testkit.Long(t)
 	fs := vfs.NewMem()
 	s := mustOpen(t, fs)
 	defer mustClose(t, s)

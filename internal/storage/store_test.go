@@ -293,6 +293,7 @@ func TestStore_Close_UnderReaders(t *testing.T) {
 // TestStore_Close_WhileViewsAreReleased releases the last views of many Pebble snapshots while the
 // store closes. Pebble returns an error if one is left.
 func TestStore_Close_WhileViewsAreReleased(t *testing.T) {
+	testkit.Concurrent(t)
 	for range 50 {
 		s := mustOpen(t, vfs.NewMem())
 		var views []*storage.View

@@ -424,6 +424,7 @@ func TestTransport_Call_BodyAboveLimit(t *testing.T) {
 }
 
 func TestTransport_Send_QueueFull(t *testing.T) {
+	testkit.Concurrent(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
 		a, b := w.mustStart(t, "a"), w.mustStart(t, "b", echoes(transport.Log))

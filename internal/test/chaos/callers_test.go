@@ -128,6 +128,7 @@ func (of *counted) check(t testing.TB, c *cluster, key string) {
 // TestClient_ThousandCallers uses one client from a thousand goroutines while nodes, every other
 // time the leader, are killed or paused.
 func TestClient_ThousandCallers(t *testing.T) {
+	torture(t)
 	c := newCluster(t, settings{resp: true})
 	seed := seeds.First(t)
 	var addrs []string

@@ -17,6 +17,7 @@ import (
 // TestFollowerRead_AfterWriteElsewhere writes through one node and then reads through a follower
 // other than that.
 func TestFollowerRead_AfterWriteElsewhere(t *testing.T) {
+	torture(t)
 	total := int64(count(3_000, 100_000))
 	c := newCluster(t, settings{})
 	seed := seeds.First(t)

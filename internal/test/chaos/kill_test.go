@@ -187,6 +187,7 @@ func TestWrites_AfterAllNodesDied(t *testing.T) {
 }
 
 func TestFollower_CatchesUpFromSnapshot(t *testing.T) {
+	torture(t)
 	missed := count(5_000, 50_000)
 	c := newCluster(t, settings{snapshot: 50, trailing: 20})
 	seed := seeds.First(t)
@@ -229,6 +230,7 @@ func TestFollower_CatchesUpFromSnapshot(t *testing.T) {
 }
 
 func TestRestart_WithManyKeys(t *testing.T) {
+	torture(t)
 	keys := count(5_000, 1_000_000)
 	c := newCluster(t, settings{})
 	var next atomic.Int64

@@ -26,6 +26,14 @@ const nodeVariable = "QUORATE_TORTURE_NODE"
 // count returns the number of operations of a test. These tests have no small size.
 func count(full, soak int) int { return testkit.Size(full, full, soak) }
 
+// torture skips a costly test, unless the run has -duration or the soak size. The step torture runs it.
+func torture(t *testing.T) {
+	t.Helper()
+	if seeds.Duration() == 0 && !testkit.Soaking() {
+		t.Skip("runs with -duration=1m or -tags=long,soak")
+	}
+}
+
 // checkDuration returns an error if the whole run cannot take as long as -duration says.
 func checkDuration() error {
 	lasts := seeds.Duration()

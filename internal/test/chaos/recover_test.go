@@ -44,6 +44,7 @@ func (c *cluster) write(ctx context.Context, counter func(i int) string) *writer
 // Two of three nodes are killed under load, and their disks are lost. The command must say how many writes
 // are lost: none if the leader is left, and otherwise no more than it says.
 func TestRecover_SaysHowManyWritesAreLost(t *testing.T) {
+	torture(t)
 	c := newCluster(t, settings{resp: true})
 	for round := range 2 {
 		counter := func(i int) string { return fmt.Sprintf("round %d, writer %d", round, i) }

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"testing/fstest"
+
+	"github.com/quorate/quorate/internal/test/testkit"
 )
 
 // root is the folder of the module, as seen from this package.
@@ -79,6 +81,7 @@ func TestRootAndClient_UseTheStandardLibraryOnly(t *testing.T) {
 // TestNode_LinksNoServers: a program that answers calls in its own way
 // does not link what ours are made of.
 func TestNode_LinksNoServers(t *testing.T) {
+	testkit.Long(t)
 	list := exec.Command("go", "list", "-deps", "./node")
 	list.Dir = root
 	list.Stderr = os.Stderr

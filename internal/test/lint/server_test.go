@@ -6,10 +6,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/quorate/quorate/internal/test/testkit"
 )
 
 // A program that embeds a server links no command line, no S3 client and no service but its own.
 func TestServer_LinksNoProgram(t *testing.T) {
+	testkit.Long(t)
 	list := exec.Command("go", "list", "-deps", "./server")
 	list.Dir = root
 	list.Stderr = os.Stderr

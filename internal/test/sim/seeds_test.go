@@ -24,13 +24,13 @@ var (
 )
 
 // Without -seeds or -duration, a run has a fixed number of seeds and leaves out those that take the
-// most time. The seedsFull others up to 25 have every kind of fault.
-const seedsSmall, seedsFull = 2, 20
+// most time.
+const seedsSmall, seedsFull = 1, 6
 
-var (
-	slowSeeds      = []uint64{2, 4, 12, 15, 22}
-	slowSeedsSmall = []uint64{2, 3, 4, 5, 6, 8, 9, 10, 11, 12, 13}
-)
+// seedsMany is how many seeds from 1 on have every kind of fault. The step sim runs more.
+const seedsMany = 25
+
+var slowSeeds = []uint64{2, 4, 12, 15, 22}
 
 // seedQueue returns seeds until it is time to stop.
 type seedQueue struct {
@@ -48,7 +48,7 @@ func newSeedQueue(t *testing.T) *seedQueue {
 	case seeds.Duration() > 0:
 		s.left, s.end = -1, time.Now().Add(seeds.Duration())
 	case s.left == 0:
-		s.left, s.skip = testkit.Size(seedsSmall, seedsLong), testkit.Size(slowSeedsSmall, slowSeeds)
+		s.left, s.skip = testkit.Size(seedsSmall, seedsFull), slowSeeds
 	}
 	return s
 }
@@ -111,10 +111,11 @@ func TestSeeds(t *testing.T) {
 	}
 	workers.Wait()
 	t.Log(total.summary(time.Since(began)))
-	if total.runs >= seedsLong && !*idleFlag && total.answered < answeredMean*total.runs && !t.Failed() {
+	fixed := seeds.First(t) == 1 && !*idleFlag && !*membersFlag && !*levelsFlag
+	if (total.runs >= seedsMany || total.runs >= seedsFull && fixed) && !*idleFlag && total.answered < answeredMean*total.runs && !t.Failed() {
 		t.Errorf("only %d operations were answered in %d seeds", total.answered, total.runs)
 	}
-	if total.runs == seedsFull && seeds.Count() == 0 && seeds.Duration() == 0 && seeds.First(t) == 1 && !t.Failed() {
+	if total.runs >= seedsMany && fixed && !t.Failed() {
 		for _, k := range kinds {
 			if total.faults[k] == 0 {
 				t.Errorf("no fault of kind %s in %d seeds", k, total.runs)

@@ -57,10 +57,21 @@ func Long(t testing.TB) {
 // to find. With the detector it runs only if the build tag long is set.
 func Sequential(t testing.TB) {
 	t.Helper()
-	if buildSetting("-race") == "true" {
+	if racing() {
 		Long(t)
 	}
 }
+
+// Concurrent marks a costly test in which the race detector has much to find. It runs with the
+// detector, or if the build tag long is set.
+func Concurrent(t testing.TB) {
+	t.Helper()
+	if !racing() {
+		Long(t)
+	}
+}
+
+func racing() bool { return buildSetting("-race") == "true" }
 
 // Soaking reports whether this run has the soak size.
 func Soaking() bool { return Size(false, false, true) }
