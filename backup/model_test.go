@@ -287,6 +287,7 @@ func (r *run) halt(h *history) { h.runs[len(h.runs)-1].to = r.now() }
 func (r *run) stopCleanly(h *history) {
 	members := h.running()
 	until := r.now()
+	r.halt(h)
 	if r.chance() {
 		r.note("%s stops", h.name)
 		h.stop(members...)
@@ -297,7 +298,8 @@ func (r *run) stopCleanly(h *history) {
 			h.stop(m)
 		}
 	}
-	r.halt(h)
+	// The majority ended at some time during the stop. The empty run extends only the life of the cluster.
+	h.runs = append(h.runs, span{r.now(), r.now()})
 	if h.rightful {
 		h.promiseUntil(until)
 	}
