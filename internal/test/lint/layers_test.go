@@ -170,6 +170,25 @@ func family(a, b string) bool {
 	return a != "." && b != "." && a != "internal" && b != "internal" && (strings.HasPrefix(a, b+"/") || strings.HasPrefix(b, a+"/"))
 }
 
+// stateOnly is the packages that know how the state and the log are stored.
+var stateOnly = []string{"internal/storage", "internal/statemachine", "internal/entry"}
+
+// checkCommandLine finds imports of those packages in cli, which parses flags and prints. What the
+// program does with the state, a library user must be able to do through a public package.
+func checkCommandLine(files []file) (broken []string) {
+	for _, f := range files {
+		if pkg, _ := packageOf(f.folder); pkg != "cli" || f.test {
+			continue
+		}
+		for imported := range maps.Values(f.imports) {
+			if slices.ContainsFunc(stateOnly, func(folder string) bool { return within(imported, module+"/"+folder) }) {
+				broken = append(broken, fmt.Sprintf("%s: cli imports %s; put the feature into a public package", f.path, imported))
+			}
+		}
+	}
+	return broken
+}
+
 // alone names the packages that may import a technology.
 var alone = []struct {
 	path     string // of the module, or the beginning of several

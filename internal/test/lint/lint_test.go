@@ -24,6 +24,7 @@ var rules = []struct {
 }{
 	{"every folder is in a layer", checkPlaced},
 	{"packages import lower layers only", checkLayers},
+	{"the command line does not read the state", checkCommandLine},
 	{"each technology has its packages", checkAlone},
 	{"libraries do not end the process", checkEndings},
 	{"exported names have comments", checkComments},
@@ -156,6 +157,14 @@ package store
 import _ "github.com/quorate/quorate/node"
 `},
 		want: "internal/storage of layer 4 imports node of layer 8",
+	},
+	{
+		name: "the command line reads the log",
+		files: map[string]string{"cli/a.go": `// Package cli is one.
+package cli
+import _ "github.com/quorate/quorate/internal/entry"
+`},
+		want: "cli imports github.com/quorate/quorate/internal/entry",
 	},
 	{
 		name: "an import sideways",
