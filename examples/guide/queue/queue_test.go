@@ -9,7 +9,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/examples/guide/queue"
-	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/quoratetest"
 )
 
@@ -105,7 +104,6 @@ var model = quoratetest.Model[office]{
 
 // Several callers make random calls while nodes are cut off, killed and paused.
 func TestQueue_UnderFaults(t *testing.T) {
-	testkit.Long(t)
 	quoratetest.CheckLinearizable(t, queue.Service, model, random, quoratetest.For(time.Second))
 }
 
