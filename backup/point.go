@@ -106,10 +106,13 @@ func withEntry(histories []*history, index uint64) []*history {
 // liveAt returns the histories that were live at a time. A history stays live after its last heartbeat, until one
 // that replaces it exists.
 func (c *catalog) liveAt(t time.Time) []*history {
-	live := filter(c.histories, func(h *history) bool {
+	return filter(c.histories, func(h *history) bool {
 		switch {
-		case !h.established && (h.record == nil || h.record.State != Current), t.Before(h.start()):
+		case !h.established && (h.record == nil || h.record.State != Current):
 			return false
+		case t.Before(h.start()):
+			// The cluster may have run before it was admitted. Its first backup may have the state of that time.
+			return h.established && !t.Before(h.bornAfter(time.Time{}))
 		case !t.After(h.alive()):
 			return true
 		}
@@ -117,16 +120,6 @@ func (c *catalog) liveAt(t time.Time) []*history {
 			return next.replaces(h) && !t.Before(next.bornAfter(h.alive()))
 		})
 	})
-	if len(live) > 0 {
-		return live
-	}
-	// A cluster ran, and had not been admitted yet. Its first backup may have the state of that time.
-	for _, h := range c.histories {
-		if h.established && t.Before(h.start()) && !t.Before(h.bornAfter(time.Time{})) {
-			return []*history{h}
-		}
-	}
-	return nil
 }
 
 // bornAfter returns the time from which the cluster may have run. If it was restored while its predecessor was still

@@ -130,7 +130,7 @@ func TestSuccession_OldClusterReturns(t *testing.T) {
 			t.Errorf("while the successor waits, the status is %+v", status)
 		}
 		s.expectStates(backup.Current, backup.Waiting)
-		next.version(2)
+		_, whileWaiting := next.version(2)
 		archived()
 		next.expectRightful()
 
@@ -139,7 +139,7 @@ func TestSuccession_OldClusterReturns(t *testing.T) {
 		archived()
 		old.expectRefused(next.id())
 		next.expectRefused(oldID)
-		for _, at := range []backup.Point{*newest, both} {
+		for _, at := range []backup.Point{*newest, both, whileWaiting} {
 			if _, err := s.stateAt(at); !errors.Is(err, backup.ErrAmbiguous) {
 				t.Errorf("the state at %v: %v", at, err)
 			}
