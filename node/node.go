@@ -255,6 +255,15 @@ func startsOf(dir *directory, r *replica.Replica) transport.Starts {
 	return s
 }
 
+// Health returns nil if this node can serve: a call through it would succeed now. Otherwise the error says why not.
+// It does not wait and makes no request. Ready waits for the same condition.
+func (n *Node) Health() error {
+	if n.ctx.Err() != nil {
+		return n.stopped()
+	}
+	return n.replica.Ready()
+}
+
 // readyInterval is how often Ready checks.
 const readyInterval = 20 * time.Millisecond
 
