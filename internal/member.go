@@ -19,6 +19,7 @@ type Member interface {
 	hasOtherLeader
 	hasAwaitRevision
 	hasACL
+	hasHealth
 }
 
 type (
@@ -30,7 +31,8 @@ type (
 	hasAwaitRevision interface {
 		AwaitRevision(ctx context.Context, revision uint64) (uint64, error)
 	}
-	hasACL interface{ ACL() *acl.List }
+	hasACL    interface{ ACL() *acl.List }
+	hasHealth interface{ Health() error }
 )
 
 // FoundMember is the Member behind an Executor.
@@ -62,6 +64,7 @@ func FindMember(on quorate.Executor) FoundMember {
 		hasOtherLeader
 		hasAwaitRevision
 		hasACL
+		hasHealth
 	}{
 		find[hasCluster](on, fallback),
 		find[hasEnded](on, fallback),
@@ -69,6 +72,7 @@ func FindMember(on quorate.Executor) FoundMember {
 		find[hasOtherLeader](on, fallback),
 		find[hasAwaitRevision](on, fallback),
 		users,
+		find[hasHealth](on, fallback),
 	}
 	return FoundMember{Member: member, Clustered: find[hasCluster](on, nil) != nil, DB: db, Descent: find[hasDescent](on, fallback).descent}
 }
@@ -100,6 +104,7 @@ func (standalone) descent() Descent    { return Descent{} }
 func (standalone) RESPAddrs() []string { return nil }
 func (standalone) OtherLeader() string { return "" }
 func (s standalone) ACL() *acl.List    { return s.users }
+func (standalone) Health() error       { return nil }
 
 // pollInterval is how often a server reads the state of an Executor that cannot report changes.
 const pollInterval = 20 * time.Millisecond

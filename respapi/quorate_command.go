@@ -27,6 +27,7 @@ func quorateCommands() map[string]*command {
 					handler: quorateShapes, noMulti: true,
 				},
 				"CLUSTER": {docs: NewDocs("quorate|cluster", 2, "noscript", "server", "Returns the id of the node's cluster, the Redis addresses of its members, and the clusters from which it was recovered or restored"), handler: quorateCluster},
+				"HEALTH":  {docs: NewDocs("quorate|health", 2, "noscript", "server", "Returns OK if the node can serve, and otherwise an error with the reason"), handler: quorateHealth},
 				"STATUS":  {docs: NewDocs("quorate|status", 2, "noscript", "server", "Returns the status of the node as JSON"), handler: quorateStatus},
 				"REMOVE-MEMBER": {
 					docs:    NewDocs("quorate|remove-member", -3, "noscript", "server", "Removes a member, given by its name, id or peer address, from the cluster"),
@@ -74,6 +75,15 @@ func quorateCluster(c *conn, _ [][]byte) {
 		answer = append(answer, resp.BulkValue(field))
 	}
 	c.reply(resp.ArrayValue(answer...))
+}
+
+// quorateHealth answers QUORATE HEALTH from memory. The Go client sends it when calls are slow.
+func quorateHealth(c *conn, _ [][]byte) {
+	if err := c.server.member.Health(); err != nil {
+		c.replyError(prefixAgain, "this node cannot serve: "+err.Error())
+		return
+	}
+	c.replyOK()
 }
 
 // changeMember answers QUORATE REMOVE-MEMBER and QUORATE MAKE-LEADER <member> [<milliseconds>].

@@ -2,6 +2,7 @@ package respapi_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 
@@ -24,6 +25,7 @@ func (wholeMember) Ended() []string     { return []string{"c0"} }
 func (wholeMember) RESPAddrs() []string { return []string{"n1:7301"} }
 func (wholeMember) OtherLeader() string { return "n2:7302" }
 func (m wholeMember) ACL() *acl.List    { return m.users }
+func (wholeMember) Health() error       { return errors.New("no leader") }
 
 func (wholeMember) AwaitRevision(_ context.Context, revision uint64) (uint64, error) {
 	return revision, nil
@@ -80,6 +82,13 @@ func TestWrapper_KeepsTheMethodsOfANode(t *testing.T) {
 			t.Errorf("%s: found %s, want %s", name, got, tt.want)
 		}
 	}
+}
+
+func TestWrapper_Health(t *testing.T) {
+	_, address := mustServe(t, respapi.Config{Service: notes, Executor: transparent{wholeMember{users: acl.Load(nil)}}})
+	mustDial(t, address).mustAnswer("QUORATE HEALTH", "-TRYAGAIN this node cannot serve: no leader")
+	_, address = mustServe(t, respapi.Config{})
+	mustDial(t, address).mustAnswer("QUORATE HEALTH", "+OK")
 }
 
 func TestWrapper_Cluster(t *testing.T) {
