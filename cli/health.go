@@ -26,8 +26,9 @@ func (p *program) healthCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "health",
 		Short: "Check whether a node is ready, as a probe in a container does",
-		Long: `Check whether a node is ready: it has a leader, and has caught up. The command asks
-/readyz, which needs neither TLS nor a login.
+		Long: `Check whether a node is ready: it exchanges messages with a leader that commits, has
+caught up, and its disk works. The command asks /readyz, which needs neither TLS nor
+a login.
 
 The exit code is 0 if the node is ready and 1 if not, as HEALTHCHECK of Docker expects.
 Use --local where a node that is not ready gets restarted or is hidden from the others:

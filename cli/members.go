@@ -33,7 +33,7 @@ A leader and the voters store each write. A learner is catching up, and becomes 
 voter by itself. A standby has caught up, and replaces a voter that is lost.
 
 With --wait, the command waits for its conditions until the timeout:
-  healthy   every member answers, one leads, and none is catching up
+  healthy   every member can serve, one leads, and none is catching up
   n4=voter  the member n4 has caught up, and votes unless the cluster needs no
             further vote; also =leader, =standby and =learner`,
 		Example: "  " + p.name + " members --wait healthy --timeout 30s",
@@ -268,6 +268,9 @@ func unmet(status node.Status, conditions []string) string {
 		if is := status.RoleOf(m); is != role && (role != roleVoter || is == roleLearner) {
 			return fmt.Sprintf("%s is not a %s yet, but a %s", name, role, is)
 		}
+		if role != roleLearner && m.NotReady != "" {
+			return cannotServe(m)
+		}
 	}
 	return ""
 }
@@ -278,6 +281,8 @@ func unhealthy(status node.Status) string {
 		switch {
 		case !m.Reached:
 			return m.Name + " does not answer"
+		case m.NotReady != "" && status.Leader != "":
+			return cannotServe(m)
 		case status.RoleOf(m) == roleLearner:
 			return m.Name + " is catching up"
 		}

@@ -126,12 +126,15 @@ func (p *program) printStatus(w io.Writer, s node.Status) error {
 	return printReasons(w, s)
 }
 
-// printReasons prints why members were not reached, and what can be done if too many are lost.
+// printReasons prints why members were not reached or cannot serve, and what can be done if too many are lost.
 func printReasons(w io.Writer, s node.Status) error {
 	var reasons strings.Builder
 	for _, m := range s.Members {
 		if m.Error != "" {
 			reasons.WriteString("\n" + m.Error + "\n")
+		}
+		if m.NotReady != "" {
+			reasons.WriteString("\n" + cannotServe(m) + "\n")
 		}
 	}
 	if s.IfLostForGood != "" {
@@ -140,6 +143,9 @@ func printReasons(w io.Writer, s node.Status) error {
 	_, err := io.WriteString(w, reasons.String())
 	return err
 }
+
+// cannotServe says why a member with NotReady cannot serve.
+func cannotServe(m node.Member) string { return m.Name + " cannot serve: " + m.NotReady }
 
 func yes(b bool) string {
 	if b {

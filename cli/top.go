@@ -117,6 +117,11 @@ func printFigures(screen *bytes.Buffer, view monitor.View) {
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", m.Name, m.Peer, m.Duty, lag, contact, rate)
 	}
 	_ = table.Flush() // a buffer takes everything
+	for _, m := range view.Members {
+		if m.NotReady != "" {
+			fmt.Fprintln(screen, cannotServe(m.Member))
+		}
+	}
 	screen.WriteByte('\n')
 	for _, row := range []struct {
 		format string

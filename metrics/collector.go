@@ -71,9 +71,10 @@ func (s scrape) members(status node.Status) {
 	s.gauge("failure_tolerance", "How many more voters may fail, as this node sees them; -1 without a majority.", float64(status.Tolerance()))
 	type kind struct{ voter, reached bool }
 	kinds := map[kind]float64{{false, false}: 0, {false, true}: 0, {true, false}: 0, {true, true}: 0}
-	named := make(map[string]bool)
+	named, notReady := make(map[string]bool), 0.0
 	for _, m := range status.Members {
 		kinds[kind{m.Voter, m.Reached}]++
+		notReady += oneIf(m.NotReady != "")
 		name := m.Name
 		if named[name] {
 			name += " " + m.ID // a node and the one that replaces it
@@ -91,6 +92,7 @@ func (s scrape) members(status node.Status) {
 			s.gauge("follower_contact_seconds", "Time since a member last answered; 0 if it does. Only a leader that it has answered has it.", float64(m.SilentMS)/1000, "member", name)
 		}
 	}
+	s.gauge("members_not_ready", "Members that answer this node but cannot serve.", notReady)
 	for k, count := range kinds {
 		role := "learner"
 		if k.voter {

@@ -134,7 +134,7 @@ func TestPrometheus_EachAlertFires(t *testing.T) {
 		p.await(strings.NewReplacer("$job", "quorate", "$__rate_interval", "1m").Replace(query.Expr), func() {})
 	}
 
-	var provoked []string
+	provoked := []string{"NoNodeServes"} // by alerts_test.yaml: a leader that cannot serve soon gives up its office
 	provoke := func(alert string, fault func()) {
 		t.Helper()
 		p.await(`ALERTS{alertname="`+alert+`", alertstate="firing"}`, fault)
@@ -180,6 +180,7 @@ func TestPrometheus_EachAlertFires(t *testing.T) {
 	provoke("NoLeader", func() {})
 	startMachine(t, n1.network, "alone", nil, onlyN2BacksUp).serve(t, targets[2])
 	provoke("TwoClusters", func() {})
+	provoke("NodeNotReady", func() {})
 	n1.stop() // the last node that knows of a schedule
 	provoke("BackupsSwitchedOff", func() {})
 

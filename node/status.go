@@ -40,6 +40,8 @@ type Status struct {
 	Peer    string `json:"peer"` // address of the peer port
 	Role    Role   `json:"role"`
 	Term    uint64 `json:"term"`
+	// NotReady is the error of Node.Health; empty if the node can serve.
+	NotReady string `json:"not_ready,omitempty"`
 	// Leader is the id of the leader, empty while there is none.
 	Leader string `json:"leader"`
 	// LeaderPeer is the peer address of the leader.
@@ -128,6 +130,9 @@ type Member struct {
 	Role         Role   `json:"role,omitempty"`
 	Term         uint64 `json:"term,omitempty"`
 	AppliedIndex uint64 `json:"applied_index,omitempty"`
+	// NotReady says why a member that was reached cannot serve; empty if it can. A member of release 6dd6c22
+	// does not report that, and is judged by its role and term.
+	NotReady string `json:"not_ready,omitempty"`
 	// FirstIndex is the oldest entry in the log of the member, as in Status. It is 0 if ArchiveLog cannot get entries
 	// from the member, because it has no data yet or runs release 6dd6c22.
 	FirstIndex uint64 `json:"first_index,omitempty"`
@@ -169,6 +174,7 @@ func (n *Node) Status(ctx context.Context) Status {
 	for _, reply := range replies {
 		s.addSilence(reply.Members)
 	}
+	s.markNonFollowers()
 	s.Backups = n.clusterBackups(s.Members, replies)
 	newest := s.AppliedIndex
 	for _, m := range s.Members {
@@ -196,6 +202,26 @@ func (s *Status) addSilence(fromLeader []Member) {
 	}
 }
 
+// markNonFollowers sets NotReady for the members that report no problem, but whose role or term shows that they do not
+// follow the leader.
+func (s *Status) markNonFollowers() {
+	var leaderTerm uint64
+	for _, m := range s.Members {
+		if m.Role == Leader {
+			leaderTerm = max(leaderTerm, m.Term)
+		}
+	}
+	for i := range s.Members {
+		switch m := &s.Members[i]; {
+		case !m.Reached || m.NotReady != "":
+		case m.Role != Leader && m.Role != Follower:
+			m.NotReady = fmt.Sprintf("it follows no leader, and has the role %s", m.Role)
+		case leaderTerm != 0 && m.Term != leaderTerm:
+			m.NotReady = fmt.Sprintf("it is in term %d, and the leader is in term %d", m.Term, leaderTerm)
+		}
+	}
+}
+
 // own returns the status without the other members.
 func (n *Node) own() Status {
 	id, r := n.dir.identity(), n.replica.Status()
@@ -205,6 +231,9 @@ func (n *Node) own() Status {
 	}
 	if id.Cluster != "" {
 		s.Level = id.Version
+	}
+	if err := n.Health(); err != nil {
+		s.NotReady = err.Error()
 	}
 	if !r.Started {
 		return s
@@ -253,7 +282,7 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) statusReply {
 	m.Role, m.Term, m.AppliedIndex, m.StateHash = status.Role, status.Term, status.AppliedIndex, status.StateHash
 	// The member read its clock between the question and the answer.
 	m.ClockOffsetMS = max(status.NowMS-n.config.platform.Now().UnixMilli(), 0) + min(status.NowMS-asked.UnixMilli(), 0)
-	m.Calls = status.Calls
+	m.Calls, m.NotReady = status.Calls, status.NotReady
 	if status.LevelMax > 0 { // not 6dd6c22
 		m.FirstIndex = status.FirstIndex
 	}

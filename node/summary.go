@@ -3,9 +3,12 @@ package node
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 )
 
 // Describe returns the state of the cluster in a sentence, such as "3 of 3 voters answer, n2 leads, 1 more may fail".
+// It names the voters that answer but cannot serve.
 func (s Status) Describe() string {
 	leader := s.Leader
 	for _, m := range s.Members {
@@ -23,24 +26,53 @@ func (s Status) Describe() string {
 		}
 	}
 	voters, reached := s.countVoters()
+	answer := fmt.Sprintf("%d of %d voters answer", reached, voters)
+	if names := s.notReadyVoters(); len(names) > 0 {
+		answer += " but " + joinNames(names) + " cannot serve"
+	}
 	switch spare := s.Tolerance(); {
 	case voters == 0:
-		return "the cluster has not formed yet"
+		return cmp.Or(s.NotReady, "the cluster has not formed yet")
 	case spare < 0:
 		return fmt.Sprintf("%d of %d voters answer: there is no majority", reached, voters)
 	case leader == "":
 		return fmt.Sprintf("%d of %d voters answer, there is no leader", reached, voters)
 	case spare == 0:
-		return fmt.Sprintf("%d of %d voters answer, %s leads, none may fail", reached, voters, leader)
+		return fmt.Sprintf("%s, %s leads, none may fail", answer, leader)
 	default:
-		return fmt.Sprintf("%d of %d voters answer, %s leads, %d more may fail", reached, voters, leader, spare)
+		return fmt.Sprintf("%s, %s leads, %d more may fail", answer, leader, spare)
 	}
 }
 
-// Tolerance returns how many more voters may fail; -1 if no majority answers.
+// Tolerance returns how many more voters may fail; -1 if no majority answers. A voter that answers but
+// cannot serve counts as failed, so the result is 0 during an election.
 func (s Status) Tolerance() int {
 	voters, reached := s.countVoters()
-	return max(reached-(voters/2+1), -1)
+	spare := reached - (voters/2 + 1)
+	if spare < 0 {
+		return -1
+	}
+	return max(spare-len(s.notReadyVoters()), 0)
+}
+
+// notReadyVoters returns the sorted names of the voters that answer but cannot serve.
+func (s Status) notReadyVoters() (names []string) {
+	for _, m := range s.Members {
+		if m.Voter && m.Reached && m.NotReady != "" {
+			names = append(names, cmp.Or(m.Name, m.ID))
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// joinNames returns one or more names in the form "a, b and c".
+func joinNames(names []string) string {
+	last := len(names) - 1
+	if last == 0 {
+		return names[0]
+	}
+	return strings.Join(names[:last], ", ") + " and " + names[last]
 }
 
 func (s Status) countVoters() (voters, reached int) {
@@ -70,7 +102,7 @@ func (s Status) RoleOf(m Member) string {
 		return "voter"
 	}
 	voters, _ := s.countVoters()
-	caughtUp := m.AppliedIndex > 0 && m.Lag <= standbyLagMax
+	caughtUp := m.AppliedIndex > 0 && m.Lag <= standbyLagMax && m.NotReady == ""
 	if caughtUp && voters >= 3 && voters%2 == 1 && voters == len(s.Members)-1 {
 		return "standby"
 	}

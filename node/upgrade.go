@@ -28,11 +28,13 @@ type Upgrade struct {
 	// Level is the level of the cluster, and LevelMax the highest level that any answering member supports.
 	Level    int `json:"level"`
 	LevelMax int `json:"level_max"`
-	// FinishDue is true if Level is below LevelMax, and all members answer and support LevelMax.
+	// FinishDue is true if Level is below LevelMax, and all members answer, can serve and support LevelMax.
 	FinishDue bool `json:"finish_due"`
 	// Older names the members whose release does not support LevelMax, and Silent those that do not answer.
 	Older  []string `json:"older,omitempty"`
 	Silent []string `json:"silent,omitempty"`
+	// NotReady names the members that support LevelMax but cannot serve.
+	NotReady []string `json:"not_ready,omitempty"`
 }
 
 // Upgrade returns how far the cluster is in an upgrade.
@@ -47,11 +49,14 @@ func (s Status) Upgrade() Upgrade {
 			u.Silent = append(u.Silent, m.Name)
 		} else if max(m.LevelMax, level.First) < u.LevelMax {
 			u.Older = append(u.Older, m.Name)
+		} else if m.NotReady != "" {
+			u.NotReady = append(u.NotReady, m.Name)
 		}
 	}
 	slices.Sort(u.Older)
 	slices.Sort(u.Silent)
-	u.FinishDue = u.Level < u.LevelMax && len(u.Older)+len(u.Silent) == 0
+	slices.Sort(u.NotReady)
+	u.FinishDue = u.Level < u.LevelMax && len(u.Older)+len(u.Silent)+len(u.NotReady) == 0
 	switch {
 	case s.Cluster == "":
 		return Upgrade{Summary: "the cluster has not formed yet"}
@@ -61,6 +66,8 @@ func (s Status) Upgrade() Upgrade {
 		u.Summary = fmt.Sprintf("level %d; all members support level %d, so upgrade finish is due", u.Level, u.LevelMax)
 	case len(u.Older) > 0:
 		u.Summary = fmt.Sprintf("level %d; level %d needs a newer release on %s", u.Level, u.LevelMax, strings.Join(u.Older, ", "))
+	case u.Level < u.LevelMax && len(u.Silent) == 0:
+		u.Summary = fmt.Sprintf("level %d; level %d must wait until %s can serve", u.Level, u.LevelMax, joinNames(u.NotReady))
 	case u.Level < u.LevelMax:
 		u.Summary = fmt.Sprintf("level %d; level %d needs an answer from %s", u.Level, u.LevelMax, strings.Join(u.Silent, ", "))
 	default:
@@ -73,8 +80,8 @@ func (s Status) Upgrade() Upgrade {
 // back to a release that does not support this level. It works on every node, and succeeds if the cluster
 // is at that level already.
 //
-// Every member must run a release that supports the level, and must answer, learners too. FinishUpgrade
-// fails immediately for an older release, and waits for a silent member until ctx ends, or for 30 s if ctx
+// Every member must run a release that supports the level, and must be able to serve, learners too. FinishUpgrade
+// fails immediately for an older release, and waits for any other member until ctx ends, or for 30 s if ctx
 // has no deadline. After an error for which quorate.OutcomeUnknown is true, call it again.
 func (n *Node) FinishUpgrade(ctx context.Context) error {
 	if _, ok := ctx.Deadline(); !ok {

@@ -17,6 +17,20 @@ groups:
         annotations:
           summary: No node reaches a majority of the voters. Start the lost nodes, or see `quorate recover`.
 
+      - alert: NoNodeServes
+        expr: max by (job) (quorate_server_ready) == 0 and max by (job) (quorate_server_has_leader) == 1
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: There is a leader, but no node can serve. `quorate status` says why.
+
+      - alert: NodeNotReady
+        expr: quorate_server_ready == 0 and on (job) max by (job) (quorate_server_ready) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} runs but cannot serve, while other nodes can. `quorate status` on that node says why.'
+
       - alert: NothingMayFail
         expr: max by (job) (quorate_failure_tolerance) == 0
         for: 5m

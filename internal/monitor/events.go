@@ -33,6 +33,8 @@ func changes(now time.Time, before, after node.Status) (events []Event) {
 	if before.Cluster != "" && after.Cluster != "" && after.Cluster != before.Cluster {
 		add(Bad, "Cluster %.8s has replaced cluster %.8s: it was restored, recovered or formed again", after.Cluster, before.Cluster)
 	}
+	// No member can serve during an election, which has its own event.
+	sameTerm := leaderOf(after).ID != "" && leaderOf(after).Term == leaderOf(before).Term
 	for _, m := range after.Members {
 		old, known := find(before, m.ID)
 		switch {
@@ -42,6 +44,12 @@ func changes(now time.Time, before, after node.Status) (events []Event) {
 			add(Bad, "%s does not answer", m.Name)
 		case !old.Reached && m.Reached:
 			add(Good, "%s answers again", m.Name)
+		}
+		switch {
+		case Serves(old) && m.NotReady != "" && sameTerm:
+			add(Bad, "%s cannot serve: %s", m.Name, m.NotReady)
+		case old.NotReady != "" && Serves(m) && sameTerm:
+			add(Good, "%s can serve", m.Name)
 		}
 		if m.Voter && !old.Voter && len(before.Members) > 0 {
 			add(Good, "%s has caught up and votes", m.Name)

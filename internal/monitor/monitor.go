@@ -153,11 +153,14 @@ func newest[T any](list []T, limit int, more ...T) []T {
 	return list[max(0, len(list)-limit):]
 }
 
+// Serves reports whether a member answers and can serve.
+func Serves(m node.Member) bool { return m.Reached && m.NotReady == "" }
+
 func health(s node.Status) string {
 	switch {
-	case s.Tolerance() < 0 || leaderOf(s).ID == "":
+	case s.Tolerance() < 0 || leaderOf(s).ID == "" || !slices.ContainsFunc(s.Members, Serves):
 		return "down"
-	case slices.ContainsFunc(s.Members, func(m node.Member) bool { return !m.Reached || s.RoleOf(m) == "learner" }):
+	case slices.ContainsFunc(s.Members, func(m node.Member) bool { return !Serves(m) || s.RoleOf(m) == "learner" }):
 		return "degraded"
 	}
 	return "ok"

@@ -12,6 +12,21 @@ tests:
         eval_time: 5m
         exp_samples: [{labels: '{alertname="NoLeader", job="quorate-b"}', value: 1}]
 
+  - name: one node of a cluster cannot serve, and no node of another one
+    interval: 1m
+    input_series:
+      - {series: 'quorate_server_has_leader{job="quorate-a", instance="a1"}', values: 1x10}
+      - {series: 'quorate_server_ready{job="quorate-a", instance="a1"}', values: 1x10}
+      - {series: 'quorate_server_ready{job="quorate-a", instance="a2"}', values: 0x10}
+      - {series: 'quorate_server_has_leader{job="quorate-b", instance="b1"}', values: 1x10}
+      - {series: 'quorate_server_ready{job="quorate-b", instance="b1"}', values: 0x10}
+    promql_expr_test:
+      - expr: count by (alertname, job, instance) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="NodeNotReady", job="quorate-a", instance="a2"}', value: 1}
+          - {labels: '{alertname="NoNodeServes", job="quorate-b"}', value: 1}
+
   - name: a node that is cut off says nothing about backups that work
     interval: 1m
     input_series:

@@ -42,9 +42,9 @@ function memberRow(member) {
       member = m;
       write(name, m.name);
       write(address, [m.name !== m.peer && m.peer, m.id.slice(0, 8), m.backups && 'backup schedule'].filter(Boolean).join(' · '));
-      write(why, m.error ?? '');
+      write(why, m.error ?? (m.not_ready ? `cannot serve: ${m.not_ready}` : ''));
       write(role, m.duty);
-      role.className = `badge ${m.reached ? m.duty : 'lost'}`;
+      role.className = `badge ${m.reached && !m.not_ready ? m.duty : 'lost'}`;
       write(lag, m.reached ? count(m.lag) : '–');
       write(contact, m.reached ? 'now' : m.silent_ms ? `${duration(m.silent_ms)} ago` : 'none');
       write(rate, m.reached ? count(m.rate) : '–');

@@ -1,0 +1,24 @@
+package node
+
+import "testing"
+
+// A member of release 6dd6c22 reports only its role and term.
+func TestStatus_MarkNonFollowers(t *testing.T) {
+	for _, c := range []struct {
+		other Member
+		want  string
+	}{
+		{Member{Reached: true, Role: Follower, Term: 5}, ""},
+		{Member{}, ""},
+		{Member{Reached: true, Role: Follower, Term: 5, NotReady: "its own reason"}, "its own reason"},
+		{Member{Reached: true, Role: Follower, Term: 6}, "it is in term 6, and the leader is in term 5"},
+		{Member{Reached: true, Role: Leader, Term: 4}, "it is in term 4, and the leader is in term 5"},
+		{Member{Reached: true, Role: Candidate, Term: 5}, "it follows no leader, and has the role candidate"},
+	} {
+		s := Status{Members: []Member{c.other, {Reached: true, Role: Leader, Term: 5}}}
+		s.markNonFollowers()
+		if s.Members[0].NotReady != c.want || s.Members[1].NotReady != "" {
+			t.Errorf("%+v: got %+v, want %q", c.other, s.Members, c.want)
+		}
+	}
+}
