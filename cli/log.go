@@ -42,6 +42,11 @@ type nodeLog struct {
 	path string // empty for standard error
 	// out is used only by the goroutine.
 	out io.Writer
+	// direct writes to out without the queue, so only the goroutine may use it.
+	direct *slog.Logger
+	// last, if not nil, logs the last line. That line is never dropped, and no other line follows it. Set last
+	// before close.
+	last func(*slog.Logger)
 
 	lines   chan []byte
 	dropped atomic.Int64
@@ -67,14 +72,23 @@ func (l *logFlags) open(stderr io.Writer) (*nodeLog, error) {
 		"debug": slog.LevelDebug, "info": slog.LevelInfo, "warn": slog.LevelWarn, "error": slog.LevelError,
 	}
 	options := &slog.HandlerOptions{Level: levels[l.level.value]}
-	if l.format.value == "text" || l.format.value == "auto" && isTerminal(log.out) {
-		log.Logger = slog.New(slog.NewTextHandler(log, options))
-	} else {
-		log.Logger = slog.New(slog.NewJSONHandler(log, options))
+	text := l.format.value == "text" || l.format.value == "auto" && isTerminal(log.out)
+	newLogger := func(w io.Writer) *slog.Logger {
+		if text {
+			return slog.New(slog.NewTextHandler(w, options))
+		}
+		return slog.New(slog.NewJSONHandler(w, options))
 	}
+	log.Logger, log.direct = newLogger(log), newLogger(directWriter{log})
 	go log.run()
 	return log, nil
 }
+
+// directWriter writes to the file that a log has open at the moment.
+type directWriter struct{ log *nodeLog }
+
+// Write implements io.Writer.
+func (d directWriter) Write(line []byte) (int, error) { return d.log.out.Write(line) }
 
 // Write implements io.Writer for one line. It never waits.
 func (l *nodeLog) Write(line []byte) (int, error) {
@@ -96,8 +110,12 @@ func (l *nodeLog) run() {
 		case <-l.reopen:
 			l.reopenFile()
 		case <-l.closing:
-			for len(l.lines) > 0 {
+			for range len(l.lines) { // not the lines that are logged from now on
 				l.write(<-l.lines)
+			}
+			l.reportDropped()
+			if l.last != nil {
+				l.last(l.direct)
 			}
 			return
 		}
@@ -107,9 +125,13 @@ func (l *nodeLog) run() {
 func (l *nodeLog) write(line []byte) {
 	_, _ = l.out.Write(line) // there is no other place to report it
 	if len(l.lines) == 0 {
-		if dropped := l.dropped.Swap(0); dropped > 0 {
-			l.Error("lines of the log were dropped, because it could not be written", "count", dropped)
-		}
+		l.reportDropped()
+	}
+}
+
+func (l *nodeLog) reportDropped() {
+	if dropped := l.dropped.Swap(0); dropped > 0 {
+		l.direct.Error("lines of the log were dropped, because it could not be written", "count", dropped)
 	}
 }
 

@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"io"
+	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -57,6 +58,29 @@ func TestLog_ReaderStalls_DropsAndCounts(t *testing.T) {
 		lines := strings.Split(strings.TrimSpace(string(text)), "\n")
 		if last := lines[len(lines)-1]; len(lines) != logLinesMax+2 || !strings.HasSuffix(last, `"count":7}`) {
 			t.Errorf("the log has %d lines, and ends with %s", len(lines), last)
+		}
+	})
+}
+
+// The last line survives a full queue, and a goroutine that logs after close.
+func TestLog_LastLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		reader, writer := io.Pipe()
+		log := mustOpenLog(t, logFlags{}, writer)
+		for range logLinesMax + 7 {
+			log.Info("more")
+		}
+		log.last = func(direct *slog.Logger) {
+			log.Info("late")
+			direct.Error("the reason")
+			log.Info("later")
+		}
+		go func() {
+			log.close()
+			writer.Close()
+		}()
+		if text, _ := io.ReadAll(reader); !bytes.HasSuffix(text, []byte(`"the reason"}`+"\n")) {
+			t.Errorf("the log ends with %s", text[len(text)-200:])
 		}
 	})
 }

@@ -134,7 +134,7 @@ func (s *serverFlags) serverConfig() (config server.Config, err error) {
 }
 
 // run serves until ctx ends or the node stops by itself, other than with node.ErrRestart.
-func (s *serverFlags) run(ctx context.Context) error {
+func (s *serverFlags) run(ctx context.Context) (err error) {
 	// Without this, a write to a log whose reader has ended kills the process.
 	signal.Ignore(syscall.SIGPIPE)
 	hangup := s.program.hangup
@@ -145,7 +145,10 @@ func (s *serverFlags) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer log.close()
+	defer func() {
+		log.last = s.lastLine(err)
+		log.close()
+	}()
 	s.config.Log = log.Logger
 	config, err := s.serverConfig()
 	if err != nil {
@@ -184,6 +187,17 @@ func (s *serverFlags) run(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+// lastLine returns the function that logs why run returns err; nil if the program prints err after the log.
+func (s *serverFlags) lastLine(err error) func(*slog.Logger) {
+	if err == nil {
+		return func(log *slog.Logger) { log.Info("stopped", "reason", "the process was asked to stop") }
+	}
+	if f, ok := errors.AsType[*failure](err); s.logs.file == "" && (!ok || !f.logged) {
+		return nil
+	}
+	return func(log *slog.Logger) { log.Error("stopped", "error", err) }
 }
 
 // failure returns the failure for an error of package server.
