@@ -10,7 +10,12 @@ import (
 	"runtime/trace"
 	"strconv"
 	"time"
+
+	"github.com/quorate/quorate/internal/crosssite"
 )
+
+// profilesMax bounds the requests for profiles that are served at a time. Some profiles stop all goroutines.
+const profilesMax = 4
 
 // serveDebug serves profiles at an address until stop is called. It does not use net/http/pprof, which would add
 // them to http.DefaultServeMux of each program that imports this package.
@@ -32,7 +37,7 @@ func serveDebug(addr string) (stop func(), err error) {
 			fmt.Fprintf(w, "/debug/pprof/%s\n", profile.Name())
 		}
 	})
-	server := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}
+	server := &http.Server{Handler: limitProfiles(mux), ReadHeaderTimeout: 5 * time.Second}
 	stopped := make(chan struct{})
 	go func() {
 		defer close(stopped)
@@ -42,6 +47,23 @@ func serveDebug(addr string) (stop func(), err error) {
 		_ = server.Close() // the error is that of the listener
 		<-stopped
 	}, nil
+}
+
+// limitProfiles refuses requests from pages of other sites, and lets the requests beyond profilesMax wait.
+func limitProfiles(next http.Handler) http.HandlerFunc {
+	slots := make(chan struct{}, profilesMax)
+	return func(w http.ResponseWriter, r *http.Request) {
+		if crosssite.Is(r) {
+			http.Error(w, "requests from pages of another site are refused", http.StatusForbidden)
+			return
+		}
+		select {
+		case slots <- struct{}{}:
+			defer func() { <-slots }()
+			next.ServeHTTP(w, r)
+		case <-r.Context().Done():
+		}
+	}
 }
 
 func sendProfile(w http.ResponseWriter, r *http.Request) {

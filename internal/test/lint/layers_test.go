@@ -33,6 +33,7 @@ var layers = map[string]int{
 	".":                     0,
 	"internal/boottime":     0,
 	"internal/watermark":    0,
+	"internal/crosssite":    0,
 	"internal/deadline":     0,
 	"internal/linger":       0,
 	"internal/ports":        0,
