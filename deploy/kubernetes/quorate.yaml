@@ -63,7 +63,7 @@ spec:
   serviceName: quorate-peers
   replicas: 3
   podManagementPolicy: Parallel # a cluster forms when all of its first members run
-  minReadySeconds: 10 # for a member to catch up before an update stops the next one
+  minReadySeconds: 10 # a margin only: with Parallel, Kubernetes before 1.34 ignores it
   selector:
     matchLabels:
       app.kubernetes.io/name: quorate
@@ -74,9 +74,9 @@ spec:
         app.kubernetes.io/name: quorate
         app.kubernetes.io/instance: quorate
     spec:
-      # 10 s to hand over and answer, 9 s to archive the log, 10 s to close, 5 s to write the last messages.
-      # There is no preStop hook: to stop a member never removes it.
-      terminationGracePeriodSeconds: 40
+      # The preStop hook, then 10 s to hand over and answer, 9 s to archive the log, 10 s to close, and 5 s to write
+      # the last messages.
+      terminationGracePeriodSeconds: 3640
       # The variables of a Service named quorate would begin with QUORATE_, like those of the flags.
       enableServiceLinks: false
       automountServiceAccountToken: false
@@ -118,7 +118,12 @@ spec:
             - {name: http, containerPort: 7300}
             - {name: resp, containerPort: 7301}
             - {name: peer, containerPort: 7302}
-          # No probe needs a leader: neither a restart nor a halted update helps to elect one.
+          # With Parallel, an update deletes a pod even while a pod with a lower number is down, and it ignores the
+          # disruption budget. The hook keeps the node running until the other voters serve. It removes no member.
+          lifecycle:
+            preStop:
+              exec: {command: [quorate, prestop, --timeout=3600s]}
+          # The probes that restart a node need no leader, because a restart does not help to elect one.
           startupProbe: # an hour, for a restore
             httpGet: {path: /livez, port: http}
             periodSeconds: 2
@@ -127,9 +132,14 @@ spec:
             httpGet: {path: /livez, port: http}
             periodSeconds: 10
             failureThreshold: 6
+            terminationGracePeriodSeconds: 40 # a node that hangs does not wait for the hook
+          # A pod gets clients, and an update continues, only when the node can serve. An election is over before
+          # four probes have failed.
           readinessProbe:
-            httpGet: {path: "/readyz?local", port: http}
-            periodSeconds: 2
+            httpGet: {path: /readyz, port: http}
+            periodSeconds: 1
+            timeoutSeconds: 2
+            failureThreshold: 4
           resources:
             limits:
               memory: 1Gi

@@ -22,6 +22,9 @@ renders() {
     [[ $manifests == *"$text"* ]] || fail "with $1, the manifests lack $text"
   done
 }
+renders stopWaitSeconds=null 'terminationGracePeriodSeconds: 3640' 'prestop, --timeout=3600s'
+renders stopWaitSeconds=60 'terminationGracePeriodSeconds: 100' 'prestop, --timeout=60s'
+[[ $(helm template quorate "$deploy/helm/quorate" --set stopWaitSeconds=0) != *preStop:* ]] || fail 'stopWaitSeconds=0 leaves the hook'
 renders serviceAccount=null 'automountServiceAccountToken: false'
 renders serviceAccount.name=backups 'serviceAccountName: "backups"' 'automountServiceAccountToken: true'
 renders serviceAccount.create=true,serviceAccount.annotations.role=arn \

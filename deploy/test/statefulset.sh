@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Does with podman what Kubernetes does with the StatefulSet. Arguments, secret and probes are read from the
+# Does with podman what Kubernetes does with the StatefulSet. Arguments, secret, probes and hook are read from the
 # manifest; names, user and volumes are those that a pod would have.
 # shellcheck source=deploy/test/common.sh
 source "$(dirname "$0")/common.sh"
@@ -12,13 +12,14 @@ manifest=$deploy/kubernetes/quorate.yaml
 mapfile -t args < <(sed -n '/^ *args:/,/^ *env:/{s/ #.*//; s/^ *- //p}' "$manifest")
 mapfile -t probes < <(sed -n 's/.*httpGet: {path: "\?\([^",]*\).*/\1/p' "$manifest")
 secret=$(sed -n 's/.*QUORATE_SECRET_FILE, value: \([^}]*\).*/\1/p' "$manifest")
+read -ra hook < <(sed -n '/exec: {command:/{s/.*\[//; s/[],}]//g; p}' "$manifest")
 ((${#probes[@]} == 3)) || fail "the probes are ${probes[*]}"
 
 podman network create pods >/dev/null
 install -d secret
 archive/quorate secret | install --group 65532 --mode 0440 /dev/stdin secret/secret
 
-# start starts a pod, with a new IP address each time, and waits for its probes.
+# start starts a pod, with a new IP address each time, and waits for its startup and liveness probes.
 start() {
   local pod=quorate-$1 expanded probe
   expanded=("${args[@]//\$(POD_NAME)/$pod}")
@@ -26,17 +27,24 @@ start() {
   podman run --detach --name "$pod" --hostname "$pod" --network pods --network-alias "$pod.quorate-peers.shop.svc.cluster.local" \
     --user 65532:65532 --read-only --read-only-tmpfs=false --cap-drop ALL --env "QUORATE_SECRET_FILE=$secret" \
     --volume "$work/$pod:/data" --volume "$work/secret:/secret:ro" quorate "${expanded[@]//\$(POD_NAMESPACE)/shop}" >/dev/null
-  for probe in "${probes[@]}"; do
-    eventually curl --noproxy '*' --fail --silent --show-error "http://$(address "$1"):7300$probe"
+  for probe in "${probes[@]:0:2}"; do
+    eventually passes "$1" "$probe"
   done
 }
+passes() { curl --noproxy '*' --fail --silent --show-error "http://$(address "$1"):7300$2"; }
+ready() { passes "$1" "${probes[2]}"; }
+prestop() { podman exec "quorate-$1" "${hook[@]}" "${@:2}"; }
 address() { podman inspect --format '{{.NetworkSettings.Networks.pods.IPAddress}}' "quorate-$1"; }
-delete() { podman rm --force --time 30 "quorate-$1" >/dev/null; }
+delete() { prestop "$1" --timeout 2m >/dev/null && podman rm --force --time 30 "quorate-$1" >/dev/null; }
 on() { podman exec "quorate-$1" quorate "${@:2}" --timeout 1m; }
 
-echo '-- each pod passes its probes before the next one exists'
+echo '-- each pod is alive before the next one exists, and ready only in a cluster'
+start 0
+! ready 0 2>/dev/null || fail 'a pod without a cluster is ready'
+start 1
+start 2
 for i in 0 1 2; do
-  start $i
+  eventually ready $i
 done
 on 0 members --wait healthy
 prints 1 on 1 inc hits
@@ -52,9 +60,25 @@ for i in 2 1 0; do
   delete $i
   ((i > 0)) || rm -r quorate-0
   start $i
-  on $i members --wait "healthy,quorate-$i=voter" >/dev/null
+  eventually ready $i
 done
+on 0 members --wait healthy,quorate-0=voter >/dev/null
 prints 2 on 0 inc hits
+
+echo '-- an update waits while a pod with a lower number is down'
+delete 0
+! prestop 2 --timeout 5s 2>/dev/null || fail 'the hook lets a second voter stop'
+start 0
+prestop 2 --timeout 2m >/dev/null
+
+echo '-- all pods restart together'
+podman rm --force --time 30 quorate-{0,1,2} >/dev/null
+for i in 0 1 2; do
+  start $i
+done
+for i in 0 1 2; do
+  eventually ready $i
+done
 
 echo '-- one more replica, and one less'
 start 3

@@ -6,6 +6,9 @@ imagePullSecrets: []
 # At least 3. More join by themselves; to have fewer again, see docs/INSTALL.md.
 replicas: 3
 
+# How long a voter that is told to stop keeps running while another voter is down or catching up; 0 for no wait.
+stopWaitSeconds: 3600
+
 # A Secret with the key "secret", which you create: see docs/INSTALL.md. Default: the name of the release.
 secretName: ""
 

@@ -1,5 +1,7 @@
 {{- if lt (int .Values.replicas) 3 }}{{ fail "replicas must be at least 3: a smaller cluster survives no failure" }}{{ end }}
 {{- $name := .Release.Name }}
+{{- /* After helm upgrade --reuse-values, the key may be missing. */}}
+{{- $stopWait := hasKey .Values "stopWaitSeconds" | ternary .Values.stopWaitSeconds 3600 | int }}
 {{- $peers := printf "%s-peers.$(POD_NAMESPACE).svc.%s:7302" $name .Values.clusterDomain -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -11,7 +13,7 @@ spec:
   serviceName: {{ $name }}-peers
   replicas: {{ .Values.replicas }}
   podManagementPolicy: Parallel # a cluster forms when all of its first members run
-  minReadySeconds: 10 # for a member to catch up before an update stops the next one
+  minReadySeconds: 10 # a margin only: with Parallel, Kubernetes before 1.34 ignores it
   selector:
     matchLabels:
       {{- include "quorate.labels" . | nindent 6 }}
@@ -23,9 +25,9 @@ spec:
       annotations: {{ toJson . }}
       {{- end }}
     spec:
-      # 10 s to hand over and answer, 9 s to archive the log, 10 s to close, 5 s to write the last messages.
-      # There is no preStop hook: to stop a member never removes it.
-      terminationGracePeriodSeconds: 40
+      # The preStop hook, then 10 s to hand over and answer, 9 s to archive the log, 10 s to close, and 5 s to write
+      # the last messages.
+      terminationGracePeriodSeconds: {{ add $stopWait 40 }}
       # The variables of a Service named quorate would begin with QUORATE_, like those of the flags.
       enableServiceLinks: false
       {{- with include "quorate.serviceAccount" . }}
@@ -88,7 +90,14 @@ spec:
             - {name: http, containerPort: 7300}
             - {name: resp, containerPort: 7301}
             - {name: peer, containerPort: 7302}
-          # No probe needs a leader: neither a restart nor a halted update helps to elect one.
+          {{- if gt $stopWait 0 }}
+          # With Parallel, an update deletes a pod even while a pod with a lower number is down, and it ignores the
+          # disruption budget. The hook keeps the node running until the other voters serve. It removes no member.
+          lifecycle:
+            preStop:
+              exec: {command: [quorate, prestop, --timeout={{ $stopWait }}s]}
+          {{- end }}
+          # The probes that restart a node need no leader, because a restart does not help to elect one.
           startupProbe: # an hour, for a restore
             httpGet: {path: /livez, port: http}
             periodSeconds: 2
@@ -97,9 +106,14 @@ spec:
             httpGet: {path: /livez, port: http}
             periodSeconds: 10
             failureThreshold: 6
+            terminationGracePeriodSeconds: 40 # a node that hangs does not wait for the hook
+          # A pod gets clients, and an update continues, only when the node can serve. An election is over before
+          # four probes have failed.
           readinessProbe:
-            httpGet: {path: "/readyz?local", port: http}
-            periodSeconds: 2
+            httpGet: {path: /readyz, port: http}
+            periodSeconds: 1
+            timeoutSeconds: 2
+            failureThreshold: 4
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
           securityContext:

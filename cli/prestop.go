@@ -1,0 +1,143 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorate/quorate/internal/monitor"
+	"github.com/quorate/quorate/node"
+)
+
+const (
+	// prestopInterval is the pause between two checks of the command prestop.
+	prestopInterval = time.Second
+	// outageMin is how long a cluster must be out of service before a stop can do no more harm. It is far longer
+	// than an election.
+	outageMin = 30 * time.Second
+)
+
+func (p *program) prestopCommand() *cobra.Command {
+	nodes := p.newClientFlags()
+	cmd := &cobra.Command{
+		Use:   "prestop",
+		Short: "Wait until the cluster can spare a node, as a hook of Kubernetes does",
+		Long: `Wait until the node at --addr can stop without being a second voter that is down.
+The command stops nothing. It ends with exit code 0 as soon as one of these holds:
+
+  - the node has no vote, or all other voters can serve
+  - the node cannot serve, and a majority of the voters can
+  - for 30 s the node has not answered, or no member has been able to serve
+  - the host name of no member exists any more: the cluster is being uninstalled
+
+It ends with exit code 4 after --timeout.`,
+		Example: "  " + p.name + " prestop --timeout 1h",
+		GroupID: groupClient,
+		Args:    noWords,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := nodes.check(); err != nil {
+				return err
+			}
+			if len(nodes.addrs) > 1 {
+				return usage("--addr has %d addresses: give only the address of the node that will stop", len(nodes.addrs))
+			}
+			readStatus := func(ctx context.Context) (node.Status, error) {
+				_, status, err := nodes.readStatus(ctx, pollTimeout)
+				return status, err
+			}
+			reason, err := awaitSpare(cmd.Context(), nodes.timeout, readStatus, net.DefaultResolver.LookupHost)
+			if err == nil && nodes.output.value == outputTable {
+				_, err = fmt.Fprintln(p.out, "the node may stop:", reason)
+				return printed(err)
+			}
+			return err
+		},
+	}
+	nodes.addTo(cmd)
+	return cmd
+}
+
+// lookupFunc returns the addresses of a host name.
+type lookupFunc func(ctx context.Context, host string) ([]string, error)
+
+// awaitSpare waits until the node that answers readStatus may stop, and returns the reason.
+func awaitSpare(ctx context.Context, timeout time.Duration, readStatus func(context.Context) (node.Status, error), lookup lookupFunc) (reason string, err error) {
+	end, served := time.Now().Add(timeout), time.Now()
+	for {
+		status, err := readStatus(ctx)
+		if f, ok := errors.AsType[*failure](err); ok && f.exit != exitUnavailable {
+			return "", f
+		}
+		if err == nil {
+			needed := whyNeeded(status)
+			switch {
+			case needed == "":
+				return "the cluster does not depend on it", nil
+			case hostsAreGone(ctx, status.Members, lookup):
+				return "the host names of the members do not exist any more", nil
+			case slices.ContainsFunc(status.Members, monitor.Serves):
+				served = time.Now()
+			}
+			err = unavailable(false, "the cluster still needs this node, because %s", needed)
+		}
+		if time.Since(served) >= outageMin {
+			return fmt.Sprintf("for %v it has not answered, or no member has served", outageMin), nil
+		}
+		if time.Until(end) <= 0 {
+			return "", err
+		}
+		select {
+		case <-time.After(min(prestopInterval, time.Until(end))):
+		case <-ctx.Done():
+			return "", failed("interrupted")
+		}
+	}
+}
+
+// whyNeeded returns why the cluster cannot spare the node whose status this is; "" if it can.
+func whyNeeded(status node.Status) (reason string) {
+	var self node.Member
+	voters, serving := 0, 0
+	for _, m := range status.Members {
+		if !m.Voter {
+			continue
+		}
+		voters++
+		switch {
+		case m.ID == status.ID:
+			self = m
+		case !m.Reached:
+			reason = m.Name + " does not answer"
+		case m.NotReady != "":
+			reason = cannotServe(m)
+		default:
+			serving++
+		}
+	}
+	if !self.Voter || !monitor.Serves(self) && serving > voters/2 {
+		return ""
+	}
+	return reason
+}
+
+// hostsAreGone reports whether DNS denies the host name of each member. Kubernetes deletes those names with the
+// Service, and a missing member will not return after that.
+func hostsAreGone(ctx context.Context, members []node.Member, lookup lookupFunc) bool {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	for _, m := range members {
+		host, _, err := net.SplitHostPort(m.Peer)
+		if err == nil {
+			_, err = lookup(ctx, host)
+		}
+		if denied, ok := errors.AsType[*net.DNSError](err); !ok || !denied.IsNotFound {
+			return false
+		}
+	}
+	return true
+}
