@@ -96,6 +96,7 @@ or of another service or cluster. The last line says what to do.`,
 	flags.Uint64Var(&s.config.TrailingEntries, "trailing-entries", 4096, "log entries to keep before a snapshot")
 	flags.DurationVar(&s.config.LogRetention, "log-retention", 10*time.Minute, "how far back a watch can resume, up to 1 GiB of the log; none if only --trailing-entries is given")
 	flags.DurationVar(&s.config.ElectionTimeout, "election-timeout", time.Second, "time without a leader before an election")
+	flags.IntVar(&s.config.LeaderPriority, "leader-priority", 0, "the healthy voter with the highest priority leads")
 	flags.DurationVar(&s.config.CallTimeout, "call-timeout", time.Second, "time limit for running one operation")
 	addConfigFlag(flags)
 	s.backups.addTo(cmd)

@@ -69,6 +69,10 @@ type Config struct {
 	// ElectionTimeout is how long a follower waits for its leader before it asks for votes.
 	// Default 1 s.
 	ElectionTimeout time.Duration
+	// LeaderPriority prefers this node as the leader, such as one near the clients. A leader hands over to a voter with
+	// a higher priority once that has been healthy for ten election timeouts. Health comes first: a node that is
+	// slow does not lead, whatever its priority. It may be negative. Default 0.
+	LeaderPriority int
 	// SnapshotEntries is the number of log entries after which a snapshot is taken and the log is
 	// truncated. An entry holds what up to 256 KiB of calls wrote. Default 8,192.
 	SnapshotEntries uint64

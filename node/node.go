@@ -118,7 +118,7 @@ func Start(service *quorate.Service, config Config) (*Node, error) {
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.replica = replica.New(n.ctx, replica.Config{
 		Group: group, Service: service, Dir: config.Dir, Platform: config.platform, Log: config.Log, Failed: n.fail,
-		ElectionTimeout: config.ElectionTimeout, CallTimeout: config.CallTimeout,
+		ElectionTimeout: config.ElectionTimeout, LeaderPriority: config.LeaderPriority, CallTimeout: config.CallTimeout,
 		SnapshotEntries: config.SnapshotEntries, TrailingEntries: config.TrailingEntries, LogRetention: config.LogRetention, LogBytesMax: config.LogBytesMax,
 		TimeNote: dir.loadTimeNote(), SaveTimeNote: dir.saveTimeNote, LevelRecord: dir,
 	})
@@ -267,8 +267,8 @@ func (n *Node) Health() error {
 // readyInterval is how often Ready checks.
 const readyInterval = 20 * time.Millisecond
 
-// Ready waits until there is a leader and the state of the node has caught up with what the node
-// knows to be committed. It returns the error of ctx, or the error of a node that stopped.
+// Ready waits until the node can serve: there is a leader that commits, the two reach each other, and the
+// state of the node has caught up. It returns the error of ctx, or the error of a node that stopped.
 func (n *Node) Ready(ctx context.Context) error {
 	ticker := time.NewTicker(readyInterval)
 	defer ticker.Stop()

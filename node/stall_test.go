@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -93,6 +94,44 @@ func TestNode_DiskHangs_OthersGoOn(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The leader hangs in the read of a row, before anything is appended or merged.
+func TestNode_ReadHangs_OthersGoOn(t *testing.T) {
+	testkit.Long(t)
+	inBubble(t, func(t *testing.T) {
+		c, disks := startOnHangingDisks(t, 3, errorfs.OpFileReadAt)
+		var rows []quorate.Call
+		for i := range 2000 {
+			call, err := c.service.Call(kv.Inc{Key: kv.Key(fmt.Sprintf("row-%04d", i))})
+			if err != nil {
+				t.Fatal(err)
+			}
+			rows = append(rows, call)
+		}
+		c.nodes[0].Execute(t.Context(), rows)
+		c.converged()
+		c.close() // the rows are on the disks only
+		for i := range c.nodes {
+			c.start(i)
+		}
+		defer c.close()
+		defer close(disks.resumed)
+		c.ready()
+		leader, other := c.leader(), c.follower()
+		c.inc(other, "hot")
+
+		disks.hanging[leader].Store(true)
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+		defer cancel()
+		if n, err := quorate.Do(ctx, c.nodes[other], kv.Inc{Key: "row-0700"}); n != 2 || err != nil {
+			t.Errorf("an increment through another node returned %d, %v; want 2", n, err)
+		}
+		time.Sleep(5 * time.Second)
+		if err := c.nodes[leader].Health(); err == nil || !strings.Contains(err.Error(), "hangs") {
+			t.Errorf("the health of the node is %v", err)
+		}
+	})
 }
 
 // Disks that hang together, as with shared storage, cost no node its life.

@@ -377,7 +377,7 @@ func (c *cluster) transferTo(i int) {
 	c.until("the chosen node leads", func() bool {
 		lead := c.leader()
 		if lead != i {
-			c.nodes[lead].group.TransferLeadership(c.t.Context(), "")
+			c.nodes[lead].group.TransferLeadership(c.t.Context(), member(i).ID)
 			time.Sleep(electionTimeout)
 		}
 		return lead == i

@@ -56,17 +56,22 @@ func (f fsm) merge(entries []statemachine.Entry) ([]statemachine.Outcome, error)
 	if err := f.group.Err(); err != nil {
 		return nil, err
 	}
-	f.group.Stall.merging.begin()
-	defer f.group.Stall.merging.end()
-	if err := f.group.config.WAL.WaitDurable(entries[len(entries)-1].Index); err != nil {
+	if err := f.waitDurable(entries[len(entries)-1].Index); err != nil {
 		f.group.fail(err)
 		return nil, err
 	}
+	defer f.group.Stall.merging.begin().end()
 	outcomes, err := f.group.config.Machine.Merge(entries)
 	if err != nil {
 		f.group.fail(err)
 	}
 	return outcomes, err
+}
+
+// waitDurable waits for the disk of a leader whose followers have stored an entry already.
+func (f fsm) waitDurable(index uint64) error {
+	defer f.group.Stall.io.begin().end()
+	return f.group.config.WAL.WaitDurable(index)
 }
 
 // Apply implements raft.FSM.

@@ -8,6 +8,7 @@
 //   - This node serves reads as the leader only in a term whose no-op entry it has applied, and
 //     only after a majority has confirmed that term (package readindex).
 //   - A node whose disk fails stops. While its disk hangs, it takes no part.
+//   - A leader that is far slower than a majority without it hands over.
 //
 // It does not know what an entry means, does not batch, and does not retry.
 //
@@ -15,9 +16,9 @@
 // prevents that from outside. Comments on such code name the file and the function of
 // hashicorp/raft, as in (raft.go: persistVote).
 //
-// A group runs raft's own goroutines; supervise, noOpLoop, snapshotLoop, Stall.watch and succession;
-// one goroutine for each RPC that was not answered yet, one for each pipeline to a follower, and one
-// while raft receives a commit index early (AdvanceCommit).
+// A group runs raft's own goroutines; supervise, noOpLoop, snapshotLoop, succession, keepContact and
+// the two of office; one goroutine for each RPC that was not answered yet, one for each pipeline to a
+// follower, and one while raft receives a commit index early (AdvanceCommit).
 package raftgroup
 
 import (
@@ -61,6 +62,10 @@ type Config struct {
 	Removed func([]transport.NodeID)
 	// ElectionTimeout is how long a follower waits for its leader.
 	ElectionTimeout time.Duration
+	// Priority makes leadership move to this node from one with a lower priority.
+	Priority int
+	// Stall watches the file system of WAL and Snapshots. May be nil: then a read that hangs is not noticed.
+	Stall *Stall
 	// SnapshotEntries is the number of entries after which a snapshot is taken, TrailingEntries how
 	// many of them stay in the log.
 	SnapshotEntries, TrailingEntries uint64
@@ -90,6 +95,8 @@ type Group struct {
 	stable   *stableStore
 	guard    *overwriteGuard
 	transfer transferState
+	office   *office
+	contact  contact
 
 	// current is the running raft instance; nil while it is being replaced.
 	current atomic.Pointer[instance]
@@ -108,7 +115,9 @@ type Group struct {
 	// Configurations is what this node knows of the members, and changes them.
 	Configurations Configurations
 	// Stall knows whether the disk of this node hangs.
-	Stall Stall
+	Stall *Stall
+	// Aside is set while this node should neither serve nor lead.
+	Aside Aside
 
 	ctx      context.Context // ends with Close
 	cancel   context.CancelFunc
@@ -134,14 +143,16 @@ func Start(config Config) (*Group, error) {
 	config.LogBytes = cmp.Or(config.LogBytes, logBytesDefault)
 	ctx, cancel := context.WithCancel(context.Background())
 	g := &Group{
-		config: config, ctx: ctx, cancel: cancel,
+		config: config, ctx: ctx, cancel: cancel, Stall: cmp.Or(config.Stall, new(Stall)),
 		restart: make(chan string, 1), observed: make(chan struct{}, 1), changed: make(chan struct{}),
 	}
 	g.Configurations.group, g.Configurations.contacts = g, make(map[transport.NodeID]time.Time)
 	g.stable = newStableStore(config.WAL, &g.running)
 	g.guard = &overwriteGuard{config: &g.config, stable: g.stable, applied: &g.applied, fail: g.fail}
 	config.Snapshots.machine = config.Machine
+	g.office = newOffice(g)
 	config.RPC.stable.Store(g.stable)
+	config.RPC.group.Store(g)
 	s := &succession{group: g, woken: make(chan struct{}, 1)}
 	config.RPC.succession.Store(s)
 	err := bootstrap(&g.config, g.stable)
@@ -162,7 +173,9 @@ func Start(config Config) (*Group, error) {
 	g.tasks.Go(s.run)
 	g.tasks.Go(g.noOpLoop)
 	g.tasks.Go(g.snapshotLoop)
-	g.tasks.Go(func() { g.Stall.watch(ctx, config.ElectionTimeout, config.Log) })
+	g.tasks.Go(g.keepContact)
+	g.tasks.Go(g.office.watch)
+	g.tasks.Go(g.office.run)
 	return g, nil
 }
 

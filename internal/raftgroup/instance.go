@@ -25,7 +25,7 @@ func (g *Group) startRaft() error {
 		return err
 	}
 	g.Configurations.setCommitted(g.config.Snapshots.configuration())
-	t := newTransport(&g.config, g.stable, g.guard, &g.Stall, &g.Configurations)
+	t := newTransport(&g.config, g.stable, g.guard, g.Stall, &g.Configurations)
 	r, err := g.newRaft(t)
 	if err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), t.Close())
@@ -56,7 +56,7 @@ func (g *Group) newRaft(t *raftTransport) (r *raft.Raft, err error) {
 		log: g.config.WAL, running: &g.running, snapshot: g.config.Snapshots.last,
 		checkTruncate: g.guard.checkTruncate, limitTruncate: func(to uint64, logBytes int64) uint64 { return t.holds.limit(limitToOld(&g.config, to), logBytes) },
 		async: func() bool { return g.IsLeader() && len(g.OtherVoters()) > 0 }, appended: g.config.Appended,
-		appending: &g.Stall.appending,
+		appending: &g.Stall.io,
 	}
 	return raft.NewRaft(raftConfig(&g.config), fsm{g}, logs, g.stable, g.config.Snapshots, t)
 }

@@ -34,7 +34,7 @@ type logStore struct {
 	// appended is Config.Appended; may be nil.
 	appended func(first, last uint64)
 	// appending is told when StoreLogs runs; may be nil.
-	appending *step
+	appending *waits
 }
 
 // termOnly is the type of an entry of which only index and term are known. It is never sent.
@@ -76,8 +76,7 @@ func (l *logStore) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.
 // StoreLogs implements raft.LogStore.
 func (l *logStore) StoreLogs(logs []*raft.Log) error {
 	if l.appending != nil {
-		l.appending.begin()
-		defer l.appending.end()
+		defer l.appending.begin().end()
 	}
 	if l.appended != nil {
 		l.appended(logs[0].Index, logs[len(logs)-1].Index)

@@ -27,6 +27,9 @@ func (g *Group) propose(i *instance, data []byte) (index uint64, err error) {
 	if err := storage.CheckEntry(data); err != nil {
 		return 0, quorate.Errorf(quorate.CodeInternal, "no node could merge the log entry of the call, so it was not applied: %v", err)
 	}
+	if g.office.yielding.Load() {
+		return 0, errYielding
+	}
 	future := i.raft.Apply(data, 0)
 	err = i.await(future)
 	g.transfer.noteRefusal(err)

@@ -209,6 +209,7 @@ func TestGroup_Propose_SlowDisk(t *testing.T) {
 		c.nodes[lead].fault = slow.maybe
 		c.start(lead)
 		c.lead(lead)
+		c.stop((lead + 1) % 3) // otherwise the leader would hand over
 		slow.armed.Store(true)
 		began := time.Now()
 		first := c.addAsync(lead)

@@ -11,8 +11,8 @@ import (
 	"github.com/quorate/quorate/internal/transport"
 )
 
-// The methods of this package. Their numbers never change, and package replica has the numbers from 10
-// to 127.
+// The methods of this package. Their numbers never change, and package replica has the other numbers
+// up to 127.
 const (
 	methodAppend     transport.Method = 1
 	methodHeartbeat  transport.Method = 2
@@ -23,6 +23,8 @@ const (
 	methodSnapshot   transport.Method = 7
 	methodSucceed    transport.Method = 8
 	methodCompare    transport.Method = 9
+	methodTrial      transport.Method = 26
+	methodCheckIn    transport.Method = 27
 )
 
 // errNotRunning answers RPCs that arrive before raft runs or after it has stopped.
@@ -36,7 +38,8 @@ type RPC struct {
 	raft atomic.Pointer[raftTransport]
 	// stable has the current term, for methodConfirm; nil until the group starts.
 	stable atomic.Pointer[stableStore]
-	// succession is nil until the group starts.
+	// group and succession are nil until the group starts.
+	group      atomic.Pointer[Group]
 	succession atomic.Pointer[succession]
 }
 
@@ -51,6 +54,8 @@ func NewRPC(t *transport.Transport) *RPC {
 	t.Handle(transport.Control, methodConfirm, r.handleConfirm)
 	t.Handle(transport.Control, methodSucceed, r.handleSucceed)
 	t.Handle(transport.Control, methodCompare, r.handle((*raftTransport).handleCompare))
+	t.Handle(transport.Control, methodTrial, r.handleTrial)
+	t.Handle(transport.Control, methodCheckIn, r.handleCheckIn)
 	t.HandleStream(methodSnapshot, r.handleSnapshot)
 	return r
 }

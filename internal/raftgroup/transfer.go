@@ -1,6 +1,7 @@
 package raftgroup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -35,7 +36,7 @@ func (s *transferState) noteRefusal(err error) {
 	s.refusing.CompareAndSwap(nil, &now)
 }
 
-// TransferLeadership transfers leadership to a member, or to the most up-to-date one if to is "",
+// TransferLeadership transfers leadership to a member, or to a healthy and up-to-date one if to is "",
 // if this node leads. It returns when another node leads or the transfer has failed. Instead of a
 // learner it asks any voter. raft would ask the learner, which cannot be elected.
 //
@@ -63,6 +64,7 @@ func (g *Group) TransferLeadership(ctx context.Context, to transport.NodeID) {
 		g.transfer.inProgress.Store(false)
 		return
 	}
+	to = cmp.Or(to, g.preferred(i))
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -73,6 +75,9 @@ func (g *Group) TransferLeadership(ctx context.Context, to transport.NodeID) {
 		}
 		if err := i.await(transfer()); err != nil {
 			g.config.Log.Debug("leadership transfer failed", "error", err)
+		}
+		if i.raft.State() != raft.Leader {
+			g.office.noteLeft()
 		}
 		if time.Since(began) >= g.config.ElectionTimeout { // raft's limit for a transfer
 			g.transfer.timedOut.Store(term)

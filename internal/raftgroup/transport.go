@@ -25,9 +25,10 @@ type raftTransport struct {
 	guard  *overwriteGuard
 	stall  *Stall
 	// members is told when a member has accepted a heartbeat.
-	members  *Configurations
-	holds    *logHolds
-	consumer chan raft.RPC
+	members   *Configurations
+	holds     *logHolds
+	followers followers
+	consumer  chan raft.RPC
 
 	// heartbeatHandler handles heartbeats concurrently with raft's main goroutine. NewRaft sets it,
 	// before raft is set.
@@ -365,14 +366,35 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, re
 	if err != nil {
 		return err
 	}
-	err = t.readAppendResponse(answer, resp)
-	if err == nil && resp.Success {
-		t.accepted(id, lastEntry(req), storedCommit(req))
-		if heartbeat {
-			t.members.noteContact(transport.NodeID(id), sent)
-		}
+	if err := t.readAppendResponse(answer, resp); err != nil {
+		return err
 	}
-	return err
+	switch {
+	case resp.Success && heartbeat:
+		t.members.noteContact(transport.NodeID(id), sent)
+		t.followers.update(transport.NodeID(id), func(f *follower) { f.heartbeat, f.roundTrip = sent, time.Since(sent) })
+	case resp.Success:
+		t.accepted(id, lastEntry(req), storedCommit(req))
+	case heartbeat && resp.Term > req.Term:
+		t.learnTerm(transport.NodeID(id), resp.Term)
+	}
+	return nil
+}
+
+// learnTerm makes raft step down for a later term that a member has.
+//
+// raft ignores the term in the answer to a heartbeat, and counts the refusal as contact (replication.go: heartbeat).
+// The member would never take part again. So raft receives the request of a candidate with an empty log, for which it
+// adopts the term and refuses its vote (raft.go: requestVote).
+func (t *raftTransport) learnTerm(from transport.NodeID, term uint64) {
+	request := raft.RPC{
+		Command:  &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, Addr: []byte(addressOf(from))}, Term: term, LeadershipTransfer: true},
+		RespChan: make(chan raft.RPCResponse, 1),
+	}
+	select {
+	case t.consumer <- request:
+	case <-t.ctx.Done():
+	}
 }
 
 // awaitContact waits while a member is silent, and this node has to replicate to it in a term.
@@ -399,6 +421,7 @@ func (t *raftTransport) awaitContact(id raft.ServerID, term uint64) {
 // and the committed log up to stored on its disk.
 func (t *raftTransport) accepted(id raft.ServerID, last, stored uint64) {
 	t.holds.advance(id, last)
+	t.followers.update(transport.NodeID(id), func(f *follower) { f.stored = last })
 	t.config.SetStoredIndex(transport.NodeID(id), stored)
 }
 

@@ -74,6 +74,7 @@ type Config struct {
 
 	// The fields of node.Config with the same names.
 	ElectionTimeout time.Duration
+	LeaderPriority  int
 	SnapshotEntries uint64
 	TrailingEntries uint64
 	LogRetention    time.Duration
@@ -105,6 +106,7 @@ type Replica struct {
 	aborted     atomic.Bool
 	background  sync.WaitGroup
 
+	stall     raftgroup.Stall
 	wal       *wal.Log
 	snapshots *raftgroup.SnapshotStore
 	machine   *statemachine.Machine
@@ -141,15 +143,16 @@ func New(ctx context.Context, config Config) *Replica {
 func (r *Replica) Open() (err error) {
 	r.config.Platform = r.config.Platform.FitDisk(r.config.Dir)
 	c := r.config
+	disk := r.stall.Watch(c.Platform.FS)
 	r.wal, err = wal.Open(wal.Options{
-		FS: c.Platform.FS, Dir: c.Platform.FS.PathJoin(c.Dir, LogDir), Group: c.Group, SegmentBytes: c.Platform.SegmentBytes, Log: c.Log,
+		FS: disk, Dir: disk.PathJoin(c.Dir, LogDir), Group: c.Group, SegmentBytes: c.Platform.SegmentBytes, Log: c.Log,
 		Syncs: &r.counters.Syncs,
 	})
 	if err != nil {
 		return fmt.Errorf("open log: %w", err)
 	}
 	r.snapshots, err = raftgroup.OpenSnapshots(raftgroup.SnapshotOptions{
-		FS: c.Platform.FS, Dir: c.Dir, Group: c.Group, Log: c.Log, Failed: c.Failed, MemtableBytes: c.Platform.MemtableBytes,
+		FS: disk, Dir: c.Dir, Group: c.Group, Log: c.Log, Failed: c.Failed, MemtableBytes: c.Platform.MemtableBytes,
 	})
 	if err != nil {
 		return err
@@ -200,7 +203,7 @@ func (r *Replica) Start(members Members) error {
 			return r.clock.open(ctx, term, r.machine.Meta().Clock, others)
 		},
 		Appended:        r.clock.Appended,
-		ElectionTimeout: r.config.ElectionTimeout,
+		ElectionTimeout: r.config.ElectionTimeout, Priority: r.config.LeaderPriority, Stall: &r.stall,
 		SnapshotEntries: r.config.SnapshotEntries, TrailingEntries: r.config.TrailingEntries, LogBytes: r.config.Platform.LogBytes,
 		LogRetention: r.config.LogRetention, RetainedBytesMax: r.retainedBytesMax,
 	}
@@ -256,8 +259,8 @@ func (r *Replica) Status() Status {
 	return s
 }
 
-// Ready returns nil if there is a leader and the state has caught up with what this node
-// knows to be committed. Otherwise the error says what is missing.
+// Ready returns nil if this node can serve: a call through it would succeed. Otherwise the error says what is
+// missing. It is the one definition that probes, status and the servers follow, and it does not block.
 func (r *Replica) Ready() error {
 	router := r.router.Load()
 	switch {
@@ -266,21 +269,14 @@ func (r *Replica) Ready() error {
 	case router == nil:
 		return errors.New("the other members have not been seen yet")
 	}
-	s := router.group.Status()
-	if s.Stalled != nil {
-		return s.Stalled
-	}
-	if s.Role == raftgroup.Leader {
-		if _, err := router.group.LeaderTerm(); err == nil {
-			return r.shapesReady(true)
-		}
-	} else if s.Leader.ID != "" && s.CommitIndex > 0 && s.CommitIndex >= s.SnapshotIndex && s.Unapplied == 0 {
-		return r.shapesReady(false)
-	}
-	if s.Leader.ID == "" {
+	err := router.group.Health()
+	switch {
+	case errors.Is(err, raftgroup.ErrNoLeader):
 		return router.noLeader()
+	case err != nil:
+		return err
 	}
-	return errors.New("the state of the node has not caught up")
+	return r.shapesReady(router.group.IsLeader())
 }
 
 // LastIndex is the last log entry that this node has, in the log or in a snapshot.

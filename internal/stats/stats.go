@@ -66,6 +66,8 @@ type Counters struct {
 
 	Snapshots     struct{ Taken, Sent, Received, Failed atomic.Uint64 }
 	LeaderChanges atomic.Uint64
+	// Handovers counts how often this node has handed leadership over, because it ailed or another had a higher priority.
+	Handovers atomic.Uint64
 	// RaftRestarts counts them by their reason.
 	RaftRestarts struct{ Snapshot, Transfer atomic.Uint64 }
 }

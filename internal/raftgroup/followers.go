@@ -1,0 +1,75 @@
+package raftgroup
+
+import (
+	"sync"
+	"time"
+
+	"github.com/quorate/quorate/internal/transport"
+)
+
+// followers is what this node has learned of the other members while it led. The zero value is ready.
+type followers struct {
+	// mu guards known. It has one element for each member that was led since raft started.
+	mu    sync.Mutex
+	known map[transport.NodeID]*follower
+}
+
+// follower is a member as its leader sees it.
+type follower struct {
+	transport.Member
+	// heartbeat is when the newest heartbeat was sent that the member accepted, and roundTrip how long that took.
+	heartbeat time.Time
+	roundTrip time.Duration
+	// stored is the last entry of the newest append that the member accepted.
+	stored uint64
+	// checkedIn is when the member last checked in, and report what it said.
+	checkedIn time.Time
+	report    checkIn
+	// healthySince is when the member began to check in as healthy without a gap, if it is healthy.
+	healthySince time.Time
+}
+
+// update changes what is known of a member.
+func (f *followers) update(id transport.NodeID, change func(*follower)) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	known := f.known[id]
+	if known == nil {
+		if f.known == nil {
+			f.known = make(map[transport.NodeID]*follower)
+		}
+		known = new(follower)
+		f.known[id] = known
+	}
+	change(known)
+}
+
+// of returns what is known of some members.
+func (f *followers) of(members []transport.Member) []follower {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	copies := make([]follower, len(members))
+	for i, member := range members {
+		if known := f.known[member.ID]; known != nil {
+			copies[i] = *known
+		}
+		copies[i].Member = member
+	}
+	return copies
+}
+
+// healthy reports whether the member answers heartbeats, and said within the last contactTimeouts that it can serve.
+func (f follower) healthy(timeout time.Duration) bool {
+	return f.report.healthy && time.Since(f.checkedIn) < contactTimeouts*timeout && time.Since(f.heartbeat) < 2*f.roundTrip+timeout/2
+}
+
+// linkDelay returns how long a message to the member and its answer take, or have taken so far, in the worse of the
+// two directions in which connections are dialed. This node has led for a given time.
+func (f follower) linkDelay(led, timeout time.Duration) time.Duration {
+	// raft pauses for up to a fifth of the timeout between two heartbeats (replication.go: heartbeat).
+	delay := max(f.roundTrip, min(time.Since(f.heartbeat)-f.roundTrip, led)-timeout/5)
+	if silent := min(time.Since(f.checkedIn), led); silent > timeout {
+		delay = max(delay, silent-timeout/checkInsPerTimeout)
+	}
+	return delay
+}
