@@ -110,7 +110,7 @@ func (s *succession) isGone(ctx context.Context, leader transport.Member) bool {
 	}
 	for pause := time.Millisecond; ctx.Err() == nil; pause *= 2 {
 		_, err := s.group.config.RPC.transport.Call(ctx, leader, transport.Control, methodConfirm, encodeTerm(0))
-		if isRefused(err) {
+		if IsRefused(err) {
 			return true
 		}
 		_, answered := errors.AsType[*transport.RemoteError](err)
@@ -127,8 +127,8 @@ func (s *succession) isGone(ctx context.Context, leader transport.Member) bool {
 	return false
 }
 
-// isRefused reports whether nothing listens at the address that was dialed.
-func isRefused(err error) bool {
+// IsRefused reports whether nothing listens at the address that was dialed.
+func IsRefused(err error) bool {
 	const windows = syscall.Errno(10061) // WSAECONNREFUSED
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, windows)
 }
