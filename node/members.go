@@ -3,11 +3,17 @@ package node
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/replica"
+	"github.com/quorate/quorate/internal/retry"
 	"github.com/quorate/quorate/internal/transport"
 )
 
@@ -42,12 +48,16 @@ func (n *Node) Members() []Member {
 //
 // The last voter cannot be removed, nor one without which no majority would answer. Without a
 // deadline in ctx it takes 30 s at most.
+//
+// After an error for which quorate.OutcomeUnknown is true, the removal may still take effect. Call RemoveMember
+// again: it succeeds, or returns quorate.CodeNotFound once the member is removed.
 func (n *Node) RemoveMember(ctx context.Context, member string) error {
 	return n.exchange.requestChange(ctx, removeMember, member)
 }
 
 // MakeLeader transfers leadership to a voter, given by its name, id or peer address. It works on
-// every node. Without a deadline in ctx it takes 30 s at most.
+// every node. Without a deadline in ctx it takes 30 s at most. After an error for which
+// quorate.OutcomeUnknown is true, the voter may still take over.
 func (n *Node) MakeLeader(ctx context.Context, member string) error {
 	return n.exchange.requestChange(ctx, makeLeader, member)
 }
@@ -65,34 +75,58 @@ const (
 	makeLeader   = "make-leader"
 )
 
+// withChangeTimeout gives a context without a deadline that of changeTimeout.
+func withChangeTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	if _, ok := ctx.Deadline(); ok {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, changeTimeout)
+}
+
+// pause waits before the next attempt at a change. It returns false if ctx ends or the node closes.
+func (e *exchange) pause(ctx context.Context) bool {
+	select {
+	case <-time.After(changeInterval):
+		return true
+	case <-e.closing.Done():
+	case <-ctx.Done():
+	}
+	return false
+}
+
 // requestChange asks the leader for a change until it is made or cannot be.
 func (e *exchange) requestChange(ctx context.Context, do, member string) error {
-	if _, ok := ctx.Deadline(); !ok {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, changeTimeout)
-		defer cancel()
-	}
+	ctx, cancel := withChangeTimeout(ctx)
+	defer cancel()
 	id, err := e.findMember(ctx, member)
 	if err != nil {
 		return err
 	}
-	for {
-		deadline, _ := ctx.Deadline()
-		err := e.askLeader(ctx, memberChange{do, id, time.Until(deadline).Milliseconds()})
-		if err == nil || quorate.CodeOf(err) != quorate.CodeUnavailable {
-			return err
-		}
-		select {
-		case <-time.After(changeInterval):
-		case <-e.closing.Done():
-			if own := e.dir.identity(); own.Removed && do == removeMember && id == own.Node {
-				return nil // it heard so before the leader answered
-			}
-			return err
-		case <-ctx.Done():
-			return err
-		}
+	wasCommitted := e.replica.Configuration().Has(id)
+	// This node may learn of a removal although no answer of the leader arrives.
+	isRemoved := func() bool {
+		own := e.dir.identity()
+		return do == removeMember && (id == own.Node && own.Removed || wasCommitted && !e.replica.Configuration().Has(id))
 	}
+	err = retry.Change(func() error {
+		deadline, _ := ctx.Deadline()
+		return e.askLeader(ctx, memberChange{do, id, time.Until(deadline).Milliseconds()})
+	}, func() bool { return e.pause(ctx) && !isRemoved() })
+	switch {
+	case err == nil, isRemoved():
+		return nil
+	case do == removeMember && !quorate.OutcomeUnknown(err) && slices.Contains(e.leaving(), id):
+		return retry.Unknown("an earlier removal is in the log, and no majority has confirmed it: " + err.Error())
+	}
+	return err
+}
+
+// leaving returns the members whose removal is in the log of this node, and is not known to be committed.
+func (e *exchange) leaving() []transport.NodeID {
+	members := e.members()
+	return slices.DeleteFunc(slices.Clone(e.replica.Configuration().Members), func(id transport.NodeID) bool {
+		return slices.ContainsFunc(members, func(m raftgroup.Member) bool { return m.ID == id })
+	})
 }
 
 // findMember returns the id of a member.
@@ -103,7 +137,10 @@ func (e *exchange) findMember(ctx context.Context, text string) (transport.NodeI
 				ids = append(ids, m.ID)
 			}
 		}
-		return ids
+		if len(ids) > 0 {
+			return ids
+		}
+		return slices.DeleteFunc(e.leaving(), func(id transport.NodeID) bool { return !e.profile(id).is(text) })
 	}
 	ids := find()
 	if len(ids) == 0 { // its newest profile may be known elsewhere
@@ -128,17 +165,30 @@ func (e *exchange) askLeader(ctx context.Context, change memberChange) error {
 	if leader.ID == "" {
 		return quorate.Errorf(quorate.CodeUnavailable, "there is no leader that could change the members")
 	}
-	body, err := json.Marshal(change)
-	if err != nil {
-		return err
+	err := e.forward(ctx, leader, replica.MethodChangeMembers, change)
+	// A leader of 6dd6c22 calls each error of raft not_applied, also if the change is in its log.
+	if err != nil && strings.HasPrefix(err.Error(), "the members could not be changed: ") {
+		return retry.Unknown(err.Error())
 	}
-	answer, err := e.port.Call(ctx, leader, transport.Calls, replica.MethodChangeMembers, body)
+	return err
+}
+
+// forward sends a request for a change to the leader. The error has the outcome.
+func (e *exchange) forward(ctx context.Context, leader transport.Member, method transport.Method, request any) error {
+	body, err := json.Marshal(request)
 	if err != nil {
-		return quorate.Errorf(quorate.CodeUnavailable, "the leader did not answer: %v", err)
+		return quorate.Errorf(quorate.CodeInternal, "encode a request to the leader: %v", err)
+	}
+	answer, err := e.port.Call(ctx, leader, transport.Calls, method, body)
+	if errors.Is(err, transport.ErrUnsent) || transport.IsNotServed(err, transport.Calls, method) {
+		return quorate.Errorf(quorate.CodeUnavailable, "the leader did not get the request: %v", err)
+	}
+	if err != nil {
+		return retry.Unknown(fmt.Sprintf("the leader did not answer: %v", err))
 	}
 	replies, err := entry.ReadReplies(answer)
 	if err != nil || len(replies) != 1 {
-		return quorate.Errorf(quorate.CodeInternal, "the leader sent no valid answer: %v", err)
+		return retry.Unknown(fmt.Sprintf("the leader sent no valid answer: %v", err))
 	}
 	return replies[0].Err
 }

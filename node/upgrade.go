@@ -1,10 +1,8 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -84,50 +82,35 @@ func (s Status) Upgrade() Upgrade {
 // fails immediately for an older release, and waits for any other member until ctx ends, or for 30 s if ctx
 // has no deadline. After an error for which quorate.OutcomeUnknown is true, call it again.
 func (n *Node) FinishUpgrade(ctx context.Context) error {
-	if _, ok := ctx.Deadline(); !ok {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, changeTimeout)
-		defer cancel()
-	}
-	var unknown, last error
-	for {
+	ctx, cancel := withChangeTimeout(ctx)
+	defer cancel()
+	var reached int
+	var last error = quorate.Errorf(quorate.CodeUnavailable, "the members did not answer in time")
+	err := retry.Change(func() error {
 		status := n.Status(ctx)
-		u := status.Upgrade()
-		switch {
-		case ctx.Err() != nil: // the members had no time to answer
-			return cmp.Or(unknown, last, error(quorate.Errorf(quorate.CodeUnavailable, "the members did not answer in time")))
-		case u.Level >= max(u.LevelMax, n.dir.levelMax):
-			n.awaitLevel(ctx, u.Level)
-			return nil
-		case len(u.Older) > 0:
-			return cmp.Or(unknown, error(quorate.Errorf(quorate.CodeFailed, "the cluster stays at %s", u.Summary)))
-		case u.FinishDue:
-			last = n.requestLevel(ctx, status, u.LevelMax)
-		default:
-			last = quorate.Errorf(quorate.CodeUnavailable, "the upgrade cannot finish: %s", u.Summary)
+		if ctx.Err() == nil { // otherwise the members had no time to answer
+			reached, last = n.tryFinish(ctx, status)
 		}
-		if last == nil {
-			n.awaitLevel(ctx, u.LevelMax)
-			return nil
-		}
-		if quorate.OutcomeUnknown(last) {
-			unknown = last
-		}
-		if !n.pause(ctx) {
-			return cmp.Or(unknown, last)
-		}
+		return last
+	}, func() bool { return n.exchange.pause(ctx) })
+	if err == nil {
+		n.awaitLevel(ctx, reached)
 	}
+	return err
 }
 
-// pause waits before the next attempt at a change. It returns false if ctx ends or the node closes.
-func (n *Node) pause(ctx context.Context) bool {
-	select {
-	case <-time.After(changeInterval):
-		return true
-	case <-n.ctx.Done():
-	case <-ctx.Done():
+// tryFinish makes one attempt to finish the upgrade, and returns the level that is reached if it succeeds.
+func (n *Node) tryFinish(ctx context.Context, status Status) (int, error) {
+	switch u := status.Upgrade(); {
+	case u.Level >= max(u.LevelMax, n.dir.levelMax):
+		return u.Level, nil
+	case len(u.Older) > 0:
+		return 0, quorate.Errorf(quorate.CodeFailed, "the cluster stays at %s", u.Summary)
+	case u.FinishDue:
+		return u.LevelMax, n.requestLevel(ctx, status, u.LevelMax)
+	default:
+		return 0, quorate.Errorf(quorate.CodeUnavailable, "the upgrade cannot finish: %s", u.Summary)
 	}
-	return false
 }
 
 // levelSpreadMax is how long FinishUpgrade waits until all members have recorded a level that a majority
@@ -140,7 +123,7 @@ func (n *Node) awaitLevel(ctx context.Context, to int) {
 	ctx, cancel := context.WithTimeout(ctx, levelSpreadMax)
 	defer cancel()
 	behind := func(m Member) bool { return m.Level < to && m.LevelMax >= to }
-	for slices.ContainsFunc(n.Status(ctx).Members, behind) && n.pause(ctx) {
+	for slices.ContainsFunc(n.Status(ctx).Members, behind) && n.exchange.pause(ctx) {
 	}
 }
 
@@ -163,25 +146,10 @@ func (n *Node) requestLevel(ctx context.Context, status Status, to int) error {
 	case status.ID:
 		return n.raiseLevel(ctx, request)
 	}
-	body, err := json.Marshal(request)
-	if err != nil {
-		return err
-	}
 	ctx, cancel := context.WithTimeout(ctx, raiseTimeout+answerMargin)
 	defer cancel()
 	leader := transport.Member{ID: transport.NodeID(status.Leader), Addr: status.LeaderPeer}
-	answer, err := n.port.Call(ctx, leader, transport.Calls, replica.MethodRaiseLevel, body)
-	if errors.Is(err, transport.ErrUnsent) {
-		return quorate.Errorf(quorate.CodeUnavailable, "the leader was not reached: %v", err)
-	}
-	if err != nil {
-		return retry.Unknown(fmt.Sprintf("the leader did not answer: %v", err))
-	}
-	replies, err := entry.ReadReplies(answer)
-	if err != nil || len(replies) != 1 {
-		return retry.Unknown(fmt.Sprintf("the leader sent no valid answer: %v", err))
-	}
-	return replies[0].Err
+	return n.exchange.forward(ctx, leader, replica.MethodRaiseLevel, request)
 }
 
 // raiseTimeout bounds one attempt of the leader to raise the level. The members do not change meanwhile.

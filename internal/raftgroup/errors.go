@@ -42,6 +42,16 @@ func proposalError(err error) *quorate.Error {
 	return retry.Unknown(err.Error())
 }
 
+// changeError is proposalError for a change of the configuration. raft also refuses a change by its content, with
+// errors that have no name, before it gives the entry an index (raft.go: appendConfigurationEntry).
+func changeError(future raft.IndexFuture, err error) *quorate.Error {
+	// After ErrRaftShutdown, raft may not have finished with the future.
+	if !errors.Is(err, raft.ErrRaftShutdown) && future.Index() == 0 {
+		return quorate.Errorf(quorate.CodeUnavailable, "the membership change was not accepted: %v", err)
+	}
+	return proposalError(err)
+}
+
 func errNotParticipating() error {
 	return quorate.Errorf(quorate.CodeUnavailable, "this node is not taking part in the cluster at the moment")
 }

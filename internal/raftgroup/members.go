@@ -111,7 +111,7 @@ func (c *Configurations) Remove(ctx context.Context, id transport.NodeID) error 
 // change changes the configuration, if this node leads, and waits until the new one is
 // committed. It fails if the configuration is no longer the one that the caller knows. raft does not
 // tell the index of the newest one (api.go: GetConfiguration), and accepts a change only once that
-// is committed, so the index of the newest committed one serves.
+// is committed, so the index of the newest committed one serves. The error has the outcome.
 func (c *Configurations) change(ctx context.Context, request func(r *raft.Raft, previous uint64) raft.IndexFuture) (uint64, error) {
 	if _, err := c.group.LeaderTerm(); err != nil {
 		return 0, err
@@ -119,6 +119,9 @@ func (c *Configurations) change(ctx context.Context, request func(r *raft.Raft, 
 	i, previous := c.group.current.Load(), c.Committed().Index
 	if i == nil || previous == 0 {
 		return 0, errNotParticipating()
+	}
+	if ctx.Err() != nil {
+		return 0, quorate.Errorf(quorate.CodeUnavailable, "the deadline passed before the membership change began")
 	}
 	type result struct {
 		index uint64
@@ -129,7 +132,7 @@ func (c *Configurations) change(ctx context.Context, request func(r *raft.Raft, 
 		future := request(i.raft, previous)
 		err := i.await(future)
 		if err != nil {
-			done <- result{err: quorate.Errorf(quorate.CodeUnavailable, "the members could not be changed: %v", err)}
+			done <- result{err: changeError(future, err)}
 			return
 		}
 		done <- result{index: future.Index()}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/raftgroup"
+	"github.com/quorate/quorate/internal/retry"
 	"github.com/quorate/quorate/internal/transport"
 )
 
@@ -50,6 +51,14 @@ type membership struct {
 	goals map[transport.NodeID]goal
 	// reported is the silent voters without a standby that were logged.
 	reported map[transport.NodeID]bool
+	// requested is the removal that was asked for last.
+	requested removalRequest
+}
+
+// removalRequest is a series of attempts to remove a member. A caller may divide its time among several nodes.
+type removalRequest struct {
+	id          transport.NodeID
+	first, last time.Time
 }
 
 // goal is a commit index that a learner has to store in time.
@@ -157,7 +166,7 @@ func (m *membership) seats() []seat {
 		return id == m.config.Self || now.Sub(m.group.Configurations.LastContact(id)) < m.timeout
 	}
 	members := m.group.Members()
-	for _, member := range members {
+	for i, member := range members {
 		s := seat{id: member.ID, voter: member.Voter, caughtUp: member.Voter, answers: answers(member.ID)}
 		if s.id != m.config.Self {
 			s.silent = min(now.Sub(m.since), now.Sub(m.group.Configurations.LastContact(s.id)))
@@ -169,7 +178,8 @@ func (m *membership) seats() []seat {
 		}
 		for _, other := range m.config.Successors(s.id) {
 			at := slices.IndexFunc(members, func(member raftgroup.Member) bool { return member.ID == other })
-			if at >= 0 && answers(other) {
+			// raft appends each new member to the configuration (configuration.go: nextConfiguration).
+			if joinedLater := at > i; joinedLater && answers(other) {
 				s.replaced, s.succeeded = true, s.succeeded || members[at].Voter
 			}
 		}
@@ -267,8 +277,8 @@ var errTransferred = quorate.Errorf(quorate.CodeUnavailable, "the leader transfe
 // The new machine may have been started just before the old one is removed, and may know no other
 // address. So one of the last three voters stays for a moment.
 func (m *membership) remove(ctx context.Context, id transport.NodeID) error {
-	for began := time.Now(); ; {
-		wait, err := m.tryRemove(ctx, id, time.Since(began) < silentTimeouts*m.timeout)
+	for {
+		wait, err := m.tryRemove(ctx, id)
 		if err != nil || wait == "" {
 			return err
 		}
@@ -280,18 +290,32 @@ func (m *membership) remove(ctx context.Context, id transport.NodeID) error {
 	}
 }
 
-// tryRemove removes a member, or returns what to wait for. Early is true while a new member may be
-// about to join.
-func (m *membership) tryRemove(ctx context.Context, id transport.NodeID, early bool) (wait string, err error) {
+// isEarly notes an attempt to remove a member, and reports whether a new member may still be about to join. The
+// caller holds the lock.
+func (m *membership) isEarly(id transport.NodeID) bool {
+	now := time.Now()
+	if m.requested.id != id || now.Sub(m.requested.last) > silentTimeouts*m.timeout {
+		m.requested = removalRequest{id: id, first: now}
+	}
+	m.requested.last = now
+	return now.Sub(m.requested.first) < silentTimeouts*m.timeout
+}
+
+// tryRemove removes a member, or returns what to wait for.
+func (m *membership) tryRemove(ctx context.Context, id transport.NodeID) (wait string, err error) {
 	defer m.unlock()
 	if err := m.lock(); err != nil {
 		return "", err
 	}
 	seats := m.seats()
 	at := slices.IndexFunc(seats, func(s seat) bool { return s.id == id })
+	if at < 0 && m.group.Configurations.Committed().Has(id) {
+		return "", retry.Unknown("no majority has confirmed the removal yet")
+	}
 	if at < 0 {
 		return "", nil // by an attempt whose reply was lost
 	}
+	early := m.isEarly(id)
 	leaving, voters, learner := seats[at], 0, slices.IndexFunc(seats, func(s seat) bool { return s.id != id && !s.voter && s.answers })
 	for _, s := range seats {
 		if s.voter {
@@ -304,7 +328,7 @@ func (m *membership) tryRemove(ctx context.Context, id transport.NodeID, early b
 		return fmt.Sprintf("member %s has not caught up yet", m.config.Name(seats[learner].id)), nil
 	case learner >= 0 && leaving.answers:
 		if err := m.group.Configurations.Promote(ctx, seats[learner].id); err != nil {
-			return "", err
+			return "", quorate.Errorf(quorate.CodeUnavailable, "the new member has no vote yet (%s); nothing was removed", retry.Reason(err))
 		}
 		return "the new voter is not confirmed yet", nil
 	case voters == 1:
@@ -323,17 +347,22 @@ func (m *membership) tryRemove(ctx context.Context, id transport.NodeID, early b
 // lead transfers leadership to a voter. raft would transfer it to a learner too (raft.go:
 // initiateLeadershipTransfer).
 func (m *membership) lead(ctx context.Context, id transport.NodeID) error {
-	if id == m.config.Self {
+	members := m.group.Members()
+	at := slices.IndexFunc(members, func(member raftgroup.Member) bool { return member.ID == id })
+	switch {
+	case !m.group.IsLeader():
+		return quorate.Errorf(quorate.CodeUnavailable, "this node is not the leader")
+	case id == m.config.Self:
 		return nil
-	}
-	for _, member := range m.group.Members() {
-		if member.ID == id && !member.Voter {
-			return quorate.Errorf(quorate.CodeInvalid, "member %s has no vote, so it cannot lead", m.config.Name(id))
-		}
+	case at < 0:
+		return quorate.Errorf(quorate.CodeNotFound, "%s is no longer a member", m.config.Name(id))
+	case !members[at].Voter:
+		return quorate.Errorf(quorate.CodeInvalid, "member %s has no vote, so it cannot lead", m.config.Name(id))
 	}
 	m.group.TransferLeadership(ctx, id)
 	if m.group.Leader().ID != id {
-		return quorate.Errorf(quorate.CodeUnavailable, "leadership was not transferred to member %s", m.config.Name(id))
+		// The member may have been told to campaign, or still may be.
+		return retry.Unknown(fmt.Sprintf("member %s has not taken over leadership yet", m.config.Name(id)))
 	}
 	return nil
 }
