@@ -19,6 +19,21 @@ type refusal struct {
 // Error returns the reply.
 func (r *refusal) Error() string { return r.addr + " answered: " + r.answer.Text() }
 
+// unsentError is the error of a command that did not leave this process.
+type unsentError struct{ error }
+
+// Unwrap returns the error.
+func (e unsentError) Unwrap() error { return e.error }
+
+// mayHaveArrived reports whether a command that ended with an error of dialer.ask may have had an effect.
+func mayHaveArrived(err error) bool {
+	if refused, ok := errors.AsType[*refusal](err); ok {
+		return refused.answer.Prefix() == "UNKNOWN"
+	}
+	_, unsent := errors.AsType[unsentError](err)
+	return !unsent
+}
+
 // question returns the command to send to a node that has this much time to answer.
 type question func(left time.Duration) []byte
 
@@ -31,6 +46,12 @@ func (r *clientFlags) ask(ctx context.Context, timeout time.Duration, command qu
 
 // askValue is ask for answers that are no text.
 func (r *clientFlags) askValue(ctx context.Context, timeout time.Duration, command question) (resp.Value, error) {
+	answer, _, err := r.askEach(ctx, timeout, command)
+	return answer, err
+}
+
+// askEach is askValue that also reports whether any of the failed attempts may have had an effect.
+func (r *clientFlags) askEach(ctx context.Context, timeout time.Duration, command question) (_ resp.Value, unknown bool, _ error) {
 	user, password := r.login()
 	d := newDialer(r, func() {})
 	timed, cancel := context.WithTimeout(ctx, timeout)
@@ -43,27 +64,28 @@ func (r *clientFlags) askValue(ctx context.Context, timeout time.Duration, comma
 		answer, err := d.ask(share, addr, resp.AppendAuth(nil, user, password), command(left))
 		cancel()
 		if err == nil {
-			return answer, nil
+			return answer, unknown, nil
 		}
+		unknown = unknown || mayHaveArrived(err)
 		if _, refused := errors.AsType[*refusal](last); !refused { // which says more
 			last = err
 		}
 	}
 	if ctx.Err() != nil {
-		return resp.Value{}, failed("interrupted")
+		return resp.Value{}, unknown, failed("interrupted")
 	}
 	_, refused := errors.AsType[*refusal](last)
 	if f := d.failure(r.program); f != nil && (!refused || f.exit != exitUnavailable) {
-		return resp.Value{}, f
+		return resp.Value{}, unknown, f
 	}
-	return resp.Value{}, last
+	return resp.Value{}, unknown, last
 }
 
 // ask sends a command over a new connection.
 func (d *dialer) ask(ctx context.Context, addr string, login, command []byte) (resp.Value, error) {
 	wire, err := d.dial(ctx, addr)
 	if err != nil {
-		return resp.Value{}, err
+		return resp.Value{}, unsentError{err}
 	}
 	defer wire.Close()
 	defer context.AfterFunc(ctx, func() { _ = wire.Close() })()

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -17,7 +16,6 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/level"
 	"github.com/quorate/quorate/internal/monitor"
-	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/node"
 )
 
@@ -114,61 +112,74 @@ const (
 	pollTimeout = 2 * time.Second
 	// pollInterval is the pause between two questions.
 	pollInterval = 100 * time.Millisecond
-	// changeTimeoutMax is the longest time that a node spends on a change of the members.
-	changeTimeoutMax = time.Minute
 )
 
 // changeMember asks for a change until it is made, is refused, or the time is over. It returns the
 // name of the member.
 func (r *clientFlags) changeMember(ctx context.Context, word, member string) (name string, err error) {
 	end := time.Now().Add(r.timeout)
-	var m node.Member
-	for {
-		_, status, err := r.readStatus(ctx, time.Until(end))
-		if err != nil {
-			return "", err
-		}
-		if m, err = findMember(status, member); err == nil {
-			break
-		}
-		// A member that has not answered yet may have the name.
-		nameless := func(m node.Member) bool { return !m.Reached && m.Name == m.Peer }
-		if !slices.ContainsFunc(status.Members, nameless) || !pause(ctx, end) {
-			return "", err
-		}
+	m, err := r.awaitMember(ctx, end, member)
+	if err != nil {
+		return "", err
 	}
-	command := func(left time.Duration) []byte {
-		left = min(left-left/10, changeTimeoutMax) // the node knows why it takes long, and must answer before
-		return resp.AppendCall(nil, "QUORATE", []byte(word), []byte(m.ID), strconv.AppendInt(nil, max(left.Milliseconds(), 1), 10))
-	}
-	for {
-		_, err := r.ask(ctx, time.Until(end), command)
-		if err == nil {
-			// The node that the next command asks may learn of it a moment later.
-			for known := time.Now().Add(min(time.Until(end), time.Second)); ; {
-				_, current, err := r.readStatus(ctx, pollTimeout)
-				if err != nil || changed(current, word, m.ID) || !pause(ctx, known) {
-					return m.Name, nil
-				}
+	refused, f := r.change(ctx, end, word, m.ID)
+	if f == nil {
+		// The node that the next command asks may learn of it a moment later.
+		for known := time.Now().Add(min(time.Until(end), time.Second)); ; {
+			_, current, err := r.readStatus(ctx, pollTimeout)
+			if err != nil || changed(current, word, m.ID) || !pause(ctx, known) {
+				return m.Name, nil
 			}
 		}
+	}
+	// A status alone proves no removal, because it also shows one that is not committed. A node refuses the id only
+	// once the removal is committed.
+	if refused || word == "MAKE-LEADER" {
 		if _, current, err := r.readStatus(ctx, pollTimeout); err == nil && changed(current, word, m.ID) {
 			return m.Name, nil // by an attempt whose answer was lost
 		}
-		unknown, temporary, reason := true, true, err.Error()
-		if refused, ok := errors.AsType[*refusal](err); ok {
-			prefix := refused.answer.Prefix()
-			unknown = prefix == "UNKNOWN"
-			temporary = unknown || prefix == "TRYAGAIN"
-			reason = strings.TrimPrefix(refused.answer.Text(), prefix+" ")
+	}
+	if f.mayHaveBeenApplied() {
+		f.hint = "The change may still take effect. It is safe to repeat the command."
+	}
+	return "", f
+}
+
+// awaitMember returns the member with a name, id or peer address. It waits while the status may be incomplete.
+func (r *clientFlags) awaitMember(ctx context.Context, end time.Time, member string) (node.Member, error) {
+	for {
+		_, status, err := r.readStatus(ctx, time.Until(end))
+		if err != nil {
+			return node.Member{}, err
 		}
-		if !temporary {
-			return "", failed("%s", reason)
+		m, err := findMember(status, member)
+		if err == nil {
+			return m, checkUnique(status, member)
 		}
-		if !pause(ctx, end) {
-			return "", unavailable(unknown, "%s", reason)
+		// A member that has not answered yet may have the name.
+		nameless := slices.ContainsFunc(status.Members, func(m node.Member) bool { return !m.Reached && m.Name == m.Peer })
+		undecided := status.Leader == "" && status.CommitIndex < status.LastIndex
+		if undecided {
+			err = unavailable(true, "%v; there is no leader, so an earlier removal may not be committed", err)
+		}
+		if !nameless && !undecided || !pause(ctx, end) {
+			return m, err
 		}
 	}
+}
+
+// checkUnique returns an error if a name or address stands for several members.
+func checkUnique(status node.Status, text string) error {
+	var ids []string
+	for _, m := range status.Members {
+		if text == m.Name || text == m.Peer {
+			ids = append(ids, m.ID)
+		}
+	}
+	if len(ids) > 1 {
+		return failed("%.100q stands for several members: name one of the ids %s", text, strings.Join(ids, ", "))
+	}
+	return nil
 }
 
 // changed reports whether a change has been made.

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -111,14 +110,15 @@ func (r *clientFlags) recover(ctx context.Context, confirmed bool, lost []string
 	for _, member := range lost {
 		words = append(words, []byte(member))
 	}
-	answer, err := r.ask(ctx, r.timeout, func(time.Duration) []byte { return resp.AppendCall(nil, "QUORATE", words...) })
-	if refused, ok := errors.AsType[*refusal](err); ok {
-		return found, failed("%s", strings.TrimPrefix(refused.answer.Text(), refused.answer.Prefix()+" "))
-	}
+	answer, unknown, err := r.askEach(ctx, r.timeout, func(time.Duration) []byte { return resp.AppendCall(nil, "QUORATE", words...) })
 	if err != nil {
-		return found, unavailable(false, "%v", err)
+		f := changeFailure(attemptError(err, unknown && confirmed))
+		if f.mayHaveBeenApplied() {
+			f.Message += "; the recovery may have begun: run the command again"
+		}
+		return found, f
 	}
-	if err := json.Unmarshal(answer, &found); err != nil {
+	if err := json.Unmarshal([]byte(answer.Text()), &found); err != nil {
 		return found, failed("the answer is not valid: %v", err)
 	}
 	for confirmed {
@@ -127,7 +127,7 @@ func (r *clientFlags) recover(ctx context.Context, confirmed bool, lost []string
 			return found, nil
 		}
 		if !pause(ctx, end) {
-			return found, unavailable(false, "the recovery has begun, and goes on by itself, but there is no leader yet: see the logs of the nodes that are left")
+			return found, unavailable(true, "the recovery has begun, and goes on by itself, but there is no leader yet: see the logs of the nodes that are left")
 		}
 	}
 	return found, nil

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,7 +13,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/node"
 )
 
@@ -84,46 +81,17 @@ func finishUpgrade(ctx context.Context, nodes *clientFlags) (node.Status, error)
 	if status.Cluster != "" && status.Level == 0 { // it does not know the command
 		return status, failed("the cluster stays at level 1: the node at %s runs release 6dd6c22; upgrade it first", status.Peer)
 	}
-	command := func(left time.Duration) []byte {
-		left = min(left-left/10, changeTimeoutMax) // the node knows why it takes long, and must answer before
-		return resp.AppendCall(nil, "QUORATE", []byte("FINISH-UPGRADE"), strconv.AppendInt(nil, max(left.Milliseconds(), 1), 10))
+	if _, f := nodes.change(ctx, end, "FINISH-UPGRADE"); f != nil {
+		if f.mayHaveBeenApplied() {
+			f.Message += "; the level may have been raised: run the command again before any node goes back"
+		}
+		return status, f
 	}
-	// Each address is asked on its own, so that no refusal hides an attempt whose outcome is unknown.
-	unknown, reason := false, ""
-	for attempt := 0; ; attempt++ {
-		one, connected := *nodes, false
-		one.connect = func(ctx context.Context, addr string) (net.Conn, error) {
-			conn, err := nodes.connect(ctx, addr)
-			connected = connected || err == nil
-			return conn, err
-		}
-		one.addrs = []string{nodes.addrs[attempt%len(nodes.addrs)]}
-		_, err := one.ask(ctx, min(time.Until(end), nodes.timeout/time.Duration(len(nodes.addrs))), command)
-		if err == nil {
-			if _, finished, err := nodes.readStatus(ctx, pollTimeout); err == nil && finished.Level > 0 {
-				return finished, nil
-			}
-			// No error: it would say that nothing has happened.
-			return node.Status{Cluster: status.Cluster, Level: status.Upgrade().LevelMax}, nil
-		}
-		if refused, ok := errors.AsType[*refusal](err); ok {
-			prefix := refused.answer.Prefix()
-			reason = strings.TrimPrefix(refused.answer.Text(), prefix+" ")
-			if prefix != "UNKNOWN" && prefix != "TRYAGAIN" && !unknown {
-				return status, failed("%s", reason)
-			}
-			unknown = unknown || prefix == "UNKNOWN"
-		} else {
-			unknown, reason = unknown || connected, cmp.Or(reason, err.Error())
-		}
-		if pause(ctx, end) {
-			continue
-		}
-		if unknown {
-			reason += "; the level may have been raised: run the command again before any node goes back"
-		}
-		return status, unavailable(unknown, "%s", reason)
+	if _, finished, err := nodes.readStatus(ctx, pollTimeout); err == nil && finished.Level > 0 {
+		return finished, nil
 	}
+	// No error: it would say that nothing has happened.
+	return node.Status{Cluster: status.Cluster, Level: status.Upgrade().LevelMax}, nil
 }
 
 func (p *program) printUpgrade(status node.Status) error {
