@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"iter"
 	"slices"
+	"sync/atomic"
 
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/invariant"
@@ -18,8 +19,13 @@ import (
 // Writes can be rolled back until they are accepted.
 type Batch struct {
 	view *View
-	// writeSet is nil after Commit.
+	// earlier holds the writes between the view and the state on which the batch began, the oldest first, and
+	// revision is the revision of that state.
+	earlier  []Unmerged
+	revision uint64
+	// writeSet is nil after Commit, unless it is shared. owner says who may use it.
 	*writeSet
+	owner atomic.Uint32
 	// readValues holds large values that were read from the view, by key with space. A similar
 	// value that is written is logged as a patch. The map is emptied when it exceeds readBytesMax.
 	readValues map[string][]byte
@@ -43,13 +49,7 @@ type savepoint struct {
 }
 
 // Begin begins a batch on the view. The batch can be used until the view is released.
-func (v *View) Begin() *Batch {
-	w := v.store.spareWriteSet.Swap(nil)
-	if w == nil {
-		w = newWriteSet()
-	}
-	return &Batch{view: v, writeSet: w, expiryStats: v.meta.ExpiryStats, accepted: savepoint{expiryStats: v.meta.ExpiryStats}}
-}
+func (v *View) Begin() *Batch { return v.BeginAfter(nil, v.meta) }
 
 // BeginRead begins a batch that is only read. It leaves the memory of the last batch to the next one that writes.
 func (v *View) BeginRead() *Batch { return &Batch{view: v, writeSet: newWriteSet()} }
@@ -57,10 +57,11 @@ func (v *View) BeginRead() *Batch { return &Batch{view: v, writeSet: newWriteSet
 // Get returns the value of a key.
 func (b *Batch) Get(space Space, key []byte) ([]byte, bool) {
 	b.setKey(space, key)
-	if w := b.find(b.view.store.seed.Hash(b.key)); w != nil {
+	hash := b.view.store.seed.Hash(b.key)
+	if w := b.find(hash); w != nil {
 		return w.value, !w.deleted
 	}
-	value, found := b.view.getFullKey(b.key)
+	value, found := b.getBefore(b.key, hash)
 	b.keepForPatch(value)
 	return value, found
 }
@@ -182,7 +183,7 @@ func (b *Batch) Growth(space Space) (bytes int64) {
 // valueBefore returns the value that a write has replaced.
 func (b *Batch) valueBefore(u undoRecord) (value []byte, found bool) {
 	if u.first {
-		return b.view.getFullKey(b.all[u.slot].key)
+		return b.getBefore(b.all[u.slot].key, b.all[u.slot].hash)
 	}
 	return u.value, !u.deleted
 }
@@ -250,20 +251,23 @@ func (b *Batch) patch(w *write) *entry.Patch {
 }
 
 // Commit makes the accepted writes part of the state, atomically with m. The current state must be
-// that of the view. The batch cannot be used any more.
+// the one on which the batch began. The batch cannot be used any more.
 func (b *Batch) Commit(m Meta) error {
 	if err := b.Err(); err != nil {
 		return err
 	}
-	invariant.Must(b.view.meta.Revision == b.view.store.Meta().Revision, "a batch is committed to the state on which it was executed")
+	invariant.Must(b.revision == b.view.store.Meta().Revision, "a batch is committed to the state on which it was executed")
 	invariant.Must(len(b.journal) == 0, "every write of a batch is accepted before the commit")
 	w := b.writeSet
-	b.writeSet = nil
+	b.earlier = nil
 	if err := b.view.store.commit(w.all, m); err != nil {
 		return err
 	}
-	w.clear()
-	b.view.store.spareWriteSet.Store(w)
+	if b.owner.CompareAndSwap(ownedByBatch, recycled) {
+		b.writeSet = nil
+		w.clear()
+		b.view.store.spareWriteSet.Store(w)
+	}
 	return nil
 }
 
@@ -271,14 +275,17 @@ func (b *Batch) Commit(m Meta) error {
 // has replaced.
 func (b *Batch) BelongsTo(s *Store) bool { return b.view.store == s }
 
+// IsOfStoreOf reports whether a batch was begun on the store of the view.
+func (v *View) IsOfStoreOf(b *Batch) bool { return b.BelongsTo(v.store) }
+
 // Scan iterates over a range of a space; see Batch.Scan.
 type Scan struct {
 	batch     *Batch
 	space     Space
 	direction direction
 	written   *writeSetIter
-	view      *viewIter
-	stored    keyValue // next key of view, if hasStored
+	before    beforeIter
+	stored    keyValue // next key of before, if hasStored
 	hasStored bool
 	startedAt uint64
 }
@@ -298,8 +305,8 @@ func (b *Batch) ScanBackward(space Space, start, end []byte) *Scan {
 }
 
 func (b *Batch) scan(space Space, start, end []byte, d direction) *Scan {
-	view := b.view.scan(space, start, end, d)
-	return &Scan{batch: b, space: space, direction: d, written: b.iter(view.lower, view.upper, d), view: view, startedAt: b.writeCount}
+	before := b.scanBefore(space, start, end, d)
+	return &Scan{batch: b, space: space, direction: d, written: b.iter(before.view.lower, before.view.upper, d), before: before, startedAt: b.writeCount}
 }
 
 // Next returns the next key and its value.
@@ -325,7 +332,7 @@ func (s *Scan) Next() (key, value []byte, ok bool) {
 // if there is none.
 func (s *Scan) step() (key, value []byte, ok bool) {
 	if !s.hasStored {
-		s.stored, s.hasStored = s.view.next()
+		s.stored, s.hasStored = s.before.next()
 	}
 	name, own := s.written.peek()
 	if !own && !s.hasStored {
@@ -348,7 +355,7 @@ func (s *Scan) step() (key, value []byte, ok bool) {
 }
 
 // Close closes the scan. Any goroutine may call it.
-func (s *Scan) Close() { s.view.close() }
+func (s *Scan) Close() { s.before.view.close() }
 
 // All yields the remaining keys, then closes the scan.
 func (s *Scan) All() iter.Seq2[[]byte, []byte] {

@@ -26,6 +26,8 @@ type modeled struct {
 	index    uint64
 	// acceptedBytes is the result of Bytes at the last Accept.
 	acceptedBytes int
+	// unmerged holds the batches before this one that are not committed yet.
+	unmerged []*storage.Batch
 }
 
 func (m *modeled) write() {
@@ -153,17 +155,24 @@ func (m *modeled) savepoint() {
 	}
 }
 
-func (m *modeled) commit() {
+// commit ends the batch, commits all but the newest few, and begins the next one.
+func (m *modeled) commit(kept int) {
 	m.accept()
-	m.index++
-	must(m.t, m.batch.Commit(storage.Meta{Index: m.index, Revision: m.index}))
+	for m.unmerged = append(m.unmerged, m.batch); len(m.unmerged) > kept; m.unmerged = m.unmerged[1:] {
+		m.index++
+		must(m.t, m.unmerged[0].Commit(storage.Meta{Index: m.index, Revision: m.index}))
+	}
 	m.view.Release()
 	m.begin()
 }
 
 func (m *modeled) begin() {
 	m.view = m.store.View()
-	m.batch = m.view.Begin()
+	var earlier []storage.Unmerged
+	for _, b := range m.unmerged {
+		earlier = append(earlier, b.Share())
+	}
+	m.batch = m.view.BeginAfter(earlier, storage.Meta{Revision: m.index + uint64(len(earlier))})
 	m.acceptedBytes = 0
 }
 
@@ -184,7 +193,7 @@ func batchAgainstAModel(t *testing.T, rng *rand.Rand, memtableBytes int) {
 	steps := []struct {
 		weight int
 		do     func()
-	}{{36, m.write}, {4, m.savepoint}, {20, m.get}, {10, m.scan}, {10, m.scanWriting}, {10, m.accept}, {6, m.rollback}, {4, m.commit}}
+	}{{36, m.write}, {4, m.savepoint}, {20, m.get}, {10, m.scan}, {10, m.scanWriting}, {10, m.accept}, {6, m.rollback}, {4, func() { m.commit(rng.IntN(5)) }}}
 	for range 4_000 {
 		pick := rng.IntN(100)
 		for _, step := range steps {
@@ -194,7 +203,7 @@ func batchAgainstAModel(t *testing.T, rng *rand.Rand, memtableBytes int) {
 			}
 		}
 	}
-	m.commit()
+	m.commit(0)
 	mustEqual(t, s, m.now)
 }
 
