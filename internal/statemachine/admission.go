@@ -13,10 +13,27 @@ import (
 // This file gives package admission what it needs to know of the state.
 
 // batchWrites implements admission.Writes.
-type batchWrites struct{ *storage.Batch }
+type batchWrites struct{ runner *runner }
+
+// Shrinks implements admission.Writes.
+func (w batchWrites) Shrinks() bool { return w.runner.batch.Shrinks() }
 
 // RowsGrowth implements admission.Writes.
-func (w batchWrites) RowsGrowth() int64 { return w.Growth(storage.Data) }
+func (w batchWrites) RowsGrowth() int64 {
+	w.runner.callGrowth = w.runner.batch.Growth(storage.Data)
+	return w.runner.callGrowth
+}
+
+// noteGrowth moves callGrowth to growth if it was charged to the user, and drops it otherwise.
+func (r *runner) noteGrowth(user *acl.User, charged bool) {
+	if charged && r.callGrowth != 0 {
+		if r.growth == nil {
+			r.growth = make(map[string]int64)
+		}
+		r.growth[user.Name] += r.callGrowth
+	}
+	r.callGrowth = 0
+}
 
 // cached returns the number of cached replies, including those of the entry so far.
 func (r *runner) cached() admission.Cached {
@@ -26,15 +43,22 @@ func (r *runner) cached() admission.Cached {
 // measureTimeMax bounds a measurement of the rows of a user, which holds a snapshot.
 const measureTimeMax = 10 * time.Minute
 
-// measureRows implements admission.Measure.
+// measureRows implements admission.Measure. It includes the entries in flight, which admission has counted.
 func (m *Machine) measureRows(user *acl.User) func() (bytes int64, ok bool) {
+	flying := m.flights.list()
 	state := m.View()
+	var unmerged int64
+	for _, x := range flying {
+		if x.base.Revision >= state.Meta().Revision {
+			unmerged += x.growth[user.Name]
+		}
+	}
 	return func() (bytes int64, ok bool) {
 		defer state.Release()
 		limited := &limitedView{View: state, timeout: measureTimeMax, work: m.turns.Work()}
 		defer limited.work.Pause()
 		err := m.runView(limited, ContextOf(state, 0), func(view *quorate.View) error {
-			bytes = internal.StoredBytes(view, user.Writable)
+			bytes = internal.StoredBytes(view, user.Writable) + unmerged
 			ok = true
 			return nil
 		})

@@ -87,10 +87,15 @@ func anyKey(keys []byte, test func(key []byte) bool) bool {
 }
 
 // conflicts reports whether test may hold for a key that was written after a revision, including by
-// the earlier calls of the same entry.
+// the entries in flight and the earlier calls of the same entry.
 func (g *guard) conflicts(after uint64, now logtime.Time, test func(key []byte) bool) bool {
 	g.lock()
 	defer g.mu.Unlock()
+	for _, x := range g.flying {
+		if x.base.Revision >= after && anyKey(x.keys, test) {
+			return true
+		}
+	}
 	// Expired keys that are not deleted yet have changed too. There are rarely many.
 	due := g.batch.ExpiryStats().NextExpiry
 	return due != 0 && due <= now || anyKey(g.batch.AppendKeys(nil), test) || g.recentWrites.anyAfter(after, test)

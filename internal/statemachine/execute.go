@@ -25,9 +25,14 @@ type Execution struct {
 	batch  *storage.Batch
 	keys   []byte // that were written, for recentWrites
 	oldest []byte // as in Machine
-	// base, time and receipt are those of the entry.
-	base, receipt uint64
-	time          logtime.Time
+	// growth is as in runner.
+	growth map[string]int64
+	// base describes the state on which the entry was executed. time and receipt are those of the entry.
+	base    storage.Meta
+	time    logtime.Time
+	receipt uint64
+	// writes is the result of batch.Share. Only ExecuteAfter uses it.
+	writes storage.Unmerged
 
 	// outcome is set before done is closed.
 	outcome Outcome
@@ -65,19 +70,28 @@ const (
 )
 
 // Execute runs calls one after the other on the current state, which does not change. Only a leader
-// whose term is open may execute, and only one batch at a time: the next batch needs the state that
-// this one leaves.
+// whose term is open may execute, and only once its earlier entries are decided or refused. Until then
+// it needs ExecuteAfter.
 //
 // A call that takes longer than Config.Timeout is abandoned: its reply is quorate.CodeTooSlow, its
 // writes are rolled back, and the next use of its Tx ends it. The calls before and after it are not
 // affected.
 func (m *Machine) Execute(stamp logtime.Stamp, calls []quorate.Call) (*Execution, error) {
+	m.flights.forget()
 	view := m.View()
 	defer view.Release()
+	from := start{meta: view.Meta()}
+	if oldest := m.oldest.Load(); oldest != nil {
+		from.oldest = *oldest
+	}
+	return m.execute(view, from, stamp, calls)
+}
+
+func (m *Machine) execute(view *storage.View, from start, stamp logtime.Stamp, calls []quorate.Call) (*Execution, error) {
 	if err := m.shapesOf(view).refusal(); err != nil {
 		return nil, err
 	}
-	r := m.newRunner(view, stamp, calls)
+	r := m.newRunner(view, from, stamp, calls)
 	if len(calls) > 0 {
 		done := make(chan struct{})
 		go func() {
@@ -90,7 +104,7 @@ func (m *Machine) Execute(stamp logtime.Stamp, calls []quorate.Call) (*Execution
 		return nil, quorate.Errorf(quorate.CodeUnavailable, "the state was closed during the call: %v", err)
 	}
 	x := r.finish()
-	m.proposed.Store(x)
+	m.flights.add(x)
 	r.admission.End(x.Bytes)
 	return x, nil
 }
@@ -166,6 +180,7 @@ func (r *runner) finish() *Execution {
 	data := make([]byte, 0, entry.HeaderBytesMax+len(r.forwarded)+min(r.batch.Bytes(), entryBytesUsual))
 	return &Execution{
 		Entry: r.batch.Append(h.Append(data)), Replies: r.replies, Bytes: r.batch.Bytes(),
-		batch: r.batch, keys: r.batch.AppendKeys(nil), oldest: r.oldest, base: h.Base, time: h.Time, receipt: r.receipt, done: make(chan struct{}),
+		batch: r.batch, keys: r.batch.AppendKeys(nil), oldest: r.oldest, growth: r.growth,
+		base: r.base, time: h.Time, receipt: r.receipt, done: make(chan struct{}),
 	}
 }

@@ -17,6 +17,7 @@ import (
 // watcher.
 type guard struct {
 	recentWrites *recentWrites // the machine's
+	flying       []*Execution  // as in start
 
 	// mu guards the fields below, and the batch while a call is running. It is held for one access
 	// by a command, never while its code runs.

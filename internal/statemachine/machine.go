@@ -7,7 +7,8 @@
 //
 // The package keeps one rule: an entry takes effect only on the state on which it was executed,
 // which it names by its revision. Every node skips an entry that meets another state, so nothing
-// that a deposed leader proposed can undo later writes.
+// that a deposed leader proposed can undo later writes. That may be a state which entries in flight
+// will leave ([Machine.ExecuteAfter]); queries see merged entries only.
 //
 // It also keeps the replies of calls that carry an id, deletes expired keys, and answers queries.
 // It knows nothing of raft, and leaves the limits on callers to package admission.
@@ -52,8 +53,7 @@ type Machine struct {
 	storeMu sync.RWMutex
 	store   *storage.Store
 
-	// proposed is the last execution, until an entry was merged.
-	proposed atomic.Pointer[Execution]
+	flights flights
 	// recentWrites holds the keys that this node wrote as the leader.
 	recentWrites recentWrites
 	// oldest is a key of the RepliesByAge space. All keys before it are deleted, so most entries
@@ -193,11 +193,7 @@ func (m *Machine) ReplaceStore(s *storage.Store) error {
 	m.storeMu.Unlock()
 	m.users.Store(m.Users())
 	m.oldest.Store(nil)
-	if own := m.proposed.Load(); own != nil {
-		if outcome, decided := m.outcomeIn(s, own); decided && m.proposed.CompareAndSwap(own, nil) {
-			own.resolve(outcome)
-		}
-	}
+	m.flights.decide(func(x *Execution) (Outcome, bool) { return m.outcomeIn(s, x) })
 	m.recentWrites.reset(s.Meta().Revision)
 	m.expiryChanged.notify()
 	m.shapesChanged.notify()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/logtime"
+	"github.com/quorate/quorate/internal/storage"
 )
 
 // Entry is one committed log entry.
@@ -86,11 +87,7 @@ func (m *Machine) merge(e *Entry) (Outcome, error) {
 		}
 	}
 	after.Chain = nextChain(before.Chain, e.Data)
-	own := m.proposed.Swap(nil)
-	if own != nil && !own.matches(e) {
-		own.resolve(Skipped) // it was executed on this revision or an older one
-		own = nil
-	}
+	own := m.flights.match(e)
 	if h.NoOp {
 		after.Revision += max(h.Count, 1)
 		m.onMerge(before, after)
@@ -100,11 +97,7 @@ func (m *Machine) merge(e *Entry) (Outcome, error) {
 		return 0, fmt.Errorf("%w at revision %d: the hash of all entries is %016x here and %016x on the leader of term %d",
 			ErrDiverged, before.Revision, before.Chain, h.Chain, e.Term)
 	}
-	after.Revision += h.Count
-	after.CachedReplies, after.Sessions, after.ExpiringKeys, after.NextExpiry = h.CachedReplies, h.Sessions, h.ExpiringKeys, h.NextExpiry
-	if h.Time > before.Clock.Time {
-		after.Clock = logtime.State{Time: h.Time, Term: h.Term, Offset: h.Offset}
-	}
+	addEffects(&after, &h)
 	m.onMerge(before, after)
 	if h.Users {
 		m.users.Store(nil)
@@ -123,7 +116,7 @@ func (m *Machine) merge(e *Entry) (Outcome, error) {
 		m.recentWrites.reset(after.Revision)
 	} else if err == nil {
 		m.recentWrites.add(after.Revision, own.keys)
-		own.resolve(Merged)
+		m.flights.merged(own)
 	}
 	if errors.Is(err, entry.ErrSource) {
 		err = fmt.Errorf("%w: %w", ErrDiverged, err)
@@ -134,6 +127,15 @@ func (m *Machine) merge(e *Entry) (Outcome, error) {
 		m.expiryChanged.notify()
 	}
 	return Merged, err
+}
+
+// addEffects moves the revision, the counts and the clock of a state past an entry with writes.
+func addEffects(m *storage.Meta, h *entry.Header) {
+	m.Revision += h.Count
+	m.CachedReplies, m.Sessions, m.ExpiringKeys, m.NextExpiry = h.CachedReplies, h.Sessions, h.ExpiringKeys, h.NextExpiry
+	if h.Time > m.Clock.Time {
+		m.Clock = logtime.State{Time: h.Time, Term: h.Term, Offset: h.Offset}
+	}
 }
 
 // takesEffect reports whether an entry that raft has committed in a term meets the state on which

@@ -32,20 +32,22 @@ func (r *runner) writeReceipt() {
 	r.storeSession(s)
 }
 
-// outcomeIn returns the outcome of the last execution in a snapshot from another node, and false if the entry may
-// still be merged after that.
+// outcomeIn returns the outcome of an execution in flight in a snapshot from another node, and false if the entry may
+// still be merged after that. A later receipt counts too: entries in flight merge as a prefix.
 func (m *Machine) outcomeIn(snapshot *storage.Store, x *Execution) (outcome Outcome, decided bool) {
 	view := snapshot.View()
 	defer view.Release()
 	meta := view.Meta()
-	if meta.Revision <= x.base {
+	if meta.Revision == x.base.Revision {
 		return Unknown, false
 	}
 	record, found := view.Begin().Get(storage.Sessions, sessionKey(m.receiptSession, 0))
 	switch {
+	case meta.Revision < x.base.Revision:
+		return Skipped, true // another entry has taken the place of the one before
 	case x.receipt == 0 || view.Err() != nil:
 		return Unknown, true
-	case len(record) == sessionRecordBytes && binary.LittleEndian.Uint64(record[1:]) == x.receipt:
+	case len(record) == sessionRecordBytes && binary.LittleEndian.Uint64(record[1:]) >= x.receipt:
 		return Merged, true
 	case !found && meta.Clock.Time >= x.time.Add(m.limits.Window):
 		return Unknown, true // it may have been evicted

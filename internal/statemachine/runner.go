@@ -56,6 +56,10 @@ type runner struct {
 	lastTag   uint64
 	// admission applies the limits on callers.
 	admission admission.Entry
+	// growth is what the entry adds to the rows of each user with a limit, by name. callGrowth is what the running
+	// call adds, if admission has asked for it.
+	growth     map[string]int64
+	callGrowth int64
 	// receipt is the number that the entry has written as its receipt, 0 if none.
 	receipt uint64
 	// sessionUnits is the admission.ReplyUnits that the entry has added to sessions, less those that it has deleted.
@@ -79,21 +83,18 @@ type scratch struct {
 }
 
 // newRunner begins an entry: it advances log time, deletes expired keys and evicts old replies.
-func (m *Machine) newRunner(view *storage.View, stamp logtime.Stamp, calls []quorate.Call) *runner {
-	meta := view.Meta()
+func (m *Machine) newRunner(view *storage.View, from start, stamp logtime.Stamp, calls []quorate.Call) *runner {
+	meta := from.meta
 	r := &runner{
-		scratch: m.scratch, machine: m, stamp: stamp, base: meta, meta: meta, batch: view.Begin(), users: m.usersOf(view),
-		calls: calls, replies: make([]quorate.Reply, 0, len(calls)),
+		scratch: m.scratch, machine: m, stamp: stamp, base: meta, meta: meta, oldest: from.oldest,
+		batch: view.BeginAfter(from.unmerged, meta), users: m.usersOf(view), calls: calls, replies: make([]quorate.Reply, 0, len(calls)),
 	}
 	// The machine gets it back in finish, unless an abandoned call may still use it.
 	m.scratch = nil
 	if r.scratch == nil {
 		r.scratch = new(scratch)
 	}
-	if oldest := m.oldest.Load(); oldest != nil {
-		r.oldest = *oldest
-	}
-	r.guard = &guard{recentWrites: &m.recentWrites, batch: storage.DataState{Batch: r.batch}, running: -1}
+	r.guard = &guard{recentWrites: &m.recentWrites, flying: from.flying, batch: storage.DataState{Batch: r.batch}, running: -1}
 	r.meta.Clock = meta.Clock.Advance(stamp.Time, stamp.Term, stamp.Offset)
 	r.admission = m.gate.Begin(calls, r.users, stamp.Term, r.meta.Clock.Time)
 	r.reconcile(m.shapesOf(view))
@@ -195,8 +196,9 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 		err = quorate.Errorf(quorate.CodeTooLarge, "one command writes %d bytes including log and expiry overhead; the limit is %d", wrote, callBytesMax)
 	}
 	if err == nil && op.Writes() && !r.guard.wroteUsers { // the user who fills the disk can be disabled
-		err = r.admission.Charge(call, user, batchWrites{r.batch}, before, r.batch.Bytes())
+		err = r.admission.Charge(call, user, batchWrites{r}, before, r.batch.Bytes())
 		r.refused = err != nil
+		r.noteGrowth(user, err == nil)
 	}
 	reply := r.machine.newReply(op, at.Revision, value, err)
 	if !internal.HoldReply(call, &reply) {
