@@ -108,7 +108,10 @@ func (r *replay) advance(e entry.Archived) (written time.Time, err error) {
 		if err != nil {
 			return written, err
 		}
-		before := max(r.revision, h.Base)
+		before := r.revision
+		if h.Term == e.Term { // an entry of an earlier term may name a state that was never committed
+			before = max(before, h.Base)
+		}
 		_, r.revision, err = statemachine.Forwarded(statemachine.Entry(e), before)
 		if err != nil {
 			return written, err

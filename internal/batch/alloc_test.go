@@ -8,14 +8,13 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/batch"
 )
 
 // A call allocates its replies; a batch allocates its list, a list in the queue for each caller, and a copy of
 // all arguments, which is two pieces.
 func TestBatcher_Do_Allocations(t *testing.T) {
 	answers := make([]quorate.Reply, 1)
-	b := batch.New(func([]quorate.Call) ([]quorate.Reply, error) { return answers, nil })
+	b := newBatcher(func([]quorate.Call) ([]quorate.Reply, error) { return answers, nil })
 	defer b.Close()
 	one := calls("a")
 	got := testing.AllocsPerRun(1000, func() {

@@ -1,10 +1,11 @@
 // Package batch groups waiting calls into few log entries.
 //
-// A batch closes as soon as the previous entry has been merged: an idle node executes a single call at
-// once, a busy one fills batches by itself, and waits a little for the callers of the last (package linger).
-// Batches are executed one at a time, because each needs the state that the previous one left. A few small
-// calls do not wait for long pipelines and large values, nor one caller for the backlog of another. The queue
-// is bounded; calls beyond the share of their caller are refused at once.
+// A batch closes as soon as the log has room for another entry in flight: an idle node executes a single call at
+// once, and a busy one fills batches by itself. Between near nodes there is room for one entry, and the next batch
+// waits a little for the callers of the last (package linger). Between distant nodes there is room for several, which
+// are spread over the round trip (window.go). A few small calls do not wait for long pipelines and large values
+// (limits.go), nor one caller for the backlog of another. The queue is bounded; calls beyond the share of their caller
+// are refused at once.
 //
 // The package keeps one rule: a call is answered "not applied" only if it was never executed, or if
 // its entry surely has no effect. It does not know what a call means, and it does not retry.
@@ -27,25 +28,34 @@ import (
 )
 
 const (
-	// BytesMax bounds the calls of one batch, unless a single call is larger.
-	BytesMax = 256 << 10
 	// shortCalls and shortBytes bound a short proposal. A batch has as many of them as fit, and then at
 	// least one long proposal. A short one waits for the batch before it, so while there are any, long
-	// ones take no more than longBytes: in the same batch, and in the next longBatches.
+	// ones take no more than limits.long: in the same batch, and in the next longBatches.
 	shortCalls  = 16
 	shortBytes  = 4 << 10
-	longBytes   = BytesMax / 16
 	longBatches = 100
 )
 
-// Replicate executes as many of the first calls as fit one log entry, and returns their replies
-// once the entry was merged. That is at least one call, unless there are none. The error is that of
-// the entry; the replies have it too.
-type Replicate func(calls []quorate.Call) (replies []quorate.Reply, err error)
+// Log executes calls and replicates their entries. One goroutine calls Await, and one the other methods.
+type Log interface {
+	// Window returns how many entries may be in flight, and the time between two of them.
+	Window() (entries int, spacing time.Duration)
+	// Accepted reports whether the newest entry is in the log. Until then no entry may follow it.
+	Accepted() bool
+	// Submit executes as many of the first calls as fit one entry, and returns their number: at least one, unless
+	// there are none. follows says that earlier entries are in flight. If those must be decided first, Submit does
+	// nothing and returns false.
+	Submit(calls []quorate.Call, follows bool) (taken int, ok bool)
+	// Await returns the replies to the calls of the oldest entry in flight, once it was merged. The error is that of
+	// the entry; the replies have it too.
+	Await() (replies []quorate.Reply, err error)
+}
 
 // Batcher collects calls into batches. It must be closed.
 type Batcher struct {
-	replicate Replicate
+	log       Log
+	limits    limits
+	window    window
 	worker    sync.WaitGroup
 	gate      *linger.Gate
 	proposals sync.Pool // of *proposal
@@ -94,15 +104,17 @@ func (p *proposal) claim() bool {
 }
 
 // New starts a batcher.
-func New(replicate Replicate) *Batcher {
-	b := &Batcher{replicate: replicate, gate: linger.New()}
+func New(log Log) *Batcher {
+	b := &Batcher{log: log, gate: linger.New()}
+	b.window.flights, b.window.answered = make(chan flight, flightsBuffered), make(chan struct{}, 1)
 	b.proposals.New = func() any { return &proposal{done: make(chan struct{}, 1)} }
 	b.wake.L = &b.mu
 	b.worker.Go(b.run)
+	b.worker.Go(b.answerFlights)
 	return b
 }
 
-// Close refuses the queued calls and waits for the batch in flight.
+// Close refuses the queued calls and waits for the batches in flight.
 func (b *Batcher) Close() {
 	b.mu.Lock()
 	b.closed = true
@@ -117,7 +129,7 @@ func (b *Batcher) Close() {
 func (b *Batcher) Do(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	replies := make([]quorate.Reply, 0, len(calls))
 	for len(calls) > 0 {
-		n, size := fitBatch(calls)
+		n, size := fitBatch(calls, b.limits.proposal())
 		answered, err := b.propose(ctx, calls[:n], size)
 		if answered == nil {
 			answered = appendErrors(nil, n, err)
@@ -160,11 +172,11 @@ func (b *Batcher) ProposeTime(ctx context.Context) error {
 	return err
 }
 
-// fitBatch returns how many of the first calls fit one batch, at least one, and their size.
-func fitBatch(calls []quorate.Call) (n, size int) {
+// fitBatch returns how many of the first calls have no more than most bytes, at least one, and their size.
+func fitBatch(calls []quorate.Call, most int) (n, size int) {
 	for i := range calls {
 		bytes := entry.CallSize(&calls[i])
-		if n > 0 && (size+bytes > BytesMax || n == queuedCallsMax) {
+		if n > 0 && (size+bytes > most || n == queuedCallsMax) {
 			break
 		}
 		n, size = n+1, size+bytes
@@ -258,38 +270,37 @@ func (b *Batcher) enqueue(p *proposal) error {
 // run replicates one batch after the other.
 func (b *Batcher) run() {
 	defer b.finished.Advance(math.MaxUint64)
+	defer b.window.drain()
+	defer close(b.window.flights)
 	var buffer []quorate.Call
-	for {
-		batch, ok := b.nextBatch()
-		if !ok {
-			return
-		}
-		began := time.Now()
+	for b.awaitCalls() {
+		b.window.awaitRoom(b.log)
+		b.mu.Lock()
+		batch := b.takeBatch()
+		b.mu.Unlock()
 		buffer = b.replicateBatch(batch, buffer)
-		b.finished.Advance(b.begun)
-		b.gate.Wait(time.Since(began))
 	}
 }
 
-// nextBatch waits for calls and closes a batch. It returns false when the batcher is closed.
-func (b *Batcher) nextBatch() ([]*proposal, bool) {
+// awaitCalls waits until calls are queued. It returns false when the batcher is closed.
+func (b *Batcher) awaitCalls() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for b.queue.empty() && !b.closed {
 		b.wake.Wait()
 	}
-	return b.takeBatch(), !b.closed
+	return !b.closed
 }
 
 // takeBatch takes the proposals of a batch from the queue. The caller holds mu.
 func (b *Batcher) takeBatch() []*proposal {
-	batch := b.queue.take(make([]*proposal, 0, min(b.queue.calls, bufferCallsMax)), short, BytesMax)
+	most := b.limits.batch()
+	batch := b.queue.take(make([]*proposal, 0, min(b.queue.calls, bufferCallsMax)), short, most)
 	if b.shared = max(b.shared-1, 0); len(batch) > 0 {
 		b.shared = longBatches
 	}
-	most := longBytes
-	if b.shared == 0 {
-		most = BytesMax
+	if b.shared > 0 {
+		most = b.limits.long()
 	}
 	batch = b.queue.take(batch, long, most)
 	b.begun++
@@ -311,13 +322,21 @@ func (b *Batcher) refuseQueue() {
 	}
 }
 
-// replicateBatch replicates one batch, in as many entries as it takes, and answers its proposals.
-// It returns a buffer for the calls of the next batch.
+// replicateBatch replicates one batch, in as many entries as it takes. It answers the proposals, or leaves the last
+// ones to the window. It returns a buffer for the calls of the next batch.
+//
+// An entry that leaves calls over is awaited here: they must not be executed if an earlier call of their proposal fails.
 func (b *Batcher) replicateBatch(batch []*proposal, buffer []quorate.Call) []quorate.Call {
+	began := time.Now()
 	waiting, all := b.claimBatch(batch, buffer)
 	for calls := all; len(waiting) > 0; {
-		replies, err := b.replicate(calls)
-		invariant.Must(len(replies) <= len(calls) && (len(replies) > 0 || len(calls) == 0), "%d replies to %d calls", len(replies), len(calls))
+		f, taken := b.submit(waiting, calls)
+		if entries, _ := b.log.Window(); entries > 1 && taken == len(calls) {
+			b.window.add(f)
+			return reuse(all)
+		}
+		b.window.drain()
+		replies, err := b.await(f)
 		b.gate.Expect(len(replies), b.Waiting())
 		var skipped int
 		waiting, skipped = deliver(waiting, replies, err)
@@ -327,7 +346,36 @@ func (b *Batcher) replicateBatch(batch []*proposal, buffer []quorate.Call) []quo
 			waiting, calls = b.joinBatch(waiting, calls)
 		}
 	}
-	return reuse(all)
+	if !b.window.empty() { // all proposals were withdrawn
+		b.window.add(flight{batch: b.begun, began: b.window.newest})
+		return reuse(all)
+	}
+	b.finished.Advance(b.begun)
+	buffer = reuse(all)
+	b.gate.Wait(time.Since(began))
+	return buffer
+}
+
+// submit executes and submits the first calls of some proposals, and returns how many.
+func (b *Batcher) submit(proposals []*proposal, calls []quorate.Call) (f flight, taken int) {
+	for ok := false; !ok; {
+		f.began = time.Now()
+		if taken, ok = b.log.Submit(calls, !b.window.empty()); !ok {
+			b.window.drain()
+		}
+	}
+	invariant.Must(taken <= len(calls) && (taken > 0 || len(calls) == 0), "an entry takes at least one of its calls")
+	f.proposals, f.batch, f.submitted = proposals, b.begun, time.Now()
+	return f, taken
+}
+
+// await returns the outcome of the oldest entry in flight.
+func (b *Batcher) await(f flight) ([]quorate.Reply, error) {
+	replies, err := b.log.Await()
+	if err == nil {
+		b.limits.observe(f.proposals, f.submitted.Sub(f.began), time.Since(f.submitted))
+	}
+	return replies, err
 }
 
 // joinBatch adds proposals that have come meanwhile. The next entry then shows who waits for calls that

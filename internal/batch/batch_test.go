@@ -107,7 +107,7 @@ func inBubble(t *testing.T, f func(t *testing.T, l *raftLog, b *batch.Batcher)) 
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		l := &raftLog{gate: make(chan error)}
-		b := batch.New(l.replicate)
+		b := newBatcher(l.replicate)
 		f(t, l, b)
 	})
 }
@@ -366,7 +366,7 @@ func must(deadline time.Time, _ bool) time.Time { return deadline }
 // they are in flight.
 func TestBatcher_Do_DoesNotReadCallsAfterItReturned(t *testing.T) {
 	l := new(raftLog)
-	b := batch.New(l.replicate)
+	b := newBatcher(l.replicate)
 	var callers sync.WaitGroup
 	for range 8 {
 		callers.Go(func() {
@@ -605,7 +605,7 @@ func TestBatcher_Do_RandomCallers(t *testing.T) {
 func testAnswers(t *testing.T, seed uint64) {
 	l := new(raftLog)
 	rng := rand.New(rand.NewPCG(seed, 0)) // used by one goroutine: there is one entry at a time
-	b := batch.New(func(calls []quorate.Call) ([]quorate.Reply, error) {
+	b := newBatcher(func(calls []quorate.Call) ([]quorate.Reply, error) {
 		calls = calls[:min(len(calls), 1+rng.IntN(20))]
 		if rng.IntN(8) == 0 {
 			return refused(calls, quorate.Errorf(quorate.CodeUnavailable, "refused"))
@@ -692,7 +692,7 @@ func BenchmarkDo(b *testing.B) {
 	for _, callers := range []int{1, 64, 1024} {
 		b.Run(fmt.Sprintf("callers=%d", callers), func(b *testing.B) {
 			answers := make([]quorate.Reply, entry.CallsMax)
-			batcher := batch.New(func(calls []quorate.Call) ([]quorate.Reply, error) { return answers[:len(calls)], nil })
+			batcher := newBatcher(func(calls []quorate.Call) ([]quorate.Reply, error) { return answers[:len(calls)], nil })
 			defer batcher.Close()
 			one := []quorate.Call{internal.Wire{Name: "INC", Args: [][]byte{[]byte("hits"), {2}}}.Call()}
 			b.ReportAllocs()
@@ -811,7 +811,7 @@ func TestBatcher_Do_JoinsABatchThatTakesSeveralEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := &raftLog{gate: make(chan error), callsMax: 1}
 		var waiting []int // the calls that each entry could take
-		b := batch.New(func(calls []quorate.Call) ([]quorate.Reply, error) {
+		b := newBatcher(func(calls []quorate.Call) ([]quorate.Reply, error) {
 			waiting = append(waiting, len(calls))
 			return log.replicate(calls)
 		})
@@ -846,7 +846,7 @@ func TestBatcher_Do_JoinsABatchThatTakesSeveralEntries(t *testing.T) {
 func TestBatcher_Settle_UnderSustainedLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var answered atomic.Int64
-		b := batch.New(func([]quorate.Call) ([]quorate.Reply, error) {
+		b := newBatcher(func([]quorate.Call) ([]quorate.Reply, error) {
 			time.Sleep(2 * time.Millisecond)
 			answered.Add(1)
 			return make([]quorate.Reply, 1), nil

@@ -46,6 +46,13 @@ type line struct {
 	weight    int
 }
 
+func (p *proposal) class() class {
+	if len(p.calls) <= shortCalls && p.bytes <= shortBytes {
+		return short
+	}
+	return long
+}
+
 // weight returns how much of the queue a proposal takes.
 func (p *proposal) weight() int { return max(p.bytes, len(p.calls)*callBytesMin) }
 
@@ -64,10 +71,7 @@ func (q *queue) add(caller string, p *proposal) bool {
 	if !q.empty() && weight > 0 && !share.Fair(int64(l.weight+weight), int64(queuedBytesMax-q.weight-weight)) {
 		return false
 	}
-	c := long
-	if len(p.calls) <= shortCalls && p.bytes <= shortBytes {
-		c = short
-	}
+	c := p.class()
 	if len(l.proposals[c]) == 0 {
 		if q.callers == nil {
 			q.callers = make(map[string]*line)

@@ -36,14 +36,14 @@ func BenchmarkAdd(b *testing.B) {
 		}
 	}
 	began := time.Now()
-	batcher := batch.New(func(calls []quorate.Call) ([]quorate.Reply, error) {
+	batcher := batch.New(&serialLog{replicate: func(calls []quorate.Call) ([]quorate.Reply, error) {
 		stamp := logtime.Stamp{Time: logtime.Time(time.Since(began)), Term: lead.group.Status().Term}
 		x, err := lead.machine.Execute(stamp, calls)
 		if err != nil {
 			b.Fatal(err)
 		}
 		return x.Replies, lead.group.Propose(x.Entry)
-	})
+	}})
 	b.Cleanup(batcher.Close)
 	call, err := service.Call(Add{By: 1})
 	if err != nil {
@@ -129,4 +129,20 @@ func startOne(b *testing.B, cluster transport.ClusterID, l net.Listener, self tr
 		}
 	})
 	return &node{group: group, machine: config.Machine}
+}
+
+// serialLog is a batch.Log with one entry in flight.
+type serialLog struct {
+	replicate func([]quorate.Call) ([]quorate.Reply, error)
+	replies   []quorate.Reply
+	err       error
+}
+
+func (l *serialLog) Window() (int, time.Duration)    { return 1, 0 }
+func (l *serialLog) Accepted() bool                  { return false }
+func (l *serialLog) Await() ([]quorate.Reply, error) { return l.replies, l.err }
+
+func (l *serialLog) Submit(calls []quorate.Call, _ bool) (int, bool) {
+	l.replies, l.err = l.replicate(calls)
+	return len(l.replies), true
 }

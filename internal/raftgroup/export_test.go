@@ -118,3 +118,9 @@ func Append(ctx context.Context, t *transport.Transport, to transport.Member, re
 	err = decodeAppendResponse(answer, &resp)
 	return resp.Success, err
 }
+
+// Propose submits an entry and waits for it.
+func (g *Group) Propose(data []byte) error {
+	_, err := g.Submit(data).Wait()
+	return err
+}

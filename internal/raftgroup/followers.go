@@ -20,6 +20,7 @@ type follower struct {
 	// heartbeat is when the newest heartbeat was sent that the member accepted, and roundTrip how long that took.
 	heartbeat time.Time
 	roundTrip time.Duration
+	times     linkTimes
 	// stored is the last entry of the newest append that the member accepted.
 	stored uint64
 	// checkedIn is when the member last checked in, and report what it said.

@@ -9,6 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/logtime"
+	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/storage/wal"
 )
@@ -66,18 +68,22 @@ func (s *SnapshotStore) isAheadOf(log *wal.Log, state storage.Meta) bool {
 //
 //   - An entry of an earlier term than the last one is proven: the leader of the last term had it when it was
 //     elected, with all that was acknowledged until then.
-//   - So is an entry before a command of the same term: a leader executes commands once all earlier ones are
-//     committed, and a leader that was elected after that has them.
+//   - So is an entry that was committed when a command of the same term was executed: a leader that was elected
+//     after that has it. That holds for the no-op entry, and for commands that are too far back to have been in flight.
 func newestProven(log *wal.Log, last wal.Entry) wal.Entry {
-	executed := false // a command after the entry
+	commands := 0           // after the entry
+	var newest logtime.Time // the stamp of the last of them
 	for e, err := last, error(nil); err == nil; e, err = log.Entry(e.Index - 1) {
-		isCommand := raft.LogType(e.Kind) == raft.LogCommand
-		if e.Term < last.Term || isCommand && executed {
+		if e.Term < last.Term {
 			return e
 		}
-		if isCommand && !executed {
-			h, _, err := entry.Read(e.Data)
-			executed = err == nil && !h.NoOp
+		h, _, err := entry.Read(e.Data)
+		switch {
+		case raft.LogType(e.Kind) != raft.LogCommand || err != nil || h.Term != e.Term:
+		case commands > 0 && (h.NoOp || commands >= statemachine.WindowMax || newest.Sub(h.Time) >= statemachine.FlightTimeMax):
+			return e
+		case !h.NoOp:
+			commands, newest = commands+1, max(newest, h.Time)
 		}
 	}
 	return wal.Entry{}

@@ -36,7 +36,7 @@ func (g *Group) commitNoOp(i *instance) bool {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		index, err = g.propose(i, g.config.Machine.NoOp(term))
+		index, err = g.submit(i, g.config.Machine.NoOp(term)).Wait()
 	}()
 	select {
 	case <-done:

@@ -8,12 +8,13 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/transport"
 )
 
 // pipelineMax bounds the unanswered appends to one follower. Each carries the entries that have
-// arrived since the previous one.
-const pipelineMax = 16
+// arrived since the previous one. A full window leaves room for appends without entries.
+const pipelineMax = statemachine.WindowMax + 4
 
 // pipeline implements raft.AppendPipeline: it sends appends without waiting for the previous
 // response.
@@ -46,7 +47,7 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 	trim(req)
 	p.transport.boundCommit(req)
 	f := &appendFuture{start: time.Now(), req: req, resp: resp, done: make(chan struct{})}
-	last, stored := lastEntry(req), storedCommit(req)
+	last, stored, hasEntries := lastEntry(req), storedCommit(req), len(req.Entries) > 0
 	select {
 	case p.sent <- f:
 	case <-p.ctx.Done():
@@ -57,6 +58,7 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 			err = p.transport.readAppendResponse(body, f.resp)
 		}
 		if f.complete(err) {
+			p.transport.followers.update(p.to.ID, func(known *follower) { known.noteAppend(f.start, hasEntries) })
 			p.transport.accepted(raft.ServerID(p.to.ID), last, stored)
 		}
 	})

@@ -1,38 +1,71 @@
 package raftgroup
 
 import (
+	"bytes"
 	"errors"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 )
 
-// Propose puts an entry into the log and returns once its effects are in the state of this node.
-// The error is an *quorate.Error with the outcome.
-func (g *Group) Propose(data []byte) error {
-	i := g.current.Load()
-	if i == nil {
-		return errNotParticipating()
-	}
-	if err := g.Err(); err != nil {
-		return errStopping(err)
-	}
-	_, err := g.propose(i, data)
-	return err
+// Proposal is an entry that was handed to raft, or the reason why it was not.
+type Proposal struct {
+	group    *Group
+	instance *instance
+	future   raft.ApplyFuture
+	err      error
 }
 
-// propose also returns the index of the entry.
-func (g *Group) propose(i *instance, data []byte) (index uint64, err error) {
+// Submit hands an entry to raft, and returns without waiting for its commit. The entries of one goroutine enter the
+// log in their order, but raft may refuse any of them: see InLog.
+func (g *Group) Submit(data []byte) Proposal {
+	i := g.current.Load()
+	if i == nil {
+		return Proposal{err: errNotParticipating()}
+	}
+	if err := g.Err(); err != nil {
+		return Proposal{err: errStopping(err)}
+	}
+	return g.submit(i, data)
+}
+
+func (g *Group) submit(i *instance, data []byte) Proposal {
 	if err := storage.CheckEntry(data); err != nil {
-		return 0, quorate.Errorf(quorate.CodeInternal, "no node could merge the log entry of the call, so it was not applied: %v", err)
+		return Proposal{err: quorate.Errorf(quorate.CodeInternal, "no node could merge the log entry of the call, so it was not applied: %v", err)}
 	}
 	if g.office.yielding.Load() {
-		return 0, errYielding
+		return Proposal{err: errYielding}
 	}
-	future := i.raft.Apply(data, 0)
-	err = i.await(future)
-	g.transfer.noteRefusal(err)
+	return Proposal{group: g, instance: i, future: i.raft.Apply(data, 0)}
+}
+
+// LastLogged returns the index of the last entry in the log of this node.
+func (g *Group) LastLogged() uint64 { return g.config.WAL.LastIndex() }
+
+// InLog reports whether the log of this node has an entry after an index. raft itself tells only of a commit or
+// a failure.
+func (g *Group) InLog(after uint64, data []byte) bool {
+	for index := g.LastLogged(); index > after; index-- {
+		e, err := g.config.WAL.Entry(index)
+		if err != nil || bytes.Equal(e.Data, data) {
+			return err == nil
+		}
+	}
+	return false
+}
+
+// Wait returns the index of the entry once its effects are in the state of this node. The error is an *quorate.Error
+// with the outcome.
+func (p Proposal) Wait() (index uint64, err error) {
+	if p.err != nil {
+		return 0, p.err
+	}
+	future := p.future
+	err = p.instance.await(future)
+	p.group.transfer.noteRefusal(err)
 	if err != nil {
 		return 0, proposalError(err)
 	}

@@ -2,11 +2,13 @@ package replica
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/batch"
+	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/stats"
@@ -23,11 +25,21 @@ type proposer struct {
 	batch      *batch.Batcher
 	slow       *slowLog
 	entryCalls *stats.Sizes
+	platform   platform.Platform
+
+	window window
+	// flights passes entries from Submit to Await.
+	flights chan flight
+	// newest is the execution that was submitted last, until it is awaited; nil if its calls were refused. before is
+	// the last index of the log before it.
+	newest atomic.Pointer[statemachine.Execution]
+	before uint64
 }
 
 func newProposer(group *raftgroup.Group, machine *statemachine.Machine, clock *clock, space *space, transfers *transfers, retries context.Context, slow *slowLog) *proposer {
 	p := &proposer{group: group, machine: machine, clock: clock, space: space, transfers: transfers, retries: retries, slow: slow}
-	p.batch = batch.New(p.propose)
+	p.flights = make(chan flight, statemachine.WindowMax)
+	p.batch = batch.New(p)
 	return p
 }
 
@@ -41,30 +53,107 @@ func (p *proposer) execute(ctx context.Context, calls []quorate.Call) []quorate.
 	return replies
 }
 
-// propose executes the first of some calls, as many as one entry takes, and returns their replies
-// once the entry is merged into the state of this node.
-func (p *proposer) propose(calls []quorate.Call) ([]quorate.Reply, error) {
-	// Before the no-op entry of its term is applied, the state of a leader may lack writes that were
-	// acknowledged, and the leader does not know the log time.
-	if _, err := p.group.LeaderTerm(); err != nil {
-		return refuse(len(calls), err), err
+// flight is an entry that the batcher has submitted and not yet awaited.
+type flight struct {
+	// executed is nil if its calls were refused, so many and with that error.
+	executed *statemachine.Execution
+	refused  int
+	err      error
+
+	proposal raftgroup.Proposal
+	phases   phases
+}
+
+// window is a result of Group.Window, and when it was computed.
+type window struct {
+	entries int
+	spacing time.Duration
+	at      time.Time
+}
+
+// windowAge is for how long a window is used. Its measurements change with each heartbeat.
+const windowAge = 50 * time.Millisecond
+
+// Window implements batch.Log.
+func (p *proposer) Window() (entries int, spacing time.Duration) {
+	w := &p.window
+	if p.platform.Window > 0 {
+		w.entries, w.spacing = p.platform.Window, p.platform.Spacing
+	} else if time.Since(w.at) >= windowAge {
+		w.entries, w.spacing = p.group.Window()
+		w.at = time.Now()
 	}
+	if w.entries > 1 && (!p.machine.AllowsWindow() || p.transfers.overloaded()) {
+		return 1, w.spacing
+	}
+	return w.entries, w.spacing
+}
+
+// Accepted implements batch.Log. raft refuses entries during a leadership transfer, and accepts them again if that
+// times out. An entry after a refused one would name a revision that another state will get.
+func (p *proposer) Accepted() bool {
+	newest := p.newest.Load()
+	return newest != nil && p.group.InLog(p.before, newest.Entry)
+}
+
+// Submit implements batch.Log.
+func (p *proposer) Submit(calls []quorate.Call, follows bool) (taken int, ok bool) {
 	began := time.Now()
-	executed, err := p.machine.Execute(p.clock.Stamp(), calls)
+	executed, err := p.executeEntry(calls, follows)
+	if err == statemachine.ErrMustWait {
+		return 0, false
+	}
+	p.newest.Store(executed)
 	if err != nil {
-		return refuse(len(calls), err), err
+		p.flights <- flight{refused: len(calls), err: err}
+		return len(calls), true
 	}
 	if len(executed.Replies) > 0 {
 		p.entryCalls.Observe(len(executed.Replies))
 	}
 	p.space.noteWritten(executed.Bytes)
 	ready := time.Now()
-	p.slow.entry(phases{executing: ready.Sub(began), since: ready})
-	err = p.group.Propose(executed.Entry)
-	p.slow.entry(phases{executing: ready.Sub(began), replicating: time.Since(ready)})
-	// Only now: the entry has the reply to a forwarded call that was abandoned. Without it the follower would send
-	// that call to the next leader.
-	if p.transfers.overloaded() {
+	f := flight{executed: executed, phases: phases{executing: ready.Sub(began), since: ready}}
+	p.slow.entry(f.phases)
+	p.before = p.group.LastLogged()
+	f.proposal = p.group.Submit(executed.Entry)
+	p.flights <- f
+	return len(executed.Replies), true
+}
+
+// executeEntry executes the first of some calls, as many as one entry takes.
+func (p *proposer) executeEntry(calls []quorate.Call, follows bool) (*statemachine.Execution, error) {
+	// Before the no-op entry of its term is applied, the state of a leader may lack writes that were
+	// acknowledged, and the leader does not know the log time.
+	if _, err := p.group.LeaderTerm(); err != nil {
+		return nil, err
+	}
+	if !follows {
+		return p.machine.Execute(p.clock.Stamp(), calls)
+	}
+	previous := p.newest.Load()
+	if previous == nil {
+		return nil, statemachine.ErrMustWait
+	}
+	executed, err := p.machine.ExecuteAfter(previous, p.clock.Stamp(), calls)
+	if err == nil && p.platform.Followed != nil {
+		p.platform.Followed()
+	}
+	return executed, err
+}
+
+// Await implements batch.Log. It returns once the entry is merged into the state of this node.
+func (p *proposer) Await() ([]quorate.Reply, error) {
+	f := <-p.flights
+	executed := f.executed
+	if executed == nil {
+		return refuse(f.refused, f.err), f.err
+	}
+	_, err := f.proposal.Wait()
+	p.slow.entry(phases{executing: f.phases.executing, replicating: time.Since(f.phases.since)})
+	// Only after the last entry in flight: one of them has the reply to a forwarded call that was abandoned. Without it
+	// the follower would send that call to the next leader.
+	if p.newest.CompareAndSwap(executed, nil) && p.transfers.overloaded() {
 		p.transfers.start("")
 	}
 	if err == nil {
@@ -73,8 +162,8 @@ func (p *proposer) propose(calls []quorate.Call) ([]quorate.Reply, error) {
 	replies := make([]quorate.Reply, len(executed.Replies))
 	for i, r := range executed.Replies {
 		switch {
-		case quorate.CodeOf(r.Err) == quorate.CodeTooSlow:
-			// It is not in the entry, and must not be retried: it would hold up the next leader too.
+		case quorate.CodeOf(r.Err) == quorate.CodeTooSlow && r.Revision == 0:
+			// It was abandoned, and must not be retried: it would hold up the next leader too.
 			replies[i] = r
 		case internal.OutcomeUnknown(err):
 			replies[i].Err = &unresolved{err, executed, r}

@@ -1,0 +1,62 @@
+package batch
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// BytesMax bounds the calls of one batch where a commit is quick, unless a single call is larger.
+	BytesMax = 256 << 10
+	// bytesCeiling bounds them where a commit is slow. It is half of what an entry takes.
+	bytesCeiling = 2 << 20
+	// longBytesMin is the least room for long proposals beside short ones.
+	longBytesMin = 16 << 10
+	// delayShare is the part of a commit by which long proposals may delay the short ones.
+	delayShare = 4
+	// growthMax is how many times larger than a measured batch the limit may become.
+	growthMax = 8
+)
+
+// limits derives the sizes of batches from measured times. Each commit takes a round trip and a sync, whatever its
+// size. The bytes of a batch add to that: they are executed, sent and written. So the slower a commit is, the more
+// bytes a batch can have before its callers notice them.
+//
+// The zero value has the limits of a commit that takes no time. One goroutine at a time calls observe.
+type limits struct {
+	// commit is how long the smallest batches take to replicate.
+	commit time.Duration
+	// affordable is how many bytes add commit/delayShare to that.
+	affordable atomic.Int64
+}
+
+// long returns the room for long proposals in a batch beside short ones.
+func (l *limits) long() int { return max(int(l.affordable.Load()), longBytesMin) }
+
+// proposal returns how many bytes of one caller's calls are proposed together.
+func (l *limits) proposal() int { return max(l.long(), BytesMax) }
+
+// batch returns the room for each class of proposals otherwise: the bytes may take as long as the commit.
+func (l *limits) batch() int { return min(max(delayShare*l.long(), BytesMax), bytesCeiling) }
+
+// observe takes the times of a batch that was merged.
+func (l *limits) observe(batch []*proposal, executing, replicating time.Duration) {
+	bytes, longCalls := 0, 0
+	for _, p := range batch {
+		bytes += p.bytes
+		if p.class() == long {
+			longCalls += len(p.calls)
+		}
+	}
+	// Only a batch that no limit could shrink raises the time of a commit. Otherwise large batches would justify
+	// larger ones.
+	if bytes <= 2*longBytesMin || longCalls == 1 || replicating < l.commit {
+		l.commit += (replicating - l.commit) / 2
+	}
+	if bytes < longBytesMin/4 {
+		return // the time of so few bytes is lost in noise
+	}
+	added := max(executing+replicating-l.commit, 1)
+	affordable := float64(bytes) * float64(l.commit/delayShare) / float64(added)
+	l.affordable.Store(int64(min(affordable, float64(max(l.long(), growthMax*bytes)), bytesCeiling)))
+}

@@ -1,0 +1,86 @@
+package batch
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// flight is an entry that was submitted, and the proposals that wait for it. Without proposals there is no entry,
+// and the flight only finishes its batch in turn.
+type flight struct {
+	proposals []*proposal
+	// batch is the number of the newest batch among them.
+	batch uint64
+	// began is when the execution began, and submitted when it ended.
+	began, submitted time.Time
+}
+
+// window holds the entries in flight that the worker does not wait for. A second goroutine answers their proposals.
+// Only the worker calls the methods.
+type window struct {
+	flights chan flight
+	// count is the number of flights that are not answered yet. answered gets a value after each decrease.
+	count    atomic.Int64
+	answered chan struct{}
+	// newest is when the execution of the newest flight began.
+	newest time.Time
+}
+
+// flightsBuffered is more than any window, so that the worker does not block in add.
+const flightsBuffered = 32
+
+func (w *window) add(f flight) {
+	w.newest = f.began
+	w.count.Add(1)
+	w.flights <- f
+}
+
+func (w *window) empty() bool { return w.count.Load() == 0 }
+
+// drain waits until all flights are answered.
+func (w *window) drain() {
+	for !w.empty() {
+		<-w.answered
+	}
+}
+
+// awaitRoom waits until the next entry may be executed. Entries keep a distance: after a burst that fills the window,
+// the next call would wait for a whole round trip.
+func (w *window) awaitRoom(log Log) {
+	for !w.empty() {
+		entries, spacing := log.Window()
+		if int(w.count.Load()) >= entries {
+			<-w.answered
+			continue
+		}
+		wait := spacing - time.Since(w.newest)
+		if wait <= 0 {
+			if log.Accepted() {
+				return
+			}
+			wait = spacing
+		}
+		timer := time.NewTimer(wait)
+		select {
+		case <-timer.C:
+		case <-w.answered:
+			timer.Stop()
+		}
+	}
+}
+
+// answerFlights answers the proposals of the window, in the order of their entries.
+func (b *Batcher) answerFlights() {
+	for f := range b.window.flights {
+		if len(f.proposals) > 0 {
+			replies, err := b.await(f)
+			deliver(f.proposals, replies, err)
+		}
+		b.finished.Advance(f.batch)
+		b.window.count.Add(-1)
+		select {
+		case b.window.answered <- struct{}{}:
+		default:
+		}
+	}
+}
