@@ -77,6 +77,9 @@ func (c *conn) setSession(session auth.Session, authenticated bool) {
 // goroutine may call it.
 func (c *conn) rights() *acl.User { return c.server.config.Users.Rights(*c.info.session.Load()) }
 
+// revoked reports whether a client has no valid login. Any goroutine may call it.
+func (c *conn) revoked() bool { return c.rights() == nil }
+
 // session returns the session in which a command runs. The state cannot tell that the secret of root was
 // dropped, and a client can delay the rest of a pipeline at will, so that is checked again after a second.
 func (c *conn) session() auth.Session {

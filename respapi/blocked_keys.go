@@ -21,15 +21,16 @@ func newBlockedKeys() *blockedKeys { return &blockedKeys{waiting: make(map[strin
 
 // waiter is a client that waits for one of several keys.
 type waiter struct {
+	conn *conn
 	keys [][]byte
 	// woken has an element if one of the keys may have what the client waits for.
 	woken chan struct{}
 }
 
 // wait adds a client that waits for keys, until leave. The caller must start the poller.
-func (b *blockedKeys) wait(keys [][]byte) *waiter {
+func (b *blockedKeys) wait(c *conn, keys [][]byte) *waiter {
 	keys = slices.CompactFunc(slices.SortedFunc(slices.Values(keys), bytes.Compare), bytes.Equal) // or it would be next after itself
-	one := &waiter{keys: keys, woken: make(chan struct{}, 1)}
+	one := &waiter{conn: c, keys: keys, woken: make(chan struct{}, 1)}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, key := range keys {
@@ -78,6 +79,19 @@ func (b *blockedKeys) wakeNext(one *waiter) {
 	for _, key := range one.keys {
 		clients := b.waiting[string(key)]
 		wakeFirst(clients[slices.Index(clients, one)+1:])
+	}
+}
+
+// wakeIf wakes all clients for which a function returns true, wherever they are in the line.
+func (b *blockedKeys) wakeIf(selected func(*conn) bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, clients := range b.waiting {
+		for i, one := range clients {
+			if selected(one.conn) {
+				wakeFirst(clients[i:])
+			}
+		}
 	}
 }
 

@@ -1,94 +1,143 @@
 package respapi
 
 import (
-	"errors"
-	"os"
+	"context"
 	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/resp"
 )
 
-// runBlocking returns the reply to a command that waits for keys. It tries the command, and again each time one of the
-// keys has changed, until the reply is not null.
-func (c *conn) runBlocking(cmd *command, args [][]byte) resp.Value {
+// runBlocking answers a command that waits for keys. It tries the command, and again each time one of the keys has
+// changed, until the reply is not null. If the connection or the server ends first, there is no reply, as in Redis.
+func (c *conn) runBlocking(cmd *command, args [][]byte) {
 	keys, timeout := cmd.table.Wait(args[1:])
-	waiter := c.server.blocked.wait(keys) // before the first try, so that it misses no change
-	defer c.server.blocked.leave(waiter)
-	c.server.poller.start(0)
-	var expired <-chan time.Time
+	b := blockedCommand{conn: c, cmd: cmd, args: args}
+	b.waiter = c.server.blocked.wait(c, keys) // before the first try, so that it misses no change
+	defer c.server.blocked.leave(b.waiter)
+	c.server.poller.start()
 	if timeout > 0 {
 		timer := time.NewTimer(timeout)
 		defer timer.Stop()
-		expired = timer.C
+		b.expired = timer.C
 	}
-	for first := true; ; first = false {
-		reply := c.try(cmd, args)
-		if !first && (reply.IsError() || !reply.IsNull() && len(keys) > 1) {
-			c.server.blocked.wakeNext(waiter)
+	defer b.stopWatching()
+	if reply, ok := b.run(); ok {
+		c.reply(reply)
+	} else {
+		c.closing = true
+	}
+}
+
+// blockedCommand is a command that waits for keys.
+type blockedCommand struct {
+	conn    *conn
+	cmd     *command
+	args    [][]byte // with the name
+	waiter  *waiter
+	expired <-chan time.Time
+	// input is nil until the command has to wait.
+	input *inputWatch
+}
+
+var errInputBehindBlocked = errorf("too much input waits behind this blocked command (limit: %d bytes); nothing was taken", earlyBytesMax)
+
+// run returns the reply, or false if the connection must end without one.
+func (b *blockedCommand) run() (resp.Value, bool) {
+	c := b.conn
+	if c.dismissed.Load() {
+		return resp.Value{}, false
+	}
+	if c.server.health.failing.Load() {
+		b.watch() // even the first try may wait for a leader
+	}
+	if reply := b.try(); !reply.IsNull() {
+		return reply, true
+	}
+	b.watch()
+	for {
+		switch b.pause() {
+		case timedOut:
+			return resp.NullArrayValue(), true
+		case inputFull:
+			return ErrorReply(errInputBehindBlocked), true
+		case ended:
+			return resp.Value{}, false
 		}
-		if wrong := !first && reply.IsError() && reply.Prefix() == "WRONGTYPE"; !reply.IsNull() && !wrong {
-			return reply
+		if b.input.closed() {
+			c.server.blocked.wakeNext(b.waiter)
+			return resp.Value{}, false
 		}
-		if !c.pause(waiter.woken, expired) {
-			return resp.NullArrayValue()
+		if o := c.server.health.outage(); o != nil {
+			return ErrorReply(c.refuseWaiting(o, b.cmd, b.args)), true
+		}
+		reply := b.try()
+		if reply.IsError() || !reply.IsNull() && len(b.waiter.keys) > 1 {
+			c.server.blocked.wakeNext(b.waiter)
+		}
+		if wrong := reply.IsError() && reply.Prefix() == prefixType; !reply.IsNull() && !wrong {
+			return reply, true
 		}
 	}
 }
 
-// try runs a command of the table once, and returns the reply.
-func (c *conn) try(cmd *command, args [][]byte) resp.Value {
-	one := pendingCall{cmd: cmd, args: args[1:]}
+// watch begins to look for the end of the connection, unless it has begun.
+func (b *blockedCommand) watch() {
+	if b.input == nil {
+		b.input = b.conn.reader.watch()
+	}
+}
+
+// stopWatching also ends the connection if the client has closed it, so that later commands of its pipeline take nothing.
+func (b *blockedCommand) stopWatching() {
+	if b.input != nil {
+		b.conn.closing = b.conn.closing || b.input.closed()
+		b.input.stop()
+	}
+}
+
+// try runs the command once, and returns the reply.
+func (b *blockedCommand) try() resp.Value {
+	c := b.conn
+	one := pendingCall{cmd: b.cmd, args: b.args[1:]}
 	if c.server.prepare(&one); one.refused != nil {
 		return one.answer(quorate.Reply{})
 	}
-	return one.answer(c.execute([]quorate.Call{one.call})[0])
+	if b.input == nil {
+		return one.answer(c.execute([]quorate.Call{one.call})[0])
+	}
+	// A call that waits for a leader must not be sent once the client has gone.
+	ctx, cancel := context.WithTimeout(c.server.health.calls(), c.server.config.Timeout)
+	defer cancel()
+	defer context.AfterFunc(b.input.gone, cancel)()
+	return one.answer(c.executeIn(ctx, []quorate.Call{one.call})[0])
 }
 
-// pause waits until the client is woken. It returns false if the time is over, or if the connection ends.
-func (c *conn) pause(woken <-chan struct{}, expired <-chan time.Time) (retry bool) {
-	if c.out.whileBlocked(func() { retry = c.awaitWake(woken, expired) }) != nil {
-		c.closing = true
-	}
-	return retry
-}
+// pauseEnd is why a pause has ended.
+type pauseEnd int
 
-// awaitWake is the wait of pause, during which the client gets pushes.
-func (c *conn) awaitWake(woken <-chan struct{}, expired <-chan time.Time) bool {
-	c.work.Pause()
-	gone, stop := c.reader.watch()
-	defer stop()
-	select {
-	case <-woken:
-		return true
-	case <-expired:
-		return false
-	case <-gone:
-	case <-c.server.drained.Done():
-	}
-	c.closing = true
-	return false
-}
+const (
+	ended pauseEnd = iota // the connection or the server
+	woken
+	timedOut
+	inputFull
+)
 
-// watch returns a channel that is closed if the client ends the connection, until it sends something or stop
-// is called. What it sends is kept.
-func (a *connReader) watch() (gone <-chan struct{}, stop func()) {
-	ended, done := make(chan struct{}), make(chan struct{})
-	if a.hasFirst {
-		return ended, func() {}
-	}
-	a.setDeadline(time.Time{})
-	go func() {
-		defer close(done)
-		n, err := a.net.Read(a.first[:])
-		a.hasFirst = n > 0
-		if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
-			close(ended)
+// pause writes the earlier replies and waits. The client gets pushes meanwhile.
+func (b *blockedCommand) pause() (end pauseEnd) {
+	c := b.conn
+	_ = c.out.whileBlocked(func() { // after an error the connection has ended
+		c.work.Pause()
+		select {
+		case <-b.waiter.woken:
+			end = woken
+		case <-b.expired:
+			end = timedOut
+		case <-b.input.full:
+			end = inputFull
+		case <-b.input.gone.Done():
+		case <-c.server.drained.Done():
 		}
-	}()
-	return ended, func() {
-		a.setDeadline(time.Unix(1, 0)) // it ends the read
-		<-done
-		a.setDeadline(time.Time{})
-	}
+	})
+	return end
 }

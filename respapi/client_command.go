@@ -195,7 +195,8 @@ func (s *Server) kill(asking *conn, which kill) (killed int) {
 			which.remote != "" && which.remote != c.info.remote, which.local != "" && which.local != c.info.local:
 			continue
 		case c != asking:
-			_ = c.net.Close() // it interrupts reads and writes
+			c.dismissed.Store(true) // the rest of its pipeline takes no element
+			_ = c.net.Close()       // it interrupts reads and writes
 		case which.skipped:
 			continue
 		default:

@@ -100,6 +100,20 @@ func (l *clientInfo) setTracking(options *trackingOptions) {
 	l.tracking = options
 }
 
+// libraryName returns the name that the client library gave itself.
+func (l *clientInfo) libraryName() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.library
+}
+
+// listens reports whether the client has subscriptions, and whether it has CLIENT TRACKING ON.
+func (l *clientInfo) listens() (subscribed, tracking bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.subscriptions) > 0, l.tracking != nil
+}
+
 // line returns the line of CLIENT LIST. Fields without a meaning here have the values of a new
 // client in Redis.
 func (l *clientInfo) line() string {

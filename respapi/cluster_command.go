@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -17,7 +18,7 @@ const slots = 16384
 
 // clusterCommands returns the commands with which the cluster clients of Redis find the nodes. Each
 // node says that it is the primary of all slots, and that the others are its replicas. So clients
-// use any node, and ask another one when theirs is gone.
+// use any node, and ask another one when theirs is gone. A node that cannot serve names another primary.
 func clusterCommands(config Config) map[string]*command {
 	if config.Address == "" {
 		return nil
@@ -27,7 +28,7 @@ func clusterCommands(config Config) map[string]*command {
 		"CLUSTER": {subcommands: map[string]*command{
 			"INFO":    {handler: clusterInfo},
 			"KEYSLOT": {handler: func(c *conn, args [][]byte) { c.reply(resp.IntValue(int64(slotOf(args[2])))) }},
-			"MYID":    {handler: func(c *conn, _ [][]byte) { c.reply(resp.BulkValue(c.server.clusterNodes()[0].id)) }},
+			"MYID":    {handler: clusterID},
 			"NODES":   {handler: clusterNodes},
 			"SHARDS":  {handler: clusterShards},
 			"SLOTS":   {handler: clusterSlots},
@@ -44,32 +45,62 @@ type clusterNode struct {
 	id   string // 40 hex digits
 	host string
 	port int64
-	role string
+	// failed is true if clients are not to use the node.
+	myself, failed bool
 }
 
-// clusterNodes returns all nodes that serve the Redis protocol, this one first.
-func (s *Server) clusterNodes() []clusterNode {
-	nodes := []clusterNode{newClusterNode(s.config.Address, "master")}
-	for _, addr := range s.member.RESPAddrs() {
-		if addr != s.config.Address {
-			nodes = append(nodes, newClusterNode(addr, "slave"))
+// clusterNodes returns all nodes that serve the Redis protocol, the primary first.
+func (c *conn) clusterNodes() []clusterNode {
+	c.away.askedNodes = true
+	s := c.server
+	others := s.otherAddrs()
+	if o := s.health.leaving(); o != nil {
+		var nodes []clusterNode
+		for _, addr := range o.others {
+			nodes = append(nodes, s.clusterNode(addr, false))
 		}
+		for _, addr := range append(others, s.config.Address) {
+			if !slices.Contains(o.others, addr) {
+				nodes = append(nodes, s.clusterNode(addr, true))
+			}
+		}
+		return nodes
+	}
+	var members []peerStatus
+	if len(others) > 0 && s.member.Health() == nil { // otherwise any node may be the first to serve again
+		members = s.peers.status(s.drained)
+	}
+	// Some libraries forget the nodes that they are not told. They must know another one when this node dies.
+	if !slices.ContainsFunc(members, func(m peerStatus) bool { return m.serves() && m.RESP != s.config.Address }) {
+		members = nil
+	}
+	nodes := []clusterNode{s.clusterNode(s.config.Address, false)}
+	for _, addr := range others {
+		m, known := findPeer(members, addr)
+		nodes = append(nodes, s.clusterNode(addr, known && !m.serves()))
 	}
 	return nodes
 }
 
-func newClusterNode(addr, role string) clusterNode {
+func (s *Server) clusterNode(addr string, failed bool) clusterNode {
 	host, port, _ := net.SplitHostPort(addr) // a node has checked its address
 	n, _ := strconv.ParseInt(port, 10, 64)
 	id := sha1.Sum([]byte(addr))
-	return clusterNode{id: hex.EncodeToString(id[:]), host: host, port: n, role: role}
+	return clusterNode{id: hex.EncodeToString(id[:]), host: host, port: n, myself: addr == s.config.Address, failed: failed}
 }
 
-// clusterSlots answers CLUSTER SLOTS.
+// clusterID answers CLUSTER MYID.
+func clusterID(c *conn, _ [][]byte) {
+	c.reply(resp.BulkValue(c.server.clusterNode(c.server.config.Address, false).id))
+}
+
+// clusterSlots answers CLUSTER SLOTS. As in Redis, it leaves out replicas that have failed.
 func clusterSlots(c *conn, _ [][]byte) {
 	all := []resp.Value{resp.IntValue(0), resp.IntValue(slots - 1)}
-	for _, n := range c.server.clusterNodes() {
-		all = append(all, resp.ArrayValue(resp.BulkValue(n.host), resp.IntValue(n.port), resp.BulkValue(n.id), resp.ArrayValue()))
+	for _, n := range c.clusterNodes() {
+		if !n.failed {
+			all = append(all, resp.ArrayValue(resp.BulkValue(n.host), resp.IntValue(n.port), resp.BulkValue(n.id), resp.ArrayValue()))
+		}
 	}
 	c.reply(resp.ArrayValue(resp.ArrayValue(all...)))
 }
@@ -78,11 +109,17 @@ func clusterSlots(c *conn, _ [][]byte) {
 func clusterShards(c *conn, _ [][]byte) {
 	text := resp.BulkValue
 	var nodes []resp.Value
-	for _, n := range c.server.clusterNodes() {
-		role := strings.Replace(n.role, "slave", "replica", 1)
+	for i, n := range c.clusterNodes() {
+		role, health := "replica", "online"
+		if i == 0 {
+			role = "master"
+		}
+		if n.failed {
+			health = "fail"
+		}
 		nodes = append(nodes, resp.MapValue(
 			text("id"), text(n.id), text("port"), resp.IntValue(n.port), text("ip"), text(n.host), text("endpoint"), text(n.host),
-			text("role"), text(role), text("replication-offset"), resp.IntValue(0), text("health"), text("online")))
+			text("role"), text(role), text("replication-offset"), resp.IntValue(0), text("health"), text(health)))
 	}
 	c.reply(resp.ArrayValue(resp.MapValue(
 		text("slots"), resp.ArrayValue(resp.IntValue(0), resp.IntValue(slots-1)), text("nodes"), resp.ArrayValue(nodes...))))
@@ -91,11 +128,17 @@ func clusterShards(c *conn, _ [][]byte) {
 // clusterNodes answers CLUSTER NODES.
 func clusterNodes(c *conn, _ [][]byte) {
 	var text strings.Builder
-	nodes := c.server.clusterNodes()
+	nodes := c.clusterNodes()
 	for i, n := range nodes {
-		flags, primary, served := n.role, nodes[0].id, ""
+		flags, primary, served := "slave", nodes[0].id, ""
 		if i == 0 {
-			flags, primary, served = "myself,"+n.role, "-", fmt.Sprintf(" 0-%d", slots-1)
+			flags, primary, served = "master", "-", fmt.Sprintf(" 0-%d", slots-1)
+		}
+		if n.myself {
+			flags = "myself," + flags
+		}
+		if n.failed {
+			flags += ",fail"
 		}
 		fmt.Fprintf(&text, "%s %s:%d@%d %s %s 0 0 1 connected%s\n", n.id, n.host, n.port, n.port, flags, primary, served)
 	}
@@ -104,9 +147,13 @@ func clusterNodes(c *conn, _ [][]byte) {
 
 // clusterInfo answers CLUSTER INFO.
 func clusterInfo(c *conn, _ [][]byte) {
-	c.reply(resp.VerbatimValue("txt", fmt.Sprintf("cluster_state:ok\r\ncluster_slots_assigned:%d\r\ncluster_slots_ok:%d\r\n"+
-		"cluster_slots_pfail:0\r\ncluster_slots_fail:0\r\ncluster_known_nodes:%d\r\ncluster_size:1\r\ncluster_current_epoch:1\r\ncluster_my_epoch:1\r\n",
-		slots, slots, len(c.server.clusterNodes()))))
+	state, served := "ok", slots
+	if c.server.health.outage() != nil {
+		state, served = "fail", 0
+	}
+	c.reply(resp.VerbatimValue("txt", fmt.Sprintf("cluster_state:%s\r\ncluster_slots_assigned:%d\r\ncluster_slots_ok:%d\r\n"+
+		"cluster_slots_pfail:0\r\ncluster_slots_fail:%d\r\ncluster_known_nodes:%d\r\ncluster_size:1\r\ncluster_current_epoch:1\r\ncluster_my_epoch:1\r\n",
+		state, slots, served, slots-served, 1+len(c.server.otherAddrs()))))
 }
 
 // slotOf returns the hash slot of a key: the CRC-16 of the part in the first braces, or of all of it.

@@ -75,7 +75,7 @@ func newCommands(config Config) map[string]*command {
 			cmd.handler = func(c *conn, args [][]byte) { c.runTableCommand(cmd, args) }
 		}
 		if entry.Wait != nil {
-			cmd.handler = func(c *conn, args [][]byte) { c.reply(c.runBlocking(cmd, args)) }
+			cmd.handler = func(c *conn, args [][]byte) { c.runBlocking(cmd, args) }
 		}
 		cmd.addSubcommands()
 		all[entry.Name] = cmd

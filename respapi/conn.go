@@ -30,6 +30,8 @@ type conn struct {
 
 	state atomic.Int32 // a connState; shared
 	info  clientInfo   // for CLIENT LIST; shared
+	// dismissed is true if the connection ends as soon as no reply is owed; shared.
+	dismissed atomic.Bool
 
 	// authenticated is true if the client has logged in, or need not.
 	authenticated bool
@@ -42,6 +44,8 @@ type conn struct {
 	watched    []watch // of WATCH
 	// shapes is what QUORATE SHAPES has told, or shape.Untold.
 	shapes *shape.Calls
+
+	away redirection
 
 	pipeline pipeline
 	out      output // shared
@@ -69,6 +73,7 @@ func newConn(s *Server, id uint64, nc net.Conn) *conn {
 	c.held, c.replies = s.memory.Account(c.address), s.memory.Account(c.address)
 	c.out.init(c.net, nc, &s.buffers, &c.work)
 	c.reader.net, c.reader.idleTimeout = c.net, s.config.IdleTimeout
+	c.reader.socket, c.reader.memory = nc, c.held
 	c.reader.reader = resp.NewReader(&c.reader, c.limits())
 	c.info.init(id, nc)
 	c.port = share.Port(c.info.remote)
@@ -109,9 +114,9 @@ func (c *conn) serve() {
 			return
 		}
 		c.serveCalls(calls)
-		// The order matters: Shutdown sets draining first, and then reads the state.
+		// The order matters: Shutdown and dismiss set their flag first, and then read the state.
 		c.state.Store(stateIdle)
-		if c.closing || c.server.draining.Load() {
+		if c.closing || c.server.draining.Load() || c.dismissed.Load() {
 			return
 		}
 	}
@@ -182,6 +187,7 @@ func (c *conn) dispatchAll(calls []resp.Call) {
 	c.work.Add(words)
 	defer c.work.Pause() // before the replies are written, which waits for the client
 	revoked := c.endRevoked()
+	c.away.outage = nil
 	for _, call := range calls {
 		if c.closing || c.out.replyLost {
 			break
@@ -205,6 +211,9 @@ func (c *conn) dispatch(args resp.Call) {
 	cmd, err := c.server.find(args, c.authenticated)
 	if err == nil {
 		err = c.check(cmd, args)
+	}
+	if err == nil && cmd.needsMajority() && c.sendsAway() {
+		err = c.redirect(cmd, args)
 	}
 	if err != nil {
 		c.flush()

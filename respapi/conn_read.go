@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/share"
 )
 
 // connReader reads a connection and sets its read deadlines: none for an idle client unless
@@ -17,7 +18,8 @@ import (
 // After idleGrace a connection gives up its buffers and waits for a single byte. A busy one never
 // does that, and needs one system call per read.
 type connReader struct {
-	net         net.Conn
+	// socket is net below TLS.
+	net, socket net.Conn
 	reader      *resp.Reader
 	idleTimeout time.Duration
 
@@ -25,17 +27,23 @@ type connReader struct {
 	partial atomic.Bool
 	// deadline is the current read deadline.
 	deadline time.Time
-	// first is the byte that ended the idle time, until it is read.
-	first    [1]byte
-	hasFirst bool
+	// early is input that reader has not got yet: the byte in first, which ended the idle time, or what arrived
+	// while a command was blocked. earlyHeld is how much of memory it takes.
+	early     []byte
+	first     [1]byte
+	earlyHeld int
+	memory    *share.Account
 }
 
 // Read implements io.Reader for reader.
 func (a *connReader) Read(p []byte) (int, error) {
-	if a.hasFirst {
-		a.hasFirst = false
-		p[0] = a.first[0]
-		return 1, nil
+	if len(a.early) > 0 {
+		n := copy(p, a.early)
+		a.early = a.early[n:]
+		if len(a.early) == 0 {
+			a.releaseEarly()
+		}
+		return n, nil
 	}
 	a.updateDeadline(time.Now())
 	return a.net.Read(p)
@@ -86,8 +94,8 @@ func (a *connReader) waitIdle() error {
 	}
 	a.setDeadline(deadline)
 	n, err := a.net.Read(a.first[:])
-	a.hasFirst = n > 0
-	if a.hasFirst {
+	if n > 0 {
+		a.early = a.first[:]
 		return nil // the next read returns err again
 	}
 	return err

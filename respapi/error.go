@@ -21,6 +21,9 @@ const (
 	// surely not applied.
 	prefixAgain = "TRYAGAIN"
 	prefixStale = "STALE"
+	// prefixDown and prefixMoved make cluster clients try another node. They too are only for calls that were not applied.
+	prefixDown  = "CLUSTERDOWN"
+	prefixMoved = "MOVED"
 	// prefixUnknown is not retried by any client library.
 	prefixUnknown = "UNKNOWN"
 	prefixReused  = "IDREUSED"

@@ -31,8 +31,13 @@ func connectionCommands() map[string]*command {
 
 func bulk(text []byte) resp.Value { return resp.BulkValue(string(text)) }
 
-// ping answers PING. A client with a cache can use it to learn of all writes before it.
+// ping answers PING. A client with a cache can use it to learn of all writes before it. It fails while the node
+// sends its clients away, so that a load balancer does the same.
 func ping(c *conn, args [][]byte) {
+	if o := c.server.health.leaving(); o != nil {
+		c.replyError(prefixDown, o.text())
+		return
+	}
 	c.catchUpWithLeader()
 	if c.out.subscribed && c.out.version == resp.RESP2 && len(args) < 3 {
 		c.reply(resp.ArrayValue(resp.BulkValue("pong"), resp.BulkValue(string(bytes.Join(args[1:], nil)))))

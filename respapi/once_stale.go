@@ -35,6 +35,9 @@ func handleOptions(c *conn, args [][]byte) {
 		case cmd.name == "exec":
 			c.flush()
 			c.exec(with.id)
+		case with.staleMax == 0 && c.sendsAway():
+			c.flush()
+			c.reject(cmd, c.redirect(cmd, args))
 		default:
 			c.addCall(cmd, args, with)
 		}

@@ -239,10 +239,15 @@ func (c *conn) execute(calls []quorate.Call) []quorate.Reply {
 	if len(calls) == 0 {
 		return nil
 	}
-	c.work.Pause()
 	s := c.server
-	ctx, done := s.deadlines.Within(s.base, s.config.Timeout)
+	ctx, done := s.deadlines.Within(s.health.calls(), s.config.Timeout)
 	defer done()
+	return c.executeIn(ctx, calls)
+}
+
+// executeIn is execute with a context that has a deadline.
+func (c *conn) executeIn(ctx context.Context, calls []quorate.Call) []quorate.Reply {
+	c.work.Pause()
 	var replies []quorate.Reply
 	c.out.whileExecuting(func() {
 		replies = c.executeUntil(ctx, calls)

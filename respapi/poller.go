@@ -1,9 +1,9 @@
 package respapi
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
-	"math"
 	"slices"
 	"sync"
 	"time"
@@ -24,47 +24,65 @@ const (
 	// pollBackoff is the ratio of the pause after a poll to the duration of that poll, so that many waiting
 	// clients use a bounded part of a processor.
 	pollBackoff = 3
+	// loginCheckInterval is how often the poller looks for waiting clients whose login has ended.
+	loginCheckInterval = time.Second
 	// localStaleMax lets the state of this node answer in any case.
 	localStaleMax = 365 * 24 * time.Hour
 )
 
-// start starts the goroutine unless it runs; it then delivers the messages after a revision. Call start after
-// adding a client, or the goroutine may end without having seen that client.
-func (p *poller) start(since uint64) {
+// start starts the goroutine unless it runs. Call start after adding a client, or the goroutine may end without
+// having seen that client.
+func (p *poller) start() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.running {
 		p.running = true
-		go p.run(since)
+		p.server.serving.Go(p.run)
 	}
 }
 
-// stopIfIdle reports whether the goroutine must end, because it has no clients or the server has ended.
+// stopIfIdle reports whether the goroutine must end, because it has no clients or the server shuts down.
 func (p *poller) stopIfIdle() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := p.server
-	idle := s.pubsub.empty() && s.blocked.empty() || s.base.Err() != nil
+	idle := s.pubsub.empty() && s.blocked.empty() || s.drained.Err() != nil
 	p.running = !idle
 	return idle
 }
 
 // run polls after each change.
-func (p *poller) run(revision uint64) {
-	position := Position(revision, math.MaxUint32)
+func (p *poller) run() {
+	var revision uint64
+	var position []byte
+	var loginsChecked time.Time
 	versions := make(map[string]quorate.Value)
 	for !p.stopIfIdle() {
 		revision = p.await(revision + 1)
 		began := time.Now()
 		position = p.deliver(position)
 		p.wakeBlocked(versions)
+		if began.Sub(loginsChecked) >= loginCheckInterval {
+			loginsChecked = began
+			p.endRevoked()
+		}
 		time.Sleep(pollBackoff * time.Since(began))
+	}
+}
+
+// endRevoked ends the blocked commands and subscriptions of clients whose login has ended.
+func (p *poller) endRevoked() {
+	p.server.blocked.wakeIf((*conn).revoked) // their next try is refused
+	for _, c := range p.server.clients() {
+		if subscribed, _ := c.info.listens(); subscribed && c.revoked() {
+			c.dismiss()
+		}
 	}
 }
 
 // await waits until the state has reached a revision, for a second at most, and returns its revision.
 func (p *poller) await(revision uint64) uint64 {
-	ctx, cancel := context.WithTimeout(p.server.base, time.Second)
+	ctx, cancel := context.WithTimeout(p.server.drained, time.Second)
 	defer cancel()
 	reached, _ := p.server.member.AwaitRevision(ctx, revision) // after an error the state has not changed
 	return reached
@@ -75,14 +93,18 @@ func (p *poller) queryLocal(calls []quorate.Call) []quorate.Reply {
 	for i := range calls {
 		calls[i].StaleMax = localStaleMax
 	}
-	return p.server.config.Executor.Execute(p.server.base, calls)
+	return p.server.config.Executor.Execute(p.server.drained, calls)
 }
 
 // deliver sends the messages after a position to their subscribers, and returns the position of the last message.
 func (p *poller) deliver(position []byte) []byte {
 	s := p.server
-	if s.pubsub.empty() {
+	start := s.pubsub.start()
+	if start == nil {
 		return position
+	}
+	if bytes.Compare(start, position) > 0 {
+		position = start
 	}
 	for {
 		messages := p.queryLocal([]quorate.Call{s.config.Table.Messages(position)})[0].Value.List()

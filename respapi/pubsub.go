@@ -24,6 +24,8 @@ type pubsub struct {
 	subscriptions map[subscription]map[*subscriber]struct{}
 	// patterns holds the names of kind toPattern, each with the text before its first wildcard.
 	patterns map[string]string
+	// since is the revision of the subscription that ended the last time without any. No older message has a receiver.
+	since uint64
 }
 
 func newPubsub() *pubsub {
@@ -39,6 +41,16 @@ func (ps *pubsub) empty() bool {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	return len(ps.subscriptions) == 0
+}
+
+// start returns the position before which no message has a receiver, or nil if there are no subscriptions.
+func (ps *pubsub) start() []byte {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	if len(ps.subscriptions) == 0 {
+		return nil
+	}
+	return Position(ps.since, math.MaxUint32)
 }
 
 // lastRevision is after all revisions.
@@ -58,6 +70,9 @@ func (ps *pubsub) subscribe(s *subscriber, to subscription, since uint64) (int, 
 	if _, has := s.names[to]; !has {
 		if !ps.memory.Take(s.conn.address, to.cost()) {
 			return 0, false
+		}
+		if len(ps.subscriptions) == 0 {
+			ps.since = since
 		}
 		s.names[to] = since
 		s.kinds[to.kind]++

@@ -45,7 +45,7 @@ type Server struct {
 	draining atomic.Bool
 	drained  context.Context
 	drain    context.CancelFunc
-	serving  sync.WaitGroup // one for each connection
+	serving  sync.WaitGroup // one for each connection, and for each other goroutine
 	// places has one for each connection. Those that get none are in overflow.
 	places   *share.Pool
 	overflow share.Overflow
@@ -59,12 +59,16 @@ type Server struct {
 	blocked     *blockedKeys
 	poller      *poller
 	invalidator *invalidator
+	health      *healthMonitor
+	peers       *peers
 
 	mu        sync.Mutex // guards the fields below
 	lastID    uint64
 	conns     map[uint64]*conn
 	listeners map[net.Listener]struct{}
 	address   net.Addr
+	// stopMonitor ends the goroutine of health, which runs while there are listeners.
+	stopMonitor context.CancelFunc
 }
 
 // counters are shown by INFO.
@@ -97,6 +101,7 @@ func New(config Config) *Server {
 	s.countReceivers()
 	s.base, s.cancel = context.WithCancel(stats.WithSource(context.Background(), stats.Source{API: stats.RESP}))
 	s.drained, s.drain = context.WithCancel(s.base)
+	s.health, s.peers = newHealthMonitor(s), &peers{server: s}
 	s.limitsBeforeAuth = resp.LimitsBefore()
 	s.limitsAfterAuth = resp.LimitsAfter(s.allowsManyArgs)
 	s.limitsAfterAuth.BulkBytesLarge, s.limitsAfterAuth.Large = frameBytesMax, isFrame
@@ -129,6 +134,7 @@ func (s *Server) Serve(listener net.Listener) error {
 	if !s.listen(listener) {
 		return nil
 	}
+	defer s.unlisten(listener)
 	for {
 		nc, err := listener.Accept()
 		switch {
@@ -157,7 +163,22 @@ func (s *Server) listen(listener net.Listener) bool {
 	}
 	s.listeners[listener] = struct{}{}
 	s.address = listener.Addr()
+	if len(s.listeners) == 1 && s.member.Clustered {
+		ctx, stop := context.WithCancel(s.drained)
+		s.stopMonitor = stop
+		s.serving.Go(func() { s.health.run(ctx) })
+	}
 	return true
+}
+
+// unlisten unregisters a listener.
+func (s *Server) unlisten(listener net.Listener) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.listeners, listener)
+	if len(s.listeners) == 0 && s.stopMonitor != nil {
+		s.stopMonitor()
+	}
 }
 
 // accept starts to serve a connection, or refuses it.
@@ -233,7 +254,11 @@ func (s *Server) reject(nc net.Conn) {
 	first := make([]byte, 32)
 	n, _ := nc.Read(first) // a client that sends nothing hears the same
 	if bytes.Contains(bytes.ToUpper(first[:n]), []byte("PING")) {
-		answer = append([]byte("+PONG\r\n"), fullError...) // the error answers what comes next
+		pong := []byte("+PONG\r\n")
+		if o := s.health.leaving(); o != nil {
+			pong = resp.AppendError(nil, prefixDown, o.text())
+		}
+		answer = append(pong, fullError...) // the error answers what comes next
 	}
 	_, _ = nc.Write(answer)
 	// Closing it with unread bytes would reset it, and the client would not get the answer.

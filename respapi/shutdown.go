@@ -23,7 +23,7 @@ const (
 )
 
 // Shutdown stops accepting connections, closes idle ones, and waits for calls in progress until ctx
-// is cancelled. It waits one second for the rest of a call that has begun to arrive.
+// is cancelled. Blocked commands get no reply, as in Redis. It waits one second for the rest of a call that has begun to arrive.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.stopListening()
 	for _, c := range s.clients() {
@@ -62,6 +62,12 @@ func (s *Server) end() {
 	for _, c := range s.clients() {
 		_ = c.net.Close() // it interrupts reads and writes
 	}
+}
+
+// dismiss closes the connection as soon as no reply is owed, so that the outcome of each command that ran is known.
+func (c *conn) dismiss() {
+	c.dismissed.Store(true)
+	c.closeIfIdle()
 }
 
 // closeIfIdle closes the connection unless a reply is owed.

@@ -166,12 +166,18 @@ var errLongChannel = errorf("a channel has at most %d bytes, and a pattern %d", 
 
 // subscribe answers SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE.
 func (c *conn) subscribe(kind subscriptionKind, names [][]byte) {
+	if !c.out.inExec && c.server.health.outage() != nil {
+		// Libraries subscribe again after a closed connection, but not after an error.
+		c.pauseBeforeRefusal()
+		c.closing = true
+		return
+	}
 	if c.subscriber == nil {
 		c.subscriber = &subscriber{
 			conn: c, names: make(map[subscription]uint64), kinds: make(map[subscriptionKind]int), memory: c.replies.Sibling(),
 			ready: make(chan struct{}, 1), ended: make(chan struct{}),
 		}
-		go c.subscriber.run()
+		c.server.serving.Go(c.subscriber.run)
 	}
 	since := c.newestRevision()
 	for _, name := range names { // each message is checked too, which covers patterns
@@ -190,16 +196,20 @@ func (c *conn) subscribe(kind subscriptionKind, names [][]byte) {
 			c.replyError(prefixAgain, "your address has its share of the subscriptions")
 			break
 		}
-		c.server.poller.start(since)
+		c.server.poller.start()
 		c.replySubscribed(string(kind)+"subscribe", resp.BulkValue(string(name)), count)
 	}
 	c.noteSubscriptions()
 }
 
-// newestRevision returns a revision that reflects everything that was acknowledged before, or 0 if there
-// is no majority to ask.
+// newestRevision returns a revision that reflects everything that was acknowledged before, or the revision of
+// this node if there is no majority to ask.
 func (c *conn) newestRevision() uint64 {
-	return c.execute([]quorate.Call{c.server.config.Table.Messages(Position(lastRevision, 0))})[0].Revision
+	none := c.server.config.Table.Messages(Position(lastRevision, 0))
+	if revision := c.execute([]quorate.Call{none})[0].Revision; revision > 0 {
+		return revision
+	}
+	return c.server.poller.queryLocal([]quorate.Call{none})[0].Revision
 }
 
 // unsubscribe answers UNSUBSCRIBE, PUNSUBSCRIBE and SUNSUBSCRIBE. Without names it ends all

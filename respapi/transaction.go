@@ -2,6 +2,7 @@ package respapi
 
 import (
 	"context"
+	"slices"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
@@ -238,6 +239,9 @@ func (c *conn) exec(id quorate.CallID) {
 	}
 	c.endTransaction()
 	switch {
+	case (id != "" || !q.broken && (len(watched) > 0 || q.needsMajority())) && c.sendsAway():
+		c.reply(ErrorReply(q.redirect(c)))
+		return
 	case q.broken:
 		aborted := &Error{Prefix: "EXECABORT", Text: "Transaction discarded because of previous errors."}
 		if reply, found := c.recall(guessCall("TXN", nil, aborted), id); found {
@@ -278,6 +282,19 @@ func (c *conn) exec(id quorate.CallID) {
 	c.replyEach(q.calls, ones, result.Results, revision)
 }
 
+// needsMajority reports whether one of the commands does.
+func (q *queue) needsMajority() bool {
+	return slices.ContainsFunc(q.calls, func(call queued) bool { return call.cmd.needsMajority() })
+}
+
+// redirect returns the error for EXEC on a node that sends its clients away. It has the slot of the first command.
+func (q *queue) redirect(c *conn) error {
+	if len(q.calls) == 0 {
+		return c.redirect(c.server.commands["EXEC"], make([][]byte, 1))
+	}
+	return c.redirect(q.calls[0].cmd, q.calls[0].args)
+}
+
 // transaction makes one call of the queued commands. It leaves out those with invalid arguments and
 // those of this package.
 func (s *Server) transaction(calls []queued, watched []watch) ([]pendingCall, internal.Txn) {
@@ -312,7 +329,7 @@ func (c *conn) runTransaction(txn internal.Txn, id quorate.CallID) (internal.Txn
 	if len(txn.If)+len(txn.Then) == 0 {
 		return internal.TxnResult{Held: true}, 0, nil
 	}
-	ctx, cancel := context.WithTimeout(c.server.base, c.server.config.Timeout)
+	ctx, cancel := context.WithTimeout(c.server.health.calls(), c.server.config.Timeout)
 	defer cancel()
 	call, err := internal.TxnCall(txn)
 	if err != nil {

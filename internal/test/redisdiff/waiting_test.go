@@ -4,9 +4,12 @@ package redisdiff
 
 import (
 	"bytes"
+	"io"
+	"net"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 )
 
 // exchange is a conversation of several clients with a server. A line begins with the number of the
@@ -112,6 +115,31 @@ func TestExchange_LikeRedis(t *testing.T) {
 	for i, line := range strings.Split(exchange, "\n") {
 		if redis[i] != ours[i] && !strings.Contains(line, "HELLO") {
 			t.Errorf("line %d, %s:\nRedis   %q\nQuorate %q", i, line, redis[i], ours[i])
+		}
+	}
+}
+
+// TestBlocked_HalfClosed_LikeRedis closes the client's half of a connection while a command is blocked and more input waits.
+func TestBlocked_HalfClosed_LikeRedis(t *testing.T) {
+	for _, with := range []server{startRedis(t), startQuorate(t)} {
+		for _, line := range []string{
+			"BLPOP l 0", "BRPOP l 0", "BLMOVE l to LEFT LEFT 0", "BRPOPLPUSH l to 0", "BLMPOP 0 1 l LEFT", "BZPOPMIN z 0", "BZPOPMAX z 0", "BZMPOP 0 1 z MIN",
+		} {
+			c, err := newConn(with, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer c.Close()
+			_ = c.SetDeadline(time.Now().Add(answerMax))
+			_, _ = io.WriteString(c, line+"\r\n"+strings.Repeat("INCR later\r\n", 10_000))
+			_ = c.Conn.(*net.TCPConn).CloseWrite()
+			if got, err := io.ReadAll(c); len(got) > 0 || err != nil {
+				t.Errorf("%s, %s: answered %.40q, %v", with.name, line, got, err)
+			}
+		}
+		got := converse(t, with, "0 RPUSH l 1\n0 ZADD z 1 a\n0 EXISTS l z later")
+		if got[2] != ":2\r\n" {
+			t.Errorf("%s: answered %q", with.name, got)
 		}
 	}
 }
