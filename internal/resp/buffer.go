@@ -11,7 +11,7 @@ const (
 	// chunkBytesMin is the memory of an idle connection that has sent something: 4 KiB x 10,000
 	// connections are 40 MiB.
 	chunkBytesMin = 4 << 10
-	// chunkBytesMax is the most that one read takes: about 800 calls of 40 bytes. A busy connection
+	// chunkBytesMax is the most that one read takes, unless it is wide (widen.go): about 800 calls of 40 bytes. A busy connection
 	// keeps one such chunk: 5,000 of them are 160 MiB.
 	chunkBytesMax = 32 << 10
 	// emptyReadsMax bounds how often a source may return neither bytes nor an error.
@@ -41,6 +41,9 @@ type buffer struct {
 
 	// chunkBytes is the size of the next chunk. It doubles when a chunk is full.
 	chunkBytes int
+	// lastBytes is the size of the last read, and filled whether it filled its chunk.
+	lastBytes int
+	filled    bool
 	// err is an error that the source returned together with bytes. It is reported later.
 	err error
 	// scannedBytes counts the bytes that were scanned.
@@ -110,8 +113,8 @@ func (b *buffer) fill() error {
 		n, err := b.source.Read((*last)[len(*last):cap(*last)])
 		*last = (*last)[:len(*last)+n]
 		if n > 0 {
-			b.err = err
-			if len(*last) == cap(*last) {
+			b.err, b.lastBytes, b.filled = err, n, len(*last) == cap(*last)
+			if b.filled && b.chunkBytes < chunkBytesMax {
 				b.chunkBytes = min(2*b.chunkBytes, chunkBytesMax)
 			}
 			return nil
@@ -135,8 +138,11 @@ func (b *buffer) ended(err error) error {
 // moved at most once: the first call has put the remaining bytes at the front.
 func (b *buffer) grow() {
 	if len(b.chunks) == 1 && b.start.offset > 0 {
-		kept := copy(b.chunks[0], b.chunks[0][b.start.offset:])
-		b.chunks[0] = b.chunks[0][:kept]
+		into := b.chunks[0][:0]
+		if b.chunkBytes >= chunkBytesMax && cap(into) < b.chunkBytes {
+			into = make([]byte, 0, b.chunkBytes)
+		}
+		b.chunks[0] = append(into, b.chunks[0][b.start.offset:]...)
 		b.next.offset -= b.start.offset
 		b.start, b.mark = position{}, position{}
 	}

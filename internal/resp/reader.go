@@ -28,6 +28,7 @@ type counts struct {
 // Reader reads the calls of a client. It is for one goroutine.
 type Reader struct {
 	buffer buffer
+	width  width
 	limits Limits
 	failed error // a ProtocolError or ErrForeign, returned from then on
 
@@ -69,6 +70,7 @@ func (r *Reader) Idle() bool { return r.buffer.empty() && r.refused == nil }
 func (r *Reader) Shrink() {
 	if r.Idle() {
 		r.buffer.shrink()
+		r.width.release()
 	}
 }
 
@@ -82,6 +84,7 @@ func (r *Reader) Shrink() {
 func (r *Reader) Read() ([]Call, error) {
 	r.limits.Memory.Shrink(r.returned)
 	r.returned = 0
+	r.fitWidth()
 	for {
 		if r.failed == nil {
 			r.failed = r.scan()
@@ -90,6 +93,7 @@ func (r *Reader) Read() ([]Call, error) {
 			calls := r.build()
 			r.buffer.release()
 			r.returned, r.found = r.found.memory, counts{}
+			r.noteReturned(len(calls))
 			return calls, nil
 		}
 		if r.failed != nil {
