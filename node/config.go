@@ -74,7 +74,7 @@ type Config struct {
 	// slow does not lead, whatever its priority. It may be negative. Default 0.
 	LeaderPriority int
 	// SnapshotEntries is the number of log entries after which a snapshot is taken and the log is
-	// truncated. An entry holds what up to 256 KiB of calls wrote. Default 8,192.
+	// truncated. An entry holds what up to 256 KiB of calls wrote, or 2 MiB where commits are slow. Default 8,192.
 	SnapshotEntries uint64
 	// TrailingEntries is how many entries before the snapshot stay in the log, so that a follower that
 	// is slightly behind needs no snapshot. Default 4,096.
