@@ -5,6 +5,9 @@
 // synced bytes are there, and a Loss decides which others are, by files or by sectors. A name is
 // there if its directory was synced.
 //
+// A sync of a file can be made to fail as on Linux: what it should have written stays readable, but no later sync
+// writes it unless it is written again.
+//
 // Whatever After leaves out, a real disk could have lost. It does not mix two writes to one sector
 // that were synced together, and a rename happens as a whole or not at all. Changes of a directory
 // are lost in any order, as POSIX allows; most file systems lose only the last ones.
@@ -24,13 +27,14 @@ import (
 type kind uint8
 
 const (
-	opWrite   kind = iota // data to file at offset
-	opSync                // the bytes of file
-	opLink                // file gets the name path
-	opRename              // path becomes target
-	opRemove              // path
-	opMkdir               // the directory path
-	opSyncDir             // the names in the directory path
+	opWrite      kind = iota // data to file at offset
+	opSync                   // the bytes of file
+	opFailedSync             // the bytes of file count as synced, and are not
+	opLink                   // file gets the name path
+	opRename                 // path becomes target
+	opRemove                 // path
+	opMkdir                  // the directory path
+	opSyncDir                // the names in the directory path
 )
 
 // operation is a change of the disk or a sync.
@@ -55,6 +59,18 @@ type Disk struct {
 	files map[string]int
 	// count is the number of files that were ever created.
 	count int
+	// untilFailure is the number of syncs of files up to the one that fails; 0 if none will.
+	untilFailure int
+}
+
+// ErrSync is the error of the sync that FailSync has chosen.
+var ErrSync = errors.New("the sync has failed")
+
+// FailSync makes the n-th sync of a file from now on fail, or none if n is 0.
+func (d *Disk) FailSync(n int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.untilFailure = n
 }
 
 var _ vfs.FS = (*Disk)(nil)
@@ -239,6 +255,13 @@ func (f *file) WriteAt(p []byte, offset int64) (int, error) {
 func (f *file) Sync() error {
 	f.disk.mu.Lock()
 	defer f.disk.mu.Unlock()
+	if f.disk.untilFailure > 0 {
+		f.disk.untilFailure--
+		if f.disk.untilFailure == 0 {
+			f.disk.operations = append(f.disk.operations, operation{kind: opFailedSync, file: f.number})
+			return ErrSync
+		}
+	}
 	return f.disk.do(f.File.Sync, operation{kind: opSync, file: f.number})
 }
 

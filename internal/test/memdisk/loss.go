@@ -46,6 +46,8 @@ func Sectors(rng *rand.Rand) Loss {
 // content is the content of a file.
 type content struct {
 	now, synced []byte
+	// dropped holds the offsets of the sectors that a failed sync has not written, and that no sync will write.
+	dropped map[int]bool
 }
 
 // dirState holds the names in a directory.
@@ -86,9 +88,17 @@ func (p *image) apply(o operation) {
 			c.now = append(c.now, make([]byte, grow)...)
 		}
 		copy(c.now[o.offset:], o.data)
+		for i := int(o.offset) / sectorBytes * sectorBytes; i < int(o.offset)+len(o.data); i += sectorBytes {
+			delete(c.dropped, i)
+		}
 	case opSync:
 		c := p.content(o.file)
-		c.synced = slices.Clone(c.now)
+		c.synced = c.bytes(Loss{file: never, sector: always})
+	case opFailedSync:
+		c := p.content(o.file)
+		for i := 0; i < len(c.now); i += sectorBytes {
+			c.dropped[i] = true // without effect on a sector that is on the disk
+		}
 	case opSyncDir:
 		f := p.dir(clean(o.path))
 		f.synced = f.names(None())
@@ -112,7 +122,7 @@ func (p *image) change(name string, o operation) {
 
 func (p *image) content(file int) *content {
 	if p.files[file] == nil {
-		p.files[file] = &content{}
+		p.files[file] = &content{dropped: make(map[int]bool)}
 	}
 	return p.files[file]
 }
@@ -155,7 +165,7 @@ func (c *content) bytes(loss Loss) []byte {
 	left := slices.Clone(c.synced)
 	for i := 0; i < len(c.now); i += sectorBytes {
 		end := min(i+sectorBytes, len(c.now))
-		if end <= len(c.synced) && slices.Equal(c.now[i:end], c.synced[i:end]) || !loss.sector() {
+		if c.dropped[i] || end <= len(c.synced) && slices.Equal(c.now[i:end], c.synced[i:end]) || !loss.sector() {
 			continue
 		}
 		if grow := end - len(left); grow > 0 {
