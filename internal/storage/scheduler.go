@@ -1,40 +1,96 @@
 package storage
 
 import (
-	"sync/atomic"
+	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// delayedScheduler schedules compactions, but none while pebble.Open runs. If Open flushes, starts
+// delayedScheduler runs one compaction at a time, but none while pebble.Open runs. If Open flushes, starts
 // a compaction and then fails, it frees the caches that the compaction uses, which then panics on a
 // goroutine of its own: a disk that breaks at that moment would end the process.
 //
-// It wraps the usual scheduler without its goroutine, which a failed Open would leak. That
-// goroutine adapts to changes of the number of concurrent compactions, which never changes here.
+// Unlike Pebble's scheduler it has no goroutine, which a failed Open would leak.
 type delayedScheduler struct {
-	pebble.CompactionScheduler
-	started atomic.Bool
+	db pebble.DBForCompaction
+	// granting counts the calls of db that are running.
+	granting sync.WaitGroup
+
+	// mu guards the fields below. It is not held during calls of db.
+	mu sync.Mutex
+	// busy is set until start, and while a compaction runs or the next one is looked for.
+	busy bool
+	// refused is set if a compaction may be waiting that db was not asked for yet.
+	refused      bool
+	unregistered bool
 }
 
 func newDelayedScheduler() *delayedScheduler {
-	return &delayedScheduler{CompactionScheduler: pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()}
+	return &delayedScheduler{busy: true}
+}
+
+// start allows compactions, once pebble.Open has succeeded.
+func (g *delayedScheduler) start() { g.Done() }
+
+// Register implements pebble.CompactionScheduler.
+func (g *delayedScheduler) Register(_ int, db pebble.DBForCompaction) { g.db = db }
+
+// Unregister implements pebble.CompactionScheduler.
+func (g *delayedScheduler) Unregister() {
+	g.mu.Lock()
+	g.unregistered = true
+	g.mu.Unlock()
+	g.granting.Wait()
 }
 
 // TrySchedule implements pebble.CompactionScheduler.
 func (g *delayedScheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
-	if !g.started.Load() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.busy || g.unregistered {
+		g.refused = true
 		return false, nil
 	}
-	return g.CompactionScheduler.TrySchedule()
+	g.busy = true
+	return true, g
 }
 
-// start allows compactions, once pebble.Open has succeeded.
-func (g *delayedScheduler) start() {
-	g.started.Store(true)
-	// Pebble asks again for a compaction that was refused when another one is done, so report one
-	// as done.
-	if ok, handle := g.TrySchedule(); ok {
-		handle.Done()
+// Done implements pebble.CompactionGrantHandle. It starts the next compaction, if one is waiting.
+func (g *delayedScheduler) Done() {
+	for first := true; g.beginGrant(first); first = false {
+		if g.grant() {
+			return
+		}
 	}
 }
+
+// beginGrant reports whether db has to be asked for a waiting compaction. Otherwise the scheduler is idle.
+func (g *delayedScheduler) beginGrant(first bool) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.busy = (first || g.refused) && !g.unregistered
+	g.refused = false
+	if g.busy {
+		g.granting.Add(1)
+	}
+	return g.busy
+}
+
+// grant starts a waiting compaction, and reports whether there was one.
+func (g *delayedScheduler) grant() bool {
+	defer g.granting.Done()
+	waiting, _ := g.db.GetWaitingCompaction()
+	return waiting && g.db.Schedule(g)
+}
+
+// UpdateGetAllowedWithoutPermission implements pebble.CompactionScheduler.
+func (*delayedScheduler) UpdateGetAllowedWithoutPermission() {}
+
+// Started implements pebble.CompactionGrantHandle.
+func (*delayedScheduler) Started() {}
+
+// MeasureCPU implements pebble.CompactionGrantHandle.
+func (*delayedScheduler) MeasureCPU(pebble.CompactionGoroutineKind) {}
+
+// CumulativeStats implements pebble.CompactionGrantHandle.
+func (*delayedScheduler) CumulativeStats(pebble.CompactionGrantHandleStats) {}
