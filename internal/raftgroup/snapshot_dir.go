@@ -82,6 +82,11 @@ func (d snapshotDir) writeMeta(m *snapshotMeta) error {
 	if err := d.FS.Rename(temporary, d.path(metaFile)); err != nil {
 		return err
 	}
+	return d.sync()
+}
+
+// sync makes the names in the directory durable.
+func (d snapshotDir) sync() error {
 	dir, err := d.FS.OpenDir(d.Dir)
 	if err != nil {
 		return err

@@ -49,6 +49,13 @@ func OpenSnapshots(o SnapshotOptions) (*SnapshotStore, error) {
 	if s.newest, err = s.dir.readMeta(); err != nil {
 		return nil, fmt.Errorf("read %s: %w", s.dir.path(metaFile), err)
 	}
+	// The metadata may have been renamed without a successful sync. Nothing that the previous metadata needs may
+	// be removed until the new one is durable.
+	if s.newest.index > 0 {
+		if err := s.dir.sync(); err != nil {
+			return nil, fmt.Errorf("sync %s: %w", o.Dir, err)
+		}
+	}
 	if err := s.dir.removeOldStates(s.newest.generation); err != nil {
 		return nil, err
 	}

@@ -2,8 +2,11 @@ package storage_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -98,6 +101,46 @@ func TestOpen_AfterPowerFailureAtAnyOperation(t *testing.T) {
 			}
 		}
 		t.Logf("seed %d: %d operations, %d images", seed, f.disk.Len(), images)
+	}
+}
+
+// What Open has read from a manifest whose sync had failed survives a power failure.
+func TestOpen_AfterAFailedSyncOfTheManifest(t *testing.T) {
+	disk := memdisk.New()
+	s := mustOpen(t, disk)
+	entries := []effects{{index: 1, writes: [][2]string{{"key", "value"}}}}
+	must(t, apply(s, entries))
+	must(t, s.Flush())
+	mustClose(t, s)
+	names, err := disk.List(dir)
+	must(t, err)
+	for _, name := range names {
+		if strings.HasPrefix(name, "MANIFEST-") {
+			leaveInCache(t, disk, disk.PathJoin(dir, name))
+		}
+	}
+	s = mustOpen(t, disk)
+	fs, err := disk.After(disk.Len(), memdisk.Worst())
+	mustClose(t, s)
+	must(t, err)
+	mustRecover(t, fs, map[uint64]model{1: play(model{}, entries)}, 1, "after a failed sync")
+}
+
+// leaveInCache replaces a file with a copy whose sync has failed.
+func leaveInCache(t *testing.T, disk *memdisk.Disk, path string) {
+	t.Helper()
+	old, err := disk.Open(path)
+	must(t, err)
+	data, err := io.ReadAll(old)
+	must(t, errors.Join(err, old.Close()))
+	file, err := disk.Create(path, vfs.WriteCategoryUnspecified)
+	must(t, err)
+	defer mustClose(t, file)
+	_, err = file.Write(data)
+	must(t, err)
+	disk.FailSync(1)
+	if err := file.Sync(); !errors.Is(err, memdisk.ErrSync) {
+		t.Fatalf("Sync = %v", err)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate/internal/level"
+	"github.com/quorate/quorate/internal/storage/resync"
 )
 
 // Open opens the log in o.Dir, or creates one if the directory is empty.
@@ -107,21 +108,37 @@ func (d directory) list() (dirFiles, error) {
 }
 
 // trimSpares keeps a few spares of the right size, and removes the others, such as one that a crash
-// left unfinished.
+// left unfinished. It also removes a spare that never had a header: its sync may have failed, and then
+// the file is shorter on the disk than it appears.
 func (d directory) trimSpares(found dirFiles, size int64) ([]string, error) {
 	var keep []string
 	for _, path := range found.spares {
-		info, err := d.fs.Stat(path)
+		usable, err := d.isUsableSpare(path, size)
 		if err != nil {
 			return nil, fmt.Errorf("check spare: %w", err)
 		}
-		if info.Size() == size && len(keep) < sparesMax {
+		if usable && len(keep) < sparesMax {
 			keep = append(keep, path)
 		} else if err := d.remove(path); err != nil {
 			return nil, err
 		}
 	}
 	return keep, nil
+}
+
+// isUsableSpare reports whether a file has a size, and begins like a segment.
+func (d directory) isUsableSpare(path string, size int64) (bool, error) {
+	info, err := d.fs.Stat(path)
+	if err != nil || info.Size() != size {
+		return false, err
+	}
+	file, err := d.fs.Open(path)
+	if err != nil {
+		return false, err
+	}
+	magic := make([]byte, len(segmentMagic))
+	err = errors.Join(readFull(file, magic, 0), file.Close())
+	return string(magic) == segmentMagic, err
 }
 
 // openVotes opens the vote file, or creates it if the directory is empty.
@@ -203,10 +220,10 @@ func (l *Log) replay() error {
 		l.segments.next = l.segments.live[p.tail+1]
 		l.segments.live = l.segments.live[:p.tail+1]
 	}
-	// If only the process has crashed, the last batch may be in the page cache alone. It must be
-	// durable before a later one is written: otherwise a power failure could tear it and keep the
-	// later one, which would look like damage.
-	if err := tail.file.SyncData(); err != nil {
+	// If only the process has ended, the last batch may be in the page cache alone. It must be
+	// durable before it is acknowledged or a later one is written: otherwise a power failure could tear
+	// it and keep the later one, which would look like damage.
+	if err := resync.Range(tail.file, p.start, p.offset+markBytes); err != nil {
 		return fmt.Errorf("sync %s: %w", tail.path, err)
 	}
 	l.stream = stream{segment: tail, offset: p.offset, limit: tail.limit, batch: p.last}

@@ -29,10 +29,10 @@ type replay struct {
 	anchor *segment
 	// last is the number of the last batch that was applied.
 	last uint64
-	// tail is the position in the chain of the segment in which last ends, at offset. Without a
-	// batch they are 0 and headerBytes.
-	tail   int
-	offset int64
+	// tail is the position in the chain of the segment that has last, from start to offset. Without a
+	// batch they are 0, headerBytes and headerBytes.
+	tail          int
+	start, offset int64
 	// gapPath and gapOffset are the position at which the batch after last is missing.
 	gapPath   string
 	gapOffset int64
@@ -59,7 +59,7 @@ type recordAt struct {
 
 // run replays the chain.
 func (p *replay) run(chain []*segment) error {
-	p.offset = headerBytes
+	p.start, p.offset = headerBytes, headerBytes
 	for i, s := range chain {
 		data, err := p.load(s)
 		if err != nil {
@@ -145,7 +145,7 @@ func (p *replay) replaySegment(i int, s *segment, data []byte) (int64, error) {
 			}
 		}
 		p.last = r.batch
-		p.tail, p.offset = i, offset
+		p.tail, p.start, p.offset = i, p.batch[0].offset, offset
 		p.gapPath, p.torn = "", tornTail{}
 		p.batch = p.batch[:0]
 	}

@@ -196,7 +196,7 @@ func (d directory) createVote(group uint64) error {
 	return d.rename(draft, d.fs.PathJoin(d.dir, voteName))
 }
 
-// openVote opens the vote file and repairs an outdated or damaged copy.
+// openVote opens the vote file and writes both copies again, which repairs an outdated or damaged one.
 func (d directory) openVote(group uint64) (*voteFile, error) {
 	path := d.fs.PathJoin(d.dir, voteName)
 	file, err := d.fs.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
@@ -222,23 +222,20 @@ func (f *voteFile) recover(group uint64) error {
 	if firstErr != nil && secondErr != nil {
 		return fmt.Errorf("%s: both copies: %w; without them this node could vote twice in a term", f.path, firstErr)
 	}
-	newest, stale := first, int64(voteBlockBytes)
-	if firstErr != nil || (secondErr == nil && second.sequence > first.sequence) {
-		newest, stale = second, 0
+	newest, offset := first, int64(0)
+	if firstErr != nil || (secondErr == nil && second.sequence >= first.sequence) {
+		newest, offset = second, voteBlockBytes
 	}
 	if newest.group != group {
 		return fmt.Errorf("%s belongs to group %d, not %d", f.path, newest.group, group)
 	}
 	f.block = newest
-	if firstErr == nil && secondErr == nil && first.sequence == second.sequence {
-		return nil
+	// Either copy may be in the page cache alone, and a sync is not enough (package resync). The newest
+	// one must be durable before the other one is overwritten.
+	if err := f.writeCopy(newest, offset); err != nil {
+		return err
 	}
-	// The newest copy may be in the page cache alone. It must be durable before the other one is
-	// overwritten.
-	if err := f.file.SyncData(); err != nil {
-		return fmt.Errorf("sync %s: %w", f.path, err)
-	}
-	return f.writeCopy(newest, stale)
+	return f.writeCopy(newest, voteBlockBytes-offset)
 }
 
 // readCopy reads a copy. The first error says what is wrong with the copy, the second one that the

@@ -51,10 +51,11 @@ var layers = map[string]int{
 	"internal/test/seeds":   1,
 	"internal/test/wallets": 1,
 
-	"internal/atomicfile": 2,
-	"auth":                2,
-	"internal/admission":  2,
-	"internal/collection": 2,
+	"internal/atomicfile":     2,
+	"auth":                    2,
+	"internal/admission":      2,
+	"internal/collection":     2,
+	"internal/storage/resync": 2,
 
 	"kv":                        3,
 	"httpapi":                   3,
@@ -205,7 +206,7 @@ var alone = []struct {
 	{path: "github.com/spf13", packages: []string{"cli", "cmd/quorate"}},
 	{
 		path:     "github.com/cockroachdb/pebble",
-		packages: []string{"internal/storage/wal", "internal/storage", "internal/raftgroup", "internal/platform", "internal/test/memdisk", "internal/demo", "node", "migrate", "quoratetest"},
+		packages: []string{"internal/storage/wal", "internal/storage/resync", "internal/storage", "internal/raftgroup", "internal/platform", "internal/test/memdisk", "internal/demo", "node", "migrate", "quoratetest"},
 		tests:    true,
 	},
 	{path: "github.com/anishathalye/porcupine", packages: []string{"quoratetest"}, tests: true},
