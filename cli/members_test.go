@@ -66,6 +66,7 @@ n3    3   10.0.0.3:7302  voter   -    1m30s ago  -        yes
 
 func TestMembers_Wait(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
+		ailing := strings.Replace(third, "{", `{"not_ready":"its disk is full",`, 1)
 		for _, tt := range []struct {
 			members    []string
 			conditions string
@@ -82,6 +83,9 @@ func TestMembers_Wait(t *testing.T) {
 			{[]string{leader, voter, lost}, "10.0.0.2:7302=voter,healthy", "n3 does not answer"},
 			{[]string{leader, voter, third}, "n7=voter", `there is no member "n7", only n1, n2, n3`},
 			{[]string{voter, third}, "n2=leader", "n2 is not a leader yet, but a voter"},
+			{[]string{leader, voter, ailing}, "healthy", "n3 cannot serve: its disk is full"},
+			{[]string{leader, voter, ailing}, "n3=voter", "n3 cannot serve: its disk is full"},
+			{[]string{leader, voter, ailing}, "n2=voter", ""},
 			{nil, "healthy", "the cluster has not formed yet"},
 		} {
 			node := mustServe(t, &fake{reply: done}, withStatus(members(tt.members...)))

@@ -101,6 +101,12 @@ func (p *program) printStatus(w io.Writer, s node.Status) error {
 	if s.Cluster != "" {
 		fmt.Fprintf(w, "upgrade  %s\n", p.withOwnNames(s.Upgrade().Summary))
 	}
+	if priorities := leaderPriorities(s); priorities != "" {
+		fmt.Fprintf(w, "priority %s\n", priorities)
+	}
+	if s.Handovers > 0 {
+		fmt.Fprintf(w, "handovers of leadership by this node: %d\n", s.Handovers)
+	}
 	if s.Backups != nil {
 		fmt.Fprintf(w, "backups  %s\n", monitor.DescribeBackups(s.Backups))
 	}
@@ -124,6 +130,17 @@ func (p *program) printStatus(w io.Writer, s node.Status) error {
 		return err
 	}
 	return printReasons(w, s)
+}
+
+// leaderPriorities lists the members whose priority as the leader is not the default.
+func leaderPriorities(s node.Status) string {
+	var list []string
+	for _, m := range s.Members {
+		if m.LeaderPriority != 0 {
+			list = append(list, fmt.Sprintf("%s has %d", m.Name, m.LeaderPriority))
+		}
+	}
+	return strings.Join(list, ", ")
 }
 
 // printReasons prints why members were not reached or cannot serve, and what can be done if too many are lost.

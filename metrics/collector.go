@@ -57,6 +57,8 @@ func (s scrape) server(status node.Status, counts stats.Snapshot) {
 	s.gauge("server_is_leader", "1 if this node leads.", oneIf(status.Role == node.Leader))
 	s.gauge("server_ready", "1 if this node can serve, as /readyz says.", oneIf(counts.Ready))
 	s.counter("server_leader_changes_seen_total", "Terms of which this node has known the leader.", counts.LeaderChanges.Load())
+	s.counter("server_handovers_total", "Times that this node has handed over leadership because of its health or its priority.", status.Handovers)
+	s.gauge("server_leader_priority", "Priority of this node as the leader.", float64(status.LeaderPriority))
 	s.gauge("cluster_level", "Level of the cluster, which decides the formats that it stores and sends; 0 while it forms.", float64(status.Level))
 	s.gauge("upgrade_finish_due", "1 if all members support a higher level than that of the cluster.", oneIf(status.FinishDue))
 	s.gauge("raft_term", "Current term.", float64(status.Term))

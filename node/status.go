@@ -42,6 +42,11 @@ type Status struct {
 	Term    uint64 `json:"term"`
 	// NotReady is the error of Node.Health; empty if the node can serve.
 	NotReady string `json:"not_ready,omitempty"`
+	// LeaderPriority is Config.LeaderPriority.
+	LeaderPriority int `json:"leader_priority,omitempty"`
+	// Handovers counts how often this node has handed over leadership since it started, because it was slow or
+	// unhealthy, or another voter had a higher priority.
+	Handovers uint64 `json:"handovers,omitempty"`
 	// Leader is the id of the leader, empty while there is none.
 	Leader string `json:"leader"`
 	// LeaderPeer is the peer address of the leader.
@@ -133,6 +138,8 @@ type Member struct {
 	// NotReady says why a member that was reached cannot serve; empty if it can. A member of release 6dd6c22
 	// does not report that, and is judged by its role and term.
 	NotReady string `json:"not_ready,omitempty"`
+	// LeaderPriority is Config.LeaderPriority of the member.
+	LeaderPriority int `json:"leader_priority,omitempty"`
 	// FirstIndex is the oldest entry in the log of the member, as in Status. It is 0 if ArchiveLog cannot get entries
 	// from the member, because it has no data yet or runs release 6dd6c22.
 	FirstIndex uint64 `json:"first_index,omitempty"`
@@ -228,6 +235,7 @@ func (n *Node) own() Status {
 	s := Status{
 		ID: string(id.Node), Name: n.exchange.own().title(), Cluster: id.Cluster, Service: id.Service, Peer: id.Peer, Role: Forming,
 		Revision: r.State.Revision, AppliedIndex: r.State.Index, StateHash: fmt.Sprintf("%016x", r.State.Chain),
+		LeaderPriority: n.config.LeaderPriority, Handovers: n.replica.Counters().Handovers.Load(),
 	}
 	if id.Cluster != "" {
 		s.Level = id.Version
@@ -282,7 +290,7 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) statusReply {
 	m.Role, m.Term, m.AppliedIndex, m.StateHash = status.Role, status.Term, status.AppliedIndex, status.StateHash
 	// The member read its clock between the question and the answer.
 	m.ClockOffsetMS = max(status.NowMS-n.config.platform.Now().UnixMilli(), 0) + min(status.NowMS-asked.UnixMilli(), 0)
-	m.Calls, m.NotReady = status.Calls, status.NotReady
+	m.Calls, m.NotReady, m.LeaderPriority = status.Calls, status.NotReady, status.LeaderPriority
 	if status.LevelMax > 0 { // not 6dd6c22
 		m.FirstIndex = status.FirstIndex
 	}

@@ -11,13 +11,16 @@ import (
 )
 
 // cluster returns the status of members, which are written as a name and a letter: leader, voter, learner (c, for
-// catching up) or lost (x).
+// catching up), lost (x), or a voter that cannot serve (a, for ailing).
 func cluster(term uint64, members ...string) (s node.Status) {
 	for _, text := range members {
 		name, state := text[:2], text[2]
 		m := node.Member{ID: name, Name: name, Voter: state != 'c', Reached: state != 'x', Term: term}
 		if state == 'l' {
 			m.Role, s.Leader = node.Leader, name
+		}
+		if state == 'a' {
+			m.NotReady = "its disk is full"
 		}
 		s.Members = append(s.Members, m)
 	}
@@ -40,6 +43,9 @@ func TestMonitor_Events(t *testing.T) {
 		{cluster(3, "n1x", "n2l", "n3v"), "degraded", []string{"n3 answers again", "A majority answers again", "n2 leads in term 3"}},
 		{cluster(3, "n1x", "n2l", "n3v", "n4c"), "degraded", []string{"n4 joined as member n4"}},
 		{cluster(3, "n2l", "n3v", "n4v"), "ok", []string{"n4 has caught up and votes", "Member n1 (n1) was removed"}},
+		{cluster(3, "n2l", "n3a", "n4v"), "degraded", []string{"n3 cannot serve: its disk is full"}},
+		{cluster(3, "n2l", "n3v", "n4v"), "ok", []string{"n3 can serve"}},
+		{cluster(4, "n2a", "n3a", "n4l"), "degraded", []string{"n4 leads in term 4"}},
 	} {
 		view := m.Observe(time.Unix(int64(i), 0), step.status)
 		var texts []string
