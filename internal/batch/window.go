@@ -58,7 +58,7 @@ func (w *window) awaitRoom(log Log) {
 			if log.Accepted() {
 				return
 			}
-			wait = spacing
+			wait = time.Since(w.newest) / 4 // nothing tells of it, and a disk may hang for long
 		}
 		timer := time.NewTimer(wait)
 		select {

@@ -106,8 +106,8 @@ func TestBatcher_Window_FollowsOnlyAnAcceptedEntry(t *testing.T) {
 			t.Errorf("no entry follows one that is in the log: %v", seen)
 		}
 		began := time.Now()
-		if err := b.Settle(t.Context()); err != nil || time.Since(began) != 35*time.Millisecond {
-			t.Errorf("Settle returns %v after %v, want the 35 ms of the second entry", err, time.Since(began))
+		if err := b.Settle(t.Context()); err != nil || time.Since(began) < 30*time.Millisecond {
+			t.Errorf("Settle returns %v after %v, before the second entry is committed", err, time.Since(began))
 		}
 		mustSay(t, <-first, "first")
 		mustSay(t, <-second, "second")

@@ -45,13 +45,13 @@ func (g *Group) submit(i *instance, data []byte) Proposal {
 // LastLogged returns the index of the last entry in the log of this node.
 func (g *Group) LastLogged() uint64 { return g.config.WAL.LastIndex() }
 
-// InLog reports whether the log of this node has an entry after an index. raft itself tells only of a commit or
-// a failure.
+// InLog reports whether the log of this node has an entry after an index, and has synced it. raft itself tells only of
+// a commit or a failure. Before the sync, the next entry would block the main goroutine of raft.
 func (g *Group) InLog(after uint64, data []byte) bool {
 	for index := g.LastLogged(); index > after; index-- {
 		e, err := g.config.WAL.Entry(index)
 		if err != nil || bytes.Equal(e.Data, data) {
-			return err == nil
+			return err == nil && g.config.WAL.Durable(index) == index
 		}
 	}
 	return false
