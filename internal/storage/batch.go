@@ -32,6 +32,10 @@ type Batch struct {
 	readBytes  int
 	// writeCount counts the calls of Set and Delete.
 	writeCount uint64
+	// gaps are ranges without a live key in the batch, which its scans have found. lastSet is writeCount after the
+	// newest Set.
+	gaps    *gapTree
+	lastSet uint64
 	// bytes is the size of the writes in the log, from above. It does not count what was rolled
 	// back.
 	bytes int
@@ -46,6 +50,7 @@ type savepoint struct {
 	writes      int // length of the journal
 	bytes       int
 	expiryStats ExpiryStats
+	gaps        *gapTree
 }
 
 // Begin begins a batch on the view. The batch can be used until the view is released.
@@ -101,6 +106,10 @@ func (b *Batch) put(space Space, key, value []byte, deleted bool) {
 	if w.deleted && !deleted {
 		w.recreatedAt = b.writeCount
 	}
+	if !deleted {
+		b.lastSet = b.writeCount
+		b.gaps = b.gaps.without(b.key)
+	}
 	// Clip it: a reader that appends to the value must not write into its memory.
 	w.value, w.deleted = slices.Clip(value), deleted
 }
@@ -111,7 +120,7 @@ func (b *Batch) Bytes() int { return b.bytes }
 // Accept makes the writes so far permanent: Rollback will not undo them.
 func (b *Batch) Accept() {
 	b.clearJournal()
-	b.accepted = savepoint{bytes: b.bytes, expiryStats: b.expiryStats}
+	b.accepted = savepoint{bytes: b.bytes, expiryStats: b.expiryStats, gaps: b.gaps}
 }
 
 // Rollback undoes the writes since the last Accept.
@@ -123,12 +132,15 @@ func (b *Batch) Rollback() {
 // Savepoint returns a function that undoes the writes since the call of Savepoint. It must not be
 // called after Accept or Rollback, or after the function of an earlier savepoint.
 func (b *Batch) Savepoint() (restore func()) {
-	to := savepoint{writes: len(b.journal), bytes: b.bytes, expiryStats: b.expiryStats}
+	to := savepoint{writes: len(b.journal), bytes: b.bytes, expiryStats: b.expiryStats, gaps: b.gaps}
 	return func() { b.rollbackTo(to) }
 }
 
 func (b *Batch) rollbackTo(to savepoint) {
 	invariant.Must(to.writes <= len(b.journal), "a savepoint is not older than the last Accept")
+	if to.writes < len(b.journal) {
+		b.gaps = to.gaps
+	}
 	b.rollback(to.writes)
 	b.bytes, b.expiryStats = to.bytes, to.expiryStats
 }
@@ -288,6 +300,8 @@ type Scan struct {
 	stored    keyValue // next key of before, if hasStored
 	hasStored bool
 	startedAt uint64
+	last      lastKey
+	steps     int64 // counts the deleted keys that Next has passed, and its jumps
 }
 
 // Scan returns the keys of a space from start up to, but without, end. Writes during the scan are
@@ -311,32 +325,62 @@ func (b *Batch) scan(space Space, start, end []byte, d direction) *Scan {
 
 // Next returns the next key and its value.
 func (s *Scan) Next() (key, value []byte, ok bool) {
+	steps := s.steps
+	key, value, ok = s.nextLive()
+	// The scan does not see keys that were added after it began.
+	if steps = s.steps - steps; steps >= gapStepsMin && s.batch.lastSet <= s.startedAt && !s.before.view.wasAborted() {
+		s.batch.gaps = s.batch.gaps.add(gapBetween(s.direction, s.written.lower, s.written.upper, s.last.key, key, steps))
+	}
+	if ok {
+		s.last.set(key)
+	}
+	return key, value, ok
+}
+
+// nextLive returns the next key that is not deleted, and its value.
+func (s *Scan) nextLive() (key, value []byte, ok bool) {
 	b := s.batch
 	for {
-		if key, value, ok = s.step(); !ok {
+		one, ok := s.step()
+		if !ok {
 			return nil, nil, false
 		}
-		b.setKey(s.space, key)
+		b.setKey(s.space, one.key)
 		w := b.find(b.view.store.seed.Hash(b.key))
 		switch {
+		case one.deleted:
 		case w == nil:
-			b.keepForPatch(value)
-			return key, value, true
+			b.keepForPatch(one.value)
+			return one.key, one.value, true
 		case !w.deleted && w.recreatedAt <= s.startedAt:
-			return key, w.value, true
+			return one.key, w.value, true
 		}
+		s.steps++
+		if g := b.gaps.find(b.key); g != nil {
+			s.jump(g)
+		}
+	}
+}
+
+// jump moves past a gap that the scan has reached.
+func (s *Scan) jump(g *gap) {
+	s.steps += jumpSteps
+	s.written.jump(g)
+	if !s.hasStored || !g.isBehind(fullKey(s.space, s.stored.key), s.direction) {
+		s.hasStored = false
+		s.before.jump(g)
 	}
 }
 
 // step returns the next key from the written and the stored ones. The value is the stored one, nil
 // if there is none.
-func (s *Scan) step() (key, value []byte, ok bool) {
+func (s *Scan) step() (keyValue, bool) {
 	if !s.hasStored {
 		s.stored, s.hasStored = s.before.next()
 	}
 	name, own := s.written.peek()
 	if !own && !s.hasStored {
-		return nil, nil, false
+		return keyValue{}, false
 	}
 	order := -1
 	if !own {
@@ -347,11 +391,14 @@ func (s *Scan) step() (key, value []byte, ok bool) {
 	if order <= 0 {
 		s.written.skip()
 	}
+	if order == 0 {
+		s.stored.deleted = false // the batch had written it when the scan began
+	}
 	if order < 0 {
-		return slices.Clip(bytes.Clone(name)), nil, true
+		return keyValue{key: slices.Clip(bytes.Clone(name))}, true
 	}
 	s.hasStored = false
-	return s.stored.key, s.stored.value, true
+	return s.stored, true
 }
 
 // Close closes the scan. Any goroutine may call it.

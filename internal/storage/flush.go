@@ -60,8 +60,10 @@ func (s *Store) rotateMemtable() {
 	var full *flushable
 	s.updateState(func(next *state) {
 		full = next.mutable()
-		full.meta, full.sequence = next.meta, next.sequence
-		next.memtables = []*flushable{newFlushable(s.seed), full}
+		full.meta, full.sequence, full.end = next.meta, next.sequence, next.end
+		empty := newFlushable(s.seed)
+		empty.writesBefore = next.end.writes
+		next.memtables = []*flushable{empty, full}
 	})
 	s.users.Add(1)
 	go func() {
@@ -83,6 +85,7 @@ func (s *Store) flushMemtable(m *flushable) error {
 		s.fail.set(fmt.Errorf("write state: %w", err))
 		return errors.Join(err, batch.Close())
 	}
+	s.ageGaps(m)
 	before, after := s.current.Load().pebble, newPebbleSnapshot(s, m.sequence)
 	s.updateState(func(next *state) {
 		// A new slice: a part of the old one would keep the flushed memtable in memory.

@@ -3,6 +3,8 @@ package storage
 import (
 	"bytes"
 	"errors"
+	"math"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -44,8 +46,17 @@ type mergingIter struct {
 	levels   []iterLevel
 	options  pebble.IterOptions
 	iterator *pebble.Iterator // nil if the range is empty
-	err      error
-	// direction is set before open.
+	// pebblePaused means that Pebble has keys left, but is not among the levels. It continues at
+	// pebbleSeek, or where it is if that is nil.
+	pebblePaused bool
+	pebbleSeek   []byte
+	err          error
+	// steps is the work so far, in keys that were visited; pebbleSteps is the part inside Pebble.
+	steps, pebbleSteps int64
+	// ahead is the next gap; nil if there is none.
+	ahead *gap
+	// gaps, which may be nil, and direction are set before open.
+	gaps      *gapTree
 	direction direction
 	valid     bool // the iterator is at a key, and there was no error
 	key       []byte
@@ -61,10 +72,25 @@ type iterLevel struct {
 	iter     memtable.Iter   // keys of the run after key
 }
 
+// pebbleAge is the age of Pebble, which is older than every memtable.
+const pebbleAge = math.MaxInt
+
 // open positions the iterator at the first key from lower up to, but without, upper. The memtables
 // are ordered from the newest to the oldest; r is older than all of them.
 func (m *mergingIter) open(memtables []*flushable, r pebble.Reader, sequence uint64, lower, upper []byte) {
 	m.sequence = sequence
+	m.options = pebble.IterOptions{LowerBound: lower, UpperBound: upper}
+	m.findGap(m.start())
+	if g := m.ahead; g != nil && m.direction.compare(g.end(!m.direction), m.start()) <= 0 {
+		g.use()
+		if m.direction == descending {
+			upper = g.lower
+		} else {
+			lower = g.upper
+		}
+		m.options = pebble.IterOptions{LowerBound: lower, UpperBound: upper}
+		m.findGap(m.start())
+	}
 	if bytes.Compare(lower, upper) >= 0 {
 		return
 	}
@@ -76,30 +102,87 @@ func (m *mergingIter) open(memtables []*flushable, r pebble.Reader, sequence uin
 			}
 		}
 	}
-	m.options = pebble.IterOptions{LowerBound: lower, UpperBound: upper}
 	if m.iterator, m.err = r.NewIter(&m.options); m.err != nil {
 		return
 	}
-	if m.first() {
-		m.push(iterLevel{key: m.iterator.Key(), age: len(memtables)})
-	}
-	m.err = m.iterator.Error()
+	m.pebblePaused, m.pebbleSeek = true, m.start()
 	m.next()
+}
+
+// start returns the bound at which the iterator begins.
+func (m *mergingIter) start() []byte {
+	if m.direction == descending {
+		return m.options.UpperBound
+	}
+	return m.options.LowerBound
 }
 
 // next moves to the next key that has a value.
 func (m *mergingIter) next() {
 	m.valid = false
-	for !m.valid && len(m.levels) > 0 && m.err == nil {
-		m.nextKey()
+	for !m.valid && m.err == nil {
+		if m.pebblePaused {
+			m.resumePebble()
+		}
+		if m.err != nil || len(m.levels) == 0 && !m.pebblePaused {
+			break
+		}
+		if m.gapIsNext() {
+			m.jump(m.ahead)
+		} else {
+			m.nextKey()
+		}
 	}
 	m.valid = m.valid && m.err == nil
+}
+
+// gapIsNext reports whether no level has a key before the next gap.
+func (m *mergingIter) gapIsNext() bool {
+	return m.ahead != nil && (len(m.levels) == 0 || !m.ahead.isAhead(m.levels[0].key, m.direction))
+}
+
+// findGap sets ahead to the first gap of the range from a bound on.
+func (m *mergingIter) findGap(from []byte) {
+	m.ahead = m.gaps.next(from, m.direction)
+	if g := m.ahead; g != nil && (bytes.Compare(g.lower, m.options.UpperBound) >= 0 || bytes.Compare(g.upper, m.options.LowerBound) <= 0) {
+		m.ahead = nil
+	}
+}
+
+// jump moves all levels past a gap. No level may have a key before the gap that is still needed.
+func (m *mergingIter) jump(g *gap) {
+	g.use()
+	m.steps += jumpSteps
+	levels := m.levels
+	m.levels = m.levels[:0]
+	for _, l := range levels {
+		switch {
+		case g.isBehind(l.key, m.direction):
+			m.push(l)
+		case l.memtable == nil:
+			m.pebblePaused = true
+		default:
+			if m.direction == descending {
+				l.iter.DropFrom(g.lower)
+			} else {
+				l.iter.DropBefore(g.upper)
+			}
+			if m.advance(&l) {
+				m.push(l)
+			}
+		}
+	}
+	if m.pebblePaused {
+		m.pebbleSeek = g.end(m.direction)
+	}
+	m.findGap(g.end(m.direction))
 }
 
 // nextKey consumes the first key in all levels. Its value is that of the newest level with a
 // visible write of the key.
 func (m *mergingIter) nextKey() {
 	m.fullKey = append(m.fullKey[:0], m.levels[0].key...)
+	m.steps++
 	found := false
 	for len(m.levels) > 0 && bytes.Equal(m.levels[0].key, m.fullKey) {
 		if !found {
@@ -137,34 +220,61 @@ func (m *mergingIter) advanceFirst() {
 	m.siftDown()
 }
 
-// advance moves a level to its next key. It returns false after the last one.
+// advance moves a level of a memtable to its next key. It returns false after the last one, and for
+// Pebble, which pauses until its next key is needed.
 func (m *mergingIter) advance(l *iterLevel) (ok bool) {
 	switch {
-	case l.memtable != nil && m.direction == descending:
-		l.key, ok = l.iter.Prev()
-		return ok
-	case l.memtable != nil:
-		l.key, ok = l.iter.Next()
-		return ok
+	case l.memtable == nil:
+		m.pebblePaused = true
 	case m.direction == descending:
-		ok = m.iterator.Prev()
+		l.key, ok = l.iter.Prev()
 	default:
-		ok = m.iterator.Next()
+		l.key, ok = l.iter.Next()
 	}
-	if !ok {
-		m.err = errors.Join(m.err, m.iterator.Error())
-		return false
-	}
-	l.key = m.iterator.Key()
-	return true
+	return ok
 }
 
-// first moves the iterator of Pebble to the first key to visit.
-func (m *mergingIter) first() bool {
-	if m.direction == descending {
-		return m.iterator.Last()
+// resumePebble moves Pebble to its next key and adds that to the levels, unless it has to pause before.
+func (m *mergingIter) resumePebble() {
+	var validity pebble.IterValidityState
+	switch limit := m.pebbleLimit(); {
+	case m.direction == descending && m.pebbleSeek != nil:
+		validity = m.iterator.SeekLTWithLimit(m.pebbleSeek, limit)
+	case m.direction == descending:
+		validity = m.iterator.PrevWithLimit(limit)
+	case m.pebbleSeek != nil:
+		validity = m.iterator.SeekGEWithLimit(m.pebbleSeek, limit)
+	default:
+		validity = m.iterator.NextWithLimit(limit)
 	}
-	return m.iterator.First()
+	m.pebblePaused, m.pebbleSeek = validity == pebble.IterAtLimit, nil
+	switch validity {
+	case pebble.IterValid:
+		m.push(iterLevel{key: m.iterator.Key(), age: pebbleAge})
+	case pebble.IterExhausted:
+		m.err = m.iterator.Error()
+	}
+	steps := int64(m.iterator.Stats().ForwardStepCount[pebble.InternalIterCall] + m.iterator.Stats().ReverseStepCount[pebble.InternalIterCall])
+	m.steps += steps - m.pebbleSteps
+	m.pebbleSteps = steps
+}
+
+// pebbleLimit returns where Pebble is to pause: after the next key of the memtables, or at the next gap; nil if there is
+// neither. Pebble passes its deleted keys unseen, and must not pass those of a gap, or those after the key that the
+// caller gets next: no gap would be recorded for them.
+func (m *mergingIter) pebbleLimit() []byte {
+	switch {
+	case m.gapIsNext():
+		return m.ahead.end(!m.direction)
+	case len(m.levels) == 0:
+		return nil
+	case m.direction == descending:
+		return m.levels[0].key // this limit is inclusive
+	}
+	// fullKey is free until nextKey.
+	key := m.levels[0].key
+	m.fullKey = append(append(slices.Grow(m.fullKey[:0], len(key)+1), key...), 0)
+	return m.fullKey
 }
 
 // before reports whether level a is visited before level b.

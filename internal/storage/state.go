@@ -21,14 +21,21 @@ type state struct {
 	// memtables holds the mutable one first, and after it the one that is being flushed, if any.
 	memtables []*flushable
 	pebble    *pebbleSnapshot
+	// end is the position after the newest commit.
+	end writePosition
+	// gaps is nil if none is known. Their position is not after end, and the memtables have all writes since.
+	gaps *knownGaps
 }
 
 // flushable is a memtable and what its flush needs.
 type flushable struct {
 	*memtable.Table
-	// meta and sequence belong to the newest commit in the table. They are set when it is rotated.
+	// meta, sequence and end belong to the newest commit in the table. They are set when it is rotated.
 	meta     Meta
 	sequence uint64
+	end      writePosition
+	// writesBefore is the number of writes in earlier memtables.
+	writesBefore int64
 	// flushed is closed once Pebble has all writes of the table.
 	flushed chan struct{}
 	// replyBytes is the size of the cached replies in the table, sessionBytes that of sessions.

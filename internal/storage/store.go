@@ -190,6 +190,8 @@ type Store struct {
 	// stateMu is held while current is replaced.
 	stateMu sync.Mutex
 	current atomic.Pointer[state]
+	// gapsMu is held while the gaps of the current state are replaced. Commits never wait for it.
+	gapsMu sync.Mutex
 	// l0Backlog is true while compactions do not keep up.
 	l0Backlog atomic.Bool
 	// writeCounts counts the writes since the store was opened, and reclaimed is those that the last
@@ -380,7 +382,8 @@ func (s *Store) commit(all []write, m Meta) error {
 	if writesShapes(all) {
 		shapes = sequence
 	}
-	s.updateState(func(now *state) { now.meta, now.sequence, now.shapesSequence = m, sequence, shapes })
+	end := writePosition{writes: now.end.writes + int64(len(all)), inTable: now.mutable().End()}
+	s.updateState(func(now *state) { now.meta, now.sequence, now.shapesSequence, now.end = m, sequence, shapes, end })
 	return nil
 }
 

@@ -71,25 +71,30 @@ func (b *Batch) scanBefore(space Space, start, end []byte, d direction) beforeIt
 	return it
 }
 
-// next returns the next key and its value.
+// next returns the next key and its value, also if an unmerged write has deleted it.
 func (it *beforeIter) next() (keyValue, bool) {
 	if len(it.earlier) == 0 {
 		return it.view.next()
 	}
-	for {
-		if !it.hasStored {
-			it.stored, it.hasStored = it.view.next()
-		}
-		w := it.nextWrite()
-		if w == nil {
-			ok := it.hasStored
-			it.hasStored = false
-			return it.stored, ok
-		}
-		it.skip(w.key[1:])
-		if !w.deleted {
-			return keyValue{slices.Clip(bytes.Clone(w.key[1:])), slices.Clip(w.value)}, true
-		}
+	if !it.hasStored {
+		it.stored, it.hasStored = it.view.next()
+	}
+	w := it.nextWrite()
+	if w == nil {
+		ok := it.hasStored
+		it.hasStored = false
+		return it.stored, ok
+	}
+	it.skip(w.key[1:])
+	return keyValue{key: slices.Clip(bytes.Clone(w.key[1:])), value: slices.Clip(w.value), deleted: w.deleted}, true
+}
+
+// jump moves past a gap that the iterator has reached.
+func (it *beforeIter) jump(g *gap) {
+	it.hasStored = it.hasStored && g.isBehind(fullKey(Space(it.view.lower[0]), it.stored.key), it.view.iter.direction)
+	it.view.jump(g)
+	for _, keys := range it.earlier {
+		keys.jump(g)
 	}
 }
 

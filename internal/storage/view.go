@@ -22,6 +22,8 @@ type View struct {
 	store *Store
 	*state
 	released atomic.Bool
+	// ownGaps is the gaps at the end of the state, with those that scans of the view have found; nil until needed.
+	ownGaps atomic.Pointer[knownGaps]
 }
 
 // View returns a view of the current state.
@@ -149,17 +151,22 @@ func (v *View) all(start, end []byte, d direction) iter.Seq2[[]byte, []byte] {
 type viewIter struct {
 	view         *View
 	lower, upper []byte
+	last         lastKey // since the last jump
 	started      bool
 	buffer       []byte // memory of the keys and values returned, which stay valid
 
-	// mu guards iter and open.
-	mu   sync.Mutex
-	iter mergingIter
-	open bool // iter is open and registered with the snapshot
+	// mu guards the fields below.
+	mu      sync.Mutex
+	iter    mergingIter
+	open    bool // iter is open and registered with the snapshot
+	aborted bool // close has closed iter before its end
 }
 
 // keyValue is a key without its space, and its value.
-type keyValue struct{ key, value []byte }
+type keyValue struct {
+	key, value []byte
+	deleted    bool // only from beforeIter
+}
 
 func (v *View) scan(space Space, start, end []byte, d direction) *viewIter {
 	lower, upper := bounds(space, start, end)
@@ -178,24 +185,59 @@ func (s *viewIter) next() (one keyValue, ok bool) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	steps := s.iter.steps
 	if begin {
+		s.iter.gaps = s.view.gapTree()
 		s.view.openIter(&s.iter, s.lower, s.upper)
 		s.open = true
 		s.view.pebble.iters.Store(s, nil)
 	} else if s.open {
 		s.iter.next()
 	}
-	if !s.open || !s.iter.valid {
-		s.closeLocked()
-		return keyValue{}, false
+	ok = s.open && s.iter.valid
+	if ok {
+		one = keyValue{key: s.copy(s.iter.key), value: s.copy(s.iter.value)}
 	}
-	return keyValue{key: s.copy(s.iter.key), value: s.copy(s.iter.value)}, true
+	if steps = s.iter.steps - steps; steps >= gapStepsMin && s.iter.err == nil {
+		s.view.addGap(gapBetween(s.iter.direction, s.lower, s.upper, s.last.key, one.key, steps))
+	}
+	if ok {
+		s.last.set(one.key)
+	} else {
+		s.closeLocked()
+	}
+	return one, ok
+}
+
+// jump moves past a gap of a batch that the iterator has reached. The view may have keys there.
+func (s *viewIter) jump(g *gap) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	d := s.iter.direction
+	if !s.open || g.isBehind(s.iter.fullKey, d) {
+		return
+	}
+	s.iter.jump(g)
+	s.last.key = nil
+	if d == descending {
+		s.upper = g.lower
+	} else {
+		s.lower = g.upper
+	}
+}
+
+// wasAborted reports whether the iterator was closed before its end.
+func (s *viewIter) wasAborted() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.aborted
 }
 
 // close closes the iterator. Any goroutine may call it.
 func (s *viewIter) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.aborted = s.aborted || s.open
 	s.closeLocked()
 }
 
@@ -221,7 +263,7 @@ func (s *viewIter) copy(data []byte) []byte {
 	if len(data) >= sharedBytesLimit {
 		return slices.Clip(bytes.Clone(data))
 	}
-	if cap(s.buffer)-len(s.buffer) < len(data) {
+	if cap(s.buffer)-len(s.buffer) < len(data) || s.buffer == nil { // an empty key must not be nil
 		s.buffer = make([]byte, 0, max(len(data), min(2*cap(s.buffer), bufferBytesMax)))
 	}
 	from := len(s.buffer)

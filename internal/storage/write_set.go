@@ -221,6 +221,12 @@ func (k *writeSetIter) skip() {
 	k.step()
 }
 
+// jump moves to the first key after a gap.
+func (k *writeSetIter) jump(g *gap) {
+	k.from, k.after = g.end(k.direction), k.direction == descending
+	k.seek()
+}
+
 func (w *writeSet) compare(slot int, key []byte) int { return bytes.Compare(w.all[slot].key, key) }
 
 // insertOneByOneMax is the maximum number of new keys that are inserted one by one.

@@ -79,6 +79,12 @@ func (i *Iter) Prev() (key []byte, ok bool) {
 	return key, true
 }
 
+// DropBefore removes the keys before a key.
+func (i *Iter) DropBefore(key []byte) { i.run = i.run[i.arena.search(i.run, key):] }
+
+// DropFrom removes a key and the keys after it.
+func (i *Iter) DropFrom(key []byte) { i.run = i.run[:i.arena.search(i.run, key)] }
+
 // addRun adds a run to others. It merges those that are not twice as long as the new one into it.
 func (a *arena) addRun(runs []Run, added Run) []Run {
 	kept := len(runs)
