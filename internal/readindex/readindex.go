@@ -11,8 +11,12 @@
 // A follower may serve a read once its state reflects the log up to the index that the state of the
 // confirmed leader reflected.
 //
+// The follower's request is itself a confirmation, if the follower is a voter: see Witness.
+//
 // One round confirms leadership for all reads that wait for it. Reads that arrive during a round
-// share the next one, which on a busy node also waits a little for the readers of the last (package linger).
+// share the next one, and never one that has begun. Between distant nodes the next round begins while others are
+// in flight (pace.go). Otherwise it begins after the last one, and on a busy node it also waits a little for the
+// readers of that one (package linger). Time decides when a round begins, but never whether a read is confirmed.
 //
 // Source: D. Ongaro, "Consensus: Bridging Theory and Practice", section 6.4, with a request of its
 // own in place of the round of heartbeats.
@@ -28,27 +32,11 @@ import (
 	"github.com/quorate/quorate/internal/stats"
 )
 
-// Quorum is the raft group as a leader needs it to confirm its leadership.
-type Quorum interface {
-	// LeaderTerm returns the term that this node leads, once the no-op entry of that term was
-	// applied. Its error is an *quorate.Error.
-	LeaderTerm() (term uint64, err error)
-	// Committed returns the commit index that this node knows.
-	Committed() uint64
-	// WaitApplied returns nil once the state of this node reflects the log up to an index that
-	// Committed returned while the node led, or an *quorate.Error.
-	WaitApplied(ctx context.Context, index uint64) error
-	// Voters returns all other voters of the newest configuration.
-	Voters() []string
-	// Confirm asks a voter whether it knows no term later than term. An error is no confirmation.
-	Confirm(ctx context.Context, voter string, term uint64) error
-}
-
 // roundTimeout bounds one round. A voter answers from memory; if a majority takes longer, another
 // leader serves the reads sooner.
 const roundTimeout = 2 * time.Second
 
-// Ask runs one round. Its error is an *quorate.Error. Calls never overlap.
+// Ask runs one round. Its error is an *quorate.Error. Up to roundsMax calls overlap.
 type Ask func(ctx context.Context) (Answer, error)
 
 // Answer is the result of a successful Ask.
@@ -62,24 +50,34 @@ type Coalescer struct {
 	// Rounds gets the duration of each round. It may be replaced before the first one.
 	Rounds *stats.Durations
 
-	ask        Ask
+	ask        func(ctx context.Context, r *round) (Answer, error)
+	quorum     Quorum          // nil on a follower
 	ctx        context.Context // ends with Close
 	cancel     context.CancelFunc
 	goroutines sync.WaitGroup
 	gate       *linger.Gate
 
 	// mu guards the fields below.
-	mu      sync.Mutex
-	next    *round // the round that new reads join; nil if none waits
-	running bool
-	closed  bool
+	mu sync.Mutex
+	// next is the round that new reads join; nil if none waits. If it is not nil, running is not 0.
+	next *round
+	// running counts the goroutines that run rounds.
+	running int
+	// began is when the newest round began.
+	began time.Time
+	pacer pacer
+	// timer calls schedule when the next round is due; nil until it is needed.
+	timer  *time.Timer
+	closed bool
 }
 
 // round is one call of Ask, shared by all reads that joined before it began.
 type round struct {
 	done chan struct{} // closed when Confirmed and err are set
-	// reads counts those that have joined, guarded by Coalescer.mu until the round begins.
-	reads int
+	// reads counts those that have joined, and witnessed holds those among them that have a witness. Coalescer.mu
+	// guards both until the round begins.
+	reads     int
+	witnessed []*witnessedRead
 	Confirmed
 	err error
 }
@@ -95,21 +93,31 @@ type Confirmed struct {
 
 // New returns a Coalescer for the reads of a leader, which asks the voters.
 func New(quorum Quorum) *Coalescer {
-	c := ForFollower(nil)
-	c.ask = func(ctx context.Context) (Answer, error) { return Answer{}, c.confirmLeadership(ctx, quorum) }
+	c := newCoalescer()
+	c.quorum = quorum
+	c.ask = func(ctx context.Context, r *round) (Answer, error) { return Answer{}, c.confirmLeadership(ctx, r) }
 	return c
 }
 
 // ForFollower returns a Coalescer for the reads of a follower, which asks the leader.
 func ForFollower(ask Ask) *Coalescer {
-	ctx, cancel := context.WithCancel(context.Background())
-	return &Coalescer{Rounds: new(stats.Durations), ask: ask, ctx: ctx, cancel: cancel, gate: linger.New()}
+	c := newCoalescer()
+	c.ask = func(ctx context.Context, _ *round) (Answer, error) { return ask(ctx) }
+	return c
 }
 
-// Close aborts the current round and waits for its goroutines.
+func newCoalescer() *Coalescer {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &Coalescer{Rounds: new(stats.Durations), ctx: ctx, cancel: cancel, gate: linger.New()}
+}
+
+// Close aborts the rounds in flight and waits for their goroutines.
 func (c *Coalescer) Close() {
 	c.mu.Lock()
 	c.closed = true
+	if c.timer != nil {
+		c.timer.Stop()
+	}
 	c.mu.Unlock()
 	c.cancel()
 	c.goroutines.Wait()
@@ -125,20 +133,26 @@ func (c *Coalescer) Confirm(ctx context.Context) error {
 // Index returns the result of a round that began after the call. A read of any state that reflects
 // the log up to the index is linearizable.
 func (c *Coalescer) Index(ctx context.Context) (Confirmed, error) {
-	joined := c.join()
+	joined := c.join(nil)
 	if joined == nil {
-		return Confirmed{}, quorate.Errorf(quorate.CodeUnavailable, "the node is closing")
+		return Confirmed{}, errClosing()
 	}
 	select {
 	case <-joined.done:
 		return joined.Confirmed, joined.err
 	case <-ctx.Done():
-		return Confirmed{}, quorate.Errorf(quorate.CodeUnavailable, "the deadline passed before the leader was confirmed")
+		return Confirmed{}, errDeadline()
 	}
 }
 
-// join adds a read to the next round, which has not begun yet. It returns nil after Close.
-func (c *Coalescer) join() *round {
+func errClosing() error { return quorate.Errorf(quorate.CodeUnavailable, "the node is closing") }
+
+func errDeadline() error {
+	return quorate.Errorf(quorate.CodeUnavailable, "the deadline passed before the leader was confirmed")
+}
+
+// join adds a read to the next round, which has not begun yet. witnessed may be nil. It returns nil after Close.
+func (c *Coalescer) join(witnessed *witnessedRead) *round {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
@@ -146,92 +160,96 @@ func (c *Coalescer) join() *round {
 	}
 	if c.next == nil {
 		c.next = &round{done: make(chan struct{})}
+		c.schedule()
 	}
 	joined := c.next
 	joined.reads++
-	c.gate.Arrive(1)
-	if !c.running {
-		c.running = true
-		c.goroutines.Go(c.run)
+	if witnessed != nil {
+		joined.witnessed = append(joined.witnessed, witnessed)
 	}
+	c.gate.Arrive(1)
 	return joined
 }
 
-// run runs one round after the other while reads wait.
-func (c *Coalescer) run() {
-	for {
-		c.mu.Lock()
-		current := c.next
-		c.next = nil
-		if current == nil {
-			c.running = false
-			c.mu.Unlock()
+// schedule starts a goroutine for the next round if that is due, or else sets the timer. If rounds may not overlap,
+// or too many do, the end of a round begins the next one. The caller holds mu.
+func (c *Coalescer) schedule() {
+	if c.next == nil || c.closed {
+		return
+	}
+	if c.running > 0 {
+		pace, overlap := c.pacer.pace()
+		if !overlap || c.running >= roundsMax {
 			return
 		}
-		c.mu.Unlock()
-		current.run(c.ctx, c.ask)
+		if wait := pace - time.Since(c.began); wait > 0 {
+			c.scheduleAfter(wait)
+			return
+		}
+	}
+	c.running++
+	c.began = time.Now()
+	c.goroutines.Go(c.run)
+}
+
+// scheduleAfter sets the timer. The caller holds mu.
+func (c *Coalescer) scheduleAfter(wait time.Duration) {
+	if c.timer != nil {
+		c.timer.Reset(wait)
+		return
+	}
+	c.timer = time.AfterFunc(wait, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.schedule()
+	})
+}
+
+// run runs the next round. While reads wait and no other round is in flight, it runs further ones.
+func (c *Coalescer) run() {
+	for current := c.take(true); current != nil; current = c.take(false) {
+		ctx, cancel := context.WithTimeout(c.ctx, roundTimeout)
+		current.Answer, current.err = c.ask(ctx, current)
+		cancel()
 		c.Rounds.Since(current.Asked)
-		c.gate.Expect(current.reads, c.waiting())
+		waiting, alone := c.measure(current)
+		if !alone {
+			close(current.done)
+			continue
+		}
+		c.gate.Expect(current.reads, waiting)
 		close(current.done)
 		c.gate.Wait(time.Since(current.Asked))
 	}
 }
 
-// waiting returns how many reads wait for the next round.
-func (c *Coalescer) waiting() int {
+// take begins the next round: no read can join it from now on. If it returns nil, the calling goroutine must end.
+// first is set for the first call of a goroutine.
+func (c *Coalescer) take(first bool) *round {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.next == nil {
-		return 0
+	current := c.next
+	if current == nil || !first && c.running > 1 {
+		c.running--
+		c.schedule()
+		return nil
 	}
-	return c.next.reads
+	c.next = nil
+	c.began = time.Now()
+	current.Asked = c.began
+	return current
 }
 
-func (r *round) run(ctx context.Context, ask Ask) {
-	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
-	defer cancel()
-	r.Asked = time.Now()
-	r.Answer, r.err = ask(ctx)
-}
-
-// confirmLeadership is the round of a leader.
-func (c *Coalescer) confirmLeadership(ctx context.Context, quorum Quorum) error {
-	term, err := quorum.LeaderTerm()
-	if err != nil {
-		return err
+// measure notes how long a round took. It returns how many reads wait for the next one, and whether no other round
+// is in flight.
+func (c *Coalescer) measure(ended *round) (waiting int, alone bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if ended.err == nil {
+		c.pacer.add(ended.Asked, time.Since(ended.Asked))
 	}
-	committed := quorum.Committed()
-	if !c.askVoters(ctx, quorum, term) {
-		return quorate.Errorf(quorate.CodeUnavailable, "no majority confirmed this node as the leader")
+	if c.next != nil {
+		waiting = c.next.reads
 	}
-	if err := quorum.WaitApplied(ctx, committed); err != nil {
-		return err
-	}
-	// Compare terms again: a leader that was deposed and re-elected meanwhile leads another term,
-	// whose no-op entry may not be applied yet.
-	if now, err := quorum.LeaderTerm(); err != nil || now != term {
-		return quorate.Errorf(quorate.CodeUnavailable, "the leader changed before it was confirmed")
-	}
-	return nil
-}
-
-// askVoters asks all voters at once and reports whether a majority knows no term later than term.
-// It does not wait for the others.
-func (c *Coalescer) askVoters(ctx context.Context, quorum Quorum, term uint64) bool {
-	voters := quorum.Voters()
-	answers := make(chan error, len(voters))
-	for _, voter := range voters {
-		c.goroutines.Go(func() { answers <- quorum.Confirm(ctx, voter, term) })
-	}
-	// This node is a voter too, and counts for the majority.
-	missing := (len(voters) + 1) / 2
-	for range voters {
-		if missing == 0 {
-			break
-		}
-		if err := <-answers; err == nil {
-			missing--
-		}
-	}
-	return missing == 0
+	return waiting, c.running == 1
 }

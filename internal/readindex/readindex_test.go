@@ -57,7 +57,11 @@ func (q *quorum) WaitApplied(ctx context.Context, index uint64) error {
 	return nil
 }
 
-func (q *quorum) Voters() []string { return q.voters }
+func (q *quorum) Voters() []string {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.voters
+}
 
 func (q *quorum) Confirm(ctx context.Context, voter string, term uint64) error {
 	q.mu.Lock()
