@@ -94,11 +94,13 @@ func clusterID(c *conn, _ [][]byte) {
 	c.reply(resp.BulkValue(c.server.clusterNode(c.server.config.Address, false).id))
 }
 
-// clusterSlots answers CLUSTER SLOTS. As in Redis, it leaves out replicas that have failed.
+// clusterSlots answers CLUSTER SLOTS. As in Redis, it leaves out replicas that have failed, but not if this node is one
+// of them: redis-py 4.3 keeps the role that it first saw for each node, and fails if its old primary is not listed.
 func clusterSlots(c *conn, _ [][]byte) {
 	all := []resp.Value{resp.IntValue(0), resp.IntValue(slots - 1)}
-	for _, n := range c.clusterNodes() {
-		if !n.failed {
+	nodes := c.clusterNodes()
+	for _, n := range nodes {
+		if !n.failed || !nodes[0].myself {
 			all = append(all, resp.ArrayValue(resp.BulkValue(n.host), resp.IntValue(n.port), resp.BulkValue(n.id), resp.ArrayValue()))
 		}
 	}

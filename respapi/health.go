@@ -10,10 +10,11 @@ const (
 	// healthInterval is how often the monitor asks whether the node can serve.
 	healthInterval = 100 * time.Millisecond
 	// leaveAfter is how long a node must be unable to serve before it sends its clients to another one. No node
-	// can serve for a moment during an election.
-	leaveAfter = 2 * time.Second
+	// can serve for a moment during an election. A node needs up to 2 s to notice that it is cut off, and libraries a
+	// second to move, so clients are without service for less than 5 s.
+	leaveAfter = 1500 * time.Millisecond
 	// surveyAfter is when the node begins to ask the other members, so that it has their answers in time.
-	surveyAfter = leaveAfter / 2
+	surveyAfter = leaveAfter / 3
 	// followTime is how long this node has to follow a new leader, once a member that it reaches can serve.
 	followTime = time.Second
 )

@@ -159,7 +159,7 @@ func TestOutage_SendsClientsAway(t *testing.T) {
 		slow.mustAnswer("INCR foo", "-TRYAGAIN timed out")
 		waiting.mustAnswerAll("", down)
 		subscriber.mustEnd()
-		if took := time.Since(began); took < 2*time.Second || took > 2500*time.Millisecond {
+		if took := time.Since(began); took < 1500*time.Millisecond || took > 2*time.Second {
 			t.Errorf("clients were sent away after %v", took)
 		}
 
@@ -180,7 +180,7 @@ func TestOutage_SendsClientsAway(t *testing.T) {
 		if took := time.Since(began); took > time.Second {
 			t.Errorf("the refusals took %v", took)
 		}
-		if got := cluster.slotAddrs(); got != "n3:7301" {
+		if got := cluster.slotAddrs(); got != "n3:7301 n2:7301 n1:7301" {
 			t.Errorf("CLUSTER SLOTS names %s", got)
 		}
 		cluster.mustHave("CLUSTER NODES", "n3:7301@7301 master - ", "n2:7301@7301 slave,fail ", "n1:7301@7301 myself,slave,fail ")
@@ -209,7 +209,7 @@ func TestOutage_CutOff(t *testing.T) {
 			named[c.slotAddrs()] = true
 			time.Sleep(300 * time.Millisecond)
 		}
-		if len(named) != 2 || !named["n2:7301 n3:7301"] || !named["n3:7301 n2:7301"] {
+		if len(named) != 2 || !named["n2:7301 n3:7301 n1:7301"] || !named["n3:7301 n2:7301 n1:7301"] {
 			t.Errorf("CLUSTER SLOTS names %v", named)
 		}
 	})

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/quorate/quorate/internal/resp"
@@ -80,13 +81,15 @@ type section struct {
 	onRequest bool
 }
 
-// sections returns all sections in the order of Redis.
-func sections() []section {
+// sections returns all sections in the order of Redis. They share one status, which takes 300 ms while a member
+// is silent: redis-py sends INFO before it leaves a node.
+func (s *Server) sections() []section {
+	status := sync.OnceValues(s.status)
 	return []section{
 		{name: "server", write: (*Server).infoServer},
 		{name: "clients", write: (*Server).infoClients},
 		{name: "memory", write: (*Server).infoMemory},
-		{name: "persistence", write: (*Server).infoPersistence},
+		{name: "persistence", write: func(_ *Server, text *bytes.Buffer) { infoPersistence(text, status) }},
 		{name: "stats", write: (*Server).infoStats},
 		{name: "replication", write: (*Server).infoReplication},
 		{name: "cpu", write: (*Server).infoCPU},
@@ -94,7 +97,7 @@ func sections() []section {
 		{name: "errorstats", write: (*Server).infoErrorStats},
 		{name: "cluster", write: func(s *Server, text *bytes.Buffer) { field(text, "cluster_enabled", s.clusterEnabled()) }},
 		{name: "keyspace", write: (*Server).infoKeyspace},
-		{name: "quorate", write: (*Server).infoQuorate},
+		{name: "quorate", write: func(_ *Server, text *bytes.Buffer) { infoQuorate(text, status) }},
 	}
 }
 
@@ -111,7 +114,7 @@ func info(c *conn, args [][]byte) {
 		}
 	}
 	var text bytes.Buffer
-	for _, s := range sections() {
+	for _, s := range c.server.sections() {
 		if !asked(s) {
 			continue
 		}
@@ -187,7 +190,7 @@ func megabytes(n uint64) string { return fmt.Sprintf("%.2fM", float64(n)/(1<<20)
 
 // infoPersistence reports that each write is on disk before it is acknowledged. What Redis says of its last
 // RDB file is said of the regular backups, if the status has them.
-func (s *Server) infoPersistence(text *bytes.Buffer) {
+func infoPersistence(text *bytes.Buffer, encoded func() ([]byte, error)) {
 	field(text, "loading", 0)
 	field(text, "rdb_bgsave_in_progress", 0)
 	var status struct {
@@ -197,7 +200,7 @@ func (s *Server) infoPersistence(text *bytes.Buffer) {
 			Refused        bool
 		}
 	}
-	if raw, err := s.status(); err == nil && json.Unmarshal(raw, &status) == nil && status.Backups != nil {
+	if raw, err := encoded(); err == nil && json.Unmarshal(raw, &status) == nil && status.Backups != nil {
 		result := "ok"
 		if status.Backups.Error != "" {
 			result = "err"
@@ -261,8 +264,8 @@ func (s *Server) infoKeyspace(text *bytes.Buffer) {
 }
 
 // infoQuorate writes the status of the node, one line for each scalar and the length of each list.
-func (s *Server) infoQuorate(text *bytes.Buffer) {
-	raw, err := s.status()
+func infoQuorate(text *bytes.Buffer, encoded func() ([]byte, error)) {
+	raw, err := encoded()
 	if err != nil {
 		return
 	}
