@@ -26,15 +26,25 @@ type cluster struct {
 // startCluster starts nodes, with additional flags, and waits until all are ready.
 func startCluster(t testing.TB, flags ...string) *cluster {
 	t.Helper()
+	return startClusterBehind(t, func(_ int, peer string) string { return peer }, flags...)
+}
+
+// startClusterBehind is startCluster with nodes that reach each other at the addresses that advertise returns.
+func startClusterBehind(t testing.TB, advertise func(i int, peer string) string, flags ...string) *cluster {
+	t.Helper()
 	addrs := freeAddrs(t, 3*clusterSize)
 	peers := addrs[2*clusterSize:]
+	var advertised []string
+	for i, peer := range peers {
+		advertised = append(advertised, advertise(i, peer))
+	}
 	c := &cluster{t: t, resp: addrs[:clusterSize], http: addrs[clusterSize : 2*clusterSize], web: &http.Client{Timeout: testkit.Timeout}}
 	t.Cleanup(c.web.CloseIdleConnections)
 	dir := t.TempDir()
 	for i := range clusterSize {
 		args := append([]string{
 			"serve", "--data-dir", filepath.Join(dir, fmt.Sprint(i)), "--log-format", "text",
-			"--http", c.http[i], "--resp", c.resp[i], "--peer", peers[i], "--join", strings.Join(peers, ","),
+			"--http", c.http[i], "--resp", c.resp[i], "--peer", peers[i], "--advertise", advertised[i], "--join", strings.Join(advertised, ","),
 		}, flags...)
 		c.nodes = append(c.nodes, newProcess(t, binary, args...))
 		c.nodes[i].start()
