@@ -17,7 +17,7 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// hangingDisks is disks on which one kind of operation on the log can hang.
+// hangingDisks is disks on which one kind of operation on the log, or all reads, can hang.
 type hangingDisks struct {
 	hanging []atomic.Bool
 	resumed chan struct{}
@@ -28,7 +28,7 @@ func startOnHangingDisks(t *testing.T, n int, kind errorfs.OpKind) (*cluster, *h
 	c, d := newCluster(t, n), &hangingDisks{make([]atomic.Bool, n), make(chan struct{})}
 	for i := range n {
 		c.disks[i] = errorfs.Wrap(c.disks[i], errorfs.InjectorFunc(func(op errorfs.Op) error {
-			if d.hanging[i].Load() && op.Kind == kind && strings.HasSuffix(op.Path, ".wal") {
+			if d.hanging[i].Load() && op.Kind == kind && (kind == errorfs.OpFileReadAt || strings.HasSuffix(op.Path, ".wal")) {
 				<-d.resumed
 			}
 			return nil

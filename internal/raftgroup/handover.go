@@ -218,17 +218,17 @@ func (o *office) drain(i *instance, h handover, passed []timing) (to transport.M
 	return f.Member, found && h.ailing
 }
 
-// preferred returns the healthy voter with the highest priority, or "" if the voters do not differ in these respects.
+// preferred returns the voter with the highest priority among those that are healthy and have all committed entries;
+// "" if none is known.
 func (g *Group) preferred(i *instance) transport.NodeID {
-	voters := i.transport.followers.of(g.OtherVoters())
-	healthy := slices.DeleteFunc(slices.Clone(voters), func(f follower) bool { return !f.healthy(g.config.ElectionTimeout) })
-	if len(healthy) == 0 {
+	committed := g.Committed()
+	fit := slices.DeleteFunc(i.transport.followers.of(g.OtherVoters()), func(f follower) bool {
+		return !f.healthy(g.config.ElectionTimeout) || f.stored < committed
+	})
+	if len(fit) == 0 {
 		return ""
 	}
-	order := func(a, b follower) int { return cmp.Compare(a.report.priority, b.report.priority) }
-	best := slices.MaxFunc(healthy, func(a, b follower) int { return cmp.Or(order(a, b), cmp.Compare(a.stored, b.stored)) })
-	if len(healthy) == len(voters) && order(slices.MinFunc(healthy, order), best) == 0 {
-		return ""
-	}
-	return best.ID
+	return slices.MaxFunc(fit, func(a, b follower) int {
+		return cmp.Or(cmp.Compare(a.report.priority, b.report.priority), cmp.Compare(a.stored, b.stored))
+	}).ID
 }
