@@ -34,8 +34,10 @@ type Change[K, V any] struct {
 // are read from the log when it asks for them. Transactions that were committed together show only
 // the last value of each row.
 //
-// After 10 s without a majority it yields an error, and goes on if the loop does; so too if the node or client
-// is closed. It ends with the error of ctx, or one that will not pass, such as CodeForbidden.
+// It yields an error once its node has been unable to serve for about 4 s, or 10 s before the first changes. A client
+// moves to another node instead, and yields an error after 15 s without one. The watch continues if the loop
+// does; so too if the node or client is closed. It ends with the error of ctx, or one that will not pass, such as
+// CodeForbidden.
 func (t Table[K, V]) Watch(ctx context.Context, on Executor, after uint64, bounds ...Bound[K]) iter.Seq2[Changes[K, V], error] {
 	return func(yield func(Changes[K, V], error) bool) {
 		w, err := t.watcher(ctx, on, after, bounds)
@@ -133,11 +135,13 @@ type watcher struct {
 	follow bool
 	// yielded is when the last page was yielded. While it is zero, the next one is, even if it is empty.
 	yielded time.Time
+	// starting is set until the first page of a Table.Watch, which a program may begin while its node starts.
+	starting bool
 }
 
 func (t Table[K, V]) watcher(ctx context.Context, on Executor, after uint64, bounds []Bound[K]) (*watcher, error) {
 	service := on.Service()
-	w := &watcher{on: on, step: engine.Step{After: after, Eager: engine.IsEager(ctx)}, follow: true, yielded: time.Now()}
+	w := &watcher{on: on, step: engine.Step{After: after, Eager: engine.IsEager(ctx)}, follow: true, yielded: time.Now(), starting: true}
 	view := &View{service: service}
 	err := runView(view, func() error {
 		within := t.open(view).keyRange(view, bounds)
@@ -163,13 +167,18 @@ const (
 	// stepTimeout bounds a step. A client waits for a change, takes a while to give up a silent node or to
 	// outlast an election, and waits for a change again on another node.
 	stepTimeout = 3 * engine.StepWaitMax
-	// watchPatience is how long steps may fail before the error is yielded. It covers an election.
+	// watchPatience is how long steps may fail before the error is yielded. It covers the start of a node, and a
+	// user that is over its rate.
 	watchPatience = 10 * time.Second
+	// outagePatience replaces it after a step has ended with CodeUnavailable. That step has waited for an
+	// election already, so this covers a second one.
+	outagePatience = 2 * time.Second
 	// watchRetry is the pause after a step that failed.
 	watchRetry = 250 * time.Millisecond
 	// quietMax is after how long an empty page is yielded, so that the revision which the watcher has
-	// stored stays in the log, and proxies keep the connection.
-	quietMax = 30 * time.Second
+	// stored stays in the log, and proxies keep the connection. With the step that is under way it is
+	// at most 20 s, and proxies often allow 30 s.
+	quietMax = 15 * time.Second
 	// eagerWait is how long an eager step waits.
 	eagerWait = time.Second
 )
@@ -208,7 +217,7 @@ func passes(err error) bool {
 
 // next makes the next step, with retries.
 func (w *watcher) next(ctx context.Context) (engine.Page, error) {
-	var failingSince time.Time
+	var failingSince, firstError time.Time // when the first step that failed began and ended
 	for ctx.Err() == nil {
 		began := time.Now()
 		page, err := w.try(ctx)
@@ -221,15 +230,17 @@ func (w *watcher) next(ctx context.Context) (engine.Page, error) {
 			return page, nil
 		}
 		if failingSince.IsZero() {
-			failingSince = began
+			failingSince, firstError = began, time.Now()
 		}
 		if ctx.Err() == nil && !passes(err) {
 			return page, err
 		}
+		w.step.Wait = min(w.step.Wait, time.Second) // so that the end of an outage shows before the next one begins
 		select {
 		case <-ctx.Done():
 		case <-time.After(watchRetry):
-			if w.step.Eager || time.Since(failingSince) >= watchPatience {
+			outage := CodeOf(err) == CodeUnavailable && !w.starting && time.Since(firstError) >= outagePatience
+			if w.step.Eager || outage || time.Since(failingSince) >= watchPatience {
 				return page, err
 			}
 		}
@@ -259,6 +270,7 @@ func (w *watcher) hasOlderRows(changes []byte) bool {
 // advance sets the step that follows a page.
 func (w *watcher) advance(page *engine.Page) {
 	w.step.After, w.step.From, w.step.Unpaid = page.Revision, page.Next, page.Unpaid
+	w.starting = false
 	if len(page.Next) == 0 {
 		w.affinity = engine.Affinity{}
 	}
@@ -334,7 +346,7 @@ func (t Table[K, V]) watchJSON(ctx context.Context, on Executor, options engine.
 	if err != nil {
 		return err
 	}
-	w.follow, w.yielded = options.Follow, time.Time{}
+	w.follow, w.yielded, w.starting = options.Follow, time.Time{}, false
 	showKey, _ := options.Show.(func(K) bool)
 	showRow, _ := w.op.watch.show.(func(V) Value)
 	for page, err := range w.pages(ctx) {

@@ -91,7 +91,7 @@ func TestWatch_CutOff_YieldsErrorAndGoesOn(t *testing.T) {
 		c.isolate(follower)
 		c.inc(leader, "during")
 		began := time.Now()
-		if got := next(); got != "unavailable true" || time.Since(began) > 20*time.Second {
+		if got := next(); got != "unavailable true" || time.Since(began) > 6500*time.Millisecond {
 			t.Errorf("got %q after %v", got, time.Since(began))
 		}
 		c.heal()

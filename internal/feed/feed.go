@@ -10,6 +10,7 @@
 //	waiters.go  one goroutine passes new blocks to the steps that wait
 //	pacer.go    slows many watchers down, so that writers keep their speed
 //	listing.go  pages of all rows
+//	guard.go    ends the steps that wait on a node that cannot serve
 package feed
 
 import (
@@ -46,6 +47,7 @@ type Feed struct {
 	paced, eager *waiters
 	listings     *listings
 	pacer        *pacer
+	guard        *guard
 }
 
 // New returns the feed of a state and its log. Fresh waits until the state is no older than an age; 0 for one
@@ -54,9 +56,16 @@ func New(machine *statemachine.Machine, log Log, fresh func(ctx context.Context,
 	p := &pacer{machine: machine}
 	return &Feed{
 		machine: machine, fresh: fresh, pacer: p, listings: newListings(machine),
+		guard: newGuard(func() error { return nil }, freshMax),
 		paced: newWaiters(machine, newBlocks(machine, log), p.rest),
 		eager: newWaiters(machine, newBlocks(machine, log), func(int) time.Duration { return restMin }),
 	}
+}
+
+// RequireHealth makes steps that wait for a change fail while health has been returning errors for two election
+// timeouts, and 2 s at least. Health must not block. Call RequireHealth before the first step.
+func (f *Feed) RequireHealth(health func() error, electionTimeout time.Duration) {
+	f.guard = newGuard(health, max(2*electionTimeout, freshMax))
 }
 
 // Close releases the snapshots and ends the goroutine. Steps fail from then on.
@@ -64,16 +73,16 @@ func (f *Feed) Close() {
 	f.paced.close()
 	f.eager.close()
 	f.listings.close()
+	f.guard.close()
 }
 
 // Waiting returns the number of steps that wait for a change.
 func (f *Feed) Waiting() int { return f.paced.count() + f.eager.count() }
 
 const (
-	// ageMax is how old the state may be when a step begins to wait. A node that is cut off from the
-	// majority must send its watchers to another one.
+	// ageMax is how old the state may be when an eager step begins to wait: clients keep caches by these steps.
 	ageMax = 2 * time.Second
-	// freshMax bounds the wait for a fresh state. It covers an election.
+	// freshMax bounds the wait for a fresh state, unless the node can serve. It covers an election.
 	freshMax = 2 * time.Second
 	// readMax is how long a step that does not wait reads the log.
 	readMax = time.Second
@@ -111,7 +120,7 @@ func (f *Feed) page(ctx context.Context, call *quorate.Call) (page engine.Page, 
 		err = ErrGone
 	}
 	if errors.Is(err, ErrGone) {
-		if err = f.refresh(ctx, 0); err == nil {
+		if err = f.refresh(ctx, &step, 0); err == nil {
 			page, err = f.listings.first(ctx, keys, turns)
 		}
 	}
@@ -125,19 +134,28 @@ func (f *Feed) page(ctx context.Context, call *quorate.Call) (page engine.Page, 
 	return page, quorate.Errorf(quorate.CodeUnavailable, "the rights of the user have changed")
 }
 
-func (f *Feed) refresh(ctx context.Context, age time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, freshMax)
+// refresh waits until the state is no older than an age.
+func (f *Feed) refresh(ctx context.Context, step *engine.Step, age time.Duration) error {
+	limit := f.guard.grace
+	if step.Eager {
+		limit = freshMax
+	} else if f.guard.health() == nil {
+		limit = max(limit, engine.StepWaitMax) // its links may be slow
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	return f.fresh(ctx, age)
 }
 
 // changes returns the next changes of some keys.
 func (f *Feed) changes(ctx context.Context, step *engine.Step, keys acl.Ranges) (engine.Page, error) {
-	age := ageMax
+	var err error
 	if step.Wait <= 0 || step.After > f.machine.Meta().Revision {
-		age = 0
+		err = f.refresh(ctx, step, 0)
+	} else if step.Eager {
+		err = f.refresh(ctx, step, ageMax)
 	}
-	if err := f.refresh(ctx, age); err != nil {
+	if err != nil {
 		return engine.Page{}, err
 	}
 	present := f.machine.Meta().Revision
@@ -146,6 +164,12 @@ func (f *Feed) changes(ctx context.Context, step *engine.Step, keys acl.Ranges) 
 	}
 	waiting, cancel := context.WithTimeout(ctx, min(max(step.Wait, readMax), engine.StepWaitMax))
 	defer cancel()
+	serving := context.Background()
+	if step.Wait > 0 && !step.Eager {
+		serving = f.guard.enter()
+		defer f.guard.leave()
+		defer context.AfterFunc(serving, cancel)()
+	}
 	var unpaid int64
 	earliest := time.Now()
 	if step.Unpaid > 0 {
@@ -160,13 +184,15 @@ func (f *Feed) changes(ctx context.Context, step *engine.Step, keys acl.Ranges) 
 	} else if f.pacer.limitsRows() {
 		c.rowsMax = pacedRowsMax
 	}
-	var err error
 	switch {
 	case unpaid > 0:
 	case step.Wait <= 0:
 		err = c.readUpTo(waiting, waiters.blocks, present)
 	default:
 		err = waiters.follow(waiting, c, earliest)
+	}
+	if serving.Err() != nil {
+		return engine.Page{}, context.Cause(serving)
 	}
 	if err == nil || errors.Is(err, waiting.Err()) {
 		err = c.resolve(ctx, waiters.blocks)

@@ -1,6 +1,7 @@
 package feed_test
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"runtime"
@@ -156,8 +157,32 @@ func TestWatch_EachChange(t *testing.T) {
 		expect(t, all, "7 b=1 a=1 b=2 c=1 d=1 c expired d deleted")
 		began := time.Now()
 		expect(t, all, "7")
-		if quiet := time.Since(began); quiet < 30*time.Second || quiet > time.Minute {
+		if quiet := time.Since(began); quiet < 15*time.Second || quiet > 20*time.Second {
 			t.Errorf("a quiet table yields after %v", quiet)
+		}
+	})
+}
+
+// An election disturbs no watcher. A longer outage is an error, after which the watch continues.
+func TestWatch_NodeCannotServe(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *node) {
+		began := time.Now()
+		n.feed.RequireHealth(func() error {
+			if at := time.Since(began) / time.Second; at >= 1 && at < 4 || at >= 6 && at < 11 {
+				return errors.New("cut off")
+			}
+			return nil
+		}, time.Second)
+		time.AfterFunc(12*time.Second, func() { n.write(put("a", "1")) })
+		var got []string
+		for c, err := range table.Watch(t.Context(), n, 0) {
+			got = append(got, fmt.Sprint(time.Since(began).Round(time.Second), " ", len(c.Rows), " ", err))
+			if len(c.Rows) > 0 {
+				break
+			}
+		}
+		if want := []string{"0s 0 <nil>", "10s 0 this node cannot serve: cut off", "12s 1 <nil>"}; !slices.Equal(got, want) {
+			t.Errorf("the watcher got %q, want %q", got, want)
 		}
 	})
 }

@@ -16,12 +16,14 @@ import (
 
 // newFeed returns the feed of a replica that has joined its group.
 func (r *Replica) newFeed(group *raftgroup.Group) *feed.Feed {
-	return feed.New(r.machine, committedLog{r.wal, group}, func(ctx context.Context, age time.Duration) error {
+	f := feed.New(r.machine, committedLog{r.wal, group}, func(ctx context.Context, age time.Duration) error {
 		if confirmed := r.router.Load().reader.age.confirmedAt(); age > 0 && !confirmed.IsZero() && since(confirmed) <= age {
 			return nil
 		}
 		return r.awaitFresh(ctx, 0)
 	})
+	f.RequireHealth(r.Ready, r.config.ElectionTimeout)
+	return f
 }
 
 // executeWatch answers one step of a watch from the log and the state of this node; a step is never forwarded.
