@@ -225,7 +225,7 @@ func (w *wire) handle(conn net.Conn) {
 	}
 }
 
-// answer answers QUORATE CLUSTER, SHAPES and EXECUTE. False ends the connection.
+// answer answers QUORATE CLUSTER, SHAPES, HEALTH and EXECUTE. False ends the connection.
 func (w *wire) answer(conn net.Conn, frame resp.Call) bool {
 	if string(frame[1]) == "SHAPES" {
 		_, err := conn.Write(resp.AppendSimple(nil, "OK"))
@@ -233,6 +233,10 @@ func (w *wire) answer(conn net.Conn, frame resp.Call) bool {
 	}
 	if string(frame[1]) == "CLUSTER" {
 		_, err := conn.Write(resp.AppendBulk(resp.AppendArray(nil, 1), ""))
+		return err == nil
+	}
+	if string(frame[1]) == "HEALTH" {
+		_, err := conn.Write(resp.AppendError(nil, "ERR", "unknown subcommand"))
 		return err == nil
 	}
 	calls, _, err := entry.ReadCalls(frame[3])

@@ -42,8 +42,8 @@ func (c *Client) mayWrite(call quorate.Call) bool {
 
 // attempt is one frame on one connection: calls of one caller, who waits.
 type attempt struct {
-	// calls is how many calls body holds, encoded by entry.AppendCalls. Without any, the frame asks
-	// for the cluster.
+	// calls is how many calls body holds, encoded by entry.AppendCalls. Without any, body is a whole
+	// command that asks the node about itself.
 	calls int
 	body  []byte
 	// timeout is how long the caller waits after started.
@@ -73,6 +73,13 @@ func (c *Client) newAttempt(calls []quorate.Call) *attempt {
 		a.timer.Stop()
 	}
 	*a = attempt{calls: len(calls), body: entry.AppendCalls(a.body[:0], calls), started: time.Now(), result: a.result, timer: a.timer}
+	return a
+}
+
+// newQuestion returns an attempt that sends a command instead of calls.
+func (c *Client) newQuestion(command []byte) *attempt {
+	a := c.newAttempt(nil)
+	a.body = command
 	return a
 }
 

@@ -27,6 +27,10 @@
 //     nodes at the addresses given to it have been replaced.
 //   - No call returns after its deadline. A node that does not answer is given up after a part of
 //     the time left.
+//   - It leaves a node that ails. While calls have waited half a second without any answer, or a watch waits, it
+//     asks one other node for its progress, on a connection of its own. If that node can serve and the first one
+//     stays behind it, is silent or cannot serve, calls and watches move there, about a second after the fault
+//     shows. In a cluster that is slow everywhere no node is better, and the client stays.
 //
 // Table.Watch works through a client if the service publishes the table. Each watch has a connection of its own.
 //
@@ -61,7 +65,7 @@ type Client struct {
 
 	ctx     context.Context // ends with Close
 	cancel  context.CancelCauseFunc
-	running sync.WaitGroup // a goroutine for each connection, refreshMembers and closeSessions
+	running sync.WaitGroup // a goroutine for each connection and check, refreshMembers and closeSessions
 	// active is set by each call, and reset by refreshMembers.
 	active atomic.Bool
 
@@ -73,6 +77,9 @@ type Client struct {
 	preferred int
 	// lastDial is when dialNext last dialed a node.
 	lastDial time.Time
+	// moves counts the recent moves to a better node, and lastMove is the time of the last one.
+	moves    int
+	lastMove time.Time
 	// cluster is nil until findCluster has decided. Until then firstAnswer is when the first node answered.
 	cluster     *cluster
 	firstAnswer time.Time

@@ -177,8 +177,21 @@ func (cn *conn) remove(a *attempt) {
 // silenceMax returns how long a connection may be silent while this frame is the oldest.
 func silenceMax(a *attempt) time.Duration { return max(a.timeout, silentMin) }
 
+// silence returns how long the oldest frame in flight has waited without any answer on the connection. cn.mu must
+// be held.
+func (cn *conn) silence() time.Duration {
+	return min(time.Since(cn.inFlight[0].sentAt), time.Since(cn.lastAnswer()))
+}
+
+// isStalled reports whether the connection has been silent for silentMin while a frame waits.
+func (cn *conn) isStalled() bool {
+	cn.mu.Lock()
+	defer cn.mu.Unlock()
+	return len(cn.inFlight) > 0 && cn.silence() >= silentMin
+}
+
 // checkAlive closes the connection if the oldest frame in flight is overdue and no other answer
-// came meanwhile: the node is stopped or cannot be reached.
+// came meanwhile: the node is stopped or cannot be reached. Before that, it has a silent node compared with others.
 func (cn *conn) checkAlive() {
 	cn.mu.Lock()
 	cn.watching = cn.err == nil && len(cn.inFlight) > 0
@@ -186,17 +199,17 @@ func (cn *conn) checkAlive() {
 		cn.mu.Unlock()
 		return
 	}
-	since := cn.inFlight[0].sentAt
-	if last := cn.lastAnswer(); last.After(since) {
-		since = last
-	}
-	left := silenceMax(cn.inFlight[0]) - time.Since(since)
+	silence := cn.silence()
+	left := silenceMax(cn.inFlight[0]) - silence
 	if left > 0 {
-		cn.watchdog.Reset(min(left, silentMin))
+		cn.watchdog.Reset(min(left, silentMin-silence%silentMin))
 	}
 	cn.mu.Unlock()
 	if left <= 0 {
 		cn.close(errNoAnswer)
+	}
+	if left > 0 && silence >= silentMin {
+		cn.client.reportStall(cn.node)
 	}
 }
 
@@ -204,10 +217,10 @@ func (cn *conn) checkAlive() {
 // of a call, and the client does not.
 func margin(timeout time.Duration) time.Duration { return min(timeout/10, 100*time.Millisecond) }
 
-// appendFrame appends QUORATE EXECUTE <milliseconds> <calls>, or the question for the cluster.
+// appendFrame appends QUORATE EXECUTE <milliseconds> <calls>, or a question.
 func appendFrame(dst []byte, a *attempt) []byte {
 	if a.calls == 0 {
-		return appendClusterCall(dst)
+		return append(dst, a.body...)
 	}
 	var digits [20]byte
 	left := a.timeout - margin(a.timeout) - a.sentAt.Sub(a.started)

@@ -51,7 +51,7 @@ func (c *Client) askMembers() {
 	if err != nil {
 		return
 	}
-	a := c.newAttempt(nil)
+	a := c.newQuestion(appendClusterCall(nil))
 	a.timeout = dialTimeout
 	if cn.enqueue(a) != nil {
 		return

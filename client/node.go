@@ -51,6 +51,11 @@ type node struct {
 	lastErr error
 	// rejected is set if the node refused this client for good.
 	rejected bool
+	// check is nil unless the node is being compared with others.
+	check *check
+	// nextAsk is when it may be asked as the rival of another node, after askFailures questions without an answer.
+	nextAsk     time.Time
+	askFailures int
 }
 
 // rejection is the answer of a node that will never serve this client.

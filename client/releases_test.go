@@ -44,6 +44,11 @@ func hostOf(i int) string { return fmt.Sprintf("n%d", i) }
 // startReleases starts a node for each service. The first one leads, and has recorded its shapes.
 func startReleases(t *testing.T, services ...*quorate.Service) *releases {
 	t.Helper()
+	return startOnDisks(t, func(int) vfs.FS { return vfs.NewMem() }, services...)
+}
+
+func startOnDisks(t *testing.T, disk func(i int) vfs.FS, services ...*quorate.Service) *releases {
+	t.Helper()
 	r := &releases{t: t, net: memnet.New(), nodes: make([]*node.Node, len(services)), servers: make([]*respapi.Server, len(services))}
 	t.Cleanup(func() {
 		for i := range r.disks {
@@ -52,7 +57,7 @@ func startReleases(t *testing.T, services ...*quorate.Service) *releases {
 		r.serving.Wait()
 	})
 	for i, service := range services {
-		r.disks = append(r.disks, vfs.NewMem())
+		r.disks = append(r.disks, disk(i))
 		r.start(i, service)
 		if i == 0 { // a cluster records its shapes with its first write
 			r.must(r.nodes[0].Update(t.Context(), func(*quorate.Tx) error { return nil }))

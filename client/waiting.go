@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/resp"
 )
 
 // waitingMargin is how much longer than its wait a call may take: the node may have to wait for a leader first.
@@ -42,7 +43,13 @@ func (c *Client) runStep(ctx context.Context, h *history, a *attempt) ([]quorate
 	if bound {
 		h.node = n
 	}
-	replies, err := c.runWaiting(ctx, h.node, h.cluster, a)
+	k := c.beginStep(h.node, bound)
+	defer c.endStep(k)
+	var replies []quorate.Reply
+	err := c.runWaiting(ctx, k.ctx, h.node, h.cluster, a, func(value resp.Value) (err error) {
+		replies, err = a.decode(value)
+		return err
+	})
 	affinity.Node = nil
 	if err == nil && (replies[0].Err == nil || bound && quorate.CodeOf(replies[0].Err) == quorate.CodeOverloaded) {
 		affinity.Node = h.node
@@ -50,21 +57,24 @@ func (c *Client) runStep(ctx context.Context, h *history, a *attempt) ([]quorate
 	return replies, err
 }
 
-// runWaiting sends a frame to a node of a cluster on a connection of its own, and waits for its answer.
-func (c *Client) runWaiting(ctx context.Context, n *node, cluster string, a *attempt) ([]quorate.Reply, error) {
+// runWaiting sends a frame to a node of a cluster on a connection of its own, and passes its answer to read. It
+// waits until ctx ends, or staying does: the client is closed or has left the node.
+func (c *Client) runWaiting(ctx, staying context.Context, n *node, cluster string, a *attempt, read func(resp.Value) error) error {
+	ctx, leave := context.WithCancel(ctx)
+	defer leave()
+	defer context.AfterFunc(staying, leave)()
 	cn := c.waiting.take(n, cluster)
 	if cn == nil {
 		var err error
 		if cn, err = c.dialWaiting(ctx, n, cluster); err != nil {
-			return nil, unsent(err)
+			return unsent(err)
 		}
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout, errNoAnswer)
 	defer cancel()
-	defer context.AfterFunc(c.ctx, cancel)()
 	stop := context.AfterFunc(ctx, func() { _ = cn.Close() }) // which ends the write and the read
 	a.sentAt = a.started
-	replies, err := cn.exchange(a)
+	err := cn.exchange(a, read)
 	switch open := stop(); {
 	case open && err == nil:
 		c.waiting.put(c.ctx, cn)
@@ -73,29 +83,28 @@ func (c *Client) runWaiting(ctx context.Context, n *node, cluster string, a *att
 	case err == nil:
 	case c.ctx.Err() != nil:
 		err = errClosed
+	case staying.Err() != nil:
+		err = errLeft
 	case context.Cause(ctx) == errNoAnswer:
 		err = errNoAnswer
 	default:
 		err = contextErr(ctx)
 	}
-	return replies, err
+	return err
 }
 
-func (cn *waitingConn) exchange(a *attempt) ([]quorate.Reply, error) {
+func (cn *waitingConn) exchange(a *attempt, read func(resp.Value) error) error {
 	if _, err := cn.Write(appendFrame(nil, a)); err != nil {
-		return nil, err
+		return err
 	}
 	value, err := cn.replies.Read()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return a.decode(value)
+	return read(value)
 }
 
 func (c *Client) dialWaiting(ctx context.Context, n *node, cluster string) (*waitingConn, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(c.ctx, cancel)()
 	wire, err := c.connect(ctx, n)
 	if err != nil {
 		return nil, err

@@ -62,7 +62,8 @@ func (w *watched) serving() *fakeNode {
 	return w.nodes[1]
 }
 
-// Steps delay no other call, and use one connection, which is closed when it is idle.
+// Steps delay no other call, and use one connection, which is closed when it is idle. The check of the node
+// opens another one if it finds a call under way.
 func TestClient_Watch_OwnConnection(t *testing.T) {
 	withWatch(t, func(t *testing.T, w *watched) {
 		d := w.serving()
@@ -75,7 +76,7 @@ func TestClient_Watch_OwnConnection(t *testing.T) {
 		})
 		w.expect(t, "a=1")
 		time.Sleep(time.Minute)
-		if d.accepted.Load() != accepted || d.open.Load() != open-1 {
+		if d.accepted.Load() > accepted+1 || d.open.Load() != open-1 {
 			t.Errorf("%d connections were opened, and %d closed", d.accepted.Load()-accepted, open-d.open.Load())
 		}
 	})
@@ -90,7 +91,7 @@ func TestClient_Watch_NodeIsLost(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withWatch(t, func(t *testing.T, w *watched) {
 				lose(w.serving())
-				time.AfterFunc(20*time.Second, func() {
+				time.AfterFunc(14*time.Second, func() {
 					if _, err := inc(t.Context(), w.state, "a"); err != nil {
 						t.Error(err)
 					}

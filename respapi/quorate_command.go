@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/quorate/quorate/internal/resp"
@@ -27,7 +28,7 @@ func quorateCommands() map[string]*command {
 					handler: quorateShapes, noMulti: true,
 				},
 				"CLUSTER": {docs: NewDocs("quorate|cluster", 2, "noscript", "server", "Returns the id of the node's cluster, the Redis addresses of its members, and the clusters from which it was recovered or restored"), handler: quorateCluster},
-				"HEALTH":  {docs: NewDocs("quorate|health", 2, "noscript", "server", "Returns OK if the node can serve, and otherwise an error with the reason"), handler: quorateHealth},
+				"HEALTH":  {docs: NewDocs("quorate|health", -2, "noscript", "server", "Returns OK if the node can serve, and otherwise an error with the reason"), handler: quorateHealth},
 				"STATUS":  {docs: NewDocs("quorate|status", 2, "noscript", "server", "Returns the status of the node as JSON"), handler: quorateStatus},
 				"REMOVE-MEMBER": {
 					docs:    NewDocs("quorate|remove-member", -3, "noscript", "server", "Removes a member, given by its name, id or peer address, from the cluster"),
@@ -77,13 +78,25 @@ func quorateCluster(c *conn, _ [][]byte) {
 	c.reply(resp.ArrayValue(answer...))
 }
 
-// quorateHealth answers QUORATE HEALTH from memory. The Go client sends it when calls are slow.
-func quorateHealth(c *conn, _ [][]byte) {
-	if err := c.server.member.Health(); err != nil {
-		c.replyError(prefixAgain, "this node cannot serve: "+err.Error())
-		return
+// quorateHealth answers QUORATE HEALTH [PROGRESS] from memory. With PROGRESS the answer is an array, by which the Go
+// client compares nodes: OK or the reason, the run id of the server, and the revision of the state.
+func quorateHealth(c *conn, args [][]byte) {
+	verdict := "OK"
+	err := c.server.member.Health()
+	if err != nil {
+		verdict = "this node cannot serve: " + err.Error()
 	}
-	c.replyOK()
+	switch {
+	case len(args) == 3 && strings.EqualFold(string(args[2]), "PROGRESS"):
+		revision, _ := c.server.member.AwaitRevision(c.server.base, 0) // every state has reached 0
+		c.reply(resp.ArrayValue(resp.BulkValue(verdict), resp.BulkValue(c.server.runID), resp.BulkValue(strconv.FormatUint(revision, 10))))
+	case len(args) > 2:
+		c.reply(ErrorReply(syntaxError()))
+	case err != nil:
+		c.replyError(prefixAgain, verdict)
+	default:
+		c.replyOK()
+	}
 }
 
 // changeMember answers QUORATE REMOVE-MEMBER and QUORATE MAKE-LEADER <member> [<milliseconds>].
