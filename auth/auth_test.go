@@ -129,6 +129,13 @@ func TestLogin_OnOutdatedNode(t *testing.T) {
 		s.must(err)
 		_, err = s.users.Login(s.Context(), "client", "bob", "unknown here")
 		s.wantCode(err, quorate.CodeUnavailable)
+		browser, w := httptest.NewRequest("GET", "/v1/WATCH", nil), httptest.NewRecorder()
+		browser.SetBasicAuth("bob", "unknown here")
+		browser.Header.Set("Accept", "text/event-stream")
+		s.http.ServeHTTP(w, browser)
+		if w.Code != 200 || !strings.Contains(w.Body.String(), "event: error") {
+			t.Errorf("an EventSource whose login cannot be checked gets %d %s", w.Code, w.Body)
+		}
 		if !strings.Contains(s.log.String(), "login failed") {
 			t.Error("a login that failed without a leader is not logged")
 		}

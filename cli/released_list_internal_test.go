@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"reflect"
 	"regexp"
 	"slices"
@@ -20,11 +21,13 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/inmem"
 	"github.com/quorate/quorate/internal/jsonwire"
 	"github.com/quorate/quorate/internal/loadgen"
 	"github.com/quorate/quorate/internal/monitor"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/kv/redis"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/respapi"
@@ -165,9 +168,22 @@ func (l *surface) codes() {
 		for _, unknown := range []bool{false, true} {
 			err := &quorate.Error{Code: code, OutcomeUnknown: unknown}
 			f := callFailure(err, true)
-			l.add("error %s %s: exit %d, HTTP %d, Redis %s", code, f.Outcome, f.exit, httpapi.StatusOf(err), respapi.ErrorReply(err).Prefix())
+			l.add("error %s %s: exit %d, HTTP %d, Redis %s", code, f.Outcome, f.exit, statusWithID(err), respapi.ErrorReply(err).Prefix())
 		}
 	}
+}
+
+// statusWithID returns the HTTP status of a command with an id that fails. Without an id, an unknown outcome has 504,
+// which corrects a wrong result of 6dd6c22: its 503 made stock clients apply the command twice.
+func statusWithID(err *quorate.Error) int {
+	if !err.OutcomeUnknown {
+		return httpapi.StatusOf(err)
+	}
+	failing := inmem.Func(func(context.Context, []quorate.Call) []quorate.Reply { return []quorate.Reply{{Err: err}} })
+	r, w := httptest.NewRequest(http.MethodPost, "/inc", strings.NewReader(`{"key":1}`)), httptest.NewRecorder()
+	r.Header.Set("Idempotency-Key", "id")
+	httpapi.New(httpapi.Config{Service: kv.Service, Executor: failing}).Handler().ServeHTTP(w, r)
+	return w.Code
 }
 
 // operations adds each operation with its arguments in order, and the fields of its result.

@@ -139,7 +139,7 @@ func TestWriteResult(t *testing.T) {
 		{values.Bytes("\xff"), nil, 200, `{"value":{"base64":"/w=="}}`},
 		{struct{ MaxAge int }{3}, nil, 200, `{"value":{"max_age":3}}`},
 		{int64(7), overloaded, 503, `{"error":"later","code":"overloaded","outcome":"not_applied"}`},
-		{nil, fmt.Errorf("order: %w", lost), 503, `{"error":"time is up","code":"unavailable","outcome":"unknown"}`},
+		{nil, fmt.Errorf("order: %w", lost), 504, `{"error":"time is up","code":"unavailable","outcome":"unknown"}`},
 		{nil, &quorate.Error{Code: "sold_out", Value: values.Int(3)}, 409, `{"error":"sold_out","code":"sold_out","outcome":"not_applied","value":3}`},
 	} {
 		response := httptest.NewRecorder()

@@ -67,6 +67,9 @@ func (s *Server) execute(w http.ResponseWriter, r *http.Request, op *quorate.Ope
 	}
 	if err != nil {
 		f := s.failed(op, err)
+		if call.ID != "" {
+			f = f.repeatable()
+		}
 		f.leader = internal.FirstReleaseLeader(s.member, reply)
 		sendFailure(w, f)
 		return
@@ -88,7 +91,7 @@ func (s *Server) recallUnknown(w http.ResponseWriter, r *http.Request) bool {
 	case err != nil || internal.NeverApplied(reply):
 		return false
 	case reply.Err != nil:
-		sendFailure(w, failureOf(s.config.Log, reply.Err))
+		sendFailure(w, failureOf(s.config.Log, reply.Err).repeatable())
 	default:
 		s.succeed(w, reply, false)
 	}

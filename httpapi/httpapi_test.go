@@ -118,7 +118,7 @@ func TestHandler_ExecutorWithoutReply(t *testing.T) {
 		Log:      slog.New(slog.NewTextHandler(&log, nil)),
 	}).Handler()
 	response := post(api, "/inc", `{"key":1}`)
-	if response.Code != 500 || !strings.Contains(response.Body.String(), `"outcome":"unknown"`) {
+	if response.Code != 504 || !strings.Contains(response.Body.String(), `"outcome":"unknown"`) {
 		t.Errorf("got %d %s", response.Code, response.Body)
 	}
 	if !strings.Contains(log.String(), "0 replies to one call") {
@@ -135,7 +135,7 @@ func TestHandler_Panic(t *testing.T) {
 	}).Handler()
 	response := post(api, "/inc", `{"key":1}`)
 	const want = `{"error":"internal error; see the node's log","code":"internal","outcome":"unknown"}` + "\n"
-	if response.Code != 500 || response.Body.String() != want {
+	if response.Code != 504 || response.Body.String() != want {
 		t.Errorf("got %d %s", response.Code, response.Body)
 	}
 	if !strings.Contains(log.String(), "secret") || !strings.Contains(log.String(), "httpapi_test.go") {

@@ -19,11 +19,22 @@ import (
 
 // StatusOf returns the HTTP status of an error, and 200 for nil. A code that package quorate does
 // not define is one of a service: the state did not allow what the call asked for, so it is 409.
+//
+// An error whose outcome is unknown has 504, whatever its code: common HTTP clients repeat any request after 503,
+// and would apply a command twice.
 func StatusOf(err error) int {
-	if err == nil {
+	switch {
+	case err == nil:
 		return http.StatusOK
+	case quorate.OutcomeUnknown(err):
+		return http.StatusGatewayTimeout
 	}
-	switch quorate.CodeOf(err) {
+	return statusOfCode(quorate.CodeOf(err))
+}
+
+// statusOfCode returns the status of an error after which a retry cannot apply a command twice.
+func statusOfCode(code quorate.Code) int {
+	switch code {
 	case quorate.CodeInvalid:
 		return http.StatusBadRequest
 	case quorate.CodeTooLarge:
@@ -64,7 +75,7 @@ type failure struct {
 // internalError replaces errors without a code.
 var internalError = quorate.Error{Code: quorate.CodeInternal, OutcomeUnknown: true, Message: "internal error; see the node's log"}
 
-// failureOf returns the failure of a request that could have had an effect. An error without a code
+// failureOf returns the failure of a request that could have had an effect, and has no id. An error without a code
 // goes to the log and not to the caller.
 func failureOf(log *slog.Logger, err error) failure {
 	e, ok := errors.AsType[*quorate.Error](err)
@@ -77,18 +88,30 @@ func failureOf(log *slog.Logger, err error) failure {
 	return f
 }
 
+// repeatable returns the failure for a request that is safe to repeat: it has an id, or changes nothing.
+func (f failure) repeatable() failure {
+	f.status = statusOfCode(f.err.Code)
+	return f
+}
+
+// ofQuery returns the failure for a request that changes nothing.
+func (f failure) ofQuery() failure {
+	f = f.repeatable()
+	f.err.OutcomeUnknown, f.effect = false, f.isTemporary()
+	return f
+}
+
 // failed returns the failure of a request. op is nil if it was not for an operation.
 func (s *Server) failed(op *quorate.Operation, err error) failure {
 	f := failureOf(s.config.Log, err)
 	if op == nil || !op.Writes() {
-		f.err.OutcomeUnknown = false // a query changes nothing
-		f.effect = f.status == http.StatusServiceUnavailable
+		return f.ofQuery()
 	}
 	return f
 }
 
 // append appends the failure as JSON.
-func (f *failure) append(dst []byte) ([]byte, error) {
+func (f *failure) append(dst []byte) []byte {
 	dst = appendString(append(dst, `{"error":`...), f.err.Error())
 	dst = appendString(append(dst, `,"code":`...), string(f.err.Code))
 	if f.err.Field != "" {
@@ -100,10 +123,10 @@ func (f *failure) append(dst []byte) ([]byte, error) {
 	if f.err.Code == quorate.CodeConflict || f.err.Value.Kind() != values.KindNone {
 		var err error
 		if dst, err = f.err.Value.AppendJSON(append(dst, `,"value":`...)); err != nil {
-			return nil, err
+			panic(fmt.Errorf("write an error as JSON: %w", err))
 		}
 	}
-	return append(appendLeader(dst, f.leader), "}\n"...), nil
+	return append(appendLeader(dst, f.leader), "}\n"...)
 }
 
 // appendString appends text as a JSON string.
@@ -178,17 +201,13 @@ func (s *Server) fail(w http.ResponseWriter, op *quorate.Operation, err error) {
 }
 
 func sendFailure(w http.ResponseWriter, f failure) {
-	if f.err.Code == quorate.CodeOverloaded {
+	if f.err.Code == quorate.CodeOverloaded && f.isTemporary() { // some clients repeat any request with this header
 		w.Header().Set("Retry-After", "1")
 	}
-	if f.err.Code == quorate.CodeUnauthenticated {
+	if f.status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", `Basic realm="quorate", charset="UTF-8"`)
 	}
-	body, err := f.append(nil)
-	if err != nil {
-		panic(fmt.Errorf("write an error as JSON: %w", err))
-	}
-	send(w, f.status, body)
+	send(w, f.status, f.append(nil))
 }
 
 // sendJSON sends v as JSON.
@@ -229,7 +248,20 @@ func (s *Server) sendPanic(w http.ResponseWriter, r *http.Request) {
 	if w.Header().Get("Content-Length") != "" { // set by send
 		panic(http.ErrAbortHandler) // the client must not take a partial response for a complete one
 	}
-	sendFailure(w, failure{status: http.StatusInternalServerError, err: internalError, effect: true})
+	f := failureOf(s.config.Log, &internalError)
+	if s.isRepeatable(r) {
+		f = f.repeatable()
+	}
+	sendFailure(w, f)
+}
+
+// isRepeatable reports whether a request is known to be safe to repeat.
+func (s *Server) isRepeatable(r *http.Request) bool {
+	if r.Method == http.MethodGet || r.Method == http.MethodHead {
+		return true
+	}
+	op, ok := s.lookup(strings.TrimPrefix(strings.TrimPrefix(r.URL.Path, "/v1/"), "/"))
+	return ok && (!op.Writes() || r.Header.Get(idHeader) != "")
 }
 
 // discardBytesMax bounds what is read of the body of a request that was refused.

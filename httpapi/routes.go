@@ -85,7 +85,7 @@ func (s *Server) route(w http.ResponseWriter, r *http.Request) {
 	if !isProbe(r) {
 		ctx, err := s.login(r)
 		if err != nil {
-			s.fail(w, nil, err)
+			sendFailureTo(w, r, s.failed(nil, err))
 			return
 		}
 		*r = *r.WithContext(ctx) // harden has made a copy

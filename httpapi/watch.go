@@ -29,10 +29,11 @@ import (
 //
 // The request may have the parameters after (a revision; the header Last-Event-ID overrides it), prefix (of
 // keys that are strings) and follow=false, which ends the response at the present. An error after the first
-// object is the last object, and an event of the type error.
+// object is the last object, and an event of the type error. A client of events gets a temporary error in that way
+// also before the first object, so that an EventSource connects again.
 func ServeWatch[K, V any](w http.ResponseWriter, r *http.Request, on quorate.Executor, table quorate.Table[K, V], show func(K) bool) {
-	stream := watchStream{w: w, log: slog.Default()}
-	stream.serve(r, on, engine.JSONWatch{Table: table, Show: show})
+	stream := watchStream{w: w, r: r, log: slog.Default()}
+	stream.serve(on, engine.JSONWatch{Table: table, Show: show})
 }
 
 // addWatches adds the routes of the tables that the service publishes. Other routes keep their paths.
@@ -41,9 +42,9 @@ func (s *Server) addWatches(mux *http.ServeMux) {
 	for i := range watches {
 		op := &watches[i]
 		handler := untilShutdown(s.closing, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			stream := watchStream{w: w, log: s.config.Log, memory: s.memory.Account(share.Host(r.RemoteAddr))}
+			stream := watchStream{w: w, r: r, log: s.config.Log, memory: s.memory.Account(share.Host(r.RemoteAddr))}
 			defer stream.memory.Close()
-			stream.serve(r, s.config.Executor, engine.JSONWatch{Table: op})
+			stream.serve(s.config.Executor, engine.JSONWatch{Table: op})
 		}))
 		for _, path := range []string{watchPath(op), strings.ToLower(watchPath(op)), pathOf(op)} {
 			if _, taken := mux.Handler(&http.Request{Method: http.MethodGet, URL: &url.URL{Path: path}}); taken == otherRoutes {
@@ -58,6 +59,7 @@ func watchPath(op *quorate.Operation) string { return "/v1/" + op.Name() }
 // watchStream is the response to one request for a watch.
 type watchStream struct {
 	w   http.ResponseWriter
+	r   *http.Request
 	log *slog.Logger
 	// memory is that of the client; nil has no limit.
 	memory *share.Account
@@ -65,12 +67,13 @@ type watchStream struct {
 	begun  bool // the header has been sent
 }
 
-func (s *watchStream) serve(r *http.Request, on quorate.Executor, watch engine.JSONWatch) {
+func (s *watchStream) serve(on quorate.Executor, watch engine.JSONWatch) {
+	r := s.r
 	if err := readWatch(r, &watch); err != nil {
 		s.fail(err)
 		return
 	}
-	s.events = strings.Contains(r.Header.Get("Accept"), "text/event-stream")
+	s.events = acceptsEvents(r)
 	// The server would end the request at its deadline for reading. One of the user's own may have none.
 	_ = http.NewResponseController(s.w).SetReadDeadline(time.Time{})
 	var refused error
@@ -115,7 +118,7 @@ func readWatch(r *http.Request, watch *engine.JSONWatch) error {
 	if err != nil {
 		return quorate.Errorf(quorate.CodeInvalid, "the query parameters are malformed")
 	}
-	if id := r.Header.Get("Last-Event-ID"); id != "" {
+	if id := r.Header.Get(lastEventID); id != "" {
 		given.Set("after", id)
 	}
 	watch.Follow = true
@@ -157,7 +160,7 @@ func (s *watchStream) write(text []byte) bool {
 		s.begun = true
 		s.w.Header().Set("Content-Type", "application/x-ndjson")
 		if s.events {
-			s.w.Header().Set("Content-Type", "text/event-stream")
+			s.w.Header().Set("Content-Type", eventStream)
 		}
 		s.w.Header().Set("X-Accel-Buffering", "no") // or nginx would hold changes back
 	}
@@ -173,15 +176,14 @@ func (s *watchStream) write(text []byte) bool {
 }
 
 func (s *watchStream) fail(err error) {
-	f := failureOf(s.log, err)
+	f := failureOf(s.log, err).repeatable()
 	f.err.OutcomeUnknown, f.effect = false, false // a watch changes nothing
-	if !s.begun {
-		sendFailure(s.w, f)
-		return
+	switch {
+	case !s.begun:
+		sendFailureTo(s.w, s.r, f)
+	case s.events:
+		s.write(f.appendEvent(nil))
+	default:
+		s.write(f.append(nil))
 	}
-	text, _ := f.append(nil) // it has no value
-	if s.events {
-		text = append(append([]byte("event: error\ndata: "), text...), '\n')
-	}
-	s.write(text)
 }

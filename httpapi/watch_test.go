@@ -38,7 +38,7 @@ func TestWatch_Responses(t *testing.T) {
 		{"GET /watch?follow=false&after=1&prefix=a", "Last-Event-ID: 3", `200 {"revision":5,"rows":[{"key":"a","row":null,"deleted":true}]}` + "\n"},
 		{"GET /v1/watch?after=5", "", `200 {"revision":5,"rows":[]}` + "\n" + `{"revision":6,"rows":[{"key":"c","row":1}]}` + "\n" + ended},
 		{"GET /v1/WATCH?prefix=c", "Accept: text/event-stream", "200 id: 5\n" + `data: {"revision":5,"reset":true,"rows":[]}` + "\n\nid: 6\n" +
-			`data: {"revision":6,"rows":[{"key":"c","row":1}]}` + "\n\nevent: error\ndata: " + ended + "\n"},
+			`data: {"revision":6,"rows":[{"key":"c","row":1}]}` + "\n\nretry: 1000\nevent: error\ndata: " + ended + "\n"},
 		{"GET /own?follow=false&more=1", "", `200 {"revision":5,"reset":true,"rows":[{"key":{"row":"A","number":1},"row":{"full_name":"Ann"}}]}` + "\n"},
 		{"GET /own?prefix=A", "", `400 {"error":"a prefix needs a table whose keys are strings","code":"invalid"}` + "\n"},
 		{"GET /watch?after=-1", "", `400 {"error":"parameter after is \"-1\", not a revision","code":"invalid"}` + "\n"},
@@ -106,7 +106,7 @@ func TestWatch_OutlastsTimeouts(t *testing.T) {
 			}
 		}()
 		body, err := io.ReadAll(response.Body)
-		if err != nil || !strings.Contains(string(body), `"late"`) || strings.Count(string(body), "\n") < 7 {
+		if err != nil || !strings.Contains(string(body), `"late"`) || strings.Count(string(body), "\n") < 16 {
 			t.Errorf("got %s, %v", body, err)
 		}
 	})

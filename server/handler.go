@@ -42,7 +42,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	in, err := s.await(starting)
 	cancel()
 	if err != nil || !in.mounted.begin() {
-		httpapi.WriteResult(w, nil, errNotServing)
+		httpapi.WriteError(w, r, errNotServing)
 		return
 	}
 	defer in.mounted.end()

@@ -100,6 +100,9 @@ func TestServeHTTP_UnderAPrefix(t *testing.T) {
 		began := time.Now()
 		must(t, s.stop())
 		expect(t, mux, request("POST", "/q/inc", `{"key":"a"}`), 503, `"outcome":"not_applied"`)
+		browser := request("GET", "/q/v1/WATCH", "")
+		browser.Header.Set("Accept", "text/event-stream")
+		expect(t, mux, browser, 200, "retry: 1000\nevent: error\n")
 		if took := time.Since(began); took > time.Second {
 			t.Errorf("with an open stream, stopping took %v", took)
 		}

@@ -243,7 +243,7 @@ async function service(page, folder, resp) {
   page.setDefaultTimeout(timeout);
   const problems = [];
   // The scenarios provoke answers such as 401 and 409, which the console lists too.
-  page.on('console', (line) => line.type() === 'error' && !/status of (401|403|409|503)/.test(line.text()) && problems.push(line.text()));
+  page.on('console', (line) => line.type() === 'error' && !/status of (401|403|409|503|504)/.test(line.text()) && problems.push(line.text()));
   page.on('pageerror', (error) => problems.push(error.stack));
   page.on('request', (request) => new URL(request.url()).host === address || problems.push(`a request for ${request.url()}`));
   page.on('dialog', (dialog) => dialog.accept());

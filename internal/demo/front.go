@@ -64,7 +64,7 @@ func (c *Cluster) Serve(ctx context.Context, front Front) error {
 func (c *Cluster) forward(w http.ResponseWriter, r *http.Request) {
 	l := c.best()
 	if l == nil {
-		httpapi.WriteResult(w, nil, errNoNode)
+		httpapi.WriteError(w, r, errNoNode)
 		return
 	}
 	l.server.ServeHTTP(w, r)

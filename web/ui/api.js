@@ -51,7 +51,9 @@ async function send(path, options = {}) {
     throw Object.assign(new Error('the node does not answer'), { outcome: options.method === 'POST' ? 'unknown' : undefined });
   }
   if (response.ok) return response;
-  const failure = await response.text().then(parse).catch(() => ({ error: `the answer has the status ${response.status}` }));
+  // An answer that is not JSON is from a proxy, which may have passed the request on.
+  const outcome = options.method === 'POST' && response.status >= 500 ? 'unknown' : undefined;
+  const failure = await response.text().then(parse).catch(() => ({ error: `the answer has the status ${response.status}`, outcome }));
   throw Object.assign(new Error(failure.error), failure);
 }
 
