@@ -46,7 +46,8 @@ type probeKind int
 const (
 	unreachable probeKind = iota // or not tried yet
 	silent                       // accepts connections, but has not answered yet
-	hungUp                       // closes connections, or the host does not exist
+	noHost                       // the host does not exist
+	hungUp                       // has closed a connection without an answer, as a node that dies or its proxy does
 	refusesNow                   // refuses this client for now
 	notANode                     // or not one for this client
 	isNode
@@ -81,7 +82,7 @@ func (d *dialer) dial(ctx context.Context, addr string) (net.Conn, error) {
 // dialFailure returns the result for an address that does not accept connections.
 func dialFailure(addr string, err error) probe {
 	if e, ok := errors.AsType[*net.DNSError](err); ok && e.IsNotFound {
-		return probe{hungUp, addr + ": the host does not exist"}
+		return probe{noHost, addr + ": the host does not exist"}
 	}
 	return probe{kind: unreachable}
 }
@@ -97,16 +98,24 @@ func (d *dialer) handshake(ctx context.Context, wire net.Conn, addr string) (net
 	}
 	_ = wire.Close() // the error says more
 	if ctx.Err() == nil {
-		text := fmt.Sprintf("no TLS with %s: %v; omit --tls-ca and --secret-file if it does not use TLS", addr, err)
-		if e, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-			text = fmt.Sprintf("--tls-ca does not cover the certificate of %s: %v", addr, e.Err)
-			if config.RootCAs == nil {
-				text = addr + " has another secret than --secret-file; if it has a certificate from your own PKI, add --tls-ca"
-			}
-		}
-		d.record(addr, probe{notANode, text})
+		d.record(addr, handshakeFailure(addr, config, err))
 	}
 	return nil, err
+}
+
+// handshakeFailure returns the result for an address with which the TLS handshake failed. Only an answer shows that the
+// two sides do not match; a connection that breaks is an outage.
+func handshakeFailure(addr string, config *tls.Config, err error) probe {
+	untrusted, isCertificate := errors.AsType[*tls.CertificateVerificationError](err)
+	switch {
+	case isCertificate && config.RootCAs == nil:
+		return probe{notANode, addr + " has another secret than --secret-file; if it has a certificate from your own PKI, add --tls-ca"}
+	case isCertificate:
+		return probe{notANode, fmt.Sprintf("--tls-ca does not cover the certificate of %s: %v", addr, untrusted.Err)}
+	case strings.Contains(err.Error(), "tls: "): // most errors of crypto/tls have no type, and alerts an unexported one
+		return probe{notANode, fmt.Sprintf("no TLS with %s: %v; omit --tls-ca and --secret-file if it does not use TLS", addr, err)}
+	}
+	return probe{hungUp, fmt.Sprintf("the connection to %s broke during the TLS handshake: %v", addr, err)}
 }
 
 // record stores the result for an address. A node stays a node: its later errors are those of
@@ -121,7 +130,7 @@ func (d *dialer) record(addr string, f probe) {
 	d.probes[addr] = f
 	for _, addr := range d.addrs {
 		f, known := d.probes[addr]
-		if !known || f.kind == silent || f.kind == refusesNow || f.kind == isNode {
+		if !known || f.kind == silent || f.kind == hungUp || f.kind == refusesNow || f.kind == isNode {
 			return
 		}
 	}
@@ -170,8 +179,11 @@ func (l *greetingConn) Read(b []byte) (int, error) {
 	case n > 0:
 		l.dialer.record(l.addr, classify(l.addr, b[:min(n, greetingBytesMax)]))
 	case !errors.Is(err, net.ErrClosed) && !timedOut(err): // not closed by this side
-		l.dialer.record(l.addr, probe{hungUp,
-			l.addr + " closes the connection without an answer: is it the Redis address of a node? If it uses TLS, add --tls-ca"})
+		text := l.addr + " closes the connection without an answer: is it the Redis address of a running node?"
+		if l.dialer.tls == nil {
+			text += " If it uses TLS, add --tls-ca"
+		}
+		l.dialer.record(l.addr, probe{hungUp, text})
 	}
 	return n, err
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
+	"net"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -106,6 +107,43 @@ func TestAddr_AllRequireTLS(t *testing.T) {
 	got := runWithoutRetries(t, "put", "k", "v", "--addr", addrs)
 	if got.exit != 1 || !strings.Contains(got.log, "requires TLS") {
 		t.Errorf("exit %d, errors %q", got.exit, got.log)
+	}
+}
+
+// A node that dies in the handshake, or a proxy without a node behind it, is an outage and no wrong configuration.
+func TestAddr_BrokenHandshake(t *testing.T) {
+	certified, ca := mustCertify(t)
+	for _, flags := range [][]string{nil, {"--tls-ca", ca}} {
+		inBubble(t, func(t *testing.T) {
+			l := breaking{listen(t), time.Now().Add(1500 * time.Millisecond)}
+			serveAt(t, l, &fake{reply: done}, func(c *respapi.Config) { c.TLS, c.AlsoPlain = certified, true })
+			args := append([]string{"get", "k", "--addr", l.Addr().String(), "--timeout", "1s"}, flags...)
+			began := time.Now()
+			got := run(t, "", args...)
+			if took := time.Since(began); got.exit != 4 || strings.Contains(got.log, "omit") || took < time.Second {
+				t.Errorf("%s: after %v: exit %d, errors %q", flags, took, got.exit, got.log)
+			}
+			if got := run(t, "", append(args, "--timeout", "5s")...); got.exit != 0 {
+				t.Errorf("%s: when the node is back: exit %d, errors %q", flags, got.exit, got.log)
+			}
+		})
+	}
+}
+
+// breaking is a listener that closes each connection after its first byte, until some time.
+type breaking struct {
+	net.Listener
+	until time.Time
+}
+
+func (b breaking) Accept() (net.Conn, error) {
+	for {
+		conn, err := b.Listener.Accept()
+		if err != nil || !time.Now().Before(b.until) {
+			return conn, err
+		}
+		_, _ = conn.Read(make([]byte, 1))
+		_ = conn.Close()
 	}
 }
 

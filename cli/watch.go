@@ -35,7 +35,7 @@ revision is that after which --after resumes; it is "-" in all lines of a group
 of transactions but the last. "reset" says that all rows follow, because the
 changes are no longer in the log. With -o json a line is what HTTP sends.
 
-The watch goes on through another node if its node is lost.
+The watch continues through another node if its node is lost or cannot serve.
 
 Tables: ` + strings.Join(tables, ", "),
 		Example:   "  " + p.name + " watch --prefix config:\n  " + p.name + " watch --follow=false -o json",
@@ -63,7 +63,8 @@ Tables: ` + strings.Join(tables, ", "),
 	return cmd
 }
 
-// printWatch prints changes until the user interrupts it. Once it has begun, it outlasts any outage.
+// printWatch prints changes until the user interrupts it. It tries for the whole timeout to begin, and from then
+// on outlasts any outage.
 func (p *program) printWatch(cmd *cobra.Command, nodes *clientFlags, watch engine.JSONWatch) error {
 	s, err := nodes.open(cmd.Context())
 	if err != nil {
@@ -73,6 +74,7 @@ func (p *program) printWatch(cmd *cobra.Command, nodes *clientFlags, watch engin
 	late := time.AfterFunc(nodes.timeout, s.cancel)
 	defer late.Stop()
 	out := bufio.NewWriter(p.out)
+	lastErr := error(quorate.Errorf(quorate.CodeUnavailable, "no node served the watch in time"))
 	for begun := false; ; {
 		var written error
 		err := internal.WatchJSON(s.ctx, s.client, watch, func(changes engine.JSONChanges) bool {
@@ -88,11 +90,14 @@ func (p *program) printWatch(cmd *cobra.Command, nodes *clientFlags, watch engin
 		case err == nil, watch.Follow && s.interrupt.Err() != nil:
 			return nil
 		case !failedStep:
-			return s.outcome(false, quorate.Errorf(quorate.CodeUnavailable, "no node served the watch in time"))
-		case !begun || !watch.Follow || !isTemporary(quorate.CodeOf(err)):
+			return s.outcome(false, lastErr)
+		case !isTemporary(quorate.CodeOf(err)), begun && !watch.Follow:
 			return s.outcome(false, err)
+		case begun:
+			fmt.Fprintf(p.log, "%v; trying again\n", err)
+		default:
+			lastErr = err
 		}
-		fmt.Fprintf(p.log, "%v; trying again\n", err)
 	}
 }
 

@@ -58,7 +58,7 @@ func (h hello) checkReply(reply helloReply) Reason {
 }
 
 // errHungUp is the error of a dialer without TLS whose hello was not answered.
-var errHungUp = errors.New("it closed the connection; does it have a secret that this node lacks?")
+var errHungUp = errors.New("it closed the connection; if the node is running, does it have a secret that this node lacks?")
 
 // handshake does the dialer's half of the handshake.
 func (t *Transport) handshake(conn net.Conn, to Member, class Class) error {

@@ -13,8 +13,9 @@ import (
 )
 
 var (
-	// errNoTLS is wrapped by the error of a dialer whose TLS handshake ended before it saw a certificate.
-	errNoTLS = errors.New("it does not speak TLS; does it have the secret?")
+	// errNoTLS is wrapped by the error of a dialer whose TLS handshake ended before it saw a certificate. A node
+	// without TLS closes the connection just as one that stops, so the dialer tries again in both cases.
+	errNoTLS = errors.New("the connection ended in the TLS handshake; if the node is running, does it have the secret?")
 	// errPlain refuses a dialer without TLS.
 	errPlain = errors.New("it does not use TLS")
 	// errRetired closes a connection whose certificates were replaced.
@@ -61,7 +62,7 @@ func (t *Transport) dialTLS(raw net.Conn) (net.Conn, error) {
 	}
 	c.Conn = tls.Client(raw, config)
 	if err = c.Handshake(); err != nil && c.chain == nil && !errors.Is(err, os.ErrDeadlineExceeded) {
-		err = errNoTLS
+		err = fmt.Errorf("%w (%v)", errNoTLS, err)
 	}
 	return c, err
 }
