@@ -9,7 +9,7 @@ import (
 	"crypto/subtle"
 	"encoding/hex"
 	"hash/maphash"
-	"slices"
+	"math"
 	"strings"
 	"sync"
 	"time"
@@ -74,80 +74,112 @@ const (
 	// queuesMax is among how many queues clients are divided, by address and user.
 	queuesMax = 256
 	// wrongRest is how long a queue waits for its next slow hash after a wrong password, relative to the
-	// time that it took.
+	// time of a hash on an idle processor.
 	wrongRest = 9
 	// waitMax bounds how long a login waits for its turn.
 	waitMax = 5 * time.Second
 	// knownMax bounds the remembered passwords, with some that have been removed.
 	knownMax = 2 * acl.UsersMax * acl.HashesMax
+	// triesMax bounds the remembered wrong passwords, and those that wait. Each has about 100 bytes, so both have 6 MiB.
+	// A waiting password needs a connection for waitMax, so 10,000 connections take 16 s to fill that map.
+	triesMax = 32 << 10
 )
 
 // verifier checks passwords at a bounded cost. It computes one slow hash at a time, and none for a stored
 // hash whose password it has seen. So an address that guesses at a user gets a tenth of a processor,
 // and delays the first login of others by one guess.
+//
+// The right password may come from the same address, and for the same user. Two rules let it through: a wrong
+// password is hashed once, and a password that comes again after errBusy keeps its place before newer ones.
 type verifier struct {
-	// turn has an element while a hash is computed.
-	turn chan struct{}
-	// A queue holds the time at which its next client may have the turn. That client takes it out.
-	queues [queuesMax]chan time.Time
-	seed   maphash.Seed
+	// matches is the function of that name, except in tests.
+	matches func(hash, password string) bool
+	// turn is locked while a hash is computed. It guards fastest, the least time that a hash has taken.
+	turn    line
+	fastest time.Duration
+	queues  [queuesMax]queue
+	seed    maphash.Seed
 
-	// mu guards known, which maps slow hashes to fast ones.
-	mu    sync.Mutex
+	// mu guards the fields below.
+	mu sync.Mutex
+	// known maps slow hashes to fast ones.
 	known map[string]string
+	// wrong has passwords that do not match a slow hash.
+	wrong map[try]struct{}
+	// waiting maps passwords that have not had their turn to when they first came.
+	waiting map[try]time.Time
 }
 
+// queue is the clients that share a pause after wrong passwords.
+type queue struct {
+	line
+	// next is when the client that has the lock may have the turn.
+	next time.Time
+}
+
+// try identifies a password together with a slow hash, which salts it.
+type try [sha256.Size]byte
+
+func newTry(hash, fast string) try { return sha256.Sum256([]byte(hash + fast)) }
+
 func newVerifier() *verifier {
-	v := &verifier{turn: make(chan struct{}, 1), seed: maphash.MakeSeed(), known: make(map[string]string)}
-	for i := range v.queues {
-		v.queues[i] = make(chan time.Time, 1)
-		v.queues[i] <- time.Time{}
+	return &verifier{
+		matches: matches, fastest: math.MaxInt64, seed: maphash.MakeSeed(),
+		known: make(map[string]string), wrong: make(map[try]struct{}), waiting: make(map[try]time.Time),
 	}
-	return v
 }
 
 var errBusy = quorate.Errorf(quorate.CodeUnavailable, "too many passwords are waiting to be checked; try again")
 
 // match returns the hash of a password among those of a user, or errWrongPassword.
 func (v *verifier) match(ctx context.Context, client string, hashes []string, password string) (string, error) {
-	if hash, unknown, err := v.matchKnown(hashes, password); len(unknown) == 0 {
+	fast := fastHash(password)
+	hash, unknown, err := v.matchKnown(hashes, fast)
+	if len(unknown) == 0 {
 		return hash, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, waitMax)
 	defer cancel()
-	var next time.Time
-	queue := v.queues[maphash.String(v.seed, client)%queuesMax]
+	since, returning := v.firstCame(newTry(unknown[0], fast))
+	q := &v.queues[maphash.String(v.seed, client)%queuesMax]
+	if !q.lock(ctx, since) {
+		return "", errBusy
+	}
+	defer q.unlock()
+	hash, unknown, err = v.matchKnown(hashes, fast) // another client may have shown it meanwhile
+	if len(unknown) == 0 {
+		return hash, err
+	}
 	select {
-	case next = <-queue:
-		defer func() { queue <- next }()
+	case <-time.After(time.Until(q.next)):
 	case <-ctx.Done():
 		return "", errBusy
 	}
-	select {
-	case <-time.After(time.Until(next)):
-	case <-ctx.Done():
+	if !returning {
+		since = time.Now() // or a long queue of guesses would go before the first login of another client
+	}
+	if !v.turn.lock(ctx, since) {
 		return "", errBusy
 	}
-	select {
-	case v.turn <- struct{}{}:
-		defer func() { <-v.turn }()
-	case <-ctx.Done():
-		return "", errBusy
-	}
+	defer v.turn.unlock()
 
-	began := time.Now()
-	hash, unknown, err := v.matchKnown(hashes, password) // another client may have shown it meanwhile
-	if i := slices.IndexFunc(unknown, func(hash string) bool { return matches(hash, password) }); i >= 0 {
-		v.remember(unknown[i], password)
-		return unknown[i], nil
+	hash, unknown, err = v.matchKnown(hashes, fast)
+	for _, slow := range unknown {
+		began := time.Now()
+		right := v.matches(slow, password)
+		v.fastest = min(v.fastest, time.Since(began))
+		v.remember(slow, fast, right)
+		if right {
+			return slow, nil
+		}
 	}
-	next = time.Now().Add(wrongRest * time.Since(began))
+	q.next = time.Now().Add(wrongRest * time.Duration(len(unknown)) * v.fastest)
 	return hash, err
 }
 
-// matchKnown is match without slow hashes. With an error it returns those that remain to be tried.
-func (v *verifier) matchKnown(hashes []string, password string) (hash string, unknown []string, err error) {
-	fast := fastHash(password)
+// matchKnown is match for the fast hash of a password, without slow hashes. With an error it returns those that remain
+// to be tried.
+func (v *verifier) matchKnown(hashes []string, fast string) (hash string, unknown []string, err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, hash := range hashes {
@@ -155,17 +187,44 @@ func (v *verifier) matchKnown(hashes []string, password string) (hash string, un
 		case equal(stored, fast):
 			return hash, nil, nil
 		case strings.HasPrefix(stored, slowPrefix):
-			unknown = append(unknown, hash)
+			if _, wrong := v.wrong[newTry(hash, fast)]; !wrong {
+				unknown = append(unknown, hash)
+			}
 		}
 	}
 	return "", unknown, errWrongPassword
 }
 
-func (v *verifier) remember(hash, password string) {
+// firstCame returns since when a password has been waiting, and whether that was before this login.
+func (v *verifier) firstCame(t try) (since time.Time, returning bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if len(v.known) >= knownMax {
-		clear(v.known)
+	since, returning = v.waiting[t]
+	if !returning {
+		if len(v.waiting) >= triesMax {
+			clear(v.waiting)
+		}
+		since = time.Now()
+		v.waiting[t] = since
 	}
-	v.known[hash] = fastHash(password)
+	return since, returning
+}
+
+// remember keeps whether a slow hash is that of a password.
+func (v *verifier) remember(hash, fast string, right bool) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	t := newTry(hash, fast)
+	delete(v.waiting, t)
+	if right {
+		if len(v.known) >= knownMax {
+			clear(v.known)
+		}
+		v.known[hash] = fast
+		return
+	}
+	if len(v.wrong) >= triesMax {
+		clear(v.wrong)
+	}
+	v.wrong[t] = struct{}{}
 }
