@@ -100,6 +100,7 @@ func Start(service *quorate.Service, config Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	config.makeRoomToStart()
 	dir, err := openDirectory(config, service.Name())
 	if err != nil {
 		return nil, config.explain(err)
@@ -120,7 +121,7 @@ func Start(service *quorate.Service, config Config) (*Node, error) {
 		Group: group, Service: service, Dir: config.Dir, Platform: config.platform, Log: config.Log, Failed: n.fail,
 		ElectionTimeout: config.ElectionTimeout, LeaderPriority: config.LeaderPriority, CallTimeout: config.CallTimeout,
 		SnapshotEntries: config.SnapshotEntries, TrailingEntries: config.TrailingEntries, LogRetention: config.LogRetention, LogBytesMax: config.LogBytesMax,
-		TimeNote: dir.loadTimeNote(), SaveTimeNote: dir.saveTimeNote, LevelRecord: dir,
+		TimeNote: dir.loadTimeNote(), SaveTimeNote: dir.saveTimeNote, LevelRecord: dir, DeleteOldData: config.deleteOldData,
 	})
 	defer close(n.opened)
 	if err := n.open(); err != nil {

@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -33,7 +34,11 @@ func (c Config) explain(err error) error {
 	_, damaged := errors.AsType[damageError](err)
 	switch {
 	case vfs.IsNoSpaceError(err):
-		return fmt.Errorf("the disk with the data directory %s is full: free some space on it, and start the node again with the same command: %w", c.Dir, err)
+		old := ""
+		if folders := c.oldData(); len(folders) > 0 {
+			old = fmt.Sprintf(" (%s has old data, which the next start deletes)", strings.Join(folders, ", "))
+		}
+		return fmt.Errorf("the disk with the data directory %s is full%s: free some space on it, and start the node again with the same command: %w", c.Dir, old, err)
 	case errors.Is(err, level.ErrNewer), errors.Is(err, ErrShape):
 		return permanentError{err}
 	case damaged, errors.Is(err, wal.ErrCorrupt), errors.Is(err, storage.ErrDamaged), errors.Is(err, ErrDiverged), errors.Is(err, ErrOutdated):

@@ -26,7 +26,7 @@ var ErrRemoved error = permanentError{errors.New("this node was removed from its
 // starts the node again by itself until it is ready.
 var ErrRestart = errors.New("this node starts again")
 
-// asidePrefix begins the names of directories with the data of a removed node.
+// asidePrefix begins the names of directories with the data of a removed node; see old_data.go.
 const asidePrefix = "removed-"
 
 // removedIn reports whether a committed configuration proves that the node was removed.
@@ -93,6 +93,12 @@ func (d *directory) setAside(c Config, removed transport.NodeID) error {
 	if err := d.fs.Rename(d.join(identityFile), d.fs.PathJoin(d.path, aside, identityFile)); err != nil {
 		return err
 	}
-	c.Log.Warn("this node was removed from its cluster and joins as a new member; its old data can be deleted", "file", d.join(aside))
-	return d.sync(d.path)
+	c.Log.Warn("this node was removed from its cluster and joins as a new member; the cluster does not need its old data, "+
+		"which is deleted when space is short: rename the folder to keep it", "file", d.join(aside))
+	if err := d.sync(d.path); err != nil {
+		return err
+	}
+	c.trimOldData(d.join(aside))
+	c.makeRoomToStart()
+	return nil
 }

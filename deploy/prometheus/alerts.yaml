@@ -93,7 +93,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} has {{ $value | humanize }}B of free space. Writes are refused before its disk is full.'
+          summary: '{{ $labels.instance }} has {{ $value | humanize }}B of free space. Before its disk is full it stands aside, or writes are refused if a majority needs it.'
 
       - alert: AnswersRemembered
         # The limit is 8,388,608, and one caller gets three quarters of it.

@@ -66,6 +66,8 @@ type Config struct {
 	Priority int
 	// Stall watches the file system of WAL and Snapshots. May be nil: then a read that hangs is not noticed.
 	Stall *Stall
+	// Room limits what this node stores as a follower. May be nil.
+	Room *Room
 	// SnapshotEntries is the number of entries after which a snapshot is taken, TrailingEntries how
 	// many of them stay in the log.
 	SnapshotEntries, TrailingEntries uint64

@@ -25,6 +25,7 @@ const (
 	methodCompare    transport.Method = 9
 	methodTrial      transport.Method = 26
 	methodCheckIn    transport.Method = 27
+	methodRoom       transport.Method = 32
 )
 
 // errNotRunning answers RPCs that arrive before raft runs or after it has stopped.
@@ -56,6 +57,7 @@ func NewRPC(t *transport.Transport) *RPC {
 	t.Handle(transport.Control, methodCompare, r.handle((*raftTransport).handleCompare))
 	t.Handle(transport.Control, methodTrial, r.handleTrial)
 	t.Handle(transport.Control, methodCheckIn, r.handleCheckIn)
+	t.Handle(transport.Control, methodRoom, r.handle((*raftTransport).handleRoom))
 	t.HandleStream(methodSnapshot, r.handleSnapshot)
 	return r
 }
@@ -104,7 +106,9 @@ func (r *RPC) handleSnapshot(ctx context.Context, from transport.Member, header 
 	if t == nil {
 		return nil, errNotRunning
 	}
-	answer, err := t.handleSnapshot(ctx, headerOf(from), header, body)
+	answer, err := t.config.Room.receiveSnapshot(&t.config.Snapshots.dir, body, func(body io.Reader) ([]byte, error) {
+		return t.handleSnapshot(ctx, headerOf(from), header, body)
+	})
 	t.noteRefusal(headerOf(from), err)
 	return answer, err
 }

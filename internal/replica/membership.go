@@ -41,6 +41,8 @@ type membership struct {
 	config  Members
 	timeout time.Duration // Config.ElectionTimeout
 	log     *slog.Logger
+	// hasRoom reports whether the disk of a member has room for the state.
+	hasRoom func(transport.NodeID) bool
 	// changing is held while the leader decides on a change and makes it; see lock. It is a channel,
 	// because a change takes as long as a majority. It guards the fields below.
 	changing chan struct{}
@@ -78,7 +80,7 @@ type seat struct {
 	// and answers is false.
 	silent  time.Duration
 	answers bool
-	// caughtUp is true for a voter, and for a learner that stores the log as fast as it grows.
+	// caughtUp is true for a voter, and for a learner that has room and stores the log as fast as it grows.
 	caughtUp bool
 	// replaced is true if another member that answers runs in its place, and succeeded if that one is a
 	// voter.
@@ -174,7 +176,7 @@ func (m *membership) seats() []seat {
 		// A voter must have stored the configuration with which it joined.
 		if !s.voter && committed.Has(s.id) {
 			g := m.goals[s.id].next(m.config.StoredIndex(s.id), commit, now, m.timeout)
-			m.goals[s.id], s.caughtUp = g, g.met
+			m.goals[s.id], s.caughtUp = g, g.met && m.hasRoom(s.id)
 		}
 		for _, other := range m.config.Successors(s.id) {
 			at := slices.IndexFunc(members, func(member raftgroup.Member) bool { return member.ID == other })

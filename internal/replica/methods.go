@@ -2,7 +2,7 @@ package replica
 
 import "github.com/quorate/quorate/internal/transport"
 
-// The methods that nodes call on each other, besides those of package raftgroup (1 to 9, 26, 27). Package node serves
+// The methods that nodes call on each other, besides those of package raftgroup (1 to 9, 26, 27, 32). Package node serves
 // those that are exported.
 //
 // A number is the version of its request and reply, and never changes. JSON may gain fields; any other
@@ -24,4 +24,5 @@ const (
 	methodRecord        transport.Method = 23
 	methodCanRun        transport.Method = 24
 	methodLog           transport.Method = 25
+	methodSpace         transport.Method = 31
 )

@@ -28,7 +28,7 @@
 //	level.go           raising the level of the cluster
 //	transfer.go        leadership transfer
 //	logtime.go         log time, agreed on with the other members
-//	space.go           free space on the disks of all members
+//	space*.go          free space on the disks of all members
 //	stats.go, slow.go  counts of calls, and the log of slow ones
 //
 // Goroutines: one each for expiry, indexes, shapes, migrations, log time, its note, the members, free space, and the age of the
@@ -86,6 +86,9 @@ type Config struct {
 	SaveTimeNote func(logtime.Note) error
 	// LevelRecord records the level of the cluster outside the state.
 	LevelRecord statemachine.LevelRecord
+	// DeleteOldData deletes the data that is kept only while there is space, and reports whether there was any. Its
+	// error names what is left. May be nil.
+	DeleteOldData func() (bool, error)
 }
 
 // LogDir is the directory of the log in Config.Dir.
@@ -187,6 +190,7 @@ func (r *Replica) Serve(port *transport.Transport) {
 	port.Handle(transport.Control, methodReadIndex, r.serveReadIndex)
 	port.Handle(transport.Control, methodTime, r.clock.serve)
 	port.Handle(transport.Control, methodHeadroom, r.serveHeadroom)
+	port.Handle(transport.Control, methodSpace, r.serveSpace)
 	port.Handle(transport.Probe, methodRecord, r.serveRecord)
 	port.Handle(transport.Calls, methodCanRun, r.serveCanRun)
 	port.Handle(transport.Calls, methodLog, r.serveLog)
@@ -196,6 +200,7 @@ func (r *Replica) Serve(port *transport.Transport) {
 func (r *Replica) Start(members Members) error {
 	r.clock.locate = members.Locate
 	r.machine.RecordShapes()
+	space := newSpace(&r.config, r.machine, r.port, transport.Member{ID: members.Self, Addr: members.Locate(members.Self)})
 	c := raftgroup.Config{
 		Self: members.Self, InitialMembers: members.Initial, Locate: members.Locate, SetStoredIndex: members.SetStoredIndex, KnownCommit: members.KnownCommit, Removed: members.Removed,
 		RPC: r.rpc, WAL: r.wal, Snapshots: r.snapshots, Machine: r.machine, Log: r.config.Log, Failed: r.config.Failed, Counters: r.counters.Counters,
@@ -203,7 +208,7 @@ func (r *Replica) Start(members Members) error {
 			return r.clock.open(ctx, term, r.machine.Meta().Clock, others)
 		},
 		Appended:        r.clock.Appended,
-		ElectionTimeout: r.config.ElectionTimeout, Priority: r.config.LeaderPriority, Stall: &r.stall,
+		ElectionTimeout: r.config.ElectionTimeout, Priority: r.config.LeaderPriority, Stall: &r.stall, Room: &space.room,
 		SnapshotEntries: r.config.SnapshotEntries, TrailingEntries: r.config.TrailingEntries, LogBytes: r.config.Platform.LogBytes,
 		LogRetention: r.config.LogRetention, RetainedBytesMax: r.retainedBytesMax,
 	}
@@ -212,7 +217,7 @@ func (r *Replica) Start(members Members) error {
 		return err
 	}
 	transfers := &transfers{group: group, machine: r.machine, calls: &r.calls, sinceBoot: r.config.Platform.SinceBoot, log: r.config.Log}
-	space := newSpace(r.machine, group, r.port, transport.Member{ID: members.Self, Addr: members.Locate(members.Self)}, r.config.Log)
+	space.group = group
 	slow := &slowLog{log: r.config.Log}
 	router := &router{
 		service: r.config.Service, policy: &r.policy, port: r.port, group: group, storedIndex: members.StoredIndex, transfers: transfers, counters: r.counters,
@@ -222,6 +227,7 @@ func (r *Replica) Start(members Members) error {
 		proposer: newProposer(group, r.machine, r.clock, space, transfers, r.retries, slow),
 		feed:     r.newFeed(group),
 	}
+	router.members.hasRoom = space.hasRoom
 	router.tags.Store(rand.Uint64())
 	router.reader.noLeader, router.reader.slow, router.reader.closing = router.noLeader, slow, r.closing.Done()
 	router.reader.leader.Rounds, router.reader.follower.Rounds = &r.counters.ReadRounds, &r.counters.ReadRounds

@@ -2,8 +2,8 @@ package replica
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
+	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -16,10 +16,10 @@ import (
 	"github.com/quorate/quorate/internal/transport"
 )
 
-// A member whose disk is full stops, and disks of equal size are full at the same time. So each
-// node watches its own disk, and the leader asks the voters for theirs. When one of them has no
-// room left, the leader executes only what frees space, and a few small writes. A member without a vote does not hold up
-// the others: it stops alone.
+// A member whose disk is full stops, and disks of equal size are full at the same time. So each node watches its
+// own disk, and the leader asks the members for theirs (space_survey.go). It decides how much the state may grow, and
+// which members stand aside (space_plan.go). When a majority has no room left, the leader executes only what frees
+// space, and a few small writes.
 
 const (
 	// spaceInterval is how often the free space is looked at, and spaceIntervalFull while a disk is
@@ -27,38 +27,70 @@ const (
 	spaceInterval     = time.Second
 	spaceIntervalFull = 200 * time.Millisecond
 	spaceIntervalMin  = 10 * time.Millisecond
-	// spacePatience is how long the leader waits for the headroom of another voter. One that does
-	// not answer is left out.
-	spacePatience = 250 * time.Millisecond
 	// reclaimPause is how long Reclaim rests while the disk is not full, relative to how long it
-	// took.
-	reclaimPause = 4
+	// took. reclaimAllPause is the same for ReclaimAll, which also rests for at least spaceInterval.
+	reclaimPause    = 4
+	reclaimAllPause = 20
 	// spaceStep is the least that may be written between two checks, and the headroom that a full
 	// disk must get before all calls are accepted again.
 	spaceStep = 1 << 20
+	// shortBacklogBytes is how much a member that is needed catches up without any free space. The current file of the
+	// log is allocated, so that usually fits; otherwise the node stops, and nothing was committed without it anyway.
+	shortBacklogBytes = 256 << 10
+	// snapshotKeepMax bounds what a snapshot must leave of the disk: twice what Pebble buffers while it is received.
+	snapshotKeepMax = 32 << 20
 )
 
 // space watches the free space.
 type space struct {
 	machine *statemachine.Machine
-	group   *raftgroup.Group
-	port    *transport.Transport
-	self    transport.Member
-	log     *slog.Logger
+	// group is set before run.
+	group *raftgroup.Group
+	room  raftgroup.Room
+	self  transport.Member
+	log   *slog.Logger
+	// segmentBytes is the size of the next file of the log, and deleteOldData is Config.DeleteOldData.
+	segmentBytes  int64
+	deleteOldData func() (bool, error)
+	// survey belongs to run.
+	survey survey
 
+	// terms is what a leader, which may be this node, has last decided about this node.
+	terms atomic.Pointer[spaceTerms]
+	// oldData names old data that could not be deleted, for errors; "" if there is none.
+	oldData atomic.Pointer[string]
+	// plan is the newest plan of this node as the leader; nil if it does not lead.
+	plan atomic.Pointer[spacePlan]
+	// unwatched is set if the file system does not know its size.
+	unwatched atomic.Bool
 	// unchecked is how many more bytes may be written before the free space is looked at again.
 	unchecked atomic.Int64
 	woken     chan struct{}
-	// full is whether there was no room at the last check. Only run uses it.
-	full bool
+	// full is whether there was no headroom at the last check, announced what was last logged of that, and aside
+	// whether this node stands aside. Only run uses them.
+	full, announced, aside bool
+	// stateBefore is the size of the state before this node became needed. Only run uses it.
+	stateBefore int64
 	// reclaiming has an element while Reclaim runs. It guards restUntil.
 	reclaiming chan struct{}
 	restUntil  time.Time
 	tasks      sync.WaitGroup
 }
 
-func newSpace(machine *statemachine.Machine, group *raftgroup.Group, port *transport.Transport, self transport.Member, log *slog.Logger) *space {
-	return &space{machine: machine, group: group, port: port, self: self, log: log, woken: make(chan struct{}, 1), reclaiming: make(chan struct{}, 1)}
+// newSpace takes a first look at the disk, so that the node stores no more than fits from its start on.
+func newSpace(config *Config, machine *statemachine.Machine, port *transport.Transport, self transport.Member) *space {
+	s := &space{
+		machine: machine, self: self, log: config.Log, segmentBytes: config.Platform.SegmentBytes, deleteOldData: config.DeleteOldData,
+		survey: survey{port: port, memory: config.ElectionTimeout * 3 / 2}, woken: make(chan struct{}, 1), reclaiming: make(chan struct{}, 1),
+	}
+	s.room.Changed = s.wake
+	s.terms.Store(new(spaceTerms))
+	s.oldData.Store(new(string))
+	if own, err := machine.DiskHeadroom(); err == nil {
+		s.stateBefore = own.State
+		s.room.Set(s.allowance(own))
+	}
+	return s
 }
 
 // noteWritten is called with the size of each entry before it is proposed.
@@ -76,13 +108,28 @@ func (s *space) wake() {
 	}
 }
 
+// hasRoom reports whether this node, the leader, knows that a member has room for the state.
+func (s *space) hasRoom(id transport.NodeID) bool {
+	if s.unwatched.Load() {
+		return true
+	}
+	if plan := s.plan.Load(); plan != nil {
+		if roomy, known := plan.roomy[id]; known {
+			return roomy
+		}
+	}
+	s.wake()
+	return false
+}
+
 // run looks at the free space until ctx ends.
 func (s *space) run(ctx context.Context) {
 	defer s.tasks.Wait()
 	for {
 		changed, written := s.group.Changed(), s.machine.Gate().Written()
-		switch headroom, err := s.machine.DiskHeadroom(); {
+		switch headroom, err := s.measure(); {
 		case errors.Is(err, errors.ErrUnsupported):
+			s.unwatched.Store(true)
 			return
 		case err != nil:
 			s.log.Debug("cannot find out the free space", "error", err)
@@ -93,7 +140,7 @@ func (s *space) run(ctx context.Context) {
 			return
 		}
 		interval := spaceInterval
-		if s.full {
+		if plan := s.plan.Load(); s.full || plan != nil && plan.shortage {
 			interval = spaceIntervalFull
 		}
 		select {
@@ -106,29 +153,127 @@ func (s *space) run(ctx context.Context) {
 	}
 }
 
-// update decides how much the state may grow, given the headroom on this node and the bytes that were written
-// before it was measured.
+// measure returns the headroom on this node. If that is short, it first deletes the old data.
+func (s *space) measure() (storage.Headroom, error) {
+	own, err := s.machine.DiskHeadroom()
+	if err != nil || s.deleteOldData == nil || own.Total > own.Reserve/2 && !s.aside {
+		return own, err
+	}
+	deleted, err := s.deleteOldData()
+	note := ""
+	if err != nil {
+		note = fmt.Sprintf(" (%v)", err)
+	}
+	s.oldData.Store(&note)
+	if !deleted {
+		return own, nil
+	}
+	return s.machine.DiskHeadroom()
+}
+
+// update decides how much the state may grow and what this node stores, given the headroom on this node and the
+// bytes that were written before it was measured.
 func (s *space) update(ctx context.Context, own storage.Headroom, written int64) {
 	if own.Tight {
-		s.reclaim(ctx, s.full || own.Reclaiming)
+		s.reclaim(ctx, s.full || own.Reclaiming, s.machine.Reclaim, reclaimPause, 0)
 	}
-	headroom := admission.Headroom{
-		Total: own.Total, Replies: own.Replies, Sessions: own.Sessions, Reserve: own.Reserve, Reclaiming: own.Reclaiming,
-		Member: s.self.String(), Since: written,
-	}
-	if s.group.IsLeader() {
-		for _, other := range s.others(ctx) {
-			headroom.Reserve = min(headroom.Reserve, other.Reserve)
-			if other.Total < headroom.Total {
-				headroom.Total, headroom.Reclaiming, headroom.Member = other.Total, other.Reclaiming, other.Member
-			}
+	limit := memberSpace{Member: s.self, spaceReport: s.report(own)}
+	leads, next := s.group.IsLeader(), int64(unlimitedSpace)
+	if leads {
+		plan := s.lead(ctx, limit, written)
+		limit, next = plan.limit, plan.nextCheck
+		if plan.shortage && own.Garbage {
+			// A member returns once a snapshot fits, and the size of a snapshot is known only without deleted data.
+			s.reclaim(ctx, false, s.machine.ReclaimAll, reclaimAllPause, spaceInterval)
 		}
+	} else {
+		s.plan.Store(nil)
+		s.survey.forget()
 	}
+	if !s.terms.Load().Needed {
+		s.stateBefore = own.State
+	}
+	allowance := s.allowance(own)
+	s.standAside(s.room.Set(allowance))
+	headroom := admission.Headroom{
+		Total: limit.Total, Replies: own.Replies, Sessions: own.Sessions, Reserve: limit.Reserve, Reclaiming: limit.Reclaiming,
+		Member: limit.String() + limit.OldData, Since: written,
+	}
+	if allowance.Aside && (!leads || allowance.Disk < headroom.Total) {
+		// This node leads only until it has handed over. What it cannot store meanwhile is retried.
+		headroom.Total, headroom.Reclaiming, headroom.Member = allowance.Disk, true, s.self.String()+*s.oldData.Load()
+	}
+	s.setHeadroom(headroom, next, leads && !allowance.Aside)
+}
+
+// lead asks the members for their space, and makes a plan.
+func (s *space) lead(ctx context.Context, self memberSpace, written int64) *spacePlan {
+	before := s.plan.Load()
+	members := s.group.Members()
+	plan := planSpace(self, members, s.survey.ask(ctx, s.self.ID, members, before, written))
+	s.plan.Store(plan)
+	if own, ok := plan.terms[s.self.ID]; ok {
+		s.terms.Store(&own)
+	}
+	if plan.differs(before) {
+		s.wake() // the members learn their terms with the next question
+	}
+	return plan
+}
+
+// report returns what this node tells the leader.
+func (s *space) report(own storage.Headroom) spaceReport {
+	return spaceReport{
+		Total: own.Total, Reserve: own.Reserve, State: own.State, Reclaiming: own.Reclaiming,
+		Aside: s.group.Aside.Err() != nil, OldData: *s.oldData.Load(),
+	}
+}
+
+// allowance returns what this node can store under its terms.
+func (s *space) allowance(own storage.Headroom) raftgroup.Allowance {
+	terms, step := s.terms.Load(), resumeStep(own.Reserve)
+	a := raftgroup.Allowance{
+		Aside: terms.Aside, Share: own.Total - terms.Floor, Step: step,
+		Disk:    (own.Free - s.segmentBytes) / 2, // an entry is written to the log and to the state
+		Keep:    min(own.Reserve/2, snapshotKeepMax),
+		Shrinks: terms.State > 0 && terms.State < own.State-step && (terms.Needed || own.With(terms.State) > terms.Resume),
+	}
+	if terms.Needed {
+		a.Share = unlimitedSpace
+		a.Disk = max(a.Disk, shortBacklogBytes-max(0, own.State-s.stateBefore))
+	}
+	if terms.State > 0 {
+		a.Keep = min(a.Keep, terms.State+spaceStep)
+	}
+	a.Spare = own.Free - terms.State - a.Keep
+	return a
+}
+
+// standAside begins or ends the time in which this node stands aside.
+func (s *space) standAside(aside bool) {
+	var reason error
+	if aside {
+		reason = fmt.Errorf("the disk of this node is nearly full%s, so the node stands aside until it has room", *s.oldData.Load())
+	}
+	s.group.Aside.Set(reason)
+	switch {
+	case aside && !s.aside:
+		s.log.Warn("this node stores no more entries: free some space on its disk, or delete keys through another node", "error", reason)
+		s.wake() // there may be old data to delete
+	case s.aside && !aside:
+		s.log.Info("the disk has room again, and this node catches up")
+	}
+	s.aside = aside
+}
+
+// setHeadroom tells the gate how much the state may grow. The free space is looked at again before next bytes are
+// written. If announce is set, a change is logged.
+func (s *space) setHeadroom(headroom admission.Headroom, next int64, announce bool) {
 	if s.full && headroom.Total < spaceStep {
 		headroom.Total = min(headroom.Total, 0) // do not accept one call and refuse the next
 	}
 	s.machine.Gate().SetHeadroom(headroom)
-	next := headroom.Total
+	next = min(next, headroom.Total)
 	for _, part := range [...]int64{headroom.Replies, headroom.Sessions} {
 		if part > 0 {
 			next = min(next, part)
@@ -138,66 +283,21 @@ func (s *space) update(ctx context.Context, own storage.Headroom, written int64)
 		next = max(next/2, spaceStep)
 	} // else look again after each deletion
 	s.unchecked.Store(next)
-	if full := headroom.Total <= 0; full != s.full {
-		s.full = full
-		if full {
-			s.log.Warn("a disk is nearly full: calls that need space are refused until keys are deleted or the disk gets more space", "member", headroom.Member)
-		} else {
-			s.log.Info("the disk has room again, and all calls are accepted")
-		}
+	s.full = headroom.Total <= 0
+	switch {
+	case !announce || s.full == s.announced:
+		return
+	case s.full:
+		s.log.Warn("a disk is nearly full: calls that need space are refused until keys are deleted or the disk gets more space", "member", headroom.Member)
+	default:
+		s.log.Info("the disk has room again, and all calls are accepted")
 	}
+	s.announced = s.full
 }
 
-// others returns the headroom on the other voters that answer.
-func (s *space) others(ctx context.Context) (headrooms []admission.Headroom) {
-	ctx, cancel := context.WithTimeout(ctx, spacePatience)
-	defer cancel()
-	var mu sync.Mutex
-	var asking sync.WaitGroup
-	for _, other := range s.group.OtherVoters() {
-		asking.Go(func() {
-			answer, err := s.port.Call(ctx, other, transport.Control, methodHeadroom, nil)
-			if err != nil || len(answer) != headroomBytes {
-				return
-			}
-			headroom := admission.Headroom{
-				Total: int64(binary.LittleEndian.Uint64(answer)), Reclaiming: answer[8] == 1, Reserve: int64(binary.LittleEndian.Uint64(answer[9:])),
-				Member: other.String(),
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			headrooms = append(headrooms, headroom)
-		})
-	}
-	asking.Wait()
-	return headrooms
-}
-
-// headroomBytes is the length of the reply to methodHeadroom: Headroom.Total as i64, little-endian,
-// a byte that is 1 if Headroom.Reclaiming is set, and Headroom.Reserve as i64.
-const headroomBytes = 8 + 1 + 8
-
-// serveHeadroom replies with the headroom on this node, which then looks at its disk too.
-func (r *Replica) serveHeadroom(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
-	accepted := r.calls.run(func(context.Context) {
-		headroom, err := r.machine.DiskHeadroom()
-		answer := append(binary.LittleEndian.AppendUint64(nil, uint64(headroom.Total)), 0)
-		if headroom.Reclaiming {
-			answer[8] = 1
-		}
-		if router := r.router.Load(); router != nil {
-			router.proposer.space.wake()
-		}
-		reply(binary.LittleEndian.AppendUint64(answer, uint64(headroom.Reserve)), err)
-	})
-	if !accepted {
-		reply(nil, closed())
-	}
-}
-
-// reclaim frees the space of deleted data in the background, unless that is under way. If it is not
-// urgent, it rests between two times.
-func (s *space) reclaim(ctx context.Context, urgent bool) {
+// reclaim frees the space of deleted data in the background, unless that is under way. Afterwards it rests for pause
+// times as long as it took and at least for rest, unless the next time is urgent.
+func (s *space) reclaim(ctx context.Context, urgent bool, reclaim func(context.Context) error, pause int, rest time.Duration) {
 	select {
 	case s.reclaiming <- struct{}{}:
 	default:
@@ -210,9 +310,9 @@ func (s *space) reclaim(ctx context.Context, urgent bool) {
 	}
 	s.tasks.Go(func() {
 		defer func() { <-s.reclaiming }()
-		if err := s.machine.Reclaim(ctx); err != nil {
+		if err := reclaim(ctx); err != nil {
 			s.log.Debug("the space of deleted data could not be reclaimed", "error", err)
 		}
-		s.restUntil = time.Now().Add(reclaimPause * time.Since(began))
+		s.restUntil = time.Now().Add(max(time.Duration(pause)*time.Since(began), rest))
 	})
 }

@@ -39,8 +39,8 @@ const (
 	cancelPause = 500 * time.Millisecond
 )
 
-// diskReserve returns the part of the reserve that does not depend on the state.
-func diskReserve(disk vfs.DiskUsage) int64 {
+// DiskReserve returns the part of the reserve that does not depend on the state.
+func DiskReserve(disk vfs.DiskUsage) int64 {
 	return int64(min(disk.TotalBytes/reserveShare, reserveMax))
 }
 
@@ -49,7 +49,7 @@ func diskReserve(disk vfs.DiskUsage) int64 {
 // replaced are not removed yet, or if other programs have filled the disk.
 func (g guardedFS) checkCompactionSpace(dir string) error {
 	disk, err := g.GetDiskUsage(dir)
-	if err != nil || int64(disk.AvailBytes) > diskReserve(disk)/2 {
+	if err != nil || int64(disk.AvailBytes) > DiskReserve(disk)/2 {
 		return nil // without a known size, the disk is not watched
 	}
 	time.Sleep(cancelPause)
@@ -64,9 +64,26 @@ type Headroom struct {
 	Total, Replies, Sessions int64
 	// Reserve is the part of the reserve that does not depend on the state.
 	Reserve int64
+	// Free is the free space of the disk once the memtables are flushed, and State the size of the state then.
+	Free, State int64
 	// Tight is set if space should be reclaimed, Reclaiming if there will be more room soon,
 	// because data was deleted.
 	Tight, Reclaiming bool
+	// Garbage is set if State may include deleted data.
+	Garbage bool
+}
+
+// With returns Total as it would be if the state were replaced by one of the given size.
+func (h Headroom) With(state int64) int64 {
+	return growth(h.Free+h.State-state, state, h.Reserve)
+}
+
+// growth returns how much a state may grow on a disk with so many free bytes and a fixed reserve.
+func growth(free, state, reserve int64) int64 {
+	if state < compactionBytesMax {
+		return (free - reserve - state) / 2 // what is written makes the reserve larger, too
+	}
+	return free - reserve - compactionBytesMax
 }
 
 // Headroom returns how much the state may still grow. The error is errors.ErrUnsupported if the
@@ -101,7 +118,7 @@ func (s *Store) headroom() (Headroom, error) {
 		return Headroom{}, err
 	}
 	total := int64(disk.TotalBytes)
-	headroom := Headroom{Replies: total/repliesShare - int64(replies), Sessions: total/repliesShare - int64(sessions), Reserve: diskReserve(disk)}
+	headroom := Headroom{Replies: total/repliesShare - int64(replies), Sessions: total/repliesShare - int64(sessions), Reserve: DiskReserve(disk)}
 	unflushed := int64(0)
 	for _, m := range s.current.Load().memtables {
 		unflushed += int64(m.Bytes())
@@ -111,19 +128,19 @@ func (s *Store) headroom() (Headroom, error) {
 	// After the memtables: one that is flushed meanwhile counts twice, and not never. Pebble has memtables of
 	// its own.
 	metrics := s.db.Metrics()
+	headroom.Free, headroom.State = int64(disk.AvailBytes)-unflushed, int64(metrics.Total().TablesSize)+unflushed
 	unflushed += int64(metrics.MemTable.Size)
 	tables := int64(metrics.Total().TablesSize) + unflushed
-	reserve := diskReserve(disk) + min(tables, compactionBytesMax)
+	reserve := headroom.Reserve + min(tables, compactionBytesMax)
 	// What a compaction has written is in the reserve. So are the tables that it has replaced, but Pebble
 	// counts them for some time after their removal.
-	headroom.Total = int64(disk.AvailBytes) + min(inProgress, metrics.Compact.InProgressBytes) - unflushed - reserve
+	free := int64(disk.AvailBytes) + min(inProgress, metrics.Compact.InProgressBytes) - unflushed
+	headroom.Total = growth(free, tables, headroom.Reserve)
 	// If other programs have filled the disk, there may be no space for the flush.
 	possible := int64(disk.AvailBytes) > unflushed+checkBytes
-	headroom.Tight = headroom.Total < reserve/2 && possible && s.writes.Load() != s.reclaimed.writes.Load()
+	headroom.Tight = free-reserve < reserve/2 && possible && s.writes.Load() != s.reclaimed.writes.Load()
 	headroom.Reclaiming = headroom.Tight && s.deletes.Load() != s.reclaimed.deletes.Load()
-	if tables < compactionBytesMax {
-		headroom.Total /= 2 // what is written makes the reserve larger, too
-	}
+	headroom.Garbage = possible && (s.deletes.Load() != s.reclaimed.deletes.Load() || s.reclaimed.writes.Load() < 0)
 	return headroom, nil
 }
 
@@ -138,7 +155,12 @@ func (s *Store) DiskBytes() int64 {
 
 // Reclaim frees the space of deleted and overwritten data. Pebble does that only when enough later
 // writes have the same keys, which may never come. It returns early if the disk has room again.
-func (s *Store) Reclaim(ctx context.Context) error {
+func (s *Store) Reclaim(ctx context.Context) error { return s.reclaim(ctx, false) }
+
+// ReclaimAll is like Reclaim, but continues to the end of the state. Headroom.State is exact afterwards.
+func (s *Store) ReclaimAll(ctx context.Context) error { return s.reclaim(ctx, true) }
+
+func (s *Store) reclaim(ctx context.Context, all bool) error {
 	s.reclaims.Add(1)
 	defer s.reclaims.Add(-1)
 	writes, deletes := s.writes.Load(), s.deletes.Load()
@@ -148,7 +170,7 @@ func (s *Store) Reclaim(ctx context.Context) error {
 	cuts, err := s.reclaimCuts()
 	for i := 1; i < len(cuts) && err == nil && ctx.Err() == nil; i++ {
 		err = s.compact(ctx, cuts[i-1], cuts[i])
-		if headroom, _ := s.Headroom(); !headroom.Tight {
+		if headroom, _ := s.Headroom(); !headroom.Tight && !all {
 			break
 		}
 	}

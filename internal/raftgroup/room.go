@@ -1,0 +1,200 @@
+package raftgroup
+
+import (
+	"errors"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/hashicorp/raft"
+)
+
+// A member without room on its disk refuses appends and snapshots before raft sees them. It still votes and answers
+// heartbeats. Its leader then asks it regularly what it can take, and sends nothing meanwhile (room_wait.go).
+
+// snapshotRetry is when a snapshot that brought no room is tried again although nothing seems to have changed.
+// The size of a snapshot is only an estimate, and a leader of release 6dd6c22 does not tell it.
+const snapshotRetry = 15 * time.Minute
+
+// errNoRoom refuses an append or a snapshot. Its text is part of the protocol.
+var errNoRoom = errors.New("the disk of this node has no room")
+
+// Allowance is what the disk of this node can take, as of one measurement.
+type Allowance struct {
+	// Aside is true if the node is to store no entries, because the others do without it.
+	Aside bool
+	// Share and Disk bound the bytes of entries that were committed without this node. One append may exceed Share,
+	// and none Disk. Other entries are limited by the leader, which may be waiting for this node.
+	Share, Disk int64
+	// Keep is how much of the disk a snapshot must leave free, and Spare how much more it is expected to leave.
+	Keep, Spare int64
+	// Step is the least gain of Spare for which a snapshot is tried again.
+	Step int64
+	// Shrinks is true if a snapshot would give the node room, because data was deleted.
+	Shrinks bool
+}
+
+// Room admits what the leader sends to this node. It admits everything until Set is called, and if it is nil.
+type Room struct {
+	// Changed is called when Set should be called soon. It must not block.
+	Changed func()
+
+	// mu guards the fields below.
+	mu      sync.Mutex
+	limited bool
+	// left is the last allowance, less what was stored since.
+	left Allowance
+	// refusedBytes is the size of an append that does not fit; 0 if there is none. refusedSnapshot is true if a
+	// snapshot does not fit.
+	refusedBytes    int64
+	refusedSnapshot bool
+	// received is true from the end of a snapshot until the next Set, which then sets the other two: before
+	// retryAt, another snapshot needs more than retrySpare.
+	received   bool
+	retrySpare int64
+	retryAt    time.Time
+}
+
+// Set replaces the allowance, and reports whether the node lacks room for what it needs next.
+func (r *Room) Set(a Allowance) (full bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.limited, r.left = true, a
+	if r.received {
+		r.received, r.retrySpare, r.retryAt = false, a.Spare+a.Step, time.Now().Add(snapshotRetry)
+	}
+	if r.fitsEntries(r.refusedBytes) {
+		r.refusedBytes = 0
+	}
+	if r.fitsSnapshot() {
+		r.refusedSnapshot = false
+	}
+	if !r.full() {
+		r.retryAt = time.Time{}
+	}
+	return r.full()
+}
+
+// The caller of these three methods holds mu.
+
+func (r *Room) full() bool { return r.left.Aside || r.refusedBytes > 0 || r.refusedSnapshot }
+
+func (r *Room) fitsEntries(bytes int64) bool { return r.left.Share > 0 && r.left.Disk >= bytes }
+
+func (r *Room) fitsSnapshot() bool {
+	return r.left.Spare > 0 && !r.received && (r.left.Spare > r.retrySpare || !time.Now().Before(r.retryAt))
+}
+
+// admitAppend returns an error if an append of so many bytes must not be stored.
+func (r *Room) admitAppend(req *raft.AppendEntriesRequest, bytes int64) error {
+	if r == nil {
+		return nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case r.left.Aside:
+		return errNoRoom
+	case !r.limited || len(req.Entries) == 0:
+		return nil
+	case req.PrevLogEntry < req.LeaderCommitIndex && !r.fitsEntries(bytes):
+		r.refusedBytes = bytes
+		r.Changed()
+		return errNoRoom
+	}
+	r.left.Share -= bytes
+	r.left.Disk -= bytes
+	return nil
+}
+
+// noteAccepted is called when the log agrees with an append, so that the node needs no snapshot.
+func (r *Room) noteAccepted() {
+	if r == nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.refusedSnapshot = false
+}
+
+// receiveSnapshot runs install, unless the snapshot is not expected to fit. The reader that install gets fails before
+// the disk with the directory is full.
+func (r *Room) receiveSnapshot(dir *snapshotDir, body io.Reader, install func(io.Reader) ([]byte, error)) ([]byte, error) {
+	if r == nil {
+		return install(body)
+	}
+	keep, err := r.admitSnapshot()
+	if err != nil {
+		return nil, err
+	}
+	answer, err := install(&boundedBody{from: body, disk: dir.FS, dir: dir.Dir, keep: keep})
+	full := errors.Is(err, errNoRoom)
+	if err != nil && !full {
+		return nil, err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.received, r.refusedSnapshot, r.refusedBytes = r.limited, full, 0
+	r.Changed()
+	if full {
+		return nil, errNoRoom // the leader compares the text
+	}
+	return answer, nil
+}
+
+// admitSnapshot returns Allowance.Keep, or an error.
+func (r *Room) admitSnapshot() (keep int64, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case !r.limited:
+	case r.left.Aside && !r.left.Shrinks:
+		return 0, errNoRoom
+	case !r.fitsSnapshot():
+		r.refusedSnapshot = true
+		r.Changed()
+		return 0, errNoRoom
+	}
+	return r.left.Keep, nil
+}
+
+// wish returns whether the node lacks room, and whether it then asks for a snapshot.
+func (r *Room) wish() (full, snapshot bool) {
+	if r == nil {
+		return false, false
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.full(), r.full() && r.left.Shrinks && r.fitsSnapshot()
+}
+
+// handleRoom answers a leader that this node has refused something for lack of room. The call has no body:
+//
+//	answer  u8 1 | flags u8 (1 full, 2 asks for a snapshot)
+func (t *raftTransport) handleRoom(in *incoming) error {
+	in.reply(encode(1).flags(t.config.Room.wish()).body, nil)
+	return nil
+}
+
+// boundedBody is a snapshot that ends with errNoRoom once less than keep bytes of a disk are free.
+type boundedBody struct {
+	from io.Reader
+	disk vfs.FS
+	dir  string
+	keep int64
+	// full stays set: raft reads the rest of a snapshot after it has removed what it has received.
+	full bool
+}
+
+// Read implements io.Reader.
+func (b *boundedBody) Read(p []byte) (int, error) {
+	if !b.full {
+		usage, err := b.disk.GetDiskUsage(b.dir)
+		b.full = err == nil && int64(usage.AvailBytes) < b.keep
+	}
+	if b.full {
+		return 0, errNoRoom
+	}
+	return b.from.Read(p)
+}
