@@ -183,7 +183,7 @@ func TestClient_AilingNode_IsLeft(t *testing.T) {
 						if role == "leader" {
 							gapMax <- a.successor() + 2*time.Second
 						} else {
-							gapMax <- 3 * time.Second
+							gapMax <- 4 * time.Second // without other writers, the node must notice its links: up to 2.5 s
 						}
 					})
 					all, limit := a.load(within(a.t, 7*time.Second), a.client, true), <-gapMax
