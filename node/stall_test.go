@@ -112,6 +112,8 @@ func TestNode_ReadHangs_OthersGoOn(t *testing.T) {
 		c.nodes[0].Execute(t.Context(), rows)
 		c.converged()
 		c.close() // the rows are on the disks only
+		// The check of a command's time waits for a mutex that the read holds, and that would stop virtual time.
+		c.change = func(_ int, config *node.Config) { config.CallTimeout = 10 * time.Hour }
 		for i := range c.nodes {
 			c.start(i)
 		}
