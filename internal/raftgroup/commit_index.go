@@ -21,6 +21,10 @@ func (g *Group) Committed() uint64 {
 	return 0
 }
 
+// DurableTerm returns the term on the disk of this node. The node has granted no vote and accepted no entry in a
+// later one: see handleConfirm.
+func (g *Group) DurableTerm() uint64 { return g.stable.term.Load() }
+
 // Commit returns the commit index of a leader that is ready to serve.
 func (g *Group) Commit() (Commit, error) {
 	term, err := g.LeaderTerm()

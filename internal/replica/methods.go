@@ -24,5 +24,8 @@ const (
 	methodRecord        transport.Method = 23
 	methodCanRun        transport.Method = 24
 	methodLog           transport.Method = 25
-	methodSpace         transport.Method = 31
+
+	// methodReadIndexInTerm is methodReadIndex with the term of the follower.
+	methodReadIndexInTerm transport.Method = 29
+	methodSpace           transport.Method = 31
 )

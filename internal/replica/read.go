@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -34,6 +35,8 @@ type reader struct {
 	leader   *readindex.Coalescer // used while this node leads; asks the voters
 	follower *readindex.Coalescer // used while it does not; asks the leader
 	age      stateAge
+	// older is a leader that does not serve methodReadIndexInTerm; may be nil.
+	older atomic.Pointer[leaderTerm]
 }
 
 func newReader(group *raftgroup.Group, machine *statemachine.Machine, clock *clock, port *transport.Transport) *reader {
@@ -136,8 +139,9 @@ func (r *reader) askLeader(ctx context.Context) (readindex.Answer, error) {
 	if leader.ID == "" {
 		return readindex.Answer{}, r.noLeader()
 	}
+	// The index before the term: a leader of that term then has all that the index stands for.
 	applied := r.machine.Applied().Index()
-	body, err := callLeader(ctx, r.port, leader, transport.Control, methodReadIndex, nil, changed)
+	body, err := r.requestReadIndex(ctx, leader, r.group.DurableTerm(), changed)
 	if err != nil {
 		return readindex.Answer{}, quorate.Errorf(quorate.CodeUnavailable, "the leader did not answer: %v", err)
 	}
@@ -158,12 +162,40 @@ func (r *reader) askLeader(ctx context.Context) (readindex.Answer, error) {
 	return answer, nil
 }
 
-// serveReadIndex answers askLeader of a follower, if this node leads.
-func (r *Replica) serveReadIndex(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
+// requestReadIndex sends the request of askLeader: the term of this node, as a uvarint. The term must have been read
+// after the round began. A leader of an older release gets a request without the term, and always asks the voters.
+func (r *reader) requestReadIndex(ctx context.Context, leader transport.Member, term uint64, changed <-chan struct{}) ([]byte, error) {
+	if older := r.older.Load(); older == nil || *older != (leaderTerm{leader.ID, term}) {
+		body, err := callLeader(ctx, r.port, leader, transport.Control, methodReadIndexInTerm, binary.AppendUvarint(nil, term), changed)
+		if !transport.IsNotServed(err, transport.Control, methodReadIndexInTerm) {
+			return body, err
+		}
+		r.older.Store(&leaderTerm{leader.ID, term})
+	}
+	return callLeader(ctx, r.port, leader, transport.Control, methodReadIndex, nil, changed)
+}
+
+// serveReadIndexInTerm answers askLeader of a follower, if this node leads.
+func (r *Replica) serveReadIndexInTerm(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
+	term, size := binary.Uvarint(body)
+	if size <= 0 || size != len(body) {
+		reply(nil, errors.New("the request for a read index does not consist of a term"))
+		return
+	}
+	r.answerReadIndex(readindex.Witness{Member: string(from.ID), Term: term}, reply)
+}
+
+// serveReadIndex answers a follower of an older release, which does not name its term.
+func (r *Replica) serveReadIndex(_ context.Context, from transport.Member, _ []byte, reply func([]byte, error)) {
+	r.answerReadIndex(readindex.Witness{Member: string(from.ID)}, reply)
+}
+
+// answerReadIndex replies to a follower from another goroutine.
+func (r *Replica) answerReadIndex(witness readindex.Witness, reply func([]byte, error)) {
 	accepted := r.calls.run(func(context.Context) {
 		if router := r.router.Load(); router != nil {
 			// The request has no deadline. A leader that cannot open its term must still be able to close.
-			reply(router.reader.readIndex(r.retries))
+			reply(router.reader.readIndex(r.retries, witness))
 		} else {
 			reply(nil, forming())
 		}
@@ -173,9 +205,10 @@ func (r *Replica) serveReadIndex(_ context.Context, _ transport.Member, _ []byte
 	}
 }
 
-// readIndex returns the applied index of this node, after it was confirmed as the leader.
-func (r *reader) readIndex(ctx context.Context) ([]byte, error) {
-	if _, err := r.confirmLeader(ctx); err != nil {
+// readIndex returns the applied index of this node, after it was confirmed as the leader for the reads of a follower.
+func (r *reader) readIndex(ctx context.Context, witness readindex.Witness) ([]byte, error) {
+	r.group.AwaitTerm(ctx)
+	if err := r.leader.ConfirmFor(ctx, witness); err != nil {
 		return nil, err
 	}
 	answer := readindex.Answer{Index: r.machine.Applied().Index()}

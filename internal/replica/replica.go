@@ -188,6 +188,7 @@ func (r *Replica) Serve(port *transport.Transport) {
 	port.Handle(transport.Calls, methodUpdate, r.serveUpdate)
 	port.Handle(transport.Calls, methodSettle, r.serveSettle)
 	port.Handle(transport.Control, methodReadIndex, r.serveReadIndex)
+	port.Handle(transport.Control, methodReadIndexInTerm, r.serveReadIndexInTerm)
 	port.Handle(transport.Control, methodTime, r.clock.serve)
 	port.Handle(transport.Control, methodHeadroom, r.serveHeadroom)
 	port.Handle(transport.Control, methodSpace, r.serveSpace)
