@@ -12,6 +12,7 @@
 package batch
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"sync"
@@ -62,10 +63,12 @@ type Batcher struct {
 	// finished is the number of the batch up to which all were answered.
 	finished watermark.Mark
 
-	// claims guards proposal.claimed and proposal.abandoned. It is held for no longer than it takes
+	// claims guards executing, and claimed, abandoned and timing of each proposal. It is held for no longer than it takes
 	// to copy the calls of an entry. It may be locked while mu is held, but not the other way
 	// round.
 	claims sync.Mutex
+	// executing is when the execution that is under way began; zero if there is none.
+	executing time.Time
 
 	// mu guards the fields below.
 	mu    sync.Mutex
@@ -90,11 +93,17 @@ type proposal struct {
 	// abandoned is set if the caller gives up after the worker has claimed the proposal. Guarded by
 	// Batcher.claims.
 	abandoned bool
+	// timing describes the newest entry that has any of the calls. Guarded by Batcher.claims.
+	timing Timing
 	// replies are the answers so far, err the error of their entry.
 	replies []quorate.Reply
 	err     error
 	done    chan struct{} // buffered; receives one value when replies and err are complete
 }
+
+// Timing says when the execution of an entry began, and when the entry was submitted to the log. A time is zero if
+// that has not happened.
+type Timing struct{ Began, Submitted time.Time }
 
 // claim reports whether the proposal had not been claimed. The caller holds Batcher.claims.
 func (p *proposal) claim() bool {
@@ -127,10 +136,15 @@ func (b *Batcher) Close() {
 // Do replicates calls in their order and returns the reply to each. If ctx ends first, calls that
 // were not executed yet never will be. The calls are not read after Do has returned.
 func (b *Batcher) Do(ctx context.Context, calls []quorate.Call) []quorate.Reply {
+	return b.DoTimed(ctx, calls, new(Timing))
+}
+
+// DoTimed is Do. It also sets timing to that of the last entry with any of the calls, if there is one.
+func (b *Batcher) DoTimed(ctx context.Context, calls []quorate.Call, timing *Timing) []quorate.Reply {
 	replies := make([]quorate.Reply, 0, len(calls))
 	for len(calls) > 0 {
 		n, size := fitBatch(calls, b.limits.proposal())
-		answered, err := b.propose(ctx, calls[:n], size)
+		answered, err := b.propose(ctx, calls[:n], size, timing)
 		if answered == nil {
 			answered = appendErrors(nil, n, err)
 		}
@@ -168,7 +182,7 @@ func (b *Batcher) Waiting() int {
 // ProposeTime puts the time into the log: in an entry without calls, or in the next entry with
 // calls.
 func (b *Batcher) ProposeTime(ctx context.Context) error {
-	_, err := b.propose(ctx, nil, 0)
+	_, err := b.propose(ctx, nil, 0, new(Timing))
 	return err
 }
 
@@ -205,7 +219,7 @@ func errDeadline() error {
 func errClosed() error { return quorate.Errorf(quorate.CodeUnavailable, "the node is closing") }
 
 // propose replicates calls that fit one batch. An error without replies applies to all of them.
-func (b *Batcher) propose(ctx context.Context, calls []quorate.Call, size int) ([]quorate.Reply, error) {
+func (b *Batcher) propose(ctx context.Context, calls []quorate.Call, size int, timing *Timing) ([]quorate.Reply, error) {
 	if ctx.Err() != nil {
 		return nil, errDeadline()
 	}
@@ -217,10 +231,11 @@ func (b *Batcher) propose(ctx context.Context, calls []quorate.Call, size int) (
 	}
 	select {
 	case <-p.done:
+		*timing = cmp.Or(p.timing, *timing)
 		return b.release(p)
 	case <-ctx.Done():
 	}
-	if b.withdraw(p) {
+	if b.withdraw(p, timing) {
 		return nil, errDeadline() // p is still in the queue and cannot be reused
 	}
 	select {
@@ -241,10 +256,13 @@ func (b *Batcher) release(p *proposal) ([]quorate.Reply, error) {
 }
 
 // withdraw gives up a proposal. It reports whether its calls will never be executed; if not, the
-// worker has copied them, and may have executed some.
-func (b *Batcher) withdraw(p *proposal) bool {
+// worker has copied them, and may have executed some. It then sets timing.
+func (b *Batcher) withdraw(p *proposal, timing *Timing) bool {
 	b.claims.Lock()
 	defer b.claims.Unlock()
+	if p.claimed {
+		*timing = cmp.Or(p.timing, Timing{Began: b.executing})
+	}
 	p.abandoned = p.claimed
 	return p.claim()
 }
@@ -360,13 +378,31 @@ func (b *Batcher) replicateBatch(batch []*proposal, buffer []quorate.Call) []quo
 func (b *Batcher) submit(proposals []*proposal, calls []quorate.Call) (f flight, taken int) {
 	for ok := false; !ok; {
 		f.began = time.Now()
+		b.claims.Lock()
+		b.executing = f.began
+		b.claims.Unlock()
 		if taken, ok = b.log.Submit(calls, !b.window.empty()); !ok {
 			b.window.drain()
 		}
 	}
 	invariant.Must(taken <= len(calls) && (taken > 0 || len(calls) == 0), "an entry takes at least one of its calls")
 	f.proposals, f.batch, f.submitted = proposals, b.begun, time.Now()
+	b.noteTiming(f, taken)
 	return f, taken
+}
+
+// noteTiming sets the timing of the proposals that have any of the calls that an entry has taken.
+func (b *Batcher) noteTiming(f flight, taken int) {
+	b.claims.Lock()
+	defer b.claims.Unlock()
+	b.executing = time.Time{}
+	for _, p := range f.proposals {
+		if taken <= 0 {
+			return
+		}
+		p.timing = Timing{f.began, f.submitted}
+		taken -= len(p.calls) - len(p.replies)
+	}
 }
 
 // await returns the outcome of the oldest entry in flight.

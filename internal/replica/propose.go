@@ -48,8 +48,9 @@ func newProposer(group *raftgroup.Group, machine *statemachine.Machine, clock *c
 func (p *proposer) execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	began := time.Now()
 	p.group.AwaitTerm(ctx)
-	replies := p.resolve(ctx, calls, p.batch.Do(ctx, calls))
-	p.slow.commands(ctx, calls, time.Since(began))
+	var timing batch.Timing
+	replies := p.resolve(ctx, calls, p.batch.DoTimed(ctx, calls, &timing))
+	p.slow.commands(ctx, calls, time.Since(began), timing)
 	return replies
 }
 
@@ -61,7 +62,6 @@ type flight struct {
 	err      error
 
 	proposal raftgroup.Proposal
-	phases   phases
 }
 
 // window is a result of Group.Window, and when it was computed.
@@ -98,7 +98,6 @@ func (p *proposer) Accepted() bool {
 
 // Submit implements batch.Log.
 func (p *proposer) Submit(calls []quorate.Call, follows bool) (taken int, ok bool) {
-	began := time.Now()
 	executed, err := p.executeEntry(calls, follows)
 	if err == statemachine.ErrMustWait {
 		return 0, false
@@ -112,10 +111,8 @@ func (p *proposer) Submit(calls []quorate.Call, follows bool) (taken int, ok boo
 		p.entryCalls.Observe(len(executed.Replies))
 	}
 	p.space.noteWritten(executed.Bytes)
-	ready := time.Now()
-	f := flight{executed: executed, phases: phases{executing: ready.Sub(began), since: ready}}
-	p.slow.entry(f.phases)
 	p.before = p.group.LastLogged()
+	f := flight{executed: executed}
 	f.proposal = p.group.Submit(executed.Entry)
 	p.flights <- f
 	return len(executed.Replies), true
@@ -150,7 +147,6 @@ func (p *proposer) Await() ([]quorate.Reply, error) {
 		return refuse(f.refused, f.err), f.err
 	}
 	_, err := f.proposal.Wait()
-	p.slow.entry(phases{executing: f.phases.executing, replicating: time.Since(f.phases.since)})
 	// Only after the last entry in flight: one of them has the reply to a forwarded call that was abandoned. Without it
 	// the follower would send that call to the next leader.
 	if p.newest.CompareAndSwap(executed, nil) && p.transfers.overloaded() {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/batch"
 	"github.com/quorate/quorate/internal/stats"
 )
 
@@ -23,7 +24,6 @@ type slowLog struct {
 
 	// mu guards the fields below.
 	mu   sync.Mutex
-	last phases
 	next time.Time // when the next line may be written
 	more int       // slow calls since the last line
 }
@@ -31,28 +31,19 @@ type slowLog struct {
 // phases is how long the calls of one log entry were executed and replicated.
 type phases struct {
 	executing, replicating time.Duration
-	// since is when the replication began, if it has not ended.
-	since time.Time
 }
 
-// entry notes the phases of an entry. The callers whose calls are in it return right after that, and
-// well before the next entry.
-func (s *slowLog) entry(p phases) {
-	s.mu.Lock()
-	s.last = p
-	s.mu.Unlock()
-}
-
-// commands notes that commands took effect, or failed, after a time on the leader.
-func (s *slowLog) commands(ctx context.Context, calls []quorate.Call, total time.Duration) {
+// commands notes that commands took effect, or failed, after a time on the leader. The timing is that of their entry.
+func (s *slowLog) commands(ctx context.Context, calls []quorate.Call, total time.Duration, timing batch.Timing) {
 	if total < slowMin || len(calls) == 0 {
 		return
 	}
-	s.mu.Lock()
-	p := s.last
-	s.mu.Unlock()
-	if !p.since.IsZero() {
-		p.replicating = min(time.Since(p.since), total-p.executing)
+	var p phases
+	switch {
+	case !timing.Submitted.IsZero():
+		p = phases{executing: timing.Submitted.Sub(timing.Began), replicating: time.Since(timing.Submitted)}
+	case !timing.Began.IsZero():
+		p.executing = time.Since(timing.Began)
 	}
 	s.write(ctx, calls, total, p)
 }
