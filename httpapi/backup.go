@@ -24,6 +24,8 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, nil, err)
 		return
 	}
+	ctx, stop := whileAllowed(ctx, func() bool { return s.users.CheckAdmin(r.Context()) == nil })
+	defer stop()
 	body := &backupWriter{ResponseWriter: w, control: http.NewResponseController(w)}
 	switch err := s.config.Backup(ctx, body); {
 	case err == nil:

@@ -86,7 +86,8 @@ type Config struct {
 	// the routes for tables do not exist.
 	View func(ctx context.Context, fn func(*quorate.View) error, options ...quorate.Option) error
 	// Routes is more routes, by their patterns for http.ServeMux, such as "GET /metrics". They need a login as all
-	// others do, but no right. The context of their requests ends with Shutdown.
+	// others do, but no right. The context of their requests ends with Shutdown, and within a second after the login
+	// has become invalid.
 	Routes map[string]http.Handler
 	// Page serves GET / to browsers, and the paths below /ui/, without a login: see package web. While the cluster
 	// has no login, it is served on loopback only.
@@ -132,6 +133,8 @@ type Server struct {
 	buffers sync.Pool
 	// memory is for bodies and responses, and places has one for each connection.
 	memory, places *share.Pool
+	// hashes and pages limit the content hashes and the pages of tables that are read at a time.
+	hashes, pages slots
 }
 
 // New returns a Server. Call Serve, or mount its Handler on a server of your own.
@@ -155,6 +158,8 @@ func New(config Config) *Server {
 		buffers: sync.Pool{New: func() any { return new(bytes.Buffer) }},
 		memory:  share.NewPool(share.Memory()),
 		places:  share.NewPool(int64(share.Connections())),
+		hashes:  make(slots, hashesMax),
+		pages:   make(slots, pagesMax),
 	}
 	if s.users = config.Users; s.users == nil {
 		s.users = auth.New(config.Executor, auth.Config{Log: config.Log})

@@ -47,14 +47,14 @@ func (s *Server) newMux() (mux *http.ServeMux, sentence string) {
 		list("POST "+upgradeFinishPath, s.finishUpgrade)
 	}
 	if s.config.Backup != nil {
-		list("GET "+backupPath, s.backup)
+		list("GET "+backupPath, s.sameOrigin(s.backup))
 	}
 	if s.config.View != nil {
 		list("GET "+tablesPath, s.tables)
-		mux.HandleFunc("GET "+tablesPath+"/{name}", s.rows)
+		mux.HandleFunc("GET "+tablesPath+"/{name}", s.sameOrigin(s.rows))
 	}
 	for _, pattern := range slices.Sorted(maps.Keys(s.config.Routes)) {
-		list(pattern, untilShutdown(s.closing, s.config.Routes[pattern]).ServeHTTP)
+		list(pattern, untilShutdown(s.closing, s.whileLoggedIn(s.config.Routes[pattern])))
 	}
 	if s.config.Users != nil {
 		list("POST "+aclPath, s.aclCommand)

@@ -60,6 +60,9 @@ func (s *Server) status(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, nil, err)
 		return
 	}
+	if hashed && s.refuseCrossSite(w, r) {
+		return
+	}
 	timeout, err := readTimeout(r.Header)
 	if err != nil {
 		s.fail(w, nil, err)
@@ -69,7 +72,7 @@ func (s *Server) status(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	status, err := json.Marshal(s.config.Status(ctx))
 	if err == nil && hashed {
-		status, err = s.withHash(ctx, status)
+		status, err = s.withHash(r.Context(), timeout, status)
 	}
 	if err != nil {
 		s.fail(w, nil, err)
@@ -94,12 +97,23 @@ func (s *Server) wantsHash(r *http.Request) (bool, error) {
 	return hashed, nil
 }
 
-// withHash adds the content hash to the JSON object of a status.
-func (s *Server) withHash(ctx context.Context, status []byte) ([]byte, error) {
+// withHash adds the content hash to the JSON object of a status. The timeout limits only the wait for a slot, because
+// a large state takes minutes to read.
+func (s *Server) withHash(ctx context.Context, timeout time.Duration, status []byte) ([]byte, error) {
 	if err := s.users.CheckAdmin(ctx); err != nil {
 		return nil, err
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.closing, cancel)()
+	if err := s.hashes.acquire(ctx, timeout); err != nil {
+		return nil, err
+	}
+	defer s.hashes.release()
 	hash, index, err := s.config.ContentHash(ctx)
+	if err != nil && ctx.Err() != nil {
+		return nil, quorate.Errorf(quorate.CodeUnavailable, "the request ended before the content hash was complete")
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -57,6 +57,10 @@ func (s *Server) readRows(r *http.Request, memory *share.Account) (page rowPage,
 	}
 	ctx, cancel := context.WithTimeout(stats.WithSource(r.Context(), stats.Source{API: stats.HTTP}), timeoutDefault)
 	defer cancel()
+	if err := s.pages.acquire(ctx, timeoutDefault); err != nil {
+		return page, err
+	}
+	defer s.pages.release()
 	page.Rows = []json.RawMessage{}
 	err = s.config.View(ctx, func(view *quorate.View) error {
 		// In the view, so that the node knows all changes of users.

@@ -48,7 +48,7 @@ func (s *Server) addWatches(mux *http.ServeMux) {
 		}))
 		for _, path := range []string{watchPath(op), strings.ToLower(watchPath(op)), pathOf(op)} {
 			if _, taken := mux.Handler(&http.Request{Method: http.MethodGet, URL: &url.URL{Path: path}}); taken == otherRoutes {
-				mux.Handle("GET "+path, handler)
+				mux.Handle("GET "+path, s.sameOrigin(handler))
 			}
 		}
 	}
