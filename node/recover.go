@@ -13,6 +13,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/replica"
+	"github.com/quorate/quorate/internal/retry"
 	"github.com/quorate/quorate/internal/transport"
 )
 
@@ -70,8 +71,11 @@ func (n *Node) Recover(ctx context.Context, lost ...string) (Recovery, error) {
 		return found, err
 	}
 	planned, err := n.exchange.plan(found.Cluster, plan)
-	if !planned || err != nil {
-		return found, err // it may have been recovered meanwhile
+	if err != nil { // the plan may be on the disk
+		return found, retry.Unknown(fmt.Sprintf("save the plan of the recovery: %v", err))
+	}
+	if !planned {
+		return found, nil // the cluster was recovered meanwhile
 	}
 	n.config.Log.Warn("the cluster is recovered without a majority", "survivors", n.exchange.describeAll(plan.Survivors), "newest", found.Newest)
 	var others []string

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/quorate/quorate"
 )
 
 // In one plan of three the members change: machines join, are removed and come back, move, and are
@@ -119,12 +121,18 @@ func (w *simulation) removeMember(f fault, p *machine, dice *rand.Rand) {
 	}
 	w.stats.countFault(remove)
 	w.mu.Lock()
+	earlier := w.requested[l.id]
 	w.requested[l.id] = true
 	w.mu.Unlock()
 	ctx, cancel := context.WithTimeout(w.faultsDone, removeMax)
 	defer cancel()
 	err := through.node.RemoveMember(ctx, l.id)
 	w.logEvent("n%d (%s) is removed through n%d, dead %v, stays away %v: %v", p.index, l.id, through.machine.index, dead, stays, err)
+	if err != nil && !quorate.OutcomeUnknown(err) {
+		w.mu.Lock()
+		w.requested[l.id] = earlier // checkMembership checks that this request never takes effect
+		w.mu.Unlock()
+	}
 	if err == nil && !w.wasRemoved(l.id) {
 		w.fail("members", "n%d (%s) was removed, and is still a member", p.index, l.id)
 	}

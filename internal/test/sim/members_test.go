@@ -234,7 +234,7 @@ func (w *simulation) wasRemoved(id string) bool {
 
 // checkMembership checks all committed configurations: a node that was removed never returns or
 // leads, and the machines with a vote become fewer only if a person wants it, or if others are about to
-// get one. It is called after the run.
+// get one. A removal that was answered not_applied never takes effect. It is called after the run.
 func (w *simulation) checkMembership() {
 	var before configuration
 	removed := make(map[string]uint64) // the term of the removal, of nodes that had a vote
@@ -264,6 +264,9 @@ func (w *simulation) checkMembership() {
 			}
 			if had[id] { // one that never heard of its admission may ask again
 				removed[id] = c.term
+			}
+			if mayApply, asked := w.requested[id]; asked && !mayApply && w.nodesIn(before, w.machines[w.disks[id].machine]) == 1 {
+				w.fail("outcome", "the removal of %s was answered not_applied, and took effect at %d", id, index)
 			}
 			switch gone := !machines[w.disks[id].machine]; {
 			case !gone, !slices.Contains(before.voters, id):
@@ -446,7 +449,9 @@ func TestSimulation_CheckMembership(t *testing.T) {
 		w := newSimulation(t, plan{})
 		for i, id := range "abcdef" {
 			w.disks[string(id)] = newDiskState(i)
-			w.requested[string(id)] = strings.ContainsRune(tt.wants, id)
+			if strings.ContainsRune(tt.wants, id) {
+				w.requested[string(id)] = true
+			}
 		}
 		for i, voters := range tt.voters {
 			var servers strings.Builder
