@@ -34,7 +34,8 @@ restart, a new machine, and one that replaces another or has lost its disk.
 
 If one of the members in --join is in a cluster, a new node joins it, and becomes a
 voter when it has caught up. If none is, the new nodes form a cluster once all of
-them reach each other. With --alone, a new node forms a cluster of one.
+them reach each other. With --alone, a new node forms a cluster of one, unless a
+cluster has a member at its address: then it joins that cluster.
 
 A new node with neither refuses to start, so that a node that lost its disk cannot
 form a second cluster. On a loopback address it waits for 2 s instead, and forms

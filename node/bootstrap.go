@@ -35,7 +35,7 @@ import (
 // lowest id restores the backup as a cluster of its own, and the others join it.
 //
 // A node that is to be the only member needs Config.Alone, or first listens for members of a cluster
-// that know its address (Config.AloneAfter).
+// that know its address (Config.AloneAfter). With Config.Alone it listens only briefly; see rival.go.
 
 const (
 	// askInterval is how often the other nodes are asked.
@@ -44,6 +44,9 @@ const (
 	joinTimeout = 5 * time.Second
 	// warnRounds is after how many rounds without progress a log line says what is missing.
 	warnRounds = 25
+	// duplicateWait is how long a node with the name or address of another one keeps answering, so that the other one
+	// finds the same error.
+	duplicateWait = 5 * askInterval
 )
 
 // bootstrap brings a node with an empty data directory into a cluster.
@@ -51,17 +54,27 @@ type bootstrap struct {
 	*exchange
 	// addrs is Config.Join, and that of the nodes that answered in the last round.
 	addrs []string
+	// former is the addresses of the cluster that has claimed a node with Config.Alone.
+	former []string
+	// nameSeen is when a member with the name of this node last answered, or else when run began.
+	nameSeen time.Time
 }
 
 // run returns nil once this node is in a cluster, and an error if it must not be in any.
 func (b *bootstrap) run(ctx context.Context) error {
-	b.addrs = b.others(nil)
+	b.addrs, b.nameSeen = b.others(nil), time.Now()
 	ticker := time.NewTicker(askInterval)
 	defer ticker.Stop()
 	defer b.presence.awaited.Store(nil)
 	for round := 1; ; round++ {
 		infos, errs := b.with(ctx, b.addrs)
 		done, missing, err := b.try(ctx, infos, errs)
+		if _, duplicate := errors.AsType[duplicateError](err); duplicate {
+			select {
+			case <-time.After(duplicateWait):
+			case <-ctx.Done():
+			}
+		}
 		if done || err != nil {
 			return err
 		}
@@ -82,7 +95,7 @@ func (b *bootstrap) run(ctx context.Context) error {
 
 // others returns the addresses to ask: those of Config.Join and of other nodes that form a cluster.
 func (b *bootstrap) others(infos []memberInfo) []string {
-	addrs := slices.Clone(b.config.Join)
+	addrs := slices.Concat(b.config.Join, b.former)
 	for _, info := range infos {
 		addrs = append(addrs, info.Join...)
 	}
@@ -104,7 +117,7 @@ func (b *bootstrap) try(ctx context.Context, infos []memberInfo, errs []error) (
 		}
 		switch {
 		case info.Node == self.Node && info.Peer != self.Peer:
-			return false, nil, permanentError{fmt.Errorf("the node at %s has the same id as this one, %s: its data directory is a copy; give one of them an empty directory", addr, self.Node)}
+			return false, nil, copyError(addr, self.Node)
 		case info.Service != self.Service:
 			return false, nil, permanentError{fmt.Errorf("the node at %s runs the service %q and this one runs %q", addr, info.Service, self.Service)}
 		case info.Cluster == "":
@@ -138,6 +151,11 @@ func (b *bootstrap) try(ctx context.Context, infos []memberInfo, errs []error) (
 	return b.form(found)
 }
 
+// copyError is the error of a node that has found another one with its id.
+func copyError(addr string, id transport.NodeID) error {
+	return permanentError{fmt.Errorf("the node at %s has the same id as this one, %s: its data directory is a copy; give one of them an empty directory", addr, id)}
+}
+
 // join takes over the cluster of another node if this node is in it, and otherwise asks its leader
 // to add this node.
 func (b *bootstrap) join(ctx context.Context, in memberInfo) (done bool, err error) {
@@ -153,6 +171,9 @@ func (b *bootstrap) join(ctx context.Context, in memberInfo) (done bool, err err
 			initial = append(initial, m)
 		}
 		return true, b.enter(in.Cluster, initial, admission{Since: 1, Profiles: profiles, Level: in.Level})
+	}
+	if err := b.checkName(ctx, in); err != nil {
+		return false, err
 	}
 	at := slices.IndexFunc(profiles, func(p profile) bool { return p.Node == in.Leader })
 	if in.Leader == "" || at < 0 {
@@ -205,6 +226,7 @@ func (b *bootstrap) form(found []memberInfo) (done bool, missing []string, err e
 		common = min(common, info.levelMax())
 		ids = append(ids, info.Node)
 		initial = append(initial, initialMember{info.Node, info.Peer})
+		info.Moved, info.Renamed = true, true // as profileOf says of an initial member
 		profiles = append(profiles, info.profile)
 	}
 	switch {
@@ -212,6 +234,13 @@ func (b *bootstrap) form(found []memberInfo) (done bool, missing []string, err e
 		return false, nil, permanentError{errors.New("all addresses in --join are those of this node: name the other members too, or start a cluster of this node alone with --alone")}
 	case len(ids) > membersMax:
 		return false, nil, fmt.Errorf("%d members are over the limit of %d", len(ids), membersMax)
+	}
+	if err := b.findDuplicate(found); err != nil {
+		b.sees.Store(nil)
+		if errors.Is(err, ErrPermanent) {
+			return false, nil, err
+		}
+		return false, []string{err.Error()}, nil
 	}
 	b.sees.Store(&ids)
 	first := found[max(0, slices.IndexFunc(found, func(info memberInfo) bool { return info.Restores }))]

@@ -31,6 +31,7 @@ const (
 func (n *Node) watchMembers(ctx context.Context) error {
 	ticker := time.NewTicker(searchInterval)
 	defer ticker.Stop()
+	told := n.exchange.own()
 	var found time.Time // when the last search ended that need not be repeated soon
 	led, nextReport := time.Now(), leaderlessMax
 	for round := 1; ; round++ {
@@ -38,8 +39,12 @@ func (n *Node) watchMembers(ctx context.Context) error {
 			n.removed()
 			return nil
 		}
-		left := n.exchange.handshake(ctx)
-		hasLeader := n.replica.Status().Leader.ID != ""
+		left, absent := n.exchange.handshake(ctx)
+		leader := n.replica.Status().Leader.ID
+		hasLeader := leader != ""
+		if own := n.exchange.own(); own != told {
+			told, found = own, time.Time{} // the search tells the others
+		}
 		if hasLeader {
 			led, nextReport = time.Now(), leaderlessMax
 		}
@@ -60,9 +65,10 @@ func (n *Node) watchMembers(ctx context.Context) error {
 				nextReport += leaderlessInterval
 			}
 		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
+		if hasLeader && leader != told.Node {
+			absent = nil // the leader knocks
+		}
+		if !n.exchange.knock(ctx, absent, ticker.C) {
 			return nil
 		}
 	}
@@ -71,7 +77,8 @@ func (n *Node) watchMembers(ctx context.Context) error {
 // search tells the nodes at all known addresses where this one is, and asks them where the
 // others are. It returns which members were not found. If the nodes at the addresses of all others are
 // in another cluster, there will never be a leader, and it returns an error. While one of them does
-// not answer, that one may be in the right cluster.
+// not answer, that one may be in the right cluster. A single node of another cluster stops nobody: it may be the
+// other member of two, without its disk.
 func (e *exchange) search(ctx context.Context) (missing []string, err error) {
 	// The members first: one that joins meanwhile may have answered for its earlier cluster.
 	members, addrs := e.members(), e.addresses()
@@ -103,7 +110,7 @@ func (e *exchange) search(ctx context.Context) (missing []string, err error) {
 			wrong = append(wrong, fmt.Errorf("the node at %s is in the cluster %s, and this node is in the cluster %s", m.Addr, cluster, self.Cluster))
 		}
 	}
-	if len(wrong) > 0 && len(wrong) == others {
+	if len(wrong) > 1 && len(wrong) == others {
 		return missing, permanentError{errors.Join(wrong...)}
 	}
 	return missing, nil
@@ -111,8 +118,9 @@ func (e *exchange) search(ctx context.Context) (missing []string, err error) {
 
 // handshake asks all other members whether they are there. Followers have no other reason to connect to
 // each other, and a node that has not met a member could not recognize an older copy of its disk. It
-// reports whether one is in another cluster: this one may have been recovered without this node.
-func (e *exchange) handshake(ctx context.Context) (left bool) {
+// reports whether one is in another cluster: this one may have been recovered without this node. It also
+// returns the members at whose addresses there is no node, or one without a cluster.
+func (e *exchange) handshake(ctx context.Context) (left bool, absent []transport.Member) {
 	asked, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	members := e.members()
@@ -135,7 +143,13 @@ func (e *exchange) handshake(ctx context.Context) (left bool) {
 	if ctx.Err() == nil {
 		e.presence.note(others, errs, votes(members))
 	}
-	return elsewhere.Load()
+	for i, m := range others {
+		refused, _ := errors.AsType[*transport.RefusedError](errs[i])
+		if raftgroup.IsRefused(errs[i]) || refused != nil && refused.Reason == transport.NoCluster {
+			absent = append(absent, m.Member)
+		}
+	}
+	return elsewhere.Load(), absent
 }
 
 // checkMoved returns an error if this node still runs at its previous address: its data directory
@@ -157,10 +171,40 @@ func (e *exchange) checkMoved(ctx context.Context) error {
 // announce tells the other members where this node is before it takes part in the cluster, so that it
 // stops if it was removed, or if its data is outdated, before members hear of it that have not met it
 // for long. It waits no longer than a follower for its leader.
-func (e *exchange) announce(ctx context.Context) {
+func (e *exchange) announce(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, e.config.ElectionTimeout)
 	defer cancel()
-	e.with(ctx, e.addresses())
+	infos, errs := e.with(ctx, e.addresses())
+	var answers []memberInfo
+	for i, info := range infos {
+		if errs[i] == nil {
+			answers = append(answers, info)
+		}
+	}
+	return e.checkSiblings(answers)
+}
+
+// checkSiblings returns an error if this node is the only member of its cluster, and other nodes in Config.Join began
+// from the same data: each would serve a state of its own.
+func (e *exchange) checkSiblings(others []memberInfo) error {
+	own := e.dir.identity()
+	if len(e.records.profiles()) > 0 {
+		return nil
+	}
+	for _, info := range others {
+		if info.Node == own.Node && info.Peer != own.Peer {
+			return copyError(info.Peer, own.Node)
+		}
+		if info.Cluster == own.Cluster || len(info.Lineage) == 0 || len(own.Lineage) == 0 {
+			continue
+		}
+		mine, its := own.Lineage[len(own.Lineage)-1], info.Lineage[len(info.Lineage)-1]
+		if mine.Cluster == its.Cluster && !mine.Recovered && !its.Recovered && its.Forked.Before(mine.Forked) {
+			return permanentError{fmt.Errorf("the node at %s in --join was also restored from cluster %s, and runs as a cluster of its own: "+
+				"restore on one node only; give this node an empty data directory, or stop that node first", info.Peer, its.Cluster)}
+		}
+	}
+	return nil
 }
 
 // compareMembers logs a warning if Config.Join or Config.Alone contradict the data directory. It is no

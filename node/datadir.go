@@ -58,7 +58,7 @@ type identity struct {
 	// directory is a copy. It is empty after checkMoved.
 	MovedFrom string `json:"moved_from,omitempty"`
 	// Name is Config.Name. Moved and Renamed are true once the node has changed its address or its name as
-	// a member.
+	// a member. Renamed is also true once it has met a running member with its name; see names.go.
 	Name    string `json:"name,omitempty"`
 	Moved   bool   `json:"moved,omitempty"`
 	Renamed bool   `json:"renamed,omitempty"`
@@ -70,6 +70,8 @@ type identity struct {
 	// not, or when the cluster was recovered without this node: it takes no part in it any more.
 	Since   uint64 `json:"since,omitempty"`
 	Removed bool   `json:"removed,omitempty"`
+	// Rival is true while the node refuses calls because another cluster has its address; see rival.go.
+	Rival bool `json:"rival,omitempty"`
 	// Recovery is set while the cluster is recovered without a majority.
 	Recovery *recoveryPlan `json:"recovery,omitempty"`
 	// Migration is set after a migration from release 92da7ba, until the node starts with the chosen state.
@@ -173,6 +175,9 @@ func (d *directory) identify(c Config, service string) (identity, error) {
 	}
 	if id.Cluster != "" && id.Starts.Count > 0 {
 		id.Moved, id.Renamed = id.Moved || id.Peer != c.Advertise, id.Renamed || id.Name != c.Name
+	}
+	if id.Cluster == "" && id.Name != c.Name {
+		id.Renamed = false // it has met no member with the new name
 	}
 	id.Peer, id.Name = c.Advertise, c.Name
 	return id, d.markComplete()

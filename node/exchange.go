@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/replica"
 	"github.com/quorate/quorate/internal/transport"
@@ -47,6 +48,11 @@ type memberInfo struct {
 	Restores bool `json:"restores,omitempty"`
 }
 
+// mayHave reports whether a node is a member of the cluster, or the sender knows no configuration yet.
+func (info *memberInfo) mayHave(id transport.NodeID) bool {
+	return info.Configuration.Index == 0 || info.Configuration.Has(id)
+}
+
 // exchange exchanges memberInfo with other nodes.
 type exchange struct {
 	config  Config
@@ -69,6 +75,12 @@ type exchange struct {
 	claims removalClaims
 	// sees is memberInfo.Sees.
 	sees atomic.Pointer[[]transport.NodeID]
+	// admitting is held while the leader admits a new node. It is a channel, because that takes time.
+	admitting chan struct{}
+	// namesakeLogged is true once this node has logged that another member has its name.
+	namesakeLogged atomic.Bool
+	// rival is why this node refuses calls; nil if it has no rival. See rival.go.
+	rival atomic.Pointer[quorate.Error]
 }
 
 // askTimeout bounds one request.
@@ -159,6 +171,7 @@ func (e *exchange) learn(info memberInfo) {
 	}
 	e.follow(info)
 	e.records.learn(append(info.Profiles, info.profile), info.Node)
+	e.noteNamesake(info.profile)
 	if !id.removedIn(info.Configuration) {
 		return
 	}
@@ -220,6 +233,11 @@ func (e *exchange) describe(id transport.NodeID) string {
 		return p.title()
 	}
 	return p.Name + " at " + p.Peer
+}
+
+// isMember reports whether a node is among the members.
+func (e *exchange) isMember(id transport.NodeID) bool {
+	return slices.ContainsFunc(e.members(), func(m raftgroup.Member) bool { return m.ID == id })
 }
 
 // members returns the members of the cluster as far as this node knows.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/replica"
 	"github.com/quorate/quorate/internal/transport"
@@ -39,24 +40,42 @@ func (e *exchange) serveJoin(_ context.Context, _ transport.Member, body []byte,
 		if err == nil {
 			err = info.check()
 		}
-		if err == nil {
-			err = e.checkNew(ctx, info)
-		}
 		var since uint64
 		if err == nil {
-			since, err = e.replica.AddLearner(ctx, info.Node, info.levelMax())
+			since, err = e.admit(ctx, info)
 		}
 		if err != nil {
 			reply(nil, err)
 			return
 		}
-		e.records.learn([]profile{info.profile}, info.Node)
 		e.config.Log.Info("a node has joined the cluster", "member", string(info.Node), "name", info.title(), "peer", info.Peer)
 		reply(json.Marshal(admission{Since: since, Profiles: append(e.records.profiles(), e.own()), Lineage: e.dir.identity().Lineage, Level: e.dir.Level()}))
 	})
 	if !accepted {
 		reply(nil, errors.New("the node is closing"))
 	}
+}
+
+// admit adds a node as a learner, and returns the index of a configuration that has it. It admits one node at a time,
+// so that no two get the same name.
+func (e *exchange) admit(ctx context.Context, info memberInfo) (since uint64, err error) {
+	if err := e.checkReachable(ctx, info); err != nil {
+		return 0, err
+	}
+	select {
+	case e.admitting <- struct{}{}:
+		defer func() { <-e.admitting }()
+	case <-ctx.Done():
+		return 0, errors.New("the leader is admitting another node")
+	}
+	if err := e.checkNew(info); err != nil {
+		return 0, err
+	}
+	since, err = e.replica.AddLearner(ctx, info.Node, info.levelMax())
+	if err == nil || quorate.OutcomeUnknown(err) { // a member without a profile could be neither reached nor replaced
+		e.records.learn([]profile{info.profile}, info.Node)
+	}
+	return since, err
 }
 
 // wasMember reports whether a node that wants to join has been a member: it was met as one, or it has a
@@ -66,10 +85,13 @@ func (e *exchange) wasMember(id transport.NodeID) bool {
 }
 
 // checkNew returns why a node cannot join now. It asks again until it can.
-func (e *exchange) checkNew(ctx context.Context, info memberInfo) error {
+func (e *exchange) checkNew(info memberInfo) error {
 	members, silent := e.replica.Members(), e.replica.Silent()
 	if e.replica.Status().Role != raftgroup.Leader {
 		return errors.New("it does not lead any more")
+	}
+	if err := e.rival.Load(); err != nil {
+		return err
 	}
 	count := 1
 	for _, m := range members {
@@ -89,6 +111,11 @@ func (e *exchange) checkNew(ctx context.Context, info memberInfo) error {
 	if count > membersMax || len(members) >= knownMax {
 		return fmt.Errorf("the cluster has %d members, its limit: remove one first", membersMax)
 	}
+	return nil
+}
+
+// checkReachable returns an error if this node cannot reach a node at the address that it advertises.
+func (e *exchange) checkReachable(ctx context.Context, info memberInfo) error {
 	body, err := json.Marshal(e.info())
 	if err == nil {
 		_, err = e.port.Call(ctx, transport.Member{ID: info.Node, Addr: info.Peer}, transport.Probe, replica.MethodMemberInfo, body)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/entry"
-	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/replica"
 	"github.com/quorate/quorate/internal/retry"
 	"github.com/quorate/quorate/internal/transport"
@@ -123,10 +122,7 @@ func (e *exchange) requestChange(ctx context.Context, do, member string) error {
 
 // leaving returns the members whose removal is in the log of this node, and is not known to be committed.
 func (e *exchange) leaving() []transport.NodeID {
-	members := e.members()
-	return slices.DeleteFunc(slices.Clone(e.replica.Configuration().Members), func(id transport.NodeID) bool {
-		return slices.ContainsFunc(members, func(m raftgroup.Member) bool { return m.ID == id })
-	})
+	return slices.DeleteFunc(slices.Clone(e.replica.Configuration().Members), e.isMember)
 }
 
 // findMember returns the id of a member.

@@ -19,6 +19,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -163,7 +164,7 @@ func (n *Node) open() error {
 		TLS: n.config.PeerTLS, AlsoPlain: n.config.AlsoPlain,
 		OnForeignDial: n.wrongCluster.onForeignDial, OnHandshake: n.wrongCluster.onHandshake,
 	})
-	n.exchange = &exchange{config: n.config, dir: n.dir, replica: n.replica, records: n.records, port: n.port, closing: n.ctx, dismissed: make(chan []transport.NodeID, 1), removed: n.removed, fail: n.fail}
+	n.exchange = &exchange{config: n.config, dir: n.dir, replica: n.replica, records: n.records, port: n.port, closing: n.ctx, dismissed: make(chan []transport.NodeID, 1), admitting: make(chan struct{}, 1), removed: n.removed, fail: n.fail}
 	n.exchange.frozen.Store(n.dir.identity().Recovery != nil)
 	n.presence = newPresence(n.config, n.exchange.describe)
 	n.exchange.presence = n.presence
@@ -189,6 +190,7 @@ func (n *Node) run() {
 
 func (n *Node) joinCluster() error {
 	watch := func() { n.watchDirectory(n.ctx) }
+	isNew := n.dir.identity().Cluster == ""
 	if cluster := n.dir.identity().Cluster; cluster != "" {
 		if err := n.exchange.checkMoved(n.ctx); err != nil {
 			return err
@@ -208,7 +210,12 @@ func (n *Node) joinCluster() error {
 			}
 		}
 		if n.dir.identity().Cluster == cluster { // a cluster that it has just recovered has no other member
-			n.exchange.announce(n.ctx)
+			if err := n.exchange.announce(n.ctx); err != nil {
+				return err
+			}
+		}
+		if err := n.outlastRival(n.ctx); err != nil {
+			return err
 		}
 		if err := n.ctx.Err(); err != nil {
 			return err // this node may have been refused, or removed
@@ -222,6 +229,13 @@ func (n *Node) joinCluster() error {
 			}
 		}
 		bootstrap := bootstrap{exchange: n.exchange}
+		if n.config.Alone {
+			former, err := n.findFormerCluster(n.ctx)
+			if err != nil {
+				return err
+			}
+			bootstrap.former = former
+		}
 		if err := bootstrap.run(n.ctx); err != nil {
 			return err
 		}
@@ -234,7 +248,7 @@ func (n *Node) joinCluster() error {
 	id := n.dir.identity()
 	members := replica.Members{
 		Self: id.Node, Locate: n.exchange.locate, StoredIndex: n.records.StoredIndex, SetStoredIndex: n.records.setStoredIndex, KnownCommit: n.records.knownCommit(),
-		Successors: func(id transport.NodeID) []transport.NodeID { return n.records.successors(id, n.exchange.own()) }, ReplaceAfter: n.config.ReplaceAfter, Missing: n.presence.describeMissing,
+		Successors: n.exchange.successors, ReplaceAfter: n.config.ReplaceAfter, Missing: n.presence.describeMissing,
 		Removed: n.exchange.noteRemoved,
 		Name:    func(id transport.NodeID) string { return n.exchange.profile(id).title() },
 	}
@@ -245,6 +259,7 @@ func (n *Node) joinCluster() error {
 		return err
 	}
 	n.exchange.compareMembers()
+	n.background.Go(func() { n.watchRivals(n.ctx, isNew) })
 	return n.watchMembers(n.ctx)
 }
 
@@ -262,6 +277,14 @@ func (n *Node) Health() error {
 	if n.ctx.Err() != nil {
 		return n.stopped()
 	}
+	return n.canServe()
+}
+
+// canServe is Health for a node that runs.
+func (n *Node) canServe() error {
+	if err := n.exchange.rival.Load(); err != nil {
+		return err
+	}
 	return n.replica.Ready()
 }
 
@@ -274,7 +297,7 @@ func (n *Node) Ready(ctx context.Context) error {
 	ticker := time.NewTicker(readyInterval)
 	defer ticker.Stop()
 	for {
-		missing := n.replica.Ready()
+		missing := n.canServe()
 		if missing == nil {
 			n.replica.ReportShapes()
 			return nil
@@ -329,6 +352,9 @@ func (n *Node) Service() *quorate.Service { return n.service }
 // id. A call without an id is given up once two leaders were lost while they had it. Without a
 // deadline in ctx Execute takes about 5 s at most, and 30 minutes with one.
 func (n *Node) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
+	if err := n.exchange.rival.Load(); err != nil {
+		return internal.WithOldFields(slices.Repeat([]quorate.Reply{{Err: err}}, len(calls)))
+	}
 	return n.replica.Execute(ctx, calls)
 }
 
@@ -354,6 +380,9 @@ func (n *Node) Execute(ctx context.Context, calls []quorate.Call) []quorate.Repl
 // An error for which quorate.OutcomeUnknown is true means that the transaction may have been
 // committed. Without a deadline in ctx Update takes 5 s at most, and 30 minutes with one.
 func (n *Node) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error {
+	if err := n.exchange.rival.Load(); err != nil {
+		return err
+	}
 	return n.replica.Update(ctx, fn)
 }
 
@@ -361,6 +390,9 @@ func (n *Node) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error 
 // It works on every node, and blocks nothing: fn may take ten minutes, for example to export the
 // state. View returns the error of fn.
 func (n *Node) View(ctx context.Context, fn func(view *quorate.View) error, options ...quorate.Option) error {
+	if err := n.exchange.rival.Load(); err != nil {
+		return err
+	}
 	return n.replica.View(ctx, fn, options...)
 }
 

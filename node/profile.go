@@ -14,7 +14,7 @@ import (
 // any number of members may move, also all at once: a wrong address costs time, but a handshake asks
 // for an id, and never ends at another member.
 
-// profile is what a node tells the others about itself. It does not change while the node runs.
+// profile is what a node tells the others about itself. While the node runs, only Renamed may change.
 type profile struct {
 	Node transport.NodeID `json:"node"`
 	// Start is the number of the start to which the profile belongs. The newest one is right.
@@ -26,7 +26,7 @@ type profile struct {
 	RESP string `json:"resp,omitempty"`
 	// Version is that of the program.
 	Version string `json:"version,omitempty"`
-	// Moved and Renamed are as in node.json.
+	// Moved and Renamed are true if the member replaces no other member by its address, or by its name.
 	Moved   bool `json:"moved,omitempty"`
 	Renamed bool `json:"renamed,omitempty"`
 	// Backups is true if the node has Config.Backups.
@@ -49,9 +49,10 @@ func (p profile) is(text string) bool {
 
 // profileOf returns the profile of this node.
 func profileOf(c Config, id *identity) profile {
+	initial := len(id.InitialMembers) > 0
 	return profile{
 		Node: id.Node, Start: id.Starts.Count, Name: c.Name, Peer: id.Peer, HTTP: c.HTTP, RESP: c.RESP, Version: programVersion(),
-		Moved: id.Moved, Renamed: id.Renamed, Backups: c.Backups != nil,
+		Moved: id.Moved || initial, Renamed: id.Renamed || initial, Backups: c.Backups != nil,
 	}
 }
 
@@ -77,6 +78,10 @@ func (m *memberRecords) learn(profiles []profile, from transport.NodeID) {
 			continue
 		}
 		a := m.of(p.Node)
+		if p.Node != from && p.Start == a.Profile.Start {
+			// Another member may pass on a profile from before the member had formed the cluster or met a namesake.
+			p.Moved, p.Renamed = p.Moved || a.Profile.Moved, p.Renamed || a.Profile.Renamed
+		}
 		if p == a.Profile || p.Node != from && (p.Start < a.Profile.Start || p == a.refuted || p == a.refuted.relayed() || p == a.Profile.relayed()) {
 			continue
 		}
@@ -109,25 +114,4 @@ func (m *memberRecords) profiles() (all []profile) {
 	}
 	slices.SortFunc(all, func(a, b profile) int { return strings.Compare(string(a.Node), string(b.Node)) })
 	return all
-}
-
-// successors returns the members that have joined with the name of another one. Where one of the two has no
-// name, the address decides; otherwise it may have changed hands. A member that took the name or the address
-// later has a place of its own: the cluster would shrink if it replaced the other one.
-func (m *memberRecords) successors(id transport.NodeID, own profile) (ids []transport.NodeID) {
-	all := append(m.profiles(), own)
-	at := slices.IndexFunc(all, func(p profile) bool { return p.Node == id })
-	if at < 0 {
-		return nil
-	}
-	for _, p := range all {
-		same := p.Peer == all[at].Peer && !p.Moved
-		if p.Name != "" && all[at].Name != "" {
-			same = p.Name == all[at].Name && !p.Renamed
-		}
-		if p.Node != id && same {
-			ids = append(ids, p.Node)
-		}
-	}
-	return ids
 }

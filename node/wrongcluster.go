@@ -13,7 +13,7 @@ import (
 // Two clusters can know the same address: a member loses its disk and is started as a cluster of
 // its own, or an address is given to another node. Each side sees it at the handshake between the
 // nodes. No call passes between them; the node logs it once, because clients may know the address
-// too.
+// too. rival.go decides whether the node keeps serving.
 
 // foreignClustersMax bounds the clusters that are remembered as having dialed this node, and so the
 // log lines that they can cause: one each. An address is rarely known to more than one other
@@ -24,8 +24,8 @@ const foreignClustersMax = 8
 type wrongCluster struct {
 	config Config
 	dir    *directory
-	// firstDial receives the first dial from another cluster; see listen.
-	firstDial chan foreignDial
+	// dials receives dials from other clusters, and drops them while one is waiting.
+	dials chan foreignDial
 
 	// mu guards the fields below.
 	mu sync.Mutex
@@ -43,7 +43,7 @@ type foreignDial struct {
 }
 
 func newWrongCluster(config Config, dir *directory) *wrongCluster {
-	return &wrongCluster{config: config, dir: dir, firstDial: make(chan foreignDial, 1), instead: make(map[transport.NodeID]string)}
+	return &wrongCluster{config: config, dir: dir, dials: make(chan foreignDial, 1), instead: make(map[transport.NodeID]string)}
 }
 
 // onForeignDial notes that a member of another cluster has dialed this node. That is no error while
@@ -51,15 +51,15 @@ func newWrongCluster(config Config, dir *directory) *wrongCluster {
 func (w *wrongCluster) onForeignDial(by transport.Member, cluster transport.ClusterID) {
 	id := w.dir.identity()
 	own := id.Cluster
-	if own == "" {
-		select {
-		case w.firstDial <- foreignDial{by, cluster}:
-		default: // one is enough
-		}
-		return
-	}
 	if own == cluster.String() || recoveredFrom(id.Lineage, cluster.String()) != nil {
 		return // this node joined that cluster during the handshake, or the other one is about to stop
+	}
+	select {
+	case w.dials <- foreignDial{by, cluster}:
+	default: // that cluster dials again
+	}
+	if own == "" {
+		return
 	}
 	w.mu.Lock()
 	known := slices.Contains(w.foreign, cluster) || len(w.foreign) == foreignClustersMax
@@ -82,9 +82,8 @@ func (w *wrongCluster) listen(ctx context.Context) error {
 	timer := time.NewTimer(w.config.AloneAfter)
 	defer timer.Stop()
 	select {
-	case c := <-w.firstDial:
-		return permanentError{fmt.Errorf("the address %s is that of a member of the cluster %s, says the node at %s, so this node does not start a cluster of its own: "+
-			"start it with --join and the peer addresses of all members, or give it another address", w.config.Peer, c.cluster, c.by.Addr)}
+	case c := <-w.dials:
+		return addressTaken(w.config.Peer, c.cluster.String(), c.by.Addr)
 	case <-timer.C:
 		w.config.Log.Warn("this node is a cluster of its own: neither --join nor --alone was given, and no other node knows its address; "+
 			"give --alone if that is right, or remove the data directory and name all members with --join", "peer", w.config.Peer)
@@ -92,6 +91,13 @@ func (w *wrongCluster) listen(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// addressTaken is the error of a new node that must not form a cluster, because the node at another address says that
+// its address is that of a member.
+func addressTaken(addr, cluster, saidBy string) error {
+	return permanentError{fmt.Errorf("the address %s is that of a member of the cluster %s, says the node at %s, so this node does not start a cluster of its own: "+
+		"start it with --join and the peer addresses of all members, or give it another address", addr, cluster, saidBy)}
 }
 
 // onHandshake notes which node was found at the address of a member, and logs a change.

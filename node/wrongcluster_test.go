@@ -137,12 +137,13 @@ func TestAloneAfter_BootstrapsAlone(t *testing.T) {
 	})
 }
 
-// An operator starts the node that lost its disk as a new cluster. Both clusters must report it
+// Another cluster is formed at the address of a lost member, out of its cluster's reach at first. Both clusters must report it
 // once, and no call may pass between them.
 func TestWrongCluster_NodeAtTheAddressOfAMember_IsReported(t *testing.T) {
 	testkit.Long(t)
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 3)
+		named(c)
 		logs := logged(c)
 		for i := range c.nodes {
 			c.start(i)
@@ -154,11 +155,13 @@ func TestWrongCluster_NodeAtTheAddressOfAMember_IsReported(t *testing.T) {
 		image := c.disks[2]
 		loseDisk(c, 2)
 		config := forgotten(c, 2)
-		config.Alone = true
+		config.Alone, config.Name = true, "stranger"
+		c.isolate(2)
 		stranger, err := node.Open(t.Context(), kv.Service, config)
 		if err != nil {
 			t.Fatal(err)
 		}
+		c.heal()
 		time.Sleep(time.Minute)
 		its := stranger.Status(t.Context())
 		want := "the node at " + addr(2) + " is not member " + member.ID + " of this cluster but node " + its.ID + " of cluster " + its.Cluster
@@ -207,7 +210,7 @@ func TestForward_StaysInTheCluster(t *testing.T) {
 	testkit.Long(t)
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 3)
-		c.change = func(_ int, config *node.Config) { config.ElectionTimeout = 20 * time.Second }
+		c.change = func(i int, config *node.Config) { config.Name, config.ElectionTimeout = host(i), 20*time.Second }
 		for i := range c.nodes {
 			c.start(i)
 		}
@@ -226,7 +229,7 @@ func TestForward_StaysInTheCluster(t *testing.T) {
 		}
 		c.disks[leader] = vfs.NewMem()
 		config := forgotten(c, leader)
-		config.Alone, config.ElectionTimeout = true, 20*time.Millisecond
+		config.Alone, config.Name, config.ElectionTimeout = true, "stranger", 20*time.Millisecond
 		stranger, err := node.Open(t.Context(), kv.Service, config)
 		if err != nil {
 			t.Fatal(err)

@@ -1,0 +1,109 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/quorate/quorate/internal/transport"
+)
+
+// A new node with the name of a silent member replaces that member. So no two members may have one name, and a node
+// that has met a running member with its name must never count as its successor. Such a node sets Renamed in
+// node.json, which release 6dd6c22 understands in the same way.
+
+// successors returns the members that may run in the place of another one: they have its name. Where one of the two has
+// no name, the address decides; otherwise it may have changed hands. The initial members, and a member that took the name
+// or the address later, have a place of their own: the cluster would shrink if they replaced the other one.
+func (e *exchange) successors(id transport.NodeID) (ids []transport.NodeID) {
+	all := append(e.records.profiles(), e.own())
+	at := slices.IndexFunc(all, func(p profile) bool { return p.Node == id })
+	if at < 0 {
+		return nil
+	}
+	for _, p := range all {
+		same := p.Peer == all[at].Peer && !p.Moved
+		if p.Name != "" && all[at].Name != "" {
+			same = p.Name == all[at].Name && !p.Renamed
+		}
+		// An initial member of release 6dd6c22 does not say that it is one.
+		initial := slices.ContainsFunc(e.dir.identity().InitialMembers, func(m initialMember) bool { return m.Node == p.Node })
+		if p.Node != id && same && !initial {
+			ids = append(ids, p.Node)
+		}
+	}
+	return ids
+}
+
+// noteNamesake takes the profile of a node of this cluster that runs.
+func (e *exchange) noteNamesake(other profile) {
+	if other.Name == "" || other.Name != e.config.Name || !e.isMember(other.Node) {
+		return
+	}
+	if e.namesakeLogged.CompareAndSwap(false, true) {
+		e.config.Log.Error("another member has the same name: restart the nodes one at a time, each with its own --name", "name", other.Name, "other_peer", other.Peer)
+	}
+	if err := e.setRenamed(true); err != nil {
+		e.fail(err)
+	}
+}
+
+// setRenamed saves identity.Renamed if it changes.
+func (e *exchange) setRenamed(renamed bool) error {
+	if e.dir.identity().Renamed == renamed {
+		return nil
+	}
+	return e.dir.update(func(id *identity) { id.Renamed = renamed })
+}
+
+// duplicateError is the error of a node that has the name or the address of another node with which it would form a
+// cluster.
+type duplicateError struct{ error }
+
+// findDuplicate returns an error if two of the nodes that would form a cluster have the same name or address. It is a
+// duplicateError if this node is one of the two.
+func (b *bootstrap) findDuplicate(found []memberInfo) (err error) {
+	self := b.dir.identity().Node
+	for i, first := range found {
+		for _, second := range found[:i] {
+			switch {
+			case first.Peer == second.Peer:
+				err = fmt.Errorf("two nodes advertise the same address %s, so the cluster does not form: give each node its own --advertise address", first.Peer)
+			case first.Name != "" && first.Name == second.Name:
+				err = fmt.Errorf("the nodes at %s and %s have the same name %q, so the cluster does not form: give each node its own --name, or omit it",
+					first.Peer, second.Peer, first.Name)
+			default:
+				continue
+			}
+			if first.Node == self || second.Node == self {
+				return permanentError{duplicateError{err}}
+			}
+		}
+	}
+	return err
+}
+
+// checkName returns an error while a member of the cluster that this node wants to join has its name, and is not lost.
+// A member that has answered this node counts as lost only after Config.ReplaceAfter, since it may be restarting.
+func (b *bootstrap) checkName(ctx context.Context, in memberInfo) error {
+	self := b.dir.identity()
+	var holder profile
+	for _, p := range append(in.Profiles, in.profile) {
+		if p.Name == "" || p.Name != self.Name || p.Node == self.Node || !in.mayHave(p.Node) {
+			continue
+		}
+		holder = p
+		if infos, errs := b.with(ctx, []string{p.Peer}); errs[0] == nil && infos[0].Node == p.Node && infos[0].Name == p.Name {
+			b.nameSeen = time.Now()
+			return cmp.Or(b.setRenamed(true), fmt.Errorf("the name %q belongs to the member at %s, which answers: choose another name, or remove that member", p.Name, p.Peer))
+		}
+	}
+	isLost := b.config.ReplaceAfter >= 0 && time.Since(b.nameSeen) > b.config.ReplaceAfter
+	if holder.Node != "" && self.Renamed && !isLost {
+		return fmt.Errorf("the name %q belongs to the member at %s, which ran at the same time as this node and may be restarting: choose another name, or remove that member",
+			holder.Name, holder.Peer)
+	}
+	return b.setRenamed(false)
+}
