@@ -43,7 +43,7 @@ func completeMigrated(p platform.Platform, m platform.Migrated) (hash uint64, er
 		err = r.AdoptState(nil)
 	}
 	if err == nil {
-		hash, _, err = r.ContentHash()
+		hash, _, err = r.ContentHash(context.Background())
 	}
 	if err = errors.Join(err, r.Close()); err != nil {
 		return 0, err

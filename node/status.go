@@ -316,12 +316,12 @@ func (m *Member) silence(err error) string {
 }
 
 // ContentHash reads the whole state. It returns a hash over every key and value, and the index of the last
-// entry that the state reflects. Nodes with equal states have equal hashes.
+// entry that the state reflects. Nodes with equal states have equal hashes. It gives up when ctx ends.
 func (n *Node) ContentHash(ctx context.Context) (hash string, index uint64, err error) {
 	if err := n.ctx.Err(); err != nil {
 		return "", 0, n.stopped()
 	}
-	sum, index, err := n.replica.ContentHash()
+	sum, index, err := n.replica.ContentHash(ctx)
 	return fmt.Sprintf("%016x", sum), index, err
 }
 

@@ -310,13 +310,13 @@ func (r *Replica) Missing() string {
 
 // ContentHash is a hash over every key and value of the state, and the index of the last entry
 // that the state reflects.
-func (r *Replica) ContentHash() (hash, index uint64, err error) {
+func (r *Replica) ContentHash(ctx context.Context) (hash, index uint64, err error) {
 	if !r.calls.add() {
 		return 0, 0, closed()
 	}
 	defer r.calls.remove()
 	view := r.machine.View()
 	defer view.Release()
-	hash, err = view.ContentHash()
+	hash, err = view.ContentHashContext(ctx)
 	return hash, view.Meta().Index, err
 }

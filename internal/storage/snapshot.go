@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -217,11 +218,15 @@ func appendRecord(dst, key, value []byte) []byte {
 
 // ContentHash reads the whole view and returns the hash of its keys and values. It is the hash in
 // the trailer of a Snapshot.
-func (v *View) ContentHash() (uint64, error) {
+func (v *View) ContentHash() (uint64, error) { return v.ContentHashContext(context.Background()) }
+
+// ContentHashContext is ContentHash, but gives up when ctx ends.
+func (v *View) ContentHashContext(ctx context.Context) (uint64, error) {
 	c := v.blocks()
-	for {
+	for ctx.Err() == nil {
 		if raw, err := c.next(); err != nil || len(raw) == 0 {
 			return c.sum.hash.Sum64(), err
 		}
 	}
+	return 0, ctx.Err()
 }

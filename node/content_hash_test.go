@@ -1,0 +1,19 @@
+package node_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+)
+
+func TestContentHash_EndsWithItsContext(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startCluster(t, 1)
+		defer c.close()
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		if _, _, err := c.nodes[0].ContentHash(ctx); !errors.Is(err, context.Canceled) {
+			t.Errorf("err = %v", err)
+		}
+	})
+}
