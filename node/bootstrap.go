@@ -133,6 +133,7 @@ func (b *bootstrap) try(ctx context.Context, infos []memberInfo, errs []error) (
 			found = append(found, info)
 		}
 	}
+	b.presence.joining.Store(in != nil)
 	if in != nil {
 		b.sees.Store(nil)
 		done, err := b.join(ctx, *in)

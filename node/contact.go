@@ -47,12 +47,14 @@ func (n *Node) watchMembers(ctx context.Context) error {
 		}
 		if hasLeader {
 			led, nextReport = time.Now(), leaderlessMax
+			n.presence.noteLeader("", 0)
 		}
 		if !hasLeader || left || time.Since(found) >= memberSaveInterval {
-			missing, err := n.exchange.search(ctx)
+			missing, named, err := n.exchange.search(ctx)
 			if err != nil && !hasLeader {
 				return err
 			}
+			n.presence.noteLeader(named, time.Since(led))
 			if len(missing) == 0 || round > searchRounds {
 				found = time.Now()
 			}
@@ -61,7 +63,11 @@ func (n *Node) watchMembers(ctx context.Context) error {
 				if command := n.presence.advice(); command != "" {
 					log = log.With("if_lost_for_good", command)
 				}
-				log.Warn("waiting for a leader, which needs a majority of the voters")
+				if named != "" {
+					log.Warn("waiting for the leader, which does not reach this node", "leader", string(named))
+				} else {
+					log.Warn("waiting for a leader, which needs a majority of the voters")
+				}
 				nextReport += leaderlessInterval
 			}
 		}
@@ -75,11 +81,12 @@ func (n *Node) watchMembers(ctx context.Context) error {
 }
 
 // search tells the nodes at all known addresses where this one is, and asks them where the
-// others are. It returns which members were not found. If the nodes at the addresses of all others are
+// others are. It returns which members were not found, and the leader that one of them names.
+// If the nodes at the addresses of all others are
 // in another cluster, there will never be a leader, and it returns an error. While one of them does
 // not answer, that one may be in the right cluster. A single node of another cluster stops nobody: it may be the
 // other member of two, without its disk.
-func (e *exchange) search(ctx context.Context) (missing []string, err error) {
+func (e *exchange) search(ctx context.Context) (missing []string, leader transport.NodeID, err error) {
 	// The members first: one that joins meanwhile may have answered for its earlier cluster.
 	members, addrs := e.members(), e.addresses()
 	infos, errs := e.with(ctx, addrs)
@@ -91,6 +98,9 @@ func (e *exchange) search(ctx context.Context) (missing []string, err error) {
 		case errs[i] != nil:
 		case info.Cluster == self.Cluster:
 			answered[info.Node] = true
+			if info.Leader != "" && info.Leader != self.Node {
+				leader = info.Leader
+			}
 		case info.Cluster != "":
 			elsewhere[addrs[i]] = info.Cluster
 		}
@@ -111,9 +121,9 @@ func (e *exchange) search(ctx context.Context) (missing []string, err error) {
 		}
 	}
 	if len(wrong) > 1 && len(wrong) == others {
-		return missing, permanentError{errors.Join(wrong...)}
+		return missing, leader, permanentError{errors.Join(wrong...)}
 	}
-	return missing, nil
+	return missing, leader, nil
 }
 
 // handshake asks all other members whether they are there. Followers have no other reason to connect to

@@ -20,7 +20,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -122,6 +121,7 @@ func Start(service *quorate.Service, config Config) (*Node, error) {
 		Group: group, Service: service, Dir: config.Dir, Platform: config.platform, Log: config.Log, Failed: n.fail,
 		ElectionTimeout: config.ElectionTimeout, LeaderPriority: config.LeaderPriority, CallTimeout: config.CallTimeout,
 		SnapshotEntries: config.SnapshotEntries, TrailingEntries: config.TrailingEntries, LogRetention: config.LogRetention, LogBytesMax: config.LogBytesMax,
+		Waiting:  n.whyWaiting,
 		TimeNote: dir.loadTimeNote(), SaveTimeNote: dir.saveTimeNote, LevelRecord: dir, DeleteOldData: config.deleteOldData,
 	})
 	defer close(n.opened)
@@ -249,8 +249,8 @@ func (n *Node) joinCluster() error {
 	members := replica.Members{
 		Self: id.Node, Locate: n.exchange.locate, StoredIndex: n.records.StoredIndex, SetStoredIndex: n.records.setStoredIndex, KnownCommit: n.records.knownCommit(),
 		Successors: n.exchange.successors, ReplaceAfter: n.config.ReplaceAfter, Missing: n.presence.describeMissing,
-		Removed: n.exchange.noteRemoved,
-		Name:    func(id transport.NodeID) string { return n.exchange.profile(id).title() },
+		Removed: n.exchange.noteRemoved, Unheard: n.presence.describeUnheard, NotReady: n.notReadyMembers,
+		Name: func(id transport.NodeID) string { return n.exchange.profile(id).title() },
 	}
 	for _, m := range id.InitialMembers {
 		members.Initial = append(members.Initial, m.Node)
@@ -304,9 +304,6 @@ func (n *Node) Ready(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
-			if awaited := n.presence.awaited.Load(); awaited != nil {
-				missing = fmt.Errorf("%w: %s", missing, strings.Join(*awaited, "; "))
-			}
 			if command := n.presence.advice(); command != "" {
 				missing = fmt.Errorf("%w; if they are lost for good: %s", missing, command)
 			}

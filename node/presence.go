@@ -3,7 +3,6 @@ package node
 import (
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,6 +27,10 @@ type presence struct {
 	recoverCommand string
 	// awaited says what a new node waits for before it is in a cluster; nil if nothing.
 	awaited atomic.Pointer[[]string]
+	// joining is true if a new node has found a cluster, and waits to be admitted.
+	joining atomic.Bool
+	// unheard is the leader that other members know while this node has none; nil otherwise.
+	unheard atomic.Pointer[transport.NodeID]
 
 	// mu guards the fields below.
 	mu sync.Mutex
@@ -96,8 +99,26 @@ func (p *presence) describeMissing() string {
 	case 1:
 		return missing[0] + " does not answer"
 	default:
-		return strings.Join(missing[:len(missing)-1], ", ") + " and " + missing[len(missing)-1] + " do not answer"
+		return joinNames(missing) + " do not answer"
 	}
+}
+
+// noteLeader notes a leader that a member has named while this node has had none for a time; "" for no such leader.
+// During an election members still name the old leader, or already the new one, so the first moments do not count.
+func (p *presence) noteLeader(leader transport.NodeID, leaderless time.Duration) {
+	if leader == "" || leaderless < p.lostAfter {
+		p.unheard.Store(nil)
+		return
+	}
+	p.unheard.Store(&leader)
+}
+
+// describeUnheard returns the name and the address of the leader that this node does not hear; "" if there is none.
+func (p *presence) describeUnheard() string {
+	if leader := p.unheard.Load(); leader != nil {
+		return p.describe(*leader)
+	}
+	return ""
 }
 
 // advice returns the command for a cluster that has lost its majority for good; "" if it has one, or if the

@@ -94,7 +94,7 @@ func (r *Replica) attempt(ctx context.Context, calls []quorate.Call, changed <-c
 	if router := r.router.Load(); router != nil {
 		return router.route(ctx, calls, changed)
 	}
-	return refuse(len(calls), forming())
+	return refuse(len(calls), r.forming())
 }
 
 // chunk returns how many of the first calls fit one attempt.

@@ -14,7 +14,7 @@ import (
 func (r *Replica) RaiseLevel(ctx context.Context, level int, supporters []transport.NodeID) error {
 	router := r.router.Load()
 	if router == nil {
-		return forming()
+		return r.forming()
 	}
 	// No node of an older release may join between the check and the entry.
 	defer router.members.unlock()

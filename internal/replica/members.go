@@ -34,6 +34,10 @@ type Members struct {
 	Name func(transport.NodeID) string
 	// Missing says in a sentence which members do not answer; "" if all do.
 	Missing func() string
+	// Unheard names the leader that other members follow while this node has none; "" if there is none.
+	Unheard func() string
+	// NotReady asks the members, and returns why each cannot serve; "" for one that can, or does not answer.
+	NotReady func(context.Context) map[transport.NodeID]string
 	// ReplaceAfter is how long a voter is silent before a standby takes its place; negative: never.
 	ReplaceAfter time.Duration
 }
@@ -76,7 +80,7 @@ func (r *Replica) Silent() map[transport.NodeID]time.Duration {
 func (r *Replica) AddLearner(ctx context.Context, id transport.NodeID, levelMax int) (index uint64, err error) {
 	router := r.router.Load()
 	if router == nil {
-		return 0, forming()
+		return 0, r.forming()
 	}
 	defer router.members.unlock()
 	if err := router.members.lock(); err != nil {
@@ -93,7 +97,7 @@ func (r *Replica) AddLearner(ctx context.Context, id transport.NodeID, levelMax 
 func (r *Replica) RemoveMember(ctx context.Context, id transport.NodeID) error {
 	router := r.router.Load()
 	if router == nil {
-		return forming()
+		return r.forming()
 	}
 	return router.members.remove(ctx, id)
 }
@@ -102,7 +106,7 @@ func (r *Replica) RemoveMember(ctx context.Context, id transport.NodeID) error {
 func (r *Replica) MakeLeader(ctx context.Context, id transport.NodeID) error {
 	router := r.router.Load()
 	if router == nil {
-		return forming()
+		return r.forming()
 	}
 	return router.members.lead(ctx, id)
 }

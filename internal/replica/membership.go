@@ -80,6 +80,8 @@ type seat struct {
 	// and answers is false.
 	silent  time.Duration
 	answers bool
+	// notReady says why the member cannot serve, although it may answer. A change does not rely on such a member.
+	notReady string
 	// caughtUp is true for a voter, and for a learner that has room and stores the log as fast as it grows.
 	caughtUp bool
 	// replaced is true if another member that answers runs in its place, and succeeded if that one is a
@@ -132,8 +134,12 @@ func (m *membership) unlock() { <-m.changing }
 
 // step makes the next change that is due. It returns false if there is none, or if it failed.
 func (m *membership) step(ctx context.Context) bool {
-	seats := m.seats()
+	seats := m.seats(nil)
 	next := m.next(seats)
+	if next != (change{}) { // only then is it worth asking the members
+		seats = m.seats(m.config.NotReady(ctx))
+		next = m.next(seats)
+	}
 	ctx, cancel := context.WithTimeout(ctx, silentTimeouts*m.timeout)
 	defer cancel()
 	var err error
@@ -159,8 +165,8 @@ func (m *membership) logChange(text string, id transport.NodeID, err error) {
 	m.log.Info(text, "member", id, "name", m.config.Name(id))
 }
 
-// seats returns the members as this node, the leader, sees them.
-func (m *membership) seats() []seat {
+// seats returns the members as this node, the leader, sees them, given the result of Members.NotReady.
+func (m *membership) seats(notReady map[transport.NodeID]string) []seat {
 	var seats []seat
 	committed := m.group.Configurations.Committed()
 	commit, now := max(m.group.Committed(), committed.Index), time.Now()
@@ -169,7 +175,7 @@ func (m *membership) seats() []seat {
 	}
 	members := m.group.Members()
 	for i, member := range members {
-		s := seat{id: member.ID, voter: member.Voter, caughtUp: member.Voter, answers: answers(member.ID)}
+		s := seat{id: member.ID, voter: member.Voter, caughtUp: member.Voter, answers: answers(member.ID), notReady: notReady[member.ID]}
 		if s.id != m.config.Self {
 			s.silent = min(now.Sub(m.since), now.Sub(m.group.Configurations.LastContact(s.id)))
 		}
@@ -215,7 +221,7 @@ func (m *membership) next(seats []seat) change {
 			if !s.answers {
 				silent++ // it may need a standby soon
 			}
-		case s.caughtUp && s.answers:
+		case s.caughtUp && s.answers && s.notReady == "":
 			standby = append(standby, s)
 		}
 	}
@@ -240,7 +246,7 @@ func (m *membership) isLost(s seat) bool {
 	return s.replaced && s.silent > silentTimeouts*m.timeout || m.config.ReplaceAfter >= 0 && s.silent > m.config.ReplaceAfter
 }
 
-// majorityWithout reports whether a majority of the voters answers without one of them. raft does
+// majorityWithout reports whether a majority of the voters can serve without one of them. raft does
 // not check it, and if it is not so, no later change is possible (raft.go:
 // configurationChangeChIfStable).
 func (m *membership) majorityWithout(seats []seat, id transport.NodeID) bool {
@@ -248,7 +254,7 @@ func (m *membership) majorityWithout(seats []seat, id transport.NodeID) bool {
 	for _, s := range seats {
 		if s.voter && s.id != id {
 			voters++
-			if s.answers {
+			if s.answers && s.notReady == "" {
 				answer++
 			}
 		}
@@ -309,7 +315,7 @@ func (m *membership) tryRemove(ctx context.Context, id transport.NodeID) (wait s
 	if err := m.lock(); err != nil {
 		return "", err
 	}
-	seats := m.seats()
+	seats := m.seats(m.config.NotReady(ctx))
 	at := slices.IndexFunc(seats, func(s seat) bool { return s.id == id })
 	if at < 0 && m.group.Configurations.Committed().Has(id) {
 		return "", retry.Unknown("no majority has confirmed the removal yet")
@@ -328,6 +334,8 @@ func (m *membership) tryRemove(ctx context.Context, id transport.NodeID) (wait s
 	case !leaving.voter:
 	case learner >= 0 && !seats[learner].caughtUp:
 		return fmt.Sprintf("member %s has not caught up yet", m.config.Name(seats[learner].id)), nil
+	case learner >= 0 && seats[learner].notReady != "":
+		return m.cannotServe(seats[learner].id, seats[learner].notReady), nil
 	case learner >= 0 && leaving.answers:
 		if err := m.group.Configurations.Promote(ctx, seats[learner].id); err != nil {
 			return "", quorate.Errorf(quorate.CodeUnavailable, "the new member has no vote yet (%s); nothing was removed", retry.Reason(err))
@@ -341,9 +349,19 @@ func (m *membership) tryRemove(ctx context.Context, id transport.NodeID) (wait s
 	case early && learner < 0 && leaving.answers && voters <= votersWanted:
 		return "a new member may be about to join", nil
 	case !m.majorityWithout(seats, id):
-		return "without this member, no majority of the others would answer", nil
+		wait = "without this member, no majority of the others would answer"
+		for _, s := range seats {
+			if s.voter && s.id != id && s.notReady != "" {
+				wait += "; " + m.cannotServe(s.id, s.notReady)
+			}
+		}
+		return wait, nil
 	}
 	return "", m.group.Configurations.Remove(ctx, id)
+}
+
+func (m *membership) cannotServe(id transport.NodeID, reason string) string {
+	return fmt.Sprintf("member %s cannot serve: %s", m.config.Name(id), reason)
 }
 
 // lead transfers leadership to a voter. raft would transfer it to a learner too (raft.go:
@@ -360,6 +378,9 @@ func (m *membership) lead(ctx context.Context, id transport.NodeID) error {
 		return quorate.Errorf(quorate.CodeNotFound, "%s is no longer a member", m.config.Name(id))
 	case !members[at].Voter:
 		return quorate.Errorf(quorate.CodeInvalid, "member %s has no vote, so it cannot lead", m.config.Name(id))
+	}
+	if reason := m.config.NotReady(ctx)[id]; reason != "" {
+		return quorate.Errorf(quorate.CodeUnavailable, "%s", m.cannotServe(id, reason))
 	}
 	m.group.TransferLeadership(ctx, id)
 	if m.group.Leader().ID != id {

@@ -15,6 +15,7 @@ import (
 //	s  is a learner that has
 //	-  has not answered for a minute
 //	?  has not answered yet
+//	~  answers, but cannot serve
 //	r  another member has taken its place
 //	R  the same, and that one votes
 //
@@ -32,6 +33,8 @@ func seatsOf(line string) (seats []seat) {
 				s.silent, s.answers = time.Minute, false
 			case '?':
 				s.answers = false
+			case '~':
+				s.notReady = "it is catching up"
 			case 'r':
 				s.replaced = true
 			case 'R':
@@ -69,6 +72,9 @@ func TestMembership_Next(t *testing.T) {
 		{"a silent voter and a standby, too early", "av bv cv- ds", time.Hour, change{}},
 		{"a silent voter and a standby, never", "av bv cv- ds", never, change{}},
 		{"the second half of that", "av bv ds", never, change{promote: "d"}},
+		{"a standby that cannot serve replaces no voter", "av bv cv- ds~", time.Second, change{}},
+		{"a member that cannot serve gets no vote", "av bv cs~ ds", never, change{promote: "d"}},
+		{"the majority would need a voter that cannot serve", "av bv~ cv- ds", time.Second, change{}},
 		{"no majority would be left", "av bv- cv- dv- ev es", time.Second, change{}},
 
 		{"a new leader has not heard from the others", "av bv? cv- ds", time.Second, change{}},

@@ -197,7 +197,7 @@ func (r *Replica) answerReadIndex(witness readindex.Witness, reply func([]byte, 
 			// The request has no deadline. A leader that cannot open its term must still be able to close.
 			reply(router.reader.readIndex(r.retries, witness))
 		} else {
-			reply(nil, forming())
+			reply(nil, r.forming())
 		}
 	})
 	if !accepted {

@@ -83,7 +83,7 @@ func needsProof(call *quorate.Call, err error) bool {
 func (r *Replica) awaitSettled(ctx context.Context) error {
 	for wait := retryMin; ; wait = min(2*wait, retryMax) {
 		changed := r.changed()
-		err := error(forming())
+		err := error(r.forming())
 		if router := r.router.Load(); router != nil {
 			err = router.settle(ctx, changed)
 		}

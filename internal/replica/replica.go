@@ -71,6 +71,8 @@ type Config struct {
 	Log      *slog.Logger
 	// Failed is called when the replica has to stop. It returns at once.
 	Failed func(error)
+	// Waiting says why Start has not been called yet. It may be nil if the replica gets no calls.
+	Waiting func() string
 
 	// The fields of node.Config with the same names.
 	ElectionTimeout time.Duration
@@ -274,7 +276,7 @@ func (r *Replica) Ready() error {
 	case r.closing.Err() != nil:
 		return errors.New("the node is closing")
 	case router == nil:
-		return errors.New("the other members have not been seen yet")
+		return r.forming()
 	}
 	err := router.group.Health()
 	switch {

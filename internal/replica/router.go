@@ -153,12 +153,16 @@ func refuse(n int, err error) []quorate.Reply {
 
 func closed() *quorate.Error { return quorate.Errorf(quorate.CodeUnavailable, "the node is closing") }
 
-func forming() *quorate.Error {
-	return quorate.Errorf(quorate.CodeUnavailable, "the cluster has not formed yet: not all of its first members have seen each other")
+// forming returns the error of a replica that has not been started.
+func (r *Replica) forming() *quorate.Error {
+	return quorate.Errorf(quorate.CodeUnavailable, "%s", r.config.Waiting())
 }
 
-// noLeader returns an error that names the members that do not answer.
+// noLeader returns an error that names the members that do not answer, or the leader that this node does not hear.
 func (r *router) noLeader() *quorate.Error {
+	if leader := r.members.config.Unheard(); leader != "" {
+		return quorate.Errorf(quorate.CodeUnavailable, "the leader %s does not reach this node: check the network and --advertise", leader)
+	}
 	missing := r.members.config.Missing()
 	if missing == "" {
 		missing = "an election is under way"

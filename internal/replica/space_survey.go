@@ -146,7 +146,7 @@ func (r *Replica) serveHeadroom(_ context.Context, _ transport.Member, _ []byte,
 func (r *Replica) reportSpace(terms *spaceTerms, reply func([]byte, error), encode func(spaceReport) ([]byte, error)) {
 	router := r.router.Load()
 	if router == nil {
-		reply(nil, forming())
+		reply(nil, r.forming())
 		return
 	}
 	s := router.proposer.space

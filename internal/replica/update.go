@@ -76,7 +76,7 @@ type update struct {
 func (u *update) run(ctx context.Context) {
 	r := u.replica
 	if u.router = r.router.Load(); u.router == nil {
-		u.reply.Err = forming()
+		u.reply.Err = r.forming()
 		return
 	}
 	numbers := r.sessions.Begin(1)

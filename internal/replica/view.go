@@ -44,7 +44,7 @@ func (r *Replica) awaitFresh(ctx context.Context, age time.Duration) error {
 	defer cancel()
 	for wait := retryMin; ; wait = min(2*wait, retryMax) {
 		changed := r.changed()
-		err := error(forming())
+		err := error(r.forming())
 		if router := r.router.Load(); router != nil {
 			err = router.reader.refreshFor(ctx, age)
 		}

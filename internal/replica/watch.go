@@ -40,7 +40,7 @@ func (r *Replica) executeWatch(ctx context.Context, calls []quorate.Call) []quor
 	}
 	router := r.router.Load()
 	if router == nil {
-		return refuse(1, forming())
+		return refuse(1, r.forming())
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
