@@ -234,7 +234,7 @@ func (r *Replica) Start(members Members) error {
 	router.tags.Store(rand.Uint64())
 	router.reader.noLeader, router.reader.slow, router.reader.closing = router.noLeader, slow, r.closing.Done()
 	router.reader.leader.Rounds, router.reader.follower.Rounds = &r.counters.ReadRounds, &r.counters.ReadRounds
-	router.proposer.entryCalls = &r.counters.EntryCalls
+	router.proposer.entryCalls, router.proposer.platform = &r.counters.EntryCalls, r.config.Platform
 	r.router.Store(router)
 	r.background.Go(func() { router.proposer.expireKeys(r.closing, r.config.Log) })
 	r.background.Go(func() { indexer{router.proposer, r.config.Service, r.config.Log}.run(r.closing) })
