@@ -38,6 +38,7 @@ func TestSkipReply(t *testing.T) {
 		"-ERR no such thing\r\n":               "failed not_applied: ERR no such thing",
 		"-WRONGTYPE no\r\n":                    "failed not_applied: WRONGTYPE no",
 		"-TRYAGAIN no leader\r\n":              "unavailable not_applied: TRYAGAIN no leader",
+		"-CLUSTERDOWN cut off\r\n":             "unavailable not_applied: CLUSTERDOWN cut off",
 		"-STALE 3s old\r\n":                    "too_stale not_applied: STALE 3s old",
 		"-UNKNOWN lost\r\n":                    "unavailable unknown: UNKNOWN lost",
 	} {

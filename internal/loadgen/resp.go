@@ -135,7 +135,7 @@ func refusal(text string) *quorate.Error {
 	switch prefix, _, _ := strings.Cut(text, " "); prefix {
 	case "UNKNOWN":
 		e.Code, e.OutcomeUnknown = quorate.CodeUnavailable, true
-	case "TRYAGAIN", "LOADING":
+	case "TRYAGAIN", "LOADING", "CLUSTERDOWN":
 		e.Code = quorate.CodeUnavailable
 	case "STALE":
 		e.Code = quorate.CodeTooStale
