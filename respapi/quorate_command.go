@@ -84,7 +84,7 @@ func quorateHealth(c *conn, args [][]byte) {
 	verdict := "OK"
 	err := c.server.member.Health()
 	if err != nil {
-		verdict = "this node cannot serve: " + err.Error()
+		verdict = cannotServe(err)
 	}
 	switch {
 	case len(args) == 3 && strings.EqualFold(string(args[2]), "PROGRESS"):

@@ -34,6 +34,9 @@
 //	IDREUSED  the id belongs to another call
 //	UNKNOWN   the outcome is unknown: a retry is safe only with ONCE
 //
+// A node that has been unable to serve for 1.5 s answers commands on data with CLUSTERDOWN or MOVED if another node
+// may serve. Those commands were not applied. It also ends blocked commands and subscriptions.
+//
 // In a transaction, ONCE is written before EXEC. It cannot be combined with WATCH, because a retry
 // would find the keys changed by the first attempt. Commands about the connection and the server
 // are answered in their order once EXEC has run the others. QUORATE EXECUTE, STALE and commands
@@ -86,7 +89,7 @@ type Config struct {
 	// IdleTimeout closes connections on which the client sends nothing. Default: never.
 	IdleTimeout time.Duration
 	// Status returns the status of the node for QUORATE STATUS and INFO. It is encoded as a JSON
-	// object.
+	// object. If it is a node.Status, cluster clients are sent only to the members in it that may serve.
 	Status func(context.Context) any
 	// RemoveMember and MakeLeader serve QUORATE REMOVE-MEMBER and QUORATE MAKE-LEADER, which are
 	// refused without them.
