@@ -14,6 +14,7 @@ import (
 type instance struct {
 	raft      *raft.Raft
 	transport *raftTransport
+	room      *roomTransport // wraps transport
 	observer  *raft.Observer
 	stopped   chan struct{} // closed when raft has shut down
 }
@@ -26,7 +27,8 @@ func (g *Group) startRaft() error {
 	}
 	g.Configurations.setCommitted(g.config.Snapshots.configuration())
 	t := newTransport(&g.config, g.stable, g.guard, g.Stall, &g.Configurations)
-	r, err := g.newRaft(t)
+	room := &roomTransport{raftTransport: t}
+	r, err := g.newRaft(room)
 	if err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), t.Close())
 	}
@@ -34,7 +36,7 @@ func (g *Group) startRaft() error {
 	g.running.Store(true)
 	state := raftState(r)
 	t.raft.Store(&state)
-	i := &instance{raft: r, transport: t, observer: newObserver(g.observed), stopped: make(chan struct{})}
+	i := &instance{raft: r, transport: t, room: room, observer: newObserver(g.observed), stopped: make(chan struct{})}
 	r.RegisterObserver(i.observer)
 	g.current.Store(i)
 	g.config.RPC.raft.Store(t)
@@ -46,7 +48,7 @@ func (g *Group) startRaft() error {
 }
 
 // newRaft creates a raft instance. raft panics if it cannot read its log (api.go: NewRaft).
-func (g *Group) newRaft(t *raftTransport) (r *raft.Raft, err error) {
+func (g *Group) newRaft(t *roomTransport) (r *raft.Raft, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%v", p)
@@ -56,7 +58,7 @@ func (g *Group) newRaft(t *raftTransport) (r *raft.Raft, err error) {
 		log: g.config.WAL, running: &g.running, snapshot: g.config.Snapshots.last,
 		checkTruncate: g.guard.checkTruncate, limitTruncate: func(to uint64, logBytes int64) uint64 { return t.holds.limit(limitToOld(&g.config, to), logBytes) },
 		async: func() bool { return g.IsLeader() && len(g.OtherVoters()) > 0 }, appended: g.config.Appended,
-		appending: &g.Stall.io,
+		appending: &g.Stall.io, hidden: &t.hidden,
 	}
 	return raft.NewRaft(raftConfig(&g.config), fsm{g}, logs, g.stable, g.config.Snapshots, t)
 }

@@ -35,6 +35,8 @@ type logStore struct {
 	appended func(first, last uint64)
 	// appending is told when StoreLogs runs; may be nil.
 	appending *waits
+	// hidden is roomTransport.hidden; may be nil.
+	hidden *atomic.Uint64
 }
 
 // termOnly is the type of an entry of which only index and term are known. It is never sent.
@@ -52,6 +54,9 @@ func (l *logStore) LastIndex() (uint64, error) { return l.log.LastIndex(), nil }
 // index. A follower needs the term of that entry when all its entries conflict with those of the
 // leader (raft.go: appendEntries). Without it, the leader would go back in its log forever.
 func (l *logStore) GetLog(index uint64, into *raft.Log) error {
+	if l.hidden != nil && l.hidden.Load() == index && l.hidden.CompareAndSwap(index, 0) {
+		return raft.ErrLogNotFound
+	}
 	e, err := l.log.Entry(index)
 	if errors.Is(err, wal.ErrNotFound) {
 		if last, term := l.snapshot(); index == last && index > 1 { // entry 1 is sent without a previous one

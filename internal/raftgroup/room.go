@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/hashicorp/raft"
 )
 
 // A member without room on its disk refuses appends and snapshots before raft sees them. It still votes and answers
@@ -49,6 +48,8 @@ type Room struct {
 	// snapshot does not fit.
 	refusedBytes    int64
 	refusedSnapshot bool
+	// lastIndex is the end of the log at the previous append.
+	lastIndex uint64
 	// received is true from the end of a snapshot until the next Set, which then sets the other two: before
 	// retryAt, another snapshot needs more than retrySpare.
 	received   bool
@@ -86,19 +87,25 @@ func (r *Room) fitsSnapshot() bool {
 	return r.left.Spare > 0 && !r.received && (r.left.Spare > r.retrySpare || !time.Now().Before(r.retryAt))
 }
 
-// admitAppend returns an error if an append of so many bytes must not be stored.
-func (r *Room) admitAppend(req *raft.AppendEntriesRequest, bytes int64) error {
+// admitAppend returns an error if an encoded append must not be stored in a log that ends at lastIndex.
+func (r *Room) admitAppend(body []byte, lastIndex uint64) error {
 	if r == nil {
 		return nil
 	}
+	// The fields before the entries; see decodeAppend, which also refuses a malformed body.
+	d, bytes := decode(body), int64(len(body))
+	_, previous, _, commit, _, count := d.u64(), d.u64(), d.u64(), d.u64(), d.u64(), d.uvarint()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if lastIndex != r.lastIndex { // a leader has the entries after all
+		r.lastIndex, r.refusedSnapshot = lastIndex, false
+	}
 	switch {
 	case r.left.Aside:
 		return errNoRoom
-	case !r.limited || len(req.Entries) == 0:
+	case !r.limited || count == 0:
 		return nil
-	case req.PrevLogEntry < req.LeaderCommitIndex && !r.fitsEntries(bytes):
+	case previous < commit && !r.fitsEntries(bytes):
 		r.refusedBytes = bytes
 		r.Changed()
 		return errNoRoom
@@ -106,16 +113,6 @@ func (r *Room) admitAppend(req *raft.AppendEntriesRequest, bytes int64) error {
 	r.left.Share -= bytes
 	r.left.Disk -= bytes
 	return nil
-}
-
-// noteAccepted is called when the log agrees with an append, so that the node needs no snapshot.
-func (r *Room) noteAccepted() {
-	if r == nil {
-		return
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.refusedSnapshot = false
 }
 
 // receiveSnapshot runs install, unless the snapshot is not expected to fit. The reader that install gets fails before

@@ -66,6 +66,9 @@ func (r *RPC) handleAppend(t *raftTransport, in *incoming) error {
 	if s := r.succession.Load(); s != nil {
 		s.noteAppend(in.ctx)
 	}
+	if err := t.config.Room.admitAppend(in.body, t.lastIndex()); err != nil {
+		return err
+	}
 	return t.handleAppend(in)
 }
 

@@ -31,7 +31,11 @@ func (g *Group) snapshotLoop() {
 		case <-ticker.C:
 		}
 		i := g.current.Load()
-		if i == nil || g.Err() != nil || !g.snapshotDue(i.raft.AppliedIndex()) {
+		if i == nil || g.Err() != nil {
+			continue
+		}
+		asked := i.room.snapshotGoal.Swap(0) > g.config.Snapshots.SnapshotIndex()
+		if !asked && !g.snapshotDue(i.raft.AppliedIndex()) {
 			continue
 		}
 		if err := g.takeSnapshot(i); err == nil {
