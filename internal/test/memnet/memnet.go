@@ -1,5 +1,5 @@
 // Package memnet is an in-memory network for tests. Its listeners and connections behave like TCP.
-// A test can cut and delay links, and power off hosts.
+// A test can cut and delay links, block dials, lose large writes, and power off hosts.
 //
 // A Host listens at addresses that begin with its name: host "n1" may listen at "n1" and at
 // "n1:peer".
@@ -36,6 +36,10 @@ type Network struct {
 	listeners map[string]*listener
 	// cuts holds the directions that are cut.
 	cuts map[direction]bool
+	// blocked holds the directions in which no connection can be dialed.
+	blocked map[direction]bool
+	// limits holds the size of the largest write that arrives in each direction; 0 means any.
+	limits map[direction]int
 	// delays holds the delay of each direction.
 	delays map[direction]func() time.Duration
 	// pipes holds the open connections, two pipes for each.
@@ -50,6 +54,8 @@ func New() *Network {
 	n := &Network{
 		listeners: make(map[string]*listener),
 		cuts:      make(map[direction]bool),
+		blocked:   make(map[direction]bool),
+		limits:    make(map[direction]int),
 		delays:    make(map[direction]func() time.Duration),
 		pipes:     make(map[*pipe]struct{}),
 	}
@@ -107,6 +113,33 @@ func (n *Network) set(way direction, cut bool) {
 	n.changed.Broadcast()
 }
 
+// BlockDials makes dials from one host to another wait, as a firewall does, or lets them pass again.
+// Open connections, and those that the other host dials, carry bytes in both directions.
+func (n *Network) BlockDials(from, to string, blocked bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.blocked[direction{from, to}] = blocked
+	n.changed.Broadcast()
+}
+
+// LimitWrites loses writes of more than bytesMax from one host to another, as a path with too small
+// an MTU does. Such a write, and all later ones of its connection, arrive only after a limit of 0 has
+// repaired the path.
+func (n *Network) LimitWrites(from, to string, bytesMax int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	way := direction{from, to}
+	n.limits[way] = bytesMax
+	for p := range n.pipes {
+		if p.way == way {
+			p.change(func() {
+				p.land() // by the previous limit
+				p.writeBytesMax = bytesMax
+			})
+		}
+	}
+}
+
 // Break resets all open connections between two hosts, as the restart of a host does. New ones can
 // be dialed.
 func (n *Network) Break(a, b string) {
@@ -156,8 +189,8 @@ func (n *Network) listen(addr string, host *Host) (net.Listener, error) {
 	return l, nil
 }
 
-// Dial connects to an address. It fails at once if there is no listener. If the link is cut, it
-// waits for Heal or the end of ctx.
+// Dial connects to an address. It fails at once if there is no listener. If the link is cut or
+// blocked, it waits until that or ctx ends.
 func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	n := h.network
 	there, back := direction{h.name, hostOf(addr)}, direction{hostOf(addr), h.name}
@@ -171,7 +204,7 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	})()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for ctx.Err() == nil && !h.off && (n.cuts[there] || n.cuts[back]) {
+	for ctx.Err() == nil && !h.off && (n.cuts[there] || n.cuts[back] || n.blocked[there]) {
 		n.changed.Wait()
 	}
 	if err := ctx.Err(); err != nil {
@@ -185,6 +218,7 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, opError("dial", addr, syscall.ECONNREFUSED)
 	}
 	out, in := newPipe(there, h, l.host, n.delays[there]), newPipe(back, l.host, h, n.delays[back])
+	out.writeBytesMax, in.writeBytesMax = n.limits[there], n.limits[back]
 	n.pipes[out], n.pipes[in] = struct{}{}, struct{}{}
 	l.backlog = append(l.backlog, &conn{network: n, reads: out, writes: in, local: l.addr, remote: address(h.name)})
 	n.changed.Broadcast()

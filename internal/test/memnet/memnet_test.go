@@ -187,6 +187,49 @@ func TestCutOneWay(t *testing.T) {
 	})
 }
 
+func TestBlockDials(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := memnet.New()
+		network.BlockDials("a", "b", true)
+		dialed, accepted := mustConnect(t, network, "b", "a")
+		accepted.Write([]byte("x"))
+		if _, err := dialed.Read(make([]byte, 1)); err != nil {
+			t.Errorf("Read from the host that cannot dial: %v", err)
+		}
+		began := time.Now()
+		time.AfterFunc(time.Hour, func() { network.BlockDials("a", "b", false) })
+		mustConnect(t, network, "a", "b")
+		if took := time.Since(began); took != time.Hour {
+			t.Errorf("a dial that is blocked for an hour took %v", took)
+		}
+	})
+}
+
+func TestLimitWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := memnet.New()
+		older, olderEnd := mustConnect(t, network, "a", "b")
+		network.LimitWrites("a", "b", 3)
+		newer, newerEnd := mustConnect(t, network, "a", "b")
+		for _, text := range []string{"abc", "defg", "h"} {
+			older.Write([]byte(text))
+			newer.Write([]byte(text))
+		}
+		mustRead := func(want string) {
+			for _, end := range []net.Conn{olderEnd, newerEnd} {
+				got := make([]byte, 10)
+				n, err := end.Read(got)
+				if string(got[:n]) != want {
+					t.Errorf("Read = %q, %v, want %q", got[:n], err, want)
+				}
+			}
+		}
+		mustRead("abc")
+		time.AfterFunc(time.Hour, func() { network.LimitWrites("a", "b", 0) })
+		mustRead("defgh")
+	})
+}
+
 func TestCut_DialWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New()

@@ -29,6 +29,8 @@ type pipe struct {
 	inFlight int
 	// delay returns the delay of the next write; nil means none.
 	delay func() time.Duration
+	// writeBytesMax is the size of the largest write that arrives; 0 means any.
+	writeBytesMax int
 	// arrival is when the newest bytes arrive. Later writes do not arrive earlier.
 	arrival time.Time
 	// cut is true while the direction is cut: neither end sees what the other one does.
@@ -89,6 +91,9 @@ func (p *pipe) read(into []byte) (int, error) {
 func (p *pipe) land() {
 	now := time.Now()
 	for len(p.flights) > 0 && !p.flights[0].arrival.After(now) {
+		if p.writeBytesMax > 0 && p.flights[0].bytes > p.writeBytesMax {
+			return
+		}
 		p.inFlight -= p.flights[0].bytes
 		p.flights = p.flights[1:]
 	}
