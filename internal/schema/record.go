@@ -150,12 +150,22 @@ func Reconcile(state index.State, recorded, release *shape.Schema) (changed bool
 	return changed
 }
 
-// Overdue reports whether Reconcile would change the record of a table that has rows. Otherwise the
-// record can wait for the first write.
-func Overdue(state index.Reader, recorded, release *shape.Schema) bool {
+// Pending returns the tables whose record Reconcile would change.
+func Pending(state index.Reader, recorded, release *shape.Schema) (tables []string) {
 	for name, t := range follow(recorded, release).Tables {
 		value := encodeTable(t)
-		if stored, _ := state.Get(TableKey(name)); !bytes.Equal(stored, value) && len(value) <= recordBytesMax && hasRows(state, name) {
+		if stored, _ := state.Get(TableKey(name)); !bytes.Equal(stored, value) && len(value) <= recordBytesMax {
+			tables = append(tables, name)
+		}
+	}
+	return tables
+}
+
+// Overdue reports whether one of the tables that Pending has returned has rows. Otherwise the record can
+// wait for the first write.
+func Overdue(state index.Reader, pending []string) bool {
+	for _, name := range pending {
+		if hasRows(state, name) {
 			return true
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/statemachine"
+	"github.com/quorate/quorate/kv"
 )
 
 // Calls allocate next to nothing: an entry has a few chunks of memory for all of them. Only INC has
@@ -44,5 +45,20 @@ func TestMachine_Execute_Allocations(t *testing.T) {
 		if got > float64(c.pointers*calls+calls/4) {
 			t.Errorf("%s: %.2f allocations for a call", name, got/calls)
 		}
+	}
+}
+
+// Each check of a leader's health asks this, so it must neither encode shapes nor read the state.
+func TestMachine_ShapesOverdue_Allocations(t *testing.T) {
+	r := newReplica(t, kv.Service, statemachine.DefaultLimits)
+	r.machine.RecordShapes()
+	r.apply(t, benchPut(0))
+	allocations := testing.AllocsPerRun(10, func() {
+		if r.machine.ShapesOverdue() {
+			t.Error("the shapes are overdue after a write")
+		}
+	})
+	if allocations > 0 {
+		t.Errorf("%v allocations, want none", allocations)
 	}
 }

@@ -27,6 +27,8 @@ type shapes struct {
 	conflicts []error
 	// uncovered is schema.Uncovered.
 	uncovered map[string][]byte
+	// pending is schema.Pending; empty if there are conflicts.
+	pending []string
 }
 
 // shapesOf returns the shapes of a view. Nearly always they are those of the view before it.
@@ -46,6 +48,7 @@ func (m *Machine) shapesOf(view *storage.View) *shapes {
 	}
 	if len(s.conflicts) == 0 {
 		s.uncovered = schema.Uncovered(recorded, m.release)
+		s.pending = schema.Pending(view, recorded, m.release)
 	}
 	m.shapes.Store(s)
 	return s
@@ -96,12 +99,15 @@ func (m *Machine) ShapesChanged() <-chan struct{} { return m.shapesChanged.recei
 // keeps needs no record.
 func (m *Machine) RecordShapes() { m.recordsShapes.Store(true) }
 
-// ShapesOverdue reports whether the state has rows whose record the next entry of this node would change.
+// ShapesOverdue reports whether the state has rows whose record the next entry of this node would change. It is
+// a part of each check of health, and reads nothing once all tables are recorded.
 func (m *Machine) ShapesOverdue() bool {
+	if !m.recordsShapes.Load() || len(m.currentShapes().pending) == 0 {
+		return false
+	}
 	view := m.View()
 	defer view.Release()
-	s := m.shapesOf(view)
-	return m.recordsShapes.Load() && len(s.conflicts) == 0 && view.Err() == nil && schema.Overdue(view, s.recorded, m.release)
+	return view.Err() == nil && schema.Overdue(view, m.shapesOf(view).pending)
 }
 
 // ShapeWarnings returns what this release has left out of the current state, or has changed in it, without a conflict.
