@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -358,10 +357,7 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, re
 	} else {
 		trim(req)
 		t.boundCommit(req)
-		answer, err = t.call(id, transport.Log, methodAppend, encodeAppend(req, t.lastIndex()), appendTimeout)
-		if err != nil {
-			t.awaitContact(id, req.Term)
-		}
+		answer, err = t.sendAppend(id, req)
 	}
 	if err != nil {
 		return err
@@ -394,26 +390,6 @@ func (t *raftTransport) learnTerm(from transport.NodeID, term uint64) {
 	select {
 	case t.consumer <- request:
 	case <-t.ctx.Done():
-	}
-}
-
-// awaitContact waits while a member is silent, and this node has to replicate to it in a term.
-//
-// raft pauses twice as long after each append that fails, up to 10 s (replication.go: replicateTo). A member that is
-// back would get no entries for that long, and writes would stop if another one were restarted meanwhile. So all of
-// its absence is one failure.
-func (t *raftTransport) awaitContact(id raft.ServerID, term uint64) {
-	for time.Since(t.members.LastContact(transport.NodeID(id))) > t.config.ElectionTimeout {
-		state := t.raft.Load()
-		if state == nil || (*state).State() != raft.Leader || t.stable.term.Load() != term ||
-			!slices.ContainsFunc((*state).GetConfiguration().Configuration().Servers, func(s raft.Server) bool { return s.ID == id }) {
-			return
-		}
-		select {
-		case <-time.After(t.config.ElectionTimeout / 10):
-		case <-t.ctx.Done():
-			return
-		}
 	}
 }
 
@@ -477,6 +453,12 @@ func (t *raftTransport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, 
 	} else {
 		t.config.Counters.Snapshots.Failed.Add(1)
 		t.holds.release(id) // the next attempt sends the newest snapshot
+	}
+	if err != nil {
+		if reader, ok := data.(io.Closer); ok {
+			_ = reader.Close() // it pins files of the state; raft closes it again
+		}
+		t.awaitContact(id, req.Term)
 	}
 	return err
 }
