@@ -89,11 +89,14 @@ func (o *office) plan(i *instance) (h handover, due bool) {
 	h = handover{complaint: complaint{cause: "another member has a higher priority"}, withSelf: true}
 	timeout := g.config.ElectionTimeout
 	for _, f := range i.transport.followers.of(voters) {
-		if f.report.priority > int64(g.config.Priority) && f.healthy(timeout) && time.Since(f.healthySince) >= settledTimeouts*timeout {
+		// Members that became healthy together say so up to a check-in apart. The first must not win for that.
+		healthy := time.Since(f.healthySince)
+		if f.report.priority > int64(g.config.Priority) && f.healthy(timeout) && healthy >= (settledTimeouts-1)*timeout {
 			h.candidates = append(h.candidates, f.Member)
+			due = due || healthy >= settledTimeouts*timeout
 		}
 	}
-	return h, len(h.candidates) > 0
+	return h, due
 }
 
 // limit returns how long a successor may take for a commit.
@@ -194,7 +197,11 @@ func (o *office) drain(i *instance, h handover, passed []timing) (to transport.M
 			return follower{}, false
 		}
 		return slices.MaxFunc(i.transport.followers.of(members), func(a, b follower) int {
-			return cmp.Or(cmp.Compare(a.stored, b.stored), cmp.Compare(a.report.priority, b.report.priority))
+			stored, priority := cmp.Compare(a.stored, b.stored), cmp.Compare(a.report.priority, b.report.priority)
+			if h.withSelf {
+				return cmp.Or(priority, stored) // a more distant member catches up while this node waits
+			}
+			return cmp.Or(stored, priority)
 		}), true
 	}
 	const pollsPerLook = 50

@@ -306,3 +306,28 @@ func TestGroup_Health(t *testing.T) {
 		a.mustStay(5)
 	})
 }
+
+// The voter with the highest priority becomes healthy a moment after another one.
+func TestOffice_Priority_TheHighestWins(t *testing.T) {
+	testkit.Long(t)
+	inClusterOf(t, 3, func(i int, c *raftgroup.Config, _ *wal.Options) { c.Priority = i }, func(t *testing.T, c *cluster) {
+		c.transferTo(0)
+		for i := 1; i <= 2; i++ {
+			c.stop(i) // a node that has led rests until it restarts
+			c.start(i)
+			c.until("a healthy node", func() bool { return c.nodes[i].group.Health() == nil })
+		}
+		for i := 1; i <= 2; i++ {
+			c.nodes[i].group.Aside.Set(errors.New("not yet"))
+		}
+		time.Sleep(2 * electionTimeout)
+		for i := 1; i <= 2; i++ {
+			c.nodes[i].group.Aside.Set(nil)
+			time.Sleep(electionTimeout * 2 / 5)
+		}
+		c.until("a handover", func() bool { return !c.nodes[0].group.IsLeader() })
+		if leader := c.leader(); leader != 2 {
+			t.Errorf("node %d leads, want node 2", leader)
+		}
+	})
+}
