@@ -70,17 +70,21 @@ func (w *simulation) sampleNodes(quit context.Context) {
 		sleep(quit, interval)
 		// All other goroutines are idle, so nothing changes between two samples of one node.
 		synctest.Wait()
+		statuses := make(map[*process]node.Status)
 		for _, p := range w.machines {
 			if l := p.running(); l != nil {
-				w.sample(p, l)
+				statuses[l] = l.status()
+				w.sample(p, l, statuses[l])
 			}
+		}
+		if w.plan.IdlePeriods == nil && w.faultsDone.Err() == nil {
+			w.checkLiveness(statuses)
 		}
 	}
 }
 
 // sample checks the status of one node.
-func (w *simulation) sample(p *machine, l *process) {
-	s := l.status()
+func (w *simulation) sample(p *machine, l *process, s node.Status) {
 	w.stats.countSample()
 	w.checkCluster(p, s.Cluster)
 	w.checkLevel(l, s)
@@ -234,7 +238,7 @@ func (w *simulation) acceptsWrites(p *machine) bool {
 // checkReads checks that reads wait neither for a running command nor for a skipped entry. There
 // are no other calls, so that entry stays the last one until the command has been executed again.
 func (w *simulation) checkReads() {
-	if len(w.survivors()) < 2 || w.plan.CallTimeout < commandTimeMax || w.plan.IdlePeriods != nil {
+	if len(w.survivors()) < 2 || w.plan.CallTimeout < commandTimeMax || w.plan.IdlePeriods != nil || w.plan.Ailing {
 		return
 	}
 	w.sleep(leaseMax + commandTimeMax) // afterwards no key expires, which would add an entry

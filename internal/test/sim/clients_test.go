@@ -338,6 +338,10 @@ func (c *client) attempt(at int, operations []*operation) {
 	for i, o := range operations {
 		calls[i] = o.call
 		timeout += o.Takes
+		if o.Takes > commandTimeUsual {
+			// The command may begin at its deadline, and all other writes wait for it.
+			c.sim.disturb(timeout + o.Takes)
+		}
 	}
 	floor := c.sim.replySeen(0)
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)

@@ -22,8 +22,8 @@ var errDisk = errors.New("the disk is broken")
 // disk is the disk of one process: a file system in memory that reports which log records become
 // durable, and on which the log can be slow or fail.
 //
-// This affects only the log. Pebble works under locks, and a sleeping goroutine that holds a lock
-// stops virtual time; Pebble also leaks goroutines when its files fail.
+// Of Pebble's files, only the reads of tables can hang. Pebble writes under locks, and a sleeping goroutine
+// that holds a lock stops virtual time; Pebble also leaks goroutines when its files fail.
 type disk struct {
 	vfs.FS
 	mem *vfs.MemFS
@@ -35,14 +35,23 @@ type disk struct {
 	onBadWrite func(error)
 	// faulted is set once the disk has failed.
 	faulted atomic.Bool
+	// hasSize means that the disk tells its free space, and full that it has hardly any.
+	hasSize bool
+	full    atomic.Bool
+	// waiting counts the syncs that take long now.
+	waiting atomic.Int32
 
 	// mu guards the fields below.
 	mu sync.Mutex
 	// slow is the longest that a sync takes; random draws each duration.
 	slow   time.Duration
 	random *rand.Rand
+	// delay is the least that a sync takes.
+	delay time.Duration
 	// hanging is closed when syncs go on; nil if they never hung.
 	hanging chan struct{}
+	// awaitReads waits while reads of tables hang; nil if they do not.
+	awaitReads func()
 	// failing is what fails from the next operation of its kind on.
 	failing failure
 }
@@ -74,6 +83,38 @@ func (d *disk) hang() (resume func()) {
 	return func() { close(hanging) }
 }
 
+// delaySyncs makes every sync of the log take the given time.
+func (d *disk) delaySyncs(by time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.delay = by
+}
+
+// hangReads makes every read of a table wait until resume is called. The first one calls hit.
+func (d *disk) hangReads(hit func()) (resume func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	hanging, first := make(chan struct{}), sync.OnceFunc(hit)
+	d.awaitReads = func() {
+		first()
+		<-hanging
+	}
+	return func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.awaitReads = nil
+		close(hanging)
+	}
+}
+
+// ailment returns how long a sync may take, unless it hangs, and whether the disk has any fault.
+func (d *disk) ailment() (syncTime time.Duration, ails bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	syncTime = d.delay + d.slow
+	return syncTime, syncTime > 0 || d.waiting.Load() > 0 || d.awaitReads != nil || d.failing != failure{} || d.faulted.Load() || d.full.Load()
+}
+
 // awaitResume waits while the disk hangs.
 func (d *disk) awaitResume() {
 	d.mu.Lock()
@@ -96,9 +137,9 @@ func (d *disk) pause() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.slow <= 0 {
-		return 0
+		return d.delay
 	}
-	return time.Duration(d.random.Int64N(int64(d.slow)))
+	return d.delay + time.Duration(d.random.Int64N(int64(d.slow)))
 }
 
 // broken returns an error if an operation must fail.
@@ -117,6 +158,45 @@ func (d *disk) broken(sync bool) error {
 
 // isLog reports whether a file belongs to the raft log.
 func isLog(name string) bool { return strings.Contains(name, logDir) }
+
+// GetDiskUsage implements vfs.FS. A full disk has less than the node reserves, and writes still succeed.
+func (d *disk) GetDiskUsage(path string) (vfs.DiskUsage, error) {
+	if !d.hasSize {
+		return d.FS.GetDiskUsage(path)
+	}
+	const total = 16 << 30
+	free := uint64(total / 2)
+	if d.full.Load() {
+		free = 10 << 20
+	}
+	return vfs.DiskUsage{AvailBytes: free, UsedBytes: total - free, TotalBytes: total}, nil
+}
+
+// Open implements vfs.FS.
+func (d *disk) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
+	f, err := d.FS.Open(name, options...)
+	if err != nil || !strings.HasSuffix(name, ".sst") {
+		return f, err
+	}
+	return tableFile{f, d}, nil
+}
+
+// tableFile is an open table of Pebble.
+type tableFile struct {
+	vfs.File
+	disk *disk
+}
+
+// ReadAt implements vfs.File.
+func (f tableFile) ReadAt(b []byte, offset int64) (int, error) {
+	f.disk.mu.Lock()
+	await := f.disk.awaitReads
+	f.disk.mu.Unlock()
+	if await != nil {
+		await()
+	}
+	return f.File.ReadAt(b, offset)
+}
 
 // Create implements vfs.FS.
 func (d *disk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
@@ -188,10 +268,12 @@ func (f *logFile) Sync() error { return f.sync(f.File.Sync) }
 func (f *logFile) SyncData() error { return f.sync(f.File.SyncData) }
 
 func (f *logFile) sync(inner func() error) error {
+	f.disk.waiting.Add(1)
 	f.disk.awaitResume()
 	if wait := f.disk.pause(); wait > 0 {
 		time.Sleep(wait)
 	}
+	f.disk.waiting.Add(-1)
 	f.mu.Lock()
 	pending, ballots := f.pending, f.ballots
 	f.pending, f.ballots = nil, nil

@@ -21,6 +21,10 @@
 // same log, the same state at each revision and the same final content, although no command would
 // write the same twice; that watchers, which change their nodes, get each committed write once and no other; and that a cluster serves again when the faults end.
 //
+// While there are faults, a healthy majority must serve and say that it is ready, and a node that says so
+// must serve (liveness_test.go). Which nodes are healthy follows from the faults alone (condition_test.go).
+// One plan in five has a single fault that lasts long, such as a slow disk of the leader (ailing_test.go).
+//
 // In one plan of three the members change: machines join, are removed, come back and move, and standbys
 // take the place of voters. What counts is always the configuration in the log: a majority is one of its
 // voters, and members_test.go checks how it changes. A disk that is lost holds what a node has promised, so
@@ -54,6 +58,7 @@
 //	go test ./internal/test/sim -idle -duration=10m      idle periods only
 //	go test ./internal/test/sim -members -duration=10m   only seeds in which the members change
 //	go test ./internal/test/sim -levels -duration=10m    only seeds in which the level is raised
+//	go test ./internal/test/sim -ailing -duration=10m    only seeds with a lasting fault
 //	go test ./internal/test/sim -failures=DIR            where failures leave plan, history, log and drawing
 //
 // Goroutines cannot be killed, so a node that loses its power is fenced instead: its network is

@@ -14,14 +14,27 @@ func (w *simulation) injectFaults() {
 		if w.ctx.Err() != nil {
 			return
 		}
-		target := f.Target
-		if leader := w.leader(); f.Aim == "leader" && leader >= 0 {
-			target = leader
-		}
+		target := w.aim(f)
+		w.disturb(0)
 		w.logEvent("fault: %s, n%d", f, target)
 		w.inject(f, w.machines[target], rand.New(rand.NewPCG(f.Dice, 0)))
 	}
 	sleep(w.ctx, w.plan.Safety-w.now())
+}
+
+// aim returns the machine that a fault hits now.
+func (w *simulation) aim(f fault) int {
+	leader := w.leader()
+	if f.Aim == "leader" && leader >= 0 {
+		return leader
+	}
+	for i := range w.machines {
+		at := (f.Target + i) % len(w.machines)
+		if f.Aim == "follower" && at != leader && w.machines[at].running() != nil {
+			return at
+		}
+	}
+	return f.Target
 }
 
 // leader returns the index of a machine whose node considers itself the leader, or -1.
@@ -98,6 +111,8 @@ func (w *simulation) inject(f fault, p *machine, dice *rand.Rand) {
 		w.faults.Go(func() { w.injectLevelFault(f, p, dice) })
 	case standby:
 		w.faults.Go(func() { w.awaitStandby(f, p, dice) })
+	default:
+		w.injectAilment(f, p, dice)
 	}
 }
 
@@ -162,6 +177,15 @@ func (w *simulation) linksTo(target int) (ways []link) {
 	return ways
 }
 
+// linksFrom returns all links from a machine.
+func (w *simulation) linksFrom(source int) []link {
+	ways := w.linksTo(source)
+	for i, way := range ways {
+		ways[i] = link{way.to, way.from}
+	}
+	return ways
+}
+
 // afterFault calls do when a fault ends, at the latest when all faults end.
 func (w *simulation) afterFault(d time.Duration, do func()) {
 	w.faults.Go(func() {
@@ -174,6 +198,7 @@ func (w *simulation) afterFault(d time.Duration, do func()) {
 func (w *simulation) suspend(f fault, p *machine) {
 	w.stats.countFault(f.Kind)
 	p.clock.suspend(false)
+	w.disturb(f.For)
 	w.suspendedTime.Add(int64(f.For))
 	w.afterFault(f.For, p.clock.resume)
 }
@@ -343,18 +368,23 @@ func (w *simulation) setDelays() {
 			w.net.Delay(host(a.index), host(b.index), func() time.Duration {
 				mu.Lock()
 				defer mu.Unlock()
-				return w.plan.Links.draw(random) * time.Duration(max(a.slowdown.Load(), b.slowdown.Load(), 1))
+				delay, stalls := w.plan.Links.draw(random)
+				delay *= time.Duration(max(a.slowdown.Load(), b.slowdown.Load(), 1))
+				if stalls && delay > w.plan.ElectionTimeout/4 {
+					w.disturb(delay)
+				}
+				return delay + time.Duration(max(a.lag.Load(), b.lag.Load()))
 			})
 		}
 	}
 }
 
-// draw returns how long some bytes take. No two durations are equal, because the order of events at
-// one instant is undefined.
-func (l links) draw(r *rand.Rand) time.Duration {
-	d := l.Delay + time.Duration(r.Int64N(int64(l.Jitter)+1000))
+// draw returns how long some bytes take, and whether they are sent again. No two durations are equal,
+// because the order of events at one instant is undefined.
+func (l links) draw(r *rand.Rand) (d time.Duration, stalls bool) {
+	d = l.Delay + time.Duration(r.Int64N(int64(l.Jitter)+1000))
 	if l.Stalls > 0 && r.IntN(1000) < l.Stalls {
-		d += l.Stall
+		return d + l.Stall, true
 	}
-	return d
+	return d, false
 }

@@ -24,6 +24,8 @@ type machine struct {
 	clock *clock
 	// slowdown is the factor by which all traffic from and to this machine is slower; 0 means 1.
 	slowdown atomic.Int64
+	// lag is the time that is added to all traffic from and to this machine.
+	lag atomic.Int64
 	// firstLevel selects a release that supports only the first level.
 	firstLevel atomic.Bool
 	// startStop is held while the node is started or stopped. It is a channel because that takes
@@ -70,6 +72,8 @@ type process struct {
 	closing atomic.Bool
 	// removed is set when the data directory was removed.
 	removed atomic.Bool
+	// probing holds, for each probe, since when it has waited for a success; 0 while it does not wait.
+	probing [len(probeNames)]atomic.Int64
 }
 
 func newPlace(w *simulation, i int) *machine {
@@ -122,6 +126,7 @@ func (p *machine) start() {
 	state := p.state
 	p.mu.Unlock()
 	d := newDisk(mem, source(w.plan.Seed, fmt.Sprintf("disk %d/%d", p.index, lives)))
+	d.hasSize = slices.Contains(w.plan.Kinds, fullDisk)
 	l := &process{machine: p, began: w.now(), levelMax: p.levelMax(), disk: d, host: w.net.Host(host(p.index))}
 	d.onSync = func(m walRecord) {
 		if !l.ended.Load() {

@@ -44,6 +44,10 @@ type plan struct {
 	Upgrades []upgrade
 	// Levels means that all machines begin with a release that supports only the first level.
 	Levels bool
+	// Ailing means that one fault lasts long. Priorities holds the node.Config.LeaderPriority of each
+	// machine; nil if they have none.
+	Ailing     bool  `json:",omitempty"`
+	Priorities []int `json:",omitempty"`
 	// IdlePeriods are times without writes. In a plan that has some, there are only clients with
 	// locks.
 	IdlePeriods []idlePeriod `json:",omitempty"`
@@ -102,37 +106,48 @@ type kind string
 
 // The kinds of faults.
 const (
-	isolate        kind = "isolate"      // one node is cut off
-	oneWay         kind = "one-way"      // one node cannot send, or cannot receive
-	split          kind = "split"        // two sides
-	partial        kind = "partial"      // two nodes are cut off from each other
-	bridge         kind = "bridge"       // two halves are connected by one node only
-	ring           kind = "ring"         // each node is connected to its neighbours only
-	reset          kind = "reset"        // connections break
-	slowLink       kind = "slow-link"    // everything takes longer
-	crash          kind = "crash"        // a node loses power and unsynced data
-	outage         kind = "outage"       // all nodes lose power
-	kill           kind = "kill"         // a process dies, its machine does not
-	restart        kind = "restart"      // a node is closed and started
-	transferLeader kind = "transfer"     // the leader transfers leadership
-	staleProposal  kind = "stale-leader" // others lead while the leader executes a command, and then it leads again
-	hanging        kind = "hang"         // a command does not return
-	slowDisk       kind = "slow-disk"    // the log takes long to sync, or hangs
-	failDisk       kind = "fail-disk"    // a write or sync of the log fails
-	setClock       kind = "set-clock"    // a wall clock is set
-	suspend        kind = "sleep"        // a machine is suspended
-	join           kind = "join"         // a new machine joins
-	remove         kind = "remove"       // a member is removed
-	move           kind = "move"         // machines get other addresses
-	standby        kind = "standby"      // a voter is away until a standby takes its place
-	newRelease     kind = "new-release"  // nodes restart with the release that supports the next level
-	oldRelease     kind = "old-release"  // a node goes back to the release before
-	finish         kind = "finish"       // the upgrade is finished, perhaps while the leader dies or a node goes back
-	replace        kind = "replace"      // a disk is replaced by an empty one
-	loseWAL        kind = "lose-log"     // only the log is lost
-	corrupt        kind = "corrupt"      // a bit of the log is flipped
-	rollback       kind = "rollback"     // a node restarts with an older image of its disk
-	loseDirectory  kind = "lose-dir"     // the data directory of a running node is removed
+	isolate        kind = "isolate"        // one node is cut off
+	oneWay         kind = "one-way"        // one node cannot send, or cannot receive
+	split          kind = "split"          // two sides
+	partial        kind = "partial"        // two nodes are cut off from each other
+	bridge         kind = "bridge"         // two halves are connected by one node only
+	ring           kind = "ring"           // each node is connected to its neighbours only
+	reset          kind = "reset"          // connections break
+	slowLink       kind = "slow-link"      // everything takes longer
+	crash          kind = "crash"          // a node loses power and unsynced data
+	outage         kind = "outage"         // all nodes lose power
+	kill           kind = "kill"           // a process dies, its machine does not
+	restart        kind = "restart"        // a node is closed and started
+	transferLeader kind = "transfer"       // the leader transfers leadership
+	staleProposal  kind = "stale-leader"   // others lead while the leader executes a command, and then it leads again
+	hanging        kind = "hang"           // a command does not return
+	slowDisk       kind = "slow-disk"      // the log takes long to sync, or hangs
+	failDisk       kind = "fail-disk"      // a write or sync of the log fails
+	setClock       kind = "set-clock"      // a wall clock is set
+	suspend        kind = "sleep"          // a machine is suspended
+	join           kind = "join"           // a new machine joins
+	remove         kind = "remove"         // a member is removed
+	move           kind = "move"           // machines get other addresses
+	standby        kind = "standby"        // a voter is away until a standby takes its place
+	newRelease     kind = "new-release"    // nodes restart with the release that supports the next level
+	oldRelease     kind = "old-release"    // a node goes back to the release before
+	finish         kind = "finish"         // the upgrade is finished, perhaps while the leader dies or a node goes back
+	ailingDisk     kind = "ailing-disk"    // each sync of one log takes long
+	allDisksSlow   kind = "all-disks-slow" // each sync of every log takes equally long
+	hungReads      kind = "hung-reads"     // reads of the state do not return
+	fullDisk       kind = "full-disk"      // other programs have filled a disk
+	ailingLinks    kind = "ailing-links"   // all messages from and to one node take long
+	allLinksSlow   kind = "all-links-slow" // all messages take equally long
+	packetsLost    kind = "packets-lost"   // as oneWay, and lasting
+	firewall       kind = "firewall"       // one node cannot dial, or cannot be dialed
+	largeLost      kind = "large-lost"     // the links of one node lose large messages only
+	refusedEntry   kind = "refused-entry"  // entries are damaged, and followers refuse them
+	higherTerm     kind = "higher-term"    // the target of a transfer dies and returns, and then another node dies
+	replace        kind = "replace"        // a disk is replaced by an empty one
+	loseWAL        kind = "lose-log"       // only the log is lost
+	corrupt        kind = "corrupt"        // a bit of the log is flipped
+	rollback       kind = "rollback"       // a node restarts with an older image of its disk
+	loseDirectory  kind = "lose-dir"       // the data directory of a running node is removed
 )
 
 // kinds lists all kinds. After the last five the node has lost its disk: it joins as a new member.
@@ -141,6 +156,7 @@ var kinds = []kind{
 	crash, outage, kill, restart, transferLeader, staleProposal, hanging, slowDisk, failDisk, setClock, suspend,
 	join, remove, move, standby,
 	newRelease, oldRelease, finish,
+	ailingDisk, allDisksSlow, hungReads, fullDisk, ailingLinks, allLinksSlow, packetsLost, firewall, largeLost, refusedEntry, higherTerm,
 	replace, loseWAL, corrupt, rollback, loseDirectory,
 }
 
@@ -153,7 +169,7 @@ type fault struct {
 	For  time.Duration
 	Kind kind
 	// Target is a node. Aim selects it when the fault starts: "" means Target itself, "leader" the
-	// current leader.
+	// current leader, "follower" the first running node from Target on that does not lead.
 	Target int
 	Aim    string
 	// Dice seeds the remaining choices.
@@ -202,6 +218,9 @@ func newPlan(seed uint64) plan {
 	p.Load = newLoad(source(seed, "load"))
 	p.Links = newLinks(source(seed, "links"), p.ElectionTimeout)
 	p.Clocks = newClocks(source(seed, "clocks"), p.Nodes)
+	if seed%ailingOneIn == ailingOneIn-1 {
+		return newAilingPlan(source(seed, "ailing"), p, seed/ailingOneIn)
+	}
 	if r := source(seed, "nights"); r.IntN(idleOneIn) == 0 {
 		return newIdlePlan(r, p)
 	}
@@ -286,7 +305,7 @@ func newKinds(r *rand.Rand, p plan) []kind {
 	for _, k := range kinds {
 		chance := 2
 		switch {
-		case slices.Contains(memberKinds, k), slices.Contains(levelKinds, k):
+		case slices.Contains(memberKinds, k), slices.Contains(levelKinds, k), slices.Contains(ailingKinds, k):
 			continue
 		case k.losesDisk():
 			chance = 3

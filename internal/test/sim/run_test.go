@@ -88,6 +88,7 @@ func (w *simulation) run() {
 		c.start()
 		leases.start()
 		bank.start()
+		w.startProbes()
 	} else {
 		w.runIdlePeriods()
 	}

@@ -19,6 +19,7 @@ var (
 	idleFlag     = flag.Bool("idle", false, "run only seeds whose plan has idle periods")
 	membersFlag  = flag.Bool("members", false, "run only seeds in whose plan the members change")
 	levelsFlag   = flag.Bool("levels", false, "run only seeds in whose plan the cluster is upgraded")
+	ailingFlag   = flag.Bool("ailing", false, "run only seeds whose plan has a lasting fault")
 	checkFlag    = flag.String("check", "", "continue after a failed seed until the check of this name fails")
 	failuresFlag = flag.String("failures", filepath.Join(os.TempDir(), "quorate-sim"), "directory for the files of failed seeds")
 )
@@ -27,10 +28,10 @@ var (
 // most time.
 const seedsSmall, seedsFull = 1, 6
 
-// seedsMany is how many seeds from 1 on have every kind of fault. The step sim runs more.
-const seedsMany = 25
+// seedsMany is how many seeds from 1 on have every kind of fault. The step sim runs as many.
+const seedsMany = 100
 
-var slowSeeds = []uint64{2, 4, 12, 15, 22}
+var slowSeeds = []uint64{2, 12, 15, 22}
 
 // seedQueue returns seeds until it is time to stop.
 type seedQueue struct {
@@ -63,12 +64,17 @@ func (s *seedQueue) take() (uint64, bool) {
 	if s.left > 0 {
 		s.left--
 	}
-	for p := newPlan(s.next); slices.Contains(s.skip, s.next) || *idleFlag && p.IdlePeriods == nil || *membersFlag && !p.Members || *levelsFlag && !p.Levels; p = newPlan(s.next) {
+	for slices.Contains(s.skip, s.next) || !isSelected(newPlan(s.next)) {
 		s.next++
 	}
 	seed := s.next
 	s.next++
 	return seed, true
+}
+
+// isSelected reports whether a plan has what the flags ask for.
+func isSelected(p plan) bool {
+	return (!*idleFlag || p.IdlePeriods != nil) && (!*membersFlag || p.Members) && (!*levelsFlag || p.Levels) && (!*ailingFlag || p.Ailing)
 }
 
 // stop ends the queue after a failure.
@@ -111,7 +117,7 @@ func TestSeeds(t *testing.T) {
 	}
 	workers.Wait()
 	t.Log(total.summary(time.Since(began)))
-	fixed := seeds.First(t) == 1 && !*idleFlag && !*membersFlag && !*levelsFlag
+	fixed := seeds.First(t) == 1 && !*idleFlag && !*membersFlag && !*levelsFlag && !*ailingFlag
 	if (total.runs >= seedsMany || total.runs >= seedsFull && fixed) && !*idleFlag && total.answered < answeredMean*total.runs && !t.Failed() {
 		t.Errorf("only %d operations were answered in %d seeds", total.answered, total.runs)
 	}

@@ -19,7 +19,7 @@ var olderService = quorate.Define("sim", append(slices.Clone(shared), quorate.Wr
 
 // shared is the part that both releases have.
 var shared = []quorate.Part{
-	kv.Service, markTable, noise, leases, accounts, receipts,
+	kv.Service, markTable, noise, leases, accounts, receipts, probeRows,
 	quorate.Write[put]("SIM.PUT", ""),
 	quorate.Write[del]("SIM.DELETE", ""),
 	quorate.Write[cas]("SIM.CAS", ""),
@@ -28,6 +28,9 @@ var shared = []quorate.Part{
 	quorate.Watch(markTable, "SIM.WATCH", ""),
 	quorate.Write[hold]("SIM.HOLD", ""),
 	quorate.Read[held]("SIM.HELD", ""),
+	quorate.Write[writeProbe]("SIM.PROBE", ""),
+	quorate.Read[readProbe]("SIM.PEEK", ""),
+	quorate.Write[storeColdRows]("SIM.COLD", ""),
 }
 
 // markName is the name of markTable.

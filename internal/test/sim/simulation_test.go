@@ -43,12 +43,25 @@ type simulation struct {
 	faultsDone context.Context
 	endFaults  context.CancelFunc
 
+	// period is the time since the faults last changed.
+	period period
+	// damage is what happens to entries on their way; nil if nothing does.
+	damage atomic.Pointer[damage]
+	// coldRowsLeft is the cold row that the next probe reads, if it is positive.
+	coldRowsLeft atomic.Int64
+	// disturbedMu guards disturbedUntil, the end of the events that disturb has noted. The network takes it
+	// while it holds its own locks.
+	disturbedMu    sync.Mutex
+	disturbedUntil time.Duration
+
 	// mu guards the fields below.
 	mu       sync.Mutex
 	findings []finding
 	stacks   []byte // of all goroutines at the first finding
 	// cutCounts is how many faults cut each link.
 	cutCounts map[link]int
+	// impaired holds the links that fail in another way.
+	impaired map[link]bool
 	// cluster is the first cluster id that was seen.
 	cluster string
 	// suspendedTime is the total suspension of machines, outageTime the total time that all nodes
@@ -114,7 +127,8 @@ func newSimulation(t *testing.T, p plan) *simulation {
 	w := &simulation{
 		t: t, plan: p, net: memnet.New(), history: &history{}, stats: newStats(), events: new(strings.Builder),
 		began: time.Now(), ctx: ctx, stop: stop, faultsDone: calm, endFaults: soothe,
-		cutCounts: make(map[link]int), leaders: make(map[uint64]string), revisions: make(map[uint64]uint64), hashes: make(map[uint64]string),
+		cutCounts: make(map[link]int), impaired: make(map[link]bool),
+		leaders: make(map[uint64]string), revisions: make(map[uint64]uint64), hashes: make(map[uint64]string),
 		disks: make(map[string]*diskState), requested: make(map[string]bool), changing: make(chan struct{}, 1),
 		entries: make(map[position]logEntry), committed: make(map[uint64]logEntry), transactions: make(map[uint64][]logEntry),
 	}
@@ -206,10 +220,19 @@ func (w *simulation) config(p *machine, d *disk, h *memnet.Host) node.Config {
 	if w.plan.Members {
 		config.Name = host(p.index)
 	}
+	if w.plan.Priorities != nil {
+		config.LeaderPriority = w.plan.Priorities[p.index]
+	}
+	dial := func(ctx context.Context, address string) (net.Conn, error) {
+		conn, err := h.Dial(ctx, w.locate(address))
+		if err != nil {
+			return nil, err
+		}
+		return damagedConn{conn, w, p.index}, nil
+	}
 	return platform.With(config, platform.Platform{
 		FS: d, Listen: func(string) (net.Listener, error) { return h.Listen(addr(p.index)) },
-		Dial: func(ctx context.Context, address string) (net.Conn, error) { return h.Dial(ctx, w.locate(address)) },
-		Now:  p.clock.now, SinceBoot: p.clock.sinceBoot, SegmentBytes: w.plan.SegmentBytes, MemtableBytes: w.plan.MemtableBytes,
+		Dial: dial, Now: p.clock.now, SinceBoot: p.clock.sinceBoot, SegmentBytes: w.plan.SegmentBytes, MemtableBytes: w.plan.MemtableBytes,
 		LevelMax: p.levelMax(),
 	})
 }

@@ -24,6 +24,7 @@ type stats struct {
 	checked       int // by porcupine
 	samples       int // of the status of a node
 	slowest       time.Duration
+	live          time.Duration // for which nodes had to serve while there were faults, summed over the nodes
 	staleReads    int           // reads that tolerated age and were answered
 	stalest       time.Duration // age of a stale read
 	expiredLeases int           // leases that were seen to have expired
@@ -51,6 +52,13 @@ func (t *stats) countRecovery(after time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.slowest = max(t.slowest, after)
+}
+
+// countLiveness records a time for which a node had to serve.
+func (t *stats) countLiveness(d time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.live += d
 }
 
 // countStaleRead records a stale read.
@@ -112,6 +120,7 @@ func (t *stats) add(one *stats) {
 	t.checked += one.checked
 	t.samples += one.samples
 	t.slowest = max(t.slowest, one.slowest)
+	t.live += one.live
 	t.staleReads += one.staleReads
 	t.stalest = max(t.stalest, one.stalest)
 	t.expiredLeases += one.expiredLeases
@@ -130,7 +139,7 @@ func (t *stats) summary(took time.Duration) string {
 		total += t.faults[k]
 		fmt.Fprintf(&faults, " %s %d", k, t.faults[k])
 	}
-	return fmt.Sprintf("figures: %d seeds, %.2f virtual hours, %d faults (%s), %d operations checked of %d (%d answered, %d unknown, %d not applied), %d stale reads up to %v old, %d expired leases, %d upgrades, %d abandoned commands, %d skipped entries, %d status samples, slowest recovery %v, %.0f virtual seconds per real second (%v)",
+	return fmt.Sprintf("figures: %d seeds, %.2f virtual hours, %d faults (%s), %d operations checked of %d (%d answered, %d unknown, %d not applied), %d stale reads up to %v old, %d expired leases, %d upgrades, %d abandoned commands, %d skipped entries, %d status samples, %v in which a node had to serve, slowest recovery %v, %.0f virtual seconds per real second (%v)",
 		t.runs, t.virtual.Hours(), total, strings.TrimSpace(faults.String()), t.checked, t.calls, t.answered, t.unknown, t.notApplied,
-		t.staleReads, t.stalest.Round(time.Millisecond), t.expiredLeases, t.upgrades, t.abandoned, t.skipped, t.samples, t.slowest, t.virtual.Seconds()/took.Seconds(), took.Round(100*time.Millisecond))
+		t.staleReads, t.stalest.Round(time.Millisecond), t.expiredLeases, t.upgrades, t.abandoned, t.skipped, t.samples, t.live.Round(time.Second), t.slowest, t.virtual.Seconds()/took.Seconds(), took.Round(100*time.Millisecond))
 }

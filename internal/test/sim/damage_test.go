@@ -1,0 +1,74 @@
+package sim_test
+
+import (
+	"encoding/binary"
+	"hash/crc32"
+	"net"
+	"slices"
+)
+
+// damage flips a bit in the entries that are sent over some links, as bad memory does: the checksum of
+// each frame is right, and that of the entry is not. So the receiver refuses the entry, however often it
+// is sent.
+type damage struct {
+	ways []link
+	// term is that of the appends that are damaged; 0 means all. A leader's bad entry is replaced in the
+	// next term.
+	term uint64
+}
+
+// damageEntries makes all followers refuse the entries of a leader, or a follower those of any leader.
+func (w *simulation) damageEntries(f fault, l *process) {
+	d := &damage{ways: w.linksTo(l.machine.index)}
+	if w.leader() == l.machine.index {
+		d = &damage{w.linksFrom(l.machine.index), l.status().Term}
+	}
+	w.stats.countFault(f.Kind)
+	w.impairFor(f, d.ways, func(_, _ string, on bool) {
+		if on {
+			w.damage.Store(d)
+		} else {
+			w.damage.Store(nil)
+		}
+	})
+}
+
+// damagedConn is the dialer's end of a connection, to which simulation.damage applies.
+type damagedConn struct {
+	net.Conn
+	sim  *simulation
+	from int
+}
+
+// Write implements net.Conn.
+func (c damagedConn) Write(frames []byte) (int, error) {
+	d := c.sim.damage.Load()
+	isThis := func(way link) bool { return way.from == c.from && addr(way.to) == c.RemoteAddr().String() }
+	if d != nil && slices.ContainsFunc(d.ways, isThis) {
+		frames = slices.Clone(frames)
+		d.apply(frames)
+	}
+	return c.Conn.Write(frames)
+}
+
+// apply damages the last entry of each append among some frames, as drawn in internal/transport and
+// internal/raftgroup. It ignores other bytes, such as a handshake.
+func (d *damage) apply(frames []byte) {
+	const prefix, header, emptyAppend, methodAppend, formCall = 8, 18, 1 + 5*8 + 1, 1, 1
+	castagnoli := crc32.MakeTable(crc32.Castagnoli)
+	for len(frames) >= header {
+		size := prefix + int(binary.LittleEndian.Uint32(frames))
+		if size < header || size > len(frames) || crc32.Checksum(frames[prefix:size], castagnoli) != binary.LittleEndian.Uint32(frames[4:]) {
+			return
+		}
+		frame, body := frames[:size], frames[header:size]
+		frames = frames[size:]
+		if frame[16] != methodAppend || frame[17] != formCall || len(body) <= emptyAppend {
+			continue
+		}
+		if d.term == 0 || d.term == binary.LittleEndian.Uint64(body[1:]) {
+			body[len(body)-1] ^= 1
+			binary.LittleEndian.PutUint32(frame[4:], crc32.Checksum(frame[prefix:], castagnoli))
+		}
+	}
+}
