@@ -12,8 +12,9 @@ const (
 	serveTimeouts = 5
 	// campaignTimeouts is how much an election may add. raft draws its timeouts, and votes can split.
 	campaignTimeouts = 6
-	// callTimeouts is how long a call takes in an ailing plan, once the cluster has had time to react.
-	callTimeouts = 2
+	// callTimeouts is how long a call takes in an ailing plan, once the cluster has had time to react. It is
+	// more than a handover by priority takes, and less than a forwarded write on links of 400 ms.
+	callTimeouts = 1.5
 	// detectTimeouts is how long a node may say that it is ready while a call through it waits.
 	detectTimeouts = 7
 	// unreadyTimeouts is how long a node that must serve may say that it is not ready, after serveTimeouts.
@@ -82,8 +83,8 @@ func (w *simulation) checkLiveness(statuses map[*process]node.Status) {
 }
 
 // bound returns a number of election timeouts, plus the time that calls need in this period.
-func (w *simulation) bound(timeouts time.Duration) time.Duration {
-	d := timeouts * w.plan.ElectionTimeout
+func (w *simulation) bound(timeouts float64) time.Duration {
+	d := time.Duration(timeouts * float64(w.plan.ElectionTimeout))
 	if w.period.uniform {
 		d += callSteps * w.period.slowest
 	}
