@@ -13,6 +13,9 @@ import (
 // connection on a local network. A write waits when it is full.
 const bufferBytesMax = 256 << 10
 
+// delayedBytesMax is the buffer of a direction with a delay. A kernel lets it grow that far to keep a long link busy.
+const delayedBytesMax = 4 << 20
+
 // pipe is one direction of a connection.
 type pipe struct {
 	way direction
@@ -116,12 +119,24 @@ func (p *pipe) depart() time.Time {
 	return arrival
 }
 
+// room returns how many bytes can be written now. Those that wait for the reader never get more than bufferBytesMax.
+func (p *pipe) room() int {
+	if p.delay == nil || p.cut {
+		return bufferBytesMax - len(p.buffer)
+	}
+	p.land()
+	if len(p.buffer)-p.inFlight >= bufferBytesMax {
+		return 0
+	}
+	return delayedBytesMax - len(p.buffer)
+}
+
 // write writes bytes, and waits for free space.
 func (p *pipe) write(from []byte) (written int, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for {
-		switch room := bufferBytesMax - len(p.buffer); {
+		switch room := p.room(); {
 		case p.writerClosed:
 			return written, net.ErrClosed
 		case p.broken || p.sourceOff:
