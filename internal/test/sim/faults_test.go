@@ -83,6 +83,8 @@ func (w *simulation) inject(f fault, p *machine, dice *rand.Rand) {
 		if l := p.running(); l != nil {
 			w.transferLeadership(f, l, dice)
 		}
+	case lostWindow, stuckTransfer:
+		w.injectWindowFault(f, p, dice)
 	case staleProposal:
 		w.stats.countFault(f.Kind)
 		w.faults.Go(func() {

@@ -34,6 +34,8 @@ type plan struct {
 	MemtableBytes   int
 	// CallTimeout is the time after which a leader abandons a command.
 	CallTimeout time.Duration
+	// Window is how many entries a leader has in flight at most; 0 if it measures that.
+	Window      int
 	Load        load
 	Links       links
 	Clocks      []clockPlan
@@ -143,6 +145,8 @@ const (
 	largeLost      kind = "large-lost"     // the links of one node lose large messages only
 	refusedEntry   kind = "refused-entry"  // entries are damaged, and followers refuse them
 	higherTerm     kind = "higher-term"    // the target of a transfer dies and returns, and then another node dies
+	lostWindow     kind = "lost-window"    // a leader does not learn the outcome of several entries in flight
+	stuckTransfer  kind = "stuck-transfer" // a transfer times out between two entries
 	replace        kind = "replace"        // a disk is replaced by an empty one
 	loseWAL        kind = "lose-log"       // only the log is lost
 	corrupt        kind = "corrupt"        // a bit of the log is flipped
@@ -157,6 +161,7 @@ var kinds = []kind{
 	join, remove, move, standby,
 	newRelease, oldRelease, finish,
 	ailingDisk, allDisksSlow, hungReads, fullDisk, ailingLinks, allLinksSlow, packetsLost, firewall, largeLost, refusedEntry, higherTerm,
+	lostWindow, stuckTransfer,
 	replace, loseWAL, corrupt, rollback, loseDirectory,
 }
 
@@ -218,6 +223,7 @@ func newPlan(seed uint64) plan {
 	p.Load = newLoad(source(seed, "load"))
 	p.Links = newLinks(source(seed, "links"), p.ElectionTimeout)
 	p.Clocks = newClocks(source(seed, "clocks"), p.Nodes)
+	p.Window = newWindow(source(seed, "window"))
 	if seed%ailingOneIn == ailingOneIn-1 {
 		return newAilingPlan(source(seed, "ailing"), p, seed/ailingOneIn)
 	}
@@ -234,6 +240,7 @@ func newPlan(seed uint64) plan {
 		p.Levels = true
 		p.Faults = append(p.Faults, newLevelFaults(r, p)...)
 	}
+	p.Faults = append(p.Faults, newWindowFaults(source(seed, "window faults"), p)...)
 	slices.SortStableFunc(p.Faults, func(a, b fault) int { return int(a.At - b.At) })
 	p.Upgrades = newUpgrades(source(seed, "upgrades"), p)
 	return p
@@ -305,7 +312,7 @@ func newKinds(r *rand.Rand, p plan) []kind {
 	for _, k := range kinds {
 		chance := 2
 		switch {
-		case slices.Contains(memberKinds, k), slices.Contains(levelKinds, k), slices.Contains(ailingKinds, k):
+		case slices.Contains(memberKinds, k), slices.Contains(levelKinds, k), slices.Contains(ailingKinds, k), slices.Contains(windowKinds, k):
 			continue
 		case k.losesDisk():
 			chance = 3

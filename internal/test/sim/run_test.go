@@ -45,6 +45,7 @@ func runPlan(t *testing.T, p plan) (r result) {
 	all := w.history.operations()
 	w.stats.countOperations(all)
 	w.stats.skipped = w.checkMerges()
+	w.checkBases()
 	w.checkEffects()
 	w.checkVotes()
 	w.checkMembership()

@@ -31,6 +31,7 @@ type stats struct {
 	upgrades      int           // of nodes to the newer release
 	abandoned     int           // commands that were abandoned
 	skipped       int           // committed entries that had no effect
+	followed      int           // entries that were executed while another one was in flight
 }
 
 func newStats() *stats { return &stats{faults: make(map[kind]int)} }
@@ -74,6 +75,13 @@ func (t *stats) countExpiredLease() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.expiredLeases++
+}
+
+// countFollower records an entry that follows one in flight.
+func (t *stats) countFollower() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.followed++
 }
 
 // countUpgrade records that a node got the newer release.
@@ -127,6 +135,7 @@ func (t *stats) add(one *stats) {
 	t.upgrades += one.upgrades
 	t.abandoned += one.abandoned
 	t.skipped += one.skipped
+	t.followed += one.followed
 }
 
 // summary returns everything in one line. took is the real time of all runs.
@@ -139,7 +148,7 @@ func (t *stats) summary(took time.Duration) string {
 		total += t.faults[k]
 		fmt.Fprintf(&faults, " %s %d", k, t.faults[k])
 	}
-	return fmt.Sprintf("figures: %d seeds, %.2f virtual hours, %d faults (%s), %d operations checked of %d (%d answered, %d unknown, %d not applied), %d stale reads up to %v old, %d expired leases, %d upgrades, %d abandoned commands, %d skipped entries, %d status samples, %v in which a node had to serve, slowest recovery %v, %.0f virtual seconds per real second (%v)",
+	return fmt.Sprintf("figures: %d seeds, %.2f virtual hours, %d faults (%s), %d operations checked of %d (%d answered, %d unknown, %d not applied), %d stale reads up to %v old, %d expired leases, %d upgrades, %d abandoned commands, %d skipped entries, %d entries after one in flight, %d status samples, %v in which a node had to serve, slowest recovery %v, %.0f virtual seconds per real second (%v)",
 		t.runs, t.virtual.Hours(), total, strings.TrimSpace(faults.String()), t.checked, t.calls, t.answered, t.unknown, t.notApplied,
-		t.staleReads, t.stalest.Round(time.Millisecond), t.expiredLeases, t.upgrades, t.abandoned, t.skipped, t.samples, t.live.Round(time.Second), t.slowest, t.virtual.Seconds()/took.Seconds(), took.Round(100*time.Millisecond))
+		t.staleReads, t.stalest.Round(time.Millisecond), t.expiredLeases, t.upgrades, t.abandoned, t.skipped, t.followed, t.samples, t.live.Round(time.Second), t.slowest, t.virtual.Seconds()/took.Seconds(), took.Round(100*time.Millisecond))
 }
