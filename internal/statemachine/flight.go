@@ -18,9 +18,10 @@ import (
 // the entries in flight merge as a prefix. docs/decisions/0043-several-entries-in-flight.md has the reasons.
 
 const (
-	// WindowMax bounds the entries in flight, and FlightTimeMax the log time between their stamps. Readers of a log
-	// rely on both to tell which entries were committed, so neither may rise without a new cluster level.
-	WindowMax     = 12
+	// WindowMax bounds the entries in flight. Readers of a log rely on it to tell which entries were committed, so it
+	// may not rise without a new cluster level.
+	WindowMax = 12
+	// FlightTimeMax bounds the log time between the stamps of the entries in flight. Readers rely on it too.
 	FlightTimeMax = 500 * time.Millisecond
 	// windowLevel is the first cluster level with several entries in flight. Release 6dd6c22 takes each entry as proof
 	// that the one before it was committed.
