@@ -53,7 +53,7 @@ func TestVerifier_WrongPasswords_DoNotLockOutTheRightOne(t *testing.T) {
 						}
 					})
 				}
-				time.Sleep(10*time.Second + time.Millisecond)
+				time.Sleep(10*time.Second + 333*time.Millisecond) // so that its logins do not time out just when a pause ends
 				for logins := 1; ; logins++ {
 					_, err := v.match(ctx, c.address, hashes, "right")
 					if err == nil {
