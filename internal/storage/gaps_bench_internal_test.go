@@ -48,8 +48,9 @@ func BenchmarkQueue_Claim(b *testing.B) {
 			}
 			p.repeat(0, before, job)
 			p.steps = 0
-			b.ResetTimer()
-			p.repeat(before, before+b.N, job)
+			for i := before; b.Loop(); i++ { // with b.N, the jobs before would be repeated for each trial
+				p.repeat(i, i+1, job)
+			}
 			b.ReportMetric(float64(p.steps)/float64(b.N), "steps/op")
 		})
 	}
