@@ -19,8 +19,9 @@ import (
 const (
 	// gapBytesMax is the maximum memory of the gaps of a state: 50,000 gaps with keys of 20 bytes.
 	gapBytesMax = 8 << 20
-	// splitsMax is the maximum number of splits while gaps are brought up to date, which then takes about 10 ms.
-	// After that, a gap in which a key was set is dropped.
+	// splitsMax bounds the splits while gaps are brought up to date; so many take about 10 ms. After that, each gap is
+	// still split once, and a part of it in which another key was set is dropped. So a burst of writes to one queue
+	// does not cost the others their gaps.
 	splitsMax = 4096
 	// writesPerStepMax bounds the work for a gap that a scan of an old view has found: it is compared with at most so
 	// many later writes for each of its steps.
@@ -77,7 +78,8 @@ func (s *state) advance(known *knownGaps) *gapTree {
 		return nil // some of the writes since are only in Pebble
 	}
 	tree, splits := known.tree, 0
-	for i, table := range s.memtables {
+	// The oldest first: the first row that is added to a queue then separates its deleted keys from the later rows.
+	for i, table := range slices.Backward(s.memtables) {
 		from, to := known.at, s.end
 		if i > 0 {
 			to = table.end
@@ -94,7 +96,7 @@ func (s *state) advance(known *knownGaps) *gapTree {
 			}
 			switch g := tree.find(r.Key); {
 			case g == nil:
-			case splits < splitsMax:
+			case splits < splitsMax || g == known.tree.find(r.Key):
 				splits++
 				tree = tree.replace(g, g.split(r.Key))
 			default:

@@ -398,6 +398,29 @@ func TestGaps_UnusedOnesAreDropped(t *testing.T) {
 	}
 }
 
+func TestGaps_OutlastABurstToAnotherQueue(t *testing.T) {
+	const served = 200
+	p := newPipeline(t, inMemory(0), 0)
+	for i := range served {
+		p.batch.Delete(Data, rowKey(1, i))
+	}
+	p.finish(0)
+	p.first(rowKey(1, 0), rowKey(2, 0), ascending)
+	p.batch.view.addGap(newGap(fullKey(Data, rowKey(0, 0)), fullKey(Data, rowKey(0, 2*splitsMax)), 1<<40, true))
+	for i := range splitsMax {
+		p.put(0, i)
+	}
+	p.put(1, served)
+	p.put(1, served+1)
+	p.finish(0)
+	p.steps = 0
+	p.take(1, served, ascending)
+	p.take(1, served+1, ascending)
+	if p.steps >= served {
+		t.Errorf("two rows take %d steps, so the %d deleted ones were passed again", p.steps, served)
+	}
+}
+
 func TestGaps_AreLimited(t *testing.T) {
 	var gaps []*gap
 	for i := range 1100 {
