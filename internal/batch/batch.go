@@ -365,7 +365,7 @@ func (b *Batcher) replicateBatch(batch []*proposal, buffer []quorate.Call) []quo
 		}
 	}
 	if !b.window.empty() { // all proposals were withdrawn
-		b.window.add(flight{batch: b.begun, began: b.window.newest})
+		b.window.add(flight{batch: b.begun})
 		return reuse(all)
 	}
 	b.finished.Advance(b.begun)
@@ -409,7 +409,7 @@ func (b *Batcher) noteTiming(f flight, taken int) {
 func (b *Batcher) await(f flight) ([]quorate.Reply, error) {
 	replies, err := b.log.Await()
 	if err == nil {
-		b.limits.observe(f.proposals, f.submitted.Sub(f.began), time.Since(f.submitted))
+		b.limits.observe(f.proposals, len(replies), f.submitted.Sub(f.began), time.Since(f.submitted))
 	}
 	return replies, err
 }

@@ -39,13 +39,18 @@ func (l *limits) proposal() int { return max(l.long(), BytesMax) }
 // batch returns the room for each class of proposals otherwise: the bytes may take as long as the commit.
 func (l *limits) batch() int { return min(max(delayShare*l.long(), BytesMax), bytesCeiling) }
 
-// observe takes the times of a batch that was merged.
-func (l *limits) observe(batch []*proposal, executing, replicating time.Duration) {
+// observe takes the times of an entry that was merged. It has taken so many of the unanswered calls of a batch.
+func (l *limits) observe(batch []*proposal, taken int, executing, replicating time.Duration) {
 	bytes, longCalls := 0, 0
 	for _, p := range batch {
-		bytes += p.bytes
+		n := min(len(p.calls)-len(p.replies), taken)
+		if n == 0 {
+			continue
+		}
+		taken -= n
+		bytes += p.bytes / len(p.calls) * n
 		if p.class() == long {
-			longCalls += len(p.calls)
+			longCalls += n
 		}
 	}
 	// Only a batch that no limit could shrink raises the time of a commit. Otherwise large batches would justify

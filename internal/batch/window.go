@@ -22,15 +22,17 @@ type window struct {
 	// count is the number of flights that are not answered yet. answered gets a value after each decrease.
 	count    atomic.Int64
 	answered chan struct{}
-	// newest is when the execution of the newest flight began.
-	newest time.Time
+	// began and submitted are those of the newest entry.
+	began, submitted time.Time
 }
 
 // flightsBuffered is more than any window, so that the worker does not block in add.
 const flightsBuffered = 32
 
 func (w *window) add(f flight) {
-	w.newest = f.began
+	if len(f.proposals) > 0 {
+		w.began, w.submitted = f.began, f.submitted
+	}
 	w.count.Add(1)
 	w.flights <- f
 }
@@ -53,12 +55,12 @@ func (w *window) awaitRoom(log Log) {
 			<-w.answered
 			continue
 		}
-		wait := spacing - time.Since(w.newest)
+		wait := spacing - time.Since(w.began)
 		if wait <= 0 {
 			if log.Accepted() {
 				return
 			}
-			wait = time.Since(w.newest) / 4 // nothing tells of it, and a disk may hang for long
+			wait = max(time.Since(w.submitted), spacing, time.Microsecond) / 4 // nothing tells of it, and a disk may hang for long
 		}
 		timer := time.NewTimer(wait)
 		select {

@@ -114,6 +114,31 @@ func TestBatcher_Window_FollowsOnlyAnAcceptedEntry(t *testing.T) {
 	})
 }
 
+// The wait for the sync of an entry does not grow with the time of its execution.
+func TestBatcher_Window_FollowsSoonAfterALongExecution(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const executing, syncing = 80 * time.Millisecond, time.Millisecond
+		l := new(raftLog)
+		log := &funcLog{entries: 10, commit: 40 * time.Millisecond}
+		log.execute = func(calls []quorate.Call) ([]quorate.Reply, error) {
+			replies, err := l.replicate(calls)
+			time.Sleep(executing)
+			log.unaccepted.Store(true)
+			time.AfterFunc(syncing, func() { log.unaccepted.Store(false) })
+			return replies, err
+		}
+		b := log.start()
+		defer b.Close()
+		first, second := start(t.Context(), b, call("first")), start(t.Context(), b, call("second"))
+		time.Sleep(executing + 3*syncing)
+		if seen := l.seen(); len(seen) != 2 {
+			t.Errorf("no entry follows one that is in the log: %v", seen)
+		}
+		mustSay(t, <-first, "first")
+		mustSay(t, <-second, "second")
+	})
+}
+
 // TestBatcher_Do_RandomCallers with several entries in flight.
 func TestBatcher_Window_RandomCallers(t *testing.T) {
 	for seed := range seeds.From(t, 3) {
@@ -155,11 +180,12 @@ func TestBatcher_Limits_FollowMeasuredTimes(t *testing.T) {
 	}{
 		{200 * time.Microsecond, 10 * time.Microsecond, 8, 17},
 		{40 * time.Millisecond, 100 * time.Microsecond, 80, 110},
-		{40 * time.Millisecond, time.Microsecond, 250, 520},
+		{40 * time.Millisecond, 25 * time.Microsecond, 300, 410},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var bytes atomic.Int64
-			answers := make([]quorate.Reply, 100)
+			const count = 110 // enough for two of the largest entries, so the queue always fills one
+			answers := make([]quorate.Reply, count)
 			b := (&funcLog{entries: 1, commit: c.commit, execute: func(calls []quorate.Call) ([]quorate.Reply, error) {
 				size := 0
 				for i := range calls {
@@ -172,12 +198,16 @@ func TestBatcher_Limits_FollowMeasuredTimes(t *testing.T) {
 			defer b.Close()
 			ctx, cancel := context.WithCancel(t.Context())
 			var callers sync.WaitGroup
-			for i := range 65 {
+			for i := range count {
 				one := []quorate.Call{large(strings.Repeat("x", 4), min(i, 1)*8<<10)}
 				callers.Go(func() {
 					for b.Do(ctx, one)[0].Err == nil {
+						time.Sleep(time.Microsecond) // until the next batch is closed
 					}
 				})
+				if i == 0 {
+					synctest.Wait() // the first entry has only the small call
+				}
 			}
 			time.Sleep(16 * c.commit)
 			if got := int(bytes.Load() >> 10); got < c.least || got > c.most {
