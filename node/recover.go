@@ -61,7 +61,7 @@ func (n *Node) PlanRecovery(ctx context.Context, lost ...string) (Recovery, erro
 // the silent members are lost: if they run behind a broken network, they stop as soon as they reach the
 // new cluster, and what they have acknowledged since is lost. lost names them, by name, id or peer address;
 // without it, all members that do not answer are meant. It is required to leave out a survivor of a
-// recovery that is under way.
+// recovery that is under way. The members have 1 s to answer. If ctx ends first, nothing is changed.
 //
 // All survivors, this node among them, stop with ErrRestart right after Recover has returned, and go on as
 // they start again. So they do after a crash at any moment.
@@ -108,6 +108,13 @@ func (e *exchange) planRecovery(ctx context.Context, lost []string) (found Recov
 		addrs[i] = m.Addr
 	}
 	infos, errs := e.with(ctx, addrs)
+	// A question that was cut short does not show that a member is lost.
+	if e.closing.Err() != nil {
+		return found, nil, quorate.Errorf(quorate.CodeUnavailable, "this node is closing; nothing was changed")
+	}
+	if ctx.Err() != nil {
+		return found, nil, quorate.Errorf(quorate.CodeUnavailable, "the request ended before the members had %v to answer; nothing was changed", askTimeout)
+	}
 	found.Cluster, plan = self.Cluster, &recoveryPlan{Attempt: 1}
 	newest, voters, answer := e.info(), 0, 0
 	for i, m := range members {

@@ -288,6 +288,16 @@ func TestRecover_Refused(t *testing.T) {
 			}
 		}
 		check("3 of 3 voters answer, which is a majority")
+		c.isolate(0)
+		for _, timeout := range []time.Duration{0, 50 * time.Millisecond} {
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			_, err := c.nodes[0].Recover(ctx)
+			cancel()
+			if quorate.CodeOf(err) != quorate.CodeUnavailable || quorate.OutcomeUnknown(err) {
+				t.Fatalf("recover within %v: %v, want not_applied", timeout, err)
+			}
+		}
+		c.heal()
 		c.stop(1)
 		c.stop(2)
 		time.Sleep(3 * time.Second)
