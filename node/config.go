@@ -51,7 +51,7 @@ type Config struct {
 	// Alone lets a node with an empty data directory bootstrap a cluster in which it is the only
 	// member. A new node needs either Join or Alone, so that a node which has lost its disk and its
 	// configuration does not start a second cluster. With Alone it first listens for up to 250 ms, and joins
-	// a cluster that has a member at its address.
+	// a cluster that has a member with its address and its Name.
 	Alone bool
 	// Restore opens a backup, from which a new cluster begins. It is called only if this node has an
 	// empty data directory and no node in Join is in a cluster, so it can stay in the configuration.

@@ -114,13 +114,15 @@ func (n *Node) findFormerCluster(ctx context.Context) (addrs []string, err error
 	switch {
 	case c == nil:
 		return nil, ctx.Err()
-	case n.config.Restore != nil || !c.isNamed(n.config.Name):
+	case n.config.Restore != nil || c.member.Name != n.config.Name: // a founder with the same command has the same name
 		return nil, addressTaken(n.config.Advertise, c.by.Cluster, c.by.Peer)
 	}
 	n.config.Log.Warn("--alone is ignored: a cluster has a member with the address of this node, so this node joins it; replace --alone with --join",
 		"other_cluster", c.by.Cluster, "other_peer", c.by.Peer)
 	for _, p := range append(c.by.Profiles, c.by.profile) {
-		addrs = append(addrs, p.Peer)
+		if c.by.mayHave(p.Node) { // the address of a removed member may belong to another cluster
+			addrs = append(addrs, p.Peer)
+		}
 	}
 	return addrs, nil
 }

@@ -80,6 +80,22 @@ func TestAlone_FounderLosesItsDisk_Joins(t *testing.T) {
 	})
 }
 
+// A node without a name, such as that of the command dev, must not take the place of a member that is only stopped.
+func TestAlone_WithoutTheMembersName_IsRefused(t *testing.T) {
+	testkit.Long(t)
+	inBubble(t, func(t *testing.T) {
+		c := grownCluster(t, 3)
+		defer c.close()
+		loseDisk(c, 0)
+		time.Sleep(5 * time.Second)
+		c.change = func(_ int, config *node.Config) { config.Name, config.Join, config.Alone = "", nil, true }
+		c.start(0)
+		stopped(t, c.nodes[0], "is that of a member of the cluster")
+		_ = c.nodes[0].Close(t.Context()) // its error was checked
+		c.nodes[0] = nil
+	})
+}
+
 func TestAlone_AddressOfAMember_FormsNoCluster(t *testing.T) {
 	testkit.Long(t)
 	inBubble(t, func(t *testing.T) {
