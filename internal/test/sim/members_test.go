@@ -438,19 +438,22 @@ func TestSimulation_CheckMembership(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		voters []string // of one configuration after the other; the others are learners
-		wants  string   // who is removed on request
+		wants  string   // who is removed on request; in upper case if the answer was not_applied
 		fine   bool
 	}{
 		{"a standby takes the place of a voter", []string{"abc", "ab", "abd"}, "", true},
 		{"a member is removed", []string{"abcd", "abc", "ab"}, "cd", true},
+		{"a refused removal takes effect", []string{"abc", "ab"}, "C", false},
+		{"a refused removal has no effect", []string{"abc", "abc"}, "C", true},
 		{"two voters for one standby", []string{"abcde", "abcd", "abc"}, "", false},
 		{"a removed member returns", []string{"abc", "ab", "abc"}, "c", false},
 	} {
 		w := newSimulation(t, plan{})
 		for i, id := range "abcdef" {
 			w.disks[string(id)] = newDiskState(i)
-			if strings.ContainsRune(tt.wants, id) {
-				w.requested[string(id)] = true
+			w.machines = append(w.machines, &machine{index: i})
+			if strings.ContainsRune(strings.ToLower(tt.wants), id) {
+				w.requested[string(id)] = strings.ContainsRune(tt.wants, id)
 			}
 		}
 		for i, voters := range tt.voters {

@@ -147,19 +147,3 @@ func TestRemoval_WhileAnotherVoterIsDown(t *testing.T) {
 		t.Errorf("%d of %d nodes were to be removed, want 1 of 3", r.sim.stats.faults[remove], p.Nodes)
 	}
 }
-
-// The leader has a removal in its log and no majority, until the caller has given up.
-func TestRemoval_WhileTheMajorityIsLost(t *testing.T) {
-	testkit.Long(t)
-	p := newPlan(907)
-	p.SnapshotEntries, p.Safety = 1<<20, 19*time.Second
-	p.Faults = []fault{
-		{At: 3 * time.Second, For: 100 * time.Millisecond, Kind: restart, Target: 2}, // so that it does not lead
-		{At: 5 * time.Second, For: time.Second, Kind: remove, Target: 2, Dice: 4},
-		{At: 5100 * time.Millisecond, For: 14 * time.Second, Kind: restart, Target: 2},
-		{At: 5700 * time.Millisecond, For: removeMax, Kind: isolate, Target: 1},
-	}
-	if r := runPlan(t, p); len(r.sim.findings) > 0 {
-		t.Error(r.sim.findings)
-	}
-}
