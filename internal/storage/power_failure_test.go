@@ -104,7 +104,8 @@ func TestOpen_AfterPowerFailureAtAnyOperation(t *testing.T) {
 	}
 }
 
-// What Open has read from a manifest whose sync had failed survives a power failure.
+// What Open has read from a manifest whose sync had failed survives a power failure. That is up to Pebble: it
+// replays its empty log, flushes, and so writes a new manifest before it removes a table (open.go: replayWAL).
 func TestOpen_AfterAFailedSyncOfTheManifest(t *testing.T) {
 	disk := memdisk.New()
 	s := mustOpen(t, disk)

@@ -232,9 +232,6 @@ func (s *Store) acquire() error {
 func Open(o Options) (*Store, error) {
 	s := &Store{fs: o.FS, dir: o.Dir, fail: newFailure(o.Failed), seed: memtable.NewSeed(), writeMu: make(chanMutex, 1), memtableBytes: cmp.Or(o.MemtableBytes, memtableBytes)}
 	s.reclaimed.writes.Store(-1) // nothing is known of those before
-	if err := resyncManifests(o.FS, o.Dir); err != nil {
-		return nil, fmt.Errorf("open state %s: %w", o.Dir, err)
-	}
 	err := s.openPebble(func() (*pebble.DB, error) {
 		s.cache = pebble.NewCache(cacheBytes)
 		defer s.cache.Unref()
