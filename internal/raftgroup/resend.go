@@ -13,13 +13,14 @@ import (
 // that has recovered would get no entries for that long, and writes would stop if another one failed meanwhile. So raft
 // learns of few failures: one for all of an absence, and one for each appendTimeout in which a member refuses an append.
 
-// sendAppend sends an append that is not pipelined, and sends it again for up to appendTimeout while it fails.
+// sendAppend sends an append that is not pipelined, and sends it again for up to appendTimeout while it fails. A member
+// without room would refuse it again: see awaitRoom.
 func (t *raftTransport) sendAppend(id raft.ServerID, req *raft.AppendEntriesRequest) ([]byte, error) {
 	began, timeout := time.Now(), t.config.ElectionTimeout
 	for pause := timeout / 100; ; pause = min(2*pause, timeout/2) {
 		answer, err := t.call(id, transport.Log, methodAppend, encodeAppend(req, t.lastIndex()), appendTimeout)
-		if err == nil {
-			return answer, nil
+		if err == nil || isNoRoom(err) {
+			return answer, err
 		}
 		if !t.pause(id, req.Term, pause) || !t.awaitContact(id, req.Term) || time.Since(began) >= appendTimeout {
 			return nil, err

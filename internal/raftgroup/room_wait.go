@@ -3,9 +3,7 @@ package raftgroup
 import (
 	"errors"
 	"io"
-	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -27,24 +25,9 @@ type roomTransport struct {
 func (t *roomTransport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	err := t.raftTransport.InstallSnapshot(id, addr, req, resp, data)
 	if isNoRoom(err) {
-		if reader, ok := data.(io.Closer); ok {
-			_ = reader.Close() // it pins files of the state; raft closes it again
-		}
 		t.awaitRoom(id, req.Term, 0)
 	}
 	return err
-}
-
-// awaitPoll waits until a member is to be asked again. It reports whether this node replicates to it in a term.
-func (t *roomTransport) awaitPoll(id raft.ServerID, term uint64) bool {
-	select {
-	case <-time.After(t.config.ElectionTimeout / roomPollsPerTimeout):
-	case <-t.ctx.Done():
-		return false
-	}
-	state := t.raft.Load()
-	return state != nil && (*state).State() == raft.Leader && t.stable.term.Load() == term &&
-		slices.ContainsFunc((*state).GetConfiguration().Configuration().Servers, func(s raft.Server) bool { return s.ID == id })
 }
 
 // isNoRoom reports whether a member has refused a call for lack of room.
@@ -59,7 +42,7 @@ func isNoRoom(err error) bool {
 func (t *roomTransport) awaitRoom(id raft.ServerID, term, index uint64) (snapshot bool) {
 	t.holds.release(id)
 	goal := uint64(0)
-	for t.awaitPoll(id, term) {
+	for t.pause(id, term, t.config.ElectionTimeout/roomPollsPerTimeout) {
 		answer, err := t.callControl(id, methodRoom, nil)
 		if err != nil {
 			return false
