@@ -201,10 +201,11 @@ func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan st
 		commit, serves = d.u64(), flag(d.u8(), 0)
 		err = d.end()
 	}
-	g.contact.note(leader.ID, serves, err)
 	if err == nil && serves && commit > 0 {
 		g.contact.compare(commit, max(g.applied.Index(), g.config.Snapshots.SnapshotIndex()), g.config.ElectionTimeout)
 	}
+	// Last, or a node that returns after an absence would be healthy for a moment with its old state.
+	g.contact.note(leader.ID, serves, err)
 }
 
 // handleCheckIn answers a follower. It returns no error, which the follower would take for that of an older release.
