@@ -44,6 +44,9 @@ func (c *cluster) addAsync(i int) <-chan addResult {
 
 func TestGroup_Propose_HidesEntriesUntilTheyAreDurable(t *testing.T) {
 	inClusterWithBlockers(t, func(t *testing.T, c *cluster, blockers []*syncBlocker) {
+		for _, n := range c.nodes[1:] {
+			n.group.Aside.Set(errors.New("the leader must not hand over"))
+		}
 		before := c.nodes[0].log.LastIndex()
 		release := blockers[0].block()
 		done := c.addAsync(0)
