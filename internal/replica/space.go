@@ -52,7 +52,7 @@ type space struct {
 	// segmentBytes is the size of the next file of the log, and deleteOldData is Config.DeleteOldData.
 	segmentBytes  int64
 	deleteOldData func() (bool, error)
-	// survey belongs to run.
+	// survey belongs to run, except for its field patient.
 	survey survey
 
 	// terms is what a leader, which may be this node, has last decided about this node.
@@ -81,7 +81,8 @@ type space struct {
 func newSpace(config *Config, machine *statemachine.Machine, port *transport.Transport, self transport.Member) *space {
 	s := &space{
 		machine: machine, self: self, log: config.Log, segmentBytes: config.Platform.SegmentBytes, deleteOldData: config.DeleteOldData,
-		survey: survey{port: port, memory: config.ElectionTimeout * 3 / 2}, woken: make(chan struct{}, 1), reclaiming: make(chan struct{}, 1),
+		survey: survey{port: port, memory: config.ElectionTimeout * 3 / 2, patience: config.ElectionTimeout},
+		woken:  make(chan struct{}, 1), reclaiming: make(chan struct{}, 1),
 	}
 	s.room.Changed = s.wake
 	s.terms.Store(new(spaceTerms))
@@ -118,6 +119,7 @@ func (s *space) hasRoom(id transport.NodeID) bool {
 			return roomy
 		}
 	}
+	s.survey.patient.Store(true)
 	s.wake()
 	return false
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate/internal/raftgroup"
@@ -49,6 +50,10 @@ type survey struct {
 	port *transport.Transport
 	// memory is for how long a report counts. One late answer must not make a member needed that stands aside.
 	memory time.Duration
+	// patient is set if the next question is to wait for the learners as long as patience: one of them is due for
+	// promotion, and may be more distant than spacePatience allows.
+	patient  atomic.Bool
+	patience time.Duration
 	// answers has the last answer of each member within memory.
 	answers map[transport.NodeID]spaceAnswer
 }
@@ -64,8 +69,7 @@ func (s *survey) forget() { s.answers = nil }
 
 // ask tells the other members their terms in a plan, which may be nil, and returns those that answer.
 func (s *survey) ask(ctx context.Context, self transport.NodeID, members []raftgroup.Member, plan *spacePlan, written int64) (others []memberSpace) {
-	ctx, cancel := context.WithTimeout(ctx, spacePatience)
-	defer cancel()
+	patient := s.patient.Swap(false)
 	answers := make([]spaceAnswer, len(members))
 	var asking sync.WaitGroup
 	for i, m := range members {
@@ -73,7 +77,13 @@ func (s *survey) ask(ctx context.Context, self transport.NodeID, members []raftg
 			continue
 		}
 		answers[i] = s.answers[m.ID]
+		patience := spacePatience
+		if patient && !m.Voter {
+			patience = max(patience, s.patience)
+		}
 		asking.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, patience)
+			defer cancel()
 			if report, err := s.askOne(ctx, m.Member, plan); err == nil {
 				answers[i] = spaceAnswer{report, time.Now(), written}
 			}
