@@ -141,7 +141,7 @@ func (v *verifier) match(ctx context.Context, client string, hashes []string, pa
 	ctx, cancel := context.WithTimeout(ctx, waitMax)
 	defer cancel()
 	since, returning := v.firstCame(newTry(unknown[0], fast))
-	q := &v.queues[maphash.String(v.seed, client)%queuesMax]
+	q := v.queueOf(client)
 	if !q.lock(ctx, since) {
 		return "", errBusy
 	}
@@ -175,6 +175,11 @@ func (v *verifier) match(ctx context.Context, client string, hashes []string, pa
 	}
 	q.next = time.Now().Add(wrongRest * time.Duration(len(unknown)) * v.fastest)
 	return hash, err
+}
+
+// queueOf returns the queue of a client. The seed decides which clients share one.
+func (v *verifier) queueOf(client string) *queue {
+	return &v.queues[maphash.String(v.seed, client)%queuesMax]
 }
 
 // matchKnown is match for the fast hash of a password, without slow hashes. With an error it returns those that remain

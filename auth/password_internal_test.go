@@ -3,6 +3,7 @@ package auth
 import (
 	"context"
 	"fmt"
+	"hash/maphash"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -22,11 +23,14 @@ func TestVerifier_WrongPasswords_DoNotLockOutTheRightOne(t *testing.T) {
 	}{
 		"the old password":            {func(int, int) (string, string) { return "proxy", "old" }, "proxy", 1, 2},
 		"guesses from its address":    {func(g, n int) (string, string) { return "proxy", fmt.Sprint(g, n) }, "proxy", 2, 23},
-		"guesses from many addresses": {func(g, n int) (string, string) { return fmt.Sprint(g), fmt.Sprint(g, n) }, "other", 3, 260},
+		"guesses from many addresses": {func(g, n int) (string, string) { return fmt.Sprint(g), fmt.Sprint(g, n) }, "other", 2, 170},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				hashes, v := []string{slowPrefix + "salt:hash"}, newVerifier()
+				for sharesQueue(v, c.address, c.guess) {
+					v.seed = maphash.MakeSeed()
+				}
 				var count, running atomic.Int64
 				v.matches = func(_, password string) bool {
 					if running.Add(1) > 1 {
@@ -70,6 +74,17 @@ func TestVerifier_WrongPasswords_DoNotLockOutTheRightOne(t *testing.T) {
 			})
 		})
 	}
+}
+
+// sharesQueue reports whether a guesser at another address has the queue of an address. Such a guesser holds the
+// queue while it waits for its turn, so the number of logins would depend on the seed.
+func sharesQueue(v *verifier, address string, guess func(guesser, n int) (client, password string)) bool {
+	for g := range 100 {
+		if client, _ := guess(g, 0); client != address && v.queueOf(client) == v.queueOf(address) {
+			return true
+		}
+	}
+	return false
 }
 
 // A hash that had to wait for the processor does not lengthen the pause, and each guess still has one.
