@@ -72,6 +72,9 @@ func TestStatusOf(t *testing.T) {
 		if response.Code != want || response.Body.String() != body {
 			t.Errorf("%s is %d %s, want %d %s", code, response.Code, response.Body, want, body)
 		}
+		if status := httpapi.StatusOf(&quorate.Error{Code: code, OutcomeUnknown: true}); status != 504 {
+			t.Errorf("%s with an unknown outcome is %d, want 504", code, status)
+		}
 		if retry := response.Header().Get("Retry-After"); (retry == "1") != (code == quorate.CodeOverloaded) {
 			t.Errorf("%s has Retry-After %q", code, retry)
 		}
