@@ -173,11 +173,11 @@ func (l *surface) codes() {
 	}
 }
 
-// statusWithID returns the HTTP status of a command with an id that fails. Without an id, an unknown outcome has 504,
+// statusWithID returns the HTTP status of a command with an id that fails. Without an id, an unknown outcome has 504 for 503,
 // which corrects a wrong result of 6dd6c22: its 503 made stock clients apply the command twice.
 func statusWithID(err *quorate.Error) int {
-	if !err.OutcomeUnknown {
-		return httpapi.StatusOf(err)
+	if status := httpapi.StatusOf(err); status != http.StatusGatewayTimeout {
+		return status
 	}
 	failing := inmem.Func(func(context.Context, []quorate.Call) []quorate.Reply { return []quorate.Reply{{Err: err}} })
 	r, w := httptest.NewRequest(http.MethodPost, "/inc", strings.NewReader(`{"key":1}`)), httptest.NewRecorder()

@@ -44,22 +44,15 @@ func WriteResult(w http.ResponseWriter, result any, err error) {
 		send(w, http.StatusOK, append(body, "}\n"...))
 		return
 	}
-	sendFailure(w, customFailure(err))
+	sendFailure(w, failureOf(slog.Default(), err))
 }
 
 // WriteError writes an error like WriteResult. If the request is from an EventSource, which gives up permanently at
 // any status but 200, it writes a temporary error as an event instead. Use it in front of ServeWatch.
 func WriteError(w http.ResponseWriter, r *http.Request, err error) {
-	f := customFailure(err)
+	f := failureOf(slog.Default(), err)
 	if r.Method == http.MethodGet && acceptsEvents(r) {
 		f = f.ofQuery()
 	}
 	sendFailureTo(w, r, f)
-}
-
-// customFailure returns the failure in a handler of the user's own, whose error without a code need not be of a call.
-func customFailure(err error) failure {
-	f := failureOf(slog.Default(), err)
-	f.status = StatusOf(err)
-	return f
 }

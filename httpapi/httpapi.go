@@ -37,7 +37,7 @@
 //	outcome  not_applied or unknown, for commands and for status 503
 //	value    the current value, which can be null, for the code conflict
 //
-// A write without an Idempotency-Key whose outcome is unknown has the status 504, whatever its code. Status 503 says
+// A write without an Idempotency-Key whose outcome is unknown has the status 504 instead of 503, which says
 // that a retry is safe.
 //
 // ReadArgs, WriteResult, WriteError and StatusOf are for handlers of your own that answer like the built-in

@@ -72,8 +72,8 @@ func TestStatusOf(t *testing.T) {
 		if response.Code != want || response.Body.String() != body {
 			t.Errorf("%s is %d %s, want %d %s", code, response.Code, response.Body, want, body)
 		}
-		if status := httpapi.StatusOf(&quorate.Error{Code: code, OutcomeUnknown: true}); status != 504 {
-			t.Errorf("%s with an unknown outcome is %d, want 504", code, status)
+		if status := httpapi.StatusOf(&quorate.Error{Code: code, OutcomeUnknown: true}); status != withoutID(want) {
+			t.Errorf("%s with an unknown outcome is %d, want %d", code, status, withoutID(want))
 		}
 		if retry := response.Header().Get("Retry-After"); (retry == "1") != (code == quorate.CodeOverloaded) {
 			t.Errorf("%s has Retry-After %q", code, retry)
@@ -121,7 +121,7 @@ func TestHandler_ExecutorWithoutReply(t *testing.T) {
 		Log:      slog.New(slog.NewTextHandler(&log, nil)),
 	}).Handler()
 	response := post(api, "/inc", `{"key":1}`)
-	if response.Code != 504 || !strings.Contains(response.Body.String(), `"outcome":"unknown"`) {
+	if response.Code != 500 || !strings.Contains(response.Body.String(), `"outcome":"unknown"`) {
 		t.Errorf("got %d %s", response.Code, response.Body)
 	}
 	if !strings.Contains(log.String(), "0 replies to one call") {
@@ -138,7 +138,7 @@ func TestHandler_Panic(t *testing.T) {
 	}).Handler()
 	response := post(api, "/inc", `{"key":1}`)
 	const want = `{"error":"internal error; see the node's log","code":"internal","outcome":"unknown"}` + "\n"
-	if response.Code != 504 || response.Body.String() != want {
+	if response.Code != 500 || response.Body.String() != want {
 		t.Errorf("got %d %s", response.Code, response.Body)
 	}
 	if !strings.Contains(log.String(), "secret") || !strings.Contains(log.String(), "httpapi_test.go") {

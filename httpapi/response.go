@@ -20,16 +20,17 @@ import (
 // StatusOf returns the HTTP status of an error, and 200 for nil. A code that package quorate does
 // not define is one of a service: the state did not allow what the call asked for, so it is 409.
 //
-// An error whose outcome is unknown has 504, whatever its code: common HTTP clients repeat any request after 503,
+// An error whose outcome is unknown has 504 instead of 503: common HTTP clients repeat any request after 503,
 // and would apply a command twice.
 func StatusOf(err error) int {
-	switch {
-	case err == nil:
+	if err == nil {
 		return http.StatusOK
-	case quorate.OutcomeUnknown(err):
+	}
+	status := statusOfCode(quorate.CodeOf(err))
+	if status == http.StatusServiceUnavailable && quorate.OutcomeUnknown(err) {
 		return http.StatusGatewayTimeout
 	}
-	return statusOfCode(quorate.CodeOf(err))
+	return status
 }
 
 // statusOfCode returns the status of an error after which a retry cannot apply a command twice.
@@ -248,20 +249,7 @@ func (s *Server) sendPanic(w http.ResponseWriter, r *http.Request) {
 	if w.Header().Get("Content-Length") != "" { // set by send
 		panic(http.ErrAbortHandler) // the client must not take a partial response for a complete one
 	}
-	f := failureOf(s.config.Log, &internalError)
-	if s.isRepeatable(r) {
-		f = f.repeatable()
-	}
-	sendFailure(w, f)
-}
-
-// isRepeatable reports whether a request is known to be safe to repeat.
-func (s *Server) isRepeatable(r *http.Request) bool {
-	if r.Method == http.MethodGet || r.Method == http.MethodHead {
-		return true
-	}
-	op, ok := s.lookup(strings.TrimPrefix(strings.TrimPrefix(r.URL.Path, "/v1/"), "/"))
-	return ok && (!op.Writes() || r.Header.Get(idHeader) != "")
+	sendFailure(w, failure{status: http.StatusInternalServerError, err: internalError, effect: true})
 }
 
 // discardBytesMax bounds what is read of the body of a request that was refused.

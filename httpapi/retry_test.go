@@ -48,6 +48,14 @@ func failing(err error) http.Handler {
 	}).Handler()
 }
 
+// withoutID returns the status of an unknown outcome without an id, given the one with an id.
+func withoutID(status int) int {
+	if status == 503 {
+		return 504
+	}
+	return status
+}
+
 // Stock clients repeat a request after 503 or 429, or with Retry-After.
 func TestUnknownOutcome_IsNotRetriedWithoutAnID(t *testing.T) {
 	const id = "Idempotency-Key: a"
@@ -56,17 +64,17 @@ func TestUnknownOutcome_IsNotRetriedWithoutAnID(t *testing.T) {
 		unknown(quorate.CodeUnavailable): 503, unknown(quorate.CodeOverloaded): 503, unknown(quorate.CodeTooLarge): 413,
 		unknown(quorate.CodeInternal): 500, errors.New("no code"): 500, nil: 500,
 	} {
-		api := failing(err)
+		api, unsafe := failing(err), withoutID(safe)
 		for _, c := range []struct {
 			request, header string
 			want            int
 		}{
-			{`POST /inc {"key":1}`, "", 504},
-			{`POST /v1/Mput {"pairs":[1,1]}`, "", 504},
-			{`POST /txn {"then":[{"inc":{"key":1}}]}`, "", 504},
-			{`POST /v1/members/remove {"member":"n1"}`, id, 504}, // it ignores the id
-			{`POST /v1/members/make-leader {"member":"n1"}`, "", 504},
-			{`POST /v1/upgrade/finish`, "", 504},
+			{`POST /inc {"key":1}`, "", unsafe},
+			{`POST /v1/Mput {"pairs":[1,1]}`, "", unsafe},
+			{`POST /txn {"then":[{"inc":{"key":1}}]}`, "", unsafe},
+			{`POST /v1/members/remove {"member":"n1"}`, id, unsafe}, // it ignores the id
+			{`POST /v1/members/make-leader {"member":"n1"}`, "", unsafe},
+			{`POST /v1/upgrade/finish`, "", unsafe},
 			{`POST /inc {"key":1}`, id, safe},
 			{`POST /get {"key":1}`, "", safe},
 		} {
