@@ -41,6 +41,8 @@ func samplesOf(t *testing.T, f *pflag.Flag) samples {
 		return samples{"77ms", "88s", "soon"}
 	case "uint64", "uint":
 		return samples{"77", "88", "-1"}
+	case "int":
+		return samples{"77", "-88", "high"}
 	case "entry|time":
 		return samples{"77", "2026-12-21T14:03:52Z", "yesterday"}
 	case "bool":

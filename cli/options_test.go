@@ -70,8 +70,9 @@ func TestOwnCode_Fails(t *testing.T) {
 		{task, "--resp=", "task 1: broken"},
 	} {
 		got := runWith(t, c.options, "dev", "--data-dir", t.TempDir(), "--http=127.0.0.1:0", "--resp=", "--peer", nobody(t), c.flag)
-		if got.exit != 1 || strings.Count(got.log, c.want) != 1 {
-			t.Errorf("%+v, want %q once", got, c.want)
+		lastLine := got.log[strings.LastIndex(strings.TrimSuffix(got.log, "\n"), "\n")+1:]
+		if got.exit != 1 || !strings.Contains(lastLine, c.want) {
+			t.Errorf("%+v, want %q in the last line", got, c.want)
 		}
 	}
 }
