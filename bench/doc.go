@@ -6,6 +6,7 @@
 //	counter              the same small service on four systems, for the table in docs/GUIDE.md
 //	internal/program     command line, data directory and exit of both programs
 //	internal/cluster     starts and stops the nodes of each system
+//	internal/delay       delays the bytes between nodes, and their syncs
 //	internal/member      runs a node inside a copy of the benchmark program
 //	internal/floor       three nodes that replicate and do nothing else: how much of a target is left
 //	internal/fill        stores many keys fast

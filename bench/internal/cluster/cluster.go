@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -43,6 +44,9 @@ type Node struct {
 type Cluster struct {
 	Nodes []*Node
 
+	conditions Conditions
+	delays     []io.Closer // what causes the conditions
+
 	dir   string
 	ready func(ctx context.Context, n *Node) error
 	leads func(ctx context.Context, n *Node) (bool, error)
@@ -72,10 +76,9 @@ func (c *Cluster) logOf(i int) string { return filepath.Join(c.dir, fmt.Sprintf(
 // start starts all nodes and waits until they are ready and one is the leader. If that fails, it
 // closes the cluster.
 func (c *Cluster) start(ctx context.Context) (*Cluster, error) {
-	for _, n := range c.Nodes {
-		if err := n.Start(); err != nil {
-			return nil, errors.Join(err, c.Close())
-		}
+	err := c.launch()
+	if err != nil {
+		return nil, errors.Join(err, c.Close())
 	}
 	for _, n := range c.Nodes {
 		if err := c.Ready(ctx, n); err != nil {
@@ -146,6 +149,10 @@ func (c *Cluster) Close() error {
 			n.member.close()
 		}
 	}
+	for _, d := range c.delays {
+		errs = append(errs, d.Close())
+	}
+	c.delays = nil
 	return errors.Join(append(errs, os.RemoveAll(c.dir))...)
 }
 

@@ -17,27 +17,32 @@ import (
 // Etcd starts three members of etcd 3.7 with the highest database quota that etcd recommends. main
 // must call member.Main first.
 func Etcd(ctx context.Context, dir string) (*Cluster, error) {
-	return members(ctx, dir, "etcd")
+	return Conditions{}.Etcd(ctx, dir)
+}
+
+// Etcd is like the function Etcd, under the conditions.
+func (under Conditions) Etcd(ctx context.Context, dir string) (*Cluster, error) {
+	return under.members(ctx, dir, "etcd")
 }
 
 // Dragonboat starts three hosts with one shard. See Load. main must call member.Main first.
 func Dragonboat(ctx context.Context, dir string) (*Cluster, error) {
-	return members(ctx, dir, "dragonboat")
+	return Conditions{}.members(ctx, dir, "dragonboat")
 }
 
 // QuorateInProcess starts three processes with Quorate as a library. See Load. main must call
 // member.Main first.
 func QuorateInProcess(ctx context.Context, dir string) (*Cluster, error) {
-	return members(ctx, dir, "quorate")
+	return Conditions{}.members(ctx, dir, "quorate")
 }
 
 // Floor starts three nodes of package floor. main must call member.Main first.
 func Floor(ctx context.Context, dir string) (*Cluster, error) {
-	return members(ctx, dir, "floor")
+	return Conditions{}.members(ctx, dir, "floor")
 }
 
 // members starts copies of this program that run members of a system.
-func members(ctx context.Context, dir, system string) (*Cluster, error) {
+func (under Conditions) members(ctx context.Context, dir, system string) (*Cluster, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, fmt.Errorf("find the executable of this program: %w", err)
@@ -46,15 +51,20 @@ func members(ctx context.Context, dir, system string) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	addrs, err := FreeAddrs(2 * Size)
+	c.conditions = under
+	addrs, err := FreeAddrs(3 * Size)
+	if err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
+	peers, err := c.link(addrs[:Size], addrs[2*Size:])
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	for i, n := range c.Nodes {
-		config := member.Config{System: system, Dir: n.Dir, ID: i, Peers: addrs[:Size]}
+		config := member.Config{System: system, Dir: n.Dir, ID: i, Peers: peers}
 		switch client := addrs[Size+i]; system {
 		case "etcd":
-			n.Client, config.Client = client, client
+			n.Client, config.Client, config.Listen = client, client, addrs[i]
 		case "floor":
 			n.RESP, config.Client = client, client
 		}

@@ -48,20 +48,30 @@ func Sources(ctx context.Context) (string, error) {
 // Quorate starts three processes of a program quorate with all servers. flags are passed to its
 // command serve.
 func Quorate(ctx context.Context, dir, binary string, flags ...string) (*Cluster, error) {
+	return Conditions{}.Quorate(ctx, dir, binary, flags...)
+}
+
+// Quorate is like the function Quorate, under the conditions.
+func (under Conditions) Quorate(ctx context.Context, dir, binary string, flags ...string) (*Cluster, error) {
 	c, err := newCluster(dir, Size)
 	if err != nil {
 		return nil, err
 	}
-	addrs, err := FreeAddrs(3 * Size)
+	c.conditions = under
+	addrs, err := FreeAddrs(4 * Size)
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
-	peers := addrs[2*Size:]
+	listen := addrs[2*Size : 3*Size]
+	peers, err := c.link(listen, addrs[3*Size:])
+	if err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
 	for i, n := range c.Nodes {
 		n.RESP, n.HTTP = addrs[i], addrs[Size+i]
 		n.Process = newProcess(c.logOf(i), binary, append([]string{
 			"serve", "--data-dir", n.Dir, "--log-format", "text",
-			"--http", n.HTTP, "--resp", n.RESP, "--peer", peers[i], "--join", strings.Join(peers, ","),
+			"--http", n.HTTP, "--resp", n.RESP, "--peer", listen[i], "--advertise", peers[i], "--join", strings.Join(peers, ","),
 		}, flags...)...)
 	}
 	c.ready = func(ctx context.Context, n *Node) error {

@@ -1,11 +1,13 @@
 // Package loop is a closed-loop load generator: each caller makes its next call as soon as the last
-// one is answered. Only calls that are answered inside the measured window count.
+// one is answered, or after a random pause. Only calls that are answered inside the measured window
+// count.
 package loop
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,6 +24,9 @@ type Plan struct {
 	Callers int
 	// Warmup is the time before the measured window, and Duration its length.
 	Warmup, Duration time.Duration
+	// Pause is the mean of a random pause before each call, which is not part of its latency. The
+	// distribution is exponential, as between the calls of independent users. Default: no pause.
+	Pause time.Duration
 	// Open prepares a caller. It may return a function that closes it.
 	Open func(caller int) (call Call, end func(), err error)
 	// Refused reports whether an error means that the system is overloaded. These calls are
@@ -143,6 +148,12 @@ func waitUntil(ctx context.Context, t time.Time) {
 // call is the loop of one caller.
 func (r *run) call(ctx context.Context, call Call, in *shard) {
 	for ctx.Err() == nil {
+		if r.plan.Pause > 0 {
+			waitUntil(ctx, time.Now().Add(time.Duration(rand.ExpFloat64()*float64(r.plan.Pause))))
+			if ctx.Err() != nil {
+				return
+			}
+		}
 		began := time.Now()
 		err := call(ctx)
 		ended := time.Now()

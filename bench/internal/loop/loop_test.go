@@ -134,3 +134,20 @@ func TestRun_OpenFails(t *testing.T) {
 		t.Errorf("got %v, and %d of 2 callers were closed", err, ended)
 	}
 }
+
+func TestRun_Pause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		call := func(context.Context) error {
+			time.Sleep(time.Millisecond)
+			return nil
+		}
+		r, err := loop.Run(t.Context(), loop.Plan{
+			Callers: 10, Duration: 10 * time.Second, Pause: 9 * time.Millisecond,
+			Open: func(int) (loop.Call, func(), error) { return call, nil, nil },
+		})
+		// The range of the rate is more than 20 standard deviations to each side.
+		if err != nil || r.Max != time.Millisecond || r.Rate() < 800 || r.Rate() > 1200 {
+			t.Errorf("got %+v, %v; want about 1,000 calls a second of 1 ms", r, err)
+		}
+	})
+}

@@ -28,7 +28,7 @@ func openEtcd(config Config) (member, error) {
 	c.QuotaBackendBytes = etcdQuota
 	client, peer := etcdURL(config.Client), etcdURL(config.Peers[config.ID])
 	c.ListenClientUrls, c.AdvertiseClientUrls = client, client
-	c.ListenPeerUrls, c.AdvertisePeerUrls = peer, peer
+	c.ListenPeerUrls, c.AdvertisePeerUrls = etcdURL(config.Listen), peer
 	var first []string
 	for i, addr := range config.Peers {
 		first = append(first, etcdName(i)+"=http://"+addr)

@@ -36,6 +36,9 @@ type Config struct {
 	ID int
 	// Peers contains the addresses for connections between nodes.
 	Peers []string
+	// Listen is the address on which etcd listens for its peers. It differs from that in Peers
+	// behind a link with a delay.
+	Listen string `json:",omitempty"`
 	// Client is the address of the client API of etcd or the floor.
 	Client string `json:",omitempty"`
 }

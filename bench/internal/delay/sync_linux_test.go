@@ -1,0 +1,36 @@
+package delay_test
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/quorate/quorate/bench/internal/delay"
+)
+
+func TestSyncs_DelaysChild(t *testing.T) {
+	const by = 100 * time.Millisecond
+	path := filepath.Join(t.TempDir(), "file")
+	for _, call := range []string{"fsync", "fdatasync"} {
+		cmd := exec.Command("dd", "if="+os.DevNull, "of="+path, "conv="+call)
+		began := time.Now()
+		syncs, err := delay.Syncs(by, cmd.Start)
+		if errors.Is(err, errors.ErrUnsupported) {
+			t.Skip(err)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = cmd.Wait()
+		if took := time.Since(began); err != nil || took < by {
+			t.Errorf("%s took %v, %v; want at least %v", call, took, err, by)
+		}
+		err = syncs.Close()
+		if err != nil {
+			t.Error(err)
+		}
+	}
+}

@@ -1,0 +1,15 @@
+//go:build !linux
+
+package delay
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"time"
+)
+
+// Syncs returns errors.ErrUnsupported, because only Linux can delay the syncs of a process.
+func Syncs(time.Duration, func() error) (io.Closer, error) {
+	return nil, fmt.Errorf("delay syncs without Linux: %w", errors.ErrUnsupported)
+}
