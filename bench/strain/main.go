@@ -42,14 +42,19 @@ func parse(args []string) (config, error) {
 	flags := program.NewFlags("strain", "scenarios", "smaller scenarios, in less than 4 minutes")
 	binary := flags.String("binary", "", "path of the program quorate to measure (default: built from this tree)")
 	before := flags.String("before", "", "path of an earlier program quorate, for the scenario versions")
+	hold := flags.Duration("hold", 0, "keep ten times the saturating load for this long at the end of each overload scenario")
 	options, err := flags.Parse(args)
 	if err != nil {
 		return config{}, err
+	}
+	if *hold < 0 {
+		return config{}, flags.Refuse("-hold must not be negative")
 	}
 	w := config{Options: options, size: full(), binary: *binary, before: *before}
 	if w.Quick {
 		w.size = quick()
 	}
+	w.size.hold = *hold
 	return w, nil
 }
 

@@ -151,7 +151,27 @@ func (l *runner) overload(ctx context.Context, callers []int, call func(callers 
 		return nil
 	})
 	l.showOverload(counts, all)
+	if err != nil || l.hold == 0 {
+		return counts, err
+	}
+	l.logf("%d callers for %v", counts[1], l.hold)
+	held, err := call(counts[1], l.hold)
+	if err == nil {
+		l.showHeld(counts[1], held)
+	}
 	return counts, err
+}
+
+// showHeld shows the result of the long measurement under overload.
+func (l *runner) showHeld(callers int, held callersResult) {
+	name := fmt.Sprintf("%s callers for %v", report.Count(float64(callers)), l.hold)
+	l.out.show(name, "/s", held.rate)
+	l.out.show(name+": p99", "ms", held.p99)
+	l.out.show(name+": refused, "+notApplied, "", float64(held.refused))
+	l.out.showTarget(name+": failed with unknown outcome", "", atMost(0), float64(held.uncertain))
+	if held.uncertain > 0 {
+		l.notef("%s: first call with unknown outcome: %s", name, held.first)
+	}
 }
 
 // search returns the median throughput for each number of callers.

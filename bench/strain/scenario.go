@@ -18,6 +18,8 @@ type size struct {
 	rounds int
 	// warmup is the time before a measurement, and duration its length.
 	warmup, duration time.Duration
+	// hold is the length of one more measurement under overload, or 0 for none.
+	hold time.Duration
 	// keysFew and keysMany are compared. The others are the number of keys in one scenario.
 	keysFew, keysMany, keysMemory, keysSnapshots, keysRestart int
 	// callers are the numbers of callers to try, in rising order. Ten times the last one must fit the
@@ -79,7 +81,7 @@ func scenarios() []scenario {
 		{"overload in process", "The same with goroutines in the process of the leader, where Quorate is a library. Refused calls found a full queue and are not_applied. " +
 			"Other failures are counted separately.", overloadInProcess},
 		{versions, "`quorate bench` alternates between a cluster of this program and one of the program of `-before`, each with its own client. CPU is that of " +
-			"all three nodes for a call. There are no pauses, so what a cluster flushes after its turn counts against the other one.", strainVersions},
+			"all three nodes for a call, and peak memory that of the largest process during a turn. There are no pauses, so what a cluster flushes after its turn counts against the other one.", strainVersions},
 		{"build", "The program is built as for a release, without cgo and without symbols, with an empty build cache.", strainBuild},
 	}
 }

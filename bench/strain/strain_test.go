@@ -145,7 +145,7 @@ func TestRun_SmallScenarios(t *testing.T) {
 		binary:  binary,
 		before:  binary,
 		size: size{
-			rounds: 1, warmup: 50 * time.Millisecond, duration: 200 * time.Millisecond,
+			rounds: 1, warmup: 50 * time.Millisecond, duration: 200 * time.Millisecond, hold: 300 * time.Millisecond,
 			keysFew: 100, keysRestart: 1000, callers: []int{2, 8},
 		},
 	}
@@ -156,7 +156,10 @@ func TestRun_SmallScenarios(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"| start after SIGTERM |", "| first write after killing all nodes |", "| callers at saturation |", "| elections | 0 |", "| HTTP, 256 writers: rate, now : before |"} {
+	for _, want := range []string{
+		"| start after SIGTERM |", "| first write after killing all nodes |", "| callers at saturation |", "| elections | 0 |", "| HTTP, 256 writers: rate, now : before |",
+		"| HTTP, 256 writers: peak memory, now : before |", " callers for 300ms: p99 |",
+	} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("the report does not contain %q:\n%s", want, page)
 		}

@@ -44,10 +44,11 @@ func strainVersions(ctx context.Context, l *runner) error {
 		{"Go client, 256 readers", "go", 256, []string{"--mix", "get"}},
 		{"HTTP, 256 writers", "http", 256, nil},
 	} {
-		var rates, cpus [2][]float64
+		var rates, cpus, peaks [2][]float64
 		for pair := range l.rounds * pairsPerRound {
 			for _, i := range []int{pair % 2, 1 - pair%2} {
 				l.binary = binaries[i]
+				usage.ResetPeak(pids[i]...)
 				began, _ := usage.Of(pids[i]...)
 				result, err := l.bench(ctx, load{
 					proto: row.proto, addr: map[string]string{"resp": leaders[i].RESP, "go": leaders[i].RESP, "http": leaders[i].HTTP}[row.proto],
@@ -65,10 +66,12 @@ func strainVersions(ctx context.Context, l *runner) error {
 				}
 				rates[i] = append(rates[i], result.Rate)
 				cpus[i] = append(cpus[i], ended.Since(began).CPU.Seconds()/float64(result.Answered))
+				peaks[i] = append(peaks[i], float64(ended.Peak))
 			}
 		}
 		l.out.show(row.name+": rate, now : before", "×", ratios(rates[1], rates[0])...)
 		l.out.show(row.name+": CPU, now : before", "×", ratios(cpus[1], cpus[0])...)
+		l.out.show(row.name+": peak memory, now : before", "×", ratios(peaks[1], peaks[0])...)
 	}
 	return nil
 }
