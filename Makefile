@@ -58,13 +58,13 @@ release:
 manifests:
 	helm template quorate deploy/helm/quorate > deploy/kubernetes/quorate.yaml
 
-# Quorate beside etcd, dragonboat and redis-server, in about a quarter of an
-# hour: tables, figures and a chart in bench/results. A first look:
+# Quorate beside etcd, dragonboat and redis-server, in about 35
+# minutes: tables, figures and a chart in bench/results. A first look:
 # make bench BENCH=-quick
 bench:
 	go -C bench run ./peers $(BENCH)
 
 # The limits of Quorate itself: many keys, memory, snapshots, restarts, overload.
-# About as long; a first look: make strain BENCH=-quick
+# A quarter of an hour; a first look: make strain BENCH=-quick
 strain:
 	go -C bench run ./strain $(BENCH)

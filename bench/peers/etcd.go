@@ -19,22 +19,15 @@ import (
 // this do not help.
 const etcdConns = 16
 
-// openEtcd returns one client per connection, to the leader or spread over all nodes.
-func openEtcd(ctx context.Context, c *cluster.Cluster, spread bool) (clients []*clientv3.Client, end func(), err error) {
+// openEtcd returns one client per connection, spread over the nodes.
+func openEtcd(nodes []*cluster.Node) (clients []*clientv3.Client, end func(), err error) {
 	end = func() {
 		for _, client := range clients {
 			_ = client.Close() // no calls are running
 		}
 	}
-	leader, err := c.Leader(ctx)
-	if err != nil {
-		return nil, end, err
-	}
 	for i := range etcdConns {
-		addr := leader.Client
-		if spread {
-			addr = c.Nodes[i%len(c.Nodes)].Client
-		}
+		addr := nodes[i%len(nodes)].Client
 		client, err := clientv3.New(clientv3.Config{Endpoints: []string{addr}, Logger: zap.NewNop()})
 		if err != nil {
 			end()
@@ -46,7 +39,18 @@ func openEtcd(ctx context.Context, c *cluster.Cluster, spread bool) (clients []*
 }
 
 func measureEtcd(ctx context.Context, c *cluster.Cluster, w workload, p pace, m *meter) (figure, error) {
-	clients, end, err := openEtcd(ctx, c, w.spread)
+	if w.api == apiScene {
+		return measureScene(ctx, c, w, p, m, openEtcdStore)
+	}
+	leader, err := c.Leader(ctx)
+	if err != nil {
+		return figure{}, err
+	}
+	nodes := []*cluster.Node{leader}
+	if w.spread {
+		nodes = c.Nodes
+	}
+	clients, end, err := openEtcd(nodes)
 	if err != nil {
 		return figure{}, err
 	}

@@ -34,7 +34,7 @@ func measureHTTP(ctx context.Context, c *cluster.Cluster, w workload, p pace, m 
 // measureLoop runs a workload with package loop.
 func measureLoop(ctx context.Context, w workload, p pace, m *meter, open func(caller int) (loop.Call, func(), error)) (figure, error) {
 	result, err := loop.Run(ctx, loop.Plan{
-		Callers: w.callers, Warmup: p.warmup, Duration: p.duration,
+		Callers: w.callers, Warmup: p.warmup, Duration: p.duration, Pause: w.pause(),
 		Open: open, Began: m.open, Ended: m.close,
 	})
 	if err != nil {

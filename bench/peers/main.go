@@ -2,11 +2,11 @@
 // the same workloads on one machine, and sync every write to disk before they answer. So does package
 // floor, which replicates and does nothing else.
 //
-//	go -C bench run ./peers            takes about 15 minutes
-//	go -C bench run ./peers -quick     takes less than 5 minutes, for a first look
+//	go -C bench run ./peers            takes about 35 minutes
+//	go -C bench run ./peers -quick     takes about 10 minutes, for a first look
 //
-// The workloads are in workload.go, and the systems in system.go. In every round, each group of
-// workloads runs on each of its systems, one system after the other, and the order changes from
+// The workloads are in workload.go and scene.go, and the systems in system.go. In every round, each
+// group runs on each of its systems, one system after the other, and the order changes from
 // round to round. Each time a new cluster starts and stops, so that no idle system uses the
 // machine, and all see the same drift. The result is the median over the rounds, and for
 // comparisons the median of the ratios within each round.
@@ -41,12 +41,12 @@ type plan struct {
 // pace is the length of a measurement.
 type pace struct{ warmup, duration time.Duration }
 
-// quickSeconds is the length of a measurement with -quick. 45 of them in three rounds take 2
-// minutes with warm-ups, and starting the clusters takes another 2.
+// quickSeconds is the length of a measurement with -quick. About 110 of them in three rounds take 6
+// minutes with warm-ups, and starting the clusters takes another 4.
 const quickSeconds = 0.7
 
 func parse(args []string) (plan, error) {
-	flags := program.NewFlags("peers", "workloads", "0.7 seconds per measurement, in less than 5 minutes")
+	flags := program.NewFlags("peers", "workloads", "0.7 seconds per measurement, in about 10 minutes")
 	rounds := flags.Int("rounds", 3, "number of rounds")
 	seconds := flags.Float64("seconds", 5, "length of a measurement (with -quick: 0.7)")
 	options, err := flags.Parse(args)

@@ -108,7 +108,7 @@ func measureAll(ctx context.Context, p plan, to *results) error {
 		fmt.Fprintln(os.Stderr, line)
 	}
 	var chosen []workload
-	for _, w := range workloads() {
+	for _, w := range append(workloads(), scenes()...) {
 		if p.Only.MatchString(w.name) {
 			chosen = append(chosen, w)
 		}
@@ -156,8 +156,8 @@ func rotated[T any](list []T, by int) []T {
 
 // measureGroup runs workloads on a new cluster.
 func measureGroup(ctx context.Context, p plan, s system, group []workload) []figure {
-	c, err := s.start(ctx, p.Dir)
-	if err == nil && slices.ContainsFunc(group, func(w workload) bool { return w.op == opRead }) {
+	c, err := s.start(ctx, p.Dir, group[0].under)
+	if err == nil && slices.ContainsFunc(group, func(w workload) bool { return w.op == opRead && w.api != apiScene }) {
 		if err = s.fill(ctx, c); err != nil {
 			err = errors.Join(fmt.Errorf("fill: %w", err), c.Close())
 		}

@@ -14,9 +14,12 @@ func markdown(r *results) string {
 	var b strings.Builder
 	rounds := r.rounds()
 	head(&b, r)
-	throughput(&b, r, rounds)
-	reached(&b, r, rounds)
-	costs(&b, r, rounds)
+	if len(r.measured()) > 0 {
+		throughput(&b, r, rounds)
+		reached(&b, r, rounds)
+		costs(&b, r, rounds)
+	}
+	sceneTable(&b, r, rounds)
 	how(&b, r)
 	return b.String()
 }
@@ -197,7 +200,7 @@ func how(b *strings.Builder, r *results) {
 
 // line describes a figure in the log.
 func line(f figure) string {
-	text := fmt.Sprintf("round %d  %-28s %-18s ", f.Round, f.Work, f.System)
+	text := fmt.Sprintf("round %d  %-54s %-18s ", f.Round, f.Work, f.System)
 	if f.Error != "" {
 		return text + "void: " + f.Error
 	}

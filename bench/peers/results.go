@@ -127,9 +127,12 @@ func column[T any](figures []figure, value func(figure) T) []T {
 	return all
 }
 
-// measured returns the workloads that have figures, in order.
-func (r *results) measured() []workload {
-	return slices.DeleteFunc(workloads(), func(w workload) bool {
+// measured returns the workloads on plain loopback that have figures, in order.
+func (r *results) measured() []workload { return r.among(workloads()) }
+
+// among removes the workloads without figures from works.
+func (r *results) among(works []workload) []workload {
+	return slices.DeleteFunc(works, func(w workload) bool {
 		return !slices.ContainsFunc(r.Figures, func(f figure) bool { return f.Work == w.name })
 	})
 }
@@ -160,6 +163,9 @@ func write(r *results, folder string) error {
 		return err
 	}
 	files := map[string][]byte{"peers.md": []byte(page), "peers.json": raw}
+	if len(r.measured()) == 0 {
+		return report.Save(folder, files) // the chart has no scenes
+	}
 	for name, form := range chartForms {
 		if files[name], err = chart(r, form); err != nil {
 			return fmt.Errorf("draw %s: %w", name, err)

@@ -26,13 +26,23 @@ type system struct {
 	name string
 	// about describes the configuration in the report.
 	about string
-	start func(ctx context.Context, dir string) (*cluster.Cluster, error)
+	start starter
 	// measure runs a workload, and opens and closes the meter with the measured window.
 	measure func(ctx context.Context, c *cluster.Cluster, w workload, p pace, m *meter) (figure, error)
 	// fill stores all keys that are read.
 	fill func(ctx context.Context, c *cluster.Cluster) error
 	// does reports whether the system supports a workload.
 	does func(w workload) bool
+}
+
+// starter starts a cluster.
+type starter func(ctx context.Context, dir string, under cluster.Conditions) (*cluster.Cluster, error)
+
+// plain returns the starter of a system that runs no scenes, and so has no conditions.
+func plain(start func(context.Context, string) (*cluster.Cluster, error)) starter {
+	return func(ctx context.Context, dir string, _ cluster.Conditions) (*cluster.Cluster, error) {
+		return start(ctx, dir)
+	}
 }
 
 // systems returns the systems that are available, and a line for each of the others.
@@ -62,8 +72,8 @@ func quorateSystem(ctx context.Context, dir string) (system, error) {
 	if err != nil {
 		return s, err
 	}
-	s.start = func(ctx context.Context, dir string) (*cluster.Cluster, error) {
-		return cluster.Quorate(ctx, dir, binary)
+	s.start = func(ctx context.Context, dir string, under cluster.Conditions) (*cluster.Cluster, error) {
+		return under.Quorate(ctx, dir, binary)
 	}
 	return s, hasRedisBenchmark()
 }
@@ -72,6 +82,8 @@ func measureQuorate(ctx context.Context, c *cluster.Cluster, w workload, p pace,
 	switch w.api {
 	case apiHTTP:
 		return measureHTTP(ctx, c, w, p, m)
+	case apiScene:
+		return measureScene(ctx, c, w, p, m, openQuorateStore)
 	case apiGo:
 		return measureClient(ctx, c, w, p, m)
 	}
@@ -83,10 +95,14 @@ func etcdSystem(context.Context, string) (system, error) {
 		name: etcd,
 		about: "three processes with the embedded server " + versionOf("go.etcd.io/etcd/server/v3") + ", defaults except for a quota of 8 GiB and a log of errors only; load from " +
 			"its own client, with 16 connections that the callers share, to the leader unless the workload says all nodes; an increment is a compare-and-swap loop",
-		start:   cluster.Etcd,
+		start: func(ctx context.Context, dir string, under cluster.Conditions) (*cluster.Cluster, error) {
+			return under.Etcd(ctx, dir)
+		},
 		measure: measureEtcd,
 		fill:    fillEtcd,
-		does:    func(w workload) bool { return w.api == apiClient && w.pipeline == 1 && w.op != opPing },
+		does: func(w workload) bool {
+			return w.api == apiScene || w.api == apiClient && w.pipeline == 1 && w.op != opPing
+		},
 	}, nil
 }
 
@@ -94,7 +110,7 @@ func redisSystem(context.Context, string) (system, error) {
 	s := system{
 		name:    redis,
 		about:   "**one** process, **not replicated**: " + redisVersion() + ", `appendonly yes`, `appendfsync always`, no snapshots, otherwise defaults; load from `redis-benchmark`",
-		start:   cluster.Redis,
+		start:   plain(cluster.Redis),
 		measure: measureRESP,
 		fill:    fillRESP,
 		does:    func(w workload) bool { return w.api == apiClient && (w.op == opWrite || w.name == pingWrite) },
@@ -110,7 +126,7 @@ func floorSystem(context.Context, string) (system, error) {
 		name: floor,
 		about: "three processes of `bench/internal/floor`, which only sync each SET on a majority and send one message for waiting GETs, " +
 			"without Raft and without a state; load from `redis-benchmark`",
-		start:   cluster.Floor,
+		start:   plain(cluster.Floor),
 		measure: measureRESP,
 		fill:    func(context.Context, *cluster.Cluster) error { return nil },
 		does:    func(w workload) bool { return w.api == apiClient && !w.spread && w.op != opHot && w.op != opMany },
@@ -121,7 +137,7 @@ func quorateInProcessSystem(context.Context, string) (system, error) {
 	return system{
 		name:    quorateInProcess,
 		about:   "three processes with Quorate as a library and its key-value service, with defaults; load from goroutines in the process of the leader, which also use its CPU",
-		start:   cluster.QuorateInProcess,
+		start:   plain(cluster.QuorateInProcess),
 		measure: measureInProcess,
 		does:    func(w workload) bool { return w.api == apiProcess },
 	}, nil
@@ -132,7 +148,7 @@ func dragonboatSystem(context.Context, string) (system, error) {
 		name: dragonboat,
 		about: "three processes with the library " + versionOf("github.com/lni/dragonboat/v4") + " and a map in memory, with defaults, and without snapshots and sessions, which is the fastest; load from " +
 			"goroutines with `SyncPropose` in the process of the leader, which also use its CPU",
-		start:   cluster.Dragonboat,
+		start:   plain(cluster.Dragonboat),
 		measure: measureInProcess,
 		does:    func(w workload) bool { return w.api == apiProcess },
 	}, nil

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 
+	"github.com/quorate/quorate/bench/internal/cluster"
 	"github.com/quorate/quorate/bench/internal/fill"
 )
 
@@ -29,6 +30,7 @@ const (
 	opPing  op = "PING"  // answered by the server itself: the limit of the sockets
 	opHot   op = "increment of one key"
 	opMany  op = "increment of 100,000 keys"
+	opJob   op = "job" // pushes a row to a queue, and claims the first
 )
 
 // api is the way in which calls reach the system.
@@ -39,6 +41,7 @@ const (
 	apiHTTP               // JSON over HTTP
 	apiGo                 // the Go client of Quorate
 	apiProcess            // goroutines in the process of the leader
+	apiScene              // the same loop for Quorate and etcd: see scene.go
 )
 
 // workload is one kind of load to measure.
@@ -58,12 +61,27 @@ type workload struct {
 	versus []string
 	// spread distributes the callers over all nodes. Otherwise they use the leader.
 	spread bool
+
+	// The other fields are for scenes.
+
+	// under contains the delays of the cluster, which are the same in a group.
+	under cluster.Conditions
+	// follower sends the calls to one follower.
+	follower bool
+	// independent callers pause at random between their calls.
+	independent bool
+	// valueBytes is the size of the written values. Default: that of value.
+	valueBytes int
+	// rows is the length of the queue.
+	rows int
+	// beside contains writers that run at the same time and are not counted, or is nil.
+	beside *workload
 }
 
 // PING is measured right after the writes and the reads that are compared with it, on the same node.
 const pingWrite, pingRead = "PING 256 after write", "PING 256 after read"
 
-// workloads returns all workloads in the order of the report.
+// workloads returns the workloads on plain loopback in the order of the report. See also scenes.
 func workloads() []workload {
 	var all []workload
 	add := func(group string, w workload) {
