@@ -26,7 +26,8 @@ func TestRemoveMember_WithoutAMajority_IsUnknown(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		c.isolate(leader)
 		// The first attempt ends while the node leads, the second one begins then, and the third one later.
-		for _, timeout := range []time.Duration{100 * time.Millisecond, 3 * time.Second, time.Second} {
+		// Before the change, the leader waits 300 ms for the status of the others.
+		for _, timeout := range []time.Duration{500 * time.Millisecond, 3 * time.Second, time.Second} {
 			if err := c.removeWithin(leader, leaving, timeout); !quorate.OutcomeUnknown(err) {
 				t.Errorf("within %v: %v, want an unknown outcome", timeout, err)
 			}
