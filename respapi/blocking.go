@@ -52,7 +52,7 @@ func (b *blockedCommand) run() (resp.Value, bool) {
 		b.watch() // even the first try may wait for a leader
 	}
 	if reply := b.try(); !reply.IsNull() {
-		return reply, true
+		return reply, !b.wasCanceled(reply)
 	}
 	b.watch()
 	for {
@@ -76,9 +76,14 @@ func (b *blockedCommand) run() (resp.Value, bool) {
 			c.server.blocked.wakeNext(b.waiter)
 		}
 		if wrong := reply.IsError() && reply.Prefix() == prefixType; !reply.IsNull() && !wrong {
-			return reply, true
+			return reply, !b.wasCanceled(reply)
 		}
 	}
+}
+
+// wasCanceled reports whether a try has failed after the client had closed the connection, which cancels the call.
+func (b *blockedCommand) wasCanceled(reply resp.Value) bool {
+	return reply.IsError() && b.input != nil && b.input.closed()
 }
 
 // watch begins to look for the end of the connection, unless it has begun.
