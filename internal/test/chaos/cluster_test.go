@@ -47,6 +47,8 @@ type settings struct {
 	resp bool
 	// wired connects the nodes through proxies. It requires own.
 	wired bool
+	// ailing gives the nodes disks that can have faults. It requires own.
+	ailing bool
 	// dir holds the data directories and the logs. Default: a temporary directory.
 	dir string
 }
@@ -76,6 +78,11 @@ func newCluster(t testing.TB, s settings) *cluster {
 	if s.resp {
 		for _, p := range c.nodes {
 			p.config.RESP = testkit.FreeAddr(t)
+		}
+	}
+	if s.ailing {
+		for _, p := range c.nodes {
+			p.config.DiskFault = p.config.Dir + ".fault"
 		}
 	}
 	if s.wired {
@@ -173,6 +180,8 @@ type status struct {
 	ID            string                 `json:"id"`
 	Role          string                 `json:"role"`
 	Leader        string                 `json:"leader"`
+	Term          uint64                 `json:"term"`
+	Revision      uint64                 `json:"revision"`
 	AppliedIndex  uint64                 `json:"applied_index"`
 	FirstIndex    uint64                 `json:"first_index"`
 	SnapshotIndex uint64                 `json:"snapshot_index"`

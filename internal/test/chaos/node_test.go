@@ -35,6 +35,8 @@ type nodeConfig struct {
 	TrailingEntries uint64
 	// Dials maps peer addresses to those of proxies. The program has no such setting.
 	Dials map[string]string
+	// DiskFault is a file that names the fault of the disk; empty for a disk without faults. The program has no such setting.
+	DiskFault string
 	// Release names one of releases, which this test binary runs instead of the built-in service.
 	Release string
 }
@@ -86,10 +88,14 @@ func (c nodeConfig) run() error {
 	if c.Release != "" {
 		service, table = releases[c.Release], respapi.Table{}
 	}
+	machine := platform.Platform{Dial: c.dial}
+	if c.DiskFault != "" {
+		machine.FS = newAilingDisk(c.DiskFault)
+	}
 	n, err := node.Start(service, platform.With(node.Config{
 		Dir: c.Dir, Peer: c.Peer, RESP: c.RESP, Join: c.Join, Log: log,
 		ElectionTimeout: c.ElectionTimeout, SnapshotEntries: c.SnapshotEntries, TrailingEntries: c.TrailingEntries,
-	}, platform.Platform{Dial: c.dial}))
+	}, machine))
 	if err != nil {
 		return err
 	}
