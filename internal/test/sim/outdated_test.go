@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -155,7 +156,11 @@ func (p *machine) outdated(image *vfs.MemFS) {
 			w.fail("outdated", "n%d has an older image of its disk and stores %v", p.index, m.logEntry)
 		}
 	}
+	had := votesOn(image)
 	d.onVote = func(v vote) {
+		if slices.Contains(had, v) {
+			return // each start writes the last vote again
+		}
 		w.fail("outdated", "n%d has an older image of its disk and votes in term %d for %s", p.index, v.term, v.candidate)
 	}
 	d.onBadWrite = func(error) {}

@@ -29,6 +29,17 @@ func readVote(b []byte) (vote, bool) {
 	return v, v.candidate != ""
 }
 
+// votesOn returns the votes in the copies of a disk's vote file.
+func votesOn(disk vfs.FS) (found []vote) {
+	file, _ := readAll(disk, logDir+"/vote") // a new disk has none
+	for _, block := range [][]byte{file, file[len(file)/2:]} {
+		if v, ok := readVote(block); ok {
+			found = append(found, v)
+		}
+	}
+	return found
+}
+
 // votes holds the durable votes of one machine by term, across restarts.
 type votes map[uint64]string
 
