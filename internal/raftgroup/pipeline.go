@@ -44,6 +44,9 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 	if err := p.transport.stall.Err(); err != nil {
 		return nil, err
 	}
+	if p.transport.hasSteppedDown(req.Term) {
+		return nil, raft.ErrNotLeader
+	}
 	trim(req)
 	p.transport.boundCommit(req)
 	f := &appendFuture{start: time.Now(), req: req, resp: resp, done: make(chan struct{})}

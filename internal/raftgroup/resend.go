@@ -54,6 +54,6 @@ func (t *raftTransport) pause(id raft.ServerID, term uint64, duration time.Durat
 // replicatesTo reports whether this node leads a term, and a node is a member.
 func (t *raftTransport) replicatesTo(id raft.ServerID, term uint64) bool {
 	state := t.raft.Load()
-	return state != nil && (*state).State() == raft.Leader && t.stable.term.Load() == term &&
+	return state != nil && !t.hasSteppedDown(term) &&
 		slices.ContainsFunc((*state).GetConfiguration().Configuration().Servers, func(s raft.Server) bool { return s.ID == id })
 }

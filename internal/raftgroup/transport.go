@@ -349,6 +349,9 @@ func (t *raftTransport) callControl(to raft.ServerID, method transport.Method, b
 
 // AppendEntries implements raft.Transport.
 func (t *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if t.hasSteppedDown(req.Term) {
+		return raft.ErrNotLeader
+	}
 	var answer []byte
 	var err error
 	sent, heartbeat := time.Now(), isHeartbeat(req)
@@ -375,6 +378,15 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, re
 		t.learnTerm(transport.NodeID(id), resp.Term)
 	}
 	return nil
+}
+
+// hasSteppedDown reports whether this node no longer leads a term.
+//
+// raft goes on sending heartbeats until the goroutine that replicates has returned (replication.go: replicate), and that
+// may wait for answers which never come. Followers that still hear those heartbeats would elect no successor.
+func (t *raftTransport) hasSteppedDown(term uint64) bool {
+	state := t.raft.Load()
+	return state != nil && ((*state).State() != raft.Leader || t.stable.term.Load() != term)
 }
 
 // learnTerm makes raft step down for a later term that a member has.

@@ -96,6 +96,22 @@ func (r *receiver) beat(t *testing.T, term uint64) {
 	mustSucceed(t, r.handleHeartbeat(in), <-answered)
 }
 
+// The transport has no network, so anything that it tried to send would panic.
+func TestTransport_SendsNothingAfterSteppingDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newReceiver(t, 5)
+		defer r.Close()
+		heartbeat := &raft.AppendEntriesRequest{Term: 5}
+		entries := &raft.AppendEntriesRequest{Term: 5, PrevLogEntry: 1, PrevLogTerm: 5}
+		_, pipelined := (&pipeline{transport: r.raftTransport}).AppendEntries(entries, nil)
+		for _, err := range []error{r.AppendEntries("other", "", heartbeat, nil), r.AppendEntries("other", "", entries, nil), pipelined} {
+			if !errors.Is(err, raft.ErrNotLeader) {
+				t.Errorf("got %v, want %v", err, raft.ErrNotLeader)
+			}
+		}
+	})
+}
+
 // This is H1: raft's heartbeat handler writes its state and term on the goroutine of the
 // connection. It may run only where it has nothing to write.
 func TestTransport_Heartbeat_Handler(t *testing.T) {
