@@ -237,6 +237,16 @@ func (f *logFile) Write(b []byte) (int, error) {
 	return f.File.Write(b)
 }
 
+// trailerBytes is the size of what follows the records of a batch.
+const trailerBytes = 8
+
+// has reports whether the file has these bytes at an offset already.
+func (f *logFile) has(b []byte, offset int64) bool {
+	stored := make([]byte, len(b))
+	n, _ := f.File.ReadAt(stored, offset)
+	return string(stored[:n]) == string(b)
+}
+
 // WriteAt implements vfs.File.
 func (f *logFile) WriteAt(b []byte, offset int64) (int, error) {
 	if err := f.disk.broken(false); err != nil {
@@ -245,7 +255,12 @@ func (f *logFile) WriteAt(b []byte, offset int64) (int, error) {
 	var marks []walRecord
 	if f.segment {
 		var err error
-		if marks, err = readWALRecords(b); err != nil {
+		marks, err = readWALRecords(b)
+		if err != nil && len(b) >= trailerBytes && f.has(b, offset) {
+			// Each start writes the last batch again, with whatever a crash has left in the place of its trailer.
+			marks, err = readWALRecords(b[:len(b)-trailerBytes])
+		}
+		if err != nil {
 			f.disk.onBadWrite(err)
 		}
 	}

@@ -238,7 +238,8 @@ func (w *simulation) removeDirectory(p *machine) {
 	case <-time.After(removedMax):
 		// It may have stopped serving and wait for calls in flight.
 	}
-	if err := l.node.Err(); err == nil || !strings.Contains(err.Error(), dataDir) {
+	// A node that was removed from its cluster may have stopped for that reason first.
+	if err := l.node.Err(); err == nil || !strings.Contains(err.Error(), dataDir) && !errors.Is(err, node.ErrRemoved) {
 		w.fail("directory", "%v after the data directory of n%d was removed, its error is: %v", removedMax, p.index, err)
 	}
 	p.mu.Lock()
