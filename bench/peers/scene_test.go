@@ -69,7 +69,7 @@ func TestMeasureGroup_Scenes(t *testing.T) {
 		for _, f := range measureGroup(t.Context(), p, s, group) {
 			t.Log(line(f))
 			if strings.Contains(f.Error, errors.ErrUnsupported.Error()) {
-				t.Skip(f.Error)
+				testkit.SkipMissing(t, "%s", f.Error)
 			}
 			// On a busy machine, the window may pass without an answer or with an election.
 			silent := f.Error != "" && strings.TrimSpace(strings.ReplaceAll(f.Error, "no call was answered", "")) == ""

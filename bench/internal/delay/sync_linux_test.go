@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/bench/internal/delay"
+	"github.com/quorate/quorate/internal/test/testkit"
 )
 
 func TestSyncs_DelaysChild(t *testing.T) {
@@ -19,7 +20,7 @@ func TestSyncs_DelaysChild(t *testing.T) {
 		began := time.Now()
 		syncs, err := delay.Syncs(by, cmd.Start)
 		if errors.Is(err, errors.ErrUnsupported) {
-			t.Skip(err)
+			testkit.SkipMissing(t, "%v", err)
 		}
 		if err != nil {
 			t.Fatal(err)
