@@ -239,6 +239,9 @@ func readAheadOfTheLeader(t *testing.T) (checked bool) {
 	c.start(has)
 	for range 100 {
 		v, err := quorate.Ask(t.Context(), c.nodes[has], kv.Get{Key: "hits"})
+		if err == nil && c.nodes[has].Status(t.Context()).Role == node.Leader {
+			return false // its newer term has deposed the leader, and it has won the election
+		}
 		if err == nil {
 			t.Fatalf("node %d returned %v, which the leader does not have", has, v)
 		}
