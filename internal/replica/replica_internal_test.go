@@ -42,6 +42,7 @@ func startAlone(t *testing.T) (r *Replica, stop func()) {
 		Self: self.ID, Initial: []transport.NodeID{self.ID}, Locate: func(transport.NodeID) string { return self.Addr },
 		StoredIndex: func(transport.NodeID) uint64 { return 0 }, SetStoredIndex: func(transport.NodeID, uint64) {},
 		Missing: func() string { return "" }, Name: func(id transport.NodeID) string { return string(id) }, Successors: func(transport.NodeID) []transport.NodeID { return nil },
+		Unheard: func() string { return "" }, NotReady: func(context.Context) map[transport.NodeID]string { return nil },
 	})
 	if err != nil {
 		t.Fatal(err)
