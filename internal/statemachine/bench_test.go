@@ -26,10 +26,15 @@ type benchLeader struct {
 
 func newBenchLeader(b testing.TB, limits statemachine.Limits) *benchLeader {
 	b.Helper()
+	return newBenchLeaderOf(b, kv.Service, limits)
+}
+
+func newBenchLeaderOf(b testing.TB, service *quorate.Service, limits statemachine.Limits) *benchLeader {
+	b.Helper()
 	log := slog.New(slog.DiscardHandler)
 	s, err := storage.Open(storage.Options{FS: vfs.Default, Dir: b.TempDir(), Log: log})
 	must(b, err)
-	m := statemachine.New(statemachine.Config{Service: kv.Service, Store: s, Limits: limits, Log: log, Timeout: time.Hour})
+	m := statemachine.New(statemachine.Config{Service: service, Store: s, Limits: limits, Log: log, Timeout: time.Hour})
 	b.Cleanup(func() { must(b, m.Close()) })
 	return &benchLeader{Machine: m, stamp: logtime.Stamp{Term: 1}}
 }
