@@ -55,6 +55,8 @@ func init() {
 		HasTable:       (*Service).hasTable,
 		Indirect:       func(table, owned any) { table.(interface{ setIndirect(any) }).setIndirect(owned) },
 		StoredBytes:    (*View).storedBytes,
+		GetEncoded:     getEncoded,
+		PutEncoded:     putEncoded,
 
 		Indexes:       indexNames,
 		FillIndex:     fillIndex,

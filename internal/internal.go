@@ -50,6 +50,8 @@ var (
 	CheckOperation = hooks.CheckOperation
 	HasTable       = hooks.HasTable
 	StoredBytes    = hooks.StoredBytes
+	GetEncoded     = hooks.GetEncoded
+	PutEncoded     = hooks.PutEncoded
 )
 
 // RunTx runs a function in a transaction, and returns why that cannot be committed, or nil.
