@@ -26,8 +26,11 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"slices"
+	"sync"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/codec"
+	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/values"
 )
 
@@ -50,36 +53,63 @@ const BytesMax = 8 << 10
 // and values: true in a set, the score in a sorted set.
 type Large struct {
 	Type string
-	rows *rows
+	rows rows
 	// elements has them in the order in which they are read. names has them by name, and is the same
 	// tree in hashes and sets. A list has none.
 	elements, names *tree
+	trees           [2]tree // their memory
+	// last is the latest result of findName, until the next change. Most commands look for their name twice.
+	last named
+}
+
+// named is what a collection has under a name.
+type named struct {
+	key   Key // NameKey; zero for no name at all
+	found bool
+	at    int // position among the names, if found
+	value quorate.Value
 }
 
 // New returns an empty collection.
 func New(from quorate.Reader, typ string) *Large {
-	return open(from, typ, 0, ownerNode+1, new(node), new(node))
+	return open(from, typ, 0, ownerNode+1, values.List(), values.List())
 }
 
 // Open returns the collection of which Value has made a value.
 func Open(from quorate.Reader, value quorate.Value) *Large {
 	list := value.List()
 	head := list[0].List()
-	return open(from, head[0].Text(), head[1].Uint(), head[2].Uint(), nodeOf(list[1]), nodeOf(list[len(list)-1]))
+	return open(from, head[0].Text(), head[1].Uint(), head[2].Uint(), list[1], list[len(list)-1])
 }
 
-func open(from quorate.Reader, typ string, number, next uint64, elements, names *node) *Large {
-	l := &Large{Type: typ, rows: &rows{from: from, collection: number, next: next, nodes: make(map[uint64]*node)}}
-	l.elements = &tree{rows: l.rows, width: 2, key: nameKey, root: elements}
-	l.names = l.elements
+func open(from quorate.Reader, typ string, number, next uint64, elements, names quorate.Value) *Large {
+	l := released.Get().(*Large)
+	l.Type, l.rows.from, l.rows.width, l.rows.collection, l.rows.next = typ, from, 2, number, next
 	switch typ {
 	case List:
-		l.elements.width, l.elements.key, l.names = 1, nil, nil
+		l.rows.width = 1
+		l.elements = l.trees[0].open(&l.rows, nil, elements)
 	case ZSet:
-		l.elements.key = scoreKey
-		l.names = &tree{rows: l.rows, width: 2, key: nameKey, root: names}
+		l.elements = l.trees[0].open(&l.rows, scoreKey, elements)
+		l.names = l.trees[1].open(&l.rows, nameKey, names)
+	default:
+		l.elements = l.trees[0].open(&l.rows, nameKey, elements)
+		l.names = l.elements
 	}
 	return l
+}
+
+// released holds collections that are zero, except for reusable memory. To allocate that would take about a third
+// of the time of a command.
+var released = sync.Pool{New: func() any { return &Large{rows: rows{nodes: make(map[uint64]*node)}} }}
+
+// Release lets another collection reuse the memory of l, which cannot be used any more. The values that l has
+// returned stay valid. A collection that is not released is left to the garbage collector.
+func (l *Large) Release() {
+	if l.rows.reset() {
+		*l = Large{rows: l.rows}
+		released.Put(l)
+	}
 }
 
 // TypeOf returns the type of a collection from the value of its key, and "" for any other value. No other
@@ -96,7 +126,7 @@ func TypeOf(value quorate.Value) string {
 func (l *Large) Write(tx *quorate.Tx, key string) (value quorate.Value, grown bool) {
 	l.rows.write(tx, key)
 	head := values.List(values.Bytes(l.Type), values.Uint(l.rows.collection), values.Uint(l.rows.next))
-	list := []quorate.Value{head, l.elements.root.value()}
+	list := append(make([]quorate.Value, 0, 3), head, l.elements.root.value())
 	if l.Type == ZSet {
 		list = append(list, l.names.root.value())
 	}
@@ -106,7 +136,11 @@ func (l *Large) Write(tx *quorate.Tx, key string) (value quorate.Value, grown bo
 // ScoreKey returns the place of a member in a sorted set.
 func ScoreKey(score float64, name string) Key { return Key{Number: score, Text: name} }
 
-func scoreKey(element []quorate.Value) Key { return ScoreKey(element[1].Float(), element[0].Text()) }
+func scoreKey(element []byte) Key {
+	name, rest := codec.CutElement(element)
+	score, _ := codec.CutElement(rest)
+	return ScoreKey(score.Float(), name.Text())
+}
 
 // NameKey returns the place of a name in a collection: by a hash, so that it does not depend on other
 // names. Its Number is an integer from 1 to 2^52.
@@ -116,7 +150,10 @@ func NameKey(name string) Key {
 	return Key{Number: float64(binary.BigEndian.Uint64(sum[:])>>(64-numberBits) + 1), Text: name}
 }
 
-func nameKey(element []quorate.Value) Key { return NameKey(element[0].Text()) }
+func nameKey(element []byte) Key {
+	name, _ := codec.CutElement(element)
+	return NameKey(name.Text())
+}
 
 // Len returns the number of elements.
 func (l *Large) Len() int { return l.elements.len() }
@@ -140,54 +177,59 @@ func (l *Large) SliceNames(from, to, bytesMax int) ([]quorate.Value, error) {
 }
 
 // Get returns the value of a name, none if there is no such name.
-func (l *Large) Get(name string) quorate.Value {
-	if at, found := l.findName(name); found {
-		return l.names.at(at)[1]
-	}
-	return quorate.Value{}
-}
+func (l *Large) Get(name string) quorate.Value { return l.findName(name).value }
 
-func (l *Large) findName(name string) (at int, found bool) {
-	key := NameKey(name)
-	at = l.names.search(func(k Key) bool { return k.Before(key) })
-	return at, at < l.names.len() && l.names.at(at)[0].Text() == name
+func (l *Large) findName(name string) named {
+	if l.last.key.Number != 0 && l.last.key.Text == name {
+		return l.last
+	}
+	l.last = named{key: NameKey(name)}
+	if element, at := l.names.find(l.last.key); element != nil {
+		_, rest := codec.CutElement(element)
+		l.last.value, _ = codec.CutElement(rest)
+		l.last.found, l.last.at = true, at
+	}
+	return l.last
 }
 
 // Find returns the position of a name, or -1.
 func (l *Large) Find(name string) int {
-	at, found := l.findName(name)
+	n := l.findName(name)
 	switch {
-	case !found:
+	case !n.found:
 		return -1
 	case l.Type == ZSet:
-		return l.findScore(name, l.names.at(at)[1].Float())
+		return l.findScore(name, n.value.Float())
 	}
-	return at
+	return n.at
 }
 
-// findScore returns the position at which a member of a sorted set is, or would be.
+// findScore returns the position of a member of a sorted set.
 func (l *Large) findScore(name string, score float64) int {
-	key := ScoreKey(score, name)
-	return l.elements.search(func(k Key) bool { return k.Before(key) })
+	element, at := l.elements.find(ScoreKey(score, name))
+	invariant.Must(element != nil, "both trees of a sorted set have each member")
+	return at
 }
 
 // Set sets the value of a name, and reports whether that was added.
 func (l *Large) Set(name string, value quorate.Value) (added bool) {
-	at, found := l.findName(name)
+	was := l.findName(name)
+	l.last = named{}
 	if l.Type == ZSet {
-		if found {
-			old := l.findScore(name, l.names.at(at)[1].Float())
+		if was.found {
+			old := l.findScore(name, was.value.Float())
 			l.elements.splice(old, old+1)
 		}
-		place := l.findScore(name, value.Float())
+		place := l.elements.place(ScoreKey(value.Float(), name))
 		l.elements.splice(place, place, values.Bytes(name), value)
 	}
-	end := at
-	if found {
-		end++
+	from, to := was.at, was.at+1
+	if !was.found {
+		from = l.names.place(was.key)
+		to = from
 	}
-	l.names.splice(at, end, values.Bytes(name), value)
-	return !found
+	l.names.splice(from, to, values.Bytes(name), value)
+	return !was.found
 }
 
 // Remove removes the elements from one position up to, but not including, another one.
@@ -196,11 +238,14 @@ func (l *Large) Remove(from, to int) {
 		l.names.splice(0, to)
 	} else if l.Type == ZSet {
 		for at := from; at < to; at++ {
-			name, _ := l.findName(l.elements.at(at)[0].Text())
-			l.names.splice(name, name+1)
+			member := l.findName(scoreKey(l.elements.at(at)).Text)
+			invariant.Must(member.found, "both trees of a sorted set have each member")
+			l.names.splice(member.at, member.at+1)
+			l.last = named{}
 		}
 	}
 	l.elements.splice(from, to)
+	l.last = named{}
 }
 
 // Splice replaces the elements of a list from one position up to, but not including, another one.
@@ -208,6 +253,7 @@ func (l *Large) Splice(from, to int, with []quorate.Value) { l.elements.splice(f
 
 // Fill adds all elements to an empty collection. Those of a sorted set are in their order.
 func (l *Large) Fill(elements []quorate.Value) {
+	l.last = named{}
 	if l.names != nil {
 		l.names.splice(0, 0, byName(elements)...)
 	}
@@ -224,7 +270,7 @@ func byName(elements []quorate.Value) []quorate.Value {
 	}
 	pairs := make([]pair, 0, len(elements)/2)
 	for element := range slices.Chunk(elements, 2) {
-		pairs = append(pairs, pair{nameKey(element), element})
+		pairs = append(pairs, pair{NameKey(element[0].Text()), element})
 	}
 	slices.SortFunc(pairs, func(a, b pair) int { return a.key.compare(b.key) })
 	sorted := make([]quorate.Value, 0, len(elements))
@@ -237,7 +283,7 @@ func byName(elements []quorate.Value) []quorate.Value {
 // IsSmall reports whether the elements should be stored in one row: they fit, with room for more.
 func (l *Large) IsSmall() bool {
 	n := l.Len()
-	return n <= 1 || n <= ItemsMax/2 && l.elements.root.level == 0 && bytesOf(l.elements.root.elements) <= BytesMax/2
+	return n <= 1 || n <= ItemsMax/2 && l.elements.root.level == 0 && l.elements.root.elementBytes() <= BytesMax/2
 }
 
 // Fits reports whether a number of elements can be stored in one row.

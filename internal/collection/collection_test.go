@@ -44,6 +44,7 @@ func (s *stored) change(change func(l *collection.Large)) {
 	l := collection.Open(s.tx, s.value)
 	change(l)
 	s.value, _ = l.Write(s.tx, "key")
+	l.Release()
 }
 
 // elements returns all elements as text.
@@ -265,5 +266,19 @@ func TestSweep_DeletesGarbageOnly(t *testing.T) {
 	collection.Clean(tx, keys["copy"])
 	if len(state) != each {
 		t.Errorf("%d rows are left, want %d", len(state), each)
+	}
+}
+
+func TestLarge_Remove_ForgetsTheName(t *testing.T) {
+	for _, typ := range []string{collection.Hash, collection.ZSet} {
+		newStored(t, typ).change(func(l *collection.Large) {
+			l.Set("ann", values.Float(1))
+			l.Set("bob", values.Float(2))
+			at := l.Find("ann")
+			l.Remove(at, at+1)
+			if l.Find("ann") >= 0 {
+				t.Errorf("%s: a removed name is still found", typ)
+			}
+		})
 	}
 }

@@ -1,6 +1,7 @@
 package collection
 
 import (
+	"encoding/binary"
 	"math/rand/v2"
 
 	"github.com/quorate/quorate"
@@ -33,13 +34,50 @@ const ownerNode = 0
 
 // rows reads the nodes of one collection when they are needed, and writes those that have changed.
 type rows struct {
-	from quorate.Reader
+	from  quorate.Reader
+	width int // values of an element
 	// collection is 0 until the first write.
 	collection uint64
 	next       uint64 // number of the next node
 	grown      bool   // a node was added
 	// nodes has the nodes that were used. nil is one to delete.
 	nodes map[uint64]*node
+	// added is memory for the elements that a splice adds.
+	added []byte
+	key   [16]byte // memory for encodedKey
+	// reusable has the first results of newNode, of which inUse were returned since the last reset.
+	reusable []*node
+	inUse    int
+}
+
+// reusableMax is how many nodes are kept for reuse. A command on one element needs fewer.
+const reusableMax = 16
+
+// newNode returns a node without items.
+func (r *rows) newNode(level int) *node {
+	if r.inUse == reusableMax {
+		return &node{level: level, width: r.width}
+	}
+	if r.inUse == len(r.reusable) {
+		r.reusable = append(r.reusable, new(node))
+	}
+	n := r.reusable[r.inUse]
+	r.inUse++
+	n.level, n.width = level, r.width
+	return n
+}
+
+// reset clears r and keeps its memory. It returns false instead if that may be large.
+func (r *rows) reset() bool {
+	if r.inUse == reusableMax || cap(r.added) > BytesMax {
+		return false
+	}
+	for _, n := range r.reusable[:r.inUse] {
+		*n = node{ends: n.ends[:0], counts: n.counts[:0], scratch: n.scratch}
+	}
+	clear(r.nodes)
+	*r = rows{nodes: r.nodes, reusable: r.reusable, added: r.added}
+	return true
 }
 
 // node returns a node, which may be changed.
@@ -57,9 +95,19 @@ func (r *rows) read(number uint64) *node {
 	if n, used := r.nodes[number]; used {
 		return n
 	}
-	row, found := Table.Get(r.from, rowKey{r.collection, number})
-	invariant.Must(found, "collection %d has node %d", r.collection, number)
-	return nodeOf(row)
+	row, _ := internal.GetEncoded(Table, r.from, r.encodedKey(number))
+	n := r.newNode(0)
+	ok := n.openRow(row)
+	if !ok {
+		Table.Get(r.from, rowKey{r.collection, number}) // fails with the cause if the row is no Value
+		invariant.Must(ok, "collection %d has a complete node %d", r.collection, number)
+	}
+	return n
+}
+
+// encodedKey returns the rowKey of a node as it is stored. It is valid until the next call.
+func (r *rows) encodedKey(number uint64) []byte {
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(r.key[:0], r.collection), number)
 }
 
 // add adds a node and returns its number.
@@ -78,11 +126,11 @@ func (r *rows) write(tx *quorate.Tx, key string) {
 		setOwner(tx, r.collection, key)
 	}
 	for number, n := range r.nodes {
-		switch at := (rowKey{r.collection, number}); {
+		switch {
 		case n == nil:
-			Table.Delete(tx, at)
+			Table.Delete(tx, rowKey{r.collection, number})
 		case n.changed:
-			Table.Put(tx, at, n.value())
+			internal.PutEncoded(Table, tx, r.encodedKey(number), n.row)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/codec"
 	"github.com/quorate/quorate/values"
 )
 
@@ -14,10 +15,9 @@ import (
 // the elements in their order, and the nodes above them how many elements are below each child. A node
 // that is full is split, and nodes that are nearly empty are joined.
 type tree struct {
-	rows  *rows
-	width int // values of an element
+	rows *rows
 	// key is nil for a list, whose elements are found by their positions only.
-	key  func(element []quorate.Value) Key
+	key  func(element []byte) Key
 	root *node
 	// growth is where the running splice adds elements: -1 at the start, 1 at the end, otherwise 0. Nodes
 	// next to that place are left full, since more elements will be added there and not to them.
@@ -35,44 +35,43 @@ type Key struct {
 func (k Key) Before(l Key) bool { return k.compare(l) < 0 }
 
 func (k Key) compare(l Key) int {
-	return cmp.Or(cmp.Compare(k.Number, l.Number), strings.Compare(k.Text, l.Text))
+	if order := cmp.Compare(k.Number, l.Number); order != 0 {
+		return order
+	}
+	return strings.Compare(k.Text, l.Text)
 }
 
 // textMax is how much of a Text the nodes above the leaves have. Longer texts with the same beginning
 // take longer to find.
 const textMax = 64
 
-// items returns the number of elements of a leaf, or of children.
-func (t *tree) items(n *node) int {
-	if n.level == 0 {
-		return len(n.elements) / t.width
-	}
-	return len(n.children)
-}
-
-func (t *tree) count(n *node) int {
-	count := len(n.elements) / t.width
-	for i := range n.children {
-		count += n.children[i].count
-	}
-	return count
+// open makes t, which is zero, the tree with a root, and returns it.
+func (t *tree) open(rows *rows, key func(element []byte) Key, root quorate.Value) *tree {
+	t.rows, t.key, t.root = rows, key, rows.newNode(0)
+	t.root.openRoot(root)
+	return t
 }
 
 // len returns the number of elements.
-func (t *tree) len() int { return t.count(t.root) }
+func (t *tree) len() int { return t.root.count() }
+
+// leaf returns the last leaf that its parent knows by a key for which before holds, or else the first leaf.
+// start is the position of its first element.
+func (t *tree) leaf(before func(Key) bool) (n *node, start int) {
+	n = t.root
+	for n.level > 0 {
+		i := sort.Search(n.len()-1, func(i int) bool { return !before(n.child(i + 1).first) })
+		start += sum(n.counts[:i])
+		n = t.rows.node(n.child(i).node)
+	}
+	return n, start
+}
 
 // search returns how many elements at the start have a key for which before holds. It must hold for no
 // element that follows one for which it does not.
 func (t *tree) search(before func(Key) bool) int {
-	n, start := t.root, 0
-	for n.level > 0 {
-		i := sort.Search(len(n.children)-1, func(i int) bool { return !before(n.children[i+1].first) })
-		for _, c := range n.children[:i] {
-			start += c.count
-		}
-		n = t.rows.node(n.children[i].node)
-	}
-	at := sort.Search(t.items(n), func(i int) bool { return !before(t.key(n.elements[i*t.width:])) })
+	n, start := t.leaf(before)
+	at := sort.Search(n.len(), func(i int) bool { return !before(t.key(n.item(i))) })
 	// The nodes above have only the beginning of a long text: the place may be further to the left.
 	if at == 0 && start > 0 && !before(t.key(t.at(start-1))) {
 		return sort.Search(start-1, func(i int) bool { return !before(t.key(t.at(i))) })
@@ -80,24 +79,45 @@ func (t *tree) search(before func(Key) bool) int {
 	return start + at
 }
 
-// at returns the element at a position. It must not be modified.
-func (t *tree) at(position int) []quorate.Value {
+// place returns the position at which the element with a key is, or would be.
+func (t *tree) place(key Key) int { return t.search(func(k Key) bool { return k.Before(key) }) }
+
+// find returns the element with a key and its position, or nil. It compares names, and so needs no keys of other
+// elements, which are hashes in a tree by name.
+func (t *tree) find(key Key) (element []byte, position int) {
+	n, start := t.leaf(func(k Key) bool { return !key.Before(k) })
+	if i := n.find(key.Text); i >= 0 {
+		return n.item(i), start + i
+	}
+	if len(key.Text) < textMax {
+		return nil, 0
+	}
+	// As in search, the element may be further to the left.
+	position = t.place(key)
+	if position < t.len() && t.key(t.at(position)) == key {
+		return t.at(position), position
+	}
+	return nil, 0
+}
+
+// at returns the encoded element at a position. It must not be modified.
+func (t *tree) at(position int) []byte {
 	n := t.root
 	for n.level > 0 {
 		i := 0
-		for position >= n.children[i].count {
-			position -= n.children[i].count
+		for position >= n.counts[i] {
+			position -= n.counts[i]
 			i++
 		}
-		n = t.rows.node(n.children[i].node)
+		n = t.rows.node(n.child(i).node)
 	}
-	return n.elements[position*t.width : (position+1)*t.width]
+	return n.item(position)
 }
 
 // slice returns the values of the elements from one position up to, but not including, another one. It
 // fails if they take more than bytesMax of memory.
 func (t *tree) slice(from, to, bytesMax int) ([]quorate.Value, error) {
-	list := make([]quorate.Value, 0, min(to-from, bytesMax/valueBytes)*t.width)
+	list := make([]quorate.Value, 0, min(to-from, bytesMax/valueBytes)*t.rows.width)
 	if !t.collect(t.root, from, to, &list, &bytesMax) {
 		return nil, errTooLarge
 	}
@@ -113,20 +133,20 @@ var errTooLarge = quorate.Errorf(quorate.CodeTooLarge, "the elements take too mu
 // false if that is used up.
 func (t *tree) collect(n *node, from, to int, list *[]quorate.Value, room *int) bool {
 	if n.level == 0 {
-		some := n.elements[from*t.width : to*t.width]
-		for i := range some {
-			*room -= some[i].Size()
+		before := len(*list)
+		*list = codec.DecodeElements(*list, n.between(from, to))
+		for i := before; i < len(*list); i++ {
+			*room -= (*list)[i].Size()
 		}
-		*list = append(*list, some...)
 		return *room >= 0
 	}
 	start := 0
-	for _, c := range n.children {
-		low, high := max(from-start, 0), min(to-start, c.count)
-		if low < high && !t.collect(t.rows.read(c.node), low, high, list, room) {
+	for i, count := range n.counts {
+		low, high := max(from-start, 0), min(to-start, count)
+		if low < high && !t.collect(t.rows.read(n.child(i).node), low, high, list, room) {
 			return false
 		}
-		start += c.count
+		start += count
 	}
 	return true
 }
@@ -141,145 +161,143 @@ func (t *tree) splice(from, to int, with ...quorate.Value) {
 	case from == 0:
 		t.growth = -1
 	}
-	parts := t.spliceBelow(t.root, from, to, with)
-	for len(parts) > 1 {
-		root := &node{level: parts[0].level + 1}
-		for _, part := range parts {
-			root.children = append(root.children, t.childOf(t.rows.add(part), part))
-		}
-		parts = t.split(root)
+	t.rows.added = codec.AppendElements(t.rows.added[:0], with...)
+	more := t.spliceBelow(t.root, from, to, t.rows.added)
+	for len(more) > 0 {
+		children := t.appendAdded(nil, append([]*node{t.root}, more...))
+		t.root = t.rows.newNode(t.root.level + 1)
+		t.root.replace(0, 0, children)
+		more = t.split(t.root)
 	}
-	if t.root = new(node); len(parts) > 0 {
-		t.root = parts[0]
+	if t.root.len() == 0 {
+		t.root.level = 0
 	}
-	for t.root.level > 0 && len(t.root.children) == 1 {
-		only := t.root.children[0].node
+	for t.root.level > 0 && t.root.len() == 1 {
+		only := t.root.child(0).node
 		t.root = t.rows.node(only)
 		t.rows.delete(only)
 	}
 }
 
-// spliceBelow does it below a node, and returns the nodes that take its place: n and others after it, or none
-// if nothing is left.
-func (t *tree) spliceBelow(n *node, from, to int, with []quorate.Value) []*node {
-	n.changed = true
+// spliceBelow does it below a node, which may be empty afterwards. It returns the nodes that were split off it.
+func (t *tree) spliceBelow(n *node, from, to int, with []byte) []*node {
 	if n.level == 0 {
-		n.elements = slices.Replace(n.elements, from*t.width, to*t.width, with...)
+		n.replace(from, to, with)
 		return t.split(n)
 	}
 	first, start := 0, 0
-	for start+n.children[first].count < from {
-		start += n.children[first].count
+	for start+n.counts[first] < from {
+		start += n.counts[first]
 		first++
 	}
-	var changed []child
-	next, shrunk, removes := first, -1, len(with) == 0
-	for ; next < len(n.children) && (start < to || len(with) > 0); next++ {
-		c := n.children[next]
+	changed := n.scratch[:0]
+	next, kept, shrunk, removes := first, 0, -1, len(with) == 0
+	for ; next < n.len() && (start < to || len(with) > 0); next++ {
+		c := n.child(next)
 		low, high := max(from-start, 0), min(to-start, c.count)
 		start += c.count
 		switch {
 		case low >= high && len(with) == 0:
-			changed = append(changed, c)
+			changed, kept = append(changed, n.item(next)...), kept+1
 			continue
 		case high-low == c.count && len(with) == 0:
 			t.drop(c.node, n.level-1)
 			continue
 		}
-		parts := t.spliceBelow(t.rows.node(c.node), low, max(low, high), with)
-		if with = nil; len(parts) == 0 {
-			t.rows.delete(c.node)
-			continue
+		below := t.rows.node(c.node)
+		more := t.spliceBelow(below, low, max(low, high), with)
+		with = nil
+		if removes && below.len() <= ItemsMax/4 {
+			shrunk = first + kept
 		}
-		if removes && t.items(parts[0]) <= ItemsMax/4 {
-			shrunk = first + len(changed)
+		c.count = below.count()
+		if low == 0 {
+			c.first = t.firstKey(below)
 		}
-		changed = append(changed, t.childOf(c.node, parts[0]))
-		for _, part := range parts[1:] {
-			changed = append(changed, t.childOf(t.rows.add(part), part))
-		}
+		changed, kept = t.appendAdded(c.append(changed), more), kept+1+len(more)
 	}
-	if n.children = slices.Replace(n.children, first, next, changed...); shrunk >= 0 {
+	n.replace(first, next, changed)
+	n.scratch = changed
+	if shrunk >= 0 {
 		t.join(n, shrunk)
 	}
 	return t.split(n)
 }
 
+// appendAdded adds nodes to the rows, and appends them as children.
+func (t *tree) appendAdded(children []byte, added []*node) []byte {
+	for _, n := range added {
+		children = child{node: t.rows.add(n), count: n.count(), first: t.firstKey(n)}.append(children)
+	}
+	return children
+}
+
 // join moves everything from one child into another, if the child at a position and its neighbor have
 // little.
 func (t *tree) join(n *node, at int) {
-	if at = min(at, len(n.children)-2); at < 0 {
+	if at = min(at, n.len()-2); at < 0 {
 		return
 	}
 	most := ItemsMax / 2 // elements below so many items
 	for range n.level - 1 {
 		most *= ItemsMax
 	}
-	into, from := &n.children[at], &n.children[at+1]
+	into, from := n.child(at), n.child(at+1)
 	if into.count+from.count > most {
 		return
 	}
 	left, right := t.rows.node(into.node), t.rows.node(from.node)
-	if t.items(left)+t.items(right) > ItemsMax/2 || bytesOf(left.elements)+bytesOf(right.elements) > BytesMax/2 {
+	if left.len()+right.len() > ItemsMax/2 || left.elementBytes()+right.elementBytes() > BytesMax/2 {
 		return
 	}
-	left.elements, left.children, left.changed = append(left.elements, right.elements...), append(left.children, right.children...), true
+	left.replace(left.len(), left.len(), right.items)
 	t.rows.delete(from.node)
-	*into = t.childOf(into.node, left)
-	n.children = slices.Delete(n.children, at+1, at+2)
+	into.count += from.count
+	n.replace(at, at+2, into.append(nil))
 }
 
 // drop deletes a node and all below it.
 func (t *tree) drop(number uint64, level int) {
 	if level > 0 {
-		for _, c := range t.rows.node(number).children {
-			t.drop(c.node, level-1)
+		n := t.rows.node(number)
+		for i := range n.len() {
+			t.drop(n.child(i).node, level-1)
 		}
 	}
 	t.rows.delete(number)
 }
 
-func (t *tree) childOf(number uint64, n *node) child {
-	c := child{node: number, count: t.count(n)}
+// firstKey returns the key by which the parent of a node knows it.
+func (t *tree) firstKey(n *node) (first Key) {
 	switch {
 	case n.level > 0:
-		c.first = n.children[0].first
+		first = n.child(0).first
 	case t.key != nil:
-		c.first = t.key(n.elements)
-		c.first.Text = c.first.Text[:min(len(c.first.Text), textMax)]
+		first = t.key(n.item(0))
+		first.Text = first.Text[:min(len(first.Text), textMax)]
 	}
-	return c
+	return first
 }
 
-// split returns the nodes into which the items of a node fit: n and others after it, or none if it is
-// empty.
+// split leaves as many items in a node as fit, and returns new nodes with the others.
 func (t *tree) split(n *node) []*node {
-	items, bytes := t.items(n), bytesOf(n.elements)
-	if items == 0 {
-		return nil
-	}
+	items, bytes := n.len(), n.elementBytes()
 	if items <= ItemsMax && bytes <= BytesMax || items == 1 {
-		return []*node{n}
+		return nil
 	}
 	each := ItemsMax
 	if t.growth == 0 {
 		pieces := max((items+ItemsMax-1)/ItemsMax, (bytes+BytesMax-1)/BytesMax)
 		each = (items + pieces - 1) / pieces
 	}
-	var parts []*node
-	start := 0
-	for _, end := range t.ends(n, items, each) {
-		part := &node{level: n.level, changed: true}
-		if n.level > 0 {
-			part.children = n.children[start:end:end]
-		} else {
-			part.elements = n.elements[start*t.width : end*t.width : end*t.width]
-		}
-		parts, start = append(parts, part), end
+	ends := t.ends(n, items, each)
+	more := make([]*node, len(ends)-1)
+	for i := range more {
+		more[i] = t.rows.newNode(n.level)
+		more[i].replace(0, 0, n.between(ends[i], ends[i+1]))
 	}
-	*n = *parts[0]
-	parts[0] = n
-	return parts
+	n.replace(ends[0], items, nil)
+	return more
 }
 
 // ends returns where the parts of a node end that have a number of items each, or fewer if these are
@@ -293,7 +311,7 @@ func (t *tree) ends(n *node, items, each int) (ends []int) {
 		}
 		size := 0
 		if n.level == 0 {
-			size = bytesOf(n.elements[at*t.width : (at+1)*t.width])
+			size = len(n.item(at))
 		}
 		if count == each || count > 0 && bytes+size > BytesMax {
 			ends, count, bytes = append(ends, i), 0, 0
@@ -311,13 +329,13 @@ func (t *tree) ends(n *node, items, each int) (ends []int) {
 
 // bytesOf returns the most that values take in a row.
 func bytesOf(list []quorate.Value) int {
-	const numberBytes = 11
+	const numberBytesMax = 11
 	bytes := 0
 	for i := range list {
 		if list[i].Kind() == values.KindBytes {
 			bytes += len(list[i].Text()) + 4
 		} else {
-			bytes += numberBytes
+			bytes += numberBytesMax
 		}
 	}
 	return bytes

@@ -45,6 +45,14 @@ func load(from quorate.Reader, key []byte, wanted string) (*elements, error) {
 	return e, nil
 }
 
+// release lets later commands reuse the memory of a large collection. It is optional, and worthwhile in frequent
+// commands. e cannot be used any more; the values that it has returned stay valid.
+func (e *elements) release() {
+	if e.large != nil {
+		e.large.Release()
+	}
+}
+
 // width returns the number of values of an element.
 func (e *elements) width() int {
 	if e.typ == collection.List {

@@ -49,6 +49,7 @@ func hset(command string) writeFunc {
 		if err != nil {
 			return quorate.Value{}, err
 		}
+		defer hash.release()
 		added := int64(0)
 		for i := 1; i < len(args); i += 2 {
 			if hash.set(args[i], element(args[i+1])) {
@@ -65,6 +66,7 @@ func hsetnx(tx *quorate.Tx, args [][]byte) (quorate.Value, error) {
 	if err != nil {
 		return quorate.Value{}, err
 	}
+	defer hash.release()
 	if hash.find(args[1]) >= 0 {
 		return values.Int(0), nil
 	}
@@ -82,6 +84,7 @@ func hincrby(tx *quorate.Tx, args [][]byte) (quorate.Value, error) {
 	if err != nil {
 		return quorate.Value{}, err
 	}
+	defer hash.release()
 	value := hash.get(args[1])
 	if value.Kind() == values.KindBytes {
 		return quorate.Value{}, quorate.Errorf(quorate.CodeInvalid, "hash value is not an integer")
@@ -128,6 +131,7 @@ func hget(view *quorate.View, args [][]byte) (quorate.Value, error) {
 	if err != nil {
 		return quorate.Value{}, err
 	}
+	defer hash.release()
 	return plain(hash.get(args[1])), nil
 }
 
@@ -137,6 +141,7 @@ func hmget(view *quorate.View, args [][]byte) (quorate.Value, error) {
 	if err != nil {
 		return quorate.Value{}, err
 	}
+	defer hash.release()
 	found := make([]quorate.Value, len(args)-1)
 	for i, name := range args[1:] {
 		found[i] = plain(hash.get(name))

@@ -38,6 +38,7 @@ func push(left, existing bool) writeFunc {
 		if err != nil || existing && list.len() == 0 {
 			return values.Int(0), err
 		}
+		defer list.release()
 		added := make([]quorate.Value, len(args)-1)
 		for i, text := range args[1:] {
 			added[i] = element(text)
@@ -69,6 +70,7 @@ func pop(command string, left bool) writeFunc {
 		case n == 0:
 			return values.List(), nil
 		}
+		defer list.release()
 		from, to := 0, int(min(n, int64(list.len())))
 		if !left {
 			from, to = list.len()-to, list.len()
@@ -154,6 +156,7 @@ func lindex(view *quorate.View, args [][]byte) (quorate.Value, error) {
 	if err != nil || list.len() == 0 {
 		return quorate.Value{}, err
 	}
+	defer list.release()
 	index, err := parseInt(args[1])
 	if err != nil {
 		return quorate.Value{}, refuse(err)

@@ -12,6 +12,7 @@ func removeNames(of string) writeFunc {
 		if err != nil {
 			return quorate.Value{}, err
 		}
+		defer e.release()
 		removed := int64(0)
 		for _, name := range args[1:] {
 			if e.removeName(name) {
@@ -32,6 +33,7 @@ func count(of string) readFunc {
 		if err != nil {
 			return quorate.Value{}, err
 		}
+		defer e.release()
 		return values.Int(int64(e.len())), nil
 	}
 }
@@ -40,8 +42,12 @@ func count(of string) readFunc {
 func hasName(of string) readFunc {
 	return func(view *quorate.View, args [][]byte) (quorate.Value, error) {
 		e, err := load(view, args[0], of)
-		if err != nil || e.get(args[1]).Kind() == values.KindNone {
+		if err != nil {
 			return values.Int(0), err
+		}
+		defer e.release()
+		if e.get(args[1]).Kind() == values.KindNone {
+			return values.Int(0), nil
 		}
 		return values.Int(1), nil
 	}

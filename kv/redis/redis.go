@@ -229,6 +229,9 @@ func ok() respapi.Value { return respapi.Simple("OK") }
 // word returns an argument as the name of an option, in upper case. As in C, a zero byte ends it,
 // and only ASCII letters have two cases.
 func word(arg []byte) string {
+	if !slices.ContainsFunc(arg, func(c byte) bool { return c < 'A' || c > 'Z' }) {
+		return string(arg)
+	}
 	arg, _, _ = bytes.Cut(arg, []byte{0})
 	return string(bytes.Map(func(r rune) rune {
 		if 'a' <= r && r <= 'z' {

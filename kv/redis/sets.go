@@ -47,6 +47,7 @@ func sadd(tx *quorate.Tx, args [][]byte) (quorate.Value, error) {
 	if err != nil {
 		return quorate.Value{}, err
 	}
+	defer set.release()
 	added := int64(0)
 	for _, member := range args[1:] {
 		if set.set(member, values.Bool(true)) {
@@ -94,6 +95,7 @@ func spop(tx *quorate.Tx, args [][]byte) (quorate.Value, error) {
 	if err != nil || len(args) == 1 && set.len() == 0 {
 		return quorate.Value{}, err
 	}
+	defer set.release()
 	picked, err := pick(set, n)
 	if err != nil {
 		return quorate.Value{}, err
@@ -120,6 +122,7 @@ func smismember(view *quorate.View, args [][]byte) (quorate.Value, error) {
 	if err != nil {
 		return quorate.Value{}, err
 	}
+	defer set.release()
 	found := make([]quorate.Value, len(args)-1)
 	for i, member := range args[1:] {
 		found[i] = values.Int(0)

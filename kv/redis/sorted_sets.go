@@ -79,6 +79,7 @@ func zadd(incr bool) writeFunc {
 		if err != nil {
 			return quorate.Value{}, err
 		}
+		defer set.release()
 		added, changed := int64(0), int64(0)
 		var result quorate.Value
 		for i, score := range scores {
@@ -162,6 +163,7 @@ func zpop(highest bool) writeFunc {
 		if err != nil || set.len() == 0 || n == 0 {
 			return values.List(), err
 		}
+		defer set.release()
 		from, to := 0, int(min(n, int64(set.len())))
 		if highest {
 			from, to = set.len()-to, set.len()
@@ -208,6 +210,7 @@ func zscore(view *quorate.View, args [][]byte) (quorate.Value, error) {
 	if err != nil {
 		return quorate.Value{}, err
 	}
+	defer set.release()
 	return set.get(args[1]), nil
 }
 
@@ -217,6 +220,7 @@ func zmscore(view *quorate.View, args [][]byte) (quorate.Value, error) {
 	if err != nil {
 		return quorate.Value{}, err
 	}
+	defer set.release()
 	scores := make([]quorate.Value, len(args)-1)
 	for i, name := range args[1:] {
 		scores[i] = set.get(name)
@@ -231,6 +235,7 @@ func zrank(backward bool) readFunc {
 		if err != nil {
 			return quorate.Value{}, err
 		}
+		defer set.release()
 		at := set.find(args[1])
 		switch {
 		case at < 0:
