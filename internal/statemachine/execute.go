@@ -177,7 +177,11 @@ func (r *runner) finish() *Execution {
 		CachedReplies: r.meta.CachedReplies, Sessions: r.meta.Sessions, ExpiringKeys: endings.ExpiringKeys, NextExpiry: endings.NextExpiry,
 		Forwarded: r.forwarded, Users: r.guard.wroteUsers, Level: r.raisedLevel(),
 	}
-	data := make([]byte, 0, entry.HeaderBytesMax+len(r.forwarded)+min(r.batch.Bytes(), entryBytesUsual))
+	size := entry.HeaderBytesMax + len(r.forwarded)
+	if !r.batch.MayPatch() {
+		size += min(r.batch.Bytes(), entryBytesUsual)
+	}
+	data := make([]byte, 0, size)
 	return &Execution{
 		Entry: r.batch.Append(h.Append(data)), Replies: r.replies, Bytes: r.batch.Bytes(),
 		batch: r.batch, keys: r.batch.AppendKeys(nil), oldest: r.oldest, growth: r.growth,

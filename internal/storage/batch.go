@@ -219,13 +219,14 @@ func (b *Batch) AppendKeys(dst []byte) []byte {
 // Append appends the encoded writes to dst, for Merge. Commit will store exactly what was encoded,
 // even if the memory of a value is reused in between.
 func (b *Batch) Append(dst []byte) []byte {
+	patches, size := b.patches()
+	dst = slices.Grow(dst, size)
 	var encoder entry.WriteEncoder
 	for i := range b.all {
 		w := &b.all[i]
 		one := entry.Write{Key: w.key, Value: w.value, Deleted: w.deleted}
-		if len(w.value) >= entry.PatchedBytesMin && len(b.readValues) > 0 {
-			w.value = bytes.Clone(w.value)
-			one.Value, one.Patch = w.value, b.patch(w)
+		if patches != nil {
+			one.Patch = patches[i]
 		}
 		dst = encoder.Append(dst, &one)
 		if one.Patch == nil {
@@ -233,6 +234,31 @@ func (b *Batch) Append(dst []byte) []byte {
 		}
 	}
 	return dst
+}
+
+// MayPatch reports whether Append may use patches. It then needs far less than Bytes, and allocates that itself.
+func (b *Batch) MayPatch() bool { return len(b.readValues) > 0 }
+
+// patches returns the patch of each write or nil, and about the size of all writes in the log. It returns nothing
+// unless MayPatch holds.
+func (b *Batch) patches() (patches []*entry.Patch, size int) {
+	if !b.MayPatch() {
+		return nil, 0
+	}
+	const patchBytesUsual = 16 // the checksums and lengths
+	patches = make([]*entry.Patch, len(b.all))
+	for i := range b.all {
+		w := &b.all[i]
+		size += len(w.key) + len(w.value) + entry.WriteBytesMax
+		if len(w.value) >= entry.PatchedBytesMin {
+			w.value = bytes.Clone(w.value)
+			patches[i] = b.patch(w)
+		}
+		if p := patches[i]; p != nil {
+			size += patchBytesUsual + len(p.Source) - p.Prefix - p.Suffix
+		}
+	}
+	return patches, size
 }
 
 // AppendUnpatched is Append without patches, for a receiver that may not have the state of the
