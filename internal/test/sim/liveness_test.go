@@ -63,6 +63,9 @@ func (w *simulation) checkLiveness(statuses map[*process]node.Status) {
 	if c := w.condition(); c != p.condition || disturbed > p.began {
 		*p = period{condition: c, must: c.mustServe(), began: w.now(), leader: p.leader, term: p.term}
 	}
+	if w.plan.Ailing && p.must == 0 {
+		w.servingSince.Store(int64(w.now())) // a leader may confirm reads, and yet commit nothing
+	}
 	campaigns := false
 	for l, s := range statuses {
 		campaigns = campaigns || s.Role == node.Candidate && p.must.has(l.machine.index)

@@ -70,8 +70,8 @@ type simulation struct {
 	suspendedTime, outageTime, leaderChanges atomic.Int64
 	// hangEnd is when the disk that began to hang last answers again; 0 if none has hung.
 	hangEnd atomic.Int64
-	// servingSince is when the cluster served again after an idle period. Keys that expired before
-	// exist until the next commit.
+	// servingSince is when the cluster served again after an idle period, or had a healthy majority again in an
+	// ailing plan. Keys that expired before exist until the next commit.
 	servingSince atomic.Int64
 	// leaders is the leader of each term, revisions the revision after each log entry, and hashes
 	// the hash of the state at each revision.
