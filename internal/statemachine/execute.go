@@ -177,11 +177,7 @@ func (r *runner) finish() *Execution {
 		CachedReplies: r.meta.CachedReplies, Sessions: r.meta.Sessions, ExpiringKeys: endings.ExpiringKeys, NextExpiry: endings.NextExpiry,
 		Forwarded: r.forwarded, Users: r.guard.wroteUsers, Level: r.raisedLevel(),
 	}
-	size := entry.HeaderBytesMax + len(r.forwarded)
-	if !r.batch.MayPatch() {
-		size += min(r.batch.Bytes(), entryBytesUsual)
-	}
-	data := make([]byte, 0, size)
+	data := make([]byte, 0, entry.HeaderBytesMax+len(r.forwarded)+r.batch.Room())
 	return &Execution{
 		Entry: r.batch.Append(h.Append(data)), Replies: r.replies, Bytes: r.batch.Bytes(),
 		batch: r.batch, keys: r.batch.AppendKeys(nil), oldest: r.oldest, growth: r.growth,

@@ -24,9 +24,6 @@ const (
 	callBytesMax = quorate.TxBytesMax + 2<<20
 	// forwardedBytesMax is the size of the replies to forwarded calls at which an entry is full.
 	forwardedBytesMax = 256 << 10
-	// entryBytesUsual bounds the memory that is allocated for an entry in advance. It takes less
-	// than was written if a key is written repeatedly.
-	entryBytesUsual = 512 << 10
 )
 
 // The largest entry is one that was nearly full before its last call, plus the reply to that call.

@@ -236,20 +236,32 @@ func (b *Batch) Append(dst []byte) []byte {
 	return dst
 }
 
-// MayPatch reports whether Append may use patches. It then needs far less than Bytes, and allocates that itself.
-func (b *Batch) MayPatch() bool { return len(b.readValues) > 0 }
+// Room returns how much room to leave in the argument of Append. It is 0 if Append may use patches: it then needs far
+// less than the writes have, and allocates that itself.
+func (b *Batch) Room() (size int) {
+	if len(b.readValues) > 0 {
+		return 0
+	}
+	for i := range b.all {
+		size += b.all[i].bytesMax()
+	}
+	return size
+}
+
+// bytesMax returns the most that a write takes in the log.
+func (w *write) bytesMax() int { return len(w.key) + len(w.value) + entry.WriteBytesMax }
 
 // patches returns the patch of each write or nil, and about the size of all writes in the log. It returns nothing
-// unless MayPatch holds.
+// if no large value was read.
 func (b *Batch) patches() (patches []*entry.Patch, size int) {
-	if !b.MayPatch() {
+	if len(b.readValues) == 0 {
 		return nil, 0
 	}
 	const patchBytesUsual = 16 // the checksums and lengths
 	patches = make([]*entry.Patch, len(b.all))
 	for i := range b.all {
 		w := &b.all[i]
-		size += len(w.key) + len(w.value) + entry.WriteBytesMax
+		size += w.bytesMax()
 		if len(w.value) >= entry.PatchedBytesMin {
 			w.value = bytes.Clone(w.value)
 			patches[i] = b.patch(w)
