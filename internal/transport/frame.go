@@ -37,11 +37,13 @@ package transport
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
+	"sync"
 )
 
 // form is the type of a frame.
@@ -67,7 +69,7 @@ const (
 	frameHeaderBytes = framePrefixBytes + frameFixedBytes
 
 	// bodyStepBytes is the most that a declared length alone makes the reader allocate. Beyond it,
-	// the reader allocates as much as has arrived, each time that is full. With the buffer below
+	// the reader takes another bodyPiece each time that the last one is full. With the buffer below
 	// and some bytes for an error, it is less than 64 KiB.
 	bodyStepBytes = 28 << 10
 
@@ -149,7 +151,7 @@ func (r *frameReader) next(spare []byte) (frame, error) {
 
 // readBody reads length bytes, into spare if they fit. It allocates for the bytes that have
 // arrived, not for the declared length: at most twice the length, and until all have arrived at
-// most twice their number, or one step.
+// most one piece more than their number.
 func readBody(source io.Reader, spare []byte, length int) ([]byte, error) {
 	if length <= cap(spare) {
 		return readInto(source, spare[:length])
@@ -159,20 +161,25 @@ func readBody(source io.Reader, spare []byte, length int) ([]byte, error) {
 		return first, err
 	}
 	pieces := [][]byte{first}
-	for arrived := len(first); arrived < length; {
-		piece, err := readInto(source, make([]byte, min(length-arrived, arrived)))
+	defer func() {
+		for _, piece := range pieces[1:] {
+			sparePieces.Put((*bodyPiece)(piece[:cap(piece)]))
+		}
+	}()
+	for left := length - len(first); left > 0; left -= readBufferBytes {
+		piece, err := readInto(source, sparePieces.Get().(*bodyPiece)[:min(left, readBufferBytes)])
 		if err != nil {
 			return nil, err
 		}
 		pieces = append(pieces, piece)
-		arrived += len(piece)
 	}
-	body := make([]byte, 0, length)
-	for _, piece := range pieces {
-		body = append(body, piece...)
-	}
-	return body, nil
+	return bytes.Join(pieces, nil), nil
 }
+
+// bodyPiece holds a part of a body until all has arrived. At this size, a read does not pass through the buffer.
+type bodyPiece [readBufferBytes]byte
+
+var sparePieces = sync.Pool{New: func() any { return new(bodyPiece) }}
 
 // readInto fills body.
 func readInto(source io.Reader, body []byte) ([]byte, error) {
