@@ -14,8 +14,8 @@ type stream struct {
 	offset int64
 	// limit is the limit of the segment. Only a record that is larger than a segment raises it.
 	limit int64
-	// batch is the number of the last batch.
-	batch uint64
+	// batch is the number of the last batch, and before that of the last one in an earlier segment; 0 if unknown.
+	batch, before uint64
 	// buffer holds the batch that is being written. The file system may modify it.
 	buffer []byte
 }
@@ -160,8 +160,8 @@ func (l *Log) publish(entries []Entry, offset int64, gap bool, p *pending) {
 // durable: if a later segment exists, Open takes nothing before it for a torn tail. The caller
 // holds mu and writeMu.
 func (l *Log) requestSegmentEarly() {
-	if l.stream.offset > l.stream.limit/2 {
-		l.segments.request()
+	if s := &l.stream; s.offset > s.limit/2 {
+		l.segments.request(uint64(s.offset) >= bulkBytes*(s.batch-s.before))
 	}
 }
 
@@ -203,7 +203,7 @@ func (l *Log) rotate(least int64) error {
 	if err := l.sync(); err != nil {
 		return err
 	}
-	s.segment, s.offset = next, headerBytes
+	s.segment, s.offset, s.before = next, headerBytes, s.batch
 	s.limit = max(next.limit, headerBytes+least)
 	return nil
 }

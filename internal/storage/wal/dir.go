@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -118,14 +119,22 @@ func (d directory) remove(path string) error {
 // long.
 const zerosBytesStep = 256 << 10
 
-// preallocate creates a file of zeros and makes it durable with its size. Later writes change no
-// metadata then, so a data sync is enough.
-func (d directory) preallocate(path string, size int64) error {
+// bulkBytes is the size of batches from which writing the zeros costs more than it saves.
+const bulkBytes = 64 << 10
+
+// preallocate creates a file of zeros and makes it durable with its size. If the zeros are written, later writes change
+// no metadata, and their syncs are faster. But the disk then gets each byte of the log twice. So for batches of
+// bulkBytes, the space is only reserved where that is possible.
+func (d directory) preallocate(path string, size int64, bulk bool) error {
 	f, err := d.fs.Create(path, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return fmt.Errorf("create %s: %w", path, err)
 	}
-	err = writeZeros(f, size)
+	if bulk && reserve(f, size) {
+		_, err = f.WriteAt([]byte{0}, size-1)
+	} else {
+		err = writeZeros(f, size)
+	}
 	if err == nil {
 		err = f.Sync()
 	}
@@ -136,6 +145,11 @@ func (d directory) preallocate(path string, size int64) error {
 		return fmt.Errorf("fill %s: %w", path, err)
 	}
 	return nil
+}
+
+// reserve reports whether the file system has reserved space for a file. Outside Linux, Preallocate does nothing.
+func reserve(f vfs.File, size int64) bool {
+	return runtime.GOOS == "linux" && f.Preallocate(0, size) == nil
 }
 
 func writeZeros(f io.Writer, size int64) error {

@@ -28,8 +28,8 @@ type segmentPool struct {
 	live []*segment
 	// next follows the last one of live; nil until it was requested and prepared.
 	next *segment
-	// requested asks for next.
-	requested bool
+	// requested asks for next. bulk says that the batches before the last request had bulkBytes on average.
+	requested, bulk bool
 	// obsolete holds segments that are not needed any more, oldest first. They are removed in this
 	// order, so that the files on disk are always a chain without a gap.
 	obsolete []*segment
@@ -63,7 +63,7 @@ func (p *segmentPool) open() []*segment {
 func (p *segmentPool) openAll(sequences []uint64) error {
 	if len(sequences) == 0 {
 		// The spare may be the first segment itself, if a crash interrupted its creation.
-		first, err := p.dir.makeSegment(p.takeSpare(), p.options, 1)
+		first, err := p.dir.makeSegment(p.takeSpare(), p.options, 1, false)
 		if err != nil {
 			return err
 		}
@@ -183,10 +183,10 @@ func (p *segmentPool) nextTask() func() error {
 func (p *segmentPool) prepareNext() error {
 	p.mu.Lock()
 	sequence := p.live[len(p.live)-1].sequence + 1
-	spare := p.takeSpare()
+	spare, bulk := p.takeSpare(), p.bulk
 	p.mu.Unlock()
 
-	next, err := p.dir.makeSegment(spare, p.options, sequence)
+	next, err := p.dir.makeSegment(spare, p.options, sequence, bulk)
 	if err != nil {
 		return err
 	}
@@ -208,10 +208,10 @@ func (p *segmentPool) takeSpare() string {
 }
 
 // makeSegment creates a segment from a spare, or from a new file if spare is "".
-func (d directory) makeSegment(spare string, o Options, sequence uint64) (*segment, error) {
+func (d directory) makeSegment(spare string, o Options, sequence uint64, bulk bool) (*segment, error) {
 	if spare == "" {
 		spare = d.path(sequence, spareSuffix)
-		if err := d.preallocate(spare, o.SegmentBytes); err != nil {
+		if err := d.preallocate(spare, o.SegmentBytes, bulk); err != nil {
 			return nil, err
 		}
 	}
@@ -250,11 +250,11 @@ func (p *segmentPool) recycle() error {
 }
 
 // request requests the next segment.
-func (p *segmentPool) request() {
+func (p *segmentPool) request(bulk bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.next == nil && !p.requested {
-		p.requested = true
+		p.requested, p.bulk = true, bulk
 		p.changed.Broadcast()
 	}
 }
