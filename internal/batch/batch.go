@@ -320,7 +320,7 @@ func (b *Batcher) takeBatch() []*proposal {
 	if b.shared > 0 {
 		most = b.limits.long()
 	}
-	batch = b.queue.take(batch, long, most)
+	batch = b.queue.take(batch, long, min(most, b.window.share(b.log, b.queue.weight)))
 	b.begun++
 	for _, p := range batch {
 		p.batch = b.begun

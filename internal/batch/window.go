@@ -13,6 +13,8 @@ type flight struct {
 	batch uint64
 	// began is when the execution began, and submitted when it ended.
 	began, submitted time.Time
+	// weight is that of the proposals in the queue.
+	weight int64
 }
 
 // window holds the entries in flight that the worker does not wait for. A second goroutine answers their proposals.
@@ -22,6 +24,8 @@ type window struct {
 	// count is the number of flights that are not answered yet. answered gets a value after each decrease.
 	count    atomic.Int64
 	answered chan struct{}
+	// weight is the sum of theirs.
+	weight atomic.Int64
 	// began and submitted are those of the newest entry.
 	began, submitted time.Time
 }
@@ -33,11 +37,26 @@ func (w *window) add(f flight) {
 	if len(f.proposals) > 0 {
 		w.began, w.submitted = f.began, f.submitted
 	}
+	for _, p := range f.proposals {
+		f.weight += int64(p.weight())
+	}
+	w.weight.Add(f.weight)
 	w.count.Add(1)
 	w.flights <- f
 }
 
 func (w *window) empty() bool { return w.count.Load() == 0 }
+
+// share returns the room in the next entry for long proposals, of which so many bytes are queued. The entries of a
+// window share all unanswered bytes. If one took them all, the processors, links and disks would work on it one after
+// the other, and be idle for the rest of the round trip. A share is twice the mean, so that it limits no rate.
+func (w *window) share(log Log, queued int) int {
+	if queued <= BytesMax {
+		return BytesMax
+	}
+	entries, _ := log.Window()
+	return max(2*(queued+int(w.weight.Load()))/entries, BytesMax)
+}
 
 // drain waits until all flights are answered.
 func (w *window) drain() {
@@ -79,6 +98,7 @@ func (b *Batcher) answerFlights() {
 			deliver(f.proposals, replies, err)
 		}
 		b.finished.Advance(f.batch)
+		b.window.weight.Add(-f.weight)
 		b.window.count.Add(-1)
 		select {
 		case b.window.answered <- struct{}{}:

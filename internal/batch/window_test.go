@@ -218,3 +218,39 @@ func TestBatcher_Limits_FollowMeasuredTimes(t *testing.T) {
 		})
 	}
 }
+
+// Callers of large values do not end up in one entry, however many they are, and none waits long for that.
+func TestBatcher_Window_SharesLargeCalls(t *testing.T) {
+	const entries, commit, rounds, callBytes = 12, 48 * time.Millisecond, 8, 64 << 10
+	for _, count := range []int{32, 96} {
+		synctest.Test(t, func(t *testing.T) {
+			var largest atomic.Int64
+			answers := make([]quorate.Reply, count)
+			b := (&funcLog{entries: entries, commit: commit, execute: func(calls []quorate.Call) ([]quorate.Reply, error) {
+				largest.Store(max(largest.Load(), int64(len(calls))))
+				return answers[:len(calls)], nil
+			}}).start()
+			defer b.Close()
+			one := []quorate.Call{large("x", callBytes)}
+			for range rounds {
+				b.Do(t.Context(), one) // so that the time of a commit is known
+			}
+			var took time.Duration
+			for range 2 {
+				var callers sync.WaitGroup
+				began := time.Now()
+				for range count {
+					callers.Go(func() { b.Do(t.Context(), one) })
+				}
+				callers.Wait()
+				took = time.Since(began)
+			}
+			if got, want := int(largest.Load()), 2*count/entries; got > want {
+				t.Errorf("an entry has %d of %d calls, want at most %d", got, count, want)
+			}
+			if took > commit+commit*2/3 {
+				t.Errorf("%d calls take %v with commits of %v", count, took, commit)
+			}
+		})
+	}
+}
