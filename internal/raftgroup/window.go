@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/statemachine"
+	"github.com/quorate/quorate/internal/transport"
 )
 
 // spacingMin is the least time between two entries in flight. Timers are not finer, and an entry costs as much as
@@ -24,6 +25,15 @@ func (g *Group) Window() (entries int, spacing time.Duration) {
 		}
 	}
 	return fitWindow(answering, (len(voters)+1)/2)
+}
+
+// RoundTrip returns how long the newest answered heartbeat to a member took; 0 if there was none.
+func (g *Group) RoundTrip(member transport.Member) time.Duration {
+	i := g.current.Load()
+	if i == nil {
+		return 0
+	}
+	return i.transport.followers.of([]transport.Member{member})[0].roundTrip
 }
 
 // fitWindow returns the window for the fastest followers, of which a commit needs so many. A follower syncs each

@@ -127,6 +127,7 @@ func (s *space) hasRoom(id transport.NodeID) bool {
 // run looks at the free space until ctx ends.
 func (s *space) run(ctx context.Context) {
 	defer s.tasks.Wait()
+	s.survey.roundTrip = s.group.RoundTrip
 	for {
 		changed, written := s.group.Changed(), s.machine.Gate().Written()
 		switch headroom, err := s.measure(); {

@@ -13,7 +13,7 @@ import (
 	"github.com/quorate/quorate/internal/transport"
 )
 
-// spacePatience is how long the leader waits for the report of a member.
+// spacePatience is how long the leader waits for the report of a member, beyond two round trips.
 const spacePatience = 250 * time.Millisecond
 
 // spaceTerms is what the leader has decided about a member. It is the request of methodSpace, as JSON; null leaves
@@ -48,10 +48,12 @@ const headroomBytes = 8 + 1 + 8
 // survey asks the other members for their space while this node leads.
 type survey struct {
 	port *transport.Transport
+	// roundTrip is Group.RoundTrip.
+	roundTrip func(transport.Member) time.Duration
 	// memory is for how long a report counts. One late answer must not make a member needed that stands aside.
 	memory time.Duration
-	// patient is set if the next question is to wait for the learners as long as patience: one of them is due for
-	// promotion, and may be more distant than spacePatience allows.
+	// patience is the longest wait for a distant member. patient is set if the next question is to wait so long for the
+	// learners: one of them is due for promotion, and may be slow to answer.
 	patient  atomic.Bool
 	patience time.Duration
 	// answers has the last answer of each member within memory.
@@ -77,7 +79,7 @@ func (s *survey) ask(ctx context.Context, self transport.NodeID, members []raftg
 			continue
 		}
 		answers[i] = s.answers[m.ID]
-		patience := spacePatience
+		patience := max(spacePatience, min(spacePatience+2*s.roundTrip(m.Member), s.patience))
 		if patient && !m.Voter {
 			patience = max(patience, s.patience)
 		}

@@ -11,8 +11,8 @@ import (
 	"github.com/quorate/quorate/internal/transport"
 )
 
-// A learner is promoted only when its room is known, however long the way to it is.
-func TestSpace_HasRoom_DistantLearner(t *testing.T) {
+// A learner is promoted only when its room is known, however long it takes to answer. A distant voter is in each plan.
+func TestSpace_DistantMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network, cluster := memnet.New(), transport.NewClusterID()
 		leader, learner := transport.Member{ID: "0000000000000001", Addr: "a:1"}, transport.Member{ID: "0000000000000002", Addr: "b:1"}
@@ -35,13 +35,24 @@ func TestSpace_HasRoom_DistantLearner(t *testing.T) {
 		})
 		defer port.Close()
 
+		var trip time.Duration
 		s := &space{survey: survey{port: port, memory: time.Second, patience: time.Second}}
+		s.survey.roundTrip = func(transport.Member) time.Duration { return trip }
 		members := []raftgroup.Member{{Member: leader, Voter: true}, {Member: learner}}
 		for round, want := range []bool{false, true} {
 			others := s.survey.ask(t.Context(), leader.ID, members, nil, 0)
 			s.plan.Store(planSpace(memberSpace{Member: leader}, members, others))
 			if got := s.hasRoom(learner.ID); got != want {
 				t.Errorf("hasRoom after question %d = %v, want %v", round+1, got, want)
+			}
+		}
+
+		members[1].Voter = true
+		for want, measured := range []time.Duration{0, 2 * spacePatience} {
+			trip = measured
+			s.survey.forget()
+			if got := len(s.survey.ask(t.Context(), leader.ID, members, nil, 0)); got != want {
+				t.Errorf("with a round trip of %v, %d voters are in the plan, want %d", trip, got, want)
 			}
 		}
 	})
