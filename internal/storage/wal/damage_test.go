@@ -106,7 +106,7 @@ func mustBeFullLength(t *testing.T, fs vfs.FS) {
 func TestOpen_SpareNamedLikeTheFirstSegment(t *testing.T) {
 	m := unclosed(t, entries(1, 3, 1, 100))
 	for _, spare := range []string{"0000000000000000.spare", "0000000000000001.spare"} {
-		m[spare] = make([]byte, len(m["0000000000000001.wal"]))
+		m[spare] = bytes.Clone(m["0000000000000001.wal"]) // Open removes a spare that was never a segment
 	}
 	synctest.Test(t, func(t *testing.T) {
 		fs := m.fs(t)
