@@ -10,10 +10,6 @@ x-node: &node
   environment:
     QUORATE_SECRET_FILE: /run/secrets/cluster # a variable, so that commands in the container log in with it
   secrets: [cluster]
-  healthcheck: # Compose restarts no container for this check, so it can require a leader
-    test: [CMD, quorate, health]
-    interval: 10s
-    start_period: 1m
   read_only: true
   cap_drop: [ALL]
   security_opt: [no-new-privileges]
