@@ -178,10 +178,17 @@ func (w *simulation) returnWithHigherTerm(f fault, target *process, dice *rand.R
 		return
 	}
 	leader, ways := w.machines[at].running(), w.linksFrom(p.index)
+	if leader == nil {
+		return
+	}
+	// The links stay open until the target campaigns, because MakeLeader first asks whether it can serve.
+	w.awaitCandidate(at, func(l *process) {
+		ctx, cancel := context.WithTimeout(w.faultsDone, w.plan.ElectionTimeout/2)
+		defer cancel()
+		l.node.MakeLeader(ctx, target.id)
+	})
 	w.cut(ways, 1)
-	ctx, cancel := context.WithTimeout(w.faultsDone, w.plan.ElectionTimeout/2)
-	defer cancel()
-	leader.node.MakeLeader(ctx, target.id)
+	sleep(w.faultsDone, w.plan.ElectionTimeout/2)
 	if target.status().Term > leader.status().Term {
 		w.stats.countFault(f.Kind)
 	}

@@ -60,7 +60,7 @@ func (w *simulation) readBesideDeposedLeader() bool {
 		return false
 	}
 	w.readEverywhere()
-	successor := w.awaitCandidate(old)
+	successor := w.awaitCandidate(old, (*process).transferLeadership)
 	if successor < 0 {
 		return false
 	}
@@ -85,10 +85,10 @@ func (w *simulation) readBesideDeposedLeader() bool {
 
 // awaitCandidate makes a leader transfer leadership. It returns the machine that campaigns, before the leader can
 // have heard of that; -1 if none does.
-func (w *simulation) awaitCandidate(leader int) int {
+func (w *simulation) awaitCandidate(leader int, transfer func(*process)) int {
 	l := w.machines[leader].running()
 	term := l.status().Term
-	w.faults.Go(l.transferLeadership)
+	w.faults.Go(func() { transfer(l) })
 	for end := w.now() + w.plan.ElectionTimeout; w.now() < end && w.ctx.Err() == nil; w.sleep(w.plan.Links.Delay / 4) {
 		for _, p := range w.machines {
 			if other := p.running(); other != nil && other.status().Term > term {

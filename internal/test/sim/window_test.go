@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -82,16 +83,18 @@ func (w *simulation) stallTransfer(f fault, l *process) {
 	}
 	timeout := w.plan.ElectionTimeout
 	f.For = 5 * timeout / 4
-	w.cutFor(f, []link{{l.machine.index, target.machine.index}})
 	w.faults.Go(func() {
+		ctx, cancel := context.WithTimeout(w.ctx, timeout)
+		defer cancel()
+		err := l.node.MakeLeader(ctx, target.id)
+		w.logEvent("the transfer ends, outcome unknown: %v: %v", quorate.OutcomeUnknown(err), err)
+	})
+	w.faults.Go(func() {
+		// MakeLeader first asks the target whether it can serve. The question must arrive, and the transfer not yet begin.
+		sleep(w.ctx, 3*w.plan.Links.Delay/2)
+		w.cutFor(f, []link{{l.machine.index, target.machine.index}})
 		w.afterFault(f.For, l.disk.hang())
 		w.incrementOnce(l, f.For)
-		sleep(w.ctx, windowSpacing)
-		w.faults.Go(func() {
-			ctx, cancel := context.WithTimeout(w.ctx, timeout)
-			defer cancel()
-			w.logEvent("the transfer ends: %v", l.node.MakeLeader(ctx, target.id))
-		})
 		for _, wait := range []time.Duration{timeout / 2, 5 * timeout / 8} {
 			sleep(w.ctx, wait)
 			w.incrementOnce(l, f.For)
@@ -152,5 +155,8 @@ func TestWindow_Faults(t *testing.T) {
 	}
 	if s := w.stats; s.faults[stuckTransfer] != 1 || s.faults[lostWindow] != 1 || s.followed < 5 {
 		t.Errorf("the faults were %v, and %d entries followed one in flight", s.faults, s.followed)
+	}
+	if !strings.Contains(fmt.Sprint(w.events), "the transfer ends, outcome unknown: true") {
+		t.Errorf("no transfer was begun, so this test proves less:\n%s", w.events)
 	}
 }
