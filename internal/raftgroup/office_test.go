@@ -256,8 +256,8 @@ func TestOffice_Priority(t *testing.T) {
 		await(a, 2, 8*s, 42*s)
 		a.mustStay(15)
 
-		// Health comes first, for as long as the fault lasts.
-		a.syncs[2].Store(int64(s))
+		// Health comes first, for as long as the fault lasts. As a follower the node keeps up, so only its trial fails.
+		a.syncs[2].Store(int64(280 * time.Millisecond))
 		await(a, 1, s, 4*s)
 		a.mustStay(80)
 		a.syncs[2].Store(0)
