@@ -166,11 +166,12 @@ var deletePatterns = []struct {
 	{"a new row waits before rows that no scan has seen deleted", func(p *pipeline, n int, mirror func(int) int) {
 		fillRows(p, n, mirror)
 		p.flush()
-		p.t.Cleanup(p.store.View().Release) // so that no compaction removes the deletions
 		for i := range n {
 			p.batch.Delete(Data, rowKey(0, mirror(i)))
 		}
-		p.flush()
+		p.finish(0)
+		p.must(p.store.flushUpTo(p.store.current.Load().sequence)) // only to Pebble's memtable: a compaction would remove the deletions
+		p.finish(0)
 		p.put(0, mirror(0))
 	}, func(p *pipeline, _, _ int, _ func(int) int, d direction) { p.first(nil, nil, d) }},
 }
