@@ -37,7 +37,8 @@ func (g *Group) RoundTrip(member transport.Member) time.Duration {
 }
 
 // fitWindow returns the window for the fastest followers, of which a commit needs so many. A follower syncs each
-// append by itself, so more entries than it can sync in a round trip would only wait there.
+// append by itself, so more entries than it can sync during a commit would only wait there. A quarter of one counts as
+// a whole: otherwise its disk would be idle for the whole round trip.
 func fitWindow(followers []linkTimes, needed int) (entries int, spacing time.Duration) {
 	if needed == 0 || len(followers) < needed {
 		return 1, spacingMin
@@ -47,7 +48,8 @@ func fitWindow(followers []linkTimes, needed int) (entries int, spacing time.Dur
 	for _, f := range followers[:needed] {
 		trip, sync = max(trip, f.roundTrip()), max(sync, f.sync())
 	}
-	n := min(max(trip/max(sync, spacingMin), 1), statemachine.WindowMax)
+	syncs := (trip + sync + sync*3/4) / max(sync, 1)
+	n := max(min(syncs, trip/spacingMin, statemachine.WindowMax), 1)
 	return int(n), max((trip+sync)/n, spacingMin)
 }
 
