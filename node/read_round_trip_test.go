@@ -22,7 +22,8 @@ func (c *cluster) readLatency(through, writers int) (p50, p99 float64) {
 	var mu sync.Mutex
 	var took []float64
 	var calling sync.WaitGroup
-	start, leader := time.Now(), c.leader()
+	leader := c.leader() // takes a round trip for each follower that it asks, which must not shorten the warm-up
+	start := time.Now()
 	for i := range 64 + writers {
 		random := rand.New(rand.NewPCG(uint64(i), 0))
 		calling.Go(func() {
