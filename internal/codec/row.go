@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"sync"
 	"unsafe"
 
 	"github.com/quorate/quorate/internal/gotype"
@@ -184,8 +185,13 @@ func (f Value) Append(dst []byte, v reflect.Value) []byte { return f.codec.appen
 // so that a few bytes cannot use much memory. The error continues a sentence that begins with the
 // name of the value.
 func (f Value) Read(b []byte, v reflect.Value, elementsMax int) error {
-	r := Reader{bytes: b, elementsMax: elementsMax}
-	if f.codec.read(&r, v); r.err == nil && len(r.bytes) > 0 {
+	r := readers.Get().(*Reader)
+	defer func() {
+		*r = Reader{}
+		readers.Put(r)
+	}()
+	r.bytes, r.elementsMax = b, elementsMax
+	if f.codec.read(r, v); r.err == nil && len(r.bytes) > 0 {
 		r.err = ErrNewer
 	}
 	switch {
@@ -196,6 +202,9 @@ func (f Value) Read(b []byte, v reflect.Value, elementsMax int) error {
 	}
 	return fmt.Errorf("cannot be read: %w", r.err)
 }
+
+// readers holds Readers that are zero. One on the stack would be moved to the heap.
+var readers = sync.Pool{New: func() any { return new(Reader) }}
 
 // ErrNewer means that there are fields that this release does not know.
 var ErrNewer = errors.New("it has fields that only a newer release knows")
@@ -259,6 +268,8 @@ func rowCodecOf(t reflect.Type) rowCodec {
 		return pointerRow(rowCodecOf(t.Elem()))
 	case kind == reflect.Array:
 		return arrayRow(t.Len(), rowCodecOf(t.Elem()))
+	case t == reflect.TypeFor[[][]byte]():
+		return byteStringsRow()
 	default:
 		return sliceRow(rowCodecOf(t.Elem()))
 	}

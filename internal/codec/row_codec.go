@@ -215,6 +215,29 @@ func sliceRow(element rowCodec) rowCodec {
 	}
 }
 
+// byteStringsRow is the codec of [][]byte, the arguments of a Redis command. It reads them with two allocations.
+func byteStringsRow() rowCodec {
+	c := sliceRow(bytesRow)
+	c.read = func(r *Reader, v reflect.Value) {
+		n := r.count()
+		all := r.bytes
+		if bytesRow.skipMany(r, n); r.err != nil || n == 0 {
+			return
+		}
+		copied, list := clone(all[:len(all)-len(r.bytes)]), make([][]byte, n)
+		for i := range list {
+			length, size := binary.Uvarint(copied)
+			end := size + int(length)
+			if length > 0 {
+				list[i] = copied[size:end:end]
+			}
+			copied = copied[end:]
+		}
+		*v.Addr().Interface().(*[][]byte) = list
+	}
+	return c
+}
+
 func arrayRow(size int, element rowCodec) rowCodec {
 	var missing func(reflect.Value)
 	if element.missing != nil {
