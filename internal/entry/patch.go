@@ -69,27 +69,25 @@ func Diff(source, old, value []byte) *Patch {
 	}
 }
 
-// compareBytesStep is the number of bytes that are compared at once.
-const compareBytesStep = 256
+// compareSteps are the numbers of bytes that are compared at once.
+var compareSteps = [...]int{256, 32, 4, 1}
 
 func commonPrefix(a, b []byte) (n int) {
 	most := min(len(a), len(b))
-	for n+compareBytesStep <= most && string(a[n:n+compareBytesStep]) == string(b[n:n+compareBytesStep]) {
-		n += compareBytesStep
-	}
-	for n < most && a[n] == b[n] {
-		n++
+	for _, step := range compareSteps {
+		for n+step <= most && string(a[n:n+step]) == string(b[n:n+step]) {
+			n += step
+		}
 	}
 	return n
 }
 
 func commonSuffix(a, b []byte) (n int) {
 	most := min(len(a), len(b))
-	for n+compareBytesStep <= most && string(a[len(a)-n-compareBytesStep:len(a)-n]) == string(b[len(b)-n-compareBytesStep:len(b)-n]) {
-		n += compareBytesStep
-	}
-	for n < most && a[len(a)-1-n] == b[len(b)-1-n] {
-		n++
+	for _, step := range compareSteps {
+		for n+step <= most && string(a[len(a)-n-step:len(a)-n]) == string(b[len(b)-n-step:len(b)-n]) {
+			n += step
+		}
 	}
 	return n
 }
