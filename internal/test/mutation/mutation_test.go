@@ -118,8 +118,11 @@ func TestBugs_AreFound(t *testing.T) {
 	}
 }
 
-// seedsUsed matches the number of seeds in the output of the simulator.
-var seedsUsed = regexp.MustCompile(`figures: (\d+) seeds`)
+// In the output of the simulator, seedsUsed matches the number of seeds, and seedFailed each one that has failed.
+var (
+	seedsUsed  = regexp.MustCompile(`figures: (\d+) seeds`)
+	seedFailed = regexp.MustCompile(`--- FAIL: TestSeeds/(seed=\d+)`)
+)
 
 // find runs the test of a bug once. A test that finds its bug only in some runs must be made deterministic.
 func find(t *testing.T, bug mutation.Bug) {
@@ -142,6 +145,10 @@ func find(t *testing.T, bug mutation.Bug) {
 		t.Fatalf("%s failed without printing %q:\n%s", run, bug.Expect, text)
 	}
 	if m := seedsUsed.FindSubmatch(output); m != nil {
-		t.Logf("found within %s seeds", m[1])
+		var failed []string
+		for _, seed := range seedFailed.FindAllSubmatch(output, -1) {
+			failed = append(failed, string(seed[1]))
+		}
+		t.Logf("found within %s seeds: %s", m[1], strings.Join(failed, " "))
 	}
 }

@@ -8,10 +8,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"testing"
 	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/test/testkit"
 )
 
 // readMarks reads from the final state which operations took effect, and at which revisions.
@@ -184,4 +186,25 @@ func (w *simulation) checkMerges() (skipped int) {
 		}
 	}
 	return skipped
+}
+
+// With one follower away, an entry is on a majority only once the leader has synced it. Few random plans have both faults.
+func TestDurability_WhileTheLeaderSyncsSlowly(t *testing.T) {
+	testkit.Long(t)
+	w := runPlan(t, plan{
+		Seed: 1, Nodes: 3, Safety: 5 * time.Second, ElectionTimeout: 300 * time.Millisecond,
+		SnapshotEntries: 1 << 20, SegmentBytes: 32 << 10, MemtableBytes: 32 << 20, CallTimeout: time.Second,
+		Load:  load{Clients: 3, Keys: 1, KeyOps: 50, Think: 50 * time.Millisecond, Timeout: 200 * time.Millisecond, ValueBytes: 8},
+		Links: links{Delay: time.Millisecond}, Clocks: make([]clockPlan, 3),
+		Faults: []fault{
+			{At: 3 * time.Second, For: 2 * time.Second, Kind: isolate, Aim: "follower"},
+			{At: 3 * time.Second, For: 2 * time.Second, Kind: slowDisk, Aim: "leader", Dice: 1},
+		},
+	}).sim
+	for _, finding := range w.findings {
+		t.Error(finding)
+	}
+	if w.stats.faults[isolate] != 1 || w.stats.faults[slowDisk] != 1 || w.hangEnd.Load() != 0 {
+		t.Errorf("the faults were %v, and the disk hung until %d", w.stats.faults, w.hangEnd.Load())
+	}
 }
