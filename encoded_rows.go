@@ -1,29 +1,38 @@
 package quorate
 
+import "github.com/quorate/quorate/internal/engine"
+
 // anyTable is a Table of any types.
 type anyTable interface{ info() *tableInfo }
 
 // getEncoded is Table.Get with the key and the row as they are stored. The table has no earlier version or name.
 func getEncoded(table, from any, key []byte) (row []byte, found bool) {
 	view := from.(Reader).view()
-	return view.get(view.encodedKey(table.(anyTable).info(), key, toRead))
+	info := table.(anyTable).info()
+	view.readKey = append(append(view.readKey[:0], info.prefix...), key...)
+	view.checkEncoded(info, view.readKey, toRead)
+	return view.get(view.readKey)
 }
 
-// putEncoded is Table.Put as getEncoded is Table.Get. It keeps the row.
-func putEncoded(table any, tx *Tx, key, row []byte) {
+// replaceEncoded is Table.Replace as getEncoded is Table.Get. It keeps the row, which must never be modified.
+func replaceEncoded(table any, tx *Tx, key, row []byte) {
 	info := table.(anyTable).info()
-	rowKey := tx.encodedKey(info, key, toWrite)
+	rowKey := append(append(tx.alloc(len(info.prefix)+len(key)), info.prefix...), key...)
+	tx.checkEncoded(info, rowKey, toWrite)
 	old := tx.beforeWrite(info, rowKey)
-	tx.set(rowKey, row)
+	if state, ok := tx.state.(engine.FrozenWriter); ok && !tx.expired(rowKey) {
+		tx.checkWrite(rowKey, row)
+		state.ReplaceFrozen(rowKey, row)
+	} else {
+		tx.replace(rowKey, row)
+	}
 	tx.afterWrite(old)
 }
 
-// encodedKey returns the key of a row in the state. It checks that the table is listed, and the rights for the row.
-func (v *View) encodedKey(table *tableInfo, key []byte, to access) []byte {
+// checkEncoded checks that a table is listed, and the rights for a row.
+func (v *View) checkEncoded(table *tableInfo, rowKey []byte, to access) {
 	if v.lastTable != table {
 		v.checkListed(table)
 	}
-	rowKey := append(append(v.alloc(len(table.prefix)+len(key)), table.prefix...), key...)
 	v.checkRow(table, rowKey, to)
-	return rowKey
 }

@@ -56,7 +56,7 @@ func init() {
 		Indirect:       func(table, owned any) { table.(interface{ setIndirect(any) }).setIndirect(owned) },
 		StoredBytes:    (*View).storedBytes,
 		GetEncoded:     getEncoded,
-		PutEncoded:     putEncoded,
+		ReplaceEncoded: replaceEncoded,
 
 		Indexes:       indexNames,
 		FillIndex:     fillIndex,

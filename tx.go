@@ -27,6 +27,8 @@ type View struct {
 	// block is the unused part of the newest block of memory for alloc, which had blockBytes.
 	block      []byte
 	blockBytes int
+	// readKey is memory for the key of getEncoded.
+	readKey []byte
 	// replay is nil unless the operation is replayed from a log of release 92da7ba.
 	replay *replay
 	// migrates repeats that of the service, so that other services pay one comparison for migrations.
@@ -39,7 +41,7 @@ func (v *View) reset(s *Service, state engine.ReadState, at engine.ApplyContext)
 	if s != v.service {
 		listed = nil
 	}
-	*v = View{state: state, at: at, service: s, lastTable: listed, block: v.block, blockBytes: v.blockBytes, migrates: s != nil && s.migrates}
+	*v = View{state: state, at: at, service: s, lastTable: listed, block: v.block, blockBytes: v.blockBytes, readKey: v.readKey, migrates: s != nil && s.migrates}
 }
 
 func (v *View) view() *View { return v }

@@ -51,7 +51,7 @@ var (
 	HasTable       = hooks.HasTable
 	StoredBytes    = hooks.StoredBytes
 	GetEncoded     = hooks.GetEncoded
-	PutEncoded     = hooks.PutEncoded
+	ReplaceEncoded = hooks.ReplaceEncoded
 )
 
 // RunTx runs a function in a transaction, and returns why that cannot be committed, or nil.

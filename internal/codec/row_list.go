@@ -2,30 +2,32 @@ package codec
 
 import (
 	"encoding/binary"
+	"math"
 
 	"github.com/quorate/quorate/values"
 )
 
-// These functions let a row that is one Value be searched and changed without decoding all of it. Such a row is a
-// head, followed by the elements of a list or the bytes of a text.
+// These functions let an encoded Value be searched and changed without decoding all of it. A list or a text is a
+// head, followed by its elements or bytes.
 
 // HeadBytesMax is the maximum size of a head.
-const HeadBytesMax = 2 + binary.MaxVarintLen64
+const HeadBytesMax = 1 + binary.MaxVarintLen64
 
-// AppendHead appends the head of a row that is a list of n elements, or a text of n bytes.
+// AppendHead appends the head of a list of n elements, or of a text of n bytes.
 func AppendHead(dst []byte, kind values.Kind, n int) []byte {
-	return binary.AppendUvarint(append(dst, RowVersion, byte(kind)), uint64(n))
+	return binary.AppendUvarint(append(dst, byte(kind)), uint64(n))
 }
 
-// CutHead is the reverse of AppendHead. The kind is None if the row is damaged; otherwise n is at most len(rest).
-func CutHead(row []byte) (kind values.Kind, n int, rest []byte) {
-	r := Reader{bytes: row}
-	r.version()
-	kind, n = values.Kind(r.byte()), r.count()
-	if r.err != nil {
+// CutHead is the reverse of AppendHead. The kind is None if b has no head; otherwise n is at most len(rest).
+func CutHead(b []byte) (kind values.Kind, n int, rest []byte) {
+	if len(b) == 0 {
 		return values.KindNone, 0, nil
 	}
-	return kind, n, r.bytes
+	count, size := binary.Uvarint(b[1:])
+	if size <= 0 || count > uint64(len(b)-1-size) {
+		return values.KindNone, 0, nil
+	}
+	return values.Kind(b[0]), int(count), b[1+size:]
 }
 
 // AppendElements appends values as elements of a list.
@@ -40,22 +42,11 @@ func AppendElements(dst []byte, list ...values.Value) []byte {
 func AppendEnds(ends []int32, b []byte, width int) (_ []int32, ok bool) {
 	for at := 0; at < len(b); {
 		for range width {
-			var kind values.Kind
-			var next byte
-			if at+1 < len(b) {
-				kind, next = values.Kind(b[at]), b[at+1]
+			size := usualBytes(b, at)
+			if size == 0 {
+				size = ElementBytes(b[at:])
 			}
-			// The usual elements are measured without a call.
-			switch {
-			case kind == values.KindBytes && next < 0x80:
-				at += 2 + int(next)
-			case kind == values.KindFloat:
-				at += 1 + 8
-			case kind == values.KindBool && next <= 1, kind == values.KindInt && next < 0x80:
-				at += 2
-			default:
-				at += elementBytes(b[at:])
-			}
+			at += size
 			if at > len(b) {
 				return nil, false
 			}
@@ -65,15 +56,101 @@ func AppendEnds(ends []int32, b []byte, width int) (_ []int32, ok bool) {
 	return ends, true
 }
 
-// elementBytes returns the size of the first element of b, which is more than len(b) if it is damaged.
-func elementBytes(b []byte) int {
-	if len(b) > 0 && values.Kind(b[0]) == values.KindInt {
+// usualBytes returns the size of the element at an offset, or 0 if that takes ElementBytes. It is inlined.
+func usualBytes(b []byte, at int) int {
+	if uint(at+1) < uint(len(b)) {
+		switch kind, next := values.Kind(b[at]), b[at+1]; {
+		case kind == values.KindBytes && next < 0x80:
+			return 2 + int(next)
+		case kind == values.KindFloat:
+			return floatBytes
+		case kind == values.KindBool && next <= 1, kind == values.KindInt && next < 0x80:
+			return 2
+		}
+	}
+	return 0
+}
+
+// floatBytes is the size of an element of kind Float.
+const floatBytes = 1 + 8
+
+// Place is a pair of a name and a value among others, or the gap before one: its number and its offsets.
+type Place struct{ Index, From, To int }
+
+// cutName returns the offsets of the text of the name at an offset. end is beyond len(b) if there is none.
+func cutName(b []byte, at int) (start, end int) {
+	kind, length, rest := CutHead(b[at:])
+	if kind != values.KindBytes {
+		return 0, len(b) + 1
+	}
+	return len(b) - len(rest), len(b) - len(rest) + length
+}
+
+// FindName returns the pair of b that has a name. ok is false if it has met damage.
+func FindName(b []byte, name string) (p Place, found, ok bool) {
+	for index, at := 0, 0; at < len(b); index++ {
+		var start, end int
+		if uint(at+1) < uint(len(b)) && values.Kind(b[at]) == values.KindBytes && b[at+1] < 0x80 {
+			start, end = at+2, at+2+int(b[at+1])
+		} else {
+			start, end = cutName(b, at)
+		}
+		if end > len(b) {
+			return Place{}, false, false
+		}
+		size := usualBytes(b, end)
+		if size == 0 {
+			size = ElementBytes(b[end:])
+		}
+		if end+size > len(b) {
+			return Place{}, false, false
+		}
+		// Names often differ only near their ends.
+		if end-start == len(name) && (name == "" || b[end-1] == name[len(name)-1] && string(b[start:end]) == name) {
+			return Place{index, at, end + size}, true, true
+		}
+		at = end + size
+	}
+	return Place{}, false, true
+}
+
+// PlaceScore returns the gap for a new pair among those of b, which are in the order of their values of kind Float,
+// and then of their names. ok is false if it has met damage.
+func PlaceScore(b []byte, score float64, name string) (p Place, ok bool) {
+	index, at := 0, 0
+	for ; at < len(b); index++ {
+		var start, end int
+		if uint(at+1) < uint(len(b)) && values.Kind(b[at]) == values.KindBytes && b[at+1] < 0x80 {
+			start, end = at+2, at+2+int(b[at+1])
+		} else {
+			start, end = cutName(b, at)
+		}
+		if end+floatBytes > len(b) || values.Kind(b[end]) != values.KindFloat {
+			return Place{}, false
+		}
+		if other := math.Float64frombits(binary.LittleEndian.Uint64(b[end+1:])); other > score || other == score && string(b[start:end]) > name {
+			break
+		}
+		at = end + floatBytes
+	}
+	return Place{index, at, at}, true
+}
+
+// ElementBytes returns the size of the first element of b, which is more than len(b) if it is damaged.
+func ElementBytes(b []byte) int {
+	if size := usualBytes(b, 0); size > 0 {
+		return size
+	}
+	if len(b) > 0 && (values.Kind(b[0]) == values.KindInt || values.Kind(b[0]) == values.KindUint) {
 		if _, size := binary.Uvarint(b[1:]); size > 0 {
 			return 1 + size
 		}
 	}
+	if kind, length, rest := CutHead(b); kind == values.KindBytes {
+		return len(b) - len(rest) + length
+	}
 	r := Reader{bytes: b}
-	r.value(valueDepthMax - 1)
+	r.skipValue()
 	if r.err != nil {
 		return len(b) + 1
 	}
@@ -85,6 +162,13 @@ func CutElement(b []byte) (element values.Value, rest []byte) {
 	r := Reader{bytes: b}
 	element = r.value(valueDepthMax - 1)
 	return element, r.bytes
+}
+
+// DecodeValue decodes the Value that b is, as CutElement does. It returns false if that is damaged.
+func DecodeValue(b []byte) (_ values.Value, ok bool) {
+	r := Reader{bytes: b}
+	value := r.value(valueDepthMax - 1)
+	return value, r.err == nil && len(r.bytes) == 0
 }
 
 // DecodeElements appends all elements of b to a list, as CutElement returns them.

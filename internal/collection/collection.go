@@ -29,6 +29,7 @@ import (
 	"sync"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/codec"
 	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/values"
@@ -58,7 +59,8 @@ type Large struct {
 	// tree in hashes and sets. A list has none.
 	elements, names *tree
 	trees           [2]tree // their memory
-	// last is the latest result of findName, until the next change. Most commands look for their name twice.
+	// last is the latest result of findName, until the next change, and the path of names leads there. Most commands
+	// look for their name twice.
 	last named
 }
 
@@ -66,23 +68,39 @@ type Large struct {
 type named struct {
 	key   Key // NameKey; zero for no name at all
 	found bool
-	at    int // position among the names, if found
 	value quorate.Value
 }
 
 // New returns an empty collection.
 func New(from quorate.Reader, typ string) *Large {
-	return open(from, typ, 0, ownerNode+1, values.List(), values.List())
+	empty := codec.AppendHead(nil, values.KindList, 0)
+	return open(from, typ, 0, ownerNode+1, empty, empty)
 }
 
-// Open returns the collection of which Value has made a value.
+// Open returns the collection that the value of a key refers to.
 func Open(from quorate.Reader, value quorate.Value) *Large {
-	list := value.List()
-	head := list[0].List()
-	return open(from, head[0].Text(), head[1].Uint(), head[2].Uint(), list[1], list[len(list)-1])
+	return OpenEncoded(from, codec.AppendElements(nil, value))
 }
 
-func open(from quorate.Reader, typ string, number, next uint64, elements, names quorate.Value) *Large {
+// OpenEncoded is Open for an encoded value. It returns nil if that refers to no collection.
+func OpenEncoded(from quorate.Reader, value []byte) *Large {
+	kind, roots, rest := codec.CutHead(value)
+	if kind != values.KindList || roots < 2 || values.Kind(rest[0]) != values.KindList {
+		return nil
+	}
+	_, _, rest = codec.CutHead(rest)
+	typ, rest := codec.CutElement(rest)
+	number, rest := codec.CutElement(rest)
+	next, rest := codec.CutElement(rest)
+	elements, names := rest, rest
+	if typ.Text() == ZSet {
+		size := min(codec.ElementBytes(rest), len(rest))
+		elements, names = rest[:size], rest[size:]
+	}
+	return open(from, typ.Text(), number.Uint(), next.Uint(), elements, names)
+}
+
+func open(from quorate.Reader, typ string, number, next uint64, elements, names []byte) *Large {
 	l := released.Get().(*Large)
 	l.Type, l.rows.from, l.rows.width, l.rows.collection, l.rows.next = typ, from, 2, number, next
 	switch typ {
@@ -99,15 +117,15 @@ func open(from quorate.Reader, typ string, number, next uint64, elements, names 
 	return l
 }
 
-// released holds collections that are zero, except for reusable memory. To allocate that would take about a third
+// released holds collections that are empty, except for reusable memory. To allocate that would take about a third
 // of the time of a command.
-var released = sync.Pool{New: func() any { return &Large{rows: rows{nodes: make(map[uint64]*node)}} }}
+var released = sync.Pool{New: func() any { return new(Large) }}
 
 // Release lets another collection reuse the memory of l, which cannot be used any more. The values that l has
 // returned stay valid. A collection that is not released is left to the garbage collector.
 func (l *Large) Release() {
 	if l.rows.reset() {
-		*l = Large{rows: l.rows}
+		l.Type, l.elements, l.names, l.last = "", nil, nil, named{} // the trees refer only to reusable nodes
 		released.Put(l)
 	}
 }
@@ -121,16 +139,31 @@ func TypeOf(value quorate.Value) string {
 	return ""
 }
 
-// Write writes what has changed, and returns the value for the key of the collection, which does not
-// change elsewhere meanwhile. Grown reports whether there is a new node.
-func (l *Large) Write(tx *quorate.Tx, key string) (value quorate.Value, grown bool) {
+// Write writes the nodes that have changed, and returns prefix followed by the encoded value for the key of the
+// collection, which does not change elsewhere meanwhile. Grown reports whether there is a new node.
+func (l *Large) Write(tx *quorate.Tx, key string, prefix []byte) (row []byte, grown bool) {
 	l.rows.write(tx, key)
-	head := values.List(values.Bytes(l.Type), values.Uint(l.rows.collection), values.Uint(l.rows.next))
-	list := append(make([]quorate.Value, 0, 3), head, l.elements.root.value())
+	roots, rootsBytes := l.trees[:1], len(l.elements.root.items)
 	if l.Type == ZSet {
-		list = append(list, l.names.root.value())
+		roots, rootsBytes = l.trees[:], rootsBytes+len(l.names.root.items)
 	}
-	return values.List(list...), l.rows.grown
+	head := codec.AppendHead(append(make([]byte, 0, 64), prefix...), values.KindList, 1+len(roots))
+	head = codec.AppendHead(head, values.KindList, 3)
+	head = codec.AppendElements(head, values.Bytes(l.Type), values.Uint(l.rows.collection), values.Uint(l.rows.next))
+	row = append(internal.Alloc(&tx.View, len(head)+len(roots)*headBytesMax+rootsBytes), head...)
+	for i := range roots {
+		row = roots[i].appendRoot(row)
+	}
+	return row, l.rows.grown
+}
+
+// Keys has the functions by which package kv/redis reads and writes the keys of collections without making a Value
+// of the roots. Package kv sets them; as its own functions they would be public.
+var Keys struct {
+	// Load returns the encoded value of a key, nil if there is none.
+	Load func(from quorate.Reader, key []byte) (value []byte)
+	// Store writes a collection and its key, and keeps the expiry of that.
+	Store func(tx *quorate.Tx, key []byte, l *Large)
 }
 
 // ScoreKey returns the place of a member in a sorted set.
@@ -184,10 +217,9 @@ func (l *Large) findName(name string) named {
 		return l.last
 	}
 	l.last = named{key: NameKey(name)}
-	if element, at := l.names.find(l.last.key); element != nil {
-		_, rest := codec.CutElement(element)
-		l.last.value, _ = codec.CutElement(rest)
-		l.last.found, l.last.at = true, at
+	if element := l.names.find(l.last.key); element != nil {
+		l.last.value, _ = codec.CutElement(element[codec.ElementBytes(element):])
+		l.last.found = true
 	}
 	return l.last
 }
@@ -195,20 +227,18 @@ func (l *Large) findName(name string) named {
 // Find returns the position of a name, or -1.
 func (l *Large) Find(name string) int {
 	n := l.findName(name)
-	switch {
-	case !n.found:
+	if !n.found {
 		return -1
-	case l.Type == ZSet:
-		return l.findScore(name, n.value.Float())
 	}
-	return n.at
+	if l.Type == ZSet {
+		l.findScore(name, n.value)
+	}
+	return l.elements.path.position
 }
 
-// findScore returns the position of a member of a sorted set.
-func (l *Large) findScore(name string, score float64) int {
-	element, at := l.elements.find(ScoreKey(score, name))
-	invariant.Must(element != nil, "both trees of a sorted set have each member")
-	return at
+// findScore makes the path of the elements of a sorted set lead to a member.
+func (l *Large) findScore(name string, score quorate.Value) {
+	invariant.Must(l.elements.find(ScoreKey(score.Float(), name)) != nil, "both trees of a sorted set have each member")
 }
 
 // Set sets the value of a name, and reports whether that was added.
@@ -217,19 +247,30 @@ func (l *Large) Set(name string, value quorate.Value) (added bool) {
 	l.last = named{}
 	if l.Type == ZSet {
 		if was.found {
-			old := l.findScore(name, was.value.Float())
-			l.elements.splice(old, old+1)
+			l.findScore(name, was.value)
+			l.elements.change()
 		}
-		place := l.elements.place(ScoreKey(value.Float(), name))
-		l.elements.splice(place, place, values.Bytes(name), value)
+		l.elements.placeScore(ScoreKey(value.Float(), name))
+		l.elements.change(values.Bytes(name), value)
 	}
-	from, to := was.at, was.at+1
 	if !was.found {
-		from = l.names.place(was.key)
-		to = from
+		l.names.placeName(was.key)
 	}
-	l.names.splice(from, to, values.Bytes(name), value)
+	l.names.change(values.Bytes(name), value)
 	return !was.found
+}
+
+// Delete removes a name, and reports whether it existed.
+func (l *Large) Delete(name string) (existed bool) {
+	if l.Find(name) < 0 {
+		return false
+	}
+	l.last = named{}
+	l.names.change()
+	if l.Type == ZSet {
+		l.elements.change()
+	}
+	return true
 }
 
 // Remove removes the elements from one position up to, but not including, another one.
@@ -240,7 +281,7 @@ func (l *Large) Remove(from, to int) {
 		for at := from; at < to; at++ {
 			member := l.findName(scoreKey(l.elements.at(at)).Text)
 			invariant.Must(member.found, "both trees of a sorted set have each member")
-			l.names.splice(member.at, member.at+1)
+			l.names.change()
 			l.last = named{}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/codec"
 	"github.com/quorate/quorate/internal/collection"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/inmem"
@@ -35,15 +36,22 @@ type stored struct {
 func newStored(t testing.TB, typ string) *stored {
 	s := &stored{t: t, state: make(inmem.State)}
 	s.tx = internal.NewTx(nil, s.state, engine.ApplyContext{Revision: 1})
-	s.value, _ = collection.New(s.tx, typ).Write(s.tx, "key")
+	s.value = write(collection.New(s.tx, typ), s.tx, "key")
 	return s
+}
+
+// write writes a collection, and returns the value for its key.
+func write(l *collection.Large, tx *quorate.Tx, key string) quorate.Value {
+	encoded, _ := l.Write(tx, key, nil)
+	value, _ := codec.DecodeValue(encoded)
+	return value
 }
 
 // change changes the collection and writes it.
 func (s *stored) change(change func(l *collection.Large)) {
 	l := collection.Open(s.tx, s.value)
 	change(l)
-	s.value, _ = l.Write(s.tx, "key")
+	s.value = write(l, s.tx, "key")
 	l.Release()
 }
 
@@ -232,7 +240,7 @@ func TestSweep_DeletesGarbageOnly(t *testing.T) {
 	add := func(key string) {
 		l := collection.New(tx, collection.List)
 		l.Fill(slices.Repeat([]quorate.Value{values.Int(7)}, 100))
-		keys[key], _ = l.Write(tx, key)
+		keys[key] = write(l, tx, key)
 	}
 	under := func(key string) quorate.Value { return keys[key] }
 	for i := range 50 {

@@ -17,6 +17,13 @@ func Clean(tx *quorate.Tx, value quorate.Value) {
 	}
 }
 
+// Clean is the function Clean for the value from which l was opened.
+func (l *Large) Clean(tx *quorate.Tx) {
+	if l.rows.collection != 0 {
+		clean(tx, l.rows.collection, cleanedMax)
+	}
+}
+
 // clean returns how many rows it has deleted.
 func clean(tx *quorate.Tx, number uint64, rowsMax int) (deleted int) {
 	for key := range Table.Keys(tx, quorate.PrefixFields(rowKey{Collection: number}, 1)) {

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"unsafe"
 
-	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/codec"
 	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/values"
@@ -31,14 +30,19 @@ import (
 type node struct {
 	level int
 	width int // values of an element
-	// items is the end of row. Neither is ever modified, so that the state and decoded texts can share their memory.
-	// Until the node has changed, row may lack its head.
+	// values is how many the elements of a leaf have together.
+	values int
+	// items is the end of row. Once other code has them, they are never modified, so that the state and decoded texts
+	// can share their memory. A root may have no row.
 	row, items []byte
-	ends       []int32 // of each item in items
-	counts     []int   // of each child: the elements in and below it
-	changed    bool
-	// scratch is memory for the items that a splice puts into the node.
-	scratch []byte
+	// ends and counts are the index, which is made when it is needed: see indexed.
+	ends     []int32 // of each item in items
+	counts   []int   // of each child: the elements in and below it
+	hasIndex bool
+	// changed is set if the row is newer than the state.
+	changed bool
+	// scratch is memory for the items that a splice puts into the node, and rootItems for those of a root with new counts.
+	scratch, rootItems []byte
 }
 
 // child is a node as its parent knows it.
@@ -65,8 +69,7 @@ func (c child) append(dst []byte) []byte {
 func appendChildren(ends []int32, counts []int, items []byte) (_ []int32, _ []int, ok bool) {
 	for at := 0; at < len(items); {
 		var count, length uint64
-		_, at = uvarintAt(items, at)
-		count, at = uvarintAt(items, at)
+		count, at = uvarintAt(items, skipUvarint(items, at))
 		length, at = uvarintAt(items, at+numberBytes)
 		if at > len(items) || length > uint64(len(items)-at) {
 			return nil, nil, false
@@ -80,7 +83,10 @@ func appendChildren(ends []int32, counts []int, items []byte) (_ []int32, _ []in
 // uvarintAt returns the uvarint at an offset, and the offset after it. That is beyond len(b) if there is none.
 // Unlike binary.Uvarint on a part of b, this is fast for one byte.
 func uvarintAt(b []byte, at int) (n uint64, next int) {
-	for shift := uint(0); at < len(b) && shift < 64; shift += 7 {
+	if uint(at) < uint(len(b)) && b[at] < 0x80 {
+		return uint64(b[at]), at + 1
+	}
+	for shift := uint(0); at < len(b); shift += 7 {
 		c := b[at]
 		n |= uint64(c&0x7f) << shift
 		at++
@@ -91,48 +97,64 @@ func uvarintAt(b []byte, at int) (n uint64, next int) {
 	return 0, len(b) + 1
 }
 
-// openRow makes n, which has no items, the node of a row. It returns false if the row is damaged.
-func (n *node) openRow(row []byte) (ok bool) {
-	kind, length, rest := codec.CutHead(row)
-	switch {
-	case kind == values.KindBytes:
-		return n.openText(rest[:length])
-	case kind != values.KindList || length == 0:
-		return false
+// skipUvarint returns the offset after a uvarint, as uvarintAt does.
+func skipUvarint(b []byte, at int) int {
+	for uint(at) < uint(len(b)) && b[at] >= 0x80 {
+		at++
 	}
-	n.row, n.items = row, rest
-	n.ends, ok = codec.AppendEnds(slices.Grow(n.ends, length/n.width+1), rest, n.width)
-	return ok && n.len()*n.width == length
+	return at + 1
 }
 
-// openText is openRow for the text of a node with children.
-func (n *node) openText(text []byte) (ok bool) {
-	if len(text) < 1+childBytesMin || text[0] == 0 {
-		return false
+// open makes n, which has no items, the node that an encoded Value holds. It returns false if the head is damaged.
+func (n *node) open(value []byte) (ok bool) {
+	kind, length, rest := codec.CutHead(value)
+	if kind == values.KindBytes && length == len(rest) && length > childBytesMin && rest[0] > 0 {
+		n.level, n.items = int(rest[0]), rest[1:]
+		return true
 	}
-	n.level, n.row, n.items = int(text[0]), text, text[1:]
-	room := min(len(n.items)/childBytesMin, ItemsMax) + 1
-	n.ends, n.counts, ok = appendChildren(slices.Grow(n.ends, room), slices.Grow(n.counts, room), n.items)
-	return ok
+	n.values, n.items = length, rest
+	return kind == values.KindList
 }
 
-// openRoot is openRow for what value has returned.
-func (n *node) openRoot(v quorate.Value) {
-	if v.Kind() == values.KindList {
-		n.replace(0, 0, codec.AppendElements(make([]byte, 0, bytesOf(v.List())), v.List()...))
-		return
+// indexed returns n with its index, which all methods with positions need.
+func (n *node) indexed() *node {
+	if !n.hasIndex {
+		invariant.Must(n.index(), "the items of a node are complete")
 	}
-	ok := n.openText(unsafe.Slice(unsafe.StringData(v.Text()), len(v.Text())))
-	invariant.Must(ok, "the root of a collection is complete")
+	return n
 }
 
-// value returns a root as the key of its collection holds it.
-func (n *node) value() quorate.Value {
+// index makes the index. It returns false if the items are damaged.
+func (n *node) index() (ok bool) {
+	n.hasIndex = true
+	if n.level > 0 {
+		n.ends, n.counts, ok = appendChildren(n.ends[:0], n.counts[:0], n.items)
+		return ok
+	}
+	n.ends, ok = codec.AppendEnds(slices.Grow(n.ends[:0], n.values/n.width+1), n.items, n.width)
+	return ok && n.len()*n.width == n.values
+}
+
+// hasMoreChildrenThan needs no index.
+func (n *node) hasMoreChildrenThan(children int) bool {
+	at := 0
+	for ; children > 0 && at < len(n.items); children-- {
+		length, text := uvarintAt(n.items, skipUvarint(n.items, skipUvarint(n.items, at))+numberBytes)
+		at = text + int(min(length, textMax))
+	}
+	return at < len(n.items)
+}
+
+// appendHead appends what precedes the items in the encoded Value of the node, if these have a size.
+func (n *node) appendHead(dst []byte, size int) []byte {
 	if n.level == 0 {
-		return values.List(codec.DecodeElements(make([]quorate.Value, 0, n.len()*n.width), n.items)...)
+		return codec.AppendHead(dst, values.KindList, n.values)
 	}
-	return values.Bytes(inPlace(n.row[len(n.row)-len(n.items)-1:]))
+	return append(codec.AppendHead(dst, values.KindBytes, 1+size), byte(n.level))
 }
+
+// headBytesMax bounds what appendHead appends.
+const headBytesMax = codec.HeadBytesMax + 1
 
 // inPlace returns a text that shares the memory of a row.
 func inPlace(text []byte) string { return unsafe.String(unsafe.SliceData(text), len(text)) }
@@ -187,21 +209,6 @@ func (n *node) child(i int) child {
 	return child{node: number, count: n.counts[i], first: Key{Number: math.Float64frombits(bits), Text: inPlace(item[at:])}}
 }
 
-// find returns the position of the element of a leaf that has a name, or -1.
-func (n *node) find(name string) int {
-	var room [textMax]byte
-	prefix := codec.AppendElements(room[:0], values.Bytes(name))
-	start, last := 0, len(prefix)-1
-	for i, end := range n.ends {
-		// Names often differ only near their ends.
-		if item := n.items[start:end]; len(item) > last && item[last] == prefix[last] && bytes.HasPrefix(item, prefix) {
-			return i
-		}
-		start = int(end)
-	}
-	return -1
-}
-
 // replace replaces the items from one position up to, but not including, another one. It does not keep with.
 func (n *node) replace(from, to int, with []byte) {
 	low, high := n.start(from), n.start(to)
@@ -225,14 +232,40 @@ func (n *node) replace(from, to int, with []byte) {
 	}
 	n.ends = slices.Replace(n.ends, from, to, ends...)
 
-	size := len(n.items) + grown
-	head := make([]byte, 0, codec.HeadBytesMax+1)
-	if n.level == 0 {
-		head = codec.AppendHead(head, values.KindList, n.len()*n.width)
-	} else {
-		head = append(codec.AppendHead(head, values.KindBytes, 1+size), byte(n.level))
+	n.rewrite(low, high, with, n.len()*n.width)
+	n.hasIndex = true
+}
+
+// rewrite replaces the items between two offsets, and drops the index. A leaf then has so many values.
+func (n *node) rewrite(low, high int, with []byte, values int) {
+	if bytes.Equal(n.items[low:high], with) {
+		return
 	}
+	n.values, n.hasIndex = values, false
+	head := n.appendHead(append(make([]byte, 0, 1+headBytesMax), codec.RowVersion), len(n.items)+len(with)-(high-low))
 	// Join does not clear the memory first.
 	n.row = bytes.Join([][]byte{head, n.items[:low], with, n.items[high:]}, nil)
 	n.items, n.changed = n.row[len(head):], true
+}
+
+// recount sets the count of a child.
+func (n *node) recount(s step, count int) {
+	with := binary.AppendUvarint(make([]byte, 0, binary.MaxVarintLen64), uint64(count))
+	end := skipUvarint(n.items, s.countAt)
+	switch {
+	case end-s.countAt != len(with):
+		n.rewrite(s.countAt, end, with, 0)
+		return
+	case n.changed: // no other code has these items yet
+	case n.row == nil:
+		n.rootItems = append(n.rootItems[:0], n.items...)
+		n.items = n.rootItems
+	default:
+		n.row = bytes.Clone(n.row)
+		n.items = n.row[len(n.row)-len(n.items):]
+	}
+	copy(n.items[s.countAt:], with)
+	if n.changed = true; n.hasIndex {
+		n.counts[s.item] = count
+	}
 }

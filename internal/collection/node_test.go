@@ -12,6 +12,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/collection"
+	"github.com/quorate/quorate/internal/test/seeds"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/values"
 )
 
@@ -42,10 +44,7 @@ func TestLarge_RowsAsReleased(t *testing.T) {
 				}
 			})
 			if step%50 == 0 {
-				fmt.Fprintf(digest, "%q", texts(s.value.List()[1:]))
-				for _, key := range slices.Sorted(maps.Keys(s.state)) {
-					fmt.Fprintf(digest, "%x %x", key[len(key)-8:], s.row(key)) // the number of the collection is random
-				}
+				fmt.Fprint(digest, s.rows())
 			}
 		}
 		if got := fmt.Sprintf("%.8x", digest.Sum(nil)); got != want {
@@ -54,15 +53,83 @@ func TestLarge_RowsAsReleased(t *testing.T) {
 	}
 }
 
+// Delete follows a path and changes only counts above the leaf, where it can. Remove always takes the long way.
+func TestLarge_Delete_LeavesTheRowsOfRemove(t *testing.T) {
+	r := seeds.Random(t)
+	for _, typ := range []string{collection.Hash, collection.ZSet} {
+		setItemsMax(t, 4+r.IntN(12))
+		deleting, removing := newStored(t, typ), newStored(t, typ)
+		steps := testkit.Size(300, 1500)
+		for step := range steps {
+			names := make([]string, 1+r.IntN(4))
+			for i := range names {
+				names[i] = strings.Repeat("n", []int{0, 0, 0, 130}[r.IntN(4)]) + fmt.Sprint(r.IntN(steps/4))
+			}
+			score := values.Float(float64(r.IntN(20)))
+			adds := r.IntN(steps) > step // it grows, and then shrinks
+			deleting.change(func(deleted *collection.Large) {
+				removing.change(func(removed *collection.Large) {
+					for _, name := range names {
+						if adds {
+							deleted.Set(name, score)
+							removed.Set(name, score)
+							continue
+						}
+						at := removed.Find(name)
+						if at >= 0 {
+							removed.Remove(at, at+1)
+						}
+						if deleted.Delete(name) != (at >= 0) {
+							t.Fatalf("%s, step %d: %q was at %d", typ, step, name, at)
+						}
+					}
+				})
+			})
+			if step%10 == 0 && deleting.rows() != removing.rows() {
+				t.Fatalf("%s, step %d: the rows differ:\n%s\n%s", typ, step, deleting.rows(), removing.rows())
+			}
+		}
+	}
+}
+
+// rows returns the roots and the other rows, without the number of the collection, which is random.
+func (s *stored) rows() string {
+	var text strings.Builder
+	fmt.Fprintf(&text, "%q", texts(s.value.List()[1:]))
+	for _, key := range slices.Sorted(maps.Keys(s.state)) {
+		fmt.Fprintf(&text, "%x %x", key[len(key)-8:], s.row(key))
+	}
+	return text.String()
+}
+
+// A batch keeps the rows that Write gives it, and may go back to them.
+func TestLarge_WrittenRowsNeverChange(t *testing.T) {
+	setItemsMax(t, 6)
+	s := newStored(t, collection.ZSet)
+	l := collection.Open(s.tx, s.value)
+	var written, copies [][]byte
+	for i := range 120 {
+		l.Set(fmt.Sprint(i), values.Float(float64(i%7)))
+		row, _ := l.Write(s.tx, "key", nil)
+		written, copies = append(written, row), append(copies, slices.Clone(row))
+		for key := range s.state {
+			written, copies = append(written, s.row(key)), append(copies, slices.Clone(s.row(key)))
+		}
+	}
+	if !slices.EqualFunc(written, copies, slices.Equal) {
+		t.Error("a row has changed after it was written")
+	}
+}
+
 func (s *stored) row(key string) []byte {
 	row, _ := s.state.Get([]byte(key))
 	return row
 }
 
-// failure returns with what reading all elements ends the command, or nil.
-func (s *stored) failure() (cause any) {
+// failure returns with what a function ends the command, or nil.
+func failure(read func()) (cause any) {
 	defer func() { cause = recover() }()
-	s.elements()
+	read()
 	return nil
 }
 
@@ -89,14 +156,20 @@ func TestLarge_DamagedRowsFail(t *testing.T) {
 		}
 		for _, bad := range damaged {
 			s.state.Set([]byte(key), bad)
-			cause := s.failure()
+			cause := failure(func() { s.elements() })
 			if _, unchecked := cause.(runtime.Error); cause == nil || unchecked {
 				t.Fatalf("row %x instead of %x: %v", bad, row, cause)
+			}
+			for i := range 17 { // a search need not reach the damage
+				cause := failure(func() { collection.Open(s.tx, s.value).Get(fmt.Sprint(i)) })
+				if _, unchecked := cause.(runtime.Error); unchecked {
+					t.Fatalf("a search in row %x instead of %x: %v", bad, row, cause)
+				}
 			}
 		}
 		s.state.Set([]byte(key), row)
 	}
-	if cause := s.failure(); cause != nil {
+	if cause := failure(func() { s.elements() }); cause != nil {
 		t.Fatalf("without damage: %v", cause)
 	}
 }

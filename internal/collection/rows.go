@@ -3,10 +3,12 @@ package collection
 import (
 	"encoding/binary"
 	"math/rand/v2"
+	"slices"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/codec"
 	"github.com/quorate/quorate/internal/invariant"
 )
 
@@ -40,8 +42,9 @@ type rows struct {
 	collection uint64
 	next       uint64 // number of the next node
 	grown      bool   // a node was added
-	// nodes has the nodes that were used. nil is one to delete.
-	nodes map[uint64]*node
+	// used has the nodes that were used. slots has their positions in it by their numbers, once there are many.
+	used  []usedNode
+	slots map[uint64]int
 	// added is memory for the elements that a splice adds.
 	added []byte
 	key   [16]byte // memory for encodedKey
@@ -50,55 +53,94 @@ type rows struct {
 	inUse    int
 }
 
+// usedNode is a node with its number. nil is one to delete.
+type usedNode struct {
+	number uint64
+	node   *node
+}
+
 // reusableMax is how many nodes are kept for reuse. A command on one element needs fewer.
 const reusableMax = 16
 
 // newNode returns a node without items.
 func (r *rows) newNode(level int) *node {
 	if r.inUse == reusableMax {
-		return &node{level: level, width: r.width}
+		return &node{level: level, width: r.width, hasIndex: true}
 	}
 	if r.inUse == len(r.reusable) {
 		r.reusable = append(r.reusable, new(node))
 	}
 	n := r.reusable[r.inUse]
 	r.inUse++
-	n.level, n.width = level, r.width
+	n.level, n.width, n.hasIndex = level, r.width, true
 	return n
 }
 
 // reset clears r and keeps its memory. It returns false instead if that may be large.
 func (r *rows) reset() bool {
-	if r.inUse == reusableMax || cap(r.added) > BytesMax {
+	if r.inUse == reusableMax || r.slots != nil || cap(r.added) > BytesMax {
 		return false
 	}
 	for _, n := range r.reusable[:r.inUse] {
-		*n = node{ends: n.ends[:0], counts: n.counts[:0], scratch: n.scratch}
+		*n = node{ends: n.ends[:0], counts: n.counts[:0], scratch: n.scratch, rootItems: n.rootItems}
 	}
-	clear(r.nodes)
-	*r = rows{nodes: r.nodes, reusable: r.reusable, added: r.added}
+	clear(r.used)
+	*r = rows{used: r.used[:0], reusable: r.reusable, added: r.added}
 	return true
 }
 
-// node returns a node, which may be changed.
-func (r *rows) node(number uint64) *node {
-	n, used := r.nodes[number]
-	if !used {
-		n = r.read(number)
-		r.nodes[number] = n
+// slot returns the position of a node in used, or -1.
+func (r *rows) slot(number uint64) int {
+	if r.slots == nil {
+		return slices.IndexFunc(r.used, func(u usedNode) bool { return u.number == number })
 	}
+	if at, used := r.slots[number]; used {
+		return at
+	}
+	return -1
+}
+
+// use adds a node to used.
+func (r *rows) use(number uint64, n *node) {
+	r.used = append(r.used, usedNode{number, n})
+	if len(r.used) <= reusableMax {
+		return
+	}
+	if r.slots == nil {
+		r.slots = make(map[uint64]int)
+	}
+	for at := len(r.slots); at < len(r.used); at++ {
+		r.slots[r.used[at].number] = at
+	}
+}
+
+// node returns a node with its index. It may be changed.
+func (r *rows) node(number uint64) *node { return r.unindexed(number).indexed() }
+
+// unindexed is node for those who need no index.
+func (r *rows) unindexed(number uint64) *node {
+	if at := r.slot(number); at >= 0 {
+		return r.used[at].node
+	}
+	n := r.load(number)
+	r.use(number, n)
 	return n
 }
 
-// read returns a node without keeping it.
+// read returns a node with its index, without keeping it.
 func (r *rows) read(number uint64) *node {
-	if n, used := r.nodes[number]; used {
-		return n
+	if at := r.slot(number); at >= 0 {
+		return r.used[at].node.indexed()
 	}
+	return r.load(number).indexed()
+}
+
+// load returns a node as the state has it.
+func (r *rows) load(number uint64) *node {
 	row, _ := internal.GetEncoded(Table, r.from, r.encodedKey(number))
 	n := r.newNode(0)
-	ok := n.openRow(row)
-	if !ok {
+	n.row, n.hasIndex = row, false
+	if ok := len(row) > 0 && row[0] == codec.RowVersion && n.open(row[1:]) && len(n.items) > 0; !ok {
 		Table.Get(r.from, rowKey{r.collection, number}) // fails with the cause if the row is no Value
 		invariant.Must(ok, "collection %d has a complete node %d", r.collection, number)
 	}
@@ -113,11 +155,18 @@ func (r *rows) encodedKey(number uint64) []byte {
 // add adds a node and returns its number.
 func (r *rows) add(n *node) uint64 {
 	number := r.next
-	r.nodes[number], r.grown, r.next = n, true, r.next+1
+	r.use(number, n)
+	r.grown, r.next = true, r.next+1
 	return number
 }
 
-func (r *rows) delete(number uint64) { r.nodes[number] = nil }
+func (r *rows) delete(number uint64) {
+	if at := r.slot(number); at >= 0 {
+		r.used[at].node = nil
+	} else {
+		r.use(number, nil)
+	}
+}
 
 // write writes all changes. The collection belongs to a key from then on.
 func (r *rows) write(tx *quorate.Tx, key string) {
@@ -125,12 +174,13 @@ func (r *rows) write(tx *quorate.Tx, key string) {
 		r.collection = newNumber(tx)
 		setOwner(tx, r.collection, key)
 	}
-	for number, n := range r.nodes {
+	for _, u := range r.used {
 		switch {
-		case n == nil:
-			Table.Delete(tx, rowKey{r.collection, number})
-		case n.changed:
-			internal.PutEncoded(Table, tx, r.encodedKey(number), n.row)
+		case u.node == nil:
+			Table.Delete(tx, rowKey{r.collection, u.number})
+		case u.node.changed:
+			internal.ReplaceEncoded(Table, tx, r.encodedKey(u.number), u.node.row)
+			u.node.changed = false
 		}
 	}
 }

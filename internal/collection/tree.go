@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/codec"
+	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/values"
 )
 
@@ -19,6 +20,8 @@ type tree struct {
 	// key is nil for a list, whose elements are found by their positions only.
 	key  func(element []byte) Key
 	root *node
+	// path is that of the latest search for one element.
+	path path
 	// growth is where the running splice adds elements: -1 at the start, 1 at the end, otherwise 0. Nodes
 	// next to that place are left full, since more elements will be added there and not to them.
 	growth int
@@ -45,20 +48,26 @@ func (k Key) compare(l Key) int {
 // take longer to find.
 const textMax = 64
 
-// open makes t, which is zero, the tree with a root, and returns it.
-func (t *tree) open(rows *rows, key func(element []byte) Key, root quorate.Value) *tree {
+// open makes t the tree whose root is an encoded Value, and returns it.
+func (t *tree) open(rows *rows, key func(element []byte) Key, root []byte) *tree {
 	t.rows, t.key, t.root = rows, key, rows.newNode(0)
-	t.root.openRoot(root)
+	t.root.hasIndex = false
+	invariant.Must(t.root.open(root), "the root of a collection is complete")
 	return t
 }
 
+// appendRoot appends the encoded Value of the root.
+func (t *tree) appendRoot(dst []byte) []byte {
+	return append(t.root.appendHead(dst, len(t.root.items)), t.root.items...)
+}
+
 // len returns the number of elements.
-func (t *tree) len() int { return t.root.count() }
+func (t *tree) len() int { return t.root.indexed().count() }
 
 // leaf returns the last leaf that its parent knows by a key for which before holds, or else the first leaf.
 // start is the position of its first element.
 func (t *tree) leaf(before func(Key) bool) (n *node, start int) {
-	n = t.root
+	n = t.root.indexed()
 	for n.level > 0 {
 		i := sort.Search(n.len()-1, func(i int) bool { return !before(n.child(i + 1).first) })
 		start += sum(n.counts[:i])
@@ -82,27 +91,9 @@ func (t *tree) search(before func(Key) bool) int {
 // place returns the position at which the element with a key is, or would be.
 func (t *tree) place(key Key) int { return t.search(func(k Key) bool { return k.Before(key) }) }
 
-// find returns the element with a key and its position, or nil. It compares names, and so needs no keys of other
-// elements, which are hashes in a tree by name.
-func (t *tree) find(key Key) (element []byte, position int) {
-	n, start := t.leaf(func(k Key) bool { return !key.Before(k) })
-	if i := n.find(key.Text); i >= 0 {
-		return n.item(i), start + i
-	}
-	if len(key.Text) < textMax {
-		return nil, 0
-	}
-	// As in search, the element may be further to the left.
-	position = t.place(key)
-	if position < t.len() && t.key(t.at(position)) == key {
-		return t.at(position), position
-	}
-	return nil, 0
-}
-
 // at returns the encoded element at a position. It must not be modified.
 func (t *tree) at(position int) []byte {
-	n := t.root
+	n := t.root.indexed()
 	for n.level > 0 {
 		i := 0
 		for position >= n.counts[i] {
@@ -118,7 +109,7 @@ func (t *tree) at(position int) []byte {
 // fails if they take more than bytesMax of memory.
 func (t *tree) slice(from, to, bytesMax int) ([]quorate.Value, error) {
 	list := make([]quorate.Value, 0, min(to-from, bytesMax/valueBytes)*t.rows.width)
-	if !t.collect(t.root, from, to, &list, &bytesMax) {
+	if !t.collect(t.root.indexed(), from, to, &list, &bytesMax) {
 		return nil, errTooLarge
 	}
 	return list, nil
@@ -154,6 +145,11 @@ func (t *tree) collect(n *node, from, to int, list *[]quorate.Value, room *int) 
 // splice replaces the elements from one position up to, but not including, another one. The caller keeps
 // the order of the keys.
 func (t *tree) splice(from, to int, with ...quorate.Value) {
+	t.rows.added = codec.AppendElements(t.rows.added[:0], with...)
+	t.spliceEncoded(from, to, t.rows.added)
+}
+
+func (t *tree) spliceEncoded(from, to int, with []byte) {
 	t.growth = 0
 	switch n := t.len(); {
 	case to == n:
@@ -161,8 +157,7 @@ func (t *tree) splice(from, to int, with ...quorate.Value) {
 	case from == 0:
 		t.growth = -1
 	}
-	t.rows.added = codec.AppendElements(t.rows.added[:0], with...)
-	more := t.spliceBelow(t.root, from, to, t.rows.added)
+	more := t.spliceBelow(t.root, from, to, with)
 	for len(more) > 0 {
 		children := t.appendAdded(nil, append([]*node{t.root}, more...))
 		t.root = t.rows.newNode(t.root.level + 1)
@@ -170,7 +165,7 @@ func (t *tree) splice(from, to int, with ...quorate.Value) {
 		more = t.split(t.root)
 	}
 	if t.root.len() == 0 {
-		t.root.level = 0
+		t.root.level, t.root.values = 0, 0
 	}
 	for t.root.level > 0 && t.root.len() == 1 {
 		only := t.root.child(0).node
@@ -207,7 +202,7 @@ func (t *tree) spliceBelow(n *node, from, to int, with []byte) []*node {
 		below := t.rows.node(c.node)
 		more := t.spliceBelow(below, low, max(low, high), with)
 		with = nil
-		if removes && below.len() <= ItemsMax/4 {
+		if removes && below.len() <= joinedMax() {
 			shrunk = first + kept
 		}
 		c.count = below.count()
@@ -231,6 +226,9 @@ func (t *tree) appendAdded(children []byte, added []*node) []byte {
 	}
 	return children
 }
+
+// joinedMax is the most items with which a node that loses elements is joined with its neighbor.
+func joinedMax() int { return ItemsMax / 4 }
 
 // join moves everything from one child into another, if the child at a position and its neighbor have
 // little.

@@ -114,10 +114,10 @@ type Hooks[Service, Operation, Call, Reply, Value, Tx, View, Executor any] struc
 	Indirect func(table, owned any)
 	// StoredBytes returns the size of the rows in ranges of the state.
 	StoredBytes func(*View, acl.Ranges) int64
-	// GetEncoded and PutEncoded are Get and Put of a quorate.Table that has no earlier version or name, with the key
+	// GetEncoded and ReplaceEncoded are Get and Replace of a quorate.Table that has no earlier version or name, with the key
 	// and the row as package codec encodes them. from is a quorate.Reader. A row must never be modified.
-	GetEncoded func(table, from any, key []byte) (row []byte, found bool)
-	PutEncoded func(table any, tx *Tx, key, row []byte)
+	GetEncoded     func(table, from any, key []byte) (row []byte, found bool)
+	ReplaceEncoded func(table any, tx *Tx, key, row []byte)
 
 	// Indexes yields the indexes of a service.
 	Indexes func(s *Service, yield func(table, name string))

@@ -118,6 +118,14 @@ func (g *guard) Replace(key, value []byte) {
 	g.batch.Replace(key, value)
 }
 
+// ReplaceFrozen implements engine.FrozenWriter.
+func (g *guard) ReplaceFrozen(key, value []byte) {
+	g.lock()
+	defer g.mu.Unlock()
+	g.noteWrite(key)
+	g.batch.SetFrozen(storage.Data, key, value)
+}
+
 // SetExpiry implements engine.State.
 func (g *guard) SetExpiry(key []byte, end logtime.Time) {
 	g.lock()

@@ -26,10 +26,8 @@ type Batch struct {
 	// writeSet is nil after Commit, unless it is shared. owner says who may use it.
 	*writeSet
 	owner atomic.Uint32
-	// readValues holds large values that were read from the view, by key with space. A similar
-	// value that is written is logged as a patch. The map is emptied when it exceeds readBytesMax.
-	readValues map[string][]byte
-	readBytes  int
+	// readBytes is the size of readValues, which is emptied when it exceeds readBytesMax.
+	readBytes int
 	// writeCount counts the calls of Set and Delete.
 	writeCount uint64
 	// gaps are ranges without a live key in the batch, which its scans have found. lastSet is writeCount after the
@@ -88,10 +86,16 @@ func (b *Batch) keepForPatch(value []byte) {
 // Set sets a key to a value. The batch keeps the value.
 func (b *Batch) Set(space Space, key, value []byte) { b.put(space, key, value, false) }
 
+// SetFrozen is Set for a value that is never modified, of which Append then needs no copy. It is logged as a patch
+// only of the old value of its key.
+func (b *Batch) SetFrozen(space Space, key, value []byte) {
+	b.put(space, key, value, false).frozen = true
+}
+
 // Delete deletes a key.
 func (b *Batch) Delete(space Space, key []byte) { b.put(space, key, nil, true) }
 
-func (b *Batch) put(space Space, key, value []byte, deleted bool) {
+func (b *Batch) put(space Space, key, value []byte, deleted bool) *write {
 	b.setKey(space, key)
 	invariant.Must(withinLimits(b.key, len(value)), "a write is within the limits")
 	hash := b.view.store.seed.Hash(b.key)
@@ -111,7 +115,8 @@ func (b *Batch) put(space Space, key, value []byte, deleted bool) {
 		b.gaps = b.gaps.without(b.key)
 	}
 	// Clip it: a reader that appends to the value must not write into its memory.
-	w.value, w.deleted = slices.Clip(value), deleted
+	w.value, w.deleted, w.frozen = slices.Clip(value), deleted, false
+	return w
 }
 
 // Bytes returns an upper bound of the size of the writes in the log.
@@ -263,7 +268,9 @@ func (b *Batch) patches() (patches []*entry.Patch, size int) {
 		w := &b.all[i]
 		size += w.bytesMax()
 		if len(w.value) >= entry.PatchedBytesMin {
-			w.value = bytes.Clone(w.value)
+			if !w.frozen {
+				w.value = bytes.Clone(w.value)
+			}
 			patches[i] = b.patch(w)
 		}
 		if p := patches[i]; p != nil {
@@ -288,7 +295,7 @@ const patchSourcesMax = 64
 // for a key that is copied or renamed, one with the same second half. It returns nil if there is no
 // similar value.
 func (b *Batch) patch(w *write) *entry.Patch {
-	if p := entry.Diff(nil, b.readValues[string(w.key)], w.value); p != nil || len(b.readValues) > patchSourcesMax {
+	if p := entry.Diff(nil, b.readValues[string(w.key)], w.value); p != nil || w.frozen || len(b.readValues) > patchSourcesMax {
 		return p
 	}
 	half := w.value[len(w.value)/2:]

@@ -17,6 +17,9 @@ type writeSet struct {
 	// sorted holds the positions of the first len(sorted) writes, in the order of their keys. Only
 	// a scan completes it.
 	sorted []int
+	// readValues holds large values that were read from the view, by key with space. A similar
+	// value that is written is logged as a patch.
+	readValues map[string][]byte
 	// keys is the memory of all keys.
 	keys []byte
 	key  []byte // key with its space; the argument of find and add
@@ -32,6 +35,7 @@ type write struct {
 	slot        int // position in writeSet.all
 	hash        uint32
 	deleted     bool
+	frozen      bool // nobody modifies the value
 }
 
 // undoRecord is the previous state of a write.
@@ -65,6 +69,10 @@ func (w *writeSet) clear() {
 	w.sorted = reuse(w.sorted, writesReuseMax)
 	w.keys = reuse(w.keys, keysReuseMax)
 	w.key = w.key[:0]
+	if len(w.readValues) > journalReuseMax {
+		w.readValues = nil
+	}
+	clear(w.readValues)
 }
 
 // reuse returns s without its elements, or nil if it has room for more than kept.
@@ -123,7 +131,7 @@ func (w *writeSet) rollback(to int) {
 			continue
 		}
 		was := &w.all[u.slot]
-		was.value, was.recreatedAt, was.deleted = u.value, u.recreatedAt, u.deleted
+		was.value, was.recreatedAt, was.deleted, was.frozen = u.value, u.recreatedAt, u.deleted, false
 	}
 	if len(w.sorted) > before {
 		w.sorted = slices.DeleteFunc(w.sorted, func(slot int) bool { return slot >= before })

@@ -96,8 +96,8 @@ func mustExchange(t testing.TB, c net.Conn, packet, answers []byte) {
 	}
 }
 
-// BenchmarkCollections measures commands on collections of several sizes, on a state in memory.
-func BenchmarkCollections(b *testing.B) {
+// BenchmarkCollectionSizes measures commands on collections of several sizes, on a state in memory.
+func BenchmarkCollectionSizes(b *testing.B) {
 	for _, size := range []int{10, 100, 1_000, 10_000, 100_000} {
 		on := &direct{b: b, state: make(inmem.State)}
 		const each = 1_000

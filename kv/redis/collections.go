@@ -26,7 +26,7 @@ func (w Write) Validate() error { return checkCollectionCommand(w.Args, false) }
 
 // Apply implements quorate.Command.
 func (w Write) Apply(tx *quorate.Tx) (quorate.Value, error) {
-	if cmd := collectionCommands()[word(w.Args[0])]; cmd.write != nil {
+	if cmd, _ := commandNamed(w.Args[0]); cmd.write != nil {
 		checkRight(&tx.View, w.Args[0], true)
 		return checkResult(cmd.write(tx, w.Args[1:]))
 	}
@@ -44,7 +44,8 @@ func (r Read) Validate() error { return checkCollectionCommand(r.Args, true) }
 // Read implements quorate.Query.
 func (r Read) Read(view *quorate.View) (quorate.Value, error) {
 	checkRight(view, r.Args[0], false)
-	return checkResult(collectionCommands()[word(r.Args[0])].read(view, r.Args[1:]))
+	cmd, _ := commandNamed(r.Args[0])
+	return checkResult(cmd.read(view, r.Args[1:]))
 }
 
 // resultBytesMax bounds the memory of a result, in which each element takes about 50 bytes more than it has.
@@ -92,6 +93,14 @@ var collectionCommands = sync.OnceValue(func() map[string]collectionCommand {
 	}
 	return all
 })
+
+// commandNamed returns a command, whatever the case of its name.
+func commandNamed(name []byte) (cmd collectionCommand, known bool) {
+	if cmd, known = collectionCommands()[string(name)]; !known {
+		cmd, known = collectionCommands()[word(name)]
+	}
+	return cmd, known
+}
 
 func checkCollectionCommand(args [][]byte, reads bool) error {
 	if len(args) == 0 {

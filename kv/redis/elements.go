@@ -2,8 +2,10 @@ package redis
 
 import (
 	"slices"
+	"unsafe"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/codec"
 	"github.com/quorate/quorate/internal/collection"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
@@ -13,7 +15,7 @@ import (
 // is read where a command needs it. All but lists alternate names and values, so that an element is a
 // pair.
 type elements struct {
-	key kv.Key
+	key []byte
 	typ string
 	// list has the elements of a small collection: those of a sorted set by their scores, all others in
 	// the order in which they were added.
@@ -21,28 +23,41 @@ type elements struct {
 	// large is nil for a small collection.
 	large *collection.Large
 	from  quorate.Reader
-	// was is what the key holds.
-	was quorate.Value
 }
 
 // load returns the elements under a key, none if it does not exist. They are of type wanted; the error
 // for others is that of Redis.
-func load(from quorate.Reader, key []byte, wanted string) (*elements, error) {
-	e := &elements{key: kv.Key(key), typ: wanted, from: from}
-	if err := (kv.Get{Key: e.key}).Validate(); err != nil {
-		return nil, err
+func load(from quorate.Reader, key []byte, wanted string) (e *elements, err error) {
+	// This function is inlined, and e is then on the stack of its caller. The compiler inlines nothing in the closure
+	// of a function that is inlined itself, which is why some that return a command have go:noinline.
+	e = new(elements)
+	return e, e.load(from, key, wanted)
+}
+
+func (e *elements) load(from quorate.Reader, key []byte, wanted string) error {
+	e.key, e.typ, e.from = key, wanted, from
+	if err := (kv.Get{Key: kv.Key(key)}).Validate(); err != nil {
+		return err
 	}
-	e.was = kv.Load(from, e.key)
-	switch typ := kv.TypeOf(e.was); {
-	case e.was.Kind() == values.KindNone:
-	case typ != wanted:
-		return nil, quorate.Errorf(quorate.CodeWrongType, "%s", errWrongType.Text)
-	case collection.TypeOf(e.was) != "":
-		e.large = collection.Open(from, e.was)
-	default:
-		e.list = e.was.List()
+	encoded := collection.Keys.Load(from, key)
+	if encoded == nil {
+		return nil
 	}
-	return e, nil
+	var typ string
+	if e.large = collection.OpenEncoded(from, encoded); e.large != nil {
+		typ = e.large.Type
+	} else {
+		value, ok := codec.DecodeValue(encoded)
+		if !ok {
+			value = kv.Load(from, kv.Key(key)) // fails with the cause
+		}
+		typ, e.list = kv.TypeOf(value), value.List()
+	}
+	if typ != wanted {
+		*e = elements{}
+		return quorate.Errorf(quorate.CodeWrongType, "%s", errWrongType.Text)
+	}
+	return nil
 }
 
 // release lets later commands reuse the memory of a large collection. It is optional, and worthwhile in frequent
@@ -89,10 +104,13 @@ func (e *elements) all() ([]quorate.Value, error) {
 	return e.list, nil
 }
 
+// borrow returns an argument as a text without copying it, for a large collection: that does not outlive the command.
+func borrow(arg []byte) string { return unsafe.String(unsafe.SliceData(arg), len(arg)) }
+
 // find returns the position of a name, or -1.
 func (e *elements) find(name []byte) int {
 	if e.large != nil {
-		return e.large.Find(string(name))
+		return e.large.Find(borrow(name))
 	}
 	for i := 0; i < len(e.list); i += 2 {
 		if e.list[i].Text() == string(name) {
@@ -105,7 +123,7 @@ func (e *elements) find(name []byte) int {
 // get returns the value of a name, none if there is no such name.
 func (e *elements) get(name []byte) quorate.Value {
 	if e.large != nil {
-		return e.large.Get(string(name))
+		return e.large.Get(borrow(name))
 	}
 	if at := e.find(name); at >= 0 {
 		return e.list[2*at+1]
@@ -116,7 +134,7 @@ func (e *elements) get(name []byte) quorate.Value {
 // set sets the value of a name and returns whether it was added.
 func (e *elements) set(name []byte, value quorate.Value) (added bool) {
 	if e.large != nil {
-		return e.large.Set(string(name), value)
+		return e.large.Set(borrow(name), value)
 	}
 	at := e.find(name)
 	switch {
@@ -158,6 +176,9 @@ func (e *elements) remove(from, to int) {
 
 // removeName removes an element by its name and returns whether it existed.
 func (e *elements) removeName(name []byte) bool {
+	if e.large != nil {
+		return e.large.Delete(borrow(name))
+	}
 	at := e.find(name)
 	if at >= 0 {
 		e.remove(at, at+1)
@@ -192,7 +213,7 @@ func (e *elements) grow() {
 func (e *elements) save(tx *quorate.Tx) error {
 	switch {
 	case e.len() == 0:
-		_, err := kv.Delete{Key: e.key}.Apply(tx)
+		_, err := kv.Delete{Key: kv.Key(e.key)}.Apply(tx)
 		return err
 	case e.large == nil && !collection.Fits(e.list, e.len()):
 		e.grow()
@@ -201,17 +222,16 @@ func (e *elements) save(tx *quorate.Tx) error {
 		if err != nil {
 			return err
 		}
+		e.large.Clean(tx)
 		e.list, e.large = list, nil
-		collection.Clean(tx, e.was)
 	}
 	switch {
 	case e.large != nil:
-		value, grown := e.large.Write(tx, string(e.key))
-		kv.Store(tx, e.key, value, grown)
+		collection.Keys.Store(tx, e.key, e.large)
 	case e.typ == collection.List:
-		kv.Store(tx, e.key, values.List(e.list...), false)
+		kv.Store(tx, kv.Key(e.key), values.List(e.list...), false)
 	default:
-		kv.Store(tx, e.key, values.Map(e.list...), false)
+		kv.Store(tx, kv.Key(e.key), values.Map(e.list...), false)
 	}
 	return nil
 }
@@ -226,7 +246,7 @@ func replace(tx *quorate.Tx, key []byte, typ string, list []quorate.Value) error
 	if _, err := remove.Apply(tx); err != nil || len(list) == 0 {
 		return err
 	}
-	e := &elements{key: kv.Key(key), typ: typ, list: list, from: tx}
+	e := &elements{key: key, typ: typ, list: list, from: tx}
 	e.growIfLong()
 	return e.save(tx)
 }

@@ -253,7 +253,7 @@ func lmove(tx *quorate.Tx, args [][]byte) (quorate.Value, error) {
 	if err != nil {
 		return quorate.Value{}, err
 	}
-	if list.remove(at, at+1); list.key == into.key {
+	if list.remove(at, at+1); string(list.key) == string(into.key) {
 		into = list
 	} else if err = list.save(tx); err != nil {
 		return quorate.Value{}, err

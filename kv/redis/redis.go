@@ -243,8 +243,12 @@ func word(arg []byte) string {
 
 // parseInt parses an integer in its canonical decimal form.
 func parseInt(arg []byte) (int64, error) {
+	const digitsMax = 20
+	if len(arg) > digitsMax || slices.ContainsFunc(arg, func(c byte) bool { return c != '-' && (c < '0' || c > '9') }) {
+		return 0, errNotInteger // the error of ParseInt would be allocated
+	}
 	n, err := strconv.ParseInt(string(arg), 10, 64)
-	if err != nil || strconv.FormatInt(n, 10) != string(arg) {
+	if err != nil || string(strconv.AppendInt(make([]byte, 0, digitsMax), n, 10)) != string(arg) {
 		return 0, errNotInteger
 	}
 	return n, nil

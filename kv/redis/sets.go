@@ -72,7 +72,7 @@ func smove(tx *quorate.Tx, args [][]byte) (quorate.Value, error) {
 		return quorate.Value{}, err
 	case from.find(args[2]) < 0:
 		return values.Int(0), nil
-	case from.key == to.key:
+	case string(from.key) == string(to.key):
 		return values.Int(1), nil
 	}
 	from.removeName(args[2])

@@ -45,9 +45,7 @@ type zaddOptions struct{ nx, xx, gt, lt, ch, incr bool }
 
 // readZadd parses the options, and returns the scores and members after them.
 func (o *zaddOptions) read(args [][]byte) ([][]byte, error) {
-	options := map[string]*bool{"NX": &o.nx, "XX": &o.xx, "GT": &o.gt, "LT": &o.lt, "CH": &o.ch, "INCR": &o.incr}
-	for len(args) > 0 && options[word(args[0])] != nil {
-		*options[word(args[0])] = true
+	for len(args) > 0 && o.set(args[0]) {
 		args = args[1:]
 	}
 	switch {
@@ -61,6 +59,18 @@ func (o *zaddOptions) read(args [][]byte) ([][]byte, error) {
 		return nil, newError("INCR option supports a single increment-element pair")
 	}
 	return args, nil
+}
+
+// set sets an option, or returns false if the argument is none.
+func (o *zaddOptions) set(arg []byte) bool {
+	if len(arg) == 0 || arg[0] < 'A' { // as most scores
+		return false
+	}
+	option := map[string]*bool{"NX": &o.nx, "XX": &o.xx, "GT": &o.gt, "LT": &o.lt, "CH": &o.ch, "INCR": &o.incr}[word(arg)]
+	if option != nil {
+		*option = true
+	}
+	return option != nil
 }
 
 // zadd returns ZADD key [options] score member …, or ZINCRBY, which has the option INCR.
@@ -119,6 +129,9 @@ func zadd(incr bool) writeFunc {
 
 // parseScore parses a score.
 func parseScore(arg []byte) (float64, error) {
+	if n, err := parseInt(arg); err == nil {
+		return float64(n), nil
+	}
 	text := string(arg)
 	f, err := parseDouble(text)
 	if err != nil || strings.TrimSpace(text) != text {
