@@ -15,6 +15,7 @@
 //	409  {"error":"key \"1\" holds a string, not an integer","code":"wrong_type","outcome":"not_applied"}
 //
 //	GET  /v1/operations                      all operations, with JSON Schemas of arguments and results
+//	GET  /v1/openapi.json                    the same for client generators; see OpenAPI
 //	GET  /v1/status                          ?content_hash=true adds content_hash and content_index
 //	GET  /v1/members                         the members of the cluster
 //	POST /v1/members/remove {"member":"n3"}       name, id or peer address of a member
@@ -127,8 +128,8 @@ type Server struct {
 	close   context.CancelFunc
 	// routes lists the routes in a sentence.
 	routes string
-	// catalog returns the response of GET /v1/operations.
-	catalog func() []byte
+	// catalog returns the response of GET /v1/operations, and openAPI that of GET /v1/openapi.json.
+	catalog, openAPI func() []byte
 	// buffers holds a *bytes.Buffer for each body or response.
 	buffers sync.Pool
 	// memory is for bodies and responses, and places has one for each connection.
@@ -155,6 +156,7 @@ func New(config Config) *Server {
 		config:  config,
 		member:  internal.FindMember(config.Executor),
 		catalog: sync.OnceValue(func() []byte { return newCatalog(config.Service) }),
+		openAPI: sync.OnceValue(func() []byte { return OpenAPI(config.Service) }),
 		buffers: sync.Pool{New: func() any { return new(bytes.Buffer) }},
 		memory:  share.NewPool(share.Memory()),
 		places:  share.NewPool(int64(share.Connections())),

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/url"
 	"path"
 	"slices"
 	"strings"
@@ -55,6 +56,10 @@ func (s *Server) newMux() (mux *http.ServeMux, sentence string) {
 	}
 	for _, pattern := range slices.Sorted(maps.Keys(s.config.Routes)) {
 		list(pattern, untilShutdown(s.closing, s.whileLoggedIn(s.config.Routes[pattern])))
+	}
+	// A route of the program for this path takes precedence.
+	if _, taken := mux.Handler(&http.Request{Method: http.MethodGet, URL: &url.URL{Path: openAPIPath}}); taken == "" {
+		list("GET "+openAPIPath, s.serveOpenAPI)
 	}
 	if s.config.Users != nil {
 		list("POST "+aclPath, s.aclCommand)

@@ -104,11 +104,15 @@ func (s *Signature) Typed(result values.Value) values.Value {
 // result. A type of an argument that has its own UnmarshalJSON describes itself with a method
 // JSONSchema() string.
 func (s *Signature) Schemas() (arguments, result json.RawMessage) {
-	shown := s.Result
+	return s.Schema().JSON(), s.shownResult().JSON()
+}
+
+// shownResult returns the schema of the result as the APIs show it.
+func (s *Signature) shownResult() Schema {
 	if s.OwnResult != nil {
-		shown = resultSchema(s.OwnResult, true)
+		return resultSchema(s.OwnResult, true)
 	}
-	return appendSchema(nil, s.Schema()), appendSchema(nil, shown)
+	return s.Result
 }
 
 // StructCodec converts the fields of one struct type to arguments and back.

@@ -17,12 +17,18 @@ import (
 // order. The empty one accepts any value.
 type Schema []any
 
+// JSON returns the schema as JSON.
+func (s Schema) JSON() []byte { return appendSchema(nil, s) }
+
 // appendSchema appends a schema, or a value in one, as JSON.
 func appendSchema(dst []byte, v any) []byte {
 	switch v := v.(type) {
 	case Schema:
 		dst = append(dst, '{')
 		for i := 0; i+1 < len(v); i += 2 {
+			if _, hidden := v[i].(hint); hidden {
+				continue
+			}
 			if i > 0 {
 				dst = append(dst, ',')
 			}
@@ -83,9 +89,12 @@ func orNull(s Schema) Schema {
 // base64Pattern matches padded base64 whose unused bits are zero.
 const base64Pattern = "^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}[AEIMQUYcgkosw048]=|[A-Za-z0-9+/][AQgw]==)?$"
 
-// bytesSchema accepts bytes: a string, or base64 if they are not UTF-8.
+// stringSchema accepts a Go string: a string, or base64 if it is not UTF-8.
+func stringSchema() Schema { return anyOf(Schema{"type", "string"}, base64Schema()) }
+
+// bytesSchema is stringSchema for a byte slice, for which base64 is not rare.
 func bytesSchema() Schema {
-	return anyOf(Schema{"type", "string"}, base64Schema())
+	return append(stringSchema(), plainForm, stringSchema(), sharedName, "Bytes")
 }
 
 func base64Schema() Schema {
@@ -99,7 +108,9 @@ func base64Schema() Schema {
 
 // valueSchema accepts a Value as an argument.
 func valueSchema() Schema {
-	return anyOf(numberSchema(reflect.TypeFor[int64]()), Schema{"type", "string"}, base64Schema())
+	integer := numberSchema(reflect.TypeFor[int64]())
+	plain := anyOf(integer.hint(plainForm), Schema{"type", "string"}, base64Schema())
+	return append(anyOf(integer, Schema{"type", "string"}, base64Schema()), plainForm, plain, sharedName, "Value")
 }
 
 // durationPattern matches what time.ParseDuration accepts, except that it does not check the range.
@@ -116,13 +127,28 @@ func numberSchema(t reflect.Type) Schema {
 			most = math.MaxFloat32
 		}
 		text := strconv.FormatFloat(most, 'g', -1, bits)
-		return bounded("number", "-"+text, text)
+		return append(bounded("number", "-"+text, text), plainForm, Schema{"type", "number", "format", "double"})
 	case reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
-		return bounded("integer", "0", strconv.FormatUint(math.MaxUint64>>(64-bits), 10))
+		return integerSchema(bits+1, "0", strconv.FormatUint(math.MaxUint64>>(64-bits), 10))
 	default:
 		most := int64(math.MaxInt64) >> (64 - bits)
-		return bounded("integer", strconv.FormatInt(-most-1, 10), strconv.FormatInt(most, 10))
+		return integerSchema(bits, strconv.FormatInt(-most-1, 10), strconv.FormatInt(most, 10))
 	}
+}
+
+// integerSchema accepts a range that takes so many bits with a sign. The plain form of a large one has no bounds, which
+// generators would round.
+func integerSchema(bits int, least, most string) Schema {
+	plain := append(bounded("integer", least, most), "format", "int32")
+	switch {
+	case bits > 64:
+		plain = Schema{"type", "integer", "format", "uint64", "minimum", 0}
+	case bits == 64:
+		plain = Schema{"type", "integer", "format", "int64"}
+	case bits > 32:
+		plain[len(plain)-1] = "int64"
+	}
+	return append(bounded("integer", least, most), plainForm, plain)
 }
 
 func bounded(word, least, most string) Schema {
@@ -209,10 +235,10 @@ func resultSchema(t reflect.Type, shown bool) Schema {
 	case reflect.Bool:
 		return Schema{"type", "boolean"}
 	case reflect.String:
-		return bytesSchema()
+		return stringSchema()
 	case reflect.Float32, reflect.Float64:
 		// JSON has no numbers for these.
-		return anyOf(Schema{"type", "number"}, Schema{"enum", []string{"NaN", "+Inf", "-Inf"}})
+		return anyOf(Schema{"type", "number", plainForm, Schema{"type", "number", "format", "double"}}, Schema{"enum", []string{"NaN", "+Inf", "-Inf"}})
 	case reflect.Pointer:
 		return orNull(resultSchema(t.Elem(), shown))
 	case reflect.Slice:
@@ -249,7 +275,7 @@ func structSchema(t reflect.Type, shown bool) Schema {
 		properties = append(properties, f.JSON, append(s, resultSchema(f.Type, shown)...))
 		required = append(required, f.JSON)
 	}
-	return Schema{"type", "object", "properties", properties, "required", required, "additionalProperties", false}
+	return Schema{"type", "object", "properties", properties, "required", required, "additionalProperties", false, typeName, t.Name()}
 }
 
 // nestedSchema returns the schema of an argument whose type has no plainCodec.
@@ -266,7 +292,7 @@ func nestedSchema(t reflect.Type) (Schema, error) {
 		if isEmptyStruct(t) {
 			return orNull(c.Schema()), nil
 		}
-		return c.Schema(), nil
+		return append(c.Schema(), typeName, t.Name()), nil
 	}
 	element, err := typeCodecOf(t.Elem())
 	if err != nil {

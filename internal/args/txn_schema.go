@@ -24,10 +24,10 @@ func (c TxnCodec) Schema() Schema {
 		Schema{"type", "array", "items", Schema{"$ref", "#/$defs/equals"}},
 	))
 	queries = append(queries, "equals", Schema{"$ref", "#/$defs/equals"}, "fails", Schema{"type", "string", "minLength", 1})
-	calls := Schema{"type", []string{"array", "null"}, "items", objectWith(all, 1)}
+	calls := Schema{"type", []string{"array", "null"}, "items", append(objectWith(all, 1), sharedName, "TxnCall")}
 	conditions := Schema{"type", []string{"array", "null"}, "items", append(objectWith(queries, 2), "oneOf", []any{
 		Schema{"required", []string{"equals"}}, Schema{"required", []string{"fails"}},
-	})}
+	}, sharedName, "TxnCondition")}
 	return Schema{
 		"type", "object",
 		"properties", Schema{"if", conditions, "then", calls, "else", calls, "each", Schema{"type", "boolean"}},
@@ -49,11 +49,12 @@ func TxnResultSchema() Schema {
 		"type", "object", "properties", Schema{"error", text, "code", text, "value", Schema{}},
 		"required", []string{"error", "code"}, "additionalProperties", false,
 	}
+	either := Schema{"type", "object", "properties", failure.Keyword("properties")}
 	return Schema{
 		"type", "object",
 		"properties", Schema{
 			"held", Schema{"type", "boolean"},
-			"results", Schema{"type", "array", "items", anyOf(value, failure)},
+			"results", Schema{"type", "array", "items", append(anyOf(value, failure), plainForm, either, sharedName, "TxnCallResult")},
 		},
 		"required", []string{"held", "results"}, "additionalProperties", false,
 	}

@@ -101,7 +101,7 @@ func newTypeCodec(t reflect.Type) (typeCodec, error) {
 			}
 			return c.format(v), nil
 		}
-		c.schema = customSchema(t)
+		c.schema = withPlainString(t, customSchema(t))
 	}
 	c.plainJSON, c.fromDefault = c.fromJSON, c.fromText
 	return c, nil
@@ -118,8 +118,12 @@ func plainCodec(t reflect.Type) (typeCodec, bool) {
 		return timeCodec(t), true
 	}
 	switch t.Kind() {
-	case reflect.String, reflect.Slice:
-		if t.Kind() == reflect.Slice && t.Elem().Kind() != reflect.Uint8 {
+	case reflect.String:
+		c := bytesCodec
+		c.schema = stringSchema()
+		return c, true
+	case reflect.Slice:
+		if t.Elem().Kind() != reflect.Uint8 {
 			return typeCodec{}, false
 		}
 		return bytesCodec, true

@@ -1,0 +1,22 @@
+package cli
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/quorate/quorate/httpapi"
+)
+
+func (p *program) openAPICommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "openapi",
+		Short: "Print the OpenAPI document of the operations, for client generators",
+		Long: "Print an OpenAPI 3.1 document, in JSON, that describes the operations over HTTP. This needs no running node.\n" +
+			"Each node serves the same document at GET /v1/openapi.json.",
+		Example: "  " + p.name + " openapi > openapi.json",
+		Args:    noWords,
+		RunE: func(*cobra.Command, []string) error {
+			_, err := p.out.Write(httpapi.OpenAPI(p.service))
+			return printed(err)
+		},
+	}
+}

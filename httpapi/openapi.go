@@ -1,0 +1,159 @@
+package httpapi
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/args"
+)
+
+const openAPIPath = "/v1/openapi.json"
+
+// object is a JSON object as alternating names and values.
+type object = args.Schema
+
+// OpenAPI returns an OpenAPI 3.1 document, in JSON, that describes the operations of a service as a Server serves
+// them. Its version is a hash of the rest, so it changes whenever an operation does.
+//
+// The document is meant for code generators, and leaves out three rare forms of a value: a Go string that is not
+// UTF-8, a float that is not finite, and a constant without a name. GET /v1/operations has the exact schemas.
+func OpenAPI(service *quorate.Service) []byte {
+	var schemas args.Components
+	failure := errorResponse(schemas.Add("Error", errorSchema()))
+	paths, ids := object{}, make(map[string]bool)
+	operations := service.Operations()
+	for i := range operations {
+		op := &operations[i]
+		id := args.Identifier(op.Name())
+		for number := 2; ids[id]; number++ { // A.B and A_B
+			id = args.Identifier(op.Name()) + strconv.Itoa(number)
+		}
+		ids[id] = true
+		paths = append(paths, pathOf(op), object{"post", describeOperation(op, id, &schemas)})
+	}
+	api := object{
+		"paths", paths,
+		"security", []any{object{}, object{"token", []any{}}, object{"password", []any{}}},
+		"components", object{
+			"schemas", schemas.Schemas,
+			"parameters", parameters(),
+			"responses", object{"Failure", failure},
+			"securitySchemes", object{
+				"token", object{"type", "http", "scheme", "bearer", "description", "The token of a user. A cluster without users needs no login."},
+				"password", object{"type", "http", "scheme", "basic", "description", "The name and the password of a user."},
+			},
+		},
+	}
+	hash := sha256.Sum256(api.JSON())
+	info := object{"title", service.Name(), "version", fmt.Sprintf("%x", hash[:6]), "description", apiDescription}
+	var document bytes.Buffer
+	if err := json.Indent(&document, append(object{"openapi", "3.1.0", "info", info}, api...).JSON(), "", "  "); err != nil {
+		panic(fmt.Errorf("write the OpenAPI document: %w", err))
+	}
+	return append(document.Bytes(), '\n')
+}
+
+const apiDescription = "Every node of the cluster accepts every operation. To apply a command exactly once, send it with a new " +
+	idHeader + ", and repeat it with the same key on the next node after status 503 or a broken connection."
+
+func describeOperation(op *quorate.Operation, id string, schemas *args.Components) object {
+	signature := internal.Signature(op)
+	arguments := schemas.Arguments(op.Name(), signature)
+	fields := object{
+		"value", schemas.Result(signature),
+		"revision", object{"type", "integer", "format", "int64", "description", "The number of the command, or of the last one that the query saw."},
+	}
+	kind, parameter := "commands", "IdempotencyKey"
+	if !op.Writes() {
+		kind, parameter = "queries", "Stale"
+		fields = append(fields, "age", object{"type", "string", "description", "With the parameter stale: how old the state may be, such as 12ms."})
+	}
+	reply := schemas.Add(id+"Reply", object{"type", "object", "properties", fields, "required", []string{"value", "revision"}})
+	described := object{"operationId", strings.ToLower(id[:1]) + id[1:], "tags", []string{kind}}
+	if op.Doc() != "" {
+		described = append(described, "summary", op.Doc())
+	}
+	return append(described,
+		"parameters", []any{reference("parameters", parameter), reference("parameters", "Timeout"), reference("parameters", "Traceparent")},
+		"requestBody", object{"required", true, "content", jsonContent(arguments)},
+		"responses", object{
+			"200", object{"description", "The result.", "content", jsonContent(reply)},
+			"default", reference("responses", "Failure"),
+		},
+	)
+}
+
+func reference(kind, name string) object { return object{"$ref", "#/components/" + kind + "/" + name} }
+
+func jsonContent(schema object) object { return object{"application/json", object{"schema", schema}} }
+
+func parameters() object {
+	text := func(name, in, description string, limits ...any) object {
+		return object{"name", name, "in", in, "description", description, "schema", append(object{"type", "string"}, limits...)}
+	}
+	return object{
+		"IdempotencyKey", text(idHeader, "header", "Requests with the same key take effect once, and all get the first answer.",
+			"minLength", 1, "maxLength", quorate.CallIDBytesMax),
+		"Timeout", text(timeoutHeader, "header",
+			fmt.Sprintf("How long the node tries: a duration from %v to %v, such as 500ms (default: %v).", timeoutMin, timeoutMax, timeoutDefault)),
+		"Traceparent", text("Traceparent", "header", "A W3C trace context. The log of a slow call has its trace id."),
+		"Stale", text("stale", "query",
+			fmt.Sprintf("The state may be this old: a duration of up to %v, such as 500ms. Without it the query is linearizable.", staleMax)),
+	}
+}
+
+func errorResponse(schema object) object {
+	header := func(description string) object {
+		return object{"description", description, "schema", object{"type", "string"}}
+	}
+	return object{
+		"description", errorStatuses(),
+		"headers", object{
+			"Retry-After", header("With the code overloaded: the seconds to wait."),
+			"WWW-Authenticate", header("With status 401."),
+		},
+		"content", jsonContent(schema),
+	}
+}
+
+// errorStatuses returns the status of each code, as Markdown.
+func errorStatuses() string {
+	text := "An error. Its status depends on its code:\n\n"
+	for _, code := range []quorate.Code{
+		quorate.CodeInvalid, quorate.CodeUnauthenticated, quorate.CodeForbidden, quorate.CodeNotFound, quorate.CodeUnknownOperation,
+		quorate.CodeTooLarge, quorate.CodeIDReused, quorate.CodeInternal, quorate.CodePanicked, quorate.CodeTooSlow,
+		quorate.CodeUnavailable, quorate.CodeOverloaded, quorate.CodeTooStale,
+	} {
+		text += fmt.Sprintf("- %d `%s`\n", statusOfCode(code), code)
+	}
+	return text + fmt.Sprintf("- %d `%s`\n", http.StatusForbidden, crossOrigin) +
+		"- 409 every other code, including those of the service\n\n" +
+		"After 503 a retry is safe. A command without an " + idHeader + " whose outcome is unknown has 504 instead."
+}
+
+func errorSchema() object {
+	text := func(description string) object { return object{"type", "string", "description", description} }
+	return object{
+		"type", "object",
+		"properties", object{
+			"error", text("The message."),
+			"code", text("A code of Quorate, such as conflict, or of the service."),
+			"field", text("The invalid field of the body, such as then[0].inc.key."),
+			"outcome", append(text("Whether the command may have taken effect."), "enum", []string{internal.Outcome(false), internal.Outcome(true)}),
+			"value", object{"description", "What the operation adds, such as the current value for the code conflict."},
+		},
+		"required", []string{"error", "code"},
+	}
+}
+
+// serveOpenAPI serves GET /v1/openapi.json.
+func (s *Server) serveOpenAPI(w http.ResponseWriter, _ *http.Request) {
+	send(w, http.StatusOK, s.openAPI())
+}
