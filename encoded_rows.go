@@ -2,8 +2,10 @@ package quorate
 
 import "github.com/quorate/quorate/internal/engine"
 
-// anyTable is a Table of any types.
+// anyTable is a Table of any types, or its tableInfo.
 type anyTable interface{ info() *tableInfo }
+
+func (t *tableInfo) info() *tableInfo { return t }
 
 // getEncoded is Table.Get with the key and the row as they are stored. The table has no earlier version or name.
 func getEncoded(table, from any, key []byte) (row []byte, found bool) {

@@ -55,6 +55,7 @@ func init() {
 		HasTable:       (*Service).hasTable,
 		Indirect:       func(table, owned any) { table.(interface{ setIndirect(any) }).setIndirect(owned) },
 		StoredBytes:    (*View).storedBytes,
+		ListedTable:    func(s *Service, name string) any { return s.tables[name] },
 		GetEncoded:     getEncoded,
 		ReplaceEncoded: replaceEncoded,
 

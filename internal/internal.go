@@ -50,6 +50,7 @@ var (
 	CheckOperation = hooks.CheckOperation
 	HasTable       = hooks.HasTable
 	StoredBytes    = hooks.StoredBytes
+	ListedTable    = hooks.ListedTable
 	GetEncoded     = hooks.GetEncoded
 	ReplaceEncoded = hooks.ReplaceEncoded
 )

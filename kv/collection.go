@@ -2,8 +2,6 @@ package kv
 
 import (
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/codec"
 	"github.com/quorate/quorate/internal/collection"
 	"github.com/quorate/quorate/values"
 )
@@ -19,32 +17,6 @@ func Load(from quorate.Reader, key Key) quorate.Value {
 // true if a large one has more rows than before: then some garbage is deleted too.
 func Store(tx *quorate.Tx, key Key, value quorate.Value, grown bool) {
 	storeKeepExpiry(tx, key, value)
-	if grown {
-		collection.Sweep(tx, stored(tx))
-	}
-}
-
-func init() { collection.Keys.Load, collection.Keys.Store = loadEncoded, storeLarge }
-
-// loadEncoded is Load without decoding the value.
-func loadEncoded(from quorate.Reader, key []byte) []byte {
-	row, found := internal.GetEncoded(records, from, key)
-	if !found {
-		return nil
-	}
-	if len(row) > 0 && row[0] == codec.RowVersion {
-		if value := 1 + codec.ElementBytes(row[1:]); value < len(row) { // after the revision
-			return row[value:]
-		}
-	}
-	return codec.AppendElements(nil, Load(from, Key(key))) // fails with the cause
-}
-
-// storeLarge is Store for a large collection.
-func storeLarge(tx *quorate.Tx, key []byte, large *collection.Large) {
-	revision := codec.AppendElements(append(make([]byte, 0, 16), codec.RowVersion), values.Uint(tx.Revision()))
-	row, grown := large.Write(tx, string(key), revision)
-	internal.ReplaceEncoded(records, tx, key, row)
 	if grown {
 		collection.Sweep(tx, stored(tx))
 	}

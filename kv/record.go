@@ -16,7 +16,8 @@ var records = quorate.NewTable[Key, record](tableName)
 // record holds the revision of the command that wrote a key, and its value: an integer or a string.
 //
 // It is an array because later releases cannot add fields to an array. With a struct, Put would
-// have to read the old row to keep unknown fields, which adds 2 µs to a SET of 10 µs.
+// have to read the old row to keep unknown fields, which adds 2 µs to a SET of 10 µs. Package redis
+// also reads and writes the encoded form.
 type record [2]quorate.Value
 
 func (r record) revision() uint64 { return r[0].Uint() }

@@ -157,15 +157,6 @@ func (l *Large) Write(tx *quorate.Tx, key string, prefix []byte) (row []byte, gr
 	return row, l.rows.grown
 }
 
-// Keys has the functions by which package kv/redis reads and writes the keys of collections without making a Value
-// of the roots. Package kv sets them; as its own functions they would be public.
-var Keys struct {
-	// Load returns the encoded value of a key, nil if there is none.
-	Load func(from quorate.Reader, key []byte) (value []byte)
-	// Store writes a collection and its key, and keeps the expiry of that.
-	Store func(tx *quorate.Tx, key []byte, l *Large)
-}
-
 // ScoreKey returns the place of a member in a sorted set.
 func ScoreKey(score float64, name string) Key { return Key{Number: score, Text: name} }
 

@@ -114,6 +114,8 @@ type Hooks[Service, Operation, Call, Reply, Value, Tx, View, Executor any] struc
 	Indirect func(table, owned any)
 	// StoredBytes returns the size of the rows in ranges of the state.
 	StoredBytes func(*View, acl.Ranges) int64
+	// ListedTable returns a table that a service lists, for GetEncoded and ReplaceEncoded.
+	ListedTable func(s *Service, name string) any
 	// GetEncoded and ReplaceEncoded are Get and Replace of a quorate.Table that has no earlier version or name, with the key
 	// and the row as package codec encodes them. from is a quorate.Reader. A row must never be modified.
 	GetEncoded     func(table, from any, key []byte) (row []byte, found bool)

@@ -39,7 +39,7 @@ func (e *elements) load(from quorate.Reader, key []byte, wanted string) error {
 	if err := (kv.Get{Key: kv.Key(key)}).Validate(); err != nil {
 		return err
 	}
-	encoded := collection.Keys.Load(from, key)
+	encoded := loadEncoded(from, key)
 	if encoded == nil {
 		return nil
 	}
@@ -227,7 +227,7 @@ func (e *elements) save(tx *quorate.Tx) error {
 	}
 	switch {
 	case e.large != nil:
-		collection.Keys.Store(tx, e.key, e.large)
+		storeLarge(tx, e.key, e.large)
 	case e.typ == collection.List:
 		kv.Store(tx, kv.Key(e.key), values.List(e.list...), false)
 	default:
