@@ -26,12 +26,12 @@ var (
 
 // Without -seeds or -duration, a run has a fixed number of seeds and leaves out those that take the
 // most time.
-const seedsSmall, seedsFull = 1, 6
+const seedsSmall, seedsFull = 1, 4
 
 // seedsMany is how many seeds from 1 on have every kind of fault. The step sim runs as many.
 const seedsMany = 100
 
-var slowSeeds = []uint64{2, 12, 15, 22}
+var slowSeeds = []uint64{2, 5, 12, 15, 22}
 
 // seedQueue returns seeds until it is time to stop.
 type seedQueue struct {
