@@ -7,7 +7,9 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/level"
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
@@ -64,8 +66,15 @@ func (p *reference) varint() int64 {
 func (p *reference) entry() (e logEntry) {
 	version, kind := p.byte(), p.byte()
 	h := &e.header
-	h.Term = p.uvarint()
+	if kind&0x80 != 0 {
+		kind, h.Level = kind&^0x80, int(p.byte())
+		p.ok = p.ok && h.Level >= 2 && h.Level <= level.Max
+	}
+	h.Term, h.Users = p.uvarint(), kind == 3
 	if h.NoOp = kind == 2; h.NoOp {
+		if len(p.data) > 0 {
+			h.Count = p.uvarint()
+		}
 		p.ok = p.ok && version == 6 && len(p.data) == 0
 		return e
 	}
@@ -73,7 +82,7 @@ func (p *reference) entry() (e logEntry) {
 	h.Time, h.Offset = logtime.Time(p.uvarint()), logtime.Offset(p.varint())
 	h.CachedReplies, h.Sessions, h.ExpiringKeys, h.NextExpiry = p.uvarint(), p.uvarint(), p.uvarint(), logtime.Time(p.uvarint())
 	h.Forwarded = p.take(p.uvarint())
-	p.ok = p.ok && version == 6 && kind == 1 && h.Count > 0
+	p.ok = p.ok && version == 6 && (kind == 1 || kind == 3) && h.Count > 0
 	size := uint64(0)
 	for p.ok && len(p.data) > 0 {
 		w, bytes := p.write(e.writes)
@@ -130,7 +139,7 @@ func (p *reference) write(before []entry.Write) (w entry.Write, size uint64) {
 func (p *reference) calls() (calls []quorate.Call) {
 	count := p.uvarint()
 	p.ok = p.ok && count <= entry.CallsMax
-	address := ""
+	address, login := "", ""
 	for i := uint64(0); i < count && p.ok; i++ {
 		var c quorate.Call
 		flags := p.byte()
@@ -146,7 +155,12 @@ func (p *reference) calls() (calls []quorate.Call) {
 		} else if n := p.byte(); n > 0 {
 			address = string(p.take(n))
 		}
-		internal.Raw(&c).Address = address
+		if flags&32 == 0 {
+			login = ""
+		} else if n := p.byte(); n > 0 {
+			login = string(p.take(n))
+		}
+		internal.Raw(&c).Address, internal.Raw(&c).Login = address, acl.Login(login)
 		if flags&2 != 0 {
 			c.StaleMax = time.Duration(p.uvarint())
 		}
@@ -157,7 +171,7 @@ func (p *reference) calls() (calls []quorate.Call) {
 			port := p.uvarint()
 			internal.Raw(&c).Port, p.ok = uint16(port), p.ok && port < 1<<16
 		}
-		p.ok = p.ok && flags&(32|128) == 0 && c.StaleMax >= 0
+		p.ok = p.ok && flags&128 == 0 && c.StaleMax >= 0
 		for left := p.uvarint(); left > 0 && p.ok; left-- {
 			var arg []byte
 			if size := p.uvarint(); size > 0 {
