@@ -73,8 +73,8 @@ func TestTable_OnANode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network, disk := memnet.New(), vfs.NewMem()
 		open := func() *node.Node {
-			n, err := node.Open(t.Context(), service, platform.With(node.Config{Dir: "data", Peer: "n:1", Alone: true}, platform.Platform{
-				FS: disk, Listen: network.Listen, Dial: network.Host("n").Dial, SegmentBytes: 128 << 10,
+			n, err := node.Open(t.Context(), service, platform.With(node.Config{Dir: "data", Peer: "n:1", Alone: true, Listen: network.Listen, Dial: network.Host("n").Dial}, platform.Platform{
+				FS: disk, SegmentBytes: 128 << 10,
 			}))
 			if err != nil {
 				t.Fatal(err)

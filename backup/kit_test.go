@@ -200,9 +200,8 @@ func (c *cluster) launch(m *member) {
 		p.scheduler.SetClock(c.now)
 		config.Backups = p.scheduler.Status
 	}
-	p.node, err = node.Start(kv.Service, platform.With(config, platform.Platform{
-		FS: m.disk, Listen: p.host.Listen, Dial: p.host.Dial, Now: c.now, SegmentBytes: segmentBytes,
-	}))
+	config.Listen, config.Dial = p.host.Listen, p.host.Dial
+	p.node, err = node.Start(kv.Service, platform.With(config, platform.Platform{FS: m.disk, Now: c.now, SegmentBytes: segmentBytes}))
 	c.must("start "+m.name, err)
 	if p.scheduler != nil {
 		ctx, cancel := context.WithCancel(context.Background())

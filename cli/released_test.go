@@ -97,8 +97,8 @@ func mustMatch(t *testing.T, got, want string) {
 func openStored(t *testing.T, dir string, at time.Time) (*node.Node, string) {
 	t.Helper()
 	network, ago := memnet.New(), time.Since(at)
-	config := platform.With(node.Config{Dir: dir, Peer: "127.0.0.1:7302", Alone: true, ElectionTimeout: 50 * time.Millisecond, CallTimeout: testkit.Timeout}, platform.Platform{
-		Listen: network.Listen, Dial: network.Host("127.0.0.1").Dial, Now: func() time.Time { return time.Now().Add(-ago) }, SegmentBytes: 1 << 20,
+	config := platform.With(node.Config{Dir: dir, Peer: "127.0.0.1:7302", Alone: true, ElectionTimeout: 50 * time.Millisecond, CallTimeout: testkit.Timeout, Listen: network.Listen, Dial: network.Host("127.0.0.1").Dial}, platform.Platform{
+		Now: func() time.Time { return time.Now().Add(-ago) }, SegmentBytes: 1 << 20,
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()

@@ -272,8 +272,8 @@ func TestClient_FollowsRealRestores(t *testing.T) {
 			_, _ = server.Shutdown(ctx), n.Close(ctx)
 		}
 		newConfig := func() node.Config {
-			return platform.With(node.Config{Dir: "data", Peer: "n0:7302", Alone: true},
-				platform.Platform{FS: vfs.NewMem(), Listen: network.Listen, Dial: network.Host("n0").Dial, SegmentBytes: 128 << 10})
+			return platform.With(node.Config{Dir: "data", Peer: "n0:7302", Alone: true, Listen: network.Listen, Dial: network.Host("n0").Dial},
+				platform.Platform{FS: vfs.NewMem(), SegmentBytes: 128 << 10})
 		}
 		must := func(err error) {
 			t.Helper()

@@ -57,8 +57,8 @@ func (r *realCluster) start(i int) {
 	host := r.net.Host(fmt.Sprintf("n%d", i))
 	l := testkit.Listen(r.t)
 	n, err := node.Start(kv.Service, platform.With(node.Config{
-		Dir: "data", Peer: join[i], Join: join, RESP: l.Addr().String(), ElectionTimeout: 500 * time.Millisecond,
-	}, platform.Platform{FS: r.disks[i], Listen: host.Listen, Dial: host.Dial, SegmentBytes: 1 << 20}))
+		Dir: "data", Peer: join[i], Join: join, RESP: l.Addr().String(), ElectionTimeout: 500 * time.Millisecond, Listen: host.Listen, Dial: host.Dial,
+	}, platform.Platform{FS: r.disks[i], SegmentBytes: 1 << 20}))
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -95,7 +95,8 @@ func (r *releases) start(i int, service *quorate.Service) {
 		config.Join = []string{hostOf(0) + ":7302"}
 	}
 	host := r.net.Host(hostOf(i))
-	dial := func(ctx context.Context, addr string) (net.Conn, error) {
+	config.Listen = host.Listen
+	config.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 		conn, err := host.Dial(ctx, addr)
 		if err != nil {
 			return nil, err
@@ -103,7 +104,7 @@ func (r *releases) start(i int, service *quorate.Service) {
 		to, _, _ := net.SplitHostPort(addr)
 		return &peerConn{Conn: conn, releases: r, from: hostOf(i), to: to}, nil
 	}
-	n, err := node.Open(r.t.Context(), service, platform.With(config, platform.Platform{FS: r.disks[i], Listen: host.Listen, Dial: dial, SegmentBytes: 128 << 10}))
+	n, err := node.Open(r.t.Context(), service, platform.With(config, platform.Platform{FS: r.disks[i], SegmentBytes: 128 << 10}))
 	r.must(err)
 	l, err := r.net.Listen(address(i))
 	r.must(err)

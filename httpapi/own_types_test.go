@@ -106,7 +106,8 @@ func TestOwnTypes_OnANode(t *testing.T) {
 		var log bytes.Buffer
 		network, ctx := memnet.New(), t.Context()
 		config := node.Config{Dir: "data", Peer: "n:1", Alone: true, Log: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))}
-		n, err := node.Open(ctx, leaseService, platform.With(config, platform.Platform{FS: vfs.NewMem(), Listen: network.Listen, Dial: network.Host("n").Dial}))
+		config.Listen, config.Dial = network.Listen, network.Host("n").Dial
+		n, err := node.Open(ctx, leaseService, platform.With(config, platform.Platform{FS: vfs.NewMem()}))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -34,7 +34,7 @@ type shop struct {
 func withShop(t *testing.T, f func(s shop)) {
 	synctest.Test(t, func(t *testing.T) {
 		stock, notes, network := quorate.NewTable[int64, string]("stock"), quorate.NewTable[int64, string]("notes"), memnet.New()
-		config := platform.With(node.Config{Dir: "data", Peer: "n:1", Alone: true}, platform.Platform{FS: vfs.NewMem(), Listen: network.Listen, Dial: network.Host("n").Dial, SegmentBytes: 128 << 10})
+		config := platform.With(node.Config{Dir: "data", Peer: "n:1", Alone: true, Listen: network.Listen, Dial: network.Host("n").Dial}, platform.Platform{FS: vfs.NewMem(), SegmentBytes: 128 << 10})
 		n, err := node.Open(t.Context(), quorate.Define("shop", stock, notes, kv.Service), config)
 		if err != nil {
 			t.Fatal(err)

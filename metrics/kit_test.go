@@ -41,13 +41,13 @@ func startMachine(t *testing.T, network *memnet.Network, name string, join []str
 	m := &machine{name: name, network: network, disk: vfs.NewMem()}
 	m.disk.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: 100e9, AvailBytes: 90e9})
 	config := platform.With(node.Config{
-		Dir: "data", Name: name, Peer: name + ":7302", Join: join, Alone: join == nil,
+		Dir: "data", Name: name, Peer: name + ":7302", Join: join, Alone: join == nil, Listen: network.Listen, Dial: network.Host(name).Dial,
 		Backups: func() node.BackupStatus {
 			return *cmp.Or(m.backups.Load(), &node.BackupStatus{Last: time.Now(), Archived: time.Now()})
 		},
 	}, platform.Platform{
-		Listen: network.Listen, Dial: network.Host(name).Dial, SegmentBytes: 128 << 10,
-		Now: func() time.Time { return time.Now().Add(time.Duration(m.clockOffset.Load())) },
+		SegmentBytes: 128 << 10,
+		Now:          func() time.Time { return time.Now().Add(time.Duration(m.clockOffset.Load())) },
 		FS: errorfs.Wrap(m.disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
 			if op.Kind == errorfs.OpFileSyncData && strings.HasSuffix(op.Path, ".wal") {
 				time.Sleep(time.Duration(m.syncDelay.Load()))

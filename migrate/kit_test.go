@@ -130,9 +130,8 @@ func tryStart(t *testing.T, service *quorate.Service, network *memnet.Network, d
 	var id struct{ Peer string }
 	check(t, json.Unmarshal([]byte(files(t, disk, dataDir)["node.json"]), &id))
 	host, _, _ := net.SplitHostPort(id.Peer)
-	p := on(disk)
-	p.Listen, p.Dial = network.Listen, network.Host(host).Dial
-	n, err := node.Start(service, platform.With(node.Config{Dir: dataDir, Peer: id.Peer, Join: join}, p))
+	config := node.Config{Dir: dataDir, Peer: id.Peer, Join: join, Listen: network.Listen, Dial: network.Host(host).Dial}
+	n, err := node.Start(service, platform.With(config, on(disk)))
 	if err == nil {
 		t.Cleanup(func() { n.Close(context.Background()) })
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
@@ -216,7 +215,7 @@ func TestDirectory_RealDisk(t *testing.T) {
 			t.Fatalf("%+v, %v", result, err)
 		}
 		network := memnet.New()
-		n, err := node.Start(kv.Service, platform.With(node.Config{Dir: dir, Peer: "n0:7302"}, platform.Platform{Listen: network.Listen, Dial: network.Host("n0").Dial}))
+		n, err := node.Start(kv.Service, node.Config{Dir: dir, Peer: "n0:7302", Listen: network.Listen, Dial: network.Host("n0").Dial})
 		check(t, err)
 		defer n.Close(t.Context())
 		a.expectAnswers(t, n)

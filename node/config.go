@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -31,6 +32,12 @@ type Config struct {
 	// Advertise is the address at which the other nodes reach this one. It may be different after
 	// each start. The default is Peer, with the name of the host if Peer has none.
 	Advertise string
+	// Listen opens Peer. It is called at each start, and the node closes the listener when it stops. The node adds
+	// PeerTLS itself. The default is TCP.
+	Listen func(addr string) (net.Listener, error)
+	// Dial connects to the advertised address of another node. If nothing listens there, its error should wrap
+	// syscall.ECONNREFUSED, or a dead leader is replaced only after ElectionTimeout. The default is TCP.
+	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// PeerTLS encrypts and authenticates the connections between nodes. Without it, every process that
 	// reaches Peer can read and destroy all data.
 	PeerTLS pki.Peers
@@ -93,7 +100,7 @@ type Config struct {
 	// effect, and its error has quorate.CodeTooSlow. All other commands wait meanwhile. Default 1 s.
 	CallTimeout time.Duration
 
-	// platform is the disk, the network and the clocks of the node.
+	// platform is the disk and the clocks of the node.
 	platform platform.Platform
 }
 
@@ -131,6 +138,9 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.ReplaceAfter == 0 {
 		c.ReplaceAfter = 10 * time.Minute
+	}
+	if c.Listen == nil {
+		c.Listen = platform.Listen
 	}
 	c.platform = c.platform.WithDefaults()
 	if c.Advertise == "" {

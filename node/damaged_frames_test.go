@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
@@ -54,9 +53,8 @@ func (c *recordedConn) Write(b []byte) (int, error) {
 
 // record makes a node record what it sends on connections that it dials.
 func (r *recording) record(from string, config *node.Config) {
-	p := platform.Of(config)
-	dial := p.Dial
-	p.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+	dial := config.Dial
+	config.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 		conn, err := dial(ctx, addr)
 		if err != nil {
 			return nil, err

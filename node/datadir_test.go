@@ -78,8 +78,8 @@ func TestDataDir_CopyAtAnotherAddress_IsRefused(t *testing.T) {
 		c.inc(0, "hits")
 		copied := disk.CrashClone(vfs.CrashCloneCfg{})
 		start := func() *node.Node {
-			config := platform.With(node.Config{Dir: "data", Peer: "n1:7302"}, platform.Platform{
-				FS: copied, Listen: c.net.Listen, Dial: c.net.Host("n1").Dial, SegmentBytes: 128 << 10,
+			config := platform.With(node.Config{Dir: "data", Peer: "n1:7302", Listen: c.net.Listen, Dial: c.net.Host("n1").Dial}, platform.Platform{
+				FS: copied, SegmentBytes: 128 << 10,
 			})
 			n, err := node.Start(kv.Service, config)
 			if err != nil {

@@ -41,8 +41,8 @@ func TestNode_Close_LeaksNoMemory(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			network := memnet.New()
 			n, err := node.Open(t.Context(), visits, platform.With(node.Config{
-				Dir: "data", Peer: "n0:7302", Alone: true,
-			}, platform.Platform{FS: vfs.NewMem(), Listen: network.Listen, Dial: network.Host("n0").Dial, SegmentBytes: 128 << 10}))
+				Dir: "data", Peer: "n0:7302", Alone: true, Listen: network.Listen, Dial: network.Host("n0").Dial,
+			}, platform.Platform{FS: vfs.NewMem(), SegmentBytes: 128 << 10}))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -122,8 +122,8 @@ func TestNode_SeveralServicesInOneProcess(t *testing.T) {
 		disk := vfs.NewMem()
 		open := func(service *quorate.Service, name string) *node.Node {
 			n, err := node.Open(t.Context(), service, platform.With(node.Config{
-				Dir: name, Peer: name + ":7302", Alone: true,
-			}, platform.Platform{FS: disk, Listen: network.Listen, Dial: network.Host(name).Dial, SegmentBytes: 128 << 10}))
+				Dir: name, Peer: name + ":7302", Alone: true, Listen: network.Listen, Dial: network.Host(name).Dial,
+			}, platform.Platform{FS: disk, SegmentBytes: 128 << 10}))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -103,7 +103,7 @@ func TestIndex_RollingUpgrade_UnderLoad(t *testing.T) {
 	c := censusCluster{cluster: newCluster(t, 3)}
 	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
 	c.change = func(i int, config *node.Config) {
-		*config = platform.With(*config, platform.Platform{Listen: c.net.Listen, Dial: c.net.Host(host(i)).Dial})
+		*config = platform.With(*config, platform.Platform{})
 		config.Dir = dirs[i]
 	}
 	for i := range c.nodes {

@@ -69,9 +69,9 @@ func (c *cluster) addrs() []string {
 
 func (c *cluster) config(i int) node.Config {
 	config := platform.With(node.Config{
-		Dir: "data", Peer: addr(i), Join: c.addrs(), Alone: len(c.nodes) == 1,
+		Dir: "data", Peer: addr(i), Join: c.addrs(), Alone: len(c.nodes) == 1, Listen: c.net.Listen, Dial: c.net.Host(host(i)).Dial,
 	}, platform.Platform{
-		FS: c.disks[i], Listen: c.net.Listen, Dial: c.net.Host(host(i)).Dial,
+		FS:           c.disks[i],
 		SegmentBytes: 128 << 10, // disks in memory copy whole files
 	})
 	if c.change != nil {

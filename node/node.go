@@ -144,7 +144,7 @@ func (n *Node) open() error {
 	if err := n.replica.CheckShapes(true); err != nil {
 		return err
 	}
-	listener, err := n.config.platform.Listen(n.config.Peer)
+	listener, err := n.config.Listen(n.config.Peer)
 	if err != nil {
 		return fmt.Errorf("open peer port: %w", err)
 	}
@@ -160,7 +160,7 @@ func (n *Node) open() error {
 	}
 	n.records = openRecords(n.dir.identity().Node, n.dir, n.config.Log, func() transport.Starts { return startsOf(n.dir, n.replica) }, n.replica.Members, n.fail)
 	n.port = transport.New(transport.Config{
-		Listener: listener, Dial: n.config.platform.Dial, Group: group, Self: n.dir.self, RollbackDetector: n.records, Ready: n.ready.Load, Log: n.config.Log,
+		Listener: listener, Dial: n.config.Dial, Group: group, Self: n.dir.self, RollbackDetector: n.records, Ready: n.ready.Load, Log: n.config.Log,
 		TLS: n.config.PeerTLS, AlsoPlain: n.config.AlsoPlain,
 		OnForeignDial: n.wrongCluster.onForeignDial, OnHandshake: n.wrongCluster.onHandshake,
 	})

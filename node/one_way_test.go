@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
@@ -21,13 +20,12 @@ func startWithFirewall(t *testing.T) (c *cluster, block func(from, to int)) {
 	var blocked atomic.Value
 	c = newCluster(t, 3)
 	c.change = func(i int, config *node.Config) {
-		dial := func(ctx context.Context, to string) (net.Conn, error) {
+		config.Dial = func(ctx context.Context, to string) (net.Conn, error) {
 			if blocked.Load() == host(i)+to {
 				return nil, errors.New("blocked by a firewall")
 			}
 			return c.net.Host(host(i)).Dial(ctx, to)
 		}
-		*config = platform.With(*config, platform.Platform{FS: c.disks[i], Listen: c.net.Listen, Dial: dial, SegmentBytes: 128 << 10})
 	}
 	for i := range c.nodes {
 		c.start(i)

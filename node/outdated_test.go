@@ -12,7 +12,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/internal/transport"
 	"github.com/quorate/quorate/kv"
@@ -213,7 +212,7 @@ func readAheadOfTheLeader(t *testing.T) (checked bool) {
 	var deaf silence
 	c.change = func(i int, config *node.Config) {
 		if i != has {
-			platform.Of(config).Dial = deaf.to(addr(has), platform.Of(config).Dial)
+			config.Dial = deaf.to(addr(has), config.Dial)
 		}
 	}
 	c.stop(missed)

@@ -14,7 +14,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
@@ -53,8 +52,8 @@ func TestRead_OnAFollower_CostsOneSmallReply(t *testing.T) {
 		c := newCluster(t, 3)
 		var received [3]atomic.Int64
 		c.change = func(i int, config *node.Config) {
-			dial := platform.Of(config).Dial
-			platform.Of(config).Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			dial := config.Dial
+			config.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 				conn, err := dial(ctx, addr)
 				return countedConn{conn, &received[i]}, err
 			}

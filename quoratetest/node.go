@@ -198,9 +198,9 @@ func (c *Cluster) config(n *Node, l *process) node.Config {
 	config := platform.With(node.Config{
 		Dir: dataDir, Peer: n.addr(), Alone: len(c.all) == 1, Log: slog.New(processLog{c.log.Handler(), l}).With("at", n.Name()),
 		ElectionTimeout: electionTimeout,
-		SnapshotEntries: c.limits.snapshotEntries, TrailingEntries: c.limits.trailingEntries,
+		SnapshotEntries: c.limits.snapshotEntries, TrailingEntries: c.limits.trailingEntries, Listen: l.host.Listen, Dial: l.host.Dial,
 	}, platform.Platform{
-		FS: l.disk, Listen: l.host.Listen, Dial: l.host.Dial, SegmentBytes: segmentBytes, Merged: func(revision uint64, now time.Time) {
+		FS: l.disk, SegmentBytes: segmentBytes, Merged: func(revision uint64, now time.Time) {
 			if !l.dead.Load() {
 				c.times.add(revision, now)
 			}

@@ -33,10 +33,8 @@ func inMemory(size int) []server.Config {
 	var configs []server.Config
 	for _, peer := range peers {
 		host, _, _ := net.SplitHostPort(peer)
-		config := node.Config{Dir: "data", Peer: peer, Join: peers, Alone: size == 1}
-		configs = append(configs, server.Config{
-			Node: platform.With(config, platform.Platform{FS: vfs.NewMem(), Listen: network.Listen, Dial: network.Host(host).Dial}),
-		})
+		config := node.Config{Dir: "data", Peer: peer, Join: peers, Alone: size == 1, Listen: network.Listen, Dial: network.Host(host).Dial}
+		configs = append(configs, server.Config{Node: platform.With(config, platform.Platform{FS: vfs.NewMem()})})
 	}
 	return configs
 }

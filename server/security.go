@@ -73,7 +73,7 @@ func (c *Config) keepPrivate() error {
 		for _, addr := range c.Node.Join {
 			open = append(open, ports.Port{Name: "join", Addr: addr})
 		}
-		platform.Of(&c.Node).Listen = platform.ListenForLoopback
+		c.Node.Listen = platform.ForLoopback(c.Node.Listen)
 	}
 	for _, port := range open {
 		if port.Addr != "" && ports.LeavesMachine(port.Addr) {

@@ -121,12 +121,9 @@ func (c *Cluster) start(i int) error {
 	h := c.network.add(addr(i))
 	config := node.Config{
 		Dir: filepath.Join(c.config.Dir, name(i)), Name: name(i), Peer: addr(i), Join: []string{addr(0), addr(1), addr(2)}, HTTP: c.config.HTTP,
+		Listen: func(string) (net.Listener, error) { return h, nil }, Dial: h.dial,
 	}
-	config = platform.With(config, platform.Platform{
-		Listen: func(string) (net.Listener, error) { return h, nil },
-		Dial:   h.dial,
-		FS:     c.config.Disk,
-	})
+	config = platform.With(config, platform.Platform{FS: c.config.Disk})
 	// The server has no ports, and its peers are in memory.
 	s, err := server.New(c.config.Service, server.Config{Node: config, Log: c.config.Log.With("name", name(i)), Insecure: true})
 	l := &life{server: s, host: h, state: Running}

@@ -26,7 +26,7 @@ func TestHidesMachine(t *testing.T) {
 
 func TestListen(t *testing.T) {
 	for _, addr := range []string{"127.0.0.1:0", "localhost:0"} {
-		l, err := listen(addr)
+		l, err := Listen(addr)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -35,7 +35,7 @@ func TestListen(t *testing.T) {
 			t.Errorf("%s listens on %v", addr, ip)
 		}
 	}
-	if l, err := listen("nowhere"); err == nil {
+	if l, err := Listen("nowhere"); err == nil {
 		l.Close()
 		t.Error("an address without a port is accepted")
 	}

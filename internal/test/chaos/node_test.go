@@ -88,12 +88,12 @@ func (c nodeConfig) run() error {
 	if c.Release != "" {
 		service, table = releases[c.Release], respapi.Table{}
 	}
-	machine := platform.Platform{Dial: c.dial}
+	var machine platform.Platform
 	if c.DiskFault != "" {
 		machine.FS = newAilingDisk(c.DiskFault)
 	}
 	n, err := node.Start(service, platform.With(node.Config{
-		Dir: c.Dir, Peer: c.Peer, RESP: c.RESP, Join: c.Join, Log: log,
+		Dir: c.Dir, Peer: c.Peer, RESP: c.RESP, Join: c.Join, Dial: c.dial, Log: log,
 		ElectionTimeout: c.ElectionTimeout, SnapshotEntries: c.SnapshotEntries, TrailingEntries: c.TrailingEntries,
 	}, machine))
 	if err != nil {

@@ -40,8 +40,8 @@ func startQuorate(t testing.TB) server {
 	var nodes []*node.Node
 	for i, peer := range join {
 		n, err := node.Start(redis.Service, platform.With(node.Config{
-			Dir: "data", Peer: peer, Join: join, CallTimeout: testkit.Timeout,
-		}, platform.Platform{FS: vfs.NewMem(), Listen: network.Listen, Dial: network.Host(fmt.Sprintf("n%d", i)).Dial}))
+			Dir: "data", Peer: peer, Join: join, CallTimeout: testkit.Timeout, Listen: network.Listen, Dial: network.Host(fmt.Sprintf("n%d", i)).Dial,
+		}, platform.Platform{FS: vfs.NewMem()}))
 		if err != nil {
 			t.Fatal(err)
 		}

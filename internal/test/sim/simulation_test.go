@@ -223,7 +223,8 @@ func (w *simulation) config(p *machine, d *disk, h *memnet.Host) node.Config {
 	if w.plan.Priorities != nil {
 		config.LeaderPriority = w.plan.Priorities[p.index]
 	}
-	dial := func(ctx context.Context, address string) (net.Conn, error) {
+	config.Listen = func(string) (net.Listener, error) { return h.Listen(addr(p.index)) }
+	config.Dial = func(ctx context.Context, address string) (net.Conn, error) {
 		conn, err := h.Dial(ctx, w.locate(address))
 		if err != nil {
 			return nil, err
@@ -231,8 +232,7 @@ func (w *simulation) config(p *machine, d *disk, h *memnet.Host) node.Config {
 		return damagedConn{conn, w, p.index}, nil
 	}
 	return platform.With(config, platform.Platform{
-		FS: d, Listen: func(string) (net.Listener, error) { return h.Listen(addr(p.index)) },
-		Dial: dial, Now: p.clock.now, SinceBoot: p.clock.sinceBoot, SegmentBytes: w.plan.SegmentBytes, MemtableBytes: w.plan.MemtableBytes,
+		FS: d, Now: p.clock.now, SinceBoot: p.clock.sinceBoot, SegmentBytes: w.plan.SegmentBytes, MemtableBytes: w.plan.MemtableBytes,
 		LevelMax: p.levelMax(), Window: w.plan.Window, Spacing: min(windowSpacing, w.plan.Links.Delay/4), Followed: w.stats.countFollower,
 	})
 }
