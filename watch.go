@@ -288,7 +288,7 @@ func (w *watcher) try(ctx context.Context) (page engine.Page, err error) {
 		return page, argsError(err)
 	}
 	call.raw.Shapes = w.shapes
-	call.raw.Wait = max(w.step.Wait, time.Second) // a step that does not wait may read the log for as long
+	call.raw.StepWait = max(w.step.Wait, time.Second) // a step that does not wait may read the log for as long
 	ctx, cancel := context.WithTimeout(engine.WithAffinity(ctx, &w.affinity), stepTimeout)
 	defer cancel()
 	err = execute(ctx, w.on, call, &page)

@@ -134,7 +134,7 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 	a := c.newAttempt(calls)
 	a.timeout = attemptTimeout(deadline.Sub(a.started), h.attempts)
 	var replies []quorate.Reply
-	if wait := internal.Raw(&calls[0]).Wait; wait > 0 && len(calls) == 1 {
+	if wait := internal.Raw(&calls[0]).StepWait; wait > 0 && len(calls) == 1 {
 		a.timeout = wait + waitingMargin
 		replies, err = c.runStep(ctx, h, a)
 	} else {

@@ -68,7 +68,7 @@ func (c *Client) execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 	defer c.inflight.remove(len(calls), bytes)
 	numbers := c.identify(calls)
 	defer c.endCalls(numbers)
-	ctx, cancel := c.bounded(ctx, internal.Raw(&calls[0]).Wait > 0)
+	ctx, cancel := c.bounded(ctx, internal.Raw(&calls[0]).StepWait > 0)
 	defer cancel()
 	return c.retry(ctx, calls)
 }

@@ -106,8 +106,8 @@ type Raw struct {
 	Term, Tag uint64
 	// Fence is the only term in which the call may be executed, and only by this node; 0 for any.
 	Fence uint64
-	// Wait is how long the call may wait on the node by its nature, as the step of a watch does.
-	Wait time.Duration
+	// StepWait is how long the step of a watch may wait on the node; 0 for other calls.
+	StepWait time.Duration
 	// Once tells the executor to retry a call without an id safely: under an id that it assigns, or on the leader
 	// with a receipt.
 	Once bool
