@@ -70,8 +70,10 @@ func init() {
 		WithTypes:    withTypes,
 		HiddenFields: hiddenFields,
 
+		Triggers: triggerCalls,
+
 		Replayed:     replayed,
-		ResolveCalls: resolveCalls,
+		ResolveCalls: func(s *Service, calls []Call) []Call { return refuseWaitsAmong(resolveCalls(s, calls)) },
 		WithOutcome:  withOutcome,
 	}
 }

@@ -10,4 +10,5 @@ const (
 	CallIDBytesMax = 96                   // the CallID
 	KeyBytesMax    = 4 << 10              // one key
 	RowBytesMax    = ArgsBytesMax + 1<<10 // one row: the largest argument and some fields
+	WaitMax        = 20 * time.Minute     // the option Wait; a call may be retried for 30 minutes in all
 )

@@ -133,6 +133,9 @@ func execute(ctx context.Context, on Executor, call Call, result any) error {
 	if len(replies) != 1 {
 		return &Error{Code: CodeInternal, OutcomeUnknown: true, Message: "the executor did not answer"}
 	}
+	if call.raw.Revision != nil {
+		*call.raw.Revision = replies[0].Revision
+	}
 	if err := replies[0].Err; err != nil {
 		if _, ok := errors.AsType[*Error](err); !ok {
 			err = &Error{Code: CodeInternal, OutcomeUnknown: true, Message: err.Error(), cause: err}
@@ -163,6 +166,15 @@ func Once(id CallID) Option { return func(c *Call) { c.ID = id } }
 // Stale lets any node answer a query from its own state, without asking the leader, if that state
 // is no older than age. If it is older and the leader cannot be reached, the error is CodeTooStale.
 func Stale(age time.Duration) Option { return func(c *Call) { c.StaleMax = max(age, 0) } }
+
+// RevisionInto makes Do or Ask store the revision of the command, or of the state that the query has read. That also
+// holds if the operation returns an error. It is 0 if the cluster has not answered.
+func RevisionInto(revision *uint64) Option {
+	return func(c *Call) {
+		*revision = 0
+		c.raw.Revision = revision
+	}
+}
 
 // CallID identifies a call across retries. Use a random string such as rand.Text(), or the
 // Idempotency-Key of a request. It has up to 96 bytes.

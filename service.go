@@ -24,6 +24,7 @@ type Service struct {
 	byType     map[reflect.Type]*Operation
 	tables     map[string]*tableInfo
 	indexes    map[string]*indexInfo
+	triggers   map[string]*trigger
 	shapes     func() *shape.Calls
 	// retired has the declarations that move or drop a table, by its name, and moves the former by their new table.
 	retired map[string]*move
@@ -32,7 +33,7 @@ type Service struct {
 	migrates bool
 }
 
-// Part is a Table, Counters, an Index, an Operation, a *Service, or the result of Move, Rename or Drop.
+// Part is a Table, Counters, an Index, an Operation, a *Service, or the result of Trigger, Move, Rename or Drop.
 type Part interface {
 	// addTo adds the part to a service that is being defined.
 	addTo(s *Service) error
@@ -47,6 +48,7 @@ func Define(name string, parts ...Part) *Service {
 	s := &Service{
 		name: name, byName: make(map[string]*Operation), byType: make(map[reflect.Type]*Operation), tables: make(map[string]*tableInfo),
 		indexes: make(map[string]*indexInfo), retired: make(map[string]*move), moves: make(map[*tableInfo]*move),
+		triggers: make(map[string]*trigger),
 	}
 	s.shapes = sync.OnceValue(s.describeCalls)
 	if err := s.define(parts); err != nil {
@@ -100,6 +102,11 @@ func (s *Service) addTo(outer *Service) error {
 	}
 	for _, m := range s.retired {
 		if err := m.addTo(outer); err != nil {
+			return err
+		}
+	}
+	for _, t := range s.triggers {
+		if err := t.addTo(outer); err != nil {
 			return err
 		}
 	}
@@ -247,6 +254,9 @@ func (s *Service) check(call Call) (*Operation, error) {
 		return nil, Errorf(CodeInvalid, "a caller of %d bytes is over the limit of %d", len(call.Caller), engine.CallerBytesMax)
 	}
 	if err := checkAcked(&call); err != nil {
+		return nil, err
+	}
+	if err := checkWait(&call); err != nil {
 		return nil, err
 	}
 	if call.raw.Checked && op == call.op {

@@ -47,7 +47,10 @@ func (v *View) reset(s *Service, state engine.ReadState, at engine.ApplyContext)
 func (v *View) view() *View { return v }
 
 // Caller returns the user for whom the operation runs, or "". See WithCaller.
-func (v *View) Caller() string { return v.at.Caller }
+func (v *View) Caller() string {
+	v.at.ReadCaller = true
+	return v.at.Caller
+}
 
 // Now returns the clock of the cluster, by which rows expire. From one command to the next it never
 // goes back, even if the leader changes or its clock is set. In a query it is approximate.

@@ -50,6 +50,9 @@ func (t Txn) Do(ctx context.Context, on quorate.Executor, options ...quorate.Opt
 	if len(replies) != 1 {
 		return TxnResult{}, &quorate.Error{Code: quorate.CodeInternal, OutcomeUnknown: true, Message: "the executor did not answer"}
 	}
+	if revision := internal.Raw(&call).Revision; revision != nil {
+		*revision = replies[0].Revision
+	}
 	return readTxnResult(replies[0])
 }
 

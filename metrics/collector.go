@@ -135,6 +135,7 @@ func (s scrape) calls(counts stats.Snapshot) {
 	s.histogram("entry_calls", "Calls in each log entry that this node has proposed.", counts.EntryCalls.Read())
 	s.histogram("read_round_duration_seconds", "Time to confirm the leader for the reads that wait.", counts.ReadRounds.Read())
 	s.gauge("remembered_calls", "Cached replies of calls with an id that their caller chose. The limit is 8,388,608.", float64(counts.CachedReplies))
+	s.gauge("calls_blocked", "Calls that wait on the leader until their operations can continue.", float64(counts.Blocked))
 	s.gauge("watchers_waiting", "Watches that have read all changes and wait for the next.", float64(counts.Watchers))
 	s.counter("keys_ended_total", "Expired keys that this node has deleted as the leader.", counts.KeysExpired)
 }

@@ -28,15 +28,16 @@ type Local struct {
 }
 
 // NewLocal returns a DB that runs a service on a state in memory, without a disk or other nodes.
-// Calls are executed one at a time, as a leader does. Call ids, expiry, transactions and watches
-// work as on a node.
+// Calls are executed one at a time, as a leader does. Call ids, expiry, transactions, waiting,
+// triggers and watches work as on a node.
 //
-// Its clock starts at midnight of 2000-01-01 UTC and only Advance moves it.
+// Its clock starts at midnight of 2000-01-01 UTC and only Advance moves it. The duration of quorate.Wait is that of
+// the caller, like the deadline of its context, and does not follow this clock.
 func NewLocal(t testing.TB, service *quorate.Service) *Local {
 	t.Helper()
 	c := &Local{t: t, service: service, lock: make(chan struct{}, 1)}
 	c.machine = statemachine.New(statemachine.Config{
-		Service: service, Store: openStore(t), Limits: statemachine.DefaultLimits, Log: slog.New(slog.DiscardHandler),
+		Service: service, Store: openStore(t), Limits: statemachine.DefaultLimits, Log: slog.New(slog.DiscardHandler), Triggers: true,
 	})
 	c.feed = feed.New(c.machine, &c.log, func(context.Context, time.Duration) error { return nil })
 	t.Cleanup(func() {
@@ -61,6 +62,9 @@ func (c *Local) Execute(ctx context.Context, calls []quorate.Call) []quorate.Rep
 			replies[i].Err = contextErr(ctx)
 		case internal.IsWatch(c.service, calls):
 			replies[i] = c.feed.Execute(ctx, &call)
+		case internal.Waits(calls):
+			call.Name = op.Name()
+			replies[i] = c.wait(ctx, call)
 		case write:
 			call.Name = op.Name() // a cached reply belongs to this name
 			replies[i] = c.execute(0, call)[0]
@@ -96,14 +100,51 @@ func anyWrites(service *quorate.Service, calls []quorate.Call) bool {
 	return false
 }
 
-// execute moves the clock, executes calls and merges their write set.
+// wait answers a call that may wait.
+func (c *Local) wait(ctx context.Context, call quorate.Call) quorate.Reply {
+	room := c.machine.Room()
+	over := time.NewTimer(internal.Raw(&call).Wait.Since(ctx, time.Now()).Max)
+	defer over.Stop()
+	canceled := func() error {
+		if ctx.Err() == nil {
+			return nil
+		}
+		return contextErr(ctx)
+	}
+	w, err := room.Join(call, 0, 0, canceled)
+	if err != nil {
+		return quorate.Reply{Err: err}
+	}
+	c.execute(0)
+	select {
+	case reply := <-w.Reply():
+		return reply
+	case <-over.C:
+		room.EndWait(w)
+		c.execute(0)
+	case <-ctx.Done():
+		room.Withdraw(w, canceled())
+	}
+	return <-w.Reply()
+}
+
+// execute moves the clock, executes calls and merges their write set. Then it runs the waiters that are still ready.
 func (c *Local) execute(later time.Duration, calls ...quorate.Call) []quorate.Reply {
 	c.lock <- struct{}{}
 	defer func() { <-c.lock }()
+	replies := c.executeEntry(later, calls)
+	for due := c.machine.Room().Due(); due != 0 && due <= c.machine.Meta().Clock.Time && !c.t.Failed(); due = c.machine.Room().Due() {
+		c.executeEntry(0, nil)
+	}
+	return replies
+}
+
+func (c *Local) executeEntry(later time.Duration, calls []quorate.Call) []quorate.Reply {
 	before := c.machine.Meta()
 	executed, err := c.machine.Execute(logtime.Stamp{Time: before.Clock.Time.Add(later), Term: 1, Offset: offset}, calls)
 	if err == nil {
 		_, err = c.machine.Merge([]statemachine.Entry{c.log.append(executed.Entry)})
+		c.machine.AnswerWaiters(executed, err)
 	}
 	if err != nil {
 		c.t.Errorf("execute in memory: %v", err)
@@ -151,8 +192,20 @@ func (c *Local) View(ctx context.Context, fn func(view *quorate.View) error, _ .
 
 var _ quorate.DB = (*Local)(nil)
 
-// Advance moves the clock forward by d and deletes the rows that expire by then.
-func (c *Local) Advance(d time.Duration) { c.execute(max(d, 0)) }
+// Advance moves the clock forward by d, deletes the rows that expire by then, and runs the calls that wait for that time.
+// If the service has triggers, the clock stops at each expiry on its way, and at each time that was named to BlockedUntil.
+func (c *Local) Advance(d time.Duration) {
+	now := func() logtime.Time { return c.machine.Meta().Clock.Time }
+	end := now().Add(max(d, 0))
+	for hasTriggers := len(internal.Triggers(c.service)) > 0; hasTriggers && !c.t.Failed(); {
+		stop := min(cmp.Or(c.machine.NextExpiry(), end), cmp.Or(c.machine.Room().Due(), end))
+		if stop >= end {
+			break
+		}
+		c.execute(max(stop.Sub(now()), 0))
+	}
+	c.execute(max(end.Sub(now()), 0))
+}
 
 // Now returns the time of the clock.
 func (c *Local) Now() time.Time { return c.machine.Meta().Clock.Time.Date(offset) }

@@ -32,6 +32,8 @@
 //	                   headroom.go                   of 1/16 of the reserve an hour  (unavailable if room is expected)
 //	waiting calls      leader: batch     caller      fair share of 64 MiB; callers   too many calls are waiting
 //	                                                 take turns
+//	blocked calls      leader: waiting   caller      fair share of 64 MiB, at least  too many blocked calls are waiting
+//	                                                 2 KiB for each
 //	waiting Updates    leader: replica   all         64 MiB                          … bytes of transactions are
 //	of followers                                                                     waiting
 //	queries of         each node:        slice       the time of one call, and       the queries before this one took

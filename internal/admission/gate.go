@@ -84,6 +84,13 @@ func (g *Gate) Begin(calls []quorate.Call, users *acl.List, term uint64, now log
 	return e
 }
 
+// Join adds a call that Begin has not seen, before Admit. It waits as Begin does.
+func (e *Entry) Join(call *quorate.Call, users *acl.List, term uint64) {
+	calls := []quorate.Call{*call}
+	e.gate.limited = e.gate.time.begin(calls, e.now)
+	e.gate.quotas.begin(calls, users, term)
+}
+
 // Admit is called before a call runs. If it returns an error, the call must not run.
 func (e *Entry) Admit(call *quorate.Call) error {
 	if !e.gate.limited {

@@ -2,6 +2,7 @@ package admission
 
 import (
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -29,10 +30,11 @@ type timeShares struct {
 	usage
 	// runaways counts the calls that were too slow, for each operation of a caller, and for each first argument.
 	runaways usage
-	// slow is when a slow call last ended, ranAway when one that was too slow did, and caller the newest one. Another
-	// one came at changed.
-	slow, ranAway, changed logtime.Time
-	caller                 string
+	// slow is the log time at which a slow call last ended. It may be set while the next call runs.
+	slow atomic.Int64
+	// ranAway is when a call that was too slow last ended, and caller the newest caller. Another one came at changed.
+	ranAway, changed logtime.Time
+	caller           string
 }
 
 // operation returns the name under which an operation of a caller is counted.
@@ -63,7 +65,7 @@ func (s *timeShares) begin(calls []quorate.Call, now logtime.Time) bool {
 		s.caller = caller
 	}
 	within := func(when logtime.Time, window time.Duration) bool { return when != 0 && now < when.Add(window) }
-	return within(s.changed, timeWindow) && (within(s.slow, timeWindow) || within(s.ranAway, runawayWindow))
+	return within(s.changed, timeWindow) && (within(logtime.Time(s.slow.Load()), timeWindow) || within(s.ranAway, runawayWindow))
 }
 
 // ChargeSlow counts the time for which a slow call has blocked others. It may be called while another call of
@@ -71,7 +73,7 @@ func (s *timeShares) begin(calls []quorate.Call, now logtime.Time) bool {
 func (e *Entry) ChargeSlow(call *quorate.Call, took time.Duration) {
 	if caller := internal.CallerOf(call); caller != "" {
 		s := &e.gate.time
-		s.slow = e.now
+		s.slow.Store(int64(e.now))
 		s.add(caller, int64(took), e.now)
 		s.add(operation(call), int64(took), e.now)
 	}

@@ -82,6 +82,8 @@ type ApplyContext struct {
 	// Clock is the current log time as the node knows it, 0 for commands. Queries use it only
 	// to compute times to live.
 	Clock logtime.Time
+	// ReadCaller is set once the operation has asked for Caller.
+	ReadCaller bool
 	// Optimistic means that the transaction runs on a follower, and the leader will repeat its writes.
 	Optimistic bool
 }
@@ -108,6 +110,10 @@ type Raw struct {
 	Fence uint64
 	// StepWait is how long the step of a watch may wait on the node; 0 for other calls.
 	StepWait time.Duration
+	// Wait is nil unless the call waits while its operation is blocked.
+	Wait *Wait
+	// Revision, if not nil, gets the revision of the reply. See quorate.RevisionInto.
+	Revision *uint64
 	// Once tells the executor to retry a call without an id safely: under an id that it assigns, or on the leader
 	// with a receipt.
 	Once bool

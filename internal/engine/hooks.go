@@ -138,10 +138,14 @@ type Hooks[Service, Operation, Call, Reply, Value, Tx, View, Executor any] struc
 	// written. duplicates is as for FillIndex.
 	MigrateRow func(tx *Tx, table string, rowKey, row []byte) (written int, duplicates string)
 
+	// Triggers returns a call for each trigger of a service. They can only be executed in this process.
+	Triggers func(*Service) []Call
+
 	// Replayed is internal.Replayed.
 	Replayed func(s *Service, call Call, index, seed uint64) (Call, error)
 	// ResolveCalls returns calls in which those from quorate.NewCall have the names of their operations, and
-	// deprecated fields have moved to their successors. It does not modify its argument.
+	// deprecated fields have moved to their successors. A call that would wait among others gets a Refusal. It does not
+	// modify its argument.
 	ResolveCalls func(*Service, []Call) []Call
 	// WithOutcome returns an error in which the deprecated field Outcome agrees with OutcomeUnknown.
 	WithOutcome func(error) error

@@ -9,6 +9,7 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/batch"
 	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/retry"
 	"github.com/quorate/quorate/internal/stats"
 )
 
@@ -38,26 +39,35 @@ func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []
 	if internal.IsWatch(r.config.Service, calls) {
 		return r.executeWatch(ctx, calls)
 	}
+	if internal.Waits(calls) {
+		return r.executeWaiting(ctx, calls)
+	}
 	began, api := time.Now(), stats.SourceOf(ctx).API
 	defer func() { r.counters.calls(api, calls, replies, began) }()
 	if !r.calls.add() {
 		return refuse(len(calls), closed())
 	}
 	defer r.calls.remove()
-	calls = withOrigin(ctx, calls) // first: a context with a shared deadline may have another one
-	calls = r.withShapeRefusals(calls)
-	calls = withFence(r.config.Service, calls, r.fenceOf(ctx))
+	calls, valid, invalid := r.admit(ctx, calls) // first: a context with a shared deadline may have another origin
 	ctx, cancel := r.withDeadline(ctx)
 	defer cancel()
-	users := r.machine.Users()
-	valid, invalid := check(r.config.Service, calls, func(call *quorate.Call) error { return r.rates.Admit(users, internal.Raw(call).Login) })
 	replies, final := r.router.Load().executeHere(ctx, valid)
 	if !final {
-		valid, numbers := r.identify(valid)
-		defer r.endCalls(numbers)
+		valid, numbers := r.identify(&r.sessions, valid)
+		defer r.endCalls(&r.sessions, numbers)
 		replies = r.executeWithRetry(ctx, valid)
 	}
 	return internal.Interrupted(ctx, r.recall(ctx, calls, invalid.Merge(replies)))
+}
+
+// admit returns calls with what their context says about them, and separates the valid ones as check does.
+func (r *Replica) admit(ctx context.Context, calls []quorate.Call) (all, valid []quorate.Call, invalid retry.Refused) {
+	calls = withOrigin(ctx, calls)
+	calls = r.withShapeRefusals(calls)
+	calls = withFence(r.config.Service, calls, r.fenceOf(ctx))
+	users := r.machine.Users()
+	valid, invalid = check(r.config.Service, calls, func(call *quorate.Call) error { return r.rates.Admit(users, internal.Raw(call).Login) })
+	return calls, valid, invalid
 }
 
 // withDeadline gives a context without a deadline one, and limits all others to callTimeMax.

@@ -93,6 +93,11 @@ func (r *router) send(ctx context.Context, leader transport.Member, calls []quor
 		r.shapes.older.Store(new(current))
 		return r.send(ctx, leader, calls, sent)
 	}
+	return r.readReplies(calls, answer, err)
+}
+
+// readReplies returns the replies to forwarded calls from the results of callLeader.
+func (r *router) readReplies(calls []quorate.Call, answer []byte, err error) []quorate.Reply {
 	if err != nil {
 		return refuse(len(calls), r.unanswered(calls, !errors.Is(err, transport.ErrUnsent), err))
 	}
@@ -203,9 +208,17 @@ func (r *Replica) executeForwarded(ctx context.Context, from transport.Member, s
 	}
 	ctx, cancel := context.WithTimeout(ctx, left)
 	defer cancel()
+	replies := r.answerForwarded(ctx, from, shapes, calls, (*router).routeForwarded)
+	r.counters.calls(stats.Peer, calls, replies, began)
+	return appendForwarded(replies, anyWrites(r.config.Service, calls))
+}
+
+// answerForwarded checks the calls of another node, and passes the valid ones to route.
+func (r *Replica) answerForwarded(ctx context.Context, from transport.Member, shapes *shape.Calls, calls []quorate.Call,
+	route func(*router, context.Context, []quorate.Call) []quorate.Reply) []quorate.Reply {
 	router := r.router.Load()
 	if router == nil {
-		return entry.AppendReplies(nil, refuse(len(calls), notLeader()))
+		return refuse(len(calls), notLeader())
 	}
 	for i := range calls {
 		raw := internal.Raw(&calls[i])
@@ -215,10 +228,8 @@ func (r *Replica) executeForwarded(ctx context.Context, from transport.Member, s
 	// The other node checked them, perhaps with another release of the service.
 	supported, older := router.supported(from, calls)
 	valid, invalid := check(r.config.Service, calls[:supported], nil)
-	replies := invalid.Merge(router.routeForwarded(ctx, valid))
-	replies = r.recall(ctx, calls, append(replies, refuse(len(calls)-supported, older)...))
-	r.counters.calls(stats.Peer, calls, replies, began)
-	return appendForwarded(replies, anyWrites(r.config.Service, calls))
+	replies := invalid.Merge(route(router, ctx, valid))
+	return r.recall(ctx, calls, append(replies, refuse(len(calls)-supported, older)...))
 }
 
 // appendForwarded encodes replies. From the first reply on that does not fit, they are replaced by

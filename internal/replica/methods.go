@@ -28,4 +28,6 @@ const (
 	// methodReadIndexInTerm is methodReadIndex with the term of the follower.
 	methodReadIndexInTerm transport.Method = 29
 	methodSpace           transport.Method = 31
+	methodWait            transport.Method = 36
+	methodWithdraw        transport.Method = 37
 )

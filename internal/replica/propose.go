@@ -147,6 +147,7 @@ func (p *proposer) Await() ([]quorate.Reply, error) {
 		return refuse(f.refused, f.err), f.err
 	}
 	_, err := f.proposal.Wait()
+	p.machine.AnswerWaiters(executed, err)
 	// Only after the last entry in flight: one of them has the reply to a forwarded call that was abandoned. Without it
 	// the follower would send that call to the next leader.
 	if p.newest.CompareAndSwap(executed, nil) && p.transfers.overloaded() {

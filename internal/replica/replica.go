@@ -15,6 +15,7 @@
 //	read.go, stale.go  linearizable and stale reads
 //	propose.go         commands on the leader, and their entry in the log
 //	update.go, view.go functions as transactions, and on a snapshot
+//	wait*.go           calls that wait while their operations are blocked
 //	watch.go           steps of watches
 //	leadership.go      functions that run while this node leads, and their fence
 //	backup.go          copies of the state
@@ -31,7 +32,7 @@
 //	space*.go          free space on the disks of all members
 //	stats.go, slow.go  counts of calls, and the log of slow ones
 //
-// Goroutines: one each for expiry, indexes, shapes, migrations, log time, its note, the members, free space, and the age of the
+// Goroutines: one each for expiry, waiters, indexes, shapes, migrations, log time, its note, the members, free space, and the age of the
 // state; one while space is reclaimed; one for each call that another node sends; one for each Update
 // while this node leads; one for a leadership transfer, and one while a session is closed.
 package replica
@@ -121,7 +122,13 @@ type Replica struct {
 	// router is nil until Start.
 	router atomic.Pointer[router]
 
-	sessions  session.Tracker
+	// Calls that wait have sessions of their own: a session keeps all its replies while one call is unanswered.
+	sessions, waitSessions session.Tracker
+	// forwardedWaits has a context.CancelFunc for each forwardedWait on this node.
+	forwardedWaits sync.Map
+	// waitersFrom is the log time before which no waiter runs in the newest term of this node.
+	waitersFrom atomic.Int64
+
 	deadlines deadline.Shared // of calls without a deadline
 	// transactionBytes is the size of the transactions of other nodes that wait here.
 	transactionBytes atomic.Int64
@@ -137,6 +144,7 @@ type Replica struct {
 func New(ctx context.Context, config Config) *Replica {
 	r := &Replica{config: config, closing: ctx, counters: newCounters(config.Service), shapes: newForwardedShapes(config.Service)}
 	r.sessions.Prefix = session.NodePrefix
+	r.waitSessions.Prefix = session.NodePrefix
 	r.lookups.turn = make(chan struct{}, 1)
 	r.policy.Writes = func(call *quorate.Call) bool { return writes(config.Service, call) }
 	r.calls.forced, r.calls.force = context.WithCancel(context.Background())
@@ -166,7 +174,7 @@ func (r *Replica) Open() (err error) {
 	r.clock = newClock(logtime.NewClock(c.Platform.SinceBoot, c.Platform.Now, c.TimeNote), c.SaveTimeNote, term, c.Log)
 	r.machine = statemachine.New(statemachine.Config{
 		Service: c.Service, Store: r.snapshots.Store(), Limits: statemachine.DefaultLimits, Log: c.Log,
-		Timeout: c.CallTimeout, OnMerge: r.merged, LevelRecord: c.LevelRecord,
+		Timeout: c.CallTimeout, OnMerge: r.merged, LevelRecord: c.LevelRecord, Triggers: true,
 	})
 	return r.machine.RecordLevel(r.machine.Meta())
 }
@@ -188,6 +196,8 @@ func (r *Replica) Serve(port *transport.Transport) {
 	port.Handle(transport.Calls, methodExecute, r.serveExecute)
 	port.Handle(transport.Calls, methodExecuteShaped, r.serveExecuteShaped)
 	port.Handle(transport.Calls, methodUpdate, r.serveUpdate)
+	port.Handle(transport.Calls, methodWait, r.serveWait)
+	port.Handle(transport.Calls, methodWithdraw, r.serveWithdraw)
 	port.Handle(transport.Calls, methodSettle, r.serveSettle)
 	port.Handle(transport.Control, methodReadIndex, r.serveReadIndex)
 	port.Handle(transport.Control, methodReadIndexInTerm, r.serveReadIndexInTerm)
@@ -208,7 +218,9 @@ func (r *Replica) Start(members Members) error {
 		Self: members.Self, InitialMembers: members.Initial, Locate: members.Locate, SetStoredIndex: members.SetStoredIndex, KnownCommit: members.KnownCommit, Removed: members.Removed,
 		RPC: r.rpc, WAL: r.wal, Snapshots: r.snapshots, Machine: r.machine, Log: r.config.Log, Failed: r.config.Failed, Counters: r.counters.Counters,
 		PrepareTerm: func(ctx context.Context, term uint64, others []transport.Member) error {
-			return r.clock.open(ctx, term, r.machine.Meta().Clock, others)
+			err := r.clock.open(ctx, term, r.machine.Meta().Clock, others)
+			r.holdWaiters(len(others))
+			return err
 		},
 		Appended:        r.clock.Appended,
 		ElectionTimeout: r.config.ElectionTimeout, Priority: r.config.LeaderPriority, Stall: &r.stall, Room: &space.room,
@@ -237,6 +249,7 @@ func (r *Replica) Start(members Members) error {
 	router.proposer.entryCalls, router.proposer.platform = &r.counters.EntryCalls, r.config.Platform
 	r.router.Store(router)
 	r.background.Go(func() { router.proposer.expireKeys(r.closing, r.config.Log) })
+	r.background.Go(func() { r.wakeWaiters(r.closing, router.proposer) })
 	r.background.Go(func() { indexer{router.proposer, r.config.Service, r.config.Log}.run(r.closing) })
 	r.background.Go(func() { r.guardShapes(r.closing, router.reader) })
 	r.background.Go(func() {

@@ -13,7 +13,7 @@ import (
 // retried when its reply is lost. The queries before it get an id too: a query that is retried must
 // not see what comes after it in the slice. The caller passes the range to endCalls when the calls
 // have their replies.
-func (r *Replica) identify(calls []quorate.Call) (identified []quorate.Call, numbers session.Range) {
+func (r *Replica) identify(sessions *session.Tracker, calls []quorate.Call) (identified []quorate.Call, numbers session.Range) {
 	service := r.config.Service
 	retried := func(c *quorate.Call) bool { return (c.ID != "" || internal.Raw(c).Once) && writes(service, c) }
 	anonymous := func(c *quorate.Call) bool { return c.ID == "" && (internal.Raw(c).Once || !writes(service, c)) }
@@ -31,7 +31,7 @@ func (r *Replica) identify(calls []quorate.Call) (identified []quorate.Call, num
 		return calls, session.Range{}
 	}
 	calls = slices.Clone(calls) // the caller may use its slice for other calls
-	numbers = r.sessions.Begin(count)
+	numbers = sessions.Begin(count)
 	for i, assigned := 0, 0; assigned < count; i++ {
 		if !anonymous(&calls[i]) {
 			continue
@@ -44,15 +44,15 @@ func (r *Replica) identify(calls []quorate.Call) (identified []quorate.Call, num
 }
 
 // endCalls notes that calls have their replies. It does not block.
-func (r *Replica) endCalls(numbers session.Range) {
-	if r.sessions.End(numbers) {
-		r.calls.run(r.closeSessions)
+func (r *Replica) endCalls(sessions *session.Tracker, numbers session.Range) {
+	if sessions.End(numbers) {
+		r.calls.run(func(ctx context.Context) { r.closeSessions(ctx, sessions) })
 	}
 }
 
 // closeSessions closes retired sessions. A failure is harmless.
-func (r *Replica) closeSessions(ctx context.Context) {
-	r.sessions.CloseRetired(ctx, func(ctx context.Context, id string, ackedBelow uint64) error {
+func (r *Replica) closeSessions(ctx context.Context, sessions *session.Tracker) {
+	sessions.CloseRetired(ctx, func(ctx context.Context, id string, ackedBelow uint64) error {
 		err := r.executeWithRetry(ctx, []quorate.Call{internal.AckCall(id, ackedBelow)})[0].Err
 		if err != nil {
 			r.config.Log.Debug("the cached replies of a session could not be deleted", "error", err)

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"context"
+	"errors"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -40,6 +42,16 @@ func (c counters) calls(api stats.API, calls []quorate.Call, replies []quorate.R
 	c.Reads[api].Observe(took, len(calls)-commands)
 }
 
+// waited counts a call that has waited. Its duration says nothing about the cluster, nor does the error of a caller
+// who has left.
+func (c counters) waited(ctx context.Context, api stats.API, call *quorate.Call, reply quorate.Reply) {
+	outcome := outcomeOf(reply.Err, writes(c.service, call))
+	if outcome == stats.NotApplied && errors.Is(ctx.Err(), context.Canceled) {
+		outcome = stats.Refused
+	}
+	c.Of(call.Name)[api][outcome].Add(1)
+}
+
 // function counts a call of Update or View.
 func (c counters) function(api stats.API, name string, began time.Time, err error) {
 	durations := &c.Reads[api]
@@ -72,7 +84,7 @@ func (r *Replica) Counters() *stats.Counters { return r.counters.Counters }
 func (r *Replica) Measure() stats.Snapshot {
 	s := stats.Snapshot{
 		Counters: r.counters.Counters, Ready: r.Ready() == nil, FreeBytes: -1,
-		CachedReplies: r.machine.Meta().CachedReplies, KeysExpired: r.machine.Expired(),
+		CachedReplies: r.machine.Meta().CachedReplies, KeysExpired: r.machine.Expired(), Blocked: r.machine.Room().Count(),
 	}
 	if !r.calls.add() {
 		return s

@@ -80,7 +80,7 @@ func (u *update) run(ctx context.Context) {
 		return
 	}
 	numbers := r.sessions.Begin(1)
-	defer r.endCalls(numbers)
+	defer r.endCalls(&r.sessions, numbers)
 	u.id = quorate.CallID(numbers.ID(0))
 	u.ackedBelow = numbers.AckedBelow
 	switch {

@@ -22,6 +22,7 @@ type Execution struct {
 	// Bytes is about how much the state grows by the entry, at most.
 	Bytes int
 
+	served []servedWaiter
 	batch  *storage.Batch
 	keys   []byte // that were written, for recentWrites
 	oldest []byte // as in Machine
@@ -92,68 +93,84 @@ func (m *Machine) execute(view *storage.View, from start, stamp logtime.Stamp, c
 		return nil, err
 	}
 	r := m.newRunner(view, from, stamp, calls)
+	m.room.Begin(r.meta.Clock.Time, m.executed == position{stamp.Term, from.meta.Revision})
+	defer m.room.End()
 	if len(calls) > 0 {
-		done := make(chan struct{})
-		go func() {
-			defer close(done)
-			r.executeAll()
-		}()
-		r.watch(done)
+		r.run(r.executeAll)
 	}
+	r.wakeWaiters()
 	if err := view.Err(); err != nil {
-		return nil, quorate.Errorf(quorate.CodeUnavailable, "the state was closed during the call: %v", err)
+		closed := quorate.Errorf(quorate.CodeUnavailable, "the state was closed during the call: %v", err)
+		m.executed = position{}
+		m.answerWaiters(r.served, closed)
+		return nil, closed
 	}
 	x := r.finish()
+	m.executed = position{stamp.Term, from.meta.Revision + r.count()}
 	m.flights.add(x)
 	r.admission.End(x.Bytes)
 	return x, nil
 }
 
-// watch returns when all calls that were started have a reply. It abandons one that takes too long.
-func (r *runner) watch(done <-chan struct{}) {
+// run runs calls in a goroutine of their own, so that one can be abandoned.
+func (r *runner) run(execute func()) {
+	first := len(r.replies)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		execute()
+	}()
+	r.watch(first, done)
+}
+
+// watch returns when all calls that were started, from the one at an index on, have a reply. It abandons one that
+// takes too long.
+func (r *runner) watch(at int, done <-chan struct{}) {
 	m, g := r.machine, r.guard
 	interval := m.timeout / timeoutChecks
 	m.timer.Reset(interval)
 	defer m.timer.Stop()
-	var at int
+	var call *quorate.Call
 	var elapsed time.Duration // how long that call has been running, as far as seen
-	defer func() { r.noteSlow(at, elapsed) }()
+	defer func() { r.noteSlow(call, elapsed) }()
 	for checks := 1; ; checks++ {
 		select {
 		case <-done:
 			if g.abandon(len(r.replies)) { // it exited its goroutine
-				r.rollBackAbandoned(quorate.Errorf(quorate.CodePanicked, "operation %s exited its goroutine", r.calls[len(r.replies)].Name))
+				r.rollBackAbandoned(quorate.Errorf(quorate.CodePanicked, "operation %s exited its goroutine", g.call.Name))
 			}
 			return
 		case <-m.timer.C:
 		}
 		m.timer.Reset(interval)
 		r.stop.Store(checks >= entryChecks)
-		if now := g.current(); now != at || now < 0 {
-			r.noteSlow(at, elapsed)
+		now, running := g.current()
+		if now != at || now < 0 || elapsed > 0 && running != call { // an idle trigger leaves its index to the next call
+			r.noteSlow(call, elapsed)
 			at, elapsed = now, 0
 			continue
 		}
+		call = running
 		before := elapsed
 		elapsed += interval
 		if before < slowAfter && elapsed >= slowAfter {
-			m.log.Warn("slow call blocks others", "operation", r.calls[at].Name)
+			m.log.Warn("slow call blocks others", "operation", call.Name)
 		}
 		if elapsed >= m.timeout && g.abandon(at) {
-			m.log.Error("call abandoned after its timeout; nothing of it was applied", "operation", r.calls[at].Name, "limit", m.timeout)
+			m.log.Error("call abandoned after its timeout; nothing of it was applied", "operation", call.Name, "limit", m.timeout)
 			m.abandoned.Add(1)
-			r.admission.ChargeRunaway(&r.calls[at])
+			r.admission.ChargeRunaway(call)
 			r.scratch = new(scratch) // the call may still use the old one
-			r.rollBackAbandoned(quorate.Errorf(quorate.CodeTooSlow, "operation %s took longer than %v; nothing of it was applied", r.calls[at].Name, m.timeout))
+			r.rollBackAbandoned(quorate.Errorf(quorate.CodeTooSlow, "operation %s took longer than %v; nothing of it was applied", call.Name, m.timeout))
 			return
 		}
 	}
 }
 
 // noteSlow counts the time of a call that was found running more than once.
-func (r *runner) noteSlow(at int, elapsed time.Duration) {
+func (r *runner) noteSlow(call *quorate.Call, elapsed time.Duration) {
 	if elapsed > 0 {
-		r.admission.ChargeSlow(&r.calls[at], elapsed)
+		r.admission.ChargeSlow(call, elapsed)
 	}
 }
 
@@ -161,8 +178,15 @@ func (r *runner) noteSlow(at int, elapsed time.Duration) {
 func (r *runner) rollBackAbandoned(err error) {
 	r.batch.Rollback()
 	// Without a revision: the reply is not kept, whatever id the call has.
+	if r.waiter != nil {
+		r.answerWaiter(quorate.Reply{Err: err})
+		return
+	}
 	r.answer(quorate.Reply{Err: err})
 }
+
+// count returns by how much the entry raises the revision.
+func (r *runner) count() uint64 { return uint64(max(1, len(r.replies))) }
 
 // finish encodes the log entry.
 func (r *runner) finish() *Execution {
@@ -172,14 +196,14 @@ func (r *runner) finish() *Execution {
 	r.machine.scratch = r.scratch
 	clock, endings := r.meta.Clock, r.batch.ExpiryStats()
 	h := entry.Header{
-		Term: r.stamp.Term, Base: r.base.Revision, Chain: r.base.Chain, Count: uint64(max(1, len(r.replies))),
+		Term: r.stamp.Term, Base: r.base.Revision, Chain: r.base.Chain, Count: r.count(),
 		Time: clock.Time, Offset: clock.Offset,
 		CachedReplies: r.meta.CachedReplies, Sessions: r.meta.Sessions, ExpiringKeys: endings.ExpiringKeys, NextExpiry: endings.NextExpiry,
 		Forwarded: r.forwarded, Users: r.guard.wroteUsers, Level: r.raisedLevel(),
 	}
 	data := make([]byte, 0, entry.HeaderBytesMax+len(r.forwarded)+r.batch.Room())
 	return &Execution{
-		Entry: r.batch.Append(h.Append(data)), Replies: r.replies, Bytes: r.batch.Bytes(),
+		Entry: r.batch.Append(h.Append(data)), Replies: r.replies[:r.taken], served: r.served, Bytes: r.batch.Bytes(),
 		batch: r.batch, keys: r.batch.AppendKeys(nil), oldest: r.oldest, growth: r.growth,
 		base: r.base, time: h.Time, receipt: r.receipt, done: make(chan struct{}),
 	}

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"sync"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/logtime"
@@ -24,17 +25,19 @@ type guard struct {
 	mu    sync.Mutex
 	batch storage.DataState
 	// running is the index of the running call, -1 if there is none.
-	running   int
+	running int
+	// call is the running call, or the last one.
+	call      *quorate.Call
 	abandoned bool
 	// wroteUsers is set by a write to users or the audit trail. No further call joins that entry.
 	wroteUsers bool
 }
 
 // enter marks the start of a call.
-func (g *guard) enter(at int) {
+func (g *guard) enter(at int, call *quorate.Call) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.running = at
+	g.running, g.call = at, call
 }
 
 // leave marks the end of a call. If that was abandoned, it also ends the goroutine: the batch is no
@@ -50,11 +53,11 @@ func (g *guard) leave(m *Machine) {
 	}
 }
 
-// current returns the index of the running call, -1 if there is none.
-func (g *guard) current() int {
+// current returns the running call and its index, which is -1 if there is none.
+func (g *guard) current() (int, *quorate.Call) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.running
+	return g.running, g.call
 }
 
 // abandon gives up the call at an index. It returns false if that has ended.

@@ -10,7 +10,7 @@
 // that a deposed leader proposed can undo later writes. That may be a state which entries in flight
 // will leave ([Machine.ExecuteAfter]); queries see merged entries only.
 //
-// It also keeps the replies of calls that carry an id, deletes expired keys, and answers queries.
+// It also keeps the replies of calls that carry an id, deletes expired keys, runs waiters, and answers queries.
 // It knows nothing of raft, and leaves the limits on callers to package admission.
 package statemachine
 
@@ -32,6 +32,7 @@ import (
 	"github.com/quorate/quorate/internal/shape"
 	"github.com/quorate/quorate/internal/share"
 	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/waiting"
 	"github.com/quorate/quorate/internal/watermark"
 )
 
@@ -88,6 +89,11 @@ type Machine struct {
 	turns share.Turns
 	// expiryChanged is notified when the next expiry is earlier than was known.
 	expiryChanged notifier
+	// room holds the waiters. executed is the state that they have seen last, and lastTriggerError was logged last. Only
+	// Execute uses those two.
+	room             *waiting.Room
+	executed         position
+	lastTriggerError string
 }
 
 // Limits bounds the replies that the state keeps for calls with an id.
@@ -119,6 +125,8 @@ type Config struct {
 	OnMerge func(before, after storage.Meta)
 	// LevelRecord may be nil.
 	LevelRecord LevelRecord
+	// Triggers runs the triggers of the service. A machine that only builds a state leaves them out.
+	Triggers bool
 }
 
 // TimeoutDefault is how long one command or query may take.
@@ -134,6 +142,11 @@ func New(c Config) *Machine {
 	m.release = internal.Schema(c.Service)
 	m.receiptSession = session.NodePrefix + rand.Text()
 	m.gate = admission.NewGate(admission.Config{ReplyWindow: c.Limits.Window, RepliesMax: c.Limits.CachedRepliesMax, Measure: m.measureRows})
+	var triggers []quorate.Call
+	if c.Triggers {
+		triggers = internal.Triggers(c.Service)
+	}
+	m.room = waiting.NewRoom(triggers)
 	if m.onMerge == nil {
 		m.onMerge = func(storage.Meta, storage.Meta) {}
 	}

@@ -45,7 +45,12 @@ type runner struct {
 	guard      *guard
 	users      *acl.List
 	calls      []quorate.Call
-	replies    []quorate.Reply
+	// replies has one for each revision: those to the first taken calls, and then an empty one for each run of a waiter.
+	replies []quorate.Reply
+	taken   int
+	// waiter is the newest run of a waiter; nil while the calls run. served are the waiters that have a reply.
+	waiter *waiterRun
+	served []servedWaiter
 	// repliesBytes is the size of the replies.
 	repliesBytes int
 	// forwarded is Header.Forwarded, and lastTag the tag of the newest call in it.
@@ -62,7 +67,7 @@ type runner struct {
 	// sessionUnits is the admission.ReplyUnits that the entry has added to sessions, less those that it has deleted.
 	sessionUnits int64
 	// refused is set if the last call was refused for lack of headroom, time, an index, or memory for its
-	// reply, or for its shapes. It is not remembered, whatever id it has: it may succeed later.
+	// reply, or for its shapes, or is a blocked waiter. It is not remembered, whatever id it has: it may succeed later.
 	refused bool
 	// stop is set when no further call may start.
 	stop atomic.Bool
@@ -113,10 +118,15 @@ func (r *runner) executeAll() {
 		if r.guard.wroteUsers {
 			return // the next calls need the new rights
 		}
-		if r.stop.Load() || r.batch.Bytes() >= batchBytesMax || r.repliesBytes >= repliesBytesMax || len(r.forwarded) >= forwardedBytesMax {
+		if r.stop.Load() || r.isFull() {
 			return
 		}
 	}
+}
+
+// isFull reports whether the entry has no room for another call.
+func (r *runner) isFull() bool {
+	return r.batch.Bytes() >= batchBytesMax || r.repliesBytes >= repliesBytesMax || len(r.forwarded) >= forwardedBytesMax
 }
 
 // answer adds the reply to the next call.
@@ -177,15 +187,25 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 	var value quorate.Value
 	// Abandoning the call replaces r.scratch, and this goroutine may go on for a while.
 	scratch, args := r.scratch, internal.Raw(call).Args
-	r.guard.enter(len(r.replies))
+	state, view := engine.State(r.guard), &scratch.tx.View
+	if r.waiter != nil {
+		state = r.waiter.state
+	}
+	r.guard.enter(len(r.replies), call)
 	if op.Writes() {
-		internal.ResetTx(&scratch.tx, r.machine.service, r.guard, at)
+		internal.ResetTx(&scratch.tx, r.machine.service, state, at)
 		value, err = internal.Apply(op, &scratch.tx, args)
 	} else {
-		internal.ResetView(&scratch.view, r.machine.service, r.guard, at)
-		value, err = internal.Read(op, &scratch.view, args)
+		view = &scratch.view
+		internal.ResetView(view, r.machine.service, state, at)
+		value, err = internal.Read(op, view, args)
 	}
 	r.guard.leave(r.machine)
+	if err != nil && r.noteBlocked(view, err) {
+		r.batch.Rollback()
+		r.refused = true
+		return quorate.Reply{Err: err}
+	}
 	if err != nil && quorate.CodeOf(err) == quorate.CodeTooSlow {
 		r.admission.ChargeRunaway(call)
 	}

@@ -158,46 +158,54 @@ func (r *recorder) Delete(key []byte) {
 }
 
 // Scan implements engine.State.
-func (r *recorder) Scan(start, end []byte) iter.Seq2[[]byte, []byte] {
-	return func(yield func([]byte, []byte) bool) {
-		seen := r.recordRange(start, end)
-		whole := *seen
-		for key, value := range r.DataState.Scan(whole.start, whole.end) {
-			r.limit.step(nil)
-			seen.end = append(append(make([]byte, 0, len(key)+1), key...), 0)
-			if !yield(key, value) {
-				return
-			}
-		}
-		mustBeOpen(r.Batch)
-		seen.end = whole.end
-	}
+func (r *recorder) Scan(start, end []byte) keyValues {
+	return r.limited(recordedScan(&r.ranges, start, end, false, r.DataState.Scan))
 }
 
 // ScanBackward implements engine.State.
-func (r *recorder) ScanBackward(start, end []byte) iter.Seq2[[]byte, []byte] {
+func (r *recorder) ScanBackward(start, end []byte) keyValues {
+	return r.limited(recordedScan(&r.ranges, start, end, true, r.DataState.ScanBackward))
+}
+
+// limited returns a scan that ends the function after its time limit, or if the state is closed.
+func (r *recorder) limited(scan keyValues) keyValues {
 	return func(yield func([]byte, []byte) bool) {
-		seen := r.recordRange(start, end)
-		whole := *seen
-		for key, value := range r.DataState.ScanBackward(whole.start, whole.end) {
+		r.limit.step(nil)
+		for key, value := range scan {
 			r.limit.step(nil)
-			seen.start = key
 			if !yield(key, value) {
 				return
 			}
 		}
 		mustBeOpen(r.Batch)
-		seen.start = whole.start
 	}
 }
 
-// recordRange records a range that is about to be scanned. A scan that stops early shortens it.
-func (r *recorder) recordRange(start, end []byte) *keyRange {
-	r.limit.step(nil)
-	seen := &keyRange{bytes.Clone(start), bytes.Clone(end)} // fn may reuse its memory
-	r.ranges = append(r.ranges, seen)
-	return seen
+// keyValues is the result of a scan.
+type keyValues = iter.Seq2[[]byte, []byte]
+
+// recordedScan returns a scan that appends the range which it has seen to ranges. One that stops early has seen less.
+func recordedScan(ranges *[]*keyRange, start, end []byte, backward bool, scan func(start, end []byte) keyValues) keyValues {
+	return func(yield func([]byte, []byte) bool) {
+		whole := keyRange{bytes.Clone(start), bytes.Clone(end)} // the operation may reuse its memory
+		seen := new(whole)
+		*ranges = append(*ranges, seen)
+		for key, value := range scan(whole.start, whole.end) {
+			if backward {
+				seen.start = key
+			} else {
+				seen.end = keyAfter(key)
+			}
+			if !yield(key, value) {
+				return
+			}
+		}
+		*seen = whole
+	}
 }
+
+// keyAfter returns the first key after another one, in memory of its own.
+func keyAfter(key []byte) []byte { return append(append(make([]byte, 0, len(key)+1), key...), 0) }
 
 // CommitTransaction makes the writes of a transaction on the leader, or fails with CodeConflict.
 // Without a transaction it always fails: that settles an earlier attempt whose reply was lost,

@@ -97,6 +97,8 @@ type Snapshot struct {
 	Waiting int
 	// Watchers is the number of watches that have read all changes and wait for the next.
 	Watchers int
+	// Blocked is the number of calls that wait on this node, as the leader, because their operations are blocked.
+	Blocked int
 	// LogBytes and StateBytes are sizes on disk. FreeBytes is negative if the file system does not tell.
 	LogBytes, StateBytes, FreeBytes int64
 	// CachedReplies is the number of replies under ids that callers chose, and KeysExpired that of the keys

@@ -209,14 +209,21 @@ func (b *Batch) valueBefore(u undoRecord) (value []byte, found bool) {
 // must not be committed.
 func (b *Batch) Err() error { return b.view.Err() }
 
-// AppendKeys appends the written keys of the Data space to dst, each after its length. A key whose
-// expiry was changed is one of them.
+// WrittenKeys yields the written keys of the Data space. A key whose expiry was changed is one of them.
+func (b *Batch) WrittenKeys(yield func(key []byte) bool) {
+	for i := range b.all {
+		key := b.all[i].key
+		if (Space(key[0]) == Data || Space(key[0]) == Expiry) && !yield(key[1:]) {
+			return
+		}
+	}
+}
+
+// AppendKeys appends the keys of WrittenKeys to dst, each after its length.
 func (b *Batch) AppendKeys(dst []byte) []byte {
 	dst = slices.Grow(dst, len(b.keys)) // a length mostly takes the place of the space
-	for i := range b.all {
-		if key := b.all[i].key; Space(key[0]) == Data || Space(key[0]) == Expiry {
-			dst = append(binary.AppendUvarint(dst, uint64(len(key)-1)), key[1:]...)
-		}
+	for key := range b.WrittenKeys {
+		dst = append(binary.AppendUvarint(dst, uint64(len(key))), key...)
 	}
 	return dst
 }

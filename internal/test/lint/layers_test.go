@@ -53,6 +53,7 @@ var layers = map[string]int{
 
 	"internal/atomicfile":     2,
 	"auth":                    2,
+	"lease":                   2,
 	"internal/admission":      2,
 	"internal/collection":     2,
 	"internal/storage/resync": 2,
@@ -76,6 +77,7 @@ var layers = map[string]int{
 	"internal/test/memnet":      4,
 	"internal/batch":            4,
 	"internal/readindex":        4,
+	"internal/waiting":          4,
 
 	"kv/redis":              5,
 	"internal/statemachine": 5,

@@ -1,0 +1,244 @@
+package statemachine
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/index"
+	"github.com/quorate/quorate/internal/logtime"
+	"github.com/quorate/quorate/internal/waiting"
+)
+
+// Waiters are no calls of a batch. After those, an entry runs the waiters that are new or that its writes have woken,
+// so a waiter is served in the commit that unblocks it. docs/decisions/0046-waiting.md has the reasons.
+
+const (
+	// wakeDelayMin is how long a waiter sleeps that names a time which has passed.
+	wakeDelayMin = 10 * time.Millisecond
+	// triggerRetry is how long a trigger sleeps after an error, and slowTriggerRetry after it has blocked all calls
+	// until its time limit.
+	triggerRetry     = time.Second
+	slowTriggerRetry = time.Minute
+)
+
+// Room returns the waiters of the machine. They run only in executions, which the caller must bring about: see Room.Due.
+func (m *Machine) Room() *waiting.Room { return m.room }
+
+// position is the state that an execution leaves.
+type position struct{ term, revision uint64 }
+
+// waiterRun is one run of a waiter.
+type waiterRun struct {
+	*waiting.Waiter
+	// last is true if the waiter cannot be blocked.
+	last  bool
+	state *accessRecorder
+	// blocked is set if the operation has returned quorate.Blocked, and readCaller if it has asked for its caller.
+	blocked    *engine.Blocked
+	readCaller bool
+}
+
+// servedWaiter is a waiter whose reply holds if its entry is merged.
+type servedWaiter struct {
+	*waiting.Waiter
+	reply quorate.Reply
+}
+
+// wakeWaiters wakes the waiters that the calls of the entry concern, and runs those that are ready while it has room.
+func (r *runner) wakeWaiters() {
+	room := r.machine.room
+	r.taken = len(r.replies)
+	room.Wake(r.batch.WrittenKeys)
+	if !r.guard.abandoned && !r.guard.wroteUsers && !r.isFull() && room.HasReady() {
+		r.stop.Store(false) // they have as much time as the calls
+		r.run(r.executeWaiters)
+	}
+}
+
+// executeWaiters runs waiters until none is ready or the entry is full.
+func (r *runner) executeWaiters() {
+	for !r.stop.Load() && !r.isFull() && len(r.replies) < entry.CallsMax {
+		w, last := r.machine.room.Next()
+		if w == nil {
+			return
+		}
+		r.waiter = &waiterRun{Waiter: w, last: last, state: &accessRecorder{State: r.guard}}
+		r.admission.Join(&w.Call, r.users, r.stamp.Term)
+		reply := r.execute(&w.Call)
+		r.answerWaiter(reply)
+	}
+}
+
+// noteBlocked reports whether the running call is a waiter that its operation has blocked.
+func (r *runner) noteBlocked(view *quorate.View, err error) bool {
+	run := r.waiter
+	if run == nil || run.last {
+		return false
+	}
+	run.blocked, _ = errors.AsType[*engine.Blocked](err)
+	run.readCaller = internal.ReadCaller(view)
+	return run.blocked != nil
+}
+
+// answerWaiter ends the run of a waiter.
+func (r *runner) answerWaiter(reply quorate.Reply) {
+	room, run := r.machine.room, r.waiter
+	wrote := reply.Err == nil && len(run.state.written) > 0
+	// Even a blocked call needs a revision: it may have renewed its session, whose age has one.
+	if wrote || !run.IsTrigger {
+		r.replies = append(r.replies, quorate.Reply{})
+	}
+	switch {
+	case run.blocked != nil:
+		room.Block(run.Waiter, waiting.Run{Reads: run.state.ranges(), ReadCaller: run.readCaller, WakeAt: r.logTimeOf(run.blocked.Until)})
+	case run.IsTrigger && reply.Err == nil:
+		room.Block(run.Waiter, waiting.Run{Reads: run.state.ranges()})
+	case run.IsTrigger:
+		room.Block(run.Waiter, waiting.Run{WakeAt: r.meta.Clock.Time.Add(r.machine.triggerFailed(run.Call.Name, reply.Err))})
+	default:
+		r.served = append(r.served, servedWaiter{run.Waiter, reply})
+		r.repliesBytes += replyBytes(&reply)
+	}
+	if wrote {
+		room.Wake(slices.Values(run.state.written))
+	}
+}
+
+// logTimeOf returns the log time at which View.Now will reach a time; 0 for the zero time.
+func (r *runner) logTimeOf(until time.Time) logtime.Time {
+	if until.IsZero() {
+		return 0
+	}
+	clock := r.meta.Clock
+	left := until.Sub(clock.Time.Date(clock.Offset))
+	if left <= 0 {
+		left = wakeDelayMin
+	}
+	return clock.Time.Add(left)
+}
+
+// triggerFailed logs the error of a trigger, unless it is the same as the last one, and returns when to try again.
+func (m *Machine) triggerFailed(name string, err error) time.Duration {
+	if text := name + ": " + err.Error(); text != m.lastTriggerError && !index.Awaited(err) {
+		m.lastTriggerError = text
+		m.log.Error("trigger failed; retrying", "operation", name, "error", err)
+	}
+	if quorate.CodeOf(err) == quorate.CodeTooSlow {
+		return slowTriggerRetry
+	}
+	return triggerRetry
+}
+
+// AnswerWaiters gives the waiters that an execution has served their replies, or the error of its entry. It must be
+// called once the outcome of the entry is known, or cannot be known.
+func (m *Machine) AnswerWaiters(x *Execution, err error) { m.answerWaiters(x.served, err) }
+
+func (m *Machine) answerWaiters(served []servedWaiter, err error) {
+	for _, one := range served {
+		// An abandoned call must not be retried: it would hold up the next leader too.
+		if abandoned := quorate.CodeOf(one.reply.Err) == quorate.CodeTooSlow; err != nil && !abandoned {
+			one.reply = quorate.Reply{Err: err}
+		}
+		m.room.Answer(one.Waiter, one.reply)
+	}
+}
+
+// TriggersHaveWork reports whether a trigger would write, fail or name a time on the current state. If none would,
+// a new leader needs no entry for them: they run in its first one, and nothing changes until then.
+func (m *Machine) TriggersHaveWork(clock logtime.Time) bool {
+	view := m.View()
+	defer view.Release()
+	for _, call := range internal.Triggers(m.service) {
+		op, _ := internal.Lookup(m.service, &call)
+		writes, err := m.RunTransaction(view, clock, Actor{}, func(tx *quorate.Tx) error {
+			_, err := internal.Apply(op, tx, nil)
+			return err
+		})
+		blocked, _ := errors.AsType[*engine.Blocked](err)
+		if writes != nil || err != nil && (blocked == nil || !blocked.Until.IsZero()) {
+			return true
+		}
+	}
+	return false
+}
+
+// accessRecorder is a state that records the keys which one run of a waiter reads and writes.
+type accessRecorder struct {
+	engine.State
+	read    []*keyRange
+	written [][]byte
+}
+
+// ranges returns what was read, without overlaps.
+func (a *accessRecorder) ranges() (ranges []waiting.Range) {
+	all := make([]keyRange, len(a.read))
+	for i, one := range a.read {
+		all[i] = *one
+	}
+	for _, one := range mergeRanges(all) {
+		keys := waiting.Range{Start: string(one.start), End: string(one.end)}
+		if keys.End == "" {
+			keys.End = strings.Repeat("\xff", 2*quorate.KeyBytesMax)
+		}
+		ranges = append(ranges, keys)
+	}
+	return ranges
+}
+
+func (a *accessRecorder) recordKey(key []byte) {
+	end := keyAfter(key)
+	a.read = append(a.read, &keyRange{end[:len(key)], end})
+}
+
+// Get implements engine.State.
+func (a *accessRecorder) Get(key []byte) ([]byte, bool) {
+	a.recordKey(key)
+	return a.State.Get(key)
+}
+
+// Expiry implements engine.State.
+func (a *accessRecorder) Expiry(key []byte) logtime.Time {
+	a.recordKey(key)
+	return a.State.Expiry(key)
+}
+
+// Scan implements engine.State.
+func (a *accessRecorder) Scan(start, end []byte) keyValues {
+	return recordedScan(&a.read, start, end, false, a.State.Scan)
+}
+
+// ScanBackward implements engine.State.
+func (a *accessRecorder) ScanBackward(start, end []byte) keyValues {
+	return recordedScan(&a.read, start, end, true, a.State.ScanBackward)
+}
+
+// Set implements engine.State.
+func (a *accessRecorder) Set(key, value []byte) {
+	a.written = append(a.written, bytes.Clone(key))
+	a.State.Set(key, value)
+}
+
+// Replace implements engine.State.
+func (a *accessRecorder) Replace(key, value []byte) {
+	a.written = append(a.written, bytes.Clone(key))
+	a.State.Replace(key, value)
+}
+
+// SetExpiry implements engine.State.
+func (a *accessRecorder) SetExpiry(key []byte, end logtime.Time) {
+	a.written = append(a.written, bytes.Clone(key))
+	a.State.SetExpiry(key, end)
+}
+
+// Delete implements engine.State.
+func (a *accessRecorder) Delete(key []byte) {
+	a.written = append(a.written, bytes.Clone(key))
+	a.State.Delete(key)
+}

@@ -1,0 +1,107 @@
+package waiting
+
+import "math/rand/v2"
+
+// index finds the lines that have read a key. It is an interval tree: a treap by the start of each range, in which a
+// node knows the greatest end below it. The zero value is empty.
+type index struct {
+	root  *read
+	added uint64
+}
+
+// read is a range that a line has read, and a node of the index.
+type read struct {
+	Range
+	line *line
+	// number orders reads with the same start. No node has a higher priority than its parent.
+	number, priority uint64
+	left, right      *read
+	// firstStart and lastEnd bound the ranges of this node and all below it.
+	firstStart, lastEnd string
+}
+
+// readBytes is the memory of a read without its keys.
+const readBytes = 128
+
+func (x *index) add(keys Range, l *line) *read {
+	x.added++
+	n := &read{Range: keys, line: l, number: x.added, priority: rand.Uint64()}
+	before, after := split(x.root, n)
+	x.root = join(join(before, n.updated()), after)
+	return n
+}
+
+func (x *index) remove(n *read) { x.root = x.root.without(n) }
+
+func (n *read) isBefore(other *read) bool {
+	return n.Start < other.Start || n.Start == other.Start && n.number < other.number
+}
+
+// updated sets the bounds of a node from its children, and returns the node.
+func (n *read) updated() *read {
+	n.firstStart, n.lastEnd = n.Start, n.End
+	if n.left != nil {
+		n.firstStart = n.left.firstStart
+		n.lastEnd = max(n.lastEnd, n.left.lastEnd)
+	}
+	if n.right != nil {
+		n.lastEnd = max(n.lastEnd, n.right.lastEnd)
+	}
+	return n
+}
+
+// split divides a tree into the nodes before and after one that is not in it.
+func split(tree, at *read) (before, after *read) {
+	switch {
+	case tree == nil:
+		return nil, nil
+	case tree.isBefore(at):
+		tree.right, after = split(tree.right, at)
+		return tree.updated(), after
+	}
+	before, tree.left = split(tree.left, at)
+	return before, tree.updated()
+}
+
+// join is the reverse of split.
+func join(before, after *read) *read {
+	switch {
+	case before == nil:
+		return after
+	case after == nil:
+		return before
+	case before.priority > after.priority:
+		before.right = join(before.right, after)
+		return before.updated()
+	}
+	after.left = join(before, after.left)
+	return after.updated()
+}
+
+// without returns a tree without one of its nodes.
+func (n *read) without(removed *read) *read {
+	switch {
+	case n == removed:
+		return join(n.left, n.right)
+	case removed.isBefore(n):
+		n.left = n.left.without(removed)
+	default:
+		n.right = n.right.without(removed)
+	}
+	return n.updated()
+}
+
+// appendReaders appends the line of each range in a tree that contains a key.
+func (n *read) appendReaders(found []*line, key []byte) []*line {
+	for n != nil && n.firstStart <= string(key) && string(key) < n.lastEnd {
+		found = n.left.appendReaders(found, key)
+		if string(key) < n.Start {
+			break
+		}
+		if string(key) < n.End {
+			found = append(found, n.line)
+		}
+		n = n.right
+	}
+	return found
+}

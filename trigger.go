@@ -1,0 +1,43 @@
+package quorate
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// Trigger returns a part of a service whose function the leader runs as a transaction, without a caller: once it
+// leads, and again whenever a row or range that the last run has read changes, also by that run. To run at a time
+// too, the function returns BlockedUntil, which undoes the writes of that run.
+//
+// A trigger has all rights and the limits of a command, and usually runs in the log entry of the write that wakes it.
+// While it has nothing to do it must write nothing. An error other than Blocked is logged, and the function runs
+// again after a second.
+func Trigger(name string, fn func(tx *Tx) error) Part { return &trigger{name, fn} }
+
+type trigger struct {
+	name string
+	fn   func(*Tx) error
+}
+
+func (t *trigger) addTo(s *Service) error {
+	if t.name == "" || t.fn == nil {
+		return errors.New("quorate.Trigger needs a name and a function")
+	}
+	if other := s.triggers[t.name]; other != nil && other != t {
+		return fmt.Errorf("two triggers are called %q: rename one", t.name)
+	}
+	s.triggers[t.name] = t
+	return nil
+}
+
+// triggerCalls implements engine.Hooks.Triggers.
+func triggerCalls(s *Service) (calls []Call) {
+	for _, name := range slices.Sorted(maps.Keys(s.triggers)) {
+		op := functionOperation(s, s.triggers[name].fn)
+		op.name = "trigger " + name
+		calls = append(calls, Call{Name: op.name, op: op})
+	}
+	return calls
+}

@@ -1,0 +1,68 @@
+package quorate
+
+import (
+	"slices"
+	"time"
+
+	"github.com/quorate/quorate/internal/engine"
+)
+
+// Blocked returns the error by which a command or query says "not yet":
+//
+//	return Job{}, quorate.Blocked(ErrEmpty)
+//
+// As with any error, the writes of the operation are undone. A caller without the option Wait gets err
+// immediately. With Wait, the operation runs again whenever a row or range that it has read changes.
+func Blocked(err error) error { return BlockedUntil(time.Time{}, err) }
+
+// BlockedUntil is Blocked for an operation that also runs again when View.Now reaches a time. The zero time
+// never comes.
+func BlockedUntil(until time.Time, err error) error {
+	if err == nil {
+		err = Errorf(CodeConflict, "the operation is blocked")
+	}
+	return &engine.Blocked{Err: err, Until: until}
+}
+
+// Wait lets a command or query wait while it returns Blocked, for up to d and at most WaitMax. After that, or
+// shortly before the deadline of the context, the operation runs a last time and its answer is final. Only the
+// final answer is remembered under the id of Once.
+//
+// Callers are served in the order in which they began to wait, in the log entry of the write that unblocks them.
+// A call whose context is canceled stops waiting and has no effect. If it was being committed at that moment, the
+// caller still gets the result.
+//
+// Without a deadline, the call is retried for 5 s beyond d. It must be the only call of an Execute.
+func Wait(d time.Duration) Option {
+	return func(c *Call) {
+		c.raw.Wait = nil
+		if d > 0 {
+			c.raw.Wait = &engine.Wait{Max: d}
+		}
+	}
+}
+
+// checkWait refuses a wait over the limit.
+func checkWait(call *Call) error {
+	if wait := call.raw.Wait; wait != nil && wait.Max > WaitMax {
+		return Errorf(CodeInvalid, "a wait of %v is over the limit of %v: call again when it has run out", wait.Max, WaitMax)
+	}
+	return nil
+}
+
+// refuseWaitsAmong refuses the calls that would wait among others. It does not modify its argument.
+func refuseWaitsAmong(calls []Call) []Call {
+	cloned := false
+	for i := range calls {
+		if calls[i].raw.Wait == nil || len(calls) == 1 {
+			continue
+		}
+		if !cloned {
+			calls = slices.Clone(calls)
+			cloned = true
+		}
+		calls[i].raw.Wait = nil
+		calls[i].raw.Refusal = Errorf(CodeInvalid, "a call with quorate.Wait must be the only call of an Execute")
+	}
+	return calls
+}
