@@ -59,6 +59,7 @@ func (p *program) operationCommand(op *quorate.Operation, name string) *cobra.Co
 	} else {
 		nodes.staleFlag(cmd)
 	}
+	nodes.waitFlag(cmd)
 	cmd.Use += given.usage()
 	if cmd.Long == "" {
 		cmd.Long = "Call " + op.Name() + given.usage()

@@ -25,6 +25,7 @@ type clientFlags struct {
 	timeout time.Duration
 	id      string
 	stale   positiveDuration
+	wait    positiveDuration
 	output  choice
 	credentials
 }
@@ -53,6 +54,22 @@ func (r *clientFlags) staleFlag(cmd *cobra.Command) {
 	cmd.Flags().Var(&r.stale, "stale", "accept an answer up to this old, which a node gives without asking the others")
 }
 
+// waitFlag adds the flag of operations, after their arguments: one of those keeps the name wait.
+func (r *clientFlags) waitFlag(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	shown := false
+	for _, name := range []string{"wait", reservedPrefix + "wait"} {
+		if flags.Lookup(name) != nil {
+			continue
+		}
+		f := flags.VarPF(&r.wait, name, "", "wait up to this long while the operation is blocked")
+		f.Hidden = shown
+		// No variable sets it: the name may be in use already, and it would make every call wait.
+		f.Annotations = map[string][]string{argumentMark: nil}
+		shown = true
+	}
+}
+
 // check returns an error for invalid flags, and reads the files that they name.
 func (r *clientFlags) check() (err error) {
 	if len(r.addrs) == 0 {
@@ -65,6 +82,9 @@ func (r *clientFlags) check() (err error) {
 	}
 	if r.timeout <= 0 {
 		return usage("--timeout is %v: must be over 0", r.timeout)
+	}
+	if wait := time.Duration(r.wait); wait > quorate.WaitMax {
+		return usage("--wait is %v: must be at most %v", wait, quorate.WaitMax)
 	}
 	if err := checkID(r.id); err != nil {
 		return err
@@ -133,7 +153,9 @@ func (l *session) run(call quorate.Call, writes bool) (quorate.Reply, error) {
 	} else {
 		call.StaleMax = time.Duration(l.flags.stale)
 	}
-	ctx, cancel := context.WithTimeout(l.ctx, l.flags.timeout)
+	wait := time.Duration(l.flags.wait)
+	quorate.Wait(wait)(&call)
+	ctx, cancel := context.WithTimeout(l.ctx, wait+l.flags.timeout)
 	defer cancel()
 	reply := l.client.Execute(ctx, []quorate.Call{call})[0]
 	if reply.Err == nil {

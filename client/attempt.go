@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/retry"
@@ -27,6 +28,8 @@ type history struct {
 	cluster string
 	// unknownIn is the ids of the clusters that may have applied a call.
 	unknownIn []string
+	// waitingSince is zero unless the call has the option quorate.Wait.
+	waitingSince time.Time
 }
 
 // mayRepeatIn reports whether a cluster would recognize a call that an earlier attempt has applied.
@@ -49,6 +52,8 @@ type attempt struct {
 	// timeout is how long the caller waits after started.
 	timeout time.Duration
 	started time.Time
+	// wait is nil unless the call waits while its operation is blocked.
+	wait *engine.Wait
 	// result receives the outcome once.
 	result chan result
 	// timer is stopped unless the caller waits.
@@ -137,6 +142,8 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 	if wait := internal.Raw(&calls[0]).StepWait; wait > 0 && len(calls) == 1 {
 		a.timeout = wait + waitingMargin
 		replies, err = c.runStep(ctx, h, a)
+	} else if a.wait = h.waitLeft(ctx, calls); a.wait != nil {
+		replies, err = c.runBlocked(ctx, h, a)
 	} else {
 		replies, err = cn.run(ctx, a)
 	}

@@ -32,7 +32,8 @@
 //     stays behind it, is silent or cannot serve, calls and watches move there, about a second after the fault
 //     shows. In a cluster that is slow everywhere no node is better, and the client stays.
 //
-// Table.Watch works through a client if the service publishes the table. Each watch has a connection of its own.
+// Table.Watch works through a client if the service publishes the table. Each watch has a connection of its own,
+// and so has each call with the option quorate.Wait. Such a call keeps its place in the line when it moves to another node.
 //
 // The package depends on the standard library and this module only.
 package client
@@ -58,10 +59,11 @@ type Client struct {
 	config    Config
 	policy    retry.Policy
 	inflight  inflight
-	sessions  session.Tracker
 	waiting   waitingConns
 	deadlines deadline.Shared // of calls without a deadline
 	attempts  sync.Pool       // of *attempt
+	// Calls that wait have sessions of their own: a session keeps all its replies while one call is unanswered.
+	sessions, waitSessions session.Tracker
 
 	ctx     context.Context // ends with Close
 	cancel  context.CancelCauseFunc

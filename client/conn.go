@@ -217,10 +217,13 @@ func (cn *conn) checkAlive() {
 // of a call, and the client does not.
 func margin(timeout time.Duration) time.Duration { return min(timeout/10, 100*time.Millisecond) }
 
-// appendFrame appends QUORATE EXECUTE <milliseconds> <calls>, or a question.
+// appendFrame appends QUORATE EXECUTE <milliseconds> <calls>, the frame of a call that waits, or a question.
 func appendFrame(dst []byte, a *attempt) []byte {
 	if a.calls == 0 {
 		return append(dst, a.body...)
+	}
+	if a.wait != nil {
+		return appendWaitingFrame(dst, a)
 	}
 	var digits [20]byte
 	left := a.timeout - margin(a.timeout) - a.sentAt.Sub(a.started)

@@ -23,7 +23,7 @@ const (
 )
 
 // Execute implements quorate.Executor. The deadline is that of ctx or, if it has none,
-// about Config.Timeout, and 30 minutes at most. Calls without an id get one. They are sent in their
+// about Config.Timeout plus the duration of quorate.Wait, and 30 minutes at most. Calls without an id get one. They are sent in their
 // order, up to 1 MiB in one frame.
 //
 // The nodes look operations up by name. The error of a query may have an unknown outcome too, which
@@ -66,19 +66,25 @@ func (c *Client) execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 		return refuse(len(calls), err)
 	}
 	defer c.inflight.remove(len(calls), bytes)
-	numbers := c.identify(calls)
-	defer c.endCalls(numbers)
-	ctx, cancel := c.bounded(ctx, internal.Raw(&calls[0]).StepWait > 0)
+	sessions := &c.sessions
+	if internal.Waits(calls) {
+		sessions = &c.waitSessions
+	}
+	numbers := c.identify(sessions, calls)
+	defer c.endCalls(sessions, numbers)
+	ctx, cancel := c.bounded(ctx, internal.Raw(&calls[0]))
 	defer cancel()
 	return c.retry(ctx, calls)
 }
 
 // bounded returns ctx with a deadline within callTimeMax. Calls that wait dial with it, so they do not share
 // it: Config.Dial may read its values.
-func (c *Client) bounded(ctx context.Context, waits bool) (context.Context, context.CancelFunc) {
+func (c *Client) bounded(ctx context.Context, first *engine.Raw) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	switch {
-	case !ok && waits:
+	case !ok && first.Wait != nil:
+		return context.WithTimeout(ctx, min(first.Wait.Max+min(c.config.Timeout, callTimeMax), callTimeMax))
+	case !ok && first.StepWait > 0:
 		return context.WithTimeout(ctx, min(c.config.Timeout, callTimeMax))
 	case !ok:
 		return c.deadlines.Within(ctx, min(c.config.Timeout, callTimeMax))

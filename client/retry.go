@@ -34,6 +34,9 @@ const (
 func (c *Client) retry(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	attempts := c.policy.Start(calls)
 	var h history
+	if internal.Waits(calls) {
+		h.waitingSince = time.Now()
+	}
 	for pending := calls; len(pending) > 0; pending = attempts.Pending() {
 		h.attempts = attempts.Count()
 		replies := c.try(ctx, pending[:entry.Fitting(pending, frameCallsBytesMax)], &h)

@@ -10,14 +10,14 @@ import (
 
 // identify gives an id to each call that has none. The caller passes the range to endCalls when the
 // calls have their replies.
-func (c *Client) identify(calls []quorate.Call) session.Range {
+func (c *Client) identify(sessions *session.Tracker, calls []quorate.Call) session.Range {
 	count := 0
 	for i := range calls {
 		if calls[i].ID == "" {
 			count++
 		}
 	}
-	numbers := c.sessions.Begin(count)
+	numbers := sessions.Begin(count)
 	assigned := 0
 	for i := range calls {
 		if calls[i].ID != "" {
@@ -31,20 +31,20 @@ func (c *Client) identify(calls []quorate.Call) session.Range {
 }
 
 // endCalls notes that calls have their replies. It does not block.
-func (c *Client) endCalls(numbers session.Range) {
-	if !c.sessions.End(numbers) {
+func (c *Client) endCalls(sessions *session.Tracker, numbers session.Range) {
+	if !sessions.End(numbers) {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.closed {
-		c.running.Go(c.closeSessions)
+		c.running.Go(func() { c.closeSessions(sessions) })
 	}
 }
 
 // closeSessions closes retired sessions. A failure is harmless and not reported.
-func (c *Client) closeSessions() {
-	c.sessions.CloseRetired(c.ctx, func(ctx context.Context, id string, ackedBelow uint64) error {
+func (c *Client) closeSessions(sessions *session.Tracker) {
+	sessions.CloseRetired(c.ctx, func(ctx context.Context, id string, ackedBelow uint64) error {
 		return c.retry(ctx, []quorate.Call{internal.AckCall(id, ackedBelow)})[0].Err
 	})
 }

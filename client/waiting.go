@@ -60,6 +60,7 @@ func (c *Client) runStep(ctx context.Context, h *history, a *attempt) ([]quorate
 // runWaiting sends a frame to a node of a cluster on a connection of its own, and passes its answer to read. It
 // waits until ctx ends, or staying does: the client is closed or has left the node.
 func (c *Client) runWaiting(ctx, staying context.Context, n *node, cluster string, a *attempt, read func(resp.Value) error) error {
+	caller := ctx
 	ctx, leave := context.WithCancel(ctx)
 	defer leave()
 	defer context.AfterFunc(staying, leave)()
@@ -72,9 +73,17 @@ func (c *Client) runWaiting(ctx, staying context.Context, n *node, cluster strin
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout, errNoAnswer)
 	defer cancel()
-	stop := context.AfterFunc(ctx, func() { _ = cn.Close() }) // which ends the write and the read
+	sent, answered := make(chan struct{}), make(chan struct{})
+	defer close(answered)
+	withdraws := a.wait != nil
+	stop := context.AfterFunc(ctx, func() {
+		if withdraws && caller.Err() == context.Canceled {
+			cn.withdraw(staying, sent, answered)
+		}
+		_ = cn.Close() // which ends the write and the read
+	})
 	a.sentAt = a.started
-	err := cn.exchange(a, read)
+	err := cn.exchange(a, sent, read)
 	switch open := stop(); {
 	case open && err == nil:
 		c.waiting.put(c.ctx, cn)
@@ -93,10 +102,12 @@ func (c *Client) runWaiting(ctx, staying context.Context, n *node, cluster strin
 	return err
 }
 
-func (cn *waitingConn) exchange(a *attempt, read func(resp.Value) error) error {
+// exchange sends a frame, closes sent, and passes the answer to read.
+func (cn *waitingConn) exchange(a *attempt, sent chan<- struct{}, read func(resp.Value) error) error {
 	if _, err := cn.Write(appendFrame(nil, a)); err != nil {
 		return err
 	}
+	close(sent)
 	value, err := cn.replies.Read()
 	if err != nil {
 		return err

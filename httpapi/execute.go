@@ -15,6 +15,7 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/args"
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/share"
 	"github.com/quorate/quorate/internal/stats"
 )
@@ -38,6 +39,7 @@ const _ = uint(bodyBytesMax - quorate.ArgsBytesMax/3*4 - 64<<10) // base64 of th
 // Headers of a request.
 const (
 	timeoutHeader = "Quorate-Timeout"
+	waitHeader    = "Quorate-Wait"
 	idHeader      = "Idempotency-Key"
 )
 
@@ -61,7 +63,7 @@ func (s *Server) lookup(name string) (*quorate.Operation, bool) {
 func (s *Server) execute(w http.ResponseWriter, r *http.Request, op *quorate.Operation) {
 	memory := s.memory.Account(share.Host(r.RemoteAddr))
 	defer memory.Close()
-	call, reply, err := s.run(r, op.Name(), op, memory)
+	call, reply, err := s.run(w, r, op.Name(), op, memory)
 	if err == nil {
 		err = reply.Err
 	}
@@ -86,7 +88,7 @@ func (s *Server) recallUnknown(w http.ResponseWriter, r *http.Request) bool {
 	}
 	memory := s.memory.Account(share.Host(r.RemoteAddr))
 	defer memory.Close()
-	_, reply, err := s.run(r, strings.ToUpper(name), nil, memory)
+	_, reply, err := s.run(w, r, strings.ToUpper(name), nil, memory)
 	switch {
 	case err != nil || internal.NeverApplied(reply):
 		return false
@@ -99,7 +101,7 @@ func (s *Server) recallUnknown(w http.ResponseWriter, r *http.Request) bool {
 }
 
 // run runs the call of a request. op is nil if the service has no operation with the name.
-func (s *Server) run(r *http.Request, name string, op *quorate.Operation, memory *share.Account) (call quorate.Call, reply quorate.Reply, err error) {
+func (s *Server) run(w http.ResponseWriter, r *http.Request, name string, op *quorate.Operation, memory *share.Account) (call quorate.Call, reply quorate.Reply, err error) {
 	call.Name, call.Caller = name, quorate.CallerOf(r.Context())
 	internal.SetOrigin(&call, acl.OriginOf(r.Context()))
 	internal.Bind(op, &call)
@@ -107,11 +109,20 @@ func (s *Server) run(r *http.Request, name string, op *quorate.Operation, memory
 	if err != nil {
 		return call, reply, err
 	}
-	ctx, cancel := context.WithTimeout(stats.WithSource(r.Context(), stats.Source{API: stats.HTTP, Trace: readTrace(r.Header)}), timeout)
+	wait, err := readWait(r.Header)
+	if err != nil {
+		return call, reply, err
+	}
+	ctx, cancel := context.WithTimeout(stats.WithSource(r.Context(), stats.Source{API: stats.HTTP, Trace: readTrace(r.Header)}), wait+timeout)
 	defer cancel()
 	// A call that is refused may be a retry, which the Executor answers.
 	if err := s.readArgs(r, op, &call, memory); err != nil && internal.Raw(&call).Refusal == nil {
 		return call, reply, err
+	}
+	if wait > 0 {
+		internal.Raw(&call).Wait = &engine.Wait{Max: wait, Patience: timeout}
+		outlast(w, wait)
+		defer context.AfterFunc(s.closing, cancel)() // Shutdown does not wait for a change
 	}
 	replies := s.config.Executor.Execute(ctx, []quorate.Call{call})
 	if len(replies) != 1 {

@@ -81,7 +81,7 @@ func describeOperation(op *quorate.Operation, id string, schemas *args.Component
 		described = append(described, "summary", op.Doc())
 	}
 	return append(described,
-		"parameters", []any{reference("parameters", parameter), reference("parameters", "Timeout"), reference("parameters", "Traceparent")},
+		"parameters", []any{reference("parameters", parameter), reference("parameters", "Timeout"), reference("parameters", "Wait"), reference("parameters", "Traceparent")},
 		"requestBody", object{"required", true, "content", jsonContent(arguments)},
 		"responses", object{
 			"200", object{"description", "The result.", "content", jsonContent(reply)},
@@ -103,6 +103,8 @@ func parameters() object {
 			"minLength", 1, "maxLength", quorate.CallIDBytesMax),
 		"Timeout", text(timeoutHeader, "header",
 			fmt.Sprintf("How long the node tries: a duration from %v to %v, such as 500ms (default: %v).", timeoutMin, timeoutMax, timeoutDefault)),
+		"Wait", text(waitHeader, "header",
+			fmt.Sprintf("How long the call waits while its operation is blocked: a duration of up to %v, such as 30s. The timeout is added to it.", quorate.WaitMax)),
 		"Traceparent", text("Traceparent", "header", "A W3C trace context. The log of a slow call has its trace id."),
 		"Stale", text("stale", "query",
 			fmt.Sprintf("The state may be this old: a duration of up to %v, such as 500ms. Without it the query is linearizable.", staleMax)),

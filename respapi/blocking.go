@@ -138,7 +138,7 @@ func (b *blockedCommand) pause() (end pauseEnd) {
 			end = woken
 		case <-b.expired:
 			end = timedOut
-		case <-b.input.full:
+		case <-b.input.full.Done():
 			end = inputFull
 		case <-b.input.gone.Done():
 		case <-c.server.drained.Done():

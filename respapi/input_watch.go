@@ -20,15 +20,21 @@ type inputWatch struct {
 	reader *connReader
 	// gone is done when the connection has ended. As in Redis, that includes a client that closed only its half.
 	gone context.Context
-	// full is closed when there is no memory for more input. The end is no longer seen then.
-	full chan struct{}
-	done chan struct{}
+	// full is done when there is no memory for more input. The end is no longer seen then.
+	full     context.Context
+	markFull func()
+	done     chan struct{}
+	// arrived is done after the first input.
+	arrived     context.Context
+	markArrived func()
 }
 
 // watch starts an inputWatch. The connReader must not be used until its stop has returned.
 func (a *connReader) watch() *inputWatch {
 	gone, markGone := context.WithCancel(context.Background())
-	w := &inputWatch{reader: a, gone: gone, full: make(chan struct{}), done: make(chan struct{})}
+	w := &inputWatch{reader: a, gone: gone, done: make(chan struct{})}
+	w.full, w.markFull = context.WithCancel(context.Background())
+	w.arrived, w.markArrived = context.WithCancel(context.Background())
 	a.setDeadline(time.Time{})
 	go w.run(markGone)
 	return w
@@ -40,6 +46,9 @@ func (w *inputWatch) run(markGone func()) {
 	for a.reserveEarly() {
 		n, err := a.net.Read(a.early[len(a.early):cap(a.early)])
 		a.early = a.early[:len(a.early)+n]
+		if n > 0 {
+			w.markArrived()
+		}
 		if err == nil {
 			continue
 		}
@@ -48,7 +57,7 @@ func (w *inputWatch) run(markGone func()) {
 		}
 		return
 	}
-	close(w.full)
+	w.markFull()
 }
 
 // closed reports whether the connection has ended. It also asks the kernel, because the goroutine may not have

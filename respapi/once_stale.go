@@ -7,20 +7,24 @@ import (
 	"github.com/quorate/quorate"
 )
 
-// callOptions are the values of ONCE and STALE.
+// callOptions are the values of ONCE, STALE and QUORATE WAIT.
 type callOptions struct {
 	id       quorate.CallID
 	staleMax time.Duration
+	wait     time.Duration
 }
 
 // staleMax bounds the age that a read tolerates, as in package httpapi.
 const staleMax = time.Hour
 
-// handleOptions answers ONCE and STALE: it takes them from the front of a command, in either order,
+// handleOptions answers ONCE, STALE and QUORATE WAIT: it takes them from the front of a command, in any order,
 // and adds the command to the pipeline.
 func handleOptions(c *conn, args [][]byte) {
 	var with callOptions
 	for {
+		if isWord(args[0], "QUORATE") {
+			args = args[1:]
+		}
 		cmd, err := c.unwrap(&with, args)
 		switch args = args[2:]; {
 		case err != nil:
@@ -38,6 +42,10 @@ func handleOptions(c *conn, args [][]byte) {
 		case with.staleMax == 0 && c.sendsAway():
 			c.flush()
 			c.reject(cmd, c.redirect(cmd, args))
+		case with.wait > 0:
+			c.flush()
+			c.addCall(cmd, args, with)
+			c.flush()
 		default:
 			c.addCall(cmd, args, with)
 		}
@@ -45,7 +53,7 @@ func handleOptions(c *conn, args [][]byte) {
 	}
 }
 
-// unwrap parses one of ONCE and STALE, and returns the command after it, or why the option is not
+// unwrap parses one option, and returns the command after it, or why the option is not
 // allowed there.
 func (c *conn) unwrap(with *callOptions, args [][]byte) (*command, error) {
 	if err := with.parse(args); err != nil {
@@ -58,8 +66,10 @@ func (c *conn) unwrap(with *callOptions, args [][]byte) (*command, error) {
 	switch {
 	case err != nil:
 		return cmd, err
-	case cmd.isOption(), cmd.name == "exec" && with.staleMax == 0:
+	case cmd.isOption(), cmd.name == "exec" && with.staleMax == 0 && with.wait == 0:
 		return cmd, nil
+	case with.wait > 0 && (!cmd.isCall() || c.queue != nil):
+		return nil, errorf("QUORATE WAIT needs a command that is a single call, outside of a transaction")
 	case !cmd.isCall():
 		return nil, errorf("ONCE and STALE need a command that is a single call, and %s is not", cmd.name)
 	case c.queue != nil:
@@ -69,9 +79,11 @@ func (c *conn) unwrap(with *callOptions, args [][]byte) (*command, error) {
 }
 
 // isOption reports whether the command is an option of the command after it.
-func (cmd *command) isOption() bool { return cmd.name == "once" || cmd.name == "stale" }
+func (cmd *command) isOption() bool {
+	return cmd.name == "once" || cmd.name == "stale" || cmd.name == "quorate|wait"
+}
 
-// parse parses ONCE or STALE, which have one argument.
+// parse parses ONCE, STALE or WAIT, which have one argument.
 func (o *callOptions) parse(args [][]byte) error {
 	var buffer [nameBytesMax]byte
 	if string(upper(&buffer, args[0])) == "ONCE" {
@@ -83,6 +95,14 @@ func (o *callOptions) parse(args [][]byte) error {
 		}
 		o.id = quorate.CallID(args[1])
 		return nil
+	}
+	if isWord(args[0], "WAIT") {
+		if o.wait != 0 {
+			return errorf("QUORATE WAIT is given twice")
+		}
+		var err error
+		o.wait, err = readWait(args[1])
+		return err
 	}
 	ms, err := strconv.ParseUint(string(args[1]), 10, 32)
 	age := time.Duration(ms) * time.Millisecond

@@ -9,6 +9,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/retry"
@@ -96,6 +97,9 @@ func (c *conn) addCall(cmd *command, args [][]byte, with callOptions) {
 	one := &p.calls[len(p.calls)-1]
 	if c.server.prepare(one); one.refused == nil {
 		one.refused = one.with(with)
+		if with.wait > 0 {
+			internal.Raw(&one.call).Wait = &engine.Wait{Max: with.wait, Patience: c.server.config.Timeout}
+		}
 	} else if with.id != "" && !asksForScript(one.refused) {
 		one.recall(with.id)
 	}
@@ -238,6 +242,9 @@ const replyUnit = 64
 func (c *conn) execute(calls []quorate.Call) []quorate.Reply {
 	if len(calls) == 0 {
 		return nil
+	}
+	if internal.Waits(calls) {
+		return c.executeWaiting(calls, false)
 	}
 	s := c.server
 	ctx, done := s.deadlines.Within(s.health.calls(), s.config.Timeout)

@@ -23,6 +23,14 @@ func quorateCommands() map[string]*command {
 					docs:    NewDocs("quorate|execute", 4, "write", "server", "Runs calls in the binary format of Quorate's clients"),
 					handler: addFrame, noMulti: true, batched: true,
 				},
+				"EXECUTE-WAITING": {
+					docs:    NewDocs("quorate|execute-waiting", 6, "write", "server", "Runs a call in that format, which waits while its operation is blocked"),
+					handler: executeWaitingFrame, noMulti: true,
+				},
+				"WAIT": {
+					docs:    NewDocs("quorate|wait", -4, "write", "generic", "Runs a command that waits up to so many milliseconds while its operation is blocked"),
+					handler: handleOptions, immediate: true, batched: true,
+				},
 				"SHAPES": {
 					docs:    NewDocs("quorate|shapes", -3, "noscript", "server", "Tells the shapes of the arguments and results in QUORATE EXECUTE on this connection"),
 					handler: quorateShapes, noMulti: true,

@@ -1,0 +1,29 @@
+package httpapi
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/quorate/quorate"
+)
+
+// readWait returns how long the call of a request may wait while its operation is blocked.
+func readWait(h http.Header) (time.Duration, error) {
+	text, ok, err := single(h, waitHeader)
+	if !ok || err != nil {
+		return 0, err
+	}
+	wait, ok := parseDuration(text)
+	if !ok || wait < 0 || wait > quorate.WaitMax {
+		return 0, quorate.Errorf(quorate.CodeInvalid, "header %s is %.40q, not a duration of up to %v such as 30s", waitHeader, text, quorate.WaitMax)
+	}
+	return wait, nil
+}
+
+// outlast keeps the server from ending a request during its wait. The body must have been read. A server of the
+// user's own may not support deadlines.
+func outlast(w http.ResponseWriter, wait time.Duration) {
+	control := http.NewResponseController(w)
+	_ = control.SetReadDeadline(time.Time{})
+	_ = control.SetWriteDeadline(time.Now().Add(wait + responseTimeout))
+}

@@ -1,0 +1,72 @@
+package respapi
+
+import (
+	"context"
+	"strconv"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/engine"
+)
+
+// readWait parses the milliseconds for which a call may wait.
+func readWait(text []byte) (time.Duration, error) {
+	ms, err := strconv.ParseUint(string(text), 10, 32)
+	wait := time.Duration(ms) * time.Millisecond
+	if err != nil || wait == 0 || wait > quorate.WaitMax {
+		return 0, errorf("the wait must be a number of milliseconds from 1 to %d", quorate.WaitMax.Milliseconds())
+	}
+	return wait, nil
+}
+
+// executeWaiting runs one call that waits while its operation is blocked. The wait ends with the connection, when the
+// server shuts down or sends its clients away, and with endsOnInput also when the client sends anything.
+func (c *conn) executeWaiting(calls []quorate.Call, endsOnInput bool) []quorate.Reply {
+	wait := internal.Raw(&calls[0]).Wait
+	ctx, cancel := context.WithTimeout(c.server.health.calls(), wait.Max+wait.Patience)
+	defer cancel()
+	input := c.reader.watch()
+	defer input.stop()
+	tooMuch := input.full
+	if endsOnInput {
+		tooMuch = input.arrived
+	}
+	defer context.AfterFunc(tooMuch, cancel)()
+	defer context.AfterFunc(input.gone, cancel)()
+	defer context.AfterFunc(c.server.drained, cancel)()
+
+	replies := []quorate.Reply{{Err: quorate.Errorf(quorate.CodeUnavailable, "the connection has ended")}}
+	c.work.Pause()
+	_ = c.out.whileBlocked(func() { // after an error the connection has ended
+		if !input.closed() {
+			replies = c.executeUntil(ctx, calls)
+		}
+	})
+	c.closing = c.closing || input.closed() // so that later commands of its pipeline take nothing
+	return replies
+}
+
+// executeWaitingFrame answers QUORATE EXECUTE-WAITING <timeout-ms> <call> <wait-ms> <waited-us> as QUORATE EXECUTE
+// is answered. The timeout is the time beyond the wait, and the time for which the node tries to reach a leader.
+func executeWaitingFrame(c *conn, args [][]byte) {
+	f := c.server.readFrame(args)
+	wait, waitErr := readWait(args[4])
+	waited, waitedErr := strconv.ParseUint(string(args[5]), 10, 40)
+	switch {
+	case f.refused != nil:
+	case waitErr != nil:
+		f.refused = waitErr
+	case waitedErr != nil || len(f.calls) != 1:
+		f.refused = errorf("a waiting frame needs one call, and the microseconds that it has waited")
+	default:
+		raw := internal.Raw(&f.calls[0])
+		raw.Shapes = c.shapes
+		raw.Wait = &engine.Wait{Max: wait, Waited: time.Duration(waited) * time.Microsecond, Patience: f.timeout}
+		f.replies = c.executeWaiting(f.calls, true)
+	}
+	if !c.replyMode.muted() {
+		c.replyFrame(f)
+	}
+	c.replies.Clear()
+}
