@@ -4,6 +4,7 @@ package jobs_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"testing"
@@ -43,6 +44,42 @@ func TestClaim_OnlyDueJobs(t *testing.T) {
 	db.Advance(time.Minute) // the first lease expires too
 	if got := claim(t, db, jobs.Claim{Queue: "q", Limit: 10}); len(got) != 2 {
 		t.Errorf("after a minute: claimed %+v, want 2 jobs", got)
+	}
+}
+
+// One call waits for a job: for a new one, for a delayed one, and for one whose worker has crashed.
+func TestClaim_Waits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := quoratetest.NewCluster(t, jobs.Service, 3)
+		if _, err := quorate.Do(t.Context(), c, jobs.Claim{Queue: "q"}); !errors.Is(err, jobs.ErrEmpty) {
+			t.Errorf("without waiting: got %v", err)
+		}
+		began := time.Now()
+		var producer sync.WaitGroup
+		defer producer.Wait()
+		producer.Go(func() {
+			time.Sleep(10 * time.Second)
+			enqueue(t, c, jobs.New{Queue: "q", Kind: "first"}, jobs.New{Queue: "q", Kind: "delayed", Delay: 5 * time.Second})
+		})
+		for _, want := range []struct {
+			kind  string
+			after time.Duration
+		}{{"first", 10 * time.Second}, {"delayed", 15 * time.Second}, {"first", 40 * time.Second}} {
+			claimed, err := quorate.Do(t.Context(), c.Follower(), jobs.Claim{Queue: "q"}, quorate.Wait(time.Minute))
+			if after := time.Since(began); err != nil || claimed[0].Kind != want.kind || after.Truncate(time.Second) != want.after {
+				t.Fatalf("claimed %+v, %v after %v, want %+v", claimed, err, after, want)
+			}
+		}
+	})
+}
+
+func TestBury_CrashInTheLastAttempt(t *testing.T) {
+	db := quoratetest.NewLocal(t, jobs.Service)
+	enqueue(t, db, jobs.New{Queue: "q", MaxAttempts: 1}, jobs.New{Queue: "q", MaxAttempts: 1})
+	claim(t, db, jobs.Claim{Queue: "q", Limit: 2})
+	db.Advance(30 * time.Second)
+	if got, err := quorate.Ask(t.Context(), db, jobs.Stats{Queue: "q"}); err != nil || got != (jobs.Summary{Dead: 2}) {
+		t.Errorf("got %+v, %v, want 2 dead jobs", got, err)
 	}
 }
 
@@ -139,7 +176,7 @@ func TestJobs_UnderFaults(t *testing.T) {
 // retried.
 func work(ctx context.Context, db quorate.Executor, done func(id int64)) {
 	time.Sleep(20 * time.Millisecond)
-	claimed, err := quorate.Do(ctx, db, jobs.Claim{Queue: "q", Limit: 3, Lease: 2 * time.Second})
+	claimed, err := quorate.Do(ctx, db, jobs.Claim{Queue: "q", Limit: 3, Lease: 2 * time.Second}, quorate.Wait(5*time.Second))
 	if err != nil {
 		return
 	}
