@@ -375,7 +375,8 @@ func (n *Node) Execute(ctx context.Context, calls []quorate.Call) []quorate.Repl
 // and Config.CallTimeout.
 //
 // An error for which quorate.OutcomeUnknown is true means that the transaction may have been
-// committed. Without a deadline in ctx Update takes 5 s at most, and 30 minutes with one.
+// committed; quorate.UpdateOnce can be retried then. Without a deadline in ctx Update takes 5 s at most,
+// and 30 minutes with one.
 func (n *Node) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error {
 	if err := n.exchange.rival.Load(); err != nil {
 		return err

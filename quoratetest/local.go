@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/feed"
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/statemachine"
@@ -161,6 +162,9 @@ func (c *Local) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error
 	if ctx.Err() != nil {
 		return contextErr(ctx)
 	}
+	if once := engine.AcceptOnce(ctx); once != nil {
+		return c.updateOnce(ctx, once, fn)
+	}
 	failed := make(chan error, 1) // buffered: fn may return after its call timed out
 	call := internal.Function(c.service, func(tx *quorate.Tx) error {
 		err := internal.RunTx(tx, fn)
@@ -175,6 +179,18 @@ func (c *Local) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error
 	default:
 		return reply.Err
 	}
+}
+
+// updateOnce is Update for quorate.UpdateOnce.
+func (c *Local) updateOnce(ctx context.Context, once *engine.Once, fn func(tx *quorate.Tx) error) error {
+	call := internal.FunctionWithResult(c.service, func(tx *quorate.Tx) (quorate.Value, error) {
+		err := internal.RunTx(tx, fn)
+		return once.Produced, err
+	})
+	call.ID, call.Caller = quorate.CallID(once.ID), quorate.CallerOf(ctx)
+	reply := c.execute(0, call)[0]
+	once.Result = reply.Value
+	return reply.Err
 }
 
 // contextErr returns the error of a call whose context had ended before.

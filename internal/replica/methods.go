@@ -30,4 +30,5 @@ const (
 	methodSpace           transport.Method = 31
 	methodWait            transport.Method = 36
 	methodWithdraw        transport.Method = 37
+	methodUpdateOnce      transport.Method = 40
 )

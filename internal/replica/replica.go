@@ -198,6 +198,7 @@ func (r *Replica) Serve(port *transport.Transport) {
 	port.Handle(transport.Calls, methodUpdate, r.serveUpdate)
 	port.Handle(transport.Calls, methodWait, r.serveWait)
 	port.Handle(transport.Calls, methodWithdraw, r.serveWithdraw)
+	port.Handle(transport.Calls, methodUpdateOnce, r.serveUpdateOnce)
 	port.Handle(transport.Calls, methodSettle, r.serveSettle)
 	port.Handle(transport.Control, methodReadIndex, r.serveReadIndex)
 	port.Handle(transport.Control, methodReadIndexInTerm, r.serveReadIndexInTerm)

@@ -26,6 +26,9 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 		return closed()
 	}
 	defer r.calls.remove()
+	if once := engine.AcceptOnce(ctx); once != nil {
+		return r.updateOnce(ctx, once, fn)
+	}
 	actor, err := r.admitFunction(ctx) // first: a context with a shared deadline may name another one
 	if err != nil {
 		return err
@@ -44,7 +47,7 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 			// Two that take turns at the same rows should not stay in step.
 			changed = nil
 			wait = rand.N(wait) + 1
-			u.reply.Err = quorate.Errorf(quorate.CodeConflict, "other transactions kept changing what this one reads; use a command for rows that many change at once")
+			u.reply.Err = quorate.Errorf(quorate.CodeConflict, keptChanging)
 		case retry.Unserved(u.reply):
 			// Also where fn failed: what it saw may never have been the state.
 		case u.failed != nil && !retry.Lost(u.reply):
@@ -58,7 +61,10 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 	}
 }
 
-// update is one run of a function, under an id of its own.
+// keptChanging is the message of a transaction that had conflicts until its deadline.
+const keptChanging = "other transactions kept changing what this one reads; use a command for rows that many change at once"
+
+// update is one run of a function, under an id of its own unless once is set.
 type update struct {
 	replica *Replica
 	router  *router
@@ -71,6 +77,12 @@ type update struct {
 	// failed is the error of fn.
 	failed error
 	reply  quorate.Reply
+
+	// once is true if the caller has chosen the id; see update_once.go. Only then began and result are set: when fn is
+	// called, and to its result.
+	once   bool
+	began  bool
+	result quorate.Value
 }
 
 func (u *update) run(ctx context.Context) {
@@ -83,14 +95,7 @@ func (u *update) run(ctx context.Context) {
 	defer r.endCalls(&r.sessions, numbers)
 	u.id = quorate.CallID(numbers.ID(0))
 	u.ackedBelow = numbers.AckedBelow
-	switch {
-	case u.router.group.IsLeader():
-		u.runOnLeader(ctx)
-	case u.fence != 0:
-		u.reply.Err = statemachine.ErrDeposed
-	default:
-		u.runOnFollower(ctx)
-	}
+	u.runHere(ctx)
 	// If the reply was lost, the log decides: it has the reply under the id of this run if the run was
 	// committed, and otherwise refuses that id from now on.
 	for wait := retryMin; retry.Lost(u.reply); wait = min(2*wait, retryMax) {
@@ -104,6 +109,18 @@ func (u *update) run(ctx context.Context) {
 	}
 }
 
+// runHere runs the function in the way that the role of this node requires.
+func (u *update) runHere(ctx context.Context) {
+	switch {
+	case u.router.group.IsLeader():
+		u.runOnLeader(ctx)
+	case u.fence != 0:
+		u.reply.Err = statemachine.ErrDeposed
+	default:
+		u.runOnFollower(ctx)
+	}
+}
+
 // errNotRun is the error of a function whose caller gave up before the function could run.
 var errNotRun = quorate.Errorf(quorate.CodeUnavailable, "the deadline passed before the function could run")
 
@@ -112,12 +129,13 @@ var errNotRun = quorate.Errorf(quorate.CodeUnavailable, "the deadline passed bef
 func (u *update) runOnLeader(ctx context.Context) {
 	turn, ended, gone := make(chan *quorate.Tx), make(chan error, 1), make(chan struct{})
 	defer close(gone)
-	call := internal.Function(u.replica.config.Service, func(tx *quorate.Tx) error {
+	call := internal.FunctionWithResult(u.replica.config.Service, func(tx *quorate.Tx) (quorate.Value, error) {
 		select {
 		case turn <- tx:
-			return <-ended
+			err := <-ended
+			return u.result, err
 		case <-gone:
-			return errNotRun
+			return quorate.Value{}, errNotRun
 		}
 	})
 	call.ID, call.Caller, internal.Raw(&call).AckedBelow = u.id, u.actor.Caller, u.ackedBelow
@@ -131,7 +149,8 @@ func (u *update) runOnLeader(ctx context.Context) {
 			ran = true
 			u.failed = runInTurn(tx, u.fn, ended)
 		case u.reply = <-answered:
-			if !ran && internal.OutcomeUnknown(u.reply.Err) {
+			// Under the id of a caller, the reply may also say that an earlier one cannot be read.
+			if !ran && internal.OutcomeUnknown(u.reply.Err) && (!u.once || retry.Lost(u.reply)) {
 				u.reply.Err = errNotRun
 			}
 			return
@@ -166,6 +185,9 @@ func (u *update) runOnFollower(ctx context.Context) {
 		u.reply.Err = asUnavailable(err)
 		return
 	}
+	if u.once && u.recall() {
+		return
+	}
 	machine := u.replica.machine
 	if machine.Meta().Clock.Time == 0 {
 		// The time of day is known from the first time stamp on. The leader stamps this conflict, and the next run has it.
@@ -180,6 +202,9 @@ func (u *update) runOnFollower(ctx context.Context) {
 		u.reply.Err = quorate.Errorf(quorate.CodeUnavailable, "the state was closed while the function ran")
 	case index.Awaited(err):
 		u.reply.Err = err
+	case u.once:
+		view.Release()
+		u.reply = u.commitAnswer(ctx, transaction, err)
 	case err != nil:
 		u.failed, u.reply = err, quorate.Reply{Revision: view.Meta().Revision, Err: err}
 	case transaction == nil:
@@ -204,9 +229,13 @@ const (
 func (u *update) commit(ctx context.Context, transaction []byte) quorate.Reply {
 	// The id, the caller and the session: everything by which the log knows the run.
 	identity := internal.Wire{ID: u.id, Caller: u.actor.Caller, Login: u.actor.Login, AckedBelow: u.ackedBelow}.Call()
+	method := methodUpdate
+	if u.once {
+		method = methodUpdateOnce
+	}
 	group := u.router.group
 	if group.IsLeader() {
-		return u.router.commit(ctx, identity, transaction)
+		return u.router.commit(ctx, method, identity, transaction)
 	}
 	changed, leader := group.Changed(), group.Leader() // in this order, or a change in between is missed
 	if leader.ID == "" {
@@ -217,12 +246,15 @@ func (u *update) commit(ctx context.Context, transaction []byte) quorate.Reply {
 		return quorate.Reply{Err: err}
 	}
 	body = append(entry.AppendCalls(body, []quorate.Call{identity}), transaction...)
-	answer, err := callLeader(ctx, u.router.port, leader, transport.Calls, methodUpdate, body, changed)
+	answer, err := callLeader(ctx, u.router.port, leader, transport.Calls, method, body, changed)
 	if err == nil {
 		var reply quorate.Reply
 		if reply, err = entry.ReadReply(answer); err == nil {
 			return reply
 		}
+	}
+	if transport.IsNotServed(err, transport.Calls, methodUpdateOnce) {
+		return quorate.Reply{Err: quorate.Errorf(quorate.CodeUnavailable, "the leader runs an older release, which has no UpdateOnce: upgrade it, or transfer leadership")}
 	}
 	if errors.Is(err, transport.ErrUnsent) {
 		return quorate.Reply{Err: quorate.Errorf(quorate.CodeUnavailable, "the leader did not answer: %v", err)}
@@ -231,16 +263,31 @@ func (u *update) commit(ctx context.Context, transaction []byte) quorate.Reply {
 		Message: "it is not known whether the transaction was committed: " + err.Error()}}
 }
 
-// commit commits a transaction on this node, which must lead.
-func (r *router) commit(ctx context.Context, identity quorate.Call, transaction []byte) quorate.Reply {
-	call := internal.Function(r.service, func(tx *quorate.Tx) error { return statemachine.CommitTransaction(tx, transaction) })
+// commit commits a transaction in the form of methodUpdate or methodUpdateOnce on this node, which must lead.
+func (r *router) commit(ctx context.Context, method transport.Method, identity quorate.Call, transaction []byte) quorate.Reply {
+	call := internal.FunctionWithResult(r.service, func(tx *quorate.Tx) (quorate.Value, error) {
+		if method == methodUpdateOnce {
+			return commitRun(tx, transaction)
+		}
+		return quorate.Value{}, statemachine.CommitTransaction(tx, transaction)
+	})
 	call.ID, call.Caller, internal.Raw(&call).AckedBelow = identity.ID, identity.Caller, internal.Raw(&identity).AckedBelow
 	internal.Raw(&call).Login = internal.Raw(&identity).Login
 	return r.proposer.execute(ctx, []quorate.Call{call})[0]
 }
 
-// serveUpdate commits the transaction of another node, if this one leads.
+// serveUpdate serves methodUpdate.
 func (r *Replica) serveUpdate(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+	r.commitFor(methodUpdate, body, reply)
+}
+
+// serveUpdateOnce serves methodUpdateOnce.
+func (r *Replica) serveUpdateOnce(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+	r.commitFor(methodUpdateOnce, body, reply)
+}
+
+// commitFor commits the transaction of another node, if this one leads.
+func (r *Replica) commitFor(method transport.Method, body []byte, reply func([]byte, error)) {
 	left, body, err := readTimeLeft(body)
 	if err != nil {
 		reply(nil, err)
@@ -264,7 +311,7 @@ func (r *Replica) serveUpdate(_ context.Context, _ transport.Member, body []byte
 		if size > 0 && waiting > transactionsBytesMax {
 			answer.Err = quorate.Errorf(quorate.CodeOverloaded, "%d bytes of transactions are waiting on the leader already; try later", waiting-size)
 		} else if router := r.router.Load(); router != nil && router.group.IsLeader() {
-			answer = router.commit(ctx, identity[0], transaction)
+			answer = router.commit(ctx, method, identity[0], transaction)
 		}
 		reply(entry.AppendReply(nil, answer), nil)
 	})

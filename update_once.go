@@ -1,0 +1,84 @@
+package quorate
+
+import (
+	"context"
+	"errors"
+	"reflect"
+
+	"github.com/quorate/quorate/internal/engine"
+)
+
+// UpdateOnce is DB.Update with an id and a result. Like a command with Once, it can be retried safely, through any node
+// and from another process: for at least an hour, calls with the same id take effect once, and get the result or the
+// error of the first one.
+//
+//	ticket, err := quorate.UpdateOnce(ctx, n, id, func(tx *quorate.Tx) (int64, error) {
+//		return next.Add(tx, "visa", 1), nil
+//	})
+//
+// A retry may not run fn, or may discard its run. So use the result, and no variable that fn has set. The result and the
+// error are like those of a command: see Once for the size, and find the error with errors.Is.
+//
+// A function has no arguments to compare, so a different function of the same user under the same id also gets
+// the first answer. With an empty id, each call takes effect.
+//
+// on is a node, a DB of package quoratetest, or a wrapper that passes the context to one of those.
+func UpdateOnce[R any](ctx context.Context, on DB, id CallID, fn func(tx *Tx) (R, error)) (R, error) {
+	var zero, result R
+	schema, err := resultSchema(reflect.TypeFor[R]())
+	if err != nil {
+		return zero, Errorf(CodeInvalid, "the result of the function: %v", err)
+	}
+	if len(id) > CallIDBytesMax {
+		return zero, Errorf(CodeInvalid, "a call id of %d bytes is over the limit of %d", len(id), CallIDBytesMax)
+	}
+	once := &engine.Once{ID: string(id)}
+	if id != "" {
+		ctx = engine.WithOnce(ctx, once)
+	}
+	err = on.Update(ctx, func(tx *Tx) error {
+		if id != "" && !once.Accepted {
+			return Errorf(CodeInvalid, "%T cannot update under an id: it must pass its context to a node", on)
+		}
+		produced, err := fn(tx)
+		if err == nil {
+			once.Produced, err = valueFrom(produced)
+		}
+		return err
+	})
+	if _, coded := errors.AsType[*Error](err); err != nil && !coded {
+		err = replicableError(err) // without an id, Update returns the error of fn as it is
+	}
+	if err != nil {
+		return zero, err
+	}
+	if id == "" {
+		once.Result = once.Produced
+	}
+	value, _ := schema.WithOwnNames(once.Result)
+	if err := value.Into(&result); err != nil {
+		return zero, &Error{Code: CodeInternal, OutcomeUnknown: true, Message: "the result of the call cannot be read: " + err.Error()}
+	}
+	return result, nil
+}
+
+func init() {
+	engine.QuorateOnce = &engine.OnceHooks[Service, Call, Tx]{FunctionWithResult: functionWithResult, ReplicableError: replicableError}
+}
+
+// functionWithResult implements engine.OnceHooks.FunctionWithResult.
+func functionWithResult(s *Service, fn func(*Tx) (Value, error)) Call {
+	op := functionOperation(s, nil)
+	op.apply = func(tx *Tx, _ [][]byte) (Value, error) {
+		var result Value
+		err := runView(&tx.View, func() (err error) {
+			result, err = fn(tx)
+			return err
+		})
+		if err != nil {
+			return Value{}, err
+		}
+		return result, nil
+	}
+	return Call{Name: functionName, op: op}
+}
