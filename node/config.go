@@ -27,13 +27,15 @@ type Config struct {
 	// default is none: then Advertise is used where a name is shown or asked for.
 	Name string
 	// Peer is the address (host and port) on which the node listens for other nodes. Without a
-	// host it listens on all interfaces.
+	// host it listens on all interfaces. With port 0 the system chooses a port, and later starts use the same
+	// port if it is free; see Node.Self.
 	Peer string
 	// Advertise is the address at which the other nodes reach this one. It may be different after
-	// each start. The default is Peer, with the name of the host if Peer has none.
+	// each start. The default is Peer, with the name of the host if Peer has none. If Peer has port 0, port 0
+	// stands for the chosen port here too.
 	Advertise string
 	// Listen opens Peer. It is called at each start, and the node closes the listener when it stops. The node adds
-	// PeerTLS itself. The default is TCP.
+	// PeerTLS itself. The default is TCP. See SharePort.
 	Listen func(addr string) (net.Listener, error)
 	// Dial connects to the advertised address of another node. If nothing listens there, its error should wrap
 	// syscall.ECONNREFUSED, or a dead leader is replaced only after ElectionTimeout. The default is TCP.
@@ -47,6 +49,9 @@ type Config struct {
 	// HTTP and RESP are the addresses at which clients reach the API servers of this node. Other
 	// nodes tell their clients. Empty if there is no such server.
 	HTTP, RESP string
+	// Addrs is the addresses of your own servers on this node, by names of your choice. The node only passes them on: all
+	// nodes have them in Member.Addrs. There may be 16, with 512 bytes as a JSON object.
+	Addrs map[string]string
 	// Join is peer addresses of other members, with or without the node's own. If one of them is in
 	// a cluster, a new node joins it, as a learner that becomes a voter when it has caught up. If
 	// none is, the nodes with the same list form a cluster once all of them see each other. A node
@@ -102,6 +107,8 @@ type Config struct {
 
 	// platform is the disk and the clocks of the node.
 	platform platform.Platform
+	// addrs is Addrs, once the configuration has its defaults.
+	addrs addrs
 }
 
 func init() {
@@ -146,6 +153,10 @@ func (c Config) withDefaults() (Config, error) {
 	if c.Advertise == "" {
 		c.Advertise = advertised(c.Peer)
 	}
+	var err error
+	if c.addrs, err = encodeAddrs(c.Addrs); err != nil {
+		return c, err
+	}
 	return c, c.check()
 }
 
@@ -176,8 +187,15 @@ func (c Config) check() error {
 	if _, _, err := net.SplitHostPort(c.Peer); err != nil {
 		return fmt.Errorf("peer address %q: %w", c.Peer, err)
 	}
-	if err := checkAddress(c.Advertise); err != nil {
+	advertise := c.Advertise
+	if c.choosesPort() {
+		advertise = withPort(advertise, "65535") // stands for any port
+	}
+	if err := checkAddress(advertise); err != nil {
 		return fmt.Errorf("advertised address %q: %w", c.Advertise, err)
+	}
+	if size := profileOf(c, &identity{Peer: advertise}).size(); c.addrs != "" && size > profileBytesMax {
+		return fmt.Errorf("the name and the addresses of the node have %d bytes, over the limit of %d: shorten Addrs", size, profileBytesMax)
 	}
 	for _, addr := range c.Join {
 		if err := checkAddress(addr); err != nil {

@@ -33,7 +33,7 @@ func (info *memberInfo) check() error {
 	}
 	for _, p := range append(info.Profiles, info.profile) {
 		lists = append(lists, []transport.NodeID{p.Node})
-		if size := len(p.Name) + len(p.Peer) + len(p.HTTP) + len(p.RESP) + len(p.Version); size > profileBytesMax {
+		if size := p.size(); size > profileBytesMax {
 			return fmt.Errorf("the profile of node %.40q has %d bytes, limit %d", p.Node, size, profileBytesMax)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/replica"
 	"github.com/quorate/quorate/internal/retry"
 	"github.com/quorate/quorate/internal/transport"
@@ -31,13 +32,30 @@ func (n *Node) Members() []Member {
 	silent := n.replica.Silent()
 	var members []Member
 	for _, m := range n.exchange.members() {
-		p := n.exchange.profile(m.ID)
-		members = append(members, Member{
-			ID: string(m.ID), Name: p.title(), Peer: p.Peer, HTTP: p.HTTP, RESP: p.RESP, Version: p.Version,
-			Voter: m.Voter, Backups: p.Backups, SilentMS: silent[m.ID].Milliseconds(),
-		})
+		member := n.exchange.profile(m.ID).member(m.Voter)
+		member.SilentMS = silent[m.ID].Milliseconds()
+		members = append(members, member)
 	}
 	return members
+}
+
+// Self returns this node with the fields of Members, also before it is a member. Peer has the port that the
+// system has chosen for port 0.
+func (n *Node) Self() Member {
+	own := n.exchange.own()
+	isVoter := func(m raftgroup.Member) bool { return m.ID == own.Node && m.Voter }
+	return own.member(slices.ContainsFunc(n.exchange.members(), isVoter))
+}
+
+// Leader returns the member that leads as far as this node knows, or false if it knows none. It does not wait and makes
+// no request, so the answer may be out of date: use it to direct clients, and ConfirmTerm to rely on it. The fields
+// are those of Members.
+func (n *Node) Leader() (Member, bool) {
+	id := n.replica.Status().Leader.ID
+	if id == "" || n.ctx.Err() != nil {
+		return Member{}, false
+	}
+	return n.exchange.profile(id).member(true), true
 }
 
 // RemoveMember removes a member, given by its name, id or peer address, from the cluster. It works

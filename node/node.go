@@ -12,7 +12,7 @@
 // one of the disk, stops the node; see Done and Err.
 //
 // The package reads no flags, handles no signals, prints nothing and has no global state: any
-// number of nodes run in one process.
+// number of nodes run in one process. Two of its dependencies have some: see docs/EMBEDDING.md.
 package node
 
 import (
@@ -99,6 +99,9 @@ func Start(service *quorate.Service, config Config) (*Node, error) {
 	config, err := config.withDefaults()
 	if err != nil {
 		return nil, err
+	}
+	if config.choosesPort() {
+		return startOnAnyPort(service, config)
 	}
 	config.makeRoomToStart()
 	dir, err := openDirectory(config, service.Name())

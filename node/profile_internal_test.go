@@ -1,14 +1,19 @@
 package node
 
 import (
+	"encoding/json"
+	"math"
+	"strings"
 	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/transport"
 )
 
-// A member of release 6dd6c22 passes profiles on without Backups.
-func TestMemberRecords_Learn_KeepsBackups(t *testing.T) {
+// A member of release 6dd6c22 passes profiles on without Backups and Addrs.
+func TestMemberRecords_Learn_KeepsNewerFields(t *testing.T) {
 	records := &memberRecords{
 		id: "self", members: make(map[transport.NodeID]*memberRecord), unsaved: make(chan struct{}, 1),
 		current: func() []raftgroup.Member { return nil },
@@ -25,9 +30,46 @@ func TestMemberRecords_Learn_KeepsBackups(t *testing.T) {
 		{from: "member", start: 2, backups: true, want: true},
 		{from: "member", start: 3},
 	} {
-		records.learn([]profile{{Node: "member", Start: step.start, Backups: step.backups}}, step.from)
-		if got := records.profile("member").Backups; got != step.want {
-			t.Errorf("after step %d, %+v, Backups is %v", i, step, got)
+		told := profile{Node: "member", Start: step.start, Backups: step.backups}
+		if step.backups {
+			told.Addrs = `{"grpc":"n1:7310"}`
 		}
+		records.learn([]profile{told}, step.from)
+		if got := records.profile("member"); got.Backups != step.want || (got.Addrs != "") != step.want {
+			t.Errorf("after step %d, %+v, the profile is %+v", i, step, got)
+		}
+	}
+}
+
+// Every release reads only membersBytesMax of the file.
+func TestMemberRecords_Save_LargestProfilesFit(t *testing.T) {
+	byName := make(map[string]string)
+	for i := range addrsMax {
+		byName[string(rune('a'+i))] = strings.Repeat("x", 24)
+	}
+	largest, err := encodeAddrs(byName)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := &directory{fs: vfs.NewMem(), path: "/"}
+	records := &memberRecords{dir: dir, members: make(map[transport.NodeID]*memberRecord)}
+	for range knownMax {
+		p := profile{Node: transport.NewNodeID(), Start: math.MaxUint64, Peer: "p", HTTP: "h", RESP: "r", Version: "v", Moved: true, Renamed: true, Backups: true, Addrs: largest}
+		p.Name = strings.Repeat("n", profileBytesMax-p.size())
+		records.members[p.Node] = &memberRecord{Node: p.Node, Profile: p, Start: math.MaxUint64, ID: transport.NewStartID(), Index: math.MaxUint64}
+	}
+	if err := records.save(); err != nil {
+		t.Fatal(err)
+	}
+	loaded, err := dir.loadMembers()
+	if err != nil || len(loaded) != knownMax || loaded[0].Profile != records.members[loaded[0].Node].Profile {
+		t.Errorf("loaded %d records, %v", len(loaded), err)
+	}
+}
+
+func TestProfile_FromAnotherNode_LimitsAddrs(t *testing.T) {
+	var p profile
+	if err := json.Unmarshal([]byte(`{"addrs":{"a":"`+strings.Repeat("x", addrsBytesMax)+`"}}`), &p); err == nil {
+		t.Errorf("a profile with %d bytes of addresses is accepted", len(p.Addrs))
 	}
 }

@@ -120,6 +120,8 @@ type Member struct {
 	Peer string `json:"peer"` // address at which the other nodes reach it
 	HTTP string `json:"http,omitempty"`
 	RESP string `json:"resp,omitempty"`
+	// Addrs is Config.Addrs of the member. The map belongs to the caller.
+	Addrs map[string]string `json:"addrs,omitempty"`
 	// Version is the version of the program, as in quorate version.
 	Version string `json:"version,omitempty"`
 	// Voter is false for a learner, which is catching up or stands by to replace a voter.
