@@ -15,6 +15,23 @@ import (
 // is a fencing token: it is greater than that of every earlier leader, also before a restore or a recovery.
 // Terms then continue from Unix time in seconds, and run is not called before the clock has reached its term: that
 // can take a second for each election right after the restore.
+//
+// A function that answers requests from memory checks its term with ConfirmTerm.
 func (n *Node) RunOnLeader(ctx context.Context, run func(ctx context.Context, term uint64) error) error {
 	return n.replica.RunOnLeader(ctx, run)
+}
+
+// ConfirmTerm returns nil if this node still leads in a term that RunOnLeader has named, and no later leader had been
+// elected when ConfirmTerm was called. A leader that serves from memory calls it after a request has arrived and
+// before it answers. The answer is then as safe as a linearizable read, even on a node that was paused or cut off.
+//
+// Like such a read, it takes one round trip to a majority, which concurrent calls share. It writes nothing and depends on
+// no clock. Its error has quorate.CodeUnavailable. Without a deadline in ctx it takes 5 s at most.
+//
+// Ask and View confirm no term, even with the context of RunOnLeader: they read the newest state through any leader.
+func (n *Node) ConfirmTerm(ctx context.Context, term uint64) error {
+	if err := n.exchange.rival.Load(); err != nil {
+		return err
+	}
+	return n.replica.ConfirmTerm(ctx, term)
 }

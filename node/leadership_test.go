@@ -129,3 +129,85 @@ func TestRunOnLeader_Returns(t *testing.T) {
 		}
 	})
 }
+
+// A leader that is cut off still believes that it leads, and its term is not confirmed: neither then, nor when it leads again.
+func TestConfirmTerm_OnlyWhileNoLaterLeaderExists(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		defer c.close()
+		c.change = func(i int, config *node.Config) {
+			if i == 0 {
+				config.ElectionTimeout = time.Minute // so it notices late that it is alone
+			}
+		}
+		for i := range c.nodes {
+			c.start(i)
+		}
+		c.ready()
+		reigns, stop := c.runOnLeader()
+		defer stop()
+		lead := func() (r reign) {
+			c.converged()
+			if err := c.nodes[1].MakeLeader(t.Context(), addr(0)); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Second) // until all nodes know
+			for r = <-reigns; r.ctx.Err() != nil; r = <-reigns {
+			}
+			return r
+		}
+		expect := func(when string, i int, term uint64, want quorate.Code) {
+			t.Helper()
+			if err := c.nodes[i].ConfirmTerm(t.Context(), term); quorate.CodeOf(err) != want {
+				t.Errorf("%s: got %v, want the code %q", when, err, want)
+			}
+		}
+		old := lead()
+		before := c.nodes[0].Status(t.Context()).LastIndex
+		expect("on the leader", 0, old.term, "")
+		if after := c.nodes[0].Status(t.Context()).LastIndex; after != before {
+			t.Errorf("the log grew from %d to %d", before, after)
+		}
+		expect("a future term", 0, old.term+1, quorate.CodeUnavailable)
+		expect("on a follower", 1, old.term, quorate.CodeUnavailable)
+		expect("term 0 on a follower", 1, 0, quorate.CodeUnavailable)
+
+		c.isolate(0)
+		next := <-reigns
+		expect("on the next leader", next.node, next.term, "")
+		expect("cut off", 0, old.term, quorate.CodeUnavailable)
+		if old.ctx.Err() != nil {
+			t.Fatal("the old leader has noticed by itself, so no confirmation was needed")
+		}
+		time.AfterFunc(time.Second, c.heal)
+		expect("while the voters return", 0, old.term, quorate.CodeUnavailable)
+		<-old.ctx.Done()
+		again := lead()
+		expect("in its next term", 0, old.term, quorate.CodeUnavailable)
+		expect("its next term", 0, again.term, "")
+
+		// Programs of 6dd6c22 may read with the context of a past term.
+		if err := c.nodes[0].View(context.WithoutCancel(old.ctx), func(*quorate.View) error { return nil }); err != nil {
+			t.Errorf("a view with the context of a past term: %v", err)
+		}
+	})
+}
+
+func TestConfirmTerm_OutlastsAFailedRound(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		defer c.close()
+		c.change = func(_ int, config *node.Config) { config.ElectionTimeout = 10 * time.Second }
+		for i := range c.nodes {
+			c.start(i)
+		}
+		c.ready()
+		leader := c.leader()
+		term := c.nodes[leader].Status(t.Context()).Term
+		c.isolate(leader)
+		time.AfterFunc(2500*time.Millisecond, c.heal) // a round takes 2 s at most
+		if err := c.nodes[leader].ConfirmTerm(t.Context(), term); err != nil {
+			t.Error(err)
+		}
+	})
+}

@@ -82,6 +82,28 @@ func (r *Replica) awaitTerm(ctx context.Context, met func(term uint64) bool) boo
 	return false
 }
 
+// ConfirmTerm is node.Node.ConfirmTerm. Terms only rise, so a round between two moments at which the replica leads
+// in a term is a round of that term.
+func (r *Replica) ConfirmTerm(ctx context.Context, term uint64) error {
+	if !r.calls.add() {
+		return closed()
+	}
+	defer r.calls.remove()
+	ctx, cancel := r.withDeadline(ctx)
+	defer cancel()
+	for attempts := 1; term != 0 && r.leaderTerm() == term; attempts++ {
+		changed := r.changed()
+		_, err := r.router.Load().reader.confirmLeader(ctx)
+		if err == nil && r.leaderTerm() == term {
+			return nil
+		}
+		if err != nil && !r.pause(ctx, changed, backoff(attempts)) {
+			return internal.WithCause(asUnavailable(err), internal.ContextError(ctx))
+		}
+	}
+	return quorate.Errorf(quorate.CodeUnavailable, "this node does not lead in term %d", term)
+}
+
 // confirmTerm reports whether a majority still follows this replica in a term.
 func (r *Replica) confirmTerm(ctx context.Context, term uint64) bool {
 	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
