@@ -22,7 +22,8 @@ import (
 // Config configures a Server. Only Node is required.
 type Config struct {
 	// Node configures the node. Its AlsoPlain applies to all ports, and admits clients without a login. Its HTTP
-	// and RESP, the addresses that clients are told, default to the addresses of the ports below.
+	// and RESP, the addresses that clients are told, default to the addresses of the ports below. Its Addrs gets the
+	// address of each Listener whose name it lacks.
 	Node node.Config
 	// Log receives the log of all parts. Default: Node.Log.
 	Log *slog.Logger
@@ -91,7 +92,7 @@ func (c *Config) check() error {
 			return fmt.Errorf("task %d is nil", i+1)
 		}
 	}
-	if err := checkListeners(c.Listeners); err != nil {
+	if err := checkListeners(c.Listeners, c.Node); err != nil {
 		return err
 	}
 	for _, port := range c.clientPorts() {

@@ -80,7 +80,7 @@ func (s *Server) runNode(ctx context.Context) error {
 
 // start starts the node, creates its API servers, and makes the instance the current one.
 func (s *Server) start(listeners ports.Listeners) (*instance, error) {
-	config := s.config.Node
+	config := s.config.withListeners(listeners)
 	config.HTTP = cmp.Or(config.HTTP, s.config.reachable(s.config.HTTP, listeners[ports.HTTP]))
 	config.RESP = cmp.Or(config.RESP, s.config.reachable(s.config.RESP, listeners[ports.RESP]))
 	var commands *web.CommandLine

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 
 	"github.com/quorate/quorate/internal/ports"
@@ -19,9 +20,11 @@ import (
 // rights, unless Serve names a user with Login or auth.As. So Addr must be on loopback, unless Authenticates or
 // Config.Insecure is set.
 type Listener struct {
-	// Name identifies the port in errors and in Config.OnStart. With package cli, it is the name of a flag.
+	// Name identifies the port in errors, in Config.OnStart and in node.Member.Addrs. With package cli, it is the
+	// name of a flag.
 	Name string
-	// Addr is the host and port. If it is empty, there is no port and Serve is not called.
+	// Addr is the host and port. If it is empty, there is no port and Serve is not called. If it is the same as
+	// node.Config.Peer, with a port other than 0, the other nodes connect to this port too: see node.SharePort.
 	Addr string
 	// Protocols is the protocols that TLS negotiates (ALPN). gRPC needs "h2".
 	Protocols []string
@@ -38,7 +41,7 @@ type Listener struct {
 }
 
 // checkListeners returns an error for listeners that cannot run or cannot be told apart.
-func checkListeners(listeners []Listener) error {
+func checkListeners(listeners []Listener, n node.Config) error {
 	taken := map[string]bool{ports.HTTP: true, ports.RESP: true, "peer": true}
 	for _, l := range listeners {
 		switch {
@@ -48,10 +51,35 @@ func checkListeners(listeners []Listener) error {
 			return fmt.Errorf("listener %q: another port has that name", l.Name)
 		case l.Serve == nil:
 			return fmt.Errorf("listener %q: Serve is nil", l.Name)
+		case l.sharesPort(n) && n.Listen != nil:
+			return fmt.Errorf("listener %q has the peer address, so the server opens that port: Node.Listen must be nil", l.Name)
 		}
 		taken[l.Name] = true
 	}
 	return nil
+}
+
+// sharesPort reports whether the other nodes connect to the port of the listener.
+func (l Listener) sharesPort(n node.Config) bool {
+	_, port, err := net.SplitHostPort(l.Addr)
+	return err == nil && l.Addr == n.Peer && port != "0"
+}
+
+// withListeners returns the configuration of the node with the addresses of the listeners. If one of them shares the peer
+// port, it replaces that port in open by the listener's part of it.
+func (c *Config) withListeners(open ports.Listeners) node.Config {
+	config := c.Node
+	config.Addrs = make(map[string]string)
+	for _, l := range c.Listeners {
+		if addr := c.reachable(l.Addr, open[l.Name]); addr != "" {
+			config.Addrs[l.Name] = addr
+		}
+		if l.sharesPort(c.Node) {
+			open[l.Name], config.Listen = node.SharePort(open[l.Name])
+		}
+	}
+	maps.Copy(config.Addrs, c.Node.Addrs)
+	return config
 }
 
 // serve calls Serve, and closes the port when ctx ends.

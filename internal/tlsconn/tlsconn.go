@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// handshakeRecord is the first byte that a TLS client sends (RFC 8446, 5.1).
-	handshakeRecord = 0x16
+	// HandshakeRecord is the first byte that a TLS client sends (RFC 8446, 5.1).
+	HandshakeRecord = 0x16
 	// closeTimeout bounds how long Close waits for a client that does not read.
 	closeTimeout = 10 * time.Millisecond
 )
@@ -42,7 +42,7 @@ func (c *Conn) Handshake() error {
 		return err
 	}
 	c.reader = peeked
-	if peeked.first[0] == handshakeRecord {
+	if peeked.first[0] == HandshakeRecord {
 		secure := tls.Server(peeked, c.config)
 		c.secure.Store(secure)
 		c.reader, c.err = secure, secure.Handshake()

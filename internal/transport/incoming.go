@@ -23,8 +23,9 @@ const (
 	// dead. The rest is for probes.
 	connectionsMax = 512
 
-	// acceptPauseMax is the longest pause after a failed accept, for example when the process has
-	// no file descriptors left.
+	// acceptPauseMin and acceptPauseMax bound the pause after a failed accept, for example when the
+	// process has no file descriptors left.
+	acceptPauseMin = 5 * time.Millisecond
 	acceptPauseMax = time.Second
 )
 
@@ -33,12 +34,12 @@ var errReplaced = errors.New("replaced by a newer connection of the same node")
 
 // accept is the goroutine that accepts connections.
 func (t *Transport) accept() {
-	pause := 5 * time.Millisecond
+	pause := acceptPauseMin
 	for {
 		conn, err := t.config.Listener.Accept()
 		switch {
 		case err == nil:
-			pause = 5 * time.Millisecond
+			pause = acceptPauseMin
 			t.serveConn(rawconn.Wrap(conn))
 			continue
 		case t.ctx.Err() != nil:

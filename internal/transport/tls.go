@@ -60,6 +60,7 @@ func (t *Transport) dialTLS(raw net.Conn) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	config.NextProtos = []string{protocolName}
 	c.Conn = tls.Client(raw, config)
 	if err = c.Handshake(); err != nil && c.chain == nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 		err = fmt.Errorf("%w (%v)", errNoTLS, err)

@@ -21,7 +21,7 @@
 // not encrypt. It does not choose which member to call.
 //
 // Goroutines: one that accepts; a reader and a writer for each connection; one more for each stream
-// that is received. Close stops and awaits them all.
+// that is received. Close stops and awaits them all. A port that is shared with the host has its own (shared_port.go).
 package transport
 
 import (
