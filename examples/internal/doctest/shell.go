@@ -309,9 +309,12 @@ func (s *shell) serve(line string, words []string) string {
 	return string(printed)
 }
 
-// waitReady waits until a server is ready or has exited.
+// waitReady waits until a server is ready or has exited. The clients of a server without HTTP must wait themselves.
 func (s *shell) waitReady(srv *server) {
 	s.t.Helper()
+	if srv.health == "" {
+		return
+	}
 	deadline := time.Now().Add(testkit.Timeout)
 	for {
 		select {
