@@ -1,0 +1,153 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/quorate/quorate/examples/grpc/queuepb"
+	"github.com/quorate/quorate/internal/test/testkit"
+)
+
+// cluster is three processes of the example.
+type cluster struct {
+	t         *testing.T
+	dir       string
+	addrs     []string
+	processes [3]*exec.Cmd
+}
+
+func startCluster(t *testing.T) *cluster {
+	c := &cluster{t: t, dir: t.TempDir(), addrs: []string{testkit.FreeAddr(t), testkit.FreeAddr(t), testkit.FreeAddr(t)}}
+	for i := range c.addrs {
+		c.start(i)
+		t.Cleanup(func() { c.kill(i) })
+	}
+	return c
+}
+
+func (c *cluster) start(i int) {
+	self, err := os.Executable()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	cmd := exec.Command(self, "serve", "-nodes", strings.Join(c.addrs, ","), "-addr", c.addrs[i], "-data", filepath.Join(c.dir, fmt.Sprint(i)))
+	cmd.Args[0], cmd.Stderr = program, c.t.Output()
+	testkit.KillWithTest(cmd)
+	if err := cmd.Start(); err != nil {
+		c.t.Fatal(err)
+	}
+	c.processes[i] = cmd
+}
+
+// kill is kill -9. It does nothing to a process that has ended.
+func (c *cluster) kill(i int) {
+	_ = c.processes[i].Process.Kill()
+	_ = c.processes[i].Wait()
+}
+
+// client returns a client that begins with node i.
+func (c *cluster) client(i int, options ...grpc.DialOption) *client {
+	made, err := newClient(slices.Concat(c.addrs[i:], c.addrs[:i]), options...)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(made.close)
+	return made
+}
+
+// leader waits until a node names itself as the leader, and returns that node.
+func (c *cluster) leader() (i int) {
+	all := c.client(0)
+	testkit.WaitFor(c.t, "a leader", func() error {
+		i = (i + 1) % len(c.addrs)
+		leader, err := queuepb.NewQueueClient(all.conns[i]).Leader(testkit.Context(c.t), &queuepb.LeaderRequest{})
+		if leader.GetAddress() != c.addrs[i] {
+			return fmt.Errorf("node %d names %v, %v", i, leader, err)
+		}
+		return nil
+	})
+	return i
+}
+
+// loseReply returns an option that drops the reply to the nth successful call, after it has called crash.
+func loseReply(n int64, crash func()) grpc.DialOption {
+	var replies atomic.Int64
+	return grpc.WithUnaryInterceptor(func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+		err := invoke(ctx, method, request, reply, conn, options...)
+		if err != nil || replies.Add(1) != n {
+			return err
+		}
+		crash()
+		return status.Error(codes.Unavailable, "the connection was lost")
+	})
+}
+
+// callWhileLeaderDies makes calls from several workers, through all nodes. In the middle the leader is killed, and the
+// reply to a call that has taken effect is lost. It returns the items by their numbers, and restarts the killed node.
+func (c *cluster) callWhileLeaderDies(count int64, call func(ctx context.Context, c *client, i int64) (Item, error)) map[int64]string {
+	leader := c.leader()
+	lossy := loseReply(count/2, func() { c.kill(leader) })
+	ctx := testkit.Context(c.t)
+	items := make([]Item, count)
+	var next atomic.Int64
+	var working sync.WaitGroup
+	for worker := range 6 {
+		through := c.client(worker%len(c.addrs), lossy)
+		working.Go(func() {
+			for i := next.Add(1) - 1; i < count; i = next.Add(1) - 1 {
+				var err error
+				if items[i], err = call(ctx, through, i); err != nil {
+					c.t.Errorf("call %d: %v", i, err)
+				}
+			}
+		})
+	}
+	working.Wait()
+	if c.processes[leader].ProcessState == nil {
+		c.t.Fatal("the leader was not killed")
+	}
+	c.start(leader)
+	byNumber := make(map[int64]string)
+	for _, item := range items {
+		byNumber[item.Number] = item.Text
+	}
+	return byNumber
+}
+
+func TestCluster_LeaderIsKilled_EachCallTakesEffectOnce(t *testing.T) {
+	const count = 200
+	c := startCluster(t)
+	pushed := c.callWhileLeaderDies(count, func(ctx context.Context, c *client, i int64) (Item, error) {
+		text := fmt.Sprint("text ", i)
+		response, err := c.push(ctx, rand.Text(), "mail", text)
+		return Item{response.GetNumber(), text}, err
+	})
+	if last := slices.Max(slices.Collect(maps.Keys(pushed))); len(pushed) != count || last != count {
+		t.Fatalf("%d pushes got %d different numbers, up to %d", count, len(pushed), last)
+	}
+	// The second failover needs the node that was restarted.
+	popped := c.callWhileLeaderDies(count, func(ctx context.Context, c *client, _ int64) (Item, error) {
+		response, err := c.pop(ctx, rand.Text(), "mail")
+		return Item{response.GetNumber(), response.GetText()}, err
+	})
+	if !maps.Equal(popped, pushed) {
+		t.Errorf("pushed %v\npopped %v", pushed, popped)
+	}
+	if extra, err := c.client(0).pop(testkit.Context(t), rand.Text(), "mail"); status.Code(err) != codes.NotFound {
+		t.Errorf("after all texts were popped: got %v, %v", extra, err)
+	}
+}
