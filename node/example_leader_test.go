@@ -3,9 +3,9 @@ package node_test
 import (
 	"context"
 	"fmt"
-	"log"
 	"os"
 	"sync/atomic"
+	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/kv"
@@ -35,13 +35,14 @@ func (o *oracle) timestamp(ctx context.Context) (int64, error) {
 func ExampleNode_ConfirmTerm() {
 	dir, err := os.MkdirTemp("", "oracle")
 	if err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 	defer os.RemoveAll(dir)
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
 	n, err := node.Open(ctx, kv.Service, node.Config{Dir: dir, Peer: "127.0.0.1:0", Alone: true})
 	if err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 	defer n.Close(ctx)
 
@@ -56,7 +57,8 @@ func ExampleNode_ConfirmTerm() {
 		fmt.Println(o.timestamp(ctx)) // a server would answer its requests here, until ctx ends
 		return nil
 	})
-	if err != nil {
-		log.Print(err)
-	}
+	fmt.Println(err)
+	// Output:
+	// 1 <nil>
+	// <nil>
 }

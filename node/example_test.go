@@ -3,7 +3,6 @@ package node_test
 import (
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"time"
 
@@ -24,8 +23,8 @@ func ExampleOpen() {
 
 	n, err := node.Open(ctx, kv.Service, node.Config{
 		Dir:   dir,
-		Peer:  loopback(), // such as "10.0.0.1:7302"
-		Alone: true,       // or Join: []string{"10.0.0.1:7302", "10.0.0.2:7302", "10.0.0.3:7302"}
+		Peer:  "127.0.0.1:0", // such as "10.0.0.1:7302"
+		Alone: true,          // or Join: []string{"10.0.0.1:7302", "10.0.0.2:7302", "10.0.0.3:7302"}
 	})
 	if err != nil {
 		panic(err)
@@ -37,14 +36,4 @@ func ExampleOpen() {
 	// Output:
 	// 1 <nil>
 	// <nil>
-}
-
-// loopback returns an address with a free port. An example has no testing.T for testkit.FreeAddr.
-func loopback() string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		panic(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }
