@@ -25,7 +25,7 @@ type clientFlags struct {
 	timeout time.Duration
 	id      string
 	stale   positiveDuration
-	wait    positiveDuration
+	waitFor positiveDuration
 	output  choice
 	credentials
 }
@@ -62,7 +62,7 @@ func (r *clientFlags) waitFlag(cmd *cobra.Command) {
 		if flags.Lookup(name) != nil {
 			continue
 		}
-		f := flags.VarPF(&r.wait, name, "", "wait up to this long while the operation is blocked")
+		f := flags.VarPF(&r.waitFor, name, "", "wait up to this long while the operation is blocked")
 		f.Hidden = shown
 		// No variable sets it: the name may be in use already, and it would make every call wait.
 		f.Annotations = map[string][]string{argumentMark: nil}
@@ -83,7 +83,7 @@ func (r *clientFlags) check() (err error) {
 	if r.timeout <= 0 {
 		return usage("--timeout is %v: must be over 0", r.timeout)
 	}
-	if wait := time.Duration(r.wait); wait > quorate.WaitMax {
+	if wait := time.Duration(r.waitFor); wait > quorate.WaitMax {
 		return usage("--wait is %v: must be at most %v", wait, quorate.WaitMax)
 	}
 	if err := checkID(r.id); err != nil {
@@ -153,7 +153,7 @@ func (l *session) run(call quorate.Call, writes bool) (quorate.Reply, error) {
 	} else {
 		call.StaleMax = time.Duration(l.flags.stale)
 	}
-	wait := time.Duration(l.flags.wait)
+	wait := time.Duration(l.flags.waitFor)
 	quorate.Wait(wait)(&call)
 	ctx, cancel := context.WithTimeout(l.ctx, wait+l.flags.timeout)
 	defer cancel()
