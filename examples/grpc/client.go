@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/quorate/quorate/examples/grpc/queuepb"
 )
@@ -51,28 +52,31 @@ func (c *client) close() {
 
 // push appends a text to a queue. All attempts have the same id, so the text is appended once.
 func (c *client) push(ctx context.Context, id, queue, text string) (*queuepb.PushResponse, error) {
-	return retry(ctx, c, func(ctx context.Context, node queuepb.QueueClient) (*queuepb.PushResponse, error) {
+	return retry(ctx, c, time.Now(), func(ctx context.Context, node queuepb.QueueClient) (*queuepb.PushResponse, error) {
 		return node.Push(ctx, &queuepb.PushRequest{Id: id, Queue: queue, Text: text})
 	})
 }
 
-// pop removes the oldest text of a queue. All attempts have the same id, so a lost reply loses no text.
-func (c *client) pop(ctx context.Context, id, queue string) (*queuepb.PopResponse, error) {
-	return retry(ctx, c, func(ctx context.Context, node queuepb.QueueClient) (*queuepb.PopResponse, error) {
-		return node.Pop(ctx, &queuepb.PopRequest{Id: id, Queue: queue})
+// pop removes the oldest text of a queue. All attempts have the same id, so a lost reply loses no text. Each
+// attempt waits for the time that is left.
+func (c *client) pop(ctx context.Context, id, queue string, wait time.Duration) (*queuepb.PopResponse, error) {
+	until := time.Now().Add(wait)
+	return retry(ctx, c, until, func(ctx context.Context, node queuepb.QueueClient) (*queuepb.PopResponse, error) {
+		return node.Pop(ctx, &queuepb.PopRequest{Id: id, Queue: queue, Wait: durationpb.New(max(time.Until(until), 0))})
 	})
 }
 
 func (c *client) leader(ctx context.Context) (*queuepb.LeaderResponse, error) {
-	return retry(ctx, c, func(ctx context.Context, node queuepb.QueueClient) (*queuepb.LeaderResponse, error) {
+	return retry(ctx, c, time.Now(), func(ctx context.Context, node queuepb.QueueClient) (*queuepb.LeaderResponse, error) {
 		return node.Leader(ctx, &queuepb.LeaderRequest{})
 	})
 }
 
-// retry makes an idempotent call on one node after the other, until a node answers it or ctx ends.
-func retry[R any](ctx context.Context, c *client, call func(context.Context, queuepb.QueueClient) (R, error)) (R, error) {
+// retry makes an idempotent call on one node after the other, until a node answers it or ctx ends. The node may
+// let the call wait until a time.
+func retry[R any](ctx context.Context, c *client, until time.Time, call func(context.Context, queuepb.QueueClient) (R, error)) (R, error) {
 	for i := c.current.Load(); ; i = (i + 1) % int64(len(c.conns)) {
-		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
+		attempt, cancel := context.WithTimeout(ctx, max(time.Until(until), 0)+attemptTimeout)
 		response, err := call(attempt, queuepb.NewQueueClient(c.conns[i]))
 		cancel()
 		if !isRetryable(err) {

@@ -8,10 +8,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -141,13 +143,67 @@ func TestCluster_LeaderIsKilled_EachCallTakesEffectOnce(t *testing.T) {
 	}
 	// The second failover needs the node that was restarted.
 	popped := c.callWhileLeaderDies(count, func(ctx context.Context, c *client, _ int64) (Item, error) {
-		response, err := c.pop(ctx, rand.Text(), "mail")
+		response, err := c.pop(ctx, rand.Text(), "mail", 0)
 		return Item{response.GetNumber(), response.GetText()}, err
 	})
 	if !maps.Equal(popped, pushed) {
 		t.Errorf("pushed %v\npopped %v", pushed, popped)
 	}
-	if extra, err := c.client(0).pop(testkit.Context(t), rand.Text(), "mail"); status.Code(err) != codes.NotFound {
+	if extra, err := c.client(0).pop(testkit.Context(t), rand.Text(), "mail", 0); status.Code(err) != codes.NotFound {
 		t.Errorf("after all texts were popped: got %v, %v", extra, err)
+	}
+}
+
+// A node that stops must end the calls that wait on it, or it would not exit before their wait has run out.
+func TestCluster_WaitingPop_FailsOver(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("it needs SIGTERM")
+	}
+	c := startCluster(t)
+	for i, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM} {
+		ctx, leader := testkit.Context(t), c.leader()
+		attempts := make(chan struct{}, 1)
+		waiter := c.client(leader, grpc.WithUnaryInterceptor(func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+			select {
+			case attempts <- struct{}{}:
+			default:
+			}
+			return invoke(ctx, method, request, reply, conn, options...)
+		}))
+		producer := c.client(leader)
+		push := func(queue string) {
+			if _, err := producer.push(ctx, rand.Text(), queue, signal.String()); err != nil {
+				t.Error(err)
+			}
+		}
+		// Pushes to another queue give an attempt the time to arrive, and must not end its wait.
+		awaitAttempt := func() {
+			select {
+			case <-attempts:
+			case <-ctx.Done():
+				t.Errorf("%v: the client has made no further attempt", signal)
+			}
+			for range 10 {
+				push("other")
+			}
+		}
+		var waiting sync.WaitGroup
+		waiting.Go(func() {
+			got, err := waiter.pop(ctx, rand.Text(), "mail", 10*testkit.Timeout)
+			if got.GetNumber() != int64(i+1) || got.GetText() != signal.String() {
+				t.Errorf("%v: got %v, %v", signal, got, err)
+			}
+		})
+		awaitAttempt()
+		if err := c.processes[leader].Process.Signal(signal); err != nil {
+			t.Error(err)
+		}
+		if err := c.processes[leader].Wait(); err != nil && signal == syscall.SIGTERM {
+			t.Errorf("the node has not stopped cleanly: %v", err)
+		}
+		awaitAttempt()
+		push("mail")
+		waiting.Wait()
+		c.start(leader)
 	}
 }

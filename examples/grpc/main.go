@@ -23,7 +23,7 @@ import (
 var errUsage = errors.New(`usage:
   queue serve -nodes ADDRS -addr ADDR -data DIR
   queue push -nodes ADDRS [-id ID] QUEUE TEXT
-  queue pop -nodes ADDRS [-id ID] QUEUE
+  queue pop -nodes ADDRS [-id ID] [-wait DURATION] QUEUE
   queue leader -nodes ADDRS`)
 
 func main() {
@@ -65,6 +65,7 @@ func runClient(ctx context.Context, command string, args []string) error {
 	flags := flag.NewFlagSet(command, flag.ExitOnError)
 	nodes := flags.String("nodes", "", "comma-separated addresses of all nodes")
 	id := flags.String("id", rand.Text(), "id of the call; a call that is repeated under its id takes effect once")
+	wait := flags.Duration("wait", 0, "how long pop waits for a text")
 	_ = flags.Parse(args) // it exits after an error
 	if *nodes == "" {
 		return errUsage
@@ -74,7 +75,7 @@ func runClient(ctx context.Context, command string, args []string) error {
 		return err
 	}
 	defer c.close()
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, *wait+time.Minute)
 	defer cancel()
 
 	switch {
@@ -85,7 +86,7 @@ func runClient(ctx context.Context, command string, args []string) error {
 		}
 		fmt.Println(pushed.Number)
 	case command == "pop" && flags.NArg() == 1:
-		popped, err := c.pop(ctx, *id, flags.Arg(0))
+		popped, err := c.pop(ctx, *id, flags.Arg(0), *wait)
 		if err != nil {
 			return err
 		}

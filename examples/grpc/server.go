@@ -59,7 +59,7 @@ func (s *queueServer) Push(ctx context.Context, r *queuepb.PushRequest) (*queuep
 
 // Pop implements queuepb.QueueServer.
 func (s *queueServer) Pop(ctx context.Context, r *queuepb.PopRequest) (*queuepb.PopResponse, error) {
-	item, err := quorate.Do(ctx, s.node, Pop{Queue: r.Queue}, quorate.Once(quorate.CallID(r.Id)))
+	item, err := quorate.Do(ctx, s.node, Pop{Queue: r.Queue}, quorate.Once(quorate.CallID(r.Id)), quorate.Wait(r.Wait.AsDuration()))
 	if err != nil {
 		return nil, statusOf(err, r.Id)
 	}

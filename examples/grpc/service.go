@@ -37,7 +37,7 @@ type Item struct {
 	Text   string
 }
 
-// Pop removes the oldest text of a queue.
+// Pop removes the oldest text of a queue. With quorate.Wait, it runs again when the empty queue changes.
 type Pop struct{ Queue string }
 
 // Apply implements quorate.Command.
@@ -46,5 +46,5 @@ func (p Pop) Apply(tx *quorate.Tx) (Item, error) {
 		texts.Delete(tx, key)
 		return Item{key.Number, text}, nil
 	}
-	return Item{}, errEmpty
+	return Item{}, quorate.Blocked(errEmpty)
 }

@@ -9,6 +9,7 @@ package queuepb
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -127,9 +128,11 @@ func (x *PushResponse) GetNumber() int64 {
 }
 
 type PopRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Queue         string                 `protobuf:"bytes,2,opt,name=queue,proto3" json:"queue,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Queue string                 `protobuf:"bytes,2,opt,name=queue,proto3" json:"queue,omitempty"`
+	// How long to wait for a text, up to 20 minutes. Callers are served in the order in which they began to wait.
+	Wait          *durationpb.Duration `protobuf:"bytes,3,opt,name=wait,proto3" json:"wait,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -176,6 +179,13 @@ func (x *PopRequest) GetQueue() string {
 		return x.Queue
 	}
 	return ""
+}
+
+func (x *PopRequest) GetWait() *durationpb.Duration {
+	if x != nil {
+		return x.Wait
+	}
+	return nil
 }
 
 type PopResponse struct {
@@ -314,17 +324,18 @@ var File_queue_proto protoreflect.FileDescriptor
 
 const file_queue_proto_rawDesc = "" +
 	"\n" +
-	"\vqueue.proto\x12\bqueue.v1\"G\n" +
+	"\vqueue.proto\x12\bqueue.v1\x1a\x1egoogle/protobuf/duration.proto\"G\n" +
 	"\vPushRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05queue\x18\x02 \x01(\tR\x05queue\x12\x12\n" +
 	"\x04text\x18\x03 \x01(\tR\x04text\"&\n" +
 	"\fPushResponse\x12\x16\n" +
-	"\x06number\x18\x01 \x01(\x03R\x06number\"2\n" +
+	"\x06number\x18\x01 \x01(\x03R\x06number\"a\n" +
 	"\n" +
 	"PopRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
-	"\x05queue\x18\x02 \x01(\tR\x05queue\"9\n" +
+	"\x05queue\x18\x02 \x01(\tR\x05queue\x12-\n" +
+	"\x04wait\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x04wait\"9\n" +
 	"\vPopResponse\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x03R\x06number\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\"\x0f\n" +
@@ -350,25 +361,27 @@ func file_queue_proto_rawDescGZIP() []byte {
 
 var file_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_queue_proto_goTypes = []any{
-	(*PushRequest)(nil),    // 0: queue.v1.PushRequest
-	(*PushResponse)(nil),   // 1: queue.v1.PushResponse
-	(*PopRequest)(nil),     // 2: queue.v1.PopRequest
-	(*PopResponse)(nil),    // 3: queue.v1.PopResponse
-	(*LeaderRequest)(nil),  // 4: queue.v1.LeaderRequest
-	(*LeaderResponse)(nil), // 5: queue.v1.LeaderResponse
+	(*PushRequest)(nil),         // 0: queue.v1.PushRequest
+	(*PushResponse)(nil),        // 1: queue.v1.PushResponse
+	(*PopRequest)(nil),          // 2: queue.v1.PopRequest
+	(*PopResponse)(nil),         // 3: queue.v1.PopResponse
+	(*LeaderRequest)(nil),       // 4: queue.v1.LeaderRequest
+	(*LeaderResponse)(nil),      // 5: queue.v1.LeaderResponse
+	(*durationpb.Duration)(nil), // 6: google.protobuf.Duration
 }
 var file_queue_proto_depIdxs = []int32{
-	0, // 0: queue.v1.Queue.Push:input_type -> queue.v1.PushRequest
-	2, // 1: queue.v1.Queue.Pop:input_type -> queue.v1.PopRequest
-	4, // 2: queue.v1.Queue.Leader:input_type -> queue.v1.LeaderRequest
-	1, // 3: queue.v1.Queue.Push:output_type -> queue.v1.PushResponse
-	3, // 4: queue.v1.Queue.Pop:output_type -> queue.v1.PopResponse
-	5, // 5: queue.v1.Queue.Leader:output_type -> queue.v1.LeaderResponse
-	3, // [3:6] is the sub-list for method output_type
-	0, // [0:3] is the sub-list for method input_type
-	0, // [0:0] is the sub-list for extension type_name
-	0, // [0:0] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	6, // 0: queue.v1.PopRequest.wait:type_name -> google.protobuf.Duration
+	0, // 1: queue.v1.Queue.Push:input_type -> queue.v1.PushRequest
+	2, // 2: queue.v1.Queue.Pop:input_type -> queue.v1.PopRequest
+	4, // 3: queue.v1.Queue.Leader:input_type -> queue.v1.LeaderRequest
+	1, // 4: queue.v1.Queue.Push:output_type -> queue.v1.PushResponse
+	3, // 5: queue.v1.Queue.Pop:output_type -> queue.v1.PopResponse
+	5, // 6: queue.v1.Queue.Leader:output_type -> queue.v1.LeaderResponse
+	4, // [4:7] is the sub-list for method output_type
+	1, // [1:4] is the sub-list for method input_type
+	1, // [1:1] is the sub-list for extension type_name
+	1, // [1:1] is the sub-list for extension extendee
+	0, // [0:1] is the sub-list for field type_name
 }
 
 func init() { file_queue_proto_init() }

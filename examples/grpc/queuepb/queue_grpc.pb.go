@@ -35,7 +35,7 @@ const (
 type QueueClient interface {
 	// Push appends a text to a queue.
 	Push(ctx context.Context, in *PushRequest, opts ...grpc.CallOption) (*PushResponse, error)
-	// Pop removes the oldest text of a queue. It fails with NOT_FOUND if there is none.
+	// Pop removes the oldest text of a queue. It fails with NOT_FOUND if there is none until the wait has run out.
 	Pop(ctx context.Context, in *PopRequest, opts ...grpc.CallOption) (*PopResponse, error)
 	// Leader names the leader, as far as the node knows.
 	Leader(ctx context.Context, in *LeaderRequest, opts ...grpc.CallOption) (*LeaderResponse, error)
@@ -90,7 +90,7 @@ func (c *queueClient) Leader(ctx context.Context, in *LeaderRequest, opts ...grp
 type QueueServer interface {
 	// Push appends a text to a queue.
 	Push(context.Context, *PushRequest) (*PushResponse, error)
-	// Pop removes the oldest text of a queue. It fails with NOT_FOUND if there is none.
+	// Pop removes the oldest text of a queue. It fails with NOT_FOUND if there is none until the wait has run out.
 	Pop(context.Context, *PopRequest) (*PopResponse, error)
 	// Leader names the leader, as far as the node knows.
 	Leader(context.Context, *LeaderRequest) (*LeaderResponse, error)
