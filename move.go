@@ -23,6 +23,8 @@ type move struct {
 	// back returns the key in the state that a row of the new table had, nil if it cannot have had one. back
 	// itself is nil if that is not known.
 	back func(view *View, newKey []byte) []byte
+	// keepsKeys is true for a Rename.
+	keepsKeys bool
 }
 
 // Move declares that the rows of a table go to a new table with another key. List it in Define instead of both
@@ -59,7 +61,7 @@ func Move[OldKey, Old, K, V any](from Table[OldKey, Old], to Table[K, V], conver
 
 // Rename is Move for two Tables, or two Counters, of the same types.
 func Rename(from, to Part) Part {
-	m := &move{from: tableOf(from), to: tableOf(to)}
+	m := &move{from: tableOf(from), to: tableOf(to), keepsKeys: true}
 	if m.from == nil || m.to == nil {
 		return &move{err: errors.New("quorate.Rename needs two tables from quorate.NewTable or quorate.NewCounters")}
 	}
