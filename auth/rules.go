@@ -36,7 +36,10 @@ func (u *Users) resolve(rule string, hashes []string) ([]string, error) {
 	case "+", "-":
 		return u.resolveOperation(sign, strings.ToLower(name))
 	case "~", "%":
-		_, pattern, _ := strings.Cut(rule, "~")
+		access, pattern, _ := strings.Cut(rule, "~")
+		if rules := u.tableRules(access, pattern); len(rules) > 0 {
+			return rules, nil
+		}
 		if table, ok := acl.TableOf(pattern); ok && !internal.HasTable(u.node.Service(), table) {
 			return nil, invalid("the service has no such table")
 		} else if !ok && pattern != "*" && !internal.HasTable(u.node.Service(), acl.KeyTable) {
@@ -44,6 +47,21 @@ func (u *Users) resolve(rule string, hashes []string) ([]string, error) {
 		}
 	}
 	return []string{rule}, nil
+}
+
+// tableRules returns a rule for each table that a pattern such as table(lease.*) matches now.
+func (u *Users) tableRules(access, pattern string) (rules []string) {
+	name, isTable := acl.TableOf(pattern)
+	prefix, isPrefix := strings.CutSuffix(name, "*")
+	if !isTable || !isPrefix {
+		return nil
+	}
+	for _, table := range internal.Tables(u.node.Service()) {
+		if strings.HasPrefix(table, prefix) {
+			rules = append(rules, access+"~table("+table+")")
+		}
+	}
+	return rules
 }
 
 func (u *Users) resolveOperation(sign, name string) (rules []string, err error) {
