@@ -28,7 +28,7 @@ const (
 // A wait must end while its call may still be retried.
 const _ = uint64(callTimeMax - quorate.WaitMax - time.Minute)
 
-var errWithdrawn = quorate.Errorf(quorate.CodeUnavailable, "the caller has stopped waiting")
+var errWithdrawn = quorate.Errorf(quorate.CodeUnavailable, "the wait was interrupted")
 
 // executeWaiting is execute for one call that may wait.
 func (r *Replica) executeWaiting(ctx context.Context, calls []quorate.Call) (replies []quorate.Reply) {
