@@ -1,0 +1,93 @@
+package lease
+
+import (
+	"time"
+
+	"github.com/quorate/quorate"
+)
+
+// Sessions expire by a clock of their own, which counts ticks. A tick is a row with a TTL, so it is never shorter than
+// that, whatever the wall clocks say. The next tick begins only with a commit, so an outage of any length is one tick.
+// The clock stands still while there is no session.
+
+const (
+	tickLength = 500 * time.Millisecond
+	// A tick that ends more than outageMin late is extended by outageGrace, in which clients find the cluster again.
+	outageMin   = time.Second
+	outageGrace = 2 * time.Second
+	// partsPerRun is after how many sessions and parts a run of expire ends, so that it takes a few milliseconds.
+	partsPerRun = 256
+)
+
+// reading is the state of the clock.
+type reading struct {
+	Tick int64
+	// Ends is the time of day at which the tick should end; zero while the clock stands still. It only detects outages.
+	Ends time.Time
+}
+
+// deadlineKey is a session under the tick with which it expires.
+type deadlineKey struct {
+	Tick    int64
+	Session ID
+}
+
+// clock and currentTick have one row each. That of currentTick expires with the tick.
+var (
+	clock       = quorate.NewTable[string, reading]("lease.clock")
+	currentTick = quorate.NewTable[string, bool]("lease.tick")
+	deadlines   = quorate.NewTable[deadlineKey, bool]("lease.deadlines")
+)
+
+// deadlineAfter returns the first tick that begins at least a TTL from now. The current one may be about to end.
+func deadlineAfter(tx *quorate.Tx, ttl time.Duration) int64 {
+	now, _ := clock.Get(tx, "")
+	return now.Tick + 1 + int64((ttl+tickLength-1)/tickLength)
+}
+
+// expire is the trigger that advances the clock and ends the sessions that are due. If it leaves some, it runs again,
+// because it has deleted deadlines that it had read.
+func expire(tx *quorate.Tx) error {
+	tick := advanceClock(tx)
+	work := 0
+	for due := range deadlines.Keys(tx, quorate.Before(deadlineKey{Tick: tick + 1})) {
+		s, _ := sessions.Get(tx, due.Session)
+		s.Deadline = due.Tick
+		endSession(tx, due.Session, s)
+		work += 1 + s.Parts
+		if work >= partsPerRun {
+			break
+		}
+	}
+	return nil
+}
+
+// advanceClock begins the next tick if the current one has ended, and returns the tick.
+func advanceClock(tx *quorate.Tx) int64 {
+	now, _ := clock.Get(tx, "")
+	if _, running := currentTick.Get(tx, ""); running {
+		return now.Tick
+	}
+	switch {
+	case !anySession(tx) && now.Ends.IsZero():
+		return now.Tick
+	case !anySession(tx):
+		clock.Put(tx, "", reading{Tick: now.Tick})
+		return now.Tick
+	case !now.Ends.IsZero() && tx.Now().Sub(now.Ends) > outageMin:
+		now.Ends = tx.Now().Add(outageGrace)
+	default:
+		now.Tick++
+		now.Ends = tx.Now().Add(tickLength)
+	}
+	clock.Put(tx, "", now)
+	currentTick.PutWithExpiry(tx, "", true, now.Ends)
+	return now.Tick
+}
+
+func anySession(tx *quorate.Tx) bool {
+	for range sessions.Keys(tx) {
+		return true
+	}
+	return false
+}

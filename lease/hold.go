@@ -1,0 +1,199 @@
+package lease
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/quorate/quorate"
+)
+
+// Hold is a lock, a leadership or a place in a semaphore that a session has been granted. It must be released, even
+// after its context has ended: the session may have survived.
+type Hold struct {
+	session *Session
+	claim   Acquire
+	// uncertain is set if an Acquire of the claim may still be on its way.
+	uncertain bool
+	token     uint64
+	ctx       context.Context
+	cancel    context.CancelCauseFunc
+
+	// released is closed when the release has ended, with releaseErr.
+	releaseOnce sync.Once
+	released    chan struct{}
+	releaseErr  error
+}
+
+// Lock waits until the session holds a lock, or ctx or the session ends. It keeps its place in the queue through an
+// outage. Each call is a claim of its own, so the lock also excludes goroutines that share a session.
+func (s *Session) Lock(ctx context.Context, name string) (*Hold, error) {
+	return s.acquire(ctx, Acquire{Name: name})
+}
+
+// TryLock is Lock, but fails with ErrHeld instead of joining the queue, and does not outlast an outage.
+func (s *Session) TryLock(ctx context.Context, name string) (*Hold, error) {
+	return s.acquire(ctx, Acquire{Name: name, Try: true})
+}
+
+// Campaign waits until the session is the leader of an election. It is Lock with a value for Observe, such as an address.
+func (s *Session) Campaign(ctx context.Context, name, value string) (*Hold, error) {
+	return s.acquire(ctx, Acquire{Name: name, Value: value})
+}
+
+// Semaphore is Lock for a lock that has up to limit holders at a time. While it is held with another limit, the error
+// has the code CodeConflict.
+func (s *Session) Semaphore(ctx context.Context, name string, limit int) (*Hold, error) {
+	claim := Acquire{Name: name, Limit: limit}
+	if err := claim.Validate(); err != nil { // in a call, 0 would become the default
+		return nil, err
+	}
+	return s.acquire(ctx, claim)
+}
+
+func (s *Session) acquire(ctx context.Context, claim Acquire) (*Hold, error) {
+	if err := cmp.Or(ctx.Err(), s.Err()); err != nil {
+		return nil, err
+	}
+	s.mu.Lock()
+	s.claims++
+	claim.Session, claim.Claim = s.id, s.claims
+	s.mu.Unlock()
+	h := &Hold{session: s, claim: claim, released: make(chan struct{})}
+	h.ctx, h.cancel = context.WithCancelCause(s.ctx)
+
+	// Without the deadline of ctx, which would end each wait a little early.
+	calls, stop := context.WithCancel(s.ctx)
+	defer stop()
+	defer context.AfterFunc(ctx, stop)()
+	err := h.join(calls)
+	joined := err == nil || h.uncertain
+	if err == nil {
+		err = h.await(calls)
+	}
+	if err == nil {
+		err = h.begin(calls)
+	}
+	if err == nil {
+		return h, nil
+	}
+	h.cancel(err)
+	if joined {
+		h.startRelease()
+	}
+	return nil, cmp.Or(ctx.Err(), s.Err(), err)
+}
+
+// join makes the claim.
+func (h *Hold) join(ctx context.Context) (err error) {
+	for {
+		h.token, err = quorate.Do(ctx, h.session.on, h.claim)
+		h.uncertain = h.uncertain || quorate.OutcomeUnknown(err)
+		if err == nil || h.claim.Try || !isTransient(err) || !sleep(ctx, retryPause) {
+			return err
+		}
+	}
+}
+
+// await waits until the claim has a token.
+func (h *Hold) await(ctx context.Context) (err error) {
+	for h.token == 0 {
+		h.token, err = quorate.Ask(ctx, h.session.on, Await{h.claim.Name, h.claim.Session, h.claim.Claim}, quorate.Wait(quorate.WaitMax))
+		if err != nil && !errors.Is(err, ErrHeld) && (!isTransient(err) || !sleep(ctx, retryPause)) {
+			return err
+		}
+	}
+	return nil
+}
+
+// begin registers a granted hold, once its session is known to be alive. After an outage that takes a renewal.
+func (h *Hold) begin(ctx context.Context) error {
+	s := h.session
+	for ctx.Err() == nil {
+		s.mu.Lock()
+		valid, renewed := s.isValid(), s.renewed
+		if valid {
+			s.holds[h] = struct{}{}
+			s.token = max(s.token, h.token)
+		}
+		s.mu.Unlock()
+		if valid {
+			return nil
+		}
+		select {
+		case <-renewed:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
+}
+
+// Token returns the fencing token. Send it with all that the holder does, and let the resource refuse a token that is
+// lower than one it has seen: a process that is paused acts before it looks at its context again.
+func (h *Hold) Token() uint64 { return h.token }
+
+// Context returns a context that ends before another claim can get the place of this one. Its cause is ErrLapsed, the
+// error of the session, or context.Canceled after Release.
+func (h *Hold) Context() context.Context { return holdContext{h.ctx, h.session} }
+
+// holdContext looks at the clock whenever it is asked. After a pause of the process, its timer may not have fired yet.
+type holdContext struct {
+	context.Context
+	session *Session
+}
+
+// Done implements context.Context.
+func (c holdContext) Done() <-chan struct{} {
+	c.session.endLapsedHolds()
+	return c.Context.Done()
+}
+
+// Err implements context.Context.
+func (c holdContext) Err() error {
+	c.session.endLapsedHolds()
+	return c.Context.Err()
+}
+
+// Release ends the context of the hold, and passes its place to the next claim. If ctx ends first, Release returns its
+// error, and the session keeps trying in the background.
+func (h *Hold) Release(ctx context.Context) error {
+	h.cancel(nil)
+	h.startRelease()
+	select {
+	case <-h.released:
+		return h.releaseErr
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// startRelease deletes the claim in the background. The end of the session does so too.
+func (h *Hold) startRelease() {
+	h.releaseOnce.Do(func() {
+		s := h.session
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.holds, h)
+		if s.ctx.Err() != nil {
+			close(h.released)
+			return
+		}
+		s.running.Go(h.release)
+	})
+}
+
+func (h *Hold) release() {
+	defer close(h.released)
+	s := h.session
+	for {
+		_, err := quorate.Do(s.ctx, s.on, Release{h.claim.Name, h.claim.Session, h.claim.Claim, h.uncertain})
+		if err == nil || !isTransient(err) {
+			h.releaseErr = err
+			return
+		}
+		if !sleep(s.ctx, retryPause) {
+			return
+		}
+	}
+}

@@ -1,0 +1,168 @@
+package lease
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/quorate/quorate"
+)
+
+const (
+	// renewalsPerTTL is how often a session is renewed within its TTL.
+	renewalsPerTTL = 3
+	// marginShare is the part of the TTL by which holds end early: for the drift of clocks, and for holders to stop.
+	marginShare = 20
+	// attemptMin and attemptMax bound the time for one renewal.
+	attemptMin, attemptMax = time.Second, 5 * time.Second
+	// retryPause is the pause after a call that the cluster could not serve.
+	retryPause = 100 * time.Millisecond
+)
+
+// ErrLapsed is the cause with which the context of a Hold ends if the session could not be renewed in time.
+var ErrLapsed = errors.New("the session was not renewed in time and may have expired")
+
+// Session is a session that this process keeps alive. It is safe for concurrent use, and must be closed.
+type Session struct {
+	id  ID
+	on  quorate.Executor
+	ttl time.Duration
+	// ctx ends with the session. It has the values of the context of Keep, and is the parent of all holds.
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+	running sync.WaitGroup // the renewals, and each release
+
+	// mu guards the fields below.
+	mu sync.Mutex
+	// validUntil is when the holds end, unless a renewal succeeds. lapse fires then.
+	validUntil time.Time
+	lapse      *time.Timer
+	// renewed is closed and replaced after each renewal.
+	renewed chan struct{}
+	holds   map[*Hold]struct{}
+	// claims counts the claims so far, and token is the newest one that was granted.
+	claims, token uint64
+}
+
+// Keep opens a session, and renews it until Close. A ttl of 0 is 10 s. ctx bounds only the opening, but its values,
+// such as the caller, apply to all calls of the session.
+//
+// The session keeps trying through an outage of any length. It ends when the cluster says that it has expired.
+func Keep(ctx context.Context, on quorate.Executor, ttl time.Duration) (*Session, error) {
+	if ttl == 0 {
+		ttl = 10 * time.Second
+	}
+	sent := time.Now()
+	id, err := quorate.Do(ctx, on, Open{TTL: ttl})
+	if err != nil {
+		return nil, err
+	}
+	s := &Session{id: id, on: on, ttl: ttl, renewed: make(chan struct{}), holds: make(map[*Hold]struct{})}
+	s.ctx, s.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
+	s.lapse = time.AfterFunc(ttl, s.endLapsedHolds)
+	s.noteRenewal(sent)
+	s.running.Go(func() { s.renewUntilEnd(sent) })
+	return s, nil
+}
+
+// ID returns the id of the session, for Attach.
+func (s *Session) ID() ID { return s.id }
+
+// Done returns a channel that is closed once the session is known to have ended.
+func (s *Session) Done() <-chan struct{} { return s.ctx.Done() }
+
+// Err returns nil until Done is closed. Then it returns ErrEnded, or the error with which a renewal was refused.
+func (s *Session) Err() error { return context.Cause(s.ctx) }
+
+// Close ends the contexts of all holds, and then the session, which releases its locks and deletes its rows. It tries
+// until ctx ends, or for 5 s. After an error the session expires instead.
+func (s *Session) Close(ctx context.Context) error {
+	s.mu.Lock() // no release starts from now on
+	s.cancel(ErrEnded)
+	s.mu.Unlock()
+	s.running.Wait()
+	call, cancel := context.WithCancel(context.WithoutCancel(s.ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+	_, err := quorate.Do(call, s.on, Close{s.id})
+	return err
+}
+
+// renewUntilEnd renews the session, whose last renewal was sent at a time.
+func (s *Session) renewUntilEnd(sent time.Time) {
+	defer s.lapse.Stop()
+	interval := s.ttl / renewalsPerTTL
+	for pause := interval - time.Since(sent); sleep(s.ctx, pause); {
+		sent = time.Now()
+		err := s.renew(min(max(interval, attemptMin), attemptMax))
+		switch {
+		case err == nil:
+			s.noteRenewal(sent)
+			pause = interval - time.Since(sent)
+		case isTransient(err):
+			pause = retryPause
+		default:
+			s.cancel(err)
+		}
+	}
+}
+
+func (s *Session) renew(timeout time.Duration) error {
+	s.mu.Lock()
+	token := s.token
+	s.mu.Unlock()
+	ctx, cancel := context.WithTimeout(s.ctx, timeout)
+	defer cancel()
+	_, err := quorate.Do(ctx, s.on, Renew{s.id, token})
+	return err
+}
+
+// noteRenewal takes the time at which a successful renewal was sent.
+func (s *Session) noteRenewal(sent time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.validUntil = sent.Add(s.ttl - s.ttl/marginShare)
+	s.lapse.Reset(time.Until(s.validUntil))
+	close(s.renewed)
+	s.renewed = make(chan struct{})
+}
+
+// isValid reports whether the session surely has not expired. s.mu must be held. The monotonic clock may stand still
+// while the machine sleeps, so the wall clock counts too.
+func (s *Session) isValid() bool {
+	now := time.Now()
+	return now.Before(s.validUntil) && now.Round(0).Before(s.validUntil.Round(0))
+}
+
+// endLapsedHolds ends the contexts of all holds, unless the session is valid.
+func (s *Session) endLapsedHolds() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.isValid() {
+		return
+	}
+	for h := range s.holds {
+		h.cancel(ErrLapsed)
+	}
+}
+
+// isTransient reports whether the cluster may serve a call later that has failed with err.
+func isTransient(err error) bool {
+	switch quorate.CodeOf(err) {
+	case quorate.CodeUnavailable, quorate.CodeOverloaded, quorate.CodeTooSlow, quorate.CodeInternal:
+		return true
+	}
+	return quorate.OutcomeUnknown(err)
+}
+
+// sleep waits for some time, and returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}

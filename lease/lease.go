@@ -1,0 +1,90 @@
+// Package lease has sessions that end when their process dies, and what is built on them: attached rows, a fair lock
+// with a fencing token, leader election and a semaphore. List Service in the Define of your service. Everything works
+// through a node and through a client.
+//
+//	session, err := lease.Keep(ctx, db, 10*time.Second)
+//	…
+//	defer session.Close(ctx)
+//
+//	hold, err := session.Lock(ctx, "report")
+//	…
+//	defer hold.Release(ctx)
+//	err = writeReport(hold.Context(), hold.Token())
+//
+// What it guarantees:
+//
+//   - A lock has one holder, and a semaphore no more than its limit. Claims are granted in the order in which they were
+//     committed, also across a change of the leader.
+//   - Each grant has a higher token than all before it, also after a restore.
+//   - The context of a Hold ends before the session can expire. It ends too if the holder cannot tell, as in an outage
+//     of the cluster that outlasts the TTL. Only a Close or Release that another caller sends, and a restore, take a lock
+//     away sooner.
+//   - A session lives for at least its TTL after a renewal was sent, and about half a second longer. Time in which the
+//     cluster does not commit is not counted, so an outage alone expires no session.
+//
+// The commands and queries are exported for callers that renew a session by themselves, and are those of HTTP, Redis
+// and the command line. The package uses only the public API of package quorate.
+package lease
+
+import (
+	"time"
+
+	"github.com/quorate/quorate"
+)
+
+// Limits. With them, the end of a session writes a few megabytes at most.
+const (
+	TTLMin        = time.Second
+	TTLMax        = 24 * time.Hour
+	PartsMax      = 1000    // claims and attached rows of one session
+	HoldersMax    = 1000    // limit of a semaphore
+	NameBytesMax  = 1 << 10 // name of a lock; key of an entry; table and key of an attached row
+	ValueBytesMax = 4 << 10 // value of a claim or an entry
+)
+
+// Errors of the operations.
+var (
+	ErrEnded = quorate.Errorf("session_ended", "the session has expired or was closed")
+	ErrHeld  = quorate.Errorf("held", "the lock is held by another claim")
+)
+
+// Service is the part to list in Define. All its tables and operations begin with "lease.".
+var Service = quorate.Define("lease",
+	numbers, clock, currentTick, sessions, deadlines, attachments, owners, locks, claims, queue, withdrawn, Entries,
+	quorate.Trigger("lease.expire", expire),
+	quorate.Write[Open]("LEASE.OPEN", "Open a session and return its id. It expires unless it is renewed within its TTL."),
+	quorate.Write[Renew]("LEASE.RENEW", "Renew a session and return its TTL."),
+	quorate.Write[Close]("LEASE.CLOSE", "End a session. That releases its locks and deletes its entries."),
+	quorate.Write[Acquire]("LEASE.ACQUIRE", "Claim a lock or a place in a semaphore. Return the fencing token, or 0 if the claim is queued."),
+	quorate.Read[Await]("LEASE.AWAIT", "Return the fencing token of a claim. It is blocked while the claim is queued."),
+	quorate.Write[Release]("LEASE.RELEASE", "Release a lock, or leave its queue."),
+	quorate.Read[Holders]("LEASE.HOLDERS", "Return the holders of a lock. With a version, it is blocked until they have changed."),
+	quorate.Write[Put]("LEASE.PUT", "Store an entry that is deleted when a session ends."),
+	quorate.Write[Delete]("LEASE.DELETE", "Delete an entry."),
+	quorate.Read[List]("LEASE.LIST", "Return one page of the entries with a prefix."),
+	quorate.Watch(Entries, "LEASE.WATCH", "Follow the entries."),
+)
+
+// numbers has one row: the newest result of nextNumber.
+var numbers = quorate.NewTable[string, uint64]("lease.numbers")
+
+// nextNumber returns an id, a ticket or a token. It is the revision if it can be, since that also rises across a restore.
+func nextNumber(tx *quorate.Tx) uint64 {
+	last, _ := numbers.Get(tx, "")
+	next := max(last+1, tx.Revision())
+	numbers.Put(tx, "", next)
+	return next
+}
+
+// checkSizes refuses a name or a value over its limit.
+func checkSizes(name, value string) error {
+	switch {
+	case name == "":
+		return quorate.Errorf(quorate.CodeInvalid, "the name or key is empty")
+	case len(name) > NameBytesMax:
+		return quorate.Errorf(quorate.CodeTooLarge, "a name or key of %d bytes is over the limit of %d", len(name), NameBytesMax)
+	case len(value) > ValueBytesMax:
+		return quorate.Errorf(quorate.CodeTooLarge, "a value of %d bytes is over the limit of %d", len(value), ValueBytesMax)
+	}
+	return nil
+}

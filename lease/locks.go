@@ -1,0 +1,240 @@
+package lease
+
+import (
+	"time"
+
+	"github.com/quorate/quorate"
+)
+
+// A lock and an election are a semaphore with the limit 1. The queue is in the state, and the command that frees a
+// place grants it to the next claim. So a hand-over is one commit, and wakes only the Await of that claim.
+
+// lock is a row of locks. It exists while the lock has a holder, and claims are queued only while Held is Limit.
+type lock struct {
+	Limit, Held int
+	// Version changes with the holders.
+	Version uint64
+}
+
+// claimKey identifies a claim.
+type claimKey struct {
+	Session ID
+	Name    string
+	Number  uint64
+}
+
+// claim is a row of claims.
+type claim struct {
+	// Ticket is its place in the queue. Token is 0 until it is granted.
+	Ticket, Token uint64
+	Value         string
+}
+
+// queueKey sorts the claims of a lock: the holders first, and then by ticket.
+type queueKey struct {
+	Name   string
+	Queued bool
+	Ticket uint64
+}
+
+var (
+	locks  = quorate.NewTable[string, lock]("lease.locks")
+	claims = quorate.NewTable[claimKey, claim]("lease.claims")
+	queue  = quorate.NewTable[queueKey, claimKey]("lease.queue")
+	// withdrawn has the claims that must not be made again. See Release.Final.
+	withdrawn = quorate.NewTable[claimKey, bool]("lease.withdrawn")
+)
+
+// withdrawnFor is how long a row of withdrawn lives: longer than any call is retried.
+const withdrawnFor = time.Hour
+
+// Acquire claims a lock, and returns the fencing token. That is 0 if the claim is queued: see Await. If the claim
+// exists, Acquire changes nothing, so it may be repeated.
+type Acquire struct {
+	Name    string `doc:"name of the lock"`
+	Session ID     `doc:"id of the session"`
+	Value   string `doc:"shown to others while the claim holds the lock, such as the address of a leader" default:""`
+	Limit   int    `doc:"how many may hold it at a time; the same in all its claims" default:"1"`
+	Claim   uint64 `doc:"tells several claims of one session apart" default:"0"`
+	Try     bool   `doc:"fail with the code held instead of joining the queue" default:"false"`
+}
+
+// Validate implements quorate.Validator.
+func (a Acquire) Validate() error {
+	if a.Limit < 1 || a.Limit > HoldersMax {
+		return quorate.Errorf(quorate.CodeInvalid, "the limit is %d, and must be from 1 to %d", a.Limit, HoldersMax)
+	}
+	return checkSizes(a.Name, a.Value)
+}
+
+// Apply implements quorate.Command.
+func (a Acquire) Apply(tx *quorate.Tx) (uint64, error) {
+	key := claimKey{a.Session, a.Name, a.Claim}
+	if c, exists := claims.Get(tx, key); exists {
+		return c.Token, nil
+	}
+	if err := addPart(tx, a.Session); err != nil {
+		return 0, err
+	}
+	_, refused := withdrawn.Get(tx, key)
+	l, used := locks.Get(tx, a.Name)
+	switch {
+	case refused:
+		return 0, quorate.Errorf(quorate.CodeConflict, "claim %d of session %d was released finally: use another number", a.Claim, a.Session)
+	case used && l.Limit != a.Limit:
+		return 0, quorate.Errorf(quorate.CodeConflict, "%.64q is held with the limit %d, and not %d", a.Name, l.Limit, a.Limit)
+	case a.Try && l.Held == a.Limit:
+		return 0, ErrHeld
+	}
+	c := claim{Ticket: nextNumber(tx), Value: a.Value}
+	if l.Held == a.Limit {
+		claims.Put(tx, key, c)
+		queue.Put(tx, queueKey{a.Name, true, c.Ticket}, key)
+		return 0, nil
+	}
+	c.Token = c.Ticket
+	grant(tx, key, c)
+	locks.Put(tx, a.Name, lock{Limit: a.Limit, Held: l.Held + 1, Version: c.Token})
+	return c.Token, nil
+}
+
+// grant stores a claim that has got its token.
+func grant(tx *quorate.Tx, key claimKey, c claim) {
+	claims.Put(tx, key, c)
+	queue.Put(tx, queueKey{key.Name, false, c.Ticket}, key)
+	s, _ := sessions.Get(tx, key.Session)
+	s.Token = c.Token
+	sessions.Put(tx, key.Session, s)
+}
+
+// Await returns the fencing token of a claim. While the claim is queued, it is blocked with ErrHeld: see quorate.Wait.
+// The claim keeps its place if the wait runs out.
+type Await struct {
+	Name    string `doc:"name of the lock"`
+	Session ID     `doc:"id of the session"`
+	Claim   uint64 `doc:"as in the claim" default:"0"`
+}
+
+// Validate implements quorate.Validator.
+func (a Await) Validate() error { return checkSizes(a.Name, "") }
+
+// Read implements quorate.Query.
+func (a Await) Read(view *quorate.View) (uint64, error) {
+	c, exists := claims.Get(view, claimKey{a.Session, a.Name, a.Claim})
+	switch {
+	case exists && c.Token == 0:
+		return 0, quorate.Blocked(ErrHeld)
+	case exists:
+		return c.Token, nil
+	}
+	if _, lives := sessions.Get(view, a.Session); !lives {
+		return 0, ErrEnded
+	}
+	return 0, quorate.Errorf(quorate.CodeNotFound, "session %d has no claim %d of %.64q", a.Session, a.Claim, a.Name)
+}
+
+// Release releases a lock, or leaves its queue. It reports whether the claim existed.
+type Release struct {
+	Name    string `doc:"name of the lock"`
+	Session ID     `doc:"id of the session"`
+	Claim   uint64 `doc:"as in the claim" default:"0"`
+	Final   bool   `doc:"refuse this claim from now on; for a claim of unknown outcome, which may still arrive" default:"false"`
+}
+
+// Validate implements quorate.Validator.
+func (r Release) Validate() error { return checkSizes(r.Name, "") }
+
+// Apply implements quorate.Command.
+func (r Release) Apply(tx *quorate.Tx) (bool, error) {
+	key := claimKey{r.Session, r.Name, r.Claim}
+	if _, lives := sessions.Get(tx, r.Session); lives && r.Final {
+		withdrawn.PutWithExpiry(tx, key, true, tx.Now().Add(withdrawnFor))
+	}
+	return release(tx, key), nil
+}
+
+// release deletes a claim, and passes its place on. It reports whether the claim existed.
+func release(tx *quorate.Tx, key claimKey) bool {
+	c, exists := claims.Get(tx, key)
+	if !exists {
+		return false
+	}
+	claims.Delete(tx, key)
+	queue.Delete(tx, queueKey{key.Name, c.Token == 0, c.Ticket})
+	removePart(tx, key.Session)
+	if c.Token != 0 {
+		passOn(tx, key.Name)
+	}
+	return true
+}
+
+// passOn gives a place that has become free to the first claim in the queue, if there is one.
+func passOn(tx *quorate.Tx, name string) {
+	l, _ := locks.Get(tx, name)
+	l.Held--
+	l.Version = nextNumber(tx)
+	for place, key := range queue.Range(tx, quorate.PrefixFields(queueKey{Name: name, Queued: true}, 2)) {
+		next, _ := claims.Get(tx, key)
+		next.Token = l.Version
+		queue.Delete(tx, place)
+		grant(tx, key, next)
+		l.Held++
+		break
+	}
+	if l.Held == 0 {
+		locks.Delete(tx, name)
+	} else {
+		locks.Put(tx, name, l)
+	}
+}
+
+// Holders returns the holders of a lock. If their version is still Seen, it is blocked: see quorate.Wait.
+type Holders struct {
+	Name string  `doc:"name of the lock"`
+	Seen *uint64 `doc:"version of an earlier result"`
+}
+
+// Roster is the result of Holders.
+type Roster struct {
+	Holders []Holder // in the order of their tokens
+	Version uint64   // 0 if there are none
+}
+
+// Holder is a claim that holds a lock.
+type Holder struct {
+	Session ID
+	Token   uint64
+	Value   string
+}
+
+var errUnchanged = quorate.Errorf("unchanged", "the holders have not changed")
+
+// Validate implements quorate.Validator.
+func (h Holders) Validate() error { return checkSizes(h.Name, "") }
+
+// Read implements quorate.Query.
+func (h Holders) Read(view *quorate.View) (Roster, error) {
+	l, _ := locks.Get(view, h.Name)
+	if h.Seen != nil && *h.Seen == l.Version {
+		return Roster{}, quorate.Blocked(errUnchanged)
+	}
+	return Roster{Holders: holdersOf(view, h.Name), Version: l.Version}, nil
+}
+
+func holdersOf(from quorate.Reader, name string) (holders []Holder) {
+	for _, key := range queue.Range(from, quorate.PrefixFields(queueKey{Name: name}, 2)) {
+		c, _ := claims.Get(from, key)
+		holders = append(holders, Holder{key.Session, c.Token, c.Value})
+	}
+	return holders
+}
+
+// Holds reports whether a token holds a lock. A command that checks it cannot be applied for an earlier holder.
+func Holds(from quorate.Reader, name string, token uint64) bool {
+	for _, holder := range holdersOf(from, name) {
+		if holder.Token == token {
+			return true
+		}
+	}
+	return false
+}
