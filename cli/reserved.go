@@ -20,7 +20,7 @@ func (p *program) addYielding(root *cobra.Command, kvCommands []*cobra.Command) 
 			p.yielded = append(p.yielded, " "+name+" ", " "+cmd.Name()+" ")
 		}
 	}
-	for _, cmd := range kvCommands {
+	for _, cmd := range slices.Concat(kvCommands, p.leaseCommands()) {
 		addReserved(root, cmd)
 	}
 }

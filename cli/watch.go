@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/engine"
 )
 
@@ -42,8 +43,12 @@ Tables: ` + strings.Join(tables, ", "),
 		Args:      cobra.MaximumNArgs(1),
 		ValidArgs: tables,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 && len(tables) == 1 {
+			switch {
+			case len(args) > 0:
+			case len(tables) == 1:
 				args = tables
+			case p.hasKV:
+				args = []string{acl.KeyTable}
 			}
 			if len(args) == 0 || !slices.Contains(tables, args[0]) {
 				return usage("name one of the tables that can be watched: %s", strings.Join(tables, ", "))

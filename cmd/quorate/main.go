@@ -1,10 +1,13 @@
-// Command quorate runs and uses a replicated service of keys, values and
-// counters.
+// Command quorate runs and uses a replicated service of keys, values, counters and locks.
 package main
 
 import (
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/cli"
 	"github.com/quorate/quorate/kv/redis"
+	"github.com/quorate/quorate/lease"
 )
 
-func main() { cli.Main(redis.Service, cli.Redis(redis.Table())) }
+var service = quorate.Define(redis.Service.Name(), redis.Service, lease.Service)
+
+func main() { cli.Main(service, cli.Redis(redis.Table())) }

@@ -1,0 +1,168 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"runtime"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/lease"
+)
+
+// Exit codes of lock for a command that cannot start, as in a shell.
+const (
+	exitCannotRun = 126
+	exitNoCommand = 127
+)
+
+// lockFlags is the flags of the command lock.
+type lockFlags struct {
+	nodes *clientFlags
+	ttl   positiveDuration
+	wait  positiveDuration
+	try   bool
+	limit int
+}
+
+// leaseCommands returns the commands of a service that includes package lease.
+func (p *program) leaseCommands() []*cobra.Command {
+	if !p.has("LEASE.OPEN", lease.Open{TTL: lease.TTLMin}) {
+		return nil
+	}
+	f := &lockFlags{nodes: p.newClientFlags(), ttl: positiveDuration(10 * time.Second)}
+	cmd := &cobra.Command{
+		Use:     "lock NAME [-- COMMAND [ARGUMENT...]]",
+		GroupID: groupClient,
+		Short:   "Run a command while holding a lock",
+		Long: `Wait for a lock, run a command, and release the lock when the command ends.
+The command finds the fencing token in $` + p.variable("lock-token") + `. Without a
+command, print the token and hold the lock until interrupted.
+
+The exit code is that of the command. It is 6 if the lock stays held by others,
+and 4 if the lock is lost: the command is then killed before anyone else can get
+the lock. An interrupt is passed on, and the lock is held until the command ends.`,
+		Example: "  " + p.name + " lock report -- ./make-report.sh\n  " + p.name + " lock uploads --limit 4 --wait 1m -- rsync -a in/ out/",
+		RunE: func(cmd *cobra.Command, words []string) error {
+			switch {
+			case len(words) == 0 || cmd.ArgsLenAtDash() == 0:
+				return missing(cmd, "NAME")
+			case f.try && (f.wait > 0 || f.limit != 1):
+				return usage("--try cannot be combined with --wait or --limit")
+			}
+			return p.runLock(cmd.Context(), f, words[0], words[1:])
+		},
+	}
+	flags := cmd.Flags()
+	flags.Var(&f.ttl, "ttl", "how long the lock outlives this process, and how long an outage may last before the command is killed")
+	flags.Var(&f.wait, "wait", "give up after waiting this long for the lock (default: no limit)")
+	flags.BoolVar(&f.try, "try", false, "give up immediately if the lock is held")
+	flags.IntVar(&f.limit, "limit", 1, "how many may hold the lock at a time")
+	f.nodes.addTo(cmd)
+	return []*cobra.Command{cmd}
+}
+
+// runLock holds a lock while a command runs, or until ctx ends if there is none.
+func (p *program) runLock(ctx context.Context, f *lockFlags, name string, command []string) error {
+	if len(command) > 0 {
+		if _, err := exec.LookPath(command[0]); err != nil { // before it waits for hours
+			return cannotStart(err)
+		}
+	}
+	s, err := f.nodes.open(ctx)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	opening, cancel := context.WithTimeout(s.ctx, f.nodes.timeout)
+	defer cancel()
+	session, err := lease.Keep(opening, s.client, time.Duration(f.ttl))
+	if err != nil {
+		return s.outcome(false, err) // a session that was opened after all expires
+	}
+	defer func() {
+		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), f.nodes.timeout)
+		defer cancel()
+		if err := session.Close(closing); err != nil {
+			fmt.Fprintf(p.log, "the lock could not be released, and expires by itself: %v\n", err)
+		}
+	}()
+	hold, err := f.acquire(ctx, session, name)
+	switch {
+	case ctx.Err() != nil:
+		return failed("interrupted")
+	case errors.Is(err, lease.ErrHeld), errors.Is(err, context.DeadlineExceeded) && f.wait > 0:
+		return &failure{problem: problem{Message: fmt.Sprintf("the lock %q is held by others", name), Code: lease.ErrHeld.Code}, exit: exitConflict}
+	case errors.Is(err, lease.ErrEnded):
+		return unavailable(false, "the session expired while waiting for the lock %q", name)
+	case quorate.CodeOf(err) == quorate.CodeConflict:
+		return &failure{problem: problem{Message: err.Error(), Code: lease.ErrHeld.Code}, exit: exitConflict}
+	case err != nil:
+		return s.outcome(false, err)
+	case len(command) > 0:
+		return p.runHolding(ctx, hold, command)
+	}
+	if _, err := fmt.Fprintln(p.out, hold.Token()); err != nil {
+		return printed(err)
+	}
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-hold.Context().Done():
+		return unavailable(false, "the lock is lost: %v", context.Cause(hold.Context()))
+	}
+}
+
+func (f *lockFlags) acquire(ctx context.Context, session *lease.Session, name string) (*lease.Hold, error) {
+	if f.try {
+		return session.TryLock(ctx, name)
+	}
+	if f.wait > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Duration(f.wait))
+		defer cancel()
+	}
+	return session.Semaphore(ctx, name, f.limit)
+}
+
+// runHolding runs a command. It passes on the end of interrupt, and kills the command when the hold ends.
+func (p *program) runHolding(interrupt context.Context, hold *lease.Hold, command []string) error {
+	runtime.LockOSThread() // on Linux, the command is killed with the thread that has started it
+	defer runtime.UnlockOSThread()
+	child := exec.CommandContext(hold.Context(), command[0], command[1:]...)
+	child.Stdin, child.Stdout, child.Stderr = p.in, p.out, p.log
+	child.Env = append(os.Environ(), p.variable("lock-token")+"="+strconv.FormatUint(hold.Token(), 10))
+	child.WaitDelay = time.Second // for output that its children keep open
+	input, isFile := p.in.(*os.File)
+	stop := superviseChild(child, isFile && isTerminal(input))
+	err := child.Start()
+	if err != nil && hold.Context().Err() == nil {
+		return cannotStart(err)
+	}
+	if err == nil {
+		defer context.AfterFunc(interrupt, stop)()
+		_ = child.Wait() // its state says how it has ended
+	}
+	if hold.Context().Err() != nil {
+		return unavailable(true, "the lock is lost, and the command was killed: %v", context.Cause(hold.Context()))
+	}
+	if code := exitCodeOf(child.ProcessState); code != exitOK {
+		return &failure{exit: code, logged: true}
+	}
+	return nil
+}
+
+func cannotStart(err error) *failure {
+	f := failed("start the command: %v", err)
+	f.exit = exitCannotRun
+	if errors.Is(err, exec.ErrNotFound) || errors.Is(err, os.ErrNotExist) {
+		f.exit = exitNoCommand
+	}
+	return f
+}
