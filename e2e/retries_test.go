@@ -32,6 +32,8 @@ func TestRetries_Guide(t *testing.T) {
 		output, err := cmd.StdoutPipe()
 		must(t, err)
 		must(t, cmd.Start())
+		_, err = fmt.Fscanln(output, new(string)) // the program has created its client
+		must(t, err)
 		stop = append(stop, func() string {
 			must(t, input.Close())
 			printed, err := io.ReadAll(output)

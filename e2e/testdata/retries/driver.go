@@ -37,6 +37,7 @@ func main() {
 			}
 		})
 	}
+	fmt.Println("started")
 	_, _ = io.ReadAll(os.Stdin)
 	stopped.Store(true)
 	running.Wait()

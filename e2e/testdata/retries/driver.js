@@ -13,6 +13,7 @@ async function run() {
 }
 
 const running = Array.from({ length: 8 }, run);
+console.log("started");
 process.stdin.resume().on("end", async () => {
   stopped = true;
   await Promise.all(running);
