@@ -1,0 +1,11 @@
+import js from "@eslint/js";
+import typescript from "typescript-eslint";
+
+export default [
+  js.configs.recommended,
+  ...typescript.configs.recommendedTypeChecked,
+  {
+    languageOptions: { parserOptions: { projectService: true } },
+    rules: { "no-undef": "off" }, // tsc checks names, and knows the globals of Node.js
+  },
+];
