@@ -26,11 +26,20 @@ type cluster struct {
 // startCluster starts nodes, with additional flags, and waits until all are ready.
 func startCluster(t testing.TB, flags ...string) *cluster {
 	t.Helper()
-	return startClusterBehind(t, func(_ int, peer string) string { return peer }, flags...)
+	return startClusterBehind(t, directly, flags...)
 }
+
+// directly makes the nodes reach each other at their own addresses.
+func directly(_ int, peer string) string { return peer }
 
 // startClusterBehind is startCluster with nodes that reach each other at the addresses that advertise returns.
 func startClusterBehind(t testing.TB, advertise func(i int, peer string) string, flags ...string) *cluster {
+	t.Helper()
+	return startClusterOf(t, binary, advertise, flags...)
+}
+
+// startClusterOf is startClusterBehind with the nodes of any program.
+func startClusterOf(t testing.TB, program string, advertise func(i int, peer string) string, flags ...string) *cluster {
 	t.Helper()
 	addrs := freeAddrs(t, 3*clusterSize)
 	peers := addrs[2*clusterSize:]
@@ -46,7 +55,7 @@ func startClusterBehind(t testing.TB, advertise func(i int, peer string) string,
 			"serve", "--data-dir", filepath.Join(dir, fmt.Sprint(i)), "--log-format", "text",
 			"--http", c.http[i], "--resp", c.resp[i], "--peer", peers[i], "--advertise", advertised[i], "--join", strings.Join(advertised, ","),
 		}, flags...)
-		c.nodes = append(c.nodes, newProcess(t, binary, args...))
+		c.nodes = append(c.nodes, newProcess(t, program, args...))
 		c.nodes[i].start()
 	}
 	for i := range c.nodes {

@@ -1,0 +1,139 @@
+//go:build unix
+
+package e2e
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/quorate/quorate/internal/test/testkit"
+)
+
+// buildTickets returns the program of examples/tickets. It skips the test below the soak size.
+func buildTickets(t *testing.T) string {
+	if !testkit.Soaking() {
+		t.Skip("it needs Python, Node.js and Java: run .ci/run languages jedis")
+	}
+	tickets := filepath.Join(t.TempDir(), "tickets")
+	mustRun(t, "..", "go", "build", "-o", tickets, "./examples/tickets")
+	return tickets
+}
+
+// takeInGo takes a ticket with the command line, which is independent of the programs under test.
+func takeInGo(t *testing.T, c *cluster, queue string, flags ...string) int64 {
+	t.Helper()
+	printed, err := output(t, ".", c.nodes[0].name, append([]string{"take", queue, "--addr", strings.Join(c.resp, ",")}, flags...)...)
+	must(t, err)
+	ticket, err := strconv.ParseInt(strings.TrimSpace(printed), 10, 64)
+	must(t, err)
+	return ticket
+}
+
+// TestLanguages_Failover lets each program of docs/LANGUAGES.md take tickets without a pause, while each node in turn is
+// killed or paused, and while all are down. The program must continue without that node, and get 1, 2, 3 and so on.
+func TestLanguages_Failover(t *testing.T) {
+	tickets := buildTickets(t)
+	for _, program := range ticketClients() {
+		t.Run(program.name, func(t *testing.T) {
+			t.Parallel()
+			c := startClusterOf(t, tickets, directly)
+			calls := startCalls(t, program.start(t, program.addrs(c)))
+			calls.await("all nodes")
+			forEachNode(c, func(i int, role string) {
+				c.nodes[i].kill()
+				calls.await("a killed " + role)
+				c.nodes[i].start()
+			})
+			forEachNode(c, func(i int, role string) {
+				must(t, c.nodes[i].cmd.Process.Signal(syscall.SIGSTOP))
+				calls.await("a paused " + role)
+				must(t, c.nodes[i].cmd.Process.Signal(syscall.SIGCONT))
+			})
+			for _, node := range c.nodes {
+				node.kill()
+			}
+			for _, node := range c.nodes {
+				node.start()
+			}
+			calls.await("a restart of all nodes")
+			last := calls.stop()
+			if next := takeInGo(t, c, "visa"); next != last+1 {
+				t.Errorf("the program got %d tickets, and the next one is %d", last, next)
+			}
+			t.Logf("%d tickets", last)
+		})
+	}
+}
+
+// forEachNode calls fail for the leader, for a follower and for the remaining node, each time with all nodes ready.
+func forEachNode(c *cluster, fail func(i int, role string)) {
+	remaining := []int{0, 1, 2}
+	for len(remaining) > 0 {
+		for i := range c.nodes {
+			c.waitReady(i)
+		}
+		leader := c.leader()
+		victim, role := remaining[0], "follower"
+		switch {
+		case len(remaining) == clusterSize, len(remaining) == 1 && victim == leader:
+			victim, role = leader, "leader"
+		case victim == leader:
+			victim = remaining[1]
+		}
+		fail(victim, role)
+		remaining = slices.DeleteFunc(remaining, func(i int) bool { return i == victim })
+	}
+}
+
+// calls takes tickets of the queue visa, one after another, and checks that each follows the one before.
+type calls struct {
+	t       *testing.T
+	last    atomic.Int64
+	stopped atomic.Bool
+	running sync.WaitGroup
+}
+
+func startCalls(t *testing.T, k *taker) *calls {
+	c := &calls{t: t}
+	c.running.Go(func() {
+		for !c.stopped.Load() {
+			want := c.last.Load() + 1
+			if got, err := k.take("visa"); got != want {
+				t.Errorf("got ticket %d, want %d: %v", got, want, err)
+				return
+			}
+			c.last.Store(want)
+		}
+	})
+	t.Cleanup(func() { c.stop() })
+	return c
+}
+
+// await waits for more tickets than can have been in flight.
+func (c *calls) await(when string) {
+	c.t.Helper()
+	want := c.last.Load() + 20
+	waitFor(c.t, 2*testkit.Timeout, "calls succeed with "+when, func() error {
+		if c.t.Failed() {
+			c.t.Fatalf("the program failed with %s", when)
+		}
+		if last := c.last.Load(); last < want {
+			return fmt.Errorf("ticket %d of %d", last, want)
+		}
+		return nil
+	})
+}
+
+// stop waits for the call in progress, and returns the last ticket.
+func (c *calls) stop() int64 {
+	c.stopped.Store(true)
+	c.running.Wait()
+	return c.last.Load()
+}
