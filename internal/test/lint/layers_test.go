@@ -16,6 +16,7 @@ const module = "github.com/quorate/quorate"
 var layers = map[string]int{
 	"internal/invariant":    -6,
 	"internal/jsonwire":     -6,
+	"internal/notation":     -6,
 	"internal/textfile":     -6,
 	"internal/gotype":       -5,
 	"internal/level":        -5,
