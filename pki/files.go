@@ -3,9 +3,12 @@ package pki
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"log/slog"
 	"time"
+
+	"github.com/quorate/quorate/internal/textfile"
 )
 
 // Files is a certificate and its key from a PKI of your own, in PEM files.
@@ -24,9 +27,16 @@ func OpenFiles(cert, key, ca string, log *slog.Logger) (*Files, error) {
 		names = append(names, ca)
 	}
 	files, err := newReloader(log, func(contents [][]byte) (fileContents, error) {
-		pair, err := tls.X509KeyPair(contents[0], contents[1])
+		texts := make([][]byte, len(contents))
+		for i, content := range contents {
+			texts[i] = textfile.PEM(content)
+			if block, _ := pem.Decode(texts[i]); block == nil {
+				return fileContents{}, fmt.Errorf("%s has no certificate or key in PEM format; %s", names[i], textfile.PEMAdvice)
+			}
+		}
+		pair, err := tls.X509KeyPair(texts[0], texts[1])
 		roots := x509.NewCertPool()
-		if err == nil && ca != "" && !roots.AppendCertsFromPEM(contents[2]) {
+		if err == nil && ca != "" && !roots.AppendCertsFromPEM(texts[2]) {
 			err = fmt.Errorf("%s has no certificate in PEM format", ca)
 		}
 		return fileContents{&pair, roots}, err

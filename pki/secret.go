@@ -1,7 +1,6 @@
 package pki
 
 import (
-	"bytes"
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -18,6 +17,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/textfile"
 )
 
 // A secret is one line. Its checksum refuses typos, and secrets that a person has made up:
@@ -69,11 +69,9 @@ func OpenSecret(name string, log *slog.Logger) (*Secret, error) {
 }
 
 func parseSecrets(contents [][]byte) (*derived, error) {
-	// Windows PowerShell redirects output as UTF-16, and editors add a byte order mark.
-	text := bytes.ReplaceAll(bytes.TrimPrefix(contents[0], []byte("\xff\xfe")), []byte{0}, nil)
 	d := &derived{peerRoots: x509.NewCertPool(), serverRoots: x509.NewCertPool()}
-	for i, line := range strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+	for i, line := range strings.Split(string(textfile.ASCII(contents[0])), "\n") {
+		if line == "" || line[0] == '#' {
 			continue
 		}
 		raw, err := hex.DecodeString(strings.TrimPrefix(line, secretPrefix))

@@ -6,12 +6,12 @@ import (
 	"math/rand/v2"
 	"os"
 	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/notation"
 )
 
 // Option configures CheckLinearizable.
@@ -65,14 +65,14 @@ func settingsOf(t testing.TB, options []Option) settings {
 		option(&e)
 	}
 	if text := os.Getenv(seedVariable); text != "" {
-		seed, err := strconv.ParseUint(text, 10, 64)
+		seed, err := notation.Uint(text)
 		if err != nil {
 			t.Fatalf("%s: %v", seedVariable, err)
 		}
 		e.seed = seed
 	}
 	if text := os.Getenv(forVariable); text != "" {
-		span, err := time.ParseDuration(text)
+		span, err := notation.Duration(text)
 		if err != nil {
 			t.Fatalf("%s: %v", forVariable, err)
 		}

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate/internal/shape"
+	"github.com/quorate/quorate/internal/textfile"
 )
 
 // schemaFormat is the version of the file of CheckSchema.
@@ -27,13 +28,13 @@ type schemaFile struct {
 // conflictMarker matches the lines that version control puts around a merge conflict.
 var conflictMarker = regexp.MustCompile(`(?m)^(<{7}|={7}|>{7})`)
 
-// readSchemaFile reads a file. Its white space, line endings and byte order mark do not matter.
+// readSchemaFile reads a file. Its white space, line endings and encoding do not matter.
 func readSchemaFile(path string) (schemaFile, error) {
-	content, err := os.ReadFile(path)
+	content, err := textfile.ReadFile(path)
 	if err != nil {
 		return schemaFile{}, fmt.Errorf("read the schema file: %w", err)
 	}
-	f, err := parseSchemaFile(bytes.TrimPrefix(content, []byte("\ufeff")))
+	f, err := parseSchemaFile(content)
 	if err != nil {
 		return schemaFile{}, fmt.Errorf("the schema file %s %w", path, err)
 	}
@@ -46,9 +47,6 @@ func parseSchemaFile(content []byte) (f schemaFile, err error) {
 	line := func(offset int) int { return 1 + bytes.Count(content[:offset], []byte("\n")) }
 	if len(bytes.TrimSpace(content)) == 0 {
 		return f, errors.New("is empty: " + restore)
-	}
-	if bytes.HasPrefix(content, []byte("\xff\xfe")) || bytes.HasPrefix(content, []byte("\xfe\xff")) {
-		return f, errors.New("is in UTF-16: save it as UTF-8")
 	}
 	if at := conflictMarker.FindIndex(content); at != nil {
 		return f, fmt.Errorf("has a merge conflict in line %d: take the file of the branch that is deployed, and run the test again", line(at[0]))

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/internal/test/wallets"
 	"github.com/quorate/quorate/quoratetest"
 )
@@ -129,6 +130,7 @@ func TestCheckSchema_FileAsSaved(t *testing.T) {
 	good := s.content()
 	for _, content := range []string{
 		"\ufeff" + good, strings.ReplaceAll(good, "\n", "\r\n"), strings.ReplaceAll(good, "\t", "  "), strings.Join(strings.Fields(good), ""),
+		string(testkit.Encodings(good)["UTF-16LE with BOM"]),
 	} {
 		s.save(content)
 		s.check("", wallets.Old)
@@ -138,7 +140,7 @@ func TestCheckSchema_FileAsSaved(t *testing.T) {
 	for content, want := range map[string]string{
 		"":                       "is empty",
 		"\ufeff\r\n":             "is empty",
-		"\xff\xfe{\x00":          "is in UTF-16",
+		"\xff\xfe{":              "is UTF-16LE, but ends inside a character",
 		"{}":                     "CheckSchema has not written it",
 		"null":                   "CheckSchema has not written it",
 		"[1]":                    "CheckSchema has not written it",

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"github.com/quorate/quorate/internal/textfile"
 )
 
 // sharedFiles are the sections of ~/.aws/config and ~/.aws/credentials, by their names in the first: "profile NAME"
@@ -34,7 +36,7 @@ func readSharedFiles() (sharedFiles, error) {
 // read the home directory, so only a file that was named can fail.
 func readSharedFile(variable, name string) (string, error) {
 	if file := os.Getenv(variable); file != "" {
-		text, err := os.ReadFile(file)
+		text, err := textfile.ReadFile(file)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return "", fmt.Errorf("read %s: %w", variable, err)
 		}
@@ -44,7 +46,7 @@ func readSharedFile(variable, name string) (string, error) {
 	if err != nil {
 		return "", nil
 	}
-	text, _ := os.ReadFile(filepath.Join(home, ".aws", name))
+	text, _ := textfile.ReadFile(filepath.Join(home, ".aws", name))
 	return string(text), nil
 }
 
@@ -55,7 +57,7 @@ func (f sharedFiles) parse(text, prefix string) {
 	var section map[string]string
 	var parent string // the last setting without a value, and a dot
 	var parentIndent int
-	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
+	for line := range strings.Lines(text) {
 		indent := len(line) - len(strings.TrimLeft(line, " \t"))
 		line = strings.TrimSpace(comment.ReplaceAllString(line, ""))
 		if header, ok := strings.CutPrefix(line, "["); ok {

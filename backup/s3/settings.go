@@ -16,6 +16,8 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"github.com/quorate/quorate/internal/textfile"
 )
 
 const (
@@ -154,8 +156,8 @@ func newTransport(caBundle string) (*http.Transport, error) {
 	if err != nil {
 		roots = x509.NewCertPool()
 	}
-	if !roots.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("read AWS_CA_BUNDLE: %s has no certificate in PEM", caBundle)
+	if !roots.AppendCertsFromPEM(textfile.PEM(pem)) {
+		return nil, fmt.Errorf("read AWS_CA_BUNDLE: %s has no certificate in PEM; %s", caBundle, textfile.PEMAdvice)
 	}
 	transport.TLSClientConfig = &tls.Config{RootCAs: roots}
 	return transport, nil
