@@ -16,8 +16,8 @@ import (
 )
 
 // MarshalJSON returns the canonical JSON of the value. Bytes are a string if they are valid UTF-8
-// and {"base64":"…"} otherwise. A float that JSON cannot represent is a string. A result of an
-// Executor is written as Shown returns it.
+// and {"base64":"…"} otherwise; for a key of a map, the text of that object is the name. A float that
+// JSON cannot represent is a string. A result of an Executor is written as Shown returns it.
 func (v Value) MarshalJSON() ([]byte, error) { return v.AppendJSON(nil) }
 
 // AppendJSON appends the result of MarshalJSON to dst.
@@ -112,8 +112,7 @@ func (v Value) appendJSONMap(dst []byte, flush func([]byte) ([]byte, error)) (_ 
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		// A name is always a string, even if it is not valid UTF-8.
-		if dst, err = jsonwire.AppendQuoted(dst, strings.ToValidUTF8(v.list[i].text, "\uFFFD")); err != nil {
+		if dst, err = jsonwire.AppendQuoted(dst, jsonwire.NameOfKey(v.list[i].text)); err != nil {
 			return nil, err
 		}
 		if dst, err = v.list[i+1].appendJSON(append(dst, ':'), flush); err == nil && flush != nil {

@@ -118,7 +118,7 @@ func TestValue_MarshalJSON_MapWithInvalidUTF8(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if text, err := json.Marshal(v); err != nil || string(text) != "{\"\uFFFD\":1}" {
+	if text, err := json.Marshal(v); err != nil || string(text) != `{"{\"base64\":\"/w==\"}":1}` {
 		t.Errorf("got %s %v", text, err)
 	}
 }

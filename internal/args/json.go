@@ -234,7 +234,7 @@ func (d *jsonDecoder) decodeMap(v reflect.Value, given map[string]json.RawMessag
 	v.Set(reflect.MakeMapWithSize(v.Type(), len(given)))
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		key, element := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
-		if err := d.setKey(key, name); err != nil {
+		if err := d.setKey(key, jsonwire.KeyOfName(name)); err != nil {
 			return fmt.Errorf("has the key %.40q, which is no %s", name, key.Type())
 		}
 		if v.MapIndex(key).IsValid() { // such as 1 and 01
