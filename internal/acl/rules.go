@@ -3,13 +3,13 @@ package acl
 import (
 	"errors"
 	"fmt"
-	"math"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/quorate/quorate/internal/notation"
 )
 
 const (
@@ -182,19 +182,24 @@ func rangeOf(pattern string) Range {
 	return Range{key, key + "\x00"}
 }
 
-// byteUnits are the units of the rule bytes. Each is 1024 of the one before.
+// byteUnits are the units in which the rule bytes is stored, and which every release reads. Each is 1024 of the one before.
 var byteUnits = []string{"", "KiB", "MiB", "GiB", "TiB"}
 
 func (u *User) setLimit(rule string) error {
 	name, value, _ := strings.Cut(rule, "=")
-	unit := strings.TrimLeft(value, "0123456789")
-	n, err := strconv.ParseInt(strings.TrimSuffix(value, unit), 10, 64)
-	shift := 10 * slices.IndexFunc(byteUnits, func(known string) bool { return strings.EqualFold(known, unit) })
-	switch {
-	case err == nil && name == "rate" && (unit == "/s" || unit == ""):
+	switch name {
+	case "rate":
+		n, err := notation.Int(strings.TrimSuffix(value, "/s"))
+		if err != nil || n < 0 {
+			return errUnknownRule
+		}
 		u.Rate = n
-	case err == nil && name == "bytes" && shift >= 0 && n <= math.MaxInt64>>shift:
-		u.Bytes = n << shift
+	case "bytes":
+		n, err := notation.Size(value)
+		if err != nil {
+			return fmt.Errorf("the rule bytes %w", err)
+		}
+		u.Bytes = n
 	default:
 		return errUnknownRule
 	}

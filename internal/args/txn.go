@@ -410,7 +410,9 @@ func (d *jsonDecoder) anyValue(raw json.RawMessage, depth int) (v values.Value, 
 		return values.Bool(raw[0] == 't'), nil
 	case jsonwire.IsNumber(raw):
 		return parseAnyNumber(raw)
-	case raw[0] == '[' && depth > 0:
+	case raw[0] == '[' && depth == 0:
+		return v, fmt.Errorf("has lists that are nested more than %d deep", valueDepthMax)
+	case raw[0] == '[':
 		elements, err := jsonwire.List(raw)
 		if err == nil {
 			err = d.count(len(elements))

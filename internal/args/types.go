@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate/internal/codec"
 	"github.com/quorate/quorate/internal/gotype"
 	"github.com/quorate/quorate/internal/jsonwire"
+	"github.com/quorate/quorate/internal/notation"
 	"github.com/quorate/quorate/values"
 )
 
@@ -360,7 +361,7 @@ var durationCodec = typeCodec{
 }
 
 func parseDuration(text []byte) ([]byte, error) {
-	d, err := time.ParseDuration(string(text))
+	d, err := notation.Duration(string(text))
 	if err != nil {
 		return nil, fmt.Errorf("is %.40q, not a duration such as 1m30s", text)
 	}
@@ -377,7 +378,10 @@ func timeCodec(t reflect.Type) typeCodec {
 		schema: Schema{"type", "string", "format", "date-time"},
 	}
 	c.fromText = func(text []byte) ([]byte, error) {
-		parsed, err := time.Parse(time.RFC3339Nano, string(text))
+		parsed, err := notation.Time(string(text))
+		if errors.Is(err, notation.ErrNoZone) {
+			return nil, fmt.Errorf("is %.40q, which %w", text, err)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("is %.40q, not a time such as 2006-01-02T15:04:05Z", text)
 		}

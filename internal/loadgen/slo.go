@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/quorate/quorate/internal/notation"
 )
 
 // objective is a bound of a metric: rate, errors, or a latency.
@@ -55,7 +57,7 @@ func parseObjective(text string) (o objective, ok bool) {
 			return o, false
 		}
 	}
-	d, err := time.ParseDuration(number + unit)
+	d, err := notation.Duration(number + unit)
 	o.bound = float64(d)
 	return o, err == nil && upper && d > 0
 }

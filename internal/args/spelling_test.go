@@ -1,0 +1,37 @@
+package args_test
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorate/quorate/internal/args"
+	"github.com/quorate/quorate/values"
+)
+
+func TestStructCodec_FromJSON_SpellingsOfPeople(t *testing.T) {
+	type fields struct {
+		After time.Duration
+		At    time.Time
+		Names map[string]int
+	}
+	codec, err := args.CodecOf(reflect.TypeFor[fields]())
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := fields{36 * time.Hour, time.Date(2026, 12, 21, 14, 3, 0, 0, time.UTC), map[string]int{"caf\xe8": 1, "caf\xe9": 2}}
+	names, err := values.Of(want.Names)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, _ := names.MarshalJSON()
+	var got fields
+	err = codec.ReadJSON(reflect.ValueOf(&got).Elem(), []byte(`{"after":"1d 12h","at":"2026-12-21 15:03+01","names":`+string(text)+`}`))
+	if err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	if _, err := codec.FromJSON("OP", []byte(`{"after":"1s","at":"2026-12-21 15:03"}`)); err == nil || !strings.Contains(err.Error(), "no time zone") {
+		t.Errorf("without a zone: %v", err)
+	}
+}
