@@ -7,6 +7,7 @@ package engine
 import (
 	"errors"
 	"iter"
+	"log/slog"
 	"time"
 
 	"github.com/quorate/quorate/internal/acl"
@@ -86,6 +87,8 @@ type ApplyContext struct {
 	ReadCaller bool
 	// Optimistic means that the transaction runs on a follower, and the leader will repeat its writes.
 	Optimistic bool
+	// Log is the log of the node, for commands. It is nil without a node.
+	Log *slog.Logger
 }
 
 // Raw is the inner part of a call: its encoded arguments and its session data.

@@ -3,6 +3,7 @@ package lua
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"strconv"
 	"strings"
@@ -22,6 +23,8 @@ type Script struct {
 	//	#!lua flags=no-writes,allow-stale
 	Writes, Flagged bool
 	proto           *lua.FunctionProto
+	// log is nil in the cache; see WithLog.
+	log *slog.Logger
 }
 
 const (

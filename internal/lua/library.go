@@ -8,8 +8,9 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/quorate/quorate"
 	lua "github.com/yuin/gopher-lua"
+
+	"github.com/quorate/quorate"
 )
 
 // library is the members of a table such as string, or of the table of globals. Their tables are
@@ -263,7 +264,7 @@ func log(l *lua.LState) int {
 		part := toString(l.Get(i))
 		text.WriteString(part[:min(len(part), logBytesMax)])
 	}
-	slog.Log(context.Background(), levels[level], "message of a script", "text", text.String())
+	r.log.Log(context.Background(), levels[level], "message of a script", "text", text.String())
 	return 0
 }
 

@@ -12,9 +12,11 @@
 package lua
 
 import (
+	"cmp"
 	"crypto/sha1"
 	"encoding/hex"
 	"errors"
+	"log/slog"
 	"regexp"
 	"strconv"
 	"strings"
@@ -40,12 +42,19 @@ type Error struct{ Text string }
 // Error implements error.
 func (e *Error) Error() string { return e.Text }
 
+// WithLog returns the script with a log for redis.log. Without one, its messages go to the default logger.
+func (s *Script) WithLog(log *slog.Logger) *Script {
+	logged := *s
+	logged.log = log
+	return &logged
+}
+
 // Run executes a script. The result is an integer, a string, none or a list of these. A status is a
 // map with the key ok, and an error that the script returned, one with the key err. Results of RESP3 are
 // booleans, numbers with fractions, and a map with the key set or map, which has a list of all members. An error of Run
 // is an *Error, ErrTime or ErrMemory.
 func (s *Script) Run(keys, args []string, call Call) (values.Value, error) {
-	r := newRun(call)
+	r := newRun(call, cmp.Or(s.log, slog.Default()))
 	l := lua.NewState(lua.Options{
 		SkipOpenLibs: true, CallStackSize: callDepthMax, MinimizeStackMemory: true,
 		RegistrySize: registrySize, RegistryMaxSize: registryMax, RegistryGrowStep: registrySize,

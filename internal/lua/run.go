@@ -2,6 +2,7 @@ package lua
 
 import (
 	"context"
+	"log/slog"
 	"math/rand/v2"
 	"runtime/metrics"
 	"time"
@@ -31,6 +32,7 @@ const (
 type run struct {
 	context.Context
 	call  Call
+	log   *slog.Logger
 	start time.Time
 	// checked is the time of the last check since start, and used the time that counts.
 	checked, used time.Duration
@@ -54,8 +56,8 @@ type run struct {
 	err error
 }
 
-func newRun(call Call) *run {
-	return &run{Context: context.Background(), call: call, start: time.Now(), heap: heapBytes(), random: newRandom48(rand.Int32())}
+func newRun(call Call, log *slog.Logger) *run {
+	return &run{Context: context.Background(), call: call, log: log, start: time.Now(), heap: heapBytes(), random: newRandom48(rand.Int32())}
 }
 
 // runOf returns the run of an interpreter.

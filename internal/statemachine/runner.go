@@ -178,7 +178,7 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 		r.refused = true
 		return quorate.Reply{Err: err}
 	}
-	at := engine.ApplyContext{Revision: r.revision(), Time: r.meta.Clock.Time, Offset: r.meta.Clock.Offset, NextExpiry: r.batch.ExpiryStats().NextExpiry}
+	at := engine.ApplyContext{Revision: r.revision(), Time: r.meta.Clock.Time, Offset: r.meta.Clock.Offset, NextExpiry: r.batch.ExpiryStats().NextExpiry, Log: r.machine.log}
 	user, err := actorOf(call).authorize(&at, r.users)
 	if err != nil {
 		return r.refuse(err)

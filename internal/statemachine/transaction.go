@@ -52,6 +52,7 @@ func (m *Machine) RunTransaction(view *storage.View, clock logtime.Time, actor A
 	at := ContextOf(view, 0)
 	at.Revision++
 	at.Optimistic = true
+	at.Log = m.log
 	user, err := actor.authorize(&at, m.usersOf(view))
 	if err != nil {
 		return nil, err

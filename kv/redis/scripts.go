@@ -65,7 +65,8 @@ func (e Eval) Apply(tx *quorate.Tx) (quorate.Value, error) {
 		return quorate.Value{}, quorate.Errorf(quorate.CodeInvalid, "Can not execute a script with write flag using *_ro command.")
 	}
 	readOnly = readOnly || !script.Writes
-	result, err := script.Run(e.Keys, e.Args, func(args [][]byte) respapi.Value { return callInScript(tx, args, readOnly) })
+	_, at := internal.StateOf(tx)
+	result, err := script.WithLog(at.Log).Run(e.Keys, e.Args, func(args [][]byte) respapi.Value { return callInScript(tx, args, readOnly) })
 	switch {
 	case errors.Is(err, lua.ErrTime):
 		err = quorate.Errorf(quorate.CodeTooSlow, "%v", err)
