@@ -13,7 +13,8 @@ type Put struct {
 	Value quorate.Value
 	// TTL is in milliseconds, at least 1. Without it, Until and KeepTTL, the key does not expire.
 	TTL *int64 `json:"ttl" unit:"ms" doc:"time to live"`
-	// Until deletes the key at once if it is not in the future.
+	// Until deletes the key at once if it is not in the future. A date in seconds, microseconds or nanoseconds
+	// is refused, here and in Expire and GetEx.
 	Until   *int64 `doc:"expiry in milliseconds since 1970, instead of ttl"`
 	NX      *bool  `json:"nx" doc:"only if the key does not exist"`
 	XX      *bool  `json:"xx" doc:"only if the key exists"`

@@ -84,7 +84,7 @@ func now(tx *quorate.Tx) unixMilli { return unixMilli(tx.Now().UnixMilli()) }
 // expiryOf returns the expiry that a ttl or an until sets. One of them is not nil.
 func expiryOf(tx *quorate.Tx, ttl, until *int64) (unixMilli, error) {
 	if until != nil {
-		return min(unixMilli(*until), unixMilli(unixMilliMax)), nil
+		return min(unixMilli(*until), unixMilli(unixMilliMax)), checkUnit(tx, *until)
 	}
 	if *ttl > math.MaxInt64-int64(now(tx)) {
 		return 0, quorate.Errorf(quorate.CodeOverflow, "a ttl of %d milliseconds is too large", *ttl)

@@ -66,7 +66,8 @@ func newReplayer(t *testing.T) *replayer {
 	return r
 }
 
-// replay replays an entry at some time after 1970. A call is its id or "-", its name and its arguments.
+// replay replays an entry at some time after 1970. A call is its id or "-", its name and its arguments,
+// where "_" is one that is left out.
 func (r *replayer) replay(at time.Duration, texts ...string) error {
 	var calls []quorate.Call
 	for _, text := range texts {
@@ -76,7 +77,11 @@ func (r *replayer) replay(at time.Duration, texts ...string) error {
 			wire.AckedBelow = 1
 		}
 		for _, word := range words[2:] {
-			wire.Args = append(wire.Args, []byte(word))
+			arg := []byte(word)
+			if word == "_" {
+				arg = nil
+			}
+			wire.Args = append(wire.Args, arg)
 		}
 		calls = append(calls, wire.Call())
 	}
@@ -125,6 +130,14 @@ func TestReplay_KVExpiresAtWholeMilliseconds(t *testing.T) {
 	r := newReplayer(t)
 	r.expect(t, 1, 1900*time.Microsecond, "- PUT k x 1")
 	r.expect(t, 2, 2100*time.Microsecond, "- CAS k xx")
+}
+
+// Today such an expiry is refused, but the old release has deleted the key.
+func TestReplay_KVExpiryInSeconds(t *testing.T) {
+	const now = 56 * 365 * 24 * time.Hour
+	r := newReplayer(t)
+	r.expect(t, 1, now, "- PUT k x")
+	r.expect(t, 0, now, "- EXPIRE k _ 1830000000")
 }
 
 func TestReplay_Flush(t *testing.T) {

@@ -117,7 +117,7 @@ func (r *replayer) run(old *quorate.Call) (result, error) {
 	if res.refused, err = r.entryFull(res.writes); res.refused || err != nil {
 		return res, err
 	}
-	at := engine.ApplyContext{Revision: revisionOf(r.index, r.position), Time: r.meta.Clock.Time, NextExpiry: r.batch.ExpiryStats().NextExpiry}
+	at := engine.ApplyContext{Revision: revisionOf(r.index, r.position), Time: r.meta.Clock.Time, NextExpiry: r.batch.ExpiryStats().NextExpiry, Replay: true}
 	r.state.revision = at.Revision
 	internal.ResetTx(&r.tx, r.service, &r.state, at)
 	if res.writes {

@@ -87,6 +87,8 @@ type ApplyContext struct {
 	ReadCaller bool
 	// Optimistic means that the transaction runs on a follower, and the leader will repeat its writes.
 	Optimistic bool
+	// Replay means that the command is from a log of release 92da7ba, which has accepted it.
+	Replay bool
 	// Log is the log of the node, for commands. It is nil without a node.
 	Log *slog.Logger
 }

@@ -3,8 +3,10 @@ package redis
 import (
 	"math"
 	"strconv"
+	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/notation"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/respapi"
 )
@@ -45,11 +47,24 @@ func expireCommand(name, command string, form expiry) respapi.Command {
 			}
 			made := [][]byte{args[0], strconv.AppendInt(nil, n*each, 10), nil}
 			if form.absolute {
-				made[1], made[2] = nil, made[1]
+				made[1], made[2] = nil, untilArg(n*each)
 			}
 			return call("EXPIRE", append(made, conditions...)...)
 		},
 	}
+}
+
+// untilArg returns the argument until for milliseconds since 1970. Redis takes any number at its word, and package kv
+// refuses one that looks like another unit. Those are in 1970 or after the latest expiry, so another number has the
+// same effect.
+func untilArg(ms int64) []byte {
+	switch notation.EpochUnit(ms) {
+	case time.Second:
+		ms = 1
+	case time.Microsecond, time.Nanosecond:
+		ms = math.MaxInt64
+	}
+	return strconv.AppendInt(nil, ms, 10)
 }
 
 // readConditions parses the options of EXPIRE: nx, xx, gt and lt.

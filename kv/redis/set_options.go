@@ -35,11 +35,11 @@ func (e expiry) args(command string) (ttl, until []byte, err error) {
 	if n <= 0 || n > math.MaxInt64/int64(e.unit) {
 		return nil, nil, errInvalidExpire(command)
 	}
-	made := strconv.AppendInt(nil, n*int64(e.unit), 10)
+	ms := n * int64(e.unit)
 	if e.absolute {
-		return nil, made, nil
+		return nil, untilArg(ms), nil
 	}
-	return made, nil, nil
+	return strconv.AppendInt(nil, ms, 10), nil, nil
 }
 
 // options are the options of SET and GETEX.
