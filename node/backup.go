@@ -172,6 +172,18 @@ func ReadBackupLineage(r io.Reader) (BackupInfo, []Ancestor, error) {
 // VerifyBackup reads a backup to its end and describes it. It returns an error if anything is missing,
 // damaged or added.
 func VerifyBackup(r io.Reader) (BackupInfo, error) {
+	source := &backupSource{backup: r}
+	info, err := verifyBackup(source)
+	if err == nil || source.err != nil || errors.Is(err, level.ErrNewer) {
+		return info, err
+	}
+	if damage := source.damage(); damage != "" {
+		err = fmt.Errorf("%w; %s", err, damage)
+	}
+	return info, err
+}
+
+func verifyBackup(r io.Reader) (BackupInfo, error) {
 	h, err := readBackupHeader(r)
 	if err != nil {
 		return BackupInfo{}, err

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"time"
+	"unicode/utf8"
 
 	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/statemachine"
@@ -201,6 +202,9 @@ func (c Config) check() error {
 		if err := checkAddress(addr); err != nil {
 			return fmt.Errorf("join address %q: %w", addr, err)
 		}
+	}
+	if !utf8.ValidString(c.Name) { // members tell each other their names in JSON
+		return fmt.Errorf("the name %q is not valid UTF-8", c.Name)
 	}
 	if c.Alone && c.hasOthers() {
 		return errors.New("--alone cannot be combined with other members in --join")

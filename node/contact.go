@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorate/quorate/internal/notation"
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/replica"
 	"github.com/quorate/quorate/internal/transport"
@@ -59,7 +60,7 @@ func (n *Node) watchMembers(ctx context.Context) error {
 				found = time.Now()
 			}
 			if time.Since(led) >= nextReport && !hasLeader {
-				log := n.config.Log.With("missing", strings.Join(n.presence.missing(), ", "), "since", led.Format(time.TimeOnly))
+				log := n.config.Log.With("missing", strings.Join(n.presence.missing(), ", "), "since", notation.FormatTime(led.Truncate(time.Second)))
 				if command := n.presence.advice(); command != "" {
 					log = log.With("if_lost_for_good", command)
 				}

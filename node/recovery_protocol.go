@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorate/quorate/internal/notation"
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/transport"
 )
@@ -196,7 +197,7 @@ func (e *exchange) succeeded(by memberInfo, at *Ancestor) {
 		more = fmt.Sprintf("its log ends with entry %d of term %d, so it may have writes that are lost there", end.Index, end.Term)
 	}
 	err := fmt.Errorf("%w on %s: the node at %s goes on from entry %d of term %d, as cluster %s; this node has kept its data, and %s; start it again with --join to join as a new member",
-		ErrRecovered, at.When.Format(time.DateTime), by.Peer, at.Index, at.Term, by.Cluster, more)
+		ErrRecovered, notation.FormatTime(at.When.Truncate(time.Second)), by.Peer, at.Index, at.Term, by.Cluster, more)
 	if own.Recovery != nil && end.Compare(raftgroup.LogEnd{Term: at.Term, Index: at.Index}) <= 0 && e.config.hasOthers() {
 		err = fmt.Errorf("%w: its cluster was recovered from the log of the node at %s", ErrRestart, by.Peer)
 	}

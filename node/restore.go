@@ -2,6 +2,7 @@ package node
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"github.com/quorate/quorate/internal/level"
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/replica"
+	"github.com/quorate/quorate/internal/textfile"
 )
 
 // A restored cluster is a new one, with an id of its own: the cluster of the backup may still run, and
@@ -37,6 +39,8 @@ type backupSource struct {
 	backup io.Reader
 	// err is the first error of backup other than io.EOF. Each later Read returns it.
 	err error
+	// sample is the first bytes of backup, up to damageSampleBytes.
+	sample []byte
 }
 
 // Read implements io.Reader.
@@ -45,10 +49,17 @@ func (s *backupSource) Read(p []byte) (n int, err error) {
 		return 0, s.err
 	}
 	n, err = s.backup.Read(p)
+	s.sample = append(s.sample, p[:min(n, damageSampleBytes-len(s.sample))]...)
 	if err != io.EOF {
 		s.err = err
 	}
 	return n, err
+}
+
+// damage is damageOf for a backup whose bytes have arrived and are wrong.
+func (s *backupSource) damage() string {
+	_, _ = io.CopyN(io.Discard, s, int64(damageSampleBytes-len(s.sample))) // a short sample will do
+	return damageOf(s.sample)
 }
 
 // explain is nameBackup for a backup that cannot be restored. If its bytes are to blame, it says what to do.
@@ -61,6 +72,9 @@ func (s *backupSource) explain(err error) error {
 		return nameBackup(s.backup, s.err)
 	case diskFailed:
 		return nameBackup(s.backup, err)
+	}
+	if damage := s.damage(); damage != "" {
+		return fmt.Errorf("%w; %s", nameBackup(s.backup, err), damage)
 	}
 	return fmt.Errorf("%w; if it is damaged, move it away and restore the backup before it", nameBackup(s.backup, err))
 }
@@ -134,7 +148,7 @@ func restoreState(dir *directory, r *replica.Replica, backup io.Reader) (info Ba
 	own, stream := dir.identity(), bufio.NewReader(source)
 	var snapshot io.Reader = stream
 	var header backupHeader
-	if first, _ := stream.Peek(1); string(first) == "{" {
+	if hasRows(stream) {
 		rows, err := loadRows(r, stream)
 		if err != nil {
 			return info, nil, nameBackup(backup, err)
@@ -164,4 +178,17 @@ func restoreState(dir *directory, r *replica.Replica, backup io.Reader) (info Ba
 		lineage = extend(header.Lineage, Ancestor{Cluster: info.Cluster, Term: state.Term, Index: state.Index, When: info.MadeAt})
 	}
 	return info, lineage, nil
+}
+
+// hasRows reports whether a stream has exported rows, and not a backup.
+func hasRows(stream *bufio.Reader) bool {
+	for n := 1; ; n *= 2 { // waits for no more than it needs
+		head, err := stream.Peek(n)
+		if textfile.IsJSON(head) {
+			return true
+		}
+		if err != nil || bytes.HasPrefix(head, []byte(backupMagic[:1])) {
+			return false
+		}
+	}
 }

@@ -36,7 +36,10 @@ func migrateCommand(dir string) string {
 	if len(os.Args) > 0 {
 		program = filepath.Base(os.Args[0])
 	}
-	if strings.ContainsAny(dir, " \t") {
+	switch {
+	case strings.ContainsAny(dir, "$`!\""): // bash and PowerShell read these within double quotes
+		dir = "'" + strings.ReplaceAll(dir, "'", `'\''`) + "'"
+	case strings.ContainsAny(dir, " \t&|<>^;,'()[]{}*?#"):
 		dir = `"` + dir + `"`
 	}
 	return program + " migrate --data-dir " + dir + " (in Go: migrate.Directory)"

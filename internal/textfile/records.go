@@ -2,6 +2,7 @@ package textfile
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -87,7 +88,7 @@ func (r *Records) findObject() error {
 		case char == ']' && r.array > 0:
 			r.array = 0
 		case char == ',' && r.array > 0:
-		case unicode.IsSpace(char), char == byteOrderMark, char == endOfFile: // joined files have several marks
+		case isBetweenObjects(char):
 		case char == utf8.RuneError && size == 1:
 			return errors.New("the text is neither UTF-8 nor UTF-16; save it as UTF-8, with one object per line")
 		default:
@@ -169,4 +170,16 @@ func (s *objectScanner) step(b byte) bool {
 	}
 	s.last = b
 	return true
+}
+
+// IsJSON reports whether a text that begins with head has objects, as Records reads them.
+func IsJSON(head []byte) bool {
+	text, _ := Decode(head) // head may end inside a character
+	text = bytes.TrimLeftFunc(text, isBetweenObjects)
+	return bytes.HasPrefix(text, []byte("{")) || bytes.HasPrefix(text, []byte("["))
+}
+
+// isBetweenObjects reports whether a character has no meaning outside objects. Joined files have several marks.
+func isBetweenObjects(char rune) bool {
+	return unicode.IsSpace(char) || char == byteOrderMark || char == endOfFile
 }

@@ -13,7 +13,8 @@ import (
 	"unicode/utf8"
 )
 
-// Decode returns the text in the content of a file. UTF-8 is not copied, and not validated.
+// Decode returns the text in the content of a file. UTF-8 is not copied, and not validated. With an error, it
+// returns the text before the cause.
 func Decode(content []byte) ([]byte, error) {
 	encoding, mark := Detect(content)
 	if encoding == UTF8 {
