@@ -14,19 +14,19 @@ import (
 // Names, defaults and error messages are those of the built-in routes. A field that your code has
 // set already, such as from the path, may be missing in the body; a different value there is
 // refused. An empty body counts as {}.
-func ReadArgs(r *http.Request, operation any) error {
-	var body bytes.Buffer
+func ReadArgs(r *http.Request, operation any) (err error) {
+	var body []byte
 	if r.Body != nil {
 		bounded := *r
 		bounded.Body = http.MaxBytesReader(nil, r.Body, bodyBytesMax)
-		if err := readBody(&body, &bounded); err != nil {
+		if body, err = readBody(new(bytes.Buffer), &bounded, nil); err != nil {
 			return err
 		}
 	}
-	if body.Len() == 0 {
-		body.WriteString("{}")
+	if len(body) == 0 {
+		body = []byte("{}")
 	}
-	return internal.ReadArgs(operation, body.Bytes())
+	return internal.ReadArgs(operation, body)
 }
 
 // WriteResult writes a result as {"value":…}, without a revision, or err with its status and

@@ -101,7 +101,7 @@ func TestReadArgs_SetsDefaults(t *testing.T) {
 
 func TestReadArgs_InvalidBody(t *testing.T) {
 	route, own := mustNew(t, forms).Handler(), front(inmem.New(forms), Forms{})
-	huge := `{"text":"` + strings.Repeat("x", 3<<19) + `"}`
+	huge := `{"text":"` + strings.Repeat("x", 9<<20) + `"}`
 	for name, request := range map[string]func() *http.Request{
 		"too large": func() *http.Request { return httptest.NewRequest(http.MethodPost, "/forms", strings.NewReader(huge)) },
 		"too large, of unknown length": func() *http.Request {

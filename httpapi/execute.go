@@ -3,7 +3,6 @@ package httpapi
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -16,14 +15,13 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/args"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/notation"
 	"github.com/quorate/quorate/internal/share"
 	"github.com/quorate/quorate/internal/stats"
 )
 
 // Limits of one request.
 const (
-	// bodyBytesMax bounds a body. Arguments of 1 MiB have 1.33 MiB in base64, and field names.
-	bodyBytesMax = 3 << 19
 	// bodyBytesSmall is the size up to which the memory of a body or response is used again.
 	bodyBytesSmall = 64 << 10
 
@@ -34,14 +32,8 @@ const (
 	staleMax = time.Hour
 )
 
-const _ = uint(bodyBytesMax - quorate.ArgsBytesMax/3*4 - 64<<10) // base64 of the largest arguments fits a body
-
-// Headers of a request.
-const (
-	timeoutHeader = "Quorate-Timeout"
-	waitHeader    = "Quorate-Wait"
-	idHeader      = "Idempotency-Key"
-)
+// timeoutHeader has the time limit of a request.
+const timeoutHeader = "Quorate-Timeout"
 
 // executeNamed runs the operation that the path names in any case.
 func (s *Server) executeNamed(w http.ResponseWriter, r *http.Request) {
@@ -115,6 +107,9 @@ func (s *Server) run(w http.ResponseWriter, r *http.Request, name string, op *qu
 	}
 	ctx, cancel := context.WithTimeout(stats.WithSource(r.Context(), stats.Source{API: stats.HTTP, Trace: readTrace(r.Header)}), wait+timeout)
 	defer cancel()
+	if call.ID, err = s.canonicalID(ctx, call.ID); err != nil {
+		return call, reply, err
+	}
 	// A call that is refused may be a retry, which the Executor answers.
 	if err := s.readArgs(r, op, &call, memory); err != nil && internal.Raw(&call).Refusal == nil {
 		return call, reply, err
@@ -140,51 +135,24 @@ func (s *Server) run(w http.ResponseWriter, r *http.Request, name string, op *qu
 func (s *Server) readArgs(r *http.Request, op *quorate.Operation, call *quorate.Call, memory *share.Account) (err error) {
 	raw := internal.Raw(call)
 	raw.Memory, raw.Port = memory, share.Port(r.RemoteAddr)
-	length := min(r.ContentLength, bodyBytesMax)
-	if length < 0 {
-		length = bodyBytesMax // unknown
+	buffer := s.buffer()
+	defer s.release(buffer)
+	body, err := readBody(buffer, r, memory)
+	if err == internal.ErrNoMemory && call.ID != "" {
+		internal.RefuseGuessed(call, args.NoGuess(), internal.ErrNoMemory)
 	}
-	if !memory.Grow(int(length)) {
-		if call.ID != "" {
-			internal.RefuseGuessed(call, args.NoGuess(), internal.ErrNoMemory)
-		}
-		return internal.ErrNoMemory
-	}
-	body := s.buffer()
-	defer s.release(body)
-	if err := readBody(body, r); err != nil {
+	if err != nil {
 		return err
 	}
 	if op == nil {
 		err = s.noRoute(r)
 	} else {
-		raw.Args, err = internal.ArgsFromJSON(op, body.Bytes())
+		raw.Args, err = internal.ArgsFromJSON(op, body)
 	}
 	if err != nil && call.ID != "" {
-		internal.RefuseJSON(call, op, body.Bytes(), err)
+		internal.RefuseJSON(call, op, body, err)
 	}
 	return err
-}
-
-// readBody reads the body of a request, which is bounded by http.MaxBytesReader.
-func readBody(body *bytes.Buffer, r *http.Request) error {
-	if encoding := r.Header.Get("Content-Encoding"); encoding != "" && encoding != "identity" {
-		return quorate.Errorf(quorate.CodeInvalid, "the body has the encoding %.64q: send it without one", encoding)
-	}
-	if r.ContentLength > bodyBytesMax {
-		return bodyTooLarge()
-	}
-	if _, err := body.ReadFrom(r.Body); err != nil {
-		if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-			return bodyTooLarge()
-		}
-		return quorate.Errorf(quorate.CodeInvalid, "the body did not arrive in full: %v", err)
-	}
-	return nil
-}
-
-func bodyTooLarge() error {
-	return quorate.Errorf(quorate.CodeTooLarge, "the body is over the limit of %d bytes", bodyBytesMax)
 }
 
 // readSettings sets the id and the staleness of the call and returns its timeout.
@@ -219,14 +187,6 @@ func readTimeout(h http.Header) (time.Duration, error) {
 	return timeout, nil
 }
 
-func readID(h http.Header) (quorate.CallID, error) {
-	id, ok, err := single(h, idHeader)
-	if err == nil && ok && (id == "" || len(id) > quorate.CallIDBytesMax) {
-		err = quorate.Errorf(quorate.CodeInvalid, "header %s has %d bytes, not 1 to %d", idHeader, len(id), quorate.CallIDBytesMax)
-	}
-	return quorate.CallID(id), err
-}
-
 // readTrace returns the trace id in the header traceparent, or "". An invalid header is ignored.
 // Source: W3C Trace Context, section 3.2.
 func readTrace(h http.Header) string {
@@ -259,12 +219,12 @@ func readStale(address *url.URL, op *quorate.Operation) (time.Duration, error) {
 	return age, nil
 }
 
-// parseDuration reads a Go duration or plain milliseconds.
+// parseDuration reads a duration, or plain milliseconds.
 func parseDuration(text string) (time.Duration, bool) {
 	if n, err := strconv.ParseUint(text, 10, 32); err == nil {
 		return time.Duration(n) * time.Millisecond, true
 	}
-	d, err := time.ParseDuration(text)
+	d, err := notation.Duration(text)
 	return d, err == nil
 }
 

@@ -225,8 +225,8 @@ func TestHandler_CallerAndArguments(t *testing.T) {
 func TestHandler_LargeBody(t *testing.T) {
 	on := inmem.New(kv.Service)
 	api := httpapi.New(httpapi.Config{Service: kv.Service, Executor: on}).Handler()
-	huge := `{"key":1,"value":"` + strings.Repeat("x", 3<<19) + `"}`
-	const want = `{"error":"the body is over the limit of 1572864 bytes","code":"too_large","outcome":"not_applied"}` + "\n"
+	huge := `{"key":1,"value":"` + strings.Repeat("x", 9<<20) + `"}`
+	const want = `{"error":"the body is over the limit of 9437184 bytes","code":"too_large","outcome":"not_applied"}` + "\n"
 
 	unread := strings.NewReader(huge)
 	request := httptest.NewRequest(http.MethodPost, "/put", unread)
@@ -267,7 +267,7 @@ func TestHandler_InvalidJSON(t *testing.T) {
 	api := httpapi.New(httpapi.Config{Service: kv.Service, Executor: on}).Handler()
 	for body, want := range map[string]string{
 		"{\"key\":\"\xff\",\"value\":1}":             "the body is not valid UTF-8",
-		"\xef\xbb\xbf{\"key\":1,\"value\":1}":        "the body is not JSON",
+		"\xff\xfe{\x00}":                             "UTF-16LE, but ends inside a character",
 		strings.Repeat("[", 100_000):                 "the body is not JSON: invalid character '[' exceeded max depth",
 		`{"key":` + strings.Repeat("[", 100_000):     "the body is not JSON: invalid character '[' exceeded max depth",
 		`{"` + strings.Repeat("k", 100_000) + `":1}`: "is missing",

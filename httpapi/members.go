@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"unicode/utf8"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/textfile"
 )
 
 const (
@@ -72,7 +74,10 @@ func readMember(w http.ResponseWriter, r *http.Request) (string, error) {
 // readRequest reads the small body of a request that is no call, and reports whether it is valid.
 func readRequest(w http.ResponseWriter, r *http.Request, request any) bool {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, headerBytesMax))
+	if err == nil {
+		body, err = textfile.Decode(body)
+	}
 	decoder := json.NewDecoder(bytes.NewReader(body))
 	decoder.DisallowUnknownFields()
-	return err == nil && decoder.Decode(request) == nil
+	return err == nil && utf8.Valid(body) && decoder.Decode(request) == nil
 }

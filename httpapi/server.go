@@ -20,8 +20,8 @@ import (
 // Limits of connections.
 const (
 	headerTimeout = 5 * time.Second
-	// receiveTimeout bounds how long a request may take to arrive: 1.5 MiB in 15 s are 800
-	// kbit/s.
+	// receiveTimeout bounds how long a request may take to arrive: 1 MiB of arguments in base64 needs 750
+	// kbit/s, and the largest body 5 Mbit/s.
 	receiveTimeout = 15 * time.Second
 	// idleTimeout is longer than proxies and load balancers keep idle connections, which is a minute
 	// by default. If the server closed first, a request could be lost.

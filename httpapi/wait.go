@@ -7,6 +7,9 @@ import (
 	"github.com/quorate/quorate"
 )
 
+// waitHeader has the time for which a request may wait.
+const waitHeader = "Quorate-Wait"
+
 // readWait returns how long the call of a request may wait while its operation is blocked.
 func readWait(h http.Header) (time.Duration, error) {
 	text, ok, err := single(h, waitHeader)

@@ -27,6 +27,12 @@ type (
 // ArgsMax bounds the arguments of one call, and the elements inside one argument.
 const ArgsMax = args.CountMax
 
+// JSONBytesMax bounds the JSON of one call. In the longest spelling, arguments are in base64 and each character of that
+// is an escape of six bytes, which makes 8 MiB. Another MiB is for names and white space.
+const JSONBytesMax = 9 << 20
+
+const _ = uint(JSONBytesMax - (quorate.ArgsBytesMax+2)/3*4*len(`\u0041`) - 512<<10)
+
 // ArgsFromJSON returns the arguments in a JSON object whose fields are those of the operation.
 func ArgsFromJSON(op *quorate.Operation, body []byte) ([][]byte, error) {
 	list, err := Signature(op).FromJSON(op.Name(), body)

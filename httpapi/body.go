@@ -1,0 +1,71 @@
+package httpapi
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"net/http"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/share"
+	"github.com/quorate/quorate/internal/textfile"
+)
+
+// bodyBytesMax bounds a body.
+const bodyBytesMax = internal.JSONBytesMax
+
+// readBody reads the body of a request, which is bounded by http.MaxBytesReader, into a buffer, and returns its
+// text in UTF-8. It takes the memory of the body from an account, which may be nil.
+func readBody(buffer *bytes.Buffer, r *http.Request, memory *share.Account) ([]byte, error) {
+	if encoding := r.Header.Get("Content-Encoding"); encoding != "" && encoding != "identity" {
+		return nil, quorate.Errorf(quorate.CodeInvalid, "the body has the encoding %.64q: send it without one", encoding)
+	}
+	var body io.Reader = r.Body
+	switch {
+	case r.ContentLength > bodyBytesMax:
+		return nil, bodyTooLarge()
+	case r.ContentLength < 0:
+		body = accountedReader{body, memory}
+	case !memory.Grow(int(r.ContentLength)):
+		return nil, internal.ErrNoMemory
+	}
+	if _, err := buffer.ReadFrom(body); err != nil {
+		return nil, bodyError(err)
+	}
+	text, err := textfile.Decode(buffer.Bytes())
+	if err != nil {
+		return nil, quorate.Errorf(quorate.CodeInvalid, "the body cannot be read: %v", err)
+	}
+	return text, nil
+}
+
+// bodyError returns the refusal for an error while a body is read.
+func bodyError(err error) error {
+	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		return bodyTooLarge()
+	}
+	if err == internal.ErrNoMemory {
+		return err
+	}
+	return quorate.Errorf(quorate.CodeInvalid, "the body did not arrive in full: %v", err)
+}
+
+func bodyTooLarge() error {
+	return quorate.Errorf(quorate.CodeTooLarge, "the body is over the limit of %d bytes", bodyBytesMax)
+}
+
+// accountedReader takes memory for a body of unknown length as it arrives.
+type accountedReader struct {
+	body   io.Reader
+	memory *share.Account
+}
+
+// Read implements io.Reader.
+func (r accountedReader) Read(p []byte) (int, error) {
+	n, err := r.body.Read(p)
+	if !r.memory.Grow(n) {
+		return 0, internal.ErrNoMemory
+	}
+	return n, err
+}
