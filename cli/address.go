@@ -6,6 +6,7 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/quorate/quorate/internal/ports"
 )
@@ -31,9 +32,15 @@ func checkAddress(addr, example string) error {
 	if strings.Contains(addr, "@") { // the error must not repeat a password
 		return fmt.Errorf("an address has no user or password: write it as host:port, such as %s, and use --username and --password-file", example)
 	}
+	if addr == "" {
+		return fmt.Errorf("an address is empty: write it as host:port, such as %s, or remove the comma before or after it", example)
+	}
 	_, port, err := net.SplitHostPort(addr)
-	if err != nil || port == "" || strings.ContainsAny(addr, "/?# ") {
+	if err != nil || port == "" || strings.ContainsAny(addr, `/?# ,;'"`) || strings.ContainsFunc(addr, isControl) {
 		return fmt.Errorf("address %q: write it as host:port, such as %s", addr, example)
+	}
+	if _, err := net.LookupPort("tcp", port); err != nil {
+		return fmt.Errorf("address %q: give a port from 1 to 65535", addr)
 	}
 	return nil
 }
@@ -59,6 +66,57 @@ func checkListen(addr string) error {
 		return fmt.Errorf("address %q: give a port from 1 to 65535", addr)
 	}
 	return nil
+}
+
+// checkPorts returns the failure for addresses of which one is invalid, or two need the same port.
+func checkPorts(all []ports.Port) error {
+	for i, port := range all {
+		if err := checkAddress(port.Addr, defaultHTTP); err != nil {
+			return usage("--%s: %v", port.Name, err)
+		}
+		for _, earlier := range all[:i] {
+			if samePort(earlier.Addr, port.Addr) {
+				return usage("--%s %s and --%s %s are the same port: each needs its own", earlier.Name, earlier.Addr, port.Name, port.Addr)
+			}
+		}
+	}
+	return nil
+}
+
+// samePort reports whether a program cannot listen at both of two valid addresses.
+func samePort(a, b string) bool {
+	parse := func(addr string) (host string, number int) {
+		host, port, _ := net.SplitHostPort(addr)
+		number, _ = net.LookupPort("tcp", port)
+		if host == "localhost" {
+			host = "127.0.0.1"
+		}
+		return host, number
+	}
+	hostA, portA := parse(a)
+	hostB, portB := parse(b)
+	return portA == portB && portA != 0 && (hostA == hostB || ports.IsWildcard(hostA) || ports.IsWildcard(hostB))
+}
+
+// hostName returns the name that the header Host of a request has, without its port. The text may be a URL, or have a
+// port or a wildcard.
+func hostName(text string) (string, error) {
+	name := strings.TrimSuffix(strings.TrimPrefix(strings.TrimPrefix(text, "http://"), "https://"), "/")
+	if host, port, err := net.SplitHostPort(name); err == nil && isInteger(port) {
+		name = host
+	}
+	if name = strings.Trim(name, "[]"); net.ParseIP(name) != nil {
+		return name, nil
+	}
+	if strings.HasPrefix(name, "*.") {
+		name = name[1:]
+	}
+	if name == "" || strings.ContainsFunc(name, func(r rune) bool {
+		return !unicode.In(r, unicode.L, unicode.M, unicode.N) && !strings.ContainsRune(".-_", r)
+	}) {
+		return "", fmt.Errorf("%q is not a host name such as db.example.com, or .example.com for a whole domain; separate names with commas", text)
+	}
+	return name, nil
 }
 
 // scheme returns that of URLs with or without TLS.

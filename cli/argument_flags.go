@@ -15,12 +15,13 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/gotype"
+	"github.com/quorate/quorate/internal/notation"
+	"github.com/quorate/quorate/internal/textfile"
 	"github.com/quorate/quorate/values"
 )
 
-// inputBytesMax bounds the argument that is read from standard input. JSON with 1 MiB of arguments
-// in base64 has 1.33 MiB, and field names.
-const inputBytesMax = 2 * quorate.ArgsBytesMax
+// valueBytesMax bounds a value that is read from standard input. It is above the limit of a call, whose error has the size.
+const valueBytesMax = 2 * quorate.ArgsBytesMax
 
 // argumentFlags is the arguments of one operation as they are typed: as words in the order of the
 // fields, or each by its flag.
@@ -38,8 +39,10 @@ type argumentFlag struct {
 	argument internal.Argument
 	name     string
 	texts    []string // as typed
-	// convert, if not nil, returns the current form of a text of the first release.
+	// convert, if not nil, returns the usual form of another spelling, such as that of the first release.
 	convert func(text string) string
+	// keepsDash, if not nil, reports whether a - among the texts is a plain word after all.
+	keepsDash func(texts []string) bool
 }
 
 // argumentMark annotates the flags of arguments. They are data and have no environment variable.
@@ -235,7 +238,7 @@ func (g *argumentFlags) setWords(words []string) (err error) {
 		}
 		g.object, words = words[0], words[1:]
 		if g.object == "-" {
-			g.object, err = g.readInput()
+			g.object, err = asText(g.readInput())
 		}
 	}
 	for _, f := range g.flags {
@@ -250,10 +253,8 @@ func (g *argumentFlags) setWords(words []string) (err error) {
 			}
 			f.texts, words = slices.Clone(words[:count]), words[count:]
 		}
-		for i := range f.texts {
-			if f.texts[i] == "-" && f.readsInput() && err == nil {
-				f.texts[i], err = g.readInput()
-			}
+		if err == nil {
+			err = g.replaceDashes(f)
 		}
 	}
 	if len(words) > 0 {
@@ -262,18 +263,60 @@ func (g *argumentFlags) setWords(words []string) (err error) {
 	return err
 }
 
+// replaceDashes reads standard input for a - among the texts of an argument.
+func (g *argumentFlags) replaceDashes(f *argumentFlag) (err error) {
+	if !slices.Contains(f.texts, "-") || !f.readsInput() || f.keepsDash != nil && f.keepsDash(f.texts) {
+		return nil
+	}
+	for i, text := range f.texts {
+		switch {
+		case text != "-":
+		case typeWord(f.argument.Type) == "json":
+			f.texts[i], err = asText(g.readInput())
+		default:
+			f.texts[i], err = g.readInput()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// asText decodes input that is parsed, such as JSON. A value that is stored stays exact.
+func asText(content string, err error) (string, error) {
+	if err != nil {
+		return "", err
+	}
+	text, err := textfile.Decode([]byte(content))
+	if err != nil {
+		return "", usage("%v", err)
+	}
+	return string(text), nil
+}
+
+// inputBytesMax returns the limit of an argument from standard input or from a file.
+func (g *argumentFlags) inputBytesMax() int {
+	isJSON := func(f *argumentFlag) bool { return typeWord(f.argument.Type) == "json" }
+	if g.isTransaction() || slices.ContainsFunc(g.flags, isJSON) {
+		return internal.JSONBytesMax
+	}
+	return valueBytesMax
+}
+
 // readInput returns the bytes of standard input, including a newline at the end.
 func (g *argumentFlags) readInput() (string, error) {
 	if g.in == nil {
 		return "", usage("only one argument can be read from standard input")
 	}
-	text, err := io.ReadAll(io.LimitReader(g.in, inputBytesMax+1))
+	limit := g.inputBytesMax()
+	text, err := io.ReadAll(io.LimitReader(g.in, int64(limit)+1))
 	g.in = nil
 	switch {
 	case err != nil:
 		return "", failed("read standard input: %v", err)
-	case len(text) > inputBytesMax:
-		return "", usage("standard input has more than %d bytes, the limit of one call", inputBytesMax)
+	case len(text) > limit:
+		return "", usage("standard input has more than %d bytes, the limit of one call", limit)
 	}
 	return string(text), nil
 }
@@ -321,11 +364,14 @@ func (g *argumentFlags) text() (text [][]byte, err error) {
 				value = f.convert(value)
 			}
 			if f.argument.Unit == milliseconds {
-				d, err := time.ParseDuration(value)
+				d, err := notation.Duration(value)
 				if err != nil {
 					return nil, misfit(f.argument.Name, "argument %s is %.40q, not a duration such as 1m30s", f.argument.Name, value)
 				}
 				value = strconv.FormatInt(d.Milliseconds(), 10)
+			}
+			if on, err := notation.Bool(value); err == nil && f.Type() == "bool" {
+				value = strconv.FormatBool(on)
 			}
 			text = append(text, []byte(value))
 		}

@@ -14,10 +14,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/internal/atomicfile"
 	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/node"
-
-	"github.com/quorate/quorate/internal/atomicfile"
 )
 
 // stdio is the file name that stands for standard output or standard input.
@@ -45,6 +44,7 @@ complete and verified. For standard output, only exit code 0 means that it is.`,
 			defer meter.Stop()
 			meter.Set(step, 0, 0)
 			if words[0] == stdio {
+				p.out = unescaped(p.out)
 				_, err := nodes.backup(cmd.Context(), p.meteredOutput(meter, step))
 				return err
 			}
@@ -88,12 +88,15 @@ something is missing, damaged or added.`,
 	return cmd
 }
 
-// oneFile is the cobra.PositionalArgs of a command with a file.
+// oneFile is the cobra.PositionalArgs of a command with a file. It replaces the word with the path that it means.
 func oneFile(cmd *cobra.Command, words []string) error {
 	switch len(words) {
 	case 0:
 		return missing(cmd, "FILE")
 	case 1:
+		if err := (*pathValue)(&words[0]).Set(words[0]); err != nil {
+			return usage("%q: %v", words[0], err)
+		}
 		return nil
 	}
 	return unexpected(cmd, words[1])

@@ -3,14 +3,15 @@ package cli
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"log/slog"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate/backup"
+	"github.com/quorate/quorate/internal/notation"
 )
 
 // backupFlags is the flags of a node for scheduled backups.
@@ -24,7 +25,7 @@ type backupFlags struct {
 func (f *backupFlags) addTo(cmd *cobra.Command) {
 	f.keep = 7 * day
 	flags := cmd.Flags()
-	flags.StringVar(&f.to, "backup-to", "", "directory or s3://BUCKET/PREFIX for regular backups")
+	pathVar(flags, &f.to, "backup-to", "directory or s3://BUCKET/PREFIX for regular backups")
 	flags.DurationVar(&f.every, "backup-every", time.Hour, "time between regular backups")
 	flags.Var(&f.keep, "backup-keep", "how far back every moment can be restored")
 	flags.StringSliceVar(&f.replaces, "backup-replaces", nil, "ids of stopped clusters from which this one takes --backup-to over")
@@ -65,11 +66,7 @@ func (l *lifetime) String() string {
 
 // Set implements pflag.Value.
 func (l *lifetime) Set(text string) error {
-	if days, err := strconv.ParseUint(strings.TrimSuffix(text, "d"), 10, 16); err == nil && strings.HasSuffix(text, "d") {
-		*l = lifetime(days) * day
-		return nil
-	}
-	d, err := time.ParseDuration(text)
+	d, err := notation.Duration(text)
 	if err != nil || d < 0 {
 		return errors.New("must be a duration such as 7d or 12h")
 	}
@@ -95,10 +92,14 @@ func (m *moment) String() string { return backup.Point(*m).String() }
 // Set implements pflag.Value.
 func (m *moment) Set(text string) (err error) {
 	*m = moment{History: m.History}
-	if m.Index, err = strconv.ParseUint(text, 10, 64); err == nil && m.Index > 0 {
+	if m.Index, err = notation.Uint(text); err == nil && m.Index > 0 {
 		return nil
 	}
-	if m.Time, err = time.Parse(time.RFC3339, text); err != nil {
+	m.Time, err = notation.Time(text)
+	if errors.Is(err, notation.ErrNoZone) {
+		return fmt.Errorf("the time %w", err)
+	}
+	if err != nil {
 		return errors.New("must be the number of a log entry, or a time such as 2026-12-21T14:03:52Z")
 	}
 	return nil

@@ -33,14 +33,15 @@ func (p *program) benchCommand() *cobra.Command {
 	hasMix := loadgen.HasMix(p.service)
 	example := p.exampleLoad()
 
-	mix, examples := "", "  "+p.name+" bench --call '"+example+"' --rate 5000 --duration 1m --slo 'p99<10ms,errors<0.1%'"
+	atRate := " --rate 5000 --duration 1m --slo " + p.shell.quote("p99<10ms,errors<0.1%")
+	mix, examples := "", "  "+p.name+" bench --call "+p.shell.quote(example)+atRate
 	if hasMix {
 		mix = `
 --mix writes only keys that begin with ` + loadgen.KeyPrefix + ` They remain after the run, unless
 --clean deletes them, together with those of earlier runs.
 `
-		examples = "  " + p.name + " bench --mix put=50,get=50 --proto resp --pipeline 16\n" +
-			"  " + p.name + " bench --rate 5000 --duration 1m --slo 'p99<10ms,errors<0.1%'"
+		examples = "  " + p.name + " bench --mix " + p.shell.quote("put=50,get=50") + " --proto resp --pipeline 16\n" +
+			"  " + p.name + " bench" + atRate
 	}
 	cmd := &cobra.Command{
 		Use:   "bench",
@@ -75,7 +76,7 @@ then were printed.`,
 				return usage("use either --call or --mix")
 			}
 			if len(load.Calls) == 0 && !hasMix {
-				return usage("--call is missing: say what to call, such as --call '%s'", example)
+				return usage("--call is missing: say what to call, such as --call %s", p.shell.quote(example))
 			}
 			if load.Proto == loadgen.HTTP {
 				if err := checkHTTPLoad(cmd, nodes, load); err != nil {
@@ -103,10 +104,11 @@ then were printed.`,
 	flags.Uint64Var(&load.KeySpace, "key-space", 100_000, "number of different keys, or of random numbers")
 	flags.Uint64Var(&load.Seed, "seed", 0, "seed of the random numbers; 0 is another one for each run")
 	flags.StringSliceVar(&load.SLO, "slo", nil, "objectives, such as p99<10ms, mean<2ms, max<1s, errors<0.1% or rate>10000")
-	flags.StringVar(&svg, "svg", "", "draw the latency by percentile into this file")
+	pathVar(flags, &svg, "svg", "draw the latency by percentile into this file")
 	if hasMix {
 		flags.StringSliceVar(&load.Mix, "mix", []string{"put"}, "operations with weights, such as put=50,get=50; put, get and inc")
-		flags.Uint64Var(&load.ValueSize, "value-size", 8, "bytes of a value")
+		load.ValueSize = 8
+		flags.Var((*byteSize)(&load.ValueSize), "value-size", "bytes of a value, such as 100 or 4KiB")
 		flags.BoolVar(&load.Clean, "clean", false, "delete all keys that begin with "+loadgen.KeyPrefix+" at the end; not with http")
 	}
 	return cmd

@@ -116,6 +116,9 @@ func newProgram(service *quorate.Service, name string, in io.Reader, out, log io
 		service: service, name: name, in: in, out: out, log: log,
 		shell: parentShell(), hangup: make(chan os.Signal, 1), connect: connectTCP,
 	}
+	if isTerminal(out) {
+		p.out = &terminal{file: out}
+	}
 	p.hasKV = p.findKV()
 	return p
 }
@@ -167,6 +170,7 @@ and serve 9 for a node that was removed from its cluster.`,
 	p.addYielding(root, kvCommands)
 	p.addExec(root)
 	p.bindEnvironment(root)
+	keepHelpPlain(root)
 	return root
 }
 

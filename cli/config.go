@@ -6,15 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/quorate/quorate/server"
+	"github.com/quorate/quorate/internal/textfile"
 )
 
 // A configuration file is YAML. Its keys are the flags of serve, and its values are written as on the command
@@ -33,7 +31,7 @@ const (
 )
 
 func addConfigFlag(flags *pflag.FlagSet) {
-	flags.String(configFlag, "", "YAML file whose keys are these flags; flags and variables win over it")
+	pathVar(flags, new(string), configFlag, "YAML file whose keys are these flags; flags and variables win over it")
 	flags.Lookup(configFlag).Annotations = map[string][]string{configMark: nil}
 }
 
@@ -80,24 +78,51 @@ func fromConfigFile(flags *pflag.FlagSet) error {
 
 // readMapping returns the keys and values of a YAML file, in turns.
 func readMapping(name string) ([]*yaml.Node, error) {
-	content, err := os.ReadFile(name)
+	content, err := textfile.ReadFile(name)
 	if err != nil {
 		return nil, errors.Unwrap(err) // without the name
 	}
-	var document yaml.Node
+	if err := textfile.CheckUTF8(content); err != nil {
+		return nil, err
+	}
+	var document, second yaml.Node
 	decoder := yaml.NewDecoder(bytes.NewReader(content))
 	if err := decoder.Decode(&document); err == io.EOF {
 		return nil, nil
 	} else if err != nil {
-		return nil, errors.New(strings.TrimPrefix(err.Error(), "yaml: "))
+		return nil, syntaxError(err, content)
 	}
-	if decoder.Decode(new(yaml.Node)) != io.EOF {
+	if err := decoder.Decode(&second); err != nil && err != io.EOF {
+		return nil, syntaxError(err, content)
+	} else if err == nil && second.Content[0].Tag != "!!null" || decoder.Decode(new(yaml.Node)) != io.EOF {
 		return nil, errors.New("the file has a second document after ---")
 	}
 	if top := document.Content[0]; top.Kind == yaml.MappingNode || top.Tag == "!!null" {
 		return top.Content, nil
 	}
 	return nil, errors.New("the file must have lines of the form key: value")
+}
+
+// backslashAdvice is for a path of Windows in double quotes.
+const backslashAdvice = "within double quotes, YAML takes a backslash for an escape: use single quotes, or none"
+
+// syntaxError returns an error of the parser with its usual cause.
+func syntaxError(err error, content []byte) error {
+	message := strings.TrimPrefix(err.Error(), "yaml: ")
+	has := func(part string) bool { return strings.Contains(message, part) }
+	switch {
+	case has("escape"), has("hexdecimal"):
+		message += "; " + backslashAdvice
+	case bytes.ContainsRune(content, '\u00a0'):
+		message += "; the file has a no-break space, as text from a web page does: replace it with a space"
+	case has("cannot start any token"), has("tab character"):
+		message += "; indent with spaces and not with tabs, and quote a value that begins with %, @ or `"
+	case has("<document start>"):
+		message += "; the first key is indented: begin all keys in the same column"
+	case has("mapping values are not allowed"), has("expected key"):
+		message += "; begin all keys in the same column, put a space after each key's colon, and quote a value that has a colon before a space"
+	}
+	return errors.New(message)
 }
 
 // flagOfKey returns the flag of a key, or an error that names the most similar one.
@@ -164,7 +189,10 @@ func setFromFile(f *pflag.Flag, value *yaml.Node, place string) error {
 			continue
 		}
 		if err := f.Value.Set(item.Value); err != nil {
-			return fmt.Errorf("%s is %q: %s", f.Name, item.Value, flagError(f, err))
+			if item.Style == yaml.DoubleQuotedStyle && strings.ContainsFunc(item.Value, isControl) {
+				err = fmt.Errorf("%w; %s", err, backslashAdvice)
+			}
+			return fmt.Errorf("%s %s", f.Name, describeInvalid(f, item.Value, err))
 		}
 	}
 	if !f.Changed {
@@ -176,21 +204,17 @@ func setFromFile(f *pflag.Flag, value *yaml.Node, place string) error {
 func (p *program) configCommand() *cobra.Command {
 	var check *cobra.Command
 	check = p.serveWith(func(s *serverFlags, _ context.Context) error {
-		s.config.Log = slog.New(slog.DiscardHandler)
-		config, err := s.serverConfig()
-		if err != nil {
+		if err := s.checkStart(); err != nil {
 			return err
-		}
-		if _, err := server.New(p.service, config); err != nil {
-			return usage("%s", s.failure(err).Message)
 		}
 		return printed(p.printSettings(check.Flags()))
 	})
 	check.Use, check.GroupID = "check", ""
 	check.Short = "Check the settings of serve without starting a node"
 	check.Long = `Check the settings of serve without starting a node. The command takes the same file,
-variables and flags, and reads the secret and the certificates. It opens neither ports
-nor the data directory, so the node may be running.
+variables and flags, and reads the secret and the certificates. It opens neither the
+node's ports nor its data directory, so the node may be running. Run it on the node's
+machine: it checks that the addresses and directories exist there.
 
 It prints the settings that were given, as a configuration file, and where each is from.`
 	check.Example = "  " + p.name + " config check --config " + p.dirName() + ".yaml"

@@ -9,7 +9,7 @@ import (
 
 // isTerminal reports whether w is a terminal, or another character device that is not the null device.
 func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
+	f, ok := unescaped(w).(*os.File)
 	if !ok {
 		return false
 	}

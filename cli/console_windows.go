@@ -14,7 +14,7 @@ import (
 
 // consoleOf returns the handle and the mode of w, if it is a console.
 func consoleOf(w io.Writer) (console windows.Handle, mode uint32, ok bool) {
-	f, ok := w.(*os.File)
+	f, ok := unescaped(w).(*os.File)
 	if !ok {
 		return 0, 0, false
 	}

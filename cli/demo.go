@@ -80,7 +80,7 @@ func runDemo(ctx context.Context, s *serverFlags, browse bool) error {
 	}
 	defer cluster.Close()
 
-	flags := typedAddrs([]string{addrs[ports.RESP]})
+	flags := p.typedAddrs(addrs[ports.RESP])
 	page := "http://" + addrs[ports.HTTP] + "/"
 	fmt.Fprintf(p.out, "Three nodes run, and six clients count. Try to make them lose an increment:\n\n  %s\n\nIn another terminal: %s top%s\n", page, p.typed(), flags)
 	if browse {

@@ -51,13 +51,9 @@ func (s *serverFlags) greet(addrs map[string]string) {
 		fmt.Fprintf(&text, "%-5s %s\n", l.Name, cmp.Or(addrs[l.Name], "(not served)"))
 	}
 	fmt.Fprintf(&text, "peer  %s\ndata  %s (durable)\n\nTry the http address in a browser, and in another terminal:\n", s.config.Peer, absolute(s.config.Dir))
-	at := ""
-	if resp != defaultRESP {
-		at = " --addr " + resp
-	}
 	command, path := p.firstCall()
 	if resp != "" {
-		fmt.Fprintf(&text, "  %s %s%s\n", p.typed(), command, at+security.typed(p.shell))
+		fmt.Fprintf(&text, "  %s %s%s\n", p.typed(), command, p.typedAddrs(resp)+security.typed(p.shell))
 	}
 	if security.typed(p.shell) == "" {
 		fmt.Fprintf(&text, "  %s http://%s/v1/%s\n", p.shell.curl(), http, path)

@@ -25,6 +25,8 @@ type dialer struct {
 	addrs   []string
 	connect connectFunc
 	tls     *tls.Config
+	// passwordHint ends the message about a refused password.
+	passwordHint string
 	// onNoNode is called when all addresses have been tried and none is a node.
 	onNoNode func()
 
@@ -58,7 +60,7 @@ const greetingBytesMax = 512
 
 func newDialer(nodes *clientFlags, onNoNode func()) *dialer {
 	addrs := slices.Compact(slices.Sorted(slices.Values(nodes.addrs)))
-	return &dialer{addrs: addrs, connect: nodes.connect, tls: nodes.tls, onNoNode: onNoNode, probes: make(map[string]probe)}
+	return &dialer{addrs: addrs, connect: nodes.connect, tls: nodes.tls, passwordHint: passwordHint(nodes.password), onNoNode: onNoNode, probes: make(map[string]probe)}
 }
 
 // dial connects to an address. It is the Dial of client.Config.
@@ -154,6 +156,9 @@ func (d *dialer) failure(program string) *failure {
 	case unreachable:
 		return unavailable(false, "nothing answers at %s: start a node with: %s dev", strings.Join(d.addrs, ", "), program)
 	case notANode:
+		if strings.HasSuffix(most.text, wrongPassword) {
+			most.text += d.passwordHint
+		}
 		return failed("%s", most.text)
 	}
 	return unavailable(false, "%s", most.text)
@@ -207,7 +212,7 @@ func classify(addr string, greeting []byte) probe {
 	case strings.HasPrefix(text, "-NOAUTH"):
 		return probe{notANode, addr + " requires a password: add --password-file"}
 	case strings.HasPrefix(text, "-WRONGPASS"):
-		return probe{notANode, addr + " refuses the password in --password-file"}
+		return probe{notANode, addr + wrongPassword}
 	case strings.HasPrefix(text, "-ERR unknown command"):
 		return probe{notANode, addr + " speaks the Redis protocol, but is not a node"}
 	case strings.HasPrefix(text, "-ERR AUTH"):

@@ -4,13 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strconv"
 	"strings"
 	"time"
 	"unicode"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/quorate/quorate/internal/notation"
 )
 
 // bindEnvironment gives each flag of a command and its subcommands an environment variable, except
@@ -23,6 +24,7 @@ func (p *program) bindEnvironment(cmd *cobra.Command) {
 	if !cmd.Runnable() {
 		return
 	}
+	useNotation(cmd.Flags())
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		if !isArgument(f) {
 			f.Usage += " [$" + p.variable(f.Name) + "]"
@@ -81,39 +83,12 @@ func (p *program) fromEnvironment(flags *pflag.FlagSet) (err error) {
 			return
 		}
 		if bad := f.Value.Set(value); bad != nil {
-			err = usage("environment variable %s is %q: %s", p.variable(f.Name), value, flagError(f, bad))
+			err = usage("environment variable %s %s", p.variable(f.Name), describeInvalid(f, value, bad))
 			return
 		}
 		f.Changed = true
 	})
 	return err
-}
-
-// badFlag explains which values a flag accepts.
-func badFlag(_ *cobra.Command, err error) error {
-	bad, ok := errors.AsType[*pflag.InvalidValueError](err)
-	if !ok {
-		return err
-	}
-	f := bad.GetFlag()
-	return usage("--%s is %q: %s", f.Name, bad.GetValue(), flagError(f, bad.Unwrap()))
-}
-
-// flagError returns which values a flag accepts. The errors of pflag itself are those of a parser.
-func flagError(f *pflag.Flag, err error) string {
-	switch f.Value.(type) {
-	case *choice, *positiveDuration, *lifetime:
-		return err.Error()
-	}
-	switch f.Value.Type() {
-	case "bool":
-		return "must be true or false"
-	case "duration":
-		return "must be a duration such as 500ms or 5s"
-	case "uint64":
-		return "must be an integer from 0"
-	}
-	return err.Error()
 }
 
 // choice is a flag with a fixed set of values.
@@ -128,13 +103,16 @@ func (c *choice) String() string { return c.value }
 // Set implements pflag.Value.
 func (c *choice) Set(word string) error {
 	for _, known := range c.words {
-		if word == known {
-			c.value = word
+		if isChoice(word, known) {
+			c.value = known
 			return nil
 		}
 	}
 	return fmt.Errorf("must be one of %s", strings.Join(c.words, ", "))
 }
+
+// isChoice reports whether a text names a choice.
+func isChoice(text, word string) bool { return strings.EqualFold(strings.TrimSpace(text), word) }
 
 // Type implements pflag.Value.
 func (c *choice) Type() string { return strings.Join(c.words, "|") }
@@ -161,7 +139,7 @@ func (s *positiveDuration) Set(text string) error {
 func (s *positiveDuration) Type() string { return "duration" }
 
 func parsePositiveDuration(text string) (time.Duration, error) {
-	d, err := time.ParseDuration(text)
+	d, err := notation.Duration(text)
 	if err != nil || d <= 0 {
 		return 0, errors.New("must be a duration over 0 such as 500ms")
 	}
@@ -192,16 +170,18 @@ func protectNegatives(root *cobra.Command, args []string) []string {
 			words = append(words, arg)
 		}
 	}
-	if !negative {
-		return args
+	if commands := commandOf(root, words); !negative || len(commands) == 1 && commands[0].HasSubCommands() {
+		return args // after --, cobra finds no subcommand
 	}
 	protected := append([]string{words[0]}, flags...)
 	return append(append(protected, "--"), words[1:]...)
 }
 
+// isNegative reports whether a word begins as a negative number or duration does. No flag is a digit.
 func isNegative(arg string) bool {
-	_, err := strconv.ParseInt(arg, 10, 64)
-	return err == nil && arg[0] == '-'
+	rest, ok := strings.CutPrefix(arg, "-")
+	digits := strings.TrimPrefix(rest, ".")
+	return ok && (digits != "" && unicode.IsDigit(rune(digits[0])) || strings.EqualFold(rest, "inf") || strings.EqualFold(rest, "infinity"))
 }
 
 // commandOf returns the command that the first word names, or all commands if there are no words

@@ -119,6 +119,7 @@ func exitOf(p problem) int {
 
 // print writes the failure as text or JSON.
 func (f *failure) print(w io.Writer, asJSON bool) {
+	w = &terminal{file: w} // a message may quote anything, and is read by a person also in a file
 	switch {
 	case f.logged:
 	case asJSON:

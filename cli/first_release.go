@@ -15,6 +15,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/notation"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
 )
@@ -292,7 +293,7 @@ func (c *oldCommand) typedOn(name string) bool {
 	if f == nil || !f.Changed {
 		return false
 	}
-	on, _ := strconv.ParseBool(f.Value.String()) // the operation refuses another text
+	on, _ := notation.Bool(f.Value.String()) // the operation refuses another text
 	return on
 }
 
@@ -310,11 +311,7 @@ func checkVariableOf(name, text string) (set bool, err error) {
 		}
 		return n > 0, nil
 	}
-	on, err := strconv.ParseBool(text)
-	if err != nil {
-		return false, errors.New("must be true or false")
-	}
-	return on, nil
+	return notation.Bool(text)
 }
 
 // put accepts put KEY VALUE with --string and with variables.
@@ -414,9 +411,10 @@ func (c *oldCommand) delete(words []string) error {
 // inc accepts the number from standard input or from a file.
 func (c *oldCommand) inc(words []string) (err error) {
 	if len(words) == 2 && c.flags[1].Type() == "int" {
-		if words[1], err = c.content(words[1]); err != nil {
+		if words[1], err = asText(c.content(words[1])); err != nil {
 			return err
 		}
+		words[1] = strings.TrimSpace(words[1])
 	}
 	return c.current(words)
 }
@@ -424,7 +422,7 @@ func (c *oldCommand) inc(words []string) (err error) {
 // txn accepts the transaction from a file.
 func (c *oldCommand) txn(words []string) (err error) {
 	if len(words) == 1 && strings.HasPrefix(words[0], "@") {
-		if words[0], err = c.content(words[0]); err != nil {
+		if words[0], err = asText(c.content(words[0])); err != nil {
 			return err
 		}
 	}
@@ -475,7 +473,7 @@ func (c *oldCommand) callWith(op *quorate.Operation, fields ...quorate.Value) er
 			}
 			fields = append(fields, values.Bytes(name), values.Int(d.Milliseconds()))
 		default:
-			on, err := strconv.ParseBool(f.texts[0])
+			on, err := notation.Bool(f.texts[0])
 			if err != nil {
 				return misfit(name, "--%s is %.40q: must be true or false", f.name, f.texts[0])
 			}
@@ -509,17 +507,21 @@ func (c *oldCommand) content(word string) (string, error) {
 	if !ok {
 		return word, nil
 	}
+	if path, err := notation.Path(name); err == nil { // otherwise there is no such file
+		name = path
+	}
 	file, err := os.Open(name)
 	if err != nil {
 		return "", usage("%v; give a text that begins with @ through standard input, with - in its place", err)
 	}
 	defer file.Close()
-	text, err := io.ReadAll(io.LimitReader(file, inputBytesMax+1))
+	limit := c.inputBytesMax()
+	text, err := io.ReadAll(io.LimitReader(file, int64(limit)+1))
 	switch {
 	case err != nil:
 		return "", failed("%v", err)
-	case len(text) > inputBytesMax:
-		return "", usage("%s has more than %d bytes, the limit of one call", name, inputBytesMax)
+	case len(text) > limit:
+		return "", usage("%s has more than %d bytes, the limit of one call", name, limit)
 	}
 	return string(text), nil
 }

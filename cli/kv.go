@@ -1,8 +1,15 @@
 package cli
 
 import (
+	"io"
+	"io/fs"
+	"slices"
+	"strconv"
+	"strings"
+
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/internal/notation"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
 )
@@ -39,4 +46,47 @@ func (p *program) kvCommands() []*cobra.Command {
 		cmd.Hidden = !p.hasKV
 	}
 	return commands
+}
+
+// acceptKVForms adds the spellings that only operations of the key-value service have.
+func (p *program) acceptKVForms(given *argumentFlags) {
+	if !p.hasKV {
+		return
+	}
+	switch given.op.Name() {
+	case "PUT", "GETPUT", "EXPIRE", "GETEX":
+		if f := given.flag("until"); f != nil && f.Type() == "int" {
+			f.convert = timeAsMilliseconds
+		}
+	case "REDIS", "REDIS_RO":
+		if f := given.flag("args"); f != nil {
+			f.keepsDash = func(words []string) bool { return hasLexicalRange(words) || isDevice(p.in) }
+		}
+	}
+}
+
+// timeAsMilliseconds converts a time to milliseconds since 1970, and returns any other text as it is.
+func timeAsMilliseconds(text string) string {
+	t, err := notation.Time(text)
+	if err != nil {
+		return text
+	}
+	return strconv.FormatInt(t.UnixMilli(), 10)
+}
+
+// hasLexicalRange reports whether - is the lowest member of a sorted set in a Redis command.
+func hasLexicalRange(words []string) bool {
+	name := strings.ToUpper(words[0])
+	isOption := func(word string) bool { return strings.EqualFold(word, "BYLEX") }
+	return strings.Contains(name, "LEX") || strings.HasPrefix(name, "ZRANGE") && slices.ContainsFunc(words, isOption)
+}
+
+// isDevice reports whether standard input is a terminal or the null device, so that no file or pipe has a value for it.
+func isDevice(in io.Reader) bool {
+	file, ok := in.(fs.File)
+	if !ok {
+		return in == nil
+	}
+	info, err := file.Stat()
+	return err == nil && info.Mode()&fs.ModeCharDevice != 0
 }

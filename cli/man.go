@@ -85,7 +85,7 @@ func (m *manPage) command(cmd *cobra.Command) {
 // flag adds a flag as the help has it, where two spaces or more divide its name from the rest.
 func (m *manPage) flag(f *pflag.Flag) {
 	var alone pflag.FlagSet
-	alone.AddFlag(f)
+	alone.AddFlag(forHelp(f))
 	name, help, _ := strings.Cut(strings.TrimSpace(alone.FlagUsages()), "  ")
 	fmt.Fprintf(m, ".TP\n\\fB%s\\fR\n%s\n", roff(name), roff(strings.TrimSpace(help)))
 }

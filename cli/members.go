@@ -98,7 +98,7 @@ func (p *program) memberCommand(name, word, done, short, long string) *cobra.Com
 				return err
 			}
 			if nodes.output.value == outputTable {
-				_, err = fmt.Fprintf(p.out, done+"\n", name)
+				_, err = fmt.Fprintf(p.out, done+"\n", escape(name))
 			}
 			return printed(err)
 		},
@@ -305,7 +305,7 @@ func unhealthy(status node.Status) string {
 }
 
 func (p *program) printMembers(w io.Writer, status node.Status) error {
-	fmt.Fprintf(w, "%s\n\n", status.Describe())
+	fmt.Fprintf(w, "%s\n\n", escape(status.Describe()))
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprint(table, "NAME\tID\tADDRESS\tROLE\tLAG\tCONTACT\tVERSION")
 	if status.Backups != nil {
@@ -322,7 +322,7 @@ func (p *program) printMembers(w io.Writer, status node.Status) error {
 		if version == "" {
 			version = "-"
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s", m.Name, m.ID, m.Peer, status.RoleOf(m), lag, contact, version)
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s", escape(m.Name), m.ID, m.Peer, status.RoleOf(m), lag, contact, version)
 		if status.Backups != nil {
 			fmt.Fprint(table, "\t", hasSchedule(m))
 		}
@@ -332,10 +332,10 @@ func (p *program) printMembers(w io.Writer, status node.Status) error {
 		return err
 	}
 	if status.Cluster != "" {
-		fmt.Fprintf(w, "\n%s\n", p.withOwnNames(status.Upgrade().Summary))
+		fmt.Fprintf(w, "\n%s\n", escape(p.withOwnNames(status.Upgrade().Summary)))
 	}
 	if status.Backups != nil {
-		fmt.Fprintf(w, "\nbackups  %s\n", monitor.DescribeBackups(status.Backups))
+		fmt.Fprintf(w, "\nbackups  %s\n", escape(monitor.DescribeBackups(status.Backups)))
 	}
 	return printReasons(w, status)
 }

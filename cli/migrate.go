@@ -49,8 +49,8 @@ what they did. Change them after the migration.`,
 			return printed(err)
 		},
 	}
-	cmd.Flags().StringVar(&config.Dir, "data-dir", "", "data directory of a stopped node")
-	cmd.Flags().StringVar(&file, configFlag, "", "YAML file of serve that has data-dir")
+	pathVar(cmd.Flags(), &config.Dir, "data-dir", "data directory of a stopped node")
+	pathVar(cmd.Flags(), &file, configFlag, "YAML file of serve that has data-dir")
 	cmd.Flags().StringToStringVar(&config.RenameCounters, "rename-counters", nil, "OLD=NEW, for counters that had the name of a table")
 	return cmd
 }
@@ -59,6 +59,7 @@ what they did. Change them after the migration.`,
 func (p *program) dataDirOfServe(dir, file string) (string, error) {
 	if dir == "" {
 		flags := p.serveCommand().Flags()
+		useNotation(flags)
 		if err := flags.Set(configFlag, file); err != nil {
 			return "", usage("--%s: %v", configFlag, err)
 		}
@@ -70,5 +71,5 @@ func (p *program) dataDirOfServe(dir, file string) (string, error) {
 	if dir == "" {
 		return "", usage("--data-dir is missing; it can also be set with %s", p.variable("data-dir"))
 	}
-	return expandDataDir(dir)
+	return dir, nil
 }

@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"os"
 	"os/signal"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 
@@ -51,7 +49,8 @@ type serverFlags struct {
 // required, except for resp.
 func (s *serverFlags) addTo(cmd *cobra.Command, defaults node.Config, http, resp string) {
 	flags := cmd.Flags()
-	flags.StringVar(&s.config.Dir, "data-dir", defaults.Dir, "data directory of this node")
+	s.config.Dir = defaults.Dir
+	pathVar(flags, &s.config.Dir, "data-dir", "data directory of this node")
 	flags.StringVar(&s.http, "http", http, "address of the HTTP API")
 	flags.StringVar(&s.config.Peer, "peer", defaults.Peer, "address for the other nodes; without a host, all interfaces")
 	flags.StringVar(&s.config.Advertise, "advertise", "", "address at which the other nodes reach this one (default: --peer)")
@@ -67,12 +66,7 @@ func (s *serverFlags) addTo(cmd *cobra.Command, defaults node.Config, http, resp
 }
 
 // check returns an error for missing flags and invalid addresses.
-func (s *serverFlags) check() error {
-	dir, err := expandDataDir(s.config.Dir)
-	if err != nil {
-		return err
-	}
-	s.config.Dir = dir
+func (s *serverFlags) check() (err error) {
 	for _, flag := range []struct{ name, value string }{{"data-dir", s.config.Dir}, {"http", s.http}, {"peer", s.config.Peer}} {
 		if flag.value == "" {
 			return usage("--%s is missing; it can also be set with %s", flag.name, s.program.variable(flag.name))
@@ -102,7 +96,22 @@ func (s *serverFlags) check() error {
 			return usage("--join: %v", err)
 		}
 	}
-	return nil
+	s.httpHosts = slices.DeleteFunc(s.httpHosts, func(text string) bool { return text == "" })
+	for i, text := range s.httpHosts {
+		if s.httpHosts[i], err = hostName(text); err != nil {
+			return usage("--http-host: %v", err)
+		}
+	}
+	return checkPorts(s.ports())
+}
+
+// ports returns the addresses at which the node listens, by the names of their flags.
+func (s *serverFlags) ports() []ports.Port {
+	all := []ports.Port{{Name: "http", Addr: s.http}, {Name: "resp", Addr: s.resp.addr}, {Name: "peer", Addr: s.config.Peer}, {Name: "debug-addr", Addr: s.debug}}
+	for _, l := range s.listeners {
+		all = append(all, ports.Port{Name: l.Name, Addr: l.Addr})
+	}
+	return slices.DeleteFunc(all, func(port ports.Port) bool { return port.Addr == "" })
 }
 
 // serverConfig checks the flags, reads the files that they name, and returns the configuration of the server.
@@ -116,11 +125,11 @@ func (s *serverFlags) serverConfig() (config server.Config, err error) {
 		RESP: s.resp.addr, Redis: p.table, RESPMaxClients: int(s.resp.maxClients),
 		Tasks: p.tasks, Listeners: s.listeners,
 		CommandLine: func(resp string) *web.CommandLine {
-			return p.commandLine(typedAddrs([]string{resp}) + s.security.typed(p.shell))
+			return p.commandLine(p.typedAddrs(resp) + s.security.typed(p.shell))
 		},
 	}
 	// Without a Redis port, only a stopped node can be recovered.
-	config.Node.RecoverCommand = p.name + " recover --data-dir " + p.shell.quote(s.config.Dir)
+	config.Node.RecoverCommand = p.shell.call(p.typed(), "recover", "--data-dir", absolute(s.config.Dir))
 	if config.Backups, err = s.backups.schedule(s.config.Log); err != nil {
 		return config, err
 	}
@@ -225,17 +234,4 @@ func absolute(dir string) string {
 		return path
 	}
 	return dir
-}
-
-// expandDataDir replaces a leading ~, because no shell expands --data-dir=~/data.
-func expandDataDir(dir string) (string, error) {
-	rest, ok := strings.CutPrefix(filepath.ToSlash(dir), "~/")
-	if !ok {
-		return dir, nil
-	}
-	home, err := os.UserHomeDir()
-	if err != nil {
-		return "", failed("--data-dir: %v", err)
-	}
-	return filepath.Join(home, rest), nil
 }

@@ -72,6 +72,7 @@ func (p *program) operationCommand(op *quorate.Operation, name string) *cobra.Co
 		}
 		return p.call(cmd, nodes, given)
 	}
+	p.acceptKVForms(given)
 	p.acceptOldForms(given, nodes)
 	return cmd
 }

@@ -37,19 +37,23 @@ func (p *program) wantsJSON(args []string) bool {
 			}
 		}
 	}
-	return asked == outputJSON
+	return isChoice(asked, outputJSON)
 }
 
 // printReply writes the value of a reply. JSON is the whole reply, as over HTTP, and raw is only
 // the bytes of the value. A list or a page is printed as rows.
 func printReply(w io.Writer, output string, reply quorate.Reply, aged bool) (err error) {
 	format := shown
+	if _, ok := w.(*terminal); ok {
+		format = shownOnTerminal
+	}
 	switch output {
 	case outputJSON:
 		_, err = w.Write(append(replyJSON(reply, aged), '\n'))
 		return err
 	case outputRaw:
 		format = content
+		w = unescaped(w)
 	}
 	var text strings.Builder
 	if table, ok := rows(reply.Value); ok {
@@ -126,12 +130,20 @@ func content(v quorate.Value) string {
 	return string(jsonOf(v))
 }
 
-// shown returns a value for a terminal: bytes that are not UTF-8 are JSON.
+// shown returns a value in a table: bytes that are not UTF-8 are JSON.
 func shown(v quorate.Value) string {
 	if v.Kind() == values.KindBytes && !utf8.ValidString(v.Text()) {
 		return string(jsonOf(v))
 	}
 	return content(v)
+}
+
+// shownOnTerminal is shown, but text with control characters is JSON too. Scripts get such text exactly.
+func shownOnTerminal(v quorate.Value) string {
+	if v.Kind() == values.KindBytes && strings.ContainsFunc(v.Text(), isControl) {
+		return string(jsonOf(v))
+	}
+	return shown(v)
 }
 
 // printJSON writes a JSON object on one line and keeps its numbers as they are.

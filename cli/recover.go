@@ -5,12 +5,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"strings"
+	"slices"
 	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
+	"github.com/quorate/quorate/internal/notation"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/node"
 )
@@ -35,7 +37,7 @@ new cluster, and what it has acknowledged meanwhile is lost.
 
 With --data-dir, the command prepares a node that is stopped. It goes on from its own
 log when it is started again, whatever others have.`,
-		Example: "  " + p.name + " recover --lost n2,n3 --yes",
+		Example: "  " + p.name + " recover --lost " + p.shell.quote("n2,n3") + " --yes",
 		GroupID: groupServer,
 		Args:    noWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -46,13 +48,13 @@ log when it is started again, whatever others have.`,
 			var found node.Recovery
 			var err error
 			if dir != "" {
-				again = " --data-dir " + dir
+				again = p.shell.call("", "--data-dir", dir)
 				if found, err = node.RecoverDirectory(p.service, dir, yes); err != nil {
 					err = failed("%v", err)
 				}
 			} else {
 				found, err = nodes.recover(cmd.Context(), yes, lost)
-				again = typedAddrs(nodes.addrs) + lostFlag(found)
+				again = p.typedAddrs(nodes.addrs...) + p.typedLogin(cmd.Flags()) + p.shell.call("", "--lost", lostList(found))
 			}
 			if err != nil {
 				return err
@@ -65,39 +67,53 @@ log when it is started again, whatever others have.`,
 			}
 			switch {
 			case !yes:
-				_, err = fmt.Fprintf(p.out, "\nNothing was changed. If the lost members cannot come back:\n\n  %s recover%s --yes\n", p.name, again)
+				_, err = fmt.Fprintf(p.out, "\nNothing was changed. If the lost members cannot come back:\n\n  %s recover%s --yes\n", p.typed(), again)
 			case dir != "":
 				_, err = fmt.Fprintln(p.out, "\nStart the node now: it goes on as a new cluster.")
 			default:
-				_, err = fmt.Fprintf(p.out, "\nThe cluster goes on, and %s leads.\n", found.Newest)
+				_, err = fmt.Fprintf(p.out, "\nThe cluster goes on, and %s leads.\n", escape(found.Newest))
 			}
 			return printed(err)
 		},
 	}
 	nodes.addTo(cmd)
 	cmd.Flags().StringSliceVar(&lost, "lost", nil, "names, ids or peer addresses of the lost members (default: all that do not answer)")
-	cmd.Flags().StringVar(&dir, "data-dir", "", "data directory of a stopped node, instead of --addr")
+	pathVar(cmd.Flags(), &dir, "data-dir", "data directory of a stopped node, instead of --addr")
 	cmd.Flags().BoolVar(&yes, "yes", false, "go on, and not only show what is left")
 	return cmd
 }
 
 // typedAddrs returns --addr as it has to be typed again, with a space before it.
-func typedAddrs(addrs []string) string {
-	if joined := strings.Join(addrs, ","); joined != defaultRESP {
-		return " --addr " + joined
+func (p *program) typedAddrs(addrs ...string) string {
+	if joined := notation.FormatList(addrs); joined != defaultRESP {
+		return p.shell.call("", "--addr", joined)
 	}
 	return ""
 }
 
-// lostFlag returns --lost as it has to be typed to confirm what was found.
-func lostFlag(found node.Recovery) string {
-	var names []string
+// typedLogin returns the other flags on the command line that are needed to reach the nodes, as they have to be typed again.
+func (p *program) typedLogin(flags *pflag.FlagSet) (typed string) {
+	flags.Visit(func(f *pflag.Flag) {
+		if !slices.Contains([]string{"addr", "lost", "data-dir", "yes", "output"}, f.Name) {
+			typed = p.shell.call(typed, "--"+f.Name, f.Value.String())
+		}
+	})
+	return typed
+}
+
+// lostList returns the value of --lost that confirms what was found. It has the id of a member whose name cannot be pasted.
+func lostList(found node.Recovery) string {
+	var members []string
 	for _, m := range found.Members {
-		if m.Lost {
-			names = append(names, m.Name)
+		switch {
+		case !m.Lost:
+		case m.Name != escape(m.Name) || notation.FormatList([]string{m.Name}) != m.Name:
+			members = append(members, m.ID)
+		default:
+			members = append(members, m.Name)
 		}
 	}
-	return " --lost " + strings.Join(names, ",")
+	return notation.FormatList(members)
 }
 
 // recover asks a node for a recovery. If it is confirmed, it waits until the new cluster has a leader.
@@ -140,9 +156,9 @@ func printRecovery(w io.Writer, found node.Recovery, offline bool) error {
 	for _, m := range found.Members {
 		end := fmt.Sprintf("entry %d of term %d", m.Index, m.Term)
 		if m.Lost {
-			end = "lost: " + m.Error
+			end = "lost: " + escape(m.Error)
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\n", m.Name, m.Peer, end)
+		fmt.Fprintf(table, "%s\t%s\t%s\n", escape(m.Name), m.Peer, end)
 	}
 	if err := table.Flush(); err != nil {
 		return err
@@ -151,7 +167,7 @@ func printRecovery(w io.Writer, found node.Recovery, offline bool) error {
 	if offline {
 		why = "goes on from its own log, whatever others have."
 	}
-	_, err := fmt.Fprintf(w, "\n%s %s\n%s\n", found.Newest, why, describeLoss(found))
+	_, err := fmt.Fprintf(w, "\n%s %s\n%s\n", escape(found.Newest), why, describeLoss(found))
 	return err
 }
 
@@ -159,7 +175,7 @@ func printRecovery(w io.Writer, found node.Recovery, offline bool) error {
 // cannot tell whether the others stopped or were cut off, so a number never appears without its condition.
 func describeLoss(found node.Recovery) string {
 	const wentOn = "If they went on without it, all their later writes are lost, however many."
-	complete := found.Complete.Local().Format("2006-01-02 15:04:05.000")
+	complete := notation.FormatTime(found.Complete.Truncate(time.Millisecond))
 	switch {
 	case found.Complete.IsZero():
 		return "How many writes are lost is not known."

@@ -9,7 +9,7 @@ import (
 )
 
 func TestDescribeLoss(t *testing.T) {
-	complete := time.Date(2026, 12, 21, 14, 3, 52, 126e6, time.Local)
+	complete := time.Date(2026, 12, 21, 14, 3, 52, 126e6, time.FixedZone("", -3600))
 	for _, tt := range []struct {
 		found node.Recovery
 		want  string
@@ -20,8 +20,28 @@ func TestDescribeLoss(t *testing.T) {
 		{node.Recovery{}, "not known"},
 	} {
 		got := describeLoss(tt.found)
-		if !strings.Contains(got, tt.want) || !tt.found.Complete.IsZero() && !strings.Contains(got, "2026-12-21 14:03:52.126") {
+		if !strings.Contains(got, tt.want) || !tt.found.Complete.IsZero() && !strings.Contains(got, "2026-12-21T15:03:52.126Z") {
 			t.Errorf("%+v: %s", tt.found, got)
 		}
+	}
+}
+
+func TestLostList_HasIDsForNamesThatCannotBePasted(t *testing.T) {
+	found := node.Recovery{Members: []node.Survivor{
+		{ID: "1", Name: "left"}, {ID: "2", Name: "my node", Lost: true}, {ID: "3", Name: "a,b", Lost: true}, {ID: "4", Name: "a\x1b", Lost: true},
+	}}
+	if got := lostList(found); got != "my node,3,4" {
+		t.Errorf("--lost is %q", got)
+	}
+}
+
+func TestTypedLogin_RepeatsTheFlags(t *testing.T) {
+	p := &program{shell: posixShell}
+	flags := p.recoverCommand().Flags()
+	if err := flags.Parse([]string{"--secret-file", "my secret", "--lost=a", "--timeout=1m", "--addr=[::1]:1"}); err != nil {
+		t.Fatal(err)
+	}
+	if got := p.typedAddrs("[::1]:1") + p.typedLogin(flags); got != " --addr '[::1]:1' --secret-file 'my secret' --timeout 1m0s" {
+		t.Errorf("the flags are %q", got)
 	}
 }

@@ -89,7 +89,11 @@ func (r *clientFlags) check() (err error) {
 	if err := checkID(r.id); err != nil {
 		return err
 	}
-	return r.credentials.read()
+	if err := r.credentials.read(); err != nil {
+		return err
+	}
+	r.choosePassword()
+	return nil
 }
 
 // checkID returns an error for an id that an HTTP header or a terminal would change.
@@ -166,7 +170,7 @@ func (l *session) run(call quorate.Call, writes bool) (quorate.Reply, error) {
 	}
 	f := l.outcome(writes, reply.Err)
 	if f.mayHaveBeenApplied() {
-		f.Message += fmt.Sprintf("; it may have been applied: repeat the command with --id %s, under which it takes effect once", call.ID)
+		f.Message += fmt.Sprintf("; it may have been applied: repeat the command with --id %s, under which it takes effect once", parentShell().quote(string(call.ID)))
 		f.ID = string(call.ID)
 	}
 	return reply, f

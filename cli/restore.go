@@ -63,7 +63,7 @@ with its data. serve --restore does the same at the first start.`,
 			return printed(err)
 		},
 	}
-	cmd.Flags().StringVar(&dir, "data-dir", "", "data directory of the first node")
+	pathVar(cmd.Flags(), &dir, "data-dir", "data directory of the first node")
 	cmd.Flags().Var(&until, "until", untilHelp)
 	cmd.Flags().StringVar(&until.History, "history", "", historyHelp)
 	return cmd

@@ -59,6 +59,6 @@ func (p *program) caCommand() *cobra.Command {
 			return printed(err)
 		},
 	}
-	cmd.Flags().StringVar(&file, "secret-file", "", "file with the secret of the cluster")
+	pathVar(cmd.Flags(), &file, "secret-file", "file with the secret of the cluster")
 	return cmd
 }

@@ -49,8 +49,8 @@ The node logs to standard error, or to --log-file. SIGHUP opens that file again 
 reads --resp-password-file again. Exit code 9 means that a restart does not help: the
 node was removed from its cluster, or its data directory is damaged, outdated, a copy,
 or of another service or cluster. The last line says what to do.`,
-		Example: "  " + p.name + " serve --data-dir /var/lib/" + p.dirName() + " --http 10.0.0.1:7300 --resp 10.0.0.1:7301 \\\n" +
-			"      --peer 10.0.0.1:7302 --join 10.0.0.1:7302,10.0.0.2:7302,10.0.0.3:7302 \\\n" +
+		Example: "  " + p.name + " serve --data-dir /var/lib/" + p.dirName() + " --http 10.0.0.1:7300 --resp 10.0.0.1:7301" + p.shell.nextLine() +
+			"      --peer 10.0.0.1:7302 --join " + p.shell.quote("10.0.0.1:7302,10.0.0.2:7302,10.0.0.3:7302") + p.shell.nextLine() +
 			"      --secret-file cluster.secret",
 		GroupID: groupServer,
 		Args:    noWords,
@@ -89,7 +89,7 @@ or of another service or cluster. The last line says what to do.`,
 	flags := cmd.Flags()
 	flags.StringSliceVar(&s.config.Join, "join", nil, "peer addresses of members, with or without this node")
 	flags.BoolVar(&s.config.Alone, "alone", false, "form a cluster of one node")
-	flags.StringVar(&restore, "restore", "", "backup file or location to restore from on first start")
+	pathVar(flags, &restore, "restore", "backup file or location to restore from on first start")
 	flags.Var(&until, "restore-until", untilHelp)
 	flags.StringVar(&until.History, "restore-history", "", historyHelp)
 	flags.DurationVar(&s.config.ReplaceAfter, "replace-after", 10*time.Minute, "time after which a standby replaces a lost voter; 0 for never")

@@ -51,7 +51,7 @@ the Application log of the Event Viewer, or to --log-file.`,
 		Hidden: true,
 		RunE:   func(_ *cobra.Command, words []string) error { return s.run(p, words) },
 	}
-	run.Flags().StringVar(&s.dir, "working-dir", "", "directory in which relative paths begin")
+	pathVar(run.Flags(), &s.dir, "working-dir", "directory in which relative paths begin")
 
 	cmd := &cobra.Command{
 		Use:     "service",
@@ -79,6 +79,7 @@ func (p *program) checkServe(words []string) error {
 		return usage("type the command of the node after install, as in: %s service install serve --data-dir DIR ...", p.name)
 	}
 	serve := p.serveCommand()
+	useNotation(serve.Flags())
 	if err := serve.ParseFlags(words[1:]); err != nil {
 		return badFlag(serve, err)
 	}

@@ -29,9 +29,10 @@ func shellOf(program string) (s shell, ok bool) {
 }
 
 var (
-	// posixWord and windowsWord match the words that need no quotes.
-	posixWord   = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
-	windowsWord = regexp.MustCompile(`^[\w+=:./\\~-]+$`)
+	// posixWord and windowsWord match the words that need no quotes. zsh expands a leading =. PowerShell expands a
+	// leading ~, and splits a word such as -a.b.
+	posixWord   = regexp.MustCompile(`^[\w@%+:,./-][\w@%+=:,./#-]*$`)
+	windowsWord = regexp.MustCompile(`^([\w+=:./\\][\w+=:./\\~#-]*|-[\w-]*)$`)
 	// beforeQuote matches a double quote, and the backslashes that a Windows program takes for escapes there.
 	beforeQuote = regexp.MustCompile(`(\\*)"`)
 	cmdSpecial  = regexp.MustCompile(`[&|<>^%"]`)
@@ -53,6 +54,8 @@ func (s shell) quote(word string) string {
 			return cmdSpecial.ReplaceAllString(quoted, "^$0")
 		}
 		return quoted
+	case s == windowsPowerShell && word == "":
+		word = `""` // it drops an empty argument
 	case s == windowsPowerShell:
 		if word = escapeQuotes(word); strings.Contains(word, " ") { // it adds double quotes then
 			word = escapeEnd(word)
@@ -77,6 +80,17 @@ func (s shell) command(path string) string {
 		return `"` + path + `"`
 	}
 	return "& " + quoted // otherwise it is a string
+}
+
+// nextLine returns the end of a line after which a command continues.
+func (s shell) nextLine() string {
+	switch s {
+	case posixShell:
+		return " \\\n"
+	case cmdShell:
+		return " ^\n"
+	}
+	return " `\n"
 }
 
 // curl returns the command of curl. In Windows PowerShell, curl alone is Invoke-WebRequest.

@@ -46,7 +46,7 @@ which takes about a second, is no reason for it.`,
 			case outputJSON:
 				err = printJSON(p.out, answer)
 			case outputRaw:
-				_, err = p.out.Write(answer)
+				_, err = unescaped(p.out).Write(answer)
 			default:
 				err = p.printStatus(p.out, status)
 			}
@@ -90,7 +90,7 @@ func (p *program) printStatus(w io.Writer, s node.Status) error {
 	if s.Cluster != "" {
 		cluster = s.Cluster
 	}
-	fmt.Fprintf(w, "%s\n\n", s.Describe())
+	fmt.Fprintf(w, "%s\n\n", escape(s.Describe()))
 	fmt.Fprintf(w, "node     %s at %s, %s in term %d\n", s.ID, s.Peer, s.Role, s.Term)
 	fmt.Fprintf(w, "cluster  %s, service %s, leader %s\n", cluster, s.Service, leader)
 	entries := fmt.Sprintf("entries %d to %d", s.FirstIndex, s.LastIndex)
@@ -99,7 +99,7 @@ func (p *program) printStatus(w io.Writer, s node.Status) error {
 	}
 	fmt.Fprintf(w, "log      %s, committed %d, applied %d, snapshot at %d\n", entries, s.CommitIndex, s.AppliedIndex, s.SnapshotIndex)
 	if s.Cluster != "" {
-		fmt.Fprintf(w, "upgrade  %s\n", p.withOwnNames(s.Upgrade().Summary))
+		fmt.Fprintf(w, "upgrade  %s\n", escape(p.withOwnNames(s.Upgrade().Summary)))
 	}
 	if priorities := leaderPriorities(s); priorities != "" {
 		fmt.Fprintf(w, "priority %s\n", priorities)
@@ -108,7 +108,7 @@ func (p *program) printStatus(w io.Writer, s node.Status) error {
 		fmt.Fprintf(w, "handovers of leadership by this node: %d\n", s.Handovers)
 	}
 	if s.Backups != nil {
-		fmt.Fprintf(w, "backups  %s\n", monitor.DescribeBackups(s.Backups))
+		fmt.Fprintf(w, "backups  %s\n", escape(monitor.DescribeBackups(s.Backups)))
 	}
 	for _, x := range s.Indexes {
 		fmt.Fprintf(w, "index    %s of table %s is not ready: %s, %d done\n", x.Name, x.Table, x.Phase, x.Done)
@@ -137,7 +137,7 @@ func leaderPriorities(s node.Status) string {
 	var list []string
 	for _, m := range s.Members {
 		if m.LeaderPriority != 0 {
-			list = append(list, fmt.Sprintf("%s has %d", m.Name, m.LeaderPriority))
+			list = append(list, fmt.Sprintf("%s has %d", escape(m.Name), m.LeaderPriority))
 		}
 	}
 	return strings.Join(list, ", ")
@@ -148,7 +148,7 @@ func printReasons(w io.Writer, s node.Status) error {
 	var reasons strings.Builder
 	for _, m := range s.Members {
 		if m.Error != "" {
-			reasons.WriteString("\n" + m.Error + "\n")
+			reasons.WriteString("\n" + escape(m.Error) + "\n")
 		}
 		if m.NotReady != "" {
 			reasons.WriteString("\n" + cannotServe(m) + "\n")
@@ -162,7 +162,7 @@ func printReasons(w io.Writer, s node.Status) error {
 }
 
 // cannotServe says why a member with NotReady cannot serve.
-func cannotServe(m node.Member) string { return m.Name + " cannot serve: " + m.NotReady }
+func cannotServe(m node.Member) string { return escape(m.Name + " cannot serve: " + m.NotReady) }
 
 func yes(b bool) string {
 	if b {

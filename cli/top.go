@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate/internal/monitor"
+	"github.com/quorate/quorate/internal/notation"
 )
 
 const (
@@ -87,21 +88,22 @@ func printScreen(out io.Writer, view monitor.View, format string, clears bool) e
 		return json.NewEncoder(out).Encode(view)
 	}
 	var screen bytes.Buffer
-	if clears {
-		screen.WriteString(clearScreen)
-	}
-	fmt.Fprintf(&screen, "%s\n\n", view.Summary)
+	fmt.Fprintf(&screen, "%s\n\n", escape(view.Summary))
 	if len(view.Members) > 0 { // otherwise the last figures would pass for current ones
 		printFigures(&screen, view)
 		if view.Backups != "" {
-			fmt.Fprintf(&screen, "backups  %s\n\n", view.Backups)
+			fmt.Fprintf(&screen, "backups  %s\n\n", escape(view.Backups))
 		}
 	}
 	for _, e := range view.Events[max(0, len(view.Events)-topEvents):] {
-		fmt.Fprintf(&screen, "%s  %s\n", time.UnixMilli(e.Time).Format(time.TimeOnly), e.Text)
+		fmt.Fprintf(&screen, "%s  %s\n", notation.FormatTime(time.UnixMilli(e.Time).Truncate(time.Second)), escape(e.Text))
 	}
 	screen.WriteByte('\n')
-	_, err := screen.WriteTo(out)
+	text := escapeLines(screen.String())
+	if clears {
+		text = clearScreen + text
+	}
+	_, err := io.WriteString(unescaped(out), text)
 	return err
 }
 
@@ -114,7 +116,7 @@ func printFigures(screen *bytes.Buffer, view monitor.View) {
 		if !m.Reached {
 			lag, contact, rate = "-", lastContact(m.Member), "-"
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", m.Name, m.Peer, m.Duty, lag, contact, rate)
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", escape(m.Name), m.Peer, m.Duty, lag, contact, rate)
 	}
 	_ = table.Flush() // a buffer takes everything
 	for _, m := range view.Members {

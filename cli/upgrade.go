@@ -62,7 +62,7 @@ func (p *program) upgradeSubcommand(name, short, more string, run func(context.C
 			}
 			err = p.printUpgrade(status)
 			if silent := status.Upgrade().Silent; err == nil && name == "finish" && len(silent) > 0 {
-				_, err = fmt.Fprintf(p.out, "\n%s may not have recorded the level yet: start only the new release there\n", strings.Join(silent, ", "))
+				_, err = fmt.Fprintf(p.out, "\n%s may not have recorded the level yet: start only the new release there\n", escape(strings.Join(silent, ", ")))
 			}
 			return printed(err)
 		},
@@ -95,7 +95,7 @@ func finishUpgrade(ctx context.Context, nodes *clientFlags) (node.Status, error)
 }
 
 func (p *program) printUpgrade(status node.Status) error {
-	fmt.Fprintf(p.out, "%s\n\n", p.withOwnNames(status.Upgrade().Summary))
+	fmt.Fprintf(p.out, "%s\n\n", escape(p.withOwnNames(status.Upgrade().Summary)))
 	table := tabwriter.NewWriter(p.out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "NAME\tLEVEL\tSUPPORTS\tVERSION")
 	known := func(level int) string {
@@ -105,7 +105,7 @@ func (p *program) printUpgrade(status node.Status) error {
 		return strconv.Itoa(level)
 	}
 	for _, m := range slices.SortedFunc(slices.Values(status.Members), func(a, b node.Member) int { return strings.Compare(a.Name, b.Name) }) {
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", m.Name, known(m.Level), known(m.LevelMax), cmp.Or(m.Version, "-"))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", escape(m.Name), known(m.Level), known(m.LevelMax), cmp.Or(m.Version, "-"))
 	}
 	if err := table.Flush(); err != nil {
 		return err

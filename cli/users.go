@@ -66,7 +66,7 @@ has no rights. Quote the rules, and write -- before them if they begin with a mi
   &news:*                   allow channels
   rate=1000/s, bytes=1GiB   limit calls through each node, and stored bytes
   reset, resetkeys, resetchannels, resetpass`,
-		Example: "  " + p.name + " users set shop 'on ~* +@read +@write' --generate-password > shop.password",
+		Example: "  " + p.name + " users set shop " + p.shell.quote("on ~* +@read +@write") + " --generate-password > shop.password",
 		RunE: func(cmd *cobra.Command, words []string) error {
 			if len(words) == 0 {
 				return missing(cmd, "NAME")
@@ -96,8 +96,8 @@ has no rights. Quote the rules, and write -- before them if they begin with a mi
 	}
 	nodes.addTo(cmd)
 	cmd.Flags().BoolVar(&generate, "generate-password", false, "add a random password and print it")
-	cmd.Flags().StringVar(&addFile, "add-password-file", "", "add the password in this file")
-	cmd.Flags().StringVar(&removeFile, "remove-password-file", "", "remove the password in this file, and log its clients out")
+	pathVar(cmd.Flags(), &addFile, "add-password-file", "add the password in this file")
+	pathVar(cmd.Flags(), &removeFile, "remove-password-file", "remove the password in this file, and log its clients out")
 	return cmd
 }
 
@@ -161,7 +161,7 @@ func printRows(w io.Writer, output string, rows []map[string]string, columns ...
 	for _, row := range rows {
 		var cells []string
 		for _, column := range columns {
-			cells = append(cells, cmp.Or(row[column], "-"))
+			cells = append(cells, cmp.Or(escape(row[column]), "-"))
 		}
 		fmt.Fprintln(table, strings.Join(cells, "\t"))
 	}

@@ -99,7 +99,7 @@ func (p *program) printWatch(cmd *cobra.Command, nodes *clientFlags, watch engin
 		case !isTemporary(quorate.CodeOf(err)), begun && !watch.Follow:
 			return s.outcome(false, err)
 		case begun:
-			fmt.Fprintf(p.log, "%v; trying again\n", err)
+			fmt.Fprintf(p.log, "%s; trying again\n", escape(err.Error()))
 		default:
 			lastErr = err
 		}

@@ -1,0 +1,70 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+
+	"github.com/quorate/quorate/internal/ports"
+	"github.com/quorate/quorate/server"
+)
+
+// checkStart returns the failure with which run would end, as far as that shows while another node has the ports
+// and the data directory.
+func (s *serverFlags) checkStart() error {
+	s.config.Log = slog.New(slog.DiscardHandler)
+	config, err := s.serverConfig()
+	if err != nil {
+		return usage("%v", err)
+	}
+	if _, err := server.New(s.program.service, config); err != nil {
+		return usage("%s", s.failure(err).Message)
+	}
+	if err := config.Node.CheckDir(); err != nil {
+		return usage("%v", err)
+	}
+	if err := checkLogFile(s.logs.file); err != nil {
+		return usage("--log-file: %v", err)
+	}
+	for _, port := range s.ports() {
+		if err := checkLocal(port.Addr); err != nil {
+			return usage("--%s %s: this machine cannot listen at that host: %v", port.Name, port.Addr, err)
+		}
+	}
+	return nil
+}
+
+// checkLogFile returns an error for a path at which no file can be. It creates none, and leaves rights to the node,
+// which may run as another user.
+func checkLogFile(path string) error {
+	if path == "" {
+		return nil
+	}
+	info, err := os.Stat(path)
+	if errors.Is(err, os.ErrNotExist) {
+		_, err = os.Stat(filepath.Dir(path))
+	} else if err == nil && info.IsDir() {
+		err = fmt.Errorf("%s is a directory", path)
+	}
+	if errors.Is(err, os.ErrPermission) {
+		return nil
+	}
+	return err
+}
+
+// checkLocal returns an error if the host of an address is not this machine. It tries a free port.
+func checkLocal(addr string) error {
+	host, _, _ := net.SplitHostPort(addr)
+	if ports.IsWildcard(host) { // that port would be open to other machines
+		return nil
+	}
+	listener, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
+	if err != nil {
+		return cmp.Or(errors.Unwrap(err), err) // without the port
+	}
+	return listener.Close()
+}

@@ -1,0 +1,157 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/quorate/quorate/internal/notation"
+)
+
+// useNotation lets package notation parse the durations, numbers, switches and lists among the flags. Variables and the
+// configuration file set the same flags, so all three accept the same texts.
+func useNotation(flags *pflag.FlagSet) {
+	flags.VisitAll(func(f *pflag.Flag) {
+		switch f.Value.(type) {
+		case *argumentFlag, *positiveDuration, *lifetime, *byteSize, typedValue, typedList:
+			return
+		}
+		switch f.Value.Type() {
+		case "duration":
+			f.Value = typedValue{f.Value, canonical(notation.Duration)}
+		case "int", "int64":
+			f.Value = typedValue{f.Value, canonical(notation.Int)}
+		case "uint", "uint64":
+			f.Value = typedValue{f.Value, canonical(notation.Uint)}
+		case "bool":
+			f.Value = typedValue{f.Value, canonical(notation.Bool)}
+		case "stringToString":
+			f.Value = typedValue{f.Value, canonicalPairs}
+		case "stringSlice":
+			f.Value = typedList{typedValue{f.Value, canonicalList}, f.Value.(pflag.SliceValue)}
+		}
+	})
+}
+
+// typedValue is a value of pflag that gets each text in the form which pflag parses.
+type typedValue struct {
+	pflag.Value
+	canonical func(text string) (string, error)
+}
+
+// Set implements pflag.Value.
+func (v typedValue) Set(text string) error {
+	text, err := v.canonical(text)
+	if err != nil {
+		return err
+	}
+	return v.Value.Set(text)
+}
+
+func (v typedValue) plain() pflag.Value { return v.Value }
+
+// typedList is typedValue for a list.
+type typedList struct {
+	typedValue
+	pflag.SliceValue
+}
+
+func canonical[T any](parse func(string) (T, error)) func(string) (string, error) {
+	return func(text string) (string, error) {
+		value, err := parse(text)
+		return fmt.Sprint(value), err
+	}
+}
+
+func canonicalList(text string) (string, error) {
+	items, err := notation.List(text)
+	return notation.FormatList(items), err
+}
+
+// canonicalPairs is canonicalList for items of the form KEY=VALUE. pflag takes a single pair as it is.
+func canonicalPairs(text string) (string, error) {
+	if strings.Count(text, "=") == 1 {
+		return strings.TrimSpace(text), nil
+	}
+	return canonicalList(text)
+}
+
+// forHelp returns a flag with the value of pflag, whose type tells pflag that a default such as [] is not worth printing.
+func forHelp(f *pflag.Flag) *pflag.Flag {
+	shown := *f
+	if typed, ok := f.Value.(interface{ plain() pflag.Value }); ok {
+		shown.Value = typed.plain()
+	}
+	return &shown
+}
+
+// keepHelpPlain applies forHelp to a command before its help is printed, which ends the program.
+func keepHelpPlain(root *cobra.Command) {
+	help := root.HelpFunc()
+	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+		cmd.Flags().VisitAll(func(f *pflag.Flag) { *f = *forHelp(f) })
+		help(cmd, args)
+	})
+}
+
+// badFlag explains which values a flag accepts.
+func badFlag(_ *cobra.Command, err error) error {
+	bad, ok := errors.AsType[*pflag.InvalidValueError](err)
+	if !ok {
+		return err
+	}
+	f := bad.GetFlag()
+	return usage("--%s %s", f.Name, describeInvalid(f, bad.GetValue(), bad.Unwrap()))
+}
+
+// describeInvalid continues a sentence about a flag, variable or key whose text was refused.
+func describeInvalid(f *pflag.Flag, text string, err error) string {
+	if f.Name == "secret-file" { // by mistake, the text may be the secret itself
+		return err.Error()
+	}
+	return fmt.Sprintf("is %q: %v", text, err)
+}
+
+// pathValue is a flag that names a file, a directory or a location in S3.
+type pathValue string
+
+// pathVar adds a flag for a path. Its default is the current value.
+func pathVar(flags *pflag.FlagSet, path *string, name, usage string) {
+	flags.Var((*pathValue)(path), name, usage)
+}
+
+// String implements pflag.Value.
+func (p *pathValue) String() string { return string(*p) }
+
+// Set implements pflag.Value.
+func (p *pathValue) Set(text string) error {
+	path, err := notation.Path(text)
+	if err != nil {
+		return fmt.Errorf("the path %w", err)
+	}
+	*p = pathValue(path)
+	return nil
+}
+
+// Type implements pflag.Value.
+func (p *pathValue) Type() string { return "string" }
+
+// byteSize is a flag for a number of bytes.
+type byteSize uint64
+
+// String implements pflag.Value.
+func (s *byteSize) String() string { return strconv.FormatUint(uint64(*s), 10) }
+
+// Set implements pflag.Value.
+func (s *byteSize) Set(text string) error {
+	n, err := notation.Size(text)
+	*s = byteSize(n)
+	return err
+}
+
+// Type implements pflag.Value.
+func (s *byteSize) Type() string { return "uint64" }

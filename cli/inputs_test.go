@@ -1,0 +1,94 @@
+package cli_test
+
+import (
+	"io"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/quorate/quorate/auth"
+	"github.com/quorate/quorate/cli"
+	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/kv"
+	kvredis "github.com/quorate/quorate/kv/redis"
+	"github.com/quorate/quorate/respapi"
+)
+
+func TestPasswordFile_AsPeopleSaveIt(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		login := func(password, content string) result {
+			addr := mustServe(t, &fake{reply: done}, func(c *respapi.Config) { c.Users = auth.New(nil, auth.Config{Password: password}) })
+			return run(t, "", "get", "k", "--addr", addr, "--password-file", mustWrite(t, "password", content))
+		}
+		for name, content := range testkit.Encodings("\r\n sesäm \r\n \r\n") {
+			if got := login(" sesäm ", string(content)); got.exit != 0 {
+				t.Errorf("%s: %+v", name, got)
+			}
+		}
+		// Release 6dd6c22 has read these files so, and may have stored the hash for a user.
+		for _, password := range []string{"\xfe\xff\x00a\x00b", "\nab", "ab\n ", "a\x00\x91\x82\x93\x84\x95\x86", "\n\xff\x01"} {
+			if got := login(password, password); got.exit != 0 {
+				t.Errorf("%q: %+v", password, got)
+			}
+		}
+		for content, want := range map[string]string{"sesame \r\n": "ends with a space", "sesame\n# note\n": "several lines"} {
+			if got := login("sesame", content); got.exit != 1 || !strings.Contains(got.log, want) {
+				t.Errorf("%q: %+v", content, got)
+			}
+		}
+	})
+}
+
+func TestStandardInput_JSONIsDecodedAndValuesAreExact(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		addr := mustServe(t, inmem.New(kv.Service))
+		for name, content := range testkit.Encodings("{\"then\": [\r\n{\"put\":{\"key\":\"k\",\"value\":\"ж\"}}]}\r\n") {
+			if got := run(t, string(content), "txn", "-", "--addr", addr); !strings.Contains(got.out, `"value":"ж"`) {
+				t.Errorf("txn in %s: %+v", name, got)
+			}
+			if got := run(t, string(content), "put", "k", "-", "-o", "raw", "--addr", addr); got.out != string(content) {
+				t.Errorf("put in %s: %+v", name, got)
+			}
+		}
+		if got := run(t, "\xff\xfe7\x00\r\x00\n\x00", "inc", "n", "-", "--addr", addr); got.out != "7\n" {
+			t.Errorf("inc: %+v", got)
+		}
+	})
+}
+
+func TestRedis_Dash(t *testing.T) {
+	null, err := os.Open(os.DevNull)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer null.Close()
+	inBubble(t, func(t *testing.T) {
+		addr := mustServe(t, inmem.New(kvredis.Service))
+		var out strings.Builder
+		for _, step := range []struct {
+			in      io.Reader
+			command string
+		}{
+			{null, "redis RPUSH l - -"}, {strings.NewReader("piped"), "redis RPUSH l -"}, {null, "redis-ro LRANGE l 0 -1"},
+			{null, "redis ZADD z -inf a"}, {strings.NewReader("x"), "redis-ro ZRANGEBYLEX z - +"}, {strings.NewReader("x"), "redis-ro zrange z - + bylex"},
+		} {
+			cli.Run(t.Context(), kvredis.Service, append(strings.Fields(step.command), "--addr", addr), step.in, &out, &out, networkOptions(t)...)
+		}
+		if got := strings.Join(strings.Fields(out.String()), " "); got != "2 3 - - piped 1 a a" {
+			t.Errorf("the output is %s", got)
+		}
+	})
+}
+
+func TestConfigFile_InAnyEncoding(t *testing.T) {
+	dir := t.TempDir()
+	for name, content := range testkit.Encodings("\r\ndata-dir: " + dir + "\r\nhttp: 127.0.0.1:1\r\n\r\npeer: 127.0.0.1:2\r\nname: ж\r\n---\r\n") {
+		if got := run(t, "", "config", "check", "--config", mustWrite(t, "node.yaml", string(content))); !strings.Contains(got.out, "name: ж #") {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+	if got := run(t, "", "config", "check", "--config", mustWrite(t, "node.yaml", "name: caf\xe9")); got.exit != 2 || !strings.Contains(got.log, "save it as UTF-8") {
+		t.Errorf("in Windows-1252: %+v", got)
+	}
+}
