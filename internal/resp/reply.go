@@ -13,6 +13,13 @@ type ReplyLimits struct {
 	Values    int // within a reply, at all depths
 }
 
+// The texts of a ProtocolError for each of the ReplyLimits.
+const (
+	replyTooBig        = "too big reply"
+	replyBulkTooBig    = "too big bulk length in reply"
+	replyValuesTooMany = "too many values in reply"
+)
+
 // DefaultReplyLimits returns limits for a client of our own server: 64 of its largest values of 1
 // MiB, or sixteen times as many values as the largest call asks for, which are 64 Ki. A million
 // values are 56 MiB of memory.
@@ -116,7 +123,7 @@ func (r *ReplyReader) check() error {
 	case r.part == partLength && r.header.tooLong():
 		return protocolError("too long line in reply")
 	case r.arrived > r.limits.Bytes:
-		return protocolError("too big reply")
+		return protocolError(replyTooBig)
 	}
 	return nil
 }
@@ -171,7 +178,7 @@ func (r *ReplyReader) endLength(marker byte) (whole bool, err error) {
 	case n == -1:
 		return r.endValue(), nil
 	case n > int64(r.limits.BulkBytes), n > int64(r.limits.Bytes-r.arrived):
-		return false, protocolError("too big bulk length in reply")
+		return false, protocolError(replyBulkTooBig)
 	}
 	r.texts += int(n)
 	r.part, r.missing = partBulk, int(n)+len("\r\n")
@@ -191,14 +198,14 @@ func (r *ReplyReader) endCount(marker byte) (whole bool, err error) {
 	case n == -1:
 		return r.endValue(), nil
 	case n > int64(r.limits.Values):
-		return false, protocolError("too many values in reply")
+		return false, protocolError(replyValuesTooMany)
 	}
 	missing := int(n)
 	if marker == '%' || marker == '|' {
 		missing *= 2
 	}
 	if r.values += missing; r.values > r.limits.Values {
-		return false, protocolError("too many values in reply")
+		return false, protocolError(replyValuesTooMany)
 	}
 	r.header = header{}
 	switch {

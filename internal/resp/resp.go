@@ -88,5 +88,10 @@ type ProtocolError struct {
 // Error returns the message that a server sends after "-ERR ".
 func (e *ProtocolError) Error() string { return "Protocol error: " + e.Text }
 
+// TooLarge reports whether a reply is over one of the ReplyLimits. It may be valid otherwise.
+func (e *ProtocolError) TooLarge() bool {
+	return e.Text == replyTooBig || e.Text == replyBulkTooBig || e.Text == replyValuesTooMany
+}
+
 // protocolError returns a ProtocolError.
 func protocolError(text string) error { return &ProtocolError{Text: text} }
