@@ -20,7 +20,7 @@ const (
 	logInterval = 10 * time.Second
 )
 
-// Meter counts the bytes of a task, which has one step after the other. It is safe for concurrent use. A nil
+// Meter counts the bytes or keys of a task, which has one step after the other. It is safe for concurrent use. A nil
 // Meter reports nothing.
 type Meter struct {
 	// line is nil for a Meter that logs.
@@ -38,8 +38,9 @@ type Meter struct {
 type step struct {
 	name  string
 	began time.Time
-	// done and total are bytes. A total below done is unknown.
+	// done and total are bytes, unless keys is true. A total below done is unknown.
 	done, total int64
+	keys        bool
 	// reported is done at the previous report, from the time reportedAt.
 	reported   int64
 	reportedAt time.Time
@@ -111,7 +112,12 @@ func (m *Meter) Stop() {
 
 // Set notes that a step has processed done of total bytes; total is 0 if it is unknown. A new name begins a new
 // step, which a terminal shows immediately. With a name of up to 20 characters, the line fits 80 columns.
-func (m *Meter) Set(name string, done, total int64) {
+func (m *Meter) Set(name string, done, total int64) { m.set(name, done, total, false) }
+
+// SetKeys is Set for a step that counts keys. It is for a terminal only.
+func (m *Meter) SetKeys(name string, done, total int64) { m.set(name, done, total, true) }
+
+func (m *Meter) set(name string, done, total int64, keys bool) {
 	if m == nil {
 		return
 	}
@@ -122,10 +128,23 @@ func (m *Meter) Set(name string, done, total int64) {
 		return
 	}
 	now := time.Now()
-	m.step = step{name: name, began: now, done: done, total: total, reported: done, reportedAt: now}
+	m.step = step{name: name, began: now, done: done, total: total, keys: keys, reported: done, reportedAt: now}
 	if m.line != nil && !m.stopped {
 		m.line.Show(m.step.String())
 	}
+}
+
+// Aside calls print while the line is erased, so that print can write whole lines to the terminal. The next
+// report shows the line again.
+func (m *Meter) Aside(print func()) {
+	if m != nil {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		if m.line != nil && m.line.width > 0 {
+			m.line.Clear()
+		}
+	}
+	print()
 }
 
 // Reader begins a step that consists of reading r, and returns a reader to use instead. The total is known if r
@@ -210,7 +229,10 @@ func (s step) hasTotal() bool { return s.total > 0 && s.done <= s.total }
 // String returns a line such as "restoring  1.2 GB of 3.4 GB (35%)  120.0 MB/s  10s". The rate is measured since
 // the previous report, and the time since the step began.
 func (s step) String() string {
-	text := s.name
+	text, size := s.name, size
+	if s.keys {
+		size = func(keys int64) string { return fmt.Sprintf("%d keys", keys) }
+	}
 	if s.hasTotal() {
 		text += fmt.Sprintf("  %s of %s (%d%%)", size(s.done), size(s.total), s.done*100/s.total)
 	} else if s.done > 0 {

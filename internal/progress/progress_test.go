@@ -109,3 +109,19 @@ func TestLog(t *testing.T) {
 		}
 	})
 }
+
+func TestShow_KeysAndAside(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var screen terminal
+		m := progress.Show(&screen)
+		defer m.Stop()
+		m.SetKeys("importing", 0, 4000)
+		m.Aside(func() { screen.shown = append(screen.shown, "aside") })
+		m.SetKeys("importing", 1000, 4000)
+		pass(500 * time.Millisecond)
+		want := []string{"importing  0 keys of 4000 keys (0%)  0s", "", "", "aside", "importing  1000 keys of 4000 keys (25%)  2000 keys/s  0s"}
+		if !slices.Equal(screen.shown, want) {
+			t.Errorf("the terminal has shown %q", screen.shown)
+		}
+	})
+}
