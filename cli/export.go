@@ -21,7 +21,8 @@ a line of JSON that import accepts, and POST /put too unless the value is a hash
 a set. - stands for standard output.
 
 Each key is as it was at one moment, but not all at the same one: use backup for that.
-So are the parts of a hash, a list or a set of more than some megabytes.
+So are the parts of a hash, a list or a set of more than some megabytes. If the elements of
+such a list keep moving, the command leaves it out, names it, and ends with an error.
 With --stale, a node exports its own state even if there is no majority.`,
 		Example: "  " + p.name + " export - | jq -r .key",
 		GroupID: groupClient,
@@ -32,13 +33,19 @@ With --stale, a node exports its own state even if there is no majority.`,
 				return err
 			}
 			defer s.close()
+			meter := p.showProgress(cmd)
+			defer meter.Stop()
+			left := p.newOmissions(nodes, meter)
 			if words[0] == stdio {
-				err = s.export(p.out)
+				err = s.export(p.meteredOutput(meter, "exporting"), left)
 			} else {
-				err = atomicfile.Write(words[0], s.export)
+				err = atomicfile.Write(words[0], func(to io.Writer) error { return s.export(meter.Writer("exporting", to), left) })
 			}
 			if err != nil {
 				return asFailure(err)
+			}
+			if left.count > 0 {
+				return left.failure("the export is incomplete: all other keys are written")
 			}
 			return nil
 		},
@@ -48,13 +55,13 @@ With --stale, a node exports its own state even if there is no majority.`,
 	return cmd
 }
 
-func (l *session) cluster() dump.Cluster {
-	return dump.Cluster{Executor: l.client, Timeout: l.flags.timeout}
+func (l *session) cluster(left *omissions) dump.Cluster {
+	return dump.Cluster{Executor: l.client, Timeout: l.flags.timeout, Omit: left.add}
 }
 
 // export writes all keys.
-func (l *session) export(to io.Writer) error {
-	err := l.cluster().Export(l.ctx, to, time.Duration(l.flags.stale))
+func (l *session) export(to io.Writer, left *omissions) error {
+	err := l.cluster(left).Export(l.ctx, to, time.Duration(l.flags.stale))
 	if call, ok := errors.AsType[*dump.CallError](err); ok {
 		return l.outcome(false, call.Err)
 	}

@@ -1,77 +1,147 @@
 package cli
 
 import (
-	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate/internal/dump"
+	"github.com/quorate/quorate/internal/progress"
 )
 
 func (p *program) importCommand() *cobra.Command {
 	nodes := p.newClientFlags()
+	var keyPrefix string
+	var leaseTTL positiveDuration
 	cmd := &cobra.Command{
 		Use:   "import FILE",
-		Short: "Store keys from lines of JSON, or from a Redis server",
-		Long: `Store keys from lines of JSON as export writes them. - stands for standard input, and
-redis://USER@HOST:PORT/DATABASE for all keys of a Redis server (rediss: with TLS), with
-its password in the variable REDISCLI_AUTH.
+		Short: "Store keys from lines of JSON, from a Redis server or from etcd",
+		Long: `Store keys from lines of JSON as export writes them, or from the output of
+etcdctl get -w json. - stands for standard input.
 
-Each line takes effect once, whatever fails meanwhile. If the command ends with an error,
-it names the first line that may be missing, and all lines can be imported again.`,
-		Example: `  echo '{"key":"color","value":"green","ttl":60000}' | ` + p.name + " import -\n  " + p.name + " import redis://10.0.0.9:6379",
+redis://USER@HOST:PORT/DATABASE stands for one database of a Redis server or of its whole
+cluster (rediss: with TLS), with its password in the variable REDISCLI_AUTH. Without
+DATABASE it is database 0, and keys in other databases are an error: import each of those
+with a --key-prefix of its own.
+
+A key of etcd that has a lease needs --lease-ttl, or the output of
+etcdctl lease timetolive ID -w json before the keys.
+
+The command names each key that it cannot store, continues with the others, and ends with
+an error. An invalid line ends it immediately. Each line takes effect once, whatever fails
+meanwhile. After an error, all lines can be imported again.`,
+		Example: `  echo '{"key":"color","value":"green","ttl":60000}' | ` + p.name + " import -\n" +
+			"  " + p.name + " import redis://10.0.0.9:6379\n" +
+			"  etcdctl get --prefix '' -w json | " + p.name + " import -",
 		GroupID: groupClient,
 		Args:    oneFile,
 		RunE: func(cmd *cobra.Command, words []string) error {
-			file, err := p.openLines(cmd.Context(), words[0])
-			if err != nil {
-				return failed("%v", err)
+			from := words[0]
+			if keyPrefix != "" && !dump.IsRedis(from) {
+				return usage("--key-prefix is only for a Redis server")
 			}
-			defer file.Close()
 			s, err := nodes.open(cmd.Context())
 			if err != nil {
 				return err
 			}
 			defer s.close()
-			stored, err := s.cluster().Import(s.ctx, file)
-			if err != nil {
-				return s.importFailure(stored, err)
+			var meter *progress.Meter
+			if typed, ok := p.in.(io.Writer); from != stdio || !ok || !isTerminal(typed) {
+				meter = p.showProgress(cmd)
 			}
-			_, err = fmt.Fprintln(p.out, stored)
-			return printed(err)
+			left := p.newOmissions(nodes, meter)
+			report, err := p.importFrom(s, from, left, dump.Options{KeyPrefix: keyPrefix, LeaseTTL: time.Duration(leaseTTL)})
+			meter.Stop()
+			return p.reportImport(s, report, left, err)
 		},
 	}
 	nodes.addTo(cmd)
+	cmd.Flags().StringVar(&keyPrefix, "key-prefix", "", "put this before each key from Redis, such as db1:")
+	cmd.Flags().Var(&leaseTTL, "lease-ttl", "time to live of keys from etcd whose lease is not in the input")
 	return cmd
 }
 
-// openLines opens a file or a Redis server for import.
-func (p *program) openLines(ctx context.Context, from string) (io.ReadCloser, error) {
+// importFrom imports a file or a Redis server.
+func (p *program) importFrom(s *session, from string, left *omissions, options dump.Options) (dump.Report, error) {
 	if dump.IsRedis(from) {
-		return dump.OpenRedis(ctx, from, os.Getenv("REDISCLI_AUTH"))
+		options.Progress = func(done, total int64) { left.meter.SetKeys("importing", done, total) }
+		return s.cluster(left).ImportRedis(s.ctx, from, os.Getenv("REDISCLI_AUTH"), options)
 	}
-	return p.openFile(ctx, from)
+	file, err := p.openFile(s.ctx, from)
+	if err != nil {
+		return dump.Report{}, err
+	}
+	defer file.Close()
+	return s.cluster(left).Import(s.ctx, left.meter.Reader("importing", file), options)
 }
 
-// importFailure returns the failure of an import that has stored some lines.
+// reportImport prints the result of an import, or returns its failure.
+func (p *program) reportImport(s *session, report dump.Report, left *omissions, err error) error {
+	var f *failure
+	switch {
+	case err != nil:
+		f = s.importFailure(report.Stored, err)
+		left.addTo(f)
+	case left.count > 0:
+		f = left.failure(fmt.Sprintf("the import is incomplete: %d stored", report.Stored))
+	}
+	warnings := report.Warnings
+	if report.Expired > 0 {
+		warnings = append(warnings, fmt.Sprintf("keys that are not stored because they have expired or were deleted: %d", report.Expired))
+	}
+	switch {
+	case !left.asJSON:
+		for _, warning := range warnings {
+			fmt.Fprintln(p.log, "warning:", warning)
+		}
+	case f != nil:
+		f.Warning = strings.Join(warnings, "; ")
+	case len(warnings) > 0:
+		_ = json.NewEncoder(p.log).Encode(map[string]string{"warning": strings.Join(warnings, "; ")}) // there is nowhere else to report it
+	}
+	if f != nil {
+		return f
+	}
+	_, err = fmt.Fprintln(p.out, report.Stored)
+	return printed(err)
+}
+
+// importFailure returns the failure of an import that has ended early.
 func (l *session) importFailure(stored int, err error) *failure {
-	line, ok := errors.AsType[*dump.LineError](err)
-	if !ok {
+	stop, ok := errors.AsType[*dump.StopError](err)
+	switch {
+	case !ok && l.interrupt.Err() != nil:
+		return failed("interrupted; the %d keys before are stored", stored)
+	case !ok && stored == 0:
+		return failed("%v", err)
+	case !ok:
 		return failed("%v; the %d keys before are stored", err, stored)
+	}
+	unit, before := "keys", fmt.Sprintf("the %d keys before", stored)
+	switch {
+	case stop.Object > 0:
+		unit, before = "objects", fmt.Sprintf("the objects before %d", stop.Object)
+	case stop.Line > 0:
+		unit, before = "lines", fmt.Sprintf("the lines before %d", stop.Line)
 	}
 	call, ok := errors.AsType[*dump.CallError](err)
 	if !ok {
-		return usage("%v; the lines before are stored", line)
+		return usage("%v; the %s before are stored", stop, unit)
 	}
 	f := l.outcome(true, call.Err)
-	f.Message += fmt.Sprintf("; the lines before %d are stored", line.Line)
-	if f.mayHaveBeenApplied() {
-		// Not only the later lines: a line that adds to a list would add its elements twice.
-		f.Message += ", and later ones may be: import all lines again"
+	if f.exit != exitUnavailable { // then the cause is in what was sent
+		f.Message = stop.Position.String() + ": " + f.Message
+	}
+	f.Message += "; " + before + " are stored"
+	if f.mayHaveBeenApplied() || stop.Later {
+		// Not only the later ones: a line that adds to a list would add its elements twice.
+		f.Message += ", and later ones may be: import all " + unit + " again"
 	}
 	return f
 }

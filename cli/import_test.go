@@ -1,6 +1,7 @@
 package cli_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -84,4 +85,40 @@ func TestImport_FromRedis(t *testing.T) {
 	if got := runRedis(t, "", "import", "redis://:secret@"+source, "--addr", target); got.exit != 1 || !strings.Contains(got.log, "the Redis server answers: ") {
 		t.Errorf("with a password: %+v", got)
 	}
+}
+
+// Standard error names everything that is left out. In JSON it stays one object.
+func TestImport_LeftOut(t *testing.T) {
+	const etcd = `{"header":{},"kvs":[{"key":"G/8=","lease":7},{"key":"YQ==","value":"MQ=="},{"key":"Yg==","lease":7}],"count":3}`
+	inBubble(t, func(t *testing.T) {
+		addr := mustServe(t, inmem.New(rediskv.Service))
+		got := runRedis(t, etcd, "import", "-", "--addr", addr)
+		lines := strings.Split(got.log, "\n")
+		if got.exit != 1 || got.out != "" || len(lines) != 4 || !strings.HasPrefix(lines[0], `left out: key "\x1b\xff": it has a lease`) ||
+			!strings.HasPrefix(lines[1], `left out: key "b"`) || !strings.HasPrefix(lines[2], "the import is incomplete: 1 stored; left out: 2,") {
+			t.Errorf("%+v", got)
+		}
+		got = runRedis(t, etcd, "import", "-", "--addr", addr, "-o", "json")
+		if got.exit != 1 || !json.Valid([]byte(got.log)) || !strings.Contains(got.log, `"value":{"count":2,"left_out":[{"key":{"base64":"G/8="},"reason":"it has a lease`) {
+			t.Errorf("in JSON: %+v", got)
+		}
+		if got := runRedis(t, etcd, "import", "-", "--addr", addr, "--lease-ttl", "1m"); got != (result{out: "3\n"}) {
+			t.Errorf("with a TTL: %+v", got)
+		}
+		got = runRedis(t, `{"key":"a","value":1,"until":5}`, "import", "-", "--addr", addr, "-o", "json")
+		if got.exit != 0 || got.out != "0\n" || !strings.HasPrefix(got.log, `{"warning":"keys that are not stored because they have expired`) {
+			t.Errorf("expired: %+v", got)
+		}
+		for input, want := range map[string]string{
+			`{"key":"","value":1}`: "2 left out: line 1",
+			`[{"key":"a","value":1},{"key":"a","value":1,"nx":true},{"key":"b","value":1}]`: `6 line 1, object 2: key "a" already exists; the objects before 2 are stored, and later ones may be`,
+		} {
+			if got := runRedis(t, input, "import", "-", "--addr", addr); !strings.HasPrefix(fmt.Sprint(got.exit, " ", got.log), want) {
+				t.Errorf("%s: %+v", input, got)
+			}
+		}
+		if got := runRedis(t, "", "import", "-", "--addr", addr, "--key-prefix", "a"); got.exit != 2 {
+			t.Errorf("a prefix for a file: %+v", got)
+		}
+	})
 }

@@ -4,14 +4,18 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"regexp"
 	"testing"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/quorate/quorate/cli"
+	"github.com/quorate/quorate/internal/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
+	rediskv "github.com/quorate/quorate/kv/redis"
+	"github.com/quorate/quorate/respapi"
 )
 
 // onTerminal runs a command with a file as its input and a pseudo-terminal for both outputs, and returns what that got.
@@ -49,6 +53,8 @@ func TestProgress_OnTerminal(t *testing.T) {
 	testkit.Concurrent(t)
 	const file = "../node/testdata/backup-v1.qbk"
 	const erased = `[^\n]*\r {10,}\r`
+	node, keys := mustServe(t, inmem.New(kv.Service), func(c *respapi.Config) { c.Table = rediskv.Table() }), filepath.Join(t.TempDir(), "keys.json")
+	must(t, os.WriteFile(keys, []byte(`{"key":"","value":1} {"key":"a","value":1}`), 0o600))
 	for _, c := range []struct {
 		args []string
 		want string
@@ -60,6 +66,9 @@ func TestProgress_OnTerminal(t *testing.T) {
 		{[]string{"backup", "rows", file}, `\runpacking ` + erased + `\{"revision"[^\r]*(\r\n[^\r]*)*$`},
 		{[]string{"restore", file, "--data-dir", t.TempDir()}, `\rrestoring ` + erased + `restored revision `},
 		{[]string{"restore", "cli.go", "--data-dir", t.TempDir()}, `\rrestoring ` + erased + `cli.go: this is not a backup`},
+		{[]string{"import", keys, "--addr", node}, `\rimporting  0 B of 42 B` + erased + `left out: line 1, key "": [^\n]*\n([^\n]*\r)?the import is incomplete`},
+		{[]string{"import", "redis://" + node, "--addr", node}, `\rimporting  1 keys` + erased + `1\r\n$`},
+		{[]string{"export", keys, "--addr", node}, `\rexporting ` + erased + `$`},
 	} {
 		if got := onTerminal(t, file, c.args...); !regexp.MustCompile("^" + c.want).MatchString(got) {
 			t.Errorf("%v shows %q, want %s", c.args, got, c.want)

@@ -1,5 +1,5 @@
-// Package dump exports the keys of the key-value service as lines of JSON, and imports them from such lines
-// or from a Redis server.
+// Package dump exports the keys of the key-value service as lines of JSON, and imports keys from such lines,
+// from a Redis server or from the output of etcdctl.
 //
 // A string or an integer is one line, the body of POST /put. A hash, a list, a set or a sorted set is one or
 // more lines, each the body of POST /txn:
@@ -7,8 +7,10 @@
 //	{"key":"color","value":"green","ttl":60000}
 //	{"then":[{"delete":{"key":"user:7"}},{"redis":{"args":["HSET","user:7","name","ann"]}}]}
 //
-// The first line of a key replaces that key, so importing all lines again gives the same keys. Files,
-// connections to nodes and the advice in error messages are left to the caller.
+// The first line of a key replaces that key, so importing all lines again gives the same keys.
+//
+// The package keeps one rule: whatever it does not copy is an Omission or an error. Files, connections to nodes
+// and exit codes are left to the caller.
 package dump
 
 import (
@@ -24,6 +26,8 @@ type Cluster struct {
 	Executor quorate.Executor
 	// Timeout is the time limit of each batch of calls.
 	Timeout time.Duration
+	// Omit is called for everything that an export or an import leaves out. The export or import continues.
+	Omit func(Omission)
 }
 
 // CallError is the error of a call that an export or an import made.
@@ -40,4 +44,9 @@ func (c Cluster) execute(ctx context.Context, calls ...quorate.Call) []quorate.R
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	return c.Executor.Execute(ctx, calls)
+}
+
+// call returns the call of a step.
+func (c Cluster) call(s step, options ...quorate.Option) (quorate.Call, error) {
+	return c.Executor.Service().ParseCall(s.operation, []byte(s.args), options...)
 }

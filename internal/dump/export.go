@@ -6,137 +6,210 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/collection"
+	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
 )
 
 const (
-	// exportKeysMax is how many keys are read at once: their values fit into one answer.
+	// listedKeysMax is how many names of keys an export asks for at once: 4 MiB of the longest.
+	listedKeysMax = 1024
+	// exportKeysMax is how many values it asks for at once. The longest strings fit into one answer.
 	exportKeysMax = 32
-	// pageElementsMax is how many elements of a large value are read at once.
-	pageElementsMax = 1_000
 )
-
-// scanCommands are the Redis commands that return some elements of a value of each type.
-var scanCommands = map[string]string{"hash": "HSCAN", "set": "SSCAN", "zset": "ZSCAN"}
 
 // Export writes all keys. It accepts replies up to the age staleMax. A failed call is a *CallError.
 func (c Cluster) Export(ctx context.Context, to io.Writer, staleMax time.Duration) error {
-	w := bufio.NewWriter(to)
-	stale := quorate.Stale(staleMax)
-	for page := values.Map(values.Bytes("next"), values.Bytes(""), values.Bytes("more"), values.Bool(true)); page.Field("more").Bool(); {
-		scan, err := c.Executor.Service().ParseCall("SCAN", fmt.Appendf(nil, `{"after":%s,"limit":%d}`, jsonOf(page.Field("next")), exportKeysMax), stale)
+	e := &exporter{
+		Cluster: c, ctx: ctx, stale: quorate.Stale(staleMax), to: bufio.NewWriterSize(to, 64<<10),
+		size: pageSize{count: exportKeysMax, most: exportKeysMax},
+	}
+	for after, more := "", true; more; {
+		replies, err := e.read(step{"scan", fmt.Sprintf(`{"after":%s,"limit":%d}`, quote(after), listedKeysMax)})
 		if err != nil {
 			return err
 		}
-		replies, err := c.read(ctx, scan)
-		if err != nil {
-			return err
+		if replies[0].Err != nil {
+			return &CallError{replies[0].Err}
 		}
-		page = replies[0].Value
-		keys := page.Field("keys").List()
-		var calls []quorate.Call // a value and its TTL are read at one moment
-		for _, key := range keys {
-			for _, name := range []string{"GET", "TTL"} {
-				call, err := c.Executor.Service().ParseCall(name, fmt.Appendf(nil, `{"key":%s}`, jsonOf(key)), stale)
-				if err != nil {
-					return err
-				}
-				calls = append(calls, call)
-			}
-		}
-		if replies, err = c.read(ctx, calls...); err != nil {
-			return err
-		}
-		for i, key := range keys {
-			value, ttl := replies[2*i], replies[2*i+1].Value.Field("ttl").Int()
-			switch typ, elements := elementsOf(value.Value); {
-			case quorate.CodeOf(value.Err) == quorate.CodeWrongType:
-				tooLarge, _ := errors.AsType[*quorate.Error](value.Err) // its Value is the type
-				err = c.exportPages(ctx, newElementWriter(w, key, tooLarge.Value.Text(), ttl), stale)
-			case value.Err != nil: // deleted meanwhile
-			case typ == "":
-				_, err = w.WriteString(putLine(key, value.Value, ttl))
-			default:
-				err = newElementWriter(w, key, typ, ttl).write(elements)
-			}
+		listed := replies[0].Value
+		after, more = listed.Field("next").String(), listed.Field("more").Bool()
+		for keys := textsOf(listed.Field("keys").List()); len(keys) > 0; {
+			done, err := e.exportKeys(keys[:min(len(keys), e.size.count)])
 			if err != nil {
 				return err
 			}
+			keys = keys[done:]
 		}
 	}
-	return w.Flush()
+	return e.to.Flush()
 }
 
-// read runs queries. It returns no error for a key that is not found or has a value of another type.
-func (c Cluster) read(ctx context.Context, queries ...quorate.Call) ([]quorate.Reply, error) {
-	replies := c.execute(ctx, queries...)
+// exporter is one export. It is the source of its own large collections.
+type exporter struct {
+	Cluster
+	ctx   context.Context
+	stale quorate.Option
+	to    *bufio.Writer
+	size  pageSize // in keys
+}
+
+// read runs queries together.
+func (e *exporter) read(queries ...step) ([]quorate.Reply, error) {
+	calls := make([]quorate.Call, len(queries))
+	for i, query := range queries {
+		var err error
+		if calls[i], err = e.call(query, e.stale); err != nil {
+			return nil, err
+		}
+	}
+	return e.execute(e.ctx, calls...), nil
+}
+
+// queriesOf returns the queries for the value of a key and for its TTL.
+func queriesOf(key string) (get, ttl step) {
+	args := `{"key":` + quote(key) + "}"
+	return step{"get", args}, step{"ttl", args}
+}
+
+// exportKeys writes the first keys, and returns how many. That is 0 if it has only reduced the size of a page.
+func (e *exporter) exportKeys(keys []string) (done int, err error) {
+	var queries []step
+	for _, key := range keys {
+		get, ttl := queriesOf(key)
+		queries = append(queries, get, ttl)
+	}
+	replies, err := e.read(queries...)
+	if err != nil {
+		return 0, err
+	}
+	size := 0
+	for i, key := range keys {
+		get, ttl := replies[2*i], replies[2*i+1]
+		if i > 0 && get.Err == nil && ttl.Err == nil && get.Revision != ttl.Revision {
+			return i, nil // the client has split the queries here, and the TTL may belong to another value
+		}
+		p, whole, err := partOf(key, get, ttl)
+		switch {
+		case e.size.shrink(err):
+			return i, nil
+		case err == nil && whole:
+			size += p.size()
+			err = e.write(p)
+		case err == nil:
+			size += pageBytesUsual // the node has read that much to find the collection too large
+			err = copyKey(e, key, e.write)
+		}
+		if cause, ok := errors.AsType[*keyError](err); ok {
+			e.Omit(Omission{Position{Key: &key}, cause.reason})
+		} else if err != nil && err != errGone {
+			return i, err
+		}
+	}
+	e.size.adapt(size)
+	return len(keys), nil
+}
+
+// write writes the lines of a part.
+func (e *exporter) write(p part) error {
+	for piece := range p.split() {
+		if _, err := e.to.WriteString(piece.line().args + "\n"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// open implements source.
+func (e *exporter) open(key string) (p part, whole bool, err error) {
+	replies, err := e.read(queriesOf(key))
+	if err != nil {
+		return p, false, err
+	}
+	return partOf(key, replies[0], replies[1])
+}
+
+// readPage implements source.
+func (e *exporter) readPage(typ string, command []string) (page, error) {
+	args := make([]quorate.Value, len(command))
+	for i, arg := range command {
+		args[i] = values.Bytes(arg)
+	}
+	_, ttl := queriesOf(command[1])
+	replies, err := e.read(step{"redis_ro", `{"args":` + jsonOf(values.List(args...)) + "}"}, ttl)
+	if err != nil {
+		return page{}, err
+	}
+	if err := errorOf(replies...); err != nil {
+		return page{}, err
+	}
+	got, list := page{cursor: firstCursor, expiry: expiryOf(replies[1])}, replies[0].Value.List()
+	if typ != collection.List && len(list) == 2 {
+		got.cursor, list = list[0].Text(), list[1].List()
+	}
+	got.elements = textsOf(list)
+	return got, nil
+}
+
+// errorOf returns the first error in the replies about a key, as a source returns it.
+func errorOf(replies ...quorate.Reply) error {
 	for _, reply := range replies {
-		code := quorate.CodeOf(reply.Err)
-		if reply.Err != nil && code != quorate.CodeNotFound && code != quorate.CodeWrongType {
-			return nil, &CallError{reply.Err}
-		}
-	}
-	return replies, nil
-}
-
-// elementsOf returns the type of a hash, a list, a set or a sorted set, and what its scan command returns:
-// names alternate with values or scores. The type of other values is "".
-func elementsOf(v quorate.Value) (typ string, elements []quorate.Value) {
-	list := v.List()
-	switch {
-	case len(list) == 0:
-		return "", nil
-	case v.Kind() == values.KindList:
-		return "list", list
-	case list[1].Kind() == values.KindFloat:
-		return "zset", list
-	case list[1].Kind() != values.KindBool:
-		return "hash", list
-	}
-	for i := 0; i < len(list); i += 2 {
-		elements = append(elements, list[i])
-	}
-	return "set", elements
-}
-
-// exportPages writes a value that is too large for GET, in pages. A page of large elements may be too large for
-// an answer, and is then read again with fewer.
-func (c Cluster) exportPages(ctx context.Context, w *elementWriter, stale quorate.Option) error {
-	cursor, at, count := "0", 0, pageElementsMax
-	for {
-		args := []string{scanCommands[w.typ], w.name, cursor, "COUNT", strconv.Itoa(count)}
-		if w.typ == "list" {
-			args = []string{"LRANGE", w.name, strconv.Itoa(at), strconv.Itoa(at + count - 1)}
-		}
-		list := make([]quorate.Value, len(args))
-		for i, arg := range args {
-			list[i] = values.Bytes(arg)
-		}
-		call, err := c.Executor.Service().ParseCall("REDIS_RO", fmt.Appendf(nil, `{"args":%s}`, jsonOf(values.List(list...))), stale)
-		if err != nil {
-			return err
-		}
-		reply := c.execute(ctx, call)[0]
-		switch code := quorate.CodeOf(reply.Err); {
-		case code == quorate.CodeTooLarge && count > 1:
-			count = max(count/10, 1)
+		if reply.Err == nil {
 			continue
-		case code == quorate.CodeWrongType: // replaced meanwhile
-			return nil
-		case reply.Err != nil:
-			return &CallError{reply.Err}
 		}
-		page := reply.Value.List()
-		if w.typ != "list" && len(page) == 2 {
-			cursor, page = page[0].Text(), page[1].List()
+		switch quorate.CodeOf(reply.Err) {
+		case quorate.CodeNotFound:
+			return errGone
+		case quorate.CodeWrongType:
+			return errChanged
+		case quorate.CodeTooLarge:
+			return &keyError{reason: reply.Err.Error(), tooLarge: true}
 		}
-		if err = w.write(page); err != nil || cursor == "0" && (w.typ != "list" || len(page) == 0) {
-			return err
-		}
-		at += len(page)
+		return &CallError{reply.Err}
 	}
+	return nil
+}
+
+// expiryOf returns the expiry in a reply to TTL.
+func expiryOf(ttl quorate.Reply) expiry {
+	left := ttl.Value.Field("ttl")
+	if left.Kind() == values.KindNone {
+		return expiry{}
+	}
+	return expiryAfter(left.Int())
+}
+
+// partOf returns a key from the replies to queriesOf, as source.open does.
+func partOf(key string, get, ttl quorate.Reply) (p part, whole bool, err error) {
+	p = part{key: key, expiry: expiryOf(ttl), replaces: true}
+	if tooLarge, ok := errors.AsType[*quorate.Error](get.Err); ok && tooLarge.Code == quorate.CodeWrongType {
+		p.typ = tooLarge.Value.Text()
+		return p, false, nil
+	}
+	if err := errorOf(get, ttl); err != nil {
+		return p, false, err
+	}
+	list := get.Value.List()
+	if len(list) == 0 {
+		p.typ, p.value = kv.TypeString, get.Value
+		return p, true, nil
+	}
+	p.typ = kv.TypeOf(get.Value)
+	for i, v := range list {
+		if p.typ != collection.Set || i%2 == 0 { // each member of a set has the value true
+			p.elements = append(p.elements, v.String())
+		}
+	}
+	return p, true, nil
+}
+
+func textsOf(list []quorate.Value) []string {
+	texts := make([]string, len(list))
+	for i, v := range list {
+		texts[i] = v.String()
+	}
+	return texts
 }

@@ -1,113 +1,186 @@
 package dump
 
 import (
-	"bytes"
 	"fmt"
-	"io"
-	"slices"
+	"iter"
+	"strconv"
 	"strings"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/collection"
 	"github.com/quorate/quorate/internal/invariant"
+	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
 )
 
 const (
-	// lineBytesMax bounds a line: a value of 1 MiB takes up to six times as much with escapes.
-	lineBytesMax = 8 << 20
-	// lineBytesMost is how much a line adds at most, unless its first element is larger.
-	lineBytesMost = 512 << 10
-	// elementsMax is how many arguments of a command are written at once: a call takes twice as many. It is
-	// even, so that pairs stay together.
-	elementsMax = 32 << 10
+	// LineBytesMax bounds a line: a value of 1 MiB takes up to six times as much with escapes.
+	LineBytesMax = 8 << 20
+	// partBytesMax is how many bytes of elements a line or a call has at most, unless it has only one element.
+	partBytesMax = 512 << 10
+	// partElementsMax bounds the elements of a line or a call. At 15 µs each they take 2 ms of the leader, which
+	// limits callers whose commands take over 5 ms.
+	partElementsMax = 128
 )
 
-// storeCommands are the Redis commands that add elements to a value of each type.
-var storeCommands = map[string]string{"hash": "HSET", "list": "RPUSH", "set": "SADD", "zset": "ZADD"}
+// storeCommands are the Redis commands that add elements to a collection of each type.
+var storeCommands = map[string]string{collection.Hash: "HSET", collection.List: "RPUSH", collection.Set: "SADD", collection.ZSet: "ZADD"}
 
-// operationOf returns the name of the operation whose arguments a line holds.
-func operationOf(line []byte) string {
-	if bytes.HasPrefix(line, []byte(`{"then":`)) {
-		return "TXN"
+// widthOf returns the number of texts in an element of a collection.
+func widthOf(typ string) int {
+	if typ == collection.Hash || typ == collection.ZSet {
+		return 2
 	}
-	return "PUT"
+	return 1
 }
 
-// putLine returns the line of a key with an integer or a string. ttl is 0 if it does not expire.
-func putLine(key, value quorate.Value, ttl int64) string {
-	expiry := ""
-	if ttl > 0 {
-		expiry = fmt.Sprintf(`,"ttl":%d`, ttl)
-	}
-	return fmt.Sprintf("{\"key\":%s,\"value\":%s%s}\n", jsonOf(key), jsonOf(value), expiry)
+// expiry is when a key ends. The zero expiry is never.
+type expiry struct {
+	field        string // "ttl" or "until"
+	milliseconds int64  // at least 1
 }
 
-// elementWriter writes the lines of a hash, a list, a set or a sorted set. Each is the body of POST /txn. The
-// first one replaces the key, and others add to it:
-//
-//	{"then":[{"delete":{"key":"user:7"}},{"redis":{"args":["HSET","user:7","name","ann"]}},{"expire":{"key":"user:7","ttl":60000}}]}
-type elementWriter struct {
-	to    io.Writer
+// expiryAfter returns the expiry of a key that has some milliseconds left. In its last millisecond it has 0.
+func expiryAfter(left int64) expiry { return expiry{"ttl", max(left, 1)} }
+
+func (e expiry) isSet() bool { return e.field != "" }
+
+// json returns the expiry as the last field of an object.
+func (e expiry) json() string {
+	if !e.isSet() {
+		return ""
+	}
+	return `,"` + e.field + `":` + strconv.FormatInt(e.milliseconds, 10)
+}
+
+// part is a string or an integer, some elements of a collection, or the deletion of a key.
+type part struct {
+	key string
+	// typ is kv.TypeString or the type of a collection, and "" for a deletion.
 	typ   string
-	width int    // values of an element
-	name  string // of the key
-	// before and after are the operations around the command. All lines set the expiry, so that a part
-	// does not outlive an import that is interrupted.
-	before, after string
+	value quorate.Value // of kv.TypeString
+	// elements alternate names and values in a hash, and members and scores in a sorted set.
+	elements []string
+	expiry   expiry
+	// replaces is true if the part deletes what the key holds. continues is true if it follows another part.
+	replaces, continues bool
 }
 
-// newElementWriter returns the writer for a key. ttl is 0 if it does not expire.
-func newElementWriter(to io.Writer, key quorate.Value, typ string, ttl int64) *elementWriter {
-	w := &elementWriter{to: to, typ: typ, name: key.String(), before: fmt.Sprintf(`{"delete":{"key":%s}},`, jsonOf(key))}
-	if w.width = 1; typ == "hash" || typ == "zset" {
-		w.width = 2
+// deletionOf returns the part that deletes a key.
+func deletionOf(key string) part { return part{key: key, replaces: true} }
+
+// textOf returns the part of a string from a store without types. As SET does, it makes an integer of a text that
+// is exactly the digits of one.
+func textOf(key, text string, e expiry) part {
+	p := part{key: key, typ: kv.TypeString, value: values.Bytes(text), expiry: e}
+	if len(text) > len("-9223372036854775808") {
+		return p
 	}
-	if ttl > 0 {
-		w.after = fmt.Sprintf(`,{"expire":{"key":%s,"ttl":%d}}`, jsonOf(key), ttl)
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil && strconv.FormatInt(n, 10) == text {
+		p.value = values.Int(n)
 	}
-	return w
+	return p
 }
 
-// write writes lines that add elements, as elementsOf returns them.
-func (w *elementWriter) write(elements []quorate.Value) error {
-	for len(elements) > 0 {
-		n, size := 0, 0
-		for element := range slices.Chunk(elements, w.width) {
-			for _, v := range element {
-				size += len(v.String()) + 4 // as in a call, with its length
+// size returns the number of bytes in the key and the value.
+func (p part) size() int { return len(p.key) + len(p.value.Text()) + sizeOf(p.elements) }
+
+// sizeOf returns the number of bytes of texts in a call, where each has its length.
+func sizeOf(texts []string) (size int) {
+	const lengthBytes = 4
+	for _, text := range texts {
+		size += lengthBytes + len(text)
+	}
+	return size
+}
+
+// split yields parts that together have the effect of p, each within partElementsMax and partBytesMax.
+func (p part) split() iter.Seq[part] {
+	return func(yield func(part) bool) {
+		piece, rest, width := p, p.elements, widthOf(p.typ)
+		for {
+			end, size := 0, 0
+			for end < min(len(rest), partElementsMax*width) {
+				size += sizeOf(rest[end : end+width])
+				if end > 0 && size > partBytesMax {
+					break
+				}
+				end += width
 			}
-			if n > 0 && size > lineBytesMost {
-				break
+			piece.elements, rest = rest[:end], rest[end:]
+			if !yield(piece) || len(rest) == 0 {
+				return
 			}
-			n += w.width
+			piece.replaces, piece.continues = false, true
 		}
-		var commands []string
-		for some := range slices.Chunk(elements[:n], elementsMax) {
-			commands = append(commands, fmt.Sprintf(`{"redis":{"args":%s}}`, jsonOf(values.List(w.command(some)...))))
-		}
-		elements = elements[n:]
-		if _, err := fmt.Fprintf(w.to, "{\"then\":[%s%s%s]}\n", w.before, strings.Join(commands, ","), w.after); err != nil {
-			return err
-		}
-		w.before = ""
 	}
-	return nil
 }
 
-// command returns the command that adds elements.
-func (w *elementWriter) command(elements []quorate.Value) []quorate.Value {
-	args := []quorate.Value{values.Bytes(storeCommands[w.typ]), values.Bytes(w.name)}
-	for i := range elements {
-		if w.typ == "zset" {
+// step is an operation with its arguments in JSON.
+type step struct{ operation, args string }
+
+// line returns the part as one call. Its arguments are the line of an export:
+//
+//	{"then":[{"delete":{"key":"q"}},{"redis":{"args":["RPUSH","q","a"]}},{"expire":{"key":"q","ttl":60000}}]}
+//	{"then":[{"redis":{"args":["RPUSH","q","b"]}},{"expire":{"key":"q","ttl":59990}}],"if":[{"exists":{"keys":["q"]},"equals":1}]}
+func (p part) line() step {
+	if p.typ == kv.TypeString {
+		return step{"put", `{"key":` + quote(p.key) + `,"value":` + jsonOf(p.value) + p.expiry.json() + "}"}
+	}
+	return transaction(p.condition(), p.steps()...)
+}
+
+// condition returns the conditions of the part in JSON, or "". A key may expire between its parts, and a later part
+// must not create it again without the earlier elements.
+func (p part) condition() string {
+	if !p.continues || !p.expiry.isSet() {
+		return ""
+	}
+	return `[{"exists":{"keys":[` + quote(p.key) + `]},"equals":1}]`
+}
+
+// steps returns the operations that store a part that is no string.
+func (p part) steps() (steps []step) {
+	if p.replaces {
+		steps = append(steps, step{"delete", `{"key":` + quote(p.key) + "}"})
+	}
+	if len(p.elements) == 0 {
+		return steps
+	}
+	args := []quorate.Value{values.Bytes(storeCommands[p.typ]), values.Bytes(p.key)}
+	for i := range p.elements {
+		if p.typ == collection.ZSet {
 			i ^= 1 // ZADD takes the score first
 		}
-		args = append(args, values.Bytes(elements[i].String()))
+		args = append(args, values.Bytes(p.elements[i]))
 	}
-	return args
+	steps = append(steps, step{"redis", `{"args":` + jsonOf(values.List(args...)) + "}"})
+	if p.expiry.isSet() {
+		steps = append(steps, p.expire())
+	}
+	return steps
 }
 
-func jsonOf(v quorate.Value) []byte {
+// expire returns the operation that sets the expiry of the part.
+func (p part) expire() step { return step{"expire", `{"key":` + quote(p.key) + p.expiry.json() + "}"} }
+
+// transaction returns steps as one call. The conditions come last, because release 6dd6c22 recognizes a
+// transaction by its first field.
+func transaction(conditions string, steps ...step) step {
+	then := make([]string, len(steps))
+	for i, s := range steps {
+		then[i] = fmt.Sprintf(`{"%s":%s}`, s.operation, s.args)
+	}
+	if conditions != "" {
+		conditions = `,"if":` + conditions
+	}
+	return step{"txn", `{"then":[` + strings.Join(then, ",") + "]" + conditions + "}"}
+}
+
+func quote(text string) string { return jsonOf(values.Bytes(text)) }
+
+func jsonOf(v quorate.Value) string {
 	text, err := v.MarshalJSON()
 	invariant.Must(err == nil, "every value has a JSON form")
-	return text
+	return string(text)
 }
