@@ -13,8 +13,11 @@ import (
 
 	"github.com/quorate/quorate/internal/args"
 	"github.com/quorate/quorate/internal/codec"
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/gotype"
 	"github.com/quorate/quorate/internal/jsonwire"
+	"github.com/quorate/quorate/internal/level"
+	"github.com/quorate/quorate/internal/notation"
 	"github.com/quorate/quorate/internal/schema"
 	"github.com/quorate/quorate/values"
 )
@@ -30,6 +33,8 @@ import (
 // A table whose version is above 1 has "version" too. Rows are exported as the service reads them, after all
 // its migrations, and a row of an older version or of a table that is moved is converted when it is imported.
 //
+// From cluster level 2 on, a row that is an engine.TextRow has a form of its own.
+//
 // A line has "own_json":true if its types are written by their marshaling methods. Release 6dd6c22 wrote their plain form,
 // which may look the same and mean something else. So in a line without it, the plain form comes first.
 
@@ -39,18 +44,21 @@ type purpose uint8
 const (
 	// forExport loses nothing.
 	forExport purpose = iota
+	// forFirstLevel is forExport without the form of an engine.TextRow, which release 6dd6c22 cannot read.
+	forFirstLevel
 	// forDisplay omits what marshalers and tags hide.
 	forDisplay
 )
 
 // lineFields are the fields of a line that do not depend on the types of the table.
 type lineFields struct {
-	Table     string     `json:"table"`
-	Version   int        `json:"version"`
-	OwnJSON   bool       `json:"own_json"`
-	StoredKey []byte     `json:"stored_key"`
-	StoredRow []byte     `json:"stored_row"`
-	Expires   *time.Time `json:"expires"`
+	Table     string `json:"table"`
+	Version   int    `json:"version"`
+	OwnJSON   bool   `json:"own_json"`
+	StoredKey []byte `json:"stored_key"`
+	StoredRow []byte `json:"stored_row"`
+	// Expires is parsed by parseExpiry.
+	Expires json.RawMessage `json:"expires"`
 }
 
 // jsonTable converts the rows of a table to JSON and back.
@@ -89,11 +97,32 @@ func (t *table[K, V]) keyFromJSON(raw json.RawMessage, own bool) (key []byte, er
 		return nil, err
 	}
 	defer gotype.Recover(&err)
+	if string(raw) == "null" && !isWrittenAsNull(field.Key) {
+		return nil, errors.New(`field "key" is null`)
+	}
 	return t.key.Append(nil, reflect.ValueOf(&field.Key).Elem()), nil
 }
 
+// isWrittenAsNull reports whether the JSON of a value is null, by its marshaling methods or in its plain form.
+func isWrittenAsNull(value any) bool {
+	for _, convert := range []func(any) (Value, error){values.Show, values.Of} {
+		if converted, err := convert(value); err == nil {
+			if text, _ := converted.AppendJSON(nil); string(text) == "null" {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 func (t *table[K, V]) rowFromJSON(raw json.RawMessage, own bool) ([]byte, error) {
-	field, err := fromJSON[rowField[V]]("row", raw, own)
+	var field rowField[V]
+	var err error
+	if row, ok := any(&field.Row).(engine.TextRow); ok && raw[0] == '{' {
+		err = row.ParseRow(engine.RowText(raw))
+	} else {
+		field, err = fromJSON[rowField[V]]("row", raw, own)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -109,6 +138,9 @@ func (t *table[K, V]) check(key, stored []byte) error {
 	if err := t.row.Read(new(codec.Reader), stored, reflect.ValueOf(&v).Elem()); err != nil {
 		return fmt.Errorf("the row is not a %s: %w", reflect.TypeFor[V](), err)
 	}
+	if row, ok := any(&v).(engine.TextRow); ok {
+		return row.CheckRow(key)
+	}
 	return nil
 }
 
@@ -123,12 +155,19 @@ func (t *table[K, V]) appendLine(dst, key, stored []byte, p purpose) []byte {
 	if p == forDisplay && ownRow {
 		parseRow = nil
 	}
-	if p == forExport && (ownKey || ownRow) {
+	if p != forDisplay && (ownKey || ownRow) {
 		dst = append(dst, `,"own_json":true`...)
 	}
 	_, readable := t.key.Read(reflect.ValueOf(&k).Elem(), key)
 	dst = appendExact(dst, "key", k, readable, key, parseKey)
 	readable = t.row.Read(new(codec.Reader), stored, reflect.ValueOf(&v).Elem()) == nil
+	if row, ok := any(&v).(engine.TextRow); ok && readable && p == forExport {
+		if text := row.FormatRow(); text != nil {
+			if again, err := parseRow(json.RawMessage(text), true); err == nil && bytes.Equal(again, stored) {
+				return append(append(dst, `,"row":`...), text...)
+			}
+		}
+	}
 	return appendExact(dst, "row", v, readable, stored, parseRow)
 }
 
@@ -167,6 +206,10 @@ func exportRange(view *View, within keyRange, write func(line []byte) error) err
 	var line []byte
 	t := rawTable
 	var retired *move // of t
+	form := forExport
+	if view.at.Level <= level.First {
+		form = forFirstLevel
+	}
 	for stateKey, stored := range view.unexpired(view.state.Scan(within.start, within.end)) {
 		if !bytes.HasPrefix(stateKey, []byte(t.prefix)) {
 			name, _, _ := strings.Cut(string(stateKey), "\x00")
@@ -177,15 +220,15 @@ func exportRange(view *View, within keyRange, write func(line []byte) error) err
 		var err error
 		switch {
 		case retired == nil:
-			line, err = t.appendRow(line[:0], view, stateKey, stored, view.expiry(stateKey), forExport)
+			line, err = t.appendRow(line[:0], view, stateKey, stored, view.expiry(stateKey), form)
 		case retired.to != nil:
 			newKey, row := retired.forward(view, stateKey, stored)
-			line, err = retired.to.appendRow(line[:0], view, newKey, retired.to.storable(view, newKey, row), view.expiry(stateKey), forExport)
+			line, err = retired.to.appendRow(line[:0], view, newKey, retired.to.storable(view, newKey, row), view.expiry(stateKey), form)
 		default:
 			if stage, _ := schema.StageOf(view.state, t.recordKey); stage == schema.Retiring {
 				continue // a part of the table is deleted already
 			}
-			line, err = t.appendRow(line[:0], view, stateKey, stored, view.expiry(stateKey), forExport)
+			line, err = t.appendRow(line[:0], view, stateKey, stored, view.expiry(stateKey), form)
 		}
 		if err != nil {
 			return err
@@ -254,11 +297,14 @@ func tableNames(s *Service) []string {
 	return names
 }
 
-// importRow stores the row in a line of exportRows, unless it has expired.
+// importRow stores the row in a line of exportRows. It returns engine.ErrExpired instead if the row has expired.
 func importRow(tx *Tx, line []byte) error {
 	given, err := jsonwire.Object(line)
 	if err != nil {
 		return err
+	}
+	if given["table"] == nil && (given["value"] != nil || given["then"] != nil) {
+		return errors.New("this is the output of export, which import reads; restore reads the output of backup rows")
 	}
 	var fields lineFields
 	key, row := given["key"], given["row"]
@@ -275,10 +321,10 @@ func importRow(tx *Tx, line []byte) error {
 	}
 	t, retired := tx.service.storedTable(fields.Table)
 	switch {
+	case fields.Table == "", (key == nil) == (fields.StoredKey == nil), (row == nil) == (fields.StoredRow == nil):
+		return errors.New("a line needs table, key and row")
 	case t == nil, tx.service.table(fields.Table) == nil && retired == nil && (key != nil || row != nil):
 		return fmt.Errorf("there is no table %.64q in the service %s", fields.Table, tx.service.name)
-	case (key == nil) == (fields.StoredKey == nil) || (row == nil) == (fields.StoredRow == nil):
-		return errors.New("a line needs table, key and row")
 	case t == rawTable && key == nil && len(fields.StoredKey) == 0:
 		return errors.New("a raw key must not be empty")
 	}
@@ -291,17 +337,42 @@ func importRow(tx *Tx, line []byte) error {
 		stateKey, stored = retired.forward(&tx.View, stateKey, stored)
 		stored = t.storable(&tx.View, stateKey, stored)
 	}
-	var expiry time.Time
-	if fields.Expires != nil {
-		expiry = *fields.Expires
+	expiry, err := parseExpiry(fields.Expires)
+	if err != nil {
+		return fmt.Errorf(`field "expires" %w`, err)
 	}
 	if _, found := tx.get(stateKey); found {
 		return fmt.Errorf("table %s has a row with this key already", t.name)
+	}
+	if !expiry.IsZero() && !expiry.After(tx.Now()) {
+		return engine.ErrExpired
 	}
 	old := tx.beforeWrite(t, stateKey)
 	tx.setWithExpiry(stateKey, stored, expiry)
 	tx.afterWrite(old)
 	return nil
+}
+
+// parseExpiry returns the time in the field "expires", or the zero time if there is none.
+func parseExpiry(raw json.RawMessage) (time.Time, error) {
+	if raw == nil || string(raw) == "null" {
+		return time.Time{}, nil
+	}
+	if raw[0] != '"' {
+		return time.Time{}, fmt.Errorf(`is %s, not a time such as "2026-12-24T18:00:00Z"`, jsonwire.Describe(raw))
+	}
+	text, err := jsonwire.Text(raw)
+	if err != nil {
+		return time.Time{}, err
+	}
+	expiry, err := notation.Time(text)
+	switch {
+	case err != nil:
+		return expiry, fmt.Errorf("is %.40q, which %w", text, err)
+	case notation.EpochUnit(expiry.UnixMilli()) == time.Second:
+		return expiry, fmt.Errorf("is %.40q, which looks like seconds since 1970 that were taken for milliseconds", text)
+	}
+	return expiry, nil
 }
 
 // parseRow returns what the table stores for the key and the row of a line. Either is nil if the line has it as bytes.

@@ -35,7 +35,21 @@ func TestBackupRows_Restore(t *testing.T) {
 	if v, err := quorate.Ask(testkit.Context(t), n, kv.Get{Key: "color"}); err != nil || v.String() != "hello" {
 		t.Errorf("the value is %v, %v", v, err)
 	}
-	if got := run(t, "", "backup", "rows", file); got.exit != 0 || !strings.HasSuffix(got.out, "}\n"+rows) {
+	if got := run(t, "", "backup", "rows", file); got.exit != 0 || !strings.HasSuffix(got.out, "}\n"+`{"table":"kv","key":"color","row":{"revision":3,"value":"hello"}}`+"\n") {
 		t.Errorf("exit %d, errors %q, output:\n%s", got.exit, got.log, got.out)
+	}
+	if got := run(t, "", "backup", "rows", file, "--temp-dir", filepath.Join(dir, "missing")); got.exit != 1 || !strings.Contains(got.log, "--temp-dir") {
+		t.Errorf("without a directory: %+v", got)
+	}
+}
+
+func TestRestore_Rows_Summary(t *testing.T) {
+	testkit.Long(t)
+	const rows = `{"users":{"ann":"on nopass"}}
+{"table":"kv","key":"a","row":{"value":1}}
+{"table":"kv","key":"b","row":{"value":1},"expires":"2020-01-01T00:00:00Z"}`
+	got := run(t, rows, "restore", "-", "--data-dir", t.TempDir())
+	if !strings.HasPrefix(got.out, "stored 1 rows in ") || !strings.HasSuffix(got.out, "\nstored 1 users\nleft out 1 rows that have expired\n") {
+		t.Errorf("%+v", got)
 	}
 }

@@ -209,6 +209,11 @@ func TestReleased_ReadsWhatThisReleaseWrites(t *testing.T) {
 	if out, err := exec.Command(old, "restore", backup, "--data-dir", restored).CombinedOutput(); err != nil {
 		t.Fatalf("the release does not run on the stored data: %v: %s", err, out)
 	}
+	fromRows := exec.Command(old, "restore", "-", "--data-dir", t.TempDir())
+	fromRows.Stdin = strings.NewReader(runRedis(t, "", "backup", "rows", backup).out)
+	if out, err := fromRows.CombinedOutput(); err != nil {
+		t.Errorf("the release does not restore the rows: %v: %s", err, out)
+	}
 	for _, dir := range []string{dir, restored} {
 		addr, kill := serveRelease(t, old, dir)
 		mustMatch(t, read(addr), want)

@@ -55,8 +55,7 @@ with its data. serve --restore does the same at the first start.`,
 				return failed("%v", err)
 			}
 			if info.Cluster == "" { // there was no backup
-				_, err = fmt.Fprintf(p.out, "stored %d rows in %s: start this node with serve, and the others with --join\n", info.Keys, absolute(dir))
-				return printed(err)
+				return p.printRestoredRows(info, dir)
 			}
 			_, err = fmt.Fprintf(p.out, "restored revision %d to %s: start this node with serve, and the others with --join\nthe last write is log entry %d of %s\n",
 				info.Revision, absolute(dir), info.Index, info.LastWrite.Format(entryTime))

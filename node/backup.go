@@ -47,6 +47,10 @@ type BackupInfo struct {
 	// Keys is the number of keys, and ContentHash that of Node.ContentHash. VerifyBackup sets them.
 	Keys        uint64 `json:"keys,omitempty"`
 	ContentHash string `json:"content_hash,omitempty"`
+	// Expired and Users are set by a Restore of rows: how many rows it has left out because they had expired, and
+	// how many users it has stored. Keys is then the number of stored rows.
+	Expired uint64 `json:"-"`
+	Users   int    `json:"-"`
 }
 
 // BackupStatus describes the regular backups of a cluster.

@@ -24,6 +24,8 @@ func damageOf(sample []byte) string {
 		return "it has JSON, which restore reads if it is from `backup rows`, and import if it is from export"
 	case isCompressed(sample):
 		return "it is compressed or an archive: unpack it first"
+	case !bytes.HasPrefix(text, []byte(backupMagic)) && bytes.Contains(text, []byte(`{"table":`)):
+		return "it has other text before its rows: remove that, and write one object per line"
 	case !bytes.HasPrefix(text, []byte(backupMagic)):
 		return ""
 	case !bytes.HasPrefix(sample, []byte(backupMagic)):

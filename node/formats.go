@@ -53,7 +53,7 @@ func Formats() map[string]int {
 
 		"backup":  level.Max,
 		"archive": entry.ArchiveVersion,
-		"rows":    implied,
+		"rows":    level.Max,
 		"export":  implied,
 	}
 }

@@ -115,7 +115,7 @@ func inNewDirectory(service *quorate.Service, config Config, fn func(Config, *di
 	ctx, cancel := context.WithCancel(context.Background())
 	r := replica.New(ctx, replica.Config{
 		Group: group, Service: service, Dir: config.Dir, Platform: config.platform, Log: config.Log, Failed: func(error) {}, SaveTimeNote: dir.saveTimeNote,
-		LevelRecord: dir,
+		LevelRecord: dir, CallTimeout: loadTimeMax,
 	})
 	if err = r.Open(); err == nil {
 		err = fn(config, dir, r)
@@ -158,7 +158,7 @@ func restoreState(dir *directory, r *replica.Replica, backup io.Reader) (info Ba
 			return info, nil, err
 		}
 		snapshot, lineage = rows.state, rows.lineage
-		header.BackupInfo = BackupInfo{Service: own.Service, MadeAt: time.Now().UTC(), Keys: rows.count}
+		header.BackupInfo = BackupInfo{Service: own.Service, MadeAt: time.Now().UTC(), Keys: rows.count, Expired: rows.expired, Users: rows.users}
 	} else if header, err = readBackupHeader(stream); err != nil {
 		return info, nil, source.explain(err)
 	}

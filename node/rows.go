@@ -2,16 +2,20 @@ package node
 
 import (
 	"bufio"
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
+	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/jsonwire"
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/replica"
+	"github.com/quorate/quorate/internal/textfile"
 	"github.com/quorate/quorate/internal/transport"
 )
 
@@ -22,8 +26,10 @@ import (
 //
 // The first line has the revision of the backup. The new cluster goes on with higher ones, because rows may
 // contain revisions, such as fencing tokens. The lineage becomes that of the new cluster, so that clients follow
-// it. Keys and rows are as in the arguments of operations. What JSON
-// cannot express exactly is stored_key or stored_row, in base64, and so is a table that the service does not have.
+// it. If the backup has users, the line has "users" too, with the rules and the password hashes of each.
+//
+// Keys and rows are as in the arguments of operations. What JSON cannot express exactly is stored_key or
+// stored_row, in base64, and so is a table that the service does not have.
 // Rows are converted by the migrations of the service. Restore makes a new cluster of such lines, which may have
 // been edited, or written by another program.
 //
@@ -38,10 +44,12 @@ func ExportRows(service *quorate.Service, config Config, backup io.Reader, w io.
 			return err
 		}
 		out := bufio.NewWriter(w)
-		if err := json.NewEncoder(out).Encode(rowsHeader{info.Revision, lineage}); err != nil {
-			return err
-		}
 		err = r.ReadRestored(func(view *quorate.View) error {
+			header := json.NewEncoder(out)
+			header.SetEscapeHTML(false) // the rules for channels begin with &
+			if err := header.Encode(rowsHeader{headerRevision(info.Revision), lineage, usersOf(view)}); err != nil {
+				return err
+			}
 			return internal.ExportRows(view, func(line []byte) error {
 				_, err := out.Write(line)
 				return err
@@ -53,8 +61,26 @@ func ExportRows(service *quorate.Service, config Config, backup io.Reader, w io.
 
 // rowsHeader is the first line of exported rows. Release 6dd6c22 requires that it begins with the revision.
 type rowsHeader struct {
-	Revision uint64     `json:"revision"`
-	Lineage  []Ancestor `json:"lineage,omitempty"`
+	Revision headerRevision `json:"revision"`
+	Lineage  []Ancestor     `json:"lineage,omitempty"`
+	Users    userRules      `json:"users,omitempty"`
+}
+
+// headerRevision is a whole number in any notation: some programs write 1846 as 1846.0.
+type headerRevision uint64
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (r *headerRevision) UnmarshalJSON(raw []byte) error {
+	var digits []byte
+	if jsonwire.IsNumber(raw) {
+		digits, _ = jsonwire.Integer(raw) // ParseUint refuses what an error leaves
+	}
+	n, err := strconv.ParseUint(string(digits), 10, 64)
+	if err != nil {
+		return fmt.Errorf(`field "revision" is %s, not an integer from 0`, jsonwire.Describe(raw))
+	}
+	*r = headerRevision(n)
+	return nil
 }
 
 // check returns an error for a header that no cluster can continue from.
@@ -73,49 +99,62 @@ func (h *rowsHeader) check() error {
 			return fmt.Errorf("lineage: the term %d is over the limit of %d", a.Term, uint64(raftgroup.TermMax))
 		}
 	}
-	return nil
+	return h.Users.check()
 }
 
 const (
 	// loadRowsMax is how many rows are stored in one transaction, and loadBytesMax after how many bytes of JSON
 	// it ends.
 	loadRowsMax, loadBytesMax = 1024, 256 << 10
+	// loadTimeMax bounds such a transaction. It waits for its rows, which may come through a pipe, and delays no other.
+	loadTimeMax = 24 * time.Hour
 	// lineBytesMax bounds a line: a row of 1 MiB takes up to six times as much with escapes.
 	lineBytesMax = 8 << 20
 )
 
 // loadedRows is exported rows as a state.
 type loadedRows struct {
-	state   io.ReadCloser
-	count   uint64
-	lineage []Ancestor // of a cluster with that state
+	state          io.ReadCloser
+	count, expired uint64
+	users          int
+	lineage        []Ancestor // of a cluster with that state
 }
 
 // loadRows stores exported rows in the empty state of a replica.
 func loadRows(r *replica.Replica, from io.Reader) (loaded loadedRows, err error) {
-	lines := &lineReader{Scanner: bufio.NewScanner(from)}
-	lines.Buffer(nil, lineBytesMax)
+	lines := &rowsReader{records: textfile.NewRecords(from, lineBytesMax)}
 	header, err := lines.header()
 	if err != nil {
 		return loaded, err
 	}
 	term := uint64(1)
-	loaded.lineage = header.Lineage
+	loaded.lineage, loaded.users = header.Lineage, len(header.Users)
 	if len(loaded.lineage) > 0 {
 		parent := &loaded.lineage[len(loaded.lineage)-1]
 		parent.Rows, parent.Recovered = true, false
 		term = max(term, parent.Term)
 	}
-	loaded.state, err = r.Load(header.Revision, term, func(tx *quorate.Tx) (more bool, err error) {
+	loaded.state, err = r.Load(uint64(header.Revision), term, func(tx *quorate.Tx) (more bool, err error) {
+		if len(header.Users) > 0 {
+			header.Users.store(tx)
+			header.Users = nil
+			return true, nil
+		}
 		for rows, size := 0, 0; rows < loadRowsMax && size < loadBytesMax; rows++ {
 			line, err := lines.next()
 			if line == nil || err != nil {
 				return false, err
 			}
-			if err := internal.ImportRow(tx, line); err != nil {
-				return false, fmt.Errorf("line %d: %v", lines.number, err) // a reply would keep only a wrapped *quorate.Error
+			switch err := internal.ImportRow(tx, line); {
+			case err == nil:
+				loaded.count++
+			case errors.Is(err, engine.ErrExpired):
+				loaded.expired++
+			case isHeader(line):
+				return false, lines.errorf("the revision, the lineage and the users must come before all rows")
+			default:
+				return false, lines.errorf("%v", err) // a reply would keep only a wrapped *quorate.Error
 			}
-			loaded.count++
 			size += len(line)
 		}
 		return true, nil
@@ -123,43 +162,59 @@ func loadRows(r *replica.Replica, from io.Reader) (loaded loadedRows, err error)
 	return loaded, err
 }
 
-// lineReader reads lines that are not empty.
-type lineReader struct {
-	*bufio.Scanner
-	number int
-	again  bool // next returns the same line again
+// rowsReader reads the header and the rows.
+type rowsReader struct {
+	records *textfile.Records
+	// first is the first object, if that is no header and next has not returned it.
+	first []byte
+	// count is the number of objects so far. sharesLine is true if the last two begin on one line.
+	count      int
+	sharesLine bool
 }
 
-// next returns the next line, nil at the end.
-func (l *lineReader) next() ([]byte, error) {
-	for l.again || l.Scan() {
-		if !l.again {
-			l.number++
-		}
-		l.again = false
-		if line := bytes.TrimSpace(l.Bytes()); len(line) > 0 {
-			return line, nil
-		}
+// next returns the next object, nil at the end.
+func (r *rowsReader) next() (object []byte, err error) {
+	if r.first != nil {
+		object, r.first = r.first, nil
+		return object, nil
 	}
-	if err := l.Err(); err != nil {
-		return nil, fmt.Errorf("line %d: %w", l.number+1, err)
+	before := r.records.Line()
+	object, err = r.records.Next()
+	if err == io.EOF {
+		return nil, nil
 	}
-	return nil, nil
+	r.count++
+	r.sharesLine = r.records.Line() == before
+	return object, err
 }
 
-// header returns the header in the first line. Rows from elsewhere need none.
-func (l *lineReader) header() (h rowsHeader, err error) {
-	line, err := l.next()
-	if !bytes.HasPrefix(line, []byte(`{"revision":`)) {
-		l.again = line != nil
+// errorf returns an error about the last object.
+func (r *rowsReader) errorf(format string, args ...any) error {
+	if r.sharesLine {
+		return fmt.Errorf("line %d, object %d: %w", r.records.Line(), r.count, fmt.Errorf(format, args...))
+	}
+	return fmt.Errorf("line %d: %w", r.records.Line(), fmt.Errorf(format, args...))
+}
+
+// header returns the header in the first object. Rows from elsewhere need none.
+func (r *rowsReader) header() (h rowsHeader, err error) {
+	object, err := r.next()
+	if !isHeader(object) {
+		r.first = object
 		return h, err
 	}
-	err = json.Unmarshal(line, &h)
+	err = json.Unmarshal(object, &h)
 	if err == nil {
 		err = h.check()
 	}
 	if err != nil {
-		return h, fmt.Errorf("line %d: %w", l.number, err)
+		return h, r.errorf("%w", err)
 	}
 	return h, nil
+}
+
+// isHeader reports whether an object is a rowsHeader, whatever the order of its fields.
+func isHeader(object []byte) bool {
+	fields, _ := jsonwire.Object(object) // an invalid object is reported as a row
+	return fields["table"] == nil && (fields["revision"] != nil || fields["lineage"] != nil || fields["users"] != nil)
 }

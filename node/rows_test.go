@@ -2,6 +2,8 @@ package node_test
 
 import (
 	"bytes"
+	"fmt"
+	"io"
 	"math"
 	"strings"
 	"testing"
@@ -10,8 +12,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/values"
 )
@@ -106,7 +110,7 @@ func TestExportRows_Restore(t *testing.T) {
 		time.Sleep(2 * time.Minute) // cid expires
 		c.disks[0] = vfs.NewMem()
 		info, err := node.Restore(post, c.config(0), strings.NewReader(rows))
-		if err != nil || info.Keys != 8 {
+		if err != nil || info.Keys != 7 || info.Expired != 1 {
 			t.Fatalf("restored %+v, %v", info, err)
 		}
 		c.start(0)
@@ -152,6 +156,13 @@ func TestRestore_Rows_Refused(t *testing.T) {
 		{`{"table":"parcels","key":{"country":"DE","number":5},"stored_row":"AQ8="}`, "the row is not a node_test.parcel"},
 		{`{"table":"weights","stored_key":"","row":1}`, "the key is not a time.Time"},
 		{`{"table":"by owner"`, "line 2"},
+		{`{"table":"by owner","key":null,"row":null}`, `field "key" is null`},
+		{`{"table":"by owner","key":"bob","row":null,"expires":1830000000}`, `field "expires" is the number 1830000000, not a time`},
+		{`{"table":"by owner","key":"bob","row":null,"expires":"1970-01-22T04:20:00Z"}`, "looks like seconds"},
+		{`{"table":"by owner","key":"bob","row":null,"expires":"2030-01-01T00:00:00"}`, "has no time zone"},
+		{`{"key":"bob","value":1}`, "this is the output of export"},
+		{`{"key":"bob","row":null}`, "a line needs table, key and row"},
+		{`{"revision":5}`, "must come before all rows"},
 	} {
 		_, err := node.Restore(post, onDisk(disk), strings.NewReader(good+tt.line))
 		if err == nil || !strings.Contains(err.Error(), tt.want) || !strings.Contains(err.Error(), "line 2: ") {
@@ -160,5 +171,82 @@ func TestRestore_Rows_Refused(t *testing.T) {
 	}
 	if info, err := node.Restore(post, onDisk(disk), strings.NewReader(good)); err != nil || info.Keys != 1 {
 		t.Errorf("after failures: %+v, %v", info, err)
+	}
+}
+
+func TestRestore_Rows_Forms(t *testing.T) {
+	testkit.Long(t)
+	const row = `{"table":"by owner","key":"zoë","row":null}`
+	texts := testkit.Encodings("{\"revision\":5}\r\n" + row + "\r\n")
+	texts["blank lines"] = []byte("\n \n" + `{ "lineage": [], "revision": 5.0 }` + "\n\n" + row)
+	texts["array"] = []byte("[\n {\n  \"revision\": 5\n },\n " + strings.ReplaceAll(row, ",", ",\n  ") + "\n]")
+	for name, text := range texts {
+		var rows strings.Builder
+		err := node.ExportRows(post, onDisk(vfs.NewMem()), bytes.NewReader(text), &rows)
+		if header, rest, _ := strings.Cut(rows.String(), "\n"); err != nil || header != `{"revision":6}` || rest != row+"\n" {
+			t.Errorf("%s: %v\n%s", name, err, &rows)
+		}
+	}
+	if _, err := node.Restore(post, onDisk(vfs.NewMem()), strings.NewReader("["+row+","+row+"]")); err == nil || !strings.Contains(err.Error(), "line 1, object 2: ") {
+		t.Errorf("in an array: %v", err)
+	}
+	if _, err := node.Restore(post, onDisk(vfs.NewMem()), strings.NewReader("# rows\n"+row)); err == nil || !strings.Contains(err.Error(), "other text before its rows") {
+		t.Errorf("after a comment: %v", err)
+	}
+}
+
+// Rows may come through a pipe from a slow program.
+func TestRestore_Rows_Slowly(t *testing.T) {
+	testkit.Long(t)
+	inBubble(t, func(t *testing.T) {
+		r, w := io.Pipe()
+		go func() {
+			defer w.Close()
+			for i := range 200 {
+				fmt.Fprintf(w, `{"table":"by owner","key":"%d","row":null}`+"\n", i)
+				time.Sleep(time.Second)
+			}
+		}()
+		if info, err := node.Restore(post, onDisk(vfs.NewMem()), r); err != nil || info.Keys != 200 {
+			t.Errorf("%+v, %v", info, err)
+		}
+		_, _ = io.Copy(io.Discard, r)
+	})
+}
+
+func TestExportRows_Users(t *testing.T) {
+	testkit.Long(t)
+	inBubble(t, func(t *testing.T) {
+		from, to := newCluster(t, 1), newCluster(t, 1)
+		defer from.close()
+		defer to.close()
+		from.start(0)
+		from.ready()
+		command := func(c *cluster, args ...string) string {
+			result, err := auth.New(c.nodes[0], auth.Config{}).Command(t.Context(), args...)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return result.String()
+		}
+		command(from, "SETUSER", "ann", "on", ">"+strings.Repeat("a", 64), "~user:*", "&news", "+@read", "rate=5/s")
+		command(from, "SETUSER", "default", "off")
+		info, err := node.Restore(kv.Service, to.config(0), strings.NewReader(exportRows(t, kv.Service, from.mustBackup(0))))
+		if err != nil || info.Users != 2 {
+			t.Fatalf("%+v, %v", info, err)
+		}
+		to.start(0)
+		to.ready()
+		if got, want := command(to, "LIST"), command(from, "LIST"); got != want || !strings.Contains(got, "user default off") {
+			t.Errorf("the users are\n%s, want\n%s", got, want)
+		}
+	})
+	for users, want := range map[string]string{
+		`{"root":"on nopass"}`: "root is the holder", `{"a b":"on"}`: "the name of a user", `{"ann":"on >secret"}`: "hashes of passwords", `{"ann":"sudo"}`: "unknown rule",
+	} {
+		_, err := node.Restore(post, onDisk(vfs.NewMem()), strings.NewReader(`{"users":`+users+`}`))
+		if err == nil || !strings.Contains(err.Error(), "line 1: user ") || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), ">secret") {
+			t.Errorf("%s: %v", users, err)
+		}
 	}
 }

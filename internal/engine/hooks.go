@@ -67,7 +67,7 @@ type Hooks[Service, Operation, Call, Reply, Value, Tx, View, Executor any] struc
 	HiddenFields func(*Service) []string
 
 	// ExportRows calls write with a line of JSON for each row of the state, and ImportRow stores the
-	// row in such a line.
+	// row in such a line, or returns ErrExpired.
 	ExportRows func(view *View, write func(line []byte) error) error
 	ImportRow  func(tx *Tx, line []byte) error
 	// Tables returns the names of the tables of a service. TableRows yields the stored key and the JSON of each row

@@ -133,7 +133,9 @@ func (m *Machine) runView(state *limitedView, at engine.ApplyContext, fn func(*q
 // ContextOf returns the context of a query on a state. Clock is log time now.
 func ContextOf(state *storage.View, clock logtime.Time) engine.ApplyContext {
 	meta := state.Meta()
-	return engine.ApplyContext{Revision: meta.Revision, Time: meta.Clock.Time, Offset: meta.Clock.Offset, NextExpiry: meta.NextExpiry, Clock: clock}
+	return engine.ApplyContext{
+		Revision: meta.Revision, Time: meta.Clock.Time, Offset: meta.Clock.Offset, NextExpiry: meta.NextExpiry, Level: meta.Level(), Clock: clock,
+	}
 }
 
 // failAll answers queries after the state could not be read.

@@ -1,0 +1,100 @@
+package redis_test
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/level"
+	"github.com/quorate/quorate/internal/test/seeds"
+	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/kv/redis"
+)
+
+func rowsAt(t *testing.T, state inmem.State, clusterLevel int) (rows string) {
+	t.Helper()
+	err := internal.ExportRows(internal.NewView(redis.Service, state, engine.ApplyContext{Level: clusterLevel}), func(line []byte) error {
+		rows += string(line)
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return rows
+}
+
+func stateOfRows(rows string) (inmem.State, error) {
+	state := make(inmem.State)
+	for line := range strings.Lines(rows) {
+		if err := internal.ImportRow(internal.NewTx(redis.Service, state, engine.ApplyContext{}), []byte(line)); err != nil {
+			return nil, err
+		}
+	}
+	return state, nil
+}
+
+// Each small collection that the commands store is readable in rows from level 2 on, and comes back exactly.
+func TestRows_RoundTrip(t *testing.T) {
+	r, on := seeds.Random(t), inmem.New(redis.Service)
+	texts := []string{"", "a", "7", "007", "-0", "\xff", "é\"\n", "9223372036854775808"}
+	scores := []string{"0", "-0", "1", "1.5", "inf", "-inf", "1e300", "5e-324"}
+	for i := range testkit.Size(40, 400) {
+		command := []string{"HSET", "RPUSH", "SADD", "ZADD"}[i%4]
+		args := [][]byte{[]byte(command), fmt.Append(nil, i)}
+		for range 1 + r.IntN(5) {
+			if command == "HSET" || command == "ZADD" {
+				args = append(args, []byte(scores[r.IntN(len(scores))]))
+			}
+			args = append(args, []byte(texts[r.IntN(len(texts))]))
+		}
+		if _, err := quorate.Do(t.Context(), on, redis.Write{Args: args}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for clusterLevel, absent := range map[int]string{level.First: `"row"`, level.Max: `"stored_row"`} {
+		rows := rowsAt(t, on.Data, clusterLevel)
+		if state, err := stateOfRows(rows); err != nil || !maps.Equal(state, on.Data) || strings.Contains(rows, absent) {
+			t.Errorf("level %d: %v\n%s", clusterLevel, err, rows)
+		}
+	}
+}
+
+func TestRows_Edited(t *testing.T) {
+	for row, want := range map[string]string{
+		`{"value":"7"}`:                   `{"revision":1,"value":"7"}`,
+		`{"value":7,"revision":9}`:        `{"revision":9,"value":7}`,
+		`{"value":{"base64":"/w=="}}`:     `{"revision":1,"value":{"base64":"/w=="}}`,
+		`{"hash":[1,"2","a","02"]}`:       `{"revision":1,"hash":["1",2,"a","02"]}`,
+		`{"zset":["b",2,"c","-inf",1,2]}`: `{"revision":1,"zset":["c","-Inf","1",2,"b",2]}`,
+		`[0,"a"]`:                         `[0,"a"]`,
+
+		`null`:                     "the row has no value",
+		`{}`:                       "one of value, hash",
+		`{"value":1,"list":[1]}`:   "one of value, hash",
+		`{"value":1.5}`:            `field "value" is the number 1.5`,
+		`{"value":1,"revision":0}`: "not an integer from 1",
+		`{"list":[]}`:              "has 0 values",
+		`{"hash":["a"]}`:           "has 1 values",
+		`{"set":[1,"1"]}`:          `has "1" twice`,
+		`{"zset":["a","NaN"]}`:     "not a score",
+
+		`{"list":[` + strings.Repeat("1,", 64) + `1]}`: "over the limit of 64 elements",
+	} {
+		state, err := stateOfRows(`{"table":"kv","key":"k","row":` + row + "}")
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = rowsAt(t, state, level.Max)
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%s gives %s, want %s", row, got, want)
+		}
+	}
+	if _, err := stateOfRows(`{"table":"kv","key":"","row":{"value":1}}`); err == nil || !strings.Contains(err.Error(), "the key is empty") {
+		t.Errorf("the empty key: %v", err)
+	}
+}
