@@ -212,9 +212,9 @@ func (p *program) configCommand() *cobra.Command {
 	check.Use, check.GroupID = "check", ""
 	check.Short = "Check the settings of serve without starting a node"
 	check.Long = `Check the settings of serve without starting a node. The command takes the same file,
-variables and flags, and reads the secret and the certificates. It opens neither the
-node's ports nor its data directory, so the node may be running. Run it on the node's
-machine: it checks that the addresses and directories exist there.
+variables and flags, and reads the secret and the certificates. It does not open the
+node's ports or change its data directory, so the node may be running. Run it on the
+node's machine: it checks the addresses and directories there.
 
 It prints the settings that were given, as a configuration file, and where each is from.`
 	check.Example = "  " + p.name + " config check --config " + p.dirName() + ".yaml"

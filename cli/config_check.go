@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/quorate/quorate/internal/ports"
 	"github.com/quorate/quorate/server"
@@ -24,7 +25,10 @@ func (s *serverFlags) checkStart() error {
 	if _, err := server.New(s.program.service, config); err != nil {
 		return usage("%s", s.failure(err).Message)
 	}
-	if err := config.Node.CheckDir(); err != nil {
+	if !isOnDisk(s.restore) {
+		config.Node.Restore = nil // a pipe can be read only once, and only the node may have the keys for S3
+	}
+	if err := config.Node.CheckDir(s.program.service); err != nil {
 		return usage("%v", err)
 	}
 	if err := checkLogFile(s.logs.file); err != nil {
@@ -36,6 +40,15 @@ func (s *serverFlags) checkStart() error {
 		}
 	}
 	return nil
+}
+
+// isOnDisk reports whether a location is a regular file or a directory, or would be one.
+func isOnDisk(location string) bool {
+	if location == stdio || strings.HasPrefix(location, s3Scheme) {
+		return false
+	}
+	info, err := os.Stat(location)
+	return err != nil || info.IsDir() || info.Mode().IsRegular()
 }
 
 // checkLogFile returns an error for a path at which no file can be. It creates none, and leaves rights to the node,

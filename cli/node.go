@@ -30,6 +30,7 @@ type serverFlags struct {
 	config  node.Config
 	http    string
 	debug   string // address for profiles
+	restore string // location of the backup for a new cluster
 	// httpHosts is names of the HTTP API, besides those in other flags.
 	httpHosts []string
 	resp      respFlags

@@ -24,7 +24,6 @@ func (p *program) serveCommand() *cobra.Command { return p.serveWith((*serverFla
 // serveWith returns the command serve, which ends with a call of run.
 func (p *program) serveWith(run func(*serverFlags, context.Context) error) *cobra.Command {
 	s := serverFlags{program: p}
-	var restore string
 	var until moment
 	cmd := &cobra.Command{
 		Use:   "serve",
@@ -58,19 +57,19 @@ or of another service or cluster. The last line says what to do.`,
 			if s.config.ReplaceAfter == 0 {
 				s.config.ReplaceAfter = -1
 			}
-			if restore == "" && until.History != "" {
+			if s.restore == "" && until.History != "" {
 				return usage("--restore-history needs --restore")
 			}
-			if restore == "" && until != (moment{}) {
+			if s.restore == "" && until != (moment{}) {
 				return usage("--restore-until needs --restore")
 			}
-			if err := checkScheme(restore); err != nil && !strings.HasPrefix(restore, s3Scheme) {
+			if err := checkScheme(s.restore); err != nil && !strings.HasPrefix(s.restore, s3Scheme) {
 				return usage("--restore: %v", err)
 			}
 			if s.config.LogRetention == 0 || cmd.Flags().Changed("trailing-entries") && !cmd.Flags().Changed("log-retention") {
 				s.config.LogRetention = -1
 			}
-			s.config.Restore = p.restoreFrom(cmd.Context(), restore, until, s.backups.to)
+			s.config.Restore = p.restoreFrom(cmd.Context(), s.restore, until, s.backups.to)
 			if ports.IsLoopback(s.config.Peer) {
 				s.config.AloneAfter = claimWait(s.config.ElectionTimeout)
 			}
@@ -89,7 +88,7 @@ or of another service or cluster. The last line says what to do.`,
 	flags := cmd.Flags()
 	flags.StringSliceVar(&s.config.Join, "join", nil, "peer addresses of members, with or without this node")
 	flags.BoolVar(&s.config.Alone, "alone", false, "form a cluster of one node")
-	pathVar(flags, &restore, "restore", "backup file or location to restore from on first start")
+	pathVar(flags, &s.restore, "restore", "backup file or location to restore from on first start")
 	flags.Var(&until, "restore-until", untilHelp)
 	flags.StringVar(&until.History, "restore-history", "", historyHelp)
 	flags.DurationVar(&s.config.ReplaceAfter, "replace-after", 10*time.Minute, "time after which a standby replaces a lost voter; 0 for never")

@@ -1,30 +1,68 @@
 package node
 
 import (
+	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
+
+	"github.com/quorate/quorate"
 )
 
-// CheckDir returns an error with which Start would refuse the data directory, as far as that shows without opening it:
-// the path is no directory, or the node is new and has neither Join nor Alone. A node may be running in the directory.
-func (c Config) CheckDir() error {
+// CheckDir returns an error with which Start would refuse the data directory, as far as that shows without locking or
+// changing it. A node may be running in the directory. For a new node without other members in Join, it also reads the
+// beginning of the backup in Restore.
+func (c Config) CheckDir(service *quorate.Service) error {
 	c, err := c.withDefaults()
 	if err != nil {
 		return err
 	}
-	disk := c.platform.FS
-	info, err := disk.Stat(c.Dir)
+	d := &directory{fs: c.platform.FS, path: c.Dir, levelMax: c.platform.LevelMax}
+	if info, err := d.fs.Stat(c.Dir); err == nil && !info.IsDir() {
+		return fmt.Errorf("the data directory %s is a file", c.Dir)
+	}
+	id, err := d.load()
 	switch {
 	case errors.Is(err, os.ErrPermission): // the node may run as another user
 		return nil
-	case err == nil && !info.IsDir():
-		return fmt.Errorf("the data directory %s is a file", c.Dir)
-	case err != nil && !errors.Is(err, os.ErrNotExist):
-		return fmt.Errorf("the data directory cannot be used: %w", err)
-	}
-	if _, err := disk.Stat(disk.PathJoin(c.Dir, identityFile)); errors.Is(err, os.ErrNotExist) {
+	case errors.Is(err, os.ErrNotExist):
+		return cmp.Or(c.mayBootstrap(), c.checkRestore())
+	case err != nil:
+		err = fmt.Errorf("read %s: %w", identityFile, err)
+	case id.Cluster == "":
 		return c.mayBootstrap()
+	case id.Removed && !c.hasOthers():
+		err = errRemovedWithoutJoin
+	case !id.Removed:
+		err = d.check(id, service.Name())
+	}
+	if err != nil {
+		return fmt.Errorf("data directory %s: %w", c.Dir, err)
+	}
+	return nil
+}
+
+// checkRestore returns an error if a new node would restore a backup that it cannot read.
+func (c Config) checkRestore() error {
+	if c.Restore == nil || c.hasOthers() {
+		return nil
+	}
+	backup, err := c.Restore()
+	if errors.Is(err, ErrNothingToRestore) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("restore a backup: %w", err)
+	}
+	defer backup.Close()
+	source := &backupSource{backup: backup}
+	stream := bufio.NewReader(source)
+	if hasRows(stream) {
+		return nil
+	}
+	if _, err := readBackupHeader(stream); err != nil {
+		return fmt.Errorf("restore a backup: %w", source.explain(err))
 	}
 	return nil
 }

@@ -147,6 +147,8 @@ func (d *directory) join(name string) string { return d.fs.PathJoin(d.path, name
 
 func (d *directory) close() error { return d.lock.Close() }
 
+var errRemovedWithoutJoin = fmt.Errorf("%w: start it with --join to let it join as a new member", ErrRemoved)
+
 func (d *directory) identify(c Config, service string) (identity, error) {
 	id, err := d.load()
 	if errors.Is(err, os.ErrNotExist) {
@@ -160,7 +162,7 @@ func (d *directory) identify(c Config, service string) (identity, error) {
 	}
 	if id.Removed {
 		if !c.hasOthers() {
-			return identity{}, fmt.Errorf("%w: start it with --join to let it join as a new member", ErrRemoved)
+			return identity{}, errRemovedWithoutJoin
 		}
 		if err := d.setAside(c, id.Node); err != nil {
 			return identity{}, err
