@@ -1,0 +1,152 @@
+package lint_test
+
+import (
+	"fmt"
+	"go/ast"
+	"go/constant"
+	"go/token"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+// In docs/LIMITS.md, each number in the column of limits is followed by the name of its constant:
+//
+//	| row | 1,025 KiB<!-- quorate.RowBytesMax --> | `too_large`: `a row of … bytes is over the limit` |
+var (
+	limitForm = regexp.MustCompile(`(\d[\d,]*)(?: (bytes|KiB|MiB|GiB|ms|s|min|h)\b)?(?:<!-- (\S+) -->)?`)
+	codeSpan  = regexp.MustCompile("`([^`]+)`")
+)
+
+var limitUnits = map[string]int64{
+	"": 1, "bytes": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30,
+	"ms": int64(time.Millisecond), "s": int64(time.Second), "min": int64(time.Minute), "h": int64(time.Hour),
+}
+
+// unlistedLimits is the constants in errors that the page needs no row for.
+var unlistedLimits = []string{
+	// Other names of limits that it has.
+	"internal.ArgsMax", "internal/jsonwire.CountMax",
+	// Only a damaged file or a faulty program exceeds these.
+	"client.nameBytesMax", "internal/entry.BytesMax", "internal/entry.CallsMax", "internal/level.Max",
+	"internal/raftgroup.RevisionMax", "internal/raftgroup.TermMax", "node.knownMax", "node.lineageMax",
+}
+
+// withoutLimitsForUsers is the folders whose limits are between nodes, or of tests and measurements.
+var withoutLimitsForUsers = []string{
+	"examples", "internal/loadgen", "internal/raftgroup", "internal/storage", "internal/test", "internal/transport", "migrate", "quoratetest",
+}
+
+func TestLimits_AreThoseOfTheManual(t *testing.T) {
+	files, err := moduleFiles()
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, err := os.ReadFile(filepath.Join(root, "docs", "LIMITS.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	source := readLimits(files)
+	for _, line := range source.check(string(page)) {
+		t.Error("docs/LIMITS.md:", line)
+	}
+	for edit, want := range map[[2]string]string{
+		{"1,025 KiB", "1 MiB"}:                   "quorate.RowBytesMax is 1049600",
+		{"<!-- quorate.RowBytesMax -->", ""}:     "1,025 KiB has no constant",
+		{"a row of …", "a file of …"}:            `no error has the text "a file of"`,
+		{"| keys of `WATCH`", "keys of `WATCH`"}: "respapi.watchedMax is in an error",
+		{"kv.StringBytesMax", "kv.ScanMax"}:      "kv.ScanMax is listed twice",
+	} {
+		broken := source.check(strings.Replace(string(page), edit[0], edit[1], 1))
+		if !strings.Contains(strings.Join(broken, "\n"), want) {
+			t.Errorf("with %q for %q, the check finds %q", edit[1], edit[0], broken)
+		}
+	}
+}
+
+// limitSource is what the source says about limits.
+type limitSource struct {
+	defined constants
+	// texts is all string literals.
+	texts string
+	// inErrors says where a constant with a name that ends in Max is formatted into an error.
+	inErrors map[string]string
+}
+
+// check finds numbers and errors in a page that differ from the source, and limits that the page lacks.
+func (s limitSource) check(page string) (broken []string) {
+	listed := make(map[string]bool)
+	for line := range strings.Lines(page) {
+		cells := strings.Split(line, "|")
+		if len(cells) != 5 || cells[0] != "" {
+			continue
+		}
+		for _, found := range limitForm.FindAllStringSubmatch(cells[2], -1) {
+			number, _ := strconv.ParseInt(strings.ReplaceAll(found[1], ",", ""), 10, 64)
+			name := found[3]
+			value, known := constant.Int64Val(s.defined.value(name))
+			switch {
+			case !known:
+				broken = append(broken, found[0]+" has no constant")
+			case listed[name]:
+				broken = append(broken, name+" is listed twice")
+			case value != number*limitUnits[found[2]]:
+				broken = append(broken, fmt.Sprintf("%s is %d, and not %s %s", name, value, found[1], found[2]))
+			}
+			listed[name] = true
+		}
+		for _, span := range codeSpan.FindAllStringSubmatch(cells[3], -1) {
+			for part := range strings.SplitSeq(span[1], " … ") {
+				if !strings.Contains(s.texts, part) {
+					broken = append(broken, fmt.Sprintf("no error has the text %q", part))
+				}
+			}
+		}
+	}
+	for name, at := range s.inErrors {
+		if !listed[name] && !slices.Contains(unlistedLimits, name) {
+			broken = append(broken, fmt.Sprintf("%s is in an error at %s, and has no row", name, at))
+		}
+	}
+	slices.Sort(broken)
+	return broken
+}
+
+func readLimits(files []file) limitSource {
+	var literals strings.Builder
+	defined, limits := constantsOf(files), make(map[string]string)
+	for _, f := range files {
+		if f.test || slices.ContainsFunc(withoutLimitsForUsers, func(folder string) bool { return within(f.folder, folder) }) {
+			continue
+		}
+		ast.Inspect(f.syntax, func(n ast.Node) bool {
+			if literal, ok := n.(*ast.BasicLit); ok && literal.Kind == token.STRING {
+				literals.WriteString(literal.Value + "\n")
+			}
+			if call, ok := n.(*ast.CallExpr); ok && makesError(call) {
+				for _, arg := range call.Args {
+					if name := nameOf(arg, f); strings.HasSuffix(name, "Max") && defined[name].value != nil {
+						limits[name] = f.at(arg)
+					}
+				}
+			}
+			return true
+		})
+	}
+	return limitSource{defined, literals.String(), limits}
+}
+
+// makesError reports whether the name of a function ends as those of fmt.Errorf and its wrappers do.
+func makesError(call *ast.CallExpr) bool {
+	function := call.Fun
+	if selector, ok := function.(*ast.SelectorExpr); ok {
+		function = selector.Sel
+	}
+	name, ok := function.(*ast.Ident)
+	return ok && strings.HasSuffix(strings.ToLower(name.Name), "errorf")
+}
