@@ -113,8 +113,7 @@ func valueSchema() Schema {
 	return append(anyOf(integer, Schema{"type", "string"}, base64Schema()), plainForm, plain, sharedName, "Value")
 }
 
-// durationPattern matches what time.ParseDuration accepts, except that it does not check the range. Generated
-// clients get this form, which every release reads, and not all spellings of package notation.
+// durationPattern matches what time.ParseDuration accepts, except that it does not check the range.
 const durationPattern = `^[+-]?(?:0|(?:(?:[0-9]+(?:\.[0-9]*)?|\.[0-9]+)(?:ns|us|µs|μs|ms|s|m|h))+)$`
 
 func durationSchema() Schema { return Schema{"type", "string", "pattern", durationPattern} }

@@ -10,7 +10,7 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-func TestStructCodec_FromJSON_SpellingsOfPeople(t *testing.T) {
+func TestStructCodec_FromText_SpellingsOfPeople(t *testing.T) {
 	type fields struct {
 		After time.Duration
 		At    time.Time
@@ -26,12 +26,14 @@ func TestStructCodec_FromJSON_SpellingsOfPeople(t *testing.T) {
 		t.Fatal(err)
 	}
 	text, _ := names.MarshalJSON()
-	var got fields
-	err = codec.ReadJSON(reflect.ValueOf(&got).Elem(), []byte(`{"after":"1d 12h","at":"2026-12-21 15:03+01","names":`+string(text)+`}`))
-	if err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, %v", got, err)
+	typed, err := codec.FromText("OP", [][]byte{[]byte("1d 12h"), []byte("2026-12-21 15:03+01"), text})
+	if err != nil {
+		t.Fatal(err)
 	}
-	if _, err := codec.FromJSON("OP", []byte(`{"after":"1s","at":"2026-12-21 15:03"}`)); err == nil || !strings.Contains(err.Error(), "no time zone") {
+	if encoded, err := codec.FromStruct(reflect.ValueOf(want)); err != nil || !reflect.DeepEqual(typed, encoded) {
+		t.Errorf("got %q, want %q (%v)", typed, encoded, err)
+	}
+	if _, err := codec.FromText("OP", [][]byte{[]byte("1s"), []byte("2026-12-21 15:03")}); err == nil || !strings.Contains(err.Error(), "no time zone") {
 		t.Errorf("without a zone: %v", err)
 	}
 }

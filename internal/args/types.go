@@ -353,19 +353,23 @@ var durationCodec = typeCodec{
 	word:     "duration",
 	parse:    func(to fieldRef, arg []byte, _ *stringArena) error { return parseInt(to.Value, arg) },
 	format:   func(v reflect.Value) []byte { return strconv.AppendInt(nil, v.Int(), 10) },
-	fromText: parseDuration,
+	fromText: durationFrom(notation.Duration),
 	fromJSON: func(raw json.RawMessage) ([]byte, error) {
-		return fromJSONString(raw, `a duration such as "1m30s"`, parseDuration)
+		return fromJSONString(raw, `a duration such as "1m30s"`, durationFrom(time.ParseDuration))
 	},
 	schema: durationSchema(),
 }
 
-func parseDuration(text []byte) ([]byte, error) {
-	d, err := notation.Duration(string(text))
-	if err != nil {
-		return nil, fmt.Errorf("is %.40q, not a duration such as 1m30s", text)
+// durationFrom returns the conversion of a text with a parser. People type durations and times in many ways, and JSON has
+// only the one that its schema describes.
+func durationFrom(parse func(string) (time.Duration, error)) func(text []byte) ([]byte, error) {
+	return func(text []byte) ([]byte, error) {
+		d, err := parse(string(text))
+		if err != nil {
+			return nil, fmt.Errorf("is %.40q, not a duration such as 1m30s", text)
+		}
+		return strconv.AppendInt(nil, int64(d), 10), nil
 	}
-	return strconv.AppendInt(nil, int64(d), 10), nil
 }
 
 // timeCodec returns the codec of time.Time, or of a type defined as it.
@@ -377,18 +381,22 @@ func timeCodec(t reflect.Type) typeCodec {
 		format: func(v reflect.Value) []byte { return stored.Append(nil, gotype.Addressable(v)) },
 		schema: Schema{"type", "string", "format", "date-time"},
 	}
-	c.fromText = func(text []byte) ([]byte, error) {
-		parsed, err := notation.Time(string(text))
-		if errors.Is(err, notation.ErrNoZone) {
-			return nil, fmt.Errorf("is %.40q, which %w", text, err)
+	from := func(parse func(string) (time.Time, error)) func(text []byte) ([]byte, error) {
+		return func(text []byte) ([]byte, error) {
+			parsed, err := parse(string(text))
+			if errors.Is(err, notation.ErrNoZone) {
+				return nil, fmt.Errorf("is %.40q, which %w", text, err)
+			}
+			if err != nil {
+				return nil, fmt.Errorf("is %.40q, not a time such as 2006-01-02T15:04:05Z", text)
+			}
+			return c.format(reflect.ValueOf(parsed).Convert(t)), nil
 		}
-		if err != nil {
-			return nil, fmt.Errorf("is %.40q, not a time such as 2006-01-02T15:04:05Z", text)
-		}
-		return c.format(reflect.ValueOf(parsed).Convert(t)), nil
 	}
+	c.fromText = from(notation.Time)
+	fromRFC3339 := from(func(text string) (time.Time, error) { return time.Parse(time.RFC3339Nano, text) })
 	c.fromJSON = func(raw json.RawMessage) ([]byte, error) {
-		return fromJSONString(raw, `a time such as "2006-01-02T15:04:05Z"`, c.fromText)
+		return fromJSONString(raw, `a time such as "2006-01-02T15:04:05Z"`, fromRFC3339)
 	}
 	return c
 }
