@@ -107,9 +107,6 @@ func (s *Server) run(w http.ResponseWriter, r *http.Request, name string, op *qu
 	}
 	ctx, cancel := context.WithTimeout(stats.WithSource(r.Context(), stats.Source{API: stats.HTTP, Trace: readTrace(r.Header)}), wait+timeout)
 	defer cancel()
-	if call.ID, err = s.canonicalID(ctx, call.ID); err != nil {
-		return call, reply, err
-	}
 	// A call that is refused may be a retry, which the Executor answers.
 	if err := s.readArgs(r, op, &call, memory); err != nil && internal.Raw(&call).Refusal == nil {
 		return call, reply, err

@@ -6,7 +6,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/level"
 )
 
 // Member is what the servers and package auth use of a node besides its calls. node.Node documents the methods.
@@ -21,7 +20,6 @@ type Member interface {
 	hasAwaitRevision
 	hasACL
 	hasHealth
-	hasClusterLevel
 }
 
 type (
@@ -33,9 +31,8 @@ type (
 	hasAwaitRevision interface {
 		AwaitRevision(ctx context.Context, revision uint64) (uint64, error)
 	}
-	hasACL          interface{ ACL() *acl.List }
-	hasHealth       interface{ Health() error }
-	hasClusterLevel interface{ ClusterLevel() int }
+	hasACL    interface{ ACL() *acl.List }
+	hasHealth interface{ Health() error }
 )
 
 // FoundMember is the Member behind an Executor.
@@ -68,7 +65,6 @@ func FindMember(on quorate.Executor) FoundMember {
 		hasAwaitRevision
 		hasACL
 		hasHealth
-		hasClusterLevel
 	}{
 		find[hasCluster](on, fallback),
 		find[hasEnded](on, fallback),
@@ -77,7 +73,6 @@ func FindMember(on quorate.Executor) FoundMember {
 		find[hasAwaitRevision](on, fallback),
 		users,
 		find[hasHealth](on, fallback),
-		find[hasClusterLevel](on, fallback),
 	}
 	return FoundMember{Member: member, Clustered: find[hasCluster](on, nil) != nil, DB: db, Descent: find[hasDescent](on, fallback).descent}
 }
@@ -110,7 +105,6 @@ func (standalone) RESPAddrs() []string { return nil }
 func (standalone) OtherLeader() string { return "" }
 func (s standalone) ACL() *acl.List    { return s.users }
 func (standalone) Health() error       { return nil }
-func (standalone) ClusterLevel() int   { return level.Max }
 
 // pollInterval is how often a server reads the state of an Executor that cannot report changes.
 const pollInterval = 20 * time.Millisecond

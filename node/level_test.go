@@ -19,6 +19,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/level"
 	"github.com/quorate/quorate/internal/platform"
+	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
 )
 
@@ -125,6 +126,32 @@ func TestLevel_UpgradeRollBackAndFinish(t *testing.T) {
 			}
 			again.close()
 		}
+	})
+}
+
+// An id in quotes is the same as one without from level 2 on, and a retry across that change takes effect once.
+func TestLevel_QuotedID(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		levels := []int{1, 2, 2}
+		c := withReleases(t, levels)
+		defer c.close()
+		mustGet := func(id quorate.CallID, want int64) {
+			t.Helper()
+			if got, err := quorate.Do(t.Context(), c.nodes[c.follower()], kv.Inc{Key: "hits"}, quorate.Once(id)); err != nil || got != want {
+				t.Errorf("id %s: got %d, %v, want %d", id, got, err, want)
+			}
+		}
+		mustGet(`"before"`, 1)
+		levels[0] = 2
+		c.startAgain(0)
+		if err := c.nodes[0].FinishUpgrade(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		mustGet(`"before"`, 1)
+		mustGet(`"quoted"`, 2)
+		mustGet(`quoted`, 2)
+		mustGet(`plain`, 3)
+		mustGet(`"plain"`, 3)
 	})
 }
 

@@ -88,9 +88,6 @@ type Status struct {
 // Cluster returns the id of the cluster that the node belongs to; empty while it forms.
 func (n *Node) Cluster() string { return n.dir.identity().Cluster }
 
-// ClusterLevel returns the level of the cluster as this node has recorded it. It is current while the node can serve.
-func (n *Node) ClusterLevel() int { return n.dir.Level() }
-
 // Ended returns the ids of clusters that had lost their majority and were recovered as this one. Package
 // respapi tells them to clients, which then go on with this one.
 func (n *Node) Ended() (ids []string) {

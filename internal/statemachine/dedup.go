@@ -44,7 +44,7 @@ const (
 // the first reply. This includes queries that share a slice with commands: run again, they would
 // see later commands.
 func (r *runner) executeOnce(call *quorate.Call) quorate.Reply {
-	name, number, ok := session.ParseID(string(call.ID))
+	name, number, ok := session.ParseID(session.Unquote(string(call.ID)))
 	if ok && internal.Raw(call).AckedBelow > 0 {
 		before := r.sessionUnits
 		reply := r.executeInSession(call, name, number)
@@ -63,8 +63,9 @@ func (r *runner) executeOnce(call *quorate.Call) quorate.Reply {
 	}
 	reply, record := r.executeFirst(call, fp)
 	if record != nil {
-		r.batch.Set(storage.Replies, []byte(call.ID), record)
-		r.batch.Set(storage.RepliesByAge, r.ageKey(), r.copyToBatch([]byte(call.ID)))
+		id := r.storedID(call.ID)
+		r.batch.Set(storage.Replies, []byte(id), record)
+		r.batch.Set(storage.RepliesByAge, r.ageKey(), r.copyToBatch([]byte(id)))
 		r.meta.CachedReplies++
 		r.admission.ChargeReply(call, admission.ReplyUnits(record))
 	}
@@ -72,11 +73,28 @@ func (r *runner) executeOnce(call *quorate.Call) quorate.Reply {
 	return reply
 }
 
+// unquotedLevel is the first cluster level at which an id is the same with and without quotes.
+const unquotedLevel = 2
+
+// storedID returns the id under which a new reply is cached. The leader decides it, so no retry falls between two levels.
+func (r *runner) storedID(id quorate.CallID) quorate.CallID {
+	if r.base.Level() < unquotedLevel {
+		return id
+	}
+	return quorate.CallID(session.Unquote(string(id)))
+}
+
 // lookup returns the cached reply of a call id, which may also be the id of a call in a session. An
 // id is the same whether or not the call acknowledges earlier ones.
 func (r *runner) lookup(id quorate.CallID, name string, number uint64) (record []byte, ok bool) {
 	if r.meta.CachedReplies > 0 {
 		if record, ok = r.batch.Get(storage.Replies, []byte(id)); ok {
+			return record, true
+		}
+		if stored := r.storedID(id); stored != id {
+			record, ok = r.batch.Get(storage.Replies, []byte(stored))
+		}
+		if ok {
 			return record, true
 		}
 	}

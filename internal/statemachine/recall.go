@@ -17,7 +17,7 @@ func (m *Machine) Recall(call *quorate.Call, reply *quorate.Reply) (found bool, 
 	view := m.View()
 	defer view.Release()
 	r := runner{scratch: new(scratch), machine: m, base: view.Meta(), meta: view.Meta(), batch: view.BeginRead()}
-	name, number, _ := session.ParseID(string(call.ID))
+	name, number, _ := session.ParseID(session.Unquote(string(call.ID)))
 	if name != "" {
 		// The record has the version of the pages, in which the reply may be.
 		if _, err := r.loadSession(name); err != nil {
