@@ -70,7 +70,9 @@ func init() {
 		WithTypes:    withTypes,
 		HiddenFields: hiddenFields,
 
-		Triggers: triggerCalls,
+		Triggers:           triggerCalls,
+		FunctionWithResult: functionWithResult,
+		ReplicableError:    replicableError,
 
 		Replayed:     replayed,
 		ResolveCalls: func(s *Service, calls []Call) []Call { return refuseWaitsAmong(resolveCalls(s, calls)) },

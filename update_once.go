@@ -62,11 +62,7 @@ func UpdateOnce[R any](ctx context.Context, on DB, id CallID, fn func(tx *Tx) (R
 	return result, nil
 }
 
-func init() {
-	engine.QuorateOnce = &engine.OnceHooks[Service, Call, Tx]{FunctionWithResult: functionWithResult, ReplicableError: replicableError}
-}
-
-// functionWithResult implements engine.OnceHooks.FunctionWithResult.
+// functionWithResult implements engine.Hooks.FunctionWithResult.
 func functionWithResult(s *Service, fn func(*Tx) (Value, error)) Call {
 	op := functionOperation(s, nil)
 	op.apply = func(tx *Tx, _ [][]byte) (Value, error) {

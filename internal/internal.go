@@ -35,6 +35,9 @@ var (
 	StateOf   = hooks.StateOf
 	Alloc     = hooks.Alloc
 
+	FunctionWithResult = hooks.FunctionWithResult
+	ReplicableError    = hooks.ReplicableError
+
 	ExportRows = hooks.ExportRows
 	ImportRow  = hooks.ImportRow
 	Tables     = hooks.Tables

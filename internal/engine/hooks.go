@@ -55,6 +55,10 @@ type Hooks[Service, Operation, Call, Reply, Value, Tx, View, Executor any] struc
 	// Function returns the call of a function that runs in a transaction. It can only be
 	// executed in this process.
 	Function func(*Service, func(*Tx) error) Call
+	// FunctionWithResult is Function for a function whose result becomes the value of the reply.
+	FunctionWithResult func(*Service, func(*Tx) (Value, error)) Call
+	// ReplicableError returns the error of a function as it can be cached and sent; nil for nil.
+	ReplicableError func(error) error
 	// RunView runs a function that uses a view. It returns the first error of a table, or else
 	// that of the function.
 	RunView func(*View, func() error) error

@@ -34,14 +34,3 @@ func AcceptOnce(ctx context.Context) *Once {
 	}
 	return once
 }
-
-// QuorateOnce is the *OnceHooks of package quorate. It is set like Quorate.
-var QuorateOnce any
-
-// OnceHooks are the unexported functions of package quorate that a DB needs for a Once.
-type OnceHooks[Service, Call, Tx any] struct {
-	// FunctionWithResult is Hooks.Function for a function whose result becomes the value of the reply.
-	FunctionWithResult func(*Service, func(*Tx) (values.Value, error)) Call
-	// ReplicableError returns the error of a function as it can be cached and sent; nil for nil.
-	ReplicableError func(error) error
-}
