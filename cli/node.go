@@ -109,8 +109,11 @@ func (s *serverFlags) check() (err error) {
 // ports returns the addresses at which the node listens, by the names of their flags.
 func (s *serverFlags) ports() []ports.Port {
 	all := []ports.Port{{Name: "http", Addr: s.http}, {Name: "resp", Addr: s.resp.addr}, {Name: "peer", Addr: s.config.Peer}, {Name: "debug-addr", Addr: s.debug}}
-	for _, l := range s.listeners {
-		all = append(all, ports.Port{Name: l.Name, Addr: l.Addr})
+	shared := slices.IndexFunc(s.listeners, func(l server.Listener) bool { return l.Addr == s.config.Peer })
+	for i, l := range s.listeners {
+		if i != shared { // one listener may share the peer port
+			all = append(all, ports.Port{Name: l.Name, Addr: l.Addr})
+		}
 	}
 	return slices.DeleteFunc(all, func(port ports.Port) bool { return port.Addr == "" })
 }

@@ -49,6 +49,8 @@ func TestListener_Settings(t *testing.T) {
 	}
 	check(0, "grpc: 127.0.0.1:4 # ", "--config", mustWrite(t, "node.yaml", "grpc: 127.0.0.1:4"))
 	check(0, `grpc: "" # --grpc`, "--grpc=")
+	check(0, "grpc: 127.0.0.1:3 # --grpc", "--grpc=127.0.0.1:3") // it shares the peer port
+	check(2, "are the same port", "--grpc=127.0.0.1:2")
 	check(2, `--grpc: address "4"`, "--grpc=4")
 	check(2, "--grpc :4 is not on loopback", "--grpc=:4")
 	check(2, "that port has no login", "--grpc=:4", "--resp-password-file", mustWrite(t, "password", "a long password"))
