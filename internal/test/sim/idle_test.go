@@ -203,7 +203,7 @@ func (w *simulation) endIdlePeriod(n idlePeriod) {
 func (s *idleClients) lock(ttl time.Duration) {
 	w := s.sim
 	s.count++
-	one := &lease{name: fmt.Sprint("lock", s.count), ttl: ttl}
+	one := &timedKey{name: fmt.Sprint("lock", s.count), ttl: ttl}
 	for w.ctx.Err() == nil {
 		one.called, one.before = w.now(), w.lateness()
 		if reply, ok := s.ask(s.random.IntN(len(w.machines)), hold{one.name, ttl}); ok && reply.Err == nil {
@@ -233,7 +233,7 @@ func (s *idleClients) lock(ttl time.Duration) {
 }
 
 // findLock looks for a lock through each node. It returns true while any node shows it.
-func (s *idleClients) findLock(one *lease) (found bool) {
+func (s *idleClients) findLock(one *timedKey) (found bool) {
 	for _, p := range s.sim.machines {
 		began := s.sim.now()
 		if reply, ok := s.ask(p.index, held{one.name}); ok && reply.Err == nil {

@@ -23,11 +23,11 @@ type leaseClients struct {
 	// mu guards the fields below.
 	mu     sync.Mutex
 	count  int
-	leases []*lease
+	leases []*timedKey
 }
 
-// lease is a key that is stored once and never again.
-type lease struct {
+// timedKey is a key that is stored once and never again.
+type timedKey struct {
 	name string
 	ttl  time.Duration
 	// called is the time of the request, answered the time of the reply.
@@ -72,7 +72,7 @@ func (l *leaseClients) hold(node int, ttl time.Duration) {
 	l.count++
 	name := fmt.Sprint("lease", l.count)
 	l.mu.Unlock()
-	one := &lease{name: name, ttl: ttl, called: l.sim.now(), before: l.sim.lateness()}
+	one := &timedKey{name: name, ttl: ttl, called: l.sim.now(), before: l.sim.lateness()}
 	if reply, ok := l.ask(node, hold{name, ttl}); ok && reply.Err == nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -125,7 +125,7 @@ const (
 
 // checkLife checks that a key was found while it must exist, and not after it must be gone, and
 // that its remaining time fits its TTL. The check lasted from began until now.
-func (w *simulation) checkLife(one *lease, began time.Duration, seen lifetime) {
+func (w *simulation) checkLife(one *timedKey, began time.Duration, seen lifetime) {
 	apart := func(d time.Duration) time.Duration { return time.Duration(float64(d) * clocksApart) }
 	if age := w.now() - one.called; seen.Left+age+apart(age)+earlyMax < one.ttl {
 		w.fail("early", "%s has a TTL of %v; %v after the request it has %v left (found: %v)", one.name, one.ttl, age, seen.Left, seen.Found)

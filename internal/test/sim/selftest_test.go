@@ -291,7 +291,7 @@ func TestSimulation_CheckLife(t *testing.T) {
 	} {
 		w := newSimulation(t, plan{})
 		w.began = time.Now().Add(-4 * time.Second) // it was asked for then
-		w.checkLife(&lease{name: "lease", ttl: 10 * time.Second}, 4*time.Second, c.seen)
+		w.checkLife(&timedKey{name: "lease", ttl: 10 * time.Second}, 4*time.Second, c.seen)
 		got := ""
 		for _, v := range w.findings {
 			got += v.check
