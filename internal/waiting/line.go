@@ -24,6 +24,9 @@ type line struct {
 	// reads and wakeAt are from the newest run of any waiter. They are empty while the line is ready.
 	reads  []*read
 	wakeAt logtime.Time
+	// charged is what the reads hold of the memory of the room, in the name of payer. That caller may have left.
+	payer   string
+	charged int64
 	// position is the index in Room.ready, or asleep. readyIn is the entry from which a ready line may run.
 	position int
 	readyIn  uint64

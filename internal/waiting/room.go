@@ -17,6 +17,7 @@ import (
 	"sync"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/share"
 )
@@ -30,8 +31,8 @@ const (
 	triggerRunsMax = 4
 )
 
-// Room holds the waiters of a leader. Only the goroutine that executes an entry calls Begin, Wake, Next, Block
-// and End. All other methods are safe for concurrent use.
+// Room holds the waiters of a leader. Only the goroutine that executes an entry calls Begin, Wake, WakeTwins,
+// Next, Block and End. All other methods are safe for concurrent use.
 type Room struct {
 	memory *share.Pool
 	// sooner gets a value when an entry has ended and Due is not 0.
@@ -39,12 +40,16 @@ type Room struct {
 
 	// mu guards the fields below, all lines, and the fields of waiters that say so.
 	mu sync.Mutex
-	// arrivals are the waiters that no entry has seen in their current state. Some may have left since.
+	// arrivals are the waiters that no entry has seen in their current state. Of those, left have been withdrawn since:
+	// fewer than half.
 	arrivals []*Waiter
+	left     int
 	// lines has the lines of blocked waiters. Each is either in ready, or asleep with its reads in index.
 	lines map[lineKey]*line
 	ready readyLines
 	index index
+	// byID has the waiters with a call id that Block has put into a line.
+	byID map[quorate.CallID][]*Waiter
 	// wakeAt is at most the earliest time that a sleeping line has named; 0 if none has.
 	wakeAt logtime.Time
 	// entry counts the calls of Begin, and joined the waiters so far.
@@ -56,6 +61,7 @@ type Room struct {
 // NewRoom returns a room whose only waiters are triggers. They sleep until the first Begin.
 func NewRoom(triggers []quorate.Call) *Room {
 	r := &Room{memory: share.NewPool(bytesMax), sooner: make(chan struct{}, 1), lines: make(map[lineKey]*line)}
+	r.byID = make(map[quorate.CallID][]*Waiter)
 	for _, call := range triggers {
 		r.joined++
 		r.Block(&Waiter{Call: call, IsTrigger: true, number: r.joined, digest: digestOf(&call)}, Run{})
@@ -109,12 +115,11 @@ func (r *Room) Begin(now logtime.Time, continues bool) {
 	r.entry++
 	r.arrivals = slices.DeleteFunc(r.arrivals, func(w *Waiter) bool {
 		if w.state == arrived && w.from <= now {
-			own := &line{position: asleep}
-			own.add(w)
-			r.wake(own)
+			r.wakeAlone(w)
 		}
 		return w.state != arrived
 	})
+	r.left = 0
 	if continues && (r.wakeAt == 0 || now < r.wakeAt) {
 		return
 	}
@@ -143,6 +148,28 @@ func (r *Room) Wake(written iter.Seq[[]byte]) {
 	}
 }
 
+// WakeTwins makes the waiters ready that have the id of one of the calls, which have been answered. They would get the
+// same answer, but an earlier waiter of their line may be blocked.
+func (r *Room) WakeTwins(calls ...quorate.Call) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i := 0; i < len(calls) && len(r.byID) > 0; i++ {
+		twins := r.byID[calls[i].ID]
+		delete(r.byID, calls[i].ID)
+		for _, w := range twins {
+			r.leaveLine(w)
+			r.wakeAlone(w)
+		}
+	}
+}
+
+// wakeAlone makes a waiter ready, in a line of its own.
+func (r *Room) wakeAlone(w *Waiter) {
+	own := &line{position: asleep}
+	own.add(w)
+	r.wake(own)
+}
+
 // wake makes a line ready, unless it is.
 func (r *Room) wake(l *line) {
 	if l.position != asleep {
@@ -162,6 +189,10 @@ func (r *Room) forgetReads(l *line) {
 	}
 	l.reads = nil
 	l.wakeAt = 0
+	if l.charged > 0 {
+		r.memory.Return(l.payer, l.charged)
+		l.charged = 0
+	}
 }
 
 // HasReady reports whether Next may return a waiter.
@@ -199,6 +230,7 @@ func (r *Room) Next() (w *Waiter, last bool) {
 func (r *Room) leaveLine(w *Waiter) {
 	l := w.line
 	l.remove(w)
+	r.forgetID(w)
 	switch {
 	case len(l.waiters) > 0 && l.position != asleep:
 		heap.Fix(&r.ready, l.position)
@@ -210,6 +242,18 @@ func (r *Room) leaveLine(w *Waiter) {
 	}
 	if len(l.waiters) == 0 && r.lines[l.key] == l {
 		delete(r.lines, l.key)
+	}
+}
+
+func (r *Room) forgetID(w *Waiter) {
+	twins := r.byID[w.Call.ID]
+	at := slices.Index(twins, w)
+	switch {
+	case at < 0:
+	case len(twins) == 1:
+		delete(r.byID, w.Call.ID)
+	default:
+		r.byID[w.Call.ID] = slices.Delete(twins, at, at+1)
 	}
 }
 
@@ -229,7 +273,8 @@ type Range struct{ Start, End string }
 func (r *Room) Block(w *Waiter, run Run) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !w.IsTrigger && !r.keepsWaiting(w, run) {
+	excess := w.excessOf(run)
+	if !r.keepsWaiting(w, excess) {
 		return
 	}
 	key := lineKey{digest: w.digest}
@@ -245,7 +290,11 @@ func (r *Room) Block(w *Waiter, run Run) {
 		heap.Remove(&r.ready, l.position)
 	}
 	l.add(w)
+	if id := w.Call.ID; id != "" {
+		r.byID[id] = append(r.byID[id], w)
+	}
 	r.forgetReads(l)
+	l.payer, l.charged = internal.CallerOf(&w.Call), excess
 	for _, read := range run.Reads {
 		l.reads = append(l.reads, r.index.add(read, l))
 	}
@@ -253,21 +302,16 @@ func (r *Room) Block(w *Waiter, run Run) {
 	r.wakeAt = earlier(r.wakeAt, run.WakeAt)
 }
 
-// keepsWaiting reports whether a blocked waiter may sleep. Otherwise it has got its reply, or will run a last time.
-func (r *Room) keepsWaiting(w *Waiter, run Run) bool {
-	size := w.callBytes
-	for _, read := range run.Reads {
-		size += readBytes + len(read.Start) + len(read.End)
-	}
-	err := w.withdrawn
-	if err == nil {
-		err = r.charge(w, size)
-	}
+// keepsWaiting reports whether a blocked waiter may sleep, and then takes the memory for the excess of its reads.
+// Otherwise the waiter has got its reply, or will run a last time.
+func (r *Room) keepsWaiting(w *Waiter, excess int64) bool {
 	switch {
-	case err != nil:
-		r.answer(w, quorate.Reply{Err: err})
+	case w.withdrawn != nil:
+		r.answer(w, quorate.Reply{Err: w.withdrawn})
 	case w.over:
 		r.arrive(w)
+	case excess > 0 && !r.memory.Take(internal.CallerOf(&w.Call), excess):
+		r.answer(w, quorate.Reply{Err: r.overloaded()})
 	default:
 		return true
 	}

@@ -35,8 +35,6 @@ type Waiter struct {
 	// over is set when the wait has run out, and withdrawn when the caller has left during a run.
 	over      bool
 	withdrawn error
-	// charged is what the waiter holds of the memory of the room.
-	charged int64
 	// runs counts the runs of a trigger in the entry ranIn.
 	runs  int
 	ranIn uint64
@@ -65,8 +63,8 @@ func (r *Room) Join(call quorate.Call, waited time.Duration, from logtime.Time, 
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if err := r.charge(w, w.callBytes); err != nil {
-		return nil, err
+	if !r.memory.Take(internal.CallerOf(&w.Call), w.charged()) {
+		return nil, r.overloaded()
 	}
 	r.joined++
 	r.count++
@@ -100,17 +98,23 @@ func (r *Room) arrive(w *Waiter) {
 	r.arrivals = append(r.arrivals, w)
 }
 
-// charge raises what a waiter holds of the memory to a size.
-func (r *Room) charge(w *Waiter, size int) error {
-	more := int64(max(size, waiterBytesMin)) - w.charged
-	if more <= 0 {
-		return nil
+// charged returns what a waiter holds of the memory of the room.
+func (w *Waiter) charged() int64 { return int64(max(w.callBytes, waiterBytesMin)) }
+
+// excessOf returns the memory that the reads of a run need beyond what the waiter holds. Those of a trigger are free.
+func (w *Waiter) excessOf(run Run) int64 {
+	if w.IsTrigger {
+		return 0
 	}
-	if !r.memory.Take(internal.CallerOf(&w.Call), more) {
-		return quorate.Errorf(quorate.CodeOverloaded, "too many blocked calls are waiting (%d), and this caller has its share of them; try again later", r.count)
+	size := w.callBytes
+	for _, read := range run.Reads {
+		size += readBytes + len(read.Start) + len(read.End)
 	}
-	w.charged += more
-	return nil
+	return max(int64(size)-w.charged(), 0)
+}
+
+func (r *Room) overloaded() error {
+	return quorate.Errorf(quorate.CodeOverloaded, "too many blocked calls are waiting (%d), and this caller has its share of them; try again later", r.count)
 }
 
 // Reply returns the channel that gets the one reply to a waiter.
@@ -137,8 +141,18 @@ func (r *Room) Withdraw(w *Waiter, err error) {
 		r.answer(w, quorate.Reply{Err: err})
 	case arrived:
 		r.answer(w, quorate.Reply{Err: err})
+		r.noteLeft()
 	case running:
 		w.withdrawn = err
+	}
+}
+
+// noteLeft counts an arrival that was withdrawn. The next entry would drop it, but there may be none.
+func (r *Room) noteLeft() {
+	r.left++
+	if 2*r.left >= len(r.arrivals) {
+		r.arrivals = slices.DeleteFunc(r.arrivals, func(w *Waiter) bool { return w.state != arrived })
+		r.left = 0
 	}
 }
 
@@ -152,7 +166,7 @@ func (r *Room) Answer(w *Waiter, reply quorate.Reply) {
 func (r *Room) answer(w *Waiter, reply quorate.Reply) {
 	w.state = answered
 	r.count--
-	r.memory.Return(internal.CallerOf(&w.Call), w.charged)
+	r.memory.Return(internal.CallerOf(&w.Call), w.charged())
 	w.reply <- reply
 }
 

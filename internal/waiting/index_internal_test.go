@@ -1,0 +1,50 @@
+package waiting
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/quorate/quorate/internal/test/seeds"
+)
+
+// randomKey returns one of few keys, so that ranges overlap, touch and are equal.
+func randomKey(random *rand.Rand) string {
+	key := make([]byte, random.IntN(4))
+	for i := range key {
+		key[i] = "\x00a\xff"[random.IntN(3)]
+	}
+	return string(key)
+}
+
+// Random ranges, also empty and reversed ones, against a list.
+func TestIndex_Model(t *testing.T) {
+	for seed := range seeds.From(t, 20) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		var x index
+		var all []*read
+		for step := range 400 {
+			if len(all) == 0 || random.IntN(400) >= step { // the index grows, and then shrinks
+				all = append(all, x.add(Range{randomKey(random), randomKey(random)}, &line{position: step}))
+			} else {
+				at := random.IntN(len(all))
+				x.remove(all[at])
+				all = slices.Delete(all, at, at+1)
+			}
+			key := randomKey(random)
+			var got, want []int
+			for _, l := range x.root.appendReaders(nil, []byte(key)) {
+				got = append(got, l.position)
+			}
+			for _, one := range all {
+				if one.Start <= key && key < one.End {
+					want = append(want, one.line.position)
+				}
+			}
+			slices.Sort(got)
+			if !slices.Equal(got, want) {
+				t.Fatalf("seed %d, step %d: %q is in the ranges %d, want %d", seed, step, key, got, want)
+			}
+		}
+	}
+}
