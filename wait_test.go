@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -13,6 +14,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/test/sample/pile"
+	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/quoratetest"
 )
 
@@ -338,4 +341,18 @@ func TestTrigger_OnAnIdleCluster(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		mustRemain(t, c, "in", "c")
 	})
+}
+
+// Exported rows are stored in many transactions, between which the state is not consistent.
+func TestTrigger_NotWhileRowsAreRestored(t *testing.T) {
+	var runs atomic.Int64
+	service := quorate.Define("test", quorate.NewTable[string, bool]("rows"), quorate.Trigger("count", func(*quorate.Tx) error {
+		runs.Add(1)
+		return nil
+	}))
+	config := node.Config{Dir: t.TempDir(), Peer: "127.0.0.1:7302", CallTimeout: testkit.Timeout}
+	rows := `{"revision":1}` + "\n" + `{"table":"rows","key":"k","row":true}` + "\n"
+	if _, err := node.Restore(service, config, strings.NewReader(rows)); err != nil || runs.Load() > 0 {
+		t.Errorf("the trigger ran %d times in a restore with the error %v", runs.Load(), err)
+	}
 }

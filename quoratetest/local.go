@@ -151,6 +151,9 @@ func (c *Local) executeEntry(later time.Duration, calls []quorate.Call) []quorat
 		c.t.Errorf("execute in memory: %v", err)
 		return refused(calls, true, "%v", err)
 	}
+	if len(executed.Replies) < len(calls) { // the entry was for waiters
+		return c.executeEntry(0, calls)
+	}
 	return executed.Replies
 }
 

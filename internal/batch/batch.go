@@ -43,9 +43,9 @@ type Log interface {
 	Window() (entries int, spacing time.Duration)
 	// Accepted reports whether the newest entry is in the log. Until then no entry may follow it.
 	Accepted() bool
-	// Submit executes as many of the first calls as fit one entry, and returns their number: at least one, unless
-	// there are none. follows says that earlier entries are in flight. If those must be decided first, Submit does
-	// nothing and returns false.
+	// Submit executes as many of the first calls as fit one entry, and returns their number. The log may need an
+	// entry for itself and take none, but not twice in a row. follows says that earlier entries are in flight. If those
+	// must be decided first, Submit does nothing and returns false.
 	Submit(calls []quorate.Call, follows bool) (taken int, ok bool)
 	// Await returns the replies to the calls of the oldest entry in flight, once it was merged. The error is that of
 	// the entry; the replies have it too.
@@ -347,8 +347,10 @@ func (b *Batcher) refuseQueue() {
 func (b *Batcher) replicateBatch(batch []*proposal, buffer []quorate.Call) []quorate.Call {
 	began := time.Now()
 	waiting, all := b.claimBatch(batch, buffer)
-	for calls := all; len(waiting) > 0; {
+	for calls, passedOver := all, false; len(waiting) > 0; {
 		f, taken := b.submit(waiting, calls)
+		invariant.Must(!passedOver || taken > 0 || len(calls) == 0, "one of two entries takes a call")
+		passedOver = taken == 0 && len(calls) > 0
 		if entries, _ := b.log.Window(); entries > 1 && taken == len(calls) {
 			b.window.add(f)
 			return reuse(all)
@@ -385,7 +387,7 @@ func (b *Batcher) submit(proposals []*proposal, calls []quorate.Call) (f flight,
 			b.window.drain()
 		}
 	}
-	invariant.Must(taken <= len(calls) && (taken > 0 || len(calls) == 0), "an entry takes at least one of its calls")
+	invariant.Must(taken <= len(calls), "an entry takes only its calls")
 	f.proposals, f.batch, f.submitted = proposals, b.begun, time.Now()
 	b.noteTiming(f, taken)
 	return f, taken

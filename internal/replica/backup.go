@@ -37,6 +37,7 @@ func (r *Replica) LogBytes(after uint64) int64 { return r.wal.BytesAfter(after) 
 // Load fills the state of this replica, which must be empty, and returns it as a snapshot for Restore. next is
 // called with one transaction after the other, all after a revision and in a term, until it returns false or an error.
 func (r *Replica) Load(revision, term uint64, next func(tx *quorate.Tx) (more bool, err error)) (*storage.Snapshot, error) {
+	r.machine.DropTriggers()
 	began := logtime.Offset(time.Now().UnixNano()) // log time begins now
 	merge := func(index uint64, data []byte) error {
 		_, err := r.machine.Merge([]statemachine.Entry{{Index: index, Term: term, Data: data}})

@@ -184,24 +184,26 @@ func (r *Replica) holdWaiters(others int) {
 // named, or if an entry has left waiters ready. While nothing is due, nothing is put into the log.
 func (r *Replica) wakeWaiters(ctx context.Context, p *proposer) {
 	room := r.machine.Room()
-	var startedTerm uint64 // in which the triggers have been started
+	var seenTerm uint64
+	var triggersDue bool // the triggers need a first entry in seenTerm
 	for ctx.Err() == nil {
 		changed := p.group.Changed()
 		var check <-chan time.Time
 		if term, err := p.group.LeaderTerm(); err == nil {
+			if term != seenTerm {
+				seenTerm, triggersDue = term, r.machine.TriggersHaveWork(r.clock.Reading().Time)
+			}
 			due := room.Due()
-			if term != startedTerm && r.machine.TriggersHaveWork(r.clock.Reading().Time) {
+			if triggersDue {
 				due = 1
 			}
 			left := due.Sub(r.clock.Reading().Time)
 			switch {
 			case due == 0:
-				startedTerm = term
 			case left > 0:
-				startedTerm = term
 				check = time.After(min(left, expiryCheckMax))
 			case p.batch.ProposeTime(ctx) == nil:
-				startedTerm = term
+				triggersDue = false
 				continue
 			default:
 				check = time.After(expiryRetry)

@@ -17,7 +17,7 @@ type Execution struct {
 	// Entry is the log entry with their effects.
 	Entry []byte
 	// Replies answers the first calls. The others were not executed, because the entry was full or
-	// the calls before them took long.
+	// the calls before them took long. It is empty if the entry is for waiters, which the last one had no room for.
 	Replies []quorate.Reply
 	// Bytes is about how much the state grows by the entry, at most.
 	Bytes int
@@ -92,8 +92,11 @@ func (m *Machine) execute(view *storage.View, from start, stamp logtime.Stamp, c
 	if err := m.shapesOf(view).refusal(); err != nil {
 		return nil, err
 	}
+	if m.waitersPassedOver {
+		calls = nil // callers who fill each entry must not starve the waiters
+	}
 	r := m.newRunner(view, from, stamp, calls)
-	m.room.Begin(r.meta.Clock.Time, m.executed == position{stamp.Term, from.meta.Revision})
+	r.beginWaiters()
 	defer m.room.End()
 	if len(calls) > 0 {
 		r.run(r.executeAll)

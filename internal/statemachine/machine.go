@@ -28,6 +28,7 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/admission"
 	"github.com/quorate/quorate/internal/invariant"
+	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/session"
 	"github.com/quorate/quorate/internal/shape"
 	"github.com/quorate/quorate/internal/share"
@@ -89,10 +90,15 @@ type Machine struct {
 	turns share.Turns
 	// expiryChanged is notified when the next expiry is earlier than was known.
 	expiryChanged notifier
-	// room holds the waiters. executed is the state that they have seen last, and lastTriggerError was logged last. Only
-	// Execute uses those two.
-	room             *waiting.Room
-	executed         position
+	// room holds the waiters.
+	room *waiting.Room
+	// Only Execute uses the fields below. executed is the state that the waiters have seen last, and waitersOffset is at
+	// most the offset of the time of day with which any has gone to sleep.
+	executed      position
+	waitersOffset logtime.Offset
+	// waitersPassedOver is set if the calls of the last entry have left no room for the waiters that were ready.
+	waitersPassedOver bool
+	// lastTriggerError was logged last.
 	lastTriggerError string
 }
 

@@ -26,10 +26,15 @@ const (
 	// until its time limit.
 	triggerRetry     = time.Second
 	slowTriggerRetry = time.Minute
+	// offsetGainMax is how far the time of day may be set forward before waiters run again: they sleep by log time.
+	offsetGainMax = 100 * time.Millisecond
 )
 
 // Room returns the waiters of the machine. They run only in executions, which the caller must bring about: see Room.Due.
 func (m *Machine) Room() *waiting.Room { return m.room }
+
+// DropTriggers is for a machine that only builds a state, before its first execution: a trigger must not act on a part of the rows.
+func (m *Machine) DropTriggers() { m.room = waiting.NewRoom(nil) }
 
 // position is the state that an execution leaves.
 type position struct{ term, revision uint64 }
@@ -51,20 +56,38 @@ type servedWaiter struct {
 	reply quorate.Reply
 }
 
+// beginWaiters tells the room of the entry, and whether the last runs of its waiters still hold.
+func (r *runner) beginWaiters() {
+	m, clock := r.machine, r.meta.Clock
+	continues := m.executed == position{r.stamp.Term, r.base.Revision} && time.Duration(clock.Offset-m.waitersOffset) <= offsetGainMax
+	if !continues || clock.Offset < m.waitersOffset {
+		m.waitersOffset = clock.Offset
+	}
+	m.room.Begin(clock.Time, continues)
+}
+
 // wakeWaiters wakes the waiters that the calls of the entry concern, and runs those that are ready while it has room.
 func (r *runner) wakeWaiters() {
 	room := r.machine.room
 	r.taken = len(r.replies)
 	room.Wake(r.batch.WrittenKeys)
-	if !r.guard.abandoned && !r.guard.wroteUsers && !r.isFull() && room.HasReady() {
+	room.WakeTwins(r.calls[:r.taken]...)
+	ready, fit := room.HasReady(), r.fitsWaiter()
+	r.machine.waitersPassedOver = ready && !fit && r.taken > 0
+	if ready && fit {
 		r.stop.Store(false) // they have as much time as the calls
 		r.run(r.executeWaiters)
 	}
 }
 
+// fitsWaiter reports whether the entry can take another run. After a change of users, that needs the new rights.
+func (r *runner) fitsWaiter() bool {
+	return !r.guard.abandoned && !r.guard.wroteUsers && !r.isFull() && len(r.replies) < entry.CallsMax
+}
+
 // executeWaiters runs waiters until none is ready or the entry is full.
 func (r *runner) executeWaiters() {
-	for !r.stop.Load() && !r.isFull() && len(r.replies) < entry.CallsMax {
+	for !r.stop.Load() && r.fitsWaiter() {
 		w, last := r.machine.room.Next()
 		if w == nil {
 			return
@@ -105,6 +128,7 @@ func (r *runner) answerWaiter(reply quorate.Reply) {
 	default:
 		r.served = append(r.served, servedWaiter{run.Waiter, reply})
 		r.repliesBytes += replyBytes(&reply)
+		room.WakeTwins(run.Call)
 	}
 	if wrote {
 		room.Wake(slices.Values(run.state.written))
@@ -152,10 +176,31 @@ func (m *Machine) answerWaiters(served []servedWaiter, err error) {
 
 // TriggersHaveWork reports whether a trigger would write, fail or name a time on the current state. If none would,
 // a new leader needs no entry for them: they run in its first one, and nothing changes until then.
+//
+// A trigger that does not return within the time limit has work: an entry can abandon it.
 func (m *Machine) TriggersHaveWork(clock logtime.Time) bool {
+	triggers := internal.Triggers(m.service)
+	if len(triggers) == 0 {
+		return false
+	}
+	idle := make(chan bool, 1)
+	go func() {
+		defer close(idle) // a trigger may exit its goroutine
+		idle <- !m.tryTriggers(triggers, clock)
+	}()
+	select {
+	case isIdle := <-idle:
+		return !isIdle
+	case <-time.After(m.timeout):
+		return true
+	}
+}
+
+// tryTriggers is TriggersHaveWork without its time limit.
+func (m *Machine) tryTriggers(triggers []quorate.Call, clock logtime.Time) bool {
 	view := m.View()
 	defer view.Release()
-	for _, call := range internal.Triggers(m.service) {
+	for _, call := range triggers {
 		op, _ := internal.Lookup(m.service, &call)
 		writes, err := m.RunTransaction(view, clock, Actor{}, func(tx *quorate.Tx) error {
 			_, err := internal.Apply(op, tx, nil)
