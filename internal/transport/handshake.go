@@ -103,7 +103,7 @@ func (t *Transport) handshake(conn net.Conn, to Member, class Class) error {
 
 // checkStarts returns what is wrong with the starts of the other side. It does not compare nodes of
 // different clusters, or of none. A node that searches for its cluster also dials itself, by its
-// own address.
+// own address. If the starts are right, the calls of earlier ones end.
 func (t *Transport) checkStarts(self identity, cluster ClusterID, from NodeID, class Class, starts Starts, stored uint64) (wrong string) {
 	if self.cluster.IsZero() || cluster != self.cluster || from == "" || from == self.member.ID {
 		return ""
@@ -111,6 +111,7 @@ func (t *Transport) checkStarts(self identity, cluster ClusterID, from NodeID, c
 	if err := t.config.RollbackDetector.Check(from, class, starts, stored); err != nil {
 		return err.Error()
 	}
+	t.endEarlierStarts(from, starts.Count)
 	return ""
 }
 

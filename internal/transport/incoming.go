@@ -32,6 +32,9 @@ const (
 // errReplaced closes a Log connection when its node opens a newer one.
 var errReplaced = errors.New("replaced by a newer connection of the same node")
 
+// errRestarted closes a Calls connection when its node has started again.
+var errRestarted = errors.New("its node has restarted")
+
 // accept is the goroutine that accepts connections.
 func (t *Transport) accept() {
 	pause := acceptPauseMin
@@ -174,12 +177,31 @@ func (t *Transport) register(conn net.Conn, request hello) *incoming {
 		s.older = t.current[s.from.ID]
 		t.current[s.from.ID] = s
 	}
+	if s.class == Calls {
+		t.callers[s] = request.starts.Count
+	}
 	t.mu.Unlock()
 
 	if s.older != nil {
 		s.older.end(errReplaced)
 	}
 	return s
+}
+
+// endEarlierStarts closes the Calls connections that a node has opened before one of its starts. After a power failure
+// they would stay open for DeadAfter, and their waiting calls would take effect for callers who are gone.
+func (t *Transport) endEarlierStarts(node NodeID, start uint64) {
+	var earlier []*incoming
+	t.mu.Lock()
+	for in, itsStart := range t.callers {
+		if in.from.ID == node && itsStart < start {
+			earlier = append(earlier, in)
+		}
+	}
+	t.mu.Unlock()
+	for _, in := range earlier {
+		in.end(errRestarted)
+	}
 }
 
 // end closes the connection and cancels its handlers.
@@ -199,6 +221,7 @@ func (in *incoming) unregister(cause error) {
 	}
 	in.transport.mu.Lock()
 	in.transport.incoming--
+	delete(in.transport.callers, in)
 	if in.transport.current[in.from.ID] == in {
 		delete(in.transport.current, in.from.ID)
 	}

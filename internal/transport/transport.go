@@ -87,6 +87,8 @@ type Transport struct {
 	incoming int
 	// current holds the newest Log connection of each node.
 	current map[NodeID]*incoming
+	// callers holds the accepted Calls connections, each with the number of the start of its node.
+	callers map[*incoming]uint64
 }
 
 // handlers do not change after Start.
@@ -112,6 +114,7 @@ func New(config Config) *Transport {
 		conns:      make(map[net.Conn]struct{}),
 		outgoing:   make(map[route]*outgoing),
 		current:    make(map[NodeID]*incoming),
+		callers:    make(map[*incoming]uint64),
 	}
 }
 
