@@ -7,15 +7,16 @@ import (
 )
 
 // Sessions expire by a clock of their own, which counts ticks. A tick is a row with a TTL, so it is never shorter than
-// that, whatever the wall clocks say. The next tick begins only with a commit, so an outage of any length is one tick.
-// The clock stands still while there is no session.
+// that, whatever the wall clocks say. The next tick begins only with a commit, so an outage of any length is one tick,
+// or two if that commit was under way. The clock stands still while there is no session.
 
 const (
 	tickLength = 500 * time.Millisecond
 	// A tick that ends more than outageMin late is extended by outageGrace, in which clients find the cluster again.
 	outageMin   = time.Second
 	outageGrace = 2 * time.Second
-	// partsPerRun is after how many sessions and parts a run of expire ends, so that it takes a few milliseconds.
+	// partsPerRun is after how many sessions and parts a transaction leaves the rest to the next run of expire, so that it
+	// takes a few milliseconds. Passing on a lock writes up to 17 KiB, so these parts write up to 4.3 MiB.
 	partsPerRun = 256
 )
 
@@ -26,7 +27,7 @@ type reading struct {
 	Ends time.Time
 }
 
-// deadlineKey is a session under the tick with which it expires.
+// deadlineKey is a session under the tick with which it expires, or under 0 if it has ended and some claims are left.
 type deadlineKey struct {
 	Tick    int64
 	Session ID
@@ -53,8 +54,7 @@ func expire(tx *quorate.Tx) error {
 	for due := range deadlines.Keys(tx, quorate.Before(deadlineKey{Tick: tick + 1})) {
 		s, _ := sessions.Get(tx, due.Session)
 		s.Deadline = due.Tick
-		endSession(tx, due.Session, s)
-		work += 1 + s.Parts
+		work += 1 + endSession(tx, due.Session, s, partsPerRun-work)
 		if work >= partsPerRun {
 			break
 		}

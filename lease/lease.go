@@ -19,8 +19,8 @@
 //   - The context of a Hold ends before the session can expire. It ends too if the holder cannot tell, as in an outage
 //     of the cluster that outlasts the TTL. Only a Close or Release that another caller sends, and a restore, take a lock
 //     away sooner.
-//   - A session lives for at least its TTL after a renewal was sent, and about half a second longer. Time in which the
-//     cluster does not commit is not counted, so an outage alone expires no session.
+//   - A session lives for at least its TTL after a renewal was sent, and up to a second longer. A time in which the
+//     cluster does not commit counts as a second at most, so an outage alone expires no session.
 //
 // The commands and queries are exported for callers that renew a session by themselves, and are those of HTTP, Redis
 // and the command line. The package uses only the public API of package quorate.
@@ -32,7 +32,7 @@ import (
 	"github.com/quorate/quorate"
 )
 
-// Limits. With them, the end of a session writes a few megabytes at most.
+// Limits. With them, the attached rows of a session can be deleted in one transaction.
 const (
 	TTLMin        = time.Second
 	TTLMax        = 24 * time.Hour

@@ -102,9 +102,10 @@ func (a Acquire) Apply(tx *quorate.Tx) (uint64, error) {
 func grant(tx *quorate.Tx, key claimKey, c claim) {
 	claims.Put(tx, key, c)
 	queue.Put(tx, queueKey{key.Name, false, c.Ticket}, key)
-	s, _ := sessions.Get(tx, key.Session)
-	s.Token = c.Token
-	sessions.Put(tx, key.Session, s)
+	if s, lives := sessions.Get(tx, key.Session); lives { // otherwise expire is about to release the claim
+		s.Token = c.Token
+		sessions.Put(tx, key.Session, s)
+	}
 }
 
 // Await returns the fencing token of a claim. While the claim is queued, it is blocked with ErrHeld: see quorate.Wait.

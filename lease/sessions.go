@@ -72,23 +72,31 @@ type Close struct {
 func (c Close) Apply(tx *quorate.Tx) (bool, error) {
 	s, ok := sessions.Get(tx, c.Session)
 	if ok {
-		endSession(tx, c.Session, s)
+		endSession(tx, c.Session, s, partsPerRun)
 	}
 	return ok, nil
 }
 
-// endSession deletes a session with all its parts.
-func endSession(tx *quorate.Tx, id ID, s session) {
+// endSession deletes a session with its attached rows. It releases its claims until it has deleted so many parts, and
+// leaves the other claims to expire. It returns the number of deleted parts.
+func endSession(tx *quorate.Tx, id ID, s session, most int) (parts int) {
+	deadlines.Delete(tx, deadlineKey{s.Deadline, id})
+	sessions.Delete(tx, id)
 	for key := range attachments.Keys(tx, quorate.PrefixFields(attachmentKey{Session: id}, 1)) {
 		key.Row.Delete(tx)
 		attachments.Delete(tx, key)
 		owners.Delete(tx, key.Row)
+		parts++
 	}
 	for key := range claims.Keys(tx, quorate.PrefixFields(claimKey{Session: id}, 1)) {
+		if parts >= most {
+			deadlines.Put(tx, deadlineKey{Session: id}, true)
+			break
+		}
 		release(tx, key)
+		parts++
 	}
-	deadlines.Delete(tx, deadlineKey{s.Deadline, id})
-	sessions.Delete(tx, id)
+	return parts
 }
 
 // addPart counts one more part of a session.
@@ -107,7 +115,8 @@ func addPart(tx *quorate.Tx, id ID) error {
 
 // removePart undoes addPart.
 func removePart(tx *quorate.Tx, id ID) {
-	s, _ := sessions.Get(tx, id)
-	s.Parts--
-	sessions.Put(tx, id, s)
+	if s, lives := sessions.Get(tx, id); lives {
+		s.Parts--
+		sessions.Put(tx, id, s)
+	}
 }

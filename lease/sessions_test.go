@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/lease"
 	"github.com/quorate/quorate/quoratetest"
 )
@@ -202,4 +203,35 @@ func TestRenew_LostGrant(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 	})
+}
+
+// Passing on all locks of these sessions writes more than one transaction may. That must not stop the clock of all sessions.
+func TestSession_LargestEnd(t *testing.T) {
+	testkit.Long(t)
+	for _, closed := range []bool{false, true} {
+		inLocal(t, func(t *testing.T, db *quoratetest.Local) {
+			mustDo(t, db, lease.Open{}) // it starts the clock, so that the next ones expire with the same tick
+			var names []string
+			for _, parts := range []int{250, lease.PartsMax} {
+				holder, next := mustDo(t, db, lease.Open{TTL: time.Second}), mustDo(t, db, lease.Open{TTL: time.Hour})
+				for range parts {
+					name := strings.Repeat("\x00", lease.NameBytesMax-4) + fmt.Sprint(len(names))
+					names = append(names, name)
+					mustDo(t, db, lease.Acquire{Name: name, Session: holder})
+					mustDo(t, db, lease.Acquire{Name: name, Session: next, Value: strings.Repeat("v", lease.ValueBytesMax)})
+				}
+				if closed {
+					mustDo(t, db, lease.Close{Session: holder})
+				}
+			}
+			if !closed {
+				db.Advance(2 * time.Second)
+			}
+			for i, name := range names {
+				if got := holders(t, db, name); len(got) != 1 || got[0].Value == "" {
+					t.Fatalf("closed: %t: lock %d was not passed on", closed, i)
+				}
+			}
+		})
+	}
 }
