@@ -68,6 +68,7 @@ type call struct {
 	path, body string
 	id         string        // empty for none
 	timeout    time.Duration // as sent to the node; 0 for its default
+	wait       time.Duration // 0 for a call that does not wait
 }
 
 // newClient returns an HTTP client for one of many concurrent callers.
@@ -93,6 +94,9 @@ func (c *cluster) post(ctx context.Context, client *http.Client, node int, call 
 	}
 	if call.timeout > 0 {
 		req.Header.Set("Quorate-Timeout", call.timeout.String())
+	}
+	if call.wait > 0 {
+		req.Header.Set("Quorate-Wait", call.wait.String())
 	}
 	resp, err := client.Do(req)
 	if err != nil {

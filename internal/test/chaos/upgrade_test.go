@@ -182,6 +182,28 @@ func TestUpgrade_FromTheLastRelease(t *testing.T) {
 	}
 }
 
+// A leader of the last release knows the operation, but not how to wait.
+func TestUpgrade_WaitingCallTakesOverLeadership(t *testing.T) {
+	c := newCluster(t, settings{program: testkit.Release(t, "6dd6c22")})
+	upgraded := c.follower()
+	c.stop(upgraded)
+	c.nodes[upgraded].program = binary
+	c.start(upgraded)
+	c.waitReady(upgraded)
+	client := newClient(2 * testkit.Timeout)
+	defer client.CloseIdleConnections()
+	add := call{path: "/inc", body: keyBody("hits"), id: "once", timeout: testkit.Timeout, wait: time.Minute}
+	testkit.WaitFor(t, "the call is applied once", func() error {
+		if a, out := c.post(t.Context(), client, upgraded, add); out != acknowledged || string(a.Value) != "1" {
+			return fmt.Errorf("it gets %v", a)
+		}
+		return nil
+	})
+	if leader := c.leader(); leader != upgraded {
+		t.Errorf("node %d leads, and the call went through node %d", leader, upgraded)
+	}
+}
+
 // anyRecordsLevel reports whether a node has begun to record level 2.
 func (c *cluster) anyRecordsLevel() bool {
 	return slices.ContainsFunc(c.nodes, func(p *process) bool {
