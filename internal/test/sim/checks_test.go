@@ -77,8 +77,13 @@ func (w *simulation) sampleNodes(quit context.Context) {
 				w.sample(p, l, statuses[l])
 			}
 		}
-		if w.plan.IdlePeriods == nil && w.faultsDone.Err() == nil {
+		if w.plan.IdlePeriods != nil {
+			continue
+		}
+		w.timeline.noteCommits(w.now(), statuses)
+		if w.faultsDone.Err() == nil {
 			w.checkLiveness(statuses)
+			w.timeline.noteSteadiness(w.now(), &w.period, statuses)
 		}
 	}
 }

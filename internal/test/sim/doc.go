@@ -25,6 +25,10 @@
 // must serve (liveness_test.go). Which nodes are healthy follows from the faults alone (condition_test.go).
 // One plan in five has a single fault that lasts long, such as a slow disk of the leader (ailing_test.go).
 //
+// Calls wait for the items of a queue (queue_test.go), and in half of the plans sessions of package lease contend for
+// a lock, an election or a semaphore (locks_test.go, sessions_test.go). Promises that need a cluster at rest, such as the
+// order of waiters, are checked in the spans in which it was steady (timeline_test.go).
+//
 // In one plan of three the members change: machines join, are removed, come back and move, and standbys
 // take the place of voters. What counts is always the configuration in the log: a majority is one of its
 // voters, and members_test.go checks how it changes. A disk that is lost holds what a node has promised, so

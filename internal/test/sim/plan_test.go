@@ -50,6 +50,9 @@ type plan struct {
 	// machine; nil if they have none.
 	Ailing     bool  `json:",omitempty"`
 	Priorities []int `json:",omitempty"`
+	// Queue means that calls wait for the items of a queue. Locks is nil if there are no sessions.
+	Queue bool      `json:",omitempty"`
+	Locks *lockPlan `json:",omitempty"`
 	// IdlePeriods are times without writes. In a plan that has some, there are only clients with
 	// locks.
 	IdlePeriods []idlePeriod `json:",omitempty"`
@@ -224,10 +227,12 @@ func newPlan(seed uint64) plan {
 	p.Links = newLinks(source(seed, "links"), p.ElectionTimeout)
 	p.Clocks = newClocks(source(seed, "clocks"), p.Nodes)
 	p.Window = newWindow(source(seed, "window"))
+	p.Queue, p.Locks = true, newLockPlan(source(seed, "locks"))
 	if seed%ailingOneIn == ailingOneIn-1 {
 		return newAilingPlan(source(seed, "ailing"), p, seed/ailingOneIn)
 	}
 	if r := source(seed, "nights"); r.IntN(idleOneIn) == 0 {
+		p.Queue, p.Locks = false, nil
 		return newIdlePlan(r, p)
 	}
 	members := source(seed, "members")

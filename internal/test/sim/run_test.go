@@ -83,12 +83,15 @@ func (w *simulation) run() {
 		})
 	}
 	leases, bank := &leaseClients{sim: w, quit: quit}, &transferClients{sim: w, quit: quit}
+	queue, locks := &queueClients{sim: w, quit: quit}, w.newLockClients(quit)
 	watchers := &watchers{sim: w, stop: func() {}}
 	if w.plan.IdlePeriods == nil {
 		watchers = w.startWatchers()
 		c.start()
 		leases.start()
 		bank.start()
+		queue.start()
+		locks.start()
 		w.startProbes()
 	} else {
 		w.runIdlePeriods()
@@ -101,6 +104,8 @@ func (w *simulation) run() {
 	c.calls.Wait()
 	leases.calls.Wait()
 	bank.calls.Wait()
+	queue.calls.Wait()
+	locks.finish()
 	w.checkReads()
 	w.faults.Wait()
 	w.sleep(commandTimeMax) // until running commands have ended
@@ -109,6 +114,7 @@ func (w *simulation) run() {
 	w.readMarks()
 	watchers.check()
 	bank.check()
+	queue.check()
 	blind()
 	<-watch
 	w.loseMajority()

@@ -8,18 +8,20 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/kv"
+	"github.com/quorate/quorate/lease"
 )
 
 // service is the kv service, plus its commands once more with marks, and leases. Its commands do
 // what a service may do: they take time, and no two executions write the same.
-var service = quorate.Define("sim", append(slices.Clone(shared), notes, quorate.Write[notedInc]("SIM.INC", ""), quorate.Write[heldCommand]("SIM.HELDIN", ""))...)
+var service = quorate.Define("sim", append(slices.Clone(shared), notes, quorate.Write[notedInc]("SIM.INC", ""), quorate.Write[heldCommand]("SIM.HELDIN", ""),
+	lease.Service, quorate.Read[entryDeleted]("SIM.DELETED", ""))...)
 
-// olderService is the release before it, which lacks a table, an operation and an argument.
+// olderService is the release before it, which lacks a table, an operation, an argument and package lease.
 var olderService = quorate.Define("sim", append(slices.Clone(shared), quorate.Write[inc]("SIM.INC", ""))...)
 
 // shared is the part that both releases have.
 var shared = []quorate.Part{
-	kv.Service, markTable, noise, leases, accounts, receipts, probeRows,
+	kv.Service, markTable, noise, leases, accounts, receipts, probeRows, queuedItems, itemFates,
 	quorate.Write[put]("SIM.PUT", ""),
 	quorate.Write[del]("SIM.DELETE", ""),
 	quorate.Write[cas]("SIM.CAS", ""),
@@ -31,6 +33,8 @@ var shared = []quorate.Part{
 	quorate.Write[writeProbe]("SIM.PROBE", ""),
 	quorate.Read[readProbe]("SIM.PEEK", ""),
 	quorate.Write[storeColdRows]("SIM.COLD", ""),
+	quorate.Write[enqueue]("SIM.ENQUEUE", ""),
+	quorate.Write[dequeue]("SIM.DEQUEUE", ""),
 }
 
 // markName is the name of markTable.

@@ -45,6 +45,8 @@ type simulation struct {
 
 	// period is the time since the faults last changed.
 	period period
+	// timeline is empty in a plan with idle periods.
+	timeline timeline
 	// damage is what happens to entries on their way; nil if nothing does.
 	damage atomic.Pointer[damage]
 	// coldRowsLeft is the cold row that the next probe reads, if it is positive.

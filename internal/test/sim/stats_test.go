@@ -32,6 +32,11 @@ type stats struct {
 	abandoned     int           // commands that were abandoned
 	skipped       int           // committed entries that had no effect
 	followed      int           // entries that were executed while another one was in flight
+
+	servedWaiters   int // calls that have taken an item
+	orderedWaiters  int // times that one of them had to be served before another one that waited
+	grants          int // of the lock
+	expiredSessions int // times that a session was seen to have expired
 }
 
 func newStats() *stats { return &stats{faults: make(map[kind]int)} }
@@ -75,6 +80,22 @@ func (t *stats) countExpiredLease() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.expiredLeases++
+}
+
+// countWaits records waiters that were served, and pairs of waiters whose order was promised.
+func (t *stats) countWaits(served, ordered int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.servedWaiters += served
+	t.orderedWaiters += ordered
+}
+
+// countSessions records grants of the lock and expired sessions.
+func (t *stats) countSessions(grants, expired int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.grants += grants
+	t.expiredSessions += expired
 }
 
 // countFollower records an entry that follows one in flight.
@@ -136,6 +157,10 @@ func (t *stats) add(one *stats) {
 	t.abandoned += one.abandoned
 	t.skipped += one.skipped
 	t.followed += one.followed
+	t.servedWaiters += one.servedWaiters
+	t.orderedWaiters += one.orderedWaiters
+	t.grants += one.grants
+	t.expiredSessions += one.expiredSessions
 }
 
 // summary returns everything in one line. took is the real time of all runs.
@@ -148,7 +173,7 @@ func (t *stats) summary(took time.Duration) string {
 		total += t.faults[k]
 		fmt.Fprintf(&faults, " %s %d", k, t.faults[k])
 	}
-	return fmt.Sprintf("figures: %d seeds, %.2f virtual hours, %d faults (%s), %d operations checked of %d (%d answered, %d unknown, %d not applied), %d stale reads up to %v old, %d expired leases, %d upgrades, %d abandoned commands, %d skipped entries, %d entries after one in flight, %d status samples, %v in which a node had to serve, slowest recovery %v, %.0f virtual seconds per real second (%v)",
+	return fmt.Sprintf("figures: %d seeds, %.2f virtual hours, %d faults (%s), %d operations checked of %d (%d answered, %d unknown, %d not applied), %d stale reads up to %v old, %d expired leases, %d upgrades, %d abandoned commands, %d skipped entries, %d entries after one in flight, %d served waiters (%d times before a later one), %d grants, %d expired sessions, %d status samples, %v in which a node had to serve, slowest recovery %v, %.0f virtual seconds per real second (%v)",
 		t.runs, t.virtual.Hours(), total, strings.TrimSpace(faults.String()), t.checked, t.calls, t.answered, t.unknown, t.notApplied,
-		t.staleReads, t.stalest.Round(time.Millisecond), t.expiredLeases, t.upgrades, t.abandoned, t.skipped, t.followed, t.samples, t.live.Round(time.Second), t.slowest, t.virtual.Seconds()/took.Seconds(), took.Round(100*time.Millisecond))
+		t.staleReads, t.stalest.Round(time.Millisecond), t.expiredLeases, t.upgrades, t.abandoned, t.skipped, t.followed, t.servedWaiters, t.orderedWaiters, t.grants, t.expiredSessions, t.samples, t.live.Round(time.Second), t.slowest, t.virtual.Seconds()/took.Seconds(), took.Round(100*time.Millisecond))
 }
