@@ -65,6 +65,6 @@ bench:
 	go -C bench run ./peers $(BENCH)
 
 # The limits of Quorate itself: many keys, memory, snapshots, restarts, overload.
-# A quarter of an hour; a first look: make strain BENCH=-quick
+# About 20 minutes; a first look: make strain BENCH=-quick
 strain:
 	go -C bench run ./strain $(BENCH)

@@ -1,15 +1,16 @@
-// Command strain finds the limits of Quorate: many keys, memory, snapshots, restarts and overload.
-// It runs three nodes on this machine, which sync every write to disk before they answer.
+// Command strain finds the limits of Quorate: many keys, memory, snapshots, restarts, overload,
+// waiters and leases. It runs three nodes on this machine, which sync every write to disk before they answer.
 //
-//	go -C bench run ./strain            takes about 15 minutes
-//	go -C bench run ./strain -quick     takes less than 4 minutes
+//	go -C bench run ./strain            takes about 20 minutes
+//	go -C bench run ./strain -quick     takes about 6 minutes
 //
 // The scenarios are in scenario.go. Each one runs on new clusters. If one fails, the others still
 // run. Comparisons alternate between two cases, so that both see the same drift of the machine. The
 // result is the median of the ratios within each round.
 //
-// The load runs on the same machine. It comes from redis-benchmark for pipelines, and otherwise
-// from `quorate bench`, which counts failed calls by outcome.
+// The load runs on the same machine. It comes from redis-benchmark for pipelines, from Go clients
+// in this program for waiters and leases, and otherwise from `quorate bench`, which counts failed
+// calls by outcome.
 //
 // The report is strain.md, and strain.json with the figures of every round, in the directory of
 // -out.
@@ -26,7 +27,10 @@ import (
 	"github.com/quorate/quorate/bench/internal/program"
 )
 
-func main() { os.Exit(program.Main("strain", parse, run)) }
+func main() {
+	serveJobQueue()
+	os.Exit(program.Main("strain", parse, run))
+}
 
 // config is the command line.
 type config struct {
@@ -39,7 +43,7 @@ type config struct {
 }
 
 func parse(args []string) (config, error) {
-	flags := program.NewFlags("strain", "scenarios", "smaller scenarios, in less than 4 minutes")
+	flags := program.NewFlags("strain", "scenarios", "smaller scenarios, in about 6 minutes")
 	binary := flags.String("binary", "", "path of the program quorate to measure (default: built from this tree)")
 	before := flags.String("before", "", "path of an earlier program quorate, for the scenario versions")
 	hold := flags.Duration("hold", 0, "keep ten times the saturating load for this long at the end of each overload scenario")

@@ -25,6 +25,11 @@ type size struct {
 	// callers are the numbers of callers to try, in rising order. Ten times the last one must fit the
 	// share of one address: about 6,500 connections with 20,000 file descriptors.
 	callers []int
+	// waiters is the number of idle waiters, and pushes the number of jobs whose delivery is timed.
+	waiters, pushes int
+	// sessions is the number of sessions that are kept alive, and ttl the TTL of all sessions.
+	sessions int
+	ttl      time.Duration
 }
 
 func full() size {
@@ -33,6 +38,7 @@ func full() size {
 		keysFew: 100_000, keysMany: 10_000_000, keysMemory: 1_000_000, keysSnapshots: 1_000_000,
 		keysRestart: 1 << 20, // of 1 KiB: 1 GiB
 		callers:     []int{64, 128, 256, 600},
+		waiters:     10_000, pushes: 300, sessions: 10_000, ttl: 10 * time.Second,
 	}
 }
 
@@ -42,6 +48,7 @@ func quick() size {
 		keysFew: 100_000, keysMany: 1_000_000, keysMemory: 300_000, keysSnapshots: 200_000,
 		keysRestart: 1 << 17, // 128 MiB
 		callers:     []int{64, 256, 600},
+		waiters:     10_000, pushes: 100, sessions: 10_000, ttl: 10 * time.Second,
 	}
 }
 
@@ -75,6 +82,15 @@ func scenarios() []scenario {
 			"something that clients share. The scenario fails if one of its calls does.", strainGreedy},
 		{"watchers", "`quorate bench` writes to the leader with 256 connections, in turn with and without 1,000 watchers over HTTP, spread over the nodes. " +
 			"Ten of them ask for all keys and never read.", strainWatchers},
+		{"waiters", "Two clusters serve the job queue example, and one of them has idle waiters: half from a Go client, and half over HTTP. 256 callers of " +
+			"a Go client renew the leases of running jobs on the leader, alternating between the clusters. The queues of these jobs lie between those of the " +
+			"waiters, in the same index. Each cluster has the waiters in one of two rounds. CPU is that of all three nodes.", strainWaiters},
+		{"push", "A worker waits for a job of the job queue example, and another Go client pushes one on the leader. Both times begin when the push is sent. " +
+			"Log entries are counted from before the push until both calls are answered. The range is over all pushes.", strainPush},
+		{"sessions", "One Go client on the leader keeps sessions alive, each of which holds a lock of its own. They are opened evenly over a third of the TTL, so " +
+			"that their renewals do not arrive together. The measurement lasts two TTLs.", strainSessions},
+		{"hand-overs", "64 contenders take one lock and release it immediately, alternating between Quorate's `Session.Lock` and etcd's `concurrency.Mutex`. " +
+			"Each has a client and a session of its own, in this program. The scenario fails if two hold the lock at a time, or a token does not rise.", strainHandOvers},
 		{"TLS", "`quorate bench` alternates between an open cluster and one with a secret, where it logs in as a user with rules for keys and operations.", strainTLS},
 		{"overload RESP", overloadHow("one connection per caller with the Redis protocol"), overload("resp")},
 		{"overload HTTP", overloadHow("one HTTP keep-alive connection per caller"), overload("http")},

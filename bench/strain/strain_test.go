@@ -18,6 +18,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	serveJobQueue()
 	if status, is := member.Main(); is {
 		os.Exit(status)
 	}
@@ -166,5 +167,50 @@ func TestRun_SmallScenarios(t *testing.T) {
 	}
 	if left, err := os.ReadDir(w.Dir); err != nil || len(left) > 0 {
 		t.Errorf("left behind: %v, %v", left, err)
+	}
+}
+
+// TestRun_WaitersAndLeases compares no value, and expects no ratio: on a busy machine a turn may pass without an answer.
+func TestRun_WaitersAndLeases(t *testing.T) {
+	testkit.Long(t)
+	w := config{
+		Options: program.Options{Out: t.TempDir(), Dir: t.TempDir(), Only: regexp.MustCompile("^(waiters|push|sessions|hand-overs)$")},
+		size:    size{rounds: 1, duration: 400 * time.Millisecond, waiters: 20, pushes: 3, sessions: 20, ttl: 3 * time.Second},
+	}
+	if err := run(t.Context(), w); err != nil {
+		t.Fatal(err)
+	}
+	page, err := os.ReadFile(filepath.Join(w.Out, "strain.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{
+		"| 20 queues, through the followers: writes without waiters |", "| worker on a follower: log entries |",
+		"| sessions that expired |", "| clients on all nodes: etcd |",
+	} {
+		if !strings.Contains(string(page), want) {
+			t.Errorf("the report does not contain %q:\n%s", want, page)
+		}
+	}
+}
+
+func TestExclusion(t *testing.T) {
+	var correct, overlapping, stale exclusion
+	correct.enter(1)
+	correct.leave()
+	correct.enter(2)
+	if err := correct.err(); err != nil {
+		t.Errorf("one holder after the other: %v", err)
+	}
+	overlapping.enter(1)
+	overlapping.enter(2)
+	if overlapping.err() == nil {
+		t.Error("two holders at a time were accepted")
+	}
+	stale.enter(2)
+	stale.leave()
+	stale.enter(2)
+	if stale.err() == nil {
+		t.Error("a repeated token was accepted")
 	}
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/quorate/quorate/bench/internal/cluster"
@@ -62,7 +61,7 @@ func strainVersions(ctx context.Context, l *runner) error {
 				}
 				ended, known := usage.Of(pids[i]...)
 				if !known {
-					return errors.New("this system does not tell the CPU time of a process")
+					return errNoCPU
 				}
 				rates[i] = append(rates[i], result.Rate)
 				cpus[i] = append(cpus[i], ended.Since(began).CPU.Seconds()/float64(result.Answered))

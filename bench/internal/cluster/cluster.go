@@ -16,6 +16,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 )
 
@@ -116,6 +117,11 @@ func (c *Cluster) Leader(ctx context.Context) (leader *Node, err error) {
 		return errors.New("no leader")
 	})
 	return leader, err
+}
+
+// Others returns all nodes but one.
+func (c *Cluster) Others(but *Node) []*Node {
+	return slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Node) bool { return n == but })
 }
 
 // PIDs returns the ids of the running processes.

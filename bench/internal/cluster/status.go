@@ -5,12 +5,15 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"strconv"
+	"strings"
 )
 
 // Status is the status of a Quorate node.
 type Status struct {
 	Role          string `json:"role"`
 	Term          uint64 `json:"term"`
+	FirstIndex    uint64 `json:"first_index"`
 	LastIndex     uint64 `json:"last_index"`
 	SnapshotIndex uint64 `json:"snapshot_index"`
 }
@@ -25,6 +28,20 @@ func (n *Node) Status(ctx context.Context) (s Status, err error) {
 		return Status{}, fmt.Errorf("get the status of a node: %w", err)
 	}
 	return s, nil
+}
+
+// Metric returns the value of a metric without labels of a Quorate node.
+func (n *Node) Metric(ctx context.Context, name string) (float64, error) {
+	body, err := get(ctx, "http://"+n.HTTP+"/metrics")
+	if err != nil {
+		return 0, fmt.Errorf("get the metrics of a node: %w", err)
+	}
+	for line := range strings.Lines(string(body)) {
+		if value, found := strings.CutPrefix(line, name+" "); found {
+			return strconv.ParseFloat(strings.TrimSpace(value), 64)
+		}
+	}
+	return 0, fmt.Errorf("the node has no metric %s", name)
 }
 
 // Log returns the output of the node.
