@@ -113,8 +113,9 @@ func (l *runner) showUpkeep(ctx context.Context, name string, c *cluster.Cluster
 	if err != nil {
 		return err
 	}
-	if after.firstIndex != before.firstIndex {
-		return errors.New("the log was truncated, so its growth is not known: use a disk with more free space")
+	// Entry 1 has no time, so the first snapshot removes it. That frees no file.
+	if after.firstIndex > max(before.firstIndex, 2) {
+		return fmt.Errorf("the log was truncated before entry %d, so its growth is not known: use a disk with more free space", after.firstIndex)
 	}
 	seconds := after.at.Sub(before.at).Seconds()
 	l.out.show(name+": CPU of three nodes", "cores", after.nodes.Since(before.nodes).CPU.Seconds()/seconds)
