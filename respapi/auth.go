@@ -70,6 +70,7 @@ func (c *conn) authenticate(user, password []byte) error {
 func (c *conn) setSession(session auth.Session, authenticated bool) {
 	c.info.session.Store(&session)
 	c.authenticated = authenticated
+	c.reader.trusted.Store(authenticated)
 	c.reader.reader.SetLimits(c.limits())
 }
 

@@ -72,6 +72,7 @@ func newConn(s *Server, id uint64, nc net.Conn) *conn {
 	c.net, c.address = s.wrap(nc), share.Caller(nc)
 	c.held, c.replies = s.memory.Account(c.address), s.memory.Account(c.address)
 	c.out.init(c.net, nc, &s.buffers, &c.work)
+	c.out.guard.reader = &c.reader
 	c.reader.net, c.reader.idleTimeout = c.net, s.config.IdleTimeout
 	c.reader.socket, c.reader.memory = nc, c.held
 	c.reader.reader = resp.NewReader(&c.reader, c.limits())
@@ -109,6 +110,9 @@ func (c *conn) serve() {
 		}
 		if large, ok := errors.AsType[*resp.TooLargeError](err); ok {
 			c.refuseLarge(large)
+		} else if err == errOverflow {
+			c.refuseSkipped()
+			return
 		} else if err != nil {
 			c.end(err)
 			return

@@ -4,7 +4,6 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/share"
@@ -27,6 +26,7 @@ type output struct {
 	work *share.Work
 	// inbox is nil until the connection gets invalidations.
 	inbox atomic.Pointer[inbox]
+	guard writeGuard
 
 	mu sync.Mutex // guards the fields below
 	// version and subscribed decide how pushes are encoded. The goroutine of the connection changes them,
@@ -45,8 +45,6 @@ type output struct {
 	buffer *outputBuffer
 	// written counts the bytes of all writes.
 	written int
-	// deadline is the current write deadline.
-	deadline time.Time
 	// unlimited is the connection below TLS, until its first long reply.
 	unlimited net.Conn
 	// err is the error of an earlier write, after which nothing more is written.
@@ -219,13 +217,10 @@ func (o *output) write() error {
 		o.bytes, o.buffer = nil, nil
 		return o.err
 	}
-	// Each change costs, so set the deadline only when half of it has passed.
-	if now := time.Now(); o.deadline.Sub(now) < writeTimeout/2 {
-		o.deadline = now.Add(writeTimeout)
-		_ = o.net.SetWriteDeadline(o.deadline) // if it fails, so does the write
-	}
 	o.written += len(o.bytes)
+	o.guard.begin()
 	_, o.err = o.net.Write(o.bytes)
+	o.guard.end()
 	if cap(o.bytes) <= 2*outputBytesMax {
 		o.buffer.bytes = o.bytes[:0]
 		o.buffers.Put(o.buffer)

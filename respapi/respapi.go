@@ -43,8 +43,8 @@
 // that are more than one call cannot be queued.
 //
 // Two differences from Redis are intended. WAIT does not wait: a write is answered when a majority
-// has stored it, so WAIT returns the number of other nodes that have it. And a client that keeps
-// sending without reading its replies is disconnected.
+// has stored it, so WAIT returns the number of other nodes that have it. And a pipeline whose
+// replies are not read has only the memory of its client: commands beyond that are refused.
 package respapi
 
 import (
@@ -125,11 +125,9 @@ const (
 
 	// handshakeTimeout bounds the TLS handshake.
 	handshakeTimeout = 10 * time.Second
-	// arrivalTimeout bounds the time from the first byte of a call to its last. The largest call,
-	// of 8 MiB, needs 2.2 Mbit/s.
+	// arrivalTimeout bounds a pause in the middle of a call.
 	arrivalTimeout = 30 * time.Second
-	// writeTimeout bounds how long a client may leave its replies unread. A connection without
-	// progress for half of it may be closed.
+	// writeTimeout bounds how long a client whose replies wait may neither read nor send.
 	writeTimeout = 30 * time.Second
 	// idleGrace is how long an idle connection keeps its buffers.
 	idleGrace = time.Second

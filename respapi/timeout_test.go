@@ -58,8 +58,8 @@ func TestTimeout_CallArrivesSlowly(t *testing.T) {
 			_, _ = io.WriteString(c, "x")
 			time.Sleep(time.Second)
 		}
-		if after, ok := c.ended(); !ok || after != time.Second {
-			t.Errorf("a call that did not arrive within 30 s is closed %v later (%v), want 1s", after, ok)
+		if after, ok := c.ended(); !ok || after != 29*time.Second {
+			t.Errorf("a second after its last byte, a call is closed %v later (%v), want 29s", after, ok)
 		}
 	})
 }

@@ -59,6 +59,24 @@ func (a *Account) Grow(n int) bool {
 	return a.hold(a.held + int64(n))
 }
 
+// optionalShare is the part of a pool that GrowOptional leaves to the caller, one in so many bytes.
+const optionalShare = 6
+
+// GrowOptional is Grow for input that can wait. It leaves the caller memory for its calls and replies.
+func (a *Account) GrowOptional(n int) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	want := a.held + int64(n)
+	return (want <= accountFree || a.pool.fits(a.caller, int64(n)+a.pool.limit/optionalShare)) && a.hold(want)
+}
+
+// fits reports whether a caller could take n units.
+func (p *Pool) fits(caller string, n int64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return Fair(p.held[caller]+n, p.limit-p.used-n)
+}
+
 // Shrink returns n bytes.
 func (a *Account) Shrink(n int) {
 	if a == nil || n == 0 {

@@ -26,6 +26,8 @@ type Conn struct {
 	reader io.Reader
 	err    error
 	secure atomic.Pointer[tls.Conn]
+	// received counts the bytes that were read below TLS.
+	received atomic.Int64
 }
 
 // Server returns the server's end of a connection. It does no I/O.
@@ -37,7 +39,7 @@ func (c *Conn) Handshake() error {
 	if c.reader != nil {
 		return c.err
 	}
-	peeked := &peekedConn{c.Conn, make([]byte, 1)}
+	peeked := &peekedConn{c.Conn, make([]byte, 1), &c.received}
 	if _, err := io.ReadFull(c.Conn, peeked.first); err != nil {
 		return err
 	}
@@ -52,6 +54,9 @@ func (c *Conn) Handshake() error {
 
 // TLS returns the TLS connection after Handshake, or nil if the client is a plain one.
 func (c *Conn) TLS() *tls.Conn { return c.secure.Load() }
+
+// Received counts the bytes that have arrived, also those of an incomplete record. Any goroutine may call it.
+func (c *Conn) Received() int64 { return c.received.Load() }
 
 // Read implements net.Conn.
 func (c *Conn) Read(p []byte) (int, error) {
@@ -88,7 +93,8 @@ func (c *Conn) outer() net.Conn {
 // peekedConn returns a byte again that was read from its connection.
 type peekedConn struct {
 	net.Conn
-	first []byte
+	first    []byte
+	received *atomic.Int64
 }
 
 // Read implements net.Conn.
@@ -97,5 +103,7 @@ func (c *peekedConn) Read(p []byte) (int, error) {
 		c.first = nil
 		return n, nil
 	}
-	return c.Conn.Read(p)
+	n, err := c.Conn.Read(p)
+	c.received.Add(int64(n))
+	return n, err
 }
