@@ -27,11 +27,12 @@ func (p *program) backupCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Back up a cluster, or verify a backup",
-		Long: `Write a backup of the whole state of a running cluster to FILE, or to standard output
-for -. It has everything that was acknowledged before the command began.
+		Long: `Write a backup of the entire state of a running cluster to FILE, or to standard output
+if FILE is -. The backup includes every write acknowledged before the command started.
 
-A follower sends it if one answers, and calls go on meanwhile. FILE appears once it is
-complete and verified. For standard output, only exit code 0 means that it is.`,
+A follower sends the backup if one is reachable, and the cluster keeps serving calls.
+FILE is created only once the backup is complete and verified. A backup on standard
+output is complete only if the exit code is 0.`,
 		Example: "  " + p.name + " backup state.qbk\n  " + p.name + " backup - | aws s3 cp - s3://backups/state.qbk",
 		GroupID: groupClient,
 		Args:    oneFile,
@@ -64,9 +65,9 @@ complete and verified. For standard output, only exit code 0 means that it is.`,
 	output := choice{outputTable, []string{outputTable, outputJSON}}
 	verify := &cobra.Command{
 		Use:   "verify FILE",
-		Short: "Read a backup to its end and describe it",
-		Long: `Read a backup to its end and describe it; - is standard input. Exit code 1 means that
-something is missing, damaged or added.`,
+		Short: "Verify a backup and describe its contents",
+		Long: `Read a whole backup, verify it and describe its contents. Use - for standard input.
+Exit code 1 means that the backup is truncated, corrupt or has extra data.`,
 		Args: oneFile,
 		RunE: func(cmd *cobra.Command, words []string) error {
 			file, err := p.openFile(cmd.Context(), words[0])

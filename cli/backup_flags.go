@@ -26,9 +26,9 @@ func (f *backupFlags) addTo(cmd *cobra.Command) {
 	f.keep = 7 * day
 	flags := cmd.Flags()
 	pathVar(flags, &f.to, "backup-to", "directory or s3://BUCKET/PREFIX for regular backups")
-	flags.DurationVar(&f.every, "backup-every", time.Hour, "time between regular backups")
-	flags.Var(&f.keep, "backup-keep", "how far back every moment can be restored")
-	flags.StringSliceVar(&f.replaces, "backup-replaces", nil, "ids of stopped clusters from which this one takes --backup-to over")
+	flags.DurationVar(&f.every, "backup-every", time.Hour, "interval between regular backups")
+	flags.Var(&f.keep, "backup-keep", "retention period for point-in-time restore")
+	flags.StringSliceVar(&f.replaces, "backup-replaces", nil, "ids of stopped clusters from which this cluster takes over --backup-to")
 }
 
 // schedule returns the schedule that the flags describe. Without --backup-to, it has no Store.
@@ -80,7 +80,7 @@ func (l *lifetime) Type() string { return "duration" }
 // The help of the flags --until and --history.
 const (
 	untilHelp   = "restore the state before this log entry or time"
-	historyHelp = "id of the cluster to restore, from backup list (default: the one that was live)"
+	historyHelp = "id of the cluster to restore, from backup list (default: the cluster that was live)"
 )
 
 // moment is a flag that names a log entry or a time. The zero value is none.

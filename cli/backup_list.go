@@ -16,13 +16,14 @@ func (p *program) backupListCommand() *cobra.Command {
 	output := choice{outputTable, []string{outputTable, outputJSON}}
 	cmd := &cobra.Command{
 		Use:   "list PLACE",
-		Short: "Show the histories of regular backups, and what can be restored",
-		Long: `Show the histories in PLACE, a directory or s3://BUCKET/PREFIX with regular backups. Each
-restore and recovery starts a history, which is named by the id of its cluster. restore --until
-accepts the times and log entries in each window; between two windows the log has a gap.
+		Short: "List the histories of regular backups and what can be restored",
+		Long: `List the histories in PLACE, a directory or s3://BUCKET/PREFIX that holds regular backups.
+Each restore or recovery starts a new history, named after its cluster id. restore --until
+accepts any time or log entry within a window; the log has a gap between two windows.
 
-A history is current, replaced by a later one, waiting for its first backup, or refused because
-it ran beside the current one. Exit code 1 means that some files cannot be read.`,
+A history is current, replaced by a later history, waiting for its first backup, or refused
+because it ran concurrently with the current history. Exit code 1 means that some files
+cannot be read.`,
 		Example: "  " + p.name + " backup list s3://backups/" + p.dirName(),
 		Args:    oneLocation,
 		RunE: func(cmd *cobra.Command, words []string) error {

@@ -19,10 +19,10 @@ func (p *program) backupLogCommand() *cobra.Command {
 	var since moment
 	cmd := &cobra.Command{
 		Use:   "log PLACE",
-		Short: "List what was written, to find a moment for restore --until",
-		Long: `List the log entries beside the regular backups in PLACE, a directory or s3://BUCKET/PREFIX:
-number, time, and which keys of which tables were written. restore --until with the number
-or the time of an entry restores the state before it.`,
+		Short: "List archived writes, to choose a point for restore --until",
+		Long: `List the archived log entries in PLACE, a directory or s3://BUCKET/PREFIX that holds regular
+backups. Each line shows an entry's number, its time, and the tables and keys that it wrote.
+Pass the number or the time to restore --until to restore the state before that entry.`,
 		Example: "  " + p.name + " backup log s3://backups/" + p.dirName() + " --since 2026-12-21T14:00:00Z | grep delete",
 		Args:    oneLocation,
 		RunE: func(cmd *cobra.Command, words []string) error {
@@ -48,7 +48,7 @@ or the time of an entry restores the state before it.`,
 			return printed(out.Flush())
 		},
 	}
-	cmd.Flags().Var(&since, "since", "first log entry or time")
+	cmd.Flags().Var(&since, "since", "start at this log entry or time")
 	cmd.Flags().StringVar(&since.History, "history", "", "id of the cluster whose log is listed (default: all)")
 	return cmd
 }

@@ -14,13 +14,13 @@ func (p *program) backupRowsCommand() *cobra.Command {
 	var tempDir string
 	cmd := &cobra.Command{
 		Use:   "rows FILE|PLACE",
-		Short: "Write the rows in a backup as lines of JSON",
-		Long: `Write the rows of all tables in a backup to standard output, each as a line of JSON.
-restore makes a new cluster of such lines, which may be edited before. The first line has
-the users, with the hashes of their passwords.
+		Short: "Print the rows in a backup as JSON lines",
+		Long: `Print the rows of all tables in a backup to standard output, one JSON line per row.
+You can edit the lines and pass them to restore to create a new cluster. The first line
+contains the users and their password hashes.
 
-- stands for standard input, and PLACE is as for restore. The state is unpacked to the
-directory for temporary files meanwhile, which --temp-dir or TMPDIR changes.`,
+Use - for standard input. PLACE has the same meaning as for restore. The state is unpacked
+into a temporary directory, which you can choose with --temp-dir or TMPDIR.`,
 		Example: "  " + p.name + " backup - | " + p.name + " backup rows - > rows.json",
 		Args:    oneFile,
 		RunE: func(cmd *cobra.Command, words []string) error {
@@ -42,9 +42,9 @@ directory for temporary files meanwhile, which --temp-dir or TMPDIR changes.`,
 			return nil
 		},
 	}
-	cmd.Flags().Var(&until, "until", "write the state before this log entry or time")
+	cmd.Flags().Var(&until, "until", "print the state before this log entry or time")
 	cmd.Flags().StringVar(&until.History, "history", "", historyHelp)
-	pathVar(cmd.Flags(), &tempDir, "temp-dir", "directory with room for the unpacked state (default: that of the system)")
+	pathVar(cmd.Flags(), &tempDir, "temp-dir", "directory with enough space for the unpacked state (default: the system's temporary directory)")
 	return cmd
 }
 

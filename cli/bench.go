@@ -45,28 +45,28 @@ func (p *program) benchCommand() *cobra.Command {
 	}
 	cmd := &cobra.Command{
 		Use:   "bench",
-		Short: "Measure how fast a cluster answers",
+		Short: "Measure the throughput and latency of a cluster",
 		Long: `Measure the throughput and latency of a cluster.
 
 With --rate, calls follow a schedule that does not wait for replies (an open
-loop). Latency counts from when a call was due, as users experience it. Without
---rate, each client makes a call when its previous one was answered (a closed
+loop). Latency is measured from when a call was due, as users experience it. Without
+--rate, each client waits for a reply before its next call (a closed
 loop). This finds the maximum throughput.
 ` + mix + `
---call makes a call of your own, such as "` + example + `", in which
-` + loadgen.Placeholder + ` is a random number below --key-space. Several calls are made equally often.
-What they write remains: use a cluster whose data you do not need.
+--call makes a call of your own, such as "` + example + `", where
+` + loadgen.Placeholder + ` is a random number below --key-space. Multiple calls have equal weight.
+Their writes are not cleaned up: use a cluster whose data you do not need.
 
 --addr takes Redis addresses for --proto resp and go (default ` + defaultRESP + `),
 and HTTP addresses for http (default ` + defaultHTTP + `). Clients are spread over
-them. With resp and http, each client has a connection of its own and does not
+them. With resp and http, each client has its own connection and does not
 retry. With go, they share a Go client for each address, which retries until
 --timeout. Failed calls are counted and do not end the run. A query that finds
-nothing has not failed.
+nothing does not count as failed.
 
--o hgrm prints the distribution of latencies for the plotter of HdrHistogram.
-Exit codes: 8 if an --slo was missed, 130 if interrupted, after the results until
-then were printed.`,
+-o hgrm prints the latency distribution for the HdrHistogram plotter.
+Exit codes: 8 if an --slo was missed, 130 if interrupted (partial results
+are printed first).`,
 		Example: examples,
 		GroupID: groupClient,
 		Args:    noWords,
@@ -95,21 +95,21 @@ then were printed.`,
 	flags.Lookup("timeout").Usage = "how long a call may take before it counts as failed"
 	flags.Lookup("output").Usage = "output format"
 	flags.Var(&proto, "proto", "protocol: a Go client, the Redis protocol or HTTP")
-	flags.Uint64Var(&load.Rate, "rate", 0, "calls a second of all clients together; 0 is as many as possible")
+	flags.Uint64Var(&load.Rate, "rate", 0, "total calls per second across all clients; 0 for no limit")
 	flags.Uint64Var(&load.Clients, "clients", 64, "number of clients")
-	flags.Uint64Var(&load.Pipeline, "pipeline", 1, "calls that a client makes at once; not with http")
+	flags.Uint64Var(&load.Pipeline, "pipeline", 1, "calls in flight per client; not supported with http")
 	flags.DurationVar(&load.Duration, "duration", 10*time.Second, "how long to measure")
 	flags.DurationVar(&load.Warmup, "warmup", time.Second, "how long to run before measuring")
 	flags.StringArrayVar(&load.Calls, "call", nil, "an operation and its arguments, with "+loadgen.Placeholder+" for a random number; may be repeated")
-	flags.Uint64Var(&load.KeySpace, "key-space", 100_000, "number of different keys, or of random numbers")
-	flags.Uint64Var(&load.Seed, "seed", 0, "seed of the random numbers; 0 is another one for each run")
+	flags.Uint64Var(&load.KeySpace, "key-space", 100_000, "number of distinct keys or random numbers")
+	flags.Uint64Var(&load.Seed, "seed", 0, "random seed; 0 picks a new seed for each run")
 	flags.StringSliceVar(&load.SLO, "slo", nil, "objectives, such as p99<10ms, mean<2ms, max<1s, errors<0.1% or rate>10000")
-	pathVar(flags, &svg, "svg", "draw the latency by percentile into this file")
+	pathVar(flags, &svg, "svg", "write a chart of latency by percentile to this file")
 	if hasMix {
 		flags.StringSliceVar(&load.Mix, "mix", []string{"put"}, "operations with weights, such as put=50,get=50; put, get and inc")
 		load.ValueSize = 8
-		flags.Var((*byteSize)(&load.ValueSize), "value-size", "bytes of a value, such as 100 or 4KiB")
-		flags.BoolVar(&load.Clean, "clean", false, "delete all keys that begin with "+loadgen.KeyPrefix+" at the end; not with http")
+		flags.Var((*byteSize)(&load.ValueSize), "value-size", "value size, such as 100 or 4KiB")
+		flags.BoolVar(&load.Clean, "clean", false, "delete all keys that begin with "+loadgen.KeyPrefix+" at the end; not supported with http")
 	}
 	return cmd
 }

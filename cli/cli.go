@@ -136,12 +136,12 @@ func (p *program) rootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   p.name,
 		Short: "Run and use the " + p.service.Name() + " service",
-		Long: "Run and use the " + p.service.Name() + ` service, replicated, durable and linearizable.
+		Long: "Run and use the " + p.service.Name() + ` service: replicated, durable and linearizable.
 
-Each flag can also be set by the environment variable beside it.
+Each flag can also be set with the environment variable shown next to it.
 Exit codes: 0 ok, 1 failure, 2 usage, 3 not found, 4 unavailable or outcome
-unknown, 6 conflict. bench adds 8 for a missed objective, 130 for an interrupt,
-and serve 9 for a node that was removed from its cluster.`,
+unknown, 6 conflict. bench also uses 8 (objective missed) and 130 (interrupted).
+serve uses 9 when a restart would not help: see serve --help.`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		// Without a template: once text/template can run, the linker keeps every exported method.

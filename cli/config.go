@@ -31,7 +31,7 @@ const (
 )
 
 func addConfigFlag(flags *pflag.FlagSet) {
-	pathVar(flags, new(string), configFlag, "YAML file whose keys are these flags; flags and variables win over it")
+	pathVar(flags, new(string), configFlag, "YAML file with these flags as keys; flags and environment variables override it")
 	flags.Lookup(configFlag).Annotations = map[string][]string{configMark: nil}
 }
 
@@ -211,12 +211,12 @@ func (p *program) configCommand() *cobra.Command {
 	})
 	check.Use, check.GroupID = "check", ""
 	check.Short = "Check the settings of serve without starting a node"
-	check.Long = `Check the settings of serve without starting a node. The command takes the same file,
-variables and flags, and reads the secret and the certificates. It does not open the
-node's ports or change its data directory, so the node may be running. Run it on the
-node's machine: it checks the addresses and directories there.
+	check.Long = `Check the settings of serve without starting a node. The command accepts the same file,
+environment variables and flags, and reads the secret and the certificates. It does not
+open the node's ports or change its data directory, so the node may be running. Run it on
+the node's machine, because it checks local addresses and directories.
 
-It prints the settings that were given, as a configuration file, and where each is from.`
+It prints the given settings as a configuration file, with the source of each setting.`
 	check.Example = "  " + p.name + " config check --config " + p.dirName() + ".yaml"
 	cmd := &cobra.Command{
 		Use:     "config",

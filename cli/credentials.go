@@ -28,7 +28,7 @@ func (c *credentials) addTo(cmd *cobra.Command) {
 	pathVar(flags, &c.secretFile, "secret-file", "use TLS and log in as root with the secret in this file")
 	pathVar(flags, &c.ca, "tls-ca", "use TLS and trust the certificates in this file")
 	flags.StringVar(&c.user, "username", "", "user to log in as (default: default)")
-	pathVar(flags, &c.passwordFile, "password-file", "file with the password of the user")
+	pathVar(flags, &c.passwordFile, "password-file", "file containing the user's password")
 }
 
 // read reads the files that the flags name.

@@ -21,12 +21,12 @@ func (p *program) demoCommand() *cobra.Command {
 	var noBrowser bool
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "Run three nodes, and kill them from a web page while clients count",
-		Long: `Run three nodes in this process, with clients that count and check each answer.
-A page in your browser kills, pauses, cuts off or wipes a node, and shows what
-the cluster does about it. All other commands work with this cluster too.
+		Short: "Run a three-node demo and inject faults from a web page",
+		Long: `Run three nodes in this process, with clients that increment counters and check each reply.
+From a page in your browser you can kill, pause, isolate or wipe a node and watch how
+the cluster responds. All other commands work with this cluster too.
 
-Its data is in a temporary directory, which is deleted at the end.`,
+The data is kept in a temporary directory, which is deleted on exit.`,
 		GroupID: groupServer,
 		Args:    noWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -38,9 +38,9 @@ Its data is in a temporary directory, which is deleted at the end.`,
 			return runDemo(cmd.Context(), &s, !noBrowser && isTerminal(p.out))
 		},
 	}
-	cmd.Flags().StringVar(&s.http, "http", defaultHTTP, "address of the page and the HTTP API")
-	cmd.Flags().StringVar(&s.resp.addr, "resp", defaultRESP, "address of the Redis protocol")
-	cmd.Flags().BoolVar(&noBrowser, "no-browser", false, "do not open the page")
+	cmd.Flags().StringVar(&s.http, "http", defaultHTTP, "listen address for the page and the HTTP API")
+	cmd.Flags().StringVar(&s.resp.addr, "resp", defaultRESP, "listen address for the Redis protocol")
+	cmd.Flags().BoolVar(&noBrowser, "no-browser", false, "do not open the page in a browser")
 	s.logs.addTo(cmd, "error")
 	return cmd
 }

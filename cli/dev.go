@@ -21,8 +21,8 @@ func (p *program) devCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "dev",
 		Short: "Run one durable node on this machine",
-		Long: `Run a cluster of one node on this machine. It is as durable as any other, and grows
-by each node that is started with serve --join and its peer address.`,
+		Long: `Run a single-node cluster on this machine. It is as durable as any other cluster.
+To add a node, run serve --join with this node's peer address.`,
 		GroupID: groupServer,
 		Args:    noWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -25,13 +25,13 @@ func (p *program) healthCommand() *cobra.Command {
 	timeout := positiveDuration(5 * time.Second)
 	cmd := &cobra.Command{
 		Use:   "health",
-		Short: "Check whether a node is ready, as a probe in a container does",
-		Long: `Check whether a node is ready: it exchanges messages with a leader that commits, has
-caught up, and its disk works. The command asks /readyz, which needs neither TLS nor
+		Short: "Check whether a node is ready, for use as a container probe",
+		Long: `Check whether a node is ready: it is in contact with a leader that can commit, it has
+caught up, and its disk works. The command requests /readyz, which needs neither TLS nor
 a login.
 
-The exit code is 0 if the node is ready and 1 if not, as HEALTHCHECK of Docker expects.
-Use --local where a node that is not ready gets restarted or is hidden from the others:
+The exit code is 0 if the node is ready and 1 otherwise, as Docker's HEALTHCHECK expects.
+Use --local if a failed check restarts the node or hides it from its peers, because
 neither helps a cluster to elect a leader.`,
 		GroupID: groupClient,
 		Args:    noWords,
@@ -49,8 +49,8 @@ neither helps a cluster to elect a leader.`,
 			return printed(err)
 		},
 	}
-	cmd.Flags().StringVar(&addr, "http", defaultHTTP, "address of the node's HTTP API, with its path prefix if it has one; without a host, on this machine")
-	cmd.Flags().BoolVar(&local, "local", false, "need no leader: only that the node runs and its disk answers")
+	cmd.Flags().StringVar(&addr, "http", defaultHTTP, "address of the node's HTTP API, including any path prefix; the host defaults to this machine")
+	cmd.Flags().BoolVar(&local, "local", false, "do not require a leader: check only that the node is running and its disk responds")
 	cmd.Flags().Var(&timeout, "timeout", "time limit")
 	return cmd
 }

@@ -41,13 +41,13 @@ func (p *program) leaseCommands() []*cobra.Command {
 		Use:     "lock NAME [-- COMMAND [ARGUMENT...]]",
 		GroupID: groupClient,
 		Short:   "Run a command while holding a lock",
-		Long: `Wait for a lock, run a command, and release the lock when the command ends.
-The command finds the fencing token in $` + p.variable("lock-token") + `. Without a
+		Long: `Wait for a lock, run a command, and release the lock when the command exits.
+The command receives the fencing token in $` + p.variable("lock-token") + `. Without a
 command, print the token and hold the lock until interrupted.
 
-The exit code is that of the command. It is 6 if the lock stays held by others,
-and 4 if the lock is lost: the command is then killed before anyone else can get
-the lock. An interrupt is passed on, and the lock is held until the command ends.`,
+The exit code is the command's exit code, 6 if others still hold the lock, or 4 if
+the lock is lost. In that case the command is killed before anyone else can acquire
+the lock. An interrupt is forwarded, and the lock is held until the command exits.`,
 		Example: "  " + p.name + " lock report -- ./make-report.sh\n  " + p.name + " lock uploads --limit 4 --wait 1m -- rsync -a in/ out/",
 		RunE: func(cmd *cobra.Command, words []string) error {
 			switch {
@@ -63,7 +63,7 @@ the lock. An interrupt is passed on, and the lock is held until the command ends
 	flags.Var(&f.ttl, "ttl", "how long the lock outlives this process, and how long an outage may last before the command is killed")
 	flags.Var(&f.wait, "wait", "give up after waiting this long for the lock (default: no limit)")
 	flags.BoolVar(&f.try, "try", false, "give up immediately if the lock is held")
-	flags.IntVar(&f.limit, "limit", 1, "how many may hold the lock at a time")
+	flags.IntVar(&f.limit, "limit", 1, "maximum number of concurrent holders")
 	f.nodes.addTo(cmd)
 	return []*cobra.Command{cmd}
 }

@@ -25,7 +25,7 @@ func (l *logFlags) addTo(cmd *cobra.Command, level string) {
 	l.format = choice{"auto", []string{"auto", "text", "json"}}
 	cmd.Flags().Var(&l.level, "log-level", "minimum level")
 	cmd.Flags().Var(&l.format, "log-format", "log format; auto is text on a terminal, otherwise JSON")
-	pathVar(cmd.Flags(), &l.file, "log-file", "append the log to this file, and open it again at SIGHUP (default: standard error)")
+	pathVar(cmd.Flags(), &l.file, "log-file", "append the log to this file and reopen it on SIGHUP (default: standard error)")
 }
 
 const (

@@ -39,7 +39,7 @@ func (m *manPage) program(root *cobra.Command) {
 	fmt.Fprintf(m, ".SH NAME\n%s \\- %s\n", roff(name), roff(root.Short))
 	fmt.Fprintf(m, ".SH SYNOPSIS\n.B %s\n.I command\n.RI [ flags ]\n.SH DESCRIPTION\n", roff(name))
 	m.text(root.Long)
-	m.text("A flag that several commands share is described at the first of them.")
+	m.text("A flag shared by several commands is described under the first of them.")
 	for _, group := range append(root.Groups(), &cobra.Group{Title: "Other commands"}) {
 		fmt.Fprintf(m, ".SH %s\n", roff(strings.ToUpper(strings.TrimSuffix(group.Title, ":"))))
 		commands := root.Commands()

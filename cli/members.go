@@ -24,16 +24,16 @@ func (p *program) membersCommand() *cobra.Command {
 	var conditions []string
 	cmd := &cobra.Command{
 		Use:   "members",
-		Short: "Show the members of a cluster, remove one, or make one the leader",
-		Long: `Show the members of a cluster, as the first node that answers sees them.
+		Short: "List or remove cluster members, or transfer leadership",
+		Long: `List the members of a cluster, as seen by the first node that responds.
 
-A leader and the voters store each write. A learner is catching up, and becomes a
-voter by itself. A standby has caught up, and replaces a voter that is lost.
+The leader and the voters store each write. A learner is catching up and is promoted
+automatically. A standby has caught up and replaces a voter that is lost.
 
-With --wait, the command waits for its conditions until the timeout:
-  healthy   every member can serve, one leads, and none is catching up
-  n4=voter  the member n4 has caught up, and votes unless the cluster needs no
-            further vote; also =leader, =standby and =learner`,
+With --wait, the command waits for these conditions until the timeout:
+  healthy   every member can serve, there is a leader, and no member is catching up
+  n4=voter  the member n4 has caught up and is a voter, unless the cluster needs no
+            more voters; also =leader, =standby and =learner`,
 		Example: "  " + p.name + " members --wait healthy --timeout 30s",
 		GroupID: groupClient,
 		Args:    noWords,
@@ -55,13 +55,13 @@ With --wait, the command waits for its conditions until the timeout:
 		},
 	}
 	nodes.addTo(cmd)
-	cmd.Flags().StringSliceVar(&conditions, "wait", nil, "wait for healthy, or for NAME=voter")
+	cmd.Flags().StringSliceVar(&conditions, "wait", nil, "wait for a condition: healthy or NAME=voter")
 	cmd.AddCommand(
-		p.memberCommand("remove", "REMOVE-MEMBER", "%s was removed", "Remove a member from its cluster", `Remove a member from its cluster. It stops with exit code 9.
+		p.memberCommand("remove", "REMOVE-MEMBER", "%s was removed", "Remove a member from its cluster", `Remove a member from its cluster. The removed node exits with code 9.
 
-If a new member is catching up, it becomes a voter first, and the command waits for
-that until the timeout. So to replace a machine, start the new one and then remove
-the old one. The command fails if no majority would answer without the member.`),
+If a new member is catching up, the command first waits for it to become a voter, up to
+the timeout. To replace a machine, start the new node and then remove the old node.
+The command fails if the remaining members would not have a reachable majority.`),
 		p.memberCommand("make-leader", "MAKE-LEADER", "%s is the leader", "Transfer leadership to a member", "Transfer leadership to a voter."),
 	)
 	return cmd

@@ -13,17 +13,17 @@ func (p *program) migrateCommand() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "migrate",
-		Short: "Convert a data directory of release 92da7ba",
-		Long: `Convert a data directory of release 92da7ba. Those of later releases need no conversion.
+		Short: "Convert a data directory from release 92da7ba",
+		Long: `Convert a data directory from release 92da7ba. Later releases need no conversion.
 
 Stop all nodes of the cluster, run this command for each, and start them as before, in
-any order. Once a majority runs, the cluster continues with the newest log among them.
+any order. Once a majority is running, the cluster continues from the newest log among them.
 
 The old data stays in the directory, which may grow to three times its size. If the command
 fails or is interrupted, run it again.
 
-The command runs the end of the old log, so the operations of the service must still do
-what they did. Change them after the migration.`,
+The command replays the end of the old log, so the service's operations must still behave
+as they did. Change them only after the migration.`,
 		Example: "  " + p.name + " migrate --data-dir /var/lib/" + p.dirName(),
 		GroupID: groupServer,
 		Args:    noWords,
@@ -50,8 +50,8 @@ what they did. Change them after the migration.`,
 		},
 	}
 	pathVar(cmd.Flags(), &config.Dir, "data-dir", "data directory of a stopped node")
-	pathVar(cmd.Flags(), &file, configFlag, "YAML file of serve that has data-dir")
-	cmd.Flags().StringToStringVar(&config.RenameCounters, "rename-counters", nil, "OLD=NEW, for counters that had the name of a table")
+	pathVar(cmd.Flags(), &file, configFlag, "serve configuration file from which to read data-dir")
+	cmd.Flags().StringToStringVar(&config.RenameCounters, "rename-counters", nil, "OLD=NEW: rename counters that share a name with a table")
 	return cmd
 }
 

@@ -10,7 +10,7 @@ func (p *program) openAPICommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "openapi",
 		Short: "Print the OpenAPI document of the operations, for client generators",
-		Long: "Print an OpenAPI 3.1 document, in JSON, that describes the operations over HTTP. This needs no running node.\n" +
+		Long: "Print an OpenAPI 3.1 document, in JSON, that describes the operations over HTTP. No running node is needed.\n" +
 			"Each node serves the same document at GET /v1/openapi.json.",
 		Example: "  " + p.name + " openapi > openapi.json",
 		Args:    noWords,

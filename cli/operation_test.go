@@ -279,7 +279,7 @@ func TestOperation_Errors(t *testing.T) {
 }
 
 func TestOperation_NameOfAnotherCommand(t *testing.T) {
-	if got := runOf(t, odd, "status", "--help"); !strings.Contains(got.out, "members of its cluster") {
+	if got := runOf(t, odd, "status", "--help"); !strings.Contains(got.out, "first node that responds") {
 		t.Errorf("status is:\n%s", got.out)
 	}
 	if got := runOf(t, odd, "--help"); !strings.Contains(got.out, "\n  call-status ") {

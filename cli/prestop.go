@@ -26,16 +26,16 @@ func (p *program) prestopCommand() *cobra.Command {
 	nodes := p.newClientFlags()
 	cmd := &cobra.Command{
 		Use:   "prestop",
-		Short: "Wait until the cluster can spare a node, as a hook of Kubernetes does",
-		Long: `Wait until the node at --addr can stop without being a second voter that is down.
-The command stops nothing. It ends with exit code 0 as soon as one of these holds:
+		Short: "Wait until a node can be stopped safely, for use as a Kubernetes preStop hook",
+		Long: `Wait until the node at --addr can be stopped without leaving two voters down at a time.
+The command itself stops nothing. It exits with code 0 as soon as one of these is true:
 
-  - the node has no vote, or all other voters can serve
+  - the node is not a voter, or all other voters can serve
   - the node cannot serve, and a majority of the voters can
-  - for 30 s the node has not answered, or no member has been able to serve
-  - the host name of no member exists any more: the cluster is being uninstalled
+  - for 30 s the node has not responded, or no member has been able to serve
+  - no member's host name resolves any more: the cluster is being uninstalled
 
-It ends with exit code 4 after --timeout.`,
+It exits with code 4 after --timeout.`,
 		Example: "  " + p.name + " prestop --timeout 1h",
 		GroupID: groupClient,
 		Args:    noWords,

@@ -24,19 +24,19 @@ func (p *program) recoverCommand() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "recover",
-		Short: "Let a cluster go on that has lost its majority for good",
-		Long: `Let a cluster go on that has lost the majority of its voters for good.
+		Short: "Recover a cluster after permanent loss of quorum",
+		Long: `Recover a cluster that has permanently lost the majority of its voters.
 
-The command asks the members that are left, and prints which one has the newest log
-and which writes may be lost. With --yes, that member goes on as a new cluster. The
-others that are left join it by themselves, and so do new nodes.
+The command queries the surviving members, and prints which of them has the newest log
+and which writes may be lost. With --yes, that member continues as a new cluster. The
+other survivors join it automatically, as do new nodes.
 
-Start lost nodes again instead, if that is possible: then nothing is lost. If a member
-only seems to be lost, because of a broken network, it stops as soon as it reaches the
-new cluster, and what it has acknowledged meanwhile is lost.
+If you can, restart the lost nodes instead: that loses no data. A member that was only
+cut off by a network failure stops as soon as it reaches the new cluster, and any
+writes that it acknowledged in the meantime are lost.
 
-With --data-dir, the command prepares a node that is stopped. It goes on from its own
-log when it is started again, whatever others have.`,
+With --data-dir, the command prepares a stopped node. When restarted, that node
+continues from its own log, regardless of what other members have.`,
 		Example: "  " + p.name + " recover --lost " + p.shell.quote("n2,n3") + " --yes",
 		GroupID: groupServer,
 		Args:    noWords,
@@ -77,9 +77,9 @@ log when it is started again, whatever others have.`,
 		},
 	}
 	nodes.addTo(cmd)
-	cmd.Flags().StringSliceVar(&lost, "lost", nil, "names, ids or peer addresses of the lost members (default: all that do not answer)")
+	cmd.Flags().StringSliceVar(&lost, "lost", nil, "names, ids or peer addresses of the lost members (default: all unreachable members)")
 	pathVar(cmd.Flags(), &dir, "data-dir", "data directory of a stopped node, instead of --addr")
-	cmd.Flags().BoolVar(&yes, "yes", false, "go on, and not only show what is left")
+	cmd.Flags().BoolVar(&yes, "yes", false, "perform the recovery (default: dry run)")
 	return cmd
 }
 

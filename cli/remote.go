@@ -38,9 +38,9 @@ func (p *program) newClientFlags() *clientFlags {
 func (r *clientFlags) addTo(cmd *cobra.Command) {
 	r.output = choice{outputTable, []string{outputTable, outputJSON, outputRaw}}
 	flags := cmd.Flags()
-	flags.StringSliceVar(&r.addrs, "addr", []string{defaultRESP}, "Redis addresses of nodes, tried in turn")
-	flags.DurationVar(&r.timeout, "timeout", 5*time.Second, "time limit, over all addresses")
-	flags.VarP(&r.output, "output", "o", "output format; raw is only the bytes of the value")
+	flags.StringSliceVar(&r.addrs, "addr", []string{defaultRESP}, "Redis addresses of nodes, tried in order")
+	flags.DurationVar(&r.timeout, "timeout", 5*time.Second, "total time limit across all addresses")
+	flags.VarP(&r.output, "output", "o", "output format; raw prints only the bytes of the value")
 	r.credentials.addTo(cmd)
 }
 
@@ -51,7 +51,7 @@ func (r *clientFlags) idFlag(cmd *cobra.Command) {
 
 // staleFlag adds the flag of commands that only read.
 func (r *clientFlags) staleFlag(cmd *cobra.Command) {
-	cmd.Flags().Var(&r.stale, "stale", "accept an answer up to this old, which a node gives without asking the others")
+	cmd.Flags().Var(&r.stale, "stale", "accept a reply up to this stale, which a node can serve without contacting the others")
 }
 
 // waitFlag adds the flag of operations, after their arguments: one of those keeps the name wait.

@@ -12,7 +12,7 @@ type respFlags struct {
 
 func (r *respFlags) addTo(cmd *cobra.Command, addr string) {
 	flags := cmd.Flags()
-	flags.StringVar(&r.addr, "resp", addr, "address of the Redis protocol; empty for none")
+	flags.StringVar(&r.addr, "resp", addr, "listen address for the Redis protocol; empty to disable")
 	flags.Uint64Var(&r.maxClients, "resp-max-clients", 10_000, "maximum number of Redis connections")
 }
 

@@ -25,16 +25,16 @@ func (p *program) restoreCommand() *cobra.Command {
 		Short: "Start a new cluster from a backup",
 		Long: `Initialize a new cluster's first node from a backup, in an empty data directory. Then
 start this node with serve, and the others with serve --join and empty directories. FILE
-can be - for standard input, and can have rows from backup rows.
+can be - for standard input, and can also contain the output of backup rows.
 
-PLACE is the directory or s3://BUCKET/PREFIX of regular backups (serve --backup-to). The
-cluster gets the newest state there. With --until, it gets the state before a log entry or
-a time, from the cluster that was live then. If several fit, the command lists them and
-changes nothing: choose one with --history. backup list PLACE shows what can be restored,
-and backup log PLACE lists the entries.
+PLACE is a directory or s3://BUCKET/PREFIX that holds regular backups (serve --backup-to).
+By default, the newest state is restored. --until restores the state before a log entry or
+a time, from the cluster that was live then. If several histories match, the command lists
+them and changes nothing: choose one with --history. backup list PLACE shows what can be
+restored, and backup log PLACE lists the entries.
 
-The cluster of the backup is not touched, and none of its nodes can join the new one
-with its data. serve --restore does the same at the first start.`,
+The original cluster is not affected, and its nodes cannot join the new cluster with
+their existing data. serve --restore performs the same restore on first start.`,
 		Example: "  " + p.name + " restore state.qbk --data-dir /var/lib/" + p.dirName() + "\n" +
 			"  " + p.name + " restore s3://backups/" + p.dirName() + " --until 2026-12-21T14:03:52Z --data-dir /var/lib/" + p.dirName(),
 		GroupID: groupServer,

@@ -14,12 +14,12 @@ import (
 func (p *program) secretCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "secret",
-		Short: "Print a new secret for a cluster",
-		Long: `Print a new secret. Give the same file to each node with --secret-file, and all ports
-require TLS and a login. Its holder has all rights: applications get users instead.
+		Short: "Generate a new cluster secret",
+		Long: `Print a new cluster secret. When each node is given the same file with --secret-file, all
+ports require TLS and a login. The secret grants all rights, so create users for applications.
 
-To replace a secret without a restart, do each step on all nodes before the next one:
-add the new line at the end of the file, move it to the top, delete the old line.`,
+To rotate a secret without a restart, complete each step on all nodes before the next step:
+add the new line at the end of the file, move it to the top, then delete the old line.`,
 		Example: "  " + p.name + " secret > cluster.secret",
 		GroupID: groupServer,
 		Args:    noWords,
@@ -43,7 +43,7 @@ func (p *program) caCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "ca",
 		Short:   "Print the CA certificate that clients must trust",
-		Long:    "Print the CA certificate that clients must trust, one for each line of the secret.\nIt is public, and needs no running node.",
+		Long:    "Print the CA certificate that clients must trust, one for each line of the secret.\nThe certificate is public. No running node is needed.",
 		Example: "  " + p.name + " ca --secret-file cluster.secret > ca.crt",
 		GroupID: groupServer,
 		Args:    noWords,
@@ -59,6 +59,6 @@ func (p *program) caCommand() *cobra.Command {
 			return printed(err)
 		},
 	}
-	pathVar(cmd.Flags(), &file, "secret-file", "file with the secret of the cluster")
+	pathVar(cmd.Flags(), &file, "secret-file", "file containing the cluster secret")
 	return cmd
 }

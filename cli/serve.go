@@ -28,26 +28,26 @@ func (p *program) serveWith(run func(*serverFlags, context.Context) error) *cobr
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Run a node of a cluster",
-		Long: `Run a node of a cluster. The command is the same for the first start, every
-restart, a new machine, and one that replaces another or has lost its disk.
+		Long: `Run a node of a cluster. Use the same command for the first start, for every restart,
+for a new or replacement machine, and for a machine that has lost its disk.
 
-If one of the members in --join is in a cluster, a new node joins it, and becomes a
-voter when it has caught up. If none is, the new nodes form a cluster once all of
-them reach each other. With --alone, a new node forms a cluster of one, unless a
-cluster has a member at its address: then it joins that cluster.
+If any member in --join belongs to a cluster, a new node joins that cluster and becomes
+a voter once it has caught up. Otherwise the new nodes form a cluster as soon as they can
+all reach each other. With --alone, a new node forms a single-node cluster, unless an
+existing cluster has a member at its address, in which case it joins that cluster.
 
-A new node with neither refuses to start, so that a node that lost its disk cannot
+A new node with neither flag refuses to start, so that a node that lost its disk cannot
 form a second cluster. On a loopback address it waits for 2 s instead, and forms
-a cluster of one if no cluster knows its address.
+a single-node cluster if no cluster knows its address.
 
-With --restore, a new cluster begins with the state in a backup. Once there is a cluster,
-the flag has no effect, so it can stay. If it names the location of --backup-to and that
-has no backups yet, the cluster begins empty.
+With --restore, a new cluster starts from the state in a backup. The flag has no effect
+once the cluster exists, so you can leave it set. If it names the same location as
+--backup-to and there are no backups yet, the cluster starts empty.
 
-The node logs to standard error, or to --log-file. SIGHUP opens that file again and
-reads --resp-password-file again. Exit code 9 means that a restart does not help: the
+The node logs to standard error, or to --log-file. SIGHUP reopens that file and
+reloads --resp-password-file. Exit code 9 means that a restart will not help: the
 node was removed from its cluster, or its data directory is damaged, outdated, a copy,
-or of another service or cluster. The last line says what to do.`,
+or belongs to another service or cluster. The last line of the log says what to do.`,
 		Example: "  " + p.name + " serve --data-dir /var/lib/" + p.dirName() + " --http 10.0.0.1:7300 --resp 10.0.0.1:7301" + p.shell.nextLine() +
 			"      --peer 10.0.0.1:7302 --join " + p.shell.quote("10.0.0.1:7302,10.0.0.2:7302,10.0.0.3:7302") + p.shell.nextLine() +
 			"      --secret-file cluster.secret",
@@ -86,17 +86,17 @@ or of another service or cluster. The last line says what to do.`,
 	}
 	s.addTo(cmd, node.Config{}, "", "")
 	flags := cmd.Flags()
-	flags.StringSliceVar(&s.config.Join, "join", nil, "peer addresses of members, with or without this node")
-	flags.BoolVar(&s.config.Alone, "alone", false, "form a cluster of one node")
+	flags.StringSliceVar(&s.config.Join, "join", nil, "peer addresses of members; may include this node")
+	flags.BoolVar(&s.config.Alone, "alone", false, "form a single-node cluster")
 	pathVar(flags, &s.restore, "restore", "backup file or location to restore from on first start")
 	flags.Var(&until, "restore-until", untilHelp)
 	flags.StringVar(&until.History, "restore-history", "", historyHelp)
-	flags.DurationVar(&s.config.ReplaceAfter, "replace-after", 10*time.Minute, "time after which a standby replaces a lost voter; 0 for never")
+	flags.DurationVar(&s.config.ReplaceAfter, "replace-after", 10*time.Minute, "how long a voter may be down before a standby replaces it; 0 for never")
 	flags.Uint64Var(&s.config.SnapshotEntries, "snapshot-entries", 8192, "log entries between snapshots")
 	flags.Uint64Var(&s.config.TrailingEntries, "trailing-entries", 4096, "log entries to keep before a snapshot")
-	flags.DurationVar(&s.config.LogRetention, "log-retention", 10*time.Minute, "how far back a watch can resume, up to 1 GiB of the log; none if only --trailing-entries is given")
+	flags.DurationVar(&s.config.LogRetention, "log-retention", 10*time.Minute, "how far back a watch can resume, up to 1 GiB of log; off if only --trailing-entries is given")
 	flags.DurationVar(&s.config.ElectionTimeout, "election-timeout", time.Second, "time without a leader before an election")
-	flags.IntVar(&s.config.LeaderPriority, "leader-priority", 0, "the healthy voter with the highest priority leads")
+	flags.IntVar(&s.config.LeaderPriority, "leader-priority", 0, "leadership priority; the healthy voter with the highest priority becomes the leader")
 	flags.DurationVar(&s.config.CallTimeout, "call-timeout", time.Second, "time limit for running one operation")
 	addConfigFlag(flags)
 	s.backups.addTo(cmd)

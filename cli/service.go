@@ -27,13 +27,13 @@ func (p *program) serviceCommand() *cobra.Command {
 	var s windowsService
 	install := &cobra.Command{
 		Use:   "install [flags] serve [flags of serve]",
-		Short: "Let Windows run a node, from each boot on",
-		Long: `Let Windows run a node, from each boot on. Type this before a serve command that
-works, as an administrator. Relative paths keep their meaning. The service does not get
-the environment variables of this shell.
+		Short: "Install a Windows service that starts a node at boot",
+		Long: `Install a Windows service that starts a node at boot. As an administrator, put this command
+in front of a working serve command. Relative paths keep their meaning. The service does
+not inherit this shell's environment variables.
 
 Windows restarts a node that fails, unless its exit code is 2 or 9. The node logs to
-the Application log of the Event Viewer, or to --log-file.`,
+the Application log in Event Viewer, or to --log-file.`,
 		Example: "  " + p.name + ` service install serve --alone --data-dir C:\ProgramData\` + p.dirName() + " --http " + defaultHTTP + " --peer " + defaultPeer,
 		Args:    func(_ *cobra.Command, words []string) error { return p.checkServe(words) },
 		RunE:    func(_ *cobra.Command, words []string) error { return s.install(p, words) },
@@ -41,17 +41,17 @@ the Application log of the Event Viewer, or to --log-file.`,
 	install.Flags().StringVar(&s.account, "account", "", `account without a password, such as "NT SERVICE\`+p.dirName()+`" (default: LocalSystem)`)
 	uninstall := &cobra.Command{
 		Use:   "uninstall",
-		Short: "Stop the node and remove its service; its data stays",
+		Short: "Stop the node and remove its service, keeping its data",
 		Args:  noWords,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return s.uninstall(cmd.Context(), p) },
 	}
 	run := &cobra.Command{
 		Use:    "run",
-		Short:  "What the service manager runs",
+		Short:  "Entry point for the service manager",
 		Hidden: true,
 		RunE:   func(_ *cobra.Command, words []string) error { return s.run(p, words) },
 	}
-	pathVar(run.Flags(), &s.dir, "working-dir", "directory in which relative paths begin")
+	pathVar(run.Flags(), &s.dir, "working-dir", "base directory for relative paths")
 
 	cmd := &cobra.Command{
 		Use:     "service",
@@ -66,7 +66,7 @@ the Application log of the Event Viewer, or to --log-file.`,
 		},
 	}
 	for _, child := range []*cobra.Command{install, uninstall, run} {
-		child.Flags().StringVar(&s.name, "service-name", p.dirName(), "name of the service, one for each node on this machine")
+		child.Flags().StringVar(&s.name, "service-name", p.dirName(), "service name, unique for each node on this machine")
 		child.Flags().SetInterspersed(false) // flags after serve are its own
 		cmd.AddCommand(child)
 	}

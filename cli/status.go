@@ -21,11 +21,11 @@ func (p *program) statusCommand() *cobra.Command {
 	nodes := p.newClientFlags()
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show a node and the members of its cluster",
-		Long: `Show the first node that answers and the members of its cluster, as it sees them.
+		Short: "Show the status of a node and its cluster",
+		Long: `Show the status of the first node that responds, and its view of the cluster's members.
 
-Exit code 4 means that no node answers, or no majority of the voters. An election,
-which takes about a second, is no reason for it.`,
+Exit code 4 means that no node responds, or that no majority of the voters does.
+A leader election alone does not cause it.`,
 		GroupID: groupClient,
 		Args:    noWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -29,11 +29,11 @@ func (p *program) topCommand() *cobra.Command {
 	var count uint64
 	cmd := &cobra.Command{
 		Use:   "top",
-		Short: "Watch a cluster: its members, calls a second, latency and events",
-		Long: `Show the state of a cluster once a second, until an interrupt. Calls are those
-through all members that answer. The charts and the events begin with the command.
+		Short: "Monitor a cluster: members, calls per second, latency and events",
+		Long: `Show the state of a cluster once a second, until interrupted. Calls are summed over
+all reachable members. Charts and events cover the time since the command started.
 
-Give --addr several addresses, so that it goes on when a node is lost.`,
+Pass several addresses to --addr so that the command keeps running if a node fails.`,
 		GroupID: groupClient,
 		Args:    noWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -44,7 +44,7 @@ Give --addr several addresses, so that it goes on when a node is lost.`,
 		},
 	}
 	nodes.addTo(cmd)
-	cmd.Flags().Uint64VarP(&count, "count", "n", 0, "end after so many screens; 0 for never")
+	cmd.Flags().Uint64VarP(&count, "count", "n", 0, "exit after this many refreshes; 0 for no limit")
 	return cmd
 }
 

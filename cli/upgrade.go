@@ -19,12 +19,12 @@ import (
 func (p *program) upgradeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "upgrade",
-		Short: "Show how far an upgrade is, or finish it",
-		Long: `Show how far an upgrade is, or finish it.
+		Short: "Show the progress of an upgrade, or finish it",
+		Long: `Show the progress of an upgrade, or finish it.
 
-The level of a cluster decides which formats its nodes store and send. Restart the
-nodes with the new release, one at a time. The cluster stays at its level, and each
-node can go back to the old release, until you run finish.`,
+A cluster's level determines which formats its nodes store and send. Restart the
+nodes with the new release, one at a time. Until you run finish, the cluster stays
+at its level and any node can be rolled back to the old release.`,
 		GroupID: groupClient,
 		Args:    noWords,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
@@ -34,9 +34,9 @@ node can go back to the old release, until you run finish.`,
 			func(ctx context.Context, nodes *clientFlags) (node.Status, error) { return nodes.wait(ctx, nil) }),
 		p.upgradeSubcommand("finish", "Raise the cluster to the highest level that its members support", `
 
-Every member must run the new release and answer, learners too. After that, the old
-release no longer starts or joins, and cannot restore newer backups. The command
-succeeds if the cluster is at that level already, so it is safe to repeat.`, finishUpgrade),
+Every member, including learners, must run the new release and be reachable. Afterwards,
+the old release can no longer start, join, or restore newer backups. The command
+succeeds if the cluster is already at that level, so it is safe to repeat.`, finishUpgrade),
 	)
 	return cmd
 }

@@ -24,7 +24,7 @@ func (p *program) usersCommand() *cobra.Command {
 	nodes := p.newClientFlags()
 	cmd := &cobra.Command{
 		Use:     "users",
-		Short:   "Show the users of a cluster, set one, or delete one",
+		Short:   "List, create, change or delete users",
 		GroupID: groupClient,
 		Args:    noWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -57,14 +57,14 @@ func (p *program) setUserCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set NAME [RULES]",
 		Short: "Create or change a user",
-		Long: `Create or change a user, with the rules of ACL SETUSER in Redis. A new user is off and
-has no rights. Quote the rules, and write -- before them if they begin with a minus.
+		Long: `Create or change a user, using the rules of Redis' ACL SETUSER. A new user is disabled and
+has no rights. Quote the rules, and put -- before them if they begin with a minus sign.
 
-  on, off                   the user can log in, or loses all access at once
+  on, off                   enable the user, or revoke all access immediately
   +@read +@write +@admin    allow a category; +inc allows an operation, -inc forbids it
-  ~user:*, ~table(jobs), ~* allow keys, a table, or all; %R~ only to read, %W~ to write
+  ~user:*, ~table(jobs), ~* allow keys, a table, or all; %R~ for reads only, %W~ for writes
   &news:*                   allow channels
-  rate=1000/s, bytes=1GiB   limit calls through each node, and stored bytes
+  rate=1000/s, bytes=1GiB   limit the call rate per node, and the stored bytes
   reset, resetkeys, resetchannels, resetpass`,
 		Example: "  " + p.name + " users set shop " + p.shell.quote("on ~* +@read +@write") + " --generate-password > shop.password",
 		RunE: func(cmd *cobra.Command, words []string) error {
@@ -97,7 +97,7 @@ has no rights. Quote the rules, and write -- before them if they begin with a mi
 	nodes.addTo(cmd)
 	cmd.Flags().BoolVar(&generate, "generate-password", false, "add a random password and print it")
 	pathVar(cmd.Flags(), &addFile, "add-password-file", "add the password in this file")
-	pathVar(cmd.Flags(), &removeFile, "remove-password-file", "remove the password in this file, and log its clients out")
+	pathVar(cmd.Flags(), &removeFile, "remove-password-file", "remove the password in this file and log out the clients that use it")
 	return cmd
 }
 
@@ -105,7 +105,7 @@ func (p *program) deleteUserCommand() *cobra.Command {
 	nodes := p.newClientFlags()
 	cmd := &cobra.Command{
 		Use:   "delete NAME",
-		Short: "Delete a user; its keys stay",
+		Short: "Delete a user, keeping its keys",
 		RunE: func(cmd *cobra.Command, words []string) error {
 			if len(words) == 0 {
 				return missing(cmd, "NAME")
@@ -128,7 +128,7 @@ func (p *program) auditCommand() *cobra.Command {
 	nodes := p.newClientFlags()
 	cmd := &cobra.Command{
 		Use:     "audit",
-		Short:   "Show the newest 1,000 actions of administrators",
+		Short:   "Show the latest 1,000 administrative actions",
 		GroupID: groupClient,
 		Args:    noWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -29,14 +29,14 @@ func (p *program) watchCommand() *cobra.Command {
 		Use:     "watch [TABLE]",
 		GroupID: groupClient,
 		Short:   "Print the rows of a table, then their changes",
-		Long: `Print all rows of one moment, then each change, until interrupted.
+		Long: `Print a consistent snapshot of the rows, then each change, until interrupted.
 
-A line has a revision, "put", "delete" or "expire", the key and the row. The
-revision is that after which --after resumes; it is "-" in all lines of a group
-of transactions but the last. "reset" says that all rows follow, because the
-changes are no longer in the log. With -o json a line is what HTTP sends.
+Each line has a revision, "put", "delete" or "expire", the key and the row. Pass the
+revision to --after to resume. Within a group of transactions, only the last line has
+a revision, and the others show "-". "reset" means that the changes are no longer in
+the log, so all rows follow. With -o json, lines have the same format as over HTTP.
 
-The watch continues through another node if its node is lost or cannot serve.
+The watch resumes on another node if its node fails or cannot serve.
 
 Tables: ` + strings.Join(tables, ", "),
 		Example:   "  " + p.name + " watch --prefix config:\n  " + p.name + " watch --follow=false -o json",
@@ -58,13 +58,13 @@ Tables: ` + strings.Join(tables, ", "),
 		},
 	}
 	flags := cmd.Flags()
-	flags.Uint64Var(&watch.After, "after", 0, "revision after which changes are printed (default: all rows first)")
-	flags.StringVar(&watch.Prefix, "prefix", "", "only keys that begin with this")
-	flags.BoolVar(&watch.Follow, "follow", true, "wait for changes; false ends at the present")
+	flags.Uint64Var(&watch.After, "after", 0, "print the changes after this revision (default: print all rows first)")
+	flags.StringVar(&watch.Prefix, "prefix", "", "watch only keys with this prefix")
+	flags.BoolVar(&watch.Follow, "follow", true, "wait for changes; if false, exit once caught up")
 	nodes.addTo(cmd)
 	nodes.output = choice{outputTable, []string{outputTable, outputJSON}}
 	flags.Lookup("output").Usage = "output format"
-	flags.Lookup("timeout").Usage = "time limit for reaching the cluster at first"
+	flags.Lookup("timeout").Usage = "time limit for the initial connection to the cluster"
 	return cmd
 }
 
