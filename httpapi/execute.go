@@ -97,7 +97,7 @@ func (s *Server) run(w http.ResponseWriter, r *http.Request, name string, op *qu
 	call.Name, call.Caller = name, quorate.CallerOf(r.Context())
 	internal.SetOrigin(&call, acl.OriginOf(r.Context()))
 	internal.Bind(op, &call)
-	timeout, err := readSettings(r, op, &call)
+	timeout, err := s.readSettings(r, op, &call)
 	if err != nil {
 		return call, reply, err
 	}
@@ -153,14 +153,14 @@ func (s *Server) readArgs(r *http.Request, op *quorate.Operation, call *quorate.
 }
 
 // readSettings sets the id and the staleness of the call and returns its timeout.
-func readSettings(r *http.Request, op *quorate.Operation, call *quorate.Call) (timeout time.Duration, err error) {
+func (s *Server) readSettings(r *http.Request, op *quorate.Operation, call *quorate.Call) (timeout time.Duration, err error) {
 	id, err := readID(r.Header)
 	if err != nil {
 		return 0, err
 	}
 	if op == nil {
 		call.ID = id
-		return readTimeout(r.Header)
+		return readTimeoutOr(r.Header, s.member.ReplyWait)
 	}
 	if op.Writes() {
 		call.ID = id // repeating a query has no effect
@@ -168,13 +168,15 @@ func readSettings(r *http.Request, op *quorate.Operation, call *quorate.Call) (t
 	if call.StaleMax, err = readStale(r.URL, op); err != nil {
 		return 0, err
 	}
-	return readTimeout(r.Header)
+	return readTimeoutOr(r.Header, s.member.ReplyWait)
 }
 
-func readTimeout(h http.Header) (time.Duration, error) {
+func readTimeout(h http.Header) (time.Duration, error) { return readTimeoutOr(h, timeoutDefault) }
+
+func readTimeoutOr(h http.Header, otherwise time.Duration) (time.Duration, error) {
 	text, ok, err := single(h, timeoutHeader)
 	if !ok || err != nil {
-		return timeoutDefault, err
+		return otherwise, err
 	}
 	timeout, ok := parseDuration(text)
 	if !ok || timeout < timeoutMin || timeout > timeoutMax {

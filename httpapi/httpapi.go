@@ -118,7 +118,7 @@ type Config struct {
 // Server serves one service over HTTP.
 type Server struct {
 	config  Config
-	member  internal.Member
+	member  internal.FoundMember
 	users   *auth.Users
 	handler http.Handler
 	http    *http.Server

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/engine"
 )
 
 // Member is what the servers and package auth use of a node besides its calls. node.Node documents the methods.
@@ -31,8 +32,9 @@ type (
 	hasAwaitRevision interface {
 		AwaitRevision(ctx context.Context, revision uint64) (uint64, error)
 	}
-	hasACL    interface{ ACL() *acl.List }
-	hasHealth interface{ Health() error }
+	hasACL         interface{ ACL() *acl.List }
+	hasHealth      interface{ Health() error }
+	hasCallTimeout interface{ CallTimeout() time.Duration }
 )
 
 // FoundMember is the Member behind an Executor.
@@ -44,11 +46,13 @@ type FoundMember struct {
 	DB quorate.DB
 	// Descent is never nil.
 	Descent DescentFunc
+	// ReplyWait is how long a server waits for a reply by default. It follows the method CallTimeout.
+	ReplyWait time.Duration
 }
 
 // FindMember returns the Member behind an Executor. Each method is taken from the Executor if it has the method,
 // otherwise from the first Executor in its chain of Unwrap that does, otherwise from standalone. FindMember calls
-// none of the methods.
+// only the method CallTimeout.
 func FindMember(on quorate.Executor) FoundMember {
 	fallback := standalone{users: acl.Load(nil)}
 	db := find[quorate.DB](on, nil)
@@ -74,7 +78,10 @@ func FindMember(on quorate.Executor) FoundMember {
 		users,
 		find[hasHealth](on, fallback),
 	}
-	return FoundMember{Member: member, Clustered: find[hasCluster](on, nil) != nil, DB: db, Descent: find[hasDescent](on, fallback).descent}
+	return FoundMember{
+		Member: member, Clustered: find[hasCluster](on, nil) != nil, DB: db, Descent: find[hasDescent](on, fallback).descent,
+		ReplyWait: engine.ReplyWait(find[hasCallTimeout](on, fallback).CallTimeout()),
+	}
 }
 
 // wrappersMax bounds a chain of Unwrap, which may be a cycle.
@@ -105,6 +112,8 @@ func (standalone) RESPAddrs() []string { return nil }
 func (standalone) OtherLeader() string { return "" }
 func (s standalone) ACL() *acl.List    { return s.users }
 func (standalone) Health() error       { return nil }
+
+func (standalone) CallTimeout() time.Duration { return quorate.TxTimeMax }
 
 // pollInterval is how often a server reads the state of an Executor that cannot report changes.
 const pollInterval = 20 * time.Millisecond

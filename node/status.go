@@ -103,6 +103,9 @@ func (n *Node) Ended() (ids []string) {
 // there is no cluster yet.
 func (n *Node) Voters() int { return max(votes(n.replica.Members()), 1) }
 
+// CallTimeout returns Config.CallTimeout, or its default. The servers wait for a reply 4 s longer than that.
+func (n *Node) CallTimeout() time.Duration { return n.config.CallTimeout }
+
 // votes counts the voters among members.
 func votes(members []raftgroup.Member) (count int) {
 	for _, m := range members {

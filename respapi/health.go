@@ -99,7 +99,7 @@ func (h *healthMonitor) followFailure(ctx context.Context) {
 	defer h.current.Store(nil)
 	began := time.Now()
 	// If no other node may serve, what waits is ended no sooner than a call that waits for a leader.
-	downAfter := max(leaveAfter, h.server.config.Timeout)
+	downAfter := max(leaveAfter, min(h.server.config.Timeout, timeoutDefault))
 	var found alternatives
 	var surveyed, firstReached time.Time
 	for ok := true; ok; ok = sleep(ctx, healthInterval) {

@@ -180,10 +180,22 @@ func (s *Server) infoMemory(text *bytes.Buffer) {
 	field(text, "used_memory_human", megabytes(used))
 	field(text, "used_memory_rss", rss)
 	field(text, "used_memory_rss_human", megabytes(rss))
+	peak := s.noteMemory(used)
+	field(text, "used_memory_peak", peak)
+	field(text, "used_memory_peak_human", megabytes(peak))
+	field(text, "used_memory_peak_perc", fmt.Sprintf("%.2f%%", 100*float64(used)/float64(peak)))
 	field(text, "maxmemory", 0)
 	field(text, "maxmemory_human", "0B")
 	field(text, "maxmemory_policy", "noeviction")
 	field(text, "mem_allocator", "go")
+}
+
+// noteMemory returns the highest used_memory that INFO has seen, with this one.
+func (s *Server) noteMemory(used uint64) uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.peakMemory = max(s.peakMemory, used)
+	return s.peakMemory
 }
 
 func megabytes(n uint64) string { return fmt.Sprintf("%.2fM", float64(n)/(1<<20)) }

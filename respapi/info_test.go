@@ -3,11 +3,22 @@ package respapi_test
 import (
 	"context"
 	"encoding/json"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/quorate/quorate/respapi"
 )
+
+func TestInfo_PeakMemory(t *testing.T) {
+	_, address := mustServe(t, respapi.Config{})
+	c := mustDial(t, address)
+	c.send("INFO memory")
+	want := regexp.MustCompile(`used_memory_peak:[1-9]\d*\r\nused_memory_peak_human:[\d.]+M\r\nused_memory_peak_perc:100.00%\r\n`)
+	if got := c.read().Text(); !want.MatchString(got) {
+		t.Errorf("the first INFO has\n%s", got)
+	}
+}
 
 func TestInfo_Persistence_Backups(t *testing.T) {
 	for backups, want := range map[string]string{

@@ -84,7 +84,7 @@ type Config struct {
 	// gets at most three quarters of them. Default: 10,000.
 	MaxClients int
 	// Timeout bounds the execution of a call. Client-side caches are dropped if this node is behind for a
-	// fifth of it. Default: 5 s.
+	// fifth of it, and after 1 s at most. Default: 4 s more than the CallTimeout of the node, and at least 5 s.
 	Timeout time.Duration
 	// IdleTimeout closes connections on which the client sends nothing. Default: never.
 	IdleTimeout time.Duration
@@ -118,7 +118,7 @@ const (
 	// clientsMax is the default of Config.MaxClients. An idle client costs about 7 KiB, 70 MiB in
 	// all; with TLS, also as much as its last messages were long.
 	clientsMax = 10_000
-	// timeoutDefault is the default of Config.Timeout, the same as in package httpapi.
+	// timeoutDefault is the least default of Config.Timeout, the same as in package httpapi.
 	timeoutDefault = 5 * time.Second
 	// timeoutMax bounds the timeouts that clients give.
 	timeoutMax = time.Minute
@@ -152,7 +152,7 @@ func (config Config) withDefaults() Config {
 	}
 	config.MaxClients = min(config.MaxClients, share.Connections())
 	if config.Timeout <= 0 {
-		config.Timeout = timeoutDefault
+		config.Timeout = internal.FindMember(config.Executor).ReplyWait
 	}
 	if config.Voters == nil {
 		config.Voters = func() int { return 1 }

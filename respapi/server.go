@@ -67,6 +67,8 @@ type Server struct {
 	conns     map[uint64]*conn
 	listeners map[net.Listener]struct{}
 	address   net.Addr
+	// peakMemory is used_memory_peak of INFO.
+	peakMemory uint64
 	// stopMonitor ends the goroutine of health, which runs while there are listeners.
 	stopMonitor context.CancelFunc
 }

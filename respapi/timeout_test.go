@@ -196,6 +196,23 @@ func TestTimeout_Call(t *testing.T) {
 	})
 }
 
+// patient is an executor with a high time limit for calls.
+type patient struct{ *blocked }
+
+func (patient) CallTimeout() time.Duration { return 20 * time.Second }
+
+func TestTimeout_Call_FollowsCallTimeout(t *testing.T) {
+	on := patient{newBlocked()}
+	bubble(t, respapi.Config{Executor: on}, func(t *testing.T, _ *respapi.Server, listener *testkit.PipeListener) {
+		on.begun, on.let = make(chan struct{}, 10), make(chan struct{})
+		begin := time.Now()
+		newTalker(t, listener.Dial(t)).mustAnswer("INCR a", "-UNKNOWN the time is up")
+		if after := time.Since(begin); after != 24*time.Second {
+			t.Errorf("answered after %v, want 24s", after)
+		}
+	})
+}
+
 func TestShutdown_AwaitsCallsInProgress(t *testing.T) {
 	on := newBlocked()
 	bubble(t, respapi.Config{Executor: on}, func(t *testing.T, server *respapi.Server, listener *testkit.PipeListener) {

@@ -2,6 +2,7 @@ package respapi
 
 import (
 	"strings"
+	"sync"
 )
 
 // unsupportedTypes lists the commands of Redis 7.0 for data types that this server does not have. A
@@ -47,6 +48,20 @@ func unsupported(name string) (text string, ok bool) {
 	}
 	return "", false
 }
+
+// NotInScripts returns the error for a script that calls a name, in upper case, which is not a command of the Table.
+func NotInScripts(name string) *Error {
+	if _, own := commandsOfServer()[name]; own {
+		return errorf("This Redis command is not allowed from script: %s is about the connection or the server", name)
+	}
+	if reason, ok := unsupported(name); ok {
+		return errorf("Unknown Redis command %s called from script: %s", name, reason)
+	}
+	return errorf("Unknown Redis command called from script")
+}
+
+// commandsOfServer returns the commands of this package.
+var commandsOfServer = sync.OnceValue(func() map[string]*command { return ownCommands(Config{}) })
 
 // containsWord reports whether a name is one of the words in a line.
 func containsWord(line, name string) bool {

@@ -30,6 +30,14 @@ const CallerBytesMax = 128
 // message between nodes can hold them.
 const ResultsBytesMax = 12 << 20
 
+// ReplyWaitMin is how long a caller without a deadline waits for a reply at least.
+const ReplyWaitMin = 5 * time.Second
+
+// ReplyWait returns that wait for a time limit of calls. It leaves 4 s for an election and for the commit.
+func ReplyWait(callTimeout time.Duration) time.Duration {
+	return max(ReplyWaitMin, callTimeout+ReplyWaitMin-time.Second)
+}
+
 // ReadState is the ordered key space that a query reads. Returned slices must not be modified and
 // stay valid.
 type ReadState interface {
@@ -91,6 +99,8 @@ type ApplyContext struct {
 	Optimistic bool
 	// Replay means that the command is from a log of release 92da7ba, which has accepted it.
 	Replay bool
+	// TimeMax is the time limit of a command; 0 without a node.
+	TimeMax time.Duration
 	// Log is the log of the node, for commands. It is nil without a node.
 	Log *slog.Logger
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	lua "github.com/yuin/gopher-lua"
 	"github.com/yuin/gopher-lua/ast"
@@ -23,8 +24,9 @@ type Script struct {
 	//	#!lua flags=no-writes,allow-stale
 	Writes, Flagged bool
 	proto           *lua.FunctionProto
-	// log is nil in the cache; see WithLog.
-	log *slog.Logger
+	// log and timeMax are zero in the cache; see On.
+	log     *slog.Logger
+	timeMax time.Duration
 }
 
 const (
@@ -91,9 +93,9 @@ func compile(text string) (*lua.FunctionProto, error) {
 	if len(text) > ScriptBytesMax {
 		return nil, fmt.Errorf("a script of %d bytes is over the limit of %d", len(text), ScriptBytesMax)
 	}
-	chunk, err := parse.Parse(strings.NewReader(text), chunkName)
+	chunk, err := parse.Parse(strings.NewReader(hideGoto(text)), chunkName)
 	if err != nil {
-		return nil, syntaxError(err)
+		return nil, errors.New(restoreGoto(syntaxError(err).Error()))
 	}
 	b := bounder{constants: make(map[string]bool)}
 	if !b.bound(reflect.ValueOf(&chunk).Elem(), 0) {
@@ -147,6 +149,7 @@ func syntaxError(err error) error {
 const (
 	concatName = ".." // for a..b
 	indexName  = "[]" // checks the key in t[key] = value
+	lengthName = "#"  // for #a
 	numberName = "()" // converts the bounds of a loop, which may be texts
 )
 
@@ -187,6 +190,8 @@ func (b *bounder) bound(v reflect.Value, depth int) bool {
 		return false
 	}
 	switch v.Kind() {
+	case reflect.String:
+		v.SetString(restoreGoto(v.String()))
 	case reflect.Slice:
 		for i := range v.Len() {
 			if !b.bound(v.Index(i), depth) {
@@ -201,6 +206,10 @@ func (b *bounder) bound(v reflect.Value, depth int) bool {
 		case *ast.StringConcatOpExpr:
 			if v.Type() == exprType {
 				v.Set(reflect.ValueOf(concatCall(node)))
+			}
+		case *ast.UnaryLenOpExpr:
+			if v.Type() == exprType {
+				v.Set(reflect.ValueOf(callOf(lengthName, node, []ast.Expr{node.Expr})))
 			}
 		case *ast.AssignStmt:
 			for _, target := range node.Lhs {

@@ -2,7 +2,10 @@ package lua
 
 import (
 	"fmt"
+	"maps"
 	"math"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf16"
@@ -20,21 +23,32 @@ var jsonNull = &lua.LUserData{Metatable: lua.LNil}
 // jsonLibrary returns the members of the table cjson, with the results and errors of lua-cjson in Redis. The
 // members of objects are in the order in which the script added them, in Redis in any.
 func jsonLibrary(l *lua.LState) library {
-	lib := functions(l, map[string]lua.LGFunction{
-		"encode": func(l *lua.LState) int {
-			checkSingle(l)
-			e := jsonEncoder{state: l}
-			e.value(l.Get(1), 0)
-			return push(l, lua.LString(e.String()))
-		},
-		"decode": func(l *lua.LState) int {
-			checkSingle(l)
-			return push(l, decodeJSON(l, textArgument(l, 1)))
-		},
-		// Encoders begin with an empty buffer in any case.
-		"encode_keep_buffer": func(l *lua.LState) int { return push(l, lua.LBool(l.OptBool(1, true))) },
-	})
-	lib["null"] = jsonNull
+	return jsonModule(l, func(l *lua.LState) *jsonOptions { return &runOf(l).json })
+}
+
+// jsonModule returns the members of cjson, or of a result of cjson.new.
+func jsonModule(l *lua.LState, options func(*lua.LState) *jsonOptions) library {
+	all := jsonOptionFunctions(options)
+	all["encode"] = func(l *lua.LState) int {
+		checkSingle(l)
+		e := jsonEncoder{state: l, options: options(l)}
+		e.value(l.Get(1), 0)
+		return push(l, lua.LString(e.String()))
+	}
+	all["decode"] = func(l *lua.LState) int {
+		checkSingle(l)
+		return push(l, decodeJSON(l, textArgument(l, 1), options(l)))
+	}
+	all["new"] = func(l *lua.LState) int {
+		own, module := newJSONOptions(), l.NewTable()
+		members := jsonModule(l, func(*lua.LState) *jsonOptions { return &own })
+		for _, name := range slices.Sorted(maps.Keys(members)) {
+			module.RawSetString(name, members[name])
+		}
+		return push(l, module)
+	}
+	lib := functions(l, all)
+	lib["null"], lib["_NAME"], lib["_VERSION"] = jsonNull, lua.LString("cjson"), lua.LString("2.1.0")
 	return lib
 }
 
@@ -46,7 +60,8 @@ func checkSingle(l *lua.LState) {
 
 type jsonEncoder struct {
 	strings.Builder
-	state *lua.LState
+	state   *lua.LState
+	options *jsonOptions
 }
 
 func (e *jsonEncoder) value(v lua.LValue, depth int) {
@@ -63,8 +78,8 @@ func (e *jsonEncoder) value(v lua.LValue, depth int) {
 	case *lua.LNilType:
 		e.WriteString("null")
 	case *lua.LTable:
-		if depth++; depth > jsonDepthMax {
-			raise(e.state, "Cannot serialise, excessive depth (%d)", depth)
+		if depth++; depth > min(e.options.encodeDepth, jsonDepthMax) {
+			raise(e.state, "Cannot serialise, excessive nesting (%d)", depth)
 		}
 		e.table(v, depth)
 	default:
@@ -76,10 +91,16 @@ func (e *jsonEncoder) value(v lua.LValue, depth int) {
 }
 
 func (e *jsonEncoder) number(n float64) {
-	if math.IsNaN(n) || math.IsInf(n, 0) {
+	switch invalid := math.IsNaN(n) || math.IsInf(n, 0); {
+	case invalid && e.options.encodeInvalid == optionOff:
 		raise(e.state, "Cannot serialise number: must not be NaN or Inf")
+	case invalid && e.options.encodeInvalid == optionNull:
+		e.WriteString("null")
+	case math.IsNaN(n):
+		e.WriteString("nan")
+	default:
+		e.WriteString(formatNumber(n, e.options.precision))
 	}
-	e.WriteString(formatNumber(n, 14))
 }
 
 func (e *jsonEncoder) table(t *lua.LTable, depth int) {
@@ -117,14 +138,7 @@ func (e *jsonEncoder) table(t *lua.LTable, depth int) {
 	e.WriteByte('}')
 }
 
-// Lists that are sparse are refused if they are longer than sparseMin and have less than one element for
-// each sparseRatio.
-const (
-	sparseRatio = 2
-	sparseMin   = 10
-)
-
-// length returns the length of a list, or -1 if the table has other keys.
+// length returns the length of a list, or -1 if the table is encoded as an object.
 func (e *jsonEncoder) length(t *lua.LTable) int {
 	longest, count := 0.0, 0
 	each(t, func(key, _ lua.LValue) {
@@ -135,10 +149,12 @@ func (e *jsonEncoder) length(t *lua.LTable) int {
 		}
 		longest, count = max(longest, float64(n)), count+1
 	})
+	o := e.options
+	sparse := o.sparseRatio > 0 && longest > float64(count)*float64(o.sparseRatio) && longest > float64(o.sparseSafe)
 	switch {
-	case math.IsInf(longest, 1):
+	case math.IsInf(longest, 1), sparse && o.sparseConvert == optionOn:
 		return -1
-	case longest > float64(count*sparseRatio) && longest > sparseMin:
+	case sparse:
 		raise(e.state, "Cannot serialise table: excessively sparse array")
 	}
 	return int(longest)
@@ -178,19 +194,20 @@ type jsonToken struct {
 }
 
 type jsonDecoder struct {
-	state *lua.LState
-	text  string
-	at    int
-	depth int
+	state   *lua.LState
+	options *jsonOptions
+	text    string
+	at      int
+	depth   int
 }
 
-func decodeJSON(l *lua.LState, text string) lua.LValue {
+func decodeJSON(l *lua.LState, text string, options *jsonOptions) lua.LValue {
 	if len(text) > 1 && (text[0] == 0 || text[1] == 0) {
 		raise(l, "JSON parser does not support UTF-16 or UTF-32")
 	}
 	runOf(l).allocated += indexBytes / 2 * len(text) // an element takes two bytes at least
 	text, _, _ = strings.Cut(text, "\x00")
-	d := jsonDecoder{state: l, text: text}
+	d := jsonDecoder{state: l, options: options, text: text}
 	v := d.value(d.next())
 	if end := d.next(); end.kind != "T_END" {
 		d.fail("the end", end)
@@ -229,13 +246,14 @@ func (d *jsonDecoder) next() jsonToken {
 			return token
 		}
 	}
+	strict := d.options.decodeInvalid == optionOff
 	switch lower := strings.ToLower(rest[:min(3, len(rest))]); {
 	case rest[0] == '"':
 		return d.stringToken()
-	case rest[0] == '-' || rest[0] == '+' || '0' <= rest[0] && rest[0] <= '9' || lower == "inf" || lower == "nan":
+	case rest[0] == '-' || '0' <= rest[0] && rest[0] <= '9' || !strict && (rest[0] == '+' || lower == "inf" || lower == "nan"):
 		length := numberPrefix(rest)
 		n, ok := parseNumber(rest[:length], 10)
-		if !ok {
+		if !ok || strict && notJSONNumber.MatchString(rest[:length]) {
 			return jsonToken{kind: "invalid number", at: begin}
 		}
 		d.at += length
@@ -243,6 +261,9 @@ func (d *jsonDecoder) next() jsonToken {
 	}
 	return jsonToken{kind: "invalid token", at: begin}
 }
+
+// notJSONNumber matches the numbers that strtod reads and JSON does not have.
+var notJSONNumber = regexp.MustCompile(`^(?i)-?(0[0-9x]|inf|nan)`)
 
 // numberPrefix returns the length of the longest number with which a text begins, as strtod does.
 func numberPrefix(text string) int {
@@ -326,7 +347,7 @@ func (d *jsonDecoder) value(t jsonToken) lua.LValue {
 	case t.kind != "T_OBJ_BEGIN" && t.kind != "T_ARR_BEGIN":
 		d.fail("value", t)
 	}
-	if d.depth++; d.depth > jsonDepthMax {
+	if d.depth++; d.depth > min(d.options.decodeDepth, jsonDepthMax) {
 		raise(d.state, "Found too many nested data structures (%d) at character %d", d.depth, d.at)
 	}
 	defer func() { d.depth-- }()

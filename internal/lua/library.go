@@ -69,7 +69,7 @@ var globals = sync.OnceValue(func() *lua.LTable {
 	base := standard(lua.BaseLibName, lua.OpenBase, "assert getmetatable ipairs next pairs rawequal rawget rawset select setmetatable type unpack _VERSION")
 	maps.Copy(base, functions(l, map[string]lua.LGFunction{
 		"error": raiseError, "pcall": pcall, "tostring": tostring, "tonumber": tonumber, "loadstring": loadstring, concatName: concat, indexName: index, numberName: asNumber, "rawset": withIndex(base["rawset"]),
-		"xpcall": xpcall, identityName: identity, setListName: setList,
+		"xpcall": xpcall, identityName: identity, setListName: setList, lengthName: length,
 		"collectgarbage": func(l *lua.LState) int { l.Push(lua.LNumber(0)); return 1 },
 		"setmetatable":   withTable(base["setmetatable"]),
 	}))

@@ -20,6 +20,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/yuin/gopher-lua"
 
@@ -30,9 +31,9 @@ import (
 // Call runs a command for redis.call. It must not keep or modify args.
 type Call func(args [][]byte) resp.Value
 
-// Errors of a script that exceeds a limit. It cannot catch them.
+// Errors of a script that exceeds a limit. It cannot catch them. ErrTime is wrapped in an error that names the limit.
 var (
-	ErrTime   = errors.New("the script ran longer than " + timeMax.String())
+	ErrTime   = errors.New("the script ran longer than")
 	ErrMemory = errors.New("the script needs more than " + strconv.Itoa(memoryMax>>20) + " MiB of memory")
 )
 
@@ -42,11 +43,12 @@ type Error struct{ Text string }
 // Error implements error.
 func (e *Error) Error() string { return e.Text }
 
-// WithLog returns the script with a log for redis.log. Without one, its messages go to the default logger.
-func (s *Script) WithLog(log *slog.Logger) *Script {
-	logged := *s
-	logged.log = log
-	return &logged
+// On returns the script with the settings of a node: a log for redis.log, and the time limit of a call. Their zero
+// values stand for the default logger and the default limit.
+func (s *Script) On(log *slog.Logger, callTimeout time.Duration) *Script {
+	own := *s
+	own.log, own.timeMax = log, callTimeout/callShare
+	return &own
 }
 
 // Run executes a script. The result is an integer, a string, none or a list of these. A status is a
@@ -54,7 +56,7 @@ func (s *Script) WithLog(log *slog.Logger) *Script {
 // booleans, numbers with fractions, and a map with the key set or map, which has a list of all members. An error of Run
 // is an *Error, ErrTime or ErrMemory.
 func (s *Script) Run(keys, args []string, call Call) (values.Value, error) {
-	r := newRun(call, cmp.Or(s.log, slog.Default()))
+	r := newRun(call, cmp.Or(s.log, slog.Default()), cmp.Or(s.timeMax, timeMax))
 	l := lua.NewState(lua.Options{
 		SkipOpenLibs: true, CallStackSize: callDepthMax, MinimizeStackMemory: true,
 		RegistrySize: registrySize, RegistryMaxSize: registryMax, RegistryGrowStep: registrySize,

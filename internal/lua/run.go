@@ -2,6 +2,7 @@ package lua
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"runtime/metrics"
@@ -13,9 +14,10 @@ import (
 )
 
 const (
-	// timeMax bounds a script. Other commands wait meanwhile, and one that runs for twice as long is
-	// abandoned.
-	timeMax = quorate.TxTimeMax / 2
+	// callShare is the part of the time limit of its call that a script may take: it is ended well before the call
+	// would be abandoned. timeMax is the result by default. Other commands wait meanwhile.
+	callShare = 2
+	timeMax   = quorate.TxTimeMax / callShare
 	// stepTimeMax is the most that counts for one step. One takes longer if the process is not
 	// scheduled, and that must not end a script.
 	stepTimeMax = 10 * time.Millisecond
@@ -36,6 +38,8 @@ type run struct {
 	start time.Time
 	// checked is the time of the last check since start, and used the time that counts.
 	checked, used time.Duration
+	// limit bounds used.
+	limit time.Duration
 	// heap is the size of the heap at the start, and measured when it was measured last.
 	heap     uint64
 	measured time.Duration
@@ -43,6 +47,7 @@ type run struct {
 	// because of others, and a script that cannot be the cause must not end for that.
 	allocated int
 	random    random48
+	json      jsonOptions
 	// resp3 is true after redis.setresp(3).
 	resp3 bool
 	// place is where the last error of error or redis.call was raised, such as "user_script:1:".
@@ -56,8 +61,11 @@ type run struct {
 	err error
 }
 
-func newRun(call Call, log *slog.Logger) *run {
-	return &run{Context: context.Background(), call: call, log: log, start: time.Now(), heap: heapBytes(), random: newRandom48(rand.Int32())}
+func newRun(call Call, log *slog.Logger, limit time.Duration) *run {
+	return &run{
+		Context: context.Background(), call: call, log: log, start: time.Now(), limit: limit, heap: heapBytes(),
+		random: newRandom48(rand.Int32()), json: newJSONOptions(),
+	}
 }
 
 // runOf returns the run of an interpreter.
@@ -90,8 +98,8 @@ func (r *run) check() {
 	now := time.Since(r.start)
 	r.used += min(now-r.checked, stepTimeMax)
 	r.checked = now
-	if r.used > timeMax {
-		r.err = ErrTime
+	if r.used > r.limit {
+		r.err = fmt.Errorf("%w %v, which is half of --call-timeout", ErrTime, r.limit)
 		return
 	}
 	if r.allocated < memoryMax || now-r.measured < memoryInterval {

@@ -3,6 +3,7 @@ package lua
 import (
 	"slices"
 	"strconv"
+	"strings"
 
 	lua "github.com/yuin/gopher-lua"
 	"github.com/yuin/gopher-lua/ast"
@@ -131,6 +132,24 @@ func hasManyValues(e ast.Expr) bool {
 // identityCall returns one call that has the values of a list of expressions.
 func identityCall(list ...ast.Expr) []ast.Expr {
 	return []ast.Expr{callWith(identityName, list[0], list)}
+}
+
+// hiddenGoto stands for goto while a script is parsed. The parser reserves that word, and Lua 5.1 does not.
+const hiddenGoto = "goto_Hq7v"
+
+func hideGoto(text string) string    { return strings.ReplaceAll(text, "goto", hiddenGoto) }
+func restoreGoto(text string) string { return strings.ReplaceAll(text, hiddenGoto, "goto") }
+
+// length is the operator #. That of the interpreter calls __len of a table, as Lua does since 5.2.
+func length(l *lua.LState) int {
+	switch v := l.Get(1).(type) {
+	case lua.LString:
+		return push(l, lua.LNumber(len(v)))
+	case *lua.LTable:
+		return push(l, lua.LNumber(v.Len()))
+	}
+	raise(l, "attempt to get length of a %s value", l.Get(1).Type())
+	return 0
 }
 
 func identity(l *lua.LState) int { return l.GetTop() }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/batch"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/retry"
@@ -14,8 +15,8 @@ import (
 )
 
 const (
-	// defaultTimeout bounds a call whose context has no deadline.
-	defaultTimeout = 5 * time.Second
+	// defaultTimeout bounds a request to other members whose context has no deadline.
+	defaultTimeout = engine.ReplyWaitMin
 	// callTimeMax bounds how long a call is retried. Replies are cached for an hour, and nothing
 	// may be sent again after that.
 	callTimeMax = 30 * time.Minute
@@ -74,7 +75,7 @@ func (r *Replica) admit(ctx context.Context, calls []quorate.Call) (all, valid [
 func (r *Replica) withDeadline(ctx context.Context) (context.Context, func()) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
-		return r.deadlines.Within(ctx, defaultTimeout)
+		return r.deadlines.Within(ctx, engine.ReplyWait(r.config.CallTimeout))
 	}
 	if time.Until(deadline) > callTimeMax {
 		return context.WithTimeout(ctx, callTimeMax)

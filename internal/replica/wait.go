@@ -51,7 +51,7 @@ func (r *Replica) waitWithRetry(ctx context.Context, call quorate.Call) []quorat
 	began, wait := time.Now(), *internal.Raw(&call).Wait
 	timeout := callTimeMax
 	if _, ok := ctx.Deadline(); !ok {
-		timeout = wait.Max + defaultTimeout
+		timeout = wait.Max + engine.ReplyWait(r.config.CallTimeout)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -52,7 +52,7 @@ func (m *Machine) RunTransaction(view *storage.View, clock logtime.Time, actor A
 	at := ContextOf(view, 0)
 	at.Revision++
 	at.Optimistic = true
-	at.Log = m.log
+	at.Log, at.TimeMax = m.log, m.timeout
 	user, err := actor.authorize(&at, m.usersOf(view))
 	if err != nil {
 		return nil, err

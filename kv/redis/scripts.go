@@ -66,7 +66,7 @@ func (e Eval) Apply(tx *quorate.Tx) (quorate.Value, error) {
 	}
 	readOnly = readOnly || !script.Writes
 	_, at := internal.StateOf(tx)
-	result, err := script.WithLog(at.Log).Run(e.Keys, e.Args, func(args [][]byte) respapi.Value { return callInScript(tx, args, readOnly) })
+	result, err := script.On(at.Log, at.TimeMax).Run(e.Keys, e.Args, func(args [][]byte) respapi.Value { return callInScript(tx, args, readOnly) })
 	switch {
 	case errors.Is(err, lua.ErrTime):
 		err = quorate.Errorf(quorate.CodeTooSlow, "%v", err)
@@ -100,7 +100,7 @@ func callInScript(tx *quorate.Tx, args [][]byte, readOnly bool) respapi.Value {
 	}
 	cmd, ok := inScripts()[name]
 	if !ok {
-		return respapi.ErrorReply(newError("Unknown Redis command called from script"))
+		return respapi.ErrorReply(respapi.NotInScripts(name))
 	}
 	if !validArity(cmd, len(args)) {
 		return respapi.ErrorReply(newError("Wrong number of args calling Redis command from script"))

@@ -139,6 +139,19 @@ func TestEval_FailureUndoesAllWrites(t *testing.T) {
 	}
 }
 
+func TestEval_NamesUnsupportedCommands(t *testing.T) {
+	o := newOurs(t)
+	for name, want := range map[string]string{
+		"pfadd": "PFADD called from script: hyperloglogs are not supported",
+		"sort":  "SORT is not supported",
+		"info":  "not allowed from script: INFO is about the connection or the server",
+	} {
+		if got := shown(o.do("EVAL", "return redis.call(ARGV[1], 'a')", "0", name)); !strings.Contains(got, want) {
+			t.Errorf("%s in a script: got %s, want %s", name, got, want)
+		}
+	}
+}
+
 func TestEvalSHA(t *testing.T) {
 	on := newOurs(t)
 	unique := fmt.Sprintf("return %d", rand.Int32())
