@@ -105,7 +105,7 @@ func TestService_Check(t *testing.T) {
 		{leftFirst, quorate.CodeInvalid, "argument key is missing: PLUS takes key (string), by (integer, optional)"},
 		{sample.Wire("PLUS", "k", "2", "3"), quorate.CodeInvalid, "PLUS takes key (string), by (integer, optional)"},
 		{sample.Wire("PLUS", "k", "two"), quorate.CodeInvalid, `argument by is "two", not an integer`},
-		{sample.Wire("SUM", "\x01"), quorate.CodeInvalid, `argument of cannot be read: it ends too early`},
+		{sample.Wire("SUM", "\x01"), quorate.CodeInvalid, `argument of cannot be read: it is truncated`},
 		{sample.Wire("SUM", "\x01\x02\x02"), quorate.CodeInvalid, `argument of cannot be read: it has fields that only a newer release knows`},
 		{with(sample.Wire("PLUS", "k"), strings.Repeat("i", quorate.CallIDBytesMax+1)), quorate.CodeInvalid, "a call id of 97 bytes is over the limit of 96"},
 		{sample.Wire("PLUS", strings.Repeat("k", quorate.ArgsBytesMax), "1"),

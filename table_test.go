@@ -98,7 +98,7 @@ func TestCounters_Range(t *testing.T) {
 func TestCounters_Damaged(t *testing.T) {
 	counters := quorate.NewCounters[string]("hits")
 	for value, what := range map[string]string{
-		"": "it ends too early", "\x02\x02": "its form is 2", "\x01\xff": "it ends too early",
+		"": "it is truncated", "\x02\x02": "its form is 2", "\x01\xff": "it is truncated",
 		"\x01" + strings.Repeat("\xff", 10) + "\x01": "a number is out of range",
 	} {
 		tx := sample.OnState(inmem.State{"hits\x00k": {Value: value}})

@@ -282,10 +282,10 @@ func mustWriteAsNewer[Older any](t *rapid.T, before, change sample.FullRow) {
 
 func TestTable_Put_RefusesToReplaceADamagedRow(t *testing.T) {
 	for value, want := range map[string]string{
-		"":                     "it ends too early",
+		"":                     "it is truncated",
 		"\x02":                 "its form is 2",
-		"\x01\x05\x03ev":       "it ends too early",
-		"\x01\x00\x00\x02\x00": "it ends too early",
+		"\x01\x05\x03ev":       "it is truncated",
+		"\x01\x00\x00\x02\x00": "it is truncated",
 	} {
 		state := inmem.State{"accounts\x00k": {Value: value}}
 		put := func() bool { accountsV1.Put(sample.OnState(state), "k", sample.OldAccount); return true }

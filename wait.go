@@ -45,7 +45,7 @@ func Wait(d time.Duration) Option {
 // checkWait refuses a wait over the limit.
 func checkWait(call *Call) error {
 	if wait := call.raw.Wait; wait != nil && wait.Max > WaitMax {
-		return Errorf(CodeInvalid, "a wait of %v is over the limit of %v: call again when it has run out", wait.Max, WaitMax)
+		return Errorf(CodeInvalid, "a wait of %v is over the limit of %v: use a shorter wait and call again when it ends", wait.Max, WaitMax)
 	}
 	return nil
 }

@@ -146,12 +146,12 @@ func (u *Users) setUser(ctx context.Context, name string, typed []string) error 
 	}
 	return u.change(ctx, func(state engine.State, users *acl.List) (string, error) {
 		if users.Named(name) == nil && len(users.Names()) >= acl.UsersMax {
-			return "", quorate.Errorf(quorate.CodeTooLarge, "there are %d users, which is the limit", acl.UsersMax)
+			return "", quorate.Errorf(quorate.CodeTooLarge, "the limit of %d users is reached: delete a user first", acl.UsersMax)
 		}
 		current := cmp.Or(users.Named(name), &acl.User{Name: name})
 		if !slices.Equal(current.Hashes, before.Hashes) && !slices.Equal(trial.Hashes, before.Hashes) {
 			// A password could get two hashes, and survive the removal of one.
-			return "", quorate.Errorf(quorate.CodeOverloaded, "another command has changed the passwords of %s meanwhile; try again", name)
+			return "", quorate.Errorf(quorate.CodeOverloaded, "another command has changed the passwords of %s concurrently; try again", name)
 		}
 		user, err := current.With(rules)
 		if err != nil {

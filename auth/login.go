@@ -75,7 +75,7 @@ func (u *Users) Login(ctx context.Context, address, name, password string) (Sess
 		refreshing, cancel := context.WithTimeout(ctx, refreshTimeout)
 		defer cancel()
 		if u.Refresh(refreshing) != nil {
-			err = quorate.Errorf(quorate.CodeUnavailable, "this node does not know the user or password, and cannot ask a leader")
+			err = quorate.Errorf(quorate.CodeUnavailable, "this node does not recognize the user or password, and cannot reach a leader to check them")
 		} else if newer := u.list(); newer != users {
 			login, err = u.find(ctx, newer, address, name, password)
 		}

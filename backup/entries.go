@@ -54,7 +54,7 @@ func Entries(ctx context.Context, store Store, service string, since Point) iter
 		}
 		histories := filter(c.histories, func(h *history) bool { return strings.HasPrefix(h.cluster, since.History) })
 		if len(histories) == 0 && since.History != "" {
-			yield(Entry{}, fmt.Errorf("there is no log of a cluster %.64q; these have one:%s", since.History, describeAll(c.histories)))
+			yield(Entry{}, fmt.Errorf("there is no log of a cluster %.64q; clusters with a log:%s", since.History, describeAll(c.histories)))
 		}
 		for _, h := range histories {
 			if !h.yieldEntries(ctx, store, since, yield) {

@@ -45,7 +45,7 @@ var (
 	ErrNoBackups = errors.New("there are no regular backups")
 	// ErrAmbiguous is wrapped by the error of OpenAt for a point that several histories have. The error lists them,
 	// and Point.History chooses one.
-	ErrAmbiguous = errors.New("more than one cluster fits")
+	ErrAmbiguous = errors.New("more than one cluster matches")
 )
 
 // choose returns the history of a point.
@@ -58,7 +58,7 @@ func (c *catalog) choose(at Point) (*history, error) {
 	case at.History != "":
 		found = filter(established, func(h *history) bool { return strings.HasPrefix(h.cluster, at.History) })
 		if len(found) == 0 {
-			return nil, fmt.Errorf("there is no backup of a cluster %.64q; these have some:%s", at.History, describeAll(established))
+			return nil, fmt.Errorf("there is no backup of a cluster %.64q; clusters with backups:%s", at.History, describeAll(established))
 		}
 	case at.Index > 0:
 		found = withEntry(established, at.Index)
@@ -69,7 +69,7 @@ func (c *catalog) choose(at Point) (*history, error) {
 	}
 	switch len(found) {
 	case 0:
-		return nil, fmt.Errorf("there is no backup from before %s; these clusters have some:%s", at, describeAll(established))
+		return nil, fmt.Errorf("there is no backup from before %s; clusters with backups:%s", at, describeAll(established))
 	case 1:
 		return found[0], nil
 	}

@@ -45,7 +45,7 @@ func (r *reporter) update(change func(*node.BackupStatus)) {
 // report notes how a task went, and logs an error.
 func (r *reporter) report(t task, err error) {
 	if err != nil {
-		r.log.Error(taskNames[t]+" failed and is tried again", "error", err)
+		r.log.Error(taskNames[t]+" failed; retrying", "error", err)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -63,12 +63,12 @@ func (r *reporter) reportStanding(now *refusal) {
 	r.mu.Unlock()
 	switch {
 	case now == nil && before != nil:
-		r.log.Info("this cluster has taken over the location of the backups")
+		r.log.Info("this cluster has taken over the backup location")
 	case now == nil, before != nil && before.text == now.text:
 	case now.passing:
 		r.log.Warn(now.text)
 	default:
-		r.log.Error("the location of the backups refuses this cluster", "error", now.text)
+		r.log.Error("the backup location refuses this cluster", "error", now.text)
 	}
 }
 

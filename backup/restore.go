@@ -163,7 +163,7 @@ func (h *history) backupBefore(at Point) (storedBackup, bool) {
 
 // missing returns the error for a gap from the end of the log up to an entry.
 func (p *restorePlan) missing(last uint64) error {
-	return fmt.Errorf("the log entries %d to %d are missing: the newest state before them is that of --until %[1]d%[3]s", p.log.last+1, last, p.option)
+	return fmt.Errorf("the log entries %d to %d are missing: to restore up to the gap, use --until %[1]d%[3]s", p.log.last+1, last, p.option)
 }
 
 // writeLog writes the entries between the backup and the point.
@@ -184,7 +184,7 @@ func (p *restorePlan) writeLog(ctx context.Context, store Store, to io.Writer) e
 			return writeErr == nil && e.Index+1 != p.at.Index // the next entry may be damaged
 		})
 		if isDamage(err) {
-			return fmt.Errorf("%w; the newest state before it is that of --until %d%s", err, log.last+1, p.option)
+			return fmt.Errorf("%w; to restore the state before it, use --until %d%s", err, log.last+1, p.option)
 		}
 		if err != nil || !more {
 			return errors.Join(err, writeErr)

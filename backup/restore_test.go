@@ -109,7 +109,7 @@ func TestOpenAt(t *testing.T) {
 		s.expectVersion(backup.Point{Index: third.Index + 1}, 3)
 		s.expectVersion(quiet, 3)
 		s.expectVersion(backup.Point{}, 3)
-		s.expectError(backup.Point{Index: third.Index + 3}, fmt.Sprintf("entries %d to %d are missing: the newest state before them is that of --until %[1]d", third.Index+1, third.Index+2))
+		s.expectError(backup.Point{Index: third.Index + 3}, fmt.Sprintf("entries %d to %d are missing: to restore up to the gap, use --until %[1]d", third.Index+1, third.Index+2))
 		s.expectError(backup.Point{Time: s.now().Add(time.Hour)}, fmt.Sprintf("the log ends with entry %d", third.Index))
 		s.expectError(backup.Point{Index: 1}, "no backup from before 1")
 		s.expectError(backup.Point{Time: s.now().AddDate(-1, 0, 0)}, "no backup from before")
@@ -144,7 +144,7 @@ func TestOpenAt_Gap(t *testing.T) {
 		s.bucket.replace(segments[len(segments)-1], nil)
 
 		for _, at := range []backup.Point{inGap, last} {
-			s.expectError(at, fmt.Sprintf("entries %d to %[1]d are missing: the newest state before them is that of --until %[1]d", lost.Index))
+			s.expectError(at, fmt.Sprintf("entries %d to %[1]d are missing: to restore up to the gap, use --until %[1]d", lost.Index))
 		}
 		s.expectVersion(lost, 1)
 		s.expectVersion(backup.Point{}, 4)

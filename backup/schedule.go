@@ -115,7 +115,7 @@ func (s *Scheduler) Run(ctx context.Context, n *node.Node) {
 	case <-done:
 	case <-time.After(stopWithin + tick):
 		// A hung file system ignores contexts, and must not keep the node from stopping.
-		s.log.Error("the location of the backups does not answer; stopping without the rest of the log")
+		s.log.Error("the backup location does not respond; stopping without archiving the rest of the log")
 	}
 }
 

@@ -76,7 +76,7 @@ func checkPorts(all []ports.Port) error {
 		}
 		for _, earlier := range all[:i] {
 			if samePort(earlier.Addr, port.Addr) {
-				return usage("--%s %s and --%s %s are the same port: each needs its own", earlier.Name, earlier.Addr, port.Name, port.Addr)
+				return usage("--%s %s and --%s %s are the same port: use a different port for each", earlier.Name, earlier.Addr, port.Name, port.Addr)
 			}
 		}
 	}

@@ -174,7 +174,7 @@ func (r *clientFlags) requestBackup(ctx context.Context, m node.Member) (io.Read
 	client := http.Client{Transport: &http.Transport{TLSClientConfig: r.tls, TLSHandshakeTimeout: r.timeout, ResponseHeaderTimeout: r.timeout, DisableKeepAlives: true}}
 	response, err := client.Do(request)
 	if err != nil {
-		return nil, unavailable(false, "%s does not send a backup: %v", m.Name, err)
+		return nil, unavailable(false, "%s did not send a backup: %v", m.Name, err)
 	}
 	if response.StatusCode == http.StatusOK {
 		return response.Body, nil
@@ -185,7 +185,7 @@ func (r *clientFlags) requestBackup(ctx context.Context, m node.Member) (io.Read
 	if response.StatusCode == http.StatusForbidden {
 		return nil, failed("%s", answer.Error)
 	}
-	return nil, unavailable(false, "%s does not send a backup: %s", m.Name, answer.Error)
+	return nil, unavailable(false, "%s did not send a backup: %s", m.Name, answer.Error)
 }
 
 // removeTemporary removes a temporary directory, if it can.

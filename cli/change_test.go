@@ -54,7 +54,7 @@ func TestMembers_Remove_SaysTheOutcome(t *testing.T) {
 
 func TestMembers_Remove_DoesNotGuessTheMember(t *testing.T) {
 	for status, want := range map[string]string{
-		members(leader, voter, third, strings.Replace(standby, "n4", "n3", 1)):  "name one of the ids 3, 4",
+		members(leader, voter, third, strings.Replace(standby, "n4", "n3", 1)):  "use one of the ids 3, 4",
 		`{"id":"1","commit_index":8,"last_index":9,"members":[` + leader + `]}`: `"unknown"`,
 	} {
 		inBubble(t, func(t *testing.T) {

@@ -100,11 +100,11 @@ func readMapping(name string) ([]*yaml.Node, error) {
 	if top := document.Content[0]; top.Kind == yaml.MappingNode || top.Tag == "!!null" {
 		return top.Content, nil
 	}
-	return nil, errors.New("the file must have lines of the form key: value")
+	return nil, errors.New("the file must contain lines of the form key: value")
 }
 
 // backslashAdvice is for a path of Windows in double quotes.
-const backslashAdvice = "within double quotes, YAML takes a backslash for an escape: use single quotes, or none"
+const backslashAdvice = "within double quotes, YAML treats a backslash as an escape: use single quotes, or none"
 
 // syntaxError returns an error of the parser with its usual cause.
 func syntaxError(err error, content []byte) error {

@@ -111,7 +111,7 @@ func handshakeFailure(addr string, config *tls.Config, err error) probe {
 	untrusted, isCertificate := errors.AsType[*tls.CertificateVerificationError](err)
 	switch {
 	case isCertificate && config.RootCAs == nil:
-		return probe{notANode, addr + " has another secret than --secret-file; if it has a certificate from your own PKI, add --tls-ca"}
+		return probe{notANode, addr + " uses a different secret from the one in --secret-file; if it has a certificate from your own PKI, add --tls-ca"}
 	case isCertificate:
 		return probe{notANode, fmt.Sprintf("--tls-ca does not cover the certificate of %s: %v", addr, untrusted.Err)}
 	case strings.Contains(err.Error(), "tls: "): // most errors of crypto/tls have no type, and alerts an unexported one

@@ -141,7 +141,7 @@ func (s *positiveDuration) Type() string { return "duration" }
 func parsePositiveDuration(text string) (time.Duration, error) {
 	d, err := notation.Duration(text)
 	if err != nil || d <= 0 {
-		return 0, errors.New("must be a duration over 0 such as 500ms")
+		return 0, errors.New("must be a positive duration such as 500ms")
 	}
 	return d, nil
 }

@@ -136,9 +136,9 @@ func checkVariable(t *testing.T, command string, f *pflag.Flag) {
 func TestEnvironment_InvalidValue(t *testing.T) {
 	for _, c := range []struct{ command, flag, value, want string }{
 		{"get", "timeout", "soon", `environment variable QUORATE_TIMEOUT is "soon": must be a duration such as 500ms or 5s`},
-		{"get", "stale", "-1s", `environment variable QUORATE_STALE is "-1s": must be a duration over 0 such as 500ms`},
+		{"get", "stale", "-1s", `environment variable QUORATE_STALE is "-1s": must be a positive duration such as 500ms`},
 		{"get", "output", "xml", `environment variable QUORATE_OUTPUT is "xml": must be one of table, json, raw`},
-		{"serve", "snapshot-entries", "many", `environment variable QUORATE_SNAPSHOT_ENTRIES is "many": must be an integer from 0`},
+		{"serve", "snapshot-entries", "many", `environment variable QUORATE_SNAPSHOT_ENTRIES is "many": must be a non-negative integer`},
 	} {
 		t.Run(c.flag, func(t *testing.T) {
 			t.Setenv(newProgram(kv.Service, "quorate", nil, nil, nil).variable(c.flag), c.value)

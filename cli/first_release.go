@@ -307,7 +307,7 @@ func checkVariableOf(name, text string) (set bool, err error) {
 	case "limit":
 		n, err := strconv.ParseUint(text, 10, 63)
 		if err != nil {
-			return false, errors.New("must be an integer from 0")
+			return false, errors.New("must be a non-negative integer")
 		}
 		return n > 0, nil
 	}

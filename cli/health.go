@@ -86,5 +86,5 @@ func askReady(ctx context.Context, addr string, local bool) error {
 	case answer.Error != "":
 		return failed("%s", answer.Error)
 	}
-	return failed("%s is no node: it answers /readyz with %s", addr, response.Status)
+	return failed("%s is not a node: it answers /readyz with %s", addr, response.Status)
 }

@@ -90,7 +90,7 @@ func (p *program) runLock(ctx context.Context, f *lockFlags, name string, comman
 		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), f.nodes.timeout)
 		defer cancel()
 		if err := session.Close(closing); err != nil {
-			fmt.Fprintf(p.log, "the lock could not be released, and expires by itself: %v\n", err)
+			fmt.Fprintf(p.log, "the lock could not be released and will expire: %v\n", err)
 		}
 	}()
 	hold, err := f.acquire(ctx, session, name)

@@ -131,7 +131,7 @@ func (l *nodeLog) write(line []byte) {
 
 func (l *nodeLog) reportDropped() {
 	if dropped := l.dropped.Swap(0); dropped > 0 {
-		l.direct.Error("lines of the log were dropped, because it could not be written", "count", dropped)
+		l.direct.Error("log lines dropped because the log could not be written", "count", dropped)
 	}
 }
 
@@ -149,7 +149,7 @@ func (l *nodeLog) reopenFile() {
 	}
 	file, err := platform.OpenLog(l.path)
 	if err != nil {
-		l.Error("the log file cannot be opened again; the old one stays in use", "error", err)
+		l.Error("cannot reopen the log file; still writing to the old file", "error", err)
 		return
 	}
 	l.closeFile()

@@ -177,7 +177,7 @@ func checkUnique(status node.Status, text string) error {
 		}
 	}
 	if len(ids) > 1 {
-		return failed("%.100q stands for several members: name one of the ids %s", text, strings.Join(ids, ", "))
+		return failed("%.100q matches several members: use one of the ids %s", text, strings.Join(ids, ", "))
 	}
 	return nil
 }

@@ -184,7 +184,7 @@ func (s *serverFlags) run(ctx context.Context) (err error) {
 	defer stopDebug()
 	machine := memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)
 	if _, err := memlimit.Set(memlimit.WithRatio(heapShare), memlimit.WithProvider(machine)); err != nil {
-		s.config.Log.Debug("the size of the memory is not known", slog.Any("error", err))
+		s.config.Log.Debug("cannot determine the memory size", slog.Any("error", err))
 	}
 	ended := make(chan error)
 	go func() { ended <- srv.Run(ctx) }()

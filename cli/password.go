@@ -92,7 +92,7 @@ const wrongPassword = " refuses the password in --password-file"
 func passwordHint(password string) string {
 	switch {
 	case strings.ContainsAny(password, "\r\n"):
-		return "; the file has several lines, which all count"
+		return "; the file has several lines, and all are part of the password"
 	case password != strings.TrimSpace(password):
 		return "; it begins or ends with a space, which counts: in cmd, echo keeps the space before >"
 	}

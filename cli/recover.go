@@ -69,9 +69,9 @@ continues from its own log, regardless of what other members have.`,
 			case !yes:
 				_, err = fmt.Fprintf(p.out, "\nNothing was changed. If the lost members cannot come back:\n\n  %s recover%s --yes\n", p.typed(), again)
 			case dir != "":
-				_, err = fmt.Fprintln(p.out, "\nStart the node now: it goes on as a new cluster.")
+				_, err = fmt.Fprintln(p.out, "\nStart the node now: it will continue as a new cluster.")
 			default:
-				_, err = fmt.Fprintf(p.out, "\nThe cluster goes on, and %s leads.\n", escape(found.Newest))
+				_, err = fmt.Fprintf(p.out, "\nThe cluster is recovered, and %s leads.\n", escape(found.Newest))
 			}
 			return printed(err)
 		},
@@ -143,7 +143,7 @@ func (r *clientFlags) recover(ctx context.Context, confirmed bool, lost []string
 			return found, nil
 		}
 		if !pause(ctx, end) {
-			return found, unavailable(true, "the recovery has begun, and goes on by itself, but there is no leader yet: see the logs of the nodes that are left")
+			return found, unavailable(true, "the recovery has begun and continues automatically, but there is no leader yet: see the logs of the surviving nodes")
 		}
 	}
 	return found, nil
@@ -163,9 +163,9 @@ func printRecovery(w io.Writer, found node.Recovery, offline bool) error {
 	if err := table.Flush(); err != nil {
 		return err
 	}
-	why := "has the newest log that is left."
+	why := "has the newest surviving log."
 	if offline {
-		why = "goes on from its own log, whatever others have."
+		why = "continues from its own log, regardless of other members."
 	}
 	_, err := fmt.Fprintf(w, "\n%s %s\n%s\n", escape(found.Newest), why, describeLoss(found))
 	return err
@@ -174,11 +174,11 @@ func printRecovery(w io.Writer, found node.Recovery, offline bool) error {
 // describeLoss says which acknowledged writes are lost, as far as the members that are left can know. They
 // cannot tell whether the others stopped or were cut off, so a number never appears without its condition.
 func describeLoss(found node.Recovery) string {
-	const wentOn = "If they went on without it, all their later writes are lost, however many."
+	const wentOn = "If they continued without it, all their later writes are lost, however many."
 	complete := notation.FormatTime(found.Complete.Truncate(time.Millisecond))
 	switch {
 	case found.Complete.IsZero():
-		return "How many writes are lost is not known."
+		return "The number of lost writes is unknown."
 	case found.Led:
 		return fmt.Sprintf(`It was the leader, and has every write that was acknowledged before
 %s.
@@ -192,5 +192,5 @@ If the lost members stopped then, 0 to about %d acknowledged writes are lost.
 	}
 	return fmt.Sprintf(`It has every write that was acknowledged before
 %s. Later ones are lost if only lost members had them.
-How many these are cannot be known after a restart.`, complete)
+Their number cannot be determined after a restart.`, complete)
 }

@@ -16,7 +16,7 @@ func TestDescribeLoss(t *testing.T) {
 	}{
 		{node.Recovery{Complete: complete, Led: true}, "If the lost members stopped then, 0 acknowledged writes are lost"},
 		{node.Recovery{Complete: complete, Contact: complete.Add(11 * time.Millisecond), AtRisk: 141}, "If the lost members stopped then, 0 to about 141 acknowledged writes are lost"},
-		{node.Recovery{Complete: complete}, "cannot be known after a restart"},
+		{node.Recovery{Complete: complete}, "cannot be determined after a restart"},
 		{node.Recovery{}, "not known"},
 	} {
 		got := describeLoss(tt.found)

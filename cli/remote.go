@@ -81,7 +81,7 @@ func (r *clientFlags) check() (err error) {
 		}
 	}
 	if r.timeout <= 0 {
-		return usage("--timeout is %v: must be over 0", r.timeout)
+		return usage("--timeout is %v: must be positive", r.timeout)
 	}
 	if wait := time.Duration(r.waitFor); wait > quorate.WaitMax {
 		return usage("--wait is %v: must be at most %v", wait, quorate.WaitMax)

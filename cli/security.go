@@ -83,7 +83,7 @@ func (f *securityFlags) reloadPassword(srv *server.Server, log *slog.Logger) {
 	}
 	password, err := readPassword("resp-password-file", f.passwordFile)
 	if err != nil {
-		log.Error("the changed file cannot be used; its old contents stay in use", "file", f.passwordFile, "error", err)
+		log.Error("cannot reload the changed file; its old contents stay in use", "file", f.passwordFile, "error", err)
 		return
 	}
 	srv.ReplacePassword(password)

@@ -155,7 +155,7 @@ func printReasons(w io.Writer, s node.Status) error {
 		}
 	}
 	if s.IfLostForGood != "" {
-		reasons.WriteString("\nStart them again. If they are lost for good: " + s.IfLostForGood + "\n")
+		reasons.WriteString("\nStart them again. If they are permanently lost: " + s.IfLostForGood + "\n")
 	}
 	_, err := io.WriteString(w, reasons.String())
 	return err

@@ -27,7 +27,7 @@ func notifySystemd(process context.Context, n *node.Node, log *slog.Logger) {
 		return
 	}
 	if err := notify(socket, "READY=1"); err != nil {
-		log.Error("systemd cannot be told that the node has started", "error", err)
+		log.Error("cannot notify systemd that the node has started", "error", err)
 	}
 	ticker := time.NewTicker(notifyInterval)
 	defer ticker.Stop()

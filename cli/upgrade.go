@@ -83,7 +83,7 @@ func finishUpgrade(ctx context.Context, nodes *clientFlags) (node.Status, error)
 	}
 	if _, f := nodes.change(ctx, end, "FINISH-UPGRADE"); f != nil {
 		if f.mayHaveBeenApplied() {
-			f.Message += "; the level may have been raised: run the command again before any node goes back"
+			f.Message += "; the level may have been raised: run the command again before rolling back any node"
 		}
 		return status, f
 	}

@@ -41,7 +41,7 @@ const (
 )
 
 // errLeft ends the calls at a node from which the client has moved.
-var errLeft = errors.New("another node serves better")
+var errLeft = errors.New("another node is healthier")
 
 // check is the comparison of one node with its rivals. It has a goroutine.
 type check struct {

@@ -37,7 +37,7 @@ type ailing struct {
 type leftCounter struct{ atomic.Int64 }
 
 func (c *leftCounter) Write(line []byte) (int, error) {
-	c.Add(int64(bytes.Count(line, []byte("another node serves better"))))
+	c.Add(int64(bytes.Count(line, []byte("another node is healthier"))))
 	return len(line), nil
 }
 

@@ -58,7 +58,7 @@ type conn struct {
 
 var (
 	errFull       = errors.New("too many calls are in flight on the connection")
-	errUnexpected = errors.New("an answer without a call")
+	errUnexpected = errors.New("received a reply with no pending call")
 )
 
 func newConn(n *node, c *Client, wire *greeted) *conn {

@@ -213,7 +213,7 @@ func readStale(address *url.URL, op *quorate.Operation) (time.Duration, error) {
 	age, ok := parseDuration(text)
 	if !ok || age <= 0 || age > staleMax {
 		return 0, quorate.Errorf(quorate.CodeInvalid,
-			"parameter stale is %.40q, not a duration over 0 and up to %v such as 500ms", text, staleMax)
+			"parameter stale is %.40q, not a positive duration of up to %v such as 500ms", text, staleMax)
 	}
 	return age, nil
 }

@@ -28,7 +28,7 @@ func (s slots) acquire(ctx context.Context, timeout time.Duration) error {
 	case s <- struct{}{}:
 		return nil
 	case <-ctx.Done():
-		return quorate.Errorf(quorate.CodeOverloaded, "the node runs only %d such requests at a time, and none has ended: retry later", cap(s))
+		return quorate.Errorf(quorate.CodeOverloaded, "the node runs only %d such requests at a time, and all slots are busy: retry later", cap(s))
 	}
 }
 

@@ -68,7 +68,7 @@ func describeOperation(op *quorate.Operation, id string, schemas *args.Component
 	arguments := schemas.Arguments(op.Name(), signature)
 	fields := object{
 		"value", schemas.Result(signature),
-		"revision", object{"type", "integer", "format", "int64", "description", "The number of the command, or of the last one that the query saw."},
+		"revision", object{"type", "integer", "format", "int64", "description", "The revision of the command, or of the last command that the query saw."},
 	}
 	kind, parameter := "commands", "IdempotencyKey"
 	if !op.Writes() {
@@ -102,12 +102,12 @@ func parameters() object {
 		"IdempotencyKey", text(idHeader, "header", "Requests with the same key take effect once, and all get the first answer.",
 			"minLength", 1, "maxLength", quorate.CallIDBytesMax),
 		"Timeout", text(timeoutHeader, "header",
-			fmt.Sprintf("How long the node tries: a duration from %v to %v, such as 500ms (default: %v).", timeoutMin, timeoutMax, timeoutDefault)),
+			fmt.Sprintf("Time limit for the call: a duration from %v to %v, such as 500ms (default: %v).", timeoutMin, timeoutMax, timeoutDefault)),
 		"Wait", text(waitHeader, "header",
 			fmt.Sprintf("How long the call waits while its operation is blocked: a duration of up to %v, such as 30s. The timeout is added to it.", quorate.WaitMax)),
 		"Traceparent", text("Traceparent", "header", "A W3C trace context. The log of a slow call has its trace id."),
 		"Stale", text("stale", "query",
-			fmt.Sprintf("The state may be this old: a duration of up to %v, such as 500ms. Without it the query is linearizable.", staleMax)),
+			fmt.Sprintf("Maximum staleness of the state: a duration of up to %v, such as 500ms. Without it the query is linearizable.", staleMax)),
 	}
 }
 
@@ -149,7 +149,7 @@ func errorSchema() object {
 			"code", text("A code of Quorate, such as conflict, or of the service."),
 			"field", text("The invalid field of the body, such as then[0].inc.key."),
 			"outcome", append(text("Whether the command may have taken effect."), "enum", []string{internal.Outcome(false), internal.Outcome(true)}),
-			"value", object{"description", "What the operation adds, such as the current value for the code conflict."},
+			"value", object{"description", "Details from the operation, such as the current value for the code conflict."},
 		},
 		"required", []string{"error", "code"},
 	}

@@ -147,6 +147,6 @@ func (s *Server) refuseOverflow(w http.ResponseWriter, r *http.Request) (refused
 	if isProbe(r) {
 		return false
 	}
-	sendFailureTo(w, r, s.failed(nil, quorate.Errorf(quorate.CodeOverloaded, "too many connections are open, most of them from your address or another one that took more than its share")))
+	sendFailureTo(w, r, s.failed(nil, quorate.Errorf(quorate.CodeOverloaded, "too many connections are open, most of them from your address or from another address that exceeds its share")))
 	return true
 }

@@ -53,7 +53,7 @@ func (s *Server) readRows(r *http.Request, memory *share.Account) (page rowPage,
 	}
 	from, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil {
-		return page, quorate.Errorf(quorate.CodeInvalid, "parameter from is %.40q, not the next of a page", text)
+		return page, quorate.Errorf(quorate.CodeInvalid, "parameter from is %.40q, not the value of next from a previous page", text)
 	}
 	ctx, cancel := context.WithTimeout(stats.WithSource(r.Context(), stats.Source{API: stats.HTTP}), timeoutDefault)
 	defer cancel()

@@ -15,7 +15,7 @@ var (
 	ErrReplyLost = &quorate.Error{Code: quorate.CodeOverloaded, OutcomeUnknown: true, Message: "the reply was lost: " + noMemory}
 )
 
-const noMemory = "your address has its share of the memory for calls and replies: read the replies, or ask for less at once"
+const noMemory = "per-client memory limit exceeded: read pending replies, or request less at a time"
 
 // HoldReply takes the memory of a reply from that of its call. It returns false if there is too
 // little.

@@ -48,8 +48,8 @@ func (d Delete) Apply(tx *quorate.Tx) (bool, error) {
 
 // List returns the next entries with a prefix, in the order of their keys.
 type List struct {
-	Prefix string `doc:"only keys that begin with this" default:""`
-	After  string `doc:"next of the page before" default:""`
+	Prefix string `doc:"only keys with this prefix" default:""`
+	After  string `doc:"the value of next from the previous page" default:""`
 }
 
 // Page is the result of List. If More is true, the next page begins after Next.

@@ -54,8 +54,8 @@ type Acquire struct {
 	Name    string `doc:"name of the lock"`
 	Session ID     `doc:"id of the session"`
 	Value   string `doc:"shown to others while the claim holds the lock, such as the address of a leader" default:""`
-	Limit   int    `doc:"how many may hold it at a time; the same in all its claims" default:"1"`
-	Claim   uint64 `doc:"tells several claims of one session apart" default:"0"`
+	Limit   int    `doc:"maximum number of concurrent holders; must be the same in all claims" default:"1"`
+	Claim   uint64 `doc:"distinguishes several claims of one session" default:"0"`
 	Try     bool   `doc:"fail with the code held instead of joining the queue" default:"false"`
 }
 
@@ -80,7 +80,7 @@ func (a Acquire) Apply(tx *quorate.Tx) (uint64, error) {
 	l, used := locks.Get(tx, a.Name)
 	switch {
 	case refused:
-		return 0, quorate.Errorf(quorate.CodeConflict, "claim %d of session %d was released finally: use another number", a.Claim, a.Session)
+		return 0, quorate.Errorf(quorate.CodeConflict, "claim %d of session %d was released permanently: use another number", a.Claim, a.Session)
 	case used && l.Limit != a.Limit:
 		return 0, quorate.Errorf(quorate.CodeConflict, "%.64q is held with the limit %d, and not %d", a.Name, l.Limit, a.Limit)
 	case a.Try && l.Held == a.Limit:

@@ -30,8 +30,8 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	s.members(status)
 	s.calls(counts)
 	s.storage(counts)
-	s.gauge("indexes_not_ready", "Indexes of tables that wait, or are being filled or deleted.", float64(len(status.Indexes)))
-	s.gauge("migrations_unfinished", "Tables whose migration waits or is under way.", float64(len(status.Migrations)))
+	s.gauge("indexes_not_ready", "Table indexes that are pending, being filled or being deleted.", float64(len(status.Indexes)))
+	s.gauge("migrations_unfinished", "Tables with a pending or running migration.", float64(len(status.Migrations)))
 
 	const connections = "Open connections."
 	s.gauge("connections", connections, float64(counts.PeerConnections), "api", stats.Peer.String())
@@ -42,7 +42,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		s.counter("peer_refusals_total", "Connections that the peer port has refused.", count, "reason", reason)
 	}
 	for use, expiry := range c.Certificates {
-		s.gauge("certificate_expiry_timestamp_seconds", "When a certificate expires. Those from a secret do not.", float64(expiry().Unix()), "of", use)
+		s.gauge("certificate_expiry_timestamp_seconds", "Expiry time of a certificate. Certificates derived from a secret do not expire.", float64(expiry().Unix()), "of", use)
 	}
 	if status.Backups != nil {
 		s.backups(*status.Backups, status.Name)
@@ -54,16 +54,16 @@ type scrape chan<- prometheus.Metric
 
 func (s scrape) server(status node.Status, counts stats.Snapshot) {
 	s.gauge("server_has_leader", "1 if this node knows a leader.", oneIf(status.Leader != ""))
-	s.gauge("server_is_leader", "1 if this node leads.", oneIf(status.Role == node.Leader))
+	s.gauge("server_is_leader", "1 if this node is the leader.", oneIf(status.Role == node.Leader))
 	s.gauge("server_ready", "1 if this node can serve, as /readyz says.", oneIf(counts.Ready))
-	s.counter("server_leader_changes_seen_total", "Terms of which this node has known the leader.", counts.LeaderChanges.Load())
+	s.counter("server_leader_changes_seen_total", "Number of terms in which this node has seen a leader.", counts.LeaderChanges.Load())
 	s.counter("server_handovers_total", "Times that this node has handed over leadership because of its health or its priority.", status.Handovers)
-	s.gauge("server_leader_priority", "Priority of this node as the leader.", float64(status.LeaderPriority))
+	s.gauge("server_leader_priority", "Leadership priority of this node.", float64(status.LeaderPriority))
 	s.gauge("cluster_level", "Level of the cluster, which decides the formats that it stores and sends; 0 while it forms.", float64(status.Level))
-	s.gauge("upgrade_finish_due", "1 if all members support a higher level than that of the cluster.", oneIf(status.FinishDue))
+	s.gauge("upgrade_finish_due", "1 if all members support a higher level than the cluster's current level.", oneIf(status.FinishDue))
 	s.gauge("raft_term", "Current term.", float64(status.Term))
-	s.gauge("raft_commit_index", "Last log entry that a majority has stored.", float64(status.CommitIndex))
-	s.gauge("raft_applied_index", "Last log entry that the state reflects.", float64(status.AppliedIndex))
+	s.gauge("raft_commit_index", "Index of the last committed log entry.", float64(status.CommitIndex))
+	s.gauge("raft_applied_index", "Index of the last log entry applied to the state.", float64(status.AppliedIndex))
 	const restarts = "Restarts of raft inside the process."
 	s.counter("raft_restarts_total", restarts, counts.RaftRestarts.Snapshot.Load(), "reason", "snapshot")
 	s.counter("raft_restarts_total", restarts, counts.RaftRestarts.Transfer.Load(), "reason", "transfer")
@@ -85,13 +85,13 @@ func (s scrape) members(status node.Status) {
 			continue
 		}
 		if m.Reached {
-			s.gauge("clock_offset_seconds", "How far the wall clock of a member is at least ahead of that of this node.", float64(m.ClockOffsetMS)/1000, "member", name)
+			s.gauge("clock_offset_seconds", "Lower bound on how far a member's wall clock is ahead of this node's.", float64(m.ClockOffsetMS)/1000, "member", name)
 		}
 		if status.Role == node.Leader {
-			s.gauge("follower_lag_entries", "Log entries that a member is behind. Only the leader has it.", float64(m.Lag), "member", name)
+			s.gauge("follower_lag_entries", "Number of log entries by which a member lags. Reported only by the leader.", float64(m.Lag), "member", name)
 		}
 		if status.Role == node.Leader && (m.Reached || m.SilentMS > 0) {
-			s.gauge("follower_contact_seconds", "Time since a member last answered; 0 if it does. Only a leader that it has answered has it.", float64(m.SilentMS)/1000, "member", name)
+			s.gauge("follower_contact_seconds", "Time since a member last answered; 0 if it does. Reported only by a leader that the member has answered before.", float64(m.SilentMS)/1000, "member", name)
 		}
 	}
 	s.gauge("members_not_ready", "Members that answer this node but cannot serve.", notReady)
@@ -112,7 +112,7 @@ func (s scrape) backups(b node.BackupStatus, name string) {
 	s.gauge("backup_failing", "1 if the status of the backups has an error.", oneIf(b.Error != ""))
 	s.gauge("backup_refused", "1 if the backup location belongs to another cluster, or to two.", oneIf(b.Refused))
 	if b.Member == name {
-		s.counter("backup_failures_total", "Failed attempts to write to the backup location. Only the member that makes the backups has it.", b.Failures)
+		s.counter("backup_failures_total", "Failed attempts to write to the backup location. Reported only by the member that makes the backups.", b.Failures)
 	}
 }
 
@@ -120,7 +120,7 @@ func (s scrape) calls(counts stats.Snapshot) {
 	for api := range stats.APIs {
 		for operation, calls := range counts.Calls {
 			for outcome := range stats.Outcomes {
-				s.counter("calls_total", "Calls that have ended. Those with the api peer are also counted by the node that forwarded them.",
+				s.counter("calls_total", "Completed calls. Calls with api=peer are also counted by the node that forwarded them.",
 					calls[api][outcome].Load(), "operation", operation, "api", api.String(), "outcome", outcome.String())
 			}
 		}
@@ -129,11 +129,11 @@ func (s scrape) calls(counts stats.Snapshot) {
 		s.histogram("call_duration_seconds", durations, counts.Writes[api].Read(), "kind", "write", "api", api.String())
 	}
 	for outcome := range stats.Outcomes {
-		s.counter("forwarded_calls_total", "Attempts at calls that this node has sent to the leader.", counts.Forwarded[outcome].Load(), "result", outcome.String())
+		s.counter("forwarded_calls_total", "Call attempts that this node has forwarded to the leader.", counts.Forwarded[outcome].Load(), "result", outcome.String())
 	}
-	s.gauge("calls_waiting", "Calls that wait for a log entry. The limit is 65,536.", float64(counts.Waiting))
+	s.gauge("calls_waiting", "Calls waiting to be added to a log entry. The limit is 65,536.", float64(counts.Waiting))
 	s.histogram("entry_calls", "Calls in each log entry that this node has proposed.", counts.EntryCalls.Read())
-	s.histogram("read_round_duration_seconds", "Time to confirm the leader for the reads that wait.", counts.ReadRounds.Read())
+	s.histogram("read_round_duration_seconds", "Time to confirm leadership for pending reads.", counts.ReadRounds.Read())
 	s.gauge("remembered_calls", "Cached replies of calls with an id that their caller chose. The limit is 8,388,608.", float64(counts.CachedReplies))
 	s.gauge("calls_blocked", "Calls that wait on the leader until their operations can continue.", float64(counts.Blocked))
 	s.gauge("watchers_waiting", "Watches that have read all changes and wait for the next.", float64(counts.Watchers))

@@ -53,7 +53,7 @@ func readIdentity(dir directory, service *quorate.Service) (id identity, err err
 		err = id.check()
 	}
 	if err != nil {
-		return id, fmt.Errorf("%s is not that of a node, or it is damaged: %w", identityFile, err)
+		return id, fmt.Errorf("%s is not a node's identity file, or it is damaged: %w", identityFile, err)
 	}
 	if id.Service != service.Name() {
 		return id, fmt.Errorf("it belongs to the service %q and not to %q: migrate it with the program of that service", id.Service, service.Name())

@@ -159,7 +159,7 @@ func TestDirectory_Refused(t *testing.T) {
 		{"its arguments are not item (string), n (unsigned", defineShop(quorate.Write[unsignedStock]("STOCK", "")), nil},
 		{`table "stock" is not part of service`, defineShop(prices, quorate.Write[carelessStock]("STOCK", "")), nil},
 		{"it is not a data directory", shop, remove("node.json")},
-		{"node.json is not that of a node", shop, flip("node.json", 0)},
+		{"node.json is not a node's identity file", shop, flip("node.json", 0)},
 		{"vote is missing", shop, remove("wal")},
 		{"open the old state", shop, remove("state-1")},
 		{"read the file snapshot", shop, flip("snapshot", 20)},

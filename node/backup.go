@@ -79,7 +79,7 @@ type backupHeader struct {
 }
 
 // errOtherBackup refuses a second backup at the same time.
-var errOtherBackup = quorate.Errorf(quorate.CodeOverloaded, "this node is sending another backup: wait for its end, or ask another node")
+var errOtherBackup = quorate.Errorf(quorate.CodeOverloaded, "this node is sending another backup: wait for it to finish, or use another node")
 
 // Backup writes a backup to w: the whole state at one log entry, with everything that was acknowledged
 // before the call. It works on every node, one backup at a time, and leaves most of the processor to

@@ -14,7 +14,7 @@ const damageSampleBytes = 4 << 10
 
 // damageOf returns what has happened to a backup that cannot be read, judging by its first bytes; "" if they do not tell.
 func damageOf(sample []byte) string {
-	const advice = "; it cannot be repaired, and neither can other backups that took the same way: write backups with `backup FILE`"
+	const advice = "; it cannot be repaired, and neither can other backups that were copied the same way: write backups with `backup FILE`"
 	const byPowerShell = ", as > and | do in PowerShell before 7.4" + advice
 	encoding, _ := textfile.Detect(sample)
 	text, _ := textfile.Decode(sample) // the sample may end inside a character

@@ -246,7 +246,7 @@ func checkAddress(addr string) error {
 		return err
 	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		return errors.New("name the host under which the other nodes reach this one")
+		return errors.New("specify the host at which the other nodes reach this node")
 	}
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
 		return errors.New("name a port from 1 to 65535")

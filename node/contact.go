@@ -225,9 +225,9 @@ func (e *exchange) compareMembers() {
 	members := e.members()
 	switch {
 	case e.config.Alone && len(members) > 1:
-		e.config.Log.Warn("--alone is ignored: by its data directory this node is a member of a cluster of several")
+		e.config.Log.Warn("--alone is ignored: the data directory belongs to a cluster with several members")
 	case e.config.hasOthers() && len(members) == 1 && len(e.dir.identity().Lineage) == 0:
-		e.config.Log.Warn("by its data directory this node is a cluster of its own: the others in --join can join it, but it does not join them; "+
+		e.config.Log.Warn("the data directory holds a single-node cluster: the nodes in --join can join it, but it does not join them; "+
 			"if it should, start it with an empty data directory", "join", strings.Join(e.config.Join, ","))
 	}
 }

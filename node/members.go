@@ -167,7 +167,7 @@ func (e *exchange) findMember(ctx context.Context, text string) (transport.NodeI
 	case 1:
 		return ids[0], nil
 	}
-	return "", quorate.Errorf(quorate.CodeInvalid, "%q stands for several members: name one by its id", text)
+	return "", quorate.Errorf(quorate.CodeInvalid, "%q matches several members: use a member id", text)
 }
 
 // askLeader makes a change if this node leads, and otherwise asks the leader once.
@@ -177,7 +177,7 @@ func (e *exchange) askLeader(ctx context.Context, change memberChange) error {
 		return e.makeChange(ctx, change)
 	}
 	if leader.ID == "" {
-		return quorate.Errorf(quorate.CodeUnavailable, "there is no leader that could change the members")
+		return quorate.Errorf(quorate.CodeUnavailable, "cannot change the members: there is no leader")
 	}
 	err := e.forward(ctx, leader, replica.MethodChangeMembers, change)
 	// A leader of 6dd6c22 calls each error of raft not_applied, also if the change is in its log.

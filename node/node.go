@@ -308,7 +308,7 @@ func (n *Node) Ready(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			if command := n.presence.advice(); command != "" {
-				missing = fmt.Errorf("%w; if they are lost for good: %s", missing, command)
+				missing = fmt.Errorf("%w; if they are permanently lost: %s", missing, command)
 			}
 			return notReadyError{missing, ctx.Err()}
 		case <-n.ctx.Done():

@@ -532,8 +532,8 @@ func TestStart_InvalidConfig(t *testing.T) {
 	}{
 		{platform.With(node.Config{Peer: "n0:1"}, mem), "data directory"},
 		{platform.With(node.Config{Dir: "d"}, mem), "peer address"},
-		{platform.With(node.Config{Dir: "d", Peer: "n0:1", Advertise: "0.0.0.0:7302"}, mem), "name the host"},
-		{platform.With(node.Config{Dir: "d", Peer: "n0:1", Advertise: ":7302"}, mem), "name the host"},
+		{platform.With(node.Config{Dir: "d", Peer: "n0:1", Advertise: "0.0.0.0:7302"}, mem), "specify the host"},
+		{platform.With(node.Config{Dir: "d", Peer: "n0:1", Advertise: ":7302"}, mem), "specify the host"},
 		{platform.With(node.Config{Dir: "d", Peer: "n0:1", Advertise: "n0:0"}, mem), "name a port"},
 		{platform.With(node.Config{Dir: "d", Peer: "n0:99999"}, mem), "name a port"},
 		{platform.With(node.Config{Dir: "d", Peer: "n0:1", Join: []string{"n1:http"}}, mem), "name a port"},

@@ -65,7 +65,7 @@ func (c Config) trimOldData(newest string) {
 	slices.SortStableFunc(folders, func(a, b string) int { return c.removedAt(b).Compare(c.removedAt(a)) })
 	var err error
 	for _, folder := range folders[min(len(folders), oldDataMax-1):] {
-		err = errors.Join(err, c.deleteOld(folder, "there is newer such data"))
+		err = errors.Join(err, c.deleteOld(folder, "a newer copy of old data exists"))
 	}
 	if err != nil {
 		c.Log.Warn("cannot delete old data", "error", err)

@@ -232,7 +232,7 @@ func (m *memberRecords) run(ctx context.Context) {
 			continue
 		}
 		if err := m.save(); err != nil {
-			m.log.Warn(membersFile+" could not be saved; it is tried again", "error", err)
+			m.log.Warn(membersFile+" could not be saved; retrying", "error", err)
 			continue
 		}
 		changed = false

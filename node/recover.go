@@ -182,7 +182,7 @@ func (r Recovery) confirm(plan, previous *recoveryPlan, lost []string) error {
 		switch {
 		case !s.Lost:
 		case !slices.ContainsFunc(lost, s.is) && survived:
-			return quorate.Errorf(quorate.CodeFailed, "a recovery with %s is under way, and it may have gone on, but does not answer now: start it again, or name it in --lost", s.Name)
+			return quorate.Errorf(quorate.CodeFailed, "a recovery with %s is under way, and that member may have continued, but does not answer now: start it again, or name it in --lost", s.Name)
 		case !slices.ContainsFunc(lost, s.is) && len(lost) > 0:
 			return quorate.Errorf(quorate.CodeFailed, "%s does not answer either: start it again, or name it in --lost", s.Name)
 		case survived:

@@ -99,7 +99,7 @@ func TestRecover_TwoOfThreeLost(t *testing.T) {
 		c.start(1)
 		c.start(2)
 		stopped := c.restart()
-		if err := stopped[1]; !errors.Is(err, node.ErrRecovered) || !errors.Is(err, node.ErrPermanent) || !strings.Contains(err.Error(), "has nothing more") {
+		if err := stopped[1]; !errors.Is(err, node.ErrRecovered) || !errors.Is(err, node.ErrPermanent) || !strings.Contains(err.Error(), "has no additional entries") {
 			t.Errorf("the lost node stops with %v", err)
 		}
 		c.start(1)

@@ -107,7 +107,7 @@ func (e *exchange) recover(ctx context.Context) error {
 			return err
 		}
 		if round%warnRounds == 0 {
-			e.config.Log.Warn("the recovery of the cluster waits", "missing", missing)
+			e.config.Log.Warn("cluster recovery is waiting", "missing", missing)
 		}
 		select {
 		case <-ctx.Done():
@@ -158,7 +158,7 @@ func (e *exchange) decide(infos []memberInfo) (missing string, err error) {
 	if err != nil || !decided {
 		return "another survivor", err
 	}
-	e.config.Log.Warn("the cluster goes on from the log of this node, as a new cluster", "cluster", cluster, "old_cluster", self.Cluster, "index", end.Index)
+	e.config.Log.Warn("continuing from the log of this node as a new cluster", "cluster", cluster, "old_cluster", self.Cluster, "index", end.Index)
 	return "", nil
 }
 
@@ -192,11 +192,11 @@ func (e *exchange) succeeded(by memberInfo, at *Ancestor) {
 	if own.Removed {
 		return
 	}
-	more := "its log has nothing more"
+	more := "its log has no additional entries"
 	if end.Compare(raftgroup.LogEnd{Term: at.Term, Index: at.Index}) > 0 {
 		more = fmt.Sprintf("its log ends with entry %d of term %d, so it may have writes that are lost there", end.Index, end.Term)
 	}
-	err := fmt.Errorf("%w on %s: the node at %s goes on from entry %d of term %d, as cluster %s; this node has kept its data, and %s; start it again with --join to join as a new member",
+	err := fmt.Errorf("%w on %s: the node at %s continues from entry %d of term %d, as cluster %s; this node has kept its data, and %s; start it again with --join to join as a new member",
 		ErrRecovered, notation.FormatTime(at.When.Truncate(time.Second)), by.Peer, at.Index, at.Term, by.Cluster, more)
 	if own.Recovery != nil && end.Compare(raftgroup.LogEnd{Term: at.Term, Index: at.Index}) <= 0 && e.config.hasOthers() {
 		err = fmt.Errorf("%w: its cluster was recovered from the log of the node at %s", ErrRestart, by.Peer)

@@ -24,7 +24,7 @@ var ErrRemoved error = permanentError{errors.New("this node was removed from its
 // configuration. One reason is that the node has Config.Join and found at its start that it was removed
 // from its cluster meanwhile: the next start sets its data aside, and it joins as a new member. Open
 // starts the node again by itself until it is ready.
-var ErrRestart = errors.New("this node starts again")
+var ErrRestart = errors.New("restarting this node")
 
 // asidePrefix begins the names of directories with the data of a removed node; see old_data.go.
 const asidePrefix = "removed-"

@@ -137,7 +137,7 @@ func restore(config Config, dir *directory, r *replica.Replica, backup io.Reader
 	if err := fork(config, dir, r, lineage); err != nil {
 		return info, err
 	}
-	config.Log.Info("a new cluster goes on from a backup", "cluster", dir.identity().Cluster, "old_cluster", info.Cluster, "made_at", info.MadeAt, "revision", info.Revision)
+	config.Log.Info("starting a new cluster from a backup", "cluster", dir.identity().Cluster, "old_cluster", info.Cluster, "made_at", info.MadeAt, "revision", info.Revision)
 	return info, dir.markComplete()
 }
 

@@ -189,7 +189,7 @@ func (n *Node) setRival(c *claim) error {
 			n.config.Log.Warn("the other cluster with this address is gone or has no leader, so this node serves again")
 		}
 	} else {
-		err := quorate.Errorf(quorate.CodeUnavailable, "cluster %s also has a member at %s, says the node at %s, so this node refuses calls: "+
+		err := quorate.Errorf(quorate.CodeUnavailable, "cluster %s also has a member at %s (reported by the node at %s), so this node refuses calls: "+
 			"stop the nodes of that cluster, or stop this node, move its data directory away and start it with --join", c.by.Cluster, c.member.Peer, c.by.Peer)
 		if n.exchange.rival.Swap(err) == nil {
 			n.config.Log.Error("this node refuses calls while another cluster has its address", "error", err)

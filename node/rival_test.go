@@ -90,7 +90,7 @@ func TestAlone_WithoutTheMembersName_IsRefused(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		c.change = func(_ int, config *node.Config) { config.Name, config.Join, config.Alone = "", nil, true }
 		c.start(0)
-		stopped(t, c.nodes[0], "is that of a member of the cluster")
+		stopped(t, c.nodes[0], "belongs to a member of the cluster")
 		_ = c.nodes[0].Close(t.Context()) // its error was checked
 		c.nodes[0] = nil
 	})
@@ -111,7 +111,7 @@ func TestAlone_AddressOfAMember_FormsNoCluster(t *testing.T) {
 		c.stop(0)
 		c.change = func(_ int, config *node.Config) { config.Name, config.Join, config.Alone = "other", nil, true }
 		c.start(0)
-		stopped(t, c.nodes[0], "is that of a member of the cluster")
+		stopped(t, c.nodes[0], "belongs to a member of the cluster")
 
 		// Out of reach for a moment, it forms a cluster. Then it yields, and the other member keeps running.
 		c.change = func(_ int, config *node.Config) { config.Name, config.Join, config.Alone = host(0), nil, true }

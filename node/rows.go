@@ -77,7 +77,7 @@ func (r *headerRevision) UnmarshalJSON(raw []byte) error {
 	}
 	n, err := strconv.ParseUint(string(digits), 10, 64)
 	if err != nil {
-		return fmt.Errorf(`field "revision" is %s, not an integer from 0`, jsonwire.Describe(raw))
+		return fmt.Errorf(`field "revision" is %s, not a non-negative integer`, jsonwire.Describe(raw))
 	}
 	*r = headerRevision(n)
 	return nil

@@ -142,7 +142,7 @@ func (n *Node) requestLevel(ctx context.Context, status Status, to int) error {
 	}
 	switch status.Leader {
 	case "":
-		return quorate.Errorf(quorate.CodeUnavailable, "there is no leader that could raise the level")
+		return quorate.Errorf(quorate.CodeUnavailable, "cannot raise the level: there is no leader")
 	case status.ID:
 		return n.raiseLevel(ctx, request)
 	}

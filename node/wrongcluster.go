@@ -96,7 +96,7 @@ func (w *wrongCluster) listen(ctx context.Context) error {
 // addressTaken is the error of a new node that must not form a cluster, because the node at another address says that
 // its address is that of a member.
 func addressTaken(addr, cluster, saidBy string) error {
-	return permanentError{fmt.Errorf("the address %s is that of a member of the cluster %s, says the node at %s, so this node does not start a cluster of its own: "+
+	return permanentError{fmt.Errorf("the address %s belongs to a member of the cluster %s (reported by the node at %s), so this node does not start a cluster of its own: "+
 		"start it with --join and the peer addresses of all members, or give it another address", addr, cluster, saidBy)}
 }
 

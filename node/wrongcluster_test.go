@@ -96,7 +96,7 @@ func TestAloneAfter_AddressOfAMember_IsRefused(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				stopped(t, n, "is that of a member of the cluster "+c.nodes[0].Status(t.Context()).Cluster)
+				stopped(t, n, "belongs to a member of the cluster "+c.nodes[0].Status(t.Context()).Cluster)
 				if err := n.Err(); err != nil && !strings.Contains(err.Error(), "--join") {
 					t.Errorf("the error does not say what to do: %v", err)
 				}
@@ -269,7 +269,7 @@ func TestStart_ConfigAndDataDisagree_Warns(t *testing.T) {
 		{"one more", 3, []string{addr(0), addr(1), addr(2), addr(3)}, false, ""},
 		{"alone", 3, nil, true, "--alone is ignored"},
 		{"alone and a cluster of one", 1, nil, true, ""},
-		{"a cluster of one and a list", 1, []string{addr(0), addr(1), addr(2)}, false, "is a cluster of its own"},
+		{"a cluster of one and a list", 1, []string{addr(0), addr(1), addr(2)}, false, "holds a single-node cluster"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
@@ -284,7 +284,7 @@ func TestStart_ConfigAndDataDisagree_Warns(t *testing.T) {
 				}
 				c.start(0)
 				c.ready()
-				all, right := log.count(slog.LevelWarn, "by its data directory"), log.count(slog.LevelWarn, tt.want)
+				all, right := log.count(slog.LevelWarn, "the data directory "), log.count(slog.LevelWarn, tt.want)
 				if tt.want == "" && all != 0 || tt.want != "" && (all != 1 || right != 1) {
 					t.Errorf("%d warnings, %d with %q:\n%s", all, right, tt.want, log.String())
 				}

@@ -121,7 +121,7 @@ func TestFiles_Renewed(t *testing.T) {
 	check(second, true, true)
 	must(t, os.Remove(key))
 	check(second, true, true)
-	if n := strings.Count(log.String(), "cannot be used"); n != 2 { // one for each change
+	if n := strings.Count(log.String(), "cannot reload"); n != 2 { // one for each change
 		t.Errorf("logged %d errors: %s", n, &log)
 	}
 	check(renew(-time.Hour), true, false)

@@ -50,7 +50,7 @@ func (r *reloader[T]) current(age time.Duration) T {
 		r.failure = ""
 	case err.Error() != r.failure:
 		r.failure = err.Error()
-		r.log.Error("the changed file cannot be used; its old contents stay in use", "file", r.names[0], "error", err)
+		r.log.Error("cannot reload the changed file; its old contents stay in use", "file", r.names[0], "error", err)
 	}
 	if changed {
 		r.log.Info("reloaded", "file", r.names[0])

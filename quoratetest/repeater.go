@@ -50,7 +50,7 @@ func (r *repeater) repeat(call quorate.Call, runs int, want *[]string) error {
 		// Only the last effect is a result, so lists of different lengths differ within the shorter one.
 		for i := range min(len(*want), len(r.effects)) {
 			if (*want)[i] != r.effects[i] {
-				return fmt.Errorf("%s is not deterministic: on the same state one run %.200s, and another one %.200s", describe(call), (*want)[i], r.effects[i])
+				return fmt.Errorf("%s is not deterministic: on the same state one run %.200s, and another run %.200s", describe(call), (*want)[i], r.effects[i])
 			}
 		}
 	}

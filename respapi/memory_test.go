@@ -34,7 +34,7 @@ func serveLargeNotes(t *testing.T) (dial func() *talker) {
 	return func() *talker { return newTalker(t, listener.Dial(t)) }
 }
 
-const noMemory = "-TRYAGAIN your address has its share of the memory for calls and replies: read the replies, or ask for less at once"
+const noMemory = "-TRYAGAIN per-client memory limit exceeded: read pending replies, or request less at a time"
 
 // Clients that do not read hold a bounded part of the memory. After that they are refused, and calls
 // with small replies are not.

@@ -46,7 +46,7 @@ func TestQuorateExecute_RunsTogetherRepliesInOrder(t *testing.T) {
 	if _, err := c.Write(packet); err != nil {
 		t.Fatal(err)
 	}
-	for i, want := range []string{"1 2", "", "3 3", "-ERR invalid calls: the bytes end too early", "4", "+PONG", "4"} {
+	for i, want := range []string{"1 2", "", "3 3", "-ERR invalid calls: the data is truncated", "4", "+PONG", "4"} {
 		v := c.read()
 		if v.Kind() != resp.Bulk {
 			if show(v) != want {
@@ -81,8 +81,8 @@ func TestQuorateExecute_Invalid(t *testing.T) {
 		{"60001", good, "-ERR the timeout must be a number of milliseconds from 1 to 60000"},
 		{"x", good, "-ERR the timeout must be a number of milliseconds from 1 to 60000"},
 		{"5", good + "x", "-ERR 1 bytes follow the calls"},
-		{"5", good[:len(good)-1], "-ERR invalid calls: the bytes end too early"},
-		{"5", "", "-ERR invalid calls: the bytes end too early"},
+		{"5", good[:len(good)-1], "-ERR invalid calls: the data is truncated"},
+		{"5", "", "-ERR invalid calls: the data is truncated"},
 	} {
 		c.call("QUORATE", "EXECUTE", tt.timeout, tt.calls)
 		if got := show(c.read()); got != tt.want {

@@ -173,7 +173,7 @@ func (c chain) fromContainer(ctx context.Context) (credentials.Value, error) {
 	if os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") == "" {
 		provider.Endpoint = os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI")
 		if !mayGetToken(provider.Endpoint) { // minio-go would send a token from a file to any host
-			return misconfigured("AWS_CONTAINER_CREDENTIALS_FULL_URI must be https, or have a loopback address or that of the agent of ECS or EKS")
+			return misconfigured("AWS_CONTAINER_CREDENTIALS_FULL_URI must be https, or have a loopback address or the address of the ECS or EKS agent")
 		}
 	}
 	return c.retrieve(withoutProxy(ctx), "role of the container", provider)

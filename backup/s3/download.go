@@ -67,7 +67,7 @@ func (d *download) open(c *client) error {
 	}
 	switch span := header.Get("Content-Range"); {
 	case d.offset > 0 && d.object.ETag == "":
-		err = permanent{errors.New("the download broke off, and cannot resume since the server sends no ETag")}
+		err = permanent{errors.New("the download was interrupted and cannot resume because the server sends no ETag")}
 	case object.ETag != d.object.ETag:
 		err = permanent{errors.New("the object was replaced during the download")}
 	case span == "": // the server ignores ranges

@@ -22,7 +22,7 @@ func (c *client) follow(first *http.Request) (*http.Response, error) {
 		_, _ = buffer(response) // an error only costs the connection
 		target, err := r.URL.Parse(response.Header.Get("Location"))
 		if err != nil || target.Scheme != "http" && target.Scheme != "https" {
-			return nil, permanent{errors.New("the server redirects to something that is not a URL of HTTP")}
+			return nil, permanent{errors.New("the server redirects to a non-HTTP URL")}
 		}
 		r = first.Clone(c.ctx)
 		r.URL, r.Host = target, target.Host

@@ -60,8 +60,8 @@ func TestStore_RefusesRedirects(t *testing.T) {
 		requests           int
 	}{
 		{"get", "/p/a?sesame", "more than 10 times", 11},
-		{"get", "http://other:port/?sesame", "not a URL", 1},
-		{"list", "ftp://other/?sesame", "not a URL", 1},
+		{"get", "http://other:port/?sesame", "non-HTTP URL", 1},
+		{"list", "ftp://other/?sesame", "non-HTTP URL", 1},
 		{"put", "http://other/?sesame", "status 307", 1},
 		{"delete", "http://other/?sesame", "status 307", 1},
 	} {

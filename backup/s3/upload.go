@@ -127,7 +127,7 @@ func (u *upload) begin() error {
 	return u.store.do(u.ctx, r, func(c *client) (err error) {
 		u.id, err = c.NewMultipartUpload(u.ctx, standIn, r.key, minio.PutObjectOptions{UserMetadata: map[string]string{markHeader: u.mark}})
 		if err == nil && u.id == "" {
-			return errors.New("the server did not name the upload")
+			return errors.New("the server returned no upload id")
 		}
 		return err
 	})

@@ -45,7 +45,7 @@ func (e *Entry) AdmitReply(call *quorate.Call, cached Cached) error {
 		known = cached.Sessions
 	}
 	return quorate.Errorf(quorate.CodeOverloaded,
-		"the cluster keeps the replies of %d calls with an id, and has no room for more of this caller; try again later", known)
+		"the cluster keeps the replies of %d calls with an id, and has no room for more from this caller; try again later", known)
 }
 
 // HasRoomForReply reports whether the reply to a call with a new id may be cached, and counts the request.

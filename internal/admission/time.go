@@ -96,10 +96,10 @@ func (s *timeShares) refusal(call *quorate.Call, now logtime.Time) error {
 		return nil
 	}
 	if took := time.Duration(s.of(caller, now)); took >= timeWindowMax && s.of(operation(call), now) > 0 {
-		return quorate.Errorf(quorate.CodeOverloaded, "slow calls of this caller have blocked others for %v of the last %v; try again later", took, timeWindow)
+		return quorate.Errorf(quorate.CodeOverloaded, "throttled: slow calls from this caller have blocked others for %v of the last %v; try again later", took, timeWindow)
 	}
 	if n := s.runaways.of(operation(call), now); n >= runawaysMax || n > 0 && s.runaways.of(repetition(call), now) > 0 {
-		return quorate.Errorf(quorate.CodeOverloaded, "such a call of this caller has blocked others until its time limit; try again in %v", runawayWindow)
+		return quorate.Errorf(quorate.CodeOverloaded, "throttled: a call like this from this caller recently blocked others until its time limit; try again in %v", runawayWindow)
 	}
 	return nil
 }

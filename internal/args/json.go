@@ -235,7 +235,7 @@ func (d *jsonDecoder) decodeMap(v reflect.Value, given map[string]json.RawMessag
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		key, element := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
 		if err := d.setKey(key, jsonwire.KeyOfName(name)); err != nil {
-			return fmt.Errorf("has the key %.40q, which is no %s", name, key.Type())
+			return fmt.Errorf("has the key %.40q, which is not a valid %s", name, key.Type())
 		}
 		if v.MapIndex(key).IsValid() { // such as 1 and 01
 			return atPath(name, errDuplicate)

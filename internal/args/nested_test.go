@@ -227,7 +227,7 @@ func TestArgs_Nested_ErrorsNameTheField(t *testing.T) {
 		{"by_region", `{"eu":[1,2147483648]}`, "by_region.eu[1]", "is the number 2147483648, which does not fit an integer of 32 bits"},
 		{"by_region", `{"eu":null}`, "by_region.eu", "is null, not a list"},
 		{"by_wait", `{"1m":256}`, "by_wait.1m", "is the number 256, which does not fit an unsigned integer of 8 bits"},
-		{"by_wait", `{"7":1}`, "by_wait", `has the key "7", which is no time.Duration`},
+		{"by_wait", `{"7":1}`, "by_wait", `has the key "7", which is not a valid time.Duration`},
 		{"pair", `[]`, "pair", "has 0 elements, not 2"},
 		{"code", `[0,1,256]`, "code[2]", "is the number 256, which does not fit an unsigned integer of 8 bits"},
 		{"grid", `[[],["a",1]]`, "grid[1][1]", "is the number 1, not a string"},

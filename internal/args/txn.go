@@ -163,7 +163,7 @@ func (d *txnDecoder) count() int {
 	arg := d.next()
 	n, err := strconv.ParseUint(string(arg), 10, 32)
 	if (err != nil || n > uint64(len(d.args))) && d.err == nil {
-		d.err = errorf("", "a transaction counts %.40q of what are at most %d", arg, len(d.args))
+		d.err = errorf("", "a transaction has the count %.40q, but at most %d is possible", arg, len(d.args))
 	}
 	if d.err != nil {
 		return 0

@@ -45,7 +45,7 @@ func TxnResultOf(v values.Value) (TxnResult, error) {
 	r := TxnResult{Held: v.Field("held").Bool()}
 	results := v.Field("results")
 	if v.Kind() != values.KindMap || results.Kind() != values.KindList {
-		return r, fmt.Errorf("a result of kind %s is not that of a transaction", v.Kind())
+		return r, fmt.Errorf("a result of kind %s is not a transaction result", v.Kind())
 	}
 	for _, element := range results.List() {
 		r.Results = append(r.Results, TxnReply{

@@ -278,7 +278,7 @@ func (b *Batcher) enqueue(p *proposal) error {
 		caller = internal.CallerOf(&p.calls[0])
 	}
 	if !b.queue.add(caller, p) {
-		return quorate.Errorf(quorate.CodeOverloaded, "too many calls are waiting (%d), and this caller has its share of them; try again later", b.queue.calls)
+		return quorate.Errorf(quorate.CodeOverloaded, "too many calls are waiting (%d), and this caller has used up its share; try again later", b.queue.calls)
 	}
 	b.wake.Signal()
 	b.gate.Arrive(len(p.calls))

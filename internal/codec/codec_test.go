@@ -30,7 +30,7 @@ func TestValue(t *testing.T) {
 	}{
 		{"\x02\x03\x01a\x02\x00", 2, "[{a 1} { 0}] <nil>"},
 		{"\x02\x03\x01a\x02\x00", 1, "[] has more than 1 elements"},
-		{"\x02\x03\x01a\x02", 2, "cannot be read: it ends too early"},
+		{"\x02\x03\x01a\x02", 2, "cannot be read: it is truncated"},
 		{"\x01\x04\x01a\x02\x02", 2, "cannot be read: it has fields that only a newer release knows"},
 		{"\x01\x00\x00", 2, "cannot be read: it has fields that only a newer release knows"},
 	} {

@@ -286,9 +286,9 @@ type Reader struct {
 }
 
 var (
-	errRowShort    = errors.New("it ends too early")
+	errRowShort    = errors.New("it is truncated")
 	errRowRange    = errors.New("a number is out of range")
-	errRowByte     = errors.New("a byte has no meaning")
+	errRowByte     = errors.New("a byte has an invalid value")
 	errRowOrder    = errors.New("a map is not in order")
 	errRowDeep     = fmt.Errorf("a Value in it is more than %d deep", valueDepthMax)
 	errRowElements = errors.New("it has too many elements")

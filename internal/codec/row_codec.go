@@ -396,7 +396,7 @@ func sortByBytes(keys []reflect.Value, codec rowCodec) {
 	slices.SortFunc(list, func(a, b encoded) int { return bytes.Compare(a.bytes, b.bytes) })
 	for i := range list {
 		if i > 0 && bytes.Equal(list[i-1].bytes, list[i].bytes) {
-			panic(gotype.Errorf("two keys of type %s in a map are stored alike", list[i].key.Type()))
+			panic(gotype.Errorf("two keys of type %s in a map have the same encoding", list[i].key.Type()))
 		}
 		keys[i] = list[i].key
 	}

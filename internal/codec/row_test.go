@@ -191,24 +191,24 @@ func TestRow_NewerRelease_NestedStruct(t *testing.T) {
 
 func TestRow_Damaged(t *testing.T) {
 	for value, want := range map[string]string{
-		"":                                       "it ends too early",
-		"\x01\x05\x03ev":                         "field Owner: it ends too early",
-		"\x01\x04\x04eve":                        "field Owner: field Name: it ends too early",
-		"\x01\x00\xff":                           "field Balance: it ends too early",
-		"\x01\x00\x00\x02\x00":                   "field Past: it ends too early",
-		"\x01\x00\x00\x00\x01\x00":               "field ByRole: it ends too early",
+		"":                                       "it is truncated",
+		"\x01\x05\x03ev":                         "field Owner: it is truncated",
+		"\x01\x04\x04eve":                        "field Owner: field Name: it is truncated",
+		"\x01\x00\xff":                           "field Balance: it is truncated",
+		"\x01\x00\x00\x02\x00":                   "field Past: it is truncated",
+		"\x01\x00\x00\x00\x01\x00":               "field ByRole: it is truncated",
 		"\x01\x00\x00\x00\x02\x01b\x00\x01a\x00": "field ByRole: a map is not in order",
 		"\x01\x00\x00\x00\x02\x01a\x00\x01a\x00": "field ByRole: a map is not in order",
 		"\x01\x00" + strings.Repeat("\xff", 10) + "\x01":    "field Balance: a number is out of range",
-		"\x01\x00\x00" + strings.Repeat("\xff", 9) + "\x01": "field Past: it ends too early",
+		"\x01\x00\x00" + strings.Repeat("\xff", 9) + "\x01": "field Past: it is truncated",
 	} {
 		mustRefuse(t, value, want)
 	}
 	for value, want := range map[string]string{
-		"\x01\x02": "a byte has no meaning", "\x01\x01": "it ends too early",
-		"\x01\x01\x09": "a byte has no meaning", "\x01\x01\x01\x02": "a byte has no meaning",
-		"\x01\x01\x07\x01\x05\x01a": "a byte has no meaning", "\x01\x01\x07\x02\x02\x00\x00": "a byte has no meaning",
-		"\x01\x01\x04\x00": "it ends too early", "\x01\x01\x06\x01": "it ends too early",
+		"\x01\x02": "a byte has an invalid value", "\x01\x01": "it is truncated",
+		"\x01\x01\x09": "a byte has an invalid value", "\x01\x01\x01\x02": "a byte has an invalid value",
+		"\x01\x01\x07\x01\x05\x01a": "a byte has an invalid value", "\x01\x01\x07\x02\x02\x00\x00": "a byte has an invalid value",
+		"\x01\x01\x04\x00": "it is truncated", "\x01\x01\x06\x01": "it is truncated",
 	} {
 		table := quorate.NewTable[string, *quorate.Value]("values")
 		view := internal.NewView(nil, inmem.State{"values\x00k": {Value: value}}, engine.ApplyContext{})

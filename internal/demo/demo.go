@@ -203,7 +203,7 @@ func (c *Cluster) wipe(ctx context.Context, i int) error {
 	status := c.Status(ctx)
 	others := slices.DeleteFunc(slices.Clone(status.Members), func(m node.Member) bool { return m.Name == name(i) || !m.Voter || !m.Reached })
 	if len(status.Members) != nodes || len(others) != nodes-1 {
-		return quorate.Errorf(quorate.CodeConflict, "both other nodes must answer and vote: without them the cluster would lose its majority for good")
+		return quorate.Errorf(quorate.CodeConflict, "both other nodes must answer and vote: without them the cluster would permanently lose its majority")
 	}
 	c.kill(i)
 	return errors.Join(c.config.Disk.RemoveAll(filepath.Join(c.config.Dir, name(i))), c.start(i))

@@ -58,7 +58,7 @@ const (
 )
 
 // errTruncated is returned if the bytes end too early.
-var errTruncated = errors.New("the bytes end too early")
+var errTruncated = errors.New("the data is truncated")
 
 // CallSize returns a close upper bound of the encoded size of a call.
 func CallSize(c *quorate.Call) int {

@@ -152,7 +152,7 @@ func Text(raw json.RawMessage) (string, error) {
 		return "", fmt.Errorf("is not a JSON string: %w", err)
 	}
 	if strings.ContainsRune(text, utf8.RuneError) && halfSurrogate(raw) {
-		return "", errors.New("holds half of a surrogate pair, which is no character")
+		return "", errors.New("contains an unpaired surrogate, which is not a valid character")
 	}
 	return text, nil
 }

@@ -125,7 +125,7 @@ func New(c Config) (*Load, error) {
 		}
 	}
 	if l.Duration <= 0 {
-		return nil, fmt.Errorf("--duration is %v: must be over 0", l.Duration)
+		return nil, fmt.Errorf("--duration is %v: must be positive", l.Duration)
 	}
 	if l.Warmup < 0 {
 		return nil, fmt.Errorf("--warmup is %v: must not be negative", l.Warmup)

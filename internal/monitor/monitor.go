@@ -77,7 +77,7 @@ type Monitor struct {
 func (m *Monitor) Observe(now time.Time, status node.Status) View {
 	if m.sampledAt.IsZero() {
 		m.sampled, m.sampledAt = status, now
-		m.note(Event{now.UnixMilli(), Info, "Began to watch: " + status.Describe()})
+		m.note(Event{now.UnixMilli(), Info, "Started monitoring: " + status.Describe()})
 	} else {
 		m.note(changes(now, m.last, status)...)
 	}

@@ -35,7 +35,7 @@ func TestMonitor_Events(t *testing.T) {
 		health string
 		events []string
 	}{
-		{cluster(1, "n1l", "n2v", "n3v"), "ok", []string{"Began to watch: 3 of 3 voters answer, n1 leads, 1 more may fail"}},
+		{cluster(1, "n1l", "n2v", "n3v"), "ok", []string{"Started monitoring: 3 of 3 voters answer, n1 leads, 1 more may fail"}},
 		{cluster(1, "n1l", "n2v", "n3v"), "ok", nil},
 		{cluster(1, "n1x", "n2v", "n3v"), "down", []string{"n1 does not answer"}},
 		{cluster(2, "n1x", "n2l", "n3v"), "degraded", []string{"n2 leads in term 2"}},

@@ -21,7 +21,7 @@ func Int(text string) (int64, error) {
 func Uint(text string) (uint64, error) {
 	n, err := strconv.ParseUint(strings.TrimPrefix(goLiteral(text), "+"), 0, 64)
 	if err != nil {
-		return 0, errors.New("must be an integer from 0")
+		return 0, errors.New("must be a non-negative integer")
 	}
 	return n, nil
 }

@@ -55,7 +55,7 @@ func checkCharacters(path string) error {
 	case path != strings.TrimSpace(path):
 		return errors.New("begins or ends with a space")
 	case path != strings.TrimRight(strings.TrimLeft(path, `'"‘“„`), `"”“`):
-		return errors.New("has a quote that no shell has removed: write the path without it")
+		return errors.New("contains a literal quote: write the path without it")
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/quorate/quorate/internal/transport"
 )
 
-// brokenMember is a member that sends what no member without a bug sends.
+// brokenMember is a member that sends what a correct member never sends.
 type brokenMember struct {
 	*testing.T
 	*cluster
@@ -61,7 +61,7 @@ func TestGroup_BrokenMember(t *testing.T) {
 				}
 			}
 			return b.to(b.follower, 0, false, &raft.Log{})
-		}, "no member without a bug"},
+		}, "a correct member never"},
 		{"a gap before an entry", func(b *brokenMember) error {
 			e := b.next(noOp(b))
 			e.Index += 1_000_000

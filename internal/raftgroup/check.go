@@ -23,7 +23,7 @@ import (
 var errRefused = errors.New("refused")
 
 func impossible(format string, args ...any) error {
-	return fmt.Errorf("%w, because no member without a bug sends this: %s", errRefused, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w, because a correct member never sends this: %s", errRefused, fmt.Sprintf(format, args...))
 }
 
 // refusalInterval is how often refused RPCs are logged.
@@ -33,7 +33,7 @@ const refusalInterval = time.Minute
 func (t *raftTransport) noteRefusal(from raft.RPCHeader, err error) {
 	last, now := t.refused.Load(), time.Now()
 	if errors.Is(err, errRefused) && (last == nil || now.Sub(*last) >= refusalInterval) && t.refused.CompareAndSwap(last, &now) {
-		t.config.Log.Error("a member sends what this node cannot accept: one of the two has a bug or damaged memory, or this one an older release",
+		t.config.Log.Error("rejected a message from a member: one of the two nodes has a bug or corrupt memory, or this node runs an older release",
 			"member", string(from.ID), "error", err)
 	}
 }

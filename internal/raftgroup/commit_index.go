@@ -35,7 +35,7 @@ func (g *Group) Commit() (Commit, error) {
 	// A leader appends entries of its own term, and its no-op entry is committed. So the entry at
 	// the commit index is of this term too, provided that the node has led it all along.
 	if now, err := g.LeaderTerm(); err != nil || now != term {
-		return Commit{}, quorate.Errorf(quorate.CodeUnavailable, "the leader changed meanwhile")
+		return Commit{}, quorate.Errorf(quorate.CodeUnavailable, "the leader changed during the request")
 	}
 	return commit, nil
 }

@@ -25,7 +25,7 @@ const (
 	retryTimeouts = 1
 )
 
-var errYielding = quorate.Errorf(quorate.CodeUnavailable, "this node is handing leadership over to another one")
+var errYielding = quorate.Errorf(quorate.CodeUnavailable, "this node is handing leadership over to another node")
 
 // handover is the plan to let one of some voters lead.
 type handover struct {

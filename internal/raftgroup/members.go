@@ -141,7 +141,7 @@ func (c *Configurations) change(ctx context.Context, request func(r *raft.Raft, 
 	case r := <-done:
 		return r.index, r.err
 	case <-ctx.Done():
-		return 0, retry.Unknown("no majority has confirmed the change of the members in time")
+		return 0, retry.Unknown("no majority has confirmed the membership change in time")
 	}
 }
 

@@ -103,7 +103,7 @@ func (r *router) readReplies(calls []quorate.Call, answer []byte, err error) []q
 	}
 	replies, err := entry.ReadReplies(answer)
 	if err == nil && len(replies) != len(calls) {
-		err = fmt.Errorf("%d answers came to %d calls", len(replies), len(calls))
+		err = fmt.Errorf("received %d replies to %d calls", len(replies), len(calls))
 	}
 	if err != nil {
 		return refuse(len(calls), r.unanswered(calls, true, err))
@@ -142,12 +142,12 @@ func appendTimeLeft(ctx context.Context) ([]byte, error) {
 func readTimeLeft(body []byte) (left time.Duration, rest []byte, err error) {
 	ms, size := binary.Uvarint(body)
 	if size <= 0 {
-		return 0, nil, errors.New("they end too early")
+		return 0, nil, errors.New("truncated request")
 	}
 	return time.Duration(min(ms, uint64(forwardTimeMax.Milliseconds()))) * time.Millisecond, body[size:], nil
 }
 
-var errLeaderChanged = errors.New("the leader changed meanwhile")
+var errLeaderChanged = errors.New("the leader changed during the request")
 
 // callLeader calls a method of the leader and waits for the reply, until ctx ends or changed is
 // closed.
@@ -181,12 +181,12 @@ func readForwarded(body []byte) (calls []quorate.Call, left time.Duration, trace
 	}
 	term, size := binary.Uvarint(body)
 	if size <= 0 || len(body) < size+8 {
-		return nil, 0, "", errors.New("they end too early")
+		return nil, 0, "", errors.New("truncated request")
 	}
 	tag := binary.LittleEndian.Uint64(body[size:])
 	calls, rest, err := entry.ReadCalls(body[size+8:])
 	if err == nil && len(rest) > 0 && len(rest) != stats.TraceBytes {
-		err = fmt.Errorf("%d bytes behind the last call", len(rest))
+		err = fmt.Errorf("%d trailing bytes after the last call", len(rest))
 	}
 	for i := range calls {
 		raw := internal.Raw(&calls[i])

@@ -109,7 +109,7 @@ func (f *forwardedShapes) read(request []byte) (sent *shape.Calls, rest []byte, 
 	rest = request[len(digest):]
 	length, size := binary.Uvarint(rest)
 	if size <= 0 || length > uint64(len(rest)-size) {
-		return nil, nil, errors.New("the shapes of the calls end too early")
+		return nil, nil, errors.New("the shapes of the calls are truncated")
 	}
 	encoded, rest := rest[size:][:length], rest[size:][length:]
 	if string(digest) == f.typed.Digest() || string(digest) == f.byName.Digest() {

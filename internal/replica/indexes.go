@@ -64,7 +64,7 @@ func (x indexer) doTasks(ctx context.Context) (done bool) {
 		if err := x.doTask(ctx, task, log); err != nil {
 			done = false
 			if x.leads(ctx) && quorate.CodeOf(err) != quorate.CodeUnavailable {
-				log.Error("index is stuck, and will be tried again", "error", err)
+				log.Error("index is stuck; retrying", "error", err)
 			}
 		}
 	}

@@ -149,7 +149,7 @@ func (m *membership) step(ctx context.Context) bool {
 		m.logChange("a member has caught up and votes now", next.promote, err)
 	case next.remove != "":
 		err = m.group.Configurations.Remove(ctx, next.remove)
-		m.logChange("a lost member was removed, because another one takes its place", next.remove, err)
+		m.logChange("a lost member was removed and replaced by another member", next.remove, err)
 	default:
 		m.reportSilent(seats)
 		return false
@@ -159,7 +159,7 @@ func (m *membership) step(ctx context.Context) bool {
 
 func (m *membership) logChange(text string, id transport.NodeID, err error) {
 	if err != nil {
-		m.log.Warn("the members could not be changed; it is tried again", "member", id, "error", err)
+		m.log.Warn("membership change failed; retrying", "member", id, "error", err)
 		return
 	}
 	m.log.Info(text, "member", id, "name", m.config.Name(id))
@@ -267,7 +267,7 @@ func (m *membership) reportSilent(seats []seat) {
 	for _, s := range seats {
 		lost := s.voter && m.isLost(s)
 		if lost && !m.reported[s.id] {
-			m.log.Warn("a member does not answer, and there is no standby to take its place: start a new node with --join, or remove the member",
+			m.log.Warn("a member does not answer, and there is no standby to replace it: start a new node with --join, or remove the member",
 				"member", s.id, "name", m.config.Name(s.id), "silent", s.silent.Round(time.Second).String())
 		}
 		m.reported[s.id] = lost
@@ -276,7 +276,7 @@ func (m *membership) reportSilent(seats []seat) {
 
 // errTransferred is the error of a leader that has transferred leadership, so that the next one can
 // do what was asked for.
-var errTransferred = quorate.Errorf(quorate.CodeUnavailable, "the leader transferred leadership first; ask the new one")
+var errTransferred = quorate.Errorf(quorate.CodeUnavailable, "the leader transferred leadership first; retry with the new leader")
 
 // remove removes a member. If a learner is catching up, or stands by, it gets its vote first, so
 // that as many members as before may fail. A voter that does not answer is removed before that: a

@@ -109,7 +109,7 @@ func (m migrator) advance(ctx context.Context, task schema.Task, state *migratio
 	case quorate.CodeOf(err) == quorate.CodeUnavailable:
 		state.due = time.Now().Add(indexRetryMin)
 	default:
-		log.Error("migration is stuck, and will be tried again", "error", err)
+		log.Error("migration is stuck; retrying", "error", err)
 		state.backoff = min(max(2*state.backoff, indexRetryMin), indexRetryMax)
 		state.due = time.Now().Add(state.backoff)
 	}

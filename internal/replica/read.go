@@ -147,7 +147,7 @@ func (r *reader) askLeader(ctx context.Context) (readindex.Answer, error) {
 	}
 	answer, commit, now, err := decodeReadIndex(body)
 	if err != nil {
-		return readindex.Answer{}, quorate.Errorf(quorate.CodeUnavailable, "the leader answered what this node does not understand: %v", err)
+		return readindex.Answer{}, quorate.Errorf(quorate.CodeUnavailable, "decode read-index response: %v", err)
 	}
 	if answer.Index < applied {
 		return readindex.Answer{}, quorate.Errorf(quorate.CodeUnavailable, "%v", r.group.FailLeaderBehind(answer.Index))
@@ -228,7 +228,7 @@ func decodeReadIndex(body []byte) (answer readindex.Answer, commit raftgroup.Com
 	for _, into := range []*uint64{&answer.Index, &commit.Term, &commit.Index} {
 		value, size := binary.Uvarint(body)
 		if size <= 0 {
-			return answer, commit, now, errors.New("it ends too early")
+			return answer, commit, now, errors.New("it is truncated")
 		}
 		*into, body = value, body[size:]
 	}

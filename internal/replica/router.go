@@ -171,5 +171,5 @@ func (r *router) noLeader() *quorate.Error {
 }
 
 func notLeader() *quorate.Error {
-	return quorate.Errorf(quorate.CodeUnavailable, "the node that the call was forwarded to does not lead")
+	return quorate.Errorf(quorate.CodeUnavailable, "the node that the call was forwarded to is not the leader")
 }

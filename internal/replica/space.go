@@ -135,7 +135,7 @@ func (s *space) run(ctx context.Context) {
 			s.unwatched.Store(true)
 			return
 		case err != nil:
-			s.log.Debug("cannot find out the free space", "error", err)
+			s.log.Debug("cannot determine free disk space", "error", err)
 		default:
 			s.update(ctx, headroom, written)
 		}

@@ -113,9 +113,9 @@ func since(moment time.Time) time.Duration {
 }
 
 func tooStale(age time.Duration, known bool, tolerated time.Duration, why error) error {
-	text := "the age of this copy is not known"
+	text := "the staleness of this replica is unknown"
 	if known {
-		text = fmt.Sprintf("this copy may be %v old, more than the %v that are tolerated", age.Round(time.Millisecond), tolerated)
+		text = fmt.Sprintf("this replica may be %v old, more than the %v allowed", age.Round(time.Millisecond), tolerated)
 	}
 	if why != nil {
 		text += ": " + why.Error()

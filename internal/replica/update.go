@@ -62,7 +62,7 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 }
 
 // keptChanging is the message of a transaction that had conflicts until its deadline.
-const keptChanging = "other transactions kept changing what this one reads; use a command for rows that many change at once"
+const keptChanging = "other transactions kept changing what this one reads; use a command for rows with many concurrent writers"
 
 // update is one run of a function, under an id of its own unless once is set.
 type update struct {

@@ -133,7 +133,7 @@ func (r *Replica) serveWait(ctx context.Context, from transport.Member, body []b
 // readWait reads a request of methodWait after its shapes.
 func readWait(body []byte) (tag uint64, wait engine.Wait, calls []quorate.Call, err error) {
 	if len(body) < waitHeaderBytes {
-		return 0, wait, nil, errors.New("it ends too early")
+		return 0, wait, nil, errors.New("it is truncated")
 	}
 	duration := func(at int) time.Duration {
 		return time.Duration(min(binary.LittleEndian.Uint64(body[at:]), uint64(callTimeMax)))
@@ -154,7 +154,7 @@ func (r *Replica) silenceOf(router *router, member transport.NodeID) func() erro
 		if min(time.Since(heard), time.Since(arrived)) <= r.config.ElectionTimeout {
 			return nil
 		}
-		return quorate.Errorf(quorate.CodeUnavailable, "the leader does not hear from the node on which the call waits")
+		return quorate.Errorf(quorate.CodeUnavailable, "the leader has lost contact with the node on which the call waits")
 	}
 }
 

@@ -17,7 +17,7 @@ var ErrUnsent = errors.New("not sent")
 var ErrClosed = errors.New("transport closed")
 
 // ErrStopped is wrapped by the error of CallUntil if it was told to stop.
-var ErrStopped = errors.New("not waited for any longer")
+var ErrStopped = errors.New("stopped waiting for the reply")
 
 // ErrAborted is wrapped by the error of a stream's body if the sender gave up or the connection
 // broke. A complete body ends with io.EOF.

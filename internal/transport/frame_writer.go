@@ -28,7 +28,7 @@ const (
 
 var (
 	// errFull is returned when queueBytesMax is reached.
-	errFull = fmt.Errorf("busy: %d MiB wait to be written", queueBytesMax>>20)
+	errFull = fmt.Errorf("busy: %d MiB are waiting to be written", queueBytesMax>>20)
 	// errSilent closes a connection whose other side sends nothing.
 	errSilent = errors.New("the other side is silent")
 )

@@ -114,7 +114,7 @@ func (w *Waiter) excessOf(run Run) int64 {
 }
 
 func (r *Room) overloaded() error {
-	return quorate.Errorf(quorate.CodeOverloaded, "too many blocked calls are waiting (%d), and this caller has its share of them; try again later", r.count)
+	return quorate.Errorf(quorate.CodeOverloaded, "too many blocked calls are waiting (%d), and this caller has used up its share; try again later", r.count)
 }
 
 // Reply returns the channel that gets the one reply to a waiter.

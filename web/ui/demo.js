@@ -5,7 +5,7 @@ import { curl } from './command.js';
 import { commandBox, count, duration, errorLine, h, keep, reporting, write } from './dom.js';
 
 const faults = [
-  ['kill', 'Kill', 'Its connections and its port close at once, as after kill -9.'],
+  ['kill', 'Kill', 'Its connections and its port close immediately, as after kill -9.'],
   ['pause', 'Pause', 'Nothing reaches it or leaves it, and calls to it hang.'],
   ['cut', 'Cut off', 'Clients reach it, and the other nodes do not.'],
   ['wipe', 'Wipe', 'It is killed, loses its disk, and starts again as before.'],

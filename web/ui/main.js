@@ -46,7 +46,7 @@ async function receive(message) {
   showSummary(state.summary, state.health);
   write(where, state.demo ? 'demo' : `${service} · seen from ${name}`);
   advice.hidden = !recover;
-  if (recover && !advice.textContent.endsWith(recover)) fill(advice, 'Start the lost members again. If they are lost for good: ', h('code', {}, recover));
+  if (recover && !advice.textContent.endsWith(recover)) fill(advice, 'Start the lost members again. If they are permanently lost: ', h('code', {}, recover));
   backups.hidden = !state.backups;
   backups.className = state.status.backups?.error ? 'problem' : 'muted';
   write(backups, `Backups: ${state.backups}`);

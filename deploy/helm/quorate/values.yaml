@@ -3,7 +3,7 @@ image: quorate:latest
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# At least 3. More join by themselves; to have fewer again, see docs/INSTALL.md.
+# At least 3. New replicas join automatically; to scale down, see docs/INSTALL.md.
 replicas: 3
 
 # How long a voter that is told to stop keeps running while another voter is down or catching up; 0 for no wait.
