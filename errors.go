@@ -70,7 +70,7 @@ type Error struct {
 }
 
 // Errorf returns an error with a code, for commands and queries to return. It formats as fmt.Errorf
-// does, and wraps the operands of %w. If the outcome of one of these is unknown, so is that of the result.
+// does, and wraps the operands of %w. If the outcome of any of these is unknown, so is the result's.
 //
 // A caller finds the error with errors.Is, also if the operation has wrapped it:
 //

@@ -17,7 +17,7 @@ import (
 //	})
 //
 // A retry may not run fn, or may discard its run. So use the result, and no variable that fn has set. The result and the
-// error are like those of a command: see Once for the size, and find the error with errors.Is.
+// error are treated like a command's: see Once for the size, and find the error with errors.Is.
 //
 // A function has no arguments to compare, so a different function of the same user under the same id also gets
 // the first answer. With an empty id, each call takes effect.

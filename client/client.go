@@ -5,7 +5,7 @@
 //	…
 //	hits, err := quorate.Do(ctx, c, kv.Inc{Key: "hits"})
 //
-// The addresses are those of the Redis ports of the nodes. Every node serves every call, so the
+// The addresses are the Redis addresses of the nodes. Every node serves every call, so the
 // client need not know which one leads. Any number of goroutines may share a Client: it sends their
 // calls together over a few connections.
 //
@@ -19,7 +19,7 @@
 //     the client its result. Fields may be appended or renamed, and integers widened. A node of release
 //     6dd6c22 checks nothing. If another service has built a call of an operation that the client's
 //     service lacks, its arguments are taken to have the shape that the cluster has recorded.
-//   - All calls go to one cluster, that of the first node to answer. If the addresses turn out to
+//   - All calls go to the cluster of the first node that answers. If the addresses turn out to
 //     belong to two clusters before the first call, every call fails with an error that names both.
 //   - It follows that cluster through recoveries and restores, once no node of the old one answers. It never
 //     changes to an unrelated cluster, and never goes back. Watches are reset.

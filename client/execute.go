@@ -22,7 +22,7 @@ const (
 	nameBytesMax = 255
 )
 
-// Execute implements quorate.Executor. The deadline is that of ctx or, if it has none,
+// Execute implements quorate.Executor. It uses the deadline of ctx or, if ctx has none,
 // about Config.Timeout plus the duration of quorate.Wait, and 30 minutes at most. Calls without an id get one. They are sent in their
 // order, up to 1 MiB in one frame.
 //

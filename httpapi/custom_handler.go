@@ -11,7 +11,7 @@ import (
 )
 
 // ReadArgs decodes the JSON body of a request into the command or query that operation points to.
-// Names, defaults and error messages are those of the built-in routes. A field that your code has
+// Names, defaults and error messages are the same as for the built-in routes. A field that your code has
 // set already, such as from the path, may be missing in the body; a different value there is
 // refused. An empty body counts as {}.
 func ReadArgs(r *http.Request, operation any) (err error) {

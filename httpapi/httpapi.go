@@ -65,7 +65,7 @@ import (
 type Config struct {
 	// Executor runs the calls.
 	Executor quorate.Executor
-	// Service defines the operations that have routes. Default: that of the Executor.
+	// Service defines the operations that have routes. Default: the Executor's service.
 	Service *quorate.Service
 	// Status returns the response of GET /v1/status, which must become a JSON object. Without
 	// it, the route does not exist.

@@ -15,7 +15,7 @@ var (
 )
 
 // Attach binds the row under a key to a session: the transaction that ends the session deletes it. A row has one
-// session, that of the last Attach. It fails with ErrEnded if the session has ended.
+// session: the last Attach wins. It fails with ErrEnded if the session has ended.
 //
 // The key stays attached if the row is replaced or deleted. Call Detach in a command that deletes the row.
 func Attach[K, V any](tx *quorate.Tx, id ID, table quorate.Table[K, V], key K) error {

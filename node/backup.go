@@ -37,14 +37,14 @@ type BackupInfo struct {
 	Service string    `json:"service"`
 	Cluster string    `json:"cluster"` // id of the cluster
 	MadeAt  time.Time `json:"made_at"` // by the clock of the node
-	// Version is that of the program.
+	// Version is the version of the program.
 	Version string `json:"version,omitempty"`
 	// Index is the last log entry that the backup reflects, and Revision the number of transactions.
 	Index    uint64 `json:"index"`
 	Revision uint64 `json:"revision"`
 	// LastWrite is the time of the newest transaction, by the clock of the cluster.
 	LastWrite time.Time `json:"last_write,omitzero"`
-	// Keys is the number of keys, and ContentHash that of Node.ContentHash. VerifyBackup sets them.
+	// Keys is the number of keys, and ContentHash is as in Node.ContentHash. VerifyBackup sets them.
 	Keys        uint64 `json:"keys,omitempty"`
 	ContentHash string `json:"content_hash,omitempty"`
 	// Expired and Users are set by a Restore of rows: how many rows it has left out because they had expired, and
@@ -74,7 +74,7 @@ type BackupStatus struct {
 // backupHeader is the header of a backup. Keys and ContentHash are known only at the end, and empty.
 type backupHeader struct {
 	BackupInfo
-	// Lineage is that of the cluster.
+	// Lineage lists the cluster's ancestors.
 	Lineage []Ancestor `json:"lineage,omitempty"`
 }
 

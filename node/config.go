@@ -72,7 +72,7 @@ type Config struct {
 	// be nil.
 	Restore func() (io.ReadCloser, error)
 	// AloneAfter is for trials on one machine. If it is not zero, a new node with neither Join nor
-	// Alone listens for this long. If a member of a cluster dials its address meanwhile, the node stops
+	// Alone listens for this long. If a member of a cluster dials its address in that time, the node stops
 	// with an error that names the cluster. Otherwise it bootstraps as with Alone and logs a warning.
 	AloneAfter time.Duration
 	// RecoverCommand is what a person types to recover the cluster, see Node.Recover. The node names it
@@ -103,7 +103,7 @@ type Config struct {
 	// concurrently, and must not block. Default: this node makes none.
 	Backups func() BackupStatus
 	// CallTimeout is how long a command or query may take. A slower one is abandoned: it has no
-	// effect, and its error has quorate.CodeTooSlow. All other commands wait meanwhile. Default 1 s.
+	// effect, and its error has quorate.CodeTooSlow. All other commands wait while it runs. Default 1 s.
 	CallTimeout time.Duration
 
 	// platform is the disk and the clocks of the node.

@@ -93,7 +93,7 @@ func Open(ctx context.Context, service *quorate.Service, config Config) (*Node, 
 	}
 }
 
-// Start opens a node and returns at once. Until the cluster has formed and has a leader, calls fail
+// Start opens a node and returns immediately. Until the cluster has formed and has a leader, calls fail
 // as unavailable; Ready waits for that. The error is about the configuration or the data directory.
 func Start(service *quorate.Service, config Config) (*Node, error) {
 	config, err := config.withDefaults()
@@ -347,7 +347,7 @@ func (n *Node) stopped() error {
 // Service implements quorate.Executor.
 func (n *Node) Service() *quorate.Service { return n.service }
 
-// Execute implements quorate.Executor. Calls that were surely not applied, because there was no
+// Execute implements quorate.Executor. Calls that were definitely not applied, because there was no
 // leader or it changed, are retried until ctx ends; so are calls of unknown outcome that have an
 // id. A call without an id is given up once two leaders were lost while they had it. Without a
 // deadline in ctx Execute takes about 5 s at most, and 30 minutes with one.
@@ -372,7 +372,7 @@ func (n *Node) Execute(ctx context.Context, calls []quorate.Call) []quorate.Repl
 //
 // It works on every node. On the leader fn runs in its turn among the commands. On another node it
 // runs on the state of that node, and again if anything that it read has changed before it is
-// committed: use a Command for rows that many callers change at once. It also runs again if the
+// committed: use a Command for rows that many callers change concurrently. It also runs again if the
 // leader changes. So fn may run several times, and only the last run counts. It must have no other
 // side effects, and must not use the node, or it waits for itself. It has the limits of a Command,
 // and Config.CallTimeout.

@@ -25,7 +25,7 @@ type profile struct {
 	Peer string `json:"peer"`
 	HTTP string `json:"http,omitempty"`
 	RESP string `json:"resp,omitempty"`
-	// Version is that of the program.
+	// Version is the version of the program.
 	Version string `json:"version,omitempty"`
 	// Moved and Renamed are true if the member replaces no other member by its address, or by its name.
 	Moved   bool `json:"moved,omitempty"`

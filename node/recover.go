@@ -22,7 +22,7 @@ type Recovery struct {
 	// Cluster is its id. The recovered cluster has another one.
 	Cluster string     `json:"cluster"`
 	Members []Survivor `json:"members"`
-	// Newest is the name of the member with the newest log, from which the cluster goes on.
+	// Newest is the name of the member with the newest log, from which the cluster continues.
 	Newest string `json:"newest"`
 	// Complete is a time up to which that log is complete: it has every write that was acknowledged before, by
 	// the clock of the leader then. Zero if none is known. Later ones are lost if only the lost members had them.
@@ -56,14 +56,14 @@ func (n *Node) PlanRecovery(ctx context.Context, lost ...string) (Recovery, erro
 	return found, err
 }
 
-// Recover lets the cluster go on after it has lost the majority of its voters for good. The survivor with
+// Recover recovers a cluster that has permanently lost the majority of its voters. The survivor with
 // the newest log forms a new cluster, which the others join. Without a majority this node cannot know that
 // the silent members are lost: if they run behind a broken network, they stop as soon as they reach the
 // new cluster, and what they have acknowledged since is lost. lost names them, by name, id or peer address;
 // without it, all members that do not answer are meant. It is required to leave out a survivor of a
 // recovery that is under way. The members have 1 s to answer. If ctx ends first, nothing is changed.
 //
-// All survivors, this node among them, stop with ErrRestart right after Recover has returned, and go on as
+// All survivors, this node among them, stop with ErrRestart right after Recover has returned, and continue as
 // they start again. So they do after a crash at any moment.
 func (n *Node) Recover(ctx context.Context, lost ...string) (Recovery, error) {
 	found, plan, err := n.exchange.planRecovery(ctx, lost)

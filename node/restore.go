@@ -79,14 +79,14 @@ func (s *backupSource) explain(err error) error {
 	return fmt.Errorf("%w; if it is damaged, move it away and restore the backup before it", nameBackup(s.backup, err))
 }
 
-// Restore makes an empty data directory that of the first member of a new cluster, with the state in a
+// Restore initializes an empty data directory for the first member of a new cluster, with the state in a
 // backup. Only Dir and Log of the configuration are used. Start the node with the directory, and the
 // other ones with Config.Join. The log from Node.ArchiveLog may follow the backup: without a gap, in one
 // or more parts, which may overlap. The result describes the state after it.
 //
 // The state is complete, with the answers to calls with an id and the sessions of clients. Revisions and
 // terms continue from the wall clock at the first start, so they are above those of every earlier cluster if the
-// clocks are right. Keys whose TTL has passed since the backup, by the wall clocks, expire at once. The new cluster
+// clocks are right. Keys whose TTL has passed since the backup, by the wall clocks, expire immediately. The new cluster
 // has the level of the state.
 //
 // In place of a backup, Restore accepts rows from ExportRows, which have no answers and no sessions.

@@ -24,8 +24,8 @@ import (
 //	{"revision":1846,"lineage":[{"cluster":"875a…","term":2,"index":1851,"when":"2026-12-21T20:04:21Z"}]}
 //	{"table":"accounts","key":"ann","row":{"owner":"Ann","balance":300},"expires":"2026-12-24T18:00:00Z"}
 //
-// The first line has the revision of the backup. The new cluster goes on with higher ones, because rows may
-// contain revisions, such as fencing tokens. The lineage becomes that of the new cluster, so that clients follow
+// The first line has the revision of the backup. The new cluster continues with higher revisions, because rows may
+// contain revisions, such as fencing tokens. The new cluster inherits the lineage, so that clients follow
 // it. If the backup has users, the line has "users" too, with the rules and the password hashes of each.
 //
 // Keys and rows are as in the arguments of operations. What JSON cannot express exactly is stored_key or
@@ -33,7 +33,7 @@ import (
 // Rows are converted by the migrations of the service. Restore makes a new cluster of such lines, which may have
 // been edited, or written by another program.
 //
-// The directory of the configuration must be empty. It holds the whole state meanwhile, and can be deleted then.
+// The directory of the configuration must be empty. It holds the whole state during the call, and can be deleted afterwards.
 func ExportRows(service *quorate.Service, config Config, backup io.Reader, w io.Writer) error {
 	return inNewDirectory(service, config, func(_ Config, dir *directory, r *replica.Replica) error {
 		info, lineage, err := restoreState(dir, r, backup)

@@ -15,7 +15,7 @@ func (n *Node) Stats() stats.Snapshot {
 type Calls struct {
 	Reads  uint64 `json:"reads"`
 	Writes uint64 `json:"writes"`
-	// Failed is those of them that the cluster could not serve. An error such as not_found is an answer.
+	// Failed counts the calls that the cluster could not serve. An error such as not_found is an answer.
 	Failed uint64 `json:"failed"`
 	// Durations counts them by how long they took, in the buckets of the metric quorate_call_duration_seconds.
 	Durations []uint64 `json:"durations"`

@@ -89,7 +89,7 @@ type Status struct {
 func (n *Node) Cluster() string { return n.dir.identity().Cluster }
 
 // Ended returns the ids of clusters that had lost their majority and were recovered as this one. Package
-// respapi tells them to clients, which then go on with this one.
+// respapi reports them to clients, which then continue with this cluster.
 func (n *Node) Ended() (ids []string) {
 	for _, a := range n.dir.identity().Lineage {
 		if a.Recovered {
@@ -156,7 +156,7 @@ type Member struct {
 	// release supports.
 	Level    int `json:"level,omitempty"`
 	LevelMax int `json:"level_max,omitempty"`
-	// ClockOffsetMS is how many milliseconds the wall clock of the member is at least ahead of that of this node,
+	// ClockOffsetMS is a lower bound, in milliseconds, on how far the member's wall clock is ahead of this node's,
 	// or behind it if negative.
 	ClockOffsetMS int64 `json:"clock_offset_ms,omitempty"`
 	// Calls is the calls that clients have made through the member.

@@ -93,7 +93,7 @@ func ExampleLocal_View() {
 	// Output: visa 1
 }
 
-// A leader loses its power, another one goes on, and the old one comes back.
+// A leader loses power, another node takes over, and the old leader comes back.
 func ExampleNewCluster() {
 	example(func(t testing.TB) { // func TestLeaderDies(t *testing.T)
 		c := quoratetest.NewCluster(t, Tickets, 3)

@@ -61,7 +61,7 @@ import (
 
 // Config configures a Server. Executor is required.
 type Config struct {
-	// Service has the operations that can be called by their names. Default: that of the Executor.
+	// Service has the operations that can be called by their names. Default: the Executor's service.
 	Service *quorate.Service
 	// Executor runs the calls. It checks arguments and remembers ids. A wrapper of a node should
 	// have the method Unwrap; see [quorate.Executor]. Without it clients cannot check that they are

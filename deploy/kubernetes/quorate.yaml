@@ -77,7 +77,7 @@ spec:
       # The preStop hook, then 10 s to hand over and answer, 9 s to archive the log, 10 s to close, and 5 s to write
       # the last messages.
       terminationGracePeriodSeconds: 3640
-      # The variables of a Service named quorate would begin with QUORATE_, like those of the flags.
+      # The variables of a Service named quorate would begin with QUORATE_, like the variables for flags.
       enableServiceLinks: false
       automountServiceAccountToken: false
       securityContext:

@@ -15,7 +15,7 @@ groups:
         for: 0s
         labels: {severity: critical}
         annotations:
-          summary: No node reaches a majority of the voters. Start the lost nodes, or see `quorate recover`.
+          summary: No node can reach a majority of the voters. Start the lost nodes, or see `quorate recover`.
 
       - alert: NoNodeServes
         expr: max by (job) (quorate_server_ready) == 0 and max by (job) (quorate_server_has_leader) == 1
@@ -43,7 +43,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} does not reach {{ $value }} members with the role {{ $labels.role }}.'
+          summary: '{{ $labels.instance }} cannot reach {{ $value }} members with the role {{ $labels.role }}.'
 
       - alert: NodeDown
         expr: up{job=~"quorate.*"} == 0
@@ -71,7 +71,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: One in a hundred syncs on {{ $labels.instance }} takes {{ $value | humanizeDuration }} or more.
+          summary: The p99 disk sync latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}.
 
       - alert: LeaderChanges
         expr: increase(quorate_server_leader_changes_seen_total[15m]) > 3
@@ -93,7 +93,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} has {{ $value | humanize }}B of free space. Before its disk is full it stands aside, or writes are refused if a majority needs it.'
+          summary: '{{ $labels.instance }} has {{ $value | humanize }}B of free space. Before its disk fills up, the node stops serving, or writes are refused if the majority depends on it.'
 
       - alert: AnswersRemembered
         # The limit is 8,388,608, and one caller gets three quarters of it.
@@ -101,7 +101,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Calls with new ids will soon be refused. The Go client needs no ids of its own.
+          summary: Calls with new ids will soon be refused. Callers that use the Go client do not need to set ids.
 
       - alert: ClocksApart
         expr: abs(quorate_clock_offset_seconds) > 1
@@ -124,7 +124,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Backups or the archived log cannot be written. `quorate status` has the error.
+          summary: Backups or the archived log cannot be written. `quorate status` shows the error.
 
       - alert: BackupLogBehind
         # The log is archived at least once a minute.

@@ -109,7 +109,7 @@ async function demo(page) {
   // The clients would see it: one of their keys is set back, and one forward.
   await page.request.post(`http://${address}/inc`, { data: { key: 'demo:client-1', value: -3 } });
   await page.request.post(`http://${address}/inc`, { data: { key: 'demo:client-2', value: 2 } });
-  await press(page, 'Let them count');
+  await press(page, 'Start the clients');
   await says(page.locator('#lost'), /^3$/);
   await says(page.locator('#doubled'), /^2$/);
 }

@@ -18,7 +18,7 @@ class Integer {
 export function parse(text) {
   return JSON.parse(text, (_, value, context) => {
     if (!Number.isInteger(value) || Number.isSafeInteger(value)) return value;
-    if (!context) throw new Error('this browser would round an integer above 2^53: use a newer one');
+    if (!context) throw new Error('this browser would round an integer above 2^53: use a newer browser');
     return /^-?\d+$/.test(context.source) ? new Integer(context.source) : value;
   });
 }

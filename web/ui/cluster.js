@@ -8,7 +8,7 @@ import { card, commandBox, count, duration, errorLine, h, keep, reporting, table
 
 // The actions on a member, by their word in the command line and in the path.
 const actions = {
-  'make-leader': { label: 'Make leader', asks: (m) => `Transfer leadership to ${m.name}? Writes wait for a moment.`, fits: (m) => m.duty === 'voter' && m.reached },
+  'make-leader': { label: 'Make leader', asks: (m) => `Transfer leadership to ${m.name}? Writes pause briefly.`, fits: (m) => m.duty === 'voter' && m.reached },
   remove: { label: 'Remove', asks: (m) => `Remove ${m.name} from the cluster? It stops, and can come back only as a new member.`, fits: () => true },
 };
 
@@ -64,7 +64,7 @@ function membersCard() {
 }
 
 function eventsCard() {
-  const list = h('ol', { class: 'events', tabindex: 0, 'aria-label': 'Events, the newest first' });
+  const list = h('ol', { class: 'events', tabindex: 0, 'aria-label': 'Events, newest first' });
   const show = keep(list, (e) => `${e.time} ${e.text}`, (e) => ({
     element: h('li', { class: e.level }, h('time', {}, new Date(e.time).toLocaleTimeString('en-GB')), h('span', {}, e.text)),
   }));
@@ -74,7 +74,7 @@ function eventsCard() {
 export function clusterPage({ state }) {
   const parts = [
     state.demo ? demoPanel() : membersCard(),
-    chart('Calls a second', [
+    chart('Calls per second', [
       { label: 'writes', color: 'accent', filled: true, of: (s) => s.writes },
       { label: 'reads', color: 'second', of: (s) => s.reads },
       { label: 'failed', color: 'bad', of: (s) => s.failed || null },

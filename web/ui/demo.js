@@ -7,7 +7,7 @@ import { commandBox, count, duration, errorLine, h, keep, reporting, write } fro
 const faults = [
   ['kill', 'Kill', 'Its connections and its port close immediately, as after kill -9.'],
   ['pause', 'Pause', 'Nothing reaches it or leaves it, and calls to it hang.'],
-  ['cut', 'Cut off', 'Clients reach it, and the other nodes do not.'],
+  ['cut', 'Cut off', 'Clients can reach it, but the other nodes cannot.'],
   ['wipe', 'Wipe', 'It is killed, loses its disk, and starts again as before.'],
 ];
 const states = { killed: ['killed', 'Start again'], paused: ['paused', 'Resume'], cut: ['cut off', 'Reconnect'] };
@@ -15,12 +15,12 @@ const states = { killed: ['killed', 'Start again'], paused: ['paused', 'Resume']
 // doing says in a sentence what a node is doing. member is how the cluster sees it, if at all.
 function doing(node, member, health) {
   if (node.state === 'killed') return 'Its data is on its disk.';
-  if (node.state !== 'running') return node.role === 'leader' ? 'It still believes that it leads.' : 'It cannot acknowledge anything.';
+  if (node.state !== 'running') return node.role === 'leader' ? 'It still believes that it is the leader.' : 'It cannot acknowledge anything.';
   if (!member) return 'It has no data, and asks to join.';
-  if (node.role === 'candidate') return 'It asks the others for their votes.';
-  if (health === 'down' || !member.reached) return node.role === 'leader' ? 'It still believes that it leads.' : 'It waits for a leader.';
+  if (node.role === 'candidate') return 'It is requesting votes.';
+  if (health === 'down' || !member.reached) return node.role === 'leader' ? 'It still believes that it is the leader.' : 'It is waiting for a leader.';
   if (node.role === 'leader') return `It orders all writes, in term ${member.term}.`;
-  if (!member.voter) return 'It catches up, and then gets a vote.';
+  if (!member.voter) return 'It is catching up, and will become a voter.';
   return member.lag > 20 ? `It catches up: ${count(member.lag)} entries behind.` : 'It stores each write.';
 }
 
@@ -75,7 +75,7 @@ export function demoPanel() {
       for (const id of ['lost', 'doubled']) shown[id].className = demo[id] ? 'error' : 'fine';
       write(shown.longest, duration(demo.longest_ms));
       paused = demo.paused;
-      write(pause, paused ? 'Let them count' : 'Stop the clients');
+      write(pause, paused ? 'Start the clients' : 'Stop the clients');
       showNodes(demo.nodes.map((node) => ({ node, member: members.find((m) => m.id === node.id), health, acknowledged: demo.acknowledged })));
     },
   };

@@ -1,4 +1,4 @@
-# Where you have pushed the image, with its tag.
+# The image that you have pushed, including its tag.
 image: quorate:latest
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
@@ -16,7 +16,7 @@ storage:
   size: 10Gi
   className: "" # the default class
 
-# A node fits its heap and its buffers to the memory limit.
+# A node sizes its heap and its buffers from the memory limit.
 resources:
   requests: {cpu: 250m, memory: 1Gi}
   limits: {memory: 1Gi}
@@ -25,15 +25,15 @@ resources:
 serviceAccount:
   name: "" # an existing one; with create, the default is the name of the release
   create: false
-  annotations: {} # of the one that is created, such as eks.amazonaws.com/role-arn
+  annotations: {} # for the created account, such as eks.amazonaws.com/role-arn
 
-# Further flags of serve, such as --backup-to=s3://bucket/prefix, and what they need.
+# Additional flags for serve, such as --backup-to=s3://bucket/prefix, and what they need.
 extraArgs: []
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
 
-# No two members share a value of this label of machines; "" lets them, for a trial on one machine.
+# No two members run on machines with the same value of this label; "" allows it, for a trial on one machine.
 topologyKey: kubernetes.io/hostname
 nodeSelector: {}
 tolerations: []

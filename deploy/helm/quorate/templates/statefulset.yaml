@@ -28,7 +28,7 @@ spec:
       # The preStop hook, then 10 s to hand over and answer, 9 s to archive the log, 10 s to close, and 5 s to write
       # the last messages.
       terminationGracePeriodSeconds: {{ add $stopWait 40 }}
-      # The variables of a Service named quorate would begin with QUORATE_, like those of the flags.
+      # The variables of a Service named quorate would begin with QUORATE_, like the variables for flags.
       enableServiceLinks: false
       {{- with include "quorate.serviceAccount" . }}
       serviceAccountName: {{ quote . }}
