@@ -26,7 +26,8 @@ type Buy struct {
 // Apply implements quorate.Command.
 func (b Buy) Apply(tx *quorate.Tx) (int, error) {
 	row, _ := titles.Get(tx, b.ISBN) // of zeros, if it is new
-	row.Name, row.Left = b.Name, row.Left+b.Copies
+	row.Name = b.Name
+	row.Left += b.Copies
 	titles.Put(tx, b.ISBN, row)
 	return row.Left, nil
 }

@@ -36,7 +36,8 @@ func endSessions(tx *quorate.Tx) error {
 	for id := range Ending.Range(tx, quorate.UpTo(tx.Now())) {
 		Sessions.Delete(tx, id)
 		outbox.Pending.Put(tx, id, outbox.Message{To: id, Body: "Your session has ended."})
-		if ended++; ended == 1000 {
+		ended++
+		if ended == 1000 {
 			break
 		}
 	}

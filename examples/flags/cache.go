@@ -20,7 +20,9 @@ func (c *Cache) Follow(ctx context.Context, on quorate.Executor) (err error) {
 			clear(flags)
 		}
 		for _, change := range changes.Rows {
-			if delete(flags, change.Key); change.Row != nil && !change.Row.Deleted {
+			if change.Row == nil || change.Row.Deleted {
+				delete(flags, change.Key)
+			} else {
 				flags[change.Key] = *change.Row
 			}
 		}
@@ -34,7 +36,8 @@ func (c *Cache) Follow(ctx context.Context, on quorate.Executor) (err error) {
 // Get returns a flag of an environment, or else of the default environment.
 func (c *Cache) Get(key Key) (flag Flag, ok bool) {
 	if flags := c.flags.Load(); flags != nil {
-		if flag, ok = (*flags)[key]; !ok {
+		flag, ok = (*flags)[key]
+		if !ok {
 			flag, ok = (*flags)[Key{Default, key.Name}]
 		}
 	}

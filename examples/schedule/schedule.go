@@ -19,7 +19,8 @@ func Every(ctx context.Context, n *node.Node, name string, interval time.Duratio
 			var wait time.Duration
 			err := n.Update(ctx, func(tx *quorate.Tx) error {
 				due, _ := Next.Get(tx, name)
-				if wait = due.Sub(tx.Now()); wait <= 0 {
+				wait = due.Sub(tx.Now())
+				if wait <= 0 {
 					Next.Put(tx, name, tx.Now().Add(interval))
 				}
 				return nil
