@@ -26,7 +26,7 @@ import (
 // Each step is durable before the next one, and a node goes on from there after a crash. All other nodes
 // of the old cluster hear of the lineage as soon as they reach the new one, and stop. A survivor then
 // joins the new cluster by itself. Until that moment, a leader of the old cluster ends the recovery: then
-// the majority is back. docs/decisions/0022-recovery.md has the reasons.
+// the majority is back. docs/decisions/members.md has the reasons.
 
 // recoveryPlan is the plan for a recovery.
 type recoveryPlan struct {

@@ -21,7 +21,7 @@ import (
 //	term             Unix time in seconds. A node with an empty log refuses a term above termRiseMax, also in
 //	                 release 6dd6c22, so the unit cannot be finer. Elections can be faster for a while: see TermWait
 //
-// docs/decisions/0041-numbers-from-the-clock.md has the reasons.
+// docs/decisions/backups.md has the reasons.
 
 const (
 	// revisionGap separates a state from the next history if the clock does not. It takes 127 days to commit as
