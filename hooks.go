@@ -71,6 +71,8 @@ func init() {
 		HiddenFields: hiddenFields,
 
 		Triggers:           triggerCalls,
+		Collectors:         collectors,
+		SetCollector:       func(part, collector any) { part.(*trigger).collector = collector },
 		FunctionWithResult: functionWithResult,
 		ReplicableError:    replicableError,
 

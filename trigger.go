@@ -14,11 +14,13 @@ import (
 // A trigger has all rights and the limits of a command, and usually runs in the log entry of the write that wakes it.
 // While it has nothing to do it must write nothing. An error other than Blocked is logged, and the function runs
 // again after a second.
-func Trigger(name string, fn func(tx *Tx) error) Part { return &trigger{name, fn} }
+func Trigger(name string, fn func(tx *Tx) error) Part { return &trigger{name: name, fn: fn} }
 
 type trigger struct {
 	name string
 	fn   func(*Tx) error
+	// collector is nil, or an internal.Collector.
+	collector any
 }
 
 func (t *trigger) addTo(s *Service) error {
@@ -40,4 +42,14 @@ func triggerCalls(s *Service) (calls []Call) {
 		calls = append(calls, Call{Name: op.name, op: op})
 	}
 	return calls
+}
+
+// collectors implements engine.Hooks.Collectors.
+func collectors(s *Service) (all []any) {
+	for _, name := range slices.Sorted(maps.Keys(s.triggers)) {
+		if c := s.triggers[name].collector; c != nil {
+			all = append(all, c)
+		}
+	}
+	return all
 }

@@ -1,6 +1,8 @@
 package kv
 
 import (
+	"bytes"
+
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/collection"
 	"github.com/quorate/quorate/values"
@@ -13,14 +15,14 @@ func Load(from quorate.Reader, key Key) quorate.Value {
 	return value
 }
 
-// Store stores a collection that package kv/redis has written, and keeps the expiry of the key. Grown is
-// true if a large one has more rows than before: then some garbage is deleted too.
+// Store stores a collection that package kv/redis has written, and keeps the expiry of the key. Grown has
+// no effect.
 func Store(tx *quorate.Tx, key Key, value quorate.Value, grown bool) {
 	storeKeepExpiry(tx, key, value)
-	if grown {
-		collection.Sweep(tx, stored(tx))
-	}
 }
+
+// isRecord reports whether a key of the state is that of a record.
+func isRecord(stateKey []byte) bool { return bytes.HasPrefix(stateKey, []byte(tableName+"\x00")) }
 
 // stored returns the values of keys for package collection.
 func stored(from quorate.Reader) collection.Stored {

@@ -124,8 +124,5 @@ func (f Flush) Apply(tx *quorate.Tx) (Flushed, error) {
 			bytes += len(tableName) + 1
 		}
 	}
-	if !done.More && collection.SweepAll(tx, flushKeysMax, stored(tx)) {
-		done.More, done.Next = true, max(done.Next, from.after)
-	}
 	return done, nil
 }

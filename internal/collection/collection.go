@@ -17,9 +17,9 @@
 // # Deleted collections
 //
 // A key is deleted, replaced or expires by one write to its own row, without code of this package. The
-// rows of its collection are garbage then: no key refers to their number any more. Clean deletes the rows
-// of a collection whose end is noticed. Sweep looks for others. Each command that adds a node sweeps a
-// little, so that garbage does not grow faster than collections do.
+// rows of its collection are garbage then: no key refers to their number any more. The leader finds them among
+// the writes of each entry and notes them, and a trigger deletes them in steps: see Collector. A command that
+// knows of the end makes the first step itself, with Clean.
 package collection
 
 import (
@@ -140,8 +140,8 @@ func TypeOf(value quorate.Value) string {
 }
 
 // Write writes the nodes that have changed, and returns prefix followed by the encoded value for the key of the
-// collection, which does not change elsewhere meanwhile. Grown reports whether there is a new node.
-func (l *Large) Write(tx *quorate.Tx, key string, prefix []byte) (row []byte, grown bool) {
+// collection, which does not change elsewhere meanwhile.
+func (l *Large) Write(tx *quorate.Tx, key string, prefix []byte) (row []byte) {
 	l.rows.write(tx, key)
 	roots, rootsBytes := l.trees[:1], len(l.elements.root.items)
 	if l.Type == ZSet {
@@ -154,7 +154,7 @@ func (l *Large) Write(tx *quorate.Tx, key string, prefix []byte) (row []byte, gr
 	for i := range roots {
 		row = roots[i].appendRoot(row)
 	}
-	return row, l.rows.grown
+	return row
 }
 
 // ScoreKey returns the place of a member in a sorted set.

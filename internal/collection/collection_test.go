@@ -42,7 +42,7 @@ func newStored(t testing.TB, typ string) *stored {
 
 // write writes a collection, and returns the value for its key.
 func write(l *collection.Large, tx *quorate.Tx, key string) quorate.Value {
-	encoded, _ := l.Write(tx, key, nil)
+	encoded := l.Write(tx, key, nil)
 	value, _ := codec.DecodeValue(encoded)
 	return value
 }
@@ -232,48 +232,18 @@ func TestLarge_NodesStayFull(t *testing.T) {
 	}
 }
 
-// The rows of a key that was deleted without code of the package are deleted later.
-func TestSweep_DeletesGarbageOnly(t *testing.T) {
+func TestClean_LeavesTheCopy(t *testing.T) {
 	setItemsMax(t, 4)
-	state, keys := make(inmem.State), make(map[string]quorate.Value)
+	state := make(inmem.State)
 	tx := internal.NewTx(nil, state, engine.ApplyContext{Revision: 1})
-	add := func(key string) {
-		l := collection.New(tx, collection.List)
-		l.Fill(slices.Repeat([]quorate.Value{values.Int(7)}, 100))
-		keys[key] = write(l, tx, key)
-	}
-	under := func(key string) quorate.Value { return keys[key] }
-	for i := range 50 {
-		add(fmt.Sprint(i))
-	}
-	each := len(state) / 50
-	for i := range 49 {
-		delete(keys, fmt.Sprint(i))
-	}
-	keys["moved"] = keys["49"]
-	delete(keys, "49")
-	collection.Move(tx, keys["moved"], "moved")
-	for range 500 {
-		collection.Sweep(tx, under)
-	}
-	if len(state) != each {
-		t.Errorf("%d rows are left, want %d", len(state), each)
-	}
-	add("other")
-	delete(keys, "other")
-	if more := collection.SweepAll(tx, 5, under); !more || len(state) != 2*each-5 {
-		t.Errorf("%v, %d rows", more, len(state))
-	}
-	keys["copy"] = collection.Copy(tx, keys["moved"], "copy")
-	if more := collection.SweepAll(tx, 1000, under); more || len(state) != 2*each {
-		t.Errorf("%v, %d rows, want %d", more, len(state), 2*each)
-	}
-	if l := collection.Open(tx, keys["copy"]); l.Len() != 100 {
-		t.Errorf("the copy has %d elements", l.Len())
-	}
-	collection.Clean(tx, keys["copy"])
-	if len(state) != each {
-		t.Errorf("%d rows are left, want %d", len(state), each)
+	l := collection.New(tx, collection.List)
+	l.Fill(slices.Repeat([]quorate.Value{values.Int(7)}, 100))
+	original := write(l, tx, "original")
+	each := len(state)
+	copied := collection.Copy(tx, original, "copy")
+	collection.Clean(tx, original)
+	if l := collection.Open(tx, copied); l.Len() != 100 || len(state) != each {
+		t.Errorf("the copy has %d elements, and %d rows are left, want %d", l.Len(), len(state), each)
 	}
 }
 

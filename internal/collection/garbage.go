@@ -1,39 +1,50 @@
 package collection
 
 import (
+	"encoding/binary"
+
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/values"
 )
 
-// cleanedMax is how many rows one Clean deletes: some 2 ms.
-const cleanedMax = 500
+// stepRowsMax and stepBytesMax bound the rows that are deleted at once: some 4 ms.
+const stepRowsMax, stepBytesMax = 1000, 4 << 20
 
-// Clean deletes rows of the collection that a value refers to, after its key was deleted or got another
-// value. If there are very many, it leaves the others to Sweep.
+// budget is how much more a step may delete.
+type budget struct{ rows, bytes int }
+
+func newBudget() budget { return budget{stepRowsMax, stepBytesMax} }
+
+func (b *budget) spent() bool { return b.rows <= 0 || b.bytes <= 0 }
+
+// Clean deletes rows of the collection that a value refers to, after its key was deleted or got another value. So
+// the command itself frees the space, which the limit of its user counts. It leaves the rest of a long one to Collector.
 func Clean(tx *quorate.Tx, value quorate.Value) {
 	if number := numberOf(value); number != 0 {
-		clean(tx, number, cleanedMax)
+		clean(tx, number, new(newBudget()))
 	}
 }
 
 // Clean is the function Clean for the value from which l was opened.
 func (l *Large) Clean(tx *quorate.Tx) {
 	if l.rows.collection != 0 {
-		clean(tx, l.rows.collection, cleanedMax)
+		clean(tx, l.rows.collection, new(newBudget()))
 	}
 }
 
-// clean returns how many rows it has deleted.
-func clean(tx *quorate.Tx, number uint64, rowsMax int) (deleted int) {
-	for key := range Table.Keys(tx, quorate.PrefixFields(rowKey{Collection: number}, 1)) {
-		if deleted == rowsMax {
-			break
+// clean deletes rows of a collection, its owner first, and reports whether none is left.
+func clean(tx *quorate.Tx, number uint64, left *budget) (done bool) {
+	state, _ := internal.StateOf(tx)
+	for key, row := range state.Scan(stateKey(number, 0), stateKey(number+1, 0)) {
+		if left.spent() {
+			return false
 		}
-		Table.Delete(tx, key)
-		deleted++
+		Table.Delete(tx, rowKey{number, binary.BigEndian.Uint64(key[len(key)-8:])})
+		left.rows--
+		left.bytes -= len(row)
 	}
-	return deleted
+	return true
 }
 
 // numberOf returns the number of the collection that a value refers to, 0 if there is none.
@@ -47,54 +58,13 @@ func numberOf(value quorate.Value) uint64 {
 // Stored returns the value of a key, of kind None if there is none.
 type Stored func(key string) quorate.Value
 
-const (
-	// sweptMax is how many collections one Sweep looks at, and sweptRowsMax how many rows it deletes of
-	// each: it is called for each node that is added, and must be faster than what adds nodes.
-	sweptMax     = 4
-	sweptRowsMax = 32
-)
-
-// Sweep looks at a few collections from a random one on, and deletes rows of those that are garbage.
-func Sweep(tx *quorate.Tx, stored Stored) {
-	number := randomNumber()
-	for range sweptMax {
-		number, _ = sweepNext(tx, number, sweptRowsMax, stored)
-		number++
-	}
-}
-
-// SweepAll looks at all collections and deletes up to rowsMax rows of those that are garbage. It returns
-// whether there may be more.
-func SweepAll(tx *quorate.Tx, rowsMax int, stored Stored) (more bool) {
-	for number, left := uint64(0), rowsMax; ; number++ {
-		found, deleted := sweepNext(tx, number, left, stored)
-		if left -= deleted; left == 0 {
-			return true
-		}
-		if number = found; found == 0 {
-			return false
-		}
-	}
-}
-
-// sweepNext deletes rows of the first collection whose number is not below one, if that is garbage. It
-// returns its number, 0 if there is none, and how many rows it has deleted.
-func sweepNext(tx *quorate.Tx, number uint64, rowsMax int, stored Stored) (found uint64, deleted int) {
-	found, owner := next(tx, number)
-	live := false
-	if owner != "" { // which may be the key of another user
-		internal.WithRights(&tx.View, nil, func() { live = numberOf(stored(owner)) == found })
-	}
-	if found == 0 || live {
-		return found, 0
-	}
-	return found, clean(tx, found, rowsMax)
-}
-
 // next returns the first collection whose number is not below one, and its owner, which is "" after
 // a part of the rows was deleted. It returns 0 if there is none.
 func next(from quorate.Reader, number uint64) (found uint64, owner string) {
 	for key, row := range Table.Range(from, quorate.From(rowKey{Collection: number})) {
+		if key.Collection >= notes {
+			break
+		}
 		if key.Node == ownerNode {
 			owner = row.Text()
 		}

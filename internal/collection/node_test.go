@@ -110,7 +110,7 @@ func TestLarge_WrittenRowsNeverChange(t *testing.T) {
 	var written, copies [][]byte
 	for i := range 120 {
 		l.Set(fmt.Sprint(i), values.Float(float64(i%7)))
-		row, _ := l.Write(s.tx, "key", nil)
+		row := l.Write(s.tx, "key", nil)
 		written, copies = append(written, row), append(copies, slices.Clone(row))
 		for key := range s.state {
 			written, copies = append(written, s.row(key)), append(copies, slices.Clone(s.row(key)))

@@ -13,7 +13,18 @@ import (
 )
 
 // Table has the rows of all large collections. A service that has any lists it.
-var Table = quorate.NewTable[rowKey, quorate.Value]("collections")
+var Table = quorate.NewTable[rowKey, quorate.Value](tableName)
+
+const (
+	tableName   = "collections"
+	tablePrefix = tableName + "\x00"
+)
+
+// stateKey returns the key of a row of Table in the state.
+func stateKey(number, node uint64) []byte {
+	key := append(make([]byte, 0, len(tablePrefix)+16), tablePrefix...)
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(key, number), node)
+}
 
 // Under returns Table for the service that has the keys of the collections. The rights for a collection are
 // those for its key, which each command reads and each change writes. Garbage belongs to no key.
@@ -41,7 +52,6 @@ type rows struct {
 	// collection is 0 until the first write.
 	collection uint64
 	next       uint64 // number of the next node
-	grown      bool   // a node was added
 	// used has the nodes that were used. slots has their positions in it by their numbers, once there are many.
 	used  []usedNode
 	slots map[uint64]int
@@ -156,7 +166,7 @@ func (r *rows) encodedKey(number uint64) []byte {
 func (r *rows) add(n *node) uint64 {
 	number := r.next
 	r.use(number, n)
-	r.grown, r.next = true, r.next+1
+	r.next++
 	return number
 }
 
@@ -188,7 +198,7 @@ func (r *rows) write(tx *quorate.Tx, key string) {
 // randomNumber returns a number from 1 to 2^63.
 func randomNumber() uint64 { return rand.Uint64()>>1 + 1 }
 
-// newNumber returns a number that no collection has. It is random so that Sweep can begin at a random one.
+// newNumber returns a number that no collection has. It is random, so it needs no counter.
 func newNumber(tx *quorate.Tx) uint64 {
 	for {
 		number := randomNumber()

@@ -72,6 +72,9 @@ type State interface {
 	Savepoint() (restore func())
 }
 
+// KeyChange is a key with its values before and after some writes; nil if it has none.
+type KeyChange struct{ Key, Old, New []byte }
+
 // ApplyContext is the context in which a command or query runs.
 type ApplyContext struct {
 	// Revision is the number of transactions in the state that a query sees. For a command, it

@@ -144,6 +144,9 @@ type Hooks[Service, Operation, Call, Reply, Value, Tx, View, Executor any] struc
 
 	// Triggers returns a call for each trigger of a service. They can only be executed in this process.
 	Triggers func(*Service) []Call
+	// SetCollector and Collectors are internal.Collecting and internal.Collectors without their types.
+	SetCollector func(trigger, collector any)
+	Collectors   func(*Service) []any
 
 	// Replayed is internal.Replayed.
 	Replayed func(s *Service, call Call, index, seed uint64) (Call, error)

@@ -250,6 +250,7 @@ func (r *Replica) Start(members Members) error {
 	router.proposer.entryCalls, router.proposer.platform = &r.counters.EntryCalls, r.config.Platform
 	r.router.Store(router)
 	r.background.Go(func() { router.proposer.expireKeys(r.closing, r.config.Log) })
+	r.background.Go(func() { router.proposer.auditGarbage(r.closing, r.config.Log) })
 	r.background.Go(func() { r.wakeWaiters(r.closing, router.proposer) })
 	r.background.Go(func() { indexer{router.proposer, r.config.Service, r.config.Log}.run(r.closing) })
 	r.background.Go(func() { r.guardShapes(r.closing, router.reader) })

@@ -40,12 +40,13 @@ import (
 // Machine is a service and its state. One goroutine may execute, one may merge, and any number may
 // read.
 type Machine struct {
-	service *quorate.Service
-	limits  Limits
-	log     *slog.Logger
-	timeout time.Duration
-	onMerge func(before, after storage.Meta)
-	applied watermark.Mark
+	collectors []internal.Collector
+	service    *quorate.Service
+	limits     Limits
+	log        *slog.Logger
+	timeout    time.Duration
+	onMerge    func(before, after storage.Meta)
+	applied    watermark.Mark
 	// levelRecord is Config.LevelRecord. proposedLevel is nil except during ProposeLevel.
 	levelRecord   LevelRecord
 	proposedLevel atomic.Pointer[levelProposal]
@@ -150,7 +151,7 @@ func New(c Config) *Machine {
 	m.gate = admission.NewGate(admission.Config{ReplyWindow: c.Limits.Window, RepliesMax: c.Limits.CachedRepliesMax, Measure: m.measureRows})
 	var triggers []quorate.Call
 	if c.Triggers {
-		triggers = internal.Triggers(c.Service)
+		triggers, m.collectors = internal.Triggers(c.Service), internal.Collectors(c.Service)
 	}
 	m.room = waiting.NewRoom(triggers)
 	if m.onMerge == nil {

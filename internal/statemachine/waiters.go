@@ -34,7 +34,7 @@ const (
 func (m *Machine) Room() *waiting.Room { return m.room }
 
 // DropTriggers is for a machine that only builds a state, before its first execution: a trigger must not act on a part of the rows.
-func (m *Machine) DropTriggers() { m.room = waiting.NewRoom(nil) }
+func (m *Machine) DropTriggers() { m.room, m.collectors = waiting.NewRoom(nil), nil }
 
 // position is the state that an execution leaves.
 type position struct{ term, revision uint64 }
@@ -71,12 +71,17 @@ func (r *runner) wakeWaiters() {
 	room := r.machine.room
 	r.taken = len(r.replies)
 	room.Wake(r.batch.WrittenKeys)
+	r.noteGarbage()
 	room.WakeTwins(r.calls[:r.taken]...)
 	ready, fit := room.HasReady(), r.fitsWaiter()
 	r.machine.waitersPassedOver = ready && !fit && r.taken > 0
 	if ready && fit {
 		r.stop.Store(false) // they have as much time as the calls
+		before := r.batch.Bytes()
 		r.run(r.executeWaiters)
+		if r.batch.Bytes() > before {
+			r.noteGarbage()
+		}
 	}
 }
 

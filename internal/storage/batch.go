@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/internal/logtime"
@@ -215,6 +216,29 @@ func (b *Batch) WrittenKeys(yield func(key []byte) bool) {
 		key := b.all[i].key
 		if (Space(key[0]) == Data || Space(key[0]) == Expiry) && !yield(key[1:]) {
 			return
+		}
+	}
+}
+
+// Changes returns the changes to the keys of the Data space that a function selects; nil if there are none. It reads the
+// old values while it is iterated, and the batch must not be written meanwhile.
+func (b *Batch) Changes(selects func(key []byte) bool) iter.Seq[engine.KeyChange] {
+	selected := func(w write) bool { return Space(w.key[0]) == Data && selects(w.key[1:]) }
+	if !slices.ContainsFunc(b.all, selected) {
+		return nil
+	}
+	return func(yield func(engine.KeyChange) bool) {
+		for _, w := range b.all {
+			if !selected(w) {
+				continue
+			}
+			change := engine.KeyChange{Key: w.key[1:], New: w.value}
+			if old, found := b.getBefore(w.key, w.hash); found {
+				change.Old = old
+			}
+			if !yield(change) {
+				return
+			}
 		}
 	}
 }

@@ -31,9 +31,5 @@ func loadEncoded(from quorate.Reader, key []byte) []byte {
 // storeLarge is kv.Store for a large collection.
 func storeLarge(tx *quorate.Tx, key []byte, large *collection.Large) {
 	revision := codec.AppendElements(append(make([]byte, 0, 16), codec.RowVersion), values.Uint(tx.Revision()))
-	row, grown := large.Write(tx, string(key), revision)
-	internal.ReplaceEncoded(keyTable, tx, key, row)
-	if grown {
-		collection.Sweep(tx, func(key string) quorate.Value { return kv.Load(tx, kv.Key(key)) })
-	}
+	internal.ReplaceEncoded(keyTable, tx, key, large.Write(tx, string(key), revision))
 }

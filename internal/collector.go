@@ -1,0 +1,35 @@
+package internal
+
+import (
+	"iter"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/engine"
+)
+
+// Collector finds garbage: rows that belong to another row, which has ended. It notes them in the state, and a trigger
+// deletes what is noted. Only the leader uses it.
+type Collector interface {
+	// Concerns reports whether Note needs the changes of a key of the state.
+	Concerns(key []byte) bool
+	// Note notes the garbage that the changes of an entry have left, and returns the keys that it has written.
+	// It may be called again with the same changes.
+	Note(state engine.State, changes iter.Seq[engine.KeyChange]) (written [][]byte)
+	// Audit looks for garbage that no entry has noted, from a position on. The first position is 0, and so is next
+	// after the last one. note is nil if it has found none.
+	Audit(view *quorate.View, from uint64) (note func(*quorate.Tx) error, next uint64)
+}
+
+// Collecting returns a trigger with the Collector that makes its notes.
+func Collecting(trigger quorate.Part, c Collector) quorate.Part {
+	hooks.SetCollector(trigger, c)
+	return trigger
+}
+
+// Collectors returns the collectors of a service.
+func Collectors(s *quorate.Service) (all []Collector) {
+	for _, c := range hooks.Collectors(s) {
+		all = append(all, c.(Collector))
+	}
+	return all
+}
