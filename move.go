@@ -223,7 +223,7 @@ func (m *move) moveRow(tx *Tx, oldKey, stored []byte) (duplicates string) {
 	}
 	newKey, row := m.forward(&tx.View, oldKey, stored)
 	if m.back != nil && !bytes.Equal(m.back(&tx.View, newKey), oldKey) {
-		tx.fail(Errorf(CodeFailed, "row %.64q of table %q gets the key %.64q, from which the second function of quorate.Move does not lead back",
+		tx.fail(Errorf(CodeFailed, "row %.64q of table %q gets the key %.64q, which the second function of quorate.Move does not map back to the old key",
 			oldKey[len(m.from.prefix):], m.from.name, newKey[len(m.to.prefix):]))
 	}
 	return m.place(tx, oldKey, newKey, m.to.storable(&tx.View, newKey, row))

@@ -322,7 +322,7 @@ func (t *table[K, V]) readKey(view *View, rowKey []byte) (key K) {
 	key, r.key = r.key, *new(K)
 	t.release(r)
 	if !ok || len(rest) > 0 {
-		view.fault("key %.64q of table %s is not a %s: it is damaged, or the table had another type of key",
+		view.fault("key %.64q of table %s is not a %s: it is damaged, or the table had a different key type",
 			rowKey[len(t.prefix):], t.name, reflect.TypeFor[K]())
 	}
 	return key

@@ -370,7 +370,7 @@ func parseExpiry(raw json.RawMessage) (time.Time, error) {
 	case err != nil:
 		return expiry, fmt.Errorf("is %.40q, which %w", text, err)
 	case notation.EpochUnit(expiry.UnixMilli()) == time.Second:
-		return expiry, fmt.Errorf("is %.40q, which looks like seconds since 1970 that were taken for milliseconds", text)
+		return expiry, fmt.Errorf("is %.40q, which looks like seconds since 1970 that were mistaken for milliseconds", text)
 	}
 	return expiry, nil
 }

@@ -139,7 +139,7 @@ func (t *Tx) reset(s *Service, state engine.State, at engine.ApplyContext) {
 	*t = Tx{View: t.View, state: state}
 }
 
-// Revision returns the number of this transaction. It is greater than that of every transaction
+// Revision returns the number of this transaction. It is greater than the revision of every transaction
 // whose writes this one can see, so it can serve as a fencing token.
 func (t *Tx) Revision() uint64 { return t.at.Revision }
 

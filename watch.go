@@ -14,7 +14,7 @@ import (
 	"github.com/quorate/quorate/internal/shape"
 )
 
-// Changes is what one or more whole transactions wrote to a table, or a page of all its rows.
+// Changes holds the writes of one or more whole transactions to a table, or a page of all its rows.
 type Changes[K, V any] struct {
 	Revision uint64         // Watch resumes after it; 0 until the last page of all rows
 	Reset    bool           // the first page of all rows: discard what was seen before

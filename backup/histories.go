@@ -18,7 +18,7 @@ type History struct {
 	// Start is the time from which it used the location, and End the last time at which it is known to have run.
 	Start time.Time `json:"start,omitzero"`
 	End   time.Time `json:"end,omitzero"`
-	// Windows is what can be restored, the oldest first. Between two windows, the archived log has a gap.
+	// Windows lists the ranges that can be restored, oldest first. Between two windows, the archived log has a gap.
 	Windows []Window `json:"windows"`
 	// Backups is the number of its backups, and Bytes their size together with the log.
 	Backups int   `json:"backups"`

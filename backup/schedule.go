@@ -42,7 +42,7 @@ type Schedule struct {
 	Store Store
 	// Every is the time between backups, at least 1 s. No backup is made while nothing changes. Default 1 hour.
 	Every time.Duration
-	// Keep is how far back every moment can be restored. Default 7 days. However short it is, the newest backup
+	// Keep is the retention period for point-in-time restore. Default 7 days. However short it is, the newest backup
 	// and the log after it stay.
 	Keep time.Duration
 	// Replaces is the ids of clusters, or their first 8 digits or more, from which this cluster takes the location
@@ -65,13 +65,13 @@ type Scheduler struct {
 // NewScheduler returns a Scheduler, or an error if the schedule is invalid. It does not use the Store yet.
 func NewScheduler(schedule Schedule) (*Scheduler, error) {
 	if schedule.Store == nil {
-		return nil, errors.New("a schedule of backups needs a Store")
+		return nil, errors.New("a backup schedule needs a Store")
 	}
 	if schedule.Every != 0 && schedule.Every < time.Second {
-		return nil, fmt.Errorf("the time between backups is %v: must be at least 1s", schedule.Every)
+		return nil, fmt.Errorf("the backup interval is %v: must be at least 1s", schedule.Every)
 	}
 	if schedule.Keep < 0 {
-		return nil, fmt.Errorf("the time to keep backups is %v: must not be negative", schedule.Keep)
+		return nil, fmt.Errorf("the backup retention period is %v: must not be negative", schedule.Keep)
 	}
 	for _, id := range schedule.Replaces {
 		if !isClusterID(id) || len(id) < 8 || len(id) > 32 {
@@ -181,7 +181,7 @@ func (s *Scheduler) assign(ctx context.Context, n *node.Node, d *duty, lead *lea
 	}
 	if d != nil && status.Role != node.Leader && status.Leader != "" && status.Leader != d.standsInFor {
 		d.standsInFor = status.Leader
-		s.log.Warn("the leader has no schedule of backups, so this member makes them; give all nodes the same settings")
+		s.log.Warn("the leader has no backup schedule, so this member makes them; give all nodes the same settings")
 	}
 	return d
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // Store is a location for backups: a flat set of named files. Its methods may be called concurrently, also by
-// several nodes. They return soon after their context ends, and fail by themselves if they make no progress.
+// several nodes. They return soon after their context ends, and time out if they make no progress.
 type Store interface {
 	// Put stores what write writes, and replaces a file of that name. The file appears whole or not at all.
 	Put(ctx context.Context, name string, write func(io.Writer) error) error

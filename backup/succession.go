@@ -118,7 +118,7 @@ func (s *succession) admit(l look, rivals []*history) *refusal {
 		case s.isNamed(h):
 		case r.State == Refused, h.ranSince(found):
 			r.State = Refused
-			return refuse(h, "owns the location and ran beside this cluster, as in a rehearsal, so no backups are made")
+			return refuse(h, "owns the location and ran concurrently with this cluster, as in a rehearsal, so no backups are made")
 		case l.revision < h.newest().Revision:
 			r.State = Refused
 			return refuse(h, "owns the location and is newer than this cluster, so no backups are made")

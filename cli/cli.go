@@ -36,7 +36,7 @@ import (
 
 // Main runs the command line of the process and exits with its exit code. Each flag has an
 // environment variable that begins with the name of the service: TICKETS_ADDR is --addr of the
-// service tickets. An interrupt or SIGTERM stops the command gracefully, a second one at once.
+// service tickets. An interrupt or SIGTERM stops the command gracefully; a second signal stops it immediately.
 func Main(service *quorate.Service, options ...Option) {
 	// Without this, cobra refuses to run if it is started from the Windows Explorer.
 	cobra.MousetrapHelpText = ""

@@ -36,7 +36,7 @@ func (s *serverFlags) checkStart() error {
 	}
 	for _, port := range s.ports() {
 		if err := checkLocal(port.Addr); err != nil {
-			return usage("--%s %s: this machine cannot listen at that host: %v", port.Name, port.Addr, err)
+			return usage("--%s %s: this machine cannot listen on that host: %v", port.Name, port.Addr, err)
 		}
 	}
 	return nil

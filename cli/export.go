@@ -15,14 +15,14 @@ func (p *program) exportCommand() *cobra.Command {
 	nodes := p.newClientFlags()
 	cmd := &cobra.Command{
 		Use:   "export FILE",
-		Short: "Write all keys as lines of JSON",
-		Long: `Write all keys with their values and the time that they still have to live, each as
-a line of JSON that import accepts, and POST /put too unless the value is a hash, a list or
-a set. - stands for standard output.
+		Short: "Export all keys as JSON lines",
+		Long: `Export all keys with their values and remaining time to live. Each key is written as
+a JSON line that import accepts. So does POST /put, unless the value is a hash, a list or
+a set. Use - for standard output.
 
-Each key is as it was at one moment, but not all at the same one: use backup for that.
-So are the parts of a hash, a list or a set of more than some megabytes. If the elements of
-such a list keep moving, the command leaves it out, names it, and ends with an error.
+Each key is read atomically, but the export is not a consistent snapshot: use backup for that.
+A hash, a list or a set larger than a few megabytes is read in parts. If the elements of
+such a list keep moving, the command skips it, reports it, and exits with an error.
 With --stale, a node exports its own state even if there is no majority.`,
 		Example: "  " + p.name + " export - | jq -r .key",
 		GroupID: groupClient,

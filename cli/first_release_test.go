@@ -136,9 +136,9 @@ func TestFirstRelease_CommandLines(t *testing.T) {
 
 func TestFirstRelease_InvalidCommandLines(t *testing.T) {
 	for line, want := range map[string]string{
-		"QUORATE_TTL=90 put k v":      `environment variable QUORATE_TTL is "90": must be a duration`,
+		"QUORATE_TTL=90 put k v":      `environment variable QUORATE_TTL is "90": must be a positive duration`,
 		"QUORATE_NX=perhaps put k v":  `environment variable QUORATE_NX is "perhaps": must be true or false`,
-		"QUORATE_LIMIT=-1 scan":       `environment variable QUORATE_LIMIT is "-1": must be an integer`,
+		"QUORATE_LIMIT=-1 scan":       `environment variable QUORATE_LIMIT is "-1": must be a non-negative integer`,
 		"put k v --string --keepttl":  "--string is deprecated, and only for put KEY VALUE",
 		"put k v --string --nx --xx":  "nx and xx cannot be combined",
 		"put k v --string --ttl soon": `--ttl is "soon"`,

@@ -21,21 +21,21 @@ func (p *program) importCommand() *cobra.Command {
 	var leaseTTL positiveDuration
 	cmd := &cobra.Command{
 		Use:   "import FILE",
-		Short: "Store keys from lines of JSON, from a Redis server or from etcd",
-		Long: `Store keys from lines of JSON as export writes them, or from the output of
-etcdctl get -w json. - stands for standard input.
+		Short: "Import keys from JSON lines, a Redis server or etcd",
+		Long: `Import keys from JSON lines as written by export, or from the output of
+etcdctl get -w json. Use - for standard input.
 
-redis://USER@HOST:PORT/DATABASE stands for one database of a Redis server or of its whole
+redis://USER@HOST:PORT/DATABASE imports one database of a Redis server or of its whole
 cluster (rediss: with TLS), with its password in the variable REDISCLI_AUTH. Without
 DATABASE it is database 0, and keys in other databases are an error: import each of those
 with a --key-prefix of its own.
 
-A key of etcd that has a lease needs --lease-ttl, or the output of
+An etcd key with a lease needs --lease-ttl, or the output of
 etcdctl lease timetolive ID -w json before the keys.
 
-The command names each key that it cannot store, continues with the others, and ends with
-an error. An invalid line ends it immediately. Each line takes effect once, whatever fails
-meanwhile. After an error, all lines can be imported again.`,
+The command reports each key that it cannot store, continues with the others, and exits with
+an error. An invalid line stops it immediately. Each line takes effect once, even if nodes
+or connections fail. After an error, all lines can be imported again.`,
 		Example: `  echo '{"key":"color","value":"green","ttl":60000}' | ` + p.name + " import -\n" +
 			"  " + p.name + " import redis://10.0.0.9:6379\n" +
 			"  etcdctl get --prefix '' -w json | " + p.name + " import -",
@@ -62,8 +62,8 @@ meanwhile. After an error, all lines can be imported again.`,
 		},
 	}
 	nodes.addTo(cmd)
-	cmd.Flags().StringVar(&keyPrefix, "key-prefix", "", "put this before each key from Redis, such as db1:")
-	cmd.Flags().Var(&leaseTTL, "lease-ttl", "time to live of keys from etcd whose lease is not in the input")
+	cmd.Flags().StringVar(&keyPrefix, "key-prefix", "", "prefix to add to each key from Redis, such as db1:")
+	cmd.Flags().Var(&leaseTTL, "lease-ttl", "time to live for etcd keys whose lease is not in the input")
 	return cmd
 }
 

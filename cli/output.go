@@ -150,7 +150,7 @@ func shownOnTerminal(v quorate.Value) string {
 func printJSON(w io.Writer, object []byte) error {
 	var line bytes.Buffer
 	if err := json.Compact(&line, object); err != nil {
-		return failed("the answer is not valid JSON: %v", err)
+		return failed("the reply is not valid JSON: %v", err)
 	}
 	line.WriteByte('\n')
 	_, err := line.WriteTo(w)

@@ -79,7 +79,7 @@ func awaitSpare(ctx context.Context, timeout time.Duration, readStatus func(cont
 			case needed == "":
 				return "the cluster does not depend on it", nil
 			case hostsAreGone(ctx, status.Members, lookup):
-				return "the host names of the members do not exist any more", nil
+				return "the host names of the members no longer resolve", nil
 			case slices.ContainsFunc(status.Members, monitor.Serves):
 				served = time.Now()
 			}

@@ -17,7 +17,7 @@ func TestDescribeLoss(t *testing.T) {
 		{node.Recovery{Complete: complete, Led: true}, "If the lost members stopped then, 0 acknowledged writes are lost"},
 		{node.Recovery{Complete: complete, Contact: complete.Add(11 * time.Millisecond), AtRisk: 141}, "If the lost members stopped then, 0 to about 141 acknowledged writes are lost"},
 		{node.Recovery{Complete: complete}, "cannot be determined after a restart"},
-		{node.Recovery{}, "not known"},
+		{node.Recovery{}, "is unknown"},
 	} {
 		got := describeLoss(tt.found)
 		if !strings.Contains(got, tt.want) || !tt.found.Complete.IsZero() && !strings.Contains(got, "2026-12-21T15:03:52.126Z") {

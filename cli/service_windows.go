@@ -102,7 +102,7 @@ func (s windowsService) failure(err error) error {
 	case errors.Is(err, windows.ERROR_ACCESS_DENIED):
 		return failed("only an administrator can change services: use a terminal that was opened with \"Run as administrator\"")
 	case errors.Is(err, windows.ERROR_SERVICE_EXISTS):
-		return failed("there is a service %s already: uninstall it, or choose another --service-name", s.name)
+		return failed("the service %s already exists: uninstall it, or choose another --service-name", s.name)
 	case errors.Is(err, windows.ERROR_SERVICE_DOES_NOT_EXIST):
 		return failed("there is no service %s: name another with --service-name", s.name)
 	case errors.Is(err, windows.ERROR_FAILED_SERVICE_CONTROLLER_CONNECT):

@@ -72,7 +72,7 @@ func (r *clientFlags) readStatus(ctx context.Context, timeout time.Duration) (an
 		return nil, status, unavailable(false, "%v", err)
 	}
 	if err := json.Unmarshal(answer, &status); err != nil {
-		return nil, status, failed("the answer is not a valid status: %v", err)
+		return nil, status, failed("the reply is not a valid status: %v", err)
 	}
 	return answer, status, nil
 }

@@ -79,7 +79,7 @@ func (p *program) printWatch(cmd *cobra.Command, nodes *clientFlags, watch engin
 	late := time.AfterFunc(nodes.timeout, s.cancel)
 	defer late.Stop()
 	out := bufio.NewWriter(p.out)
-	lastErr := error(quorate.Errorf(quorate.CodeUnavailable, "no node served the watch in time"))
+	lastErr := error(quorate.Errorf(quorate.CodeUnavailable, "timed out waiting for a node to serve the watch"))
 	for begun := false; ; {
 		var written error
 		err := internal.WatchJSON(s.ctx, s.client, watch, func(changes engine.JSONChanges) bool {

@@ -20,7 +20,7 @@ import (
 const surveyTimeout = 200 * time.Millisecond
 
 // errOtherNode ends a connection that only served to learn the cluster of a node.
-var errOtherNode = errors.New("the client uses another node")
+var errOtherNode = errors.New("the client switched to another node")
 
 // clusterConflict is the error of a client whose addresses belong to two clusters.
 type clusterConflict struct{ one, other *node }

@@ -26,7 +26,7 @@ import (
 // answer of a call, or neither. That is not so after a restore from rows: see history.mayRepeatIn.
 
 // errOtherCluster ends a connection whose node is in another cluster than at the handshake.
-var errOtherCluster = errors.New("the node is in another cluster now")
+var errOtherCluster = errors.New("the node now belongs to another cluster")
 
 // succeeds reports whether a cluster is a later history of another one.
 func (c *cluster) succeeds(other *cluster) bool {

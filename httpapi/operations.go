@@ -40,7 +40,7 @@ type operationInfo struct {
 	Method string `json:"method"`
 	Path   string `json:"path"`
 	// Arguments is the schema of the request body, with the fields in the order of the
-	// arguments. Result is that of the value in the response.
+	// arguments. Result describes the value in the response.
 	Arguments json.RawMessage `json:"arguments"`
 	Result    json.RawMessage `json:"result"`
 }

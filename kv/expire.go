@@ -3,7 +3,7 @@ package kv
 import "github.com/quorate/quorate"
 
 // Expire sets the expiry of a key and returns whether it did: false if the key does not exist or a
-// condition does not hold. If the expiry is not in the future, the key is deleted at once.
+// condition does not hold. If the expiry is not in the future, the key is deleted immediately.
 type Expire struct {
 	Key   Key
 	TTL   *int64 `json:"ttl" unit:"ms" doc:"time to live"`

@@ -21,7 +21,7 @@ func (g Get) Read(view *quorate.View) (quorate.Value, error) {
 	result := shown(view, value)
 	if isTooLarge(result) {
 		t := TypeOf(value)
-		err := quorate.Errorf(quorate.CodeWrongType, "key %.64q holds a %s that is too large to be returned at once: read parts of it with REDIS_RO", string(g.Key), t)
+		err := quorate.Errorf(quorate.CodeWrongType, "key %.64q holds a %s that is too large to return in one reply: read parts of it with REDIS_RO", string(g.Key), t)
 		err.Value = values.Bytes(t)
 		return quorate.Value{}, err
 	}

@@ -13,7 +13,7 @@ type Put struct {
 	Value quorate.Value
 	// TTL is in milliseconds, at least 1. Without it, Until and KeepTTL, the key does not expire.
 	TTL *int64 `json:"ttl" unit:"ms" doc:"time to live"`
-	// Until deletes the key at once if it is not in the future. A date in seconds, microseconds or nanoseconds
+	// Until deletes the key immediately if it is not in the future. A date in seconds, microseconds or nanoseconds
 	// is refused, here and in Expire and GetEx.
 	Until   *int64 `doc:"expiry in milliseconds since 1970, instead of ttl"`
 	NX      *bool  `json:"nx" doc:"only if the key does not exist"`
@@ -106,12 +106,12 @@ func (g GetPut) Apply(tx *quorate.Tx) (quorate.Value, error) {
 
 // MPut stores values under keys, all or none, and returns how many.
 type MPut struct {
-	// NX fails with an error of code quorate.CodeConflict. Its Value is that of the first key
+	// NX fails with an error of code quorate.CodeConflict. Its Value is the value of the first key
 	// that exists.
 	NX *bool `json:"nx" doc:"only if none of the keys exists"`
 	// An integer key is the text of its digits. If a key occurs more than once, its last value
 	// wins.
-	Pairs []quorate.Value `doc:"keys and values in turn"`
+	Pairs []quorate.Value `doc:"alternating keys and values"`
 }
 
 // Validate returns an error if a key or a value is invalid.

@@ -48,7 +48,7 @@ func (r Rename) Apply(tx *quorate.Tx) (bool, error) {
 type Copy struct {
 	Key     Key
 	To      Key   `doc:"other key"`
-	Replace *bool `doc:"even if the other key exists"`
+	Replace *bool `doc:"overwrite the destination key if it exists"`
 }
 
 // Validate returns an error if a key is invalid or both are the same.

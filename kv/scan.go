@@ -13,15 +13,15 @@ import (
 // the next page with After set to Next. Each page shows the state at one revision. A key that
 // exists from the first page to the last is on exactly one of them.
 type Scan struct {
-	Prefix Key `default:"" doc:"only keys that begin with it"`
+	Prefix Key `default:"" doc:"only keys with this prefix"`
 	After  Key `default:"" doc:"only keys after this one"`
 	// Limit is at most ScanMax. 0 means 100. A page can have fewer keys, or none, although More
 	// is true.
 	Limit  int64 `default:"0" doc:"maximum number of keys"`
-	Values bool  `default:"false" doc:"with the values"`
+	Values bool  `default:"false" doc:"include the values"`
 	// In a pattern, ? matches one byte, * any number of bytes, [ab0-9] one of a set, [^a] one that
 	// is not in the set, and \ escapes the next byte.
-	Pattern []byte `default:"" doc:"only keys that match it, such as user/*"`
+	Pattern []byte `default:"" doc:"only keys that match this pattern, such as user/*"`
 	Type    string `default:"" doc:"only keys with a value of this type, such as hash"`
 }
 
@@ -120,7 +120,7 @@ func (s Scan) keyRange() keyRange {
 // Size counts keys in batches. While More is true, the caller repeats it with After set to Next and
 // adds up the results.
 type Size struct {
-	Prefix Key `default:"" doc:"only keys that begin with it"`
+	Prefix Key `default:"" doc:"only keys with this prefix"`
 	After  Key `default:"" doc:"only keys after this one"`
 	// Limit is at most SizeMax, which is also the meaning of 0.
 	Limit    int64 `default:"0" doc:"maximum number of keys to count"`

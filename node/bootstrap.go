@@ -232,7 +232,7 @@ func (b *bootstrap) form(found []memberInfo) (done bool, missing []string, err e
 	}
 	switch {
 	case len(ids) == 1 && !b.config.Alone && b.config.AloneAfter == 0:
-		return false, nil, permanentError{errors.New("all addresses in --join are those of this node: name the other members too, or start a cluster of this node alone with --alone")}
+		return false, nil, permanentError{errors.New("all addresses in --join belong to this node: list the other members too, or start a cluster of this node alone with --alone")}
 	case len(ids) > membersMax:
 		return false, nil, fmt.Errorf("%d members are over the limit of %d", len(ids), membersMax)
 	}
@@ -292,7 +292,7 @@ func (b *bootstrap) enter(cluster string, initial []initialMember, admitted admi
 		return err
 	}
 	if initial == nil {
-		b.config.Log.Info("this node has joined a cluster, and votes when it has caught up", "cluster", cluster)
+		b.config.Log.Info("this node has joined a cluster, and will vote once it has caught up", "cluster", cluster)
 		return nil
 	}
 	b.config.Log.Info("the cluster has formed", "cluster", cluster, "count", len(initial))

@@ -24,7 +24,7 @@ import (
 type Config struct {
 	// Dir is the data directory. It belongs to one node permanently.
 	Dir string
-	// Name is what people call the node, such as its host name. No two members have the same. The
+	// Name is the node's human-readable name, such as its host name. It is unique in the cluster. The
 	// default is none: then Advertise is used where a name is shown or asked for.
 	Name string
 	// Peer is the address (host and port) on which the node listens for other nodes. Without a
@@ -58,7 +58,7 @@ type Config struct {
 	// none is, the nodes with the same list form a cluster once all of them see each other. A node
 	// that is in a cluster stays in it, and uses the list to find members that have moved.
 	Join []string
-	// ReplaceAfter is how long a voter must be unreachable before a standby takes its place. The
+	// ReplaceAfter is how long a voter must be unreachable before a standby replaces it. The
 	// default is 10 minutes; a negative value means never.
 	ReplaceAfter time.Duration
 	// Alone lets a node with an empty data directory bootstrap a cluster in which it is the only
@@ -75,7 +75,7 @@ type Config struct {
 	// Alone listens for this long. If a member of a cluster dials its address in that time, the node stops
 	// with an error that names the cluster. Otherwise it bootstraps as with Alone and logs a warning.
 	AloneAfter time.Duration
-	// RecoverCommand is what a person types to recover the cluster, see Node.Recover. The node names it
+	// RecoverCommand is the command line that recovers the cluster; see Node.Recover. The node names it
 	// when the majority of the voters does not answer. The command line of a service sets it.
 	RecoverCommand string
 	// Log receives one line for each change of state. The default discards them.

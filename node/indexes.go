@@ -9,7 +9,7 @@ type IndexStatus struct {
 	// Phase is "waiting" for a leader whose release has the index, "dropping" by one whose release lacks it,
 	// "clearing" of entries from before that, or "filling".
 	Phase string `json:"phase"`
-	// Done is how many entries or rows the phase has passed.
+	// Done is the number of entries or rows that the phase has processed.
 	Done uint64 `json:"done"`
 }
 

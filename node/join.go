@@ -88,7 +88,7 @@ func (e *exchange) wasMember(id transport.NodeID) bool {
 func (e *exchange) checkNew(info memberInfo) error {
 	members, silent := e.replica.Members(), e.replica.Silent()
 	if e.replica.Status().Role != raftgroup.Leader {
-		return errors.New("it does not lead any more")
+		return errors.New("it is no longer the leader")
 	}
 	if err := e.rival.Load(); err != nil {
 		return err
@@ -102,7 +102,7 @@ func (e *exchange) checkNew(info memberInfo) error {
 		last, heard := silent[m.ID]
 		answers := m.ID == e.dir.identity().Node || heard && last < e.config.ElectionTimeout
 		if info.Name != "" && p.Name == info.Name && answers {
-			return fmt.Errorf("the name %q belongs to the member at %s, which answers: choose another one", info.Name, p.Peer)
+			return fmt.Errorf("the name %q belongs to the member at %s, which answers: choose another name", info.Name, p.Peer)
 		}
 		if p.Peer != info.Peer { // otherwise the new node takes its place
 			count++

@@ -12,7 +12,7 @@ import (
 // So two nodes may run for a moment, and only one of them can write: a command or Update that is made on this
 // node with that context, or with one derived from it, is committed in this term or never. Afterwards it fails
 // with quorate.CodeUnavailable, and is not forwarded to the next leader. For systems outside the cluster, term
-// is a fencing token: it is greater than that of every earlier leader, also before a restore or a recovery.
+// is a fencing token: it is greater than the term of every earlier leader, even across a restore or a recovery.
 // Terms then continue from Unix time in seconds, and run is not called before the clock has reached its term: that
 // can take a second for each election right after the restore.
 //

@@ -195,14 +195,14 @@ func (e *exchange) forward(ctx context.Context, leader transport.Member, method 
 	}
 	answer, err := e.port.Call(ctx, leader, transport.Calls, method, body)
 	if errors.Is(err, transport.ErrUnsent) || transport.IsNotServed(err, transport.Calls, method) {
-		return quorate.Errorf(quorate.CodeUnavailable, "the leader did not get the request: %v", err)
+		return quorate.Errorf(quorate.CodeUnavailable, "the leader did not receive the request: %v", err)
 	}
 	if err != nil {
 		return retry.Unknown(fmt.Sprintf("the leader did not answer: %v", err))
 	}
 	replies, err := entry.ReadReplies(answer)
 	if err != nil || len(replies) != 1 {
-		return retry.Unknown(fmt.Sprintf("the leader sent no valid answer: %v", err))
+		return retry.Unknown(fmt.Sprintf("the leader sent an invalid reply: %v", err))
 	}
 	return replies[0].Err
 }
@@ -226,7 +226,7 @@ func (e *exchange) serveChange(_ context.Context, _ transport.Member, body []byt
 	accepted := e.replica.Go(func(ctx context.Context) {
 		var change memberChange
 		if err := json.Unmarshal(body, &change); err != nil {
-			answer(quorate.Errorf(quorate.CodeInternal, "read a change of the members: %v", err))
+			answer(quorate.Errorf(quorate.CodeInternal, "decode the membership change: %v", err))
 			return
 		}
 		// The answer, such as what the leader waits for, has to arrive in time.

@@ -232,7 +232,7 @@ func TestMembers_LastVoter_IsNotRemoved(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := startCluster(t, 1)
 		defer c.close()
-		if err := c.nodes[0].RemoveMember(t.Context(), addr(0)); err == nil || !strings.Contains(err.Error(), "the only one that votes") {
+		if err := c.nodes[0].RemoveMember(t.Context(), addr(0)); err == nil || !strings.Contains(err.Error(), "the only voter") {
 			t.Errorf("err = %v", err)
 		}
 		if err := c.nodes[0].RemoveMember(t.Context(), "n7"); err == nil || !strings.Contains(err.Error(), `"n7"`) {

@@ -17,9 +17,9 @@ import (
 	"github.com/quorate/quorate/internal/transport"
 )
 
-// Recovery is what is left of a cluster without a majority.
+// Recovery describes the surviving part of a cluster that has lost its majority.
 type Recovery struct {
-	// Cluster is its id. The recovered cluster has another one.
+	// Cluster is the id of the old cluster. The recovered cluster gets a new id.
 	Cluster string     `json:"cluster"`
 	Members []Survivor `json:"members"`
 	// Newest is the name of the member with the newest log, from which the cluster continues.

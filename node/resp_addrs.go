@@ -10,7 +10,7 @@ import (
 var _ internal.Member = (*Node)(nil)
 
 // RESPAddrs returns Config.RESP of all members that have it, voters first; none until the node knows
-// them. Package respapi tells them to clients, which must know a new member before the last one that they
+// them. Package respapi reports them to clients, which must know a new member before the last one that they
 // know is removed.
 func (n *Node) RESPAddrs() []string {
 	if len(n.replica.Members()) == 0 {

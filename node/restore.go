@@ -110,7 +110,7 @@ func inNewDirectory(service *quorate.Service, config Config, fn func(Config, *di
 		return config.explain(err)
 	}
 	if id := dir.identity(); id.Starts.Count > 0 || id.Cluster != "" {
-		return errors.Join(fmt.Errorf("the data directory %s belongs to node %s: name an empty one", config.Dir, id.Node), dir.close())
+		return errors.Join(fmt.Errorf("the data directory %s belongs to node %s: use an empty directory", config.Dir, id.Node), dir.close())
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	r := replica.New(ctx, replica.Config{

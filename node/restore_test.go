@@ -267,7 +267,7 @@ func TestRestore_Refused(t *testing.T) {
 			_, err := node.Restore(service, config, backup)
 			return err
 		}
-		if err := into(c.disks[0], kv.Service, bytes.NewReader(backup)); err == nil || !strings.Contains(err.Error(), "name an empty one") {
+		if err := into(c.disks[0], kv.Service, bytes.NewReader(backup)); err == nil || !strings.Contains(err.Error(), "use an empty directory") {
 			t.Errorf("over the data of a node: %v", err)
 		}
 		if err := into(vfs.NewMem(), quorate.Define("other"), bytes.NewReader(backup)); err == nil || !strings.Contains(err.Error(), `is of the service "kv"`) {

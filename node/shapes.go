@@ -16,7 +16,7 @@ type MigrationStatus struct {
 	// Phase is "waiting" until every voter that runs has the declaration and the cluster is at level 2 or above,
 	// and then "converting", "moving" or "deleting".
 	Phase string `json:"phase"`
-	// Done is how many rows the phase has passed.
+	// Done is the number of rows that the phase has processed.
 	Done uint64 `json:"done"`
 }
 

@@ -148,7 +148,7 @@ type Member struct {
 	// FirstIndex is the oldest entry in the log of the member, as in Status. It is 0 if ArchiveLog cannot get entries
 	// from the member, because it has no data yet or runs release 6dd6c22.
 	FirstIndex uint64 `json:"first_index,omitempty"`
-	// Lag is how many entries the state of the member is behind the newest state of a member.
+	// Lag is the number of entries by which the member's state trails the most up-to-date member.
 	Lag uint64 `json:"lag"`
 	// StateHash is the hash of the state at AppliedIndex.
 	StateHash string `json:"state_hash,omitempty"`

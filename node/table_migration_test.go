@@ -253,7 +253,7 @@ func TestMigration_FaultyFunction(t *testing.T) {
 		}), migratedPurses(toCents)},
 		"give the index a new name": {migratedPurses(func(euroPurse) centPurse { return centPurse{Owner: "all"} }), migratedPurses(toCents)},
 		"which another row":         {movedPurses(func(id int64) string { return textKey(id / 2) }, nil), movedPurses(textKey, nil)},
-		"does not lead back":        {movedPurses(textKey, func(string) (int64, bool) { return 0, false }), movedPurses(textKey, numberKey)},
+		"does not map back":         {movedPurses(textKey, func(string) (int64, bool) { return 0, false }), movedPurses(textKey, numberKey)},
 	} {
 		inBubble(t, func(t *testing.T) {
 			c := startPurses(t, 1, 10, nil)

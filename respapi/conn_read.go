@@ -81,7 +81,7 @@ func (a *connReader) setDeadline(deadline time.Time) {
 }
 
 // errOverflow ends a connection whose pipeline has exceeded the memory of its client.
-var errOverflow = errors.New("a pipeline has exceeded the memory of its client")
+var errOverflow = errors.New("a pipeline has exceeded its client's memory limit")
 
 // next waits for calls. After an error the connection ends.
 func (a *connReader) next() ([]resp.Call, error) {

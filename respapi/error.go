@@ -33,7 +33,7 @@ const (
 )
 
 // ErrorReply returns the reply for an *Error or a *quorate.Error. Its prefix says whether the call
-// may have been applied: UNKNOWN if so, and any other if surely not. The client does not see the
+// may have been applied: UNKNOWN if so, and any other if definitely not. The client does not see the
 // message of any other error: it goes to the default logger of package slog.
 func ErrorReply(err error) Value {
 	e, ok := errors.AsType[*quorate.Error](err)

@@ -9,9 +9,9 @@ import (
 	"github.com/quorate/quorate/internal/watermark"
 )
 
-// Changes is what some consecutive transactions did to the keys. See Table.Changes.
+// Changes describes how consecutive transactions changed the keys. See Table.Changes.
 type Changes struct {
-	// Revision is that of the last transaction.
+	// Revision is the revision of the last transaction.
 	Revision uint64
 	// Reset is true if the changes are no longer known. The other fields mean nothing then.
 	Reset bool

@@ -15,7 +15,7 @@
 //	QUORATE CLUSTER                 id of the node's cluster, Redis addresses of its members
 //	QUORATE REMOVE-MEMBER n3 [<ms>] name, id or peer address of a member
 //	QUORATE MAKE-LEADER n2 [<ms>]   transfers leadership
-//	QUORATE RECOVER PLAN [n2 ...]   what is left without a majority, as JSON; YES instead of PLAN goes on with it
+//	QUORATE RECOVER PLAN [n2 ...]   the recovery plan, as JSON; YES instead of PLAN performs it
 //	QUORATE EXECUTE <ms> <calls>    calls in the binary format of package entry,
 //	                                and replies in the same format
 //	QUORATE SHAPES <digest> [<json>] the shapes by which the client encodes those calls

@@ -24,7 +24,7 @@ var errPipelineTooLarge = errorf("pipeline exceeds this client's share of the me
 
 // refuseSkipped answers the calls that were skipped. The connection ends afterwards.
 func (c *conn) refuseSkipped() {
-	c.server.config.Log.Warn("a Redis pipeline exceeds the memory of its client; the rest is refused", "client", c.info.remote)
+	c.server.config.Log.Warn("a Redis pipeline exceeds its client's memory limit; the remaining commands are refused", "client", c.info.remote)
 	c.reader.skipRest()
 	refusal := ErrorReply(errPipelineTooLarge)
 	_ = c.out.respond(func() { // the client may be gone

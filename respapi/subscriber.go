@@ -193,7 +193,7 @@ func (c *conn) subscribe(kind subscriptionKind, names [][]byte) {
 	for _, name := range names {
 		count, ok := c.server.pubsub.subscribe(c.subscriber, subscription{kind, string(name)}, since)
 		if !ok {
-			c.replyError(prefixAgain, "your address has its share of the subscriptions")
+			c.replyError(prefixAgain, "per-client subscription limit exceeded: unsubscribe from some channels")
 			break
 		}
 		c.server.poller.start()

@@ -146,7 +146,7 @@ func (c *conn) beginTracking(options trackingOptions) error {
 		options.prefixes = []string{""}
 	}
 	if !t.tracked.Grow(invalidation{keys: options.prefixes}.size() + trackedBytes*len(options.prefixes)) {
-		return &Error{Prefix: prefixAgain, Text: "your address has its share of the tracked keys"}
+		return &Error{Prefix: prefixAgain, Text: "per-client limit on tracked keys exceeded"}
 	}
 	if c.tracker == nil {
 		s.invalidator.acquire()

@@ -39,7 +39,7 @@ type Config struct {
 	Demo func() any
 }
 
-// CommandLine is what a person types to call the operations of a service.
+// CommandLine describes how to call the operations of a service from a shell.
 type CommandLine struct {
 	// Program is the beginning of each command, and Flags its end, such as " --addr a:7301".
 	Program string `json:"program"`
@@ -59,7 +59,7 @@ type Command struct {
 
 // Argument is an argument of a command.
 type Argument struct {
-	// Field is its name in JSON, and Flag that of its flag.
+	// Field is its name in JSON, and Flag is the name of its flag.
 	Field string `json:"field"`
 	Flag  string `json:"flag"`
 	// Unit follows a number, such as "ms". List is true if the flag is repeated for each element.

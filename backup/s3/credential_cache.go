@@ -34,7 +34,7 @@ func (c *credentialCache) get(ctx context.Context, limit time.Duration) (credent
 	defer cancel()
 	keys, err := c.fetch(ctx)
 	if err == nil && !isComplete(keys) { // the request would be anonymous
-		err = errors.New("the source gave no access key or no secret key")
+		err = errors.New("the source returned no access key or no secret key")
 	}
 	if err != nil {
 		if !time.Now().Before(old.Expiration) {

@@ -117,7 +117,7 @@ func (c chain) assumeRole(ctx context.Context, name string, via []string) (sourc
 	profile := c.files.profile(name)
 	switch from := profile["credential_source"]; {
 	case profile["mfa_serial"] != "":
-		return misconfigured("profile %q needs a code for MFA: set the variables that `aws configure export-credentials --format env` prints", name)
+		return misconfigured("profile %q needs an MFA code: set the variables that `aws configure export-credentials --format env` prints", name)
 	case profile["source_profile"] != "":
 		source, err = c.fromProfile(ctx, profile["source_profile"], append(via, name))
 	case from == "Environment":

@@ -148,7 +148,7 @@ func mustRefuseKeys[K any](t *testing.T, keys ...string) {
 	for _, key := range keys {
 		view := internal.NewView(nil, inmem.State{"t\x00" + key: {Value: "\x01"}}, engine.ApplyContext{})
 		got, refusal := sample.Panicking(func() []K { return sample.KeysOf(table, view) })
-		want := fmt.Sprintf("quorate: key %q of table t is not a %s: it is damaged, or the table had another type of key", key, reflect.TypeFor[K]())
+		want := fmt.Sprintf("quorate: key %q of table t is not a %s: it is damaged, or the table had a different key type", key, reflect.TypeFor[K]())
 		if refusal != want {
 			t.Errorf("%q is read as %v: %s, want %s", key, got, refusal, want)
 		}
@@ -186,7 +186,7 @@ func mustReadOrRefuse[K any](t *testing.T, table quorate.Table[K, bool], key []b
 	view := internal.NewView(nil, inmem.State{place: {Value: "\x01"}}, engine.ApplyContext{})
 	keys, refusal := sample.Panicking(func() []K { return sample.KeysOf(table, view) })
 	if refusal != "" {
-		if !strings.HasPrefix(refusal, "quorate: key ") || !strings.HasSuffix(refusal, "it is damaged, or the table had another type of key") {
+		if !strings.HasPrefix(refusal, "quorate: key ") || !strings.HasSuffix(refusal, "it is damaged, or the table had a different key type") {
 			t.Fatalf("%x: %s", key, refusal)
 		}
 		return

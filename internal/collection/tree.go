@@ -118,7 +118,7 @@ func (t *tree) slice(from, to, bytesMax int) ([]quorate.Value, error) {
 // valueBytes is the memory of the smallest Value.
 const valueBytes = 16
 
-var errTooLarge = quorate.Errorf(quorate.CodeTooLarge, "the elements take too much memory to be read at once")
+var errTooLarge = quorate.Errorf(quorate.CodeTooLarge, "the elements need too much memory to be read in one call")
 
 // collect appends the elements of a range below a node, and subtracts their size from room. It returns
 // false if that is used up.

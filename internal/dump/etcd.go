@@ -168,7 +168,7 @@ func (r *etcdReader) addLease(id, ttl json.Number) error {
 	seconds, err := cmp.Or(ttl, "0").Int64()
 	switch {
 	case err != nil || seconds > math.MaxInt64/1000:
-		return fmt.Errorf("the lease %s has the TTL %s, which is no number of seconds", id, ttl)
+		return fmt.Errorf("the lease %s has the TTL %s, which is not a number of seconds", id, ttl)
 	case len(r.leases) == etcdLeasesMax:
 		return fmt.Errorf("the leases are over the limit of %d: use --lease-ttl instead", etcdLeasesMax)
 	}

@@ -99,7 +99,7 @@ func (r *redisImport) reportDatabases(keyspaces map[string]keyspace) {
 		}
 	}
 	if r.url.database != 0 && r.KeyPrefix == "" {
-		r.warn("the keys of database %d replace those of the same names in database 0, the only one of Quorate; --key-prefix keeps them apart", r.url.database)
+		r.warn("the keys of database %d replace those of the same names in database 0, the only database in Quorate; --key-prefix keeps them apart", r.url.database)
 	}
 	if !r.url.namesDatabase && slices.ContainsFunc(slices.Collect(maps.Values(keyspaces)), func(k keyspace) bool { return !k.complete }) {
 		r.warn("only database 0 is imported: the Redis server refuses INFO keyspace, so it is unknown whether other databases have keys")

@@ -141,7 +141,7 @@ func (c *redisConn) login() error {
 // serverError returns an error reply as the error of an import.
 func serverError(reply resp.Value) error {
 	if reply.Prefix() == "NOAUTH" {
-		return fmt.Errorf("the Redis server answers: %s Put its password into the variable REDISCLI_AUTH", printable(reply.Text()))
+		return fmt.Errorf("the Redis server answers: %s Set its password in the variable REDISCLI_AUTH", printable(reply.Text()))
 	}
 	return fmt.Errorf("the Redis server answers: %s", printable(reply.Text()))
 }

@@ -41,7 +41,7 @@ func (t *raftTransport) noteRefusal(from raft.RPCHeader, err error) {
 // checkTerm checks the term of any RPC or response.
 func (t *raftTransport) checkTerm(term uint64) error {
 	if !t.stable.reachable(term) {
-		return impossible("term %d after term %d: there cannot have been so many elections", term, t.stable.term.Load())
+		return impossible("term %d after term %d: too many elections to be plausible", term, t.stable.term.Load())
 	}
 	return nil
 }

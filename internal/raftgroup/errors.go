@@ -53,7 +53,7 @@ func changeError(future raft.IndexFuture, err error) *quorate.Error {
 }
 
 func errNotParticipating() error {
-	return quorate.Errorf(quorate.CodeUnavailable, "this node is not taking part in the cluster at the moment")
+	return quorate.Errorf(quorate.CodeUnavailable, "this node is not currently participating in the cluster")
 }
 
 func errStopping(err error) error {

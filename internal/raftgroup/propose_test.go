@@ -230,7 +230,7 @@ func TestGroup_Propose_AfterClose(t *testing.T) {
 		c.stop(0)
 		err := group.Propose(statemachine.NoOp(1))
 		mustBeUnavailable(t, err, false)
-		mustSay(t, err, "not taking part in the cluster")
+		mustSay(t, err, "not currently participating")
 		c.start(0)
 		c.leader()
 		c.converge(3)

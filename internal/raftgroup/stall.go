@@ -73,9 +73,9 @@ func (s *Stall) look(interval, explained time.Duration, log *slog.Logger) {
 	was := s.stalled.Swap(stalled)
 	switch {
 	case stalled && !was:
-		log.Error("the disk hangs: this node takes no part in the cluster until it answers", "silent", limit.String())
+		log.Error("the disk hangs: this node does not participate in the cluster until the disk responds", "silent", limit.String())
 	case was && !stalled:
-		log.Info("the disk answers again")
+		log.Info("the disk is responding again")
 	}
 }
 

@@ -82,7 +82,7 @@ func (c *clock) exchange(ctx context.Context, member transport.Member, known log
 		return a, err
 	}
 	if len(body) != 8 {
-		return a, fmt.Errorf("the reply about log time has %d bytes too many", len(body)-8)
+		return a, fmt.Errorf("the log time reply has %d trailing bytes", len(body)-8)
 	}
 	a.Wall = logtime.Wall(binary.LittleEndian.Uint64(body))
 	return c.Received(a), nil
@@ -99,7 +99,7 @@ func (c *clock) open(ctx context.Context, term uint64, state logtime.State, othe
 	c.StartTerm(term, choice.Anchor, state)
 	c.AdjustOffset(answers, len(others)+1)
 	if choice.Changed >= logtime.ChangedMin {
-		c.log.Warn("the wall clocks do not agree on how long all nodes were down: some were set meanwhile, and keys with a TTL may expire late or early by the difference",
+		c.log.Warn("the wall clocks do not agree on how long all nodes were down: some were adjusted in the meantime, and keys with a TTL may expire late or early by the difference",
 			"difference", choice.Changed.Round(time.Millisecond))
 	}
 	// Before anything is stamped: if the power fails right after a stamp, this node must not

@@ -146,7 +146,7 @@ func (m *membership) step(ctx context.Context) bool {
 	switch {
 	case next.promote != "":
 		err = m.group.Configurations.Promote(ctx, next.promote)
-		m.logChange("a member has caught up and votes now", next.promote, err)
+		m.logChange("a member has caught up and is now a voter", next.promote, err)
 	case next.remove != "":
 		err = m.group.Configurations.Remove(ctx, next.remove)
 		m.logChange("a lost member was removed and replaced by another member", next.remove, err)
@@ -342,14 +342,14 @@ func (m *membership) tryRemove(ctx context.Context, id transport.NodeID) (wait s
 		}
 		return "the new voter is not confirmed yet", nil
 	case voters == 1:
-		return "", quorate.Errorf(quorate.CodeInvalid, "member %s is the only one that votes, so it cannot be removed", m.config.Name(id))
+		return "", quorate.Errorf(quorate.CodeInvalid, "member %s is the only voter, so it cannot be removed", m.config.Name(id))
 	case id == m.config.Self:
 		m.group.TransferLeadership(ctx, "")
 		return "", errTransferred
 	case early && learner < 0 && leaving.answers && voters <= votersWanted:
 		return "a new member may be about to join", nil
 	case !m.majorityWithout(seats, id):
-		wait = "without this member, no majority of the others would answer"
+		wait = "without this member, the remaining voters would have no reachable majority"
 		for _, s := range seats {
 			if s.voter && s.id != id && s.notReady != "" {
 				wait += "; " + m.cannotServe(s.id, s.notReady)

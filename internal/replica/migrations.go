@@ -141,7 +141,7 @@ func (m migrator) begin(ctx context.Context, table string, state *migration, log
 	older, majority := m.askVoters(ctx, body, mayLead)
 	if older != "" && mayLead(older) && m.machine.OlderReleaseWanted() {
 		state.offered[older] = time.Now()
-		log.Info("leadership goes to the older release, which writes the table until its migration begins", "member", string(older))
+		log.Info("transferring leadership to the older release, which writes the table until its migration begins", "member", string(older))
 		m.group.TransferLeadership(ctx, older)
 	}
 	if older != "" || !majority || m.machine.Meta().Level() < migrationLevel {

@@ -179,7 +179,7 @@ func (r *reader) requestReadIndex(ctx context.Context, leader transport.Member, 
 func (r *Replica) serveReadIndexInTerm(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
 	term, size := binary.Uvarint(body)
 	if size <= 0 || size != len(body) {
-		reply(nil, errors.New("the request for a read index does not consist of a term"))
+		reply(nil, errors.New("malformed read-index request: want a term"))
 		return
 	}
 	r.answerReadIndex(readindex.Witness{Member: string(from.ID), Term: term}, reply)

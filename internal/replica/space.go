@@ -314,7 +314,7 @@ func (s *space) reclaim(ctx context.Context, urgent bool, reclaim func(context.C
 	s.tasks.Go(func() {
 		defer func() { <-s.reclaiming }()
 		if err := reclaim(ctx); err != nil {
-			s.log.Debug("the space of deleted data could not be reclaimed", "error", err)
+			s.log.Debug("cannot reclaim the space of deleted data", "error", err)
 		}
 		s.restUntil = time.Now().Add(max(time.Duration(pause)*time.Since(began), rest))
 	})

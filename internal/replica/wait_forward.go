@@ -161,7 +161,7 @@ func (r *Replica) silenceOf(router *router, member transport.NodeID) func() erro
 // serveWithdraw ends the wait of a call from serveWait, if it has not ended.
 func (r *Replica) serveWithdraw(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
 	if len(body) != 8 {
-		reply(nil, errors.New("a withdrawal does not consist of a tag"))
+		reply(nil, errors.New("malformed withdrawal: want a tag"))
 		return
 	}
 	if cancel, ok := r.forwardedWaits.Load(forwardedWait{from.ID, binary.LittleEndian.Uint64(body)}); ok {

@@ -142,7 +142,7 @@ func (r *runner) answer(reply quorate.Reply) {
 func (r *runner) revision() uint64 { return r.base.Revision + uint64(len(r.replies)) + 1 }
 
 // ErrDeposed refuses a call with the fence of another term.
-var ErrDeposed = quorate.Errorf(quorate.CodeUnavailable, "the term in which RunOnLeader called the function is over")
+var ErrDeposed = quorate.Errorf(quorate.CodeUnavailable, "the term in which RunOnLeader called the function has ended")
 
 // execute answers one call.
 func (r *runner) execute(call *quorate.Call) quorate.Reply {

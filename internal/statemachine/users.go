@@ -68,7 +68,7 @@ func (a Actor) authorize(at *engine.ApplyContext, users *acl.List) (*acl.User, e
 	case user.Unrestricted:
 		return user, nil
 	case a.Caller != a.Login.Caller() && !user.IsAdmin():
-		return nil, quorate.Errorf(quorate.CodeForbidden, "user %s cannot call in the name of %q: that needs +@admin", user.Name, a.Caller)
+		return nil, quorate.Errorf(quorate.CodeForbidden, "user %s cannot call on behalf of %q: that needs +@admin", user.Name, a.Caller)
 	}
 	at.User = user
 	return user, nil
