@@ -222,7 +222,7 @@ func TestArgs_Nested_ErrorsNameTheField(t *testing.T) {
 		{"jobs", `[{"queue":"a","retry":{"until":"noon"}}]`, "jobs[0].retry.until", `is "noon", not a time such as 2006-01-02T15:04:05Z`},
 		{"jobs", `[{"queue":"a","labels":{"x":1}}]`, "jobs[0].labels.x", "is the number 1, not a string"},
 		{"jobs", `[{"queue":"a","":1}]`, "jobs[0].", "is not known: " + object},
-		{"by_number", `{"one":{"queue":"a"}}`, "by_number", `has the key "one", which is no int64`},
+		{"by_number", `{"one":{"queue":"a"}}`, "by_number", `has the key "one", which is not a valid int64`},
 		{"by_number", `{"1":{"queue":"a"},"01":{"queue":"a"}}`, "by_number.1", "is given twice"},
 		{"by_region", `{"eu":[1,2147483648]}`, "by_region.eu[1]", "is the number 2147483648, which does not fit an integer of 32 bits"},
 		{"by_region", `{"eu":null}`, "by_region.eu", "is null, not a list"},
