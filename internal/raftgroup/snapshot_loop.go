@@ -24,6 +24,7 @@ const (
 func (g *Group) snapshotLoop() {
 	ticker := time.NewTicker(snapshotInterval)
 	defer ticker.Stop()
+	var quiet quietLog
 	for {
 		select {
 		case <-g.ctx.Done():
@@ -35,10 +36,13 @@ func (g *Group) snapshotLoop() {
 			continue
 		}
 		asked := i.room.snapshotGoal.Swap(0) > g.config.Snapshots.SnapshotIndex()
-		if !asked && !g.snapshotDue(i.raft.AppliedIndex()) {
+		keptBytes := g.config.LogBytes / 2
+		if quiet.shouldShrink(&g.config) {
+			keptBytes = g.config.LogBytes / quietKeptShare
+		} else if !asked && !g.snapshotDue(i.raft.AppliedIndex()) {
 			continue
 		}
-		if err := g.takeSnapshot(i); err == nil {
+		if err := g.takeSnapshot(i, keptBytes); err == nil {
 			g.config.Counters.Snapshots.Taken.Add(1)
 		} else if !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 			g.config.Counters.Snapshots.Failed.Add(1)
@@ -67,10 +71,48 @@ func snapshotDelay(self transport.NodeID, newest, delayMax uint64) uint64 {
 	return h.Sum64() % (delayMax + 1)
 }
 
-// takeSnapshot takes a snapshot, after which raft truncates the log.
-func (g *Group) takeSnapshot(i *instance) error {
+const (
+	// A log is quiet if it grows by less than one in quietGrowthShare bytes of Config.LogBytes during quietTime. It
+	// then keeps one in quietKeptShare bytes, once it can lose twice as much: 1, 8 and 16 MiB by default.
+	quietTime        = 10 * time.Second
+	quietGrowthShare = 128
+	quietKeptShare   = 16
+)
+
+// quietLog finds the moment to truncate a log that would not reach its next snapshot for a long time. It may hold a
+// gigabyte of data that was deleted long ago.
+type quietLog struct {
+	// checked is the time of the last check, and last the end of the log then.
+	checked time.Time
+	last    uint64
+	// old was the newest entry past its retention at the last attempt.
+	old uint64
+}
+
+// shouldShrink reports whether the log is quiet, and has more bytes past their retention than the state has. A member
+// that needs them is then better served by a snapshot.
+func (q *quietLog) shouldShrink(config *Config) bool {
+	if time.Since(q.checked) < quietTime {
+		return false
+	}
+	log, before := config.WAL, q.last
+	q.checked, q.last = time.Now(), log.LastIndex()
+	least := max(2*config.LogBytes/quietKeptShare, config.Machine.DiskBytes())
+	if q.old == q.last || log.Bytes() < least || log.BytesAfter(before) > config.LogBytes/quietGrowthShare {
+		return false
+	}
+	old := limitToOld(config, q.last)
+	if old == q.old || log.Bytes()-log.BytesAfter(old) < least {
+		return false
+	}
+	q.old = old
+	return true
+}
+
+// takeSnapshot takes a snapshot, after which raft truncates the log to about keptBytes at most.
+func (g *Group) takeSnapshot(i *instance, keptBytes int64) error {
 	reloadable := i.raft.ReloadableConfig()
-	reloadable.TrailingLogs = trailingEntries(&g.config)
+	reloadable.TrailingLogs = trailingEntries(&g.config, keptBytes)
 	if err := i.raft.ReloadConfig(reloadable); err != nil {
 		return err
 	}
@@ -86,12 +128,16 @@ func (g *Group) takeSnapshot(i *instance) error {
 }
 
 // trailingEntries returns how many entries stay in the log after a snapshot: as configured, but no
-// more than fit half of Config.LogBytes.
-func trailingEntries(config *Config) uint64 {
+// more than fit keptBytes.
+func trailingEntries(config *Config, keptBytes int64) uint64 {
 	log := config.WAL
 	count := log.LastIndex() - min(log.LastIndex(), log.FirstIndex()) + 1
 	entryBytes := max(1, uint64(log.Bytes())/count)
-	return min(config.TrailingEntries, uint64(config.LogBytes)/2/entryBytes)
+	count = min(config.TrailingEntries, uint64(keptBytes)/entryBytes)
+	for count > 1 && log.BytesAfter(log.LastIndex()-min(count, log.LastIndex())) > 2*keptBytes { // the newest entries are the large ones
+		count /= 2
+	}
+	return count
 }
 
 // limitToOld returns up to which entry, at most to, all are older than Config.LogRetention. Those that do

@@ -31,6 +31,8 @@ const (
 	// took. reclaimAllPause is the same for ReclaimAll, which also rests for at least spaceInterval.
 	reclaimPause    = 4
 	reclaimAllPause = 20
+	// wasteRest is the least rest after deleted data was reclaimed on a disk with room.
+	wasteRest = 5 * time.Second
 	// spaceStep is the least that may be written between two checks, and the headroom that a full
 	// disk must get before all calls are accepted again.
 	spaceStep = 1 << 20
@@ -179,6 +181,8 @@ func (s *space) measure() (storage.Headroom, error) {
 func (s *space) update(ctx context.Context, own storage.Headroom, written int64) {
 	if own.Tight {
 		s.reclaim(ctx, s.full || own.Reclaiming, s.machine.Reclaim, reclaimPause, 0)
+	} else if own.Wasteful {
+		s.reclaim(ctx, false, s.machine.ReclaimAll, reclaimAllPause, wasteRest)
 	}
 	limit := memberSpace{Member: s.self, spaceReport: s.report(own)}
 	leads, next := s.group.IsLeader(), int64(unlimitedSpace)

@@ -77,6 +77,7 @@ func (s *Store) rotateMemtable() {
 
 // flushMemtable writes an immutable memtable to Pebble.
 func (s *Store) flushMemtable(m *flushable) error {
+	s.deletedBytes.Add(m.deleted.estimate(s.db))
 	batch, err := s.pebbleBatch(m)
 	if err == nil {
 		err = batch.Commit(pebble.NoSync)

@@ -71,6 +71,8 @@ type Headroom struct {
 	Tight, Reclaiming bool
 	// Garbage is set if State may include deleted data.
 	Garbage bool
+	// Wasteful is set if ReclaimAll would free much of State.
+	Wasteful bool
 }
 
 // With returns Total as it would be if the state were replaced by one of the given size.
@@ -141,6 +143,7 @@ func (s *Store) headroom() (Headroom, error) {
 	headroom.Tight = free-reserve < reserve/2 && possible && s.writes.Load() != s.reclaimed.writes.Load()
 	headroom.Reclaiming = headroom.Tight && s.deletes.Load() != s.reclaimed.deletes.Load()
 	headroom.Garbage = possible && (s.deletes.Load() != s.reclaimed.deletes.Load() || s.reclaimed.writes.Load() < 0)
+	headroom.Wasteful = possible && s.isWasteful(int64(metrics.Total().TablesSize))
 	return headroom, nil
 }
 
@@ -167,6 +170,7 @@ func (s *Store) reclaim(ctx context.Context, all bool) error {
 	if err := s.Flush(); err != nil {
 		return err
 	}
+	deletedBytes := s.deletedBytes.Load()
 	cuts, err := s.reclaimCuts()
 	for i := 1; i < len(cuts) && err == nil && ctx.Err() == nil; i++ {
 		err = s.compact(ctx, cuts[i-1], cuts[i])
@@ -177,6 +181,9 @@ func (s *Store) reclaim(ctx context.Context, all bool) error {
 	if err == nil {
 		s.reclaimed.writes.Store(writes)
 		s.reclaimed.deletes.Store(deletes)
+	}
+	if err == nil && all {
+		s.deletedBytes.Add(-deletedBytes)
 	}
 	return err
 }

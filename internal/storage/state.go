@@ -40,6 +40,7 @@ type flushable struct {
 	flushed chan struct{}
 	// replyBytes is the size of the cached replies in the table, sessionBytes that of sessions.
 	replyBytes, sessionBytes atomic.Int64
+	deleted                  deletedSample
 }
 
 // put adds at most memtable.PrefetchMax writes of a commit, and returns how many of them are deletions.
@@ -57,6 +58,7 @@ func (f *flushable) put(sequence uint64, writes []write) (deletes int64) {
 		f.countBytes(Space(w.key[0]), int64(after-before))
 		if w.deleted {
 			deletes++
+			f.deleted.add(w.key, w.hash)
 		}
 	}
 	return deletes

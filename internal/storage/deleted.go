@@ -1,0 +1,103 @@
+package storage
+
+import (
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// A deletion is a small write, so it gives Pebble no reason to compact the large value below it: an idle node would keep
+// deleted data forever. The store therefore estimates how much of it Pebble holds, from a sample of the deleted keys.
+
+const (
+	// sampledMax is how many deleted keys of one memtable are looked up in Pebble at a time.
+	sampledMax = 256
+	// Deleted data is worth a Reclaim from wasteBytesMin on, if it is one in wasteShare bytes of the tables. So
+	// Reclaim rewrites at most wasteShare bytes for each one that was deleted.
+	wasteBytesMin = 4 << 20
+	wasteShare    = 4
+)
+
+// deletedSample has the deleted keys of a memtable whose hash ends with a number of zero bits.
+type deletedSample struct {
+	mu   sync.Mutex // guards the fields below
+	bits uint
+	keys map[string]*sampledKey
+}
+
+type sampledKey struct {
+	hash uint32
+	// bytes is the size of what Pebble has under the key, once known is true.
+	bytes int64
+	known bool
+}
+
+func (d *deletedSample) selects(hash uint32) bool { return hash&(1<<d.bits-1) == 0 }
+
+// add notes a deleted key.
+func (d *deletedSample) add(key []byte, hash uint32) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.selects(hash) || d.keys[string(key)] != nil {
+		return
+	}
+	if d.keys == nil {
+		d.keys = make(map[string]*sampledKey)
+	}
+	d.keys[string(key)] = &sampledKey{hash: hash}
+	if len(d.keys) <= sampledMax {
+		return
+	}
+	d.bits++
+	for key, sampled := range d.keys {
+		if !d.selects(sampled.hash) {
+			delete(d.keys, key)
+		}
+	}
+}
+
+// estimate returns how many bytes of Pebble the deletions make obsolete. Pebble must not have them yet.
+func (d *deletedSample) estimate(db *pebble.DB) (bytes int64) {
+	for _, key := range d.unknown() {
+		size := 0
+		if value, closer, err := db.Get([]byte(key)); err == nil { // Pebble's listener reports damage
+			size = len(key) + len(value)
+			_ = closer.Close()
+		}
+		d.learn(key, size)
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, sampled := range d.keys {
+		bytes += sampled.bytes
+	}
+	return bytes << d.bits
+}
+
+func (d *deletedSample) unknown() (keys []string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for key, sampled := range d.keys {
+		if !sampled.known {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+func (d *deletedSample) learn(key string, bytes int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if sampled := d.keys[key]; sampled != nil && !sampled.known {
+		sampled.bytes, sampled.known = int64(bytes), true
+	}
+}
+
+// isWasteful reports whether much of the tables is deleted data. The caller has acquired the store.
+func (s *Store) isWasteful(tables int64) bool {
+	deleted := s.deletedBytes.Load()
+	if current := s.current.Load(); current.immutable() == nil { // otherwise Pebble lacks some of what was deleted
+		deleted += current.mutable().deleted.estimate(s.db)
+	}
+	return deleted >= max(wasteBytesMin, tables/wasteShare)
+}
