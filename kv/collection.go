@@ -33,7 +33,7 @@ func stored(from quorate.Reader) collection.Stored {
 // 50 bytes more than its text.
 const shownBytesMax = 4 << 20
 
-// shown returns a stored value as operations return it: collections as maps and lists. One that is too
+// shown returns a stored value as operations return it: collections as maps and lists, a stream as shownStream does. One that is too
 // large is an empty list, which no key can hold.
 func shown(from quorate.Reader, value quorate.Value) quorate.Value {
 	typ := collection.TypeOf(value)
@@ -41,14 +41,25 @@ func shown(from quorate.Reader, value quorate.Value) quorate.Value {
 		return value
 	}
 	large := collection.Open(from, value)
-	list, err := large.Slice(0, large.Len(), shownBytesMax)
+	slice := large.Slice
+	if typ == collection.Stream {
+		slice = large.Entries
+	}
+	list, err := slice(0, large.Len(), shownBytesMax)
 	switch {
 	case err != nil:
 		return values.List()
 	case typ == collection.List:
 		return values.List(list...)
+	case typ == collection.Stream:
+		return shownStream(list, large.State)
 	}
 	return values.Map(list...)
+}
+
+// shownStream returns a stream as {"entries":[["5-0",["field","value"]]],"last_id":"5-0"}. No other map begins with a list.
+func shownStream(entries []quorate.Value, state collection.StreamState) quorate.Value {
+	return values.Map(values.Bytes("entries"), values.List(entries...), values.Bytes("last_id"), values.Bytes(state.Last.String()))
 }
 
 // isTooLarge reports whether a value is a collection that shown does not return.

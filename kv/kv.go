@@ -11,7 +11,7 @@
 //	EXISTS   key …                                 number of existing keys
 //	LENGTH   key                                   bytes of the text
 //	RANGE    key start end                         a part of the text
-//	TYPE     key                                   string, hash, list, set, zset or none
+//	TYPE     key                                   string, hash, list, set, zset, stream or none
 //	VERSION  key                                   changes with each write; 0 for a missing key
 //
 //	DELETE   key                                   whether it existed
@@ -39,7 +39,7 @@
 //
 // A value is a 64-bit integer or a string of bytes, and keeps its kind: "7" does not become 7. Its
 // text is its bytes, or its digits. The Redis commands of package kv/redis also store hashes, lists,
-// sets and sorted sets, which GET returns as maps and lists unless they are large. A command that fails
+// sets, sorted sets and streams, which GET returns as maps and lists unless they are large. A command that fails
 // changes nothing. A Txn runs several operations as one, on conditions.
 //
 // A key exists until it is deleted, or until log time reaches the expiry that PUT, EXPIRE or GETEX
@@ -66,7 +66,7 @@ var Service = quorate.Define("kv", records, collection.Under(stored), collection
 	quorate.Read[Exists]("EXISTS", "Count how many of the keys exist."),
 	quorate.Read[Length]("LENGTH", "Return the length of a value in bytes."),
 	quorate.Read[Range]("RANGE", "Return a part of a value, from start to end inclusive. Negative positions count from the end."),
-	quorate.Read[Type]("TYPE", "Return the type of a value: string, hash, list, set, zset or none."),
+	quorate.Read[Type]("TYPE", "Return the type of a value: string, hash, list, set, zset, stream or none."),
 	quorate.Read[Version]("VERSION", "Return a number that changes with each write to a key. It is 0 for a missing key."),
 	quorate.Write[MDelete]("MDELETE", "Delete several keys and return how many existed."),
 	quorate.Write[GetDel]("GETDEL", "Delete a key and return its value."),

@@ -16,10 +16,10 @@ import (
 //	set    a map whose values are true                    {"a":true,"b":true}
 //	zset   a map of scores, the lowest first              {"ann":1,"bob":2.5}
 //
-// None is empty: a key without elements is deleted.
+// None is empty: a key without elements is deleted. A stream is always stored by package collection, and may be empty.
 
 // TypeOf returns the type of a value as Redis names it: string, which includes integers, hash,
-// list, set or zset, and none without a value.
+// list, set, zset or stream, and none without a value.
 func TypeOf(v quorate.Value) string {
 	switch v.Kind() {
 	case values.KindNone:
@@ -32,6 +32,8 @@ func TypeOf(v quorate.Value) string {
 			return "set"
 		case values.KindFloat:
 			return "zset"
+		case values.KindList:
+			return collection.Stream
 		}
 		return "hash"
 	}

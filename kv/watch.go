@@ -14,7 +14,7 @@ import (
 var watch = internal.ShowAs(quorate.Watch(records, "WATCH", "Follow the keys and their changes."), watched, "GET")
 
 // Watch yields the changes of keys after a revision, as quorate.Table.Watch does. The values are those of Get,
-// but a hash, list, set or sorted set with more than 64 elements or 8 KiB is an empty list.
+// but a hash, list, set or sorted set with more than 64 elements or 8 KiB is an empty list, and a stream has no entries.
 func Watch(ctx context.Context, on quorate.Executor, after uint64, bounds ...quorate.Bound[Key]) iter.Seq2[quorate.Changes[Key, quorate.Value], error] {
 	return func(yield func(quorate.Changes[Key, quorate.Value], error) bool) {
 		for stored, err := range records.Watch(ctx, on, after, bounds...) {
@@ -35,8 +35,11 @@ func Watch(ctx context.Context, on quorate.Executor, after uint64, bounds ...quo
 
 // watched returns what a watcher gets of a record. The elements of a large collection are in other rows.
 func watched(r record) quorate.Value {
-	if collection.TypeOf(r.value()) != "" {
-		return values.List()
+	switch collection.TypeOf(r.value()) {
+	case "":
+		return r.value()
+	case collection.Stream:
+		return shownStream(nil, collection.StreamStateOf(r.value()))
 	}
-	return r.value()
+	return values.List()
 }

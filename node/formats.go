@@ -37,6 +37,7 @@ func Formats() map[string]int {
 		"index":       implied,
 		"kv":          implied,
 		"collection":  implied,
+		"stream":      implied,
 		"message":     implied,
 		"user":        implied,
 		"audit":       implied,

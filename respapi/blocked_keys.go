@@ -25,12 +25,21 @@ type waiter struct {
 	keys [][]byte
 	// woken has an element if one of the keys may have what the client waits for.
 	woken chan struct{}
+	// takesNothing is set if the client only reads, and so does not stand in line.
+	takesNothing bool
+}
+
+func (w *waiter) wake() {
+	select {
+	case w.woken <- struct{}{}:
+	default:
+	}
 }
 
 // wait adds a client that waits for keys, until leave. The caller must start the poller.
-func (b *blockedKeys) wait(c *conn, keys [][]byte) *waiter {
+func (b *blockedKeys) wait(c *conn, keys [][]byte, takesNothing bool) *waiter {
 	keys = slices.CompactFunc(slices.SortedFunc(slices.Values(keys), bytes.Compare), bytes.Equal) // or it would be next after itself
-	one := &waiter{conn: c, keys: keys, woken: make(chan struct{}, 1)}
+	one := &waiter{conn: c, keys: keys, woken: make(chan struct{}, 1), takesNothing: takesNothing}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, key := range keys {
@@ -48,7 +57,7 @@ func (b *blockedKeys) leave(one *waiter) {
 		if b.waiting[name] = slices.DeleteFunc(b.waiting[name], func(other *waiter) bool { return other == one }); len(b.waiting[name]) == 0 {
 			delete(b.waiting, name)
 		}
-		if len(one.woken) > 0 {
+		if len(one.woken) > 0 && !one.takesNothing {
 			wakeFirst(b.waiting[name])
 		}
 	}
@@ -57,23 +66,28 @@ func (b *blockedKeys) leave(one *waiter) {
 // wakeFirst wakes the client that has waited longest for a key. When it has taken something, the key has
 // changed again, and the next one is woken.
 func wakeFirst(clients []*waiter) {
-	if len(clients) > 0 {
-		select {
-		case clients[0].woken <- struct{}{}:
-		default:
-		}
+	if i := slices.IndexFunc(clients, func(w *waiter) bool { return !w.takesNothing }); i >= 0 {
+		clients[i].wake()
 	}
 }
 
-// wake wakes the first client that waits for a key that has changed.
+// wake wakes the first client that waits for a key that has changed, and all that take nothing.
 func (b *blockedKeys) wake(key string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	wakeFirst(b.waiting[key])
+	for _, one := range b.waiting[key] {
+		if one.takesNothing {
+			one.wake()
+		}
+	}
 }
 
 // wakeNext wakes the clients after one that was woken and may have left something for them.
 func (b *blockedKeys) wakeNext(one *waiter) {
+	if one.takesNothing {
+		return
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, key := range one.keys {
@@ -87,9 +101,9 @@ func (b *blockedKeys) wakeIf(selected func(*conn) bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, clients := range b.waiting {
-		for i, one := range clients {
+		for _, one := range clients {
 			if selected(one.conn) {
-				wakeFirst(clients[i:])
+				one.wake()
 			}
 		}
 	}

@@ -11,19 +11,27 @@ import (
 // runBlocking answers a command that waits for keys. It tries the command, and again each time one of the keys has
 // changed, until the reply is not null. If the connection or the server ends first, there is no reply, as in Redis.
 func (c *conn) runBlocking(cmd *command, args [][]byte) {
-	keys, timeout := cmd.table.Wait(args[1:])
-	b := blockedCommand{conn: c, cmd: cmd, args: args}
-	b.waiter = c.server.blocked.wait(c, keys) // before the first try, so that it misses no change
+	how := cmd.table.blocking(args[1:])
+	if how == nil {
+		c.addCall(cmd, args, callOptions{})
+		c.flush()
+		return
+	}
+	b := blockedCommand{conn: c, cmd: cmd, args: args, how: how}
+	b.waiter = c.server.blocked.wait(c, how.Keys, how.TakesNothing) // before the first try, so that it misses no change
 	defer c.server.blocked.leave(b.waiter)
 	c.server.poller.start()
-	if timeout > 0 {
-		timer := time.NewTimer(timeout)
+	if how.Timeout > 0 {
+		timer := time.NewTimer(how.Timeout)
 		defer timer.Stop()
 		b.expired = timer.C
 	}
 	defer b.stopWatching()
 	if reply, ok := b.run(); ok {
 		c.reply(reply)
+		if c.tracker.wants(cmd) {
+			c.tracker.replied(&b.last, b.revision, b.last.writes)
+		}
 	} else {
 		c.closing = true
 	}
@@ -34,10 +42,14 @@ type blockedCommand struct {
 	conn    *conn
 	cmd     *command
 	args    [][]byte // with the name
+	how     *Blocking
 	waiter  *waiter
 	expired <-chan time.Time
 	// input is nil until the command has to wait.
 	input *inputWatch
+	// last is the latest try, and revision is that of the latest reply that had one.
+	last     pendingCall
+	revision uint64
 }
 
 var errInputBehindBlocked = errorf("too much input waits behind this blocked command (limit: %d bytes); nothing was taken", earlyBytesMax)
@@ -51,7 +63,8 @@ func (b *blockedCommand) run() (resp.Value, bool) {
 	if c.server.health.failing.Load() {
 		b.watch() // even the first try may wait for a leader
 	}
-	if reply := b.try(); !reply.IsNull() {
+	first := b.try(b.args[1:])
+	if reply := b.last.answer(first); !reply.IsNull() {
 		return reply, !b.wasCanceled(reply)
 	}
 	b.watch()
@@ -71,14 +84,28 @@ func (b *blockedCommand) run() (resp.Value, bool) {
 		if o := c.server.health.outage(); o != nil {
 			return ErrorReply(c.refuseWaiting(o, b.cmd, b.args)), true
 		}
-		reply := b.try()
-		if reply.IsError() || !reply.IsNull() && len(b.waiter.keys) > 1 {
+		reply, skipped := b.retry(first)
+		if skipped || reply.IsError() || !reply.IsNull() && len(b.waiter.keys) > 1 {
 			c.server.blocked.wakeNext(b.waiter)
 		}
-		if wrong := reply.IsError() && reply.Prefix() == prefixType; !reply.IsNull() && !wrong {
+		if !reply.IsNull() {
 			return reply, !b.wasCanceled(reply)
 		}
 	}
+}
+
+// retry is Blocking.Retry or its default, with the reply for the client.
+func (b *blockedCommand) retry(first quorate.Reply) (_ resp.Value, skipped bool) {
+	if b.how.Retry != nil {
+		reply, skipped := b.how.Retry(first, b.try)
+		return b.last.answer(reply), skipped
+	}
+	tried := b.try(b.args[1:])
+	reply := b.last.answer(tried)
+	if reply.IsError() && reply.Prefix() == prefixType {
+		return resp.Value{}, true
+	}
+	return reply, false
 }
 
 // wasCanceled reports whether a try has failed after the client had closed the connection, which cancels the call.
@@ -101,21 +128,24 @@ func (b *blockedCommand) stopWatching() {
 	}
 }
 
-// try runs the command once, and returns the reply.
-func (b *blockedCommand) try() resp.Value {
+// try runs the command once. b.last converts the reply for the client.
+func (b *blockedCommand) try(args [][]byte) (reply quorate.Reply) {
 	c := b.conn
-	one := pendingCall{cmd: b.cmd, args: b.args[1:]}
-	if c.server.prepare(&one); one.refused != nil {
-		return one.answer(quorate.Reply{})
+	defer func() { b.revision = max(b.revision, reply.Revision) }()
+	b.last = pendingCall{cmd: b.cmd, args: args}
+	one := &b.last
+	c.server.prepare(one)
+	if one.refused != nil {
+		return quorate.Reply{Err: one.refused}
 	}
 	if b.input == nil {
-		return one.answer(c.execute([]quorate.Call{one.call})[0])
+		return c.execute([]quorate.Call{one.call})[0]
 	}
 	// A call that waits for a leader must not be sent once the client has gone.
 	ctx, cancel := context.WithTimeout(c.server.health.calls(), c.server.config.Timeout)
 	defer cancel()
 	defer context.AfterFunc(b.input.gone, cancel)()
-	return one.answer(c.executeIn(ctx, []quorate.Call{one.call})[0])
+	return c.executeIn(ctx, []quorate.Call{one.call})[0]
 }
 
 // pauseEnd is why a pause has ended.

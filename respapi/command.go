@@ -54,6 +54,34 @@ type Command struct {
 	// Wait, if set, makes a command that blocks: while its reply is null, it runs again when one of the keys
 	// has changed. After the timeout the reply is null; 0 is forever. In MULTI it does not wait.
 	Wait func(args [][]byte) (keys [][]byte, timeout time.Duration)
+	// Block, if set, is used instead of Wait. It returns nil if the command does not block with these arguments.
+	Block func(args [][]byte) *Blocking
+}
+
+// Blocking says how a command waits while its reply is null.
+type Blocking struct {
+	// Keys and Timeout are the results of Command.Wait.
+	Keys    [][]byte
+	Timeout time.Duration
+	// TakesNothing lets each change wake all such clients, and not only the one that has waited longest.
+	TakesNothing bool
+	// Retry, if set, makes each try after the first, whose reply it gets. run runs the command with some arguments. The
+	// result goes to Command.Reply. skipped is true if a key has something that only other commands can take.
+	// By default the command runs with the same arguments, and keeps waiting after WRONGTYPE.
+	Retry func(first quorate.Reply, run func(args [][]byte) quorate.Reply) (reply quorate.Reply, skipped bool)
+}
+
+// blocking returns how the command waits with these arguments, or nil.
+func (cmd *Command) blocking(args [][]byte) *Blocking {
+	switch {
+	case cmd == nil:
+	case cmd.Block != nil:
+		return cmd.Block(args)
+	case cmd.Wait != nil:
+		keys, timeout := cmd.Wait(args)
+		return &Blocking{Keys: keys, Timeout: timeout}
+	}
+	return nil
 }
 
 // Docs describes a command. NewDocs makes one, and ReadDocs reads those of Redis.

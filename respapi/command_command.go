@@ -136,7 +136,7 @@ func commandGetKeys(c *conn, args [][]byte) {
 	case err != nil:
 		c.reply(ErrorReply(errorf("Invalid command specified")))
 		return
-	case cmd.docs.infoField(infoFirstKey).Int() == 0:
+	case cmd.docs.infoField(infoFirstKey).Int() == 0 && len(cmd.docs.infoField(infoKeySpecs).List()) == 0:
 		c.reply(ErrorReply(errorf("The command has no key arguments")))
 		return
 	case !cmd.validArity(len(call)):
@@ -144,8 +144,12 @@ func commandGetKeys(c *conn, args [][]byte) {
 		return
 	}
 	var keys []resp.Value
-	for _, place := range keyPlaces(&cmd.docs, len(call)) {
-		keys = append(keys, bulk(call[place]))
+	for _, key := range cmd.docs.keysIn(call[1:]) {
+		keys = append(keys, bulk(key))
+	}
+	if keys == nil && !strings.HasPrefix(cmd.name, "eval") {
+		c.reply(ErrorReply(errorf("Invalid arguments specified for command")))
+		return
 	}
 	c.reply(resp.ArrayValue(keys...))
 }

@@ -54,6 +54,11 @@ func (cmd *command) isCall() bool {
 	return cmd.operation != nil || cmd.table != nil && cmd.table.Run == nil && cmd.table.Wait == nil && cmd.table.Call != nil
 }
 
+// runsAsCall reports whether the command is a single call with these arguments, which include its name.
+func (cmd *command) runsAsCall(args [][]byte) bool {
+	return cmd.isCall() && cmd.table.blocking(args[1:]) == nil
+}
+
 // queueable reports whether the command is allowed between MULTI and EXEC.
 func (cmd *command) queueable() bool {
 	return !cmd.noMulti && (cmd.table == nil || cmd.table.Call != nil)
@@ -74,7 +79,7 @@ func newCommands(config Config) map[string]*command {
 		if entry.Run != nil {
 			cmd.handler = func(c *conn, args [][]byte) { c.runTableCommand(cmd, args) }
 		}
-		if entry.Wait != nil {
+		if entry.Wait != nil || entry.Block != nil {
 			cmd.handler = func(c *conn, args [][]byte) { c.runBlocking(cmd, args) }
 		}
 		cmd.addSubcommands()

@@ -230,7 +230,7 @@ func (c *conn) dispatch(args resp.Call) {
 	case c.queue != nil && !cmd.immediate:
 		c.flush()
 		c.enqueue(cmd, args)
-	case cmd.isCall():
+	case cmd.runsAsCall(args):
 		c.addCall(cmd, args, callOptions{})
 	default:
 		if cmd.batched {

@@ -94,12 +94,15 @@ func (d *Docs) cacheable() bool {
 		slices.ContainsFunc(d.infoField(infoFlags).List(), func(flag resp.Value) bool { return flag.Text() == "readonly" })
 }
 
-// keysIn returns the keys among the arguments of a cacheable command, which do not include its name.
+// keysIn returns the keys among the arguments of a command, which do not include its name.
 func (d *Docs) keysIn(args [][]byte) (keys [][]byte) {
 	for _, place := range keyPlaces(d, len(args)+1) {
 		keys = append(keys, args[place-1])
 	}
 	for _, spec := range d.infoField(infoKeySpecs).List() {
+		if member(member(member(spec, "begin_search"), "spec"), "keyword").Text() == "STREAMS" {
+			keys = append(keys, streamKeys(args)...)
+		}
 		if member(member(spec, "find_keys"), "type").Text() != "keynum" {
 			continue
 		}
@@ -110,6 +113,16 @@ func (d *Docs) keysIn(args [][]byte) (keys [][]byte) {
 		}
 	}
 	return keys
+}
+
+// streamKeys returns the keys of XREAD: the first half of the arguments after STREAMS.
+func streamKeys(args [][]byte) [][]byte {
+	at := slices.IndexFunc(args, func(arg []byte) bool { return isWord(arg, "STREAMS") })
+	if at < 0 {
+		return nil
+	}
+	rest := args[at+1:]
+	return rest[:len(rest)/2]
 }
 
 // field returns a field of Text.

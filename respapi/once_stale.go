@@ -68,9 +68,9 @@ func (c *conn) unwrap(with *callOptions, args [][]byte) (*command, error) {
 		return cmd, err
 	case cmd.isOption(), cmd.name == "exec" && with.staleMax == 0 && with.wait == 0:
 		return cmd, nil
-	case with.wait > 0 && (!cmd.isCall() || c.queue != nil):
+	case with.wait > 0 && (!cmd.runsAsCall(args[2:]) || c.queue != nil):
 		return nil, errorf("QUORATE WAIT needs a command that is a single call, outside of a transaction")
-	case !cmd.isCall():
+	case !cmd.runsAsCall(args[2:]):
 		return nil, errorf("ONCE and STALE need a command that is a single call, and %s is not", cmd.name)
 	case c.queue != nil:
 		return nil, errorf("ONCE and STALE are not allowed in a transaction: write ONCE before EXEC")

@@ -1,4 +1,4 @@
-// Package collection stores hashes, lists, sets and sorted sets that are too long for one row. A command
+// Package collection stores streams, and hashes, lists, sets and sorted sets that are too long for one row. A command
 // reads and writes few rows of bounded size, however many elements there are: finding an element by its
 // name, its position or its score, adding one and removing one take a time that grows with the logarithm.
 //
@@ -50,13 +50,15 @@ var ItemsMax = 64
 // BytesMax is the size at which a node with several elements is split.
 const BytesMax = 8 << 10
 
-// Large is a collection with rows of its own. A list consists of its elements. All others alternate names
+// Large is a collection with rows of its own. A list consists of its elements, and a stream of entries. All others alternate names
 // and values: true in a set, the score in a sorted set.
 type Large struct {
 	Type string
-	rows rows
+	// State is that of a stream. Write stores it.
+	State StreamState
+	rows  rows
 	// elements has them in the order in which they are read. names has them by name, and is the same
-	// tree in hashes and sets. A list has none.
+	// tree in hashes and sets. Lists and streams have none.
 	elements, names *tree
 	trees           [2]tree // their memory
 	// last is the latest result of findName, until the next change, and the path of names leads there. Most commands
@@ -93,11 +95,16 @@ func OpenEncoded(from quorate.Reader, value []byte) *Large {
 	number, rest := codec.CutElement(rest)
 	next, rest := codec.CutElement(rest)
 	elements, names := rest, rest
-	if typ.Text() == ZSet {
+	if typ.Text() == ZSet || typ.Text() == Stream {
 		size := min(codec.ElementBytes(rest), len(rest))
 		elements, names = rest[:size], rest[size:]
 	}
-	return open(from, typ.Text(), number.Uint(), next.Uint(), elements, names)
+	l := open(from, typ.Text(), number.Uint(), next.Uint(), elements, names)
+	if l.Type == Stream {
+		state, _ := codec.CutElement(names)
+		l.State = decodeState(state)
+	}
+	return l
 }
 
 func open(from quorate.Reader, typ string, number, next uint64, elements, names []byte) *Large {
@@ -107,6 +114,9 @@ func open(from quorate.Reader, typ string, number, next uint64, elements, names 
 	case List:
 		l.rows.width = 1
 		l.elements = l.trees[0].open(&l.rows, nil, elements)
+	case Stream:
+		l.rows.width, l.State = entryWidth, StreamState{}
+		l.elements = l.trees[0].open(&l.rows, entryKey, elements)
 	case ZSet:
 		l.elements = l.trees[0].open(&l.rows, scoreKey, elements)
 		l.names = l.trees[1].open(&l.rows, nameKey, names)
@@ -142,19 +152,25 @@ func TypeOf(value quorate.Value) string {
 // Write writes the nodes that have changed, and returns prefix followed by the encoded value for the key of the
 // collection, which does not change elsewhere meanwhile.
 func (l *Large) Write(tx *quorate.Tx, key string, prefix []byte) (row []byte) {
-	l.rows.write(tx, key)
+	if l.Type != Stream || len(l.rows.used) > 0 {
+		l.rows.write(tx, key)
+	}
+	var state []quorate.Value
+	if l.Type == Stream {
+		state = append(state, l.State.stored())
+	}
 	roots, rootsBytes := l.trees[:1], len(l.elements.root.items)
 	if l.Type == ZSet {
 		roots, rootsBytes = l.trees[:], rootsBytes+len(l.names.root.items)
 	}
-	head := codec.AppendHead(append(make([]byte, 0, 64), prefix...), values.KindList, 1+len(roots))
+	head := codec.AppendHead(append(make([]byte, 0, 64), prefix...), values.KindList, 1+len(roots)+len(state))
 	head = codec.AppendHead(head, values.KindList, 3)
 	head = codec.AppendElements(head, values.Bytes(l.Type), values.Uint(l.rows.collection), values.Uint(l.rows.next))
 	row = append(internal.Alloc(&tx.View, len(head)+len(roots)*headBytesMax+rootsBytes), head...)
 	for i := range roots {
 		row = roots[i].appendRoot(row)
 	}
-	return row
+	return codec.AppendElements(row, state...)
 }
 
 // ScoreKey returns the place of a member in a sorted set.

@@ -87,7 +87,7 @@ type ApplyContext struct {
 	Offset logtime.Offset
 	// NextExpiry is a lower bound of all expiries in the state, 0 if there are none.
 	NextExpiry logtime.Time
-	// Level is the cluster level of the state that a query sees; 0 for commands.
+	// Level is the cluster level of the state; 0 without a cluster.
 	Level int
 	// Caller is the user who made the call.
 	Caller string

@@ -17,7 +17,7 @@ import (
 // their field.
 func toLua(l *lua.LState, v resp.Value) lua.LValue {
 	if runOf(l).resp3 {
-		if converted, ok := toLua3(l, v); ok {
+		if converted, ok := toLua3(l, v.Unnested(resp.RESP3)); ok {
 			return converted
 		}
 	}
@@ -32,6 +32,8 @@ func toLua(l *lua.LState, v resp.Value) lua.LValue {
 		return tableWith(l, "err", v.Text())
 	case resp.Double:
 		return lua.LString(resp.AppendDigits(nil, v.Double()))
+	case resp.NestedMap:
+		return toLua(l, v.Unnested(resp.RESP2))
 	case resp.Array, resp.Map, resp.Set, resp.Pairs:
 		t := l.CreateTable(len(v.List()), 0)
 		for i, element := range v.List() {

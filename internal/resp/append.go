@@ -52,6 +52,8 @@ func AppendPieces(dst []byte, version Version, v Value, size int, flush func([]b
 		return list(AppendMap(dst, version, len(v.list)/2))
 	case Set:
 		return list(AppendSet(dst, version, len(v.list)))
+	case NestedMap:
+		return AppendPieces(dst, version, v.Unnested(version), size, flush)
 	case Pairs:
 		if version < RESP3 {
 			return list(AppendArray(dst, len(v.list)))

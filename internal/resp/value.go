@@ -28,12 +28,13 @@ const (
 	BigNumber
 	Verbatim  // a string of any bytes, with its format
 	BlobError // prefix and text, of any bytes
+	NestedMap // a map, which RESP2 gets as an array of arrays of two
 )
 
 // String returns the name of the kind.
 func (k Kind) String() string {
 	names := [...]string{"null", "null array", "simple string", "error", "integer", "bulk string", "array", "map",
-		"set", "pairs", "push", "double", "boolean", "big number", "verbatim string", "blob error"}
+		"set", "pairs", "push", "double", "boolean", "big number", "verbatim string", "blob error", "nested map"}
 	if int(k) < len(names) {
 		return names[k]
 	}
@@ -48,7 +49,7 @@ type Value struct {
 	kind Kind
 	num  uint64 // Int, Double and Bool, as bits; Verbatim, the format
 	text string
-	list []Value // for Map and Pairs, alternating keys and values
+	list []Value // for Map, NestedMap and Pairs, alternating keys and values
 }
 
 // valueBytes is the memory of a Value without its text and list.
@@ -101,6 +102,24 @@ func SetValue(list ...Value) Value { return Value{kind: Set, list: list} }
 
 // PairsValue returns pairs of alternating elements. It keeps the slice.
 func PairsValue(list ...Value) Value { return Value{kind: Pairs, list: list} }
+
+// NestedMapValue returns a map of alternating keys and values, in the form of XREAD. It keeps the slice.
+func NestedMapValue(pairs ...Value) Value { return Value{kind: NestedMap, list: pairs} }
+
+// Unnested returns a NestedMap as a version of the protocol has it, and any other value as it is.
+func (v Value) Unnested(version Version) Value {
+	switch {
+	case v.kind != NestedMap:
+		return v
+	case version >= RESP3:
+		return MapValue(v.list...)
+	}
+	var pairs []Value
+	for pair := range slices.Chunk(v.list, 2) {
+		pairs = append(pairs, ArrayValue(pair...))
+	}
+	return ArrayValue(pairs...)
+}
 
 // PushValue returns a push. It keeps the slice.
 func PushValue(list ...Value) Value { return Value{kind: Push, list: list} }

@@ -179,7 +179,7 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 		return quorate.Reply{Err: err}
 	}
 	at := engine.ApplyContext{Revision: r.revision(), Time: r.meta.Clock.Time, Offset: r.meta.Clock.Offset, NextExpiry: r.batch.ExpiryStats().NextExpiry, Log: r.machine.log}
-	at.TimeMax = r.machine.timeout
+	at.TimeMax, at.Level = r.machine.timeout, r.base.Level()
 	user, err := actorOf(call).authorize(&at, r.users)
 	if err != nil {
 		return r.refuse(err)

@@ -2,9 +2,12 @@ package redis
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/kv"
+	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/values"
 )
 
@@ -33,6 +36,11 @@ func blocking(try writeFunc, at int, keys func(args [][]byte) [][]byte, list boo
 		last := len(args) - 1
 		return args[last], args[:last]
 	}
+	wait := func(args [][]byte) ([][]byte, time.Duration) {
+		text, rest := split(args)
+		timeout, _ := readTimeout(text) // write returns the error
+		return keys(rest), timeout
+	}
 	return collectionCommand{
 		write: func(tx *quorate.Tx, args [][]byte) (quorate.Value, error) {
 			timeout, rest := split(args)
@@ -45,13 +53,51 @@ func blocking(try writeFunc, at int, keys func(args [][]byte) [][]byte, list boo
 			}
 			return result, err
 		},
-		wait: func(args [][]byte) ([][]byte, time.Duration) {
-			text, rest := split(args)
-			timeout, _ := readTimeout(text) // write returns the error
-			return keys(rest), timeout
+		wait: wait,
+		block: func(args [][]byte) *respapi.Blocking {
+			awaited, timeout := wait(args)
+			retry := func(_ quorate.Reply, run func([][]byte) quorate.Reply) (quorate.Reply, bool) {
+				return skipOtherTypes(run, args, len(awaited), func(i int) [][]byte {
+					alone := slices.Clone(args)
+					places, _ := wait(alone)
+					for j := range places {
+						places[j] = awaited[i]
+					}
+					return alone
+				})
+			}
+			return &respapi.Blocking{Keys: awaited, Timeout: timeout, Retry: retry}
 		},
 		nullList: list,
 	}
+}
+
+// skipOtherTypes is respapi.Blocking.Retry. Once a command waits, a key that gets a value of another type is like a missing
+// one. alone returns the arguments that name only one of the keys.
+func skipOtherTypes(run func([][]byte) quorate.Reply, args [][]byte, keys int, alone func(key int) [][]byte) (_ quorate.Reply, skipped bool) {
+	otherType := func(r quorate.Reply) bool {
+		return quorate.CodeOf(r.Err) == quorate.CodeWrongType && !isWrongType(r.Err)
+	}
+	if reply := run(args); !otherType(reply) {
+		return reply, false
+	}
+	for i := 0; keys > 1 && i < keys; i++ {
+		if reply := run(alone(i)); !otherType(reply) && (reply.Err != nil || reply.Value.Kind() != values.KindNone) {
+			return reply, true
+		}
+	}
+	return quorate.Reply{}, true
+}
+
+// destinationError returns the error of a move into a key. One of the wrong type gets a Value, by which skipOtherTypes
+// knows that it is not about the source.
+func destinationError(from quorate.Reader, key []byte, err error) error {
+	if quorate.CodeOf(err) != quorate.CodeWrongType {
+		return err
+	}
+	wrong := quorate.Errorf(quorate.CodeWrongType, "%s", errWrongType.Text)
+	wrong.Value = values.Bytes(kv.TypeOf(kv.Load(from, kv.Key(key))))
+	return wrong
 }
 
 func allKeys(args [][]byte) [][]byte { return args }

@@ -15,7 +15,7 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// Write runs a Redis command on a hash, list, set or sorted set, such as HSET. The result is that of
+// Write runs a Redis command on a hash, list, set, sorted set or stream, such as HSET. The result is that of
 // Redis.
 type Write struct {
 	Args [][]byte `doc:"name of the command and its arguments"`
@@ -78,6 +78,8 @@ type collectionCommand struct {
 	nullList bool
 	// wait, if set, returns the keys for which the command waits while its result is null, and how long.
 	wait func(args [][]byte) (keys [][]byte, timeout time.Duration)
+	// block is respapi.Command.Block.
+	block func(args [][]byte) *respapi.Blocking
 	// run, if set, runs the command outside of transactions, as several calls.
 	run func(ctx context.Context, on quorate.Executor, args [][]byte) respapi.Value
 }
@@ -87,7 +89,7 @@ var collectionCommands = sync.OnceValue(func() map[string]collectionCommand {
 	all := make(map[string]collectionCommand)
 	for _, group := range []map[string]collectionCommand{
 		{"MEMORY": {read: memory}}, hashCommands(), sortedSetCommands(), sortedSetRangeCommands(), sortedSetOperators(), setCommands(), listCommands(),
-		popCommands(), blockingCommands(), allKeysCommands(),
+		popCommands(), blockingCommands(), streamCommands(), allKeysCommands(),
 	} {
 		maps.Copy(all, group)
 	}
@@ -110,7 +112,7 @@ func checkCollectionCommand(args [][]byte, reads bool) error {
 	cmd, known := collectionCommands()[name]
 	switch {
 	case !known:
-		return errors.New(name + " is not a command for hashes, lists, sets or sorted sets")
+		return errors.New(name + " is not a command for hashes, lists, sets, sorted sets or streams")
 	case reads && cmd.write != nil:
 		return errors.New(name + " writes")
 	case !validArity(inScripts()[name], len(args)):
@@ -134,7 +136,7 @@ func tableOfCollections() []respapi.Command {
 		}
 		entry := respapi.Command{Name: name, Reply: replyWith(reply)}
 		entry.Call = func(args [][]byte) (quorate.Call, error) { return run(append([][]byte{[]byte(name)}, args...)) }
-		entry.Wait, entry.Run = cmd.wait, cmd.run
+		entry.Wait, entry.Block, entry.Run = cmd.wait, cmd.block, cmd.run
 		if cmd.counts || cmd.nullList {
 			entry.Reply = func(args [][]byte, r quorate.Reply) respapi.Value {
 				if v := replyWith(reply)(args, r); !v.IsNull() || cmd.counts && len(args) < 2 {

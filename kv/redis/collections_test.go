@@ -52,11 +52,19 @@ var collectionTemplates = []string{
 	"LPUSH key value+", "RPUSH key value+", "LPUSHX key value+", "RPUSHX key value+", "LPOP key", "RPOP key", "LPOP key count", "RPOP key count", "LPOP key 1 1", "LTRIM key index index",
 	"LSET key index value", "LREM key index value", "LINSERT key BEFORE|AFTER|word value value", "LMOVE key key LEFT|RIGHT LEFT|RIGHT|word", "RPOPLPUSH key key", "LLEN key",
 	"LINDEX key index", "LRANGE key index index", "LRANGE key 0 -1", "LPOS key value", "LPOS key value position", "LPOS key value position position",
+
+	"XADD key id pair+", "XADD key 9-* pair", "XADD key 9-* pair", "XADD key 9-* pair", "XADD key trim id pair", "XADD key trim trim 9-* pair", "XADD key NOMKSTREAM 9-* pair", "XADD key id pair field",
+	"XTRIM key trim", "XTRIM key trim trim", "XDEL key id+", "XLEN key", "XRANGE key - +", "XRANGE key bound bound", "XREVRANGE key bound bound COUNT count", "XRANGE key bound bound COUNT|UP count",
+	"XREAD STREAMS key id", "XREAD COUNT count STREAMS key key id id|$|>", "XREAD STREAMS key key id", "XREAD COUNT|NOACK|GROUP|UP 1 STREAMS key 0", "XSETID key id", "XSETID key id ENTRIESADDED count MAXDELETEDID id",
+	"XINFO GROUPS key",
 }
 
 var collectionWords = map[string][]string{
 	"key":      {"a", "a", "a", "b", "b", "c"},
 	"field":    {"f", "g", "h", "i", "", "7", "\x00\xff", "long field name"},
+	"id":       {"0", "0-1", "0-*", "1-1", "5", "9-0", "9-1", "9-2", "9-3", "09-+4", "9-", "-", "+", "1-2-3", "1-2-*", "18446744073709551616"},
+	"bound":    {"-", "+", "-", "+", "id", "9", "(9", "(9-1", "(0-0", "(-", "(", "(18446744073709551615-18446744073709551615"},
+	"trim":     {"MAXLEN count", "MAXLEN = 3", "MAXLEN ~ count", "MAXLEN ~ 0 LIMIT count", "MINID id", "MINID ~ id", "LIMIT count", "MAXLEN ~"},
 	"pair":     {"field value"},
 	"value":    {"v", "", "7", "-7", "07", "1.5", "9223372036854775807", "1e3", "\x00x", "a longer value"},
 	"int":      {"0", "1", "-3", "10", "9223372036854775807", "-9223372036854775808", "1.5", "x", ""},

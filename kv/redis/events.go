@@ -8,6 +8,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/collection"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/respapi"
@@ -40,6 +41,8 @@ func eventOf(row quorate.Change[kv.Key, quorate.Value]) respapi.Change {
 		change.Event, change.Classes = "del", "g"
 	case row.Row.Equal(values.List()):
 		change.Classes = "lshz" // the feed does not show the type of a large collection
+	case kv.TypeOf(*row.Row) == collection.Stream:
+		change.Classes = "t"
 	case kv.TypeOf(*row.Row) != kv.TypeString:
 		change.Classes = kv.TypeOf(*row.Row)[:1] // list, set, hash, zset
 	}

@@ -243,7 +243,7 @@ func lmove(tx *quorate.Tx, args [][]byte) (quorate.Value, error) {
 	}
 	into, err := load(tx, args[1], typeList)
 	if err != nil {
-		return quorate.Value{}, err
+		return quorate.Value{}, destinationError(tx, args[1], err)
 	}
 	at := 0
 	if from == "RIGHT" {

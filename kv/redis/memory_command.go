@@ -28,12 +28,13 @@ func memory(view *quorate.View, args [][]byte) (quorate.Value, error) {
 		if err != nil {
 			return quorate.Value{}, err
 		}
-		samples, err := e.slice(0, min(e.len(), memorySamples))
+		sampled := min(e.len(), memorySamples)
+		samples, err := e.slice(0, sampled)
 		bytes := 0
 		for _, sample := range samples {
 			bytes += valueBytes(sample)
 		}
-		return values.Int(int64(len(args[1]) + bytes*e.len()*e.width()/len(samples))), err
+		return values.Int(int64(len(args[1]) + bytes*e.len()/max(sampled, 1))), err
 	}
 	return values.Int(int64(len(args[1]) + valueBytes(value))), nil
 }
@@ -45,6 +46,12 @@ func valueBytes(v quorate.Value) int {
 		return len(v.Text()) + 4
 	case values.KindBool:
 		return 2
+	case values.KindList: // the fields of an entry
+		bytes := 4
+		for _, field := range v.List() {
+			bytes += valueBytes(field)
+		}
+		return bytes
 	}
 	return 11 // an integer or a score
 }

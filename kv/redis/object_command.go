@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/collection"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/values"
@@ -82,6 +83,8 @@ func collectionEncoding(v quorate.Value) string {
 	}
 	const integersMax = 512
 	switch t := kv.TypeOf(v); {
+	case t == collection.Stream:
+		return t
 	case t == typeList:
 		return "quicklist"
 	case t == typeSet && len(v.List()) <= 2*integersMax && integers():
@@ -98,7 +101,7 @@ func collectionEncoding(v quorate.Value) string {
 
 // largeEncoding returns the encoding that Redis would have for a large collection of a type.
 func largeEncoding(typ quorate.Value) respapi.Value {
-	names := map[string]string{typeHash: "hashtable", typeList: "quicklist", typeSet: "hashtable", typeZSet: "skiplist"}
+	names := map[string]string{typeHash: "hashtable", typeList: "quicklist", typeSet: "hashtable", typeZSet: "skiplist", collection.Stream: "stream"}
 	return respapi.Bulk(names[typ.Text()])
 }
 

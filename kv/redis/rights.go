@@ -32,6 +32,7 @@ func aliases(commands []respapi.Command) map[string][]string {
 	const infoCategories = 6 // position in COMMAND INFO
 	all := map[string][]string{
 		"@dangerous": {"flush", string(acl.Admin)}, "@pubsub": {"publish", "messages"}, "@scripting": {"eval"}, "@string": {"cas"},
+		"@stream": {"xinfo"}, // only its subcommands have categories
 	}
 	maps.Copy(all, operationsOf)
 	for _, cmd := range commands {
@@ -41,7 +42,7 @@ func aliases(commands []respapi.Command) map[string][]string {
 		}
 		for _, category := range cmd.Docs.Info.List()[infoCategories].List() {
 			switch category := category.Text(); category {
-			case "@read", "@write", "@keyspace", "@string", "@hash", "@list", "@set", "@sortedset", "@blocking":
+			case "@read", "@write", "@keyspace", "@string", "@hash", "@list", "@set", "@sortedset", "@stream", "@blocking":
 				all[category] = append(all[category], all[name]...)
 			}
 		}

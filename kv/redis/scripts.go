@@ -25,8 +25,8 @@ var Service = quorate.Define(kv.Service.Name(), kv.Service,
 	settings,
 	container(quorate.Write[SetEvents]("SETEVENTS", "Select the keyspace notifications that subscribers get, as CONFIG SET notify-keyspace-events does.")),
 	quorate.Read[GetEvents]("GETEVENTS", "Return the letters that select keyspace notifications."),
-	container(quorate.Write[Write]("REDIS", "Run a Redis command on a hash, list, set or sorted set, such as HSET user:7 name ann.")),
-	container(quorate.Read[Read]("REDIS_RO", "Run a Redis command that only reads a hash, list, set or sorted set, such as HGETALL user:7.")))
+	container(quorate.Write[Write]("REDIS", "Run a Redis command on a hash, list, set, sorted set or stream, such as HSET user:7 name ann.")),
+	container(quorate.Read[Read]("REDIS_RO", "Run a Redis command that only reads a hash, list, set, sorted set or stream, such as HGETALL user:7.")))
 
 // Eval runs a script in Lua 5.1 as one transaction, like EVAL in Redis. Its result is an integer, a
 // string, none, or a list of these. A status or an error that the script returns is a map with the
@@ -107,6 +107,9 @@ func callInScript(tx *quorate.Tx, args [][]byte, readOnly bool) respapi.Value {
 	}
 	if cmd.Call == nil || cmd.Wait != nil || strings.HasPrefix(name, "EVAL") {
 		return respapi.ErrorReply(newError("This Redis command is not allowed from script"))
+	}
+	if cmd.Block != nil && cmd.Block(args[1:]) != nil {
+		return respapi.ErrorReply(newError(cstring(args[0]) + " command is not allowed with BLOCK option from scripts"))
 	}
 	call, err := cmd.Call(args[1:])
 	if err != nil {

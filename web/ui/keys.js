@@ -13,7 +13,7 @@ const shorten = (value) => (value.length > shownMax ? `${value.slice(0, shownMax
 // preview returns the beginning of a value. Collections can be of any size, so they are only counted.
 async function preview(key) {
   const type = await call('TYPE', { key });
-  const length = { hash: 'HLEN', list: 'LLEN', set: 'SCARD', zset: 'ZCARD' }[type];
+  const length = { hash: 'HLEN', list: 'LLEN', set: 'SCARD', zset: 'ZCARD', stream: 'XLEN' }[type];
   const [shown, { ttl }] = await Promise.all([
     length ? call('REDIS_RO', { args: [length, key] }).then((n) => `${n} elements`) : call('RANGE', { key, start: 0, end: shownMax }).then(text),
     call('TTL', { key }),

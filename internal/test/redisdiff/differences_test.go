@@ -33,9 +33,9 @@ var differences = []rule{
 	},
 	{
 		name: "unsupported commands", intended: true,
-		why: "commands for streams, bitmaps and other missing types are refused with a sentence, whatever their arguments",
+		why: "commands for consumer groups, bitmaps and other missing types are refused with a sentence, whatever their arguments",
 		commands: []string{
-			"XLEN", "GETBIT", "BITCOUNT", "LCS", "SORT", "DUMP", "PFCOUNT", "GEOPOS",
+			"XPENDING", "GETBIT", "BITCOUNT", "LCS", "SORT", "DUMP", "PFCOUNT", "GEOPOS",
 			"PUBSUB", "LATENCY", "MEMORY",
 		},
 		same: func(_ call, _, ours resp.Value) bool {

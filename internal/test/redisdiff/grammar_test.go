@@ -85,6 +85,16 @@ var onKeys = []weighted{
 	{2, "SREM key field+"},
 	{2, "SMOVE key key field"},
 	{3, "SMEMBERS key"},
+	{12, "XADD key 9-* fieldPair+"},
+	{8, "XADD key NOMKSTREAM? trim* entry fieldPair+"},
+	{4, "XTRIM key trim+"},
+	{4, "XDEL key entry+"},
+	{2, "XLEN key"},
+	{4, "XRANGE key - +"},
+	{3, "XRANGE key bound bound entries?"},
+	{3, "XREVRANGE key bound bound entries?"},
+	{3, "XREAD entries? STREAMS key entry|$"},
+	{3, "XREAD entries? STREAMS key key entry entry|$|>"},
 }
 
 // alone are commands that Quorate does not queue in a transaction, or answers differently there.
@@ -124,6 +134,8 @@ var onConnections = []weighted{
 // grammar has the templates of each word.
 var grammar = map[string][]string{
 	"pair":         {"key value"},
+	"trim":         {"MAXLEN few", "MAXLEN =|~ few", "MAXLEN ~ few LIMIT few", "MINID entry", "MINID =|~ entry", "LIMIT few"},
+	"entries":      {"COUNT few", "COUNT few", "COUNT"},
 	"fieldPair":    {"field element"},
 	"scored":       {"0|1|2.5|-1|inf|abc field"},
 	"setOption":    {"NX", "XX", "GET", "KEEPTTL", "EX seconds", "PX millis", "EXAT at", "PXAT atMillis", "EX", "word"},
@@ -143,10 +155,10 @@ var grammar = map[string][]string{
 	"command": {"COUNT", "LIST", "LIST FILTERBY PATTERN pattern", "LIST FILTERBY word word", "INFO plain", "INFO plain plain nothing", "DOCS plain",
 		"DOCS nothing", "GETKEYS getkeys", "HELP", "word", "COUNT word", "GETKEYS"},
 	"getkeys": {"GET key", "SET key value", "MSET pair+", "MGET key+", "DEL key+", "PING", "nothing", "GET", "RENAME key key", "COPY key key",
-		"OBJECT ENCODING key", "EXISTS key+", "MSETNX pair+"},
+		"OBJECT ENCODING key", "EXISTS key+", "MSETNX pair+", "XREAD STREAMS key key 0 0"},
 	"config": {"GET parameter+", "GET", "word", "HELP", "RESETSTAT", "RESETSTAT word", "REWRITE word"},
 	// These are not sent in a transaction, which they would end on one server only.
-	"absent": {"GET empty", "DEL empty", "TTL empty", "RENAME empty key", "CLIENT SETINFO LIB-NAME word", "CLIENT UNPAUSE", "CLIENT UNBLOCK 999999999", "COMMAND GETKEYSANDFLAGS getkeys", "XLEN key", "GETBIT key 0", "BITCOUNT key",
+	"absent": {"GET empty", "DEL empty", "TTL empty", "RENAME empty key", "CLIENT SETINFO LIB-NAME word", "CLIENT UNPAUSE", "CLIENT UNBLOCK 999999999", "COMMAND GETKEYSANDFLAGS getkeys", "XPENDING key word", "GETBIT key 0", "BITCOUNT key",
 		"LCS key key", "SORT key", "DUMP key", "SUBSTR key offset offset", "PFCOUNT key", "GEOPOS key word", "PUBSUB CHANNELS",
 		"ROLE", "LATENCY LATEST", "MEMORY DOCTOR", "ACL WHOAMI", "CLUSTER INFO"},
 }
@@ -196,7 +208,10 @@ var pools = map[string][]string{
 	"empty":      {""},
 	"count":      {"1000", "1000", "0", "-1", "abc", "", "9223372036854775808"},
 	"cursor":     {"0 COUNT 0", "abc", "", "-1", "18446744073709551616", "0x0", "1a", " 0"},
-	"type":       {"string", "STRING", "hash", "list", "set", "zset", "nothing", ""},
+	"type":       {"string", "STRING", "hash", "list", "set", "zset", "stream", "nothing", ""},
+	"few":        {"0", "1", "2", "3", "5", "-1", "abc"},
+	"entry":      {"0", "0-0", "0-*", "1-1", "5", "9-0", "9-1", "9-2", "9-3", "9-5", "9-", "abc", "", "1-2-3", "18446744073709551616"},
+	"bound":      {"-", "+", "-", "+", "9", "9-1", "9-3", "(9", "(9-1", "(0-0", "(-", "abc"},
 	"database":   {"0", "0", "1", "-1", "16", "abc", "", "9223372036854775808"},
 	// No positive number: after EX it would be a TTL that ends soon.
 	"word": {"foo", "bar", "", "NX", "XX", "GT", "EX", "PERSIST", "0", "two words", "\x00"},
