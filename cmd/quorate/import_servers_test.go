@@ -114,6 +114,12 @@ func (c redisClient) content(except ...string) map[string]entry {
 			for i := range int(c.do("LLEN", key).Int()+999) / 1000 {
 				e.texts = append(e.texts, c.texts("LRANGE", key, strconv.Itoa(i*1000), strconv.Itoa(i*1000+999))...)
 			}
+		case "stream":
+			for _, v := range c.do("XRANGE", key, "-", "+").List() {
+				e.texts = append(e.texts, string(resp.Append(nil, resp.RESP2, v)))
+			}
+			const lastID = 7
+			e.texts = append(e.texts, c.do("XINFO", "STREAM", key).List()[lastID].Text())
 		case "zset":
 			for pair := range slices.Chunk(c.texts("ZRANGE", key, "0", "-1", "WITHSCORES"), 2) {
 				score, _ := strconv.ParseFloat(pair[1], 64) // its digits differ between versions of Redis
@@ -199,11 +205,14 @@ func TestImport_RealServers_Redis(t *testing.T) {
 	}
 	c.do("EVAL", "for i = 1, 7000 do redis.call('RPUSH', 'log', string.rep('x', 10000) .. i) end", "0")
 	c.do("PFADD", "visitors", "ann")
-	c.do("XADD", "stream", "*", "a", "1")
+	c.do("EVAL", "for i = 1, 3000 do redis.call('XADD', 'stream', '*', 'a', i, 'b', string.rep('x', i)) end", "0")
+	c.do("XSETID", "stream", "99999999999999-5")
+	c.do("EXPIRE", "stream", "7200")
+	c.do("XGROUP", "CREATE", "grouped", "workers", "0", "MKSTREAM")
 	c.do("SET", "", "empty")
 	c.do("SETRANGE", "long", "70000000", "x")
 	c.do("RPUSH", "element", "a", strings.Repeat("x", 1<<20))
-	omitted := []string{"stream", "", "long", "element"}
+	omitted := []string{"", "long", "element"}
 	c.do("HSET", "fields", "a", "1")
 	if !c.try("HEXPIRE", "fields", "7200", "FIELDS", "1", "a").IsError() { // from Redis 7.4 on
 		omitted = append(omitted, "fields")
@@ -215,8 +224,8 @@ func TestImport_RealServers_Redis(t *testing.T) {
 
 	node, began := startEmptyNode(t), time.Now()
 	got := node.run(t, "", "import", "redis://"+source.addr)
-	mustName(t, got, 1, "redis://"+source.addr+"/5 with --key-prefix db5:", `HyperLogLogs are stored as strings`,
-		fmt.Sprintf("%d stored; left out: %d,", len(want)-1, len(omitted)+1))
+	mustName(t, got, 1, "redis://"+source.addr+"/5 with --key-prefix db5:", `HyperLogLogs are stored as strings`, `left out: key "grouped": its consumer groups (1)`,
+		fmt.Sprintf("%d stored; left out: %d,", len(want)-1, len(omitted)+2))
 	for _, key := range omitted {
 		mustName(t, got, 1, fmt.Sprintf("left out: key %q: ", key))
 	}

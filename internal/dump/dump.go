@@ -1,7 +1,7 @@
 // Package dump exports the keys of the key-value service as lines of JSON, and imports keys from such lines,
 // from a Redis server or from the output of etcdctl.
 //
-// A string or an integer is one line, the body of POST /put. A hash, a list, a set or a sorted set is one or
+// A string or an integer is one line, the body of POST /put. A hash, a list, a set, a sorted set or a stream is one or
 // more lines, each the body of POST /txn:
 //
 //	{"key":"color","value":"green","ttl":60000}

@@ -138,13 +138,16 @@ func (e *exporter) readPage(typ string, command []string) (page, error) {
 	for i, arg := range command {
 		args[i] = values.Bytes(arg)
 	}
-	_, ttl := queriesOf(command[1])
+	_, ttl := queriesOf(keyOf(command))
 	replies, err := e.read(step{"redis_ro", `{"args":` + jsonOf(values.List(args...)) + "}"}, ttl)
 	if err != nil {
 		return page{}, err
 	}
-	if err := errorOf(replies...); err != nil {
+	if err := errorOf(replies[1], replies[0]); err != nil {
 		return page{}, err
+	}
+	if typ == collection.Stream {
+		return streamPage(command[0], replies[0].Value, expiryOf(replies[1]))
 	}
 	got, list := page{cursor: firstCursor, expiry: expiryOf(replies[1])}, replies[0].Value.List()
 	if typ != collection.List && len(list) == 2 {
@@ -198,6 +201,11 @@ func partOf(key string, get, ttl quorate.Reply) (p part, whole bool, err error) 
 		return p, true, nil
 	}
 	p.typ = kv.TypeOf(get.Value)
+	if p.typ == collection.Stream {
+		got, err := entryPage(get.Value.Field("entries").List(), p.expiry)
+		p.elements = append(got.elements, streamEnd(get.Value.Field("last_id").Text(), len(got.elements) == 0)...)
+		return p, true, err
+	}
 	for i, v := range list {
 		if p.typ != collection.Set || i%2 == 0 { // each member of a set has the value true
 			p.elements = append(p.elements, v.String())

@@ -26,7 +26,13 @@ func randomText(r *rand.Rand) string {
 func addRandomKey(s *store, r *rand.Rand) {
 	key := "k" + randomText(r)
 	s.do(kv.Delete{Key: kv.Key(key)})
-	switch command := []string{"PUT", "INC", "HSET", "RPUSH", "SADD", "ZADD"}[r.IntN(6)]; command {
+	switch command := []string{"PUT", "INC", "HSET", "RPUSH", "SADD", "ZADD", "XADD"}[r.IntN(7)]; command {
+	case "XADD":
+		for range []int{1, 3, 128}[r.IntN(3)] {
+			s.redis("XADD", key, "*", randomText(r), randomText(r))
+		}
+		s.redis("XADD", key, "MAXLEN", []string{"0", "999"}[r.IntN(2)], "99999999999-7", "a", "1", "a", "2")
+		s.redis("XDEL", key, []string{"0", "99999999999-7"}[r.IntN(2)])
 	case "PUT":
 		s.do(kv.Put{Key: kv.Key(key), Value: values.Bytes(strings.Repeat(randomText(r), []int{1, 1, 700}[r.IntN(3)]))})
 	case "INC":
@@ -80,10 +86,11 @@ func TestExport_Longest(t *testing.T) {
 	from.redis("RPUSH", "list", "first")
 	for _, last := range numbers(5) {
 		from.redis("RPUSH", "list", element+last)
+		from.redis("XADD", "stream", "9-"+last, "f", element[40:])
 	}
 	from.redis("HSET", "hash", "f", element)
 	from.redis("ZADD", "zset", "1", element)
-	for _, key := range []kv.Key{"list", "hash", kv.Key(strings.Repeat("k", kv.KeyBytesMax))} {
+	for _, key := range []kv.Key{"list", "hash", "stream", kv.Key(strings.Repeat("k", kv.KeyBytesMax))} {
 		from.do(kv.Expire{Key: key, TTL: new(int64(5000))})
 	}
 	to.mustImport(from.mustExport())

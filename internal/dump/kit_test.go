@@ -120,6 +120,11 @@ func (s *store) content() map[string]string {
 			if value.Kind() == values.KindInt {
 				typ = "integer"
 			}
+		} else if typ == "stream" {
+			texts = []string{
+				ask(s, redis.Read{Args: bytesOf("XRANGE", name, "-", "+")}).String(),
+				ask(s, redis.Read{Args: bytesOf("XINFO", "STREAM", name)}).Field("last-generated-id").Text(),
+			}
 		} else {
 			command := map[string][]string{
 				"hash": {"HGETALL", name}, "set": {"SMEMBERS", name}, "list": {"LRANGE", name, "0", "-1"}, "zset": {"ZRANGE", name, "0", "-1", "WITHSCORES"},

@@ -28,7 +28,7 @@ var storeCommands = map[string]string{collection.Hash: "HSET", collection.List: 
 
 // widthOf returns the number of texts in an element of a collection.
 func widthOf(typ string) int {
-	if typ == collection.Hash || typ == collection.ZSet {
+	if typ == collection.Hash || typ == collection.ZSet || typ == collection.Stream {
 		return 2
 	}
 	return 1
@@ -59,7 +59,7 @@ type part struct {
 	// typ is kv.TypeString or the type of a collection, and "" for a deletion.
 	typ   string
 	value quorate.Value // of kv.TypeString
-	// elements alternate names and values in a hash, and members and scores in a sorted set.
+	// elements alternate names and values in a hash, and members and scores in a sorted set. For a stream, see streamElement.
 	elements []string
 	expiry   expiry
 	// replaces is true if the part deletes what the key holds. continues is true if it follows another part.
@@ -147,6 +147,19 @@ func (p part) steps() (steps []step) {
 	if len(p.elements) == 0 {
 		return steps
 	}
+	if p.typ == collection.Stream {
+		steps = append(steps, p.streamSteps()...)
+	} else {
+		steps = append(steps, p.storeStep())
+	}
+	if p.expiry.isSet() {
+		steps = append(steps, p.expire())
+	}
+	return steps
+}
+
+// storeStep returns the one of storeCommands that adds the elements.
+func (p part) storeStep() step {
 	args := []quorate.Value{values.Bytes(storeCommands[p.typ]), values.Bytes(p.key)}
 	for i := range p.elements {
 		if p.typ == collection.ZSet {
@@ -154,11 +167,7 @@ func (p part) steps() (steps []step) {
 		}
 		args = append(args, values.Bytes(p.elements[i]))
 	}
-	steps = append(steps, step{"redis", `{"args":` + jsonOf(values.List(args...)) + "}"})
-	if p.expiry.isSet() {
-		steps = append(steps, p.expire())
-	}
-	return steps
+	return step{"redis", `{"args":` + jsonOf(values.List(args...)) + "}"}
 }
 
 // expire returns the operation that sets the expiry of the part.

@@ -50,7 +50,7 @@ func (s *pageSize) shrink(err error) bool {
 type source interface {
 	// open returns a whole key, or only the type of a collection whose pages must be read.
 	open(key string) (p part, whole bool, err error)
-	// readPage runs the result of pageCommand.
+	// readPage runs the result of pageCommand, or a command of copyStream.
 	readPage(typ string, command []string) (page, error)
 }
 
@@ -60,6 +60,14 @@ type page struct {
 	// cursor is firstCursor after the last page, and for a list.
 	cursor string
 	expiry expiry
+}
+
+// keyOf returns the key of a command for readPage.
+func keyOf(command []string) string {
+	if command[0] == "XINFO" {
+		return command[2]
+	}
+	return command[1]
 }
 
 const firstCursor = "0"
@@ -111,6 +119,8 @@ func copyOnce(from source, key string, write func(part) error) error {
 		return err
 	case whole:
 		return write(p)
+	case p.typ == collection.Stream:
+		return copyStream(from, p, write)
 	}
 	return copyPages(from, p, write)
 }

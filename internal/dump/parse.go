@@ -140,7 +140,7 @@ func parseElements(line object) (p part, ok bool) {
 	return p, err == nil && condition.String() == p.condition()
 }
 
-// parseCommand returns what one of storeCommands adds. The type is "" for any other operation.
+// parseCommand returns what one of storeCommands, XADD or XSETID adds. The type is "" for any other operation.
 func parseCommand(o operation) (typ, key string, elements []string) {
 	list, _ := jsonwire.List(o.args["args"])
 	if o.name != "redis" || !o.args.hasOnly("args") || len(list) < 3 {
@@ -152,6 +152,9 @@ func parseCommand(o operation) (typ, key string, elements []string) {
 		if args[i], err = jsonwire.Bytes(raw, "a string"); err != nil {
 			return "", "", nil
 		}
+	}
+	if args[0] == "XADD" || args[0] == "XSETID" {
+		return collection.Stream, args[1], streamElement(args[0], args[2:]...)
 	}
 	for of, command := range storeCommands {
 		if command == args[0] {

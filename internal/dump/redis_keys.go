@@ -160,7 +160,7 @@ func (r *redisKeys) open(key string) (p part, whole bool, err error) {
 	case typ == kv.TypeString:
 		p, err = r.readString(key)
 		return p, true, err
-	case storeCommands[typ] == "":
+	case storeCommands[typ] == "" && typ != collection.Stream:
 		return p, false, keyErrorf("it is a %s, and that type is not supported", printable(typ))
 	default:
 		return part{key: key, typ: typ}, false, nil
@@ -204,10 +204,13 @@ func (r *redisKeys) noteSketch(p part) {
 
 // readPage implements source.
 func (r *redisKeys) readPage(typ string, command []string) (page, error) {
-	key := command[1]
+	key := keyOf(command)
 	replies, err := r.conn.do(command, []string{"PTTL", key})
 	if err != nil {
 		return page{}, err
+	}
+	if typ == collection.Stream {
+		return r.redisStreamPage(command, replies[0], replies[1])
 	}
 	got, err := redisPage(typ, replies[0], replies[1])
 	if err == nil && typ == collection.Hash && r.fieldsExpire && len(got.elements) > 0 {

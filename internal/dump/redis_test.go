@@ -134,7 +134,6 @@ func TestImportRedis_OneKey(t *testing.T) {
 		"another type meanwhile": {
 			server: script{"TYPE k": {"+string\r\n", "+list\r\n"}, "GETRANGE k": {"-WRONGTYPE Operation\r\n"}, "LRANGE": {array("x")}}, want: "list x",
 		},
-		"stream":     {server: script{"TYPE k": {"+stream\r\n"}}, omitted: "it is a stream"},
 		"module":     {server: script{"TYPE k": {"+ReJSON-RL\r\n"}}, omitted: "it is a ReJSON-RL"},
 		"forbidden":  {server: script{"TYPE k": {"-NOPERM no permissions\r\n"}}, omitted: "the Redis server answers: NOPERM"},
 		"moved":      {server: script{"TYPE k": {"-ASK 5 127.0.0.1:1\r\n"}}, omitted: "its slot is moving"},
