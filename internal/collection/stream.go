@@ -32,6 +32,9 @@ const (
 	blockBytesMax   = 4096
 )
 
+// streamItemsMax is ItemsMax for a stream. Its items are larger, and each new entry rewrites the last node of each level.
+func streamItemsMax() int { return max(ItemsMax/2, 2) }
+
 // ID is the id of an entry of a stream.
 type ID struct{ Millis, Sequence uint64 }
 

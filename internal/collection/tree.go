@@ -280,12 +280,16 @@ func (t *tree) firstKey(n *node) (first Key) {
 // split leaves as many items in a node as fit, and returns new nodes with the others.
 func (t *tree) split(n *node) []*node {
 	items, bytes := n.len(), n.elementBytes()
-	if items <= ItemsMax && bytes <= BytesMax || items == 1 {
+	most := ItemsMax
+	if t.rows.width == entryWidth {
+		most = streamItemsMax()
+	}
+	if items <= most && bytes <= BytesMax || items == 1 {
 		return nil
 	}
-	each := ItemsMax
+	each := most
 	if t.growth == 0 {
-		pieces := max((items+ItemsMax-1)/ItemsMax, (bytes+BytesMax-1)/BytesMax)
+		pieces := max((items+most-1)/most, (bytes+BytesMax-1)/BytesMax)
 		each = (items + pieces - 1) / pieces
 	}
 	ends := t.ends(n, items, each)

@@ -1,6 +1,7 @@
 package redis_test
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"maps"
@@ -18,6 +19,7 @@ import (
 	"github.com/quorate/quorate/internal/level"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/test/seeds"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/kv/redis"
 )
@@ -67,7 +69,7 @@ func TestStreams_Rows(t *testing.T) {
 	before := len(on.on.Data)
 	for i := range 1000 {
 		on.do("XADD", "s", "MAXLEN", "100", "*", "a", "1")
-		if rows := len(on.on.Data) - before; rows > 5 || i < 64 && rows != 1 {
+		if rows := len(on.on.Data) - before; rows > 7 || i < 32 && rows != 1 {
 			t.Fatalf("%d rows after %d entries", rows, i+1)
 		}
 	}
@@ -78,6 +80,21 @@ func TestStreams_Rows(t *testing.T) {
 	on.do("DEL", "s")
 	on.do("COPY", "t", "s")
 	on.mustAnswer("XLEN s", ":100")
+}
+
+// Each XADD counts the rows that it rewrites toward the limit of its transaction. The tests of Redis add so many.
+func TestStreams_ManyInOneTransaction(t *testing.T) {
+	testkit.Long(t)
+	tx := internal.NewTx(redis.Service, make(inmem.State), engine.ApplyContext{Revision: 1})
+	err := internal.RunTx(tx, func(tx *quorate.Tx) (err error) {
+		for i := 0; err == nil && i < 10_000; i++ {
+			_, err = redis.Write{Args: bytes.Fields(fmt.Appendf(nil, "XADD mystream * item %d", i))}.Apply(tx)
+		}
+		return err
+	})
+	if err != nil {
+		t.Error(err)
+	}
 }
 
 func TestStreams_Get(t *testing.T) {
