@@ -182,7 +182,7 @@ func (s *space) update(ctx context.Context, own storage.Headroom, written int64)
 	if own.Tight {
 		s.reclaim(ctx, s.full || own.Reclaiming, s.machine.Reclaim, reclaimPause, 0)
 	} else if own.Wasteful {
-		s.reclaim(ctx, false, s.machine.ReclaimAll, reclaimAllPause, wasteRest)
+		s.reclaim(ctx, false, s.machine.ReclaimAll, reclaimPause, wasteRest)
 	}
 	limit := memberSpace{Member: s.self, spaceReport: s.report(own)}
 	leads, next := s.group.IsLeader(), int64(unlimitedSpace)
