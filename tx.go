@@ -129,6 +129,7 @@ type Tx struct {
 	state        engine.State
 	resultBytes  int // bytes of what the calls of a TXN came to
 	writtenBytes int
+	squasher     squasher
 	depth        int        // of nested calls; see descend
 	rand         *rand.Rand // nil until Rand is called
 }
@@ -147,14 +148,44 @@ func (t *Tx) Revision() uint64 { return t.at.Revision }
 // the transaction can continue.
 func (t *Tx) Savepoint(fn func() error) (err error) {
 	restore, due, bytes := t.state.Savepoint(), t.at.NextExpiry, t.writtenBytes
+	outer := t.squasher
+	t.squasher = squasher{at: bytes}
 	err = errPanicked // until fn returns
 	defer func() {
+		t.squasher = outer
 		if err != nil {
 			restore()
 			t.at.NextExpiry, t.writtenBytes = due, bytes
 		}
 	}()
 	return fn()
+}
+
+// squashBytes is after how many written bytes a squasher looks for rows that were written again.
+const squashBytes = TxBytesMax / 16
+
+// squasher counts a row once for TxBytesMax, however many calls of a script or a TXN write it. A few thousand changes of
+// one collection would otherwise reach that limit. It forgets what older savepoints do not need, so each savepoint
+// hides the squasher around it.
+type squasher struct {
+	// squash is nil until squashBytes were written.
+	squash func() (freed int)
+	// at is writtenBytes after the last squash.
+	at int
+}
+
+// squash is called between two calls.
+func (t *Tx) squash() {
+	s := &t.squasher
+	if t.writtenBytes-s.at < squashBytes {
+		return
+	}
+	if s.squash != nil {
+		t.writtenBytes -= s.squash()
+	} else if state, ok := t.state.(interface{ Squasher() func() int }); ok {
+		s.squash = state.Squasher()
+	}
+	s.at = t.writtenBytes
 }
 
 var errPanicked = errors.New("the function panicked")

@@ -186,8 +186,11 @@ func (t *Tx) call(call args.Call) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
+	t.squash()
 	restore := func() {}
 	before := *t
+	t.squasher = squasher{at: t.writtenBytes}
+	defer func() { t.squasher = before.squasher }()
 	if op.writes {
 		restore = t.state.Savepoint()
 	}

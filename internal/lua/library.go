@@ -235,6 +235,7 @@ func callResult(l *lua.LState) lua.LValue {
 		}
 	}
 	reply := runOf(l).call(args)
+	runOf(l).commands++
 	runOf(l).allocated += reply.Size()
 	return toLua(l, reply)
 }

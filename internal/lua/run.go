@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"runtime"
 	"runtime/metrics"
 	"time"
 
@@ -26,6 +27,9 @@ const (
 	// stepBytesMax is the most that an instruction allocates, unless it calls a function that adds to
 	// run.allocated: a table of all values that the interpreter has room for.
 	stepBytesMax = 16 * registryMax
+	// collectCommands is after how many commands the growth of the heap may be their garbage, which is not held
+	// against the script.
+	collectCommands = 100
 	// memoryInterval is how often the heap is measured.
 	memoryInterval = time.Millisecond
 )
@@ -52,6 +56,8 @@ type run struct {
 	resp3 bool
 	// place is where the last error of error or redis.call was raised, such as "user_script:1:".
 	place string
+	// commands counts the calls of redis.call since the script last caused a garbage collection.
+	commands int
 	// logged counts the messages of redis.log.
 	logged int
 	// threads has a thread for each level of pcall, and protected is how many are in use.
@@ -106,6 +112,10 @@ func (r *run) check() {
 		return
 	}
 	r.measured = now
+	if heapBytes() > r.heap+memoryMax && r.commands >= collectCommands {
+		r.commands = 0
+		runtime.GC()
+	}
 	if heapBytes() > r.heap+memoryMax {
 		r.err = ErrMemory
 	}

@@ -156,6 +156,18 @@ func (g *guard) Savepoint() (restore func()) {
 	}
 }
 
+// Squasher is storage.Batch.Squasher.
+func (g *guard) Squasher() (squash func() int) {
+	g.lock()
+	defer g.mu.Unlock()
+	inner := g.batch.Squasher()
+	return func() int {
+		g.lock()
+		defer g.mu.Unlock()
+		return inner()
+	}
+}
+
 // Scan implements engine.State.
 func (g *guard) Scan(start, end []byte) iter.Seq2[[]byte, []byte] {
 	return g.scan((*storage.Batch).Scan, start, end)

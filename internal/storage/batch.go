@@ -142,6 +142,30 @@ func (b *Batch) Savepoint() (restore func()) {
 	return func() { b.rollbackTo(to) }
 }
 
+// Squasher returns a function that forgets the values which were both written and replaced since the call of Squasher,
+// and returns their size in the Data space, with their keys. Savepoints that were made in between must not be restored afterwards.
+func (b *Batch) Squasher() (squash func() int) {
+	from := len(b.journal)
+	return func() (freed int) {
+		seen := make(map[int]bool)
+		kept := slices.DeleteFunc(b.journal[from:], func(u undoRecord) bool {
+			if !seen[u.slot] {
+				seen[u.slot] = true
+				return false
+			}
+			key := b.all[u.slot].key
+			size := len(key) - 1 + len(u.value)
+			b.bytes -= size + entry.WriteBytesMax
+			if Space(key[0]) == Data {
+				freed += size
+			}
+			return true
+		})
+		b.journal = b.journal[:from+len(kept)]
+		return freed
+	}
+}
+
 func (b *Batch) rollbackTo(to savepoint) {
 	invariant.Must(to.writes <= len(b.journal), "a savepoint is not older than the last Accept")
 	if to.writes < len(b.journal) {
