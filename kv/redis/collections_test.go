@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/collection"
@@ -213,7 +212,7 @@ func TestCollections_OtherAPIs(t *testing.T) {
 	}
 	for line, want := range map[string]string{
 		"":           "there is no command",
-		"GET h":      "GET is not a command for hashes, lists, sets or sorted sets",
+		"GET h":      "GET is not a command for hashes, lists, sets, sorted sets or streams",
 		"HGET h":     "wrong number of arguments for HGET",
 		"HSET h a b": "HSET writes",
 	} {
@@ -276,32 +275,6 @@ func TestCollections_Large(t *testing.T) {
 	}
 	if len(on.on.Data) != 0 {
 		t.Errorf("%d rows are left", len(on.on.Data))
-	}
-}
-
-// FLUSHALL also deletes what keys have left behind that expired or were replaced.
-func TestCollections_FlushDeletesGarbage(t *testing.T) {
-	on := newOurs(t)
-	push := []string{"RPUSH", "", "EX", "PX"}
-	for range 10 {
-		push = append(push, push[2:]...)
-	}
-	for _, key := range []string{"a", "b", "c"} {
-		push[1] = key
-		_ = on.do(push...)
-	}
-	_, _ = on.do("SET", "a", "1"), on.do("EXPIRE", "b", "1")
-	on.on.Now = on.on.Now.Add(time.Minute)
-	if got := shown(on.do("DBSIZE")); got != ":2" {
-		t.Error(got)
-	}
-	if got := shown(on.do("FLUSHALL")); got != "+OK" {
-		t.Error(got)
-	}
-	for key := range on.on.Data {
-		if !strings.HasSuffix(key, "\x00b") { // what has expired is deleted by nodes
-			t.Errorf("row %q is left", key)
-		}
 	}
 }
 

@@ -34,14 +34,16 @@ for _, line in ipairs(ARGV) do
 	if w[1] ~= 'FILL' then redis.call(unpack(w)) else
 		for i = 1, w[4] do
 			local text = i .. ('x'):rep(w[5])
-			if w[2] == 'RPUSH' or w[2] == 'SADD' then redis.call(w[2], w[3], text) else redis.call(w[2], w[3], i, text) end
+			if w[2] == 'RPUSH' or w[2] == 'SADD' then redis.call(w[2], w[3], text)
+			elseif w[2] == 'XADD' then redis.call('XADD', w[3], '*', 'field', text)
+			else redis.call(w[2], w[3], i, text) end
 		end
 	end
 end`
 
 // elementsScript reads all elements of a key, and returns their number; 0 for a string.
 const elementsScript = `
-local read = ({list = {'LRANGE', 0, -1}, set = {'SMEMBERS'}, hash = {'HVALS'}, zset = {'ZRANGE', 0, -1}})[redis.call('TYPE', KEYS[1]).ok]
+local read = ({stream = {'XRANGE', '-', '+'}, list = {'LRANGE', 0, -1}, set = {'SMEMBERS'}, hash = {'HVALS'}, zset = {'ZRANGE', 0, -1}})[redis.call('TYPE', KEYS[1]).ok]
 return read and #redis.call(read[1], KEYS[1], unpack(read, 2)) or 0`
 
 func (g *garbageRun) do(commands ...string) {
@@ -57,7 +59,7 @@ var garbageKeys = []string{"a", "b", "c", "d"}
 func (g *garbageRun) fill(key string) []string {
 	size := [][2]int{{2, 5000}, {150, 1}, {20, 3000}}[g.rng.IntN(3)]
 	g.sizes[key] = size[0]
-	add := []string{"RPUSH", "SADD", "HSET", "ZADD"}[g.rng.IntN(4)]
+	add := []string{"RPUSH", "SADD", "HSET", "ZADD", "XADD"}[g.rng.IntN(5)]
 	return []string{"SET " + key + " 1", "DEL " + key, fmt.Sprintf("FILL %s %s %d %d", add, key, size[0], size[1])}
 }
 
