@@ -22,7 +22,7 @@ COMMAND_COUNT COMMAND_DOCS COMMAND_INFO COMMAND_LIST COMMAND_GETKEYS CONFIG_GET 
 
 func TestGrammar_CoversAllCommands(t *testing.T) {
 	drawn := make(map[string]int)
-	for seed := range uint64(1500) {
+	for seed := range uint64(2500) {
 		for _, step := range newSequence(seed).steps {
 			for _, c := range step.calls {
 				drawn[c.name()]++
