@@ -67,10 +67,10 @@ func operationsIn(call *Call) (names []string) {
 	}
 	t, _ := args.DecodeTxn(call.raw.Args) // a malformed one is refused later
 	for _, c := range t.If {
-		names = append(names, c.Call.Name)
+		names = append(names, callInTxn(c.Call).Name)
 	}
 	for _, c := range slices.Concat(t.Then, t.Else) {
-		names = append(names, c.Name)
+		names = append(names, callInTxn(c).Name)
 	}
 	return names
 }

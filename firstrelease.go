@@ -103,7 +103,7 @@ func (s *Service) nested(call Call) args.Call {
 	if call.raw.Guessed {
 		call.Name += "?" // no operation has such a name, so it cannot run
 	}
-	return args.Call{Name: call.Name, Args: call.raw.Args}
+	return inTxn(call)
 }
 
 // resolveCalls implements engine.Hooks.ResolveCalls.

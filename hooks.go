@@ -19,7 +19,7 @@ func init() {
 		ArgsError: argsError,
 		WithCause: withCause,
 		Wraps:     func(err error) *string { return &err.(*Error).wraps },
-		Call:      func(tx *Tx, c Call) (Value, error) { return tx.call(args.Call{Name: c.Name, Args: c.raw.Args}) },
+		Call:      func(tx *Tx, c Call) (Value, error) { return tx.call(inTxn(c)) },
 		Function: func(s *Service, fn func(*Tx) error) Call {
 			return Call{Name: functionName, op: functionOperation(s, fn)}
 		},
@@ -42,13 +42,15 @@ func init() {
 		CheckShapes:   (*Service).checkShapes,
 		ShapeConflict: shapeConflict,
 
-		Watches:      (*Service).watches,
-		WatchedTable: (*Operation).watchedTable,
-		ReadStep:     (*Operation).readStep,
-		WatchJSON:    watchJSON,
-		ShowAs:       func(o *Operation, show any, needs string) { o.watch.show, o.watch.needs = show, needs },
+		Watches:        (*Service).watches,
+		WatchedTable:   (*Operation).watchedTable,
+		ReadStep:       (*Operation).readStep,
+		WatchJSON:      watchJSON,
+		WatchDatabases: watchDatabases,
+		ShowAs:         func(o *Operation, show any, needs string) { o.watch.show, o.watch.needs = show, needs },
 
 		ReadStateOf:    func(v *View) engine.ReadState { return v.state },
+		ViewOf:         func(reader any) *View { return reader.(Reader).view() },
 		Context:        func(v *View) *engine.ApplyContext { return &v.at },
 		Container:      func(o *Operation) *bool { return &o.container },
 		CheckOperation: (*View).checkOperation,

@@ -39,7 +39,7 @@ func (s *Service) typed(op *Operation, list [][]byte, result Value) Value {
 		return result
 	}
 	for i, call := range calls {
-		if inner := s.byName[call.Name]; inner != nil && ran.Results[i].Code == "" {
+		if inner := s.qualified(call.Name); inner != nil && ran.Results[i].Code == "" {
 			ran.Results[i].Value = inner.signature.Typed(ran.Results[i].Value)
 		}
 	}

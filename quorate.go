@@ -42,6 +42,7 @@
 package quorate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -226,6 +227,7 @@ func (c Call) Args() any {
 	if calls, ok := operation.([]Call); ok {
 		for i := range calls {
 			calls[i].Caller = c.Caller
+			calls[i].raw.Database = cmp.Or(calls[i].raw.Database, c.raw.Database)
 		}
 	}
 	return operation

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate/internal/args"
+	"github.com/quorate/quorate/internal/engine"
 )
 
 // A command with an id that is refused may be the retry of one that was applied: under an earlier
@@ -25,7 +26,8 @@ func refuse(call Call, err error) (Call, error) {
 // returns, are probably those of another release. guess returns false if no release accepts the call. It may be
 // nil, and so may the operation.
 func refuseGuessed(op *Operation, name string, guess func() ([][]byte, bool), options []Option, err error) (Call, error) {
-	call := Call{Name: strings.ToUpper(name), op: op}
+	call := Call{op: op}
+	call.Name, call.raw.Database = engine.SplitName(strings.ToUpper(name))
 	for _, option := range options {
 		option(&call)
 	}

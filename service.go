@@ -26,6 +26,8 @@ type Service struct {
 	indexes    map[string]*indexInfo
 	triggers   map[string]*trigger
 	shapes     func() *shape.Calls
+	// inDatabases returns the operations of the databases other than 0.
+	inDatabases func() map[operationKey]*Operation
 	// retired has the declarations that move or drop a table, by its name, and moves the former by their new table.
 	retired map[string]*move
 	moves   map[*tableInfo]*move
@@ -51,6 +53,7 @@ func Define(name string, parts ...Part) *Service {
 		triggers: make(map[string]*trigger),
 	}
 	s.shapes = sync.OnceValue(s.describeCalls)
+	s.inDatabases = sync.OnceValue(s.copyForDatabases)
 	if err := s.define(parts); err != nil {
 		panic(fmt.Sprintf("quorate: define service %q: %v", name, err))
 	}
@@ -192,8 +195,8 @@ func structValue(operation any) (reflect.Value, error) {
 // ParseCall returns the call of an operation from its name, in upper or lower case, and a JSON
 // object with its arguments. It is for APIs of your own. Errors are as for Call.
 func (s *Service) ParseCall(name string, args []byte, options ...Option) (Call, error) {
-	op, ok := s.byName[strings.ToUpper(name)]
-	if !ok || op.watch != nil {
+	op := s.qualified(strings.ToUpper(name))
+	if op == nil || op.watch != nil {
 		return refuseJSON(op, name, args, options, s.unknown(name))
 	}
 	list, err := op.signature.FromJSON(op.name, args)
@@ -206,7 +209,7 @@ func (s *Service) ParseCall(name string, args []byte, options ...Option) (Call, 
 // newCall checks and returns a call of an operation.
 func (s *Service) newCall(op *Operation, args [][]byte, options []Option) (Call, error) {
 	call := Call{Name: op.name, op: op}
-	call.raw.Args, call.raw.Once = args, true
+	call.raw.Args, call.raw.Once, call.raw.Database = args, true, op.database
 	if len(options) > 0 {
 		changed := call // options make it escape, and most calls have none
 		for _, option := range options {
@@ -227,15 +230,14 @@ func (s *Service) unknown(name string) error {
 
 // lookup finds the operation of a call. A call from NewCall gets the name of its operation.
 func (s *Service) lookup(call *Call) (*Operation, bool) {
-	if op := call.op; op != nil && op.service == s && op.name == call.Name {
+	if op := call.op; op != nil && op.service == s && op.name == call.Name && op.database == call.raw.Database {
 		return op, true
 	}
 	if op := s.byItsType(call); op != nil {
 		call.Name, call.op = op.name, op
-		return op, true
 	}
-	op, ok := s.byName[call.Name]
-	return op, ok
+	op := s.named(call.Name, call.raw.Database)
+	return op, op != nil
 }
 
 // check returns the operation of a call, or why the call cannot be executed.
@@ -245,7 +247,7 @@ func (s *Service) check(call Call) (*Operation, error) {
 	}
 	op, ok := s.lookup(&call)
 	if !ok {
-		return nil, s.unknown(call.Name)
+		return nil, s.unknown(engine.QualifiedName(call.Name, call.raw.Database))
 	}
 	if len(call.ID) > CallIDBytesMax {
 		return nil, Errorf(CodeInvalid, "a call id of %d bytes is over the limit of %d", len(call.ID), CallIDBytesMax)

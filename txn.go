@@ -20,7 +20,7 @@ const txnDoc = "Run several calls as one transaction. If all conditions in if ho
 func txnOperation(s *Service) Operation {
 	codec := args.TxnCodec{
 		Lookup: s.codecInTxn, Operations: s.operationsInTxn,
-		OwnResult: func(name string) reflect.Type { return s.byName[name].signature.OwnResult },
+		OwnResult: func(name string) reflect.Type { return s.qualified(name).signature.OwnResult },
 	}
 	return Operation{
 		name: args.TxnName, writes: true, container: true, kind: reflect.TypeFor[args.Txn](), doc: txnDoc,
@@ -51,9 +51,9 @@ func txnOperation(s *Service) Operation {
 }
 
 func (s *Service) codecInTxn(name string) (args.Codec, error) {
-	op, ok := s.byName[strings.ToUpper(name)]
+	op := s.qualified(strings.ToUpper(name))
 	switch {
-	case !ok:
+	case op == nil:
 		return nil, s.unknown(name)
 	case op.name == args.TxnName:
 		return nil, errNested
@@ -84,7 +84,11 @@ func (s *Service) callsOf(t args.Txn) (all []Call) {
 	return all
 }
 
-func callInTxn(c args.Call) Call { return Call{Name: c.Name, raw: engine.Raw{Args: c.Args}} }
+// callInTxn is the inverse of inTxn.
+func callInTxn(c args.Call) Call {
+	name, database := engine.SplitName(c.Name)
+	return Call{Name: name, raw: engine.Raw{Args: c.Args, Database: database}}
+}
 
 // errNested refuses a nested transaction before it is parsed: a request can hold thousands
 // of levels, and each would be copied with all levels inside it.
@@ -115,10 +119,11 @@ func (s *Service) checkTxn(t args.Txn) error {
 
 // checkInTxn is check for a call in a transaction.
 func (s *Service) checkInTxn(call args.Call) (*Operation, error) {
-	if call.Name == args.TxnName {
+	inner := callInTxn(call)
+	if inner.Name == args.TxnName {
 		return nil, errNested
 	}
-	return s.check(callInTxn(call))
+	return s.check(inner)
 }
 
 // runTxn runs the calls of a TXN.

@@ -113,6 +113,9 @@ func (o *Operation) readStep(view *View, args [][]byte) (step engine.Step, keys 
 		within.raiseStart(step.Start)
 		within.lowerEnd(step.End)
 		keys = view.readable(o.watch.table, within)
+		if o.watch.table.name == acl.KeyTable && string(step.End) == afterDatabases {
+			keys = append(keys, view.otherDatabases()...)
+		}
 		return nil
 	})
 	return step, keys, err
@@ -151,9 +154,13 @@ func (t Table[K, V]) watcher(ctx context.Context, on Executor, after uint64, bou
 	if err != nil {
 		return nil, err
 	}
-	for i, op := range service.watches() {
-		if op.watch.table == &t.impl.tableInfo {
-			w.op, w.shapes = &service.watches()[i], shapesOf(service)
+	database, _, _ := acl.CutStateKey([]byte(t.impl.prefix))
+	if !service.hasDatabases() {
+		database = 0
+	}
+	for _, published := range service.watches() {
+		if op := service.named(published.name, database); op != nil && op.watch.table == &t.impl.tableInfo {
+			w.op, w.shapes = op, shapesOf(service)
 			return w, nil
 		}
 	}
@@ -287,7 +294,7 @@ func (w *watcher) try(ctx context.Context) (page engine.Page, err error) {
 	if call.raw.Args, err = w.op.encode(reflect.ValueOf(watchStep(w.step))); err != nil {
 		return page, argsError(err)
 	}
-	call.raw.Shapes = w.shapes
+	call.raw.Shapes, call.raw.Database = w.shapes, w.op.database
 	call.raw.StepWait = max(w.step.Wait, time.Second) // a step that does not wait may read the log for as long
 	ctx, cancel := context.WithTimeout(engine.WithAffinity(ctx, &w.affinity), stepTimeout)
 	defer cancel()

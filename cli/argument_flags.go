@@ -43,6 +43,8 @@ type argumentFlag struct {
 	convert func(text string) string
 	// keepsDash, if not nil, reports whether a - among the texts is a plain word after all.
 	keepsDash func(texts []string) bool
+	// flagOnly is true if the argument is never typed as a word.
+	flagOnly bool
 }
 
 // argumentMark annotates the flags of arguments. They are data and have no environment variable.
@@ -194,6 +196,9 @@ func (f *argumentFlag) word() string {
 	return strings.ToUpper(strings.ReplaceAll(nameOf(f.argument.Name), "-", "_"))
 }
 
+// isWord reports whether the argument has a place among the words.
+func (f *argumentFlag) isWord() bool { return !f.isSwitch() && !f.flagOnly }
+
 // isSwitch reports whether the argument is an option that is on or off. It has no place among the
 // words.
 func (f *argumentFlag) isSwitch() bool {
@@ -218,7 +223,7 @@ func (g *argumentFlags) usage() string {
 	for _, f := range g.flags {
 		word := f.word()
 		switch {
-		case f.isSwitch():
+		case !f.isWord():
 			continue
 		case f.argument.List:
 			word = "[" + word + "...]"
@@ -242,7 +247,7 @@ func (g *argumentFlags) setWords(words []string) (err error) {
 		}
 	}
 	for _, f := range g.flags {
-		if len(words) > 0 && !f.isSwitch() {
+		if len(words) > 0 && f.isWord() {
 			count := 1
 			if f.argument.List {
 				count = len(words)

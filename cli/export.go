@@ -18,7 +18,7 @@ func (p *program) exportCommand() *cobra.Command {
 		Short: "Export all keys as JSON lines",
 		Long: `Export all keys with their values and remaining time to live. Each key is written as
 a JSON line that import accepts. So does POST /put, unless the value is a hash, a list or
-a set. Use - for standard output.
+a set. A key of another database than 0 has the field db. Use - for standard output.
 
 Each key is read atomically, but the export is not a consistent snapshot: use backup for that.
 A hash, a list or a set larger than a few megabytes is read in parts. If the elements of

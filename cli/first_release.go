@@ -238,7 +238,7 @@ func (c *oldCommand) switchesAsWords(words []string) error {
 		if f.argument.List {
 			return c.current(words)
 		}
-		if !f.isSwitch() {
+		if f.isWord() {
 			places++
 		}
 	}

@@ -25,10 +25,9 @@ func (p *program) importCommand() *cobra.Command {
 		Long: `Import keys from JSON lines as written by export, or from the output of
 etcdctl get -w json. Use - for standard input.
 
-redis://USER@HOST:PORT/DATABASE imports one database of a Redis server or of its whole
-cluster (rediss: with TLS), with its password in the variable REDISCLI_AUTH. Without
-DATABASE it is database 0, and keys in other databases are an error: import each of those
-with a --key-prefix of its own.
+redis://USER@HOST:PORT imports a Redis server or its whole cluster (rediss: with TLS), with
+its password in the variable REDISCLI_AUTH. Each database keeps its number. With /DATABASE
+after the address, only that database is imported, into the one that --db names.
 
 An etcd key with a lease needs --lease-ttl, or the output of
 etcdctl lease timetolive ID -w json before the keys.
@@ -56,12 +55,13 @@ or connections fail. After an error, all lines can be imported again.`,
 				meter = p.showProgress(cmd)
 			}
 			left := p.newOmissions(nodes, meter)
-			report, err := p.importFrom(s, from, left, dump.Options{KeyPrefix: keyPrefix, LeaseTTL: time.Duration(leaseTTL)})
+			report, err := p.importFrom(s, from, left, dump.Options{KeyPrefix: keyPrefix, Database: nodes.database, LeaseTTL: time.Duration(leaseTTL)})
 			meter.Stop()
 			return p.reportImport(s, report, left, err)
 		},
 	}
 	nodes.addTo(cmd)
+	nodes.databaseFlag(cmd, "database for the keys of etcd, of /DATABASE, and of lines without the field db")
 	cmd.Flags().StringVar(&keyPrefix, "key-prefix", "", "prefix to add to each key from Redis, such as db1:")
 	cmd.Flags().Var(&leaseTTL, "lease-ttl", "time to live for etcd keys whose lease is not in the input")
 	return cmd

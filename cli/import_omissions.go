@@ -32,6 +32,7 @@ type omissions struct {
 // omission is a dump.Omission in JSON.
 type omission struct {
 	Line   int            `json:"line,omitempty"`
+	DB     int            `json:"db,omitempty"`
 	Key    *quorate.Value `json:"key,omitempty"`
 	Reason string         `json:"reason"`
 }
@@ -50,7 +51,7 @@ func (o *omissions) add(left dump.Omission) {
 	case !o.asJSON:
 		o.meter.Aside(func() { fmt.Fprintln(o.log, "left out:", left) })
 	case len(o.listed) < listedOmissionsMax:
-		listed := omission{Line: left.Line, Reason: left.Reason}
+		listed := omission{Line: left.Line, DB: left.Database, Reason: left.Reason}
 		if left.Key != nil {
 			key := *left.Key // it may have megabytes, or share the memory of a whole reply
 			listed.Key = new(values.Bytes(strings.Clone(key[:min(len(key), quorate.KeyBytesMax)])))

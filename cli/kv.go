@@ -58,6 +58,10 @@ func (p *program) acceptKVForms(given *argumentFlags) {
 		if f := given.flag("until"); f != nil && f.Type() == "int" {
 			f.convert = timeAsMilliseconds
 		}
+	case "COPY", "RENAME":
+		if f := given.flag("to_db"); f != nil {
+			f.flagOnly = true // a third word is the switch before it
+		}
 	case "REDIS", "REDIS_RO":
 		if f := given.flag("args"); f != nil {
 			f.keepsDash = func(words []string) bool { return hasLexicalRange(words) || isDevice(p.in) }

@@ -60,6 +60,8 @@ func (p *program) operationCommand(op *quorate.Operation, name string) *cobra.Co
 		nodes.staleFlag(cmd)
 	}
 	nodes.waitFlag(cmd)
+	nodes.databaseFlag(cmd, "database of the keys, from 0 to 15")
+	p.acceptKVForms(given)
 	cmd.Use += given.usage()
 	if cmd.Long == "" {
 		cmd.Long = "Call " + op.Name() + given.usage()
@@ -72,7 +74,6 @@ func (p *program) operationCommand(op *quorate.Operation, name string) *cobra.Co
 		}
 		return p.call(cmd, nodes, given)
 	}
-	p.acceptKVForms(given)
 	p.acceptOldForms(given, nodes)
 	return cmd
 }

@@ -5,15 +5,18 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/client"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/retry"
 	numbering "github.com/quorate/quorate/internal/session"
+	"github.com/quorate/quorate/kv"
 )
 
 // clientFlags is the flags of commands that call a node.
@@ -27,6 +30,8 @@ type clientFlags struct {
 	stale   positiveDuration
 	waitFor positiveDuration
 	output  choice
+	// database is that of package kv.
+	database int
 	credentials
 }
 
@@ -56,19 +61,50 @@ func (r *clientFlags) staleFlag(cmd *cobra.Command) {
 
 // waitFlag adds the flag of operations, after their arguments: one of those keeps the name wait.
 func (r *clientFlags) waitFlag(cmd *cobra.Command) {
+	addYieldingFlag(cmd, &r.waitFor, "wait", "wait up to this long while the operation is blocked")
+}
+
+// databaseFlag adds the flag that selects a database, if the service has several.
+func (r *clientFlags) databaseFlag(cmd *cobra.Command, usage string) {
+	if internal.DatabasesOf(r.service) > 1 {
+		addYieldingFlag(cmd, (*databaseNumber)(&r.database), "db", usage)
+	}
+}
+
+// addYieldingFlag adds a flag under its reserved name, and under its own name unless that is taken.
+func addYieldingFlag(cmd *cobra.Command, value pflag.Value, own, usage string) {
 	flags := cmd.Flags()
 	shown := false
-	for _, name := range []string{"wait", reservedPrefix + "wait"} {
+	for _, name := range []string{own, reservedPrefix + own} {
 		if flags.Lookup(name) != nil {
 			continue
 		}
-		f := flags.VarPF(&r.waitFor, name, "", "wait up to this long while the operation is blocked")
+		f := flags.VarPF(value, name, "", usage)
 		f.Hidden = shown
-		// No variable sets it: the name may be in use already, and it would make every call wait.
+		// No variable sets it: the name may be in use already, and it would change every call.
 		f.Annotations = map[string][]string{argumentMark: nil}
 		shown = true
 	}
 }
+
+// databaseNumber is a flag that names a database of package kv.
+type databaseNumber int
+
+// String implements pflag.Value.
+func (d *databaseNumber) String() string { return strconv.Itoa(int(*d)) }
+
+// Set implements pflag.Value.
+func (d *databaseNumber) Set(text string) error {
+	n, err := strconv.Atoi(text)
+	if err != nil || n < 0 || n >= kv.Databases {
+		return fmt.Errorf("must be a number from 0 to %d", kv.Databases-1)
+	}
+	*d = databaseNumber(n)
+	return nil
+}
+
+// Type implements pflag.Value.
+func (d *databaseNumber) Type() string { return "number" }
 
 // check returns an error for invalid flags, and reads the files that they name.
 func (r *clientFlags) check() (err error) {
@@ -159,6 +195,7 @@ func (l *session) run(call quorate.Call, writes bool) (quorate.Reply, error) {
 	}
 	wait := time.Duration(l.flags.waitFor)
 	quorate.Wait(wait)(&call)
+	kv.InDatabase(l.flags.database)(&call)
 	ctx, cancel := context.WithTimeout(l.ctx, wait+l.flags.timeout)
 	defer cancel()
 	reply := l.client.Execute(ctx, []quorate.Call{call})[0]

@@ -53,7 +53,11 @@ Tables: ` + strings.Join(tables, ", "),
 			if len(args) == 0 || !slices.Contains(tables, args[0]) {
 				return usage("name one of the tables that can be watched: %s", strings.Join(tables, ", "))
 			}
-			watch.Table = &watches[slices.Index(tables, args[0])]
+			op, ok := internal.OperationIn(p.service, watches[slices.Index(tables, args[0])].Name(), nodes.database)
+			if !ok {
+				return usage("--db is only for the table %s", acl.KeyTable)
+			}
+			watch.Table = op
 			return p.printWatch(cmd, nodes, watch)
 		},
 	}
@@ -62,6 +66,7 @@ Tables: ` + strings.Join(tables, ", "),
 	flags.StringVar(&watch.Prefix, "prefix", "", "watch only keys with this prefix")
 	flags.BoolVar(&watch.Follow, "follow", true, "wait for changes; if false, exit once caught up")
 	nodes.addTo(cmd)
+	nodes.databaseFlag(cmd, "database of the keys, from 0 to 15")
 	nodes.output = choice{outputTable, []string{outputTable, outputJSON}}
 	flags.Lookup("output").Usage = "output format"
 	flags.Lookup("timeout").Usage = "time limit for the initial connection to the cluster"

@@ -42,20 +42,27 @@ func (s *Server) executeNamed(w http.ResponseWriter, r *http.Request) {
 		s.refuseRoute(w, r)
 		return
 	}
-	s.execute(w, r, op)
+	_, database := splitName(r.PathValue("name"))
+	s.execute(w, r, op, database)
+}
+
+// splitName returns the operation and the database in a segment of a path, such as get or get@3.
+func splitName(segment string) (name string, database int) {
+	return engine.SplitName(strings.ToUpper(strings.TrimSuffix(segment, "@0")))
 }
 
 // lookup finds a command or query by its name in any case.
 func (s *Server) lookup(name string) (*quorate.Operation, bool) {
-	op, ok := internal.Lookup(s.config.Service, &quorate.Call{Name: strings.ToUpper(name)})
+	name, database := splitName(name)
+	op, ok := internal.OperationIn(s.config.Service, name, database)
 	return op, ok && internal.WatchedTable(op) == ""
 }
 
 // execute serves one request for an operation.
-func (s *Server) execute(w http.ResponseWriter, r *http.Request, op *quorate.Operation) {
+func (s *Server) execute(w http.ResponseWriter, r *http.Request, op *quorate.Operation, database int) {
 	memory := s.memory.Account(share.Host(r.RemoteAddr))
 	defer memory.Close()
-	call, reply, err := s.run(w, r, op.Name(), op, memory)
+	call, reply, err := s.run(w, r, engine.QualifiedName(op.Name(), database), op, memory)
 	if err == nil {
 		err = reply.Err
 	}
@@ -94,7 +101,8 @@ func (s *Server) recallUnknown(w http.ResponseWriter, r *http.Request) bool {
 
 // run runs the call of a request. op is nil if the service has no operation with the name.
 func (s *Server) run(w http.ResponseWriter, r *http.Request, name string, op *quorate.Operation, memory *share.Account) (call quorate.Call, reply quorate.Reply, err error) {
-	call.Name, call.Caller = name, quorate.CallerOf(r.Context())
+	call.Name, internal.Raw(&call).Database = engine.SplitName(name)
+	call.Caller = quorate.CallerOf(r.Context())
 	internal.SetOrigin(&call, acl.OriginOf(r.Context()))
 	internal.Bind(op, &call)
 	timeout, err := s.readSettings(r, op, &call)

@@ -19,7 +19,7 @@ func (s *Server) newMux() (mux *http.ServeMux, sentence string) {
 	operations := s.config.Service.Operations()
 	for i := range operations {
 		op := &operations[i]
-		mux.HandleFunc("POST "+pathOf(op), func(w http.ResponseWriter, r *http.Request) { s.execute(w, r, op) })
+		mux.HandleFunc("POST "+pathOf(op), func(w http.ResponseWriter, r *http.Request) { s.execute(w, r, op, 0) })
 	}
 	mux.HandleFunc(namedRoute, s.executeNamed)
 	var listed []string

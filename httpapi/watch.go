@@ -38,18 +38,33 @@ func ServeWatch[K, V any](w http.ResponseWriter, r *http.Request, on quorate.Exe
 
 // addWatches adds the routes of the tables that the service publishes. Other routes keep their paths.
 func (s *Server) addWatches(mux *http.ServeMux) {
-	watches := internal.Watches(s.config.Service)
-	for i := range watches {
-		op := &watches[i]
-		handler := untilShutdown(s.closing, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			stream := watchStream{w: w, r: r, log: s.config.Log, memory: s.memory.Account(share.Host(r.RemoteAddr))}
-			defer stream.memory.Close()
-			stream.serve(s.config.Executor, engine.JSONWatch{Table: op})
-		}))
-		for _, path := range []string{watchPath(op), strings.ToLower(watchPath(op)), pathOf(op)} {
-			if _, taken := mux.Handler(&http.Request{Method: http.MethodGet, URL: &url.URL{Path: path}}); taken == otherRoutes {
-				mux.Handle("GET "+path, s.sameOrigin(handler))
+	for _, published := range internal.Watches(s.config.Service) {
+		for database := range internal.DatabasesOf(s.config.Service) {
+			op, ok := internal.OperationIn(s.config.Service, published.Name(), database)
+			if !ok {
+				continue
 			}
+			suffix := "@" + strconv.Itoa(database)
+			if database == 0 {
+				s.addWatch(mux, op, "")
+			}
+			if database != 0 || internal.WatchedTable(op) == acl.KeyTable {
+				s.addWatch(mux, op, suffix)
+			}
+		}
+	}
+}
+
+// addWatch adds the routes of a watch, each with a suffix.
+func (s *Server) addWatch(mux *http.ServeMux, op *quorate.Operation, suffix string) {
+	handler := untilShutdown(s.closing, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		stream := watchStream{w: w, r: r, log: s.config.Log, memory: s.memory.Account(share.Host(r.RemoteAddr))}
+		defer stream.memory.Close()
+		stream.serve(s.config.Executor, engine.JSONWatch{Table: op})
+	}))
+	for _, path := range []string{watchPath(op), strings.ToLower(watchPath(op)), pathOf(op)} {
+		if _, taken := mux.Handler(&http.Request{Method: http.MethodGet, URL: &url.URL{Path: path + suffix}}); taken == otherRoutes {
+			mux.Handle("GET "+path+suffix, s.sameOrigin(handler))
 		}
 	}
 }

@@ -60,7 +60,9 @@ func ReadArgs(operation any, body []byte) error {
 }
 
 // InTxn returns a call as a part of a transaction.
-func InTxn(call quorate.Call) args.Call { return args.Call{Name: call.Name, Args: Raw(&call).Args} }
+func InTxn(call quorate.Call) args.Call {
+	return args.Call{Name: QualifiedName(&call), Args: Raw(&call).Args}
+}
 
 // TxnCall returns the call that runs a transaction.
 func TxnCall(txn Txn) (quorate.Call, error) {

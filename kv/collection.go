@@ -1,9 +1,8 @@
 package kv
 
 import (
-	"bytes"
-
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/collection"
 	"github.com/quorate/quorate/values"
 )
@@ -22,11 +21,17 @@ func Store(tx *quorate.Tx, key Key, value quorate.Value, grown bool) {
 }
 
 // isRecord reports whether a key of the state is that of a record.
-func isRecord(stateKey []byte) bool { return bytes.HasPrefix(stateKey, []byte(tableName+"\x00")) }
+func isRecord(stateKey []byte) bool {
+	_, _, ok := acl.CutStateKey(stateKey)
+	return ok
+}
 
 // stored returns the values of keys for package collection.
 func stored(from quorate.Reader) collection.Stored {
-	return func(key string) quorate.Value { return Load(from, Key(key)) }
+	return func(database int, key string) quorate.Value {
+		r, _ := tables[database].Get(from, Key(key))
+		return r.value()
+	}
 }
 
 // shownBytesMax bounds the memory of a collection that is returned as one value. Each element takes some

@@ -22,7 +22,7 @@ func (d Delete) Apply(tx *quorate.Tx) (bool, error) { return remove(tx, d.Key), 
 func remove(tx *quorate.Tx, key Key) bool {
 	value, found := read(tx, key)
 	if found {
-		records.Delete(tx, key)
+		records(tx).Delete(tx, key)
 		collection.Clean(tx, value)
 	}
 	return found
@@ -60,7 +60,7 @@ func (g GetDel) Apply(tx *quorate.Tx) (quorate.Value, error) {
 	if !found {
 		return quorate.Value{}, notFound(g.Key)
 	}
-	records.Delete(tx, g.Key)
+	records(tx).Delete(tx, g.Key)
 	return value, nil
 }
 
@@ -111,12 +111,12 @@ func (f Flush) Apply(tx *quorate.Tx) (Flushed, error) {
 	// A replay must delete the keys that release 92da7ba did. That had no limit on time, and counted their prefix.
 	state, _ := internal.StateOf(tx)
 	_, replays := state.(engine.ReplayState)
-	for key := range records.Keys(tx, from.bounds()...) {
+	for key := range records(tx).Keys(tx, from.bounds()...) {
 		if done.Deleted == flushKeysMax || bytes >= flushBytesMax || !replays && done.Deleted > 0 && time.Since(began) > flushTimeMax {
 			done.More = true
 			break
 		}
-		records.Delete(tx, key)
+		records(tx).Delete(tx, key)
 		done.Deleted++
 		done.Next = key
 		bytes += len(key)

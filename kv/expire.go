@@ -38,7 +38,7 @@ func (e Expire) Apply(tx *quorate.Tx) (bool, error) {
 	if !found {
 		return false, nil
 	}
-	before := records.Expiry(tx, e.Key)
+	before := records(tx).Expiry(tx, e.Key)
 	if !e.holds(end, unixMilli(before.UnixMilli()), !before.IsZero()) {
 		return false, nil
 	}
@@ -75,10 +75,10 @@ func (t TTL) Validate() error { return checkRecord(t.Key) }
 
 // Read implements quorate.Query.
 func (t TTL) Read(view *quorate.View) (Lifetime, error) {
-	if _, found := records.Get(view, t.Key); !found {
+	if _, found := records(view).Get(view, t.Key); !found {
 		return Lifetime{}, notFound(t.Key)
 	}
-	expiry := records.Expiry(view, t.Key)
+	expiry := records(view).Expiry(view, t.Key)
 	if expiry.IsZero() {
 		return Lifetime{}, nil
 	}
@@ -96,7 +96,7 @@ func (p Persist) Validate() error { return checkRecord(p.Key) }
 // Apply implements quorate.Command.
 func (p Persist) Apply(tx *quorate.Tx) (bool, error) {
 	value, found := read(tx, p.Key)
-	if !found || records.Expiry(tx, p.Key).IsZero() {
+	if !found || records(tx).Expiry(tx, p.Key).IsZero() {
 		return false, nil
 	}
 	store(tx, p.Key, value)

@@ -61,7 +61,7 @@ func (e Exists) Validate() error { return checkKeys(e.Keys) }
 func (e Exists) Read(view *quorate.View) (int64, error) {
 	var count int64
 	for _, key := range e.Keys {
-		if _, found := records.Get(view, key); found {
+		if _, found := records(view).Get(view, key); found {
 			count++
 		}
 	}
@@ -128,6 +128,6 @@ func (v Version) Validate() error { return checkRecord(v.Key) }
 
 // Read implements quorate.Query.
 func (v Version) Read(view *quorate.View) (uint64, error) {
-	r, _ := records.Get(view, v.Key)
+	r, _ := records(view).Get(view, v.Key)
 	return r.revision(), nil
 }

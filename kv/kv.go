@@ -29,8 +29,8 @@
 //	PERSIST  key                                   whether it had an expiry
 //	GETEX    key [ttl until persist]               the value             not_found if it is missing
 //
-//	RENAME   key to [nx]                           whether it was renamed
-//	COPY     key to [replace]                      whether it was copied
+//	RENAME   key to [nx to_db]                     whether it was renamed
+//	COPY     key to [replace to_db]                whether it was copied
 //
 //	SCAN     [prefix after limit values pattern type]  a page of keys in order
 //	SIZE     [prefix after limit expiring]         number of keys
@@ -45,6 +45,8 @@
 // A key exists until it is deleted, or until log time reaches the expiry that PUT, EXPIRE or GETEX
 // set. PUT, GETPUT, MPUT and CAS remove an existing expiry unless they are told to keep it or set a
 // new one. Commands that modify a value keep its expiry, and RENAME and COPY copy it.
+//
+// There are 16 separate databases of keys. A call runs in database 0 unless it has the option InDatabase.
 package kv
 
 import (
@@ -54,7 +56,7 @@ import (
 )
 
 // Service is the built-in service.
-var Service = quorate.Define("kv", records, collection.Under(stored), collection.Collector(isRecord, stored), watch,
+var Service = quorate.Define("kv", allTables(), collection.Under(stored), collection.Collector(isRecord, stored), watch,
 	quorate.Write[Put]("PUT", "Store a value under a key and return it. With nx or xx, it can fail with a conflict."),
 	quorate.Read[Get]("GET", "Return the value under a key, or the error not_found."),
 	quorate.Write[Delete]("DELETE", "Delete a key and return whether it existed."),

@@ -51,7 +51,7 @@ func (r Random) Read(view *quorate.View) (Key, error) {
 
 // first returns the first key within bounds.
 func first(view *quorate.View, bounds ...quorate.Bound[Key]) (key Key, found bool) {
-	for key := range records.Keys(view, bounds...) {
+	for key := range records(view).Keys(view, bounds...) {
 		return key, true
 	}
 	return "", false

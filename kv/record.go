@@ -8,10 +8,8 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// tableName is the name of the table of all keys.
+// tableName is the name of the table of database 0.
 const tableName = "kv"
-
-var records = quorate.NewTable[Key, record](tableName)
 
 // record holds the revision of the command that wrote a key, and its value: an integer or a string.
 //
@@ -35,13 +33,13 @@ const StringBytesMax = quorate.ArgsBytesMax
 
 // read returns the value of a key, and whether it exists.
 func read(from quorate.Reader, key Key) (quorate.Value, bool) {
-	r, found := records.Get(from, key)
+	r, found := records(from).Get(from, key)
 	return r.value(), found
 }
 
 // store stores a value without an expiry.
 func store(tx *quorate.Tx, key Key, value quorate.Value) {
-	records.Put(tx, key, newRecord(tx, value))
+	records(tx).Put(tx, key, newRecord(tx, value))
 }
 
 // storeUntil stores a value with an expiry. If that is not in the future, it deletes the key.
@@ -50,16 +48,16 @@ func store(tx *quorate.Tx, key Key, value quorate.Value) {
 // fraction of a millisecond in the time of the command is added to the expiry.
 func storeUntil(tx *quorate.Tx, key Key, value quorate.Value, end unixMilli) {
 	if end <= now(tx) {
-		records.Delete(tx, key)
+		records(tx).Delete(tx, key)
 		return
 	}
 	part := time.Duration(tx.Now().Nanosecond()) % time.Millisecond
-	records.PutWithExpiry(tx, key, newRecord(tx, value), time.UnixMilli(int64(end)).Add(part))
+	records(tx).PutWithExpiry(tx, key, newRecord(tx, value), time.UnixMilli(int64(end)).Add(part))
 }
 
 // storeKeepExpiry replaces a value and keeps its expiry.
 func storeKeepExpiry(tx *quorate.Tx, key Key, value quorate.Value) {
-	records.Replace(tx, key, newRecord(tx, value))
+	records(tx).Replace(tx, key, newRecord(tx, value))
 }
 
 // storeWith stores a value with an expiry, or without one if expiry is zero.
@@ -68,7 +66,7 @@ func storeWith(tx *quorate.Tx, key Key, value quorate.Value, expiry time.Time) {
 		store(tx, key, value)
 		return
 	}
-	records.PutWithExpiry(tx, key, newRecord(tx, value), expiry)
+	records(tx).PutWithExpiry(tx, key, newRecord(tx, value), expiry)
 }
 
 // unixMilli is a time in milliseconds since 1970, as in arguments and results.

@@ -1,7 +1,10 @@
 package kv
 
 import (
+	"cmp"
+
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/collection"
 )
 
@@ -9,37 +12,45 @@ import (
 // returns whether it did. If the key does not exist, the error is of code quorate.CodeNotFound.
 // Renaming a key to itself changes nothing.
 type Rename struct {
-	Key Key
-	To  Key   `doc:"new key"`
-	NX  *bool `json:"nx" doc:"only if the new key does not exist"`
+	Key  Key
+	To   Key    `doc:"new key"`
+	NX   *bool  `json:"nx" doc:"only if the new key does not exist"`
+	ToDB *int64 `json:"to_db" doc:"database of the new key, if it is another one"`
 }
 
 // Validate returns an error if a key is invalid.
 func (r Rename) Validate() error {
-	if err := checkRecord(r.Key); err != nil {
-		return err
-	}
-	return checkRecord(r.To)
+	return cmp.Or(checkRecord(r.Key), checkRecord(r.To), checkDatabase(r.ToDB))
 }
 
 // Apply implements quorate.Command.
-func (r Rename) Apply(tx *quorate.Tx) (bool, error) {
+func (r Rename) Apply(tx *quorate.Tx) (renamed bool, err error) {
+	target, err := targetOf(tx, r.ToDB)
+	if err != nil {
+		return false, err
+	}
 	value, found := read(tx, r.Key)
 	if !found {
 		return false, notFound(r.Key)
 	}
-	if r.Key == r.To {
+	if r.Key == r.To && target == internal.DatabaseOf(tx) {
 		return !isSet(r.NX), nil
 	}
-	replaced, taken := read(tx, r.To)
-	if taken && isSet(r.NX) {
-		return false, nil
+	expiry := records(tx).Expiry(tx, r.Key)
+	internal.InDatabase(&tx.View, target, func() {
+		replaced, taken := read(tx, r.To)
+		if taken && isSet(r.NX) {
+			return
+		}
+		storeWith(tx, r.To, value, expiry)
+		collection.Move(tx, value, string(r.To))
+		collection.Clean(tx, replaced)
+		renamed = true
+	})
+	if renamed {
+		records(tx).Delete(tx, r.Key)
 	}
-	storeWith(tx, r.To, value, records.Expiry(tx, r.Key))
-	records.Delete(tx, r.Key)
-	collection.Move(tx, value, string(r.To))
-	collection.Clean(tx, replaced)
-	return true, nil
+	return renamed, nil
 }
 
 // Copy copies the value and the expiry of a key to another key, and returns whether it did: false
@@ -47,32 +58,43 @@ func (r Rename) Apply(tx *quorate.Tx) (bool, error) {
 // quorate.TxBytesMax cannot be copied.
 type Copy struct {
 	Key     Key
-	To      Key   `doc:"other key"`
-	Replace *bool `doc:"overwrite the destination key if it exists"`
+	To      Key    `doc:"other key"`
+	Replace *bool  `doc:"overwrite the destination key if it exists"`
+	ToDB    *int64 `json:"to_db" doc:"database of the destination, if it is another one"`
 }
 
 // Validate returns an error if a key is invalid or both are the same.
 func (c Copy) Validate() error {
-	if c.Key == c.To {
-		return quorate.Errorf(quorate.CodeInvalid, "cannot copy a key to itself")
+	if c.Key == c.To && c.ToDB == nil {
+		return errCopyToItself
 	}
-	if err := checkRecord(c.Key); err != nil {
-		return err
-	}
-	return checkRecord(c.To)
+	return cmp.Or(checkRecord(c.Key), checkRecord(c.To), checkDatabase(c.ToDB))
 }
 
+var errCopyToItself = quorate.Errorf(quorate.CodeInvalid, "cannot copy a key to itself")
+
 // Apply implements quorate.Command.
-func (c Copy) Apply(tx *quorate.Tx) (bool, error) {
+func (c Copy) Apply(tx *quorate.Tx) (copied bool, err error) {
+	target, err := targetOf(tx, c.ToDB)
+	if err != nil {
+		return false, err
+	}
+	if c.ToDB != nil && c.Key == c.To && target == internal.DatabaseOf(tx) {
+		return false, errCopyToItself
+	}
 	value, found := read(tx, c.Key)
 	if !found {
 		return false, nil
 	}
-	replaced, taken := read(tx, c.To)
-	if taken && !isSet(c.Replace) {
-		return false, nil
-	}
-	storeWith(tx, c.To, collection.Copy(tx, value, string(c.To)), records.Expiry(tx, c.Key))
-	collection.Clean(tx, replaced)
-	return true, nil
+	expiry := records(tx).Expiry(tx, c.Key)
+	internal.InDatabase(&tx.View, target, func() {
+		replaced, taken := read(tx, c.To)
+		if taken && !isSet(c.Replace) {
+			return
+		}
+		storeWith(tx, c.To, collection.Copy(tx, value, string(c.To)), expiry)
+		collection.Clean(tx, replaced)
+		copied = true
+	})
+	return copied, nil
 }

@@ -78,7 +78,7 @@ func (s Scan) Read(view *quorate.View) (Page, error) {
 		page                    Page
 		visits, bytes, compared int
 	)
-	for key := range records.Keys(view, s.keyRange().bounds()...) {
+	for key := range records(view).Keys(view, s.keyRange().bounds()...) {
 		if int64(len(page.Keys)) == s.Limit || visits == scanVisitsMax || bytes >= pageBytesMax || compared >= compareMax {
 			page.More = true
 			break
@@ -154,7 +154,7 @@ func (s Size) Read(view *quorate.View) (Count, error) {
 	}
 	var count Count
 	from := keyRange{prefix: s.Prefix, after: s.After}
-	for key := range records.Keys(view, from.bounds()...) {
+	for key := range records(view).Keys(view, from.bounds()...) {
 		if count.Keys == s.Limit {
 			count.More = true
 			break
@@ -164,7 +164,7 @@ func (s Size) Read(view *quorate.View) (Count, error) {
 		if !s.Expiring {
 			continue
 		}
-		if !records.Expiry(view, key).IsZero() {
+		if !records(view).Expiry(view, key).IsZero() {
 			count.Expiring++
 		}
 	}

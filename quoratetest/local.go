@@ -12,6 +12,7 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/feed"
+	"github.com/quorate/quorate/internal/level"
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/statemachine"
 )
@@ -45,6 +46,7 @@ func NewLocal(t testing.TB, service *quorate.Service) *Local {
 		c.feed.Close()
 		mustClose(t, c.machine.Close())
 	})
+	defer c.machine.ProposeLevel(1, level.Max)() // as in a new cluster
 	c.Advance(1) // log time begins at 1
 	return c
 }

@@ -2,6 +2,7 @@ package respapi
 
 import (
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/values"
 )
 
@@ -57,8 +58,12 @@ func (c *conn) dryRun(user string, args [][]byte) (verdict string, err error) {
 	case !cmd.replicated() || !cmd.queueable():
 		return "", errorf("DRYRUN is for commands that read or write data")
 	}
-	one := pendingCall{cmd: cmd, args: args[1:]}
-	if c.server.prepare(&one); one.refused != nil {
+	one := pendingCall{cmd: cmd, args: args[1:], database: c.database}
+	c.server.prepare(&one)
+	if _, settled := one.refused.(*resp.Settled); settled {
+		return "OK", nil
+	}
+	if one.refused != nil {
 		return "", one.refused
 	}
 	ctx, cancel := c.callContext(c.server.config.Timeout)

@@ -18,7 +18,11 @@ func (c *conn) runBlocking(cmd *command, args [][]byte) {
 		return
 	}
 	b := blockedCommand{conn: c, cmd: cmd, args: args, how: how}
-	b.waiter = c.server.blocked.wait(c, how.Keys, how.TakesNothing) // before the first try, so that it misses no change
+	keys := make([][]byte, len(how.Keys))
+	for i, key := range how.Keys {
+		keys[i] = keyInDatabase(c.database, key)
+	}
+	b.waiter = c.server.blocked.wait(c, keys, how.TakesNothing) // before the first try, so that it misses no change
 	defer c.server.blocked.leave(b.waiter)
 	c.server.poller.start()
 	if how.Timeout > 0 {
@@ -132,7 +136,7 @@ func (b *blockedCommand) stopWatching() {
 func (b *blockedCommand) try(args [][]byte) (reply quorate.Reply) {
 	c := b.conn
 	defer func() { b.revision = max(b.revision, reply.Revision) }()
-	b.last = pendingCall{cmd: b.cmd, args: args}
+	b.last = pendingCall{cmd: b.cmd, args: args, database: c.database}
 	one := &b.last
 	c.server.prepare(one)
 	if one.refused != nil {

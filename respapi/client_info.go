@@ -20,9 +20,10 @@ type clientInfo struct {
 	remote, local string
 	began         time.Time
 
-	last    atomic.Int64 // unix nanoseconds of the last call
-	cmd     atomic.Pointer[command]
-	session atomic.Pointer[auth.Session]
+	last     atomic.Int64 // unix nanoseconds of the last call
+	database atomic.Int32
+	cmd      atomic.Pointer[command]
+	session  atomic.Pointer[auth.Session]
 
 	mu                  sync.Mutex // guards the fields below
 	name                string
@@ -137,10 +138,10 @@ func (l *clientInfo) line() string {
 	if l.tracking != nil && l.tracking.broadcast {
 		flags += "B"
 	}
-	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=-1 name=%s age=%d idle=%d flags=%s db=0 sub=%d psub=%d ssub=%d multi=%d watch=%d "+
+	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=-1 name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d watch=%d "+
 		"qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=0 events=r cmd=%s user=%s redir=%d resp=%d "+
 		"lib-name=%s lib-ver=%s",
-		l.id, l.remote, l.local, l.name, seconds(now.Sub(l.began)), seconds(now.Sub(time.Unix(0, l.last.Load()))), flags,
+		l.id, l.remote, l.local, l.name, seconds(now.Sub(l.began)), seconds(now.Sub(time.Unix(0, l.last.Load()))), flags, l.database.Load(),
 		l.subscriptions[toChannel], l.subscriptions[toPattern], l.subscriptions[toShard], l.queued, l.watched,
 		cmd, l.user(), redirect, l.version, l.library, l.libVersion)
 }

@@ -10,6 +10,9 @@ import (
 
 // Table holds the Redis commands of a service. They hide operations of the same name. Operations
 // can be called by their names without a Table.
+//
+// If the service includes package kv, a client can SELECT a database. The server then runs all calls of a Table
+// in that database, also those that Run and Keys make on their Executor.
 type Table struct {
 	Commands []Command
 	// Watch returns a query whose result changes whenever the value of the key does. WATCH runs it,
@@ -46,6 +49,8 @@ type Command struct {
 	// checked. Service.Call makes a call. An error is the reply: ERR and its text, unless it is an
 	// *Error or a *quorate.Error. The arguments must not be modified, and the call may keep them.
 	Call func(args [][]byte) (quorate.Call, error)
+	// CallIn, if set, is used instead of Call, which must be set too. It also gets the selected database.
+	CallIn func(database int, args [][]byte) (quorate.Call, error)
 	// Reply returns the reply to the client for the reply of the service. Default: Answer.
 	Reply func(args [][]byte, reply quorate.Reply) Value
 	// Run, if set, runs a command that is not a single call. It is used instead of Call and Reply,

@@ -38,7 +38,7 @@ func (s *Server) settings() []setting {
 		{"bind", ""},
 		{"client-output-buffer-limit", "normal 0 0 0 slave 0 0 0 pubsub 0 0 0"},
 		{"cluster-enabled", []string{"no", "yes"}[s.clusterEnabled()]},
-		{"databases", "1"},
+		{"databases", strconv.Itoa(s.databases)},
 		{"hz", "10"},
 		{"io-threads", "1"},
 		{"lazyfree-lazy-expire", "no"},

@@ -35,13 +35,12 @@ type conn struct {
 
 	// authenticated is true if the client has logged in, or need not.
 	authenticated bool
-	// noDatabase is true after SELECT of a database that does not exist. Some clients ignore the error,
-	// and what they send next is not meant for database 0.
-	noDatabase bool
-	dialect    dialect
-	replyMode  replyMode
-	queue      *queue  // of the transaction between MULTI and EXEC, nil outside
-	watched    []watch // of WATCH
+	// database is the selected one, or noDatabase.
+	database  int
+	dialect   dialect
+	replyMode replyMode
+	queue     *queue  // of the transaction between MULTI and EXEC, nil outside
+	watched   []watch // of WATCH
 	// shapes is what QUORATE SHAPES has told, or shape.Untold.
 	shapes *shape.Calls
 
@@ -258,14 +257,12 @@ func (c *conn) check(cmd *command, args resp.Call) error {
 		return errorf("wrong number of arguments for '%s' command", cmd.name)
 	case !c.authenticated && !cmd.noAuth:
 		return noAuth()
-	case cmd.replicated() && (c.noDatabase || c.queue != nil && c.queue.noDatabase):
-		return errorf("the selected database does not exist; there is only SELECT 0")
 	case c.out.subscribed && c.out.version == resp.RESP2 && !cmd.allowsSubscriber():
 		return errorf("Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context", cmd.name)
 	case c.queue != nil && !cmd.immediate && !cmd.queueable():
 		return errorf("Command not allowed inside a transaction")
 	}
-	return nil
+	return c.checkDatabase(cmd)
 }
 
 func noAuth() error { return &Error{Prefix: "NOAUTH", Text: "Authentication required."} }

@@ -41,6 +41,9 @@ func ErrorReply(err error) Value {
 	if own, isOwn := errors.AsType[*Error](err); isOwn && !ok {
 		return resp.ErrorValue(own.Prefix, own.Text)
 	}
+	if settled, isSettled := errors.AsType[*resp.Settled](err); isSettled {
+		return settled.Reply
+	}
 	if !ok {
 		slog.Error("answer a Redis client without a code", "error", err)
 		return resp.ErrorValue(prefixUnknown, "internal error; see the node's log")

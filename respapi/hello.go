@@ -2,7 +2,6 @@ package respapi
 
 import (
 	"bytes"
-	"math"
 	"strconv"
 	"strings"
 
@@ -50,23 +49,6 @@ func ping(c *conn, args [][]byte) {
 		c.reply(bulk(args[1]))
 	default:
 		c.reply(ErrorReply(errorf("wrong number of arguments for 'ping' command")))
-	}
-}
-
-// selectDatabase answers SELECT. There is only database 0.
-func selectDatabase(c *conn, args [][]byte) {
-	n, err := integer(args[1])
-	switch {
-	case err != nil:
-		c.reply(ErrorReply(err))
-	case n < math.MinInt32 || n > math.MaxInt32:
-		c.reply(ErrorReply(errorf("value is out of range, value must between %d and %d", math.MinInt32, math.MaxInt32)))
-	case n != 0:
-		c.noDatabase = true
-		c.reply(ErrorReply(errorf("DB index is out of range")))
-	default:
-		c.noDatabase = false
-		c.replyOK()
 	}
 }
 
@@ -171,7 +153,7 @@ func reset(c *conn, _ [][]byte) {
 	c.endSubscriptions()
 	c.endTracking()
 	c.info.setSubscriptions(nil)
-	c.noDatabase = false
+	c.setDatabase(0)
 	c.out.version = resp.RESP2
 	c.out.subscribed = false
 	c.replyMode = replyMode{skip: c.replyMode.skip} // CLIENT REPLY SKIP before RESET still applies to it

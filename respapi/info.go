@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/resp"
 )
 
@@ -266,12 +267,17 @@ func (s *Server) infoKeyspace(text *bytes.Buffer) {
 	}
 	ctx, cancel := context.WithTimeout(s.base, s.config.Timeout)
 	defer cancel()
-	keys, expiring, err := s.config.Table.Keys(ctx, s.config.Executor)
-	switch {
-	case err != nil:
-		field(text, "error", oneLine(err.Error()))
-	case keys > 0:
-		field(text, "db0", fmt.Sprintf("keys=%d,expires=%d,avg_ttl=0", keys, expiring))
+	for database := range s.databases {
+		keys, expiring, err := s.config.Table.Keys(ctx, internal.OnDatabase(s.config.Executor, database))
+		switch {
+		case database > 0 && internal.LacksDatabases(err):
+			return
+		case err != nil:
+			field(text, "error", oneLine(err.Error()))
+			return
+		case keys > 0:
+			field(text, "db"+strconv.Itoa(database), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=0", keys, expiring))
+		}
 	}
 }
 

@@ -21,6 +21,8 @@ type Changes struct {
 // Change is a write to a key.
 type Change struct {
 	Key string
+	// Database is the number of the key's database.
+	Database int
 	// Event names it in keyspace notifications, and Classes has the letters of notify-keyspace-events that
 	// select it: x for a key that has expired.
 	Event, Classes string

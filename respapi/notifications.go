@@ -2,16 +2,17 @@ package respapi
 
 import (
 	"errors"
+	"strconv"
 	"strings"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/resp"
 )
 
-// Channels of keyspace notifications begin with these.
+// Channels of keyspace notifications begin with these, followed by the database and "__:".
 const (
-	keyspacePrefix = "__keyspace@0__:"
-	keyeventPrefix = "__keyevent@0__:"
+	keyspacePrefix = "__keyspace@"
+	keyeventPrefix = "__keyevent@"
 )
 
 // mayGetNotifications reports whether the subscription may match the channel of a keyspace notification.
@@ -48,11 +49,12 @@ func (s *Server) notify(changes Changes) {
 	keyspace, keyevent, all := strings.Contains(classes, "K"), strings.Contains(classes, "E"), strings.Contains(classes, "A")
 	for _, change := range changes.Keys {
 		selected := all || strings.ContainsAny(classes, change.Classes)
+		database := strconv.Itoa(change.Database) + "__:"
 		if selected && keyspace {
-			s.pubsub.send(published{changes.Revision, toChannel, keyspacePrefix + change.Key, change.Event, change.Key})
+			s.pubsub.send(published{changes.Revision, toChannel, keyspacePrefix + database + change.Key, change.Event, change.Key, change.Database})
 		}
 		if selected && keyevent {
-			s.pubsub.send(published{changes.Revision, toChannel, keyeventPrefix + change.Event, change.Key, change.Key})
+			s.pubsub.send(published{changes.Revision, toChannel, keyeventPrefix + database + change.Event, change.Key, change.Key, change.Database})
 		}
 	}
 }

@@ -62,10 +62,11 @@ type pipeline struct {
 
 // pendingCall is a command that is one call, in the order of the replies.
 type pendingCall struct {
-	cmd    *command
-	args   [][]byte // without the names
-	call   quorate.Call
-	writes bool
+	cmd      *command
+	args     [][]byte // without the names
+	call     quorate.Call
+	database int
+	writes   bool
 	// refused is why there is no call, or nil.
 	refused error
 	// recalled is the error of a refused command whose call asks for its cached reply, or nil.
@@ -93,7 +94,7 @@ func (c *conn) addCall(cmd *command, args [][]byte, with callOptions) {
 		p.buffer, p.age = c.server.callBuffers.Get().(*callBuffer), with.staleMax
 		p.calls = p.buffer.calls
 	}
-	p.calls = append(p.calls, pendingCall{cmd: cmd, args: args[1:], muted: c.replyMode.muted(), tracked: c.tracker.wants(cmd)})
+	p.calls = append(p.calls, pendingCall{cmd: cmd, args: args[1:], database: c.database, muted: c.replyMode.muted(), tracked: c.tracker.wants(cmd)})
 	one := &p.calls[len(p.calls)-1]
 	if c.server.prepare(one); one.refused == nil {
 		one.refused = one.with(with)
@@ -118,9 +119,17 @@ func (s *Server) prepare(one *pendingCall) {
 		internal.Raw(call).Args, one.refused = internal.ArgsFromText(op, one.args)
 	} else {
 		var err error
-		if *call, err = one.cmd.table.Call(one.args); err != nil {
+		if table := one.cmd.table; table.CallIn != nil {
+			*call, err = table.CallIn(one.database, one.args)
+		} else {
+			*call, err = table.Call(one.args)
+		}
+		if err != nil {
 			one.refused = refusal(err)
 		}
+	}
+	if one.database != 0 {
+		internal.Raw(call).Database = one.database
 	}
 	if op, ok := internal.Lookup(s.config.Service, call); ok {
 		internal.Bind(op, call) // saves another lookup by name
@@ -133,7 +142,8 @@ func (s *Server) prepare(one *pendingCall) {
 func refusal(err error) error {
 	_, isReply := errors.AsType[*Error](err)
 	_, hasCode := errors.AsType[*quorate.Error](err)
-	if isReply || hasCode {
+	_, isSettled := errors.AsType[*resp.Settled](err)
+	if isReply || hasCode || isSettled {
 		return err
 	}
 	return errorf("%v", err)
@@ -303,7 +313,9 @@ func (c *conn) runTableCommand(cmd *command, args [][]byte) {
 	defer cancel()
 	before := c.server.invalidator.passed.Index() // it reads no older state
 	var reply resp.Value
-	c.out.whileExecuting(func() { reply = cmd.table.Run(ctx, c.server.config.Executor, args[1:]) })
+	c.out.whileExecuting(func() {
+		reply = cmd.table.Run(ctx, internal.OnDatabase(c.server.config.Executor, c.database), args[1:])
+	})
 	c.catchUpWithLeader()
 	c.reply(reply)
 	if c.tracker.wants(cmd) {

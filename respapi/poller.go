@@ -130,7 +130,7 @@ func (p *poller) wakeBlocked(versions map[string]quorate.Value) {
 	for keys := range slices.Chunk(s.blocked.keys(versions), batchSizeMax) {
 		calls := make([]quorate.Call, len(keys))
 		for i, key := range keys {
-			calls[i] = s.config.Table.Watch([]byte(key))
+			calls[i] = s.watchCall(key)
 		}
 		for i, reply := range p.queryLocal(calls) {
 			if reply.Err != nil || reply.Value.Equal(versions[keys[i]]) {

@@ -208,7 +208,8 @@ type published struct {
 	kind          subscriptionKind
 	channel, text string
 	// key is what a keyspace notification is about. A subscriber must have the right to read it.
-	key string
+	key      string
+	database int
 }
 
 // send queues a message for its subscribers.
@@ -229,7 +230,7 @@ func (ps *pubsub) send(m published) {
 			case m.revision <= s.names[to]:
 			case user == nil:
 				_ = s.conn.net.Close() // or it would wait for messages forever
-			case s.conn.mayReceive(m.channel) && (m.key == "" || user.MayReadKey(m.key)):
+			case s.conn.mayReceive(m.channel) && (m.key == "" || user.MayReadKeyIn(m.database, m.key)):
 				s.add(delivery{to, m.channel, m.revision, pushed})
 			}
 		}

@@ -18,6 +18,9 @@ func asRefusal(err error) error {
 	if own, ok := errors.AsType[*Error](err); ok {
 		return quorate.Errorf(quorate.CodeInvalid, "%s", own.Text)
 	}
+	if _, settled := errors.AsType[*resp.Settled](err); settled {
+		return quorate.Errorf(quorate.CodeInvalid, "%v", err)
+	}
 	return err
 }
 
@@ -40,6 +43,7 @@ func (one *pendingCall) recall(id quorate.CallID) {
 	// A Table passes on the results of Service.Call, which include the call if only Validate refuses it.
 	if one.call.Name == "" || one.cmd.operation != nil && internal.Raw(&one.call).Args == nil {
 		one.call = guessCall(one.cmd.name, one.args, one.refused)
+		internal.Raw(&one.call).Database = one.database
 	}
 	one.call.ID, internal.Raw(&one.call).Refusal = id, asRefusal(one.refused)
 	one.writes, one.recalled, one.refused = true, one.refused, nil
@@ -64,7 +68,9 @@ func (c *conn) recallUnknown(id quorate.CallID, args [][]byte, err error) (resp.
 	if cmd, unknown := c.server.find(args, true); unknown == nil && (!cmd.isCall() || cmd.validArity(len(args))) {
 		return resp.Value{}, false
 	}
-	reply, found := c.recall(guessCall(string(args[0]), args[1:], err), id)
+	call := guessCall(string(args[0]), args[1:], err)
+	internal.Raw(&call).Database = c.database
+	reply, found := c.recall(call, id)
 	return Answer(reply), found
 }
 

@@ -303,7 +303,7 @@ func TestServer_RepliesLikeRedis_RandomCommands(t *testing.T) {
 			calls = append(calls, strings.Split(said, " | ")...) // those are refused before Redis queues them
 		}
 	}
-	calls = slices.DeleteFunc(calls, func(call string) bool { return call == "SELECT 1" }) // see conn.noDatabase
+	calls = slices.DeleteFunc(calls, func(call string) bool { return call == "SELECT 1" }) // see noDatabase
 	random := seeds.Random(t)
 	for range testkit.Size(20, 200, 100_000) {
 		guarded := random.IntN(4) == 0

@@ -27,6 +27,9 @@ type Server struct {
 	config   Config
 	member   internal.FoundMember
 	commands map[string]*command
+	// databases is how many the service has. hasLevel is set once the cluster is known to allow them all.
+	databases int
+	hasLevel  atomic.Bool
 	// limitsBeforeAuth and limitsAfterAuth bound what a client may send.
 	limitsBeforeAuth, limitsAfterAuth resp.Limits
 	// runID identifies this run of the server in INFO.
@@ -98,6 +101,7 @@ func New(config Config) *Server {
 		buffers:     sync.Pool{New: func() any { return new(outputBuffer) }},
 	}
 	s.poller = &poller{server: s}
+	s.databases = internal.DatabasesOf(s.config.Service)
 	s.invalidator = newInvalidator(s)
 	s.commands = newCommands(config)
 	s.countReceivers()

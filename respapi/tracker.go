@@ -47,6 +47,18 @@ type invalidation struct {
 	keys []string
 	// Transactions after one revision and up to another have changed them. after is 0 if that is not known.
 	after, upTo uint64
+	// broadcast is true if the client has not named the keys, which are in database. As in Redis, a key that it has
+	// read is tracked by its name alone.
+	broadcast bool
+	database  uint8
+}
+
+// visibleTo reports whether a user may learn that one of the keys has changed.
+func (i invalidation) visibleTo(user *acl.User, key string) bool {
+	if i.broadcast {
+		return user.MayReadKeyIn(int(i.database), key)
+	}
+	return user.MayReadKey(key)
 }
 
 func (i invalidation) size() int {
@@ -181,7 +193,7 @@ func (t *tracker) take() (messages []resp.Value, bytes int) {
 	for _, one := range t.queue {
 		var keys []resp.Value
 		for _, key := range one.keys {
-			if user.MayReadKey(key) {
+			if one.visibleTo(user, key) {
 				keys = append(keys, resp.BulkValue(key))
 			}
 		}

@@ -40,7 +40,7 @@ const (
 	trackedBytes = 192
 	// invalidationBytes is the memory of an invalidation in a queue, and stringBytes that of each key in
 	// it, beside its bytes.
-	invalidationBytes, stringBytes = 80, 16
+	invalidationBytes, stringBytes = 96, 16
 	// invalidationKeysMax bounds the keys of one message: 1 MiB.
 	invalidationKeysMax = 256
 )
@@ -82,7 +82,7 @@ func (tt *trackingTable) apply(after uint64, changes Changes) {
 	}
 	tt.mu.Lock()
 	defer tt.mu.Unlock()
-	broadcasts := make(map[string][]string) // by prefix
+	broadcasts := make(map[string][]string) // by keyInDatabase of the prefix
 	for _, change := range changes.Keys {
 		key := change.Key
 		*tt.slot(key) = changes.Revision
@@ -90,18 +90,20 @@ func (tt *trackingTable) apply(after uint64, changes Changes) {
 		delete(tt.keys, key)
 		for _, t := range readers {
 			t.forget(key)
-			tt.enqueue(t, invalidation{[]string{key}, after, changes.Revision})
+			tt.enqueue(t, invalidation{keys: []string{key}, after: after, upTo: changes.Revision})
 		}
 		for length, prefixes := range tt.prefixes {
 			if length <= len(key) && prefixes[key[:length]] != nil {
-				broadcasts[key[:length]] = append(broadcasts[key[:length]], key)
+				name := string(keyInDatabase(change.Database, []byte(key[:length])))
+				broadcasts[name] = append(broadcasts[name], key)
 			}
 		}
 	}
-	for _, prefix := range slices.Sorted(maps.Keys(broadcasts)) {
-		for keys := range slices.Chunk(broadcasts[prefix], invalidationKeysMax) {
+	for _, name := range slices.Sorted(maps.Keys(broadcasts)) {
+		database, prefix := name[0], name[1:]
+		for keys := range slices.Chunk(broadcasts[name], invalidationKeysMax) {
 			for _, t := range tt.prefixes[len(prefix)][prefix] {
-				tt.enqueue(t, invalidation{keys, after, changes.Revision})
+				tt.enqueue(t, invalidation{keys: keys, after: after, upTo: changes.Revision, broadcast: true, database: database})
 			}
 		}
 	}

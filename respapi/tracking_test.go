@@ -434,7 +434,7 @@ func TestNotifications_Classes(t *testing.T) {
 		writer.do("SET a 1") // none is selected
 		synctest.Wait()
 		writer.mustAnswer("CONFIG SET notify-keyspace-events Khg", "+OK")
-		for _, write := range []string{"INCR a", "RPUSH l x", "HSET h a 1", "RPUSH b" + strings.Repeat(" element", 200), "HDEL h a"} {
+		for _, write := range []string{"INCR a", "RPUSH l x", "HSET h a 1", "RPUSH c" + strings.Repeat(" element", 200), "HSET b f " + strings.Repeat("v", 9000) + " g 1", "HDEL h a"} {
 			writer.do(write)
 		}
 		c.mustRead(event("h", "set"), event("b", "set"), event("h", "del"))

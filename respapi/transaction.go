@@ -31,7 +31,7 @@ const (
 	argumentBytes = 24
 	// commandBytes is the size of a queued, with space for as many again, and the rounding of two
 	// small allocations.
-	commandBytes = 2*32 + 2*16
+	commandBytes = 2*40 + 2*16
 	// queueMemoryMax bounds the memory of a queue, with an eighth for the rounding of large
 	// allocations.
 	queueMemoryMax = 8 << 20
@@ -46,19 +46,20 @@ type queue struct {
 	args   int
 	bytes  int
 	broken bool // EXEC will refuse to run
-	// noDatabase is what conn.noDatabase will be after the queued SELECT commands.
-	noDatabase bool
+	// database is what conn.database will be after the queued SELECT commands.
+	database int
 }
 
 // queued is one command of a queue.
 type queued struct {
-	cmd  *command
-	args [][]byte // with the names
+	cmd      *command
+	args     [][]byte // with the names
+	database int
 }
 
 // watch is a watched key and its value at the time of WATCH.
 type watch struct {
-	key  string
+	key  string // from keyInDatabase
 	seen internal.Condition
 }
 
@@ -84,7 +85,7 @@ func multi(c *conn, _ [][]byte) {
 		c.reply(ErrorReply(errorf("MULTI calls can not be nested")))
 		return
 	}
-	c.queue = new(queue)
+	c.queue = &queue{database: c.database}
 	c.updateInfo()
 	c.replyOK()
 }
@@ -151,12 +152,10 @@ func (c *conn) enqueue(cmd *command, args [][]byte) {
 		return
 	}
 	if cmd.name == "select" {
-		if n, err := integer(args[1]); err == nil && n == int64(int32(n)) {
-			q.noDatabase = n != 0
-		}
+		q.database, _ = c.selection(args[1], q.database) // EXEC returns the error
 	}
 	if !q.broken {
-		q.calls = append(q.calls, queued{cmd, copyArgs(args)})
+		q.calls = append(q.calls, queued{cmd, copyArgs(args), q.database})
 	}
 	c.updateInfo()
 	c.replySimple("QUEUED")
@@ -190,14 +189,15 @@ func watchKeys(c *conn, args [][]byte) {
 	}
 	var added []watch
 	var calls []quorate.Call
-	for _, key := range args[1:] {
-		if known[string(key)] {
+	for _, arg := range args[1:] {
+		key := string(keyInDatabase(c.database, arg))
+		if known[key] {
 			continue // the first WATCH counts
 		}
-		known[string(key)] = true
-		call := c.server.config.Table.Watch([]byte(string(key)))
+		known[key] = true
+		call := c.server.watchCall(key)
 		calls = append(calls, call)
-		added = append(added, watch{string(key), internal.Condition{Call: internal.InTxn(call)}})
+		added = append(added, watch{key, internal.Condition{Call: internal.InTxn(call)}})
 	}
 	if len(c.watched)+len(added) > watchedMax {
 		c.reply(ErrorReply(errorf("cannot watch more than %d keys", watchedMax)))
@@ -207,14 +207,19 @@ func watchKeys(c *conn, args [][]byte) {
 		c.reply(ErrorReply(internal.ErrNoMemory))
 		return
 	}
+	var seen []watch
 	for i, reply := range c.execute(calls) {
+		if empty := len(added[i].key) == 1; empty && quorate.CodeOf(reply.Err) == quorate.CodeInvalid {
+			continue // nothing can be stored under it
+		}
 		if reply.Err != nil && !dependsOnState(quorate.CodeOf(reply.Err)) {
 			c.reply(ErrorReply(notApplied(reply.Err)))
 			return
 		}
 		added[i].seen.Equals, added[i].seen.Fails = reply.Value, string(quorate.CodeOf(reply.Err))
+		seen = append(seen, added[i])
 	}
-	c.watched = append(c.watched, added...)
+	c.watched = append(c.watched, seen...)
 	c.updateInfo()
 	c.replyOK()
 }
@@ -308,7 +313,7 @@ func (s *Server) transaction(calls []queued, watched []watch) ([]pendingCall, in
 			continue
 		}
 		one := &ones[i]
-		one.cmd, one.args = call.cmd, call.args[1:]
+		one.cmd, one.args, one.database = call.cmd, call.args[1:], call.database
 		if s.prepare(one); one.refused == nil {
 			_, one.refused = internal.Check(s.config.Service, one.call)
 		}

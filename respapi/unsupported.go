@@ -32,7 +32,7 @@ const unsupportedCluster = "ASKING CLUSTER READONLY READWRITE"
 
 // unsupportedOthers lists the other unsupported commands of Redis 7.0.
 const unsupportedOthers = "BGREWRITEAOF BGSAVE DUMP FAILOVER LATENCY LCS LOLWUT MIGRATE MODULE MONITOR MOVE PSYNC REPLCONF " +
-	"REPLICAOF RESTORE RESTORE-ASKING SAVE SHUTDOWN SLAVEOF SORT SORT_RO SWAPDB SYNC"
+	"REPLICAOF RESTORE RESTORE-ASKING SAVE SHUTDOWN SLAVEOF SORT SORT_RO SYNC"
 
 // unsupported returns the error for an unsupported command of Redis, by its name in upper case.
 func unsupported(name string) (text string, ok bool) {
@@ -42,6 +42,8 @@ func unsupported(name string) (text string, ok bool) {
 		}
 	}
 	switch {
+	case name == "SWAPDB":
+		return "SWAPDB is not supported: MOVE the keys, or let the clients SELECT the other database", true
 	case containsWord(unsupportedCluster, name):
 		return "This instance has cluster support disabled", true
 	case containsWord(unsupportedOthers, name):

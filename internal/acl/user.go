@@ -56,11 +56,6 @@ func (u *User) May(operation string, category Category) bool {
 // IsAdmin reports whether the user has the category Admin.
 func (u *User) IsAdmin() bool { return u.May("", Admin) }
 
-// MayReadKey reports whether the user may read a key of KeyTable.
-func (u *User) MayReadKey(key string) bool {
-	return u.Unrestricted || u.Readable.Contain([]byte(KeyTable+"\x00"+key))
-}
-
 // MayUseChannel reports whether the user may send and receive the messages of a channel.
 func (u *User) MayUseChannel(channel string) bool {
 	return slices.ContainsFunc(u.Channels, func(rule string) bool {

@@ -129,7 +129,7 @@ func (c *collector) Audit(view *quorate.View, from uint64) (note func(*quorate.T
 			from = 0
 			break
 		}
-		if !c.holds(view, owner, number) {
+		if !owner.holds(c.stored(view), number) {
 			garbage = append(garbage, number)
 		}
 		from = number + 1
@@ -143,11 +143,6 @@ func (c *collector) Audit(view *quorate.View, from uint64) (note func(*quorate.T
 		}
 		return nil
 	}, from
-}
-
-// holds reports whether the owner of a collection still refers to it.
-func (c *collector) holds(from quorate.Reader, owner string, number uint64) bool {
-	return owner != "" && numberOf(c.stored(from)(owner)) == number
 }
 
 // free is the trigger. It deletes rows of the noted collections, for one step. It trusts no note: only the key that owns
@@ -171,6 +166,6 @@ func (c *collector) free(tx *quorate.Tx) error {
 
 // freeOne deletes the rows of a collection unless it is live, and reports whether its note is done.
 func (c *collector) freeOne(tx *quorate.Tx, number uint64, left *budget) (done bool) {
-	owner, _ := Table.Get(tx, rowKey{number, ownerNode})
-	return number >= notes || c.holds(tx, owner.Text(), number) || clean(tx, number, left)
+	row, _ := Table.Get(tx, rowKey{number, ownerNode})
+	return number >= notes || ownerIn(row).holds(c.stored(tx), number) || clean(tx, number, left)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/values"
 )
 
@@ -55,27 +56,50 @@ func numberOf(value quorate.Value) uint64 {
 	return value.List()[0].List()[1].Uint()
 }
 
-// Stored returns the value of a key, of kind None if there is none.
-type Stored func(key string) quorate.Value
+// Stored returns the value of a key in a database, of kind None if there is none.
+type Stored func(database int, key string) quorate.Value
 
-// next returns the first collection whose number is not below one, and its owner, which is "" after
+// owner is the key that holds a collection. Its row is the key in database 0, and otherwise a list of the key and the
+// database. The zero owner is none.
+type owner struct {
+	database int
+	key      string
+}
+
+func ownerIn(row quorate.Value) owner {
+	if list := row.List(); len(list) == 2 && list[1].Uint() < acl.Databases {
+		return owner{int(list[1].Uint()), list[0].Text()}
+	}
+	return owner{key: row.Text()}
+}
+
+// holds reports whether the owner still refers to a collection.
+func (o owner) holds(stored Stored, number uint64) bool {
+	return o.key != "" && numberOf(stored(o.database, o.key)) == number
+}
+
+// next returns the first collection whose number is not below one, and its owner, which is zero after
 // a part of the rows was deleted. It returns 0 if there is none.
-func next(from quorate.Reader, number uint64) (found uint64, owner string) {
+func next(from quorate.Reader, number uint64) (found uint64, by owner) {
 	for key, row := range Table.Range(from, quorate.From(rowKey{Collection: number})) {
 		if key.Collection >= notes {
 			break
 		}
 		if key.Node == ownerNode {
-			owner = row.Text()
+			by = ownerIn(row)
 		}
-		return key.Collection, owner
+		return key.Collection, by
 	}
-	return 0, ""
+	return 0, owner{}
 }
 
-// setOwner names the key that holds a collection.
+// setOwner names the key that holds a collection, in the database of the transaction.
 func setOwner(tx *quorate.Tx, number uint64, key string) {
-	Table.Put(tx, rowKey{number, ownerNode}, values.Bytes(key))
+	row := values.Bytes(key)
+	if database := internal.DatabaseOf(tx); database != 0 {
+		row = values.List(row, values.Uint(uint64(database)))
+	}
+	Table.Put(tx, rowKey{number, ownerNode}, row)
 }
 
 // Move makes another key the owner of the collection that a value refers to, if there is one.

@@ -31,7 +31,7 @@ func stateKey(number, node uint64) []byte {
 func Under(stored func(quorate.Reader) Stored) quorate.Part {
 	return internal.Indirect(Table, func(view *quorate.View, keys acl.Ranges) (owned []quorate.Bound[rowKey]) {
 		for number, owner := next(view, 0); number != 0; number, owner = next(view, number+1) {
-			if keys.Contain([]byte(acl.KeyTable+"\x00"+owner)) && numberOf(stored(view)(owner)) == number {
+			if keys.Contain(acl.StateKey(owner.database, owner.key)) && owner.holds(stored(view), number) {
 				owned = append(owned, quorate.PrefixFields(rowKey{Collection: number}, 1))
 			}
 		}

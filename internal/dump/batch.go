@@ -128,7 +128,7 @@ var errRefused = errors.New("the cluster has refused the key")
 // storeKey stores a key of another store, or omits it. read calls its argument with each part, and may return the
 // errors of a source.
 func (im *importer) storeKey(key string, read func(write func(part) error) error) error {
-	at, count := Position{Key: &key}, 0
+	at, count := im.position(key), 0
 	err := read(func(p part) error {
 		p.key = im.KeyPrefix + p.key
 		calls, err := im.callsOf(p)

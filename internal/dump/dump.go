@@ -7,6 +7,10 @@
 //	{"key":"color","value":"green","ttl":60000}
 //	{"then":[{"delete":{"key":"user:7"}},{"redis":{"args":["HSET","user:7","name","ann"]}}]}
 //
+// A line for another database than 0 begins with the field db. Without that field it is the body of POST /put@3:
+//
+//	{"db":3,"key":"color","value":"blue"}
+//
 // The first line of a key replaces that key, so importing all lines again gives the same keys.
 //
 // The package keeps one rule: whatever it does not copy is an Omission or an error. Files, connections to nodes
@@ -18,6 +22,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/kv"
 )
 
 // Cluster is where keys are read and stored.
@@ -28,7 +33,13 @@ type Cluster struct {
 	Timeout time.Duration
 	// Omit is called for everything that an export or an import leaves out. The export or import continues.
 	Omit func(Omission)
+
+	// database is the one whose keys are read or stored at the moment.
+	database int
 }
+
+// position returns the position of a key of the current database.
+func (c Cluster) position(key string) Position { return Position{Key: &key, Database: c.database} }
 
 // CallError is the error of a call that an export or an import made.
 type CallError struct{ Err error }
@@ -48,5 +59,5 @@ func (c Cluster) execute(ctx context.Context, calls ...quorate.Call) []quorate.R
 
 // call returns the call of a step.
 func (c Cluster) call(s step, options ...quorate.Option) (quorate.Call, error) {
-	return c.Executor.Service().ParseCall(s.operation, []byte(s.args), options...)
+	return c.Executor.Service().ParseCall(s.operation, []byte(s.args), append(options, kv.InDatabase(c.database))...)
 }

@@ -2,6 +2,7 @@ package dump
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/collection"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
@@ -21,31 +23,54 @@ const (
 	exportKeysMax = 32
 )
 
-// Export writes all keys. It accepts replies up to the age staleMax. A failed call is a *CallError.
+// Export writes the keys of all databases that the user may read. It accepts replies up to the age staleMax. A failed call is a *CallError.
 func (c Cluster) Export(ctx context.Context, to io.Writer, staleMax time.Duration) error {
 	e := &exporter{
 		Cluster: c, ctx: ctx, stale: quorate.Stale(staleMax), to: bufio.NewWriterSize(to, 64<<10),
 		size: pageSize{count: exportKeysMax, most: exportKeysMax},
 	}
+	var forbidden error
+	allowed := false
+	for e.database = range internal.DatabasesOf(c.Executor.Service()) {
+		begun, err := e.exportDatabase()
+		switch {
+		case err == nil:
+			allowed = true
+		case !begun && e.database > 0 && internal.LacksDatabases(err):
+		case !begun && quorate.CodeOf(err) == quorate.CodeForbidden:
+			forbidden = cmp.Or(forbidden, err)
+		default:
+			return err
+		}
+	}
+	if !allowed {
+		return forbidden
+	}
+	return e.to.Flush()
+}
+
+// exportDatabase writes the keys of the current database. begun is false if it could list none.
+func (e *exporter) exportDatabase() (begun bool, _ error) {
 	for after, more := "", true; more; {
 		replies, err := e.read(step{"scan", fmt.Sprintf(`{"after":%s,"limit":%d}`, quote(after), listedKeysMax)})
 		if err != nil {
-			return err
+			return begun, err
 		}
 		if replies[0].Err != nil {
-			return &CallError{replies[0].Err}
+			return begun, &CallError{replies[0].Err}
 		}
+		begun = true
 		listed := replies[0].Value
 		after, more = listed.Field("next").String(), listed.Field("more").Bool()
 		for keys := textsOf(listed.Field("keys").List()); len(keys) > 0; {
 			done, err := e.exportKeys(keys[:min(len(keys), e.size.count)])
 			if err != nil {
-				return err
+				return begun, err
 			}
 			keys = keys[done:]
 		}
 	}
-	return e.to.Flush()
+	return true, nil
 }
 
 // exporter is one export. It is the source of its own large collections.
@@ -104,7 +129,7 @@ func (e *exporter) exportKeys(keys []string) (done int, err error) {
 			err = copyKey(e, key, e.write)
 		}
 		if cause, ok := errors.AsType[*keyError](err); ok {
-			e.Omit(Omission{Position{Key: &key}, cause.reason})
+			e.Omit(Omission{e.position(key), cause.reason})
 		} else if err != nil && err != errGone {
 			return i, err
 		}
@@ -116,7 +141,11 @@ func (e *exporter) exportKeys(keys []string) (done int, err error) {
 // write writes the lines of a part.
 func (e *exporter) write(p part) error {
 	for piece := range p.split() {
-		if _, err := e.to.WriteString(piece.line().args + "\n"); err != nil {
+		line := piece.line().args
+		if e.database != 0 {
+			line = fmt.Sprintf(`{"db":%d,%s`, e.database, line[1:])
+		}
+		if _, err := e.to.WriteString(line + "\n"); err != nil {
 			return err
 		}
 	}

@@ -19,6 +19,8 @@ import (
 type Options struct {
 	// KeyPrefix is put before each key of a Redis server.
 	KeyPrefix string
+	// Database gets the keys of etcd, of lines without the field db, and of the database that the URL of a Redis server names.
+	Database int
 	// LeaseTTL is the TTL of a key of etcd whose lease is not in the input. If it is 0, such a key is omitted.
 	LeaseTTL time.Duration
 	// Progress, if not nil, is told how many keys of a Redis server were read, and about how many there are.
@@ -29,6 +31,7 @@ type Options struct {
 // form that package textfile reads. An error is a *StopError, unless r cannot be read.
 func (c Cluster) Import(ctx context.Context, r io.Reader, options Options) (Report, error) {
 	im := &importer{Cluster: c, Options: options, ctx: ctx}
+	im.database = options.Database
 	input := &failingReader{Reader: r}
 	text, fromEtcd := detectEtcd(textfile.NewReader(input))
 	var err error
@@ -90,6 +93,11 @@ func (im *importer) importObjects(records *textfile.Records) error {
 func (im *importer) importObject(at Position, text []byte) error {
 	var line object
 	line, _ = jsonwire.Object(text) // ParseCall reports the error
+	text, err := im.selectDatabase(line, text)
+	if err != nil {
+		return &StopError{Position: at, Err: err}
+	}
+	at.Database = im.database
 	if line.has("create_revision", "mod_revision") {
 		return im.importEtcdObject(at, text)
 	}
@@ -118,6 +126,24 @@ func (im *importer) importObject(at Position, text []byte) error {
 		return im.endItem(&im.report.Expired) // the call deletes the key
 	}
 	return im.endItem(&im.report.Stored)
+}
+
+// selectDatabase makes the database of a line the current one. It removes the field db from the line, and returns the
+// text without it.
+func (im *importer) selectDatabase(line object, text []byte) ([]byte, error) {
+	database := im.Options.Database
+	if line.has("db") {
+		n, ok := line.integer("db")
+		if !ok || n < 0 || n >= kv.Databases {
+			return nil, fmt.Errorf(`field "db" must be a number from 0 to %d`, kv.Databases-1)
+		}
+		delete(line, "db")
+		database, text = int(n), line.json()
+	}
+	if database != im.database {
+		im.database, im.headless = database, nil
+	}
+	return text, nil
 }
 
 // callsOfLine returns the calls of a line. The error is a *keyError if the line is valid, but beyond a limit.

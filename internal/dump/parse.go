@@ -3,6 +3,7 @@ package dump
 import (
 	"bytes"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -27,6 +28,18 @@ func (o object) hasOnly(names ...string) bool {
 		}
 	}
 	return true
+}
+
+// json returns the object as JSON, with the text of each value as it is.
+func (o object) json() []byte {
+	text := []byte{'{'}
+	for i, name := range slices.Sorted(maps.Keys(o)) {
+		if i > 0 {
+			text = append(text, ',')
+		}
+		text = append(append(text, quote(name)+":"...), o[name]...)
+	}
+	return append(text, '}')
 }
 
 // key returns the field "key", or nil if that is missing or invalid.

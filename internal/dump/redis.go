@@ -2,20 +2,26 @@ package dump
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/quorate/quorate/internal"
 )
 
-// ImportRedis stores the keys of one database of the Redis server at a URL, from all masters if that server is in a
-// cluster. It logs in with defaultPassword if the URL has no password. If the URL names no database, the keys of all
-// databases but 0 are omissions.
+// ImportRedis stores the keys of the Redis server at a URL, from all masters if that server is in a cluster. It logs in
+// with defaultPassword if the URL has no password. Each database keeps its number. If the URL names one, only that one is
+// copied, into Options.Database.
 //
 // A failed call is a *StopError.
 func (c Cluster) ImportRedis(ctx context.Context, from, defaultPassword string, options Options) (Report, error) {
 	u, err := parseRedisURL(from, defaultPassword)
 	if err != nil {
 		return Report{}, err
+	}
+	if !u.namesDatabase && options.Database != 0 {
+		return Report{}, errors.New("--db needs an address that names one database, such as redis://HOST:PORT/0")
 	}
 	r := &redisImport{importer: &importer{Cluster: c, Options: options, ctx: ctx}, url: u, keys: make(map[int]int64)}
 	return r.finish(r.run())
@@ -25,9 +31,10 @@ func (c Cluster) ImportRedis(ctx context.Context, from, defaultPassword string, 
 type redisImport struct {
 	*importer
 	url redisURL
-	// keys has the number of keys of each database, on all shards together. read counts those of the selected one.
-	keys map[int]int64
-	read int64
+	// keys has the number of keys of each database, on all shards together. total counts those that are copied, of which
+	// so many were read.
+	keys        map[int]int64
+	total, read int64
 	// sketches counts the HyperLogLogs, of which firstSketch is one.
 	sketches    int
 	firstSketch Position
@@ -55,12 +62,9 @@ func (r *redisImport) run() error {
 			keyspaces[s.addr] = k
 		}
 	}
-	r.reportDatabases(keyspaces)
-	for _, s := range shards {
-		if k, ok := keyspaces[s.addr]; ok {
-			if err := r.copyShard(s, k); err != nil {
-				return err
-			}
+	for _, database := range r.chooseDatabases(keyspaces) {
+		if err := r.copyDatabase(database, shards, keyspaces); err != nil {
+			return err
 		}
 	}
 	if r.sketches > 0 {
@@ -86,34 +90,68 @@ func (r *redisImport) survey(s shard) (keyspace, error) {
 	return k, err
 }
 
-// reportDatabases names the databases that are not copied.
-func (r *redisImport) reportDatabases(keyspaces map[string]keyspace) {
+// chooseDatabases returns the databases of the server that are copied, and names the others.
+func (r *redisImport) chooseDatabases(keyspaces map[string]keyspace) (chosen []int) {
+	chosen, r.total = []int{r.url.database}, r.keys[r.url.database]
 	for _, database := range slices.Sorted(maps.Keys(r.keys)) {
-		switch count := r.keys[database]; {
-		case count == 0 || database == r.url.database:
-		case r.url.namesDatabase:
+		count := r.keys[database]
+		if count == 0 || database == r.url.database {
+			continue
+		}
+		if r.url.namesDatabase {
 			r.warn("database %d with %d keys is not a part of this import", database, count)
-		default:
-			r.Omit(Omission{Reason: fmt.Sprintf("database %d with %d keys: Quorate has only database 0; import %s with --key-prefix db%[1]d:",
-				database, count, r.url.ofDatabase(database))})
+		} else if reason := r.whyMissing(database); reason != "" {
+			r.Omit(Omission{Reason: fmt.Sprintf("database %d with %d keys: %s", database, count, reason)})
+		} else {
+			chosen = append(chosen, database)
+			r.total += count
 		}
 	}
-	if r.url.database != 0 && r.KeyPrefix == "" {
-		r.warn("the keys of database %d replace those of the same names in database 0, the only database in Quorate; --key-prefix keeps them apart", r.url.database)
+	if r.url.database != 0 && r.Options.Database == 0 && r.KeyPrefix == "" {
+		r.warn("the keys of database %d replace those of the same names in database 0; --db or --key-prefix keeps them apart", r.url.database)
 	}
 	if !r.url.namesDatabase && slices.ContainsFunc(slices.Collect(maps.Values(keyspaces)), func(k keyspace) bool { return !k.complete }) {
-		r.warn("only database 0 is imported: the Redis server refuses INFO keyspace, so it is unknown whether other databases have keys")
+		r.warn("the Redis server refuses INFO keyspace, so it is unknown whether other databases have keys")
 	}
+	return chosen
 }
 
-// copyShard stores all keys of a shard.
+// whyMissing returns why the cluster has no database with a number above 0, or "".
+func (r *redisImport) whyMissing(database int) string {
+	if count := internal.DatabasesOf(r.Executor.Service()); database >= count {
+		return fmt.Sprintf("the last database is %d; import %s with --db or --key-prefix", count-1, r.url.ofDatabase(database))
+	}
+	if internal.LacksDatabases(r.execute(r.ctx, internal.DatabaseProbe(0))[0].Err) {
+		return internal.ErrDatabaseLevel.Error()
+	}
+	return ""
+}
+
+// copyDatabase stores the keys of one database of the shards that have answered.
+func (r *redisImport) copyDatabase(database int, shards []shard, keyspaces map[string]keyspace) error {
+	r.url.database, r.database = database, database
+	if r.url.namesDatabase {
+		r.database = r.Options.Database
+	}
+	for _, s := range shards {
+		if k, ok := keyspaces[s.addr]; ok {
+			if err := r.copyShard(s, k); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// copyShard stores the keys of the current database of a shard.
 func (r *redisImport) copyShard(s shard, k keyspace) error {
 	conn, err := dialRedis(r.ctx, r.url, s.addr)
 	if err != nil {
 		return err
 	}
 	defer conn.close()
-	if err := (&redisKeys{redisImport: r, conn: conn, fieldsExpire: k.fieldsExpire}).copyAll(); err != nil || s.slots == nil {
+	fieldsExpire := k.fieldsExpire && !k.permanentFields[r.url.database]
+	if err := (&redisKeys{redisImport: r, conn: conn, fieldsExpire: fieldsExpire}).copyAll(); err != nil || s.slots == nil {
 		return err
 	}
 	kept, err := conn.hasKeptSlots(s)

@@ -14,8 +14,9 @@ type keyspace struct {
 	keys map[int]int64
 	// complete is false if the server may have keys in other databases too.
 	complete bool
-	// fieldsExpire is true if a hash in the selected database may have fields with an expiry of their own.
-	fieldsExpire bool
+	// fieldsExpire is true if a hash may have fields with an expiry of their own, except in the databases in permanentFields.
+	fieldsExpire    bool
+	permanentFields map[int]bool
 }
 
 // keyspace surveys the server. It may leave another database selected.
@@ -25,7 +26,7 @@ func (c *redisConn) keyspace() (keyspace, error) {
 	if err != nil {
 		return keyspace{}, err
 	}
-	k := keyspace{keys: make(map[int]int64), fieldsExpire: strings.Contains(replies[1].Text(), "wrong number of arguments")}
+	k := keyspace{keys: make(map[int]int64), permanentFields: make(map[int]bool), fieldsExpire: strings.Contains(replies[1].Text(), "wrong number of arguments")}
 	if replies[0].IsError() {
 		k.complete, err = c.countKeys(k.keys)
 		return k, err
@@ -42,8 +43,8 @@ func (c *redisConn) keyspace() (keyspace, error) {
 				k.keys[database], err = strconv.ParseInt(count, 10, 64)
 				k.complete = k.complete && err == nil
 			}
-			if database == c.url.database && (field == "subexpiry=0" || field == "keys_with_volatile_items=0") { // Redis, Valkey
-				k.fieldsExpire = false
+			if field == "subexpiry=0" || field == "keys_with_volatile_items=0" { // Redis, Valkey
+				k.permanentFields[database] = true
 			}
 		}
 	}

@@ -86,7 +86,7 @@ func (r *redisKeys) copyKeys(keys []string) (bytes int, err error) {
 	for _, key := range rest {
 		err := r.storeKey(key, func(write func(part) error) error { return copyKey(r, key, write) })
 		if err != nil && err != r.stopped {
-			err = fmt.Errorf("read %v: %w", Position{Key: &key}, err)
+			err = fmt.Errorf("read %v: %w", r.position(key), err)
 		}
 		if err != nil {
 			return 0, err
@@ -100,7 +100,7 @@ func (r *redisKeys) copyKeys(keys []string) (bytes int, err error) {
 func (r *redisKeys) advance(count int) {
 	r.read += int64(count)
 	if r.Progress != nil {
-		r.Progress(r.read, r.keys[r.url.database])
+		r.Progress(r.read, r.total)
 	}
 }
 
@@ -197,7 +197,7 @@ func (r *redisKeys) noteSketch(p part) {
 		return
 	}
 	if r.sketches == 0 {
-		r.firstSketch = Position{Key: &p.key}
+		r.firstSketch = r.position(p.key)
 	}
 	r.sketches++
 }

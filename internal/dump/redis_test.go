@@ -210,14 +210,16 @@ func TestImportRedis_Databases(t *testing.T) {
 		server            script
 		path, prefix      string
 		omitted, warnings []string
+		second            bool // database 2 gets the key too
 	}{
-		"others have keys": {server: script{"INFO": info}, omitted: []string{"/2 with --key-prefix db2:"}},
+		"others have keys": {server: script{"INFO": info}, second: true},
+		"beyond the last":  {server: script{"INFO": {bulk("db16:keys=7\r\n")}}, omitted: []string{"/16 with --db"}},
 		"one is named":     {server: script{"INFO": info}, path: "/0", warnings: []string{"database 2 with 7 keys"}},
 		"with a prefix":    {server: script{"INFO": info}, path: "/2", prefix: "db2:", warnings: []string{"database 0 with 1 keys"}},
 		"without a prefix": {server: script{"INFO": info}, path: "?db=2", warnings: []string{"database 0", "the keys of database 2 replace"}},
 		"without INFO": {
-			server:  script{"INFO": {refused}, "DBSIZE": {":1\r\n", ":0\r\n", ":7\r\n"}, "SELECT 3": {"-ERR DB index is out of range\r\n"}},
-			omitted: []string{"database 2 with 7 keys"},
+			server: script{"INFO": {refused}, "DBSIZE": {":1\r\n", ":0\r\n", ":7\r\n"}, "SELECT 3": {"-ERR DB index is out of range\r\n"}},
+			second: true,
 		},
 		"without SELECT": {server: script{"INFO": {refused}, "SELECT": {refused}}, warnings: []string{"it is unknown whether other databases have keys"}},
 	} {
@@ -225,6 +227,9 @@ func TestImportRedis_Databases(t *testing.T) {
 			s := newStore(t)
 			report := s.importRedis(withKeys(c.server, "k").serve(t)+c.path, dump.Options{KeyPrefix: c.prefix})
 			s.mustHave(map[string]string{c.prefix + "k": "string v"})
+			if lines := s.mustExport(); strings.Contains(lines, `{"db":2,"key":"k","value":"v"}`) != c.second {
+				t.Errorf("export: %s", lines)
+			}
 			s.mustHaveOmitted(c.omitted...)
 			if !slices.EqualFunc(report.Warnings, c.warnings, strings.Contains) {
 				t.Errorf("%+v", report)

@@ -23,6 +23,8 @@ type Position struct {
 	Object int
 	// Key is nil if it is unknown.
 	Key *string
+	// Database is that of the key in the cluster.
+	Database int
 }
 
 // shownKeyMax is how many characters of a key a message shows.
@@ -36,6 +38,9 @@ func (p Position) String() string {
 	}
 	if p.Object > 0 {
 		text += ", object " + strconv.Itoa(p.Object)
+	}
+	if p.Database != 0 {
+		text += ", database " + strconv.Itoa(p.Database)
 	}
 	if p.Key != nil {
 		shown := fmt.Sprintf("%.*s", shownKeyMax, *p.Key)

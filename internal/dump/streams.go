@@ -122,7 +122,7 @@ func (r *redisKeys) redisStreamPage(command []string, reply, ttl resp.Value) (pa
 		result = values.Map(result.List()...)
 	}
 	if groups := result.Field("groups").Int(); groups > 0 {
-		r.Omit(Omission{Position{Key: &command[2]}, fmt.Sprintf("its consumer groups (%d), which are not supported; the entries of the stream are copied", groups)})
+		r.Omit(Omission{r.position(command[2]), fmt.Sprintf("its consumer groups (%d), which are not supported; the entries of the stream are copied", groups)})
 	}
 	return streamPage(command[0], result, e)
 }

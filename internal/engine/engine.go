@@ -89,6 +89,8 @@ type ApplyContext struct {
 	NextExpiry logtime.Time
 	// Level is the cluster level of the state; 0 without a cluster.
 	Level int
+	// Database is the database of package kv in which the operation runs.
+	Database int
 	// Caller is the user who made the call.
 	Caller string
 	// User has the rights of the call; nil if it has all.
@@ -112,6 +114,8 @@ type ApplyContext struct {
 type Raw struct {
 	// Args holds the arguments by position. nil is an omitted one.
 	Args [][]byte
+	// Database is the database of package kv in which the call runs. Inside another call, 0 is that call's database.
+	Database int
 	// Shapes is what Args were encoded by, if the call comes from another process, and what its reply will be
 	// decoded by. It is nil for the shapes of the service that executes the call.
 	Shapes *shape.Calls

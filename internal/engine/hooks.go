@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"iter"
 
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/args"
@@ -88,6 +89,8 @@ type Hooks[Service, Operation, Call, Reply, Value, Tx, View, Executor any] struc
 	// WatchJSON calls yield with the changes of a table until that returns false. The first call comes at once.
 	// It returns the first error that Table.Watch would yield.
 	WatchJSON func(ctx context.Context, on Executor, watch JSONWatch, yield func(JSONChanges) bool) error
+	// WatchDatabases yields the changes of all databases after a revision. The table is ListedTable of database 0.
+	WatchDatabases func(ctx context.Context, table any, on Executor, after uint64) iter.Seq2[Page, error]
 	// ShowAs is internal.ShowAs without its type.
 	ShowAs func(watch *Operation, show any, needs string)
 
@@ -105,6 +108,8 @@ type Hooks[Service, Operation, Call, Reply, Value, Tx, View, Executor any] struc
 
 	// ReadStateOf returns the state below a view.
 	ReadStateOf func(*View) ReadState
+	// ViewOf returns the view of a quorate.Reader.
+	ViewOf func(reader any) *View
 	// Context returns the context of a view, to read or change it.
 	Context func(*View) *ApplyContext
 	// Container returns whether an operation needs no right of its own, to read or change that. Such a one

@@ -1,6 +1,10 @@
 package engine
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/quorate/quorate/internal/acl"
+)
 
 // RawPrefix begins the state key of each raw key. Package internal describes them.
 const RawPrefix = "\x00raw\x00"
@@ -11,5 +15,10 @@ const RawPrefixBytes = 5
 const _ = uint(RawPrefixBytes - len(RawPrefix))
 
 // CountedKeyBytes returns how many bytes of a state key count toward quorate.KeyBytesMax: all but
-// RawPrefix.
-func CountedKeyBytes(key []byte) int { return len(bytes.TrimPrefix(key, []byte(RawPrefix))) }
+// RawPrefix, or the number of a database, which is shorter. So all databases allow the same keys.
+func CountedKeyBytes(key []byte) int {
+	if _, rest, ok := acl.CutStateKey(key); ok {
+		return len(acl.KeyTable) + 1 + len(rest)
+	}
+	return len(bytes.TrimPrefix(key, []byte(RawPrefix)))
+}

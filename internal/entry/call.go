@@ -64,6 +64,9 @@ var errTruncated = errors.New("the data is truncated")
 func CallSize(c *quorate.Call) int {
 	raw := internal.Raw(c)
 	n := 1 + 1 + len(c.Name) + 1 + len(c.ID) + 1 + len(c.Caller) + 1 + len(raw.Address) + 1 + len(raw.Login) + 3*binary.MaxVarintLen64
+	if raw.Database != 0 {
+		n += engine.NameSuffixMax
+	}
 	if raw.Port > 0 {
 		n += binary.MaxVarintLen16
 	}
@@ -100,7 +103,8 @@ func AppendCalls(dst []byte, calls []quorate.Call) []byte {
 func appendCall(dst []byte, c *quorate.Call, before *engine.Raw) []byte {
 	// A length that does not fit its byte would make everything after it unreadable.
 	raw := internal.Raw(c)
-	invariant.Must(max(len(c.Name), len(c.ID), len(c.Caller), len(raw.Address), len(raw.Login)) <= nameBytesMax, "the lengths of all names fit one byte")
+	name := engine.QualifiedName(c.Name, raw.Database)
+	invariant.Must(max(len(name), len(c.ID), len(c.Caller), len(raw.Address), len(raw.Login)) <= nameBytesMax, "the lengths of all names fit one byte")
 	var flags byte
 	if c.ID != "" {
 		flags |= flagID
@@ -123,8 +127,8 @@ func appendCall(dst []byte, c *quorate.Call, before *engine.Raw) []byte {
 	if raw.Port > 0 {
 		flags |= flagPort
 	}
-	dst = append(dst, flags, byte(len(c.Name)))
-	dst = append(dst, c.Name...)
+	dst = append(dst, flags, byte(len(name)))
+	dst = append(dst, name...)
 	if c.ID != "" {
 		dst = append(dst, byte(len(c.ID)))
 		dst = append(dst, c.ID...)
@@ -257,8 +261,9 @@ func (r *reader) call(c *quorate.Call, before string) string {
 	if string(name) != before {
 		before = string(name)
 	}
-	c.Name, c.ID, c.Caller, c.StaleMax = before, quorate.CallID(id), caller, time.Duration(age)
+	c.ID, c.Caller, c.StaleMax = quorate.CallID(id), caller, time.Duration(age)
 	raw := internal.Raw(c)
+	c.Name, raw.Database = engine.SplitName(before)
 	raw.Address, raw.Port, raw.Login, raw.AckedBelow, raw.Args = r.address, uint16(port), acl.Login(r.login), settled, args
 	return before
 }

@@ -121,7 +121,7 @@ func (r *router) supported(from transport.Member, calls []quorate.Call) (int, er
 		if r.caughtUp(from.ID) {
 			r.transfers.start(from.ID)
 		}
-		return i, quorate.Errorf(quorate.CodeUnavailable, "the leader runs an older release of the service, which does not know this form of %.64q yet", calls[i].Name)
+		return i, quorate.Errorf(quorate.CodeUnavailable, "the leader runs an older release of the service, which does not know this form of %.64q yet", internal.QualifiedName(&calls[i]))
 	}
 	return len(calls), nil
 }

@@ -234,7 +234,8 @@ func (r *runner) fingerprintWith(call *quorate.Call, list [][]byte) fingerprint 
 		r.buf = nil
 	}
 	r.callBuf[0] = quorate.Call{Name: call.Name, Caller: call.Caller}
-	internal.Raw(&r.callBuf[0]).Args = list
+	raw := internal.Raw(&r.callBuf[0])
+	raw.Args, raw.Database = list, internal.Raw(call).Database
 	// With the user, so that no other one gets the reply; without its password, which may change.
 	r.buf = append(entry.AppendCalls(r.buf[:0], r.callBuf[:]), internal.Raw(call).Login.Caller()...)
 	r.callBuf[0] = quorate.Call{}

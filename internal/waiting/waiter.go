@@ -84,7 +84,7 @@ func digestOf(call *quorate.Call) (digest [sha256.Size]byte) {
 		hash.Write(binary.AppendUvarint(nil, length))
 		hash.Write(part)
 	}
-	write([]byte(call.Name))
+	write([]byte(internal.QualifiedName(call)))
 	write([]byte(internal.Raw(call).Login))
 	for _, arg := range internal.Raw(call).Args {
 		write(arg)

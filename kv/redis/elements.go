@@ -36,7 +36,10 @@ func load(from quorate.Reader, key []byte, wanted string) (e *elements, err erro
 
 func (e *elements) load(from quorate.Reader, key []byte, wanted string) error {
 	e.key, e.typ, e.from = key, wanted, from
-	if err := (kv.Get{Key: kv.Key(key)}).Validate(); err != nil {
+	if isEmpty(key) {
+		return nil // it does not exist, and save refuses it
+	}
+	if err := checkKey(key); err != nil {
 		return err
 	}
 	encoded := loadEncoded(from, key)
@@ -59,6 +62,9 @@ func (e *elements) load(from quorate.Reader, key []byte, wanted string) error {
 	}
 	return nil
 }
+
+// checkKey returns an error if nothing can be stored under a key.
+func checkKey(key []byte) error { return kv.Get{Key: kv.Key(key)}.Validate() }
 
 // release lets later commands reuse the memory of a large collection. It is optional, and worthwhile in frequent
 // commands. e cannot be used any more; the values that it has returned stay valid.
@@ -215,6 +221,8 @@ func (e *elements) save(tx *quorate.Tx) error {
 	case e.len() == 0:
 		_, err := kv.Delete{Key: kv.Key(e.key)}.Apply(tx)
 		return err
+	case isEmpty(e.key):
+		return checkKey(e.key)
 	case e.large == nil && !collection.Fits(e.list, e.len()):
 		e.grow()
 	case e.large != nil && e.large.IsSmall():
@@ -240,7 +248,7 @@ func (e *elements) save(tx *quorate.Tx) error {
 // their order.
 func replace(tx *quorate.Tx, key []byte, typ string, list []quorate.Value) error {
 	remove := kv.Delete{Key: kv.Key(key)}
-	if err := remove.Validate(); err != nil {
+	if err := remove.Validate(); err != nil && !isEmpty(key) {
 		return err
 	}
 	if _, err := remove.Apply(tx); err != nil || len(list) == 0 {

@@ -8,45 +8,51 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/codec"
 	"github.com/quorate/quorate/internal/collection"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/respapi"
-	"github.com/quorate/quorate/values"
 )
 
 // changes is respapi.Table.Changes. Replies to clients with a cache wait for it, so it is not paced.
 func changes(ctx context.Context, on quorate.Executor, after uint64) iter.Seq2[respapi.Changes, error] {
 	return func(yield func(respapi.Changes, error) bool) {
-		for page, err := range kv.Watch(engine.WithoutPacing(ctx), on, after) {
-			keys := make([]respapi.Change, len(page.Rows))
-			for i, row := range page.Rows {
-				keys[i] = eventOf(row)
-			}
-			if !yield(respapi.Changes{Revision: page.Revision, Reset: page.Reset, Keys: keys}, err) {
+		for page, err := range internal.WatchDatabases(engine.WithoutPacing(ctx), keyTables[0], on, after) {
+			if !yield(respapi.Changes{Revision: page.Revision, Reset: page.Reset, Keys: eventsOf(page.Changes)}, err) {
 				return
 			}
 		}
 	}
 }
 
-// eventOf returns the event of a change. The log has what a command wrote and not the command, so each write
+// eventsOf returns the events of encoded changes. The log has what a command wrote and not the command, so each write
 // is a set, in the class of its type.
-func eventOf(row quorate.Change[kv.Key, quorate.Value]) respapi.Change {
-	change := respapi.Change{Key: string(row.Key), Event: "set", Classes: "$"}
-	switch {
-	case row.Expired:
-		change.Event, change.Classes = "expired", "x"
-	case row.Row == nil:
-		change.Event, change.Classes = "del", "g"
-	case row.Row.Equal(values.List()):
-		change.Classes = "lshz" // the feed does not show the type of a large collection
-	case kv.TypeOf(*row.Row) == collection.Stream:
-		change.Classes = "t"
-	case kv.TypeOf(*row.Row) != kv.TypeString:
-		change.Classes = kv.TypeOf(*row.Row)[:1] // list, set, hash, zset
+func eventsOf(changes []byte) (events []respapi.Change) {
+	for {
+		row, rest, ok := engine.ReadChange(changes)
+		if !ok {
+			return events
+		}
+		changes = rest
+		database, key, _ := acl.CutStateKey(row.Key)
+		event := respapi.Change{Key: string(key), Database: database}
+		switch {
+		case row.Expired:
+			event.Event, event.Classes = "expired", "x"
+		case row.Deleted:
+			event.Event, event.Classes = "del", "g"
+		default:
+			value, _ := codec.DecodeValue(valueInRow(row.Value))
+			event.Event, event.Classes = "set", eventClasses[kv.TypeOf(value)]
+		}
+		events = append(events, event)
 	}
-	return change
+}
+
+// eventClasses has the letter of notify-keyspace-events for each type.
+var eventClasses = map[string]string{
+	kv.TypeString: "$", collection.List: "l", collection.Set: "s", collection.Hash: "h", collection.ZSet: "z", collection.Stream: "t",
 }
 
 // settings holds what CONFIG SET has set, by name. Its operations check the rights.

@@ -10,26 +10,39 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// keyTable is the table of package kv. Its rows are two Values: the revision of the last write, and the value of
+// keyTables are the tables of the databases of package kv. Their rows are two Values: the revision of the last write, and the value of
 // the key. Commands on large collections use them encoded, and so need no Value of the roots.
-var keyTable = internal.ListedTable(kv.Service, acl.KeyTable)
+var keyTables = func() (all [kv.Databases]any) {
+	for database := range all {
+		all[database] = internal.ListedTable(kv.Service, acl.KeyTableOf(database))
+	}
+	return all
+}()
 
 // loadEncoded is kv.Load without decoding the value. It returns nil if the key does not exist.
 func loadEncoded(from quorate.Reader, key []byte) []byte {
-	row, found := internal.GetEncoded(keyTable, from, key)
+	row, found := internal.GetEncoded(keyTables[internal.DatabaseOf(from)], from, key)
 	if !found {
 		return nil
 	}
+	if value := valueInRow(row); value != nil {
+		return value
+	}
+	return codec.AppendElements(nil, kv.Load(from, kv.Key(key))) // fails with the cause
+}
+
+// valueInRow returns the encoded value in the row of a key, or nil if the row is damaged.
+func valueInRow(row []byte) []byte {
 	if len(row) > 0 && row[0] == codec.RowVersion {
 		if value := 1 + codec.ElementBytes(row[1:]); value < len(row) {
 			return row[value:]
 		}
 	}
-	return codec.AppendElements(nil, kv.Load(from, kv.Key(key))) // fails with the cause
+	return nil
 }
 
 // storeLarge is kv.Store for a large collection.
 func storeLarge(tx *quorate.Tx, key []byte, large *collection.Large) {
 	revision := codec.AppendElements(append(make([]byte, 0, 16), codec.RowVersion), values.Uint(tx.Revision()))
-	internal.ReplaceEncoded(keyTable, tx, key, large.Write(tx, string(key), revision))
+	internal.ReplaceEncoded(keyTables[internal.DatabaseOf(tx)], tx, key, large.Write(tx, string(key), revision))
 }

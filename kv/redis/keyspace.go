@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/values"
@@ -24,12 +26,11 @@ func keyspaceCommands() []respapi.Command {
 // allKeysCommands returns the commands that take several calls to cover all keys, so that they do not
 // delay others. In a transaction or a script they are a part of it.
 func allKeysCommands() map[string]collectionCommand {
-	flushAll := collectionCommand{write: flushInTx, reply: constant(ok()), run: flush}
 	return map[string]collectionCommand{
 		"KEYS":     {read: keysInTx, run: keys},
 		"DBSIZE":   {read: dbSizeInTx, run: dbSize},
-		"FLUSHALL": flushAll,
-		"FLUSHDB":  flushAll,
+		"FLUSHALL": {write: flushAllInTx, reply: constant(ok()), run: flushAll},
+		"FLUSHDB":  {write: flushInTx, reply: constant(ok()), run: flush},
 	}
 }
 
@@ -64,7 +65,7 @@ func dbSizeInTx(view *quorate.View, _ [][]byte) (quorate.Value, error) {
 	return values.Int(n), nil
 }
 
-// flushInTx is FLUSHALL or FLUSHDB [ASYNC | SYNC].
+// flushInTx is FLUSHDB [ASYNC | SYNC].
 func flushInTx(tx *quorate.Tx, args [][]byte) (quorate.Value, error) {
 	if !validFlush(args) {
 		return quorate.Value{}, refuse(errSyntax)
@@ -74,6 +75,22 @@ func flushInTx(tx *quorate.Tx, args [][]byte) (quorate.Value, error) {
 			return quorate.Value{}, err
 		}
 	}
+}
+
+// flushAllInTx is FLUSHALL [ASYNC | SYNC]. It skips the databases in which its user may read nothing, unless that is all.
+func flushAllInTx(tx *quorate.Tx, args [][]byte) (_ quorate.Value, err error) {
+	user, flushed := internal.UserOf(&tx.View), false
+	for database := 0; database < kv.Databases && err == nil; database++ {
+		if internal.CheckDatabase(&tx.View, database) != nil || user != nil && !user.MayReadDatabase(database) {
+			continue
+		}
+		internal.InDatabase(&tx.View, database, func() { _, err = flushInTx(tx, args) })
+		flushed = true
+	}
+	if !flushed {
+		return flushInTx(tx, args) // fails with the cause
+	}
+	return quorate.Value{}, err
 }
 
 func validFlush(args [][]byte) bool {
@@ -151,23 +168,86 @@ func countKeys(ctx context.Context, on quorate.Executor, expiring bool, options 
 	}
 }
 
-// flush is FLUSHALL or FLUSHDB [ASYNC | SYNC]. It deletes all keys in parts, in their order, and
+// flush is FLUSHDB [ASYNC | SYNC]. It deletes all keys in parts, in their order, and
 // replies when all are deleted.
 func flush(ctx context.Context, on quorate.Executor, args [][]byte) respapi.Value {
 	if !validFlush(args) {
 		return respapi.ErrorReply(errSyntax)
 	}
+	if _, err := flushDatabase(ctx, on); err != nil {
+		return respapi.ErrorReply(err)
+	}
+	return ok()
+}
+
+// flushDatabase deletes the keys of one database, and reports whether there were any.
+func flushDatabase(ctx context.Context, on quorate.Executor) (deleted bool, err error) {
 	var part kv.Flush
 	for {
 		flushed, err := quorate.Do(ctx, on, part)
 		if err != nil {
-			return respapi.ErrorReply(partial(err, part.After != nil))
+			return deleted, partial(err, deleted)
 		}
+		deleted = deleted || flushed.Deleted > 0
 		if !flushed.More {
-			return ok()
+			return deleted, nil
 		}
 		part.After = &flushed.Next
 	}
+}
+
+// flushAll is FLUSHALL [ASYNC | SYNC]: flush for each database. Like flushAllInTx it skips the forbidden ones.
+func flushAll(ctx context.Context, on quorate.Executor, args [][]byte) respapi.Value {
+	if !validFlush(args) {
+		return respapi.ErrorReply(errSyntax)
+	}
+	if selected, ok := on.(internal.Database); ok {
+		on = selected.Unwrap()
+	}
+	databases, err := databasesToFlush(ctx, on)
+	if err != nil {
+		return respapi.ErrorReply(notApplied(err))
+	}
+	var forbidden error
+	allowed, deleted := false, false
+	for _, database := range databases {
+		some, err := flushDatabase(ctx, internal.OnDatabase(on, database))
+		switch {
+		case err == nil:
+			allowed, deleted = true, deleted || some
+		case some || quorate.CodeOf(err) != quorate.CodeForbidden:
+			return respapi.ErrorReply(partial(err, deleted && !some))
+		default:
+			forbidden = cmp.Or(forbidden, err)
+		}
+	}
+	if !allowed {
+		return respapi.ErrorReply(forbidden)
+	}
+	return ok()
+}
+
+// databasesToFlush returns database 0, and the others unless they are known to be empty: a write takes far longer than a read.
+func databasesToFlush(ctx context.Context, on quorate.Executor) ([]int, error) {
+	var calls []quorate.Call
+	for database := 1; database < internal.DatabasesOf(on.Service()); database++ {
+		call, err := on.Service().Call(kv.Size{Limit: 1}, kv.InDatabase(database))
+		if err != nil {
+			return nil, err
+		}
+		calls = append(calls, call)
+	}
+	databases := []int{0}
+	for i, reply := range on.Execute(ctx, calls) {
+		switch {
+		case internal.LacksDatabases(reply.Err):
+		case reply.Err != nil && quorate.CodeOf(reply.Err) != quorate.CodeForbidden:
+			return nil, reply.Err
+		case reply.Err != nil || reply.Value.Field("keys").Int() > 0:
+			databases = append(databases, i+1)
+		}
+	}
+	return databases, nil
 }
 
 // partial returns the error of a part. If there were parts before it, some keys are deleted and the
@@ -197,6 +277,15 @@ const (
 	countTimeRatio = 10
 	countAgeMax    = 365 * 24 * time.Hour
 )
+
+// keyCounters has a counter for each database.
+type keyCounters [kv.Databases]keyCounter
+
+// keys is respapi.Table.Keys.
+func (all *keyCounters) keys(ctx context.Context, on quorate.Executor) (keys, expiring int64, err error) {
+	selected, _ := on.(internal.Database)
+	return all[selected.Number].keys(ctx, on)
+}
 
 func (c *keyCounter) keys(ctx context.Context, on quorate.Executor) (keys, expiring int64, err error) {
 	c.mu.Lock()

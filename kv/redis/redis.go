@@ -46,10 +46,11 @@ func Table() respapi.Table {
 		d, found := docs[commands[i].Name]
 		invariant.Must(found, "docs.resp3 has %s", commands[i].Name)
 		commands[i].Docs = d
+		acceptEmptyKey(&commands[i])
 	}
 	return respapi.Table{
 		Commands: commands, Watch: watch, Messages: messagesAfter, Changes: changes, Events: events,
-		Keys: new(keyCounter).keys, Aliases: aliases(commands),
+		Keys: new(keyCounters).keys, Aliases: aliases(commands),
 	}
 }
 

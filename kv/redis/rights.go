@@ -20,7 +20,7 @@ var operationsOf = map[string][]string{
 	"strlen": {"length"}, "getrange": {"range"}, "substr": {"range"},
 	"incr": {"inc"}, "incrby": {"inc"}, "decr": {"inc"}, "decrby": {"inc"}, "incrbyfloat": {"incfloat"},
 	"pexpire": {"expire"}, "expireat": {"expire"}, "pexpireat": {"expire"}, "pttl": {"ttl"}, "expiretime": {"ttl"}, "pexpiretime": {"ttl"},
-	"del": {"delete", "mdelete"}, "unlink": {"delete", "mdelete"}, "touch": {"exists"}, "renamenx": {"rename"}, "randomkey": {"random"},
+	"del": {"delete", "mdelete"}, "unlink": {"delete", "mdelete"}, "touch": {"exists"}, "renamenx": {"rename"}, "move": {"rename"}, "randomkey": {"random"},
 	"object": {"get"}, "keys": {"scan"}, "dbsize": {"size"}, "flushall": {"flush"}, "flushdb": {"flush"}, "watch": {"version", "watch"},
 	"eval_ro": {"eval"}, "evalsha": {"eval"}, "evalsha_ro": {"eval"}, "script": {"eval"}, "spublish": {"publish"},
 	"subscribe": {"messages"}, "psubscribe": {"messages"}, "ssubscribe": {"messages"}, "pubsub": {"messages"},

@@ -66,6 +66,7 @@ func (e Eval) Apply(tx *quorate.Tx) (quorate.Value, error) {
 	}
 	readOnly = readOnly || !script.Writes
 	_, at := internal.StateOf(tx)
+	defer internal.SelectDatabase(&tx.View, at.Database) // the script may select another one
 	result, err := script.On(at.Log, at.TimeMax).Run(e.Keys, e.Args, func(args [][]byte) respapi.Value { return callInScript(tx, args, readOnly) })
 	switch {
 	case errors.Is(err, lua.ErrTime):
@@ -86,6 +87,8 @@ var inScripts = sync.OnceValue(func() map[string]*respapi.Command {
 	return all
 })
 
+var errArityInScript = newError("Wrong number of args calling Redis command from script")
+
 // callInScript runs a command of a script.
 func callInScript(tx *quorate.Tx, args [][]byte, readOnly bool) respapi.Value {
 	name := word(args[0])
@@ -94,6 +97,8 @@ func callInScript(tx *quorate.Tx, args [][]byte, readOnly bool) respapi.Value {
 		return respapi.Simple("PONG")
 	case (name == "PING" || name == "ECHO") && len(args) == 2:
 		return respapi.Bulk(string(args[1]))
+	case name == "SELECT":
+		return selectInScript(tx, args[1:])
 	case name == "TIME" && len(args) == 1:
 		now := tx.Now()
 		return respapi.Array(respapi.Bulk(strconv.FormatInt(now.Unix(), 10)), respapi.Bulk(strconv.Itoa(now.Nanosecond()/1000)))
@@ -103,7 +108,7 @@ func callInScript(tx *quorate.Tx, args [][]byte, readOnly bool) respapi.Value {
 		return respapi.ErrorReply(respapi.NotInScripts(name))
 	}
 	if !validArity(cmd, len(args)) {
-		return respapi.ErrorReply(newError("Wrong number of args calling Redis command from script"))
+		return respapi.ErrorReply(errArityInScript)
 	}
 	if cmd.Call == nil || cmd.Wait != nil || strings.HasPrefix(name, "EVAL") {
 		return respapi.ErrorReply(newError("This Redis command is not allowed from script"))
@@ -111,7 +116,7 @@ func callInScript(tx *quorate.Tx, args [][]byte, readOnly bool) respapi.Value {
 	if cmd.Block != nil && cmd.Block(args[1:]) != nil {
 		return respapi.ErrorReply(newError(cstring(args[0]) + " command is not allowed with BLOCK option from scripts"))
 	}
-	call, err := cmd.Call(args[1:])
+	call, err := callOf(cmd, internal.DatabaseOf(tx), args[1:])
 	if err != nil {
 		return respapi.ErrorReply(err)
 	}
@@ -120,6 +125,14 @@ func callInScript(tx *quorate.Tx, args [][]byte, readOnly bool) respapi.Value {
 	}
 	value, err := internal.CallInTx(tx, call)
 	return cmd.Reply(args[1:], quorate.Reply{Value: value, Err: err})
+}
+
+// callOf returns the call of a command in a database.
+func callOf(cmd *respapi.Command, database int, args [][]byte) (quorate.Call, error) {
+	if cmd.CallIn != nil {
+		return cmd.CallIn(database, args)
+	}
+	return cmd.Call(args)
 }
 
 // validArity reports whether a command accepts this number of arguments, including its name.

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/quorate/quorate"
@@ -169,7 +170,7 @@ func xadd(tx *quorate.Tx, args [][]byte) (quorate.Value, error) {
 		return quorate.Value{}, err
 	}
 	defer s.Release()
-	if err := checkStreamLevel(tx); err != nil {
+	if err := cmp.Or(checkKey(args[0]), checkStreamLevel(tx)); err != nil {
 		return quorate.Value{}, err
 	}
 	id, err := wanted.after(s.State.Last, uint64(max(tx.Now().UnixMilli(), 0)))

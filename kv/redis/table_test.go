@@ -43,14 +43,14 @@ func TestTable_IntendedDifferences(t *testing.T) {
 	long := strings.Repeat("k", kv.KeyBytesMax+1)
 	for _, c := range []struct{ line, want string }{
 		{`SET "" v`, "-ERR the key is empty"},
-		{`GET ""`, "-ERR the key is empty"},
+		{`APPEND "" v`, "-ERR the key is empty"},
 		{`SET ` + long + ` v`, "-ERR a key of 4094 bytes is over the limit of 4093"},
 		{`DEL a ` + long, "-ERR a key of 4094 bytes is over the limit of 4093"},
 		{`SETRANGE k 1048576 x`, "-ERR the string would be longer than the limit of 1048576 bytes"},
 		{`SETRANGE k 536870911 x`, "-ERR the string would be longer than the limit of 1048576 bytes"},
 		{`SETRANGE k 1048575 x`, ":1048576"},
 		{`APPEND k x`, "-ERR the string would be longer than the limit of 1048576 bytes"},
-		{`COPY k l DB 1`, "-ERR DB index is out of range"},
+		{`COPY k l DB 16`, "-ERR DB index is out of range"},
 		{`SCAN 5`, "-ERR invalid cursor"},
 		{`SCAN -1`, "-ERR invalid cursor"},
 		{`SET n 1`, "+OK"},
@@ -263,6 +263,9 @@ func TestFlushAll_Fails(t *testing.T) {
 		}
 		part := 0
 		failingAt := executorOf(func(ctx context.Context, calls []quorate.Call) []quorate.Reply {
+			if calls[0].Name != "FLUSH" {
+				return on.on.Execute(ctx, calls)
+			}
 			if part++; part == failing {
 				return []quorate.Reply{{Err: &quorate.Error{Code: quorate.CodeUnavailable, Message: "no leader"}}}
 			}

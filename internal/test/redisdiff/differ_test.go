@@ -20,7 +20,7 @@ func compareServers(t *testing.T, redis, ours server, r *rules) {
 	t.Helper()
 	sent, void, shown := 0, 0, 0
 	for seed := range seeds.From(t, math.MaxUint64) {
-		if seeds.Count() == 0 && sent >= testkit.Size(2000, 2000, 100_000) || shown >= *failuresFlag {
+		if seeds.Count() == 0 && sent >= testkit.Size(2000, 2000, 300_000) || shown >= *failuresFlag {
 			break
 		}
 		s := newSequence(seed)

@@ -44,8 +44,8 @@ var differences = []rule{
 	},
 	{
 		name: "the empty key", intended: true,
-		why:      "a key has at least one byte",
-		commands: []string{"GET", "DEL", "TTL", "RENAME"},
+		why:      "nothing can be stored under it",
+		commands: []string{"RENAME"},
 		same: func(c call, _, ours resp.Value) bool {
 			return slices.Contains(c.args, "") && ours.Text() == "ERR the key is empty"
 		},

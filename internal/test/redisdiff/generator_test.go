@@ -186,14 +186,18 @@ func (g *generator) hush() step {
 	return s
 }
 
-// look returns a step that reads all keys.
+// look returns a step that reads all keys of the databases in use, and leaves any of them selected.
 func (g *generator) look() step {
-	s := step{conn: observer, calls: append([]call{{args: []string{"KEYS", "*"}}}, counted("DBSIZE")...)}
-	for _, key := range keys() {
-		for _, name := range []string{"GET", "PEXPIRETIME", "TTL", "TYPE"} {
-			s.calls = append(s.calls, call{args: []string{name, key}})
+	s, databases := step{conn: observer}, []string{"0", "1", "15"}
+	for _, i := range g.Perm(len(databases)) {
+		s.calls = append(s.calls, call{args: []string{"SELECT", databases[i]}}, call{args: []string{"KEYS", "*"}})
+		s.calls = append(s.calls, counted("DBSIZE")...)
+		for _, key := range keys() {
+			for _, name := range []string{"GET", "PEXPIRETIME", "TTL", "TYPE"} {
+				s.calls = append(s.calls, call{args: []string{name, key}})
+			}
+			s.calls = append(s.calls, call{args: []string{"OBJECT", "ENCODING", key}})
 		}
-		s.calls = append(s.calls, call{args: []string{"OBJECT", "ENCODING", key}})
 	}
 	return s
 }
@@ -235,6 +239,8 @@ func (g *generator) draw(template string) []call {
 		if strings.Contains(template, "section") {
 			return counted(args...)
 		}
+	case "EVAL", "GET|TTL|TYPE|STRLEN|GETDEL|PERSIST|LPOP|SMEMBERS|HGETALL|XLEN", "MGET|DEL|EXISTS":
+		// Package kv/redis compares the errors of scripts. A call on the empty key must stay one that stores nothing.
 	case "QUIT", "RESET", "CLIENT", "WAIT", "HELLO", "CONFIG", "AUTH", "COMMAND":
 		// Leave these valid: an invalid one could end a transaction that others depend on.
 	default:

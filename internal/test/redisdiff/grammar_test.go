@@ -60,6 +60,11 @@ var onKeys = []weighted{
 	{4, "RENAME key key"},
 	{3, "RENAMENX key key"},
 	{5, "COPY key key copyOption*"},
+	{5, "MOVE key database"},
+	{2, "COPY key key DB 0|1|15 REPLACE?"},
+	{1, "EVAL selecting 1 key 0|1|15|16"},
+	{1, "GET|TTL|TYPE|STRLEN|GETDEL|PERSIST|LPOP|SMEMBERS|HGETALL|XLEN empty"},
+	{1, "MGET|DEL|EXISTS key? empty key?"},
 	{4, "OBJECT ENCODING key"},
 	{2, "OBJECT object"},
 	{8, "HSET key fieldPair+"},
@@ -118,7 +123,8 @@ var onConnections = []weighted{
 	{2, "PING word?"},
 	{1, "ECHO value"},
 	{1, "TIME"},
-	{1, "SELECT 0|0|abc|9223372036854775808"},
+	// None out of range: after that error Quorate refuses commands on data.
+	{12, "SELECT 0|0|0|1|1|1|15|abc|9223372036854775808"},
 	{1, "RESET"},
 	{1, "QUIT"},
 	{1, "HELLO hello"},
@@ -158,7 +164,7 @@ var grammar = map[string][]string{
 		"OBJECT ENCODING key", "EXISTS key+", "MSETNX pair+", "XREAD STREAMS key key 0 0"},
 	"config": {"GET parameter+", "GET", "word", "HELP", "RESETSTAT", "RESETSTAT word", "REWRITE word"},
 	// These are not sent in a transaction, which they would end on one server only.
-	"absent": {"GET empty", "DEL empty", "TTL empty", "RENAME empty key", "CLIENT SETINFO LIB-NAME word", "CLIENT UNPAUSE", "CLIENT UNBLOCK 999999999", "COMMAND GETKEYSANDFLAGS getkeys", "XPENDING key word", "GETBIT key 0", "BITCOUNT key",
+	"absent": {"RENAME empty key", "RENAME nothing empty", "CLIENT SETINFO LIB-NAME word", "CLIENT UNPAUSE", "CLIENT UNBLOCK 999999999", "COMMAND GETKEYSANDFLAGS getkeys", "XPENDING key word", "GETBIT key 0", "BITCOUNT key",
 		"LCS key key", "SORT key", "DUMP key", "SUBSTR key offset offset", "PFCOUNT key", "GEOPOS key word", "PUBSUB CHANNELS",
 		"ROLE", "LATENCY LATEST", "MEMORY DOCTOR", "ACL WHOAMI", "CLUSTER INFO"},
 }
@@ -206,13 +212,14 @@ var pools = map[string][]string{
 	"badSeconds": {"0", "-1", "-100", "abc", "", "1.5", "9223372036854775807", "9223372036854775", "9223372036854776", "-9223372036854775808", "1 "},
 	"badMillis":  {"0", "-1", "-100", "abc", "", "1.5", "9223372036854775807", "9223372036854775808", "-9223372036854775808", "+5"},
 	"empty":      {""},
+	"selecting":  {"local n = redis.call('EXISTS', KEYS[1]) return {n, redis.pcall('SELECT', ARGV[1]), redis.call('TYPE', KEYS[1]), redis.call('DEL', KEYS[1])}"},
 	"count":      {"1000", "1000", "0", "-1", "abc", "", "9223372036854775808"},
 	"cursor":     {"0 COUNT 0", "abc", "", "-1", "18446744073709551616", "0x0", "1a", " 0"},
 	"type":       {"string", "STRING", "hash", "list", "set", "zset", "stream", "nothing", ""},
 	"few":        {"0", "1", "2", "3", "5", "-1", "abc"},
 	"entry":      {"0", "0-0", "0-*", "1-1", "5", "9-0", "9-1", "9-2", "9-3", "9-5", "9-", "abc", "", "1-2-3", "18446744073709551616"},
 	"bound":      {"-", "+", "-", "+", "9", "9-1", "9-3", "(9", "(9-1", "(0-0", "(-", "abc"},
-	"database":   {"0", "0", "1", "-1", "16", "abc", "", "9223372036854775808"},
+	"database":   {"0", "0", "1", "1", "15", "-1", "16", "abc", "", "9223372036854775808"},
 	// No positive number: after EX it would be a TTL that ends soon.
 	"word": {"foo", "bar", "", "NX", "XX", "GT", "EX", "PERSIST", "0", "two words", "\x00"},
 	// Not empty, because only Redis accepts an empty key.

@@ -22,8 +22,8 @@ func (s server) dial(number int) (net.Conn, error) {
 }
 
 // startRedis runs a redis-server until the test ends. It is as small as ours: strings of 1 MiB at
-// most, and one database.
+// most.
 func startRedis(t testing.TB) server {
 	t.Helper()
-	return server{name: "redis-server", addrs: []string{testkit.StartRedis(t, "--proto-max-bulk-len", "1mb")}}
+	return server{name: "redis-server", addrs: []string{testkit.StartRedis(t, "--proto-max-bulk-len", "1mb", "--databases", "16")}}
 }

@@ -4,6 +4,7 @@ package redisdiff
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -122,8 +123,10 @@ type trial struct {
 	// queued has the transaction of each connection.
 	queued [connections][]call
 	// missing has the keys that did not exist when a connection began to watch them.
-	missing [connections][]string
-	rules   *rules
+	missing [connections][]watchedKey
+	// database is the one that each connection has selected, and selecting the last one in its transaction. "" is none.
+	database, selecting [connections]string
+	rules               *rules
 }
 
 // run runs a sequence on two servers and returns the first difference. The error is not nil if it
@@ -204,9 +207,14 @@ func (t *trial) step(p step) (*difference, error) {
 // watch records which keys were missing when they were watched, and finds transactions that only
 // one server executes because of them.
 func (t *trial) watch(number int, c call, pair [2]string) error {
+	t.followSelect(number, c, pair[0])
 	switch name := c.name(); {
 	case name == "WATCH" && pair[0] == "+OK\r\n":
-		gone, err := t.absent(c.args[1:])
+		var keys []watchedKey
+		for _, key := range c.args[1:] {
+			keys = append(keys, watchedKey{cmp.Or(t.database[number], "0"), key})
+		}
+		gone, err := t.absent(keys)
 		t.missing[number] = append(t.missing[number], gone...)
 		return err
 	case name == "EXEC" && pair[0] == nullArray(pair[0]) && strings.HasPrefix(pair[1], "*") && pair[1] != pair[0]:
@@ -222,6 +230,25 @@ func (t *trial) watch(number int, c call, pair [2]string) error {
 	return nil
 }
 
+// watchedKey is a key in a database.
+type watchedKey struct{ database, key string }
+
+// followSelect records the database of a connection, from the reply of redis-server to a call.
+func (t *trial) followSelect(number int, c call, reply string) {
+	switch name := c.name(); {
+	case name == "SELECT" && reply == "+OK\r\n":
+		t.database[number] = c.args[1]
+	case name == "SELECT" && reply == "+QUEUED\r\n" && len(c.args[1]) <= len("15"):
+		t.selecting[number] = c.args[1]
+	case name == "EXEC" && strings.HasPrefix(reply, "*") && reply != nullArray(reply):
+		t.database[number] = cmp.Or(t.selecting[number], t.database[number])
+	case name == "MULTI" && reply == "+OK\r\n":
+		t.selecting[number] = ""
+	case name == "QUIT", name == "RESET":
+		t.database[number] = ""
+	}
+}
+
 // nullArray is the null array in each version of the protocol.
 func nullArray(answer string) string {
 	if strings.HasPrefix(answer, "_") {
@@ -231,14 +258,17 @@ func nullArray(answer string) string {
 }
 
 // absent returns the keys that redis-server does not have. It uses a connection of its own.
-func (t *trial) absent(keys []string) (gone []string, err error) {
+func (t *trial) absent(keys []watchedKey) (gone []watchedKey, err error) {
 	for _, key := range keys {
-		if err := t.sides[0].send(step{conn: prober, calls: []call{{args: []string{"EXISTS", key}}}}); err != nil {
+		probe := []call{{args: []string{"SELECT", key.database}}, {args: []string{"EXISTS", key.key}}, {args: []string{"SELECT", "0"}}}
+		if err := t.sides[0].send(step{conn: prober, calls: probe}); err != nil {
 			return nil, err
 		}
+		t.sides[0].reply(prober)
 		if t.sides[0].reply(prober) == ":0\r\n" {
 			gone = append(gone, key)
 		}
+		t.sides[0].reply(prober)
 	}
 	return gone, nil
 }

@@ -1,0 +1,99 @@
+package internal
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/level"
+)
+
+// WatchDatabases is a function that engine.Hooks describes.
+var WatchDatabases = hooks.WatchDatabases
+
+// DatabasesOf returns the number of databases of a service: 1 unless it includes package kv.
+func DatabasesOf(s *quorate.Service) int {
+	if HasTable(s, acl.KeyTableOf(1)) {
+		return acl.Databases
+	}
+	return 1
+}
+
+// QualifiedName returns the name of a call with its database, as engine.QualifiedName does.
+func QualifiedName(call *quorate.Call) string {
+	return engine.QualifiedName(call.Name, Raw(call).Database)
+}
+
+// OperationIn returns the operation with a name in a database.
+func OperationIn(s *quorate.Service, name string, database int) (*quorate.Operation, bool) {
+	call := quorate.Call{Name: name}
+	Raw(&call).Database = database
+	return Lookup(s, &call)
+}
+
+// DatabaseOf returns the database of a view or a transaction.
+func DatabaseOf(from quorate.Reader) int { return hooks.Context(hooks.ViewOf(from)).Database }
+
+// SelectDatabase changes the database of a view. The caller has checked it with CheckDatabase.
+func SelectDatabase(view *quorate.View, database int) { hooks.Context(view).Database = database }
+
+// InDatabase runs fn while a view has another database.
+func InDatabase(view *quorate.View, database int, fn func()) {
+	defer SelectDatabase(view, DatabaseOf(view))
+	SelectDatabase(view, database)
+	fn()
+}
+
+// ErrDatabaseLevel refuses a database other than 0 in a cluster that may go back to a release without databases.
+var ErrDatabaseLevel = quorate.Errorf(quorate.CodeFailed, "%s", engine.DatabasesNeedLevel)
+
+// CheckDatabase returns an error if the cluster level does not allow a database.
+func CheckDatabase(view *quorate.View, database int) error {
+	if database != 0 && hooks.Context(view).Level == level.First {
+		return ErrDatabaseLevel
+	}
+	return nil
+}
+
+// DatabaseProbe returns a query that fails as LacksDatabases says, if the cluster has only database 0.
+func DatabaseProbe(staleMax time.Duration) quorate.Call {
+	call := NewCall("VERSION", [][]byte{[]byte("any")})
+	call.StaleMax, Raw(&call).Database = staleMax, 1
+	return call
+}
+
+// LacksDatabases reports whether the error of a query of package kv in another database means that there is only
+// database 0: because of the cluster level, or because the node runs release 6dd6c22.
+func LacksDatabases(err error) bool {
+	code := quorate.CodeOf(err)
+	return code == quorate.CodeFailed || code == quorate.CodeUnknownOperation
+}
+
+// Database is an Executor that runs its calls in a database.
+type Database struct {
+	quorate.Executor
+	Number int
+}
+
+// OnDatabase returns an Executor for a database. That of database 0 is on itself.
+func OnDatabase(on quorate.Executor, database int) quorate.Executor {
+	if database == 0 {
+		return on
+	}
+	return Database{on, database}
+}
+
+// Execute implements quorate.Executor.
+func (d Database) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
+	calls = slices.Clone(calls)
+	for i := range calls {
+		Raw(&calls[i]).Database = d.Number
+	}
+	return d.Executor.Execute(ctx, calls)
+}
+
+// Unwrap returns the Executor of database 0.
+func (d Database) Unwrap() quorate.Executor { return d.Executor }
