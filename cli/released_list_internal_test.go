@@ -258,13 +258,15 @@ func (l *surface) typeFields(path string, t reflect.Type) {
 }
 
 // startDev runs the command dev until the test ends, and returns its addresses once it is ready.
-func startDev(t *testing.T) (httpAddr, respAddr string) {
+func startDev(t *testing.T) (httpAddr, respAddr string) { return startDevOf(t, redis.Service) }
+
+func startDevOf(t *testing.T, service *quorate.Service) (httpAddr, respAddr string) {
 	httpAddr, respAddr = testkit.FreeAddr(t), testkit.FreeAddr(t)
 	args := []string{"dev", "--data-dir", t.TempDir(), "--http", httpAddr, "--resp", respAddr, "--peer", testkit.FreeAddr(t)}
 	var log testkit.Buffer
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan int)
-	go func() { ended <- Run(ctx, redis.Service, args, nil, io.Discard, &log, Redis(redis.Table())) }()
+	go func() { ended <- Run(ctx, service, args, nil, io.Discard, &log, Redis(redis.Table())) }()
 	t.Cleanup(func() {
 		stop()
 		<-ended

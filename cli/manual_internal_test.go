@@ -1,0 +1,283 @@
+//go:build !windows
+
+// The help quotes its examples for another shell on Windows.
+
+package cli
+
+import (
+	"cmp"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"maps"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/httpapi"
+	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/kv/redis"
+	"github.com/quorate/quorate/lease"
+	"github.com/quorate/quorate/respapi"
+)
+
+var writeDocs = flag.Bool("write-docs", false, "rewrite the generated parts of docs/CLI.md, CONFIG.md and HTTP.md")
+
+const (
+	regenerate     = "go test ./cli -run Manual -write-docs"
+	beginGenerated = "<!-- begin generated -->\n"
+	endGenerated   = "<!-- end generated -->\n"
+)
+
+// programService is the service of cmd/quorate.
+var programService = quorate.Define(redis.Service.Name(), redis.Service, lease.Service)
+
+func manualCommands() *cobra.Command {
+	root := newProgram(programService, "quorate", nil, nil, nil).rootCommand()
+	root.InitDefaultCompletionCmd()
+	root.InitDefaultVersionFlag()
+	return root
+}
+
+func readPage(t *testing.T, name string) string {
+	t.Helper()
+	page, err := os.ReadFile(filepath.Join("..", "docs", name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(page)
+}
+
+// checkGenerated compares the generated part of a page with want, or replaces it.
+func checkGenerated(t *testing.T, name, want string) {
+	t.Helper()
+	before, rest, begins := strings.Cut(readPage(t, name), beginGenerated)
+	got, after, ends := strings.Cut(rest, endGenerated)
+	want = "\n" + strings.TrimSpace(want) + "\n\n"
+	switch {
+	case !begins || !ends:
+		t.Fatalf("docs/%s lacks the markers of its generated part", name)
+	case got == want:
+	case *writeDocs:
+		page := before + beginGenerated + want + endGenerated + after
+		if err := os.WriteFile(filepath.Join("..", "docs", name), []byte(page), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	default:
+		t.Errorf("docs/%s differs from the program: run %s", name, regenerate)
+	}
+}
+
+// cell escapes text for a cell of a Markdown table.
+var cell = strings.NewReplacer("|", `\|`, "\n", " ", "<", `\<`, "*", `\*`).Replace
+
+// cliPage is the generated part of docs/CLI.md.
+type cliPage struct {
+	strings.Builder
+	described map[string]bool // flags with their help; most commands share most flags
+}
+
+func (p *cliPage) command(cmd *cobra.Command) {
+	if !cmd.IsAvailableCommand() {
+		return
+	}
+	fmt.Fprintf(p, "### %s\n\n```text\n%s\n\n%s\n", cmd.CommandPath(), cmd.UseLine(), strings.TrimSpace(cmp.Or(cmd.Long, cmd.Short)))
+	if cmd.Example != "" {
+		fmt.Fprintf(p, "\n%s\n", strings.Trim(cmd.Example, "\n"))
+	}
+	var own pflag.FlagSet
+	var shared []string
+	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		key := f.Name + " " + f.Usage + f.DefValue
+		switch {
+		case f.Hidden || f.Name == "help":
+		case p.described[key] && !isArgument(f):
+			shared = append(shared, "`--"+f.Name+"`")
+		default:
+			p.described[key] = true
+			own.AddFlag(forHelp(f))
+		}
+	})
+	if own.HasFlags() {
+		fmt.Fprintf(p, "\n%s", own.FlagUsages())
+	}
+	p.WriteString("```\n\n")
+	if len(shared) > 0 {
+		fmt.Fprintf(p, "Flags described above: %s.\n\n", strings.Join(shared, ", "))
+	}
+	for _, child := range cmd.Commands() {
+		p.command(child)
+	}
+}
+
+func TestManual_CLI(t *testing.T) {
+	root := manualCommands()
+	page := &cliPage{described: make(map[string]bool)}
+	fmt.Fprintf(page, "```text\n%s\n\n%s```\n\n", strings.TrimSpace(root.Long), root.LocalFlags().FlagUsages())
+	for _, group := range append(root.Groups(), &cobra.Group{Title: "Other commands"}) {
+		fmt.Fprintf(page, "## %s\n\n", strings.TrimSuffix(group.Title, ":"))
+		for _, cmd := range root.Commands() {
+			if cmd.GroupID == group.ID {
+				page.command(cmd)
+			}
+		}
+	}
+	checkGenerated(t, "CLI.md", page.String())
+}
+
+func TestManual_Config(t *testing.T) {
+	serve, _, err := manualCommands().Find([]string{"serve"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var table strings.Builder
+	table.WriteString("| flag; without the dashes, the key | default | variable | meaning |\n|---|---|---|---|\n")
+	serve.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		if f.Hidden || !isSetting(f) {
+			return
+		}
+		kind, usage := pflag.UnquoteUsage(forHelp(f))
+		meaning, variable, _ := strings.Cut(usage, " [$")
+		value := "`" + f.DefValue + "`"
+		if f.DefValue == "" || f.DefValue == "[]" {
+			value = ""
+		}
+		name := strings.TrimSpace("--" + f.Name + " " + kind)
+		fmt.Fprintf(&table, "| `%s` | %s | `%s` | %s |\n", cell(name), value, strings.TrimSuffix(variable, "]"), cell(meaning))
+	})
+	checkGenerated(t, "CONFIG.md", table.String())
+}
+
+func getJSON(t *testing.T, url string, into any) {
+	t.Helper()
+	response, err := http.Get(url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if err := json.NewDecoder(response.Body).Decode(into); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestManual_HTTP(t *testing.T) {
+	addr, _ := startDevOf(t, programService)
+	var listing struct {
+		Operations []struct {
+			Name, Doc string
+			Writes    bool
+			Arguments struct {
+				Properties map[string]any
+				Required   []string
+			}
+		}
+	}
+	getJSON(t, "http://"+addr+"/v1/operations", &listing)
+	var table strings.Builder
+	table.WriteString("| route | kind | fields | description |\n|---|---|---|---|\n")
+	for _, op := range listing.Operations {
+		var fields []string
+		for _, name := range op.Arguments.Required {
+			fields = append(fields, "**`"+name+"`**")
+			delete(op.Arguments.Properties, name)
+		}
+		for _, name := range slices.Sorted(maps.Keys(op.Arguments.Properties)) {
+			fields = append(fields, "`"+name+"`")
+		}
+		kind := "query"
+		if op.Writes {
+			kind = "command"
+		}
+		fmt.Fprintf(&table, "| `POST /%s` | %s | %s | %s |\n", strings.ToLower(op.Name), kind, strings.Join(fields, ", "), cell(op.Doc))
+	}
+	checkGenerated(t, "HTTP.md", table.String())
+
+	// The error for an unknown route lists the routes that exist.
+	var refusal struct{ Error string }
+	getJSON(t, "http://"+addr+"/nothing", &refusal)
+	routes := regexp.MustCompile(`(GET|POST) /[^\s,;]+`).FindAllString(refusal.Error, -1)
+	if !slices.Contains(routes, "GET /metrics") {
+		t.Fatalf("found no list of routes in %q", refusal.Error)
+	}
+	page := readPage(t, "HTTP.md")
+	for _, route := range routes {
+		if !strings.Contains(page, "`"+route+"`") {
+			t.Errorf("docs/HTTP.md lacks the route %s", route)
+		}
+	}
+}
+
+// codesIn returns the error codes that the Go files in a folder declare as constants.
+func codesIn(t *testing.T, folder string) (codes []quorate.Code) {
+	t.Helper()
+	names, _ := filepath.Glob(filepath.Join(folder, "*.go"))
+	for _, name := range names {
+		if strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ast.Inspect(file, func(n ast.Node) bool {
+			spec, ok := n.(*ast.ValueSpec)
+			if !ok || len(spec.Values) != 1 || !isCodeType(spec.Type) {
+				return true
+			}
+			if literal, ok := spec.Values[0].(*ast.BasicLit); ok {
+				codes = append(codes, quorate.Code(strings.Trim(literal.Value, `"`)))
+			}
+			return true
+		})
+	}
+	if len(codes) == 0 {
+		t.Fatalf("found no error codes in %s", folder)
+	}
+	return codes
+}
+
+func isCodeType(e ast.Expr) bool {
+	if selector, ok := e.(*ast.SelectorExpr); ok {
+		e = selector.Sel
+	}
+	name, ok := e.(*ast.Ident)
+	return ok && name.Name == "Code"
+}
+
+func TestManual_Errors(t *testing.T) {
+	page := readPage(t, "ERRORS.md")
+	for _, code := range codesIn(t, "..") {
+		row := regexp.MustCompile("(?m)^\\| `" + string(code) + "` \\|[^|]+\\| (\\d+) \\| (\\d+) \\| (.*) \\|$").FindStringSubmatch(page)
+		if row == nil {
+			t.Errorf("docs/ERRORS.md has no row for the code %s", code)
+			continue
+		}
+		err := &quorate.Error{Code: code, Message: "message"}
+		prefix, _, _ := strings.Cut(strings.TrimPrefix(string(resp.Append(nil, 2, respapi.ErrorReply(err))), "-"), " ")
+		prefix = "`" + prefix + "`"
+		if code == quorate.CodeNotFound {
+			prefix = "a nil reply"
+		}
+		want := []string{strconv.Itoa(httpapi.StatusOf(err)), strconv.Itoa(exitOf(problem{Code: code})), prefix}
+		if !slices.Equal(row[1:], want) {
+			t.Errorf("%s: docs/ERRORS.md says %q, want %q", code, row[1:], want)
+		}
+	}
+	for _, code := range slices.Concat(codesIn(t, "."), codesIn(t, "../httpapi")) {
+		if !strings.Contains(page, "| `"+string(code)+"` |") {
+			t.Errorf("docs/ERRORS.md has no row for the code %s", code)
+		}
+	}
+}
