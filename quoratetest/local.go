@@ -44,10 +44,12 @@ func NewLocal(t testing.TB, service *quorate.Service) *Local {
 	c.feed = feed.New(c.machine, &c.log, func(context.Context, time.Duration) error { return nil })
 	t.Cleanup(func() {
 		c.feed.Close()
+		c.lock <- struct{}{} // a call may still be running whose changes the test has already seen
+		defer func() { <-c.lock }()
 		mustClose(t, c.machine.Close())
 	})
 	defer c.machine.ProposeLevel(1, level.Max)() // as in a new cluster
-	c.Advance(1) // log time begins at 1
+	c.Advance(1)                                 // log time begins at 1
 	return c
 }
 
