@@ -17,7 +17,7 @@ import (
 const snapshotRetry = 15 * time.Minute
 
 // errNoRoom refuses an append or a snapshot. Its text is part of the protocol.
-var errNoRoom = errors.New("this node's disk is full")
+var errNoRoom = errors.New("the disk of this node has no room")
 
 // Allowance is what the disk of this node can take, as of one measurement.
 type Allowance struct {
