@@ -5,7 +5,8 @@
 // node can go back to its previous release.
 //
 //	level 1   release 6dd6c22
-//	level 2   the level itself is recorded: in node.json, the state, log entries and backups
+//	level 2   the level itself is recorded: in node.json, the state, log entries and backups;
+//	          streams and databases 1 to 15 can be stored
 //
 // The level is part of the replicated state (storage.Meta), and a log entry raises it. docs/FORMATS.md lists
 // the formats.
