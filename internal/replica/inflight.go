@@ -7,7 +7,7 @@ import (
 
 // inflight counts calls in flight, so that a replica that closes can wait for them.
 type inflight struct {
-	// forced is done when calls in flight are stopped waiting for the reply.
+	// forced is done when calls in flight are no longer awaited.
 	forced context.Context
 	force  context.CancelFunc
 	// goroutines serve other nodes, or run beside a call.

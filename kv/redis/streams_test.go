@@ -82,7 +82,7 @@ func TestStreams_Rows(t *testing.T) {
 	on.mustAnswer("XLEN s", ":100")
 }
 
-// Each XADD counts the rows that it rewrites toward the limit of its transaction. The tests of Redis add so many.
+// Each XADD rewrites rows, and the transaction must stay within its limit. The tests of Redis add this many entries.
 func TestStreams_ManyInOneTransaction(t *testing.T) {
 	testkit.Long(t)
 	tx := internal.NewTx(redis.Service, make(inmem.State), engine.ApplyContext{Revision: 1})
