@@ -20,7 +20,7 @@ import (
 )
 
 // The keys that the samples use all begin with k:.
-const fixture = "FLUSHALL; SET k:s 7 EX 999; HSET k:h f 1; RPUSH k:l a b; SADD k:e a b; ZADD k:z 1 a 2 b"
+const fixture = "FLUSHALL; SET k:s 7 EX 999; HSET k:h f 1; RPUSH k:l a b; SADD k:e a b; ZADD k:z 1 a 2 b; XADD k:x 1 f 1"
 
 // A sample of each command and operation. Each of writeSamples changes the fixture.
 const (
@@ -31,7 +31,8 @@ const (
 		SCARD k:e; SDIFF k:e own; SINTER k:e k:e; SINTERCARD 1 k:e; SUNION own k:e; SISMEMBER k:e a; SMISMEMBER k:e a; SMEMBERS k:e; SRANDMEMBER k:e; SSCAN k:e 0;
 		ZCARD k:z; ZCOUNT k:z 0 9; ZDIFF 1 k:z; ZINTER 1 k:z; ZINTERCARD 1 k:z; ZUNION 2 own k:z; ZLEXCOUNT k:z - +; ZMSCORE k:z a; ZSCORE k:z a;
 		ZRANDMEMBER k:z; ZRANGE k:z 0 1; ZRANGEBYLEX k:z - +; ZRANGEBYSCORE k:z 0 9; ZRANK k:z a; ZREVRANGE k:z 0 1; ZREVRANGEBYLEX k:z + -;
-		ZREVRANGEBYSCORE k:z 9 0; ZREVRANK k:z a; ZSCAN k:z 0`
+		ZREVRANGEBYSCORE k:z 9 0; ZREVRANK k:z a; ZSCAN k:z 0;
+		XLEN k:x; XRANGE k:x - +; XREVRANGE k:x + -; XREAD STREAMS k:x 0; XINFO STREAM k:x`
 	writeSamples = `SET k:s 1; SET k:s 1 GET; SETNX k:new 1; SETEX k:s 9 1; PSETEX k:s 9000 1; GETSET k:s 1; GETDEL k:s; GETEX k:s PERSIST; MSET own 1 k:s 1;
 		MSETNX k:new 1; APPEND k:s 1; SETRANGE k:s 0 1; INCR k:s; DECR k:s; INCRBY k:s 2; DECRBY k:s 2; INCRBYFLOAT k:s 0.5;
 		EXPIRE k:s 9; PEXPIRE k:s 9000; EXPIREAT k:s 1; PEXPIREAT k:s 1; PERSIST k:s; DEL k:s; UNLINK k:s; RENAME k:s own; RENAMENX k:s own; COPY k:s k:new;
@@ -42,7 +43,8 @@ const (
 		SADD k:e c; SREM k:e a; SPOP k:e; SMOVE k:e own a; SDIFFSTORE k:new k:e; SINTERSTORE k:new k:e; SUNIONSTORE k:new k:e;
 		ZADD k:z 3 c; ZINCRBY k:z 1 a; ZREM k:z a; ZPOPMIN k:z; ZPOPMAX k:z; ZMPOP 1 k:z MIN; BZPOPMIN k:z 1; BZPOPMAX k:z 1; BZMPOP 1 1 k:z MIN;
 		ZREMRANGEBYLEX k:z - +; ZREMRANGEBYRANK k:z 0 0; ZREMRANGEBYSCORE k:z 0 9; ZRANGESTORE k:new k:z 0 1; ZDIFFSTORE k:new 1 k:z;
-		ZINTERSTORE k:new 1 k:z; ZUNIONSTORE k:new 1 k:z`
+		ZINTERSTORE k:new 1 k:z; ZUNIONSTORE k:new 1 k:z;
+		XADD k:x 2 f 2; XDEL k:x 1; XSETID k:x 9; XTRIM k:x MAXLEN 0; MOVE k:s 1`
 	// These name no key. A user with other keys may run them, and sees its own.
 	scanSamples  = "SCAN 0; KEYS *; DBSIZE; RANDOMKEY; SIZE; RANDOM 1; MESSAGES 0"
 	flushSamples = "FLUSHALL; FLUSHDB; FLUSH"
@@ -99,13 +101,13 @@ func paths(s *server, sample string) map[string]func(*user) string {
 func TestRights_EveryCommandOnEveryPath(t *testing.T) {
 	testkit.Long(t)
 	onFollower(t, func(s *server, _ *quoratetest.Cluster) {
-		const keys = " ~own ~k:* ~table(tickets) &k:*"
+		const keys = " ~own ~k:* ~table(tickets) ~table(kv.1) &k:*"
 		admin, owner, minus := s.dial(), s.newUser("owner", keys), s.newUser("minus", keys)
 		stranger := s.newUser("stranger", "+@all ~own ~k ~k;* ~table(notes) &own")
 		mute := s.newUser("mute", "~* &* +eval")
 		readKeys, readCommands := s.newUser("readkeys", "+@all %R~* ~own"), s.newUser("readcommands", "+@read +eval ~* &*")
 		writeKeys := s.newUser("writekeys", "+@all %W~* ~own")
-		const state = "MULTI; KEYS *; VERSION k:s; VERSION k:h; VERSION k:l; VERSION k:e; VERSION k:z; PEXPIRETIME k:s; EXEC"
+		const state = "MULTI; KEYS *; VERSION k:s; VERSION k:h; VERSION k:l; VERSION k:e; VERSION k:z; VERSION k:x; PEXPIRETIME k:s; EXEC"
 
 		covered, runs := strings.Fields(withoutSample), 0
 		for _, group := range []struct {
