@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"testing"
@@ -28,6 +29,7 @@ func run(t testing.TB, text string, args ...string) (values.Value, error) {
 // No script takes long or much memory. Whatever it does, it ends with an error that says why.
 func TestRun_Limits(t *testing.T) {
 	testkit.Long(t)
+	defer debug.SetGCPercent(debug.SetGCPercent(100)) // garbage counts as memory until it is collected
 	const many = "local s, t = ('0'):rep(4e6), {} for i = 1, 4000 do t[i] = s end "
 	const tooLong = "would be longer than"
 	for _, c := range []struct{ script, want string }{
