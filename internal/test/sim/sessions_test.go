@@ -2,7 +2,6 @@ package sim_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -80,7 +79,8 @@ func (k *sessionLink) note(name string, sent time.Duration, reply quorate.Reply)
 	if name == "LEASE.ACQUIRE" && k.onAcquire != nil {
 		k.onAcquire(reply)
 	}
-	if errors.Is(reply.Err, lease.ErrEnded) {
+	// By its code: a call that Session.Close has canceled wraps ErrEnded too.
+	if quorate.CodeOf(reply.Err) == quorate.CodeOf(lease.ErrEnded) {
 		k.checkEnd()
 	}
 	k.mu.Lock()
