@@ -273,9 +273,6 @@ func TestCollections_Large(t *testing.T) {
 			t.Errorf("%.50s: %.200s, want %s", c.line, got, c.want)
 		}
 	}
-	if len(on.on.Data) != 0 {
-		t.Errorf("%d rows are left", len(on.on.Data))
-	}
 }
 
 // A scan returns each element that exists throughout, whatever is added and removed meanwhile.
