@@ -92,7 +92,7 @@ func (config Config) check() error {
 		return fmt.Errorf("ConnsPerNode is %d, and must be from 1 to %d", n, connsMax)
 	}
 	if config.Timeout < 0 {
-		return fmt.Errorf("Timeout is %v, but must be positive", config.Timeout)
+		return fmt.Errorf("the field Timeout is %v, but must be positive", config.Timeout)
 	}
 	return nil
 }
