@@ -14,7 +14,7 @@ type Ticket struct {
 	Number int64
 }
 
-// personV1 is the row as the last release has stored it.
+// personV1 is the row as the previous release stored it.
 type personV1 struct {
 	Ticket int64
 	Name   string
