@@ -12,7 +12,7 @@ import (
 // Account is a row of the accounts table. Amounts are in cents.
 type Account struct {
 	Balance   int64
-	Transfers uint64 // how many, in both directions
+	Transfers uint64 // number of transfers, in both directions
 }
 
 var accounts = quorate.NewTable[string, Account]("accounts")
@@ -67,7 +67,7 @@ func (t Transfer) Validate() error {
 	return nil
 }
 
-// Apply implements quorate.Command. If the second change fails, the first one is undone.
+// Apply implements quorate.Command. If the second change fails, the first change is rolled back.
 func (t Transfer) Apply(tx *quorate.Tx) (Balances, error) {
 	from, err := change(tx, t.From, -t.Amount)
 	if err != nil {

@@ -1,4 +1,5 @@
-// Package expiry acts when a row ends. A row with a TTL would be gone by then, so an index finds it by its time.
+// Package expiry runs code when a row expires. A row with a TTL would already be deleted by then, so the row stores its
+// expiry time instead, and an index finds the rows that are due.
 package expiry
 
 import (
@@ -10,24 +11,27 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// Sessions holds when each session ends, and Ending finds those that have.
+// Sessions holds the expiry time of each session, and Ending indexes the sessions by that time.
 var (
 	Sessions = quorate.NewTable[string, time.Time]("sessions")
 	Ending   = quorate.NewIndex(Sessions, "sessions.ending", func(_ string, ends time.Time) (time.Time, bool) { return ends, true })
 )
 
-// Run ends up to 1,000 sessions ten times a second. A session and its message are one transaction.
+// Run deletes up to 1,000 expired sessions ten times a second. The transaction that deletes a session also queues its
+// message.
 func Run(ctx context.Context, n *node.Node) error {
-	return n.RunOnLeader(ctx, func(ctx context.Context, _ uint64) (err error) {
-		for tick := time.Tick(100 * time.Millisecond); err == nil; {
+	return n.RunOnLeader(ctx, func(ctx context.Context, _ uint64) error {
+		tick := time.Tick(100 * time.Millisecond)
+		for {
 			select {
 			case <-ctx.Done():
 				return ctx.Err()
 			case <-tick:
-				err = n.Update(ctx, endSessions)
+				if err := n.Update(ctx, endSessions); err != nil {
+					return err
+				}
 			}
 		}
-		return err
 	})
 }
 

@@ -11,12 +11,13 @@ import (
 // Cache is a copy of all flags in the process of an application. The zero Cache is empty.
 type Cache struct{ flags atomic.Pointer[map[Key]Flag] }
 
-// Follow keeps the copy up to date through a node or a client. While there is no majority, the copy stays
-// as it is. Follow returns when ctx ends, or if the caller may not watch the flags.
+// Follow keeps the copy up to date through a node or a client. While the cluster has no quorum, the copy
+// keeps its last values. Follow returns when ctx is done, or if the caller may not watch the flags.
 func (c *Cache) Follow(ctx context.Context, on quorate.Executor) (err error) {
 	flags := make(map[Key]Flag)
 	for changes, failed := range Current.Watch(ctx, on, 0) {
-		if err = failed; changes.Reset {
+		err = failed // after a temporary error, the watch resumes
+		if changes.Reset {
 			clear(flags)
 		}
 		for _, change := range changes.Rows {
@@ -33,7 +34,7 @@ func (c *Cache) Follow(ctx context.Context, on quorate.Executor) (err error) {
 	return err
 }
 
-// Get returns a flag of an environment, or else of the default environment.
+// Get returns a flag from an environment, falling back to the default environment.
 func (c *Cache) Get(key Key) (flag Flag, ok bool) {
 	if flags := c.flags.Load(); flags != nil {
 		flag, ok = (*flags)[key]

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// attemptTimeout is when the client leaves a node that is paused or cut off. It allows for an election.
+	// attemptTimeout is how long the client waits for a node that may be paused or partitioned. It allows for an election.
 	attemptTimeout = 5 * time.Second
 	// retryPause is the time between two attempts.
 	retryPause = 50 * time.Millisecond
@@ -25,11 +25,11 @@ const (
 // safe for concurrent use.
 type client struct {
 	conns []*grpc.ClientConn
-	// current is the index of the node that has answered last.
+	// current is the index of the node that replied most recently.
 	current atomic.Int64
 }
 
-// newClient returns a client for the nodes at some addresses. It connects when it needs to.
+// newClient returns a client for the nodes at addrs. It connects on demand.
 func newClient(addrs []string, options ...grpc.DialOption) (*client, error) {
 	options = append(options, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	c := new(client)
@@ -72,8 +72,8 @@ func (c *client) leader(ctx context.Context) (*queuepb.LeaderResponse, error) {
 	})
 }
 
-// retry makes an idempotent call on one node after the other, until a node answers it or ctx ends. The node may
-// let the call wait until a time.
+// retry makes an idempotent call on each node in turn, until a node replies or ctx is done. A node may block
+// the call up to the time until.
 func retry[R any](ctx context.Context, c *client, until time.Time, call func(context.Context, queuepb.QueueClient) (R, error)) (R, error) {
 	for i := c.current.Load(); ; i = (i + 1) % int64(len(c.conns)) {
 		attempt, cancel := context.WithTimeout(ctx, max(time.Until(until), 0)+attemptTimeout)

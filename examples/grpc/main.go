@@ -64,7 +64,7 @@ func runServer(ctx context.Context, args []string) error {
 func runClient(ctx context.Context, command string, args []string) error {
 	flags := flag.NewFlagSet(command, flag.ExitOnError)
 	nodes := flags.String("nodes", "", "comma-separated addresses of all nodes")
-	id := flags.String("id", rand.Text(), "id of the call; a call that is repeated under its id takes effect once")
+	id := flags.String("id", rand.Text(), "id of the call; a call that is retried with the same id takes effect once")
 	wait := flags.Duration("wait", 0, "how long pop waits for a text")
 	_ = flags.Parse(args) // it exits after an error
 	if *nodes == "" {

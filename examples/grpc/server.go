@@ -38,7 +38,7 @@ func serve(ctx context.Context, config node.Config) error {
 	case <-n.Done():
 	case err = <-failed:
 	}
-	// The node closes before the server: it transfers leadership, and answers the calls for which GracefulStop waits.
+	// The node closes before the server: it transfers leadership, and finishes the calls that GracefulStop waits for.
 	return errors.Join(err, n.Close(context.Background()))
 }
 
@@ -75,7 +75,7 @@ func (s *queueServer) Leader(context.Context, *queuepb.LeaderRequest) (*queuepb.
 	return &queuepb.LeaderResponse{Address: leader.Peer}, nil
 }
 
-// statusOf returns the gRPC error for the error of a command with an id, which may be empty.
+// statusOf converts the error of a command to a gRPC error. id is the command's call id, and may be empty.
 func statusOf(err error, id string) error {
 	return status.Error(codes.Code(quorate.GRPCCode(err, id != "")), err.Error())
 }

@@ -9,7 +9,7 @@ import (
 
 // Worker issues the ids of a space one by one, and reserves the next range when it runs out. It is
 // safe for concurrent use, and many workers can share a space. Ids that a worker has not issued
-// when it ends are lost.
+// when its process exits are lost.
 type Worker struct {
 	DB    quorate.Executor
 	Space string
@@ -24,7 +24,7 @@ func (w *Worker) Next(ctx context.Context) (int64, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.left.First == 0 || w.left.First > w.left.Last {
-		// If the answer is lost, so is the range: no id is issued twice.
+		// If the call fails after the range was reserved, the range is lost. No id is ever issued twice.
 		next, err := quorate.Do(ctx, w.DB, Reserve{Space: w.Space, Count: w.Count})
 		if err != nil {
 			return 0, err

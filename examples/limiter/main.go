@@ -3,8 +3,8 @@
 //
 // It uses the generic cell rate algorithm (ITU-T I.371): each call pushes a time into the future,
 // by the period divided by the limit, and is refused if that time gets more than a period ahead. So
-// an idle key may use its whole limit at once, and a period never sees more than twice the limit.
-// The cluster has one clock, so the clocks of the servers need not agree.
+// an idle key may use its whole limit in one burst, and a period never contains more than twice the
+// limit. The cluster has one clock, so the clocks of the servers need not agree.
 package main
 
 import (
@@ -25,7 +25,7 @@ type Allow struct {
 // Verdict is the result of Allow.
 type Verdict struct {
 	Allowed   bool
-	Remaining int64 // how many more calls are allowed at once
+	Remaining int64 // number of further calls that are allowed immediately
 	// RetryAfter is the time until this call is allowed, unless others come first. It is 0 if the
 	// call was allowed.
 	RetryAfter time.Duration
@@ -37,7 +37,7 @@ const (
 	perMax   = 24 * time.Hour
 )
 
-// paid contains the time at which a key has its whole limit again. The row expires then.
+// paid holds the time at which each key regains its whole limit. The row expires at that time.
 var paid = quorate.NewTable[string, time.Time]("paid")
 
 // Validate implements quorate.Validator.

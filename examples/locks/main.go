@@ -1,5 +1,5 @@
 // Command locks provides locks that expire. Each holder gets a fencing token, a number greater than
-// those of all earlier holders, so that a store can refuse writes of a holder that lost the lock.
+// every earlier holder's token, so that a store can reject writes from a holder that has lost the lock.
 package main
 
 import (
@@ -13,12 +13,12 @@ import (
 type Lock struct {
 	Owner string
 	// Token is the fencing token. Send it with each write to the store that the lock protects. The
-	// store must refuse tokens smaller than the greatest one it has seen.
+	// store must refuse tokens smaller than the greatest token it has seen.
 	Token uint64
 	Until time.Time // expiry, unless the holder extends it
 }
 
-// held contains all locks that are held. Their rows expire with them.
+// held contains all locks that are held. A row expires when its lock does.
 var held = quorate.NewTable[string, Lock]("held")
 
 // Acquire takes a free lock, or extends it if the owner holds it already.

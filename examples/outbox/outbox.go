@@ -1,4 +1,4 @@
-// Package outbox sends what a transaction decided to send, after it has committed.
+// Package outbox delivers the messages that a transaction has queued, after the transaction commits.
 package outbox
 
 import (
@@ -8,13 +8,13 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// Message is a row of the outbox. Commands put it beside their other writes, under a new key.
+// Message is a row of the outbox. A command stores it under a new key, together with its other writes.
 type Message struct{ To, Body string }
 
-// Pending holds the messages that were not delivered yet.
+// Pending holds the messages that have not been delivered yet.
 var Pending = quorate.NewTable[string, Message]("outbox")
 
-// Relay delivers each message at least once, on the node that leads, and always with the same key.
+// Relay delivers each message at least once, from the leader. A redelivered message has the same key.
 func Relay(ctx context.Context, n *node.Node, deliver func(ctx context.Context, key string, m Message) error) error {
 	return n.RunOnLeader(ctx, func(ctx context.Context, _ uint64) error {
 		for changes, err := range Pending.Watch(ctx, n, 0) {
@@ -28,7 +28,11 @@ func Relay(ctx context.Context, n *node.Node, deliver func(ctx context.Context, 
 				if err := deliver(ctx, c.Key, *c.Row); err != nil {
 					return err
 				}
-				if err := n.Update(ctx, func(tx *quorate.Tx) error { Pending.Delete(tx, c.Key); return nil }); err != nil {
+				err := n.Update(ctx, func(tx *quorate.Tx) error {
+					Pending.Delete(tx, c.Key)
+					return nil
+				})
+				if err != nil {
 					return err
 				}
 			}

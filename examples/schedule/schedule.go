@@ -9,10 +9,10 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// Next holds when each task is due.
+// Next holds the time at which each task is next due.
 var Next = quorate.NewTable[string, time.Time]("schedule")
 
-// Every starts task at most once in each interval, whichever node leads.
+// Every starts task at most once in each interval, on whichever node is the leader.
 func Every(ctx context.Context, n *node.Node, name string, interval time.Duration, task func(context.Context)) error {
 	return n.RunOnLeader(ctx, func(ctx context.Context, _ uint64) error {
 		for {

@@ -12,8 +12,8 @@ import (
 	"github.com/quorate/quorate/respapi"
 )
 
-// Serve is Run without package server: it connects only a node, the operations of its APIs and the web pages. It
-// runs until ctx ends or one of them fails.
+// Serve is Run without package server: it runs only a node, the web pages, and APIs that serve the operations. It
+// returns when ctx is done or one of these parts fails.
 func Serve(ctx context.Context, web, redis net.Listener, config node.Config) (err error) {
 	n, err := node.Open(ctx, queue.Service, config)
 	if err != nil {

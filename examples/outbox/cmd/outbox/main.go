@@ -1,5 +1,5 @@
-// Command outbox is a cluster that accepts messages, also on a TCP port of its own, and delivers each at least
-// once: the leader prints it.
+// Command outbox accepts messages through the usual APIs and on its own TCP port, and delivers each message at
+// least once. To deliver a message, the leader prints it.
 package main
 
 import (
@@ -49,8 +49,8 @@ func relay(ctx context.Context, n *node.Node) error {
 	})
 }
 
-// retry calls run until ctx ends, with a pause after each error. To return the error would stop the node, although
-// the cause may pass: a full queue, or too many open files.
+// retry calls run until ctx is done, with a pause after each error. Returning the error would stop the node, although
+// the cause may be temporary, such as a full queue or too many open files.
 func retry(ctx context.Context, run func() error) error {
 	for {
 		err := run()
@@ -63,7 +63,7 @@ func retry(ctx context.Context, run func() error) error {
 	}
 }
 
-// serveLines serves connections until ctx ends, which closes the listener, and then waits for them.
+// serveLines serves connections until ctx is done, which closes the listener, and then waits for their handlers.
 func serveLines(ctx context.Context, listener net.Listener, n *node.Node) error {
 	var conns sync.WaitGroup
 	defer conns.Wait()
@@ -78,8 +78,8 @@ func serveLines(ctx context.Context, listener net.Listener, n *node.Node) error 
 	})
 }
 
-// answer sends a message for each line "TO BODY", and replies with its key. When ctx ends, it stops reading, and
-// still answers the lines that it has read.
+// answer sends a message for each line "TO BODY", and replies with its key. When ctx is done, it stops reading, but
+// still replies to the lines that it has already read.
 func answer(ctx context.Context, conn net.Conn, n *node.Node) {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.SetReadDeadline(time.Now()) })()

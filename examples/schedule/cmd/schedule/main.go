@@ -1,4 +1,4 @@
-// Command schedule is a cluster that makes a report every ten seconds, on the node that leads.
+// Command schedule runs a cluster whose leader prints a report every ten seconds.
 package main
 
 import (
@@ -24,7 +24,7 @@ func (Due) Read(view *quorate.View) (time.Time, error) {
 
 var service = quorate.Define("schedule", schedule.Next, quorate.Read[Due]("DUE", "Return when the next report is due."))
 
-// makeReports retries after an error, because to return the error would stop the node.
+// makeReports retries after an error, because returning the error would stop the node.
 func makeReports(ctx context.Context, n *node.Node) error {
 	for {
 		err := schedule.Every(ctx, n, "report", 10*time.Second, func(context.Context) {
