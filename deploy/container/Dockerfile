@@ -1,4 +1,4 @@
-# The image has the program of a release and an empty data directory. Its context is the folder with the
+# The image contains a released program and an empty data directory. The build context is the folder with the
 # archives of one release:
 #
 #   make release TARGETS=linux/amd64
@@ -12,12 +12,12 @@ ADD quorate_*_linux_${TARGETARCH}.tar.gz /
 FROM scratch
 COPY --from=release /quorate_*/quorate /usr/bin/quorate
 COPY --from=release /quorate_*/LICENSES.txt /quorate_*/sbom.cdx.json /usr/share/doc/quorate/
-# A new volume gets the owner of this folder.
+# A new volume inherits the owner of this folder.
 COPY --from=release --chown=65532:65532 /empty /data
 ENV PATH=/usr/bin
 USER 65532:65532
 VOLUME /data
 EXPOSE 7300 7301 7302
-# --local, because Swarm hides a container from the others until it is healthy, and restarts it if it is not.
+# The check uses --local, because Swarm hides a container from its peers until it is healthy, and restarts it if it is not.
 HEALTHCHECK --interval=10s --start-period=1m CMD ["quorate", "health", "--local"]
 ENTRYPOINT ["quorate"]

@@ -1,4 +1,4 @@
-# Three nodes on one machine: see docs/INSTALL.md. The image is built by the Dockerfile beside this file.
+# Three nodes on one machine: see docs/INSTALL.md. The image is built from the Dockerfile in this folder.
 #
 #   docker run --rm quorate secret > cluster.secret
 #   docker compose up --detach
@@ -8,15 +8,15 @@ x-node: &node
   image: quorate
   command: [serve, --data-dir=/data, "--http=:7300", "--resp=:7301", "--peer=:7302", "--join=n1:7302,n2:7302,n3:7302"]
   environment:
-    QUORATE_SECRET_FILE: /run/secrets/cluster # a variable, so that commands in the container log in with it
+    QUORATE_SECRET_FILE: /run/secrets/cluster # set as a variable, so that commands in the container use it too
   secrets: [cluster]
   read_only: true
   cap_drop: [ALL]
   security_opt: [no-new-privileges]
   restart: unless-stopped
-  stop_grace_period: 40s # 10 s to hand over and answer, 9 s to archive the log, 10 s to close, 5 s to write the last messages
+  stop_grace_period: 40s # 10 s to hand over and finish calls, 9 s to archive the log, 10 s to close, 5 s to flush messages
 
-# A node tells the others its host name.
+# Each node advertises its host name to the other nodes.
 services:
   n1:
     <<: *node

@@ -16,7 +16,7 @@ spec:
 
 ---
 # Source: quorate/templates/services.yaml
-# For clients.
+# The Service for clients.
 apiVersion: v1
 kind: Service
 metadata:
@@ -33,7 +33,7 @@ spec:
     - {name: resp, port: 7301}
 ---
 # Source: quorate/templates/services.yaml
-# Gives each pod a name, also before it is ready.
+# Gives each pod a DNS name, even before the pod is ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -62,8 +62,8 @@ metadata:
 spec:
   serviceName: quorate-peers
   replicas: 3
-  podManagementPolicy: Parallel # a cluster forms when all of its first members run
-  minReadySeconds: 10 # a margin only: with Parallel, Kubernetes before 1.34 ignores it
+  podManagementPolicy: Parallel # a cluster forms only when all of its initial members are running
+  minReadySeconds: 10 # only a safety margin: with Parallel, Kubernetes before 1.34 ignores it
   selector:
     matchLabels:
       app.kubernetes.io/name: quorate
@@ -74,10 +74,10 @@ spec:
         app.kubernetes.io/name: quorate
         app.kubernetes.io/instance: quorate
     spec:
-      # The preStop hook, then 10 s to hand over and answer, 9 s to archive the log, 10 s to close, and 5 s to write
+      # The preStop hook, then 10 s to hand over and finish calls, 9 s to archive the log, 10 s to close, and 5 s to write
       # the last messages.
       terminationGracePeriodSeconds: 3640
-      # The variables of a Service named quorate would begin with QUORATE_, like the variables for flags.
+      # The variables for a Service named quorate would begin with QUORATE_, and collide with the variables for flags.
       enableServiceLinks: false
       automountServiceAccountToken: false
       securityContext:
@@ -107,24 +107,24 @@ spec:
             - --resp=:7301
             - --peer=:7302
             - --advertise=$(POD_NAME).quorate-peers.$(POD_NAMESPACE).svc.cluster.local:7302
-            # The first three, however many there are: a change here would restart all pods.
+            # Always the first three pods, whatever the replica count: a change here would restart all pods.
             - --join=quorate-0.quorate-peers.$(POD_NAMESPACE).svc.cluster.local:7302,quorate-1.quorate-peers.$(POD_NAMESPACE).svc.cluster.local:7302,quorate-2.quorate-peers.$(POD_NAMESPACE).svc.cluster.local:7302
             - --http-host=quorate,quorate.$(POD_NAMESPACE),quorate.$(POD_NAMESPACE).svc,quorate.$(POD_NAMESPACE).svc.cluster.local
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
-            - {name: QUORATE_SECRET_FILE, value: /secret/secret} # a variable, so that kubectl exec logs in with it
+            - {name: QUORATE_SECRET_FILE, value: /secret/secret} # set as a variable, so that kubectl exec uses it too
           ports:
             - {name: http, containerPort: 7300}
             - {name: resp, containerPort: 7301}
             - {name: peer, containerPort: 7302}
           # With Parallel, an update deletes a pod even while a pod with a lower number is down, and it ignores the
-          # disruption budget. The hook keeps the node running until the other voters serve. It removes no member.
+          # disruption budget. The hook keeps the node running until the other voters can serve. It removes no member.
           lifecycle:
             preStop:
               exec: {command: [quorate, prestop, --timeout=3600s]}
-          # The probes that restart a node need no leader, because a restart does not help to elect one.
-          startupProbe: # an hour, for a restore
+          # The probes that restart a node do not require a leader, because a restart does not help an election.
+          startupProbe: # allows an hour, for a restore
             httpGet: {path: /livez, port: http}
             periodSeconds: 2
             failureThreshold: 1800
@@ -133,7 +133,7 @@ spec:
             periodSeconds: 10
             failureThreshold: 6
             terminationGracePeriodSeconds: 40 # a node that hangs does not wait for the hook
-          # A pod gets clients, and an update continues, only when the node can serve. An election is over before
+          # A pod receives clients, and an update continues, only when the node can serve. An election is over before
           # four probes have failed.
           readinessProbe:
             httpGet: {path: /readyz, port: http}

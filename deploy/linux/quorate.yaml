@@ -2,18 +2,18 @@
 #
 #   quorate config check --config /etc/quorate/quorate.yaml && systemctl restart quorate
 
-# Choose one. The peer addresses of the members, the same on each of them:
+# Set either join or alone. List the members' peer addresses, identically on every member:
 #join: [a:7302, b:7302, c:7302]
-# Or a cluster of one node, which others can join later:
+# Or form a cluster of one node, which other nodes can join later:
 #alone: true
 
 http: ":7300"
 resp: ":7301"
 peer: ":7302"
-# The address at which the other nodes reach this one, if that is not its host name:
+# The address at which the other nodes reach this node, if that is not its host name:
 #advertise: 10.0.0.1:7302
 
-# quorate.service names these two as well. To change them, see systemctl cat quorate.
+# quorate.service also refers to these two paths. To change them, see systemctl cat quorate.
 data-dir: /var/lib/quorate
 secret-file: /etc/quorate/cluster.secret
 

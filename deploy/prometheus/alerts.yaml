@@ -1,5 +1,5 @@
-# Alerts for a Quorate cluster. Scrape each cluster in a job of its own, whose name begins with quorate:
-# see prometheus.yaml. The tests of package metrics provoke each of them in a running cluster.
+# Alerts for a Quorate cluster. Scrape each cluster in its own job, whose name begins with quorate:
+# see prometheus.yaml. The tests of package metrics trigger each alert in a running cluster.
 groups:
   - name: quorate
     rules:
@@ -8,7 +8,7 @@ groups:
         for: 15s
         labels: {severity: critical}
         annotations:
-          summary: No node knows a leader, so all calls fail. See `quorate status`.
+          summary: No node has a leader, so all calls fail. See `quorate status`.
 
       - alert: NoMajority
         expr: max by (job) (quorate_failure_tolerance) < 0
@@ -29,14 +29,14 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} runs but cannot serve, while other nodes can. `quorate status` on that node says why.'
+          summary: '{{ $labels.instance }} is running but cannot serve, while other nodes can. `quorate status` on that node says why.'
 
       - alert: NothingMayFail
         expr: max by (job) (quorate_failure_tolerance) == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The loss of one more voter stops the cluster. See `quorate members`.
+          summary: The cluster will stop if one more voter fails. See `quorate members`.
 
       - alert: MemberUnreached
         expr: quorate_members{reached="false"} > 0
@@ -50,7 +50,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} does not answer. If it has stopped itself, as with a diverged state, the last line of its log says why.'
+          summary: '{{ $labels.instance }} does not respond. If it has stopped itself, for example because its state diverged, the last line of its log says why.'
 
       - alert: TwoClusters
         expr: count by (job) (count by (job, cluster_id) (quorate_build_info{cluster_id!=""})) > 1
@@ -85,10 +85,10 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $value | humanizePercentage }} of the calls end without a known outcome.'
+          summary: '{{ $value | humanizePercentage }} of the calls fail with an unknown outcome.'
 
       - alert: DiskFull
-        # A state that comes from another node is built beside the old one.
+        # A snapshot from another node is stored alongside the state that it replaces.
         expr: quorate_disk_free_bytes < quorate_state_disk_bytes + 1e9
         for: 5m
         labels: {severity: warning}
@@ -96,12 +96,12 @@ groups:
           summary: '{{ $labels.instance }} has {{ $value | humanize }}B of free space. Before its disk fills up, the node stops serving, or writes are refused if the majority depends on it.'
 
       - alert: AnswersRemembered
-        # The limit is 8,388,608, and one caller gets three quarters of it.
+        # The limit is 8,388,608, and one caller may use three quarters of it.
         expr: quorate_remembered_calls > 6000000
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Calls with new ids will soon be refused. Callers that use the Go client do not need to set ids.
+          summary: The cached replies are close to their limit, so calls with new ids will soon be refused. Callers that use the Go client do not need to set ids.
 
       - alert: ClocksApart
         expr: abs(quorate_clock_offset_seconds) > 1
@@ -116,10 +116,10 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The newest regular backup is more than two hours old. `quorate status` says why.
+          summary: The newest scheduled backup is more than two hours old. `quorate status` says why.
 
       - alert: BackupFailing
-        # Refused clusters and backups that nobody makes have their own alerts.
+        # Separate alerts cover a refused cluster, and a cluster in which no member takes backups.
         expr: max by (job) (quorate_backup_failing == 1 and quorate_backup_has_member == 1 and quorate_backup_refused == 0)
         for: 5m
         labels: {severity: warning}
@@ -139,22 +139,22 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: The backup location belongs to another cluster, or to two. `quorate status` says what to do.
+          summary: The backup location belongs to another cluster, or is used by two clusters. `quorate status` says what to do.
 
       - alert: NobodyMakesBackups
         expr: max by (job) (quorate_backup_has_member) == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: No member that answers makes backups. Give each member the flag --backup-to; `quorate members` shows which have it.
+          summary: No responding member is taking backups. Give each member the flag --backup-to; `quorate members` shows which members have it.
 
       - alert: BackupsSwitchedOff
-        # A cluster without a schedule has no metrics of backups, so none of the alerts above can fire.
+        # A cluster without a schedule has no backup metrics, so none of the alerts above can fire.
         expr: count by (job) (quorate_server_has_leader) and count by (job) (last_over_time(quorate_backup_last_success_timestamp_seconds[1d])) unless count by (job) (quorate_backup_last_success_timestamp_seconds)
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: No member has the flag --backup-to any more. If that is intended, this alert ends after a day.
+          summary: No member has the flag --backup-to any more. If that is intended, this alert resolves after a day.
 
       - alert: CertificateExpires
         expr: quorate_certificate_expiry_timestamp_seconds - time() < 7 * 86400

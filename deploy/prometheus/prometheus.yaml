@@ -1,4 +1,4 @@
-# Scrapes the three nodes of the README: prometheus --config.file=deploy/prometheus/prometheus.yaml
+# Scrapes the three nodes of docs/OPERATIONS.md: prometheus --config.file=deploy/prometheus/prometheus.yaml
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -9,7 +9,7 @@ scrape_configs:
   - job_name: quorate
     static_configs:
       - targets: ['127.0.0.1:7300', '127.0.0.1:7310', '127.0.0.1:7320']
-    # A cluster with a secret needs a user, who needs no rights:
+    # A cluster with a secret requires a user, which needs no rights:
     #   quorate ca > ca.crt
     #   quorate users set prometheus on --generate-password > prometheus.password
     #

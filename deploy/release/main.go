@@ -1,5 +1,5 @@
-// Command release makes the files of a release from the commit that is checked out: for each target an
-// archive and an SBOM, for Linux also a deb and an rpm, and the checksums of all.
+// Command release builds the release files from the commit that is checked out: an archive and an SBOM
+// for each target, a deb and an rpm for Linux, and the checksums of all files.
 //
 //	go -C deploy/release run . -out ../../dist linux/amd64 windows/arm64
 //
@@ -27,7 +27,7 @@ const allTargets = "linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/am
 
 func main() {
 	log.SetFlags(0)
-	out := flag.String("out", "", "folder for the files; it must not exist")
+	out := flag.String("out", "", "output folder, which must not exist yet")
 	flag.Parse()
 	targets := flag.Args()
 	if len(targets) == 0 {
@@ -105,7 +105,7 @@ func (r *release) describe() error {
 	}
 	r.version = strings.TrimPrefix(info.Main.Version, "v")
 	if r.time, err = time.Parse(time.RFC3339, setting(info, "vcs.time")); err != nil {
-		return fmt.Errorf("the program has no time of its commit: %w", err)
+		return fmt.Errorf("read the commit time from the program's build information: %w", err)
 	}
 	r.common = make(map[string][]byte)
 	for name, args := range map[string][]string{

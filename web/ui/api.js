@@ -48,12 +48,12 @@ async function send(path, options = {}) {
     // Without credentials, the browser shows no login dialog of its own.
     response = await fetch(path, { ...options, headers, credentials: 'omit' });
   } catch {
-    throw Object.assign(new Error('the node does not answer'), { outcome: options.method === 'POST' ? 'unknown' : undefined });
+    throw Object.assign(new Error('the node is not responding'), { outcome: options.method === 'POST' ? 'unknown' : undefined });
   }
   if (response.ok) return response;
   // An answer that is not JSON is from a proxy, which may have passed the request on.
   const outcome = options.method === 'POST' && response.status >= 500 ? 'unknown' : undefined;
-  const failure = await response.text().then(parse).catch(() => ({ error: `the answer has the status ${response.status}`, outcome }));
+  const failure = await response.text().then(parse).catch(() => ({ error: `the request failed with HTTP status ${response.status}`, outcome }));
   throw Object.assign(new Error(failure.error), failure);
 }
 

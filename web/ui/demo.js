@@ -8,20 +8,20 @@ const faults = [
   ['kill', 'Kill', 'Its connections and its port close immediately, as after kill -9.'],
   ['pause', 'Pause', 'Nothing reaches it or leaves it, and calls to it hang.'],
   ['cut', 'Cut off', 'Clients can reach it, but the other nodes cannot.'],
-  ['wipe', 'Wipe', 'It is killed, loses its disk, and starts again as before.'],
+  ['wipe', 'Wipe', 'It is killed, loses its disk, and restarts with the same command.'],
 ];
 const states = { killed: ['killed', 'Start again'], paused: ['paused', 'Resume'], cut: ['cut off', 'Reconnect'] };
 
 // doing says in a sentence what a node is doing. member is how the cluster sees it, if at all.
 function doing(node, member, health) {
-  if (node.state === 'killed') return 'Its data is on its disk.';
+  if (node.state === 'killed') return 'Its data remains on disk.';
   if (node.state !== 'running') return node.role === 'leader' ? 'It still believes that it is the leader.' : 'It cannot acknowledge anything.';
-  if (!member) return 'It has no data, and asks to join.';
+  if (!member) return 'It has no data, and is asking to join.';
   if (node.role === 'candidate') return 'It is requesting votes.';
   if (health === 'down' || !member.reached) return node.role === 'leader' ? 'It still believes that it is the leader.' : 'It is waiting for a leader.';
   if (node.role === 'leader') return `It orders all writes, in term ${member.term}.`;
   if (!member.voter) return 'It is catching up, and will become a voter.';
-  return member.lag > 20 ? `It catches up: ${count(member.lag)} entries behind.` : 'It stores each write.';
+  return member.lag > 20 ? `It is catching up: ${count(member.lag)} entries behind.` : 'It stores every write.';
 }
 
 function nodeCard(act, { name }) {
@@ -57,7 +57,7 @@ export function demoPanel() {
     typed.show(curl(`v1/demo/${action}/${target}`, {}));
     return post(`v1/demo/${action}/${target}`);
   });
-  const figures = { lost: 'lost', doubled: 'counted twice', retried: 'sent again', longest: 'longest wait' };
+  const figures = { lost: 'lost', doubled: 'counted twice', retried: 'retried', longest: 'longest wait' };
   const shown = Object.fromEntries(['acknowledged', ...Object.keys(figures)].map((id) => [id, h('b', { id })]));
   let paused = false;
   const pause = h('button', { onclick: (event) => act(paused ? 'heal' : 'pause', 'clients')(event) });
@@ -66,7 +66,7 @@ export function demoPanel() {
   return {
     element: h('div', { class: 'stack' },
       h('section', { class: 'card counter', 'aria-label': 'Counter' },
-        h('div', { class: 'total' }, shown.acknowledged, h('span', {}, 'increments acknowledged to six clients, which check each answer')),
+        h('div', { class: 'total' }, shown.acknowledged, h('span', {}, 'increments acknowledged to six clients, which check every reply')),
         h('div', { class: 'figures' }, Object.entries(figures).map(([id, label]) => h('div', {}, shown[id], h('span', {}, label)))),
         pause),
       nodes, error, typed.element),

@@ -65,7 +65,7 @@ function editor(changed) {
     // A text area would change bytes that are no text, and the ends of lines.
     const editable = !read || isInteger(read.value) || (typeof read.value === 'string' && !read.value.includes('\r'));
     Object.assign(key, { value: read ? text(read.key) : '', readOnly: !!read });
-    Object.assign(value, { value: read?.value === undefined ? '' : text(read.value), readOnly: !editable, placeholder: read && type !== 'string' ? `A ${type}: use the operations REDIS and REDIS_RO.` : '' });
+    Object.assign(value, { value: read?.value === undefined ? '' : text(read.value), readOnly: !editable, placeholder: read && type !== 'string' ? `This key holds a ${type}. Use the operations REDIS and REDIS_RO to access it.` : '' });
     [save.hidden, inc.hidden, remove.hidden, fresh.hidden] = [!editable, !read || !isInteger(fromText(value.value)), !read, !read];
     [error, done].forEach((line) => write(line, ''));
     show(editable ? 'save' : 'delete');

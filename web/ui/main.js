@@ -46,7 +46,7 @@ async function receive(message) {
   showSummary(state.summary, state.health);
   write(where, state.demo ? 'demo' : `${service} · seen from ${name}`);
   advice.hidden = !recover;
-  if (recover && !advice.textContent.endsWith(recover)) fill(advice, 'Start the lost members again. If they are permanently lost: ', h('code', {}, recover));
+  if (recover && !advice.textContent.endsWith(recover)) fill(advice, 'Restart the lost members. If they are permanently lost: ', h('code', {}, recover));
   backups.hidden = !state.backups;
   backups.className = state.status.backups?.error ? 'problem' : 'muted';
   write(backups, `Backups: ${state.backups}`);
@@ -62,7 +62,7 @@ async function receive(message) {
 const next = (target, type) => new Promise((resolve) => target.addEventListener(type, resolve, { once: true }));
 
 async function askForLogin(error) {
-  showSummary('This cluster needs a login', '');
+  showSummary('This cluster requires a login', '');
   write(login.querySelector('.error'), loggedIn() ? error.message : '');
   login.hidden = false;
   container.hidden = backups.hidden = true;
@@ -101,7 +101,7 @@ for (;;) {
       await askForLogin(error);
       continue;
     }
-    showSummary(error.code ? error.message : 'This node does not answer', 'down');
+    showSummary(error.code ? error.message : 'This node is not responding', 'down');
     container.classList.add('stale');
     backups.classList.add('stale');
   }

@@ -21,19 +21,19 @@ resources:
   requests: {cpu: 250m, memory: 1Gi}
   limits: {memory: 1Gi}
 
-# The service account of the pods, for a role that may write backups to S3. Without one, the pods get no token.
+# The pods' service account, for a role that may write backups to S3. Without an account, the pods get no token.
 serviceAccount:
-  name: "" # an existing one; with create, the default is the name of the release
+  name: "" # an existing account; with create, the default is the name of the release
   create: false
   annotations: {} # for the created account, such as eks.amazonaws.com/role-arn
 
-# Additional flags for serve, such as --backup-to=s3://bucket/prefix, and what they need.
+# Additional flags for serve, such as --backup-to=s3://bucket/prefix, and the settings that those flags need.
 extraArgs: []
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
 
-# No two members run on machines with the same value of this label; "" allows it, for a trial on one machine.
+# No two members run on machines with the same value of this label; "" removes this rule, to try the chart on one machine.
 topologyKey: kubernetes.io/hostname
 nodeSelector: {}
 tolerations: []

@@ -1,4 +1,4 @@
-# For clients.
+# The Service for clients.
 apiVersion: v1
 kind: Service
 metadata:
@@ -12,7 +12,7 @@ spec:
     - {name: http, port: 7300}
     - {name: resp, port: 7301}
 ---
-# Gives each pod a name, also before it is ready.
+# Gives each pod a DNS name, even before the pod is ready.
 apiVersion: v1
 kind: Service
 metadata:

@@ -12,8 +12,8 @@ metadata:
 spec:
   serviceName: {{ $name }}-peers
   replicas: {{ .Values.replicas }}
-  podManagementPolicy: Parallel # a cluster forms when all of its first members run
-  minReadySeconds: 10 # a margin only: with Parallel, Kubernetes before 1.34 ignores it
+  podManagementPolicy: Parallel # a cluster forms only when all of its initial members are running
+  minReadySeconds: 10 # only a safety margin: with Parallel, Kubernetes before 1.34 ignores it
   selector:
     matchLabels:
       {{- include "quorate.labels" . | nindent 6 }}
@@ -25,10 +25,10 @@ spec:
       annotations: {{ toJson . }}
       {{- end }}
     spec:
-      # The preStop hook, then 10 s to hand over and answer, 9 s to archive the log, 10 s to close, and 5 s to write
+      # The preStop hook, then 10 s to hand over and finish calls, 9 s to archive the log, 10 s to close, and 5 s to write
       # the last messages.
       terminationGracePeriodSeconds: {{ add $stopWait 40 }}
-      # The variables of a Service named quorate would begin with QUORATE_, like the variables for flags.
+      # The variables for a Service named quorate would begin with QUORATE_, and collide with the variables for flags.
       enableServiceLinks: false
       {{- with include "quorate.serviceAccount" . }}
       serviceAccountName: {{ quote . }}
@@ -73,7 +73,7 @@ spec:
             - --resp=:7301
             - --peer=:7302
             - --advertise=$(POD_NAME).{{ $peers }}
-            # The first three, however many there are: a change here would restart all pods.
+            # Always the first three pods, whatever the replica count: a change here would restart all pods.
             - --join={{ $name }}-0.{{ $peers }},{{ $name }}-1.{{ $peers }},{{ $name }}-2.{{ $peers }}
             - --http-host={{ $name }},{{ $name }}.$(POD_NAMESPACE),{{ $name }}.$(POD_NAMESPACE).svc,{{ $name }}.$(POD_NAMESPACE).svc.{{ .Values.clusterDomain }}
             {{- range .Values.extraArgs }}
@@ -82,7 +82,7 @@ spec:
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
-            - {name: QUORATE_SECRET_FILE, value: /secret/secret} # a variable, so that kubectl exec logs in with it
+            - {name: QUORATE_SECRET_FILE, value: /secret/secret} # set as a variable, so that kubectl exec uses it too
             {{- range .Values.extraEnv }}
             - {{ toJson . }}
             {{- end }}
@@ -92,13 +92,13 @@ spec:
             - {name: peer, containerPort: 7302}
           {{- if gt $stopWait 0 }}
           # With Parallel, an update deletes a pod even while a pod with a lower number is down, and it ignores the
-          # disruption budget. The hook keeps the node running until the other voters serve. It removes no member.
+          # disruption budget. The hook keeps the node running until the other voters can serve. It removes no member.
           lifecycle:
             preStop:
               exec: {command: [quorate, prestop, --timeout={{ $stopWait }}s]}
           {{- end }}
-          # The probes that restart a node need no leader, because a restart does not help to elect one.
-          startupProbe: # an hour, for a restore
+          # The probes that restart a node do not require a leader, because a restart does not help an election.
+          startupProbe: # allows an hour, for a restore
             httpGet: {path: /livez, port: http}
             periodSeconds: 2
             failureThreshold: 1800
@@ -107,7 +107,7 @@ spec:
             periodSeconds: 10
             failureThreshold: 6
             terminationGracePeriodSeconds: 40 # a node that hangs does not wait for the hook
-          # A pod gets clients, and an update continues, only when the node can serve. An election is over before
+          # A pod receives clients, and an update continues, only when the node can serve. An election is over before
           # four probes have failed.
           readinessProbe:
             httpGet: {path: /readyz, port: http}
