@@ -13,7 +13,6 @@ import (
 	"debug/buildinfo"
 	"flag"
 	"fmt"
-	"io/fs"
 	"log"
 	"os"
 	"os/exec"
@@ -122,25 +121,10 @@ func (r *release) describe() error {
 		}
 	}
 	r.common[manPage] = gzipped(r.common[manPage])
-	return r.readManual(r.common)
+	return readManual(os.DirFS(r.source), r.common)
 }
 
 const manPage = "quorate.1.gz"
-
-// readManual adds the README, the changelog and all of docs, under their paths in the commit.
-func (r *release) readManual(files map[string][]byte) error {
-	if err := r.read(files, "README.md", "CHANGELOG.md", "CONTRIBUTING.md", "LICENSE"); err != nil {
-		return err
-	}
-	source := os.DirFS(r.source)
-	return fs.WalkDir(source, "docs", func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
-			return err
-		}
-		files[path], err = fs.ReadFile(source, path)
-		return err
-	})
-}
 
 // read adds files of the commit, under their base names.
 func (r *release) read(files map[string][]byte, paths ...string) (err error) {
