@@ -8,7 +8,6 @@
 //	internal/cluster     starts and stops the nodes of each system
 //	internal/delay       delays the bytes between nodes, and their syncs
 //	internal/member      runs a node inside a copy of the benchmark program
-//	internal/floor       three nodes that replicate and do nothing else: how much of a target is left
 //	internal/fill        stores many keys fast
 //	internal/loop        closed-loop load generator
 //	internal/redisbench  runs redis-benchmark and parses its output

@@ -1,6 +1,5 @@
 // Command peers compares Quorate with its alternatives: etcd, dragonboat and Redis. All systems run
-// the same workloads on one machine, and sync every write to disk before they answer. So does package
-// floor, which replicates and does nothing else.
+// the same workloads on one machine, and sync every write to disk before they answer.
 //
 //	go -C bench run ./peers            takes about 35 minutes
 //	go -C bench run ./peers -quick     takes about 10 minutes, for a first look

@@ -37,11 +37,10 @@ func sample() *results {
 	}
 	for i, pair := range [][2]float64{{40_000, 10_000}, {45_000, 9_000}, {32_000, 4_000}} {
 		add(i+1, "write 256", quorate, pair[0])
+		add(i+1, "write 1", quorate, 1000)
 		add(i+1, "write 256", etcd, pair[1])
 		add(i+1, "write 256", redis, 4*pair[0])
 		add(i+1, pingWrite, quorate, 2*pair[0])
-		add(i+1, "write 256", floor, 1.5*pair[0])
-		add(i+1, pingWrite, floor, 2.5*pair[0])
 		add(i+1, "write 1000", etcd, 2*pair[1])
 		add(i+1, "write 64 pipeline 16", quorate, 10*pair[0])
 		add(i+1, "write 64 pipeline 16", redis, 5*pair[0])
@@ -92,12 +91,10 @@ func TestOutcomeOf_VoidFigure(t *testing.T) {
 func TestMarkdown(t *testing.T) {
 	page := markdown(sample())
 	for _, want := range []string{
-		"| write 256 | **40,000** (32,000 to 45,000) 1.00 / 3.00 | **9,000** (4,000 to 10,000) 1.00 / 3.00 | – | **160,000** (128,000 to 180,000) 1.00 / 3.00 | 5.00 × | – | 0.250 × |",
-		"| write 256 | 0.75 × PING | 0.500 × | 0.500 to 0.500 | **no** | 0.600 × |",
-		"| write 256 | CPU of three nodes at most 2 × redis-server | 4.00 × | 4.00 to 4.00 | **no** |",
-		"| write 256 | 5 × etcd | 5.00 × | 4.00 to 8.00 | yes |",
-		"| write 256 | 40,000/s | 40,000 /s | 32,000 to 45,000 | yes |",
-		"| HTTP write 256 | 3 × etcd | 2.50 × | 2.00 to 4.00 | **no** | – |",
+		"| write 256 | **40,000** (32,000 to 45,000) 1.00 / 3.00 | **9,000** (4,000 to 10,000) 1.00 / 3.00 | – | **160,000** (128,000 to 180,000) 1.00 / 3.00 | 5.00 × (4.00 to 8.00) | – | 0.250 × (0.250 to 0.250) |",
+		"| p50 of write 1 : fdatasync | 9.09 × (8.33 to 10.0) |",
+		"| rate of write 256 : PING | 0.500 × (0.500 to 0.500) |",
+		"| CPU for write 256, three nodes : redis-server | 4.00 × (4.00 to 4.00) |",
 		"| write 256 | 25.0 s, 50 MiB, 300 B (4,096) | 111 s, 50 MiB, 300 B (4,096) | – | 6.25 s, 50 MiB, 300 B (4,096) |",
 		"0.110 ms (0.100 to 0.120)",
 		"Other processes used 0.05 cores (0.05 to 0.05).\n",
@@ -105,6 +102,14 @@ func TestMarkdown(t *testing.T) {
 		if !strings.Contains(page, want) {
 			t.Errorf("the report does not contain %q:\n%s", want, page)
 		}
+	}
+}
+
+func TestMarkdown_RefusedCalls(t *testing.T) {
+	r := sample()
+	r.Figures = append(r.Figures, figure{Round: 2, Work: "in process write 64", System: quorateInProcess, Rate: 10, Refused: 7})
+	if page := markdown(r); !strings.Contains(page, "; refused 7 |") {
+		t.Errorf("the report does not show the refused calls:\n%s", page)
 	}
 }
 
@@ -126,7 +131,7 @@ func TestMarkdown_BusyMachine(t *testing.T) {
 	}
 }
 
-func TestTargets_NameWorks(t *testing.T) {
+func TestWorkloads_Versus(t *testing.T) {
 	names := make(map[string]bool)
 	for _, w := range workloads() {
 		names[w.name] = true
@@ -134,11 +139,6 @@ func TestTargets_NameWorks(t *testing.T) {
 			if !names[other] {
 				t.Errorf("%s is compared with %s, which is not an earlier workload", w.name, other)
 			}
-		}
-	}
-	for _, target := range targets() {
-		if !names[target.work] {
-			t.Errorf("target %q has the unknown workload %q", target.text, target.work)
 		}
 	}
 }
@@ -179,8 +179,8 @@ func TestRun_EverySystem(t *testing.T) {
 	if err := json.Unmarshal(raw, &r); err != nil {
 		t.Fatal(err)
 	}
-	// Quorate 5, etcd 3, Redis 1, the floor 1, in process 2. Without Redis, only etcd and in process.
-	want := 12
+	// Quorate 5, etcd 3, Redis 1, in process 2. Without Redis, only etcd and in process.
+	want := 11
 	if len(r.Without) > 0 {
 		t.Log(r.Without)
 		want = 5

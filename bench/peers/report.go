@@ -16,7 +16,7 @@ func markdown(r *results) string {
 	head(&b, r)
 	if len(r.measured()) > 0 {
 		throughput(&b, r, rounds)
-		reached(&b, r, rounds)
+		machineRatios(&b, rounds)
 		costs(&b, r, rounds)
 	}
 	sceneTable(&b, r, rounds)
@@ -120,40 +120,36 @@ func cell(o outcome, ok bool) string {
 }
 
 func ratioCell(rounds []round, work, peer string) string {
-	ratios := perRound(rounds, func(one round) (float64, bool) { return one.ratio(work, peer) })
+	return medianRatio(perRound(rounds, func(one round) (float64, bool) { return one.ratio(work, peer) }))
+}
+
+// medianRatio returns the median of ratios with their range.
+func medianRatio(ratios []float64) string {
 	if len(ratios) == 0 {
 		return report.Dash
 	}
-	return report.Three(report.Median(ratios)) + " ×"
+	return fmt.Sprintf("%s × (%s to %s)", report.Three(report.Median(ratios)), report.Three(slices.Min(ratios)), report.Three(slices.Max(ratios)))
 }
 
-func reached(b *strings.Builder, r *results, rounds []round) {
-	rows := [][]string{{"workload", "target", "measured", "range", "met", floor}}
-	for _, t := range targets() {
-		values := perRound(rounds, t.value)
-		if len(values) == 0 {
-			continue
+// machineRatios compares Quorate with limits of the same machine in the same round, because a ratio to etcd
+// says as much about the machine as about Quorate.
+func machineRatios(b *strings.Builder, rounds []round) {
+	rows := [][]string{{"ratio", "measured"}}
+	add := func(name string, value func(round) (float64, bool)) {
+		if ratios := perRound(rounds, value); len(ratios) > 0 {
+			rows = append(rows, []string{name, medianRatio(ratios)})
 		}
-		met := "**no**"
-		if t.met(report.Median(values)) {
-			met = "yes"
-		}
-		spread := fmt.Sprintf("%s to %s", report.Three(slices.Min(values)), report.Three(slices.Max(values)))
-		median := func(values []float64) string {
-			if len(values) == 0 {
-				return report.Dash
-			}
-			return report.Three(report.Median(values)) + strings.TrimRight(" "+t.unit, " ")
-		}
-		limits := perRound(rounds, func(one round) (float64, bool) { return t.value(one.ofFloor()) })
-		rows = append(rows, []string{t.work, t.text, median(values), spread, met, median(limits)})
 	}
-	if len(rows) == 1 {
-		return
+	add("p50 of write 1 : fdatasync", func(r round) (float64, bool) { return r.inSyncs("write 1") })
+	add("rate of write 256 : PING", func(r round) (float64, bool) { return r.ofPing("write 256", pingWrite) })
+	add("rate of read 256 : PING", func(r round) (float64, bool) { return r.ofPing("read 256", pingRead) })
+	for _, work := range []string{"write 256", "write 64 pipeline 64"} {
+		add("CPU for "+work+", three nodes : redis-server", func(r round) (float64, bool) { return r.cpuOfRedis(work) })
 	}
-	fmt.Fprint(b, "\n## Targets\n\n")
-	report.Table(b, rows)
-	fmt.Fprint(b, "\nThe last column is the same measure for three nodes that only replicate and sync, without Raft and without a state. Their PING is their own.\n")
+	if len(rows) > 1 {
+		fmt.Fprint(b, "\n## Quorate and the limits of the machine\n\n")
+		report.Table(b, rows)
+	}
 }
 
 func costs(b *strings.Builder, r *results, rounds []round) {

@@ -24,6 +24,11 @@ const (
 
 // scenes returns the workloads of clusters as they run in production: between zones, on slow disks,
 // with mixed sizes, and after deletes. Their names begin with their group, for -only.
+//
+// Quorate and etcd get the same loop of callers, which reach their node without a delay. Each caller
+// of Quorate has a connection with the Redis protocol, and etcd's callers share 16 of its clients.
+// Package delay describes the round trips and the slow syncs. The mix of sizes runs twice, once for
+// the figure of each side.
 func scenes() []workload {
 	var all []workload
 	add := func(group string, under cluster.Conditions, works ...workload) {

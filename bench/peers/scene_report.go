@@ -39,13 +39,9 @@ func tripsCell(rounds []round, w workload, system string) string {
 }
 
 func latencyRatioCell(rounds []round, work string) string {
-	ratios := perRound(rounds, func(one round) (float64, bool) {
+	return medianRatio(perRound(rounds, func(one round) (float64, bool) {
 		ours, measured := one.figure(work, quorate)
 		theirs, known := one.figure(work, etcd)
 		return float64(ours.P50) / float64(theirs.P50), measured && known
-	})
-	if len(ratios) == 0 {
-		return report.Dash
-	}
-	return report.Three(report.Median(ratios)) + " ×"
+	}))
 }

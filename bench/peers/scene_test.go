@@ -20,9 +20,9 @@ func TestMarkdown_Scenes(t *testing.T) {
 	page := markdown(r)
 	const cells = " | **20** (20 to 20) 50.0 / 60.0 | **10** (10 to 10) 100 / 120 | "
 	for _, want := range []string{
-		"| round trip 40 ms: write 1" + cells + "1.25 | 2.50 | 2.00 × | 0.500 × |",
-		"| round trip 10 ms: read 64 independent" + cells + "5.00 | 10.0 | – | 0.500 × |",
-		"| queue: 1,000 rows" + cells + "– | – | 2.00 × | 0.500 × |",
+		"| round trip 40 ms: write 1" + cells + "1.25 | 2.50 | 2.00 × (2.00 to 2.00) | 0.500 × (0.500 to 0.500) |",
+		"| round trip 10 ms: read 64 independent" + cells + "5.00 | 10.0 | – | 0.500 × (0.500 to 0.500) |",
+		"| queue: 1,000 rows" + cells + "– | – | 2.00 × (2.00 to 2.00) | 0.500 × (0.500 to 0.500) |",
 	} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the report does not contain %q:\n%s", want, page)

@@ -18,7 +18,6 @@ const (
 	etcd             = "etcd"
 	dragonboat       = "dragonboat"
 	redis            = "redis-server"
-	floor            = "the floor"
 )
 
 // system is a system to measure.
@@ -48,7 +47,7 @@ func plain(start func(context.Context, string) (*cluster.Cluster, error)) starte
 // systems returns the systems that are available, and a line for each of the others.
 func systems(ctx context.Context, dir string) (all []system, without []string) {
 	for _, find := range []func(context.Context, string) (system, error){
-		quorateSystem, etcdSystem, redisSystem, floorSystem, quorateInProcessSystem, dragonboatSystem,
+		quorateSystem, etcdSystem, redisSystem, quorateInProcessSystem, dragonboatSystem,
 	} {
 		s, err := find(ctx, dir)
 		if err != nil {
@@ -119,18 +118,6 @@ func redisSystem(context.Context, string) (system, error) {
 		return s, fmt.Errorf("install redis-server to include it: %w", err)
 	}
 	return s, hasRedisBenchmark()
-}
-
-func floorSystem(context.Context, string) (system, error) {
-	return system{
-		name: floor,
-		about: "three processes of `bench/internal/floor`, which only sync each SET on a majority and send one message for waiting GETs, " +
-			"without Raft and without a state; load from `redis-benchmark`",
-		start:   plain(cluster.Floor),
-		measure: measureRESP,
-		fill:    func(context.Context, *cluster.Cluster) error { return nil },
-		does:    func(w workload) bool { return w.api == apiClient && !w.spread && w.op != opHot && w.op != opMany },
-	}, hasRedisBenchmark()
 }
 
 func quorateInProcessSystem(context.Context, string) (system, error) {

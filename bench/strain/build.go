@@ -11,9 +11,6 @@ import (
 	"github.com/quorate/quorate/bench/internal/cluster"
 )
 
-// The targets are half of what the build with cgo was on two cores in December 2026.
-const buildSecondsMax, packagesMax, programMBMax = 65, 273, 21
-
 // strainBuild builds the program as a release does, and counts its packages.
 func strainBuild(ctx context.Context, l *runner) error {
 	root, err := cluster.Sources(ctx)
@@ -41,12 +38,12 @@ func strainBuild(ctx context.Context, l *runner) error {
 	if _, err := goCommand("build", "-trimpath", "-ldflags=-s -w", "-o", program, "./cmd/quorate"); err != nil {
 		return err
 	}
-	l.out.showTarget("build with an empty cache", "s", atMost(buildSecondsMax), time.Since(began).Seconds())
-	l.out.showTarget("packages", "", atMost(packagesMax), float64(bytes.Count(all, []byte("\n"))))
+	l.out.show("build with an empty cache", "s", time.Since(began).Seconds())
+	l.out.show("packages", "", float64(bytes.Count(all, []byte("\n"))))
 	l.out.show("of these for Pebble and hashicorp/raft", "", float64(bytes.Count(below, []byte("\n"))))
 	info, err := os.Stat(program)
 	if err == nil {
-		l.out.showTarget("program", "MB", atMost(programMBMax), float64(info.Size())/1e6)
+		l.out.show("program", "MB", float64(info.Size())/1e6)
 	}
 	return err
 }

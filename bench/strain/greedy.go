@@ -90,7 +90,7 @@ func strainGreedy(ctx context.Context, l *runner) error {
 			return fmt.Errorf("beside %s: %w", g.name, err)
 		}
 		l.out.show(g.name+": p99 alone", "ms", p99[1]...)
-		l.out.showTarget(g.name+": p99 beside : alone", "×", atMost(sharesRatio), ratios(p99[0], p99[1])...)
+		l.out.show(g.name+": p99 beside : alone", "×", ratios(p99[0], p99[1])...)
 		l.out.show(g.name+": longest call beside", "ms", longest[0]...)
 	}
 	return nil

@@ -16,11 +16,7 @@ import (
 	"github.com/quorate/quorate/lease"
 )
 
-const (
-	contenders = 64
-	// handOversRatio is the least rate of hand-overs, compared to etcd's.
-	handOversRatio = 2
-)
+const contenders = 64
 
 // contest is one lock with its checker.
 type contest struct {
@@ -72,7 +68,7 @@ func strainHandOvers(ctx context.Context, l *runner) error {
 			l.out.show(row.name+": "+system.name, "/s", rates[i]...)
 			l.out.show(row.name+": "+system.name+", CPU of three nodes for a hand-over", "µs", cpus[i]...)
 		}
-		l.out.showTarget(row.name+": Quorate : etcd", "×", atLeast(handOversRatio), ratios(rates[0], rates[1])...)
+		l.out.show(row.name+": Quorate : etcd", "×", ratios(rates[0], rates[1])...)
 	}
 	return nil
 }

@@ -21,12 +21,8 @@ const value = "12345678"
 
 func small(int) []byte { return []byte(value) }
 
-const (
-	// keysPerCall is the number of keys in one call while a cluster is filled.
-	keysPerCall = 100
-	// keysRatio is the least throughput with many keys, relative to few.
-	keysRatio = 0.85
-)
+// keysPerCall is the number of keys in one call while a cluster is filled.
+const keysPerCall = 100
 
 // strainKeys compares the throughput with many keys and with few.
 func strainKeys(ctx context.Context, l *runner) error {
@@ -67,7 +63,7 @@ func strainKeys(ctx context.Context, l *runner) error {
 		}
 	}
 	l.out.show("limit of the machine: a core copies", "GB/s", host.CopyRate()/1e9)
-	l.out.showTarget("many keys : few keys", "×", atLeast(keysRatio), ratios(rates[1], rates[0])...)
+	l.out.show("many keys : few keys", "×", ratios(rates[1], rates[0])...)
 	return nil
 }
 

@@ -36,7 +36,7 @@ func strainMemory(ctx context.Context, l *runner) error {
 	if err != nil {
 		return err
 	}
-	l.out.showTarget("peak of Quorate : peak of etcd", "×", atMost(1), ours/theirs)
+	l.out.show("peak of Quorate : peak of etcd", "×", ours/theirs)
 	return nil
 }
 

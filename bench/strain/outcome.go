@@ -31,35 +31,12 @@ type figure struct {
 	What   string
 	Values []float64
 	Unit   string `json:",omitempty"`
-	Target *bound `json:",omitempty"`
 }
 
-// bound is the target for the median of a figure.
-type bound struct {
-	Least bool
-	Value float64
-}
-
-func atLeast(v float64) *bound { return &bound{true, v} }
-func atMost(v float64) *bound  { return &bound{false, v} }
-
-// met reports whether a value is within the bound.
-func (b *bound) met(v float64) bool {
-	if b.Least {
-		return v >= b.Value
-	}
-	return v <= b.Value
-}
-
-// show adds a figure without a target.
+// show adds a figure. It does nothing without values.
 func (o *outcome) show(what, unit string, values ...float64) {
-	o.showTarget(what, unit, nil, values...)
-}
-
-// showTarget adds a figure with a target. It does nothing without values.
-func (o *outcome) showTarget(what, unit string, target *bound, values ...float64) {
 	if len(values) > 0 {
-		o.Figures = append(o.Figures, figure{what, values, unit, target})
+		o.Figures = append(o.Figures, figure{what, values, unit})
 	}
 }
 
@@ -76,27 +53,11 @@ func ratios(first, second []float64) []float64 {
 
 // row returns the figure as a row of the report.
 func (f figure) row() []string {
-	middle := report.Median(f.Values)
-	row := []string{f.What, withUnit(middle, f.Unit), report.Dash, report.Dash, report.Dash}
+	row := []string{f.What, strings.TrimSpace(report.Three(report.Median(f.Values)) + " " + f.Unit), report.Dash}
 	if len(f.Values) > 1 {
 		row[2] = report.Three(slices.Min(f.Values)) + " to " + report.Three(slices.Max(f.Values))
 	}
-	if f.Target == nil {
-		return row
-	}
-	row[3], row[4] = "at most ", "**no**"
-	if f.Target.Least {
-		row[3] = "at least "
-	}
-	row[3] += withUnit(f.Target.Value, f.Unit)
-	if f.Target.met(middle) {
-		row[4] = "yes"
-	}
 	return row
-}
-
-func withUnit(v float64, unit string) string {
-	return strings.TrimSpace(report.Three(v) + " " + unit)
 }
 
 // markdown returns the report.
@@ -118,7 +79,7 @@ func (o outcome) markdown(b *strings.Builder) {
 	if o.Error != "" {
 		fmt.Fprintf(b, "**Failed:** %s\n\n", oneLine(o.Error))
 	}
-	rows := [][]string{{"figure", "measured", "range", "target", "met"}}
+	rows := [][]string{{"figure", "measured", "range"}}
 	for _, f := range o.Figures {
 		rows = append(rows, f.row())
 	}

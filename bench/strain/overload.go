@@ -13,10 +13,8 @@ import (
 )
 
 const (
-	// overloadTimes multiplies the callers that saturate a cluster, and overloadRatio is the
-	// throughput that must remain.
+	// overloadTimes multiplies the callers that saturate a cluster.
 	overloadTimes = 10
-	overloadRatio = 0.9
 	// nearBest is the share of the best throughput that counts as saturated.
 	nearBest = 0.97
 	// overloadKeys is the number of keys.
@@ -82,7 +80,7 @@ func overload(proto string) func(ctx context.Context, l *runner) error {
 		for i := range after {
 			elections = max(elections, float64(after[i]-before[i]))
 		}
-		l.out.showTarget("elections", "", atMost(0), elections)
+		l.out.show("elections", "", elections)
 		if elections > 0 {
 			for _, n := range c.Nodes {
 				for _, line := range linesSince(n, began) {
@@ -168,7 +166,7 @@ func (l *runner) showHeld(callers int, held callersResult) {
 	l.out.show(name, "/s", held.rate)
 	l.out.show(name+": p99", "ms", held.p99)
 	l.out.show(name+": refused, "+notApplied, "", float64(held.refused))
-	l.out.showTarget(name+": failed with unknown outcome", "", atMost(0), float64(held.uncertain))
+	l.out.show(name+": failed with unknown outcome", "", float64(held.uncertain))
 	if held.uncertain > 0 {
 		l.notef("%s: first call with unknown outcome: %s", name, held.first)
 	}
@@ -214,9 +212,9 @@ func (l *runner) showOverload(counts [2]int, all [2][]callersResult) {
 		l.out.show(name+": p99", "ms", late...)
 		l.out.show(name+": refused, "+notApplied, "", refused...)
 	}
-	l.out.showTarget("throughput under overload : at saturation", "×", atLeast(overloadRatio), ratios(goodput[1], goodput[0])...)
+	l.out.show("throughput under overload : at saturation", "×", ratios(goodput[1], goodput[0])...)
 	if len(dubious) > 0 {
-		l.out.showTarget("failed with unknown outcome", "", atMost(0), sum(dubious))
+		l.out.show("failed with unknown outcome", "", sum(dubious))
 	}
 }
 
@@ -274,6 +272,6 @@ func overloadInProcess(ctx context.Context, l *runner) error {
 	if after != leader {
 		changed = 1
 	}
-	l.out.showTarget("leader changes", "", atMost(0), changed)
+	l.out.show("leader changes", "", changed)
 	return nil
 }

@@ -45,7 +45,7 @@ func (l *runner) showDeliveries(ctx context.Context, q jobQueue, name string, no
 	l.out.show(name+": until the push is answered", "ms", pushed...)
 	l.out.show(name+": until the worker has the job", "ms", claimed...)
 	l.out.show(name+": job : push", "×", ratios(claimed, pushed)...)
-	l.out.showTarget(name+": log entries", "", atMost(1), entries...)
+	l.out.show(name+": log entries", "", entries...)
 	return nil
 }
 

@@ -18,8 +18,8 @@ import (
 const (
 	// restartValue is the size of a value in bytes.
 	restartValue = 1 << 10
-	// restartMax is the longest restart that meets the target, in seconds.
-	restartMax = 3
+	// slowRestart is the time beyond which the report includes the log of the node.
+	slowRestart = 3 * time.Second
 	// One of restartPart keys is written again before each restart.
 	restartPart = 20
 	// askMax limits the wait for an answer, askPause is the pause before the next attempt, and
@@ -122,11 +122,11 @@ func (r *restarts) restartOne(ctx context.Context, how string, end func(*cluster
 		}
 		times = append(times, time.Since(began).Seconds())
 		r.logf("%s: the stop took %.2f s, the start %.2f s", how, ended.Seconds(), time.Since(began).Seconds())
-		if time.Since(began).Seconds() > restartMax {
+		if time.Since(began) > slowRestart {
 			r.noteLog(n, began)
 		}
 	}
-	r.out.showTarget("start "+how, "s", atMost(restartMax), times...)
+	r.out.show("start "+how, "s", times...)
 	return nil
 }
 

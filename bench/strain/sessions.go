@@ -151,7 +151,7 @@ func (l *runner) showLosses(ctx context.Context, on *client.Client, sessions []k
 		return err
 	}
 	l.out.show("sessions", "", float64(len(sessions)))
-	l.out.showTarget("holds that ended", "", atMost(0), float64(lapsed))
-	l.out.showTarget("sessions that expired", "", atMost(0), float64(expired.Load()))
+	l.out.show("holds that ended", "", float64(lapsed))
+	l.out.show("sessions that expired", "", float64(expired.Load()))
 	return nil
 }

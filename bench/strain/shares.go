@@ -26,9 +26,6 @@ const (
 	sharesElements = 10_000
 	// greedyClients is the number of connections without a pause.
 	greedyClients = 50
-	// sharesRatio is how much later a call may be answered beside greedy clients of the same cluster than
-	// beside those of another one.
-	sharesRatio = 1.2
 )
 
 // rivals are clients that use the same node.
@@ -166,7 +163,7 @@ func (l *runner) shares(ctx context.Context, r rivals, addrs []string) error {
 	name := r.polite + " beside " + r.greedy
 	l.out.show(name+": p99", "ms", late[0]...)
 	l.out.show(name+" of another cluster: p99", "ms", late[1]...)
-	l.out.showTarget(name+": ratio", "×", atMost(sharesRatio), ratios(late[0], late[1])...)
+	l.out.show(name+": ratio", "×", ratios(late[0], late[1])...)
 	l.out.show(name+" with redis-server: p99", "ms", late[2]...)
 	return nil
 }

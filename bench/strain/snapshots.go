@@ -16,8 +16,6 @@ import (
 const (
 	// snapshotCallers is the number of callers.
 	snapshotCallers = 64
-	// snapshotRatio is the highest p99 with snapshots, relative to none.
-	snapshotRatio = 1.2
 	// never is a number of entries that is not reached. Some snapshots are still taken, because
 	// the log is truncated after some segments. The report counts them.
 	never = math.MaxInt64
@@ -139,7 +137,7 @@ func (l *runner) compareSnapshots(ctx context.Context, clusters [2]*cluster.Clus
 	if took, err := host.SyncTime(l.dir); err == nil {
 		l.out.show("limit of the machine: fdatasync", "ms", took.Seconds()*1000)
 	}
-	l.out.showTarget("p99 with snapshots : without", "×", atMost(snapshotRatio), ratios(latency[1]["p99"], latency[0]["p99"])...)
+	l.out.show("p99 with snapshots : without", "×", ratios(latency[1]["p99"], latency[0]["p99"])...)
 	return err
 }
 

@@ -52,11 +52,9 @@ func TestFigure_Row(t *testing.T) {
 		figure figure
 		want   string
 	}{
-		{figure{"a", []float64{0.6, 0.8, 0.7}, "×", atLeast(0.7)}, "a | 0.700 × | 0.600 to 0.800 | at least 0.700 × | yes"},
-		{figure{"b", []float64{0.6, 0.8, 0.69}, "×", atLeast(0.7)}, "b | 0.690 × | 0.600 to 0.800 | at least 0.700 × | **no**"},
-		{figure{"c", []float64{1}, "", atMost(0)}, "c | 1.00 | – | at most 0 | **no**"},
-		{figure{"d", []float64{0, 0}, "", atMost(0)}, "d | 0 | 0 to 0 | at most 0 | yes"},
-		{figure{"e", []float64{1234.4}, "/s", nil}, "e | 1,234 /s | – | – | –"},
+		{figure{"a", []float64{0.6, 0.8, 0.7}, "×"}, "a | 0.700 × | 0.600 to 0.800"},
+		{figure{"b", []float64{0, 0, 1}, ""}, "b | 0 | 0 to 1.00"},
+		{figure{"c", []float64{1234.4}, "/s"}, "c | 1,234 /s | –"},
 	} {
 		if got := strings.Join(c.figure.row(), " | "); got != c.want {
 			t.Errorf("got  %s\nwant %s", got, c.want)
@@ -72,10 +70,10 @@ func TestRunner_ShowOverload(t *testing.T) {
 	})
 	page := (&results{Outcomes: []outcome{l.out}}).markdown()
 	for _, want := range []string{
-		"| 1,000 callers, alternating | 950 /s | 900 to 1,000 | – | – |",
-		"| 1,000 callers: refused, not_applied | 3.50 | 0 to 7.00 | – | – |",
-		"| throughput under overload : at saturation | 0.700 × | 0.500 to 0.900 | at least 0.900 × | **no** |",
-		"| failed with unknown outcome | 3.00 | – | at most 0 | **no** |",
+		"| 1,000 callers, alternating | 950 /s | 900 to 1,000 |\n",
+		"| 1,000 callers: refused, not_applied | 3.50 | 0 to 7.00 |\n",
+		"| throughput under overload : at saturation | 0.700 × | 0.500 to 0.900 |\n",
+		"| failed with unknown outcome | 3.00 | – |\n",
 		"- 1000 callers: 3 calls failed with unknown outcome, first: UNKNOWN what",
 	} {
 		if !strings.Contains(page, want) {

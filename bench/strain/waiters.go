@@ -21,8 +21,6 @@ import (
 )
 
 const (
-	// waitersCost is the share of their rate and CPU time that idle waiters may cost unrelated writes.
-	waitersCost = 0.05
 	// unrelatedWriters is the number of callers beside the waiters.
 	unrelatedWriters = 256
 	// waitersPerStep is how many waiters connect at a time. More could overflow the backlog of a listener.
@@ -72,8 +70,8 @@ func strainWaiters(ctx context.Context, l *runner) error {
 		}
 		l.out.show(layout.name+": writes without waiters", "/s", rates[1]...)
 		l.out.show(layout.name+": CPU for a write without waiters", "µs", cpus[1]...)
-		l.out.showTarget(layout.name+": CPU for a write, with : without", "×", atMost(1+waitersCost), ratios(cpus[0], cpus[1])...)
-		l.out.showTarget(layout.name+": rate, with : without", "×", atLeast(1-waitersCost), ratios(rates[0], rates[1])...)
+		l.out.show(layout.name+": CPU for a write, with : without", "×", ratios(cpus[0], cpus[1])...)
+		l.out.show(layout.name+": rate, with : without", "×", ratios(rates[0], rates[1])...)
 	}
 	return nil
 }

@@ -15,8 +15,6 @@ import (
 const (
 	watchers      = 1000
 	stuckWatchers = 10
-	// watchersRatio is the least throughput of writes with watchers, compared to that without.
-	watchersRatio = 0.95
 )
 
 // strainWatchers compares writes with and without a thousand watchers.
@@ -58,7 +56,7 @@ func strainWatchers(ctx context.Context, l *runner) error {
 			return err
 		}
 		l.out.show("watchers "+row.name+": writes without them", "/s", rates[1]...)
-		l.out.showTarget("watchers "+row.name+": with : without", "×", atLeast(watchersRatio), ratios(rates[0], rates[1])...)
+		l.out.show("watchers "+row.name+": with : without", "×", ratios(rates[0], rates[1])...)
 		l.out.show("watchers "+row.name+": rows delivered", "/s", delivered...)
 	}
 	return nil

@@ -36,11 +36,6 @@ func QuorateInProcess(ctx context.Context, dir string) (*Cluster, error) {
 	return Conditions{}.members(ctx, dir, "quorate")
 }
 
-// Floor starts three nodes of package floor. main must call member.Main first.
-func Floor(ctx context.Context, dir string) (*Cluster, error) {
-	return Conditions{}.members(ctx, dir, "floor")
-}
-
 // members starts copies of this program that run members of a system.
 func (under Conditions) members(ctx context.Context, dir, system string) (*Cluster, error) {
 	self, err := os.Executable()
@@ -62,11 +57,8 @@ func (under Conditions) members(ctx context.Context, dir, system string) (*Clust
 	}
 	for i, n := range c.Nodes {
 		config := member.Config{System: system, Dir: n.Dir, ID: i, Peers: peers}
-		switch client := addrs[Size+i]; system {
-		case "etcd":
-			n.Client, config.Client, config.Listen = client, client, addrs[i]
-		case "floor":
-			n.RESP, config.Client = client, client
+		if system == "etcd" {
+			n.Client, config.Client, config.Listen = addrs[Size+i], addrs[Size+i], addrs[i]
 		}
 		n.Process = newProcess(c.logOf(i), self, member.Args(config)...)
 		n.member = new(pipes)

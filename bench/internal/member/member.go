@@ -28,7 +28,7 @@ const eventsFile = 3
 
 // Config is the configuration of a member.
 type Config struct {
-	// System is "etcd", "dragonboat", "floor" or "quorate".
+	// System is "etcd", "dragonboat" or "quorate".
 	System string
 	// Dir is the data directory. It exists, and is empty at the first start.
 	Dir string
@@ -39,7 +39,7 @@ type Config struct {
 	// Listen is the address on which etcd listens for its peers. It differs from that in Peers
 	// behind a link with a delay.
 	Listen string `json:",omitempty"`
-	// Client is the address of the client API of etcd or the floor.
+	// Client is the address of the client API of etcd.
 	Client string `json:",omitempty"`
 }
 
@@ -87,7 +87,6 @@ func systems() map[string]func(Config) (member, error) {
 	return map[string]func(Config) (member, error){
 		"etcd":       openEtcd,
 		"dragonboat": openDragonboat,
-		"floor":      openFloor,
 		"quorate":    openQuorate,
 	}
 }
