@@ -168,8 +168,8 @@ func (l *runner) logf(format string, a ...any) {
 const (
 	// settleMax limits the wait for idle clusters.
 	settleMax = 30 * time.Second
-	// Clusters are idle if they use less than settleShare of a core during settleWindow. The
-	// heartbeats of six nodes are below that.
+	// Clusters are idle if they use less than settleShare of a core for each cluster during
+	// settleWindow. The heartbeats of one cluster take about half of that.
 	settleWindow = time.Second
 	settleShare  = 0.10
 )
@@ -186,7 +186,7 @@ func (l *runner) settle(ctx context.Context) error {
 			return err
 		}
 		after, _ := usage.Of(pids...)
-		if after.Since(before).CPU.Seconds() < settleShare*settleWindow.Seconds() {
+		if after.Since(before).CPU.Seconds() < settleShare*float64(len(l.clusters))*settleWindow.Seconds() {
 			return nil
 		}
 	}
