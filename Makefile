@@ -65,6 +65,6 @@ bench:
 	go -C bench run ./peers $(BENCH)
 
 # The limits of Quorate itself: many keys, memory, snapshots, restarts, overload.
-# About 20 minutes; a first look: make strain BENCH=-quick
+# About 50 minutes; a first look: make strain BENCH=-quick
 strain:
 	go -C bench run ./strain $(BENCH)

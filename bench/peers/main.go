@@ -40,7 +40,7 @@ type plan struct {
 // pace is the length of a measurement.
 type pace struct{ warmup, duration time.Duration }
 
-// quickSeconds is the length of a measurement with -quick. About 110 of them in three rounds take 6
+// quickSeconds is the length of a measurement with -quick. About 100 of them in three rounds take 6
 // minutes with warm-ups, and starting the clusters takes another 4.
 const quickSeconds = 0.7
 
