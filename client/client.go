@@ -6,34 +6,36 @@
 //	hits, err := quorate.Do(ctx, c, kv.Inc{Key: "hits"})
 //
 // The addresses are the Redis addresses of the nodes. Every node serves every call, so the
-// client need not know which one leads. Any number of goroutines may share a Client: it sends their
-// calls together over a few connections.
+// client need not know which node is the leader. Any number of goroutines may share a Client: it
+// batches their calls over a few connections.
 //
 // What it guarantees:
 //
-//   - A call takes effect once. A call without an id gets one. If its reply is lost it is sent
-//     again under that id, to another node if possible, until the deadline of the caller.
+//   - A call takes effect once. A call without an id is assigned one. If the reply is lost, the call is resent
+//     with the same id, to another node if possible, until the deadline of the caller.
 //   - The outcome of an error covers all attempts: it is not_applied only if none of them can have
 //     had an effect.
-//   - A call is refused, with CodeInvalid, if the release of the nodes would misread its arguments, or
-//     the client its result. Fields may be appended or renamed, and integers widened. A node of release
-//     6dd6c22 checks nothing. If another service has built a call of an operation that the client's
-//     service lacks, its arguments are taken to have the shape that the cluster has recorded.
+//   - A call is refused, with CodeInvalid, if the release of the nodes would misread its arguments, or the client
+//     would misread its result. Fields may be appended or renamed, and integers widened. A node of release 6dd6c22
+//     checks nothing. If a call was built by another service, for an operation that the client's service lacks,
+//     its arguments are assumed to have the shape that the cluster has recorded.
 //   - All calls go to the cluster of the first node that answers. If the addresses turn out to
 //     belong to two clusters before the first call, every call fails with an error that names both.
-//   - It follows that cluster through recoveries and restores, once no node of the old one answers. It never
-//     changes to an unrelated cluster, and never goes back. Watches are reset.
-//   - It learns the addresses of all members from the node that it uses, and keeps working when the
-//     nodes at the addresses given to it have been replaced.
-//   - No call returns after its deadline. A node that does not answer is given up after a part of
-//     the time left.
-//   - It leaves a node that ails. While calls have waited half a second without any answer, or a watch waits, it
-//     asks one other node for its progress, on a connection of its own. If that node can serve and the first one
-//     stays behind it, is silent or cannot serve, calls and watches move there, about a second after the fault
-//     shows. In a cluster that is slow everywhere no node is better, and the client stays.
+//   - The client follows that cluster through recoveries and restores, once no node of the old cluster
+//     responds. It never switches to an unrelated cluster, and never switches back. Watches are reset.
+//   - The client learns the addresses of all members from the node that it uses, and keeps working
+//     when the nodes at the initial addresses have been replaced.
+//   - No call returns after its deadline. The client gives up on an unresponsive node after a
+//     fraction of the remaining time.
+//   - The client moves away from an unhealthy node. While calls have waited half a second without any reply, or
+//     while a watch is waiting, it polls one other node for its progress on a separate connection. If the other
+//     node can serve, and the current node keeps lagging behind it, does not respond or cannot serve, calls and
+//     watches move to the other node about a second after the fault appears. If the whole cluster is slow, no
+//     node is better and the client does not move.
 //
-// Table.Watch works through a client if the service publishes the table. Each watch has a connection of its own,
-// and so has each call with the option quorate.Wait. Such a call keeps its place in the line when it moves to another node.
+// Table.Watch works through a client if the service publishes the table. Each watch uses a dedicated
+// connection, as does each call with the option quorate.Wait. Such a call keeps its position in the queue when
+// it moves to another node.
 //
 // The package depends on the standard library and this module only.
 package client
@@ -91,10 +93,10 @@ type Client struct {
 }
 
 // Dial returns a client of the nodes at addrs, each the host and port of a Redis listener. The
-// service gives typed calls their names; it may be a part of the service that the nodes run.
+// service gives typed calls their names; it may be a subset of the service that the nodes run.
 //
-// Dial does not connect: it fails only if an address is malformed. The first call connects to all
-// addresses to check that they belong to one cluster, and waits up to 200 ms for silent ones.
+// Dial does not connect: it fails only if an address is malformed. The first call connects to all addresses to
+// check that they belong to one cluster, and waits up to 200 ms for nodes that do not respond.
 func Dial(service *quorate.Service, addrs ...string) (*Client, error) {
 	return Open(service, Config{Addrs: addrs})
 }

@@ -14,20 +14,20 @@ import (
 
 // Config configures a Client. Only Addrs is required.
 type Config struct {
-	// Addrs are the hosts and Redis ports of nodes, in any order. One that answers is enough: the
-	// client learns the others from it.
+	// Addrs are the hosts and Redis ports of nodes, in any order. One reachable node is enough:
+	// the client learns the others from it.
 	Addrs []string
-	// ConnsPerNode is the most connections to one node. Few concurrent calls share a single one.
-	// Default 4.
+	// ConnsPerNode is the maximum number of connections to one node. At low concurrency, calls
+	// share a single connection. Default 4.
 	ConnsPerNode int
 	// TLS enables TLS if it is not nil. Without a ServerName the certificate must be for the host
 	// of the address.
 	TLS *tls.Config
-	// User and Password log the client in. Without User it is the user default. Without TLS the password is
-	// sent in the clear.
+	// User and Password log the client in. If User is empty, the user named default is used. Without TLS
+	// the password is sent in the clear.
 	User, Password string
-	// Login, if set, returns them for each new connection, so that a password can change while the client
-	// runs. Login of a pki.Secret is such a function.
+	// Login, if set, returns the user and password for each new connection, so that a password can change
+	// while the client runs. The method pki.Secret.Login is such a function.
 	Login func() (user, password string)
 	// Timeout bounds calls whose context has no deadline. Default 5 s.
 	Timeout time.Duration

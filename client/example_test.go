@@ -23,7 +23,7 @@ func ExampleDial() {
 	hits, err := quorate.Do(ctx, c, kv.Inc{Key: "hits"})
 	switch {
 	case quorate.OutcomeUnknown(err):
-		fmt.Println("nobody answered in time; it may have been counted")
+		fmt.Println("no reply in time; the hit may have been counted")
 	case err != nil:
 		fmt.Println("not counted:", err)
 	default:

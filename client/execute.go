@@ -22,12 +22,12 @@ const (
 	nameBytesMax = 255
 )
 
-// Execute implements quorate.Executor. It uses the deadline of ctx or, if ctx has none,
-// about Config.Timeout plus the duration of quorate.Wait, and 30 minutes at most. Calls without an id get one. They are sent in their
-// order, up to 1 MiB in one frame.
+// Execute implements quorate.Executor. It uses the deadline of ctx or, if ctx has none, about Config.Timeout
+// plus the duration of quorate.Wait, and 30 minutes at most. Calls without an id are assigned one. Calls are
+// sent in order, up to 1 MiB in one frame.
 //
-// The nodes look operations up by name. The error of a query may have an unknown outcome too, which
-// has no meaning for it.
+// The nodes look operations up by name. A query's error may also report an unknown outcome, which
+// is meaningless for a query.
 func (c *Client) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	calls = internal.ResolveCalls(c.service, calls)
 	valid := make([]quorate.Call, 0, len(calls)) // copies, which get ids
