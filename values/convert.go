@@ -13,9 +13,9 @@ import (
 	"github.com/quorate/quorate/internal/jsonwire"
 )
 
-// Of converts a Go value whose type CheckType accepts. A time becomes an RFC 3339 string in UTC,
-// and a Duration a string such as "1m30s". A nil pointer becomes None. The entries of a map are
-// sorted by key. Marshaling methods count only for a type that cannot be stored without them; see Show.
+// Of converts a Go value whose type CheckType accepts. A time becomes an RFC 3339 string in UTC, and a
+// Duration a string such as "1m30s". A nil pointer becomes None. The entries of a map are sorted by key.
+// Marshaling methods are used only for a type that cannot be stored without them; see Show.
 func Of(result any) (Value, error) {
 	switch r := result.(type) {
 	case nil:

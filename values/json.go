@@ -26,8 +26,8 @@ func (v Value) AppendJSON(dst []byte) ([]byte, error) { return v.appendJSON(dst,
 // pieceBytes is the size of the pieces of WriteJSON. Three bytes are four in base64.
 const pieceBytes = 3 * 16 << 10
 
-// WriteJSON writes the result of MarshalJSON in pieces, so that a large value takes little more
-// memory than it has.
+// WriteJSON writes the result of MarshalJSON in pieces, so that writing a large value needs
+// little additional memory.
 func (v Value) WriteJSON(w io.Writer) error {
 	flush := func(dst []byte) ([]byte, error) {
 		if len(dst) < pieceBytes {

@@ -7,7 +7,7 @@ import (
 	"github.com/quorate/quorate/internal/gotype"
 )
 
-// Registration is the result of Register and RegisterJSON. It lets a variable declaration call them.
+// Registration is the result of Register and RegisterJSON. It allows them to be called in a variable declaration.
 type Registration struct{}
 
 // Register stores each T as an S, in arguments, results, rows and keys. Keys sort as S does. The APIs show the S too,
@@ -17,8 +17,8 @@ type Registration struct{}
 // differently: that release is then refused until it declares a migration.
 //
 // A type needs no adapter if its fields are exported, or if it has methods such as MarshalText and UnmarshalText.
-// T is a named struct, slice, array or map, or a pointer to one. The functions must accept the zero value, and get no nil
-// pointer. The value that a pointer from the function from points to is copied.
+// T is a named struct, slice, array or map, or a pointer to one. The functions must accept the zero value, and
+// are never passed a nil pointer. If from returns a pointer, the value that it points to is copied.
 //
 // Register panics if T has been used already. Tables are variables, so func init runs too late: write
 //
@@ -29,8 +29,8 @@ func Register[T, S any](name string, to func(T) (S, error), from func(S) (T, err
 	return registered[T](gotype.Register(name, to, from))
 }
 
-// RegisterJSON gives T a form in the APIs, as the methods MarshalJSON and UnmarshalJSON would. It replaces the marshaling
-// methods of T. The rules of Register apply, but T may also be a named number or string.
+// RegisterJSON defines how T appears in the APIs, as the methods MarshalJSON and UnmarshalJSON would. It replaces the
+// marshaling methods of T. The rules of Register apply, but T may also be a named number or string.
 func RegisterJSON[T any](marshal func(T) ([]byte, error), unmarshal func([]byte) (T, error)) Registration {
 	return registered[T](gotype.RegisterJSON(marshal, unmarshal))
 }

@@ -42,9 +42,9 @@ var marks struct {
 	types []reflect.Type // guarded by mu
 }
 
-// As returns the value with a note that Of has made it from a t. Shown and the JSON of the value then use the marshaling
-// methods in t; nothing else changes. The replies of an Executor have such a note. A nil t removes it, and the
-// type Value says that the elements of a list or map have notes of their own.
+// As returns the value annotated with t, the type from which Of converted it. Shown and the JSON encoding then use the
+// marshaling methods in t; nothing else changes. The replies of an Executor are annotated in this way. A nil t removes
+// the annotation, and the type Value means that the elements of a list or map have their own annotations.
 func (v Value) As(t reflect.Type) Value {
 	if v.form != literal {
 		v.form = formOf(t)

@@ -13,14 +13,15 @@ var (
 	durationType = reflect.TypeFor[time.Duration]()
 )
 
-// IsTime reports whether a type is time.Time, or is defined as it.
+// IsTime reports whether a type is time.Time or a type defined from it.
 func IsTime(t reflect.Type) bool { return gotype.IsTime(t) }
 
-// CheckType returns an error if arguments, results and rows cannot have type t, and says what to
-// use instead. They can be bools, numbers, strings, []byte, time.Time, time.Duration and Value, and
-// pointers, slices, arrays, maps and structs of these. The keys of a map are strings or integers, or have
-// MarshalText and UnmarshalText. A struct must not have unexported fields, except those tagged json:"-" or
-// quorate:"-", which are omitted.
+// CheckType returns an error if arguments, results and rows cannot have type t, and the error says what to
+// use instead. The supported types are bools, numbers, strings, []byte, time.Time, time.Duration and
+// Value, and pointers, slices, arrays, maps and structs of these. The keys of a map are strings or
+// integers, or have MarshalText and UnmarshalText. A struct must not have unexported fields, except those
+// tagged json:"-" or quorate:"-", which are omitted.
 //
-// Any other named type is accepted if it has both methods for text, binary or JSON, or an adapter: see Register.
+// Any other named type is accepted if it has both the marshaling and the unmarshaling method for text, binary
+// or JSON, or if it has an adapter: see Register.
 func CheckType(t reflect.Type) error { return gotype.Check(t) }

@@ -109,7 +109,7 @@ func (v Value) Text() string { return v.text }
 // must not modify it.
 func (v Value) List() []Value { return v.list }
 
-// Visible is List without the entry of a Map whose name is of kind None. That entry is the last one, and holds
+// Visible is like List, but omits the Map entry whose name is of kind None. That entry comes last and holds
 // the fields of a struct that are tagged json:"-" quorate:"store". Only Into reads it.
 func (v Value) Visible() []Value {
 	if n := len(v.list); v.kind == KindMap && n >= 2 && v.list[n-2].kind == KindNone && v.list[n-1].kind == KindMap {
@@ -148,7 +148,7 @@ func (v Value) Equal(w Value) bool {
 		slices.EqualFunc(v.list, w.list, Value.Equal)
 }
 
-// String formats the value for people.
+// String returns a human-readable form of the value.
 func (v Value) String() string {
 	switch v.kind {
 	case KindNone:
