@@ -7,8 +7,9 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// Load returns what is stored under a key, of kind None if it does not exist. It is for package
-// kv/redis: a large collection is a value that only package collection can read. Get is for everyone.
+// Load returns the value stored under a key, of kind None if the key does not exist. It is intended
+// for package kv/redis: a large collection is returned in a form that only package collection can
+// read. Other callers should use Get.
 func Load(from quorate.Reader, key Key) quorate.Value {
 	value, _ := read(from, key)
 	return value

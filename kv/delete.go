@@ -45,7 +45,7 @@ func (m MDelete) Apply(tx *quorate.Tx) (int64, error) {
 	return count, nil
 }
 
-// GetDel deletes a key and returns its value, or an error of code quorate.CodeNotFound.
+// GetDel deletes a key and returns its value, or an error with code quorate.CodeNotFound.
 type GetDel struct{ Key Key }
 
 // Validate returns an error if the key is invalid.
@@ -66,7 +66,7 @@ func (g GetDel) Apply(tx *quorate.Tx) (quorate.Value, error) {
 
 // Flush deletes keys in order, one batch per command. While More is true, the caller repeats it
 // with After set to Next. This deletes every key that exists throughout; a key that is added
-// meanwhile may remain.
+// concurrently may remain.
 type Flush struct {
 	After *Key `doc:"only keys after this one"`
 }

@@ -6,7 +6,7 @@ import "github.com/quorate/quorate/internal/glob"
 // programs compile. An Executor never calls these methods Check, not even for a struct that embeds
 // one of the types: see quorate.Checker.
 
-// Match reports whether a pattern of Redis matches all of key.
+// Match reports whether a Redis glob pattern matches all of key.
 //
 // Deprecated: Use Scan.Pattern.
 func Match(pattern, key []byte) bool { return glob.Match(pattern, key) }

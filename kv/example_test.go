@@ -42,8 +42,8 @@ func ExampleDelete() {
 
 	_, _ = quorate.Do(ctx, on, kv.Put{Key: "greeting", Value: values.Bytes("hello")})
 	for range 2 {
-		there, err := quorate.Do(ctx, on, kv.Delete{Key: "greeting"})
-		fmt.Println(there, err)
+		existed, err := quorate.Do(ctx, on, kv.Delete{Key: "greeting"})
+		fmt.Println(existed, err)
 	}
 	// Output:
 	// true <nil>
@@ -68,7 +68,7 @@ func ExampleCas() {
 	var on quorate.Executor = inmem.New(kv.Service) // in a program, a node
 	ctx := context.Background()
 
-	claim := kv.Cas{Key: "owner", Value: values.Bytes("ann")} // if there is none
+	claim := kv.Cas{Key: "owner", Value: values.Bytes("ann")} // only if there is no owner
 	owner, err := quorate.Do(ctx, on, claim)
 	fmt.Println(owner, err)
 
@@ -89,7 +89,7 @@ func ExamplePut_lock() {
 	var on quorate.Executor = inmem.New(kv.Service) // in a program, a node
 	ctx := context.Background()
 
-	// For ten seconds, if it is free.
+	// Acquire the lock for ten seconds, if it is free.
 	lock := kv.Put{Key: "lock", Value: values.Bytes("ann"), NX: new(true), TTL: new(int64(10_000))}
 	owner, err := quorate.Do(ctx, on, lock)
 	fmt.Println(owner, err)
@@ -152,13 +152,13 @@ func ExampleExpire() {
 	ctx := context.Background()
 
 	_, _ = quorate.Do(ctx, on, kv.Put{Key: "session", Value: values.Bytes("ann")})
-	there, err := quorate.Do(ctx, on, kv.Expire{Key: "session", TTL: new(int64(60_000))})
-	fmt.Println(there, err)
+	existed, err := quorate.Do(ctx, on, kv.Expire{Key: "session", TTL: new(int64(60_000))})
+	fmt.Println(existed, err)
 
 	life, err := quorate.Ask(ctx, on, kv.TTL{Key: "session"})
 	fmt.Println(*life.TTL, err)
 
-	on.Now = on.Now.Add(time.Minute) // log time goes by
+	on.Now = on.Now.Add(time.Minute) // advance log time
 	_, err = quorate.Ask(ctx, on, kv.Get{Key: "session"})
 	fmt.Println(quorate.CodeOf(err))
 	// Output:

@@ -10,7 +10,7 @@ type Expire struct {
 	Until *int64 `doc:"expiry in milliseconds since 1970, instead of ttl"`
 	NX    *bool  `json:"nx" doc:"only if the key has no expiry"`
 	XX    *bool  `json:"xx" doc:"only if the key has an expiry"`
-	// No expiry counts as later than any other.
+	// For GT and LT, a key without an expiry counts as expiring later than any time.
 	GT *bool `json:"gt" doc:"only if the new expiry is later"`
 	LT *bool `json:"lt" doc:"only if the new expiry is earlier"`
 }
@@ -59,10 +59,10 @@ func (e Expire) holds(end, before unixMilli, ends bool) bool {
 	return true
 }
 
-// TTL returns the time to live of a key, or an error of code quorate.CodeNotFound.
+// TTL returns the time to live of a key, or an error with code quorate.CodeNotFound.
 type TTL struct{ Key Key }
 
-// Lifetime is how long a key exists. Both fields are nil if it has no expiry.
+// Lifetime describes when a key expires. Both fields are nil if it has no expiry.
 type Lifetime struct {
 	// TTL is the time to live in milliseconds.
 	TTL *int64 `json:"ttl"`
@@ -103,8 +103,8 @@ func (p Persist) Apply(tx *quorate.Tx) (bool, error) {
 	return true, nil
 }
 
-// GetEx returns the value of a key, or an error of code quorate.CodeNotFound, and changes its
-// expiry. Without options it does the same as Get, but through the log.
+// GetEx returns the value of a key, or an error with code quorate.CodeNotFound, and changes
+// its expiry. Without options it does the same as Get, but through the log.
 type GetEx struct {
 	Key     Key
 	TTL     *int64 `json:"ttl" unit:"ms" doc:"new time to live"`

@@ -5,8 +5,8 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// Get returns the value of a key, or an error of code quorate.CodeNotFound. For a collection that takes
-// more than 4 MiB of memory the error is of code quorate.CodeWrongType, and its Value is the type.
+// Get returns the value of a key, or an error with code quorate.CodeNotFound. For a collection that
+// takes more than 4 MiB of memory the error has code quorate.CodeWrongType, and its Value is the type.
 type Get struct{ Key Key }
 
 // Validate returns an error if the key is invalid.

@@ -9,7 +9,7 @@ import (
 )
 
 // Inc adds to the integer under a key and returns the new value. A missing key starts at 0. An
-// error of code quorate.CodeWrongType or quorate.CodeOverflow changes nothing.
+// error with code quorate.CodeWrongType or quorate.CodeOverflow changes nothing.
 type Inc struct {
 	Key  Key
 	By   *int64 `json:"value" default:"1" doc:"number to add"`
@@ -58,7 +58,7 @@ func number(text string) quorate.Value {
 
 // IncFloat adds to the number under a key, which may have a fraction, and returns the new value: an
 // integer if it is whole, otherwise a string of at most 17 decimals. A missing key starts at 0. It
-// computes as Redis does on amd64, with 64 bits of precision. An error of code
+// computes as Redis does on amd64, with 64 bits of precision. An error with code
 // quorate.CodeWrongType or quorate.CodeOverflow changes nothing.
 type IncFloat struct {
 	Key Key

@@ -8,7 +8,8 @@ import (
 // the same key as the string of its digits: 7, 7.0 and "7" are one key, and "7.0" is another.
 type Key string
 
-// KeyBytesMax bounds a Key. In the state, the name of the table precedes it.
+// KeyBytesMax is the maximum length of a Key. It leaves room for the table name, which prefixes the
+// key in the state.
 const KeyBytesMax = quorate.KeyBytesMax - len(tableName) - 1
 
 // UnmarshalJSON accepts the same as quorate.Value: an integer from -2^63 to 2^63-1, a string, or

@@ -40,11 +40,11 @@
 // A value is a 64-bit integer or a string of bytes, and keeps its kind: "7" does not become 7. Its
 // text is its bytes, or its digits. The Redis commands of package kv/redis also store hashes, lists,
 // sets, sorted sets and streams, which GET returns as maps and lists unless they are large. A command that fails
-// changes nothing. A Txn runs several operations as one, on conditions.
+// changes nothing. A Txn runs several operations as one conditional transaction.
 //
 // A key exists until it is deleted, or until log time reaches the expiry that PUT, EXPIRE or GETEX
-// set. PUT, GETPUT, MPUT and CAS remove an existing expiry unless they are told to keep it or set a
-// new one. Commands that modify a value keep its expiry, and RENAME and COPY copy it.
+// set. PUT, GETPUT, MPUT and CAS remove an existing expiry unless an option keeps it or sets a new
+// expiry. Commands that modify a value keep its expiry, and RENAME and COPY copy it.
 //
 // There are 16 separate databases of keys. A call runs in database 0 unless it has the option InDatabase.
 package kv

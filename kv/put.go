@@ -6,12 +6,13 @@ import (
 	"github.com/quorate/quorate"
 )
 
-// Put stores a value under a key and returns the value. If NX or XX refuses it, the error is of
+// Put stores a value under a key and returns the value. If the NX or XX condition fails, the error has
 // code quorate.CodeConflict and its Value is the current value, of kind None if there is none.
 type Put struct {
 	Key   Key
 	Value quorate.Value
-	// TTL is in milliseconds, at least 1. Without it, Until and KeepTTL, the key does not expire.
+	// TTL is in milliseconds, at least 1. If none of TTL, Until and KeepTTL is set, the key does not
+	// expire.
 	TTL *int64 `json:"ttl" unit:"ms" doc:"time to live"`
 	// Until deletes the key immediately if it is not in the future. A date in seconds, microseconds or nanoseconds
 	// is refused, here and in Expire and GetEx.
@@ -106,8 +107,8 @@ func (g GetPut) Apply(tx *quorate.Tx) (quorate.Value, error) {
 
 // MPut stores values under keys, all or none, and returns how many.
 type MPut struct {
-	// NX fails with an error of code quorate.CodeConflict. Its Value is the value of the first key
-	// that exists.
+	// NX fails with an error with code quorate.CodeConflict. Its Value is the value of the first
+	// key that exists.
 	NX *bool `json:"nx" doc:"only if none of the keys exists"`
 	// An integer key is the text of its digits. If a key occurs more than once, its last value
 	// wins.
@@ -143,7 +144,7 @@ func (m MPut) Apply(tx *quorate.Tx) (int64, error) {
 }
 
 // Cas stores a value under a key if the current value equals Expect, and returns the new value.
-// Otherwise the error is of code quorate.CodeConflict and its Value is the current value, of kind
+// Otherwise the error has code quorate.CodeConflict and its Value is the current value, of kind
 // None if there is none.
 type Cas struct {
 	Key   Key

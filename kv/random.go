@@ -6,9 +6,9 @@ import (
 	"github.com/quorate/quorate"
 )
 
-// Random returns a pseudorandom key, or an error of code quorate.CodeNotFound if there are no keys.
-// Every key can be chosen, but not with equal probability: it descends from the first byte of the
-// keys to the last and chooses each next byte uniformly from those that occur.
+// Random returns a pseudorandom key, or an error with code quorate.CodeNotFound if there are no
+// keys. Every key can be chosen, but not with equal probability: it descends from the first byte of
+// the keys to the last and chooses each next byte uniformly from those that occur.
 type Random struct {
 	// The same number chooses the same key while the keys do not change.
 	Number uint64 `doc:"a random number"`

@@ -27,8 +27,8 @@ func newRecord(tx *quorate.Tx, value quorate.Value) record {
 	return record{values.Uint(tx.Revision()), value}
 }
 
-// StringBytesMax bounds a string, even if several commands build it. It is the limit for arguments,
-// so that each string can be stored again.
+// StringBytesMax is the maximum length of a string, even if several commands build it. It equals
+// the limit for arguments, so that each string can be stored again.
 const StringBytesMax = quorate.ArgsBytesMax
 
 // read returns the value of a key, and whether it exists.

@@ -9,7 +9,7 @@ import (
 )
 
 // Rename moves the value and the expiry of a key to another key, whose value it replaces, and
-// returns whether it did. If the key does not exist, the error is of code quorate.CodeNotFound.
+// returns whether it did. If the key does not exist, the error has code quorate.CodeNotFound.
 // Renaming a key to itself changes nothing.
 type Rename struct {
 	Key  Key
@@ -54,7 +54,7 @@ func (r Rename) Apply(tx *quorate.Tx) (renamed bool, err error) {
 }
 
 // Copy copies the value and the expiry of a key to another key, and returns whether it did: false
-// if the key does not exist, or if the other one does. A collection that has more than
+// if the key does not exist, or if the destination exists. A collection larger than
 // quorate.TxBytesMax cannot be copied.
 type Copy struct {
 	Key     Key

@@ -11,12 +11,11 @@ import (
 
 // Scan returns a page of keys in the order of their bytes. While More is true, the caller requests
 // the next page with After set to Next. Each page shows the state at one revision. A key that
-// exists from the first page to the last is on exactly one of them.
+// exists from the first page to the last appears on exactly one page.
 type Scan struct {
 	Prefix Key `default:"" doc:"only keys with this prefix"`
 	After  Key `default:"" doc:"only keys after this one"`
-	// Limit is at most ScanMax. 0 means 100. A page can have fewer keys, or none, although More
-	// is true.
+	// Limit is at most ScanMax. 0 means 100. A page can have fewer keys, or none, even if More is true.
 	Limit  int64 `default:"0" doc:"maximum number of keys"`
 	Values bool  `default:"false" doc:"include the values"`
 	// In a pattern, ? matches one byte, * any number of bytes, [ab0-9] one of a set, [^a] one that
@@ -30,12 +29,12 @@ type Page struct {
 	Keys []Key
 	// Values is empty, or has one value for each key.
 	Values []quorate.Value
-	// Next is the After of the next page.
+	// Next is the value to pass as After for the next page.
 	Next Key
 	More bool
 }
 
-// ScanMax bounds the keys on one page.
+// ScanMax is the maximum number of keys on one page.
 const ScanMax = 10_000
 
 const (
@@ -122,7 +121,7 @@ func (s Scan) keyRange() keyRange {
 type Size struct {
 	Prefix Key `default:"" doc:"only keys with this prefix"`
 	After  Key `default:"" doc:"only keys after this one"`
-	// Limit is at most SizeMax, which is also the meaning of 0.
+	// Limit is at most SizeMax. 0 means SizeMax.
 	Limit    int64 `default:"0" doc:"maximum number of keys to count"`
 	Expiring bool  `default:"false" doc:"also count the keys that have an expiry"`
 }
@@ -136,7 +135,7 @@ type Count struct {
 	More     bool
 }
 
-// SizeMax bounds the keys that one Size counts: some 50 ms.
+// SizeMax is the maximum number of keys that one Size counts, which takes about 50 ms.
 const SizeMax = 100_000
 
 // Validate returns an error if an argument exceeds its limit.

@@ -34,9 +34,9 @@ func (a Append) Apply(tx *quorate.Tx) (int64, error) {
 	return int64(len(text)), nil
 }
 
-// SetRange overwrites the text of a value from an offset on and returns its new length. The value
-// becomes a string, and a gap before the offset is filled with zero bytes. An empty Value changes
-// nothing.
+// SetRange overwrites the text of a value starting at an offset and returns its new length. The
+// value becomes a string, and a gap before the offset is filled with zero bytes. An empty Value
+// changes nothing.
 type SetRange struct {
 	Key    Key
 	Offset int64

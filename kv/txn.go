@@ -16,12 +16,13 @@ import (
 // Txn runs commands and queries of this package as one transaction: Then if all conditions hold,
 // otherwise Else. The first error undoes all of them and is the error of the transaction.
 //
-// It is for clients. A program that runs a node can use Node.Update.
+// Txn is intended for clients. A program that runs a node can use Node.Update.
 type Txn struct {
 	If   []Condition
 	Then []any // such as a Put or a Get
 	Else []any
-	// Each undoes only an operation that fails and continues. Its error is in the results.
+	// If Each is true, a failed operation is undone alone and the transaction continues. The error is
+	// in the results.
 	Each bool
 }
 

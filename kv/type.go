@@ -19,7 +19,7 @@ import (
 // None is empty: a key without elements is deleted. A stream is always stored by package collection, and may be empty.
 
 // TypeOf returns the type of a value as Redis names it: string, which includes integers, hash,
-// list, set, zset or stream, and none without a value.
+// list, set, zset or stream, or none for a missing value.
 func TypeOf(v quorate.Value) string {
 	switch v.Kind() {
 	case values.KindNone:
@@ -53,7 +53,7 @@ func sizeOf(v quorate.Value) int {
 const TypeString = "string"
 
 // readString is read for operations on strings and integers. If the key holds a collection, the
-// error is of code quorate.CodeWrongType, and its Value is the type of the collection.
+// error has code quorate.CodeWrongType, and its Value is the type of the collection.
 func readString(from quorate.Reader, key Key) (quorate.Value, bool, error) {
 	value, found := read(from, key)
 	if err := checkString(key, value); err != nil {

@@ -13,13 +13,14 @@ import (
 // watch publishes the keys. A user needs GET too: in the rules of Redis, +watch allows no reading.
 var watch = internal.ShowAs(quorate.Watch(tables[0], "WATCH", "Follow the keys and their changes."), watched, "GET")
 
-// Watch yields the changes of the keys of database 0 after a revision, as quorate.Table.Watch does. The values are those of Get,
-// but a hash, list, set or sorted set with more than 64 elements or 8 KiB is an empty list, and a stream has no entries.
+// Watch yields the changes of the keys of database 0 after a revision, as quorate.Table.Watch does. The values
+// are as Get returns them, except that a hash, list, set or sorted set with more than 64 elements or 8 KiB is
+// an empty list, and a stream has no entries.
 func Watch(ctx context.Context, on quorate.Executor, after uint64, bounds ...quorate.Bound[Key]) iter.Seq2[quorate.Changes[Key, quorate.Value], error] {
 	return WatchDatabase(ctx, on, 0, after, bounds...)
 }
 
-// WatchDatabase is Watch for any database.
+// WatchDatabase is like Watch, for the given database.
 func WatchDatabase(ctx context.Context, on quorate.Executor, database int, after uint64, bounds ...quorate.Bound[Key]) iter.Seq2[quorate.Changes[Key, quorate.Value], error] {
 	return func(yield func(quorate.Changes[Key, quorate.Value], error) bool) {
 		if err := checkDatabase(new(int64(database))); err != nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// Write runs a Redis command on a hash, list, set, sorted set or stream, such as HSET. The result is that of
-// Redis.
+// Write runs a Redis command on a hash, list, set, sorted set or stream, such as HSET. The result is the
+// same as in Redis.
 type Write struct {
 	Args [][]byte `doc:"name of the command and its arguments"`
 }
@@ -33,7 +33,7 @@ func (w Write) Apply(tx *quorate.Tx) (quorate.Value, error) {
 	return Read(w).Read(&tx.View)
 }
 
-// Read is Write for commands that only read, such as HGET.
+// Read is like Write, for commands that only read, such as HGET.
 type Read struct {
 	Args [][]byte `doc:"name of the command and its arguments"`
 }

@@ -61,7 +61,7 @@ var settings = internal.Indirect(quorate.NewTable[string, string]("settings"), f
 const eventsSetting = "notify-keyspace-events"
 
 // SetEvents selects the keyspace notifications of all nodes, like CONFIG SET notify-keyspace-events. It is
-// for administrators. The result is what GetEvents returns from then on.
+// an administrative command. It returns the new setting, as GetEvents would.
 type SetEvents struct {
 	Classes string `doc:"letters as in Redis, such as KEA; empty for none"`
 }

@@ -1,15 +1,15 @@
-// Package redis has the Redis commands of the built-in service. It maps each command to an
+// Package redis implements the Redis commands of the built-in service. It maps each command to an
 // operation of package kv, and the result to a reply. Commands on hashes, lists, sets and sorted sets
 // have no such operation: they are functions of this package, which the operations REDIS and REDIS_RO
 // call.
 //
-// Behavior, replies, error texts and the order of checks are those of Redis 7.0; docs/REDIS.md
-// lists the differences. A command is one operation and as atomic as in Redis, except KEYS, DBSIZE
-// and FLUSHALL, which take several to cover all keys.
+// Behavior, replies, error texts and the order of checks match Redis 7.0; docs/REDIS.md lists the
+// differences. A command is one operation and as atomic as in Redis, except KEYS, DBSIZE and
+// FLUSHALL, which need several operations to cover all keys.
 //
-// Values in Redis are text. Text that is an integer of 64 bits is stored as an integer, so that
-// other APIs see one, and other text as a string. Commands work with the text of a value, however
-// it is stored.
+// Values in Redis are text. Text that represents a 64-bit integer is stored as an integer, so
+// that other APIs see an integer. Other text is stored as a string. Commands work with the text
+// of a value, however it is stored.
 package redis
 
 import (
@@ -36,8 +36,8 @@ import (
 //go:embed docs.resp3
 var captured []byte
 
-// Table returns the Redis commands of Service. Those for scripts fail on a service without EVAL. Each
-// Table has its own cursors of SCAN.
+// Table returns the Redis commands of Service. The scripting commands fail on a service without EVAL.
+// Each Table has its own SCAN cursors.
 func Table() respapi.Table {
 	docs, err := respapi.ReadDocs(captured)
 	invariant.Must(err == nil, "docs.resp3 is valid: %v", err)

@@ -38,7 +38,7 @@ type Eval struct {
 	ReadOnly *bool    `doc:"refuse commands that write"`
 }
 
-// Validate compiles the script, so that this takes no time of the transaction.
+// Validate compiles the script, so that compiling does not count against the transaction's time limit.
 func (e Eval) Validate() error {
 	if _, err := lua.Compile(e.Script); err != nil {
 		return quorate.Errorf(quorate.CodeInvalid, "%s", compileError(err).Text)
