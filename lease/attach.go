@@ -14,8 +14,8 @@ var (
 	owners      = quorate.NewTable[quorate.RowRef, ID]("lease.owners")
 )
 
-// Attach binds the row under a key to a session: the transaction that ends the session deletes it. A row has one
-// session: the last Attach wins. It fails with ErrEnded if the session has ended.
+// Attach binds the row under a key to a session: the transaction that ends the session deletes the row. A row
+// belongs to at most one session: the last Attach wins. Attach fails with ErrEnded if the session has ended.
 //
 // The key stays attached if the row is replaced or deleted. Call Detach in a command that deletes the row.
 func Attach[K, V any](tx *quorate.Tx, id ID, table quorate.Table[K, V], key K) error {

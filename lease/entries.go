@@ -13,7 +13,8 @@ type Entry struct {
 	Session ID
 }
 
-// Put stores an entry that is deleted when a session ends. It reports whether it has replaced one, of any session.
+// Put stores an entry that is deleted when a session ends. It reports whether it replaced an existing entry,
+// whichever session that belonged to.
 type Put struct {
 	Key     string `doc:"key of the entry"`
 	Value   string `doc:"its value"`

@@ -9,8 +9,8 @@ import (
 	"github.com/quorate/quorate"
 )
 
-// Hold is a lock, a leadership or a place in a semaphore that a session has been granted. It must be released, even
-// after its context has ended: the session may have survived.
+// Hold is a lock, a leadership or a slot in a semaphore that a session has been granted. It must be released,
+// even after its context has ended: the session may have survived.
 type Hold struct {
 	session *Session
 	claim   Acquire
@@ -26,24 +26,25 @@ type Hold struct {
 	releaseErr  error
 }
 
-// Lock waits until the session holds a lock, or ctx or the session ends. It keeps its place in the queue through an
-// outage. Each call is a claim of its own, so the lock also excludes goroutines that share a session.
+// Lock waits until the session holds a lock, or ctx or the session ends. It keeps its position in the queue through an
+// outage. Each call makes a separate claim, so the lock also excludes goroutines that share a session.
 func (s *Session) Lock(ctx context.Context, name string) (*Hold, error) {
 	return s.acquire(ctx, Acquire{Name: name})
 }
 
-// TryLock is Lock, but fails with ErrHeld instead of joining the queue, and does not outlast an outage.
+// TryLock is like Lock, but fails with ErrHeld instead of joining the queue, and does not wait through an outage.
 func (s *Session) TryLock(ctx context.Context, name string) (*Hold, error) {
 	return s.acquire(ctx, Acquire{Name: name, Try: true})
 }
 
-// Campaign waits until the session is the leader of an election. It is Lock with a value for Observe, such as an address.
+// Campaign waits until the session is the leader of an election. It is like Lock, with a value for Observe,
+// such as an address.
 func (s *Session) Campaign(ctx context.Context, name, value string) (*Hold, error) {
 	return s.acquire(ctx, Acquire{Name: name, Value: value})
 }
 
-// Semaphore is Lock for a lock that has up to limit holders at a time. While it is held with another limit, the error
-// has the code CodeConflict.
+// Semaphore is like Lock, but allows up to limit holders at a time. If the lock is held with a different limit,
+// the error has the code CodeConflict.
 func (s *Session) Semaphore(ctx context.Context, name string, limit int) (*Hold, error) {
 	claim := Acquire{Name: name, Limit: limit}
 	if err := claim.Validate(); err != nil { // in a call, 0 would become the default
@@ -129,11 +130,11 @@ func (h *Hold) begin(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Token returns the fencing token. Send it with all that the holder does, and let the resource refuse a token that is
-// lower than one it has seen: a process that is paused acts before it looks at its context again.
+// Token returns the fencing token. Send it with every request that the holder makes, and have the resource reject a token
+// lower than the highest that it has seen: a paused process may act before it checks its context again.
 func (h *Hold) Token() uint64 { return h.token }
 
-// Context returns a context that ends before another claim can get the place of this one. Its cause is ErrLapsed, the
+// Context returns a context that ends before the hold can pass to another claim. Its cause is ErrLapsed, the
 // error of the session, or context.Canceled after Release.
 func (h *Hold) Context() context.Context { return holdContext{h.ctx, h.session} }
 
@@ -155,8 +156,8 @@ func (c holdContext) Err() error {
 	return c.Context.Err()
 }
 
-// Release ends the context of the hold, and passes its place to the next claim. If ctx ends first, Release returns its
-// error, and the session keeps trying in the background.
+// Release ends the context of the hold, and passes the lock or slot to the next claim. If ctx ends first,
+// Release returns its error, and the session keeps trying in the background.
 func (h *Hold) Release(ctx context.Context) error {
 	h.cancel(nil)
 	h.startRelease()

@@ -45,10 +45,10 @@ type Session struct {
 	claims, token uint64
 }
 
-// Keep opens a session, and renews it until Close. A ttl of 0 is 10 s. ctx bounds only the opening, but its values,
-// such as the caller, apply to all calls of the session.
+// Keep opens a session, and renews it until Close. A ttl of 0 is 10 s. ctx limits only the call that opens the
+// session, but its values, such as the caller, apply to all calls of the session.
 //
-// The session keeps trying through an outage of any length. It ends when the cluster says that it has expired.
+// The session keeps trying through an outage of any length. It ends when the cluster reports that it has expired.
 func Keep(ctx context.Context, on quorate.Executor, ttl time.Duration) (*Session, error) {
 	if ttl == 0 {
 		ttl = 10 * time.Second

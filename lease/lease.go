@@ -1,6 +1,6 @@
-// Package lease has sessions that end when their process dies, and what is built on them: attached rows, a fair lock
-// with a fencing token, leader election and a semaphore. List Service in the Define of your service. Everything works
-// through a node and through a client.
+// Package lease provides sessions that end when their process dies, and the features built on them: attached
+// rows, a fair lock with a fencing token, leader election and a semaphore. List Service in the Define of your
+// service. Everything works through a node and through a client.
 //
 //	session, err := lease.Keep(ctx, db, 10*time.Second)
 //	…
@@ -14,16 +14,16 @@
 // What it guarantees:
 //
 //   - A lock has one holder, and a semaphore no more than its limit. Claims are granted in the order in which they were
-//     committed, also across a change of the leader.
-//   - Each grant has a higher token than all before it, also after a restore.
-//   - The context of a Hold ends before the session can expire. It ends too if the holder cannot tell, as in an outage
-//     of the cluster that outlasts the TTL. Only a Close or Release that another caller sends, and a restore, take a lock
-//     away sooner.
-//   - A session lives for at least its TTL after a renewal was sent, and up to a second longer. A time in which the
-//     cluster does not commit counts as a second at most, so an outage alone expires no session.
+//     committed, even across a leader change.
+//   - Each grant has a higher token than all earlier grants, even after a restore.
+//   - The context of a Hold ends before the session can expire. It also ends if the holder cannot confirm that
+//     the session is alive, as in a cluster outage that outlasts the TTL. Only a restore, or a Close or Release
+//     sent by another caller, revokes a lock sooner.
+//   - A session lives for at least its TTL after a renewal was sent, and up to a second longer. A period in which the
+//     cluster commits nothing counts as at most one second, so an outage alone never expires a session.
 //
-// The commands and queries are exported for callers that renew a session by themselves, and are those of HTTP, Redis
-// and the command line. The package uses only the public API of package quorate.
+// The commands and queries are exported for callers that renew a session themselves. HTTP, the Redis protocol
+// and the command line use the same operations. The package uses only the public API of package quorate.
 package lease
 
 import (
@@ -32,7 +32,7 @@ import (
 	"github.com/quorate/quorate"
 )
 
-// Limits. With them, the attached rows of a session can be deleted in one transaction.
+// Limits. They ensure that the attached rows of a session can be deleted in one transaction.
 const (
 	TTLMin        = time.Second
 	TTLMax        = 24 * time.Hour

@@ -48,8 +48,8 @@ var (
 // withdrawnFor is how long a row of withdrawn lives: longer than any call is retried.
 const withdrawnFor = time.Hour
 
-// Acquire claims a lock, and returns the fencing token. That is 0 if the claim is queued: see Await. If the claim
-// exists, Acquire changes nothing, so it may be repeated.
+// Acquire claims a lock, and returns the fencing token. The token is 0 if the claim is queued: see Await. If
+// the claim exists, Acquire changes nothing, so it may be repeated.
 type Acquire struct {
 	Name    string `doc:"name of the lock"`
 	Session ID     `doc:"id of the session"`
@@ -109,7 +109,7 @@ func grant(tx *quorate.Tx, key claimKey, c claim) {
 }
 
 // Await returns the fencing token of a claim. While the claim is queued, it is blocked with ErrHeld: see quorate.Wait.
-// The claim keeps its place if the wait runs out.
+// The claim keeps its position in the queue if the wait times out.
 type Await struct {
 	Name    string `doc:"name of the lock"`
 	Session ID     `doc:"id of the session"`
@@ -189,7 +189,7 @@ func passOn(tx *quorate.Tx, name string) {
 	}
 }
 
-// Holders returns the holders of a lock. If their version is still Seen, it is blocked: see quorate.Wait.
+// Holders returns the holders of a lock. If their version still equals Seen, the query is blocked: see quorate.Wait.
 type Holders struct {
 	Name string  `doc:"name of the lock"`
 	Seen *uint64 `doc:"version of an earlier result"`
@@ -230,7 +230,8 @@ func holdersOf(from quorate.Reader, name string) (holders []Holder) {
 	return holders
 }
 
-// Holds reports whether a token holds a lock. A command that checks it cannot be applied for an earlier holder.
+// Holds reports whether a token holds a lock. A command that makes this check cannot be applied on behalf of an
+// earlier holder.
 func Holds(from quorate.Reader, name string, token uint64) bool {
 	for _, holder := range holdersOf(from, name) {
 		if holder.Token == token {
