@@ -47,15 +47,16 @@ type BackupInfo struct {
 	// Keys is the number of keys, and ContentHash is as in Node.ContentHash. VerifyBackup sets them.
 	Keys        uint64 `json:"keys,omitempty"`
 	ContentHash string `json:"content_hash,omitempty"`
-	// Expired and Users are set by a Restore of rows: how many rows it has left out because they had expired, and
-	// how many users it has stored. Keys is then the number of stored rows.
+	// Expired and Users are set when Restore reads rows: the number of rows skipped because they had expired, and
+	// the number of users stored. Keys is then the number of stored rows.
 	Expired uint64 `json:"-"`
 	Users   int    `json:"-"`
 }
 
 // BackupStatus describes the regular backups of a cluster.
 type BackupStatus struct {
-	// Last is when the newest one was made, or was last found to have all writes; zero if there is none.
+	// Last is the time at which the newest backup was made, or was last confirmed to contain all writes;
+	// zero if there is no backup.
 	Last time.Time `json:"last,omitzero"`
 	// Failures is the number of failed attempts since the member was started, and Error the last error; empty
 	// after a success.
@@ -67,7 +68,8 @@ type BackupStatus struct {
 	// Archived is a time up to which the archived log has all writes; zero if none is known. If it is more than
 	// five minutes ago, Node.Status reports that in Error.
 	Archived time.Time `json:"archived,omitzero"`
-	// Refused is true if the location belongs to another cluster, or to two. Error then says what to do.
+	// Refused is true if the location belongs to another cluster, or is claimed by two clusters. Error
+	// then says what to do.
 	Refused bool `json:"refused,omitempty"`
 }
 
@@ -81,9 +83,9 @@ type backupHeader struct {
 // errOtherBackup refuses a second backup at the same time.
 var errOtherBackup = quorate.Errorf(quorate.CodeOverloaded, "this node is sending another backup: wait for it to finish, or use another node")
 
-// Backup writes a backup to w: the whole state at one log entry, with everything that was acknowledged
-// before the call. It works on every node, one backup at a time, and leaves most of the processor to
-// others. Only after Backup has returned nil, w has a valid backup; VerifyBackup refuses any part of one.
+// Backup writes a backup to w: the whole state at one log entry, with everything that was acknowledged before
+// the call. It works on every node, one backup at a time, and uses about a third of one CPU core. The
+// output is a valid backup only once Backup has returned nil; VerifyBackup rejects a partial backup.
 func (n *Node) Backup(ctx context.Context, w io.Writer) error {
 	if !n.backingUp.CompareAndSwap(false, true) {
 		return errOtherBackup
@@ -112,14 +114,14 @@ func (i *BackupInfo) reflect(state storage.Meta) {
 }
 
 // ArchiveLog writes the committed log entries from first to last to w. Restore accepts them after a
-// backup, and so goes back to any entry. Entries that the log of this node lacks are read from other
-// members; Member.FirstIndex says how far back their logs reach; see Config.LogRetention. Members of release
-// 6dd6c22 send no entries.
+// backup, and can therefore restore the state at any entry. Entries that the log of this node lacks are read
+// from other members; Member.FirstIndex says how far back their logs reach; see Config.LogRetention. Members
+// of release 6dd6c22 send no entries.
 func (n *Node) ArchiveLog(ctx context.Context, w io.Writer, first, last uint64) error {
 	return n.replica.ArchiveLog(ctx, w, first, last)
 }
 
-// LogBytes returns the size of the log entries after an index that this node has.
+// LogBytes returns the size of the entries after the given index in this node's log.
 func (n *Node) LogBytes(after uint64) int64 {
 	return n.replica.LogBytes(after)
 }
@@ -167,7 +169,8 @@ func ReadBackupInfo(r io.Reader) (BackupInfo, error) {
 	return h.BackupInfo, err
 }
 
-// ReadBackupLineage is ReadBackupInfo, and also returns the Node.Lineage of the cluster that made the backup.
+// ReadBackupLineage is like ReadBackupInfo, but also returns the Node.Lineage of the cluster that made the
+// backup.
 func ReadBackupLineage(r io.Reader) (BackupInfo, []Ancestor, error) {
 	h, err := readBackupHeader(r)
 	return h.BackupInfo, h.Lineage, err

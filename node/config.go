@@ -24,16 +24,16 @@ import (
 type Config struct {
 	// Dir is the data directory. It belongs to one node permanently.
 	Dir string
-	// Name is the node's human-readable name, such as its host name. It is unique in the cluster. The
-	// default is none: then Advertise is used where a name is shown or asked for.
+	// Name is the node's human-readable name, such as its host name. It is unique in the cluster. If
+	// it is empty, Advertise is used wherever a name is shown or expected.
 	Name string
 	// Peer is the address (host and port) on which the node listens for other nodes. Without a
 	// host it listens on all interfaces. With port 0 the system chooses a port, and later starts use the same
 	// port if it is free; see Node.Self.
 	Peer string
-	// Advertise is the address at which the other nodes reach this one. It may be different after
-	// each start. The default is Peer, with the name of the host if Peer has none. If Peer has port 0, port 0
-	// stands for the chosen port here too.
+	// Advertise is the address at which the other nodes reach this node. It may change between starts. The
+	// default is Peer, with the name of the host if Peer has none. If Peer has port 0, port 0 stands for the
+	// chosen port here too.
 	Advertise string
 	// Listen opens Peer. It is called at each start, and the node closes the listener when it stops. The node adds
 	// PeerTLS itself. The default is TCP. See SharePort.
@@ -44,19 +44,20 @@ type Config struct {
 	// PeerTLS encrypts and authenticates the connections between nodes. Without it, every process that
 	// reaches Peer can read and destroy all data.
 	PeerTLS pki.Peers
-	// AlsoPlain lets a node with PeerTLS work with nodes that have none. It protects nothing, and is
-	// for the change to TLS: restart each node with it, and then each one without.
+	// AlsoPlain lets a node with PeerTLS work with nodes without TLS. It provides no security, and is meant for
+	// switching a cluster to TLS: restart each node with AlsoPlain, and then restart each node without it.
 	AlsoPlain bool
 	// HTTP and RESP are the addresses at which clients reach the API servers of this node. Other
-	// nodes tell their clients. Empty if there is no such server.
+	// nodes pass these addresses on to their clients. Empty if there is no such server.
 	HTTP, RESP string
-	// Addrs is the addresses of your own servers on this node, by names of your choice. The node only passes them on: all
-	// nodes have them in Member.Addrs. There may be 16, with 512 bytes as a JSON object.
+	// Addrs holds the addresses of your own servers on this node, under names of your choice. The node only
+	// publishes them: every node reports them in Member.Addrs. The limit is 16 addresses and 512 bytes, encoded as
+	// a JSON object.
 	Addrs map[string]string
-	// Join is peer addresses of other members, with or without the node's own. If one of them is in
-	// a cluster, a new node joins it, as a learner that becomes a voter when it has caught up. If
-	// none is, the nodes with the same list form a cluster once all of them see each other. A node
-	// that is in a cluster stays in it, and uses the list to find members that have moved.
+	// Join lists the peer addresses of other members, with or without the node's own. If one of them is in a
+	// cluster, a new node joins it, as a learner that becomes a voter when it has caught up. If none is, the nodes
+	// with the same list form a cluster once all of them see each other. A node that is in a cluster stays in it,
+	// and uses the list to find members that have moved.
 	Join []string
 	// ReplaceAfter is how long a voter must be unreachable before a standby replaces it. The
 	// default is 10 minutes; a negative value means never.
@@ -66,44 +67,44 @@ type Config struct {
 	// configuration does not start a second cluster. With Alone it first listens for up to 250 ms, and joins
 	// a cluster that has a member with its address and its Name.
 	Alone bool
-	// Restore opens a backup, from which a new cluster begins. It is called only if this node has an
-	// empty data directory and no node in Join is in a cluster, so it can stay in the configuration.
-	// Of the nodes that form the cluster, one restores the backup, and the others join that one. May
-	// be nil.
+	// Restore opens the backup from which a new cluster is initialized. It is called only if this node has an
+	// empty data directory and no node in Join is in a cluster, so it can stay in the configuration. Of the nodes
+	// that form the cluster, one restores the backup, and the others join it. May be nil.
 	Restore func() (io.ReadCloser, error)
 	// AloneAfter is for trials on one machine. If it is not zero, a new node with neither Join nor
 	// Alone listens for this long. If a member of a cluster dials its address in that time, the node stops
 	// with an error that names the cluster. Otherwise it bootstraps as with Alone and logs a warning.
 	AloneAfter time.Duration
-	// RecoverCommand is the command line that recovers the cluster; see Node.Recover. The node names it
-	// when the majority of the voters does not answer. The command line of a service sets it.
+	// RecoverCommand is the command line that recovers the cluster; see Node.Recover. The node suggests
+	// it when a majority of the voters does not respond. The command line of a service sets it.
 	RecoverCommand string
 	// Log receives one line for each change of state. The default discards them.
 	Log *slog.Logger
 	// ElectionTimeout is how long a follower waits for its leader before it asks for votes.
 	// Default 1 s.
 	ElectionTimeout time.Duration
-	// LeaderPriority prefers this node as the leader, such as one near the clients. A leader hands over to a voter with
-	// a higher priority once that has been healthy for ten election timeouts. Health comes first: a node that is
-	// slow does not lead, whatever its priority. It may be negative. Default 0.
+	// LeaderPriority makes this node a preferred leader, for example because it is close to the clients. A leader
+	// hands over to a voter with a higher priority once that voter has been healthy for ten election timeouts.
+	// Health comes first: a node that is slow does not lead, whatever its priority. It may be negative. Default 0.
 	LeaderPriority int
 	// SnapshotEntries is the number of log entries after which a snapshot is taken and the log is
-	// truncated. An entry holds what up to 256 KiB of calls wrote, or 2 MiB where commits are slow. Default 8,192.
+	// truncated. An entry holds the writes of up to 256 KiB of calls, or up to 2 MiB of calls if commits are slow.
+	// Default 8,192.
 	SnapshotEntries uint64
-	// TrailingEntries is how many entries before the snapshot stay in the log, so that a follower that
-	// is slightly behind needs no snapshot. Default 4,096.
+	// TrailingEntries is the number of entries before the snapshot that stay in the log, so that a
+	// follower that is slightly behind needs no snapshot. Default 4,096.
 	TrailingEntries uint64
-	// LogRetention is how long entries stay in the log at least, so that Table.Watch can resume and for
-	// Node.ArchiveLog. Default 10 minutes, or none if TrailingEntries is set.
+	// LogRetention is the minimum time for which entries stay in the log, so that Table.Watch can
+	// resume and Node.ArchiveLog can read them. Default 10 minutes, or none if TrailingEntries is set.
 	LogRetention time.Duration
-	// LogBytesMax bounds the entries that are kept for LogRetention, as does a tenth of the space that the disk
-	// has for them. A restart reads about 500 MB of the log per second. Default 1 GiB.
+	// LogBytesMax limits the total size of the entries kept for LogRetention. They are also limited to a tenth
+	// of the disk space available to them. A restart reads about 500 MB of the log per second. Default 1 GiB.
 	LogBytesMax int64
-	// Backups describes the scheduled backups of this node; see Status.Backups. It is called for each status, also
-	// concurrently, and must not block. Default: this node makes none.
+	// Backups describes the scheduled backups of this node; see Status.Backups. It is called for each status
+	// request, possibly concurrently, and must not block. Default: this node makes none.
 	Backups func() BackupStatus
-	// CallTimeout is how long a command or query may take. A slower one is abandoned: it has no
-	// effect, and its error has quorate.CodeTooSlow. All other commands wait while it runs. Default 1 s.
+	// CallTimeout is the time limit for a command or query. A call that exceeds it is abandoned: it has no effect,
+	// and its error has quorate.CodeTooSlow. All other commands wait while it runs. Default 1 s.
 	CallTimeout time.Duration
 
 	// platform is the disk and the clocks of the node.
@@ -161,7 +162,7 @@ func (c Config) withDefaults() (Config, error) {
 	return c, c.check()
 }
 
-// Check returns the error with which Start would refuse the configuration. It does not look at the data
+// Check returns the error with which Start would refuse the configuration. It does not examine the data
 // directory.
 func (c Config) Check() error {
 	_, err := c.withDefaults()

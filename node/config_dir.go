@@ -10,9 +10,9 @@ import (
 	"github.com/quorate/quorate"
 )
 
-// CheckDir returns an error with which Start would refuse the data directory, as far as that shows without locking or
-// changing it. A node may be running in the directory. For a new node without other members in Join, it also reads the
-// beginning of the backup in Restore.
+// CheckDir returns an error with which Start would refuse the data directory, as far as can be determined
+// without locking or changing the directory. A node may be running in the directory. For a new node without
+// other members in Join, it also reads the beginning of the backup in Restore.
 func (c Config) CheckDir(service *quorate.Service) error {
 	c, err := c.withDefaults()
 	if err != nil {

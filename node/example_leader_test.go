@@ -12,7 +12,7 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// oracle issues rising timestamps from memory. Each term reserves a range above those of all earlier terms.
+// oracle issues increasing timestamps from memory. Each term reserves a range above all earlier ranges.
 type oracle struct {
 	node *node.Node
 	term uint64

@@ -32,7 +32,8 @@ func ExampleOpen() {
 	hits, err := quorate.Do(ctx, n, kv.Inc{Key: "hits"})
 	fmt.Println(hits, err)
 
-	fmt.Println(n.Close(ctx))
+	err = n.Close(ctx)
+	fmt.Println(err)
 	// Output:
 	// 1 <nil>
 	// <nil>

@@ -5,7 +5,7 @@ import "github.com/quorate/quorate/internal/raftgroup"
 // OtherLeader returns the peer address of the leader, or "" if there is none or this node leads. Packages httpapi
 // and respapi add it to errors, for clients of release 92da7ba.
 //
-// Deprecated: use LeaderPeer of Status.
+// Deprecated: Use Status.LeaderPeer.
 func (n *Node) OtherLeader() string {
 	status := n.replica.Status()
 	if status.Role == raftgroup.Leader {

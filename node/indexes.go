@@ -6,8 +6,8 @@ import "github.com/quorate/quorate/internal/replica"
 type IndexStatus struct {
 	Name  string `json:"name"`
 	Table string `json:"table"`
-	// Phase is "waiting" for a leader whose release has the index, "dropping" by one whose release lacks it,
-	// "clearing" of entries from before that, or "filling".
+	// Phase is "waiting" (for a leader whose release has the index), "dropping" (under a leader whose
+	// release lacks it), "clearing" (removing stale entries) or "filling".
 	Phase string `json:"phase"`
 	// Done is the number of entries or rows that the phase has processed.
 	Done uint64 `json:"done"`

@@ -7,29 +7,29 @@ import (
 	"github.com/quorate/quorate/internal"
 )
 
-// Ancestor is a cluster from which another one was restored or recovered. The new cluster has an id of its own, so
-// the nodes of both never take each other for members.
+// Ancestor is a cluster from which a new cluster was restored or recovered. The new cluster has its own id, so
+// the nodes of the two clusters never mistake each other for members.
 type Ancestor struct {
 	Cluster string `json:"cluster"`
-	// Term and Index are of the last log entry that the new cluster has taken over.
+	// Term and Index identify the last log entry that the new cluster inherited.
 	Term  uint64 `json:"term"`
 	Index uint64 `json:"index"`
 	// When is the time at which the restored backup was made, or the time of the recovery.
 	When time.Time `json:"when"`
 	// Forked is the time of the recovery, or of the first start after the restore. Release 6dd6c22 does not record it.
 	Forked time.Time `json:"forked,omitzero"`
-	// Recovered is true if the cluster had lost its majority and has ended with that entry. Its other
-	// nodes stop when they hear of it. A cluster whose backup was restored may run on.
+	// Recovered is true if the cluster had lost its majority and has ended with that entry. Its other nodes stop when
+	// they learn of the recovery. A cluster whose backup was restored may still be running.
 	Recovered bool `json:"recovered,omitempty"`
-	// Rows is true if the new cluster was restored from exported rows. They may have been edited, and have no
-	// answers to calls with an id.
+	// Rows is true if the new cluster was restored from exported rows. The rows may have been edited, and
+	// include no cached replies.
 	Rows bool `json:"rows,omitempty"`
 }
 
 // lineageMax bounds a lineage. Nodes that were away for more recoveries are not recognized.
 const lineageMax = 16
 
-// Lineage returns the last 16 ancestors of the cluster, its parent last.
+// Lineage returns the last 16 ancestors of the cluster, ending with its parent.
 func (n *Node) Lineage() []Ancestor { return slices.Clone(n.dir.identity().Lineage) }
 
 // descentFunc has an unexported name, so that a Node can embed it.

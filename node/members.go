@@ -26,8 +26,8 @@ const (
 	answerMargin = 200 * time.Millisecond
 )
 
-// Members returns the members of the cluster as this node knows them, without asking any: the
-// fields that only the member itself knows are empty. Status asks them.
+// Members returns the members of the cluster as this node knows them, without contacting
+// them, so the fields that only a member itself knows are empty. Status contacts the members.
 func (n *Node) Members() []Member {
 	silent := n.replica.Silent()
 	var members []Member
@@ -39,8 +39,8 @@ func (n *Node) Members() []Member {
 	return members
 }
 
-// Self returns this node with the fields of Members, also before it is a member. Peer has the port that the
-// system has chosen for port 0.
+// Self describes this node with the same fields as Members, even before it is a member. Peer has the port
+// that the system has chosen for port 0.
 func (n *Node) Self() Member {
 	own := n.exchange.own()
 	isVoter := func(m raftgroup.Member) bool { return m.ID == own.Node && m.Voter }
@@ -48,8 +48,8 @@ func (n *Node) Self() Member {
 }
 
 // Leader returns the member that leads as far as this node knows, or false if it knows none. It does not wait and makes
-// no request, so the answer may be out of date: use it to direct clients, and ConfirmTerm to rely on it. The fields
-// are those of Members.
+// no request, so the answer may be out of date: use it to direct clients, and use ConfirmTerm where correctness
+// depends on leadership. It sets the same fields as Members.
 func (n *Node) Leader() (Member, bool) {
 	id := n.replica.Status().Leader.ID
 	if id == "" || n.ctx.Err() != nil {
@@ -59,12 +59,12 @@ func (n *Node) Leader() (Member, bool) {
 }
 
 // RemoveMember removes a member, given by its name, id or peer address, from the cluster. It works
-// on every node, and returns when a majority has stored it. If a new member is catching up, it gets
-// its vote first, so that a machine can be replaced by starting the new one and removing the old one.
-// The removed node stops with ErrRemoved.
+// on every node, and returns when a majority has stored the change. If a new member is catching up,
+// it is promoted to voter first, so that you can replace a machine by starting the new node and
+// removing the old node. The removed node stops with ErrRemoved.
 //
-// The last voter cannot be removed, nor one without which no majority would answer. Without a
-// deadline in ctx it takes 30 s at most.
+// The last voter cannot be removed, nor can a voter without which the responding voters would
+// not be a majority. If ctx has no deadline, it takes at most 30 s.
 //
 // After an error for which quorate.OutcomeUnknown is true, the removal may still take effect. Call RemoveMember
 // again: it succeeds, or returns quorate.CodeNotFound once the member is removed.
@@ -73,7 +73,7 @@ func (n *Node) RemoveMember(ctx context.Context, member string) error {
 }
 
 // MakeLeader transfers leadership to a voter, given by its name, id or peer address. It works on
-// every node. Without a deadline in ctx it takes 30 s at most. After an error for which
+// every node. If ctx has no deadline, it takes at most 30 s. After an error for which
 // quorate.OutcomeUnknown is true, the voter may still take over.
 func (n *Node) MakeLeader(ctx context.Context, member string) error {
 	return n.exchange.requestChange(ctx, makeLeader, member)

@@ -8,11 +8,11 @@
 //	hits, err := quorate.Do(ctx, n, kv.Inc{Key: "hits"})
 //
 // A Node owns the data directory, the connections to the other nodes, and the bootstrap of the
-// cluster. Its part in the replication is in internal/replica. An error in the background, such as
-// one of the disk, stops the node; see Done and Err.
+// cluster. Replication itself is implemented in internal/replica. A background error, such as a
+// disk failure, stops the node; see Done and Err.
 //
-// The package reads no flags, handles no signals, prints nothing and has no global state: any
-// number of nodes run in one process. Two of its dependencies have some: see docs/EMBEDDING.md.
+// The package reads no flags, handles no signals, prints nothing and has no global state: any number of
+// nodes can run in one process. Two of its dependencies do have global state: see docs/EMBEDDING.md.
 package node
 
 import (
@@ -35,9 +35,9 @@ import (
 // group is the id of the only raft group of a cluster.
 const group = 1
 
-// ErrDiverged is wrapped by the error of a node that stopped because the same log entries led to
-// another state than on the leader: its disk or its memory is faulty. Its state cannot be trusted;
-// give the node an empty data directory.
+// ErrDiverged is wrapped by the error of a node that stopped because the same log entries produced
+// a different state than on the leader: its disk or its memory is faulty. Its state cannot be
+// trusted; give the node an empty data directory.
 var ErrDiverged = statemachine.ErrDiverged
 
 // Node is one running copy of a service.
@@ -94,7 +94,8 @@ func Open(ctx context.Context, service *quorate.Service, config Config) (*Node, 
 }
 
 // Start opens a node and returns immediately. Until the cluster has formed and has a leader, calls fail
-// as unavailable; Ready waits for that. The error is about the configuration or the data directory.
+// as unavailable; use Ready to wait. An error indicates a problem with the configuration or the data
+// directory.
 func Start(service *quorate.Service, config Config) (*Node, error) {
 	config, err := config.withDefaults()
 	if err != nil {
@@ -294,8 +295,9 @@ func (n *Node) canServe() error {
 // readyInterval is how often Ready checks.
 const readyInterval = 20 * time.Millisecond
 
-// Ready waits until the node can serve: there is a leader that commits, the two reach each other, and the
-// state of the node has caught up. It returns the error of ctx, or the error of a node that stopped.
+// Ready waits until the node can serve: there is a leader that commits, the node and the leader can reach
+// each other, and the state of the node has caught up. It returns the error of ctx, or the error of a
+// node that stopped.
 func (n *Node) Ready(ctx context.Context) error {
 	ticker := time.NewTicker(readyInterval)
 	defer ticker.Stop()
@@ -318,8 +320,8 @@ func (n *Node) Ready(ctx context.Context) error {
 	}
 }
 
-// LocallyReady returns nil if the node runs, its state is open and its disk answers. Unlike Ready, it
-// does not depend on the other nodes.
+// LocallyReady returns nil if the node runs, its state is open and its disk responds. Unlike Ready,
+// it does not depend on the other nodes.
 func (n *Node) LocallyReady() error {
 	if n.ctx.Err() != nil {
 		return n.stopped()
@@ -349,8 +351,8 @@ func (n *Node) Service() *quorate.Service { return n.service }
 
 // Execute implements quorate.Executor. Calls that were definitely not applied, because there was no
 // leader or it changed, are retried until ctx ends; so are calls of unknown outcome that have an
-// id. A call without an id is given up once two leaders were lost while they had it. Without a
-// deadline in ctx Execute takes about 5 s at most, and 30 minutes with one.
+// id. A call without an id is abandoned after two leaders have been lost while handling it. Execute
+// takes at most about 5 s if ctx has no deadline, and at most 30 minutes if it has one.
 func (n *Node) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	if err := n.exchange.rival.Load(); err != nil {
 		return internal.WithOldFields(slices.Repeat([]quorate.Reply{{Err: err}}, len(calls)))
@@ -370,16 +372,16 @@ func (n *Node) Execute(ctx context.Context, calls []quorate.Call) []quorate.Repl
 //		return nil
 //	})
 //
-// It works on every node. On the leader fn runs in its turn among the commands. On another node it
+// It works on every node. On the leader, fn runs in sequence with the commands. On another node it
 // runs on the state of that node, and again if anything that it read has changed before it is
 // committed: use a Command for rows that many callers change concurrently. It also runs again if the
-// leader changes. So fn may run several times, and only the last run counts. It must have no other
-// side effects, and must not use the node, or it waits for itself. It has the limits of a Command,
-// and Config.CallTimeout.
+// leader changes. fn may therefore run several times, and only the last run counts. It must have no
+// other side effects, and must not use the node, which would make it wait for itself. It is subject
+// to the limits of a Command and to Config.CallTimeout.
 //
 // An error for which quorate.OutcomeUnknown is true means that the transaction may have been
-// committed; quorate.UpdateOnce can be retried then. Without a deadline in ctx Update takes 5 s at most,
-// and 30 minutes with one.
+// committed; use quorate.UpdateOnce to be able to retry in that case. Update takes at most 5 s if ctx
+// has no deadline, and at most 30 minutes if it has one.
 func (n *Node) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error {
 	if err := n.exchange.rival.Load(); err != nil {
 		return err
@@ -387,9 +389,9 @@ func (n *Node) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error 
 	return n.replica.Update(ctx, fn)
 }
 
-// View runs fn on a snapshot of the state, which reflects everything that was acknowledged before.
-// It works on every node, and blocks nothing: fn may take ten minutes, for example to export the
-// state. View returns the error of fn.
+// View runs fn on a snapshot of the state, which reflects everything that was acknowledged before
+// the call. It works on every node, and does not block other calls: fn may take up to ten minutes,
+// for example to export the state. View returns the error of fn.
 func (n *Node) View(ctx context.Context, fn func(view *quorate.View) error, options ...quorate.Option) error {
 	if err := n.exchange.rival.Load(); err != nil {
 		return err
@@ -397,8 +399,8 @@ func (n *Node) View(ctx context.Context, fn func(view *quorate.View) error, opti
 	return n.replica.View(ctx, fn, options...)
 }
 
-// AwaitRevision waits until the state of this node has reached a revision, and returns the one that
-// it has then. So a program can look at the state again after each change:
+// AwaitRevision waits until the state of this node has reached a revision, and returns the node's
+// revision at that time. A program can use it to read the state again after each change:
 //
 //	for seen, err := n.AwaitRevision(ctx, 0); err == nil; seen, err = n.AwaitRevision(ctx, seen+1) {
 func (n *Node) AwaitRevision(ctx context.Context, revision uint64) (uint64, error) {
@@ -413,10 +415,10 @@ func (n *Node) ACL() *acl.List { return n.replica.Users() }
 // node keeps serving.
 func (n *Node) TransferLeadership(ctx context.Context) { n.replica.TransferLeadership(ctx) }
 
-// Done is closed when the node has stopped: after Close, or after an error in the background.
+// Done is closed when the node has stopped: after Close, or after a background error.
 func (n *Node) Done() <-chan struct{} { return n.done }
 
-// Err returns the error in the background that stopped the node; nil if there was none.
+// Err returns the background error that stopped the node; nil if there was none.
 func (n *Node) Err() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -455,8 +457,8 @@ func (n *Node) setErr(err error) bool {
 	return true
 }
 
-// Close transfers leadership, answers the calls in flight, refuses new ones, and closes the node.
-// When ctx ends it waits for neither. It returns the error of Err.
+// Close transfers leadership, answers the calls in flight, refuses new calls, and closes the node. Once
+// ctx ends, it stops waiting for the transfer and for the calls. It returns the same error as Err.
 func (n *Node) Close(ctx context.Context) error {
 	n.cancel()
 	n.shutdown(ctx)

@@ -29,7 +29,7 @@ import (
 // less.
 
 // ErrOutdated is wrapped by the error of a node that stopped because another
-// member has met it with newer data.
+// member has previously seen it with newer data.
 var ErrOutdated error = permanentError{errors.New("the data directory of this node is an older copy")}
 
 const (

@@ -12,9 +12,9 @@ import (
 	"github.com/quorate/quorate/internal/storage/wal"
 )
 
-// ErrPermanent is wrapped by the error of a node that would stop again after each restart, until a
-// person changes its data directory or its configuration: it was removed, its data is outdated,
-// diverged, damaged or a copy, or belongs to another service, cluster or release.
+// ErrPermanent is wrapped by the error of a node that would stop again after each restart, until
+// an operator changes its data directory or its configuration: it was removed, its data is
+// outdated, diverged, damaged or a copy, or belongs to another service, cluster or release.
 var ErrPermanent = errors.New("a restart does not help")
 
 // permanentError is an error that is ErrPermanent without its text.

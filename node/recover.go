@@ -24,15 +24,16 @@ type Recovery struct {
 	Members []Survivor `json:"members"`
 	// Newest is the name of the member with the newest log, from which the cluster continues.
 	Newest string `json:"newest"`
-	// Complete is a time up to which that log is complete: it has every write that was acknowledged before, by
-	// the clock of the leader then. Zero if none is known. Later ones are lost if only the lost members had them.
+	// Complete is a time up to which that log is complete: it has every write acknowledged before that time, by
+	// the clock of the leader at the time. It is zero if no such time is known. Later writes are lost if only the
+	// lost members had them.
 	Complete time.Time `json:"complete,omitzero"`
-	// Led is true if that member was the last leader that it knows. Then it has every write that was
-	// acknowledged, unless the lost members went on without it after Complete.
+	// Led is true if that member was the last leader, as far as it knows. In that case it has every
+	// acknowledged write, unless the lost members continued without it after Complete.
 	Led bool `json:"led"`
-	// Contact is when that member last heard from another leader; zero if it was restarted since. AtRisk is how
-	// many writes are lost at most if that leader was lost then, at the rate of writes before. The others may have
-	// gone on without it.
+	// Contact is the time of that member's last contact with another leader; zero if the member has restarted
+	// since. AtRisk estimates, from the earlier write rate, the maximum number of writes lost if that leader
+	// failed at that time. The other members may have continued without the member.
 	Contact time.Time `json:"contact,omitzero"`
 	AtRisk  uint64    `json:"at_risk,omitempty"`
 }
@@ -45,7 +46,7 @@ type Survivor struct {
 	// Lost is true if the member does not answer, and Error says why.
 	Lost  bool   `json:"lost"`
 	Error string `json:"error,omitempty"`
-	// Term and Index are of the last log entry that it has, in its log or in its state.
+	// Term and Index identify the member's last log entry, in its log or in its state.
 	Term  uint64 `json:"term,omitempty"`
 	Index uint64 `json:"index,omitempty"`
 }
@@ -57,14 +58,15 @@ func (n *Node) PlanRecovery(ctx context.Context, lost ...string) (Recovery, erro
 }
 
 // Recover recovers a cluster that has permanently lost the majority of its voters. The survivor with
-// the newest log forms a new cluster, which the others join. Without a majority this node cannot know that
-// the silent members are lost: if they run behind a broken network, they stop as soon as they reach the
-// new cluster, and what they have acknowledged since is lost. lost names them, by name, id or peer address;
-// without it, all members that do not answer are meant. It is required to leave out a survivor of a
-// recovery that is under way. The members have 1 s to answer. If ctx ends first, nothing is changed.
+// the newest log forms a new cluster, which the others join. Without a majority, this node cannot verify
+// that the unresponsive members are lost. If they are still running behind a network partition, they stop
+// as soon as they reach the new cluster, and any writes that they acknowledged in the meantime are lost.
+// The argument lost lists the lost members by name, id or peer address; if it is empty, all members that do
+// not respond count as lost. To exclude a survivor of a recovery that is in progress, you must list it. The
+// members have 1 s to answer. If ctx ends first, nothing is changed.
 //
-// All survivors, this node among them, stop with ErrRestart right after Recover has returned, and continue as
-// they start again. So they do after a crash at any moment.
+// All survivors, including this node, stop with ErrRestart right after Recover has returned, and continue
+// the recovery when they restart. The same holds after a crash at any point.
 func (n *Node) Recover(ctx context.Context, lost ...string) (Recovery, error) {
 	found, plan, err := n.exchange.planRecovery(ctx, lost)
 	if err != nil {
@@ -195,9 +197,9 @@ func (r Recovery) confirm(plan, previous *recoveryPlan, lost []string) error {
 // is reports whether text is the name, the id or the address of the member.
 func (s Survivor) is(text string) bool { return text == s.Name || text == s.ID || text == s.Peer }
 
-// RecoverDirectory is Recover for the data directory of a stopped node, which becomes the only survivor: it
-// recovers the cluster when it is started again, unless that has a leader then. That is possible for a node
-// that was removed too. Without confirmed, nothing is changed.
+// RecoverDirectory is like Recover, for the data directory of a stopped node. That node becomes the only
+// survivor: it recovers the cluster at its next start, unless the cluster has a leader by then. This also
+// works for a node that was removed. Unless confirmed is true, nothing is changed.
 func RecoverDirectory(service *quorate.Service, dir string, confirmed bool) (found Recovery, err error) {
 	p := platform.Platform{}.WithDefaults()
 	d := &directory{fs: p.FS, path: dir, levelMax: p.LevelMax, updating: make(chan struct{}, 1)}

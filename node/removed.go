@@ -21,9 +21,9 @@ import (
 var ErrRemoved error = permanentError{errors.New("this node was removed from its cluster")}
 
 // ErrRestart is wrapped by the error of a node that has to be started again, with the same
-// configuration. One reason is that the node has Config.Join and found at its start that it was removed
-// from its cluster meanwhile: the next start sets its data aside, and it joins as a new member. Open
-// starts the node again by itself until it is ready.
+// configuration. One reason is that the node has Config.Join and found on startup that it had been
+// removed from its cluster while it was down: the next start sets its data aside, and it joins as a new
+// member. Open restarts the node automatically until it is ready.
 var ErrRestart = errors.New("restarting this node")
 
 // asidePrefix begins the names of directories with the data of a removed node; see old_data.go.

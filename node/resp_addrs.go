@@ -10,8 +10,8 @@ import (
 var _ internal.Member = (*Node)(nil)
 
 // RESPAddrs returns Config.RESP of all members that have it, voters first; none until the node knows
-// them. Package respapi reports them to clients, which must know a new member before the last one that they
-// know is removed.
+// them. Package respapi reports them to clients, which must learn of a new member before the last member
+// that they know is removed.
 func (n *Node) RESPAddrs() []string {
 	if len(n.replica.Members()) == 0 {
 		return nil // those with which the cluster began may have been replaced

@@ -22,7 +22,8 @@ import (
 // its nodes must not take part in this one. It begins with one node. The others join it with the usual
 // command, and get the state from that node.
 
-// ErrNothingToRestore is for Config.Restore. If its error wraps this one, the cluster begins empty, as without it.
+// ErrNothingToRestore may be returned, or wrapped, by Config.Restore. The cluster then starts empty, as if
+// Restore were not set.
 var ErrNothingToRestore = errors.New("there is nothing to restore")
 
 // nameBackup adds to the error of a backup its name, if it is a file or has a Name method as files have.
@@ -81,16 +82,16 @@ func (s *backupSource) explain(err error) error {
 
 // Restore initializes an empty data directory for the first member of a new cluster, with the state in a
 // backup. Only Dir and Log of the configuration are used. Start the node with the directory, and the
-// other ones with Config.Join. The log from Node.ArchiveLog may follow the backup: without a gap, in one
-// or more parts, which may overlap. The result describes the state after it.
+// other nodes with Config.Join. The log from Node.ArchiveLog may follow the backup: without a gap, in
+// one or more parts, which may overlap. The result describes the state after that log has been applied.
 //
-// The state is complete, with the answers to calls with an id and the sessions of clients. Revisions and
-// terms continue from the wall clock at the first start, so they are above those of every earlier cluster if the
-// clocks are right. Keys whose TTL has passed since the backup, by the wall clocks, expire immediately. The new cluster
+// The state is complete, including cached replies and client sessions. Revisions and terms continue from the
+// wall clock at the first start, so they are higher than in any earlier cluster, provided that the clocks are
+// correct. Keys whose TTL has passed since the backup, by the wall clocks, expire immediately. The new cluster
 // has the level of the state.
 //
-// In place of a backup, Restore accepts rows from ExportRows, which have no answers and no sessions.
-// Such a cluster has the highest level.
+// Instead of a backup, Restore also accepts rows from ExportRows, which include no cached replies or
+// sessions. Such a cluster has the highest level.
 func Restore(service *quorate.Service, config Config, backup io.Reader) (info BackupInfo, err error) {
 	err = inNewDirectory(service, config, func(config Config, dir *directory, r *replica.Replica) error {
 		info, err = restore(config, dir, r, backup)

@@ -26,12 +26,12 @@ import (
 //
 // The first line has the revision of the backup. The new cluster continues with higher revisions, because rows may
 // contain revisions, such as fencing tokens. The new cluster inherits the lineage, so that clients follow
-// it. If the backup has users, the line has "users" too, with the rules and the password hashes of each.
+// it. If the backup has users, the line has "users" too, with each user's rules and password hashes.
 //
-// Keys and rows are as in the arguments of operations. What JSON cannot express exactly is stored_key or
-// stored_row, in base64, and so is a table that the service does not have.
-// Rows are converted by the migrations of the service. Restore makes a new cluster of such lines, which may have
-// been edited, or written by another program.
+// Keys and rows are encoded like the arguments of operations. Anything that JSON cannot represent exactly is
+// written as stored_key or stored_row, in base64, as are the rows of a table that the service does not have.
+// Rows are converted by the migrations of the service. Restore creates a new cluster from such lines, which
+// may have been edited, or written by another program.
 //
 // The directory of the configuration must be empty. It holds the whole state during the call, and can be deleted afterwards.
 func ExportRows(service *quorate.Service, config Config, backup io.Reader, w io.Writer) error {

@@ -5,15 +5,15 @@ import (
 	"github.com/quorate/quorate/internal/statemachine"
 )
 
-// ErrShape is wrapped by the error of a node whose release would misread the data of its cluster: a type has
-// changed without a declaration, or a migration has begun that the release lacks. The error names the table, the
-// field and the declaration. Such a node has answered no call from that data, and the other nodes continue.
+// ErrShape is wrapped by the error of a node whose release would misread the data of its cluster: a type has changed
+// without a declaration, or a migration has begun that the release lacks. The error names the table, the field and
+// the declaration. Such a node has not answered any call from that data, and the other nodes continue.
 var ErrShape = statemachine.ErrShape
 
 // MigrationStatus describes a quorate.Migrate, Move, Rename or Drop that has not finished.
 type MigrationStatus struct {
 	Table string `json:"table"`
-	// Phase is "waiting" until every voter that runs has the declaration and the cluster is at level 2 or above,
+	// Phase is "waiting" until every running voter has the declaration and the cluster is at level 2 or above,
 	// and then "converting", "moving" or "deleting".
 	Phase string `json:"phase"`
 	// Done is the number of rows that the phase has processed.

@@ -4,7 +4,7 @@ import (
 	"github.com/quorate/quorate/internal/stats"
 )
 
-// Stats returns what the node has counted since it started. It is for package metrics.
+// Stats returns the node's counters since it started. It is for package metrics.
 func (n *Node) Stats() stats.Snapshot {
 	s, port := n.replica.Measure(), n.port.Stats()
 	s.PeerConnections, s.PeerRefusals = port.Connections, port.Refusals
@@ -15,9 +15,9 @@ func (n *Node) Stats() stats.Snapshot {
 type Calls struct {
 	Reads  uint64 `json:"reads"`
 	Writes uint64 `json:"writes"`
-	// Failed counts the calls that the cluster could not serve. An error such as not_found is an answer.
+	// Failed counts the calls that the cluster could not serve. An error such as not_found counts as served.
 	Failed uint64 `json:"failed"`
-	// Durations counts them by how long they took, in the buckets of the metric quorate_call_duration_seconds.
+	// Durations counts calls by duration, in the buckets of the metric quorate_call_duration_seconds.
 	Durations []uint64 `json:"durations"`
 }
 

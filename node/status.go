@@ -71,15 +71,15 @@ type Status struct {
 	// raise it now. Upgrade has the details.
 	Level     int  `json:"level,omitempty"`
 	FinishDue bool `json:"finish_due,omitempty"`
-	// Members is all members, including this node.
+	// Members lists all members, including this node.
 	Members []Member `json:"members"`
 	// Backups is the result of Config.Backups on the member that makes the backups: the leader if it has
 	// Config.Backups, and otherwise a member that sets BackupStatus.Member. If no such member answers, Member is
 	// empty and Error says so. Backups is nil if no member has Config.Backups.
 	Backups *BackupStatus `json:"backups,omitempty"`
-	// Indexes is the indexes that are not ready in the state of this node.
+	// Indexes lists the indexes that are not ready in the state of this node.
 	Indexes []IndexStatus `json:"indexes,omitempty"`
-	// Migrations is the migrations that are unfinished in the state of this node.
+	// Migrations lists the migrations that are unfinished in the state of this node.
 	Migrations []MigrationStatus `json:"migrations,omitempty"`
 	// IfLostForGood is Config.RecoverCommand while the majority of the voters does not answer.
 	IfLostForGood string `json:"if_lost_for_good,omitempty"`
@@ -99,8 +99,8 @@ func (n *Node) Ended() (ids []string) {
 	return ids
 }
 
-// Voters returns the number of members of which a majority stores each write; 1 while
-// there is no cluster yet.
+// Voters returns the number of voting members, a majority of which stores each write;
+// 1 while there is no cluster yet.
 func (n *Node) Voters() int { return max(votes(n.replica.Members()), 1) }
 
 // CallTimeout returns Config.CallTimeout, or its default. The servers wait for a reply 4 s longer than that.
@@ -131,8 +131,8 @@ type Member struct {
 	Voter bool `json:"voter"`
 	// Backups is true if the member has Config.Backups. A member of release 6dd6c22 reports that only while it leads.
 	Backups bool `json:"backups,omitempty"`
-	// SilentMS is how many milliseconds ago a member that was not reached last answered the leader; 0
-	// if it never did since the leader was elected.
+	// SilentMS is, for a member that was not reached, the number of milliseconds since it last
+	// responded to the leader; 0 if it has not responded since the leader was elected.
 	SilentMS int64 `json:"silent_ms,omitempty"`
 	// Reached is true if the member answered. Otherwise the fields below are empty, except Error, and Lag
 	// on the leader.
@@ -159,10 +159,9 @@ type Member struct {
 	// ClockOffsetMS is a lower bound, in milliseconds, on how far the member's wall clock is ahead of this node's,
 	// or behind it if negative.
 	ClockOffsetMS int64 `json:"clock_offset_ms,omitempty"`
-	// Calls is the calls that clients have made through the member.
+	// Calls counts the calls that clients have made through the member.
 	Calls Calls `json:"calls,omitzero"`
-	// Error says why the member was not reached, such as that a node of another cluster has
-	// its address.
+	// Error says why the member was not reached, for example because a node of another cluster has its address.
 	Error string `json:"error,omitempty"`
 }
 

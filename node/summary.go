@@ -91,9 +91,9 @@ func (s Status) countVoters() (voters, reached int) {
 // asked for its status.
 const standbyLagMax = 1000
 
-// RoleOf returns what a member is to its cluster: "leader", "voter", "learner" or "standby". A learner is a
-// standby if it has caught up and the cluster does not promote it: with an odd number of voters from three on,
-// it takes two learners to add votes.
+// RoleOf returns the role of a member in its cluster: "leader", "voter", "learner" or "standby". A learner is
+// a standby if it has caught up and the cluster does not promote it: with an odd number of voters, three or
+// more, learners are promoted only in pairs.
 func (s Status) RoleOf(m Member) string {
 	if m.Voter && m.Reached && m.ID == s.Leader {
 		return "leader"

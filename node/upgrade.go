@@ -16,26 +16,27 @@ import (
 	"github.com/quorate/quorate/internal/transport"
 )
 
-// Upgrade describes how far a cluster is in an upgrade. GET /v1/upgrade/status returns it as JSON.
+// Upgrade describes the progress of a cluster's upgrade. GET /v1/upgrade/status returns it as JSON.
 //
 // The level of a cluster decides which formats its nodes store and send. A new release runs at the old
-// level, so that each node can go back, until Node.FinishUpgrade raises the level.
+// level, so that each node can be rolled back, until Node.FinishUpgrade raises the level.
 type Upgrade struct {
-	// Summary says the same in a sentence, with the next step.
+	// Summary describes the progress and the next step in a sentence.
 	Summary string `json:"summary"`
 	// Level is the level of the cluster, and LevelMax the highest level that any answering member supports.
 	Level    int `json:"level"`
 	LevelMax int `json:"level_max"`
 	// FinishDue is true if Level is below LevelMax, and all members answer, can serve and support LevelMax.
 	FinishDue bool `json:"finish_due"`
-	// Older names the members whose release does not support LevelMax, and Silent those that do not answer.
+	// Older names the members whose release does not support LevelMax, and Silent names the members that do
+	// not respond.
 	Older  []string `json:"older,omitempty"`
 	Silent []string `json:"silent,omitempty"`
 	// NotReady names the members that support LevelMax but cannot serve.
 	NotReady []string `json:"not_ready,omitempty"`
 }
 
-// Upgrade returns how far the cluster is in an upgrade.
+// Upgrade returns the progress of the cluster's upgrade.
 func (s Status) Upgrade() Upgrade {
 	u := Upgrade{Level: max(s.Level, level.First)}
 	for _, m := range s.Members {
@@ -74,13 +75,14 @@ func (s Status) Upgrade() Upgrade {
 	return u
 }
 
-// FinishUpgrade raises the cluster to the highest level that its members support. After that no node can go
-// back to a release that does not support this level. It works on every node, and succeeds if the cluster
-// is at that level already.
+// FinishUpgrade raises the cluster to the highest level that its members support. After that, no node can
+// be rolled back to a release that does not support this level. It works on every node, and succeeds if the
+// cluster is at that level already.
 //
-// Every member must run a release that supports the level, and must be able to serve, learners too. FinishUpgrade
-// fails immediately for an older release, and waits for any other member until ctx ends, or for 30 s if ctx
-// has no deadline. After an error for which quorate.OutcomeUnknown is true, call it again.
+// Every member must run a release that supports the level, and must be able to serve; this includes learners.
+// FinishUpgrade fails immediately if a member runs an older release, and otherwise waits for the members until
+// ctx ends, or for 30 s if ctx has no deadline. After an error for which quorate.OutcomeUnknown is true, call
+// it again.
 func (n *Node) FinishUpgrade(ctx context.Context) error {
 	ctx, cancel := withChangeTimeout(ctx)
 	defer cancel()
