@@ -22,21 +22,21 @@ import (
 // Config configures a Server. Only Node is required.
 type Config struct {
 	// Node configures the node. Its AlsoPlain applies to all ports, and admits clients without a login. Its HTTP
-	// and RESP, the addresses that clients are told, default to the addresses of the ports below. Its Addrs gets the
-	// address of each Listener whose name it lacks.
+	// and RESP, the addresses advertised to clients, default to the addresses of the ports below. The address of
+	// each Listener is added to its Addrs, unless the name is already there.
 	Node node.Config
 	// Log receives the log of all parts. Default: Node.Log.
 	Log *slog.Logger
-	// Metrics gets the metrics of the node while Run runs. /metrics serves them in either case. Servers that share a
-	// registry need a label each: see prometheus.WrapRegistererWith.
+	// Metrics, if set, is where the node's metrics are registered while Run runs. /metrics serves them whether or
+	// not it is set. Servers that share a registry need a label each: see prometheus.WrapRegistererWith.
 	Metrics prometheus.Registerer
 
 	// HTTP is the address (host and port) of the HTTP API, the dashboard and /metrics. Default: no port;
 	// see Server.ServeHTTP.
 	HTTP string
-	// Hosts is more names at which clients reach this node, such as the name of a proxy. The names in the
-	// addresses and the name of the machine are included. HTTP and Server.ServeHTTP refuse other names. See
-	// httpapi.Config.Hosts.
+	// Hosts lists additional names at which clients reach this node, such as the name of a proxy. The names
+	// in the addresses and the name of the machine are included. HTTP and Server.ServeHTTP refuse other
+	// names. See httpapi.Config.Hosts.
 	Hosts []string
 	// RESP is the address of the Redis protocol, which the Go client and the command line use. Default: no port.
 	RESP string
@@ -44,24 +44,25 @@ type Config struct {
 	Redis respapi.Table
 	// RESPMaxClients limits the connections to RESP. Default: 10,000.
 	RESPMaxClients int
-	// CommandLine returns the commands with which a person reaches the Redis port at an address. The dashboard
-	// and the advice to recover the cluster show them. Default: the dashboard shows curl.
+	// CommandLine returns the shell commands that reach the Redis port at an address. They are shown in the
+	// dashboard and in the recovery hint. Default: the dashboard shows curl.
 	CommandLine func(resp string) *web.CommandLine
 
 	// Secret is the secret of the cluster. With it, all ports use TLS and both APIs require a login. It is the
 	// default of Node.PeerTLS.
 	Secret *pki.Secret
-	// Anonymous admits clients without a login as the user default, although there is a Secret.
+	// Anonymous admits clients without a login as the default user, even if there is a Secret.
 	Anonymous bool
-	// Password is one more password of the user default. With it, both APIs require a login.
+	// Password is an additional password for the default user. With it, both APIs require a login.
 	Password string
-	// Certificate is the certificate of the ports for clients, from your own PKI. Default: one from Secret.
+	// Certificate is the certificate of the client ports, from your own PKI. Default: a certificate derived
+	// from Secret.
 	Certificate *pki.Files
 	// TLS is an alternative to Certificate, for certificates that are not in files.
 	TLS *tls.Config
-	// Insecure allows ports without a login that other machines can reach. Without it, the ports of the APIs must
-	// be on loopback unless there is a Secret or a Password, the peer port unless it has TLS, and a Listener unless
-	// it has Authenticates.
+	// Insecure allows other machines to reach ports that require no login. Without it, the ports of the APIs must
+	// be on loopback unless there is a Secret or a Password, the peer port unless it has TLS, and a Listener
+	// unless it has Authenticates.
 	Insecure bool
 
 	// Backups schedules backups if it has a Store. The node then keeps its log for at least backup.LogRetention.
@@ -69,7 +70,7 @@ type Config struct {
 
 	// Tasks run beside the node.
 	Tasks []Task
-	// Listeners is ports for protocols of your own.
+	// Listeners lists ports for your own protocols.
 	Listeners []Listener
 	// OnStart is called each time the node has started, with the addresses of the open ports by their names: "http",
 	// "resp" and the name of each listener. The node may have no leader yet. The server waits for OnStart to return

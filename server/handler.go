@@ -28,11 +28,11 @@ var (
 //	mux.Handle("/quorate/", http.StripPrefix("/quorate", s))
 //
 // Your server provides TLS and limits connections. If there is no port Config.HTTP, set Config.Node.HTTP to
-// the address and the prefix, such as "10.0.0.1:8080/quorate", so that the command backup finds the routes.
+// the address and the prefix, such as "10.0.0.1:8080/quorate", so that the backup command finds the routes.
 //
 // Like the port, it refuses unknown host names: see Config.Hosts. Without Config.Secret, Password or Insecure, it
 // serves only requests to localhost or a loopback address over TCP. Neither rule applies to a request whose
-// user a handler in front of it has named with auth.As.
+// user an outer handler has set with auth.As.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !s.config.hasLogin() && !s.config.Insecure && isExposed(r) {
 		httpapi.WriteResult(w, nil, errExposed)

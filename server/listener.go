@@ -17,8 +17,8 @@ import (
 // the TLS of the APIs.
 //
 // The server does not log clients in on this port, even with Config.Secret or Password. Calls on the node have all
-// rights, unless Serve names a user with Login or auth.As. So Addr must be on loopback, unless Authenticates or
-// Config.Insecure is set.
+// rights, unless Serve names a user with Login or auth.As. Addr must therefore be on loopback, unless
+// Authenticates or Config.Insecure is set.
 type Listener struct {
 	// Name identifies the port in errors, in Config.OnStart and in node.Member.Addrs. With package cli, it is the
 	// name of a flag.
@@ -26,7 +26,7 @@ type Listener struct {
 	// Addr is the host and port. If it is empty, there is no port and Serve is not called. If it is the same as
 	// node.Config.Peer, with a port other than 0, the other nodes connect to this port too: see node.SharePort.
 	Addr string
-	// Protocols is the protocols that TLS negotiates (ALPN). gRPC needs "h2".
+	// Protocols lists the protocols that TLS negotiates (ALPN). gRPC needs "h2".
 	Protocols []string
 	// Authenticates declares that Serve authenticates each client, with Login or in its own way. It allows an Addr
 	// that other machines can reach.

@@ -17,7 +17,7 @@ type usersKey struct{}
 // Login checks the password of a Listener's client at a remote address, as the APIs do: see auth.Users.Login. ctx is
 // the context of Listener.Serve, or is derived from it. Calls with Session.Context have the rights of the user.
 //
-// Without Config.Secret or Password it refuses all clients, because the user default could have any password.
+// Without Config.Secret or Password it refuses all clients, because the default user would accept any password.
 func Login(ctx context.Context, address, user, password string) (auth.Session, error) {
 	users, ok := ctx.Value(usersKey{}).(*auth.Users)
 	if !ok {

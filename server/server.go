@@ -1,6 +1,5 @@
-// Package server runs a node with everything that operates it, in the process of its caller: the HTTP API, the
-// Redis protocol, users, TLS, the dashboard, metrics and scheduled backups. The commands of package cli work
-// against it.
+// Package server runs a node in the caller's process, with everything needed to operate it: the HTTP API, the Redis
+// protocol, users, TLS, the dashboard, metrics and scheduled backups. The commands of package cli work against it.
 //
 //	err := server.Run(ctx, service, server.Config{
 //		Node:    node.Config{Dir: "data", Peer: "10.0.0.1:7302", Join: members},
@@ -11,7 +10,7 @@
 //	})
 //
 // The package reads no flags, handles no signals, sets no memory limit and registers nothing globally, so any
-// number of servers run in one process. Package cli adds those things. See docs/EMBEDDING.md.
+// number of servers can run in one process. Package cli adds those things. See docs/EMBEDDING.md.
 package server
 
 import (
@@ -27,8 +26,8 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// ErrStopped is wrapped by the error of a server that had started, and then stopped because of a failure. The log
-// has that failure too. Server.Node returns it after a clean stop.
+// ErrStopped is wrapped by the error of a server that had started, and then stopped because of a failure. The
+// failure is also logged. Server.Node returns ErrStopped after a clean stop.
 var ErrStopped = errors.New("the node stopped")
 
 // Server is a node and its API servers. It is an http.Handler, and is safe for concurrent use.
@@ -105,8 +104,8 @@ func (s *Server) schedule() (err error) {
 //
 // To stop, the server transfers leadership, answers the calls in flight, stops tasks and listeners, archives the
 // rest of the log, and closes the node. That takes less than 30 s, except during a restore: the server waits until
-// the reader from node.Config.Restore ends or fails. If that reader fails with context.Canceled, as the one from
-// backup.OpenAt does when its context is canceled, Run returns nil, and the next start restores again.
+// the reader from node.Config.Restore ends or fails. If that reader fails with context.Canceled, as the reader
+// from backup.OpenAt does when its context is canceled, Run returns nil, and the next start restores again.
 func (s *Server) Run(ctx context.Context) (err error) {
 	s.mu.Lock()
 	ran := s.ran
@@ -135,7 +134,7 @@ func (s *Server) Run(ctx context.Context) (err error) {
 }
 
 // Node waits until Run has started the node, and returns it. The node may have no leader yet. Do not keep it,
-// because node.ErrRestart replaces it. After Run has returned, the error is the error of Run, or ErrStopped.
+// because node.ErrRestart replaces it. After Run has returned, Node returns Run's error, or ErrStopped.
 func (s *Server) Node(ctx context.Context) (*node.Node, error) {
 	in, err := s.await(ctx)
 	if err != nil {

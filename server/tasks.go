@@ -12,15 +12,15 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// Task is a function of yours that runs beside the node, on every node. For work that only one node should do,
-// it calls Node.RunOnLeader.
+// Task is a function that runs alongside the node, on every node. For work that only one node should do, it
+// calls Node.RunOnLeader.
 //
 // It is called once the node is ready, and again with the new node after each node.ErrRestart. It may return nil at
-// any time. If it returns an error, the server stops and Run returns that error. So after an error that may
-// pass, such as a failed call on the node, it should pause and retry until ctx ends.
+// any time. If it returns an error, the server stops and Run returns that error. After a temporary error, such
+// as a failed call on the node, it should therefore pause and retry until ctx ends.
 //
 // ctx ends when the server stops. The node stays open until the task has returned, for at most 10 s. An error
-// is only logged then.
+// returned at that point is only logged.
 type Task func(ctx context.Context, n *node.Node) error
 
 // tasks is the caller's functions while they run: each Task, and the Serve of each Listener.
