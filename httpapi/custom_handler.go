@@ -30,8 +30,8 @@ func ReadArgs(r *http.Request, operation any) (err error) {
 }
 
 // WriteResult writes a result as {"value":…}, without a revision, or err with its status and
-// outcome. Callers are not told the message of an error without a code: it goes to the default
-// logger of package slog.
+// outcome. The message of an error without a code is not sent to the caller; it is written to
+// the default logger of package slog.
 func WriteResult(w http.ResponseWriter, result any, err error) {
 	var body []byte
 	if err == nil {
@@ -47,8 +47,8 @@ func WriteResult(w http.ResponseWriter, result any, err error) {
 	sendFailure(w, failureOf(slog.Default(), err))
 }
 
-// WriteError writes an error like WriteResult. If the request is from an EventSource, which gives up permanently at
-// any status but 200, it writes a temporary error as an event instead. Use it in front of ServeWatch.
+// WriteError writes an error like WriteResult. If the request is from an EventSource, which gives up permanently on any
+// status other than 200, it writes a temporary error as an event instead. Use it in front of ServeWatch.
 func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 	f := failureOf(slog.Default(), err)
 	if r.Method == http.MethodGet && acceptsEvents(r) {

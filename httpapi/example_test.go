@@ -16,8 +16,9 @@ import (
 // The API is mounted below a path of the program's own mux.
 func ExampleNew() {
 	on := inmem.New(kv.Service) // in a program, a node of the service
+	api := httpapi.New(httpapi.Config{Service: kv.Service, Executor: on})
 	mux := http.NewServeMux()
-	mux.Handle("/kv/", http.StripPrefix("/kv", httpapi.New(httpapi.Config{Service: kv.Service, Executor: on}).Handler()))
+	mux.Handle("/kv/", http.StripPrefix("/kv", api.Handler()))
 	server := httptest.NewServer(mux)
 	defer server.Close()
 
@@ -25,13 +26,13 @@ func ExampleNew() {
 	if err != nil {
 		panic(err)
 	}
-	defer func() { _ = response.Body.Close() }() // read to its end
+	defer func() { _ = response.Body.Close() }()
 	body, err := io.ReadAll(response.Body)
 	fmt.Println(response.StatusCode, strings.TrimSpace(string(body)), err)
 	// Output: 200 {"value":1,"revision":1,"index":1} <nil>
 }
 
-// An HTTP API of your own has its own paths and the same replies as the built-in one.
+// Your own HTTP API can have its own paths and the same replies as the built-in API.
 func ExampleReadArgs() {
 	db := inmem.New(kv.Service) // in a program, a node of the service
 	mux := http.NewServeMux()

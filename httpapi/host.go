@@ -11,10 +11,10 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 )
 
-// CheckHost refuses requests for a host name that is not one of this server: see Config.Hosts. A page of another site
-// can point a name of that site at the address of this server (DNS rebinding): to the browser, the
-// server is then a part of that site. Health checks may use any name, and so may requests whose user
-// is named with auth.As. Serve applies it; in a server of your own, use s.CheckHost(s.Handler()).
+// CheckHost refuses requests for a host name that does not belong to this server: see Config.Hosts. A page of
+// another site can point a name of that site at the address of this server (DNS rebinding): to the browser, the
+// server is then a part of that site. Health checks may use any name, and so may requests whose user is named
+// with auth.As. Serve applies it; in a server of your own, use s.CheckHost(s.Handler()).
 func (s *Server) CheckHost(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !isProbe(r) && !s.hasHost(r.Host) && acl.OriginOf(r.Context()).Login == "" {

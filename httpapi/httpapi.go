@@ -1,6 +1,6 @@
 // Package httpapi serves the operations of a service over HTTP with JSON.
 //
-// A request with anything unknown is refused and does not reach the Executor.
+// A request that contains anything unknown is refused and does not reach the Executor.
 //
 //	POST /inc  {"key":1,"value":5}           the name of any operation in lower case
 //	POST /v1/INC  {"key":1,"value":5}        the same; the name in any case
@@ -22,25 +22,25 @@
 //	POST /v1/members/remove {"member":"n3"}       name, id or peer address of a member
 //	POST /v1/members/make-leader {"member":"n2"}  transfers leadership
 //	GET  /v1/upgrade/status                  the level of the cluster; see node.Upgrade
-//	POST /v1/upgrade/finish                  raises the level, and answers the same
+//	POST /v1/upgrade/finish                  raises the level, and returns the same status
 //	GET  /v1/backup                          a backup of the whole state; see node.VerifyBackup
 //	GET  /v1/tables                          the names of the tables
-//	GET  /v1/tables/{name}?from=…            a page of rows, and next, the from of the following page
+//	GET  /v1/tables/{name}?from=…            a page of rows; pass next as from for the next page
 //	POST /v1/acl {"args":["LIST"]}           users; see auth.Users.Command
 //	GET  /livez                              200 if the process runs; needs no leader
 //	GET  /readyz                             200, or 503 with the reason
-//	GET  /readyz?local                       the same without a look at the other nodes
+//	GET  /readyz?local                       the same, regardless of the other nodes
 //
 // The fields of an error are:
 //
 //	error    the message
-//	code     one of package quorate, or of the service
+//	code     a code from package quorate or from the service
 //	field    the invalid field of the body, such as then[0].inc.key
 //	outcome  not_applied or unknown, for commands and for status 503
 //	value    the current value, which can be null, for the code conflict
 //
-// A write without an Idempotency-Key whose outcome is unknown has the status 504 instead of 503, which says
-// that a retry is safe.
+// A write without an Idempotency-Key whose outcome is unknown has the status 504 instead of 503, because
+// 503 indicates that a retry is safe.
 //
 // ReadArgs, WriteResult, WriteError and StatusOf are for handlers of your own that answer like the built-in
 // routes.
@@ -67,15 +67,14 @@ type Config struct {
 	Executor quorate.Executor
 	// Service defines the operations that have routes. Default: the Executor's service.
 	Service *quorate.Service
-	// Status returns the response of GET /v1/status, which must become a JSON object. Without
-	// it, the route does not exist.
+	// Status returns the response of GET /v1/status, which must encode as a JSON object.
+	// Without it, the route does not exist.
 	Status func(context.Context) any
 	// ContentHash returns a hash of the state and the index of that state. Without it, GET
 	// /v1/status has no content_hash.
 	ContentHash func(context.Context) (hash string, index uint64, err error)
-	// Members returns the members of the cluster for GET /v1/members. RemoveMember and MakeLeader
-	// serve POST /v1/members/remove and POST /v1/members/make-leader. The route of a function that
-	// is nil does not exist.
+	// Members returns the members of the cluster for GET /v1/members. RemoveMember and MakeLeader serve POST
+	// /v1/members/remove and POST /v1/members/make-leader. If a function is nil, its route does not exist.
 	Members                  func(context.Context) any
 	RemoveMember, MakeLeader func(ctx context.Context, member string) error
 	// UpgradeStatus returns the response of GET /v1/upgrade/status, and FinishUpgrade serves POST
@@ -84,32 +83,33 @@ type Config struct {
 	FinishUpgrade func(context.Context) error
 	// Backup writes a backup of the state for GET /v1/backup. Without it, the route does not exist.
 	Backup func(ctx context.Context, w io.Writer) error
-	// View reads the rows for GET /v1/tables/{name}, as Node.View does. They are for users with +@admin. Without it,
+	// View reads the rows for GET /v1/tables/{name}, as Node.View does. These routes require +@admin. Without it,
 	// the routes for tables do not exist.
 	View func(ctx context.Context, fn func(*quorate.View) error, options ...quorate.Option) error
-	// Routes is more routes, by their patterns for http.ServeMux, such as "GET /metrics". They need a login as all
-	// others do, but no right. The context of their requests ends with Shutdown, and within a second after the login
-	// has become invalid.
+	// Routes holds additional routes, keyed by http.ServeMux pattern, such as "GET /metrics". Like all other
+	// routes they require a login, but they require no particular rights. The context of their requests ends with
+	// Shutdown, and within a second after the login has become invalid.
 	Routes map[string]http.Handler
 	// Page serves GET / to browsers, and the paths below /ui/, without a login: see package web. While the cluster
 	// has no login, it is served on loopback only.
 	Page http.Handler
-	// Ready returns nil once the node can serve. When ctx ends, it returns why it cannot.
-	// Default: always nil.
+	// Ready returns nil once the node can serve. If ctx ends first, it returns the reason
+	// why the node cannot serve. Default: always nil.
 	Ready func(context.Context) error
-	// LocallyReady returns why the node could not serve even if there were a leader. Default: always nil.
+	// LocallyReady returns the reason why the node could not serve even if there were a leader. Default:
+	// always nil.
 	LocallyReady func() error
-	// Hosts is the names of this server in the requests of its clients, without a port. One that
-	// begins with a dot stands for all names that end with it. Serve refuses requests for other names,
-	// except localhost and IP addresses: they may come from a page of another site. A server of your
-	// own that uses Handler must check the names itself, or with Server.CheckHost.
+	// Hosts lists the host names that clients use for this server, without a port. A name that begins
+	// with a dot matches all names that end with it. Serve refuses requests for other names, except
+	// localhost and IP addresses: they may come from a page of another site. A server of your own that
+	// uses Handler must check the names itself, or with Server.CheckHost.
 	Hosts []string
-	// TLS, if not nil, is used by Serve. Only health checks are answered without it, unless AlsoPlain is set.
+	// TLS, if not nil, is used by Serve. Only health checks are answered without TLS, unless AlsoPlain is set.
 	TLS       *tls.Config
 	AlsoPlain bool
-	// Users logs clients in by the header Authorization. Without it that header is ignored, and requests are
-	// of the user default. In either case a handler in front of this one can name the user with auth.As.
-	// Set it if the Executor is a wrapper without Unwrap, or backups and members are open to all clients.
+	// Users authenticates clients by the Authorization header. If it is nil, that header is ignored and requests
+	// run as the default user. In either case an outer handler can set the user with auth.As. Set Users if the
+	// Executor is a wrapper without Unwrap; otherwise the backup and member routes are open to all clients.
 	Users *auth.Users
 	// Log receives internal errors. Default: discarded.
 	Log *slog.Logger
@@ -178,5 +178,5 @@ func New(config Config) *Server {
 }
 
 // Handler returns the handler of all routes, for a server of your own. It limits bodies; that
-// server must limit connections, and check the header Host: see CheckHost.
+// server must limit connections, and check the Host header: see CheckHost.
 func (s *Server) Handler() http.Handler { return s.handler }

@@ -20,7 +20,7 @@ const openAPIPath = "/v1/openapi.json"
 type object = args.Schema
 
 // OpenAPI returns an OpenAPI 3.1 document, in JSON, that describes the operations of a service as a Server serves
-// them. Its version is a hash of the rest, so it changes with the names, types and descriptions.
+// them. Its version is a hash of the rest of the document, so it changes with the names, types and descriptions.
 //
 // The document is meant for code generators, and leaves out three rare forms of a value: a Go string that is not
 // UTF-8, a float that is not finite, and a constant without a name. GET /v1/operations has the exact schemas.

@@ -17,8 +17,8 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// StatusOf returns the HTTP status of an error, and 200 for nil. A code that package quorate does
-// not define is one of a service: the state did not allow what the call asked for, so it is 409.
+// StatusOf returns the HTTP status of an error, and 200 for nil. A code that package quorate does not
+// define belongs to a service. It means that the state did not allow the call, and maps to 409.
 //
 // An error whose outcome is unknown has 504 instead of 503: common HTTP clients repeat any request after 503,
 // and would apply a command twice.

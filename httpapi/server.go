@@ -63,8 +63,9 @@ func (s *Server) Serve(listener net.Listener) error {
 // Connections returns the number of open connections of Serve.
 func (s *Server) Connections() int { return int(s.places.Used()) }
 
-// Shutdown stops accepting, answers the calls in flight, and closes the remaining connections when
-// ctx ends. It waits at most a second for the rest of a request, and ends backups immediately.
+// Shutdown stops accepting connections, answers the calls in flight, and closes the remaining
+// connections when ctx ends. It waits at most a second for the rest of a request, and ends backups
+// immediately.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.close()
 	defer time.AfterFunc(drainGrace, s.drain.closeIncomplete).Stop()

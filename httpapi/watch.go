@@ -19,8 +19,8 @@ import (
 	"github.com/quorate/quorate/internal/share"
 )
 
-// ServeWatch answers a request with the rows and changes of a table, as the built-in route of a watch does,
-// until the context of the request ends. The client gets the keys for which show returns true; all if it is nil.
+// ServeWatch answers a request with the rows and changes of a table, as the built-in route of a watch does, until
+// the context of the request ends. The client gets the keys for which show returns true, or all keys if show is nil.
 //
 // Each quorate.Changes is one JSON object: a server-sent event with the revision as its id if the client
 // accepts text/event-stream, and otherwise a line.
@@ -28,9 +28,9 @@ import (
 //	{"revision":17,"rows":[{"key":"a","row":5},{"key":"b","row":null,"deleted":true}]}
 //
 // The request may have the parameters after (a revision; the header Last-Event-ID overrides it), prefix (of
-// keys that are strings) and follow=false, which ends the response at the present. An error after the first
-// object is the last object, and an event of the type error. A client of events gets a temporary error in that way
-// also before the first object, so that an EventSource connects again.
+// keys that are strings) and follow=false, which ends the response once it has caught up. An error that occurs
+// after the first object is sent as the last object, in an event of type error. For a client that accepts
+// events, a temporary error is sent that way even before the first object, so that an EventSource reconnects.
 func ServeWatch[K, V any](w http.ResponseWriter, r *http.Request, on quorate.Executor, table quorate.Table[K, V], show func(K) bool) {
 	stream := watchStream{w: w, r: r, log: slog.Default()}
 	stream.serve(on, engine.JSONWatch{Table: table, Show: show})
