@@ -37,9 +37,10 @@ const (
 // converge. Each of these takes much less.
 const waitMax = 30 * time.Second
 
-// Cluster is a cluster of nodes in this process. It is a quorate.DB: calls go in turn through the
-// nodes that run and reach a majority. It is safe for concurrent use, but Leader, Follower, Upgrade,
-// RollBack, WaitConverged and WaitMigrated may end the test, and so belong on its goroutine.
+// Cluster is a cluster of nodes in this process. It is a quorate.DB: calls rotate among the running
+// nodes that can reach a majority. It is safe for concurrent use, but Leader, Follower, Upgrade,
+// RollBack, WaitConverged and WaitMigrated may end the test, and so must be called from the test's
+// goroutine.
 type Cluster struct {
 	t       testing.TB
 	net     *memnet.Network
@@ -64,26 +65,26 @@ type Cluster struct {
 // before the snapshot. 0 is the default of a node.
 type limits struct{ snapshotEntries, trailingEntries uint64 }
 
-// NewCluster starts count real nodes in this process, on a network and on disks in memory, and
+// NewCluster starts count real nodes in this process, with an in-memory network and disks, and
 // returns when all are ready. They are stopped when the test ends.
 //
-// In a bubble of testing/synctest, where waiting for a leader costs nothing, call it inside the
-// bubble.
+// In a bubble of testing/synctest, where waiting for a leader takes no real time, call
+// NewCluster inside the bubble.
 //
 // The cluster fails t if one of these does not hold:
 //
-//   - No answer is older than one received before the call. Each names a revision of the state:
-//     that of a command is higher than all before, that of a query at least as high, and no two
-//     commands have the same.
+//   - No answer is older than an answer received before the call. Each answer carries a
+//     revision: a command's revision is higher than all earlier revisions, a query's revision
+//     is at least as high, and no two commands have the same revision.
 //   - The answer to a stale query is not older than its Age.
-//   - No node stops by itself, except one of an old release after a migration; see Upgrade.
+//   - No node stops by itself, except a node of an old release after a migration; see Upgrade.
 //
 // When the test ends without a failure, all cuts and pauses are undone and all nodes started, and
 // then:
 //
 //   - All nodes reach the same state.
-//   - No acknowledged write is lost. If all nodes lost power at that moment, with everything that
-//     is not synced, a majority of the disks would hold each write.
+//   - No acknowledged write is lost. If all nodes lost power at that moment, and with it all
+//     unsynced data, a majority of the disks would hold each write.
 //   - No goroutine of a node is left.
 func NewCluster(t testing.TB, service *quorate.Service, count int) *Cluster {
 	t.Helper()

@@ -20,11 +20,11 @@
 //		})
 //	}
 //
-// From small to large:
+// From the smallest scope to the largest:
 //
 //   - NewTx returns a transaction on an empty state, for tests that call Apply.
 //   - NewLocal returns a quorate.DB in memory, with a clock that the test sets.
-//   - NewCluster starts real nodes on a network and on disks in memory. A test can Stop, Start,
+//   - NewCluster starts real nodes with an in-memory network and disks. A test can Stop, Start,
 //     Kill, Cut, Pause, Upgrade and RollBack them.
 //   - CheckLinearizable makes random calls under random faults and compares the answers with a
 //     model. With UpgradeFrom it does so during a rolling upgrade.
@@ -32,14 +32,13 @@
 // CheckSchema compares the types of a service with those in a committed file, and so finds a change
 // that would misread stored rows before it is deployed.
 //
-// A cluster checks itself: no answer may contradict an earlier one, and at the end of the test all
-// nodes must have the same state, with every write that was acknowledged.
+// A cluster checks itself: no answer may contradict an earlier answer, and at the end of the test
+// all nodes must have the same state, with every write that was acknowledged.
 //
-// Tests run on real time, or in a bubble of testing/synctest, where waiting costs nothing.
+// Tests run on real time, or in a bubble of testing/synctest, where waiting takes no real time.
 //
-// A command runs on the leader, and may run again on the next leader if its writes were not
-// committed. So it must have no other side effects. This package does not detect a command that
-// does.
+// A command runs on the leader, and may run again on the next leader if its writes were not committed.
+// It must therefore have no other side effects. This package does not detect such side effects.
 //
 // Two environment variables set how long CheckLinearizable runs, and its random seed:
 //

@@ -19,7 +19,7 @@ var next = quorate.NewCounters[string]("next")
 // Apply implements quorate.Command.
 func (c Take) Apply(tx *quorate.Tx) (int64, error) { return next.Add(tx, c.Queue, 1), nil }
 
-// Last is the ticket that a queue handed out last, 0 if it never did.
+// Last returns the last ticket that a queue handed out, or 0 if there is none.
 type Last struct{ Queue string }
 
 // Read implements quorate.Query.
@@ -31,14 +31,14 @@ func (q Last) Read(view *quorate.View) (int64, error) {
 // Tickets is the service that the examples test.
 var Tickets = quorate.Define("tickets", next, quorate.Write[Take]("TAKE", ""), quorate.Read[Last]("LAST", ""))
 
-// example runs a test, as go test would, and prints what it says is wrong.
+// example runs a test, as go test would, and prints its failures.
 func example(test func(t testing.TB)) {
 	for _, found := range quoratetest.Fails(test) {
 		fmt.Println(found)
 	}
 }
 
-// One command, on a state of its own.
+// Test a single command on an empty state.
 func ExampleNewTx() {
 	example(func(t testing.TB) { // func TestTake(t *testing.T)
 		tx := quoratetest.NewTx(t, Tickets)
@@ -52,7 +52,7 @@ func ExampleNewTx() {
 	// 2 <nil>
 }
 
-// A service without a cluster.
+// Test a service without a cluster.
 func ExampleNewLocal() {
 	example(func(t testing.TB) { // func TestTickets(t *testing.T)
 		on := quoratetest.NewLocal(t, Tickets)
@@ -67,7 +67,7 @@ func ExampleNewLocal() {
 	// 1 <nil>
 }
 
-// Time in Local stands still until a test lets it go on.
+// The clock of a Local moves only when the test advances it.
 func ExampleLocal_Advance() {
 	example(func(t testing.TB) {
 		on := quoratetest.NewLocal(t, Tickets)
@@ -114,7 +114,7 @@ func ExampleNewCluster() {
 	// 2 <nil>
 }
 
-// A leader that is cut off is replaced, and does not answer with what is over.
+// A leader that is cut off is replaced, and does not return stale data.
 func ExampleCluster_Cut() {
 	example(func(t testing.TB) {
 		c := quoratetest.NewCluster(t, Tickets, 3)
@@ -135,14 +135,15 @@ func ExampleCluster_Cut() {
 	// 1 <nil>
 }
 
-// What is sent to a node that is paused waits.
+// A call to a paused node waits until the node is resumed.
 func ExampleCluster_Pause() {
 	example(func(t testing.TB) {
 		c := quoratetest.NewCluster(t, Tickets, 3)
 		slow := c.Follower()
 		c.Pause(slow)
 		time.AfterFunc(50*time.Millisecond, func() { c.Resume(slow) })
-		fmt.Println(quorate.Do(t.Context(), slow, Take{Queue: "visa"}))
+		ticket, err := quorate.Do(t.Context(), slow, Take{Queue: "visa"})
+		fmt.Println(ticket, err)
 	})
 	// Output: 1 <nil>
 }
@@ -153,7 +154,8 @@ func ExampleCluster_Stop() {
 		c := quoratetest.NewCluster(t, Tickets, 3)
 		for _, n := range c.All() {
 			c.Stop(n)
-			fmt.Println(quorate.Do(t.Context(), c, Take{Queue: "visa"}))
+			ticket, err := quorate.Do(t.Context(), c, Take{Queue: "visa"})
+			fmt.Println(ticket, err)
 			c.Start(n)
 			c.WaitConverged()
 		}
@@ -164,8 +166,7 @@ func ExampleCluster_Stop() {
 	// 3 <nil>
 }
 
-// Random calls under random faults must be explained by a model: here each queue
-// is a number by itself.
+// Random calls under random faults must agree with a model. Here, each queue is an independent counter.
 func ExampleCheckLinearizable() {
 	model := quoratetest.Model[int64]{
 		Step: func(last int64, call any, got quoratetest.Answer) (int64, bool) {

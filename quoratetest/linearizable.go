@@ -31,25 +31,24 @@ const (
 
 // CheckLinearizable tests a service on a cluster under faults, and fails t if an answer does not
 // agree with the model. Callers make the random calls that generator returns, through all nodes.
-// Meanwhile nodes are cut off, paused, stopped and killed, one or all at a time, and leadership is
-// transferred. With UpgradeFrom, the nodes are also upgraded from an older release.
+// At the same time, nodes are cut off, paused, stopped and killed, one or all at a time, and
+// leadership is transferred. With UpgradeFrom, the nodes are also upgraded from an older release.
 //
-// It runs rounds until its time is over, each with a new cluster and the next seed. Each round
-// checks:
+// It runs rounds until its time is up, each with a new cluster and the next seed. Each round checks:
 //
 //   - everything that a Cluster checks;
-//   - that the model allows all answers in the order of their revisions, those to stale queries
-//     included;
-//   - that all other calls can be ordered so that each took effect between its start and its
-//     answer. Most commands carry an id and are repeated until their outcome is known. If that of
+//   - that the model allows all answers in the order of their revisions, including answers to
+//     stale queries;
+//   - that all other calls can be ordered so that each took effect between its start and its answer.
+//     Most commands carry an id and are repeated until their outcome is known. If the outcome of
 //     another command stays unknown, it may have taken effect at any later time or never.
 //
-// Each round runs in its own bubble of testing/synctest if t is a *testing.T, so that one second of
-// real time holds many. Do not call it from inside a bubble. The generator and the functions of the
-// model are called concurrently, and must depend on their arguments only.
+// Each round runs in its own bubble of testing/synctest if t is a *testing.T, so that many rounds
+// fit in one second of real time. Do not call it from inside a bubble. The generator and the
+// functions of the model are called concurrently, and must depend on their arguments only.
 //
-// The seed determines the calls and faults, but not the order of events at the same instant. So a
-// failure mostly, but not always, repeats with its seed.
+// The seed determines the calls and faults, but not the order of events at the same instant. A
+// seed therefore usually, but not always, reproduces a failure.
 func CheckLinearizable[S any](t testing.TB, service *quorate.Service, model Model[S], generator func(r *rand.Rand) any, options ...Option) {
 	t.Helper()
 	runCheck(t, check{service: service, model: model.untyped(), generator: generator, settings: settingsOf(t, options)})

@@ -33,8 +33,8 @@ type Local struct {
 // Calls are executed one at a time, as a leader does. Call ids, expiry, transactions, waiting,
 // triggers and watches work as on a node.
 //
-// Its clock starts at midnight of 2000-01-01 UTC and only Advance moves it. The duration of quorate.Wait is that of
-// the caller, like the deadline of its context, and does not follow this clock.
+// Its clock starts at midnight of 2000-01-01 UTC and only Advance moves it. The duration of quorate.Wait is
+// measured on the caller's clock, like the deadline of its context, and does not follow this clock.
 func NewLocal(t testing.TB, service *quorate.Service) *Local {
 	t.Helper()
 	c := &Local{t: t, service: service, lock: make(chan struct{}, 1)}
@@ -164,7 +164,7 @@ func (c *Local) executeEntry(later time.Duration, calls []quorate.Call) []quorat
 // Service implements quorate.Executor.
 func (c *Local) Service() *quorate.Service { return c.service }
 
-// Update implements quorate.DB. A panic of fn is an error of code CodePanicked.
+// Update implements quorate.DB. If fn panics, Update returns an error with code CodePanicked.
 func (c *Local) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error {
 	if ctx.Err() != nil {
 		return contextErr(ctx)
@@ -216,7 +216,8 @@ func (c *Local) View(ctx context.Context, fn func(view *quorate.View) error, _ .
 var _ quorate.DB = (*Local)(nil)
 
 // Advance moves the clock forward by d, deletes the rows that expire by then, and runs the calls that wait for that time.
-// If the service has triggers, the clock stops at each expiry on its way, and at each time that was named to BlockedUntil.
+// If the service has triggers, the clock stops at each expiry on its way, and at each time that was passed to
+// BlockedUntil.
 func (c *Local) Advance(d time.Duration) {
 	now := func() logtime.Time { return c.machine.Meta().Clock.Time }
 	end := now().Add(max(d, 0))

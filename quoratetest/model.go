@@ -33,9 +33,9 @@ type Model[S any] struct {
 	Equal func(a, b S) bool
 }
 
-// Answer is the answer to a call. If it was lost the outcome is unknown: the call may have taken
-// effect, may do so later, or never. Is and Fails return true then, so that a Step need not treat
-// the case.
+// Answer is the answer to a call. If the answer was lost, the outcome is unknown: the call may
+// have taken effect, may do so later, or never. Is and Fails then return true, so that Step
+// does not need to handle this case.
 type Answer struct {
 	known bool
 	time  time.Time
@@ -46,13 +46,13 @@ type Answer struct {
 // Known reports whether the caller received the answer.
 func (a Answer) Known() bool { return a.known }
 
-// Time returns the log time at which a command ran; for a query, that of the newest log entry
-// before it. Rows that expire by then are gone, so a model can include leases. Compare it only with
-// the Time of other answers. View.Now is the time of day, whose corrections do not change when a
-// row expires. Time is zero if the answer was lost.
+// Time returns the log time at which a command ran; for a query, it returns the log time of the newest
+// log entry before the query. Rows that expire by then are gone, so a model can include leases. Compare
+// it only with the Time of other answers. View.Now, in contrast, is the time of day, and corrections to
+// it do not affect when a row expires. Time is zero if the answer was lost.
 func (a Answer) Time() time.Time { return a.time }
 
-// Is reports whether the result of the call is, or may have been, this one.
+// Is reports whether the result of the call is, or may have been, the given result.
 func (a Answer) Is(result any) bool {
 	if !a.known {
 		return true

@@ -42,7 +42,7 @@ func (c *Cluster) updateLinks(change func(l *links)) {
 }
 
 // Cut separates the given nodes from all others, but not from each other. Connections stay open,
-// and messages are delivered after Heal. Several cuts add up.
+// and messages are delivered after Heal. Cuts are cumulative.
 func (c *Cluster) Cut(nodes ...*Node) {
 	inside := make(map[*Node]bool)
 	for _, n := range nodes {

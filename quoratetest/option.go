@@ -37,16 +37,16 @@ const (
 	callsDefault   = 1000
 )
 
-// Seed sets the seed of all random choices. The default is 1, so that runs are alike. 0 picks a
-// random one. The environment variable QUORATETEST_SEED overrides it.
+// Seed sets the seed of all random choices. The default is 1, so that runs are repeatable. 0
+// picks a random seed. The environment variable QUORATETEST_SEED overrides it.
 func Seed(seed uint64) Option { return func(e *settings) { e.seed = seed } }
 
 // For sets how long CheckLinearizable runs, in real time. The default is 3 s. The environment
 // variable QUORATETEST_FOR, such as 60s, overrides it.
 func For(span time.Duration) Option { return func(e *settings) { e.span = span } }
 
-// Callers sets how many goroutines make calls at the same time. The default is 4. The time to check
-// the answers grows steeply with it: with ten callers on one part of the state it may not end.
+// Callers sets how many goroutines make calls at the same time. The default is 4. The time to check the
+// answers grows steeply with it: with ten callers on one part of the state, the check may not finish.
 func Callers(count int) Option { return func(e *settings) { e.callers = count } }
 
 // Members sets the number of nodes in the cluster. The default is 3.

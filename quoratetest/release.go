@@ -22,8 +22,8 @@ import (
 //	}
 //	c.WaitMigrated()
 //
-// Once a migration has begun, nodes of older releases are refused, also those that were stopped or
-// cut off at that time. This is no failure: the cluster upgrades them, as an operator would.
+// Once a migration has begun, nodes of older releases are refused, including nodes that were stopped or
+// cut off at that time. This is not a failure: the cluster upgrades them, as an operator would.
 func (c *Cluster) Upgrade(n *Node, release *quorate.Service) {
 	c.t.Helper()
 	if release == nil {
@@ -35,9 +35,9 @@ func (c *Cluster) Upgrade(n *Node, release *quorate.Service) {
 	}
 }
 
-// RollBack is Upgrade to an older release. If a migration has begun, the older release is refused:
-// RollBack then upgrades the node again, and returns an error that wraps node.ErrShape. Any other
-// error ends the test.
+// RollBack is like Upgrade, but to an older release. If a migration has begun, the older release
+// is refused: RollBack then upgrades the node again, and returns an error that wraps
+// node.ErrShape. Any other error ends the test.
 func (c *Cluster) RollBack(n *Node, release *quorate.Service) error {
 	c.t.Helper()
 	if release == nil {
@@ -153,8 +153,8 @@ func (c *Cluster) unfinished() (left []string) {
 }
 
 // As returns the cluster for callers that use the operations and tables of one release. Their calls go
-// through the nodes of that release. If none of those serves, commands and queries go through other
-// nodes, like those of a client. Update and View always need a node of the release.
+// through the nodes of that release. If none of those nodes can serve, commands and queries go through
+// other nodes, as a client's calls would. Update and View always need a node of the release.
 func (c *Cluster) As(release *quorate.Service) quorate.DB { return releaseDB{c, release} }
 
 // releaseDB is a cluster for the callers of one release.

@@ -8,14 +8,14 @@ import (
 )
 
 // UpgradeFrom makes each round of CheckLinearizable a rolling upgrade from an older release of the
-// service. The cluster begins with the older release. Under faults and calls its nodes are upgraded in
-// random order, and in half of the rounds one is rolled back in between; see Cluster.Upgrade. Then all
-// migrations must finish, and the calls continue on the migrated rows.
+// service. The cluster begins with the older release. While faults and calls continue, its nodes are
+// upgraded in random order, and in half of the rounds one node is rolled back along the way; see
+// Cluster.Upgrade. Then all migrations must finish, and the calls continue on the migrated rows.
 //
-// The generator may return the operations of either release, and the model must know those that it
-// returns. They go through all nodes during the whole round, as the calls of old and new clients do. A
-// call that a node refuses, such as one that its release lacks, is not given to the model: use
-// CheckSchema to find operations that have changed in a way that breaks their callers.
+// The generator may return the operations of either release, and the model must handle every operation
+// that it returns. The calls go through all nodes during the whole round, as the calls of old and new
+// clients do. A call that a node refuses, such as one that its release lacks, is not given to the
+// model: use CheckSchema to find operations that have changed in a way that breaks their callers.
 func UpgradeFrom(old *quorate.Service) Option {
 	return func(e *settings) { e.upgrades, e.old = true, old }
 }

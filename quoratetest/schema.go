@@ -29,7 +29,7 @@ const schemaVariable = "QUORATETEST_SCHEMA"
 // an exported field that json:"-" keeps from being stored.
 //
 // After a legal change the file is outdated. That is a failure too, because the next change must be
-// compared with this one. This command writes a missing or outdated file:
+// compared with the current schema. This command writes a missing or outdated file:
 //
 //	QUORATETEST_SCHEMA=update go test -run TestSchema
 //
