@@ -16,9 +16,9 @@ import (
 
 // Event is an entry of the audit trail.
 type Event struct {
-	// Time is by the clock of the cluster.
+	// Time is read from the cluster's clock.
 	Time time.Time `json:"time"`
-	// User and Client, its address, are "" for the process of a node.
+	// User and Client, the client's address, are "" for actions of a node's own process.
 	User   string `json:"user"`
 	Client string `json:"client"`
 	Action string `json:"action"`
@@ -79,7 +79,7 @@ func checkAdmin(ctx context.Context, users *acl.List) error {
 }
 
 // CheckAdmin returns an error unless the user of ctx has +@admin in the state of this node. It needs no
-// majority. Administer is for actions that need one anyway.
+// majority. Use Administer for actions that need a majority anyway.
 func (u *Users) CheckAdmin(ctx context.Context) error { return checkAdmin(ctx, u.list()) }
 
 // checkAdminNow is CheckAdmin after all changes that were acknowledged before.

@@ -6,10 +6,10 @@
 //	job, err := quorate.Do(auth.As(ctx, "ann"), n, Claim{}) // with the rights of ann
 //
 // Users are part of the replicated state. Their rules are a subset of the ACL language of Redis; see
-// docs/SECURITY.md. This package only establishes who calls. Rights are checked when a call runs, against
-// the state on which it runs, so a change holds on all nodes from its log entry on.
+// docs/SECURITY.md. This package only establishes the caller's identity. Rights are checked when a call runs,
+// against the state on which it runs, so a change applies on all nodes starting with its log entry.
 //
-// Calls of the process itself have all rights.
+// Calls made by the node's own process have all rights.
 package auth
 
 import (
@@ -25,21 +25,21 @@ import (
 )
 
 // Config says who can log in to a node besides the users in the state. With the zero Config, clients
-// without a login are the user default, until that gets a password or is disabled.
+// without a login act as the default user, until that user gets a password or is disabled.
 type Config struct {
-	// Secret lets its holders log in as root, and makes a login required.
+	// Secret lets its holders log in as root. If it is set, clients must log in.
 	Secret *pki.Secret
-	// Anonymous admits clients without a login although there is a Secret.
+	// Anonymous admits clients without a login even if there is a Secret.
 	Anonymous bool
-	// Password is one more password of the user default, and makes a login required.
+	// Password is an additional password for the default user. If it is set, clients must log in.
 	Password string
-	// Aliases maps more names that rules may use to operations, as respapi.Table.Aliases does.
+	// Aliases defines additional names for operations in rules, as respapi.Table.Aliases does.
 	Aliases map[string][]string
-	// Log gets a line for each action of an administrator, and for failed logins. Default: nothing.
+	// Log receives a line for each administrative action, and for failed logins. Default: no log.
 	Log *slog.Logger
 }
 
-// Users is the users of a cluster, as one node sees them. It is safe for concurrent use.
+// Users holds the users of a cluster, as one node sees them. It is safe for concurrent use.
 type Users struct {
 	config Config
 	node   quorate.DB // nil if there is none
@@ -53,8 +53,8 @@ type Users struct {
 	delayed atomic.Int64
 }
 
-// New returns the users of a *node.Node, or of a wrapper whose method Unwrap leads to one; see
-// [quorate.Executor]. Any other Executor has only the users default and root.
+// New returns the users of a *node.Node, or of a wrapper whose method Unwrap leads to a node;
+// see [quorate.Executor]. Any other Executor has only the users default and root.
 func New(on quorate.Executor, config Config) *Users {
 	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
 	member := internal.FindMember(on)
@@ -63,8 +63,8 @@ func New(on quorate.Executor, config Config) *Users {
 	return u
 }
 
-// ReplacePassword replaces Config.Password for future logins. It has no effect if that was empty.
-// With an empty password no client can log in that way.
+// ReplacePassword replaces Config.Password for future logins. It has no effect if Config.Password
+// was empty. With an empty password no client can log in that way.
 func (u *Users) ReplacePassword(password string) {
 	if u.config.Password != "" {
 		u.password.Store(&password)
@@ -84,7 +84,7 @@ func As(ctx context.Context, user string) context.Context {
 // asProcess returns a context whose calls have all rights.
 func asProcess(ctx context.Context) context.Context { return acl.WithOrigin(ctx, acl.Origin{}) }
 
-// Refresh waits until the node knows all changes of users that were acknowledged before.
+// Refresh waits until the node has applied all changes to users that were acknowledged before the call.
 func (u *Users) Refresh(ctx context.Context) error {
 	if u.node == nil {
 		return nil
@@ -95,7 +95,8 @@ func (u *Users) Refresh(ctx context.Context) error {
 // Exists reports whether the state of this node has a user.
 func (u *Users) Exists(name string) bool { return u.list().Named(name) != nil }
 
-// InUse reports whether there is a secret, a password or a user besides an open default.
+// InUse reports whether there is a secret, a password or any user other than a default user that
+// needs no login.
 func (u *Users) InUse() bool {
 	return u.config.Secret != nil || u.config.Password != "" || !u.list().OnlyAnonymous()
 }

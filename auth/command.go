@@ -19,7 +19,7 @@ import (
 
 var errNoNode = invalid("this server cannot manage users: its auth.Users has no node")
 
-// Command runs the command ACL of Redis for the user of ctx. All but the first three need +@admin.
+// Command runs the Redis ACL command for the user of ctx. All subcommands but the first three need +@admin.
 //
 //	WHOAMI                     the name of that user
 //	GENPASS [bits]             a random password
@@ -30,7 +30,7 @@ var errNoNode = invalid("this server cannot manage users: its auth.Users has no 
 //	SETUSER name rule…         creates or changes a user; true
 //	DELUSER name…              the number of deleted users
 //	DRYRUN name operation arg… see DryRun
-//	AUDIT                      the newest 1,000 of Event
+//	AUDIT                      the newest 1,000 events; see Event
 func (u *Users) Command(ctx context.Context, args ...string) (quorate.Value, error) {
 	if len(args) == 0 {
 		return quorate.Value{}, errUsage

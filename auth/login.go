@@ -10,7 +10,7 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 )
 
-// Session is a client that has logged in. The zero Session is one that has not.
+// Session is a client that has logged in. The zero Session is a client that has not.
 type Session struct {
 	origin acl.Origin
 	// rootPassword is kept because the line of the secret from which it is derived may be dropped.
@@ -28,8 +28,8 @@ func (s Session) Context(ctx context.Context) context.Context {
 	return acl.WithOrigin(ctx, s.origin)
 }
 
-// Rights returns the user of a session in the state of this node, or nil if the session has ended: its
-// user was deleted or disabled, or its password removed. Servers use it for what is not a call.
+// Rights returns the user of a session in the state of this node, or nil if the session has ended: its user
+// was deleted or disabled, or its password removed. Servers use it to authorize requests that are not calls.
 func (u *Users) Rights(s Session) *acl.User {
 	if s.rootPassword != "" && !u.config.Secret.IsRootPassword(s.rootPassword) {
 		return nil
@@ -37,8 +37,8 @@ func (u *Users) Rights(s Session) *acl.User {
 	return u.list().LoggedIn(s.origin.Login)
 }
 
-// Anonymous returns the session of a client at an address that has shown no password, and false if a login
-// is required.
+// Anonymous returns the session of a client at an address that has not sent a password, and false if a
+// login is required.
 func (u *Users) Anonymous(address string) (Session, bool) {
 	if u.config.Password != "" || u.config.Secret != nil && !u.config.Anonymous || u.list().LoggedIn(acl.Anonymous) == nil {
 		return Session{}, false
@@ -57,11 +57,11 @@ const (
 
 var errWrongPassword = quorate.Errorf(quorate.CodeUnauthenticated, "the user or password is wrong, or the user is disabled")
 
-// Login checks the password of a client at an address, which has no port. Without a name the password
-// is a bearer token: one of default or root, or a generated one of any user.
+// Login checks the password of a client at an address, which has no port. If name is empty, the
+// password is a bearer token: a password of default or root, or a generated password of any user.
 //
-// The error has quorate.CodeUnauthenticated, or CodeUnavailable if the node cannot tell now. A password
-// that the node knows needs no majority.
+// The error has quorate.CodeUnauthenticated, or CodeUnavailable if the node cannot check the password
+// at the moment. A password that the node knows needs no majority.
 func (u *Users) Login(ctx context.Context, address, name, password string) (Session, error) {
 	s := Session{origin: acl.Origin{Address: address}}
 	if (name == acl.Root || name == "") && u.config.Secret != nil && u.config.Secret.IsRootPassword(password) {
