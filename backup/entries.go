@@ -14,8 +14,8 @@ import (
 	"github.com/quorate/quorate/internal/storage"
 )
 
-// Entry is an entry of the archived log that changed rows, or finished an upgrade. Its Index and its Time are
-// both the Point just before it.
+// Entry is an entry of the archived log that changed rows, or finished an upgrade. A Point with its Index or
+// its Time refers to the state just before the entry.
 type Entry struct {
 	History string // id of the cluster that committed it
 	Index   uint64
@@ -33,7 +33,7 @@ type Change struct {
 	Key []byte
 }
 
-// Action is what a Change did to its row.
+// Action describes what a Change did to its row.
 type Action string
 
 // The actions of a Change.
@@ -43,8 +43,8 @@ const (
 	ActionExpire Action = "expire" // the row was given a TTL
 )
 
-// Entries returns the archived entries of a service from a point on, history by history; all of them for the zero
-// Point. An error ends the sequence.
+// Entries returns the archived entries of a service starting at a point, history by history; all of them for
+// the zero Point. An error ends the sequence.
 func Entries(ctx context.Context, store Store, service string, since Point) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		c, err := readCatalog(ctx, store, service)

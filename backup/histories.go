@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// History describes the files of one cluster in a location. Each restore and recovery starts a new one.
+// History describes the files of one cluster in a location. Each restore and recovery starts a new history.
 type History struct {
 	Cluster string `json:"cluster"` // its id
-	// Parent is the cluster from which it was restored or recovered, and ForkIndex the last log entry that it has
-	// taken over. Both are empty for a cluster that began empty.
+	// Parent is the cluster from which it was restored or recovered, and ForkIndex the last log entry that it
+	// inherited. Both are empty for a cluster that began empty.
 	Parent    string `json:"parent,omitempty"`
 	ForkIndex uint64 `json:"fork_index,omitempty"`
 	State     State  `json:"state"`
@@ -25,7 +25,7 @@ type History struct {
 	Bytes   int64 `json:"bytes"`
 }
 
-// State is the standing of a history in its location.
+// State is the status of a history in its location.
 type State string
 
 // The states of a history.
@@ -34,9 +34,10 @@ const (
 	Current State = "current"
 	// Replaced is a history from which another has taken over.
 	Replaced State = "replaced"
-	// Waiting is a cluster that has no backup yet. It waits until the current history is silent.
+	// Waiting is a cluster that has no backup yet. It waits until the cluster of the current
+	// history has stopped, or has missed its heartbeats.
 	Waiting State = "waiting"
-	// Refused is a cluster that ran beside the current history, such as a rehearsal. It has no backups.
+	// Refused is a cluster that ran alongside the current history, such as a restore rehearsal. It has no backups.
 	Refused State = "refused"
 )
 
@@ -50,7 +51,8 @@ type Window struct {
 }
 
 // Histories returns the histories of a service in a location, the oldest first. It reads the headers of backups, and
-// does not verify their contents. If some files cannot be read, it returns what the others say, and an error.
+// does not verify their contents. If some files cannot be read, it returns the histories found in the other
+// files, and an error.
 func Histories(ctx context.Context, store Store, service string) ([]History, error) {
 	c, err := readCatalog(ctx, store, service)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 type Point struct {
 	Index uint64
 	Time  time.Time
-	// History is the id of a cluster, or its beginning. The default is the history that was live at the moment.
+	// History is the id of a cluster, or a prefix of the id. The default is the history that was live at that point.
 	History string
 }
 
@@ -43,8 +43,8 @@ func (p Point) reachedBy(index uint64, written time.Time) bool {
 var (
 	// ErrNoBackups is wrapped by the error of OpenAt for a location without any backup of the service.
 	ErrNoBackups = errors.New("there are no regular backups")
-	// ErrAmbiguous is wrapped by the error of OpenAt for a point that several histories have. The error lists them,
-	// and Point.History chooses one.
+	// ErrAmbiguous is wrapped by the error of OpenAt for a point that several histories contain. The error lists
+	// them, and Point.History chooses one.
 	ErrAmbiguous = errors.New("more than one cluster matches")
 )
 

@@ -33,11 +33,11 @@ const (
 	stopWithin = 8 * time.Second
 )
 
-// LogRetention is the least node.Config.LogRetention of a cluster with a schedule. A leader may write no segment for
-// a minute, fail, and need another minute to be replaced.
+// LogRetention is the minimum node.Config.LogRetention of a cluster with a schedule. A leader may write no
+// segment for a minute, fail, and need another minute to be replaced.
 const LogRetention = 3 * archiveEvery
 
-// Schedule configures a Scheduler. Give all nodes of a cluster the same.
+// Schedule configures a Scheduler. Give all nodes of a cluster the same Schedule.
 type Schedule struct {
 	Store Store
 	// Every is the time between backups, at least 1 s. No backup is made while nothing changes. Default 1 hour.
@@ -45,9 +45,9 @@ type Schedule struct {
 	// Keep is the retention period for point-in-time restore. Default 7 days. However short it is, the newest backup
 	// and the log after it stay.
 	Keep time.Duration
-	// Replaces is the ids of clusters, or their first 8 digits or more, from which this cluster takes the location
-	// over once they have stopped. Their files are deleted as they leave the window of Keep. A cluster that was
-	// restored or recovered after its predecessor had stopped does not need it.
+	// Replaces lists the ids, or id prefixes of at least 8 digits, of clusters from which this cluster takes over
+	// the location once they have stopped. Their files are deleted as they leave the window of Keep. A cluster
+	// that was restored or recovered after its predecessor had stopped does not need it.
 	Replaces []string
 	// Log receives a line for each backup and each failure. The default discards them.
 	Log *slog.Logger
@@ -89,13 +89,16 @@ func NewScheduler(schedule Schedule) (*Scheduler, error) {
 	return s, nil
 }
 
-// Status is for node.Config.Backups. That tells the other members that this node has a Scheduler.
+// Status returns the state of the backups. Assign the method to node.Config.Backups, which informs
+// the other members that this node has a Scheduler.
 func (s *Scheduler) Status() node.BackupStatus { return s.current() }
 
-// Run works for a node until ctx ends or the node stops. It may be called again when it has returned.
+// Run makes backups and archives the log for a node until ctx ends or the node stops. It may be
+// called again when it has returned.
 //
-// When ctx ends, Run takes it that the node is about to be closed, and archives the rest of the log, for at most 8 s.
-// So to stop a node, transfer its leadership, stop its callers, cancel ctx, wait for Run, and then close it.
+// When ctx ends, Run assumes that the node is about to be closed, and archives the rest of the log, for at most
+// 8 s. To stop a node, therefore, transfer its leadership, stop its callers, cancel ctx, wait for Run to
+// return, and then close the node.
 func (s *Scheduler) Run(ctx context.Context, n *node.Node) {
 	work, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()

@@ -1,8 +1,8 @@
 // Package s3 is a backup.Store in Amazon S3, or in a server that speaks its protocol. It finds its settings and
-// credentials as the tools of AWS do; docs/BACKUPS.md lists them, and the rights that it needs.
+// credentials as the AWS tools do; docs/BACKUPS.md lists them, and the rights that it needs.
 //
-// A server that fails costs bounded time, sockets and memory: each request is retried a few times, and ends if it
-// makes no progress. What is stored, and when, is left to package backup.
+// A failing server consumes only a bounded amount of time, sockets and memory: each request is retried a few
+// times, and ends if it makes no progress. What is stored, and when, is left to package backup.
 package s3
 
 import (
@@ -29,22 +29,23 @@ const (
 	maxPages = 5000
 )
 
-// Config replaces settings of the environment. What it leaves empty comes from there.
+// Config overrides settings from the environment. Empty fields take their values from the environment.
 type Config struct {
 	// Endpoint is the URL of the server, such as http://127.0.0.1:8333. The default is Amazon S3.
 	Endpoint string
 	// Region is the region of the bucket. The default is us-east-1, until the server names another region.
 	Region string
-	// AccessKeyID and SecretAccessKey are the credentials, and SessionToken belongs to temporary ones.
+	// AccessKeyID and SecretAccessKey are the credentials, and SessionToken is needed for temporary credentials.
 	AccessKeyID, SecretAccessKey, SessionToken string
-	// Transport makes all requests, also those for credentials. It replaces AWS_CA_BUNDLE and the proxy variables.
+	// Transport makes all requests, including requests for credentials. It replaces AWS_CA_BUNDLE and the proxy
+	// variables.
 	Transport http.RoundTripper
 }
 
 // Open returns the store at s3://BUCKET/PREFIX, with the settings of the environment. It makes no request.
 func Open(location string) (backup.Store, error) { return New(location, Config{}) }
 
-// New is Open with settings that replace those of the environment.
+// New is like Open, but config overrides the settings from the environment.
 func New(location string, config Config) (backup.Store, error) {
 	bucket, prefix, err := parseLocation(location)
 	if err != nil {
