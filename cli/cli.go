@@ -1,17 +1,19 @@
-// Package cli is the command line of a service. It has commands that run a node, commands that use
-// one, and a command for each operation of the service.
+// Package cli is the command line of a service. It has commands that run a node, commands that
+// connect to a node, and a command for each operation of the service.
 //
-// The command of an operation has its name in lower case. Its arguments are words in the order of
-// the fields, or flags; options that are on or off are flags only. Its help is the text given to
-// quorate.Write or quorate.Read and the tags doc of the fields. An integer with the tag unit:"ms" is
-// typed as a duration, such as 90s. If another command has the name, as for an operation STATUS, it
-// is call-status. Commands that came after release 6dd6c22, such as upgrade, yield to an operation
-// instead, and are always reachable with the prefix quorate-, as in quorate-upgrade.
+// An operation's command has the operation's name in lower case. Its arguments are positional, in
+// the order of the fields, or flags; boolean options can only be flags. Its help is the text given
+// to quorate.Write or quorate.Read and the doc tags of the fields. An integer with the tag unit:"ms"
+// is typed as a duration, such as 90s. If a built-in command already has the name, the operation's
+// command gets the prefix call-: an operation STATUS becomes call-status. Commands added after
+// release 6dd6c22, such as upgrade, yield to an operation instead, and are always reachable with the
+// prefix quorate-, as in quorate-upgrade.
 //
-// An operation can return its result in pages: it has an argument after, and next and more in its
-// result. Its command prints all pages.
+// An operation can return its result in pages: it then has an argument named after, and its
+// result has the fields next and more. Its command prints all pages.
 //
-// Standard output has only data. Errors and logs go to standard error; with -o json, errors are JSON.
+// Standard output carries only data. Errors and logs go to standard error; with -o json, errors are
+// JSON.
 package cli
 
 import (

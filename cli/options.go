@@ -16,14 +16,15 @@ type Option func(*program)
 // Redis adds Redis commands to the service, such as redis.Table of package kv/redis.
 func Redis(table respapi.Table) Option { return func(p *program) { p.table = table } }
 
-// Task runs a function beside the node of serve and dev. If the function fails, the node stops with exit code 1.
+// Task runs a function alongside the node in the serve and dev commands. If the function fails, the node stops
+// with exit code 1.
 func Task(task server.Task) Option { return func(p *program) { p.tasks = append(p.tasks, task) } }
 
-// Listener adds a port for a protocol of your own to serve and dev. A listener with the name grpc has the flag
-// --grpc, its environment variable, and the key grpc in the configuration file. Addr is their default.
+// Listener adds a port for your own protocol to the serve and dev commands. A listener with the name grpc has the
+// flag --grpc, its environment variable, and the key grpc in the configuration file. Addr is their default.
 //
-// The name has only lower-case letters and digits. Each flag that a later release adds has a dash in its name,
-// so it does not collide.
+// The name may contain only lower-case letters and digits. Each flag that a later release adds has a dash in
+// its name, so it does not collide.
 func Listener(listener server.Listener) Option {
 	return func(p *program) { p.listeners = append(p.listeners, listener) }
 }
