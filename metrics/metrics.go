@@ -1,12 +1,12 @@
-// Package metrics exports what a node counts and measures to Prometheus.
+// Package metrics exports the metrics of a node to Prometheus.
 //
 //	http.Handle("GET /metrics", metrics.Handler(metrics.Config{Node: n}))
 //
 // A program with a registry of its own registers NewCollector there. Nothing is registered globally.
 //
-// All names begin with quorate_; docs/MONITORING.md lists them. Each counter is there from the start, with 0. Labels
-// are operations, members and fixed words, and never keys or users, so the number of series is bounded. The folder
-// deploy has alerts and a dashboard for them.
+// All names begin with quorate_; docs/MONITORING.md lists them. Every counter is exported from the start, with
+// the value 0. Labels are operations, members and fixed words, and never keys or users, so the number of series
+// is bounded. The deploy directory has alerts and a dashboard for them.
 package metrics
 
 import (
@@ -22,7 +22,7 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// Config says what is exported. Node is required.
+// Config selects what is exported. Node is required.
 type Config struct {
 	Node *node.Node
 	// Version is the version of the program.
@@ -34,7 +34,7 @@ type Config struct {
 }
 
 // Handler serves the metrics of a node, of the Go runtime and of the process. A scrape asks the other members, and
-// waits up to 300 ms for one that does not answer.
+// waits up to 300 ms for a member that does not respond.
 func Handler(config Config) http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(NewCollector(config), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
