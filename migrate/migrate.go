@@ -1,13 +1,13 @@
 // Package migrate converts data directories of release 92da7ba, which package node does not open. Directories of
-// later releases need no conversion. The command migrate of package cli calls it.
+// later releases need no conversion. The migrate command of package cli calls it.
 //
 // Stop all nodes of the cluster, call [Directory] for each, and start them as before, in any order. Once a majority
 // runs, the cluster continues with the newest log among them, which has every acknowledged write.
 //
-// The log of 92da7ba holds commands, and [Directory] runs those that the old state does not reflect. So the
-// operations of the service must still do what they did: change them after the migration.
+// The log of 92da7ba holds commands, and [Directory] runs the commands that the old state does not reflect. The
+// operations of the service must therefore behave as they did before: change them only after the migration.
 //
-// The package keeps one rule: it changes no old file, and deletes none.
+// The package never changes or deletes an old file.
 package migrate
 
 import (
@@ -28,13 +28,13 @@ import (
 type Config struct {
 	// Dir is the data directory of a stopped node. Its disk needs free space of up to twice its size.
 	Dir string
-	// RenameCounters maps old names of counters to new ones. In 92da7ba, counters and a table could have the same
+	// RenameCounters maps old counter names to new names. In 92da7ba, counters and a table could have the same
 	// name. Such counters need a new name in the program, and an entry here.
 	RenameCounters map[string]string
 	// Log receives one line for each step. The default discards them.
 	Log *slog.Logger
-	// Progress is called when a step begins, and often while it runs, with the bytes that it has processed. Their total
-	// is 0 if it is unknown. The name of the step is text for people. Default: none.
+	// Progress is called when a step begins, and often while it runs, with the bytes that it has processed. The
+	// total is 0 if it is unknown. The name of the step is human-readable text. Default: none.
 	Progress func(step string, done, total int64)
 
 	// platform has the disk. Tests replace it.
