@@ -63,8 +63,8 @@ func (f *Files) PeerCertificate(string) (*tls.Certificate, error) {
 	return f.files.current(0).pair, nil
 }
 
-// VerifyPeer implements Peers. It refuses an expired certificate, since that is how a PKI withdraws one.
-// A certificate with the URI name quorate://node/ID is valid for that node only.
+// VerifyPeer implements Peers. It refuses an expired certificate, since that is how a PKI withdraws a
+// certificate. A certificate with the URI name quorate://node/ID is valid for that node only.
 func (f *Files) VerifyPeer(chain []*x509.Certificate) (id string, err error) {
 	return verify(chain, f.files.current(0).roots, time.Now())
 }

@@ -7,7 +7,7 @@
 //	client.Config{TLS: secret.ClientTLS(), Login: secret.Login}
 //
 // Files are read again for each handshake, so they can be replaced while a program runs. If the new
-// contents are invalid, the old ones stay in use and an error is logged.
+// contents are invalid, the old contents stay in use and an error is logged.
 //
 // The package uses the standard library only. Users and their rights are in package auth.
 package pki
@@ -21,8 +21,8 @@ import (
 	"time"
 )
 
-// Peers is how the nodes of a cluster authenticate each other: a *Secret or *Files. Host names and
-// addresses are not checked, so nodes can move.
+// Peers authenticates the nodes of a cluster to each other. It is a *Secret or *Files. Host names
+// and addresses are not checked, so nodes can move.
 type Peers interface {
 	// PeerCertificate returns the certificate of the node with this id. It returns the same pointer
 	// until the certificate changes.

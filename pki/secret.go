@@ -45,7 +45,7 @@ func formatSecret(secret []byte) string {
 // Secret is a file with the secret of a cluster. Its holder can become a member, and has all rights.
 //
 // A CA for nodes, a CA for API servers and the password of the user root are derived from it. During a
-// rotation the file has several lines: the first one is used, and all are trusted.
+// rotation the file has several lines: the first line is used, and all are trusted.
 type Secret struct{ file *reloader[*derived] }
 
 // derived is what follows from the lines of a file, in their order.
@@ -55,8 +55,8 @@ type derived struct {
 	passwords              []string
 }
 
-// OpenSecret reads a file with lines of NewSecret. It skips empty lines and those that begin with #. log
-// may be nil.
+// OpenSecret reads a file of secrets from NewSecret, one per line. It skips empty lines and lines that
+// begin with #. log may be nil.
 func OpenSecret(name string, log *slog.Logger) (*Secret, error) {
 	if strings.HasPrefix(name, secretPrefix) && len(name) > 2*secretBytes {
 		return nil, errors.New("give the name of a file with the secret, not the secret itself")
