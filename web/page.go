@@ -31,7 +31,8 @@ func contentType(name string) string {
 	return "text/plain; charset=utf-8"
 }
 
-// Page returns the handler for httpapi.Config.Page. It serves / and the files below /ui/, which have no data.
+// Page returns the handler for httpapi.Config.Page. It serves / and the files below /ui/, which contain no
+// cluster data.
 func (d *Dashboard) Page() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name := strings.TrimPrefix(r.URL.Path, "/")

@@ -5,9 +5,9 @@
 //	go dashboard.Run(ctx)
 //	api := httpapi.New(httpapi.Config{Executor: n, View: n.View, Page: dashboard.Page(), Routes: dashboard.Routes()})
 //
-// The page is static files in this program, and asks no other host. It uses the HTTP API like any client, with the
-// rights of the user who has logged in. This package adds one route to that API: GET /v1/events, the state of the
-// cluster as server-sent events.
+// The page consists of static files embedded in the program, and contacts no other host. It uses the HTTP API
+// like any client, with the rights of the user who has logged in. This package adds one route to that API: GET
+// /v1/events, the state of the cluster as server-sent events.
 package web
 
 import (
@@ -44,7 +44,7 @@ type CommandLine struct {
 	// Program is the beginning of each command, and Flags its end, such as " --addr a:7301".
 	Program string `json:"program"`
 	Flags   string `json:"flags"`
-	// Shell is the one for which words are quoted: posix, which is the default, cmd, powershell (5.1) or pwsh.
+	// Shell is the shell for which words are quoted: posix, which is the default, cmd, powershell (5.1) or pwsh.
 	Shell string `json:"shell,omitempty"`
 	// Commands has the command of each operation, by the name of the operation.
 	Commands map[string]Command `json:"commands"`
