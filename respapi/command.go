@@ -8,24 +8,24 @@ import (
 	"github.com/quorate/quorate"
 )
 
-// Table holds the Redis commands of a service. They hide operations of the same name. Operations
-// can be called by their names without a Table.
+// Table holds the Redis commands of a service. They take precedence over operations of the same
+// name. Operations can be called by their names without a Table.
 //
 // If the service includes package kv, a client can SELECT a database. The server then runs all calls of a Table
-// in that database, also those that Run and Keys make on their Executor.
+// in that database, including the calls that Run and Keys make on their Executor.
 type Table struct {
 	Commands []Command
-	// Watch returns a query whose result changes whenever the value of the key does. WATCH runs it,
-	// and EXEC makes its result a condition. It is 0 or an error if there is no such key. Without it there
-	// is no WATCH, and no command may wait.
+	// Watch returns a query whose result changes whenever the value of the key does. WATCH runs the query,
+	// and EXEC makes its result a condition. The result is 0 or an error if there is no such key. Without
+	// it there is no WATCH, and no command may wait.
 	Watch func(key []byte) quorate.Call
 	// Messages returns a query for the messages after a Position, in their order. Its result is a list of
-	// lists: position, channel, text, and whether the channel is one of a shard. Without it there is no
+	// lists: position, channel, text, and whether the channel is a shard channel. Without it there is no
 	// SUBSCRIBE. The commands PUBLISH and SPUBLISH of the table, which send messages, return the number of
 	// clients of this server that get them.
 	Messages func(after []byte) quorate.Call
 	// Changes yields which keys were written after a revision, as quorate.Table.Watch does, until ctx ends. It
-	// yields as soon as the revision of the node has moved, also if no key was written. Without it there is
+	// yields as soon as the revision of the node has advanced, even if no key was written. Without it there is
 	// no CLIENT TRACKING. It needs Watch and Messages. The Docs of a command say which keys it reads.
 	Changes func(ctx context.Context, on quorate.Executor, after uint64) iter.Seq2[Changes, error]
 	// Events returns the command that sets notify-keyspace-events, or for nil the query that returns it.
@@ -46,18 +46,19 @@ type Command struct {
 	// COMMAND does not list it.
 	Docs Docs
 	// Call returns the call for the arguments, which do not include the name. Their number has been
-	// checked. Service.Call makes a call. An error is the reply: ERR and its text, unless it is an
-	// *Error or a *quorate.Error. The arguments must not be modified, and the call may keep them.
+	// checked. Use Service.Call to build the call. An error is sent as the reply, as ERR followed
+	// by its text, unless it is an *Error or a *quorate.Error. The arguments must not be modified,
+	// and the call may keep them.
 	Call func(args [][]byte) (quorate.Call, error)
 	// CallIn, if set, is used instead of Call, which must be set too. It also gets the selected database.
 	CallIn func(database int, args [][]byte) (quorate.Call, error)
-	// Reply returns the reply to the client for the reply of the service. Default: Answer.
+	// Reply converts the service's reply into the reply for the client. Default: Answer.
 	Reply func(args [][]byte, reply quorate.Reply) Value
 	// Run, if set, runs a command that is not a single call. It is used instead of Call and Reply,
 	// except in MULTI. A command without Call cannot be queued in MULTI.
 	Run func(ctx context.Context, on quorate.Executor, args [][]byte) Value
-	// Wait, if set, makes a command that blocks: while its reply is null, it runs again when one of the keys
-	// has changed. After the timeout the reply is null; 0 is forever. In MULTI it does not wait.
+	// Wait, if set, makes the command block: while its reply is null, it runs again when one of the keys has
+	// changed. After the timeout the reply is null; a timeout of 0 waits forever. In MULTI it does not wait.
 	Wait func(args [][]byte) (keys [][]byte, timeout time.Duration)
 	// Block, if set, is used instead of Wait. It returns nil if the command does not block with these arguments.
 	Block func(args [][]byte) *Blocking
@@ -68,11 +69,13 @@ type Blocking struct {
 	// Keys and Timeout are the results of Command.Wait.
 	Keys    [][]byte
 	Timeout time.Duration
-	// TakesNothing lets each change wake all such clients, and not only the one that has waited longest.
+	// TakesNothing indicates that the command consumes nothing, so each change wakes all clients that
+	// are blocked in such a command, not only the client that has waited longest.
 	TakesNothing bool
-	// Retry, if set, makes each try after the first, whose reply it gets. run runs the command with some arguments. The
-	// result goes to Command.Reply. skipped is true if a key has something that only other commands can take.
-	// By default the command runs with the same arguments, and keeps waiting after WRONGTYPE.
+	// Retry, if set, performs each attempt after the first, and is given the reply to the first attempt. run runs
+	// the command with the given arguments. The result is passed to Command.Reply. skipped is true if a key holds
+	// data that only other commands can consume. By default the command runs with the same arguments, and keeps
+	// waiting after WRONGTYPE.
 	Retry func(first quorate.Reply, run func(args [][]byte) quorate.Reply) (reply quorate.Reply, skipped bool)
 }
 
@@ -89,7 +92,7 @@ func (cmd *Command) blocking(args [][]byte) *Blocking {
 	return nil
 }
 
-// Docs describes a command. NewDocs makes one, and ReadDocs reads those of Redis.
+// Docs describes a command. NewDocs creates Docs, and ReadDocs parses the Docs of Redis commands.
 type Docs struct {
 	// Info is the element of COMMAND INFO, an array: name, arity, flags, position of the keys, and
 	// so on.

@@ -268,7 +268,7 @@ func operationDocs(service *quorate.Service, op *quorate.Operation) Docs {
 }
 
 // NewDocs returns the Docs of a command that Redis does not have. The arity is the number of
-// arguments including the name, or the least number as a negative one. The flag is "write" or
+// arguments including the name, or, if negative, the minimum number. The flag is "write" or
 // "readonly". COMMAND shows the group and the summary.
 func NewDocs(name string, arity int, flag, group, summary string) Docs {
 	none := resp.SetValue()

@@ -3,7 +3,7 @@ package respapi
 // This file has the names of release 92da7ba that later releases replaced. They stay, so that its
 // programs compile.
 
-// Refusal is an error in the words of Redis.
+// Refusal is an error in Redis format.
 //
 // Deprecated: Use Error.
 type Refusal = Error

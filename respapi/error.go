@@ -8,7 +8,7 @@ import (
 	"github.com/quorate/quorate/internal/resp"
 )
 
-// Error is an error in the words of Redis: a prefix such as ERR, and a text.
+// Error is an error in Redis format: a prefix such as ERR, and a text.
 type Error struct{ Prefix, Text string }
 
 // Error returns the line that the client gets, without the leading dash.
@@ -32,9 +32,9 @@ const (
 	prefixLogin   = "NOAUTH"
 )
 
-// ErrorReply returns the reply for an *Error or a *quorate.Error. Its prefix says whether the call
-// may have been applied: UNKNOWN if so, and any other if definitely not. The client does not see the
-// message of any other error: it goes to the default logger of package slog.
+// ErrorReply returns the reply for an *Error or a *quorate.Error. Its prefix says whether the call may
+// have been applied: UNKNOWN if it may have been, and any other prefix if it definitely was not. The
+// client does not see the message of any other error: it goes to the default logger of package slog.
 func ErrorReply(err error) Value {
 	e, ok := errors.AsType[*quorate.Error](err)
 	// An *Error that is the cause of a *quorate.Error does not count: only the leader has it.

@@ -41,7 +41,7 @@ var TicketCommands = respapi.Table{Commands: []respapi.Command{{
 	},
 }}}
 
-// A service with a Redis command of its own.
+// A service with its own Redis command.
 func ExampleCommand() {
 	executor := open(Tickets) // in a program, a node
 	server := respapi.New(respapi.Config{Executor: executor, Table: TicketCommands})
@@ -60,7 +60,8 @@ func ExampleCommand() {
 	}
 	defer conn.Close()
 	fmt.Fprint(conn, "TICKET visa\r\nTICKET visa\r\nTICKET\r\n")
-	for replies := bufio.NewScanner(conn); replies.Scan(); {
+	replies := bufio.NewScanner(conn)
+	for replies.Scan() {
 		fmt.Println(replies.Text())
 		if replies.Text()[0] == '-' {
 			break

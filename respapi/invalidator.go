@@ -13,7 +13,7 @@ import (
 type Changes struct {
 	// Revision is the revision of the last transaction.
 	Revision uint64
-	// Reset is true if the changes are no longer known. The other fields mean nothing then.
+	// Reset is true if the changes are no longer known. The other fields are then meaningless.
 	Reset bool
 	Keys  []Change
 }
@@ -23,8 +23,8 @@ type Change struct {
 	Key string
 	// Database is the number of the key's database.
 	Database int
-	// Event names it in keyspace notifications, and Classes has the letters of notify-keyspace-events that
-	// select it: x for a key that has expired.
+	// Event is the name of the change in keyspace notifications, and Classes holds the
+	// notify-keyspace-events letters that select it, such as x for a key that has expired.
 	Event, Classes string
 }
 

@@ -57,7 +57,7 @@ func (ps *pubsub) start() []byte {
 const lastRevision = math.MaxUint64
 
 // Position returns the position of a message: the revision of the transaction that sent it, and its number
-// in it. Positions are in the order of their bytes.
+// within that transaction. Positions sort bytewise.
 func Position(revision uint64, number uint32) []byte {
 	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, revision), number)
 }

@@ -20,31 +20,31 @@
 //	                                and replies in the same format
 //	QUORATE SHAPES <digest> [<json>] the shapes by which the client encodes those calls
 //
-// Calls that follow each other in a pipeline run as one Execute if they tolerate the same age, and
-// their replies are sent with one write. Commands of Redis that this server does not have are
-// refused with a sentence that says so.
+// Consecutive calls in a pipeline run as one Execute if they tolerate the same staleness, and
+// their replies are sent with one write. Redis commands that this server does not support are
+// refused with an error that says so.
 //
 // A name is looked up among the commands of this package, then in the Table, then among the
-// operations of the service. A service adds its own commands with a Table; see Command. An error
-// begins with a prefix for programs. Four are not from Redis, and only after UNKNOWN may the call
-// have taken effect:
+// operations of the service. A service adds its own commands with a Table; see Command. Each
+// error begins with a machine-readable prefix. Four prefixes do not come from Redis, and only
+// UNKNOWN means that the call may have taken effect:
 //
 //	TRYAGAIN  not applied, the same call may succeed in a moment
 //	STALE     the local state is older than the read tolerates
 //	IDREUSED  the id belongs to another call
 //	UNKNOWN   the outcome is unknown: a retry is safe only with ONCE
 //
-// A node that has been unable to serve for 1.5 s answers commands on data with CLUSTERDOWN or MOVED if another node
-// may serve. Those commands were not applied. It also ends blocked commands and subscriptions.
+// A node that has been unable to serve for 1.5 s answers data commands with CLUSTERDOWN or MOVED if another
+// node may serve. Those commands were not applied. It also ends blocked commands and subscriptions.
 //
 // In a transaction, ONCE is written before EXEC. It cannot be combined with WATCH, because a retry
-// would find the keys changed by the first attempt. Commands about the connection and the server
-// are answered in their order once EXEC has run the others. QUORATE EXECUTE, STALE and commands
-// that are more than one call cannot be queued.
+// would find the keys changed by the first attempt. Connection and server commands are answered in
+// order after EXEC has run the other commands. QUORATE EXECUTE, STALE and commands that need more
+// than one call cannot be queued.
 //
-// Two differences from Redis are intended. WAIT does not wait: a write is answered when a majority
-// has stored it, so WAIT returns the number of other nodes that have it. And a pipeline whose
-// replies are not read has only the memory of its client: commands beyond that are refused.
+// Two differences from Redis are intentional. First, WAIT does not wait: a write is answered when a
+// majority has stored it, so WAIT returns the number of other nodes that have it. Second, a pipeline
+// whose replies are not read is limited to its client's share of memory: further commands are refused.
 package respapi
 
 import (
@@ -63,28 +63,29 @@ import (
 type Config struct {
 	// Service has the operations that can be called by their names. Default: the Executor's service.
 	Service *quorate.Service
-	// Executor runs the calls. It checks arguments and remembers ids. A wrapper of a node should
-	// have the method Unwrap; see [quorate.Executor]. Without it clients cannot check that they are
-	// connected to the right cluster or learn the other nodes, and the server polls for blocked
-	// clients and subscribers.
+	// Executor runs the calls. It validates arguments and deduplicates calls by id. A wrapper of a
+	// node should have the method Unwrap; see [quorate.Executor]. Without it clients cannot check
+	// that they are connected to the right cluster or learn the other nodes, and the server polls
+	// for blocked clients and subscribers.
 	Executor quorate.Executor
 	// Table holds the Redis commands of the service.
 	Table Table
-	// Address is where clients reach this server, as host:port. Cluster clients of Redis learn it
-	// and those of Executor.RESPAddrs. Without it there is no CLUSTER.
+	// Address is where clients reach this server, as host:port. Redis Cluster clients learn this
+	// address and the addresses from Executor.RESPAddrs. Without it there is no CLUSTER.
 	Address string
 	// TLS, if not nil, is used for all connections.
 	TLS *tls.Config
 	// AlsoPlain serves clients without TLS too.
 	AlsoPlain bool
 	// Users logs clients in. Default: the users of the Executor, which must then be a node, or a wrapper
-	// with Unwrap, for them to log in.
+	// with Unwrap, for those users to be able to log in.
 	Users *auth.Users
-	// MaxClients bounds the open connections, to what the limit of open files allows. One address
-	// gets at most three quarters of them. Default: 10,000.
+	// MaxClients is the maximum number of open connections. It is lowered to what the open file
+	// limit allows. One address gets at most three quarters of them. Default: 10,000.
 	MaxClients int
-	// Timeout bounds the execution of a call. Client-side caches are dropped if this node is behind for a
-	// fifth of it, and after 1 s at most. Default: 4 s more than the CallTimeout of the node, and at least 5 s.
+	// Timeout bounds the execution of a call. Client-side caches are dropped if this node lags for a fifth of
+	// Timeout or for 1 s, whichever is shorter. Default: 4 s more than the CallTimeout of the node, and at
+	// least 5 s.
 	Timeout time.Duration
 	// IdleTimeout closes connections on which the client sends nothing. Default: never.
 	IdleTimeout time.Duration
@@ -96,18 +97,18 @@ type Config struct {
 	RemoveMember, MakeLeader func(ctx context.Context, member string) error
 	// FinishUpgrade serves QUORATE FINISH-UPGRADE, which is refused without it.
 	FinishUpgrade func(context.Context) error
-	// Recover serves QUORATE RECOVER, which is refused without it. It returns what is encoded as JSON, and
-	// changes nothing unless it is confirmed.
+	// Recover serves QUORATE RECOVER, which is refused without it. Its result is encoded as JSON. It
+	// changes nothing unless confirmed is true.
 	Recover func(ctx context.Context, confirmed bool, lost []string) (any, error)
-	// Voters returns the number of nodes of which a majority stores each write. Default: 1.
+	// Voters returns the number of voting nodes, a majority of which stores each write. Default: 1.
 	Voters func() int
 	// Version is the version of the program.
 	Version string
-	// Log gets errors of this process, and misbehaving clients at debug level. Default: nothing.
+	// Log receives internal errors, and reports of misbehaving clients at debug level. Default: no log.
 	Log *slog.Logger
 
-	// Password is one more password of the user default, and makes a login required. Serve fails if
-	// Users is set too.
+	// Password is an additional password for the default user. If it is set, clients must log in.
+	// Serve fails if Users is set too.
 	//
 	// Deprecated: Set Users, with auth.Config.Password.
 	Password string

@@ -18,8 +18,8 @@ type subscription struct {
 }
 
 const (
-	// ChannelBytesMax bounds the name of a channel, and channelPatternMax a pattern: to match one takes half a
-	// millisecond at most.
+	// ChannelBytesMax is the maximum length of a channel name, and channelPatternMax the maximum length of a
+	// pattern. With these limits, a match takes at most half a millisecond.
 	ChannelBytesMax, channelPatternMax = 1024, 256
 	// subscriptionsBytesMax bounds the cost of all subscriptions: 64,000 channels or more, or 8,192 patterns.
 	subscriptionsBytesMax = 96 << 20

@@ -11,8 +11,8 @@ import (
 )
 
 // Value is a reply in the Redis protocol. The zero Value is null. Simple, Bulk, Int, Array and
-// ErrorReply make others, and Answer makes one of any result of an operation, such as a map. These
-// methods read it:
+// ErrorReply create other values, and Answer converts any result of an operation, such as a map.
+// These methods read it:
 //
 //	IsNull() bool
 //	IsError() bool
@@ -25,13 +25,13 @@ type Value = resp.Value
 // Simple returns a simple string, such as OK. Line breaks become spaces.
 func Simple(text string) Value { return resp.SimpleValue(text) }
 
-// Bulk returns a bulk string, which may have any bytes.
+// Bulk returns a bulk string, which may contain any bytes.
 func Bulk(text string) Value { return resp.BulkValue(text) }
 
 // Int returns an integer.
 func Int(n int64) Value { return resp.IntValue(n) }
 
-// Array returns an array. It keeps the slice.
+// Array returns an array. It retains the slice.
 func Array(list ...Value) Value { return resp.ArrayValue(list...) }
 
 // Answer returns the value of a reply in its usual form, null for CodeNotFound, or the error.

@@ -55,7 +55,7 @@ type Value struct {
 // valueBytes is the memory of a Value without its text and list.
 const valueBytes = 56
 
-// Size returns about how many bytes the value takes in memory.
+// Size returns the approximate size of the value in memory, in bytes.
 func (v Value) Size() int {
 	size := valueBytes + len(v.text)
 	for _, element := range v.list {
@@ -106,7 +106,8 @@ func PairsValue(list ...Value) Value { return Value{kind: Pairs, list: list} }
 // NestedMapValue returns a map of alternating keys and values, in the form of XREAD. It keeps the slice.
 func NestedMapValue(pairs ...Value) Value { return Value{kind: NestedMap, list: pairs} }
 
-// Unnested returns a NestedMap as a version of the protocol has it, and any other value as it is.
+// Unnested returns a NestedMap in the form that the given protocol version uses, and any other
+// value unchanged.
 func (v Value) Unnested(version Version) Value {
 	switch {
 	case v.kind != NestedMap:
