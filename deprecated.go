@@ -13,7 +13,7 @@ import (
 // This file has the names of release 92da7ba that later releases replaced. They stay, so that its
 // programs compile. firstrelease.go has their unexported parts.
 
-// Codes under their first names.
+// The original names of the codes.
 //
 // Deprecated: Use the names that begin with Code. TooOld is CodeTooStale.
 const (
@@ -43,20 +43,20 @@ const ValueBytesMax = RowBytesMax
 // Deprecated: Stay below ArgsBytesMax, and handle CodeTooLarge.
 const ArgsMax = args.CountMax
 
-// Checker is a Validator whose method has its first name. Check is called in place of Validate,
-// unless the operation or a type that it embeds has a method Validate.
+// Checker is the predecessor of Validator. Check is called in place of Validate, unless the
+// operation or a type that it embeds has a method Validate.
 //
 // Deprecated: Implement Validator.
 type Checker interface {
 	Check() error
 }
 
-// Doc returns text, as the description for Write or Read.
+// Doc returns text unchanged, for use as the description in Write or Read.
 //
 // Deprecated: Pass the text itself.
 func Doc(text string) string { return text }
 
-// Outcome says whether a call that failed may have taken effect.
+// Outcome reports whether a call that failed may have taken effect.
 //
 // Deprecated: Use OutcomeUnknown.
 type Outcome uint8
@@ -82,12 +82,13 @@ func (o Outcome) String() string {
 // Deprecated: Use Before.
 func Below[K any](key K) Bound[K] { return Before(key) }
 
-// Leading limits a range to keys whose first fields equal those of key.
+// Leading limits a range to keys whose leading fields match key.
 //
 // Deprecated: Use PrefixFields.
 func Leading[K any](key K, fields int) Bound[K] { return PrefixFields(key, fields) }
 
-// PutUntil stores a row that is deleted when View.Now reaches end. The zero time has passed.
+// PutUntil stores a row that is deleted when View.Now reaches end. The zero time counts as a time
+// in the past.
 //
 // Deprecated: Use PutWithExpiry, for which the zero time means never.
 func (t Table[K, V]) PutUntil(tx *Tx, key K, row V, end time.Time) {
@@ -119,7 +120,7 @@ func (v *View) Index() uint64 {
 
 // Get returns the value of a raw key, which must not be modified, and whether it exists.
 //
-// Raw keys are apart from all tables. A user needs rights for all keys (~*) to use them.
+// Raw keys are separate from all tables. A user needs rights for all keys (~*) to use them.
 //
 // Deprecated: Use a Table.
 func (v *View) Get(key []byte) (value []byte, found bool) { return v.get(v.rawKey(key, toRead)) }
@@ -132,8 +133,9 @@ func (v *View) End(key []byte) (end time.Time, ends bool) {
 	return end, !end.IsZero()
 }
 
-// Scan yields the raw keys from start up to, but not including, end, and their values. Neither
-// must be modified. A nil end means no upper bound. The loop does not visit keys that it has added.
+// Scan yields the raw keys from start up to, but not including, end, and their values. The keys and
+// values must not be modified. A nil end means no upper bound. The loop does not visit keys that it
+// has added.
 //
 // Deprecated: Use Table.Range.
 func (v *View) Scan(start, end []byte) iter.Seq2[[]byte, []byte] {
@@ -154,18 +156,18 @@ func (v *View) Scan(start, end []byte) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// Set stores a value under a raw key of 1 to KeyBytesMax bytes, without an expiry. It keeps the
-// slice of the value.
+// Set stores a value under a raw key of 1 to KeyBytesMax bytes, without an expiry. It retains
+// the value slice.
 //
 // Deprecated: Use Table.Put.
 func (t *Tx) Set(key, value []byte) { t.set(t.rawKey(key, toWrite), value) }
 
-// Replace is Set, but keeps the expiry of the key.
+// Replace is like Set, but keeps the expiry of the key.
 //
 // Deprecated: Use Table.Replace.
 func (t *Tx) Replace(key, value []byte) { t.replace(t.rawKey(key, toWrite), value) }
 
-// SetUntil is Set with an expiry. It deletes the key if end has passed, as the zero time has.
+// SetUntil is like Set, with an expiry. It deletes the key if end is in the past or is the zero time.
 //
 // Deprecated: Use Table.PutWithExpiry.
 func (t *Tx) SetUntil(key, value []byte, end time.Time) {
@@ -215,8 +217,8 @@ func (t *Tx) Call(call Call) (Value, error) {
 	return t.call(t.service.nested(call))
 }
 
-// NewCall returns the call of a command or query. An Executor finds the operation by its type. In
-// the NewCall of a Txn, the operation must have the name of its type in upper case.
+// NewCall returns the call of a command or query. An Executor finds the operation by its type. If
+// the call is part of a Txn, the operation's name must be the name of its type in upper case.
 //
 // Deprecated: Use Service.Call.
 func NewCall(operation any) (Call, error) {
@@ -251,7 +253,7 @@ type Txn struct {
 	If   []Condition
 	Then []Call
 	Else []Call
-	Each bool // a call that fails undoes only itself, and its error is one of the results
+	Each bool // a call that fails is undone alone, and its error is in the results
 }
 
 // Condition is a query of a Txn and its expected answer.

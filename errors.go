@@ -50,7 +50,7 @@ func OutcomeUnknown(err error) bool {
 	return ok && (e.OutcomeUnknown || e.Outcome != NotApplied && e.original == nil)
 }
 
-// Error is why a call failed.
+// Error describes why a call failed.
 type Error struct {
 	Code           Code
 	Message        string
@@ -69,10 +69,10 @@ type Error struct {
 	original *Error
 }
 
-// Errorf returns an error with a code, for commands and queries to return. It formats as fmt.Errorf
-// does, and wraps the operands of %w. If the outcome of any of these is unknown, so is the result's.
+// Errorf returns an error with a code, for commands and queries to return. It formats as fmt.Errorf does,
+// and wraps the operands of %w. If any wrapped error has an unknown outcome, so does the returned error.
 //
-// A caller finds the error with errors.Is, also if the operation has wrapped it:
+// A caller can test for the error with errors.Is, even if the operation has wrapped it:
 //
 //	var ErrEmpty = quorate.Errorf("empty", "the queue is empty")
 func Errorf(code Code, format string, args ...any) *Error {
@@ -101,8 +101,8 @@ func (e *Error) Error() string {
 	return e.Message
 }
 
-// Unwrap returns the cause, if it is known in this process. The cause of an error of a command is known
-// only on the leader, so use errors.Is and CodeOf for such an error, and not errors.As.
+// Unwrap returns the cause, if it is known in this process. The cause of a command's error is known
+// only on the leader, so inspect such an error with errors.Is and CodeOf rather than errors.As.
 func (e *Error) Unwrap() error {
 	if e == nil {
 		return nil

@@ -16,8 +16,8 @@ import (
 const wrappedMax = 32
 
 // Is lets errors.Is find the errors that an operation has returned or wrapped, in any process and in
-// a cached reply. Two errors are the same if their codes and their messages are. A target of type
-// *Error without a message stands for every error with its code.
+// a cached reply. Two errors match if they have the same code and message. A target of type *Error
+// without a message matches every error with its code.
 func (e *Error) Is(target error) bool {
 	t, coded := target.(*Error)
 	if e == nil || coded && t == nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/quorate/quorate"
 )
 
-// A command is done once a majority has stored it.
+// A command is complete once a majority has stored it.
 func ExampleDo() {
 	on := open(Tickets) // in a program, a node or a client
 
@@ -16,7 +16,7 @@ func ExampleDo() {
 	// Output: 1 <nil>
 }
 
-// A query sees all writes that were acknowledged before.
+// A query sees all writes that were acknowledged before the call.
 func ExampleAsk() {
 	on := open(Tickets) // in a program, a node or a client
 	ctx := context.Background()
@@ -27,7 +27,7 @@ func ExampleAsk() {
 	// Output: 1 <nil>
 }
 
-// Programs in any language understand the code of an error.
+// Clients in any language can check the code of an error.
 func ExampleErrorf() {
 	on := open(Tickets) // in a program, a node or a client
 
@@ -36,7 +36,7 @@ func ExampleErrorf() {
 	// Output: true false
 }
 
-// The name of an operation need not be that of its Go type.
+// The name of an operation need not match the name of its Go type.
 func ExampleWrite() {
 	service := quorate.Define("shop", tickets,
 		quorate.Write[NextTicket]("SHOP.NEXT", "Hand out the next ticket of a queue."))
@@ -45,7 +45,7 @@ func ExampleWrite() {
 	// Output: SHOP.NEXT true Hand out the next ticket of a queue.
 }
 
-// Several calls travel together, and run in their order.
+// Several calls are sent together and run in order.
 func ExampleService_Call() {
 	on := open(Tickets) // in a program, a node or a client
 
@@ -66,7 +66,7 @@ func ExampleService_Call() {
 	// 2 <nil>
 }
 
-// An API of your own may get its calls as JSON.
+// Your own API can accept calls as JSON.
 func ExampleService_ParseCall() {
 	on := open(Tickets) // in a program, a node or a client
 
@@ -83,13 +83,13 @@ func ExampleService_ParseCall() {
 	// field "queue" is the number 7, not a string
 }
 
-// Logic that one program needs once can be a function in place of a command.
+// One-off logic can be a function instead of a command.
 func ExampleDB() {
 	on := open(Tickets) // in a program, a node
 
 	err := on.Update(context.Background(), func(tx *quorate.Tx) error {
 		if last, _ := tickets.Get(tx, "bakery"); last > 0 {
-			return quorate.Errorf(quorate.CodeConflict, "the bakery has begun")
+			return quorate.Errorf(quorate.CodeConflict, "the bakery has already handed out tickets")
 		}
 		tickets.Add(tx, "bakery", 100)
 		return nil
@@ -99,7 +99,7 @@ func ExampleDB() {
 	// Output: 100 <nil>
 }
 
-// What one guest cannot get does not keep the others from theirs.
+// A failed step is undone, and the other steps of the transaction still take effect.
 func ExampleTx_Savepoint() {
 	on := open(Tickets) // in a program, a node
 

@@ -8,7 +8,7 @@ import (
 	"github.com/quorate/quorate"
 )
 
-// drawn is how many numbers each queue has given out.
+// drawn counts the numbers that each queue has given out.
 var drawn = quorate.NewCounters[string]("drawn")
 
 // Draw gives out the next number of a queue.
@@ -17,7 +17,7 @@ type Draw struct{ Queue string }
 // Apply implements quorate.Command.
 func (d Draw) Apply(tx *quorate.Tx) (int64, error) { return drawn.Add(tx, d.Queue, 1), nil }
 
-// Drawn is how many numbers each of the queues of an office has given out.
+// Drawn returns how many numbers each queue of an office has given out.
 type Drawn struct{ Office string }
 
 // Read implements quorate.Query.
@@ -25,7 +25,7 @@ func (d Drawn) Read(view *quorate.View) (map[string]int64, error) {
 	return maps.Collect(drawn.Range(view, quorate.Prefix(d.Office+"/"))), nil
 }
 
-// Add is atomic, as all that a command does.
+// Add is atomic, like everything that a command does.
 func ExampleCounters() {
 	service := quorate.Define("office", drawn,
 		quorate.Write[Draw]("DRAW", "Give out the next number of a queue."),

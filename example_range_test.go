@@ -35,7 +35,7 @@ type Page struct {
 	Count   int
 }
 
-// Posts is a page of a channel. Next is the After of the next page.
+// Posts is a page of a channel. Next is the value to pass as After for the next page.
 type Posts struct {
 	Texts []string
 	Next  int64
@@ -48,12 +48,13 @@ func (p Page) Read(view *quorate.View) (page Posts, err error) {
 		if len(page.Texts) == p.Count {
 			break
 		}
-		page.Texts, page.Next = append(page.Texts, text), key.Number
+		page.Texts = append(page.Texts, text)
+		page.Next = key.Number
 	}
 	return page, nil
 }
 
-// A page ends when the loop stops, and the next one begins after its last key.
+// A page ends when the loop stops, and the next page begins after its last key.
 func ExampleTable_Range() {
 	service := quorate.Define("chat", posts, last,
 		quorate.Write[Post]("POST", "Post a text in a channel."),

@@ -7,8 +7,8 @@ import (
 	"github.com/quorate/quorate"
 )
 
-// title is what a library knows of a book. More fields may follow at its end,
-// in a later version of the program: the rows of this one stay readable.
+// title is a library's record of a book. A later release may append fields, and
+// existing rows stay readable.
 type title struct {
 	Name string
 	Left int
@@ -25,7 +25,7 @@ type Buy struct {
 
 // Apply implements quorate.Command.
 func (b Buy) Apply(tx *quorate.Tx) (int, error) {
-	row, _ := titles.Get(tx, b.ISBN) // of zeros, if it is new
+	row, _ := titles.Get(tx, b.ISBN) // the zero value if the book is new
 	row.Name = b.Name
 	row.Left += b.Copies
 	titles.Put(tx, b.ISBN, row)
@@ -42,7 +42,7 @@ func (l Lend) Apply(tx *quorate.Tx) (int, error) {
 		return 0, quorate.Errorf(quorate.CodeNotFound, "there is no book %s", l.ISBN)
 	}
 	if row.Left == 0 {
-		return 0, quorate.Errorf("all_lent", "all of %s are lent", row.Name)
+		return 0, quorate.Errorf("all_lent", "all copies of %s are on loan", row.Name)
 	}
 	row.Left--
 	titles.Put(tx, l.ISBN, row)
@@ -66,5 +66,5 @@ func ExampleTable() {
 	// Output:
 	// 1 <nil>
 	// 0 <nil>
-	// 0 all of K&R are lent
+	// 0 all copies of K&R are on loan
 }

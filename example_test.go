@@ -8,7 +8,7 @@ import (
 	"github.com/quorate/quorate"
 )
 
-// tickets is how many tickets each queue has handed out.
+// tickets counts the tickets that each queue has handed out.
 var tickets = quorate.NewCounters[string]("tickets")
 
 // NextTicket hands out the next ticket of a queue.
@@ -22,7 +22,7 @@ func (n NextTicket) Apply(tx *quorate.Tx) (int64, error) {
 	return tickets.Add(tx, n.Queue, 1), nil
 }
 
-// LastTicket is the ticket that a queue handed out last, 0 if it never did.
+// LastTicket returns the last ticket that a queue handed out, or 0 if there is none.
 type LastTicket struct{ Queue string }
 
 // Read implements quorate.Query.
@@ -31,13 +31,13 @@ func (l LastTicket) Read(view *quorate.View) (int64, error) {
 	return last, nil
 }
 
-// Tickets is a whole service.
+// Tickets is a complete service.
 var Tickets = quorate.Define("tickets", tickets,
 	quorate.Write[NextTicket]("NEXT", "Hand out the next ticket of a queue."),
 	quorate.Read[LastTicket]("LAST", "Return the last ticket of a queue."),
 )
 
-// A whole service, and how a program calls it.
+// A complete service, and how a program calls it.
 func Example() {
 	on := open(Tickets) // in a program, a node or a client
 	ctx := context.Background()
@@ -65,7 +65,7 @@ func ExampleDefine() {
 	// Output: quorate: define service "tickets": operation "next": write "NEXT", in upper case; callers may use either
 }
 
-// A service brings its tables and operations into another one.
+// A service can include the tables and operations of another service.
 func ExampleDefine_compose() {
 	office := quorate.Define("office", Tickets, titles, quorate.Write[Buy]("BUY", "Add copies of a book."))
 	for _, operation := range office.Operations() {
@@ -78,7 +78,7 @@ func ExampleDefine_compose() {
 	// TXN
 }
 
-// A call that may have taken effect is safe to send again under its id.
+// A call that may have taken effect is safe to retry with the same id.
 func ExampleOnce() {
 	on := open(Tickets) // in a program, a node or a client
 	ctx := context.Background()
@@ -93,7 +93,7 @@ func ExampleOnce() {
 	// 1 <nil>
 }
 
-// A stale answer needs no round trip to other nodes.
+// A stale read needs no round trip to other nodes.
 func ExampleStale() {
 	on := open(Tickets) // in a program, a node or a client
 

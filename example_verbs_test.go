@@ -10,7 +10,7 @@ import (
 	"github.com/quorate/quorate"
 )
 
-// Edit changes a page, and remembers who did.
+// Edit changes a page, and records who changed it.
 type Edit struct{ Page, Text string }
 
 var edits = quorate.NewTable[string, string]("edits")
@@ -21,7 +21,7 @@ func (e Edit) Apply(tx *quorate.Tx) (string, error) {
 	return tx.Caller(), nil
 }
 
-// An HTTP handler names the user whom it has authenticated.
+// An HTTP handler passes on the user that it has authenticated.
 func ExampleWithCaller() {
 	wiki := quorate.Define("wiki", edits, quorate.Write[Edit]("EDIT", "Change a page."))
 	db := open(wiki) // in a program, a node or a client
@@ -35,17 +35,17 @@ func ExampleWithCaller() {
 func ExampleOutcomeUnknown() {
 	for _, err := range []error{
 		quorate.Errorf(quorate.CodeUnavailable, "no majority"),
-		&quorate.Error{Code: quorate.CodeUnavailable, Message: "the answer was lost", OutcomeUnknown: true},
+		&quorate.Error{Code: quorate.CodeUnavailable, Message: "the reply was lost", OutcomeUnknown: true},
 	} {
 		if quorate.OutcomeUnknown(err) {
-			fmt.Println("look before you try again:", err)
+			fmt.Println("check before retrying:", err)
 		} else {
-			fmt.Println("nothing has happened:", err)
+			fmt.Println("not applied:", err)
 		}
 	}
 	// Output:
-	// nothing has happened: no majority
-	// look before you try again: the answer was lost
+	// not applied: no majority
+	// check before retrying: the reply was lost
 }
 
 // Readings of a sensor are sorted by time.
@@ -75,7 +75,7 @@ func ExampleTable_Backward() {
 }
 
 // A lock is a row that expires. The revision of its transaction is a fencing token: a store that
-// the lock protects refuses smaller ones.
+// the lock protects rejects smaller tokens.
 func ExampleTable_PutWithExpiry() {
 	locks := quorate.NewTable[string, uint64]("locks")
 	db := open(quorate.Define("locks", locks))
@@ -100,14 +100,15 @@ func ExampleTable_PutWithExpiry() {
 	// taken
 }
 
-// admins lets only admins call what changes the wiki.
+// admins lets only the administrator, ann, edit the home page.
 type admins struct{ quorate.Executor }
 
 // Execute implements quorate.Executor.
 func (a admins) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	for _, call := range calls {
 		if edit, ok := call.Args().(Edit); ok && edit.Page == "home" && call.Caller != "ann" {
-			return slices.Repeat([]quorate.Reply{{Err: quorate.Errorf(quorate.CodeForbidden, "%s may not edit %s", call.Caller, edit.Page)}}, len(calls))
+			err := quorate.Errorf(quorate.CodeForbidden, "%s may not edit %s", call.Caller, edit.Page)
+			return slices.Repeat([]quorate.Reply{{Err: err}}, len(calls))
 		}
 	}
 	return a.Executor.Execute(ctx, calls)
@@ -116,8 +117,8 @@ func (a admins) Execute(ctx context.Context, calls []quorate.Call) []quorate.Rep
 // Unwrap lets servers find the node behind the wrapper.
 func (a admins) Unwrap() quorate.Executor { return a.Executor }
 
-// A wrapper embeds an Executor and looks at each call. HTTP and Redis servers take it in place of a
-// node.
+// A wrapper embeds an Executor and inspects each call. The HTTP and Redis servers accept it instead
+// of a node.
 func ExampleExecutor() {
 	db := admins{open(quorate.Define("wiki", edits, quorate.Write[Edit]("EDIT", "Change a page.")))}
 	for _, user := range []string{"ann", "bob"} {
@@ -167,7 +168,7 @@ type Withdraw struct {
 // Validate implements quorate.Validator. It runs before the call is sent, and again on the leader.
 func (w Withdraw) Validate() error {
 	if w.Count <= 0 {
-		return fmt.Errorf("%d is not a number of parts", w.Count)
+		return fmt.Errorf("count must be positive, got %d", w.Count)
 	}
 	return nil
 }
@@ -179,10 +180,10 @@ func ExampleValidator() {
 	db := open(quorate.Define("shop", quorate.Write[Withdraw]("WITHDRAW", "Take parts out of the stock.")))
 	_, err := quorate.Do(context.Background(), db, Withdraw{Part: "bolt"})
 	fmt.Println(quorate.CodeOf(err), err)
-	// Output: invalid 0 is not a number of parts
+	// Output: invalid count must be positive, got 0
 }
 
-// A session lives for an hour, whatever is changed in it.
+// A session expires after an hour, even if its row is updated.
 func ExampleTable_Replace() {
 	sessions := quorate.NewTable[string, string]("sessions")
 	db := open(quorate.Define("web", sessions))

@@ -18,12 +18,12 @@ const (
 	grpcUnauthenticated    = 16
 )
 
-// GRPCCode returns the gRPC status code for the error of a call. idempotent is as for Retryable.
+// GRPCCode returns the gRPC status code for the error of a call. See Retryable for the meaning of idempotent.
 //
 //	status.Error(codes.Code(quorate.GRPCCode(err, request.Id != "")), err.Error())
 //
-// The code is UNAVAILABLE or RESOURCE_EXHAUSTED exactly if the call is retryable. It is UNKNOWN if the call may have
-// taken effect and is not retryable. docs/ERRORS.md has the table.
+// The code is UNAVAILABLE or RESOURCE_EXHAUSTED if and only if the call is retryable. It is UNKNOWN if the call
+// may have taken effect and is not retryable. See docs/ERRORS.md for the full mapping.
 func GRPCCode(err error, idempotent bool) uint32 {
 	switch {
 	case err == nil:

@@ -15,8 +15,9 @@ import (
 
 // Index finds the rows of a table by another key, of type I. Each write to the table updates it.
 //
-// The leader fills a new index from the rows that exist. Until then, calls that read it, or that
-// give a row a new key in a unique one, are retried, and fail with CodeUnavailable in the end.
+// The leader fills a new index from the existing rows. Until it has finished, calls that read
+// the index, or that give a row a new key in a unique index, are retried and eventually fail
+// with CodeUnavailable.
 type Index[I, K, V any] struct {
 	info  *indexInfo
 	table Table[K, V]
@@ -45,8 +46,9 @@ type keyAndRow[K, V any] struct {
 
 func (r *keyAndRow[K, V]) String() string { return fmt.Sprintf("%.64q", fmt.Sprint(r.key)) }
 
-// NewIndex returns an index of the rows for which key returns true. Each service with the table
-// must list it in Define. key must depend only on its arguments; if it changes, change the name.
+// NewIndex returns an index of the rows for which key returns true. Every service that has the
+// table must list the index in Define. The function key must depend only on its arguments; if
+// you change the function, change the name too.
 func NewIndex[I, K, V any](table Table[K, V], name string, key func(K, V) (I, bool)) Index[I, K, V] {
 	info, err := newIndexInfo(table, name, reflect.TypeFor[I]())
 	if err != nil {
@@ -67,7 +69,8 @@ func NewIndex[I, K, V any](table Table[K, V], name string, key func(K, V) (I, bo
 	return Index[I, K, V]{info, table}
 }
 
-// NewUniqueIndex is NewIndex, but a write fails with CodeConflict if another row has its key.
+// NewUniqueIndex is like NewIndex, but a write fails with CodeConflict if another row has the same
+// index key.
 func NewUniqueIndex[I, K, V any](table Table[K, V], name string, key func(K, V) (I, bool)) Index[I, K, V] {
 	x := NewIndex(table, name, key)
 	x.info.unique = true
@@ -115,8 +118,9 @@ func (x *indexInfo) checkListed(s *Service) *Error {
 	return Errorf(CodeInternal, "index %q of table %q is not part of service %q: list it in quorate.Define(%[3]q, …)", x.Name, x.Table, s.name)
 }
 
-// Get returns the first row with a key in the index, and its key in the table. It fails with
-// CodeConflict if the index is unique, and several rows had the key before it was added.
+// Get returns the first row with the given index key, along with the row's key in the table.
+// It fails with CodeConflict if the index is unique and several rows already had that key
+// when the index was added.
 func (x Index[I, K, V]) Get(from Reader, key I) (rowKey K, row V, ok bool) {
 	for k, v := range x.Range(from, Equal(key)) {
 		if ok {
@@ -130,13 +134,13 @@ func (x Index[I, K, V]) Get(from Reader, key I) (rowKey K, row V, ok bool) {
 	return rowKey, row, ok
 }
 
-// Range yields the rows within all bounds, ordered by their keys in the index and then by those in
-// the table. The loop may write to the table; it does not visit rows that it has added or moved.
+// Range yields the rows within all bounds, ordered by index key and then by table key. The loop
+// may write to the table; it does not visit rows that it has added or moved.
 func (x Index[I, K, V]) Range(from Reader, bounds ...Bound[I]) iter.Seq2[K, V] {
 	return x.rows(from.view(), bounds, false)
 }
 
-// Backward is Range in descending order.
+// Backward is like Range, but in descending order.
 func (x Index[I, K, V]) Backward(from Reader, bounds ...Bound[I]) iter.Seq2[K, V] {
 	return x.rows(from.view(), bounds, true)
 }

@@ -14,13 +14,14 @@ import (
 //	var accountsV1 = quorate.NewTable[string, AccountV1]("accounts")
 //	var accounts = quorate.Migrate(accountsV1, func(_ string, old AccountV1) Account { … })
 //
-// A row of the old version is converted whenever it is read, and the leader converts all of them in steps.
-// So convert must depend only on its arguments. Rows keep their expiry. An index keeps its entries, unless
-// it gets a new name: it needs one if the converted rows have other keys in it.
+// A row of the old version is converted whenever it is read, and the leader converts all rows in batches.
+// convert must therefore depend only on its arguments. Rows keep their expiry. An index keeps its entries,
+// unless it is renamed. Rename it if the conversion changes the rows' index keys.
 //
-// The migration begins when every voter that runs has it, at cluster level 2 or above. Until then the older release can return, and
-// only that release writes the table: a command that both releases have is executed by the older one, and
-// other writes wait. Afterwards the older release is refused.
+// The migration begins when every running voter has a release that declares it, and the cluster level is 2 or
+// above. Until then you can roll back to the older release, and only that release writes the table: a command
+// that both releases have is executed by the older release, and other writes wait. Once the migration has
+// begun, the older release is refused.
 func Migrate[K, Old, V any](old Table[K, Old], convert func(key K, row Old) V) Table[K, V] {
 	if old.impl == nil || convert == nil {
 		panic("quorate: Migrate needs a table from quorate.NewTable and a function")

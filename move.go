@@ -27,14 +27,15 @@ type move struct {
 	keepsKeys bool
 }
 
-// Move declares that the rows of a table go to a new table with another key. List it in Define instead of both
-// tables. The rows keep their expiry; rights and watches belong to the name of a table, and do not follow them.
+// Move declares that the rows of a table move to a new table with a different key. List it in Define instead of both
+// tables. The rows keep their expiry; rights and watches belong to the name of a table, and do not follow the rows.
 //
-// convert must depend only on its arguments, and give each row a key of its own. oldKey returns the key that
-// the row with a new key had, or false if there can be none. With it, calls that use single rows continue while
-// the leader moves the rows; ranges, indexes and watches of the new table wait. If oldKey is nil, all of them wait.
+// convert must depend only on its arguments, and must give each row a distinct key. oldKey maps a new key back
+// to the row's old key, or returns false if no old row can have that new key. With oldKey, calls that use
+// single rows continue while the leader moves the rows; ranges, indexes and watches of the new table wait. If
+// oldKey is nil, calls that use single rows wait too.
 //
-// A move begins as a migration does: see Migrate. The name of the old table cannot be used again.
+// A move begins under the same conditions as a migration: see Migrate. The name of the old table cannot be used again.
 func Move[OldKey, Old, K, V any](from Table[OldKey, Old], to Table[K, V], convert func(OldKey, Old) (K, V), oldKey func(K) (OldKey, bool)) Part {
 	if from.impl == nil || to.impl == nil || convert == nil {
 		return &move{err: errors.New("quorate.Move needs two tables from quorate.NewTable and a function")}
@@ -59,7 +60,7 @@ func Move[OldKey, Old, K, V any](from Table[OldKey, Old], to Table[K, V], conver
 	return m
 }
 
-// Rename is Move for two Tables, or two Counters, of the same types.
+// Rename is like Move, for two Tables or two Counters with the same types.
 func Rename(from, to Part) Part {
 	m := &move{from: tableOf(from), to: tableOf(to), keepsKeys: true}
 	if m.from == nil || m.to == nil {
@@ -96,8 +97,8 @@ func tableOf(part Part) *tableInfo {
 	return nil
 }
 
-// Drop declares that the table with a name is deleted, with all its rows. List it in Define instead of the table.
-// It begins as a migration does: see Migrate. The name cannot be used again.
+// Drop declares that the named table is deleted, with all its rows. List it in Define instead of the table.
+// The deletion begins under the same conditions as a migration: see Migrate. The name cannot be used again.
 func Drop(table string) Part {
 	if _, err := newTableInfo(table); err != nil {
 		return &move{err: fmt.Errorf("quorate.Drop(%q): %w", table, err)}

@@ -17,9 +17,9 @@
 //
 //	ticket, err := quorate.Do(ctx, n, Take{Queue: "visa"})
 //
-// The leader runs a command and replicates what it wrote. So a command is ordinary code: it may
-// read the clock, draw random numbers and change from release to release. But it runs again if its
-// writes were not committed, so it must have no other side effects.
+// The leader runs a command and replicates what it wrote. A command is therefore ordinary code: it
+// may read the clock, draw random numbers and change from release to release. However, it runs
+// again if its writes were not committed, so it must have no other side effects.
 //
 // # Types
 //
@@ -34,11 +34,11 @@
 // MarshalJSON or MarshalText is shown by that method in all APIs; this never changes how it is stored.
 //
 // A field tagged json:"-" is neither shown nor stored, and a node logs a warning if it is exported.
-// Add the tag quorate:"store" to store it, or quorate:"-" to say that it should be omitted.
+// Add the tag quorate:"store" to store it, or quorate:"-" to omit it without a warning.
 //
-// An argument can have two tags: doc:"text" describes it, and default:"10" replaces 0, even if the
-// caller wrote 0. In JSON and in the Redis protocol, an argument is required unless it has a
-// default or is a pointer, list or map.
+// An argument can have two tags: doc:"text" describes it, and default:"10" replaces the zero
+// value, even if the caller passed 0 explicitly. In JSON and in the Redis protocol, an argument is
+// required unless it has a default or is a pointer, list or map.
 package quorate
 
 import (
@@ -75,14 +75,14 @@ type Validator interface {
 //
 //	Unwrap() Executor
 //
-// Packages httpapi, respapi and auth follow Unwrap to the node, and use its users, the id and the members
-// of its cluster, and its notification of changes. If a wrapper has one of the node's methods for those
+// Packages httpapi, respapi and auth follow Unwrap to the node, and use the node's users, cluster id,
+// member list and change notifications. If a wrapper implements one of the corresponding methods
 // (Cluster, Ended, RESPAddrs, AwaitRevision and others), they use the wrapper's method. Calls always go
 // through the wrapper.
 type Executor interface {
 	Service() *Service
 	// Execute runs calls in order and returns one reply for each. It is not a transaction:
-	// some calls may fail, and calls of others may run in between.
+	// some calls may fail, and other callers' calls may run in between.
 	Execute(ctx context.Context, calls []Call) []Reply
 }
 
@@ -95,8 +95,8 @@ type DB interface {
 	//
 	// On the leader, fn runs between commands. On other nodes it runs on a snapshot, and again
 	// if a row that it has read changes before its writes are committed. Use a Command for rows
-	// that many callers change at once. Since fn may run again, it must have no other
-	// side effects. It must not call the DB either.
+	// that many callers change concurrently. Since fn may run again, it must have no other side
+	// effects. It must also not call the DB.
 	Update(ctx context.Context, fn func(tx *Tx) error) error
 	// View runs fn on a snapshot with every write that was acknowledged before the call. The snapshot
 	// can be read for 10 minutes.
@@ -157,19 +157,21 @@ func execute(ctx context.Context, on Executor, call Call, result any) error {
 type Option func(*Call)
 
 // Once lets a caller retry a command safely, even from another process. For at least an hour, calls
-// with the same id take effect once and get the same result. The result can have up to 1 MiB; a
-// command with a larger one fails with CodeTooLarge.
+// with the same id take effect once and get the same result. The result is limited to 1 MiB; a
+// command with a larger result fails with CodeTooLarge.
 //
-// A retry gets the first answer even if Validate refuses it by now, or a new release does. So the error of
-// an invalid command with an id comes from the Executor, after it has looked up the id.
+// A retry gets the first reply even if Validate, in this release or a newer one, would now reject the
+// command. For that reason, an invalid command with an id is rejected by the Executor, after it has looked
+// up the id.
 func Once(id CallID) Option { return func(c *Call) { c.ID = id } }
 
 // Stale lets any node answer a query from its own state, without asking the leader, if that state
-// is no older than age. If it is older and the leader cannot be reached, the error is CodeTooStale.
+// is no older than age. If the state is older and the leader cannot be reached, the error has the
+// code CodeTooStale.
 func Stale(age time.Duration) Option { return func(c *Call) { c.StaleMax = max(age, 0) } }
 
-// RevisionInto makes Do or Ask store the revision of the command, or of the state that the query has read. That also
-// holds if the operation returns an error. It is 0 if the cluster has not answered.
+// RevisionInto makes Do or Ask store the revision of the command, or of the state that the query has read. The
+// revision is stored even if the operation returns an error. It is 0 if the cluster has not replied.
 func RevisionInto(revision *uint64) Option {
 	return func(c *Call) {
 		*revision = 0
@@ -178,14 +180,14 @@ func RevisionInto(revision *uint64) Option {
 }
 
 // CallID identifies a call across retries. Use a random string such as rand.Text(), or the
-// Idempotency-Key of a request. It has up to 96 bytes.
+// Idempotency-Key of a request. It can be up to 96 bytes long.
 type CallID string
 
 // callerKey is the context key of the caller.
 type callerKey struct{}
 
-// WithCaller returns a context in which Do, Ask, Update and View act for a user. Operations see the
-// name as View.Caller. It does not limit rights; As of package auth does.
+// WithCaller returns a context in which Do, Ask, Update and View act on behalf of a user. Operations
+// see the name as View.Caller. It does not restrict the user's rights; use As in package auth for that.
 func WithCaller(ctx context.Context, user string) context.Context {
 	return context.WithValue(ctx, callerKey{}, user)
 }
@@ -215,7 +217,7 @@ type Call struct {
 
 // Args returns the command or query, such as a Take, so that a wrapper can authorize it. For TXN,
 // which runs several calls as one, it returns them as a []Call. It returns nil if the arguments
-// cannot be read, as when the caller's release has reordered them.
+// cannot be decoded, for example because the caller's release has reordered them.
 func (c Call) Args() any {
 	if c.op == nil || c.op.decode == nil || c.raw.Guessed || c.op.service.checkShapes(&c) != nil {
 		return nil

@@ -34,13 +34,13 @@ func Before[K any](key K) Bound[K] { return Bound[K]{kind: boundBefore, key: key
 // UpTo limits a range to keys less than or equal to key.
 func UpTo[K any](key K) Bound[K] { return Bound[K]{kind: boundUpTo, key: key} }
 
-// Equal limits a range to key, such as the rows that share it in an Index.
+// Equal limits a range to key, for example to get the rows that share that key in an Index.
 func Equal[K any](key K) Bound[K] { return Bound[K]{kind: boundEqual, key: key} }
 
 // Prefix limits a range to keys that begin with prefix.
 func Prefix[K ~string | ~[]byte](prefix K) Bound[K] { return Bound[K]{kind: boundPrefix, key: prefix} }
 
-// PrefixFields limits a range to keys whose first n fields equal those of key.
+// PrefixFields limits a range to keys whose first n fields match key.
 func PrefixFields[K any](key K, n int) Bound[K] {
 	return Bound[K]{kind: boundFields, key: key, fields: n}
 }

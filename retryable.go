@@ -1,7 +1,7 @@
 package quorate
 
-// Retryable reports whether a call that failed with err may be made again: another attempt cannot apply it twice, and
-// may succeed, later or through another node. Do and Ask retry by themselves until their context ends, so
+// Retryable reports whether a call that failed with err may be retried: another attempt cannot apply it twice,
+// and may succeed, later or through another node. Do and Ask retry automatically until their context ends, so
 // Retryable is for the clients of your own protocol.
 //
 // A call is idempotent if it is a query, or if every attempt has the same id: see Once. Any other call is not

@@ -6,7 +6,8 @@ import "bytes"
 // table can delete the row later. It follows a Rename of its table, but not a Move.
 type RowRef []byte
 
-// Ref returns the reference to the row under key, which need not exist. It needs the right to write the row.
+// Ref returns the reference to the row under key, which need not exist. The caller needs the right to write
+// the row.
 func (t Table[K, V]) Ref(tx *Tx, key K) RowRef {
 	return bytes.Clone(t.open(&tx.View).stateKey(&tx.View, key, toWrite))
 }

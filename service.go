@@ -45,7 +45,8 @@ type Part interface {
 // services of several packages can be combined. Define panics if two parts have the same name or a
 // type is not supported; the message says what to write instead.
 //
-// A service that lists a table must list all that it uses. One that lists none may use any.
+// A service that lists any table must list every table that it uses. A service that lists no tables
+// may use any table.
 func Define(name string, parts ...Part) *Service {
 	s := &Service{
 		name: name, byName: make(map[string]*Operation), byType: make(map[reflect.Type]*Operation), tables: make(map[string]*tableInfo),
@@ -154,12 +155,13 @@ func (o Operation) addTo(s *Service) error {
 // Name returns the name of the service.
 func (s *Service) Name() string { return s.name }
 
-// Operations returns the commands and queries in the order of Define, followed by TXN, which each
-// service has: it runs several calls as one. The slice must not be modified.
+// Operations returns the commands and queries in the order of Define, followed by TXN, which every service
+// has and which runs several calls as one transaction. The slice must not be modified.
 func (s *Service) Operations() []Operation { return s.operations[:s.callable:s.callable] }
 
-// Call returns the call of a command or query, for Executor.Execute. It returns no error for an invalid
-// command with the option Once, which may be the retry of an applied one: its reply has that error.
+// Call returns the call of a command or query, for Executor.Execute. It does not return an error for an
+// invalid command with the option Once, because that may be a retry of a command that was already
+// applied; the error is reported in the reply instead.
 func (s *Service) Call(operation any, options ...Option) (Call, error) {
 	value, err := structValue(operation)
 	if err != nil {
@@ -192,8 +194,8 @@ func structValue(operation any) (reflect.Value, error) {
 	return value, nil
 }
 
-// ParseCall returns the call of an operation from its name, in upper or lower case, and a JSON
-// object with its arguments. It is for APIs of your own. Errors are as for Call.
+// ParseCall returns the call of an operation from its name, in upper or lower case, and a JSON object with
+// its arguments. Use it to build your own APIs. It returns the same errors as Call.
 func (s *Service) ParseCall(name string, args []byte, options ...Option) (Call, error) {
 	op := s.qualified(strings.ToUpper(name))
 	if op == nil || op.watch != nil {

@@ -17,8 +17,8 @@ import (
 //
 // A new release of a service may rename fields, append fields to V, which are zero in existing rows,
 // and widen an integer in V without changing whether it is signed. While nodes run both releases, the
-// older one ignores the new fields, and Put keeps them. A node refuses to open with any other change,
-// unless the release declares it: see Migrate, Move, Rename and Drop.
+// older release ignores the new fields, and Put keeps them. A node refuses to open with any other
+// change, unless the release declares it: see Migrate, Move, Rename and Drop.
 type Table[K, V any] struct{ impl *table[K, V] }
 
 // table is the implementation of a Table.
@@ -173,13 +173,13 @@ func (t Table[K, V]) PutWithExpiry(tx *Tx, key K, row V, expiry time.Time) {
 	tx.afterWrite(old)
 }
 
-// Overwrite is Put for a row that has nothing to do with the existing one, as when a lock or a seat
-// changes hands. It keeps none of the fields that only a newer release knows.
+// Overwrite is like Put, for a row that is unrelated to the existing row, for example when a lock
+// or a seat gets a new owner. It discards the fields that only a newer release knows.
 func (t Table[K, V]) Overwrite(tx *Tx, key K, row V) {
 	t.OverwriteWithExpiry(tx, key, row, time.Time{})
 }
 
-// OverwriteWithExpiry is Overwrite with an expiry, as for PutWithExpiry.
+// OverwriteWithExpiry is like Overwrite, but sets an expiry as PutWithExpiry does.
 func (t Table[K, V]) OverwriteWithExpiry(tx *Tx, key K, row V, expiry time.Time) {
 	rowKey := t.open(&tx.View).stateKey(&tx.View, key, toWrite)
 	old := tx.beforeWrite(&t.impl.tableInfo, rowKey)
@@ -187,7 +187,7 @@ func (t Table[K, V]) OverwriteWithExpiry(tx *Tx, key K, row V, expiry time.Time)
 	tx.afterWrite(old)
 }
 
-// Replace stores a row and keeps the expiry of the existing one.
+// Replace stores a row and keeps the expiry of the existing row.
 func (t Table[K, V]) Replace(tx *Tx, key K, row V) {
 	rowKey := t.open(&tx.View).stateKey(&tx.View, key, toWrite)
 	old := tx.beforeWrite(&t.impl.tableInfo, rowKey)
@@ -221,7 +221,7 @@ func (t Table[K, V]) Range(from Reader, bounds ...Bound[K]) iter.Seq2[K, V] {
 	return t.impl.rows(view, view.scan(&t.impl.tableInfo, within, false))
 }
 
-// Backward is Range in descending order.
+// Backward is like Range, but in descending order.
 func (t Table[K, V]) Backward(from Reader, bounds ...Bound[K]) iter.Seq2[K, V] {
 	view := from.view()
 	within := t.open(view).keyRange(view, bounds)

@@ -7,13 +7,13 @@ import (
 	"slices"
 )
 
-// Trigger returns a part of a service whose function the leader runs as a transaction, without a caller: once it
-// leads, and again whenever a row or range that the last run has read changes, also by that run. To run at a time
-// too, the function returns BlockedUntil, which undoes the writes of that run.
+// Trigger returns a part of a service whose function the leader runs as a transaction, without a caller: once when it
+// becomes leader, and again whenever a row or range that the last run read changes, even if that run made the change. To
+// also run at a given time, the function returns BlockedUntil, which undoes the writes of that run.
 //
-// A trigger has all rights and the limits of a command, and usually runs in the log entry of the write that wakes it.
-// While it has nothing to do it must write nothing. An error other than Blocked is logged, and the function runs
-// again after a second.
+// A trigger has full rights, is subject to the limits of a command, and usually runs in the log entry of the
+// write that wakes it. It must not write when it has nothing to do. An error other than Blocked is logged, and
+// the function runs again after a second.
 func Trigger(name string, fn func(tx *Tx) error) Part { return &trigger{name: name, fn: fn} }
 
 type trigger struct {

@@ -121,9 +121,8 @@ func (v *View) unexpired(scan iter.Seq2[[]byte, []byte]) iter.Seq2[[]byte, []byt
 	}
 }
 
-// Tx is a View that can write. It sees its own writes, and all of them are committed or none. If a
-// method of a table fails, such as Put with a row over the limit, the transaction ends with that
-// error.
+// Tx is a View that can write. It sees its own writes, which are committed atomically. If a method
+// of a table fails, such as Put with a row over the limit, the transaction ends with that error.
 type Tx struct {
 	View
 	state        engine.State
@@ -144,8 +143,8 @@ func (t *Tx) reset(s *Service, state engine.State, at engine.ApplyContext) {
 // whose writes this one can see, so it can serve as a fencing token.
 func (t *Tx) Revision() uint64 { return t.at.Revision }
 
-// Savepoint runs fn and returns its error. If there is one, only the writes of fn are undone, and
-// the transaction can continue.
+// Savepoint runs fn and returns its error. If fn fails, only its writes are undone, and the
+// transaction can continue.
 func (t *Tx) Savepoint(fn func() error) (err error) {
 	restore, due, bytes := t.state.Savepoint(), t.at.NextExpiry, t.writtenBytes
 	outer := t.squasher

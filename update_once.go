@@ -9,20 +9,20 @@ import (
 )
 
 // UpdateOnce is DB.Update with an id and a result. Like a command with Once, it can be retried safely, through any node
-// and from another process: for at least an hour, calls with the same id take effect once, and get the result or the
-// error of the first one.
+// and from another process: for at least an hour, calls with the same id take effect once, and return the
+// result or error of the first call.
 //
 //	ticket, err := quorate.UpdateOnce(ctx, n, id, func(tx *quorate.Tx) (int64, error) {
 //		return next.Add(tx, "visa", 1), nil
 //	})
 //
-// A retry may not run fn, or may discard its run. So use the result, and no variable that fn has set. The result and the
-// error are treated like a command's: see Once for the size, and find the error with errors.Is.
+// A retry may skip fn, or run it and discard the run. Use only the returned result, not variables that fn has set. The
+// result and the error are treated like a command's: see Once for the size limit, and test the error with errors.Is.
 //
-// A function has no arguments to compare, so a different function of the same user under the same id also gets
-// the first answer. With an empty id, each call takes effect.
+// A function has no arguments to compare, so if the same user passes a different function with the same id,
+// that call also gets the first reply. With an empty id, each call takes effect.
 //
-// on is a node, a DB of package quoratetest, or a wrapper that passes the context to one of those.
+// The argument on must be a node, a DB from package quoratetest, or a wrapper that passes the context to either.
 func UpdateOnce[R any](ctx context.Context, on DB, id CallID, fn func(tx *Tx) (R, error)) (R, error) {
 	var zero, result R
 	schema, err := resultSchema(reflect.TypeFor[R]())

@@ -7,7 +7,7 @@ import (
 	"github.com/quorate/quorate/internal/engine"
 )
 
-// Blocked returns the error by which a command or query says "not yet":
+// Blocked returns the error with which a command or query reports that it cannot proceed yet:
 //
 //	return Job{}, quorate.Blocked(ErrEmpty)
 //
@@ -15,8 +15,8 @@ import (
 // immediately. With Wait, the operation runs again whenever a row or range that it has read changes.
 func Blocked(err error) error { return BlockedUntil(time.Time{}, err) }
 
-// BlockedUntil is Blocked for an operation that also runs again when View.Now reaches a time. The zero time
-// never comes.
+// BlockedUntil is Blocked for an operation that also runs again when View.Now reaches until. If until is
+// the zero time, it is equivalent to Blocked.
 func BlockedUntil(until time.Time, err error) error {
 	if err == nil {
 		err = Errorf(CodeConflict, "the operation is blocked")
@@ -25,14 +25,15 @@ func BlockedUntil(until time.Time, err error) error {
 }
 
 // Wait lets a command or query wait while it returns Blocked, for up to d and at most WaitMax. After that, or
-// shortly before the deadline of the context, the operation runs a last time and its answer is final. Only the
-// final answer is remembered under the id of Once.
+// shortly before the deadline of the context, the operation runs one last time and its reply is final. With
+// Once, only the final reply is cached.
 //
 // Callers are served in the order in which they began to wait, in the log entry of the write that unblocks them.
 // A call whose context is canceled stops waiting and has no effect. If it was being committed at that moment, the
 // caller still gets the result.
 //
-// Without a deadline, the call is retried for 5 s beyond d. It must be the only call of an Execute.
+// Without a deadline, the call is retried for 5 s beyond d. A call with this option must be the
+// only call passed to Execute.
 func Wait(d time.Duration) Option {
 	return func(c *Call) {
 		c.raw.Wait = nil

@@ -14,10 +14,11 @@ import (
 	"github.com/quorate/quorate/internal/shape"
 )
 
-// Changes holds the writes of one or more whole transactions to a table, or a page of all its rows.
+// Changes holds the writes of one or more whole transactions to a table, or one page of a full
+// listing of its rows.
 type Changes[K, V any] struct {
-	Revision uint64         // Watch resumes after it; 0 until the last page of all rows
-	Reset    bool           // the first page of all rows: discard what was seen before
+	Revision uint64         // where Watch resumes; 0 until the last page of a full listing
+	Reset    bool           // first page of a full listing: discard all earlier rows
 	Rows     []Change[K, V] // in the order of the log; may be empty
 }
 
@@ -29,15 +30,15 @@ type Change[K, V any] struct {
 }
 
 // Watch yields the changes after a revision, each once, through any node or client. If the revision is
-// 0 or no longer in the log, it yields all rows of one moment first. So too if the log has rows of a version
-// that the table no longer converts: see AtVersion. A slow loop delays no writer: changes
-// are read from the log when it asks for them. Transactions that were committed together show only
+// 0 or no longer in the log, it first yields all rows as of a single revision. The same happens if the log
+// has rows of a version that the table no longer converts: see AtVersion. A slow loop does not delay
+// writers: changes are read from the log on demand. Transactions that were committed together show only
 // the last value of each row.
 //
-// It yields an error once its node has been unable to serve for about 4 s, or 10 s before the first changes. A client
-// moves to another node instead, and yields an error after 15 s without one. The watch continues if the loop
-// does; so too if the node or client is closed. It ends with the error of ctx, or one that will not pass, such as
-// CodeForbidden.
+// Watch yields an error once its node has been unable to serve for about 4 s, or 10 s before the first changes.
+// A client moves to another node instead, and yields an error after 15 s without a usable node. If the loop
+// continues after such an error, so does the watch, even if the node or client is closed. The watch ends with
+// the error of ctx or with a permanent error, such as CodeForbidden.
 func (t Table[K, V]) Watch(ctx context.Context, on Executor, after uint64, bounds ...Bound[K]) iter.Seq2[Changes[K, V], error] {
 	return func(yield func(Changes[K, V], error) bool) {
 		w, err := t.watcher(ctx, on, after, bounds)
@@ -60,8 +61,8 @@ func (t Table[K, V]) Watch(ctx context.Context, on Executor, after uint64, bound
 	}
 }
 
-// Watch declares an operation by which clients can watch a table. Without one, a table can be watched
-// only in the process of a node. See Write.
+// Watch declares an operation by which clients can watch a table. Without such an operation, a table
+// can be watched only from within a node's process. See Write.
 func Watch[K, V any](table Table[K, V], name, doc string) Operation {
 	op := Read[watchStep](name, doc)
 	if table.impl == nil {
