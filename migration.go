@@ -46,7 +46,7 @@ func (t Table[K, V]) AtVersion(version int) Table[K, V] {
 
 func (t *tableInfo) setVersion(version int) {
 	if version < 1 || t.version != 1 {
-		panic(fmt.Sprintf("quorate: table %q: AtVersion takes a number from 1, and follows NewTable directly", t.name))
+		panic(fmt.Sprintf("quorate: table %q: AtVersion needs a positive number, and must directly follow NewTable", t.name))
 	}
 	t.version = version
 }

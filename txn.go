@@ -92,14 +92,14 @@ func callInTxn(c args.Call) Call {
 
 // errNested refuses a nested transaction before it is parsed: a request can hold thousands
 // of levels, and each would be copied with all levels inside it.
-var errNested = Errorf(CodeInvalid, "a transaction cannot contain another one")
+var errNested = Errorf(CodeInvalid, "transactions cannot be nested")
 
 // checkTxn returns why a transaction cannot be executed, or nil.
 func (s *Service) checkTxn(t args.Txn) error {
 	for i, condition := range t.If {
 		op, err := s.checkInTxn(condition.Call)
 		if err == nil && op.writes {
-			err = Errorf(CodeInvalid, "a condition is a query, and %s is a command", op.name)
+			err = Errorf(CodeInvalid, "a condition must be a query, but %s is a command", op.name)
 		}
 		if err != nil {
 			return txnError(err, "if", i, condition.Call.Name)

@@ -193,8 +193,8 @@ func TestTxn_JSON(t *testing.T) {
 		{`{"if":[{"find":{"key":"a"},"equals":{}}]}`, `invalid: if[0]: field "equals" is an object, not a value`},
 		{`{"if":[{"find":{"key":"a"},"equals":1e400}]}`, `invalid: if[0]: field "equals" is the number 1e400, which does not fit a number of 64 bits`},
 		{`{"if":[{"find":{"key":"a"},"fails":7}]}`, `invalid: if[0]: field "fails" is the number 7, not a code such as "not_found"`},
-		{`{"if":[{"note":{"key":"a","value":"2"},"equals":1}]}`, `invalid: if[0] NOTE: a condition is a query, and NOTE is a command`},
-		{`{"then":[{"txn":{}}]}`, `invalid: then[0]: a transaction cannot contain another one`},
+		{`{"if":[{"note":{"key":"a","value":"2"},"equals":1}]}`, `invalid: if[0] NOTE: a condition must be a query, but NOTE is a command`},
+		{`{"then":[{"txn":{}}]}`, `invalid: then[0]: transactions cannot be nested`},
 		{`{"then":[{"nope":{}}]}`, `unknown_operation: then[0]: service notes has no operation "nope"`},
 		{`{"then":[{"find":{}}]}`, `invalid: then[0]: field "key" is missing: FIND takes key (string)`},
 		{`{"then":[{"find":{"key":"a"},"note":{}}]}`, `invalid: then[0]: 2 fields name an operation, not 1`},
@@ -209,7 +209,7 @@ func TestTxn_JSON(t *testing.T) {
 	// Decoding copies each level with everything in it, which would take gigabytes.
 	const deep = 3000
 	nested := strings.Repeat(`{"then":[{"txn":`, deep) + "{}" + strings.Repeat("}]}", deep)
-	if got := run(nested); !strings.HasSuffix(got, "a transaction cannot contain another one") || len(got) > 100 {
+	if got := run(nested); !strings.HasSuffix(got, "transactions cannot be nested") || len(got) > 100 {
 		t.Errorf("%d nested transactions return %.200s", deep, got)
 	}
 	if text, err := internal.ArgsFromText(op, [][]byte{[]byte(`{"then":[{"find":{"key":"a"}}]}`)}); err != nil || len(text) != 6 {

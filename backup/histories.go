@@ -77,7 +77,7 @@ func Histories(ctx context.Context, store Store, service string) ([]History, err
 		})
 	}
 	if len(errs) > 0 {
-		return all, fmt.Errorf("%s: files that cannot be read: %d, among them %w", store, len(errs), errs[0])
+		return all, fmt.Errorf("%s: unreadable files: %d, including %w", store, len(errs), errs[0])
 	}
 	return all, nil
 }

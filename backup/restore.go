@@ -125,7 +125,7 @@ func (c *catalog) plan(at Point) (*restorePlan, error) {
 		return nil, err
 	}
 	if len(h.backups) == 0 {
-		return nil, fmt.Errorf("cluster %s was live then, and has no backup; --history chooses another", h.cluster)
+		return nil, fmt.Errorf("cluster %s was live then, and has no backup; choose another cluster with --history", h.cluster)
 	}
 	base, ok := h.backupBefore(at)
 	if !ok {
@@ -145,7 +145,7 @@ func (c *catalog) plan(at Point) (*restorePlan, error) {
 	case at.Index > 0:
 		p.short = p.missing(at.Index - 1)
 	case !at.Time.IsZero():
-		p.short = fmt.Errorf("the log ends with entry %d, and nothing from %s on is there: if the cluster runs, wait a minute; otherwise use --until %d%s for the state after that entry",
+		p.short = fmt.Errorf("the log ends with entry %d, and has nothing at or after %s: if the cluster runs, wait a minute; otherwise use --until %d%s for the state after that entry",
 			p.log.last, at, p.log.last+1, p.option)
 	}
 	return p, nil

@@ -30,7 +30,7 @@ func nodeAddress(text string) (string, error) {
 // checkAddress returns an error if addr is not of the form host:port, like example.
 func checkAddress(addr, example string) error {
 	if strings.Contains(addr, "@") { // the error must not repeat a password
-		return fmt.Errorf("an address has no user or password: write it as host:port, such as %s, and use --username and --password-file", example)
+		return fmt.Errorf("an address must not contain a user or password: write it as host:port, such as %s, and use --username and --password-file", example)
 	}
 	if addr == "" {
 		return fmt.Errorf("an address is empty: write it as host:port, such as %s, or remove the comma before or after it", example)

@@ -35,7 +35,7 @@ Pass the number or the time to restore --until to restore the state before that 
 			for e, err := range backup.Entries(cmd.Context(), store, p.service.Name(), backup.Point(since)) {
 				if err == nil && history != "" && e.History != history {
 					err = out.Flush()
-					fmt.Fprintf(p.log, "the following entries are of cluster %s\n", e.History)
+					fmt.Fprintf(p.log, "the following entries belong to cluster %s\n", e.History)
 				}
 				history = e.History
 				if err == nil {

@@ -110,7 +110,7 @@ var (
 	// errDeadline ends an attempt when its caller stops waiting.
 	errDeadline = errors.New("the deadline passed")
 	// errRows ends the attempts at a call that could take effect twice.
-	errRows = errors.New("the cluster has been restored from rows, which have no answers to calls")
+	errRows = errors.New("the cluster has been restored from rows, which include no cached replies")
 )
 
 // unsent wraps the error of a frame that was surely not sent.

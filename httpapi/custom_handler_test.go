@@ -72,7 +72,7 @@ func TestReadArgs_FieldsOfThePath(t *testing.T) {
 		{strings.NewReader(`{}`), 200, `{"value":{"next":1,"revision":5}}`},
 		{strings.NewReader(`{"count":3}`), 200, `{"value":{"next":3,"revision":6}}`},
 		{strings.NewReader(`{"queue":"a"}`), 200, `{"value":{"next":1,"revision":7}}`},
-		{strings.NewReader(`{"queue":"b"}`), 400, `{"error":"field \"queue\" has another value than in the path of the request",` +
+		{strings.NewReader(`{"queue":"b"}`), 400, `{"error":"field \"queue\" differs from the value in the request path",` +
 			`"code":"invalid","field":"queue","outcome":"not_applied"}`},
 		{strings.NewReader(`{"more":3}`), 400, `{"error":"field \"more\" is not known: the object takes queue (string), count (integer, optional)",` +
 			`"code":"invalid","field":"more","outcome":"not_applied"}`},

@@ -50,7 +50,7 @@ func ArgsFromText(op *quorate.Operation, text [][]byte) ([][]byte, error) {
 func ReadArgs(operation any, body []byte) error {
 	v := reflect.ValueOf(operation)
 	if v.Kind() != reflect.Pointer || v.IsNil() || v.Elem().Kind() != reflect.Struct {
-		return quorate.Errorf(quorate.CodeInternal, "arguments are read into a pointer to a command or query, not a %T", operation)
+		return quorate.Errorf(quorate.CodeInternal, "the target of the arguments must be a pointer to a command or query, not a %T", operation)
 	}
 	codec, err := args.CodecOf(v.Type().Elem())
 	if err != nil {

@@ -91,7 +91,7 @@ var Service = quorate.Define("kv", allTables(), collection.Under(stored), collec
 func checkRecord(key Key, stored ...quorate.Value) error {
 	for _, v := range stored {
 		if v.Kind() != values.KindInt && v.Kind() != values.KindBytes {
-			return quorate.Errorf(quorate.CodeInvalid, "a value is an integer or a string, not of kind %s", v.Kind())
+			return quorate.Errorf(quorate.CodeInvalid, "a value must be an integer or a string, not of kind %s", v.Kind())
 		}
 	}
 	return key.check()

@@ -118,7 +118,7 @@ type MPut struct {
 // Validate returns an error if a key or a value is invalid.
 func (m MPut) Validate() error {
 	if len(m.Pairs) == 0 || len(m.Pairs)%2 != 0 {
-		return quorate.Errorf(quorate.CodeInvalid, "pairs must alternate keys and values, not have %d elements", len(m.Pairs))
+		return quorate.Errorf(quorate.CodeInvalid, "pairs must alternate keys and values, but has %d elements", len(m.Pairs))
 	}
 	for i := 0; i < len(m.Pairs); i += 2 {
 		if err := checkRecord(m.key(i), m.Pairs[i], m.Pairs[i+1]); err != nil {

@@ -65,7 +65,7 @@ func (r *record) ParseRow(text engine.RowText) error {
 	if raw, ok := fields["revision"]; ok {
 		var given quorate.Value
 		if given.UnmarshalJSON(raw) != nil || given.Int() < 1 {
-			return fmt.Errorf(`field "revision" is %s, not an integer from 1`, jsonwire.Describe(raw))
+			return fmt.Errorf(`field "revision" is %s, not a positive integer`, jsonwire.Describe(raw))
 		}
 		revision = uint64(given.Int())
 		delete(fields, "revision")
@@ -109,7 +109,7 @@ func parseCollection(typ string, raw json.RawMessage) (quorate.Value, error) {
 		width = 2
 	}
 	if len(raws) == 0 || len(raws)%width != 0 {
-		return quorate.Value{}, fmt.Errorf("has %d values, and needs %d for each of at least one element", len(raws), width)
+		return quorate.Value{}, fmt.Errorf("has %d values, but needs at least one element, with %d values per element", len(raws), width)
 	}
 	var elements [][]quorate.Value
 	for some := range slices.Chunk(raws, width) {

@@ -139,7 +139,7 @@ func TestTxn_InvalidOperations(t *testing.T) {
 		{kv.Txn{If: []kv.Condition{{Query: get}}}, quorate.CodeInvalid, `if[0]: a condition has either "equals" or "fails"`},
 		{kv.Txn{If: []kv.Condition{{Query: get, Equals: 1, Fails: "x"}}}, quorate.CodeInvalid, `if[0]: a condition has either "equals" or "fails"`},
 		{kv.Txn{If: []kv.Condition{{Query: get, Equals: make(chan int)}}}, quorate.CodeInvalid, "if[0]: a chan int cannot be stored"},
-		{kv.Txn{If: []kv.Condition{{Query: kv.Inc{Key: "a"}, Equals: 1}}}, quorate.CodeInvalid, "if[0] INC: a condition is a query, and INC is a command"},
+		{kv.Txn{If: []kv.Condition{{Query: kv.Inc{Key: "a"}, Equals: 1}}}, quorate.CodeInvalid, "if[0] INC: a condition must be a query, but INC is a command"},
 	} {
 		_, err := c.txn.Do(t.Context(), on)
 		if quorate.CodeOf(err) != c.code || quorate.OutcomeUnknown(err) || !strings.HasPrefix(err.Error(), c.want) {

@@ -82,7 +82,7 @@ func (a Acquire) Apply(tx *quorate.Tx) (uint64, error) {
 	case refused:
 		return 0, quorate.Errorf(quorate.CodeConflict, "claim %d of session %d was released permanently: use another number", a.Claim, a.Session)
 	case used && l.Limit != a.Limit:
-		return 0, quorate.Errorf(quorate.CodeConflict, "%.64q is held with the limit %d, and not %d", a.Name, l.Limit, a.Limit)
+		return 0, quorate.Errorf(quorate.CodeConflict, "lock %.64q is held with a limit of %d, not %d: use the same limit in all claims", a.Name, l.Limit, a.Limit)
 	case a.Try && l.Held == a.Limit:
 		return 0, ErrHeld
 	}
@@ -131,7 +131,7 @@ func (a Await) Read(view *quorate.View) (uint64, error) {
 	if _, lives := sessions.Get(view, a.Session); !lives {
 		return 0, ErrEnded
 	}
-	return 0, quorate.Errorf(quorate.CodeNotFound, "session %d has no claim %d of %.64q", a.Session, a.Claim, a.Name)
+	return 0, quorate.Errorf(quorate.CodeNotFound, "session %d has no claim %d on lock %.64q", a.Session, a.Claim, a.Name)
 }
 
 // Release releases a lock, or leaves its queue. It reports whether the claim existed.

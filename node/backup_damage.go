@@ -21,7 +21,7 @@ func damageOf(sample []byte) string {
 	lineFeeds := bytes.Count(sample, []byte("\n"))
 	switch {
 	case textfile.IsJSON(sample):
-		return "it has JSON, which restore reads if it is from `backup rows`, and import if it is from export"
+		return "it contains JSON: use restore for the output of `backup rows`, or import for the output of export"
 	case isCompressed(sample):
 		return "it is compressed or an archive: unpack it first"
 	case !bytes.HasPrefix(text, []byte(backupMagic)) && bytes.Contains(text, []byte(`{"table":`)):

@@ -50,7 +50,7 @@ func TestBackup_Converted_NamesTheCause(t *testing.T) {
 			t.Errorf("the first %d bytes: %v", n, err)
 		}
 	}
-	if _, err := node.VerifyBackup(strings.NewReader("\ufeff\r\n{}")); err == nil || !strings.Contains(err.Error(), "it has JSON") {
+	if _, err := node.VerifyBackup(strings.NewReader("\ufeff\r\n{}")); err == nil || !strings.Contains(err.Error(), "it contains JSON") {
 		t.Errorf("rows: %v", err)
 	}
 }

@@ -178,7 +178,7 @@ func (b *bootstrap) join(ctx context.Context, in memberInfo) (done bool, err err
 	}
 	at := slices.IndexFunc(profiles, func(p profile) bool { return p.Node == in.Leader })
 	if in.Leader == "" || at < 0 {
-		return false, fmt.Errorf("the cluster of the node at %s has no leader: a majority of its members must run before it can accept another one", in.Peer)
+		return false, fmt.Errorf("the cluster of the node at %s has no leader: a majority of its members must run before it can accept a new member", in.Peer)
 	}
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()

@@ -39,7 +39,7 @@ func (info *memberInfo) check() error {
 	}
 	for _, ids := range lists {
 		if len(ids) > knownMax {
-			return fmt.Errorf("%d nodes where at most %d can be", len(ids), knownMax)
+			return fmt.Errorf("%d nodes are over the limit of %d", len(ids), knownMax)
 		}
 		for _, id := range ids {
 			if _, err := transport.ParseNodeID(string(id)); err != nil {

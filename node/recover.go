@@ -79,7 +79,7 @@ func (n *Node) Recover(ctx context.Context, lost ...string) (Recovery, error) {
 	if !planned {
 		return found, nil // the cluster was recovered meanwhile
 	}
-	n.config.Log.Warn("the cluster is recovered without a majority", "survivors", n.exchange.describeAll(plan.Survivors), "newest", found.Newest)
+	n.config.Log.Warn("recovering the cluster without a majority", "survivors", n.exchange.describeAll(plan.Survivors), "newest", found.Newest)
 	var others []string
 	for _, m := range found.Members {
 		if !m.Lost && m.ID != string(n.dir.identity().Node) {

@@ -165,7 +165,7 @@ func restoreState(dir *directory, r *replica.Replica, backup io.Reader) (info Ba
 	}
 	info = header.BackupInfo
 	if info.Service != own.Service {
-		return info, nil, fmt.Errorf("the backup is of the service %q, and this program runs %q", info.Service, own.Service)
+		return info, nil, fmt.Errorf("the backup belongs to the service %q, but this program runs %q", info.Service, own.Service)
 	}
 	state, err := r.Restore(own.Node, snapshot)
 	if errors.Is(err, raftgroup.ErrSnapshot) {

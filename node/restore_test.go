@@ -270,7 +270,7 @@ func TestRestore_Refused(t *testing.T) {
 		if err := into(c.disks[0], kv.Service, bytes.NewReader(backup)); err == nil || !strings.Contains(err.Error(), "use an empty directory") {
 			t.Errorf("over the data of a node: %v", err)
 		}
-		if err := into(vfs.NewMem(), quorate.Define("other"), bytes.NewReader(backup)); err == nil || !strings.Contains(err.Error(), `is of the service "kv"`) {
+		if err := into(vfs.NewMem(), quorate.Define("other"), bytes.NewReader(backup)); err == nil || !strings.Contains(err.Error(), `belongs to the service "kv"`) {
 			t.Errorf("to another service: %v", err)
 		}
 		blames := func(err error) bool { return err != nil && strings.Contains(err.Error(), "move it away") }

@@ -99,7 +99,7 @@ func NewCluster(t testing.TB, service *quorate.Service, count int) *Cluster {
 func newCluster(t testing.TB, service *quorate.Service, count int, log *slog.Logger, l limits) *Cluster {
 	t.Helper()
 	if count < 1 || count > nodesMax {
-		t.Fatalf("a cluster has from 1 to %d nodes, not %d", nodesMax, count)
+		t.Fatalf("a cluster must have 1 to %d nodes, not %d", nodesMax, count)
 	}
 	c := &Cluster{t: t, net: memnet.New(), log: log, limits: l, answers: newAnswerChecker(), links: newLinks()}
 	c.newest.Store(service)

@@ -90,7 +90,7 @@ func TestNewCluster_Sizes(t *testing.T) {
 			}
 		})
 	}
-	mustBeTold(t, "a cluster has from 1 to 9 nodes, not 10", func(t testing.TB) { quoratetest.NewCluster(t, bank, 10) })
+	mustBeTold(t, "a cluster must have 1 to 9 nodes, not 10", func(t testing.TB) { quoratetest.NewCluster(t, bank, 10) })
 }
 
 func TestCluster_Cut_StopsAnswersUntilHeal(t *testing.T) {

@@ -54,7 +54,7 @@ func TestCluster_Disabled(t *testing.T) {
 func TestSelect_OtherDatabase(t *testing.T) {
 	_, address := mustServe(t, respapi.Config{})
 	c := mustDial(t, address)
-	const refused = "-ERR the selected database does not exist, or the last SELECT has failed: SELECT again"
+	const refused = "-ERR the selected database does not exist, or the last SELECT failed: send SELECT again"
 	for _, tt := range []struct{ command, answer string }{
 		{"SELECT 1", "-ERR DB index is out of range"},
 		{"PUT a 1", refused},

@@ -150,7 +150,7 @@ var errPlain = errors.New("this port requires TLS")
 func (c *conn) end(err error) {
 	if wrong, ok := errors.AsType[*resp.ProtocolError](err); ok {
 		_ = c.out.respond(func() { c.replyError(prefixError, wrong.Error()) }) // the client may be gone
-		c.server.config.Log.Debug("protocol error of a Redis client", "client", c.info.remote, "error", err)
+		c.server.config.Log.Debug("protocol error from a Redis client", "client", c.info.remote, "error", err)
 		return
 	}
 	if !errors.Is(err, io.EOF) {

@@ -11,7 +11,7 @@ import (
 // what they send next is not meant for the database that they had before.
 const noDatabase = -1
 
-var errNoDatabase = errorf("the selected database does not exist, or the last SELECT has failed: SELECT again")
+var errNoDatabase = errorf("the selected database does not exist, or the last SELECT failed: send SELECT again")
 
 // selectDatabase answers SELECT.
 func selectDatabase(c *conn, args [][]byte) {

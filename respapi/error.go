@@ -45,7 +45,7 @@ func ErrorReply(err error) Value {
 		return settled.Reply
 	}
 	if !ok {
-		slog.Error("answer a Redis client without a code", "error", err)
+		slog.Error("a Redis command failed with an error that has no code", "error", err)
 		return resp.ErrorValue(prefixUnknown, "internal error; see the node's log")
 	}
 	text := e.Error()

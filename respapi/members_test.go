@@ -52,7 +52,7 @@ func TestQuorate_Members(t *testing.T) {
 		{"QUORATE REMOVE-MEMBER n9", "-TRYAGAIN n5 is catching up; nothing was removed"},
 		{"QUORATE REMOVE-MEMBER n3 60001", "-ERR the timeout must be a number of milliseconds from 1 to 60000"},
 		{"QUORATE FINISH-UPGRADE 9000", "+OK"},
-		{"QUORATE FINISH-UPGRADE 9000 dry-run", "-ERR use QUORATE FINISH-UPGRADE, with at most a timeout in milliseconds"},
+		{"QUORATE FINISH-UPGRADE 9000 dry-run", "-ERR usage: QUORATE FINISH-UPGRADE [<timeout in milliseconds>]"},
 		{"QUORATE RECOVER plan", "-ERR there is nothing to recover"},
 		{"QUORATE RECOVER plan n2 n3", `$38 {"confirmed":false,"lost":["n2","n3"]}`},
 		{"QUORATE RECOVER YES n2", `$32 {"confirmed":true,"lost":["n2"]}`},

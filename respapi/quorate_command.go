@@ -17,22 +17,22 @@ import (
 func quorateCommands() map[string]*command {
 	return map[string]*command{
 		"QUORATE": {
-			docs: NewDocs("quorate", -2, "noscript", "server", "A container for commands of Quorate"),
+			docs: NewDocs("quorate", -2, "noscript", "server", "A container for Quorate commands"),
 			subcommands: map[string]*command{
 				"EXECUTE": {
 					docs:    NewDocs("quorate|execute", 4, "write", "server", "Runs calls in the binary format of Quorate's clients"),
 					handler: addFrame, noMulti: true, batched: true,
 				},
 				"EXECUTE-WAITING": {
-					docs:    NewDocs("quorate|execute-waiting", 6, "write", "server", "Runs a call in that format, which waits while its operation is blocked"),
+					docs:    NewDocs("quorate|execute-waiting", 6, "write", "server", "Runs one call in the binary format, waiting while its operation is blocked"),
 					handler: executeWaitingFrame, noMulti: true,
 				},
 				"WAIT": {
-					docs:    NewDocs("quorate|wait", -4, "write", "generic", "Runs a command that waits up to so many milliseconds while its operation is blocked"),
+					docs:    NewDocs("quorate|wait", -4, "write", "generic", "Runs a command, waiting up to the given number of milliseconds while its operation is blocked"),
 					handler: handleOptions, immediate: true, batched: true,
 				},
 				"SHAPES": {
-					docs:    NewDocs("quorate|shapes", -3, "noscript", "server", "Tells the shapes of the arguments and results in QUORATE EXECUTE on this connection"),
+					docs:    NewDocs("quorate|shapes", -3, "noscript", "server", "Declares the shapes of the arguments and results for QUORATE EXECUTE on this connection"),
 					handler: quorateShapes, noMulti: true,
 				},
 				"CLUSTER": {docs: NewDocs("quorate|cluster", 2, "noscript", "server", "Returns the id of the node's cluster, the Redis addresses of its members, and the clusters from which it was recovered or restored"), handler: quorateCluster},
@@ -51,7 +51,7 @@ func quorateCommands() map[string]*command {
 					handler: finishUpgrade,
 				},
 				"RECOVER": {
-					docs:    NewDocs("quorate|recover", -3, "noscript", "server", "Shows (PLAN) or does (YES) what lets a cluster go on that has lost its majority for good"),
+					docs:    NewDocs("quorate|recover", -3, "noscript", "server", "Plans (PLAN) or performs (YES) the recovery of a cluster after permanent loss of quorum"),
 					handler: recoverCluster,
 				},
 				"HELP": {docs: NewDocs("quorate|help", 2, "noscript", "server", "Show helpful text about the different subcommands"), handler: help},
@@ -62,7 +62,7 @@ func quorateCommands() map[string]*command {
 			handler: handleOptions, immediate: true, batched: true,
 		},
 		"STALE": {
-			docs: NewDocs("stale", -3, "readonly", "generic", "Runs a command that may read a state of this age in milliseconds"), arity: -3,
+			docs: NewDocs("stale", -3, "readonly", "generic", "Runs a read that may be stale by up to the given number of milliseconds"), arity: -3,
 			handler: handleOptions, immediate: true, batched: true,
 		},
 	}
@@ -123,7 +123,7 @@ func finishUpgrade(c *conn, args [][]byte) {
 	case c.server.config.FinishUpgrade == nil:
 		c.reply(ErrorReply(errorf("this server cannot finish an upgrade")))
 	case len(args) > 3:
-		c.reply(ErrorReply(errorf("use QUORATE FINISH-UPGRADE, with at most a timeout in milliseconds")))
+		c.reply(ErrorReply(errorf("usage: QUORATE FINISH-UPGRADE [<timeout in milliseconds>]")))
 	default:
 		c.administer("finish-upgrade", args[2:], c.server.config.FinishUpgrade)
 	}

@@ -125,7 +125,7 @@ func (s *Server) readFrame(args [][]byte) *frame {
 	case err != nil:
 		f.refused = errorf("invalid calls: %v", err)
 	case len(rest) > 0:
-		f.refused = errorf("%d bytes follow the calls", len(rest))
+		f.refused = errorf("%d trailing bytes after the calls", len(rest))
 	default:
 		f.calls = calls
 	}

@@ -80,7 +80,7 @@ func TestQuorateExecute_Invalid(t *testing.T) {
 		{"0", good, "-ERR the timeout must be a number of milliseconds from 1 to 60000"},
 		{"60001", good, "-ERR the timeout must be a number of milliseconds from 1 to 60000"},
 		{"x", good, "-ERR the timeout must be a number of milliseconds from 1 to 60000"},
-		{"5", good + "x", "-ERR 1 bytes follow the calls"},
+		{"5", good + "x", "-ERR 1 trailing bytes after the calls"},
 		{"5", good[:len(good)-1], "-ERR invalid calls: the data is truncated"},
 		{"5", "", "-ERR invalid calls: the data is truncated"},
 	} {

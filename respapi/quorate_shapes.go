@@ -12,7 +12,7 @@ import (
 // in its later frames. The answer is OK, or MISSING if the server needs the shapes and not only their digest.
 func quorateShapes(c *conn, args [][]byte) {
 	if len(args) > 4 {
-		c.reply(ErrorReply(errorf("use QUORATE SHAPES with a digest, and at most the shapes")))
+		c.reply(ErrorReply(errorf("usage: QUORATE SHAPES <digest> [<json>]")))
 		return
 	}
 	digest := string(args[2])

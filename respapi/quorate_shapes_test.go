@@ -27,7 +27,7 @@ func TestQuorateShapes_RefusesWhatIsMalformed(t *testing.T) {
 		}
 	}
 	c.mustAnswer("QUORATE SHAPES 0123 {}", "-ERR the shapes do not match their digest")
-	c.mustAnswer("QUORATE SHAPES 0123 {} more", "-ERR use QUORATE SHAPES with a digest, and at most the shapes")
+	c.mustAnswer("QUORATE SHAPES 0123 {} more", "-ERR usage: QUORATE SHAPES <digest> [<json>]")
 }
 
 func TestQuorateShapes_AreKnownWhileAConnectionUsesThem(t *testing.T) {

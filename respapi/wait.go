@@ -58,7 +58,7 @@ func executeWaitingFrame(c *conn, args [][]byte) {
 	case waitErr != nil:
 		f.refused = waitErr
 	case waitedErr != nil || len(f.calls) != 1:
-		f.refused = errorf("a waiting frame needs one call, and the microseconds that it has waited")
+		f.refused = errorf("QUORATE EXECUTE-WAITING needs exactly one call, and the time already waited in microseconds")
 	default:
 		raw := internal.Raw(&f.calls[0])
 		raw.Shapes = c.shapes

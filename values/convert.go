@@ -90,7 +90,7 @@ const yearMax = 9999
 
 func timeOf(t time.Time) (Value, error) {
 	if t = t.UTC(); t.Year() < 0 || t.Year() > yearMax {
-		return Value{}, fmt.Errorf("a time in the year %d has no form in RFC 3339", t.Year())
+		return Value{}, fmt.Errorf("a time in the year %d cannot be represented in RFC 3339", t.Year())
 	}
 	return Bytes(t.Format(time.RFC3339Nano)), nil
 }
@@ -240,7 +240,7 @@ func (v Value) Into(target any) error {
 	}
 	into := reflect.ValueOf(target)
 	if into.Kind() != reflect.Pointer || into.IsNil() {
-		return fmt.Errorf("a result is stored through a pointer, not a %T", target)
+		return fmt.Errorf("the target of a result must be a pointer, not a %T", target)
 	}
 	return v.into(into.Elem())
 }

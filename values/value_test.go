@@ -210,8 +210,8 @@ func TestValue_Into_Errors(t *testing.T) {
 		{values.Bytes("7"), new(time.Duration), `time: missing unit in duration "7"`},
 		{values.Map(values.Bytes("x"), values.Int(1)), new(map[int]int), `strconv.ParseInt: parsing "x": invalid syntax`},
 		{values.Map(values.Bytes("300"), values.Int(1)), new(map[uint8]int), `strconv.ParseUint: parsing "300": value out of range`},
-		{values.Int(1), 7, "a result is stored through a pointer, not a int"},
-		{values.Int(1), (*int)(nil), "a result is stored through a pointer, not a *int"},
+		{values.Int(1), 7, "the target of a result must be a pointer, not a int"},
+		{values.Int(1), (*int)(nil), "the target of a result must be a pointer, not a *int"},
 	} {
 		if err := c.value.Into(c.target); err == nil || err.Error() != c.want {
 			t.Errorf("%s into %T: %v, want %q", c.value, c.target, err, c.want)

@@ -284,7 +284,7 @@ func TestImport_RealServers_RedisCluster(t *testing.T) {
 	mustSurviveExport(t, node, want, began)
 
 	clients[0].do("ACL", "SETUSER", "reader", "on", ">secret", "~*", "+@read")
-	mustName(t, node.run(t, "", "import", "redis://reader:secret@"+masters[0].addr), 1, "only a part of the keys of a Redis cluster")
+	mustName(t, node.run(t, "", "import", "redis://reader:secret@"+masters[0].addr), 1, "only some of the keys of a Redis cluster")
 	clients[0].do("CLUSTER", "SETSLOT", "0", "MIGRATING", clients[1].do("CLUSTER", "MYID").Text())
 	if err := masters[2].cmd.Process.Kill(); err != nil {
 		t.Fatal(err)

@@ -47,7 +47,7 @@ func (u User) With(rules []string) (*User, error) {
 	}
 	for _, rule := range rules {
 		if rule == "" || !utf8.ValidString(rule) || strings.ContainsFunc(rule, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }) {
-			return nil, errors.New("a rule is printable text without spaces")
+			return nil, errors.New("a rule must be printable text without spaces")
 		}
 		if err := u.apply(rule); err != nil {
 			return nil, err
@@ -75,7 +75,7 @@ func (u *User) apply(rule string) error {
 	switch rule[0] {
 	case '#':
 		if !validHash.MatchString(rule[1:]) {
-			return errors.New("a password hash is 64 hex digits in lower case")
+			return errors.New("a password hash must be 64 lower-case hex digits")
 		}
 		u.NoPass, u.Hashes = false, append(without(u.Hashes, rule[1:]), rule[1:])
 	case '!':
@@ -155,7 +155,7 @@ func (u *User) addKeys(rule string) error {
 
 func checkPattern(pattern string) error {
 	if pattern == "" || strings.ContainsAny(strings.TrimSuffix(pattern, "*"), `*?[\`) {
-		return errors.New("a pattern is a name, or a prefix with * at its end, such as user:*")
+		return errors.New("a pattern must be a name, or a prefix followed by *, such as user:*")
 	}
 	return nil
 }

@@ -95,7 +95,7 @@ func (all *quotas) start(user *acl.User, q *quota) <-chan struct{} {
 func (all *quotas) charge(user *acl.User, growth int64) error {
 	q := all.byName[user.Name]
 	if used := q.offset.Load() + q.grown; growth > 0 && used+growth > user.Bytes {
-		return quorate.Errorf(quorate.CodeOverloaded, "user %s stores %d bytes, and %d more are over its limit of %d: delete keys, or raise bytes=",
+		return quorate.Errorf(quorate.CodeOverloaded, "user %s stores %d bytes, and %d more would exceed its limit of %d: delete keys, or raise bytes=",
 			user.Name, used, growth, user.Bytes)
 	}
 	q.grown += growth

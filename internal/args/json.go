@@ -193,7 +193,7 @@ func splitNestedObject(raw json.RawMessage) (map[string]json.RawMessage, error) 
 
 var (
 	errDuplicate     = errors.New("is given twice")
-	errOtherThanPath = errors.New("has another value than in the path of the request")
+	errOtherThanPath = errors.New("differs from the value in the request path")
 )
 
 // count refuses more elements than an argument may have.

@@ -134,7 +134,7 @@ func DecodeTxn(args [][]byte) (Txn, error) {
 		}
 	}
 	if d.err == nil && len(t.Then) < then {
-		d.err = errorf("", "a transaction has %d calls of %d", len(t.Then), then)
+		d.err = errorf("", "a transaction has %d calls, want %d", len(t.Then), then)
 	}
 	return t, d.err
 }
@@ -163,7 +163,7 @@ func (d *txnDecoder) count() int {
 	arg := d.next()
 	n, err := strconv.ParseUint(string(arg), 10, 32)
 	if (err != nil || n > uint64(len(d.args))) && d.err == nil {
-		d.err = errorf("", "a transaction has the count %.40q, but at most %d is possible", arg, len(d.args))
+		d.err = errorf("", "a transaction has the invalid count %.40q, want at most %d", arg, len(d.args))
 	}
 	if d.err != nil {
 		return 0
@@ -217,7 +217,7 @@ type TxnOperation struct {
 // Usage implements Codec.
 func (TxnCodec) Usage() string {
 	return `if (list, optional), then (list, optional), else (list, optional), each (bool, optional); ` +
-		`an element is {"<operation>":{<fields>}}, and one of if has "equals" or "fails" beside it`
+		`an element is {"<operation>":{<fields>}}, and each element of if also has "equals" or "fails"`
 }
 
 // Newer implements Codec.

@@ -123,7 +123,7 @@ func (im *importer) finish(err error) (Report, error) {
 }
 
 // errRefused ends a key that flush has omitted.
-var errRefused = errors.New("the cluster has refused the key")
+var errRefused = errors.New("the cluster refused the key")
 
 // storeKey stores a key of another store, or omits it. read calls its argument with each part, and may return the
 // errors of a source.

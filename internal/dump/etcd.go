@@ -78,7 +78,7 @@ func (im *importer) importEtcd(text io.Reader) error {
 		err = errors.New("the text is truncated")
 	}
 	if err == nil && !r.hasRange {
-		err = errors.New("it has leases, but no answer to get")
+		err = errors.New("it has leases, but no output of etcdctl get")
 	}
 	if err == nil || err == im.stopped {
 		return err
@@ -148,14 +148,14 @@ func (r *etcdReader) readAnswer() error {
 		case "header", "cluster_id", "member_id", "revision", "raft_term", "granted-ttl", "grantedttl", "keys":
 			err = r.decode(new(json.RawMessage))
 		default:
-			err = fmt.Errorf("field %.64q is in no answer to get or to lease timetolive", name)
+			err = fmt.Errorf("unexpected field %.64q: want the output of etcdctl get or lease timetolive", name)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	if read := r.keys - before; more || read == 0 && count != "" && count != "0" {
-		r.im.Omit(Omission{Reason: fmt.Sprintf("etcd has returned only %d of %s keys: run etcdctl get without --limit and --count-only", read, cmp.Or(count, "its"))})
+		r.im.Omit(Omission{Reason: fmt.Sprintf("etcd returned only %d of %s keys: run etcdctl get without --limit and --count-only", read, cmp.Or(count, "its"))})
 	}
 	if id == "" {
 		r.hasRange = true

@@ -80,15 +80,15 @@ func TestImport_Etcd_Leases(t *testing.T) {
 func TestImport_Etcd_Incomplete(t *testing.T) {
 	s := newStore(t)
 	s.mustImport(etcdHeader + `,"kvs":[{"key":"YQ==","value":"NDE="}],"more":true,"count":4}` + etcdHeader + `,"count":7}`)
-	s.mustHaveOmitted("etcd has returned only 1 of 4 keys", "etcd has returned only 0 of 7 keys")
+	s.mustHaveOmitted("etcd returned only 1 of 4 keys", "etcd returned only 0 of 7 keys")
 	if report := s.mustImport(etcdHeader + `,"kvs":[{"key":"YQ=="},{"key":"Yg=="}],"count":2}`); len(report.Warnings) != 1 {
 		t.Errorf("without values: %+v", report)
 	}
 	for text, want := range map[string]string{
 		etcdHeader + `,"kvs":[{"key":"not base64"}]}`: "illegal base64",
 		etcdHeader + `,"kvs":[{"value":"eA=="}]}`:     `field "key" is missing`,
-		etcdLease:                         "it has leases, but no answer to get",
-		etcdGet + `{"key":"a","value":1}`: `after 3 keys: field "key" is in no answer`,
+		etcdLease:                         "it has leases, but no output of etcdctl get",
+		etcdGet + `{"key":"a","value":1}`: `after 3 keys: unexpected field "key"`,
 		etcdGet + `Error: context deadline exceeded`: `after 3 keys: invalid character`,
 	} {
 		if _, err := newStore(t).importText(text); err == nil || !strings.Contains(err.Error(), want) {

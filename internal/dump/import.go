@@ -70,7 +70,7 @@ func (im *importer) importObjects(records *textfile.Records) error {
 	for number := 1; ; number++ {
 		text, err := records.Next()
 		if err == io.EOF && number == 1 {
-			im.warn("the input is empty, as after an export of no keys or a command that has failed")
+			im.warn("the input is empty: the export had no keys, or the command that produced it failed")
 		}
 		if err == io.EOF {
 			return nil
@@ -174,7 +174,7 @@ func (im *importer) callsOfLine(line object, text []byte) ([]queued, error) {
 // key holds now.
 func (im *importer) callsOfPart(p part) ([]queued, error) {
 	if im.headless != nil && *im.headless == p.key && p.typ != kv.TypeString && !p.replaces {
-		return nil, keyErrorf("the first line of the %s is left out", p.typ)
+		return nil, keyErrorf("the first line of the %s was skipped", p.typ)
 	}
 	im.headless = nil
 	return im.callsOf(p)

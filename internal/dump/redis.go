@@ -99,7 +99,7 @@ func (r *redisImport) chooseDatabases(keyspaces map[string]keyspace) (chosen []i
 			continue
 		}
 		if r.url.namesDatabase {
-			r.warn("database %d with %d keys is not a part of this import", database, count)
+			r.warn("database %d with %d keys is not part of this import", database, count)
 		} else if reason := r.whyMissing(database); reason != "" {
 			r.Omit(Omission{Reason: fmt.Sprintf("database %d with %d keys: %s", database, count, reason)})
 		} else {
@@ -108,7 +108,7 @@ func (r *redisImport) chooseDatabases(keyspaces map[string]keyspace) (chosen []i
 		}
 	}
 	if r.url.database != 0 && r.Options.Database == 0 && r.KeyPrefix == "" {
-		r.warn("the keys of database %d replace those of the same names in database 0; --db or --key-prefix keeps them apart", r.url.database)
+		r.warn("the keys of database %d replace keys with the same names in database 0; use --db or --key-prefix to keep them apart", r.url.database)
 	}
 	if !r.url.namesDatabase && slices.ContainsFunc(slices.Collect(maps.Values(keyspaces)), func(k keyspace) bool { return !k.complete }) {
 		r.warn("the Redis server refuses INFO keyspace, so it is unknown whether other databases have keys")

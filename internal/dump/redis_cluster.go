@@ -50,7 +50,7 @@ func (c *redisConn) shards() ([]shard, error) {
 	}
 	ranges := replies[0].List()
 	if slices.ContainsFunc(ranges, func(r resp.Value) bool { return len(r.List()) < 3 || len(r.List()[2].List()) < 2 }) {
-		return nil, errors.New("the answer to CLUSTER SLOTS is not valid")
+		return nil, errors.New("invalid reply to CLUSTER SLOTS")
 	}
 	slices.SortFunc(ranges, func(a, b resp.Value) int { return cmp.Compare(a.List()[0].Int(), b.List()[0].Int()) })
 	var shards []shard
@@ -99,7 +99,7 @@ func (c *redisConn) checkNoCluster(refusal resp.Value) error {
 		return err
 	}
 	if strings.Contains(replies[0].Text(), "cluster_enabled:1") || replies[1].Prefix() == "CROSSSLOT" {
-		return fmt.Errorf("the server has only a part of the keys of a Redis cluster, and CLUSTER SLOTS is needed to find the others: %w", serverError(refusal))
+		return fmt.Errorf("the server has only some of the keys of a Redis cluster, and CLUSTER SLOTS is needed to find the others: %w", serverError(refusal))
 	}
 	return nil
 }

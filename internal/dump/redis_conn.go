@@ -51,7 +51,7 @@ func parseRedisURL(text, defaultPassword string) (redisURL, error) {
 		u.namesDatabase = true
 		u.database, err = strconv.Atoi(database)
 		if err != nil || u.database < 0 {
-			return redisURL{}, errors.New("the database in the address is not a number from 0: " + advice)
+			return redisURL{}, errors.New("the database in the address is not a non-negative integer: " + advice)
 		}
 	}
 	return u, nil
@@ -158,9 +158,9 @@ func (c *redisConn) failure(err error) error {
 		return c.ctx.Err()
 	}
 	if err == io.EOF || err == io.ErrUnexpectedEOF {
-		return fmt.Errorf("the Redis server at %s has closed the connection", c.addr)
+		return fmt.Errorf("the Redis server at %s closed the connection", c.addr)
 	}
-	return fmt.Errorf("the connection to the Redis server at %s has failed: %w", c.addr, err)
+	return fmt.Errorf("the connection to the Redis server at %s failed: %w", c.addr, err)
 }
 
 // send sends commands without waiting for the replies.

@@ -41,7 +41,7 @@ func (r *redisKeys) copyAll() error {
 		case replies[0].IsError():
 			return serverError(replies[0])
 		case len(replies[0].List()) != 2:
-			return errors.New("the answer to SCAN is not valid")
+			return errors.New("invalid reply to SCAN")
 		}
 		cursor = replies[0].List()[0].Text()
 		bytes, err := r.copyKeys(bulkTexts(replies[0].List()[1]))
@@ -242,7 +242,7 @@ func (r *redisKeys) permanentFields(key string, pairs []string) (kept []string, 
 		case redisPermanent:
 			kept = append(kept, pairs[2*i:2*i+2]...)
 		default:
-			return nil, keyErrorf("the field %.64q of the hash has an expiry of its own, and only whole keys can expire; HPERSIST removes it", pairs[2*i])
+			return nil, keyErrorf("the field %.64q of the hash has its own expiry, but only whole keys can expire; remove it with HPERSIST", pairs[2*i])
 		}
 	}
 	return kept, nil
@@ -256,7 +256,7 @@ func redisPage(typ string, reply, ttl resp.Value) (got page, err error) {
 	}
 	if typ != collection.List {
 		if len(reply.List()) != 2 {
-			return got, fmt.Errorf("the answer to %s is not valid", scanCommands[typ])
+			return got, fmt.Errorf("invalid reply to %s", scanCommands[typ])
 		}
 		got.cursor, reply = reply.List()[0].Text(), reply.List()[1]
 	}

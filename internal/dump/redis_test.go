@@ -150,7 +150,7 @@ func TestImportRedis_OneKey(t *testing.T) {
 		},
 		"expiring field": {
 			server:  script{"TYPE k": hash, "HSCAN": {cursor("0", "f", "1", "g", "2")}, "HPTTL": hpttl, "HPTTL k FIELDS 2 f g": {"*2\r\n:-1\r\n:0\r\n"}},
-			omitted: `the field "g" of the hash has an expiry of its own`,
+			omitted: `the field "g" of the hash has its own expiry`,
 		},
 		"expired field": {
 			server: script{"TYPE k": hash, "HSCAN": {cursor("0", "f", "1", "g", "2")}, "HPTTL": hpttl, "HPTTL k FIELDS 2 f g": {"*2\r\n:-2\r\n:-1\r\n"}},

@@ -36,7 +36,7 @@ func entryPage(entries []quorate.Value, e expiry) (page, error) {
 	got := page{cursor: firstCursor, expiry: e}
 	for _, entry := range entries {
 		if len(entry.List()) != 2 {
-			return got, keyErrorf("the answer to XRANGE is not valid")
+			return got, keyErrorf("invalid reply to XRANGE")
 		}
 		got.cursor = entry.List()[0].Text()
 		got.elements = append(got.elements, streamElement("XADD", append([]string{got.cursor}, textsOf(entry.List()[1].List())...)...)...)
@@ -103,7 +103,7 @@ func streamPage(command string, result quorate.Value, e expiry) (page, error) {
 	}
 	last := result.Field("last-generated-id").Text()
 	if last == "" {
-		return page{}, keyErrorf("the answer to XINFO is not valid")
+		return page{}, keyErrorf("invalid reply to XINFO")
 	}
 	return page{cursor: last, expiry: e}, nil
 }

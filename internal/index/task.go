@@ -103,7 +103,7 @@ type NotReady struct{ Task }
 // Error says what the index waits for.
 func (e NotReady) Error() string {
 	if e.Phase == Clearing || e.Phase == Filling {
-		return "index " + e.Name + " is being filled; the status shows how far it is, and the log of the leader whether it is stuck"
+		return "index " + e.Name + " is being filled; the status shows the progress, and the leader's log shows whether it is stuck"
 	}
 	return "index " + e.Name + " is not filled yet: that needs a leader whose release has it"
 }

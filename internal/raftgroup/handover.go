@@ -135,9 +135,9 @@ func (o *office) handOver(i *instance, h handover) bool {
 		return false
 	}
 	if h.ailing {
-		g.config.Log.Warn("this node hands leadership over", "reason", h.cause, "ms", h.delay.Milliseconds(), "member", to.ID)
+		g.config.Log.Warn("handing over leadership", "reason", h.cause, "ms", h.delay.Milliseconds(), "member", to.ID)
 	} else {
-		g.config.Log.Info("this node hands leadership over", "reason", h.cause, "member", to.ID)
+		g.config.Log.Info("handing over leadership", "reason", h.cause, "member", to.ID)
 	}
 	g.config.Counters.Handovers.Add(1)
 	if !h.withSelf {

@@ -41,7 +41,7 @@ func (p *proposer) audit(ctx context.Context, c internal.Collector, term uint64,
 		}
 		switch {
 		case err != nil:
-			log.Debug("the search for garbage has failed; retrying", "error", err)
+			log.Debug("garbage collection scan failed; retrying", "error", err)
 			pause = auditRetry
 		case next == 0:
 			return

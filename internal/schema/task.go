@@ -172,9 +172,9 @@ type NotReady struct {
 // Error says what the table waits for.
 func (e NotReady) Error() string {
 	if e.Begun {
-		return fmt.Sprintf("rows are being moved to table %s; the status shows how far that is, and the log of the leader whether it is stuck", e.Table)
+		return fmt.Sprintf("rows are being moved to table %s; the status shows the progress, and the leader's log shows whether the move is stuck", e.Table)
 	}
-	return fmt.Sprintf("the migration of table %s has not begun: that needs this release on every voter that runs, and cluster level 2 (upgrade finish)", e.Table)
+	return fmt.Sprintf("the migration of table %s has not begun: that needs this release on every running voter, and cluster level 2 (upgrade finish)", e.Table)
 }
 
 // Awaited implements the cause that index.Awaited looks for.

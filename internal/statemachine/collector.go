@@ -22,7 +22,7 @@ func (r *runner) noteGarbage() {
 		written := c.Note(storage.DataState{Batch: r.batch}, changes)
 		if r.batch.Bytes() > batchBytesMax+callBytesMax && len(written) > 0 {
 			r.batch.Rollback()
-			r.machine.log.Warn("an entry has no room for notes of garbage; the next leader frees it")
+			r.machine.log.Warn("a log entry has no room for garbage records; the next leader will free the garbage")
 			continue
 		}
 		r.batch.Accept()

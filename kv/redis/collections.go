@@ -106,7 +106,7 @@ func commandNamed(name []byte) (cmd collectionCommand, known bool) {
 
 func checkCollectionCommand(args [][]byte, reads bool) error {
 	if len(args) == 0 {
-		return errors.New("there is no command")
+		return errors.New("the command name is missing")
 	}
 	name := word(args[0])
 	cmd, known := collectionCommands()[name]
@@ -167,7 +167,7 @@ func loadSets(view *quorate.View, keys [][]byte, sorted bool) ([][]quorate.Value
 			list[j] = values.Float(1)
 		}
 		if size += values.List(list...).Size(); size > elementsBytesMax {
-			return nil, quorate.Errorf(quorate.CodeTooLarge, "the sets take more than %d bytes of memory", elementsBytesMax)
+			return nil, quorate.Errorf(quorate.CodeTooLarge, "the sets exceed the memory limit of %d bytes", elementsBytesMax)
 		}
 		sets[i] = list
 	}

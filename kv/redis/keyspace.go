@@ -259,7 +259,7 @@ func partial(err error, before bool) error {
 	}
 	partly := *failure
 	partly.OutcomeUnknown = true
-	partly.Message = "some keys are gone: " + failure.Error()
+	partly.Message = "some keys were already deleted: " + failure.Error()
 	return &partly
 }
 

@@ -77,7 +77,7 @@ func TestRows_Edited(t *testing.T) {
 		`{}`:                       "one of value, hash",
 		`{"value":1,"list":[1]}`:   "one of value, hash",
 		`{"value":1.5}`:            `field "value" is the number 1.5`,
-		`{"value":1,"revision":0}`: "not an integer from 1",
+		`{"value":1,"revision":0}`: "not a positive integer",
 		`{"list":[]}`:              "has 0 values",
 		`{"hash":["a"]}`:           "has 1 values",
 		`{"set":[1,"1"]}`:          `has "1" twice`,

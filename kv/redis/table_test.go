@@ -255,7 +255,7 @@ func TestKeys_TooMany(t *testing.T) {
 func TestFlushAll_Fails(t *testing.T) {
 	for failing, want := range map[int]string{
 		1: "-TRYAGAIN no leader",
-		2: "-UNKNOWN some keys are gone: no leader",
+		2: "-UNKNOWN some keys were already deleted: no leader",
 	} {
 		on := newOurs(t)
 		for i := range 2_001 {
