@@ -89,7 +89,7 @@ async function demo(page) {
   for (const name of ['n1', 'n2']) await press(node(name), 'Kill');
   await says(summary, /no majority/);
   await press(node('n3'), 'Wipe');
-  await says(page.getByRole('alert'), /would lose its majority for good/);
+  await says(page.getByRole('alert'), /would permanently lose its majority/);
   for (const name of ['n1', 'n2']) await press(node(name), 'Start again');
   await says(summary, healthy);
   await countsOn(300);
