@@ -83,7 +83,7 @@ func TestImport_BeyondLimits(t *testing.T) {
 		`{"key":"after","value":1}`,
 	}, "\n"))
 	s.mustHaveOmitted(`line 1, key "": the key is empty`, `"...: a key of 4094 bytes`, `line 3, key "string": a string of 1048577 bytes`,
-		`line 4, key "set": an element of the set is too large`, `line 5, key "set": the first line of the set is left out`)
+		`line 4, key "set": an element of the set is too large`, `line 5, key "set": the first line of the set was skipped`)
 	s.mustHave(map[string]string{"after": "integer 1"})
 	if report.Stored != 1 {
 		t.Errorf("%+v", report)
