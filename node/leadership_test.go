@@ -39,6 +39,15 @@ func (c *cluster) runOnLeader() (reigns <-chan reign, stop func()) {
 	return all, func() { cancel(); running.Wait() }
 }
 
+// nextReign returns the next reign that has not ended. A short one can be reported after its successor.
+func nextReign(reigns <-chan reign) reign {
+	for {
+		if r := <-reigns; r.ctx.Err() == nil {
+			return r
+		}
+	}
+}
+
 // tryWrites makes a command and an Update as a function that has not noticed the end of its context.
 func (c *cluster) tryWrites(r reign, key kv.Key) (errs [2]error) {
 	ctx, n := context.WithoutCancel(r.ctx), c.nodes[r.node]
@@ -67,22 +76,20 @@ func TestRunOnLeader_TwoLeaders_OneWrites(t *testing.T) {
 		c.ready()
 		reigns, stop := c.runOnLeader()
 		defer stop()
-		lead := func() (r reign) {
+		lead := func() reign {
 			c.converged()
 			if err := c.nodes[1].MakeLeader(t.Context(), addr(0)); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Second) // until all nodes know
-			for r = <-reigns; r.ctx.Err() != nil; r = <-reigns {
-			}
-			return r
+			return nextReign(reigns)
 		}
 		old := lead()
 		if errs := c.tryWrites(old, "leads"); errs != [2]error{} {
 			t.Fatal(errs)
 		}
 		c.isolate(0)
-		next := <-reigns
+		next := nextReign(reigns)
 		if old.ctx.Err() != nil || next.term <= old.term {
 			t.Fatalf("terms %d and %d; the old context: %v", old.term, next.term, old.ctx.Err())
 		}
@@ -146,15 +153,13 @@ func TestConfirmTerm_OnlyWhileNoLaterLeaderExists(t *testing.T) {
 		c.ready()
 		reigns, stop := c.runOnLeader()
 		defer stop()
-		lead := func() (r reign) {
+		lead := func() reign {
 			c.converged()
 			if err := c.nodes[1].MakeLeader(t.Context(), addr(0)); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Second) // until all nodes know
-			for r = <-reigns; r.ctx.Err() != nil; r = <-reigns {
-			}
-			return r
+			return nextReign(reigns)
 		}
 		expect := func(when string, i int, term uint64, want quorate.Code) {
 			t.Helper()
@@ -173,7 +178,7 @@ func TestConfirmTerm_OnlyWhileNoLaterLeaderExists(t *testing.T) {
 		expect("term 0 on a follower", 1, 0, quorate.CodeUnavailable)
 
 		c.isolate(0)
-		next := <-reigns
+		next := nextReign(reigns)
 		expect("on the next leader", next.node, next.term, "")
 		expect("cut off", 0, old.term, quorate.CodeUnavailable)
 		if old.ctx.Err() != nil {
