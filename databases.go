@@ -21,14 +21,28 @@ type operationKey struct {
 	database int
 }
 
-func (s *Service) hasDatabases() bool { return s.tables[acl.KeyTableOf(1)] != nil }
+// findDatabases sets hasDatabases. A program from before databases may use a name such as kv.1 for its own table.
+// It keeps that table, may move or drop it, and has only database 0 meanwhile.
+func (s *Service) findDatabases() {
+	found := 0
+	for name, t := range s.tables {
+		switch {
+		case !t.database:
+		case s.retired[name] != nil:
+			delete(s.tables, name)
+		default:
+			found++
+		}
+	}
+	s.hasDatabases = found == acl.Databases-1
+}
 
 // named returns the operation with a name in a database, or nil.
 func (s *Service) named(name string, database int) *Operation {
 	if database == 0 {
 		return s.byName[name]
 	}
-	if !s.hasDatabases() {
+	if !s.hasDatabases {
 		return nil
 	}
 	return s.inDatabases()[operationKey{name, database}]
@@ -93,6 +107,9 @@ type keyTable interface {
 	watchAll(ctx context.Context, on Executor, after uint64) iter.Seq2[engine.Page, error]
 }
 
+// markDatabase implements engine.Hooks.MarkDatabase.
+func (t Table[K, V]) markDatabase() { t.impl.database = true }
+
 func (t *table[K, V]) typed() jsonWatcher { return Table[K, V]{t} }
 
 // watchDatabases implements engine.Hooks.WatchDatabases.
@@ -114,7 +131,7 @@ func (t *table[K, V]) watchAll(ctx context.Context, on Executor, after uint64) i
 
 // otherDatabases returns the keys of all databases but 0 that the user of the view may read.
 func (v *View) otherDatabases() (keys acl.Ranges) {
-	for database := 1; database < acl.Databases && v.service.hasDatabases(); database++ {
+	for database := 1; database < acl.Databases && v.service.hasDatabases; database++ {
 		if user := v.at.User; user == nil || user.MayReadDatabase(database) {
 			table := v.service.tables[acl.KeyTableOf(database)]
 			keys = append(keys, v.readable(table, prefixRange(table.prefix))...)

@@ -58,6 +58,7 @@ func TestDefine_Mistakes(t *testing.T) {
 		{`define service "": a service needs a name`, func() { quorate.Define("") }},
 		{`define service "s": operation "": ` + letters, write(quorate.Operation{})},
 		{`define service "s": operation "A/B": ` + letters, write(quorate.Write[Add]("A/B", ""))},
+		{`define service "s": operation "A@1": ` + letters, write(quorate.Write[Add]("A@1", ""))}, // it would be A in database 1
 		{`define service "s": operation "` + strings.Repeat("A", 65) + `": ` + letters, write(quorate.Write[Add](strings.Repeat("A", 65), ""))},
 		{`define service "s": operation "..": a name of dots alone cannot be in the path of a URL: add a letter`, write(quorate.Write[Add]("..", ""))},
 		{`define service "s": operation "add": write "ADD", in upper case; callers may use either`, write(quorate.Write[Add]("add", ""))},

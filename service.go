@@ -26,6 +26,8 @@ type Service struct {
 	indexes    map[string]*indexInfo
 	triggers   map[string]*trigger
 	shapes     func() *shape.Calls
+	// hasDatabases is true if the service has the tables of all databases.
+	hasDatabases bool
 	// inDatabases returns the operations of the databases other than 0.
 	inDatabases func() map[operationKey]*Operation
 	// retired has the declarations that move or drop a table, by its name, and moves the former by their new table.
@@ -85,6 +87,7 @@ func (s *Service) define(parts []Part) error {
 		s.ownResults = s.ownResults || op.signature.OwnResult != nil
 		s.byName[op.name], s.byType[op.kind] = op, op
 	}
+	s.findDatabases()
 	return s.checkMigrations()
 }
 

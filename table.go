@@ -44,6 +44,8 @@ type tableInfo struct {
 	upgrade  func(view *View, rowKey, stored []byte) []byte
 	// counters is true for the table of NewCounters.
 	counters bool
+	// database is true for the tables of the databases 1 to 15. A table of the program with the same name replaces it.
+	database bool
 	// indirectBytes is set if the rows need no rights. It returns the size of those that belong to some keys.
 	indirectBytes func(*View, acl.Ranges) int64
 	// indexes is all that NewIndex has made of the table. If there is one, decode decodes a row for them.
@@ -74,7 +76,11 @@ func newTableInfo(name string) (tableInfo, error) {
 }
 
 func (t *tableInfo) addTo(s *Service) error {
-	if other, ok := s.tables[t.name]; ok && other != t {
+	switch other := s.tables[t.name]; {
+	case other == nil || other == t || other.database:
+	case t.database:
+		return nil
+	default:
 		return fmt.Errorf("two tables are called %q, and would share their rows: rename one, or use one variable for both", t.name)
 	}
 	s.tables[t.name] = t

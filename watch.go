@@ -156,7 +156,7 @@ func (t Table[K, V]) watcher(ctx context.Context, on Executor, after uint64, bou
 		return nil, err
 	}
 	database, _, _ := acl.CutStateKey([]byte(t.impl.prefix))
-	if !service.hasDatabases() {
+	if !service.hasDatabases {
 		database = 0
 	}
 	for _, published := range service.watches() {

@@ -68,13 +68,14 @@ func (u *Users) resolveOperation(sign, name string) (rules []string, err error) 
 	if slices.Contains(baseCategories, name) {
 		return []string{sign + name}, nil
 	}
-	if operations, ok := u.config.Aliases[name]; ok {
+	op, ok := internal.Lookup(u.node.Service(), &quorate.Call{Name: strings.ToUpper(name)})
+	// Release 6dd6c22 has no alias move, so its programs may mean an operation of their own.
+	if operations, isAlias := u.config.Aliases[name]; isAlias && (name != "move" || !ok) {
 		for _, operation := range operations {
 			rules = append(rules, sign+operation)
 		}
 		return rules, nil
 	}
-	op, ok := internal.Lookup(u.node.Service(), &quorate.Call{Name: strings.ToUpper(name)})
 	command, _, _ := strings.Cut(name, "|")
 	switch free := slices.Contains(strings.Fields(alwaysAllowed), command); {
 	case ok && !*internal.Container(op):

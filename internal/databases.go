@@ -11,12 +11,16 @@ import (
 	"github.com/quorate/quorate/internal/level"
 )
 
-// WatchDatabases is a function that engine.Hooks describes.
-var WatchDatabases = hooks.WatchDatabases
+// Functions that engine.Hooks describes.
+var (
+	MarkDatabase   = hooks.MarkDatabase
+	WatchDatabases = hooks.WatchDatabases
+)
 
-// DatabasesOf returns the number of databases of a service: 1 unless it includes package kv.
+// DatabasesOf returns the number of databases of a service: 1 unless it includes package kv and has no table of its
+// own with the name of a database.
 func DatabasesOf(s *quorate.Service) int {
-	if HasTable(s, acl.KeyTableOf(1)) {
+	if hooks.HasDatabases(s) {
 		return acl.Databases
 	}
 	return 1
@@ -50,9 +54,13 @@ func InDatabase(view *quorate.View, database int, fn func()) {
 // ErrDatabaseLevel refuses a database other than 0 in a cluster that may go back to a release without databases.
 var ErrDatabaseLevel = quorate.Errorf(quorate.CodeFailed, "%s", engine.DatabasesNeedLevel)
 
-// CheckDatabase returns an error if the cluster level does not allow a database.
+// CheckDatabase returns an error if the service or the cluster level does not allow a database.
 func CheckDatabase(view *quorate.View, database int) error {
-	if database != 0 && hooks.Context(view).Level == level.First {
+	switch s := hooks.ServiceOf(view); {
+	case database == 0:
+	case s != nil && !hooks.HasDatabases(s):
+		return quorate.Errorf(quorate.CodeInvalid, "service %q has only database 0", s.Name())
+	case hooks.Context(view).Level == level.First:
 		return ErrDatabaseLevel
 	}
 	return nil

@@ -19,6 +19,9 @@ func InDatabase(database int) quorate.Option {
 var tables = func() (all [Databases]quorate.Table[Key, record]) {
 	for database := range all {
 		all[database] = quorate.NewTable[Key, record](acl.KeyTableOf(database))
+		if database != 0 {
+			internal.MarkDatabase(all[database])
+		}
 	}
 	return all
 }()

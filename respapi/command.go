@@ -42,6 +42,8 @@ type Table struct {
 type Command struct {
 	// Name is in upper case.
 	Name string
+	// Fallback leaves the name to an operation or an earlier Command that has it, instead of hiding that.
+	Fallback bool
 	// Docs describes the command. Without it, the command accepts any number of arguments, and
 	// COMMAND does not list it.
 	Docs Docs

@@ -75,6 +75,9 @@ func newCommands(config Config) map[string]*command {
 	for i := range config.Table.Commands {
 		entry := &config.Table.Commands[i]
 		entry.check()
+		if entry.Fallback && all[entry.Name] != nil {
+			continue
+		}
 		cmd := &command{name: strings.ToLower(entry.Name), table: entry, docs: entry.Docs, arity: arityOf(entry.Docs)}
 		if entry.Run != nil {
 			cmd.handler = func(c *conn, args [][]byte) { c.runTableCommand(cmd, args) }

@@ -123,6 +123,12 @@ type Hooks[Service, Operation, Call, Reply, Value, Tx, View, Executor any] struc
 	Indirect func(table, owned any)
 	// StoredBytes returns the size of the rows in ranges of the state.
 	StoredBytes func(*View, acl.Ranges) int64
+	// MarkDatabase marks a quorate.Table as that of a database other than 0.
+	MarkDatabase func(table any)
+	// HasDatabases reports whether a service has all such tables.
+	HasDatabases func(*Service) bool
+	// ServiceOf returns the service of a view, which may be nil.
+	ServiceOf func(*View) *Service
 	// ListedTable returns a table that a service lists, for GetEncoded and ReplaceEncoded.
 	ListedTable func(s *Service, name string) any
 	// GetEncoded and ReplaceEncoded are Get and Replace of a quorate.Table that has no earlier version or name, with the key

@@ -195,3 +195,40 @@ func scanAll(t testing.TB, on server, options ...string) []string {
 	t.Fatal("SCAN does not end")
 	return nil
 }
+
+// client is a connection to a server of its own, for a test on virtual time.
+type client struct{ theirs }
+
+func dial(t *testing.T, on quorate.Executor) *client {
+	listener := testkit.NewPipeListener()
+	testkit.Serve(t, respapi.New(respapi.Config{Executor: on, Table: redis.Table()}), listener)
+	conn := listener.Dial(t)
+	return &client{theirs{t: t, conn: conn, reply: resp.NewReplyReader(conn, resp.DefaultReplyLimits())}}
+}
+
+// must sends a command, and fails unless the reply contains a text.
+func (c *client) must(line, want string) {
+	c.t.Helper()
+	if got := shown(c.do(words(c.t, line)...)); !strings.Contains(got, want) {
+		c.t.Fatalf("%.80s: got %.200s, want %s", line, got, want)
+	}
+}
+
+// mustReceive waits for a reply or a message, and fails unless its texts and numbers are the given words.
+func (c *client) mustReceive(want string) {
+	c.t.Helper()
+	v, err := c.reply.Read()
+	if got := strings.Join(leaves(v), " "); err != nil || got != want {
+		c.t.Fatalf("received %q, want %q: %v", got, want, err)
+	}
+}
+
+func leaves(v resp.Value) (all []string) {
+	if len(v.List()) == 0 {
+		return []string{strings.Trim(shown(v), `"`)}
+	}
+	for _, element := range v.List() {
+		all = append(all, leaves(element)...)
+	}
+	return all
+}

@@ -42,10 +42,14 @@ func Table() respapi.Table {
 	docs, err := respapi.ReadDocs(captured)
 	invariant.Must(err == nil, "docs.resp3 is valid: %v", err)
 	commands := slices.Concat(stringCommands(), numberCommands(), expiryCommands(), keyCommands(), keyspaceCommands(), scriptCommands(), messageCommands(), tableOfCollections())
+	streams := streamCommands()
 	for i := range commands {
 		d, found := docs[commands[i].Name]
 		invariant.Must(found, "docs.resp3 has %s", commands[i].Name)
 		commands[i].Docs = d
+		// Release 6dd6c22 lacks these commands, so its programs may have operations with their names.
+		_, isStream := streams[commands[i].Name]
+		commands[i].Fallback = isStream || commands[i].Name == "MOVE"
 		acceptEmptyKey(&commands[i])
 	}
 	return respapi.Table{
