@@ -1,39 +1,49 @@
 package redis_test
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/collection"
+	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/kv/redis"
+	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/quoratetest"
 	"github.com/quorate/quorate/values"
 )
 
-// garbageRun changes a few keys of a cluster, and knows how many elements each must have.
+// garbageRun changes a few keys of a cluster, and knows what each must hold.
 type garbageRun struct {
 	t       *testing.T
 	cluster *quoratetest.Cluster
 	rng     *rand.Rand
-	sizes   map[string]int
+	live    map[garbageKey]content
+	marks   []string // of all collections so far
 }
 
-// commandsScript runs the commands in its arguments as one transaction. FILL type key count bytes creates a collection.
+// commandsScript runs the commands in its arguments as one transaction. FILL type key count bytes [mark] creates a collection.
 const commandsScript = `
 for _, line in ipairs(ARGV) do
 	local w = {}
 	for word in line:gmatch('%S+') do w[#w + 1] = word end
 	if w[1] ~= 'FILL' then redis.call(unpack(w)) else
 		for i = 1, w[4] do
-			local text = i .. ('x'):rep(w[5])
+			local text = i .. ('x'):rep(w[5]) .. (w[6] or '')
 			if w[2] == 'RPUSH' or w[2] == 'SADD' then redis.call(w[2], w[3], text)
 			elseif w[2] == 'XADD' then redis.call('XADD', w[3], '*', 'field', text)
 			else redis.call(w[2], w[3], i, text) end
@@ -53,50 +63,84 @@ func (g *garbageRun) do(commands ...string) {
 	}
 }
 
-var garbageKeys = []string{"a", "b", "c", "d"}
+// garbageKey is a key in a database.
+type garbageKey struct {
+	database int
+	name     string
+}
+
+var garbageKeys = []garbageKey{{0, "a"}, {0, "b"}, {1, "a"}, {1, "b"}, {15, "a"}, {15, "b"}}
+
+// commands returns commands that run in the database of the key. Each $ stands for its name.
+func (k garbageKey) commands(lines ...string) []string {
+	all := []string{"SELECT " + strconv.Itoa(k.database)}
+	for _, line := range lines {
+		all = append(all, strings.ReplaceAll(line, "$", k.name))
+	}
+	return all
+}
+
+// content describes a collection. Each of its elements ends with mark, which no other collection had.
+type content struct {
+	size int
+	mark string
+}
 
 // fill returns the commands that replace a key with a collection of several rows.
-func (g *garbageRun) fill(key string) []string {
+func (g *garbageRun) fill(key garbageKey) []string {
 	size := [][2]int{{2, 5000}, {150, 1}, {20, 3000}}[g.rng.IntN(3)]
-	g.sizes[key] = size[0]
+	mark := fmt.Sprintf("%016x", g.rng.Uint64())
+	g.live[key], g.marks = content{size[0], mark}, append(g.marks, mark)
 	add := []string{"RPUSH", "SADD", "HSET", "ZADD", "XADD"}[g.rng.IntN(5)]
-	return []string{"SET " + key + " 1", "DEL " + key, fmt.Sprintf("FILL %s %s %d %d", add, key, size[0], size[1])}
+	return key.commands("SET $ 1", "DEL $", fmt.Sprintf("FILL %s $ %d %d %s", add, size[0], size[1], mark))
 }
 
 // change returns random commands.
 func (g *garbageRun) change() []string {
 	order := g.rng.Perm(len(garbageKeys))
 	key, other := garbageKeys[order[0]], garbageKeys[order[1]]
-	if g.sizes[key] == 0 {
+	had, exists := g.live[key]
+	if !exists {
 		return g.fill(key)
 	}
-	switch g.rng.IntN(12) {
-	case 0, 1:
-		g.sizes[other], g.sizes[key] = g.sizes[key], 0
-		return []string{"RENAME " + key + " " + other}
-	case 2, 3:
-		g.sizes[other] = g.sizes[key]
-		return []string{"COPY " + key + " " + other + " REPLACE"}
-	case 4:
-		clear(g.sizes)
-		return []string{"FLUSHDB"}
+	switch choice := g.rng.IntN(16); {
+	case choice < 5 && key.database == other.database:
+		delete(g.live, key)
+		g.live[other] = had
+		return key.commands("RENAME $ " + other.name)
+	case choice < 5:
+		other.name = key.name
+		delete(g.live, key)
+		g.live[other] = had
+		return append(other.commands("DEL $"), key.commands(fmt.Sprint("MOVE $ ", other.database))...)
+	case choice < 7:
+		g.live[other] = had
+		return key.commands(fmt.Sprintf("COPY $ %s DB %d REPLACE", other.name, other.database))
+	case choice == 7:
+		maps.DeleteFunc(g.live, func(k garbageKey, _ content) bool { return k.database == key.database })
+		return key.commands("FLUSHDB")
+	case choice == 8:
+		clear(g.live)
+		return key.commands("FLUSHALL")
 	}
-	g.sizes[key] = 0
-	ends := []string{"DEL %s", "UNLINK %s", "SET %s 1", "MSET %s 1", "SETEX %s 1 1", "PEXPIREAT %s 1", "SUNIONSTORE %s none"}
-	return []string{fmt.Sprintf(ends[g.rng.IntN(len(ends))], key)}
+	delete(g.live, key)
+	ends := []string{"DEL $", "UNLINK $", "SET $ 1", "MSET $ 1", "SETEX $ 1 1", "PEXPIREAT $ 1", "SUNIONSTORE $ none"}
+	return key.commands(ends[g.rng.IntN(len(ends))])
 }
 
 func (g *garbageRun) step() {
 	key := garbageKeys[g.rng.IntN(len(garbageKeys))]
 	switch g.rng.IntN(10) {
 	case 0:
-		g.do(append(g.fill(key), "PEXPIRE "+key+" 20")...)
-		g.sizes[key] = 0
+		g.do(append(g.fill(key), "PEXPIRE "+key.name+" 20")...)
+		delete(g.live, key)
 		time.Sleep(50 * time.Millisecond)
 	case 1:
-		g.sizes[key] = 0
-		g.update(func(tx *quorate.Tx) error {
-			_, err := kv.Put{Key: kv.Key(key), Value: values.Int(1)}.Apply(tx)
+		delete(g.live, key)
+		g.update(func(tx *quorate.Tx) (err error) {
+			internal.InDatabase(&tx.View, key.database, func() {
+				_, err = kv.Put{Key: kv.Key(key.name), Value: values.Int(1)}.Apply(tx)
+			})
 			return err
 		})
 	default:
@@ -127,9 +171,11 @@ func (g *garbageRun) orphans() (count int, revision uint64) {
 	err := g.cluster.View(g.t.Context(), func(view *quorate.View) error {
 		var live []uint64
 		for _, key := range garbageKeys {
-			if value := kv.Load(view, kv.Key(key)); collection.TypeOf(value) != "" {
-				live = append(live, value.List()[0].List()[1].Uint())
-			}
+			internal.InDatabase(view, key.database, func() {
+				if value := kv.Load(view, kv.Key(key.name)); collection.TypeOf(value) != "" {
+					live = append(live, value.List()[0].List()[1].Uint())
+				}
+			})
 		}
 		count, revision = 0, view.Revision()
 		for row := range collection.Table.Keys(view) {
@@ -152,19 +198,51 @@ func (g *garbageRun) check() {
 		g.t.Fatalf("%d rows belong to no key", count)
 	}
 	for _, key := range garbageKeys {
-		got, err := quorate.Do(g.t.Context(), g.cluster, redis.Eval{Script: elementsScript, Keys: []string{key}})
-		if err != nil || got.Int() != int64(g.sizes[key]) {
-			g.t.Fatalf("%s has %v elements, want %d: %v", key, got, g.sizes[key], err)
+		got, err := quorate.Do(g.t.Context(), g.cluster, redis.Eval{Script: elementsScript, Keys: []string{key.name}}, kv.InDatabase(key.database))
+		if err != nil || got.Int() != int64(g.live[key].size) {
+			g.t.Fatalf("%v has %v elements, want %d: %v", key, got, g.live[key].size, err)
+		}
+	}
+}
+
+// checkBackup fails unless a backup has the elements of exactly the live collections.
+func (g *garbageRun) checkBackup() {
+	g.t.Helper()
+	var backup, rows bytes.Buffer
+	if err := g.cluster.Follower().Node().Backup(g.t.Context(), &backup); err != nil {
+		g.t.Fatal(err)
+	}
+	inMemory := platform.With(node.Config{Dir: "rows"}, platform.Platform{FS: vfs.NewMem()})
+	if err := node.ExportRows(g.cluster.Service(), inMemory, &backup, &rows); err != nil {
+		g.t.Fatal(err)
+	}
+	var stored []byte
+	for line := range bytes.Lines(rows.Bytes()) {
+		var row struct {
+			Stored []byte `json:"stored_row"`
+		}
+		if err := json.Unmarshal(line, &row); err != nil {
+			g.t.Fatal(err)
+		}
+		stored = append(append(stored, line...), row.Stored...)
+	}
+	live := make(map[string]bool)
+	for _, c := range g.live {
+		live[c.mark] = true
+	}
+	for _, mark := range g.marks {
+		if found := bytes.Contains(stored, []byte(mark)); found != live[mark] {
+			g.t.Fatalf("the elements with %s: in the backup %v, live %v", mark, found, live[mark])
 		}
 	}
 }
 
 func newGarbageRun(t *testing.T, seed uint64) *garbageRun {
 	service := quorate.Define("own", redis.Service)
-	return &garbageRun{t, quoratetest.NewCluster(t, service, 3), rand.New(rand.NewPCG(seed, 0)), make(map[string]int)}
+	return &garbageRun{t: t, cluster: quoratetest.NewCluster(t, service, 3), rng: rand.New(rand.NewPCG(seed, 0)), live: make(map[garbageKey]content)}
 }
 
-// However a key ends, no row of it remains, and no row of another key is deleted.
+// However a key ends, no row of it remains in the state or in a backup, and no row of another key is deleted.
 func TestGarbage_Random(t *testing.T) {
 	for seed := range uint64(testkit.Size(1, 10)) {
 		t.Run("seed "+strconv.FormatUint(seed, 10), func(t *testing.T) {
@@ -179,6 +257,8 @@ func TestGarbage_Random(t *testing.T) {
 					}
 					g.check()
 				}
+				g.do(g.fill(garbageKeys[len(garbageKeys)-1])...) // at least one is live
+				g.checkBackup()
 			})
 		})
 	}
@@ -209,7 +289,7 @@ func TestGarbage_InSteps(t *testing.T) {
 func TestGarbage_Audit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGarbageRun(t, 0)
-		g.do(g.fill("a")...)
+		g.do(g.fill(garbageKeys[0])...)
 		g.update(func(tx *quorate.Tx) error {
 			for row := range collection.Table.Keys(tx) {
 				note := row
