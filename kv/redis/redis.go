@@ -165,7 +165,7 @@ func replyWith(of func(quorate.Value) respapi.Value, errors ...errorReply) func(
 				return e.answer
 			}
 		}
-		return respapi.ErrorReply(reply.Err)
+		return respapi.ErrorReply(explainOldLeader(reply.Err))
 	}
 }
 

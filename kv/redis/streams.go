@@ -3,6 +3,7 @@ package redis
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
@@ -41,9 +42,22 @@ func loadStream(from quorate.Reader, key []byte) (s *collection.Large, exists bo
 // checkStreamLevel refuses a new stream in a cluster that may go back to a release without streams.
 func checkStreamLevel(tx *quorate.Tx) error {
 	if _, at := internal.StateOf(tx); at.Level == level.First {
-		return quorate.Errorf(quorate.CodeConflict, "streams need cluster level 2: upgrade all nodes, then run quorate upgrade finish")
+		return errStreamLevel()
 	}
 	return nil
+}
+
+func errStreamLevel() error {
+	return quorate.Errorf(quorate.CodeConflict, "streams need cluster level 2: upgrade all nodes, then run quorate upgrade finish")
+}
+
+// explainOldLeader replaces the error with which a leader of release 6dd6c22 refuses a stream command.
+func explainOldLeader(err error) error {
+	const text = " is not a command for hashes, lists, sets or sorted sets"
+	if quorate.CodeOf(err) == quorate.CodeInvalid && strings.HasSuffix(err.Error(), text) {
+		return errStreamLevel()
+	}
+	return err
 }
 
 // streamOptions are those of XADD and XTRIM.

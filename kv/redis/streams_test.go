@@ -122,6 +122,13 @@ func TestStreams_NeedLevel2(t *testing.T) {
 	}
 }
 
+func TestStreams_LeaderOfOlderRelease(t *testing.T) {
+	refusal := quorate.Errorf(quorate.CodeInvalid, "XADD is not a command for hashes, lists, sets or sorted sets")
+	if got := shown(newOurs(t).commands["XADD"].Reply(nil, quorate.Reply{Err: refusal})); !strings.Contains(got, "upgrade finish") {
+		t.Error(got)
+	}
+}
+
 // The golden file has the rows of an empty, a short and a long stream. The random number of the long one is replaced.
 func TestStreams_Format(t *testing.T) {
 	const golden, number = "testdata/streams.txt", 0x7000000000000001
