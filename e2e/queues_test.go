@@ -35,6 +35,8 @@ type jobQueue struct {
 	held [][]any
 	// pops is how many jobs a worker may be taking with BRPOP at once. A lost reply loses such a job, on Redis too.
 	pops int
+	// drops is whether the library discards a job that it has received if it then fails to record the job as in progress.
+	drops bool
 }
 
 var jobQueues = []jobQueue{
@@ -44,7 +46,7 @@ var jobQueues = []jobQueue{
 	},
 	{
 		name: "celery", program: []string{"python3", "-B", "celery_app.py"}, probe: []string{"python3", "-c", "import celery"}, waiting: "celery",
-		held: [][]any{{"HVALS", "unacked"}}, pops: 1,
+		held: [][]any{{"HVALS", "unacked"}}, pops: 1, drops: true,
 	},
 	{name: "sidekiq", program: []string{"ruby", "sidekiq_app.rb"}, probe: []string{"sidekiq", "--version"}, waiting: "queue:default", pops: 2},
 	{name: "bull", program: []string{"node", "bull_app.mjs", "bull"}, probe: []string{"node", "-e", "require('bull')"}, waiting: "bull:jobs:wait"},
@@ -52,7 +54,8 @@ var jobQueues = []jobQueue{
 }
 
 // Job queues lose no acknowledged job while the node that they use and the leader are killed in turn. A redis-server that
-// syncs each write is the control.
+// syncs each write is the control. A library that pops with BRPOP may lose jobs, but only in ways that popProxy traces to
+// its own protocol.
 func TestQueues_Kill(t *testing.T) {
 	dir := t.TempDir()
 	must(t, os.CopyFS(dir, os.DirFS("testdata/queues")))
@@ -97,13 +100,21 @@ func TestQueues_Kill(t *testing.T) {
 
 // run has the jobs produced and done, with kills between them.
 func (q jobQueue) run(t *testing.T, dir, addr string, killAndRestart func(kill int)) {
-	start := func(mode string) *process {
+	start := func(mode, addr string) *process {
 		p := newProcess(t, q.program[0], slices.Concat(q.program[1:], []string{mode, addr})...)
 		p.dir = dir
 		p.start()
 		return p
 	}
-	worker, producer, restarts := start("work"), start("produce"), 0
+	proxy := &popProxy{addr: addr} // explains no loss
+	if q.pops > 0 {
+		proxy = startPopProxy(t, addr)
+	}
+	worker := start("work", proxy.addr)
+	producer := start("produce", addr)
+	restarts := 0
+	var result jobCounts
+	var causes losses
 	await := func(what string, reached func() bool) {
 		waitFor(t, queueWait, what, func() error {
 			select {
@@ -113,7 +124,8 @@ func (q jobQueue) run(t *testing.T, dir, addr string, killAndRestart func(kill i
 			default:
 			}
 			if !reached() {
-				return fmt.Errorf("%d jobs are acknowledged, and %d done", len(printedJobs(producer, "acknowledged")), len(printedJobs(worker, "done")))
+				return fmt.Errorf("%d jobs are acknowledged, and %d done; lost: %+v",
+					len(printedJobs(producer, "acknowledged")), len(printedJobs(worker, "done")), causes)
 			}
 			return nil
 		})
@@ -121,23 +133,29 @@ func (q jobQueue) run(t *testing.T, dir, addr string, killAndRestart func(kill i
 	for kill := range queueKills {
 		due := len(printedJobs(worker, "done")) + queueJobs/10
 		await("the worker continues", func() bool { return len(printedJobs(worker, "done")) >= min(due, queueJobs*9/10) })
+		t.Logf("kill at %d acknowledged, %d done", len(printedJobs(producer, "acknowledged")), len(printedJobs(worker, "done")))
 		killAndRestart(kill)
 	}
 	await("all jobs are acknowledged", func() bool { return len(printedJobs(producer, "acknowledged")) == queueJobs })
 	client := newGoRedis(t, addr)
-	var result jobCounts
 	count := func() bool {
 		var err error
 		result, err = q.count(t, client, producer, worker)
-		return err == nil && result.waiting == 0 && result.lost <= queueKills*q.pops
+		causes = proxy.explain(result.lost)
+		excused := len(causes.unexplained) == 0 && (q.drops || len(causes.dropped) == 0)
+		return err == nil && result.waiting == 0 && excused && len(result.lost) <= queueKills*q.pops
 	}
 	await("no job is lost", count)
 	time.Sleep(2 * time.Second) // so that the figures include the last jobs
 	await("no job is lost", count)
-	t.Logf("%d acknowledged, %d lost, %d held, %d done twice; the worker ended %d times", queueJobs, result.lost, result.held, result.twice, restarts)
+	t.Logf("%d acknowledged, %d lost %+v, %d held, %d done twice; the worker ended %d times",
+		queueJobs, len(result.lost), causes, result.held, result.twice, restarts)
 }
 
-type jobCounts struct{ waiting, lost, held, twice int }
+type jobCounts struct {
+	waiting, held, twice int
+	lost                 []int // in ascending order
+}
 
 func (q jobQueue) count(t *testing.T, client *goredis.Client, producer, worker *process) (counts jobCounts, err error) {
 	waiting, err := client.LLen(t.Context(), q.waiting).Result()
@@ -162,9 +180,10 @@ func (q jobQueue) count(t *testing.T, client *goredis.Client, producer, worker *
 		case slices.Contains(held, job):
 			counts.held++
 		default:
-			counts.lost++
+			counts.lost = append(counts.lost, jobNumber(job))
 		}
 	}
+	slices.Sort(counts.lost)
 	return counts, nil
 }
 
