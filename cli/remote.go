@@ -56,7 +56,7 @@ func (r *clientFlags) idFlag(cmd *cobra.Command) {
 
 // staleFlag adds the flag of commands that only read.
 func (r *clientFlags) staleFlag(cmd *cobra.Command) {
-	cmd.Flags().Var(&r.stale, "stale", "accept a reply up to this stale, which a node can serve without contacting the others")
+	cmd.Flags().Var(&r.stale, "stale", "maximum age of a stale read, which a node can serve without contacting the others")
 }
 
 // waitFlag adds the flag of operations, after their arguments: one of those keeps the name wait.

@@ -15,7 +15,7 @@ type Rename struct {
 	Key  Key
 	To   Key    `doc:"new key"`
 	NX   *bool  `json:"nx" doc:"only if the new key does not exist"`
-	ToDB *int64 `json:"to_db" doc:"database of the new key, if it is another one"`
+	ToDB *int64 `json:"to_db" doc:"database of the new key, if not the current database"`
 }
 
 // Validate returns an error if a key is invalid.
@@ -60,7 +60,7 @@ type Copy struct {
 	Key     Key
 	To      Key    `doc:"other key"`
 	Replace *bool  `doc:"overwrite the destination key if it exists"`
-	ToDB    *int64 `json:"to_db" doc:"database of the destination, if it is another one"`
+	ToDB    *int64 `json:"to_db" doc:"database of the destination, if not the current database"`
 }
 
 // Validate returns an error if a key is invalid or both are the same.
