@@ -211,7 +211,7 @@ func TestCollections_OtherAPIs(t *testing.T) {
 		t.Error(v, err)
 	}
 	for line, want := range map[string]string{
-		"":           "there is no command",
+		"":           "the command name is missing",
 		"GET h":      "GET is not a command for hashes, lists, sets, sorted sets or streams",
 		"HGET h":     "wrong number of arguments for HGET",
 		"HSET h a b": "HSET writes",
