@@ -150,9 +150,9 @@ func mustBeCopy(t *testing.T, got, want map[string]entry, took time.Duration) {
 }
 
 // mustSurviveExport checks a node, and a second one that imports its export. Both must count on under the key hits.
-func mustSurviveExport(t *testing.T, first process, want map[string]entry, began time.Time) {
+func mustSurviveExport(t *testing.T, first process, want map[string]entry, began time.Time) (second process) {
 	t.Helper()
-	second := startEmptyNode(t)
+	second = startEmptyNode(t)
 	second.mustRun(t, first.mustRun(t, "", "export", "-").out, "import", "-")
 	took := time.Since(began)
 	for _, node := range []process{first, second} {
@@ -161,6 +161,7 @@ func mustSurviveExport(t *testing.T, first process, want map[string]entry, began
 			t.Errorf("the counter is %q", got)
 		}
 	}
+	return second
 }
 
 func mustName(t *testing.T, got ended, exit int, want ...string) {
@@ -224,13 +225,18 @@ func TestImport_RealServers_Redis(t *testing.T) {
 
 	node, began := startEmptyNode(t), time.Now()
 	got := node.run(t, "", "import", "redis://"+source.addr)
-	mustName(t, got, 1, "redis://"+source.addr+"/5 with --key-prefix db5:", `HyperLogLogs are stored as strings`, `left out: key "grouped": its consumer groups (1)`,
-		fmt.Sprintf("%d stored; left out: %d,", len(want)-1, len(omitted)+2))
+	mustName(t, got, 1, `HyperLogLogs are stored as strings`, `left out: key "grouped": its consumer groups (1)`,
+		fmt.Sprintf("%d stored; left out: %d,", len(want), len(omitted)+1))
 	for _, key := range omitted {
 		mustName(t, got, 1, fmt.Sprintf("left out: key %q: ", key))
 	}
 	node.mustRun(t, "", "import", "redis://"+source.addr+"/5", "--key-prefix", "db5:")
-	mustSurviveExport(t, node, want, began)
+	second := mustSurviveExport(t, node, want, began)
+	for _, copied := range []process{node, second} {
+		other := copied.dial(t)
+		other.do("SELECT", "5")
+		mustBeCopy(t, other.content(), map[string]entry{"hits": want["db5:hits"]}, 0)
+	}
 }
 
 func TestImport_RealServers_RedisUsers(t *testing.T) {
@@ -244,7 +250,12 @@ func TestImport_RealServers_RedisUsers(t *testing.T) {
 	c.do("SET", "a", "3")
 	mustName(t, node.run(t, "", "import", "redis://"+source.addr), 1, "NOAUTH", "REDISCLI_AUTH")
 	mustName(t, node.run(t, "", "import", "redis://reader:secret@"+source.addr), 0, "it is unknown whether other databases have keys")
-	mustName(t, node.run(t, "", "import", "redis://safe:secret@"+source.addr), 1, "database 15 with 1 keys", `key "b": the Redis server answers: NOPERM`, "1 stored")
+	mustName(t, node.run(t, "", "import", "redis://safe:secret@"+source.addr), 1, `key "b": the Redis server answers: NOPERM`, "2 stored")
+	copied := node.dial(t)
+	copied.do("SELECT", "15")
+	if got := copied.do("GET", "a").Text(); got != "3" {
+		t.Errorf("the key of database 15 is %q", got)
+	}
 }
 
 func TestImport_RealServers_RedisCluster(t *testing.T) {
