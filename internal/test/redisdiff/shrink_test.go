@@ -5,7 +5,6 @@ package redisdiff
 import (
 	"errors"
 	"slices"
-	"time"
 )
 
 // again repeats a sequence on two servers. A trial that took too long is repeated, because it says
@@ -21,16 +20,17 @@ func again(redis, ours server, r *rules) func(sequence) *difference {
 	}
 }
 
-// shrinkMax bounds the time to shorten a sequence.
-const shrinkMax = 30 * time.Second
+// trialsMax bounds the trials to shorten a sequence. A bound on time would make the result depend on the machine.
+const trialsMax = 300
 
 // shrink removes steps and calls from a sequence while the same command still shows a difference.
 func shrink(s sequence, found *difference, try func(sequence) *difference) (sequence, *difference) {
-	deadline := time.Now().Add(shrinkMax)
+	trials := 0
 	keep := func(shorter sequence) bool {
-		if time.Now().After(deadline) || len(shorter.steps) == 0 {
+		if trials == trialsMax || len(shorter.steps) == 0 {
 			return false
 		}
+		trials++
 		d := try(shorter)
 		if d == nil || d.call.name() != found.call.name() {
 			return false
