@@ -131,7 +131,7 @@ func TestDefine_ConflictingServices(t *testing.T) {
 			mail, quorate.Define("other", quorate.NewTable[string, string]("mails"))},
 		`two operations are called SEND: quorate_test.Send and quorate_test.Add; rename one`: {
 			mail, quorate.Define("other", quorate.Write[Add]("SEND", ""))},
-		`quorate_test.Send is operation SEND and operation POST: define a type of its own for one of them`: {
+		`quorate_test.Send is operation SEND and operation POST: define a separate type for one of them`: {
 			mail, quorate.Define("other", quorate.Write[Send]("POST", ""))},
 	} {
 		if _, got := sample.Panicking(func() bool { quorate.Define("s", parts...); return true }); got != `quorate: define service "s": `+want {

@@ -50,7 +50,7 @@ func (notAStruct) Apply(*quorate.Tx) (int, error) { return 0, nil }
 func TestDefine_Mistakes(t *testing.T) {
 	write := func(op quorate.Operation) func() { return func() { quorate.Define("s", op) } }
 	define := func(parts ...quorate.Part) func() { return func() { quorate.Define("s", parts...) } }
-	const letters = "a name has 1 to 64 letters in upper case, digits, dots, dashes and underscores"
+	const letters = "a name must consist of 1 to 64 upper-case letters, digits, dots, dashes and underscores"
 	for _, c := range []struct {
 		want string
 		run  func()
@@ -65,7 +65,7 @@ func TestDefine_Mistakes(t *testing.T) {
 		{`define service "s": two operations are called X: quorate_test.Add and quorate_test.Sum; rename one`,
 			define(quorate.Write[Add]("X", ""), quorate.Read[Sum]("X", ""))},
 		{`define service "s": operation X is listed twice: remove one`, define(quorate.Write[Add]("X", ""), quorate.Write[Add]("X", ""))},
-		{`define service "s": quorate_test.Add is operation X and operation Y: define a type of its own for one of them`,
+		{`define service "s": quorate_test.Add is operation X and operation Y: define a separate type for one of them`,
 			define(quorate.Write[Add]("X", ""), quorate.Write[Add]("Y", ""))},
 		{`define service "s": two tables are called "added", and would share their rows: rename one, or use one variable for both`,
 			define(added, quorate.NewTable[string, string]("added"))},
@@ -107,7 +107,7 @@ func TestDefine_Mistakes(t *testing.T) {
 		{`table "t": key: a float64 cannot be a key: use a string, []byte, an integer, a bool, a time or a struct of these`,
 			func() { quorate.NewTable[float64, int]("t") }},
 		{`table "t": key: a pointer cannot be a key: use quorate_test.base`, func() { quorate.NewTable[*base, int]("t") }},
-		{`table "": a name has 1 to 64 bytes`, func() { quorate.NewTable[string, int]("") }},
+		{`table "": a name must have 1 to 64 bytes`, func() { quorate.NewTable[string, int]("") }},
 	} {
 		if _, got := sample.Panicking(func() bool { c.run(); return true }); got != "quorate: "+c.want {
 			t.Errorf("got  %s\nwant quorate: %s", got, c.want)

@@ -152,7 +152,7 @@ func (o *Operation) validate() error {
 	}
 	switch upper := strings.ToUpper(o.name); {
 	case !fits(upper):
-		return fmt.Errorf("operation %q: a name has 1 to %d letters in upper case, digits, dots, dashes and underscores", o.name, operationNameMax)
+		return fmt.Errorf("operation %q: a name must consist of 1 to %d upper-case letters, digits, dots, dashes and underscores", o.name, operationNameMax)
 	case strings.Trim(o.name, ".") == "":
 		return fmt.Errorf("operation %q: a name of dots alone cannot be in the path of a URL: add a letter", o.name)
 	case !fits(o.name):
@@ -222,7 +222,7 @@ func (o *Operation) recoverPanic(v *Value, err *error) {
 		return
 	}
 	if p == engine.ErrAbandoned {
-		*err = Errorf(CodeTooSlow, "operation %s took too long; nothing of it was applied", o.name)
+		*err = Errorf(CodeTooSlow, "operation %s took too long; none of its writes were applied", o.name)
 		return
 	}
 	*err = &Error{

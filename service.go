@@ -148,7 +148,7 @@ func (o Operation) addTo(s *Service) error {
 		case same && o.watch != nil:
 			return fmt.Errorf("table %s is published as %s and as %s: remove one", o.watchedTable(), other.name, o.name)
 		case same:
-			return fmt.Errorf("%s is operation %s and operation %s: define a type of its own for one of them", o.kind, other.name, o.name)
+			return fmt.Errorf("%s is operation %s and operation %s: define a separate type for one of them", o.kind, other.name, o.name)
 		}
 	}
 	s.operations = append(s.operations, o)

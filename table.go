@@ -65,7 +65,7 @@ const _ = uint(KeyBytesMax/2 - tableNameMax - 1) // at least half of a key remai
 
 func newTableInfo(name string) (tableInfo, error) {
 	if name == "" || len(name) > tableNameMax {
-		return tableInfo{}, fmt.Errorf("a name has 1 to %d bytes", tableNameMax)
+		return tableInfo{}, fmt.Errorf("a name must have 1 to %d bytes", tableNameMax)
 	}
 	for i := range len(name) {
 		if name[i] == 0 {

@@ -175,14 +175,14 @@ func TestDefine_Migrations_Refused(t *testing.T) {
 	a, b := table("a"), table("b")
 	next := quorate.Migrate(a, func(_ string, row fullRowV1) fullRowV1 { return row })
 	for want, parts := range map[string][]quorate.Part{
-		`two tables are called "a"`: {a, next},
-		`table "a" is in use`:       {a, quorate.Rename(a, b)},
-		`table "b" is in use`:       {quorate.Rename(a, b), quorate.Rename(b, table("c"))},
-		"dropped twice":             {quorate.Drop("a"), quorate.Rename(a, b)},
-		"are both moved":            {quorate.Rename(a, b), quorate.Rename(table("c"), b)},
-		"use quorate.Move":          {quorate.Rename(quorate.NewCounters[string]("c"), b)},
-		"needs two tables":          {quorate.Rename(quorate.Drop("a"), b)},
-		"a name has 1 to 64 bytes":  {quorate.Drop("")},
+		`two tables are called "a"`:      {a, next},
+		`table "a" is in use`:            {a, quorate.Rename(a, b)},
+		`table "b" is in use`:            {quorate.Rename(a, b), quorate.Rename(b, table("c"))},
+		"dropped twice":                  {quorate.Drop("a"), quorate.Rename(a, b)},
+		"are both moved":                 {quorate.Rename(a, b), quorate.Rename(table("c"), b)},
+		"use quorate.Move":               {quorate.Rename(quorate.NewCounters[string]("c"), b)},
+		"needs two tables":               {quorate.Rename(quorate.Drop("a"), b)},
+		"a name must have 1 to 64 bytes": {quorate.Drop("")},
 	} {
 		func() {
 			defer func() {

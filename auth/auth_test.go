@@ -327,8 +327,8 @@ func TestLimits_Subscriptions(t *testing.T) {
 	testkit.Long(t)
 	onFollower(t, func(s *server, _ *quoratetest.Cluster) {
 		u := s.dial()
-		u.want("PSUBSCRIBE "+strings.Repeat("*a", 129), "ERR a channel has .*")
-		u.want("PUBLISH "+strings.Repeat("a", 1025)+" 1", "ERR a channel has .*")
+		u.want("PSUBSCRIBE "+strings.Repeat("*a", 129), "ERR a channel name must not exceed .*")
+		u.want("PUBLISH "+strings.Repeat("a", 1025)+" 1", "ERR a channel name must not exceed .*")
 		for i := range 8192 * 3 / 4 {
 			u.redis(fmt.Sprintf("PSUBSCRIBE *-%d", i))
 		}

@@ -90,7 +90,7 @@ type restorePlan struct {
 
 func planRestore(ctx context.Context, store Store, service string, at Point) (*restorePlan, error) {
 	if at.Index > 0 && !at.Time.IsZero() {
-		return nil, errors.New("a point has an index or a time, not both")
+		return nil, errors.New("a restore point must have an index or a time, not both")
 	}
 	c, err := readCatalog(ctx, store, service)
 	if err != nil {

@@ -56,7 +56,7 @@ func holdsBackups(location string) bool {
 func (p *program) openRestore(ctx context.Context, from string, until moment) (io.ReadCloser, error) {
 	if !holdsBackups(from) {
 		if until != (moment{}) {
-			return nil, cmp.Or(checkScheme(from), fmt.Errorf("%s is not a directory or s3://BUCKET/PREFIX with regular backups, which a restore to a moment needs", from))
+			return nil, cmp.Or(checkScheme(from), fmt.Errorf("%s is not a directory or s3://BUCKET/PREFIX with regular backups, which a point-in-time restore needs", from))
 		}
 		return p.openFile(ctx, from)
 	}

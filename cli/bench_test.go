@@ -90,7 +90,7 @@ func TestBench_EveryCallFails(t *testing.T) {
 				node := &fake{reply: refusing(code, false, "no luck")}
 				got, errors := bench(t, want, "--proto", proto, "--addr", mustServeProto(t, proto, node), "--rate", "100", "--duration", "100ms",
 					"--timeout", "500ms", "--slo", "p99<10ms")
-				if got.Answered != 0 || got.Failed["not_applied"].Calls == 0 || !strings.Contains(errors, "no call was answered, the first with: ") {
+				if got.Answered != 0 || got.Failed["not_applied"].Calls == 0 || !strings.Contains(errors, "no call was answered; first error: ") {
 					t.Errorf("%s %s: %+v, errors %q", proto, code, got, errors)
 				}
 				if len(got.SLO) != 1 || got.SLO[0].Met || got.SLO[0].Measured != "" {
@@ -312,7 +312,7 @@ func TestBench_InvalidFlags(t *testing.T) {
 	}{
 		{[]string{"put"}, "bench"},
 		{[]string{"--mix", "pot"}, `--mix: "pot" is none of put, get, inc`},
-		{[]string{"--mix", ""}, "--mix: it names no operation"},
+		{[]string{"--mix", ""}, "--mix names no operation"},
 		{[]string{"--mix", "put,put=2"}, "put is repeated"},
 		{[]string{"--mix", "put=0"}, `the weight of put is "0": must be from 1 to 1000000`},
 		{[]string{"--mix", "put=x"}, `the weight of put is "x"`},

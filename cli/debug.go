@@ -54,7 +54,7 @@ func limitProfiles(next http.Handler) http.HandlerFunc {
 	slots := make(chan struct{}, profilesMax)
 	return func(w http.ResponseWriter, r *http.Request) {
 		if crosssite.Is(r) {
-			http.Error(w, "requests from pages of another site are refused", http.StatusForbidden)
+			http.Error(w, "cross-site requests are refused", http.StatusForbidden)
 			return
 		}
 		select {

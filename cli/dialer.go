@@ -115,7 +115,7 @@ func handshakeFailure(addr string, config *tls.Config, err error) probe {
 	case isCertificate:
 		return probe{notANode, fmt.Sprintf("--tls-ca does not cover the certificate of %s: %v", addr, untrusted.Err)}
 	case strings.Contains(err.Error(), "tls: "): // most errors of crypto/tls have no type, and alerts an unexported one
-		return probe{notANode, fmt.Sprintf("no TLS with %s: %v; omit --tls-ca and --secret-file if it does not use TLS", addr, err)}
+		return probe{notANode, fmt.Sprintf("TLS handshake with %s failed: %v; omit --tls-ca and --secret-file if it does not use TLS", addr, err)}
 	}
 	return probe{hungUp, fmt.Sprintf("the connection to %s broke during the TLS handshake: %v", addr, err)}
 }

@@ -45,7 +45,7 @@ With --stale, a node exports its own state even if there is no majority.`,
 				return asFailure(err)
 			}
 			if left.count > 0 {
-				return left.failure("the export is incomplete: all other keys are written")
+				return left.failure("the export is incomplete: all other keys were written")
 			}
 			return nil
 		},

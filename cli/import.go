@@ -117,11 +117,11 @@ func (l *session) importFailure(stored int, err error) *failure {
 	stop, ok := errors.AsType[*dump.StopError](err)
 	switch {
 	case !ok && l.interrupt.Err() != nil:
-		return failed("interrupted; the %d keys before are stored", stored)
+		return failed("interrupted; the %d preceding keys were stored", stored)
 	case !ok && stored == 0:
 		return failed("%v", err)
 	case !ok:
-		return failed("%v; the %d keys before are stored", err, stored)
+		return failed("%v; the %d preceding keys were stored", err, stored)
 	}
 	unit, before := "keys", fmt.Sprintf("the %d keys before", stored)
 	switch {
@@ -132,7 +132,7 @@ func (l *session) importFailure(stored int, err error) *failure {
 	}
 	call, ok := errors.AsType[*dump.CallError](err)
 	if !ok {
-		return usage("%v; the %s before are stored", stop, unit)
+		return usage("%v; the preceding %s were stored", stop, unit)
 	}
 	f := l.outcome(true, call.Err)
 	if f.exit != exitUnavailable { // then the cause is in what was sent

@@ -30,7 +30,7 @@ func (p *program) portFailure(err error) *failure {
 	case e.Name == ports.HTTP:
 		return failed("open the HTTP port: %v; choose another with --http", e.Err)
 	case e.Name == ports.RESP:
-		return failed("open the port of the Redis protocol: %v; choose another with --resp", e.Err)
+		return failed("open the Redis port: %v; choose another with --resp", e.Err)
 	}
 	return failed("%v; choose another with --%s", e, e.Name)
 }

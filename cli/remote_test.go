@@ -384,7 +384,7 @@ func TestAddr_NodeWithoutCluster(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		node := mustServe(t, &clustered{fake{reply: done}, ""})
 		got := run(t, "", "inc", "k", "--addr", node, "--timeout", "300ms")
-		if got.exit != 4 || !strings.Contains(got.log, "in no cluster yet") {
+		if got.exit != 4 || !strings.Contains(got.log, "has not joined a cluster yet") {
 			t.Errorf("exit %d, errors %q", got.exit, got.log)
 		}
 	})

@@ -76,7 +76,7 @@ the Application log in Event Viewer, or to --log-file.`,
 // checkServe returns an error unless the words are a serve command with valid flags.
 func (p *program) checkServe(words []string) error {
 	if len(words) == 0 || words[0] != "serve" {
-		return usage("type the command of the node after install, as in: %s service install serve --data-dir DIR ...", p.name)
+		return usage("put the node's command after install, as in: %s service install serve --data-dir DIR ...", p.name)
 	}
 	serve := p.serveCommand()
 	useNotation(serve.Flags())

@@ -32,8 +32,8 @@ func TestEventWriter_KeepsLevels(t *testing.T) {
 
 func TestService_RefusesWhatCannotRun(t *testing.T) {
 	for line, want := range map[string]string{
-		"install":                                  "type the command of the node",
-		"install dev":                              "type the command of the node",
+		"install":                                  "put the node's command",
+		"install dev":                              "put the node's command",
 		"install serve --data-dri d":               "unknown flag: --data-dri",
 		"install serve --election-timeout soon":    "must be a duration",
 		"install serve --data-dir my data":         `unexpected argument "data"`,

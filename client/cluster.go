@@ -27,7 +27,7 @@ type clusterConflict struct{ one, other *node }
 
 // Error names both clusters.
 func (e clusterConflict) Error() string {
-	return fmt.Sprintf("the addresses are of two clusters: %s is in %s, and %s in %s; remove those of one, or stop the node that formed a cluster of its own by mistake",
+	return fmt.Sprintf("the addresses belong to two clusters: %s is in %s, and %s in %s; remove one cluster's addresses, or stop the node that formed a cluster of its own by mistake",
 		e.one.addr, clusterName(e.one.cluster.id), e.other.addr, clusterName(e.other.cluster.id))
 }
 

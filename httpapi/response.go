@@ -232,7 +232,7 @@ func send(w http.ResponseWriter, status int, body []byte) {
 func (s *Server) refuseCrossOrigin(w http.ResponseWriter, r *http.Request) {
 	sendFailure(w, failure{
 		status: http.StatusForbidden,
-		err:    quorate.Error{Code: crossOrigin, Message: "requests from pages of another site are refused; see the headers Origin and Sec-Fetch-Site"},
+		err:    quorate.Error{Code: crossOrigin, Message: "cross-site requests are refused; see the headers Origin and Sec-Fetch-Site"},
 	})
 }
 

@@ -96,7 +96,7 @@ func (s *Server) route(w http.ResponseWriter, r *http.Request) {
 		*r = *r.WithContext(ctx) // harden has made a copy
 	}
 	if isForm(r) {
-		s.fail(w, nil, quorate.Errorf(quorate.CodeInvalid, "a page must send its request with the header Content-Type: application/json"))
+		s.fail(w, nil, quorate.Errorf(quorate.CodeInvalid, "a web page must send its request with the header Content-Type: application/json"))
 		return
 	}
 	// ServeMux would redirect //put to /put, which is another path where http.StripPrefix is used.
@@ -117,7 +117,7 @@ func (s *Server) refuseRoute(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Allow", allowed)
 	sendFailure(w, failure{
 		status: http.StatusMethodNotAllowed,
-		err:    quorate.Error{Code: methodNotAllowed, Message: fmt.Sprintf("%.64q is not for %.16s: use %s", r.URL.Path, r.Method, allowed)},
+		err:    quorate.Error{Code: methodNotAllowed, Message: fmt.Sprintf("%.64q does not accept the method %.16s: use %s", r.URL.Path, r.Method, allowed)},
 	})
 }
 

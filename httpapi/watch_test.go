@@ -43,7 +43,7 @@ func TestWatch_Responses(t *testing.T) {
 		{"GET /own?prefix=A", "", `400 {"error":"a prefix needs a table whose keys are strings","code":"invalid"}` + "\n"},
 		{"GET /watch?after=-1", "", `400 {"error":"parameter after is \"-1\", not a revision","code":"invalid"}` + "\n"},
 		{"GET /watch?stale=1s", "", `400 {"error":"there is no parameter \"stale\": a watch has after, prefix and follow","code":"invalid"}` + "\n"},
-		{"POST /v1/WATCH", "", `405 {"error":"\"/v1/WATCH\" is not for POST: use GET, HEAD","code":"method_not_allowed"}` + "\n"},
+		{"POST /v1/WATCH", "", `405 {"error":"\"/v1/WATCH\" does not accept the method POST: use GET, HEAD","code":"method_not_allowed"}` + "\n"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			db := quoratetest.NewLocal(t, quorate.Define("test", kv.Service, seats))

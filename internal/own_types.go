@@ -13,7 +13,7 @@ var (
 func Shown(result quorate.Value) (quorate.Value, error) {
 	shown, err := result.Shown()
 	if err != nil {
-		return shown, &quorate.Error{Code: quorate.CodeInternal, OutcomeUnknown: true, Message: "the call has succeeded, but its result cannot be shown: " + err.Error()}
+		return shown, &quorate.Error{Code: quorate.CodeInternal, OutcomeUnknown: true, Message: "the call succeeded, but its result cannot be shown: " + err.Error()}
 	}
 	return shown, nil
 }

@@ -72,7 +72,7 @@ func (r *record) ParseRow(text engine.RowText) error {
 	}
 	names := slices.Collect(maps.Keys(fields))
 	if len(names) != 1 || !slices.Contains([]string{valueField, collection.Hash, collection.List, collection.Set, collection.ZSet}, names[0]) {
-		return errors.New("a row has revision, and one of value, hash, list, set and zset")
+		return errors.New("a row must have the field revision, and one of value, hash, list, set and zset")
 	}
 	var value quorate.Value
 	if names[0] == valueField {

@@ -49,7 +49,7 @@ func (t Txn) encodedCall(s *quorate.Service, options []quorate.Option) (quorate.
 	for i, c := range t.If {
 		want, err := values.Of(c.Equals)
 		if err == nil && (c.Equals == nil) == (c.Fails == "") {
-			err = errors.New("a condition has either Equals or Fails")
+			err = errors.New("a condition must have either Equals or Fails")
 		}
 		if err != nil {
 			return quorate.Call{}, quorate.Errorf(quorate.CodeInvalid, "if[%d]: %v", i, err)

@@ -136,8 +136,8 @@ func TestTxn_InvalidOperations(t *testing.T) {
 		{kv.Txn{Else: []any{kv.Put{Key: "a"}}}, quorate.CodeInvalid, "else[0]: argument value is a Value of kind none, not an integer or string"},
 		{kv.Txn{Then: []any{nil}}, quorate.CodeInvalid, "then[0]: a command or query is a struct"},
 		{kv.Txn{Then: []any{kv.Txn{}}}, quorate.CodeUnknownOperation, ""},
-		{kv.Txn{If: []kv.Condition{{Query: get}}}, quorate.CodeInvalid, `if[0]: a condition has either "equals" or "fails"`},
-		{kv.Txn{If: []kv.Condition{{Query: get, Equals: 1, Fails: "x"}}}, quorate.CodeInvalid, `if[0]: a condition has either "equals" or "fails"`},
+		{kv.Txn{If: []kv.Condition{{Query: get}}}, quorate.CodeInvalid, `if[0]: a condition must have either "equals" or "fails"`},
+		{kv.Txn{If: []kv.Condition{{Query: get, Equals: 1, Fails: "x"}}}, quorate.CodeInvalid, `if[0]: a condition must have either "equals" or "fails"`},
 		{kv.Txn{If: []kv.Condition{{Query: get, Equals: make(chan int)}}}, quorate.CodeInvalid, "if[0]: a chan int cannot be stored"},
 		{kv.Txn{If: []kv.Condition{{Query: kv.Inc{Key: "a"}, Equals: 1}}}, quorate.CodeInvalid, "if[0] INC: a condition must be a query, but INC is a command"},
 	} {

@@ -59,7 +59,7 @@ func (s scrape) server(status node.Status, counts stats.Snapshot) {
 	s.counter("server_leader_changes_seen_total", "Number of terms in which this node has seen a leader.", counts.LeaderChanges.Load())
 	s.counter("server_handovers_total", "Times that this node has handed over leadership because of its health or its priority.", status.Handovers)
 	s.gauge("server_leader_priority", "Leadership priority of this node.", float64(status.LeaderPriority))
-	s.gauge("cluster_level", "Level of the cluster, which decides the formats that it stores and sends; 0 while it forms.", float64(status.Level))
+	s.gauge("cluster_level", "Cluster level, which determines the storage and wire formats; 0 while the cluster is forming.", float64(status.Level))
 	s.gauge("upgrade_finish_due", "1 if all members support a higher level than the cluster's current level.", oneIf(status.FinishDue))
 	s.gauge("raft_term", "Current term.", float64(status.Term))
 	s.gauge("raft_commit_index", "Index of the last committed log entry.", float64(status.CommitIndex))
@@ -70,7 +70,7 @@ func (s scrape) server(status node.Status, counts stats.Snapshot) {
 }
 
 func (s scrape) members(status node.Status) {
-	s.gauge("failure_tolerance", "How many more voters may fail, as this node sees them; -1 without a majority.", float64(status.Tolerance()))
+	s.gauge("failure_tolerance", "Number of additional voter failures that the cluster tolerates, as seen by this node; -1 without a majority.", float64(status.Tolerance()))
 	type kind struct{ voter, reached bool }
 	kinds := map[kind]float64{{false, false}: 0, {false, true}: 0, {true, false}: 0, {true, true}: 0}
 	named, notReady := make(map[string]bool), 0.0
@@ -91,7 +91,7 @@ func (s scrape) members(status node.Status) {
 			s.gauge("follower_lag_entries", "Number of log entries by which a member lags. Reported only by the leader.", float64(m.Lag), "member", name)
 		}
 		if status.Role == node.Leader && (m.Reached || m.SilentMS > 0) {
-			s.gauge("follower_contact_seconds", "Time since a member last answered; 0 if it does. Reported only by a leader that the member has answered before.", float64(m.SilentMS)/1000, "member", name)
+			s.gauge("follower_contact_seconds", "Time since a member last answered; 0 while it is answering. Reported only by a leader that the member has answered before.", float64(m.SilentMS)/1000, "member", name)
 		}
 	}
 	s.gauge("members_not_ready", "Members that answer this node but cannot serve.", notReady)
@@ -110,7 +110,7 @@ func (s scrape) backups(b node.BackupStatus, name string) {
 	s.gauge("backup_log_archived_timestamp_seconds", "Time up to which the archived log has all writes; 0 if none is known.", float64(max(b.Archived.Unix(), 0)))
 	s.gauge("backup_has_member", "1 if a member that answers this node makes the backups.", oneIf(b.Member != ""))
 	s.gauge("backup_failing", "1 if the status of the backups has an error.", oneIf(b.Error != ""))
-	s.gauge("backup_refused", "1 if the backup location belongs to another cluster, or to two.", oneIf(b.Refused))
+	s.gauge("backup_refused", "1 if another cluster owns or shares the backup location.", oneIf(b.Refused))
 	if b.Member == name {
 		s.counter("backup_failures_total", "Failed attempts to write to the backup location. Reported only by the member that makes the backups.", b.Failures)
 	}

@@ -127,7 +127,7 @@ func (b *bootstrap) try(ctx context.Context, infos []memberInfo, errs []error) (
 			in = &infos[i]
 		case recoveredFrom(in.Lineage, info.Cluster) != nil: // it stops as soon as it hears of it
 		case info.Cluster != in.Cluster:
-			return false, nil, permanentError{fmt.Errorf("the addresses in --join are of two clusters: the node at %s is in %s, and the one at %s in %s", in.Peer, in.Cluster, info.Peer, info.Cluster)}
+			return false, nil, permanentError{fmt.Errorf("the addresses in --join belong to two clusters: the node at %s is in %s, and the one at %s in %s", in.Peer, in.Cluster, info.Peer, info.Cluster)}
 		}
 		if !slices.ContainsFunc(found, func(other memberInfo) bool { return other.Node == info.Node }) {
 			found = append(found, info)
@@ -254,7 +254,7 @@ func (b *bootstrap) form(found []memberInfo) (done bool, missing []string, err e
 	case len(missing) > 0:
 		return false, missing, nil
 	case first.Node != self.Node && first.Restores:
-		return false, []string{fmt.Sprintf("the node at %s restores a backup", first.Peer)}, nil
+		return false, []string{fmt.Sprintf("the node at %s is restoring a backup", first.Peer)}, nil
 	case first.Node != self.Node:
 		return false, nil, nil
 	case first.Restores:

@@ -43,7 +43,7 @@ func (n *Node) watchDirectory(ctx context.Context) {
 		select {
 		case now := <-checked:
 			if now != "" && missing != "" {
-				n.fail(fmt.Errorf("data directory %s: %s was removed or replaced while the node ran, so that nothing more would be saved; "+
+				n.fail(fmt.Errorf("data directory %s: %s was removed or replaced while the node ran, so no further writes would be saved; "+
 					"put the directory back before you start the node again", n.config.Dir, now))
 				return
 			}

@@ -35,7 +35,7 @@ func beginHistory(config Config, r *replica.Replica, self transport.NodeID, made
 	log := config.Log.With("clock", now.UTC(), "data_time", newest.UTC(), "revision", next.Revision, "term", next.Term)
 	switch {
 	case next.Ahead || newest.Sub(now) > clockBehindMax:
-		log.Warn("the clock of this machine is behind the data: revisions and fencing tokens may be below those of another restore or recovery; check the clock")
+		log.Warn("this machine's clock is behind the data: revisions and fencing tokens may be lower than after another restore or recovery; check the clock")
 	case !made.IsZero() && now.Sub(newest) > backupAgeMax:
 		log.Warn("the backup is over a year old by the clock of this machine: if the clock is ahead, set it and restore again before clients connect")
 	default:

@@ -102,7 +102,7 @@ const restartDelay = 50 * time.Millisecond
 func (e *exchange) planRecovery(ctx context.Context, lost []string) (found Recovery, plan *recoveryPlan, err error) {
 	self := e.dir.identity()
 	if self.Cluster == "" {
-		return found, nil, quorate.Errorf(quorate.CodeFailed, "this node is in no cluster yet")
+		return found, nil, quorate.Errorf(quorate.CodeFailed, "this node has not joined a cluster yet")
 	}
 	members := e.members()
 	addrs := make([]string, len(members))
@@ -115,7 +115,7 @@ func (e *exchange) planRecovery(ctx context.Context, lost []string) (found Recov
 		return found, nil, quorate.Errorf(quorate.CodeUnavailable, "this node is closing; nothing was changed")
 	}
 	if ctx.Err() != nil {
-		return found, nil, quorate.Errorf(quorate.CodeUnavailable, "the request ended before the members had %v to answer; nothing was changed", askTimeout)
+		return found, nil, quorate.Errorf(quorate.CodeUnavailable, "the request ended within the %v that the members have to answer; nothing was changed", askTimeout)
 	}
 	found.Cluster, plan = self.Cluster, &recoveryPlan{Attempt: 1}
 	newest, voters, answer := e.info(), 0, 0
@@ -215,7 +215,7 @@ func RecoverDirectory(service *quorate.Service, dir string, confirmed bool) (fou
 		return found, err
 	}
 	if id.Cluster == "" {
-		return found, errors.New("the node of this data directory is in no cluster yet")
+		return found, errors.New("the node of this data directory has not joined a cluster yet")
 	}
 	d.saved.Store(&id)
 	r := replica.New(context.Background(), replica.Config{

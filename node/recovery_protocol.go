@@ -183,7 +183,7 @@ func (e *exchange) describeAll(ids []transport.NodeID) string {
 // ErrRecovered is wrapped by the error of a node whose cluster was recovered without it. It has stopped,
 // and its data is kept. When it is started again with Config.Join, it sets the data aside and joins the new
 // cluster as a new member.
-var ErrRecovered error = permanentError{errors.New("the cluster of this node was recovered without it")}
+var ErrRecovered error = permanentError{errors.New("this node's cluster was recovered without it")}
 
 // succeeded stops the node, because its cluster goes on as another one. A survivor that has nothing which
 // the new cluster lacks joins that by itself.

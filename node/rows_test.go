@@ -242,7 +242,7 @@ func TestExportRows_Users(t *testing.T) {
 		}
 	})
 	for users, want := range map[string]string{
-		`{"root":"on nopass"}`: "root is the holder", `{"a b":"on"}`: "the name of a user", `{"ann":"on >secret"}`: "hashes of passwords", `{"ann":"sudo"}`: "unknown rule",
+		`{"root":"on nopass"}`: "root is the holder", `{"a b":"on"}`: "a user name", `{"ann":"on >secret"}`: "password hashes", `{"ann":"sudo"}`: "unknown rule",
 	} {
 		_, err := node.Restore(post, onDisk(vfs.NewMem()), strings.NewReader(`{"users":`+users+`}`))
 		if err == nil || !strings.Contains(err.Error(), "line 1: user ") || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), ">secret") {

@@ -44,7 +44,7 @@ func checkUser(name string, rules []string) error {
 	case name == acl.Root:
 		return errors.New("root is the holder of the secret, and cannot be changed")
 	case slices.ContainsFunc(rules, func(rule string) bool { return rule[0] == '>' }):
-		return errors.New("rows have the hashes of passwords: set a new password with ACL SETUSER after the restore")
+		return errors.New("rows must contain password hashes, not passwords: set a new password with ACL SETUSER after the restore")
 	}
 	if err := acl.CheckName(name); err != nil {
 		return err

@@ -66,7 +66,7 @@ func TestNode_DiskHangs_OthersGoOn(t *testing.T) {
 				}
 
 				time.Sleep(10 * time.Second)
-				const hangs = "the disk of the node hangs"
+				const hangs = "the node's disk is not responding"
 				if _, err := quorate.Do(t.Context(), c.nodes[victim], kv.Inc{Key: "hits"}); err == nil || quorate.OutcomeUnknown(err) || !strings.Contains(err.Error(), hangs) {
 					t.Errorf("an increment through the node returned %v", err)
 				}

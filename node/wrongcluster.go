@@ -68,7 +68,7 @@ func (w *wrongCluster) onForeignDial(by transport.Member, cluster transport.Clus
 	}
 	w.mu.Unlock()
 	if !known {
-		w.config.Log.Error("a node of another cluster has this address in its list of members: clients that know the addresses of both clusters reach either; "+
+		w.config.Log.Error("a node of another cluster lists this address as a member: clients that know the addresses of both clusters reach either; "+
 			"stop one of the two, or give this node another address",
 			"peer", w.config.Peer, "cluster", own, "other_cluster", cluster.String(), "other_node", string(by.ID), "other_peer", by.Addr)
 	}

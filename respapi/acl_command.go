@@ -12,7 +12,7 @@ func aclCommands() *command {
 		"HELP":   {handler: help},
 		"DRYRUN": {handler: aclDryRun},
 		"SAVE":   {handler: func(c *conn, _ [][]byte) { c.replyOK() }}, // each change is on disk already
-		"AUDIT":  {handler: aclCommand, docs: NewDocs("acl|audit", 2, "admin", "server", "Returns the newest actions of administrators")},
+		"AUDIT":  {handler: aclCommand, docs: NewDocs("acl|audit", 2, "admin", "server", "Returns the latest administrative actions")},
 	}
 	for _, name := range []string{"CAT", "DELUSER", "GENPASS", "GETUSER", "LIST", "SETUSER", "USERS", "WHOAMI"} {
 		all[name] = &command{handler: aclCommand}
@@ -56,7 +56,7 @@ func (c *conn) dryRun(user string, args [][]byte) (verdict string, err error) {
 	case !cmd.validArity(len(args)):
 		return "", errorf("wrong number of arguments for '%s' command", cmd.name)
 	case !cmd.replicated() || !cmd.queueable():
-		return "", errorf("DRYRUN is for commands that read or write data")
+		return "", errorf("DRYRUN requires a command that reads or writes data")
 	}
 	one := pendingCall{cmd: cmd, args: args[1:], database: c.database}
 	c.server.prepare(&one)

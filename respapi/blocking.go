@@ -56,7 +56,7 @@ type blockedCommand struct {
 	revision uint64
 }
 
-var errInputBehindBlocked = errorf("too much input waits behind this blocked command (limit: %d bytes); nothing was taken", earlyBytesMax)
+var errInputBehindBlocked = errorf("too much input is queued behind this blocked command (limit: %d bytes); nothing was taken", earlyBytesMax)
 
 // run returns the reply, or false if the connection must end without one.
 func (b *blockedCommand) run() (resp.Value, bool) {

@@ -104,7 +104,7 @@ func newCommands(config Config) map[string]*command {
 func (cmd *Command) check() {
 	switch upper := strings.ToUpper(cmd.Name); {
 	case cmd.Name == "" || len(cmd.Name) > nameBytesMax:
-		panic(fmt.Sprintf("respapi: command %q: a name has 1 to %d bytes", cmd.Name, nameBytesMax))
+		panic(fmt.Sprintf("respapi: command %q: a name must have 1 to %d bytes", cmd.Name, nameBytesMax))
 	case cmd.Name != upper:
 		panic(fmt.Sprintf("respapi: command %q: write %q, in upper case; clients may use either", cmd.Name, upper))
 	case cmd.Call == nil && cmd.Run == nil:

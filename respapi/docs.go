@@ -38,7 +38,7 @@ func ReadDocs(captured []byte) (map[string]Docs, error) {
 		return nil, fmt.Errorf("read the reply to COMMAND DOCS: %w", err)
 	}
 	if infos.Kind() != resp.Array || texts.Kind() != resp.Map {
-		return nil, fmt.Errorf("the replies are of kind %v and %v, want %v and %v", infos.Kind(), texts.Kind(), resp.Array, resp.Map)
+		return nil, fmt.Errorf("the replies have the kinds %v and %v, want %v and %v", infos.Kind(), texts.Kind(), resp.Array, resp.Map)
 	}
 	docs := make(map[string]Docs, len(infos.List()))
 	for i, info := range infos.List() {

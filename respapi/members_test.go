@@ -73,7 +73,7 @@ func TestQuorate_Members(t *testing.T) {
 	}
 	_, forming := mustServe(t, respapi.Config{Executor: member{inmem.New(notes), ""}})
 	c = mustDial(t, forming)
-	c.mustAnswer("QUORATE CLUSTER", "-TRYAGAIN the node is in no cluster yet")
+	c.mustAnswer("QUORATE CLUSTER", "-TRYAGAIN the node has not joined a cluster yet")
 	c.mustAnswer("QUORATE FINISH-UPGRADE", "-ERR this server cannot finish an upgrade")
 	c.mustAnswer("QUORATE MAKE-LEADER n2", "-ERR this server cannot change the members")
 }

@@ -75,7 +75,7 @@ func quorateCluster(c *conn, _ [][]byte) {
 	member := c.server.member
 	id := member.Cluster()
 	if id == "" && member.Clustered {
-		c.replyError(prefixAgain, "the node is in no cluster yet")
+		c.replyError(prefixAgain, "the node has not joined a cluster yet")
 		return
 	}
 	answer := []resp.Value{resp.BulkValue(id)}
@@ -190,7 +190,7 @@ func quorateStatus(c *conn, _ [][]byte) {
 // status returns the status of the node as JSON.
 func (s *Server) status() ([]byte, error) {
 	if s.config.Status == nil {
-		return nil, errorf("this server has no status")
+		return nil, errorf("this server does not report a status")
 	}
 	ctx, cancel := context.WithTimeout(s.base, s.config.Timeout)
 	defer cancel()

@@ -122,7 +122,7 @@ func TestNew_CommandsThatCannotBeCalled(t *testing.T) {
 		command respapi.Command
 		want    string
 	}{
-		{respapi.Command{Run: run}, `respapi: command "": a name has 1 to 64 bytes`},
+		{respapi.Command{Run: run}, `respapi: command "": a name must have 1 to 64 bytes`},
 		{respapi.Command{Name: "Next", Run: run}, `respapi: command "Next": write "NEXT", in upper case; clients may use either`},
 		{respapi.Command{Name: "NEXT"}, `respapi: command NEXT has neither Call nor Run: set one`},
 	} {
@@ -639,7 +639,7 @@ func TestServer_UnsupportedCommands(t *testing.T) {
 		{"SUBSCRIBE c", "-ERR channels are not supported"},
 		{"SAVE", "-ERR SAVE is not supported"},
 		{"CLIENT TRACKING ON OPTIN", "-ERR client-side caching is not supported"},
-		{"QUORATE STATUS", "-ERR this server has no status"},
+		{"QUORATE STATUS", "-ERR this server does not report a status"},
 		{"DEBUG SLEEP 0", "-ERR unknown subcommand or wrong number of arguments for 'SLEEP'. Try DEBUG HELP."},
 		{"COMMAND INFO lpush save debug foo", "*4 _ _ _ _"},
 		{"CLIENT SETINFO LIB-NAME go", "+OK"},

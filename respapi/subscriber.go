@@ -162,7 +162,7 @@ func subscribeCommands(config Config) map[string]*command {
 	return all
 }
 
-var errLongChannel = errorf("a channel has at most %d bytes, and a pattern %d", ChannelBytesMax, channelPatternMax)
+var errLongChannel = errorf("a channel name must not exceed %d bytes, and a pattern %d", ChannelBytesMax, channelPatternMax)
 
 // subscribe answers SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE.
 func (c *conn) subscribe(kind subscriptionKind, names [][]byte) {

@@ -106,7 +106,7 @@ func (o trackingOptions) check(t *tracker) error {
 	case o.optIn && has.optOut || o.optOut && has.optIn:
 		return errorf("You can't switch OPTIN/OPTOUT mode" + reenable)
 	case len(has.prefixes)+len(o.prefixes) > prefixesMax, slices.ContainsFunc(o.prefixes, func(p string) bool { return len(p) > prefixBytesMax }):
-		return errorf("a client has at most %d prefixes, of %d bytes each", prefixesMax, prefixBytesMax)
+		return errorf("a client can track at most %d prefixes, of up to %d bytes each", prefixesMax, prefixBytesMax)
 	}
 	for i, prefix := range o.prefixes {
 		if err := checkOverlap(prefix, "an existing", has.prefixes); err != nil {

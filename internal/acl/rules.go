@@ -34,7 +34,7 @@ var (
 // CheckName returns an error if no user can have a name.
 func CheckName(name string) error {
 	if !validName.MatchString(name) {
-		return errors.New("the name of a user has 1 to 64 letters, digits and the characters _ . @ -")
+		return errors.New("a user name must consist of 1 to 64 letters, digits and the characters _ . @ -")
 	}
 	return nil
 }
@@ -54,7 +54,7 @@ func (u User) With(rules []string) (*User, error) {
 		}
 	}
 	if len(u.Hashes) > HashesMax || len(u.Rules()) > rulesBytesMax {
-		return nil, fmt.Errorf("a user has at most %d passwords and %d bytes of rules", HashesMax, rulesBytesMax)
+		return nil, fmt.Errorf("a user can have at most %d passwords and %d bytes of rules", HashesMax, rulesBytesMax)
 	}
 	var readable, writable []Range
 	for _, rule := range u.Keys {

@@ -327,7 +327,7 @@ func (d *txnJSONDecoder) condition(raw json.RawMessage) (condition Condition, er
 	delete(fields, "equals")
 	delete(fields, "fails")
 	if hasEquals == hasFails {
-		return condition, errorf("", `a condition has either "equals" or "fails"`)
+		return condition, errorf("", `a condition must have either "equals" or "fails"`)
 	}
 	if hasFails {
 		code, err := jsonwire.Bytes(fails, "a string")

@@ -115,7 +115,7 @@ func keyOf(t reflect.Type, last bool) (Key, error) {
 		return Key{{form, whole}}, err
 	}
 	if t.NumField() == 0 {
-		return nil, fmt.Errorf("%s has no fields, so that all rows would have one key: use a string, []byte, an integer, a bool, a time or a struct of these", t)
+		return nil, fmt.Errorf("%s has no fields, so all rows would have the same key: use a string, []byte, an integer, a bool, a time or a struct of these", t)
 	}
 	parts := make(Key, t.NumField())
 	for i := range parts {

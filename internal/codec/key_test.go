@@ -218,7 +218,7 @@ func TestKey_UnsupportedTypes(t *testing.T) {
 		`a pointer cannot be a key: use string`:                                    reflect.TypeFor[*string](),
 		`a uintptr cannot be a key: ` + instead:                                    reflect.TypeFor[uintptr](),
 		`a [0]uint8 cannot be a key: ` + instead:                                   reflect.TypeFor[[0]byte](),
-		`struct {} has no fields, so that all rows would have one key: ` + instead: reflect.TypeFor[struct{}](),
+		`struct {} has no fields, so all rows would have the same key: ` + instead: reflect.TypeFor[struct{}](),
 	} {
 		if _, err := codec.KeyOf(key); fmt.Sprint(err) != want {
 			t.Errorf("got  %v\nwant %s", err, want)
@@ -229,9 +229,9 @@ func TestKey_UnsupportedTypes(t *testing.T) {
 // The name of a table begins its keys.
 func TestKey_InvalidTableNames(t *testing.T) {
 	for want, define := range map[string]func(){
-		`"": a name has 1 to 64 bytes`:                                func() { quorate.NewTable[string, bool]("") },
-		`"a\x00": a name cannot contain a zero byte`:                  func() { quorate.NewCounters[string]("a\x00") },
-		`"` + strings.Repeat("n", 65) + `": a name has 1 to 64 bytes`: func() { quorate.NewCounters[string](strings.Repeat("n", 65)) },
+		`"": a name must have 1 to 64 bytes`:                                func() { quorate.NewTable[string, bool]("") },
+		`"a\x00": a name cannot contain a zero byte`:                        func() { quorate.NewCounters[string]("a\x00") },
+		`"` + strings.Repeat("n", 65) + `": a name must have 1 to 64 bytes`: func() { quorate.NewCounters[string](strings.Repeat("n", 65)) },
 	} {
 		if _, got := sample.Panicking(func() bool { define(); return true }); got != "quorate: table "+want {
 			t.Errorf("got  %s\nwant %s", got, want)

@@ -204,7 +204,7 @@ func (l *Load) reach(ctx context.Context, p protocol) error {
 		case known < 0:
 			known = i
 		case clusters[i] != clusters[known]:
-			return quorate.Errorf(quorate.CodeFailed, "the addresses are of two clusters: %s is in cluster %s, and %s in cluster %s; remove those of one",
+			return quorate.Errorf(quorate.CodeFailed, "the addresses belong to two clusters: %s is in cluster %s, and %s in cluster %s; remove one cluster's addresses",
 				addrs[known], clusters[known], addr, clusters[i])
 		}
 	}

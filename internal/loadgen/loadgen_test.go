@@ -384,7 +384,7 @@ func TestLoad_Run_TwoClusters(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := load.Run(t.Context()); err == nil || !strings.HasPrefix(err.Error(), "the addresses are of two clusters: ") {
+		if _, err := load.Run(t.Context()); err == nil || !strings.HasPrefix(err.Error(), "the addresses belong to two clusters: ") {
 			t.Errorf("the error is %v", err)
 		}
 	})

@@ -82,7 +82,7 @@ func (l *Load) parseMix() error {
 		}
 	}
 	if len(l.mix) == 0 {
-		return errors.New("--mix: it names no operation")
+		return errors.New("--mix names no operation")
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func (l *Load) addShare(share string) (err error) {
 		redis = "INCR"
 		t, err = l.newTask("INC", counterKey)
 	default:
-		return fmt.Errorf("%.40q is none of put, get, inc", name)
+		return fmt.Errorf("%.40q must be put, get or inc", name)
 	}
 	if err != nil {
 		return err

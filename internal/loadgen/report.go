@@ -92,9 +92,9 @@ func (r *Report) Err() error {
 		err := r.Failed[outcome].err
 		if e, ok := errors.AsType[*quorate.Error](err); ok {
 			return &quorate.Error{Code: e.Code, OutcomeUnknown: e.OutcomeUnknown, Field: e.Field, Value: e.Value,
-				Message: "no call was answered, the first with: " + e.Error()}
+				Message: "no call was answered; first error: " + e.Error()}
 		} else if err != nil {
-			return quorate.Errorf(quorate.CodeFailed, "no call was answered, the first with: %v", err)
+			return quorate.Errorf(quorate.CodeFailed, "no call was answered; first error: %v", err)
 		}
 	}
 	return &quorate.Error{Code: quorate.CodeUnavailable, OutcomeUnknown: true, Message: fmt.Sprintf("no call was answered within %.3g s", r.Elapsed)}
@@ -194,7 +194,7 @@ func (r *Report) notes() (lines [][2]string) {
 	}
 	for _, outcome := range []string{notApplied, unknown, other} {
 		if f := r.Failed[outcome]; f.Calls > 0 {
-			note("failed", "%s %s, the first with: %.200s", grouped(f.Calls), outcome, strings.ReplaceAll(f.First, "\n", "; "))
+			note("failed", "%s %s; first error: %.200s", grouped(f.Calls), outcome, strings.ReplaceAll(f.First, "\n", "; "))
 		}
 	}
 	if r.Backlog > 0 {

@@ -29,7 +29,7 @@ const (
 	recentLooks = 4 * looksPerTimeout
 )
 
-var errStalled = quorate.Errorf(quorate.CodeUnavailable, "the disk of the node hangs")
+var errStalled = quorate.Errorf(quorate.CodeUnavailable, "the node's disk is not responding")
 
 // Stall knows how long the node waits for its disk, and whether the disk hangs. The zero value says that it does not.
 type Stall struct {
@@ -73,7 +73,7 @@ func (s *Stall) look(interval, explained time.Duration, log *slog.Logger) {
 	was := s.stalled.Swap(stalled)
 	switch {
 	case stalled && !was:
-		log.Error("the disk hangs: this node does not participate in the cluster until the disk responds", "silent", limit.String())
+		log.Error("the disk is not responding: this node does not participate in the cluster until the disk responds", "silent", limit.String())
 	case was && !stalled:
 		log.Info("the disk is responding again")
 	}

@@ -47,7 +47,7 @@ func (p *proposer) expireNext(ctx context.Context, log *slog.Logger) time.Durati
 		return min(wait, expiryCheckMax, pollDelay(now.Sub(due)))
 	}
 	if err := p.batch.ProposeTime(ctx); err != nil {
-		log.Debug("the expiry of a key could not be put into the log", "error", err)
+		log.Debug("cannot append the expiry of a key to the log", "error", err)
 		return expiryRetry
 	}
 	return 0

@@ -265,10 +265,10 @@ func (s *space) standAside(aside bool) {
 	s.group.Aside.Set(reason)
 	switch {
 	case aside && !s.aside:
-		s.log.Warn("this node stores no more entries: free some space on its disk, or delete keys through another node", "error", reason)
+		s.log.Warn("this node has stopped storing log entries: free some space on its disk, or delete keys through another node", "error", reason)
 		s.wake() // there may be old data to delete
 	case s.aside && !aside:
-		s.log.Info("the disk has room again, and this node catches up")
+		s.log.Info("the disk has free space again; this node is catching up")
 	}
 	s.aside = aside
 }
@@ -297,7 +297,7 @@ func (s *space) setHeadroom(headroom admission.Headroom, next int64, announce bo
 	case s.full:
 		s.log.Warn("a disk is nearly full: calls that need space are refused until keys are deleted or the disk gets more space", "member", headroom.Member)
 	default:
-		s.log.Info("the disk has room again, and all calls are accepted")
+		s.log.Info("the disk has free space again; all calls are accepted")
 	}
 	s.announced = s.full
 }

@@ -63,7 +63,7 @@ func Uncertain(refusal error) error {
 
 // Unverified returns the error of a refused call whose id could not be looked up. Another attempt may help.
 func Unverified(refusal, why error) error {
-	e := quorate.Errorf(quorate.CodeUnavailable, unknown+"its id could not be looked up (%s), and it is refused now: %w", Reason(why), refusal)
+	e := quorate.Errorf(quorate.CodeUnavailable, unknown+"its id could not be looked up (%s), and the call is now refused: %w", Reason(why), refusal)
 	e.OutcomeUnknown = true
 	return internal.WithCause(e, why)
 }

@@ -160,11 +160,11 @@ func (r *runner) watch(at int, done <-chan struct{}) {
 			m.log.Warn("slow call blocks others", "operation", call.Name)
 		}
 		if elapsed >= m.timeout && g.abandon(at) {
-			m.log.Error("call abandoned after its timeout; nothing of it was applied", "operation", call.Name, "limit", m.timeout)
+			m.log.Error("call abandoned after its timeout; none of its writes were applied", "operation", call.Name, "limit", m.timeout)
 			m.abandoned.Add(1)
 			r.admission.ChargeRunaway(call)
 			r.scratch = new(scratch) // the call may still use the old one
-			r.rollBackAbandoned(quorate.Errorf(quorate.CodeTooSlow, "operation %s took longer than %v; nothing of it was applied", call.Name, m.timeout))
+			r.rollBackAbandoned(quorate.Errorf(quorate.CodeTooSlow, "operation %s took longer than %v; none of its writes were applied", call.Name, m.timeout))
 			return
 		}
 	}

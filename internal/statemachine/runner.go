@@ -254,7 +254,7 @@ func replyBytes(reply *quorate.Reply) int {
 // is an error.
 func (m *Machine) newReply(op *quorate.Operation, revision uint64, value quorate.Value, err error) quorate.Reply {
 	if err != nil && quorate.CodeOf(err) == quorate.CodePanicked {
-		m.log.Error("operation panicked; nothing of it was applied", "operation", op.Name(), "panic", errors.Unwrap(err))
+		m.log.Error("operation panicked; none of its writes were applied", "operation", op.Name(), "panic", errors.Unwrap(err))
 	}
 	if err != nil && index.Awaited(err) {
 		revision = 0 // so that the call is retried

@@ -40,7 +40,7 @@ func (m *Machine) RunTransaction(view *storage.View, clock logtime.Time, actor A
 		if p := recover(); p != nil && view.Err() != nil {
 			err = view.Err()
 		} else if p == engine.ErrAbandoned {
-			err = quorate.Errorf(quorate.CodeTooSlow, "the function took longer than %v; nothing of it was applied", m.timeout)
+			err = quorate.Errorf(quorate.CodeTooSlow, "the function took longer than %v; none of its writes were applied", m.timeout)
 		} else if p != nil {
 			panic(p)
 		}

@@ -36,7 +36,7 @@ type Publish struct {
 // Validate returns an error if the name of the channel is too long.
 func (p Publish) Validate() error {
 	if len(p.Channel) > respapi.ChannelBytesMax {
-		return quorate.Errorf(quorate.CodeTooLarge, "a channel has at most %d bytes", respapi.ChannelBytesMax)
+		return quorate.Errorf(quorate.CodeTooLarge, "a channel name must not exceed %d bytes", respapi.ChannelBytesMax)
 	}
 	return nil
 }
