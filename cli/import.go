@@ -123,7 +123,7 @@ func (l *session) importFailure(stored int, err error) *failure {
 	case !ok:
 		return failed("%v; the %d preceding keys were stored", err, stored)
 	}
-	unit, before := "keys", fmt.Sprintf("the %d keys before", stored)
+	unit, before := "keys", fmt.Sprintf("the %d preceding keys", stored)
 	switch {
 	case stop.Object > 0:
 		unit, before = "objects", fmt.Sprintf("the objects before %d", stop.Object)
@@ -138,7 +138,7 @@ func (l *session) importFailure(stored int, err error) *failure {
 	if f.exit != exitUnavailable { // then the cause is in what was sent
 		f.Message = stop.Position.String() + ": " + f.Message
 	}
-	f.Message += "; " + before + " are stored"
+	f.Message += "; " + before + " were stored"
 	if f.mayHaveBeenApplied() || stop.Later {
 		// Not only the later ones: a line that adds to a list would add its elements twice.
 		f.Message += ", and later ones may be: import all " + unit + " again"

@@ -33,7 +33,7 @@ func TestImport_UnknownOutcome(t *testing.T) {
 					return lost
 				}})
 				got := run(t, lines, "import", "-", "--addr", node.addr, "--timeout", "500ms", "-o", output)
-				const want = "; the lines before 257 are stored, and later ones may be: import all lines again"
+				const want = "; the lines before 257 were stored, and later ones may be: import all lines again"
 				if got.exit != 4 || !strings.Contains(got.log, want) || strings.Contains(got.log, "--id") {
 					t.Errorf("exit %d, errors %q", got.exit, got.log)
 				}
@@ -111,7 +111,7 @@ func TestImport_LeftOut(t *testing.T) {
 		}
 		for input, want := range map[string]string{
 			`{"key":"","value":1}`: "2 left out: line 1",
-			`[{"key":"a","value":1},{"key":"a","value":1,"nx":true},{"key":"b","value":1}]`: `6 line 1, object 2: key "a" already exists; the objects before 2 are stored, and later ones may be`,
+			`[{"key":"a","value":1},{"key":"a","value":1,"nx":true},{"key":"b","value":1}]`: `6 line 1, object 2: key "a" already exists; the objects before 2 were stored, and later ones may be`,
 		} {
 			if got := runRedis(t, input, "import", "-", "--addr", addr); !strings.HasPrefix(fmt.Sprint(got.exit, " ", got.log), want) {
 				t.Errorf("%s: %+v", input, got)
