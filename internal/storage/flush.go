@@ -34,20 +34,22 @@ func (s *Store) makeRoomForWrite() error {
 	if current.mutable().Bytes() < s.memtableBytes {
 		return nil
 	}
-	if err := s.waitFlushed(current.immutable()); err != nil {
-		return err
+	if m := current.immutable(); m != nil {
+		if err := s.waitFlushed(m.flushed); err != nil {
+			return err
+		}
 	}
 	s.rotateMemtable()
 	return nil
 }
 
-// waitFlushed waits until a memtable, which may be nil, is flushed.
-func (s *Store) waitFlushed(m *flushable) error {
-	if m == nil {
+// waitFlushed waits for the end of a flush, if the channel is not nil.
+func (s *Store) waitFlushed(flushed <-chan struct{}) error {
+	if flushed == nil {
 		return nil
 	}
 	select {
-	case <-m.flushed:
+	case <-flushed:
 		return nil
 	case <-s.fail.failed:
 		return s.Err()
@@ -90,10 +92,10 @@ func (s *Store) flushMemtable(m *flushable) error {
 	before, after := s.current.Load().pebble, newPebbleSnapshot(s, m.sequence)
 	s.updateState(func(next *state) {
 		// A new slice: a part of the old one would keep the flushed memtable in memory.
-		next.memtables, next.pebble = []*flushable{next.mutable()}, after
+		next.memtables, next.pebble, next.lastFlush = []*flushable{next.mutable()}, after, m.flushed
 	})
 	s.updateBacklog()
-	close(m.flushed)
+	defer close(m.flushed)
 	return errors.Join(before.unref(), batch.Close())
 }
 
@@ -122,18 +124,19 @@ func addToBatch(batch *pebble.Batch, r memtable.Record) error {
 	return batch.Set(r.Key, r.Value, nil)
 }
 
-// flushUpTo waits until Pebble has all commits up to a sequence number.
+// flushUpTo waits until Pebble has all commits up to a sequence number, and the store has released its older snapshot.
+// A compaction would otherwise keep the deleted data for that snapshot.
 func (s *Store) flushUpTo(sequence uint64) error {
 	for {
 		current := s.current.Load()
 		if current.pebble.sequence >= sequence {
-			return nil
+			return s.waitFlushed(current.lastFlush)
 		}
 		if current.immutable() == nil {
 			s.rotateIfIdle()
 			continue
 		}
-		if err := s.waitFlushed(current.immutable()); err != nil {
+		if err := s.waitFlushed(current.immutable().flushed); err != nil {
 			return err
 		}
 	}

@@ -21,6 +21,8 @@ type state struct {
 	// memtables holds the mutable one first, and after it the one that is being flushed, if any.
 	memtables []*flushable
 	pebble    *pebbleSnapshot
+	// lastFlush is closed when the flush that has made pebble has ended; nil before the first flush.
+	lastFlush <-chan struct{}
 	// end is the position after the newest commit.
 	end writePosition
 	// gaps is nil if none is known. Their position is not after end, and the memtables have all writes since.
@@ -36,7 +38,7 @@ type flushable struct {
 	end      writePosition
 	// writesBefore is the number of writes in earlier memtables.
 	writesBefore int64
-	// flushed is closed once Pebble has all writes of the table.
+	// flushed is closed once Pebble has all writes of the table, and only views keep what they have replaced.
 	flushed chan struct{}
 	// replyBytes is the size of the cached replies in the table, sessionBytes that of sessions.
 	replyBytes, sessionBytes atomic.Int64
@@ -126,7 +128,7 @@ func newPebbleSnapshot(s *Store, sequence uint64) *pebbleSnapshot {
 func (p *pebbleSnapshot) close() (err error) {
 	p.closeOnce.Do(func() {
 		for i := range p.iters.Range {
-			i.(*viewIter).close()
+			i.(interface{ close() }).close()
 		}
 		err = p.Snapshot.Close()
 		p.store.snapshots.Delete(p)
