@@ -110,6 +110,28 @@ func BenchmarkGet(b *testing.B) {
 	}
 }
 
+// BenchmarkLookups opens a view and reads some keys of a million, as a pipeline does.
+func BenchmarkLookups(b *testing.B) {
+	const keys = 1_000_000
+	s := filled(b, keys)
+	for _, count := range []int{4, 16, 256} {
+		for _, stride := range []int{1, 611_953} {
+			b.Run(fmt.Sprintf("keys=%d/stride=%d", count, stride), func(b *testing.B) {
+				for at := 0; b.Loop(); {
+					v := s.View()
+					for range count {
+						at = (at + stride) % keys
+						if _, ok := v.Get(fmt.Appendf(nil, "key/%08d", at)); !ok {
+							b.Fatal("the key is missing")
+						}
+					}
+					v.Release()
+				}
+			})
+		}
+	}
+}
+
 // BenchmarkView opens a view, reads one key and releases the view, as a single query does. One key
 // was just written, the other one is on disk.
 func BenchmarkView(b *testing.B) {

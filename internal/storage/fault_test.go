@@ -176,6 +176,16 @@ func TestView_Get_DiskFails(t *testing.T) {
 			got, ok := f.View().Get([]byte("077"))
 			return ok && string(got) == value
 		},
+		"many keys": func(f *faulty) bool {
+			v := f.View()
+			defer v.Release()
+			for i := range 30 {
+				if got, _ := v.Get([]byte(pairs[2*i])); string(got) != value {
+					return false
+				}
+			}
+			return true
+		},
 		"absent": func(f *faulty) bool {
 			_, ok := f.View().Get([]byte("0775"))
 			return !ok

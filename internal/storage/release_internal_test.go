@@ -52,3 +52,21 @@ func TestStore_Flush_WaitsForTheOlderSnapshot(t *testing.T) {
 		}
 	})
 }
+
+// An iterator keeps the files that compactions have replaced, and the snapshot of an idle store is never closed.
+func TestView_Release_ClosesItsIterators(t *testing.T) {
+	s := openWithKey(t)
+	if err := s.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	view := s.View()
+	for _, when := range []string{"before", "after"} {
+		for key := range byte(getsMax + ascentMin) {
+			view.Get([]byte{key})
+		}
+		view.Release()
+		for range view.pebble.iters.Range {
+			t.Errorf("an iterator of lookups %s Release is open", when)
+		}
+	}
+}

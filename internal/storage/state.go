@@ -112,7 +112,7 @@ type pebbleSnapshot struct {
 	// is closed when refs drops to 0, or when the store is closed.
 	refs      atomic.Int64
 	closeOnce sync.Once
-	// iters is the set of *viewIter that have an open iterator.
+	// iters is the set of *viewIter and *seeker that have an open iterator.
 	iters sync.Map
 }
 

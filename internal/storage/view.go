@@ -24,6 +24,9 @@ type View struct {
 	released atomic.Bool
 	// ownGaps is the gaps at the end of the state, with those that scans of the view have found; nil until needed.
 	ownGaps atomic.Pointer[knownGaps]
+	// lookups counts the keys that were looked up in Pebble. idleSeeker is nil until needed, and while it is in use.
+	lookups    atomic.Int64
+	idleSeeker atomic.Pointer[seeker]
 }
 
 // View returns a view of the current state.
@@ -60,6 +63,7 @@ func (s *Store) FlushedView() (*View, error) {
 // Release releases the view, which cannot be read any more.
 func (v *View) Release() {
 	if !v.released.Swap(true) {
+		v.idleSeeker.Swap(nil).close()
 		v.store.fail.checkRead(v.pebble.unref())
 	}
 }
@@ -118,7 +122,7 @@ func (v *View) getFullKey(name []byte) ([]byte, bool) {
 		return nil, false
 	}
 	defer v.release()
-	return get(v.pebble, v.store.fail, name)
+	return v.getFromPebble(name)
 }
 
 // openIter opens an iterator over a range of the view. The caller has acquired the view.

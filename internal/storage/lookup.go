@@ -1,0 +1,111 @@
+package storage
+
+import (
+	"bytes"
+	"slices"
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// Most of the time of Pebble's Get goes into opening the tables that may have the key. An iterator keeps them open, so a
+// view that looks up many ascending keys, as in an import or export, seeks with one. For scattered keys Get is faster.
+// The iterator belongs to the view and not to the snapshot, because it keeps the files that compactions have replaced.
+
+const (
+	// getsMax is how many keys a view looks up with Get before it notes their order.
+	getsMax = 4
+	// ascentMin is the cursor.ascent from which keys count as ascending. Random keys rarely reach it.
+	ascentMin = 5
+)
+
+// seeker looks up keys in a snapshot. It has a cursor for each space, because rows and their expiry are read in
+// turn, and are far apart.
+type seeker struct {
+	snapshot  *pebbleSnapshot
+	cursors   [len(spaces)]cursor
+	closeOnce sync.Once
+}
+
+type cursor struct {
+	iter *pebble.Iterator // nil until needed
+	// key, value and found are the last lookup. An operation often repeats it.
+	key, value []byte
+	found      bool
+	// ascent rises by 1 for each key that is after the last one, and falls by 3 for any other, to no less than 0.
+	ascent int
+}
+
+// follow notes a key, and reports whether the keys so far mostly ascend.
+func (c *cursor) follow(key []byte) bool {
+	if bytes.Compare(key, c.key) > 0 {
+		c.ascent++
+	} else {
+		c.ascent = max(c.ascent-3, 0)
+	}
+	c.key = append(c.key[:0], key...)
+	return c.ascent >= ascentMin
+}
+
+// getFromPebble returns the value of a key that begins with its space. The caller has acquired the view, and must not
+// modify the value.
+func (v *View) getFromPebble(key []byte) ([]byte, bool) {
+	if v.lookups.Add(1) <= getsMax {
+		return get(v.pebble, v.store.fail, key)
+	}
+	// While the seeker is in use, Release cannot find it, and so never waits for the disk.
+	s := v.idleSeeker.Swap(nil)
+	if s == nil {
+		s = &seeker{snapshot: v.pebble}
+		v.pebble.iters.Store(s, nil)
+	}
+	value, found := s.get(key)
+	v.idleSeeker.Swap(s).close()
+	if v.released.Load() {
+		v.idleSeeker.Swap(nil).close()
+	}
+	return value, found
+}
+
+func (s *seeker) get(key []byte) ([]byte, bool) {
+	c := &s.cursors[slices.Index(spaces[:], Space(key[0]))]
+	switch {
+	case bytes.Equal(key, c.key):
+	case c.follow(key):
+		var err error
+		c.value, c.found, err = c.seek(s.snapshot, key)
+		s.snapshot.store.fail.checkRead(err)
+	default:
+		c.value, c.found = get(s.snapshot, s.snapshot.store.fail, key)
+	}
+	return c.value, c.found
+}
+
+func (c *cursor) seek(r pebble.Reader, key []byte) (value []byte, found bool, err error) {
+	if c.iter == nil {
+		c.iter, err = r.NewIter(&pebble.IterOptions{UseL6Filters: true})
+		if err != nil {
+			return nil, false, err
+		}
+	}
+	if !c.iter.SeekPrefixGE(key) { // the prefix of a key is the whole key
+		return nil, false, c.iter.Error()
+	}
+	value, err = c.iter.ValueAndErr()
+	return slices.Clip(bytes.Clone(value)), err == nil, err
+}
+
+// close closes a seeker that is nil or not in use. It waits if another goroutine is closing it.
+func (s *seeker) close() {
+	if s == nil {
+		return
+	}
+	s.closeOnce.Do(func() {
+		for _, c := range s.cursors {
+			if c.iter != nil {
+				s.snapshot.store.fail.checkRead(c.iter.Close())
+			}
+		}
+		s.snapshot.iters.Delete(s)
+	})
+}
