@@ -233,7 +233,8 @@ func (a *accessRecorder) ranges() (ranges []waiting.Range) {
 		all[i] = *one
 	}
 	for _, one := range mergeRanges(all) {
-		keys := waiting.Range{Start: string(one.start), End: string(one.end)}
+		both := string(one.start) + string(one.end) // adjacent, because each write compares its keys with both
+		keys := waiting.Range{Start: both[:len(one.start)], End: both[len(one.start):]}
 		if keys.End == "" {
 			keys.End = strings.Repeat("\xff", 2*quorate.KeyBytesMax)
 		}

@@ -11,13 +11,14 @@ type index struct {
 
 // read is a range that a line has read, and a node of the index.
 type read struct {
+	// The fields that a search reads come first, so that they are close in memory.
 	Range
-	line *line
+	left, right *read
+	// lastEnd is the greatest end of this node and all below it. reach leaves out the right side.
+	reach, lastEnd string
+	line           *line
 	// number orders reads with the same start. No node has a higher priority than its parent.
 	number, priority uint64
-	left, right      *read
-	// firstStart and lastEnd bound the ranges of this node and all below it.
-	firstStart, lastEnd string
 }
 
 // readBytes is the memory of a read without its keys.
@@ -39,11 +40,11 @@ func (n *read) isBefore(other *read) bool {
 
 // updated sets the bounds of a node from its children, and returns the node.
 func (n *read) updated() *read {
-	n.firstStart, n.lastEnd = n.Start, n.End
+	n.reach = n.End
 	if n.left != nil {
-		n.firstStart = n.left.firstStart
-		n.lastEnd = max(n.lastEnd, n.left.lastEnd)
+		n.reach = max(n.reach, n.left.lastEnd)
 	}
+	n.lastEnd = n.reach
 	if n.right != nil {
 		n.lastEnd = max(n.lastEnd, n.right.lastEnd)
 	}
@@ -91,15 +92,19 @@ func (n *read) without(removed *read) *read {
 	return n.updated()
 }
 
-// appendReaders appends the line of each range in a tree that contains a key.
+// appendReaders appends the line of each range in a tree that contains a key. It runs for each written key, so
+// it visits only one path of the tree if no range contains the key.
 func (n *read) appendReaders(found []*line, key []byte) []*line {
-	for n != nil && n.firstStart <= string(key) && string(key) < n.lastEnd {
-		found = n.left.appendReaders(found, key)
+	for n != nil {
 		if string(key) < n.Start {
-			break
+			n = n.left
+			continue
 		}
-		if string(key) < n.End {
-			found = append(found, n.line)
+		if string(key) < n.reach {
+			found = n.left.appendReaders(found, key)
+			if string(key) < n.End {
+				found = append(found, n.line)
+			}
 		}
 		n = n.right
 	}
