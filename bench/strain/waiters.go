@@ -85,8 +85,8 @@ func (l *runner) compareWrites(ctx context.Context, layout waiterLayout, with, w
 		return totals, err
 	}
 	pair := [2]busyQueue{with, without}
-	warmup := l.warmup // in the first turn, the heaps adapt to the waiters that came or left
-	for turn := range l.rounds * pairsPerRound {
+	warmup := l.duration // a heap takes a whole cycle of the collector to adapt to the waiters that came or left
+	for turn := range 2 * l.rounds * pairsPerRound {
 		for _, i := range []int{turn % 2, 1 - turn%2} {
 			err := totals[i].measure(ctx, pair[i].Cluster, loop.Plan{
 				Callers: unrelatedWriters, Warmup: warmup, Duration: l.duration / 16,
