@@ -1,13 +1,26 @@
 package waiting
 
-import "math/rand/v2"
+import (
+	"hash/maphash"
+	"math/rand/v2"
+)
 
-// index finds the lines that have read a key. It is an interval tree: a treap by the start of each range, in which a
-// node knows the greatest end below it. The zero value is empty.
+// index finds the lines that have read a key. A key within a range has the common prefix of the range's bounds, so the
+// ranges are grouped by that prefix. Each group is an interval tree: a treap by the start of each range, in which a
+// node knows the greatest end below it. One tree for all ranges would cost each written key many cache misses. The zero
+// value is empty.
 type index struct {
-	root  *read
-	added uint64
+	// trees has the root of each group, by the hash of its prefix. Groups with the same hash share a tree.
+	trees map[uint64]*read
+	// prefixes counts the ranges by the length of their prefix.
+	prefixes [prefixBytesMax + 1]int
+	added    uint64
 }
+
+// prefixBytesMax limits the prefix of a group, and so the number of groups in which a key is looked up.
+const prefixBytesMax = 128
+
+var prefixSeed = maphash.MakeSeed()
 
 // read is a range that a line has read, and a node of the index.
 type read struct {
@@ -21,18 +34,51 @@ type read struct {
 	number, priority uint64
 }
 
-// readBytes is the memory of a read without its keys.
+// readBytes is about the memory of a read without its keys.
 const readBytes = 128
 
 func (x *index) add(keys Range, l *line) *read {
 	x.added++
 	n := &read{Range: keys, line: l, number: x.added, priority: rand.Uint64()}
-	before, after := split(x.root, n)
-	x.root = join(join(before, n.updated()), after)
+	if x.trees == nil {
+		x.trees = make(map[uint64]*read)
+	}
+	length, hash := keys.prefix()
+	x.prefixes[length]++
+	before, after := split(x.trees[hash], n)
+	x.trees[hash] = join(join(before, n.updated()), after)
 	return n
 }
 
-func (x *index) remove(n *read) { x.root = x.root.without(n) }
+func (x *index) remove(n *read) {
+	length, hash := n.prefix()
+	x.prefixes[length]--
+	if rest := x.trees[hash].without(n); rest != nil {
+		x.trees[hash] = rest
+	} else {
+		delete(x.trees, hash)
+	}
+}
+
+func (x *index) isEmpty() bool { return len(x.trees) == 0 }
+
+// appendReaders appends the line of each range that contains a key.
+func (x *index) appendReaders(found []*line, key []byte) []*line {
+	for length := range min(len(key), prefixBytesMax) + 1 {
+		if x.prefixes[length] > 0 {
+			found = x.trees[maphash.Bytes(prefixSeed, key[:length])].appendReaders(found, key)
+		}
+	}
+	return found
+}
+
+// prefix returns the length and the hash of the prefix of a range's group.
+func (r Range) prefix() (length int, hash uint64) {
+	for length < min(len(r.Start), len(r.End), prefixBytesMax) && r.Start[length] == r.End[length] {
+		length++
+	}
+	return length, maphash.String(prefixSeed, r.Start[:length])
+}
 
 func (n *read) isBefore(other *read) bool {
 	return n.Start < other.Start || n.Start == other.Start && n.number < other.number

@@ -3,6 +3,7 @@ package waiting
 import (
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/quorate/quorate/internal/test/seeds"
@@ -23,17 +24,18 @@ func TestIndex_Model(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		var x index
 		var all []*read
+		shared := strings.Repeat("p", []int{0, prefixBytesMax - 2, prefixBytesMax + 2}[seed%3])
 		for step := range 400 {
 			if len(all) == 0 || random.IntN(400) >= step { // the index grows, and then shrinks
-				all = append(all, x.add(Range{randomKey(random), randomKey(random)}, &line{position: step}))
+				all = append(all, x.add(Range{shared + randomKey(random), shared + randomKey(random)}, &line{position: step}))
 			} else {
 				at := random.IntN(len(all))
 				x.remove(all[at])
 				all = slices.Delete(all, at, at+1)
 			}
-			key := randomKey(random)
+			key := shared + randomKey(random)
 			var got, want []int
-			for _, l := range x.root.appendReaders(nil, []byte(key)) {
+			for _, l := range x.appendReaders(nil, []byte(key)) {
 				got = append(got, l.position)
 			}
 			for _, one := range all {
@@ -45,6 +47,12 @@ func TestIndex_Model(t *testing.T) {
 			if !slices.Equal(got, want) {
 				t.Fatalf("seed %d, step %d: %q is in the ranges %d, want %d", seed, step, key, got, want)
 			}
+		}
+		for _, one := range all {
+			x.remove(one)
+		}
+		if !x.isEmpty() || slices.Max(x.prefixes[:]) > 0 {
+			t.Fatalf("seed %d: the empty index has %d trees and the prefixes %d", seed, len(x.trees), x.prefixes)
 		}
 	}
 }

@@ -35,9 +35,9 @@ func blockAll(r *Room, run Run) {
 
 func mustBeEmpty(t *testing.T, r *Room) {
 	t.Helper()
-	if r.count != 0 || r.memory.Used() != 0 || len(r.arrivals)+len(r.lines)+len(r.ready)+len(r.byID) != 0 || r.index.root != nil {
+	if r.count != 0 || r.memory.Used() != 0 || len(r.arrivals)+len(r.lines)+len(r.ready)+len(r.byID) != 0 || !r.index.isEmpty() {
 		t.Errorf("the room keeps %d waiters, %d bytes, %d arrivals, %d lines of which %d are ready, %d ids, and reads: %t",
-			r.count, r.memory.Used(), len(r.arrivals), len(r.lines), len(r.ready), len(r.byID), r.index.root != nil)
+			r.count, r.memory.Used(), len(r.arrivals), len(r.lines), len(r.ready), len(r.byID), !r.index.isEmpty())
 	}
 }
 

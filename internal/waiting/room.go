@@ -136,12 +136,12 @@ func (r *Room) Begin(now logtime.Time, continues bool) {
 func (r *Room) Wake(written iter.Seq[[]byte]) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.index.root == nil {
+	if r.index.isEmpty() {
 		return
 	}
 	var found []*line
 	for key := range written {
-		found = r.index.root.appendReaders(found[:0], key)
+		found = r.index.appendReaders(found[:0], key)
 		for _, l := range found {
 			r.wake(l)
 		}
