@@ -10,7 +10,6 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate/internal/ports"
@@ -18,11 +17,6 @@ import (
 	"github.com/quorate/quorate/server"
 	"github.com/quorate/quorate/web"
 )
-
-// heapShare is the part of the memory of the container or machine that the Go heap may fill before
-// garbage is collected more often. The caches of the state are outside the heap. The variable
-// GOMEMLIMIT overrides it.
-const heapShare = 0.6
 
 // serverFlags is the flags of serve and dev, which configure a server.Server.
 type serverFlags struct {
@@ -182,10 +176,7 @@ func (s *serverFlags) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer stopDebug()
-	machine := memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)
-	if _, err := memlimit.Set(memlimit.WithRatio(heapShare), memlimit.WithProvider(machine)); err != nil {
-		s.config.Log.Debug("cannot determine the memory size", slog.Any("error", err))
-	}
+	limitMemory(log.Logger)
 	ended := make(chan error)
 	go func() { ended <- srv.Run(ctx) }()
 	for {
