@@ -16,6 +16,7 @@ import (
 	"github.com/quorate/quorate/bench/internal/cluster"
 	"github.com/quorate/quorate/bench/internal/loop"
 	"github.com/quorate/quorate/bench/internal/report"
+	"github.com/quorate/quorate/bench/internal/usage"
 	"github.com/quorate/quorate/client"
 	"github.com/quorate/quorate/examples/jobs"
 )
@@ -57,12 +58,16 @@ func strainWaiters(ctx context.Context, l *runner) error {
 		{many + ", through the followers", l.waiters, true},
 	} {
 		var rates, cpus [2][]float64
+		var peaks []float64
 		// Two clusters are never equally fast, so each has the waiters once.
 		for round := range pair {
+			usage.ResetPeak(pair[round].PIDs()...)
 			totals, err := l.compareWrites(ctx, layout, pair[round], pair[1-round])
 			if err != nil {
 				return fmt.Errorf("%s, round %d: %w", layout.name, round+1, err)
 			}
+			used, _ := usage.Of(pair[round].PIDs()...) // compareWrites fails if it is not known
+			peaks = append(peaks, float64(used.Peak)/(1<<20))
 			for i, total := range totals {
 				rates[i] = append(rates[i], total.rate())
 				cpus[i] = append(cpus[i], total.microsPerCall())
@@ -72,6 +77,7 @@ func strainWaiters(ctx context.Context, l *runner) error {
 		l.out.show(layout.name+": CPU for a write without waiters", "µs", cpus[1]...)
 		l.out.show(layout.name+": CPU for a write, with : without", "×", ratios(cpus[0], cpus[1])...)
 		l.out.show(layout.name+": rate, with : without", "×", ratios(rates[0], rates[1])...)
+		l.out.show(layout.name+": peak memory of a node with waiters", "MiB", peaks...)
 	}
 	return nil
 }
@@ -85,7 +91,7 @@ func (l *runner) compareWrites(ctx context.Context, layout waiterLayout, with, w
 		return totals, err
 	}
 	pair := [2]busyQueue{with, without}
-	warmup := l.duration // a heap takes a whole cycle of the collector to adapt to the waiters that came or left
+	warmup := 3 * l.duration / 2 // a heap takes a whole cycle of the collector to adapt to the waiters that came or left
 	for turn := range 2 * l.rounds * pairsPerRound {
 		for _, i := range []int{turn % 2, 1 - turn%2} {
 			err := totals[i].measure(ctx, pair[i].Cluster, loop.Plan{
