@@ -20,6 +20,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/quorate/quorate/bench/internal/cluster"
@@ -88,5 +89,9 @@ func run(ctx context.Context, w config) error {
 	if len(all.Outcomes) == 0 {
 		return errors.Join(ctx.Err(), errors.New("no scenario ran"))
 	}
-	return errors.Join(all.write(w.Out), ctx.Err())
+	err = errors.Join(all.write(w.Out), ctx.Err())
+	if slices.ContainsFunc(all.Outcomes, func(o outcome) bool { return o.Error != "" }) {
+		err = errors.Join(err, errors.New("a scenario failed: see the report"))
+	}
+	return err
 }
