@@ -19,15 +19,17 @@ import (
 const (
 	// listedKeysMax is how many names of keys an export asks for at once: 4 MiB of the longest.
 	listedKeysMax = 1024
-	// exportKeysMax is how many values it asks for at once. The longest strings fit into one answer.
-	exportKeysMax = 32
+	// exportKeysFirst is how many values it asks for at first: the longest strings fit into one answer. While the values
+	// are small that rises to exportKeysMax, because a node opens its files anew for each request.
+	exportKeysFirst = 32
+	exportKeysMax   = 128
 )
 
 // Export writes the keys of all databases that the user may read. It accepts replies up to the age staleMax. A failed call is a *CallError.
 func (c Cluster) Export(ctx context.Context, to io.Writer, staleMax time.Duration) error {
 	e := &exporter{
 		Cluster: c, ctx: ctx, stale: quorate.Stale(staleMax), to: bufio.NewWriterSize(to, 64<<10),
-		size: pageSize{count: exportKeysMax, most: exportKeysMax},
+		size: pageSize{count: exportKeysFirst, most: exportKeysMax},
 	}
 	var forbidden error
 	allowed := false
