@@ -9,7 +9,8 @@ import (
 )
 
 // Most of the time of Pebble's Get goes into opening the tables that may have the key. An iterator keeps them open, so a
-// view that looks up many ascending keys, as in an import or export, seeks with one. For scattered keys Get is faster.
+// view that looks up many ascending keys, as in an import or export, seeks with one. For scattered keys Get is faster,
+// except in the Expiry space: each write looks there, and its short values lie in few tables.
 // The iterator belongs to the view and not to the snapshot, because it keeps the files that compactions have replaced.
 
 const (
@@ -71,7 +72,7 @@ func (s *seeker) get(key []byte) ([]byte, bool) {
 	c := &s.cursors[slices.Index(spaces[:], Space(key[0]))]
 	switch {
 	case bytes.Equal(key, c.key):
-	case c.follow(key):
+	case c.follow(key) || Space(key[0]) == Expiry:
 		var err error
 		c.value, c.found, err = c.seek(s.snapshot, key)
 		s.snapshot.store.fail.checkRead(err)

@@ -32,7 +32,7 @@ func mostlyAscending(rng *rand.Rand, count int) (keys [][]byte) {
 func TestView_Get_ManyKeys(t *testing.T) {
 	const keys = 300
 	rng := seeds.Random(t)
-	spaces := []storage.Space{storage.Data, storage.Replies}
+	spaces := []storage.Space{storage.Data, storage.Expiry}
 	s, want := mustOpenMem(t), model{}
 	for index := range uint64(6) {
 		must(t, commit(s, storage.Meta{Index: index + 1}, func(b *storage.Batch) {
