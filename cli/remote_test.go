@@ -254,7 +254,7 @@ the node at 127.0.0.1:3 is not member n3 of this cluster
 			}
 		}
 		mute := mustServe(t, &fake{reply: done})
-		if got := run(t, "", "status", "--addr", mute); got.exit != 4 || !strings.Contains(got.log, "no status") {
+		if got := run(t, "", "status", "--addr", mute); got.exit != 4 || !strings.Contains(got.log, "does not report a status") {
 			t.Errorf("exit %d, errors %q", got.exit, got.log)
 		}
 	})
