@@ -311,7 +311,7 @@ func TestBench_InvalidFlags(t *testing.T) {
 		want string
 	}{
 		{[]string{"put"}, "bench"},
-		{[]string{"--mix", "pot"}, `--mix: "pot" is none of put, get, inc`},
+		{[]string{"--mix", "pot"}, `--mix: "pot" must be put, get or inc`},
 		{[]string{"--mix", ""}, "--mix names no operation"},
 		{[]string{"--mix", "put,put=2"}, "put is repeated"},
 		{[]string{"--mix", "put=0"}, `the weight of put is "0": must be from 1 to 1000000`},
