@@ -130,7 +130,7 @@ func TestNode_ReadHangs_OthersGoOn(t *testing.T) {
 			t.Errorf("an increment through another node returned %d, %v; want 2", n, err)
 		}
 		time.Sleep(5 * time.Second)
-		if err := c.nodes[leader].Health(); err == nil || !strings.Contains(err.Error(), "hangs") {
+		if err := c.nodes[leader].Health(); err == nil || !strings.Contains(err.Error(), "disk is not responding") {
 			t.Errorf("the health of the node is %v", err)
 		}
 	})
