@@ -96,7 +96,7 @@ func TestJournal_MatchesTheWAL(t *testing.T) {
 		}
 		mustHold(t, j, log)
 	}
-	d.fail(failure{syncs: true, once: true})
+	d.fail(failure{syncs: true}) // not once: the log also syncs its next segment, in the background
 	if err := log.Append([]wal.Entry{{Index: log.LastIndex() + 1, Term: 1000}}); !errors.Is(err, errDisk) {
 		t.Fatalf("Append on a broken disk = %v", err)
 	}
