@@ -46,30 +46,32 @@ func gcPercent(heapBytes, stackBytes uint64) int {
 	return defaultGCPercent + extra - extra%gcPercentStep
 }
 
-// paceCollector keeps GOGC at gcPercent until ctx ends. It does nothing if the user or the program has set GOGC.
+// paceCollector keeps GOGC at gcPercent until ctx ends. It leaves GOGC alone once the user or the program has set it.
 func paceCollector(ctx context.Context) {
-	samples := []metrics.Sample{{Name: "/gc/gogc:percent"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}}
-	metrics.Read(samples)
-	if os.Getenv("GOGC") != "" || samples[0].Value.Uint64() != defaultGCPercent {
+	if os.Getenv("GOGC") != "" {
 		return
 	}
+	samples := []metrics.Sample{{Name: "/gc/gogc:percent"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}}
 	current := defaultGCPercent
-	set := func(percent int) {
-		if percent != current {
-			debug.SetGCPercent(percent)
-			current = percent
-		}
-	}
-	defer set(defaultGCPercent)
 	ticker := time.NewTicker(paceInterval)
 	defer ticker.Stop()
-	for {
+	for running := true; running; {
 		select {
 		case <-ctx.Done():
-			return
+			running = false
 		case <-ticker.C:
-			metrics.Read(samples)
-			set(gcPercent(samples[1].Value.Uint64(), samples[2].Value.Uint64()))
+		}
+		metrics.Read(samples)
+		if int(samples[0].Value.Uint64()) != current {
+			return
+		}
+		next := defaultGCPercent
+		if running {
+			next = gcPercent(samples[1].Value.Uint64(), samples[2].Value.Uint64())
+		}
+		if next != current {
+			debug.SetGCPercent(next)
+			current = next
 		}
 	}
 }

@@ -33,13 +33,14 @@ func waitDeep(ctx context.Context, kib int) byte {
 	return frame[kib/2%len(frame)]
 }
 
+func percentInUse() int {
+	sample := []metrics.Sample{{Name: "/gc/gogc:percent"}}
+	metrics.Read(sample)
+	return int(sample[0].Value.Uint64())
+}
+
 func TestPaceCollector(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(defaultGCPercent))
-	percent := func() int {
-		sample := []metrics.Sample{{Name: "/gc/gogc:percent"}}
-		metrics.Read(sample)
-		return int(sample[0].Value.Uint64())
-	}
 	for _, c := range []struct {
 		variable string
 		before   int
@@ -55,13 +56,40 @@ func TestPaceCollector(t *testing.T) {
 			synctest.Wait()
 			runtime.GC()
 			time.Sleep(2 * paceInterval)
-			if got := percent(); (got > c.before) != c.rises || got < c.before {
+			if got := percentInUse(); (got > c.before) != c.rises || got < c.before {
 				t.Errorf("%+v: with large stacks, GOGC is %d", c, got)
 			}
 			cancel()
 			running.Wait()
-			if got := percent(); got != c.before {
+			if got := percentInUse(); got != c.before {
 				t.Errorf("%+v: at the end, GOGC is %d", c, got)
+			}
+		})
+	}
+}
+
+func TestPaceCollector_KeepsALaterSetting(t *testing.T) {
+	const own = 80
+	defer debug.SetGCPercent(debug.SetGCPercent(defaultGCPercent))
+	t.Setenv("GOGC", "")
+	for _, after := range []time.Duration{0, 2 * paceInterval} {
+		debug.SetGCPercent(defaultGCPercent)
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithCancel(t.Context())
+			var running sync.WaitGroup
+			running.Go(func() { paceCollector(ctx) })
+			running.Go(func() { waitDeep(ctx, 4*stackBytesMin>>10) })
+			synctest.Wait()
+			runtime.GC()
+			time.Sleep(after)
+			synctest.Wait()
+			debug.SetGCPercent(own)
+			time.Sleep(2 * paceInterval)
+			during := percentInUse()
+			cancel()
+			running.Wait()
+			if end := percentInUse(); during != own || end != own {
+				t.Errorf("set to %d after %v, GOGC is %d, and %d at the end", own, after, during, end)
 			}
 		})
 	}
