@@ -271,7 +271,8 @@ func TestRecover_StateAheadOfTheLog(t *testing.T) {
 				return hits
 			}
 			write(50)
-			time.Sleep(time.Second) // for the snapshot
+			// The leader takes a snapshot. It also stops resending its last append, which may hold all of these entries.
+			time.Sleep(11 * time.Second)
 			write(10)
 			if size == 5 {
 				c.read(longer, "hits")
