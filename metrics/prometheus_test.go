@@ -154,16 +154,20 @@ func TestPrometheus_EachAlertFires(t *testing.T) {
 		p.await(`absent(ALERTS{alertname=~".*Backup.*"})`, func() { n2.backups.Store(&working) })
 	}
 	provoke("DiskFull", func() { n3.disk.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: 100e9, AvailBytes: 900e6}) })
-	n1.syncDelay.Store(int64(300 * time.Millisecond))
+	delaySyncs := func(delay time.Duration) {
+		for _, m := range machines { // if only the leader were slow, it would hand over
+			m.syncDelay.Store(int64(delay))
+		}
+	}
+	delaySyncs(300 * time.Millisecond)
 	provoke("DiskSlow", func() { write(1) })
 	provoke("OutcomesUnknown", func() {
-		_ = n1.MakeLeader(t.Context(), "n1")
+		write(1) // the next call waits for no earlier entry
 		impatient, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()
 		_, _ = quorate.Do(impatient, n1, kv.Inc{Key: "hits"})
-		time.Sleep(300 * time.Millisecond)
 	})
-	n1.syncDelay.Store(0)
+	delaySyncs(0)
 	provoke("AnswersRemembered", func() {
 		for range 101 {
 			write(1, quorate.Once(quorate.CallID(rand.Text())))
