@@ -326,6 +326,11 @@ func (c *cluster) mustAdd(i int, n int) (sum int64) {
 	return sum
 }
 
+// flipBit damages data in memory. Like faulty hardware it takes no lock, so it is hidden from the race detector.
+//
+//go:norace
+func flipBit(data []byte) { data[len(data)-1] ^= 1 }
+
 // converge waits until all running nodes have applied the same entries. It checks that their states
 // are equal and that the counter is at sum, unless sum is negative.
 func (c *cluster) converge(sum int64) storage.Meta {

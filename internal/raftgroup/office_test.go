@@ -134,7 +134,7 @@ func TestOffice_AilingLeaderHandsOver(t *testing.T) {
 				a.t.Fatal(err)
 			}
 			a.eachLink(0, a.net.Break)
-			e.Data[len(e.Data)-1] ^= 1 // in the cache of the log
+			flipBit(e.Data) // in the cache of the log
 			a.heal(0)
 		}, 3500 * time.Millisecond},
 		"it hangs, and the others refuse trials": {3, func(a *ailing) {
@@ -149,9 +149,6 @@ func TestOffice_AilingLeaderHandsOver(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			if c.limit > 2500*time.Millisecond {
 				testkit.Long(t)
-			}
-			if strings.Contains(name, "refused") {
-				testkit.Sequential(t) // the bit flips without a lock
 			}
 			inAiling(t, c.nodes, 90*time.Millisecond, nil, func(t *testing.T, a *ailing) {
 				c.fault(a)

@@ -54,7 +54,6 @@ func TestResend_AfterAnAbsenceDuringASnapshot(t *testing.T) {
 
 func TestResend_AfterRefusals(t *testing.T) {
 	testkit.Long(t)
-	testkit.Sequential(t) // the bit flips without a lock
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
 		leader := c.leader()
 		refusing := (leader + 1) % 3
@@ -66,14 +65,14 @@ func TestResend_AfterRefusals(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(electionTimeout / 4) // until the entry is merged everywhere else
-		e.Data[len(e.Data)-1] ^= 1      // in the cache of the log
+		flipBit(e.Data)                 // in the cache of the log
 		c.eachLink(refusing, c.net.Break)
 		c.heal(refusing)
 		time.Sleep(longFailure)
 		if total(t, c.nodes[refusing].machine) != 0 {
 			t.Fatal("the damaged entry was not refused")
 		}
-		e.Data[len(e.Data)-1] ^= 1
+		flipBit(e.Data)
 		c.mustCatchUpSoon(refusing, leader)
 	})
 }
