@@ -251,12 +251,14 @@ func TestKeys_TooMany(t *testing.T) {
 	}
 }
 
-// If FLUSHALL fails in its first part, nothing was deleted. If it fails later, some keys were.
-func TestFlushAll_Fails(t *testing.T) {
-	for failing, want := range map[int]string{
-		1: "-TRYAGAIN no leader",
-		2: "-UNKNOWN some keys were already deleted: no leader",
-	} {
+// If a flush fails in its first part, nothing was deleted. If it fails later, some keys were.
+func TestFlush_Fails(t *testing.T) {
+	const unapplied, partly = "-TRYAGAIN no leader", "-UNKNOWN some keys were already deleted: no leader"
+	for _, c := range []struct {
+		command string
+		failing int
+		want    string
+	}{{"FLUSHDB", 1, unapplied}, {"FLUSHDB", 2, partly}, {"FLUSHALL", 1, unapplied}, {"FLUSHALL", 2, partly}} {
 		on := newOurs(t)
 		for i := range 2_001 {
 			on.on.Data[fmt.Sprintf("kv\x00%05d", i)] = inmem.Item{Value: "\x02"}
@@ -266,13 +268,13 @@ func TestFlushAll_Fails(t *testing.T) {
 			if calls[0].Name != "FLUSH" {
 				return on.on.Execute(ctx, calls)
 			}
-			if part++; part == failing {
+			if part++; part == c.failing {
 				return []quorate.Reply{{Err: &quorate.Error{Code: quorate.CodeUnavailable, Message: "no leader"}}}
 			}
 			return on.on.Execute(ctx, calls)
 		})
-		if got := shown(on.commands["FLUSHALL"].Run(t.Context(), failingAt, nil)); got != want {
-			t.Errorf("part %d fails: %s, want %s", failing, got, want)
+		if got := shown(on.commands[c.command].Run(t.Context(), failingAt, nil)); got != c.want {
+			t.Errorf("%s: part %d fails: %s, want %s", c.command, c.failing, got, c.want)
 		}
 	}
 }
