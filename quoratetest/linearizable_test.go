@@ -2,7 +2,6 @@ package quoratetest_test
 
 import (
 	"math/rand/v2"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -78,7 +77,7 @@ func TestCheckLinearizable_FindsMistakes(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				mustBeTold(t, c.want, c.test)
 				found := quoratetest.Fails(c.test)
-				if len(found) == 1 && !strings.Contains(found[0], "repeat it with: QUORATETEST_SEED=1 go test -run '^TestOfAUser$'") {
+				if len(found) == 1 && !saysHowToRepeat(found[0]) {
 					t.Errorf("the failure does not say how to repeat it: %q", found)
 				}
 			})

@@ -1,7 +1,10 @@
 package quoratetest_test
 
 import (
+	"cmp"
 	"context"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -40,6 +43,15 @@ func mustBeTold(t *testing.T, want string, test func(t testing.TB)) {
 	if len(found) != 1 || !strings.Contains(found[0], want) {
 		t.Errorf("the test fails with %q, want one message with %q", found, want)
 	}
+}
+
+// saysHowToRepeat reports whether a failure has the command that repeats it, with the seed of this run.
+func saysHowToRepeat(failure string) bool {
+	seed := cmp.Or(os.Getenv("QUORATETEST_SEED"), "1")
+	if seed == "0" {
+		seed = "[1-9][0-9]*" // each check draws its own
+	}
+	return regexp.MustCompile(`repeat it with: QUORATETEST_SEED=` + seed + ` go test -run '\^TestOfAUser\$'`).MatchString(failure)
 }
 
 func TestNewTx_IsEmptyAndWritable(t *testing.T) {

@@ -209,7 +209,7 @@ func TestUpgradeFrom_FindsMistakes(t *testing.T) {
 				found := quoratetest.Fails(func(t testing.TB) {
 					quoratetest.CheckLinearizable(t, c.to, bothBanksModel, bothBanks, quoratetest.UpgradeFrom(c.from))
 				})
-				if all := strings.Join(found, "\n"); !strings.Contains(all, c.want) || !strings.Contains(all, "QUORATETEST_SEED=1") {
+				if all := strings.Join(found, "\n"); !strings.Contains(all, c.want) || !saysHowToRepeat(all) {
 					t.Errorf("the test fails with %q, want %q and the seed", found, c.want)
 				}
 			})
