@@ -174,6 +174,7 @@ func FuzzKeys(f *testing.F) {
 	}
 	f.Add([]byte("a\x00\x01\x00\x00\x00\x07"))
 	f.Add([]byte("a\x00"))
+	f.Add([]byte(strings.Repeat("a", quorate.KeyBytesMax) + "\x00\x01\x00\x00\x00\x07"))
 	f.Fuzz(func(t *testing.T, key []byte) {
 		mustReadOrRefuse(t, wide, key)
 		mustReadOrRefuse(t, narrow, key)
@@ -193,6 +194,9 @@ func mustReadOrRefuse[K any](t *testing.T, table quorate.Table[K, bool], key []b
 	}
 	if len(keys) != 1 {
 		t.Fatalf("%x is %d keys", key, len(keys))
+	}
+	if len(place) > quorate.KeyBytesMax {
+		return // Put refuses it
 	}
 	if again, _ := sample.Stored(table, keys[0], true); again != place {
 		t.Fatalf("%x decodes to %+v, which is encoded as %x", place, keys[0], again)
