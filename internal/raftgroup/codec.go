@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	msgpack "github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate/internal/entry"
@@ -252,9 +253,18 @@ func (d *decoder) skipEntries(count uint64) bool {
 	return d.end() == nil
 }
 
+// serverBytesMin is the shortest server in a configuration: a MessagePack map of three names, each with a value.
+const serverBytesMin = 1 + len("Suffrage"+"ID"+"Address") + 3*2
+
 // validConfiguration reports whether raft can decode a configuration. raft panics if it cannot
 // (configuration.go: DecodeConfiguration).
 func validConfiguration(configuration []byte) (ok bool) {
+	// raft allocates for the lengths that a configuration claims. This pass skips all values, and so checks them first.
+	var outline struct{ Servers []struct{} }
+	err := msgpack.NewDecoderBytes(configuration, &msgpack.MsgpackHandle{}).Decode(&outline)
+	if err != nil || len(outline.Servers) > len(configuration)/serverBytesMin {
+		return false
+	}
 	defer func() { ok = recover() == nil }()
 	raft.DecodeConfiguration(configuration)
 	return

@@ -238,13 +238,41 @@ func TestCodec_Append_BoundsAllocation(t *testing.T) {
 // log.
 func TestCodec_RefusesInvalidConfigurations(t *testing.T) {
 	req := sampleAppend()
-	for _, data := range [][]byte{nil, {}, []byte("conf"), {0xdd, 0xff, 0xff, 0xff, 0xff}} {
+	wrongType := []byte("\x81\xa7Servers\x91\x83\xa7Address\xa1a\xa2ID\xa1b\xa8Suffrage\xa5voter")
+	for _, data := range [][]byte{nil, {}, []byte("conf"), {0xdd, 0xff, 0xff, 0xff, 0xff}, wrongType} {
 		req.Entries[1].Type, req.Entries[1].Data = raft.LogConfiguration, data
 		if _, err := decodeAppend(encodeAppend(req, 0), sender); err == nil {
 			t.Errorf("a configuration of %x was accepted as an entry", data)
 		}
 		if _, err := decodeSnapshot(encodeSnapshot(&raft.InstallSnapshotRequest{Configuration: data}), sender); err == nil {
 			t.Errorf("a configuration of %x was accepted with a snapshot", data)
+		}
+	}
+}
+
+func TestCodec_Configuration_BoundsAllocation(t *testing.T) {
+	const servers = "\x81\xa7Servers"
+	for name, data := range map[string]string{
+		"a name that is cut off":       "\x81\xdb\x30\x30\x30\x30",
+		"an address that is cut off":   servers + "\x91\x81\xa7Address\xdb\x30\x30\x30\x30",
+		"an unknown field, cut off":    "\x81\xa1x\xc6\x30\x30\x30\x30",
+		"servers that do not exist":    servers + "\xdd\x30\x30\x30\x30",
+		"servers of a single byte":     servers + "\xdc\xff\xff" + strings.Repeat("\xc0", 0xffff),
+		"lists that are nested deeply": "\x81\xa1x" + strings.Repeat("\x91", 1<<20),
+	} {
+		t.Run(name, func(t *testing.T) {
+			configuration := []byte(data)
+			testkit.CheckDecodeAlloc(t, configuration, func() int {
+				if validConfiguration(configuration) {
+					t.Error("the configuration was accepted")
+				}
+				return 0
+			})
+		})
+	}
+	for _, count := range []int{0, 1, 100} {
+		if !validConfiguration(raft.EncodeConfiguration(raft.Configuration{Servers: make([]raft.Server, count)})) {
+			t.Errorf("%d servers of the smallest size were refused", count)
 		}
 	}
 }
