@@ -91,7 +91,9 @@ func (w *simulation) stallTransfer(f fault, l *process) {
 	})
 	w.faults.Go(func() {
 		// MakeLeader first asks the target whether it can serve. The question must arrive, and the transfer not yet begin.
-		sleep(w.ctx, 3*w.plan.Links.Delay/2)
+		// It begins before a second entry may follow: that would wait for the disk, and keep raft from beginning it.
+		delay := w.plan.Links.Delay
+		sleep(w.ctx, 2*delay-min(delay, windowSpacing)/2)
 		w.cutFor(f, []link{{l.machine.index, target.machine.index}})
 		w.afterFault(f.For, l.disk.hang())
 		w.incrementOnce(l, f.For)
