@@ -59,11 +59,11 @@ func FuzzConnection(f *testing.F) {
 		f.Cleanup(func() { _ = server.Shutdown(context.Background()) })
 		servers[guarded] = listener
 	}
+	goroutines := runtime.NumGoroutine()
 	f.Fuzz(func(t *testing.T, data []byte, place uint16, guarded bool) {
 		if len(data) > 64<<10 {
 			return
 		}
-		goroutines := runtime.NumGoroutine()
 		at := min(int(place), len(data))
 		c := &scripted{pieces: [][]byte{data[:at], data[at:]}, closed: make(chan struct{})}
 		servers[guarded].Conns <- c
@@ -76,8 +76,11 @@ func FuzzConnection(f *testing.F) {
 		if most := int64(answerBytesMax) * int64(len(data)+1); n > most {
 			t.Fatalf("%d bytes are answered to %d", n, len(data))
 		}
-		if after := runtime.NumGoroutine(); after > goroutines+8 {
-			t.Fatalf("%d goroutines became %d", goroutines, after)
+		// The count is inexact while goroutines start and end.
+		for until := time.Now().Add(testkit.Timeout); runtime.NumGoroutine() > goroutines+8; time.Sleep(time.Millisecond) {
+			if time.Now().After(until) {
+				t.Fatalf("%d goroutines are left, %d at the start", runtime.NumGoroutine(), goroutines)
+			}
 		}
 		if strings.Contains(log.String(), "panic while answering") {
 			t.Fatal(log.String())
