@@ -261,7 +261,9 @@ const serverBytesMin = 1 + len("Suffrage"+"ID"+"Address") + 3*2
 func validConfiguration(configuration []byte) (ok bool) {
 	// raft allocates for the lengths that a configuration claims. This pass skips all values, and so checks them first.
 	var outline struct{ Servers []struct{} }
-	err := msgpack.NewDecoderBytes(configuration, &msgpack.MsgpackHandle{}).Decode(&outline)
+	var handle msgpack.MsgpackHandle
+	handle.MaxInitLen = 64 // for a name that is a list of bytes
+	err := msgpack.NewDecoderBytes(configuration, &handle).Decode(&outline)
 	if err != nil || len(outline.Servers) > len(configuration)/serverBytesMin {
 		return false
 	}

@@ -254,6 +254,7 @@ func TestCodec_Configuration_BoundsAllocation(t *testing.T) {
 	const servers = "\x81\xa7Servers"
 	for name, data := range map[string]string{
 		"a name that is cut off":       "\x81\xdb\x30\x30\x30\x30",
+		"a name that is a long list":   "\x81\xdd\x30\x30\x30\x30",
 		"an address that is cut off":   servers + "\x91\x81\xa7Address\xdb\x30\x30\x30\x30",
 		"an unknown field, cut off":    "\x81\xa1x\xc6\x30\x30\x30\x30",
 		"servers that do not exist":    servers + "\xdd\x30\x30\x30\x30",
