@@ -221,9 +221,9 @@ func (w *simulation) moveMachines(p *machine, dice *rand.Rand) {
 	w.outageTime.Add(int64(w.now() - began + time.Minute))
 }
 
-// awaitStandby keeps a voter away until a standby has taken its place. What it does when it is back
-// is checked like all removed nodes. One voter is away at a time: if all restarted before there is a
-// leader again, no node would know how long that took, and keys would expire late.
+// awaitStandby keeps a voter away long enough for a standby to take its place, unless other faults or stalling
+// links prevent that. What it does when it is back is checked like all removed nodes. One voter is away at a time:
+// if all restarted before there is a leader again, no node would know how long that took, and keys would expire late.
 func (w *simulation) awaitStandby(f fault, p *machine, dice *rand.Rand) {
 	select {
 	case w.changing <- struct{}{}:
@@ -242,7 +242,8 @@ func (w *simulation) awaitStandby(f fault, p *machine, dice *rand.Rand) {
 	if l == nil || !slices.Contains(c.voters, l.id) || len(c.learners) == 0 {
 		return
 	}
-	w.logEvent("n%d (%s) is away until a standby takes its place", p.index, l.id)
+	w.stats.countFault(standby)
+	w.logEvent("n%d (%s) is away, so that a standby takes its place", p.index, l.id)
 	if dice.IntN(2) == 0 {
 		ways := w.cutLinks(isolate, p.index, dice)
 		w.cut(ways, 1)
@@ -252,6 +253,8 @@ func (w *simulation) awaitStandby(f fault, p *machine, dice *rand.Rand) {
 		w.restartNode(fault{Kind: kill, For: f.For}, p, dice)
 	}
 	if w.wasRemoved(l.id) {
-		w.stats.countFault(standby)
+		w.logEvent("n%d (%s) %s", p.index, l.id, replacedByStandby)
 	}
 }
+
+const replacedByStandby = "was replaced by a standby"

@@ -133,7 +133,7 @@ const (
 	join           kind = "join"           // a new machine joins
 	remove         kind = "remove"         // a member is removed
 	move           kind = "move"           // machines get other addresses
-	standby        kind = "standby"        // a voter is away until a standby takes its place
+	standby        kind = "standby"        // a voter is away long enough for a standby to take its place
 	newRelease     kind = "new-release"    // nodes restart with the release that supports the next level
 	oldRelease     kind = "old-release"    // a node goes back to the release before
 	finish         kind = "finish"         // the upgrade is finished, perhaps while the leader dies or a node goes back

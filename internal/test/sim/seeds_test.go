@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -145,5 +146,23 @@ func TestRemoval_WhileAnotherVoterIsDown(t *testing.T) {
 	}
 	if p.Nodes != 3 || r.sim.stats.faults[remove] != 1 {
 		t.Errorf("%d of %d nodes were to be removed, want 1 of 3", r.sim.stats.faults[remove], p.Nodes)
+	}
+}
+
+// In most random plans, other faults keep the standby from taking the voter's place.
+func TestStandby_ReplacesAVoterThatIsAway(t *testing.T) {
+	testkit.Long(t)
+	for name, dice := range map[string]uint64{"cut off": 1, "killed": 0} {
+		t.Run(name, func(t *testing.T) {
+			p := newPlan(57) // three voters and a standby
+			p.Faults = []fault{{At: 4 * time.Second, For: p.ReplaceAfter + 7*time.Second, Kind: standby, Aim: "leader", Dice: dice}}
+			r := runPlan(t, p)
+			if len(r.sim.findings) > 0 {
+				t.Error(r.sim.findings)
+			}
+			if events := r.sim.events.String(); !strings.Contains(events, replacedByStandby) {
+				t.Errorf("the voter was not replaced:\n%s", events)
+			}
+		})
 	}
 }
