@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/internal/resp"
@@ -186,9 +187,10 @@ func readKill(filters [][]byte, users *auth.Users) (kill, error) {
 	return which, nil
 }
 
-// kill closes the selected connections and returns their number. The caller's own is closed after
-// its reply.
+// kill closes the selected connections, waits until they have ended, and returns their number. The
+// caller's own is closed after its reply.
 func (s *Server) kill(asking *conn, which kill) (killed int) {
+	var closed []*conn
 	for _, c := range s.clients() {
 		switch {
 		case !which.normal, which.id != 0 && which.id != c.id, which.user != "" && which.user != c.info.user(),
@@ -197,6 +199,7 @@ func (s *Server) kill(asking *conn, which kill) (killed int) {
 		case c != asking:
 			c.dismissed.Store(true) // the rest of its pipeline takes no element
 			_ = c.net.Close()       // it interrupts reads and writes
+			closed = append(closed, c)
 		case which.skipped:
 			continue
 		default:
@@ -204,5 +207,22 @@ func (s *Server) kill(asking *conn, which kill) (killed int) {
 		}
 		killed++
 	}
+	// Of clients that kill each other, at least one finds here that it was killed, and does not wait.
+	if !asking.dismissed.Load() {
+		s.awaitEnd(closed)
+	}
 	return killed
+}
+
+// awaitEnd waits until closed connections have finished their calls, and no client can find them any
+// more. It waits for as long as one call may take.
+func (s *Server) awaitEnd(closed []*conn) {
+	timeout := time.After(s.config.Timeout)
+	for _, c := range closed {
+		select {
+		case <-c.ended:
+		case <-timeout:
+			return
+		}
+	}
 }

@@ -32,6 +32,8 @@ type conn struct {
 	info  clientInfo   // for CLIENT LIST; shared
 	// dismissed is true if the connection ends as soon as no reply is owed; shared.
 	dismissed atomic.Bool
+	// ended is closed when the server has forgotten the connection; shared.
+	ended chan struct{}
 
 	// authenticated is true if the client has logged in, or need not.
 	authenticated bool
@@ -67,7 +69,7 @@ type conn struct {
 
 // newConn returns a connection. It does no I/O before serve.
 func newConn(s *Server, id uint64, nc net.Conn) *conn {
-	c := &conn{server: s, id: id, shapes: shape.Untold}
+	c := &conn{server: s, id: id, shapes: shape.Untold, ended: make(chan struct{})}
 	c.net, c.address = s.wrap(nc), share.Caller(nc)
 	c.held, c.replies = s.memory.Account(c.address), s.memory.Account(c.address)
 	c.out.init(c.net, nc, &s.buffers, &c.work)

@@ -19,7 +19,6 @@ type inbox struct {
 	trackers atomic.Pointer[[]*tracker]
 	// ready has an element if one of them may have something to send.
 	ready chan struct{}
-	ended chan struct{}
 }
 
 // invalidationChannel is the channel on which a client of RESP2 gets invalidations.
@@ -29,7 +28,7 @@ const invalidationChannel = "__redis__:invalidate"
 // trackingTable.mu must be held.
 func (c *conn) ensureInbox() *inbox {
 	if c.out.inbox.Load() == nil {
-		in := &inbox{conn: c, ready: make(chan struct{}, 1), ended: make(chan struct{})}
+		in := &inbox{conn: c, ready: make(chan struct{}, 1)}
 		in.trackers.Store(new([]*tracker))
 		c.out.inbox.Store(in)
 		c.server.serving.Go(in.run)
@@ -58,7 +57,7 @@ func (in *inbox) run() {
 	for {
 		select {
 		case <-in.ready:
-		case <-in.ended:
+		case <-in.conn.ended:
 			return
 		}
 		if in.conn.out.pushInvalidations() != nil {
@@ -136,10 +135,9 @@ func (c *conn) dropCaches() {
 	}
 }
 
-// endInbox ends the inbox of a connection that has ended, and that no client can find any more.
+// endInbox breaks the redirections to a connection that has ended, and that no client can find any more.
 func (c *conn) endInbox() {
-	in := c.out.inbox.Load()
-	if in == nil {
+	if c.out.inbox.Load() == nil {
 		return
 	}
 	table := c.server.invalidator.caches
@@ -148,5 +146,4 @@ func (c *conn) endInbox() {
 	for _, t := range c.out.senders() {
 		t.sendTo(nil)
 	}
-	close(in.ended)
 }

@@ -286,6 +286,7 @@ func (s *Server) forget(c *conn) {
 	defer s.mu.Unlock()
 	delete(s.conns, c.id)
 	c.endInbox()
+	close(c.ended)
 }
 
 // clients returns all connections, in no order.
