@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -67,9 +68,14 @@ func (s *side) reply(number int) string {
 	return string(answer)
 }
 
-// drop closes a connection. The next step that needs it opens a new one.
+// drop closes a connection, and waits until the server has closed it too, since a later CLIENT LIST would
+// show it until then. The next step that needs it opens a new one.
 func (s *side) drop(number int) {
 	if c := s.conns[number]; c != nil {
+		// After an error, the server has closed it already.
+		_ = c.SetDeadline(time.Now().Add(answerMax))
+		_ = c.Conn.(*net.TCPConn).CloseWrite()
+		_, _ = io.Copy(io.Discard, c.Conn)
 		c.Close()
 		s.conns[number] = nil
 	}
