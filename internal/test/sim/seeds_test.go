@@ -154,9 +154,13 @@ func TestStandby_ReplacesAVoterThatIsAway(t *testing.T) {
 	testkit.Long(t)
 	for name, dice := range map[string]uint64{"cut off": 1, "killed": 0} {
 		t.Run(name, func(t *testing.T) {
-			p := newPlan(57) // three voters and a standby
-			p.Faults = []fault{{At: 4 * time.Second, For: p.ReplaceAfter + 7*time.Second, Kind: standby, Aim: "leader", Dice: dice}}
-			r := runPlan(t, p)
+			r := runPlan(t, plan{
+				Seed: 1, Nodes: 4, Members: true, ReplaceAfter: 3 * time.Second, Safety: 20 * time.Second, // three voters and a standby
+				ElectionTimeout: 500 * time.Millisecond, SnapshotEntries: 10_000, TrailingEntries: 50, SegmentBytes: 128 << 10, MemtableBytes: 32 << 20,
+				CallTimeout: time.Second, Links: links{Delay: time.Millisecond}, Clocks: slices.Repeat([]clockPlan{{CountsSleep: true}}, 4),
+				Load:   load{Clients: 2, Keys: 2, KeyOps: 30, Think: 200 * time.Millisecond, Timeout: time.Second, ValueBytes: 8, Reads: 60},
+				Faults: []fault{{At: 5 * time.Second, For: 14 * time.Second, Kind: standby, Aim: "leader", Dice: dice}},
+			})
 			if len(r.sim.findings) > 0 {
 				t.Error(r.sim.findings)
 			}
