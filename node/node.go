@@ -478,6 +478,6 @@ func (n *Node) shutdown(ctx context.Context) {
 		n.config.Log.Debug("close peer port", "error", err)
 	}
 	if err := errors.Join(n.replica.Close(), n.dir.close()); err != nil {
-		n.setErr(err)
+		n.setErr(n.config.explain(err))
 	}
 }

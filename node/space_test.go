@@ -36,6 +36,8 @@ type sizedDisk struct {
 	foreign atomic.Int64
 	// keepsOldData makes the removal of removed-ID fail.
 	keepsOldData atomic.Bool
+	// beforeList, if set, is called before the data directory is listed.
+	beforeList atomic.Pointer[func()]
 }
 
 func newSizedDisk() *sizedDisk {
@@ -46,6 +48,8 @@ func newSizedDisk() *sizedDisk {
 			return syscall.ENOSPC
 		case op.Kind == errorfs.OpRemoveAll && d.keepsOldData.Load() && strings.Contains(op.Path, "removed-"):
 			return syscall.EACCES
+		case op.Kind == errorfs.OpList && op.Path == "data" && d.beforeList.Load() != nil:
+			(*d.beforeList.Load())()
 		}
 		return nil
 	}))
@@ -188,6 +192,31 @@ func TestSpace_DiskOfOneMemberIsFull(t *testing.T) {
 			c.converged()
 		})
 	}
+}
+
+// The last flush fails. The error has the advice even if Close is faster than the store's report,
+// which looks for old data first.
+func TestSpace_DiskIsFullAtClose(t *testing.T) {
+	testkit.Long(t)
+	inSpaceCluster(t, func(t *testing.T, c *spaceCluster, leader, full, _ int) {
+		c.inc(leader, "hits")
+		c.converged()
+		stopped, meet := c.nodes[full], make(chan struct{})
+		// The report waits until Close has returned or looks for old data too. It cannot sleep: it holds
+		// a mutex of Pebble, and the clock stands still while a goroutine waits for that.
+		c.disk(full).beforeList.Store(new(func() {
+			select {
+			case meet <- struct{}{}:
+			case <-meet:
+			case <-stopped.Done():
+			}
+		}))
+		c.disk(full).leave(0)
+		c.mustStopForSpace(full)
+		if stopped.Err() == nil {
+			t.Error("the state could not be flushed, and the node has no error")
+		}
+	})
 }
 
 func TestSpace_DisksOfAMajorityAreFull(t *testing.T) {
