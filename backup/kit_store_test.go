@@ -91,6 +91,8 @@ type memStore struct {
 	// chances counts how often a fault could have affected a request.
 	chances int
 	usage   usage
+	// afterPut, if set, is called with the name of each stored file.
+	afterPut func(name string)
 }
 
 // usage is what a client has done.
@@ -107,6 +109,12 @@ func (s *memStore) setFault(f fault) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.fault = f
+}
+
+func (s *memStore) setAfterPut(f func(name string)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.afterPut = f
 }
 
 func (s *memStore) used() usage {
@@ -177,7 +185,11 @@ func (s *memStore) Put(ctx context.Context, name string, write func(io.Writer) e
 	s.mu.Lock()
 	s.files[name] = file{data.Bytes(), s.now(), s}
 	s.usage.stored = append(s.usage.stored, name)
+	afterPut := s.afterPut
 	s.mu.Unlock()
+	if afterPut != nil {
+		afterPut(name)
+	}
 	return s.answer()
 }
 

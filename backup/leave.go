@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/quorate/quorate/node"
@@ -11,10 +12,14 @@ import (
 const (
 	// handedOverWithin is the time between the transfer of leadership and the end of Run, in a clean stop.
 	handedOverWithin = 15 * time.Second
-	// othersStopWithin is how long a member that has handed over looks whether the others stop too.
+	// othersStopWithin is how long a member looks whether the others stop too. It waits for lastStopsWithin if a voter
+	// has gone, since a leader that closes may lose an election timeout on a transfer to that voter.
 	othersStopWithin = time.Second
+	lastStopsWithin  = 3 * time.Second
 	// admissionWithin is how long a stop waits for the end of the predecessor's heartbeats.
 	admissionWithin = stopWithin - 3*time.Second
+	// lateSegmentsMax bounds the segments that a stop adds for late entries, since callers may still be writing.
+	lateSegmentsMax = 3
 )
 
 // leave ends the duty of a member that keeps running, and archives what the location lacks.
@@ -36,13 +41,17 @@ func (d *duty) stop(ctx context.Context, lead *leadership) {
 		return
 	}
 	d.headersMax = headerReaders // there may be thousands, and only the newest matter now
-	r := d.beginRound(ctx)
+	unsurveyed := d.beginRound(ctx)
+	r := unsurveyed
 	last := d.isLast(ctx, lead)
 	if !d.surveyAgain(ctx, &r) {
 		return
 	}
-	if !last || d.own.record.Term > r.status.Term {
-		d.archiveRest(ctx, r)
+	if !last && r.status.Role != node.Leader || d.own.record.Term > r.status.Term {
+		recorded, stored := d.own.stopped(), d.own.lastIndex()
+		if d.archiveRest(ctx, r) && recorded && d.own.lastIndex() > stored {
+			d.recordStopAgain(ctx, unsurveyed)
+		}
 		return
 	}
 	if ended := lead.ended.Load(); ended != nil && !r.confirmed {
@@ -54,6 +63,18 @@ func (d *duty) stop(ctx context.Context, lead *leadership) {
 	// A cluster that is still waiting stores its state too. It stays a candidate that only a person can choose.
 	if d.archiveRest(ctx, r) || d.own.record.State == Waiting {
 		d.conclude(ctx, r)
+	}
+}
+
+// recordStopAgain is for a member that has archived entries after the recorded stop, which voids it. A leader that
+// closes transfers leadership, possibly to a member whose Run has returned, and the new term adds entries.
+func (d *duty) recordStopAgain(ctx context.Context, r round) {
+	if !d.othersStop(ctx, d.node.Status(ctx)) || !d.surveyAgain(ctx, &r) {
+		return
+	}
+	if record := d.own.record; record.Stopped && record.Term <= r.status.Term && d.archiveRest(ctx, r) {
+		r.now = record.checkpoint().Time // without a majority, this member knows nothing about later times
+		d.recordStop(ctx, r)
 	}
 }
 
@@ -87,8 +108,14 @@ func (d *duty) isLast(ctx context.Context, lead *leadership) bool {
 	if ended := lead.ended.Load(); ended != nil && time.Since(*ended) > handedOverWithin {
 		return false
 	}
+	return d.othersStop(ctx, status)
+}
+
+// othersStop waits briefly for the cluster to end without this member, and reports whether it did.
+func (d *duty) othersStop(ctx context.Context, status node.Status) bool {
+	gone := func(m node.Member) bool { return m.Voter && !m.Reached }
 	for began := time.Now(); othersContinue(status); status = d.node.Status(ctx) {
-		if time.Since(began) >= othersStopWithin {
+		if waited := time.Since(began); waited >= lastStopsWithin || waited >= othersStopWithin && !slices.ContainsFunc(status.Members, gone) {
 			return false
 		}
 		time.Sleep(othersStopWithin / 10)
@@ -147,10 +174,31 @@ func (d *duty) conclude(ctx context.Context, r round) {
 		}
 		d.own.record.Verified = name.String()
 	}
+	d.recordStop(ctx, r)
+}
+
+// recordStop writes the last record.
+func (d *duty) recordStop(ctx context.Context, r round) {
+	r.last = d.archiveLate(ctx, &r)
 	// The last leader has every write that was acknowledged, even if its majority has gone. A later leader that
 	// stopped has archived its own.
-	index := max(r.status.AppliedIndex, d.own.lastIndex())
-	d.addCheckpoint(checkpoint{index, r.now})
-	r.last = d.node.Status(ctx).AppliedIndex <= index
+	d.addCheckpoint(checkpoint{max(r.status.AppliedIndex, d.own.lastIndex()), r.now})
 	d.writeRecord(ctx, r)
+}
+
+// archiveLate archives the entries that were applied during the stop, and reports whether none is left. Even without
+// callers, a leader writes in the background, and each transfer of leadership between stopping members adds entries.
+func (d *duty) archiveLate(ctx context.Context, r *round) bool {
+	for segments := 0; ; segments++ {
+		late := *r
+		late.status = d.node.Status(ctx)
+		if late.status.AppliedIndex <= max(r.status.AppliedIndex, d.own.lastIndex()) {
+			return true
+		}
+		continues := late.status.Role != node.Leader && othersContinue(late.status)
+		if continues || segments == lateSegmentsMax || !d.archiveRest(ctx, late) {
+			return false
+		}
+		*r = late
+	}
 }

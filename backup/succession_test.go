@@ -44,6 +44,14 @@ func (c *cluster) expectRightful() {
 	}
 }
 
+// expectWaiting checks that a restored cluster does not take the stop of its predecessor for a clean one.
+func (c *cluster) expectWaiting() {
+	c.t.Helper()
+	if status := c.backups(); status.Refused || !strings.Contains(status.Error, "did not stop cleanly") {
+		c.t.Errorf("the cluster does not wait for its predecessor: the status is %+v", status)
+	}
+}
+
 // takeOver restarts a cluster with Schedule.Replaces.
 func (c *cluster) takeOver(from string) {
 	c.stop(c.members...)
@@ -126,9 +134,7 @@ func TestSuccession_OldClusterReturns(t *testing.T) {
 		archived()
 		old.crash(old.members...)
 		next := s.launchOne(hourly, newest)
-		if status := next.backups(); status.Refused || !strings.Contains(status.Error, "did not stop cleanly") {
-			t.Errorf("while the successor waits, the status is %+v", status)
-		}
+		next.expectWaiting()
 		s.expectStates(backup.Current, backup.Waiting)
 		_, whileWaiting := next.version(2)
 		archived()
