@@ -189,22 +189,28 @@ func (w *simulation) checkMerges() (skipped int) {
 }
 
 // With one follower away, an entry is on a majority only once the leader has synced it. Few random plans have both faults.
+// Only the first entries of a round can be answered too early, and no client may be waiting for them, so there are several rounds.
 func TestDurability_WhileTheLeaderSyncsSlowly(t *testing.T) {
 	testkit.Long(t)
+	const rounds, round = 8, 4 * time.Second
+	var faults []fault
+	for i := range rounds {
+		at := 3*time.Second + time.Duration(i)*round
+		faults = append(faults,
+			fault{At: at, For: round / 2, Kind: isolate, Aim: "follower"},
+			fault{At: at, For: round / 2, Kind: slowDisk, Aim: "leader", Dice: 2})
+	}
 	w := runPlan(t, plan{
-		Seed: 1, Nodes: 3, Safety: 5 * time.Second, ElectionTimeout: 300 * time.Millisecond,
+		Seed: 1, Nodes: 3, Safety: time.Second + rounds*round, ElectionTimeout: 300 * time.Millisecond,
 		SnapshotEntries: 1 << 20, SegmentBytes: 32 << 10, MemtableBytes: 32 << 20, CallTimeout: time.Second,
 		Load:  load{Clients: 3, Keys: 1, KeyOps: 50, Think: 50 * time.Millisecond, Timeout: 200 * time.Millisecond, ValueBytes: 8},
 		Links: links{Delay: time.Millisecond}, Clocks: make([]clockPlan, 3),
-		Faults: []fault{
-			{At: 3 * time.Second, For: 2 * time.Second, Kind: isolate, Aim: "follower"},
-			{At: 3 * time.Second, For: 2 * time.Second, Kind: slowDisk, Aim: "leader", Dice: 2},
-		},
+		Faults: faults,
 	}).sim
 	for _, finding := range w.findings {
 		t.Error(finding)
 	}
-	if w.stats.faults[isolate] != 1 || w.stats.faults[slowDisk] != 1 {
+	if w.stats.faults[isolate] != rounds || w.stats.faults[slowDisk] != rounds {
 		t.Errorf("the faults were %v", w.stats.faults)
 	}
 }
