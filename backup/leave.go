@@ -12,8 +12,8 @@ import (
 const (
 	// handedOverWithin is the time between the transfer of leadership and the end of Run, in a clean stop.
 	handedOverWithin = 15 * time.Second
-	// othersStopWithin is how long a member looks whether the others stop too. It waits for lastStopsWithin if a voter
-	// has gone, since a leader that closes may lose an election timeout on a transfer to that voter.
+	// othersStopWithin is how long a member waits for the others to stop too. If a voter has gone, it waits for
+	// lastStopsWithin, since a closing leader may spend an election timeout on a transfer to that voter.
 	othersStopWithin = time.Second
 	lastStopsWithin  = 3 * time.Second
 	// admissionWithin is how long a stop waits for the end of the predecessor's heartbeats.
@@ -181,7 +181,7 @@ func (d *duty) conclude(ctx context.Context, r round) {
 func (d *duty) recordStop(ctx context.Context, r round) {
 	r.last = d.archiveLate(ctx, &r)
 	// The last leader has every write that was acknowledged, even if its majority has gone. A later leader that
-	// stopped has archived its own.
+	// stopped has archived its own. Any other member passes the time of the newest checkpoint.
 	d.addCheckpoint(checkpoint{max(r.status.AppliedIndex, d.own.lastIndex()), r.now})
 	d.writeRecord(ctx, r)
 }
