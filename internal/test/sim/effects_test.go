@@ -189,7 +189,7 @@ func (w *simulation) checkMerges() (skipped int) {
 }
 
 // With one follower away, an entry is on a majority only once the leader has synced it. Few random plans have both faults.
-// Only the first entries of a round can be answered too early, and no client may be waiting for them, so there are several rounds.
+// A single round does not always reveal an early reply, so the faults repeat.
 func TestDurability_WhileTheLeaderSyncsSlowly(t *testing.T) {
 	testkit.Long(t)
 	const rounds, round = 8, 4 * time.Second
