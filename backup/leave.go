@@ -181,7 +181,8 @@ func (d *duty) conclude(ctx context.Context, r round) {
 func (d *duty) recordStop(ctx context.Context, r round) {
 	r.last = d.archiveLate(ctx, &r)
 	// The last leader has every write that was acknowledged, even if its majority has gone. A later leader that
-	// stopped has archived its own. Any other member passes the time of the newest checkpoint.
+	// stopped has archived its own. Any other member comes from recordStopAgain, which sets r.now to the time of
+	// the newest checkpoint.
 	d.addCheckpoint(checkpoint{max(r.status.AppliedIndex, d.own.lastIndex()), r.now})
 	d.writeRecord(ctx, r)
 }
