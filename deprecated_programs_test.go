@@ -29,11 +29,11 @@ func TestFirstRelease_Examples(t *testing.T) {
 	}
 	released := func(name string) string {
 		t.Helper()
-		text, err := exec.Command("git", "show", "92da7ba:examples/"+name).Output()
-		if err != nil {
-			testkit.SkipMissing(t, "the checkout lacks release 92da7ba: run git fetch --unshallow")
+		text, found := testkit.ReleaseNamed(t, "v0.1.0").File(t, "examples/"+name)
+		if !found {
+			t.Fatalf("v0.1.0 has no example %s", name)
 		}
-		return string(text)
+		return text
 	}
 	fixes := strings.NewReplacer( // from docs/UPGRADING.md
 		"quoratetest.Local(", "quoratetest.NewLocal(", "quoratetest.Cluster(", "quoratetest.NewCluster(",

@@ -191,7 +191,7 @@ func serveRelease(t *testing.T, program, dir string, flags ...string) (addr stri
 
 // Until the upgrade is finished, the last release reads everything that this one writes.
 func TestReleased_ReadsWhatThisReleaseWrites(t *testing.T) {
-	old, from := testkit.Release(t, lastRelease), filepath.Join(released, lastRelease)
+	old, from := testkit.ReleaseNamed(t, "v0.2.0").Program(t), filepath.Join(released, lastRelease)
 	dir, backup, restored := t.TempDir(), filepath.Join(t.TempDir(), "backup.qbk"), t.TempDir()
 	_, kill := serveRelease(t, old, dir)
 	kill()
@@ -225,7 +225,7 @@ func TestReleased_Record(t *testing.T) {
 	if *recordFlag == "" {
 		t.Skip("it records the data of a release with -record=COMMIT")
 	}
-	program, to, stored := testkit.Release(t, *recordFlag), filepath.Join(released, *recordFlag), t.TempDir()
+	program, to, stored := testkit.ReleaseNamed(t, *recordFlag).Program(t), filepath.Join(released, *recordFlag), t.TempDir()
 	in := func(name string) string { return filepath.Join(stored, name) }
 	run := func(args ...string) []byte {
 		out, err := exec.Command(program, args...).Output()

@@ -42,7 +42,7 @@ func incOverHTTP(ctx context.Context, addr, id string) (int64, error) {
 // Three processes of release 92da7ba are killed one after the other under load. The first one to be killed is in the
 // majority that starts first.
 func TestCluster_KilledUnderLoad(t *testing.T) {
-	program := testkit.Release(t, "92da7ba")
+	program := testkit.ReleaseNamed(t, "v0.1.0").Program(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*testkit.Timeout)
 	defer cancel()
 	var dirs, apis, peers []string

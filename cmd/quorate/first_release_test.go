@@ -100,7 +100,7 @@ func (r oldRun) cluster(program string, size int) (nodes []*exec.Cmd, addrs []st
 }
 
 func TestFirstRelease(t *testing.T) {
-	old := testkit.Release(t, "92da7ba")
+	old := testkit.ReleaseNamed(t, "v0.1.0").Program(t)
 	r := oldRun{t, t.TempDir()}
 	for name, content := range map[string]string{
 		"password": "sesame\n", "wrong": "simsim\n", "seven": "7",

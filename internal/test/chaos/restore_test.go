@@ -13,7 +13,7 @@ import (
 
 // Nodes of the last release join, lead and open a cluster of level 1 whose numbers are from the clock.
 func TestHistory_WithTheLastRelease(t *testing.T) {
-	old := testkit.Release(t, "6dd6c22")
+	old := testkit.ReleaseNamed(t, "v0.2.0").Program(t)
 	c := newCluster(t, settings{program: old, resp: true})
 	backup := filepath.Join(c.dir, "state.qbk")
 	c.mustRun(old, "inc", "hits")

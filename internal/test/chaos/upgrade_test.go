@@ -123,7 +123,7 @@ func (c *cluster) mustRefuse(cmd *exec.Cmd, code int, text string) {
 // Three nodes of the last release are upgraded under load. One goes back, the leader is killed during the
 // finish, and no call fails or counts twice.
 func TestUpgrade_FromTheLastRelease(t *testing.T) {
-	old := testkit.Release(t, "6dd6c22")
+	old := testkit.ReleaseNamed(t, "v0.2.0").Program(t)
 	c := newCluster(t, settings{program: old, resp: true, snapshot: 16, trailing: 8})
 	load := c.startIncrements()
 	load.install(0, binary)
@@ -184,7 +184,7 @@ func TestUpgrade_FromTheLastRelease(t *testing.T) {
 
 // A leader of the last release knows the operation, but not how to wait.
 func TestUpgrade_WaitingCallTakesOverLeadership(t *testing.T) {
-	c := newCluster(t, settings{program: testkit.Release(t, "6dd6c22")})
+	c := newCluster(t, settings{program: testkit.ReleaseNamed(t, "v0.2.0").Program(t)})
 	upgraded := c.follower()
 	c.stop(upgraded)
 	c.nodes[upgraded].program = binary

@@ -1,79 +1,97 @@
 package testkit
 
 import (
-	"archive/zip"
-	"bytes"
-	"errors"
+	_ "embed"
 	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
-	"runtime"
+	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 )
 
-// Release returns the path of the quorate program of a released commit. The program is built from git
-// history, and kept in the user's cache directory, since it never changes. Release skips the test in the small size, and
-// if the checkout lacks the commit.
-func Release(t testing.TB, commit string) string {
-	t.Helper()
-	Long(t)
-	out, err := exec.Command("git", "rev-parse", "--path-format=absolute", "--git-common-dir").Output()
-	if err != nil {
-		SkipMissing(t, "release %s cannot be built outside a git checkout", commit)
-	}
-	gitDir := strings.TrimSpace(string(out))
-	archive, err := exec.Command("git", "--git-dir", gitDir, "archive", "--format=zip", commit).Output()
-	if err != nil {
-		SkipMissing(t, "the checkout lacks release %s: run git fetch --unshallow", commit)
-	}
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		cache = gitDir
-	}
-	folder := filepath.Join(cache, "quorate-releases", strings.Join([]string{commit, runtime.Version(), runtime.GOOS, runtime.GOARCH}, "-"))
-	name := "quorate"
-	if runtime.GOOS == "windows" {
-		name += ".exe"
-	}
-	program := filepath.Join(folder, name)
-	if _, err := os.Stat(program); err == nil {
-		return program
-	}
-	if err := build(archive, folder, name); err != nil {
-		t.Fatalf("build release %s: %v", commit, err)
-	}
-	return program
+//go:embed releases.txt
+var releaseTable string
+
+var releaseLine = regexp.MustCompile(`^(v\d+\.\d+\.\d+)\s+([0-9a-f]{40})\s+(\d{1,3})$`)
+
+// Release is a line of releases.txt.
+type Release struct {
+	Name, Commit string
+	// Level is the highest cluster level that the release supports. It is 0 for v0.1.0, which has no levels.
+	Level int
 }
 
-// build builds the program of an archived commit as folder/name. Several tests may do so at the same time.
-func build(archive []byte, folder, name string) error {
-	files, err := zip.NewReader(bytes.NewReader(archive), int64(len(archive)))
+func parseReleases(table string) (all []Release, err error) {
+	for line := range strings.Lines(table) {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
+			continue
+		}
+		fields := releaseLine.FindStringSubmatch(line)
+		if fields == nil {
+			return nil, fmt.Errorf("releases.txt: %q is not a name, a full commit hash and a level", line)
+		}
+		level, _ := strconv.Atoi(fields[3]) // it has only digits
+		all = append(all, Release{fields[1], fields[2], level})
+	}
+	return all, nil
+}
+
+// Releases returns all releases, oldest first.
+func Releases(t testing.TB) []Release {
+	t.Helper()
+	all, err := parseReleases(releaseTable)
 	if err != nil {
-		return err
+		t.Fatal(err)
 	}
-	if err := os.MkdirAll(folder, 0o755); err != nil {
-		return err
+	return all
+}
+
+// ForReleases runs a subtest for each release that supports at least the given cluster level.
+func ForReleases(t *testing.T, level int, test func(*testing.T, Release)) {
+	t.Helper()
+	for _, r := range Releases(t) {
+		if r.Level >= level {
+			t.Run(r.Name, func(t *testing.T) { test(t, r) })
+		}
 	}
-	source, err := os.MkdirTemp(folder, "source")
+}
+
+// ReleaseNamed returns one release, for a test of behavior that only this release has.
+func ReleaseNamed(t testing.TB, name string) Release {
+	t.Helper()
+	for _, r := range Releases(t) {
+		if r.Name == name {
+			return r
+		}
+	}
+	t.Fatalf("releases.txt has no release %s", name)
+	return Release{}
+}
+
+// File returns a file of the release, by its path from the root of the repository, and whether the release has it.
+func (r Release) File(t testing.TB, path string) (content string, found bool) {
+	t.Helper()
+	if len(r.git(t, "ls-tree", "--full-tree", r.Commit, "--", path)) == 0 {
+		return "", false
+	}
+	return string(r.git(t, "show", r.Commit+":"+path)), true
+}
+
+// git runs git in the root of the repository. It skips the test if the checkout lacks the release.
+func (r Release) git(t testing.TB, args ...string) []byte {
+	t.Helper()
+	root, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
+	if err != nil || exec.Command("git", "cat-file", "-e", r.Commit+"^{commit}").Run() != nil {
+		SkipMissing(t, "the checkout lacks release %s: run git fetch --unshallow", r.Name)
+	}
+	var log strings.Builder
+	cmd := exec.Command("git", args...)
+	cmd.Dir, cmd.Stderr = strings.TrimSpace(string(root)), &log
+	out, err := cmd.Output()
 	if err != nil {
-		return err
+		t.Fatalf("%s: %v: %s", cmd, err, &log)
 	}
-	defer os.RemoveAll(source)
-	if err := os.CopyFS(source, files); err != nil {
-		return err
-	}
-	// Without inlining and debug information, compiling takes two fifths less.
-	const quickly = "-gcflags=github.com/quorate/quorate/...=-l -c=1 -dwarf=false"
-	cmd := exec.Command("go", "build", quickly, "-ldflags=-w", "-buildvcs=false", "-o", name, "./cmd/quorate")
-	cmd.Dir, cmd.Env = source, append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%w\n%s", err, out)
-	}
-	// A link never replaces a program that another test is running.
-	if err := os.Link(filepath.Join(source, name), filepath.Join(folder, name)); !errors.Is(err, os.ErrExist) {
-		return err
-	}
-	return nil
+	return out
 }
