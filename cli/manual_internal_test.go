@@ -173,7 +173,7 @@ func getJSON(t *testing.T, url string, into any) {
 }
 
 func TestManual_HTTP(t *testing.T) {
-	addr, _ := startDevOf(t, programService)
+	addr, _ := startDev(t)
 	var listing struct {
 		Operations []struct {
 			Name, Doc string

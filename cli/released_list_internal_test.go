@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/backup"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/inmem"
@@ -33,11 +34,11 @@ import (
 	"github.com/quorate/quorate/respapi"
 )
 
-// The list has what scripts and clients of the program quorate rely on. testkit.KeepsReleased says how it was made.
+// The list has what scripts and clients of the program quorate rely on.
 // Add a request for each new route to routeRequests, so that the list of the next release has it.
 func TestReleased_List(t *testing.T) {
 	l := &surface{t: t}
-	root := newProgram(redis.Service, "quorate", nil, nil, nil).rootCommand()
+	root := newProgram(programService, "quorate", nil, nil, nil).rootCommand()
 	root.InitDefaultCompletionCmd()
 	root.InitDefaultHelpCmd()
 	root.InitDefaultVersionFlag()
@@ -49,19 +50,21 @@ func TestReleased_List(t *testing.T) {
 	for name, v := range map[string]any{
 		"status": node.Status{}, "backup": node.BackupInfo{}, "recover": node.Recovery{}, "members": memberList{},
 		"bench": loadgen.Report{}, "top": monitor.View{}, "error": problem{},
+		"upgrade": node.Upgrade{}, "backup list": backup.History{}, "import left_out": omission{}, "lineage": node.Ancestor{},
 	} {
 		l.typeFields("json "+name+" ", reflect.TypeOf(v))
 	}
 	httpAddr, respAddr := startDev(t)
 	l.routes(httpAddr)
 	l.redisCommands(respAddr)
-	testkit.KeepsReleased(t, l.lines)
+	l.redisInfo(respAddr)
+	testkit.KeepsReleased(t, "cli", l.lines)
 }
 
 // A flag of the command of an operation takes its name from a field of a user's operation, which becomes --arg-NAME.
 func TestReleased_NewClientFlagsHaveTheReservedPrefix(t *testing.T) {
 	released := []string{"addr", "timeout", "output", "secret-file", "tls-ca", "username", "password-file", "id", "stale"}
-	for _, cmd := range newProgram(redis.Service, "quorate", nil, nil, nil).rootCommand().Commands() {
+	for _, cmd := range newProgram(programService, "quorate", nil, nil, nil).rootCommand().Commands() {
 		if cmd.GroupID != groupOperations {
 			continue
 		}
@@ -78,7 +81,7 @@ func TestReleased_NewClientFlagsHaveTheReservedPrefix(t *testing.T) {
 // A flag of serve or dev without a dash would take its name from a listener of a user's program.
 func TestReleased_NewServerFlagsHaveADash(t *testing.T) {
 	released := []string{"http", "resp", "peer", "advertise", "name", "insecure", "join", "alone", "restore", "config"}
-	p := newProgram(redis.Service, "quorate", nil, nil, nil)
+	p := newProgram(programService, "quorate", nil, nil, nil)
 	for _, cmd := range []*cobra.Command{p.serveCommand(), p.devCommand()} {
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
 			if listenerName.MatchString(f.Name) && !slices.Contains(released, f.Name) {
@@ -155,6 +158,7 @@ func (l *surface) codes() {
 	for meaning, code := range map[string]int{
 		"ok": exitOK, "failure": exitFailure, "usage": exitUsage, "not found": exitNotFound, "unavailable": exitUnavailable,
 		"conflict": exitConflict, "objective missed": exitSLOMissed, "permanent": exitPermanent, "interrupted": exitInterrupted,
+		"lock cannot run its command": exitCannotRun, "lock finds no command": exitNoCommand,
 	} {
 		l.add("exit %d: %s", code, meaning)
 	}
@@ -188,7 +192,7 @@ func statusWithID(err *quorate.Error) int {
 
 // operations adds each operation with its arguments in order, and the fields of its result.
 func (l *surface) operations() {
-	for _, op := range redis.Service.Operations() {
+	for _, op := range programService.Operations() {
 		name, required := "operation "+op.Name()+": ", 0
 		for i, a := range internal.Signature(&op).Arguments() {
 			l.add("%sargument %d %s %s list=%t optional=%t default=%q unit=%q", name, i+1, a.Name, typeWord(a.Type), a.List, a.Optional, content(a.Default), a.Unit)
@@ -258,15 +262,13 @@ func (l *surface) typeFields(path string, t reflect.Type) {
 }
 
 // startDev runs the command dev until the test ends, and returns its addresses once it is ready.
-func startDev(t *testing.T) (httpAddr, respAddr string) { return startDevOf(t, redis.Service) }
-
-func startDevOf(t *testing.T, service *quorate.Service) (httpAddr, respAddr string) {
+func startDev(t *testing.T) (httpAddr, respAddr string) {
 	httpAddr, respAddr = testkit.FreeAddr(t), testkit.FreeAddr(t)
 	args := []string{"dev", "--data-dir", t.TempDir(), "--http", httpAddr, "--resp", respAddr, "--peer", testkit.FreeAddr(t)}
 	var log testkit.Buffer
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan int)
-	go func() { ended <- Run(ctx, service, args, nil, io.Discard, &log, Redis(redis.Table())) }()
+	go func() { ended <- Run(ctx, programService, args, nil, io.Discard, &log, Redis(redis.Table())) }()
 	t.Cleanup(func() {
 		stop()
 		<-ended
@@ -298,6 +300,8 @@ var routeRequests = []string{
 	`POST /v1/acl {"args":["WHOAMI"]}`, `POST /v1/ACL {"args":["WHOAMI"]}`,
 	`GET /watch?follow=false`, `GET /v1/watch?follow=false&prefix=a`, `GET /v1/WATCH?follow=false&after=2`,
 	`GET /watch?follow=false - Last-Event-ID:never`, `GET /watch?follow=false - Accept:text/event-stream`,
+	`POST /get {"key":"a"} Quorate-Wait:never`, `GET /v1/openapi.json`, `GET /v1/LEASE.WATCH?follow=false`,
+	`POST /lease.renew {"session":1}`,
 	`GET /livez`, `HEAD /livez`, `GET /readyz`, `GET /readyz?local`, `GET /metrics`, `GET /v1/events`, `GET / - Accept:text/html`,
 }
 
@@ -306,7 +310,7 @@ func (l *surface) routes(addr string) {
 	for _, request := range routeRequests {
 		l.route(addr, request, true)
 	}
-	for _, op := range redis.Service.Operations() {
+	for _, op := range programService.Operations() {
 		// A body that is not JSON is refused with 400 if the route exists.
 		l.route(addr, "POST /"+strings.ToLower(op.Name())+" {", false)
 		l.route(addr, "POST /v1/"+op.Name()+" {", false)
@@ -352,22 +356,36 @@ func (l *surface) route(addr, line string, withFields bool) {
 	}
 }
 
-// redisCommands adds the commands and subcommands that COMMAND lists, with the number of their arguments.
-func (l *surface) redisCommands(addr string) {
+// askRedis returns the reply to a command.
+func (l *surface) askRedis(addr, command string) resp.Value {
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {
 		l.t.Fatal(err)
 	}
 	defer conn.Close()
-	if _, err := conn.Write(resp.AppendCall(nil, "COMMAND")); err != nil {
+	if _, err := conn.Write(resp.AppendCall(nil, command)); err != nil {
 		l.t.Fatal(err)
 	}
 	answer, err := resp.NewReplyReader(conn, resp.DefaultReplyLimits()).Read()
 	if err != nil {
 		l.t.Fatal(err)
 	}
+	return answer
+}
+
+// redisInfo adds the fields of INFO.
+func (l *surface) redisInfo(addr string) {
+	for line := range strings.Lines(l.askRedis(addr, "INFO").Text()) {
+		if field, _, ok := strings.Cut(line, ":"); ok {
+			l.add("redis info: field %s", field)
+		}
+	}
+}
+
+// redisCommands adds the commands and subcommands that COMMAND lists, with the number of their arguments.
+func (l *surface) redisCommands(addr string) {
 	const name, arity, subcommands = 0, 1, 9
-	for commands := answer.List(); len(commands) > 0; commands = commands[1:] {
+	for commands := l.askRedis(addr, "COMMAND").List(); len(commands) > 0; commands = commands[1:] {
 		info := commands[0].List()
 		count := info[arity].Int()
 		l.add("redis %s: requires %d words", info[name].Text(), max(count, -count))

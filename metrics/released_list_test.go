@@ -13,13 +13,12 @@ import (
 )
 
 // The list has each metric of a leader with its type, its labels, and the values of those that have fixed words.
-// testkit.KeepsReleased says how it was made.
 func TestReleased_List(t *testing.T) {
+	var lines []string
 	synctest.Test(t, func(t *testing.T) {
 		leader := startCluster(t)[0]
 		time.Sleep(time.Second) // until all have answered the leader
 		label := regexp.MustCompile(`(\w+)="([^"]*)"`)
-		var lines []string
 		var name string
 		for line := range strings.Lines(leader.request("GET", "/metrics", "")) {
 			if words := strings.Fields(line); strings.HasPrefix(line, "# TYPE quorate_") {
@@ -36,6 +35,6 @@ func TestReleased_List(t *testing.T) {
 				}
 			}
 		}
-		testkit.KeepsReleased(t, lines)
 	})
+	testkit.KeepsReleased(t, "metrics", lines)
 }

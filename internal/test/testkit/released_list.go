@@ -8,51 +8,74 @@ import (
 	"testing"
 )
 
-// KeepsReleased fails the test unless lines has every line of each file testdata/released-COMMIT.txt. Each line states
-// one fact that programs rely on, so that an addition adds lines and changes none.
+// addedList has the lines that the lists testdata/released-*.txt lack. Those lists are frozen, and cover the releases
+// up to v0.3.0. This one is kept current, so the commit of each later release contains its own list.
+const addedList = "testdata/added.txt"
+
+// KeepsReleased fails the test unless lines has every line that a release had. Each line states one fact that programs
+// rely on, so that an addition adds lines and changes none. folder is the test's path from the root of the repository.
 //
-// A list is written once, by the calling test in a checkout of the released commit. The lists of 6dd6c22 are older
-// than their tests, which were copied there:
-//
-//	git worktree add ../released 6dd6c22
-//	git ls-files '*released_*.go' | xargs cp --parents -t ../released
-//	(cd ../released && WRITE_RELEASED=6dd6c22 go test -run Released_List ./cli ./metrics)
-//	for p in cli metrics; do cp ../released/$p/testdata/released-6dd6c22.txt $p/testdata; done
-func KeepsReleased(t testing.TB, lines []string) {
+// With WRITE_ADDED=1 in the environment, it records the new lines.
+func KeepsReleased(t *testing.T, folder string, lines []string) {
 	t.Helper()
 	lines = slices.Compact(slices.Sorted(slices.Values(lines)))
-	if commit := os.Getenv("WRITE_RELEASED"); commit != "" {
-		if err := writeReleased(filepath.Join("testdata", "released-"+commit+".txt"), lines); err != nil {
-			t.Fatal(err)
-		}
-	}
 	files, err := filepath.Glob(filepath.Join("testdata", "released-*.txt"))
 	if err != nil || len(files) == 0 {
 		t.Fatalf("there is no list of a release: %v", err)
 	}
+	added := lines
 	for _, file := range files {
-		content, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, line := range strings.Split(strings.TrimSpace(string(content)), "\n") {
-			if _, kept := slices.BinarySearch(lines, line); !kept {
-				t.Errorf("released, and now gone or changed: %s (%s)", line, file)
-			}
-		}
+		released := readLines(t, file)
+		mustKeep(t, file, released, lines)
+		added = without(added, released)
+	}
+	checkAdded(t, folder, added)
+	ForReleases(t, 0, func(t *testing.T, r Release) {
+		list, _ := r.File(t, folder+"/"+addedList)
+		mustKeep(t, r.Name, splitLines(list), lines)
+	})
+}
+
+func mustKeep(t *testing.T, source string, released, lines []string) {
+	t.Helper()
+	for _, line := range without(released, lines) {
+		t.Errorf("released, and now gone or changed: %s (%s)", line, source)
 	}
 }
 
-// writeReleased writes a list. It never replaces one.
-func writeReleased(name string, lines []string) error {
-	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
-		return err
+// checkAdded fails the test unless addedList has exactly the given lines.
+func checkAdded(t *testing.T, folder string, added []string) {
+	t.Helper()
+	if os.Getenv("WRITE_ADDED") != "" {
+		content := strings.Join(slices.Concat(added, []string{""}), "\n")
+		if err := os.WriteFile(addedList, []byte(content), 0o644); err != nil {
+			t.Fatal(err)
+		}
 	}
-	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	if recorded := readLines(t, addedList); !slices.Equal(recorded, added) {
+		t.Errorf("%s lacks %q, and should not have %q; update it with: WRITE_ADDED=1 go test ./%s -run %s",
+			addedList, without(added, recorded), without(recorded, added), folder, t.Name())
+	}
+}
+
+func readLines(t *testing.T, file string) []string {
+	t.Helper()
+	content, err := os.ReadFile(file)
 	if err != nil {
-		return err
+		t.Fatal(err)
 	}
-	defer file.Close()
-	_, err = file.WriteString(strings.Join(lines, "\n") + "\n")
-	return err
+	return splitLines(string(content))
+}
+
+// splitLines returns the lines of a list, sorted.
+func splitLines(list string) []string {
+	return slices.Sorted(strings.FieldsFuncSeq(list, func(r rune) bool { return r == '\n' || r == '\r' }))
+}
+
+// without returns the lines that are not among others, which must be sorted.
+func without(lines, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(lines), func(line string) bool {
+		_, found := slices.BinarySearch(others, line)
+		return found
+	})
 }
