@@ -10,7 +10,7 @@ import (
 	"github.com/quorate/quorate/internal/args"
 )
 
-// This file has the names of release 92da7ba that later releases replaced. They stay, so that its
+// This file has the names of release v0.1.0 that later releases replaced. They stay, so that its
 // programs compile. firstrelease.go has their unexported parts.
 
 // The original names of the codes.

@@ -11,7 +11,7 @@ import (
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
-// The examples of release 92da7ba compile unchanged, in a module of their own, and pass their tests.
+// The examples of release v0.1.0 compile unchanged, in a module of their own, and pass their tests.
 func TestFirstRelease_Examples(t *testing.T) {
 	testkit.Long(t)
 	if strconv.IntSize < 64 {
@@ -50,7 +50,7 @@ func TestFirstRelease_Examples(t *testing.T) {
 	}
 	write("go.mod", "module user\n\ngo 1.26\n")
 	write("go.work", "go 1.26\n\nuse .\nuse "+strconv.Quote(here)+"\n")
-	// The first two pass 0 for a field with a default, which 6dd6c22 replaces. The others take seconds.
+	// The first two pass 0 for a field with a default, which v0.2.0 replaces. The others take seconds.
 	const skipped = "^(TestWhatMakesNoSenseIsRefused|TestTTLIsBounded|TestBankIsLinearizableUnderFaults|TestSumNeverChangesInAnyView)$"
 	test := exec.Command("go", "test", "-mod=readonly", "-vet=off", "-count=1", "-skip", skipped, "./...")
 	test.Dir, test.Env = dir, append(os.Environ(), "GOWORK="+filepath.Join(dir, "go.work"))

@@ -198,7 +198,7 @@ func TestRawKeys_LimitsAndRights(t *testing.T) {
 
 func TestReplayed(t *testing.T) {
 	on := inmem.New(firstRelease)
-	old := rand.New(rand.NewPCG(99, 7)) // as in tx.go of 92da7ba
+	old := rand.New(rand.NewPCG(99, 7)) // as in tx.go of v0.1.0
 	want := fmt.Sprint(0, 1500*time.Nanosecond, 7, old.Uint64(), old.Uint64())
 	for _, wire := range []quorate.Call{wireCall("E 0"), wireCall("TXN all 0 1 E 1 0")} {
 		call, err := internal.Replayed(firstRelease, wire, 7, 99)

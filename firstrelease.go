@@ -43,7 +43,7 @@ func nonzero(end time.Time) time.Time {
 	return end
 }
 
-// replay is the position of a call in a log of release 92da7ba.
+// replay is the position of a call in a log of release v0.1.0.
 type replay struct{ index, seed uint64 }
 
 // replayed implements engine.Hooks.Replayed. The call gets a copy of its operation, so other calls

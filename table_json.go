@@ -35,7 +35,7 @@ import (
 //
 // From cluster level 2 on, a row that is an engine.TextRow has a form of its own.
 //
-// A line has "own_json":true if its types are written by their marshaling methods. Release 6dd6c22 wrote their plain form,
+// A line has "own_json":true if its types are written by their marshaling methods. Release v0.2.0 wrote their plain form,
 // which may look the same and mean something else. So in a line without it, the plain form comes first.
 
 // purpose says what a line is for.
@@ -44,7 +44,7 @@ type purpose uint8
 const (
 	// forExport loses nothing.
 	forExport purpose = iota
-	// forFirstLevel is forExport without the form of an engine.TextRow, which release 6dd6c22 cannot read.
+	// forFirstLevel is forExport without the form of an engine.TextRow, which release v0.2.0 cannot read.
 	forFirstLevel
 	// forDisplay omits what marshalers and tags hide.
 	forDisplay

@@ -29,7 +29,7 @@ type View struct {
 	blockBytes int
 	// readKey is memory for the key of getEncoded.
 	readKey []byte
-	// replay is nil unless the operation is replayed from a log of release 92da7ba.
+	// replay is nil unless the operation is replayed from a log of release v0.1.0.
 	replay *replay
 	// migrates repeats that of the service, so that other services pay one comparison for migrations.
 	migrates bool

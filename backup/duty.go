@@ -191,7 +191,7 @@ func (d *duty) refreshRecords(ctx context.Context) (bool, error) {
 	return len(records) == 0, nil
 }
 
-// firstRecord returns the record for a history that has none. It keeps what the files of release 6dd6c22 imply.
+// firstRecord returns the record for a history that has none. It keeps what the files of release v0.2.0 imply.
 func (c *catalog) firstRecord(own *history, now time.Time) *record {
 	r := &record{Cluster: own.cluster, Lineage: own.lineage, Arrived: now}
 	if !own.established {

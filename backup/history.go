@@ -11,7 +11,7 @@ import (
 type history struct {
 	cluster string
 	lineage []node.Ancestor
-	record  *record        // nil if only release 6dd6c22 wrote the history
+	record  *record        // nil if only release v0.2.0 wrote the history
 	backups []storedBackup // in the order of their states
 	// segments is sorted by the first entry, and archived is the last entry in any of them.
 	segments []segment
@@ -104,7 +104,7 @@ func (h *history) ranSince(then mark) bool {
 	if !now.Alive.IsZero() && !now.Alive.Equal(then.Alive) {
 		return true
 	}
-	// Release 6dd6c22 runs without heartbeats. But a member that is left without a majority still archives the writes
+	// Release v0.2.0 runs without heartbeats. But a member that is left without a majority still archives the writes
 	// from just after the last one.
 	return now.Index > then.Index && h.outlivedRecord()
 }

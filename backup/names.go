@@ -11,7 +11,7 @@ import (
 //
 //	SERVICE-INDEX-TIME.qbk            a backup; its header names its cluster
 //	SERVICE-FIRST-LAST-CLUSTER.qlog   a segment of the archived log
-//	SERVICE-history-CLUSTER.json      the record of a history; release 6dd6c22 writes none
+//	SERVICE-history-CLUSTER.json      the record of a history; release v0.2.0 writes none
 
 const (
 	backupSuffix  = ".qbk"

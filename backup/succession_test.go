@@ -60,7 +60,7 @@ func (c *cluster) takeOver(from string) {
 	archived()
 }
 
-// forgetRecords makes the location one that release 6dd6c22 has written.
+// forgetRecords makes the location one that release v0.2.0 has written.
 func (s *site) forgetRecords() {
 	for _, name := range s.bucket.names(".json") {
 		s.bucket.replace(name, nil)
@@ -164,7 +164,7 @@ func TestSuccession_OldClusterReturns(t *testing.T) {
 // A restore went back too far, and the second one goes to a later moment of the first history.
 func TestSuccession_SecondRestore(t *testing.T) {
 	testkit.Long(t)
-	for name, ofRelease := range map[string]bool{"with records": false, "as of 6dd6c22": true} {
+	for name, ofRelease := range map[string]bool{"with records": false, "as of v0.2.0": true} {
 		t.Run(name, func(t *testing.T) {
 			inSite(t, func(s *site) {
 				first := s.launchOne(hourly, nil)
@@ -203,7 +203,7 @@ func TestSuccession_SecondRestore(t *testing.T) {
 	}
 }
 
-// Under release 6dd6c22, an empty cluster has made backups beside the good ones.
+// Under release v0.2.0, an empty cluster has made backups beside the good ones.
 func TestSuccession_StrangersOfTheRelease(t *testing.T) {
 	testkit.Long(t)
 	inSite(t, func(s *site) {

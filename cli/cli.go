@@ -6,7 +6,7 @@
 // to quorate.Write or quorate.Read and the doc tags of the fields. An integer with the tag unit:"ms"
 // is typed as a duration, such as 90s. If a built-in command already has the name, the operation's
 // command gets the prefix call-: an operation STATUS becomes call-status. Commands added after
-// release 6dd6c22, such as upgrade, yield to an operation instead, and are always reachable with the
+// release v0.2.0, such as upgrade, yield to an operation instead, and are always reachable with the
 // prefix quorate-, as in quorate-upgrade.
 //
 // An operation can return its result in pages: it then has an argument named after, and its
@@ -166,7 +166,7 @@ serve uses 9 when a restart would not help: see serve --help.`,
 	}
 	builtIn, kvCommands := root.Commands(), p.kvCommands()
 	if p.namedKV() {
-		builtIn = slices.Concat(builtIn, kvCommands) // here they win over operations, as in release 6dd6c22
+		builtIn = slices.Concat(builtIn, kvCommands) // here they win over operations, as in release v0.2.0
 	}
 	root.AddCommand(p.operationCommands(builtIn)...)
 	p.addYielding(root, kvCommands)

@@ -20,8 +20,8 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// This file accepts the command lines and variables of the first release, 92da7ba. The help shows none of
-// them. A command line that release 6dd6c22 accepts keeps the meaning that it has there.
+// This file accepts the command lines and variables of the first release, v0.1.0. The help shows none of
+// them. A command line that release v0.2.0 accepts keeps the meaning that it has there.
 
 // fromOldVariables sets --tls-cert and --tls-key from the variables of their former names, unless
 // something else has set them.
@@ -375,7 +375,7 @@ func (c *oldCommand) cas(words []string) error {
 		fields = []string{"key", "expect", "value"}
 	default:
 		fields = []string{"key", "value", "expect"}
-		warning = "cas KEY NEW OLD was cas KEY OLD NEW in release 92da7ba; the unambiguous form is cas KEY NEW --expect OLD"
+		warning = "cas KEY NEW OLD was cas KEY OLD NEW in release v0.1.0; the unambiguous form is cas KEY NEW --expect OLD"
 	}
 	return c.warn(warning, func() error {
 		if old || c.asStrings {
@@ -531,7 +531,7 @@ func fileWarning(words ...string) string {
 	for _, word := range words {
 		if name, ok := strings.CutPrefix(word, "@"); ok {
 			if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
-				return fmt.Sprintf("%.64q is stored as it is, and release 92da7ba stored the file; for the file, write - and redirect standard input", word)
+				return fmt.Sprintf("%.64q is stored as it is, and release v0.1.0 stored the file; for the file, write - and redirect standard input", word)
 			}
 		}
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// Store has the fields of kv.Put in release 92da7ba, without units, and one with the name of a hidden flag.
+// Store has the fields of kv.Put in release v0.1.0, without units, and one with the name of a hidden flag.
 type Store struct {
 	Key    string
 	Value  quorate.Value
@@ -38,7 +38,7 @@ type Wait struct{ For time.Duration }
 func (w Wait) Read(*quorate.View) ([]time.Duration, error) { return []time.Duration{w.For}, nil }
 
 var (
-	// shop has an operation for which release 92da7ba had the command put of kv.
+	// shop has an operation for which release v0.1.0 had the command put of kv.
 	shop = quorate.Define("shop", quorate.Write[Store]("PUT", ""), quorate.Read[Wait]("WAIT", ""))
 	// runner has an operation with the name of a hidden command.
 	runner = quorate.Define("runner", quorate.Write[Elsewhere]("EXEC", ""))
@@ -101,7 +101,7 @@ func TestFirstRelease_CommandLines(t *testing.T) {
 		{service: shop, line: "SHOP_TTL=1m QUORATE_NX=1 put k v", want: Store{Key: "k", Value: text("v"), TTL: minute}},
 		{service: shop, line: "exec wait 5", want: Wait{5}},
 
-		// These have the meaning that release 6dd6c22 gives them.
+		// These have the meaning that release v0.2.0 gives them.
 		{line: "cas k 2 1", want: kv.Cas{Key: "k", Value: number(2), Expect: new(number(1))}, warning: "cas KEY NEW --expect OLD"},
 		{line: "QUORATE_STRING=1 QUORATE_ABSENT=1 cas k 2 1", want: kv.Cas{Key: "k", Value: text("2"), Expect: new(text("1"))}, warning: "--expect"},
 		{line: "cas k 2 --expect 1", want: kv.Cas{Key: "k", Value: number(2), Expect: new(number(1))}},
@@ -167,7 +167,7 @@ func TestFirstRelease_InvalidCommandLines(t *testing.T) {
 
 func TestFirstRelease_Output(t *testing.T) {
 	addrs := map[*quorate.Service]string{kv.Service: mustServe(t, inmem.New(kv.Service)), shop: mustServe(t, inmem.New(shop))}
-	const warning = `"warning":"cas KEY NEW OLD was cas KEY OLD NEW in release 92da7ba; the unambiguous form is cas KEY NEW --expect OLD"}` + "\n"
+	const warning = `"warning":"cas KEY NEW OLD was cas KEY OLD NEW in release v0.1.0; the unambiguous form is cas KEY NEW --expect OLD"}` + "\n"
 	for _, c := range []struct {
 		service *quorate.Service
 		line    string

@@ -26,7 +26,7 @@ func TestPasswordFile_AsPeopleSaveIt(t *testing.T) {
 				t.Errorf("%s: %+v", name, got)
 			}
 		}
-		// Release 6dd6c22 has read these files so, and may have stored the hash for a user.
+		// Release v0.2.0 has read these files so, and may have stored the hash for a user.
 		for _, password := range []string{"\xfe\xff\x00a\x00b", "\nab", "ab\n ", "a\x00\x91\x82\x93\x84\x95\x86", "\n\xff\x01"} {
 			if got := login(password, password); got.exit != 0 {
 				t.Errorf("%q: %+v", password, got)

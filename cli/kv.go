@@ -31,7 +31,7 @@ func (p *program) has(name string, sample any) bool {
 	return err == nil && call.Name == name
 }
 
-// namedKV reports whether the service has the name of the built-in one. Release 6dd6c22 took each such service for
+// namedKV reports whether the service has the name of the built-in one. Release v0.2.0 took each such service for
 // the built-in one, so it keeps its commands, its variables and its directory.
 func (p *program) namedKV() bool { return p.service.Name() == kv.Service.Name() }
 

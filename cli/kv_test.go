@@ -28,7 +28,7 @@ func TestKV_UnderAnotherName(t *testing.T) {
 	}
 }
 
-// Release 6dd6c22 took this service for the built-in one. What worked there still does.
+// Release v0.2.0 took this service for the built-in one. What worked there still does.
 func TestKV_OnlyTheName(t *testing.T) {
 	other := quorate.Define("kv", quorate.Write[promote]("EXPORT", "Ship abroad."))
 	help := runService(t.Context(), t, other, "", "--help").out + runService(t.Context(), t, other, "", "dev", "--help").out

@@ -340,7 +340,7 @@ func (p *program) printMembers(w io.Writer, status node.Status) error {
 	return printReasons(w, status)
 }
 
-// hasSchedule says whether a member has a backup schedule. A follower of release 6dd6c22 does not tell.
+// hasSchedule says whether a member has a backup schedule. A follower of release v0.2.0 does not tell.
 func hasSchedule(m node.Member) string {
 	if !m.Backups && m.Reached && m.LevelMax <= level.First && m.Role != node.Leader {
 		return "unknown"

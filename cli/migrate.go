@@ -13,8 +13,8 @@ func (p *program) migrateCommand() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "migrate",
-		Short: "Convert a data directory from release 92da7ba",
-		Long: `Convert a data directory from release 92da7ba. Later releases need no conversion.
+		Short: "Convert a data directory from Quorate release v0.1.0",
+		Long: `Convert a data directory from Quorate release v0.1.0. Later releases need no conversion.
 
 Stop all nodes of the cluster, run this command for each, and start them as before, in
 any order. Once a majority is running, the cluster continues from the newest log among them.

@@ -20,7 +20,7 @@ func readPassword(flag, file string) (string, error) {
 	return password, err
 }
 
-// readPasswords is readPassword, and also returns the password that release 6dd6c22 has read from the file.
+// readPasswords is readPassword, and also returns the password that release v0.2.0 has read from the file.
 func readPasswords(flag, file string) (password, former string, err error) {
 	if file == "" {
 		return "", "", nil
@@ -60,7 +60,7 @@ func passwordIn(content []byte) (password string, isText bool) {
 	return text[strings.LastIndexAny(text[:begin], lineEnds)+1 : end], true
 }
 
-// formerPassword reads a file as release 6dd6c22 does, which knows only one form of UTF-16, and keeps most blank lines.
+// formerPassword reads a file as release v0.2.0 does, which knows only one form of UTF-16, and keeps most blank lines.
 // The hash of a user may be of that password.
 func formerPassword(content []byte) string {
 	text := strings.TrimPrefix(string(content), "\ufeff")

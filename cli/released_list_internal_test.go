@@ -178,7 +178,7 @@ func (l *surface) codes() {
 }
 
 // statusWithID returns the HTTP status of a command with an id that fails. Without an id, an unknown outcome has 504 for 503,
-// which corrects a wrong result of 6dd6c22: its 503 made stock clients apply the command twice.
+// which corrects a wrong result of v0.2.0: its 503 made stock clients apply the command twice.
 func statusWithID(err *quorate.Error) int {
 	if status := httpapi.StatusOf(err); status != http.StatusGatewayTimeout {
 		return status

@@ -10,7 +10,7 @@ import (
 // reservedPrefix begins a name under which a built-in command is always reachable.
 const reservedPrefix = "quorate-"
 
-// addYielding adds the built-in commands that came after release 6dd6c22. An operation of the same name
+// addYielding adds the built-in commands that came after release v0.2.0. An operation of the same name
 // keeps its command, so these are added last. A new built-in command belongs here.
 func (p *program) addYielding(root *cobra.Command, kvCommands []*cobra.Command) {
 	for _, cmd := range []*cobra.Command{p.upgradeCommand(), p.migrateCommand(), p.prestopCommand(), p.openAPICommand()} {

@@ -79,7 +79,7 @@ func finishUpgrade(ctx context.Context, nodes *clientFlags) (node.Status, error)
 		return status, err
 	}
 	if status.Cluster != "" && status.Level == 0 { // it does not know the command
-		return status, failed("the cluster stays at level 1: the node at %s runs release 6dd6c22; upgrade it first", status.Peer)
+		return status, failed("the cluster stays at level 1: the node at %s runs Quorate release v0.2.0; upgrade it first", status.Peer)
 	}
 	if _, f := nodes.change(ctx, end, "FINISH-UPGRADE"); f != nil {
 		if f.mayHaveBeenApplied() {

@@ -266,7 +266,7 @@ func TestClient_SlowEverywhere_MovesOnceAtMost(t *testing.T) {
 	}
 }
 
-// A node of release 6dd6c22 refuses the question. That is an answer, so the client stays until the node is silent.
+// A node of release v0.2.0 refuses the question. That is an answer, so the client stays until the node is silent.
 func TestClient_NodesWithoutHealth_AreLeftOnlyIfSilent(t *testing.T) {
 	withWatch(t, func(t *testing.T, w *watched) {
 		first := w.serving()

@@ -109,7 +109,7 @@ func (c *Client) redial(n *node) {
 
 // learn keeps what a node says about the cluster of the client. c.mu must be held.
 func (c *Client) learn(named *cluster) {
-	if named.Revision >= c.cluster.Revision { // a node of release 6dd6c22 names no descent
+	if named.Revision >= c.cluster.Revision { // a node of release v0.2.0 names no descent
 		c.cluster = named
 	}
 	c.setMembers(named.members)

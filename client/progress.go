@@ -9,7 +9,7 @@ import (
 	"github.com/quorate/quorate/internal/resp"
 )
 
-// progress is what a node says about itself, from memory. A node of release 6dd6c22 says nothing: it is taken to
+// progress is what a node says about itself, from memory. A node of release v0.2.0 says nothing: it is taken to
 // serve, and has no server and no revision.
 type progress struct {
 	// server is the same at all addresses of a node.

@@ -33,7 +33,7 @@ type releases struct {
 	nodes   []*node.Node
 	servers []*respapi.Server
 	serving sync.WaitGroup
-	// older is the host that forwards and serves calls as a node of 6dd6c22 does, or nil.
+	// older is the host that forwards and serves calls as a node of v0.2.0 does, or nil.
 	older atomic.Pointer[string]
 	// untold counts the forwarded requests without shapes.
 	untold atomic.Int64
@@ -138,7 +138,7 @@ func (r *releases) client(service *quorate.Service, i int) *client.Client {
 	return r.dial(service, i, func(conn net.Conn) net.Conn { return conn })
 }
 
-// olderClient returns a client that tells no shapes. It gets the answer of a node of 6dd6c22 when it tries.
+// olderClient returns a client that tells no shapes. It gets the answer of a node of v0.2.0 when it tries.
 func (r *releases) olderClient(service *quorate.Service, i int) *client.Client {
 	return r.dial(service, i, func(conn net.Conn) net.Conn { return withoutShapes{conn} })
 }
@@ -170,7 +170,7 @@ const (
 	methodUnknown       = 99
 )
 
-// peerConn is a connection between nodes that makes releases.older look like a node of 6dd6c22. It relies on each
+// peerConn is a connection between nodes that makes releases.older look like a node of v0.2.0. It relies on each
 // read and write having whole frames.
 type peerConn struct {
 	net.Conn

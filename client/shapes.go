@@ -34,7 +34,7 @@ func (g *greeted) confirmShapes(shapes *shape.Calls) error {
 		}
 	}
 	if err == nil && strings.HasPrefix(answer.Text(), "ERR unknown ") {
-		return nil // a node of release 6dd6c22
+		return nil // a node of release v0.2.0
 	}
 	if err := handshakeError(answer, err); err != nil {
 		return err

@@ -2,7 +2,7 @@ package httpapi
 
 import "strconv"
 
-// This file has the JSON fields of the first release, 92da7ba, that later ones do not document.
+// This file has the JSON fields of the first release, v0.1.0, that later ones do not document.
 
 // appendIndex appends the field index of a reply.
 //

@@ -74,7 +74,7 @@ func DatabaseProbe(staleMax time.Duration) quorate.Call {
 }
 
 // LacksDatabases reports whether the error of a query of package kv in another database means that there is only
-// database 0: because of the cluster level, or because the node runs release 6dd6c22.
+// database 0: because of the cluster level, or because the node runs release v0.2.0.
 func LacksDatabases(err error) bool {
 	code := quorate.CodeOf(err)
 	return code == quorate.CodeFailed || code == quorate.CodeUnknownOperation

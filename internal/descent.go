@@ -13,7 +13,7 @@ import (
 //	:revision=N
 //	:rows=ID       once for each of Rows
 //
-// A client of release 6dd6c22 takes them for addresses without a host, and ignores them.
+// A client of release v0.2.0 takes them for addresses without a host, and ignores them.
 type Descent struct {
 	Ancestors []string
 	// Revision is one that the cluster has reached. It is below all revisions of a history that began later.

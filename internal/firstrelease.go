@@ -6,7 +6,7 @@ import (
 	"github.com/quorate/quorate/internal/engine"
 )
 
-// This file is for the packages that read the data and serve the programs of release 92da7ba.
+// This file is for the packages that read the data and serve the programs of release v0.1.0.
 
 // RawPrefix begins the state keys of the hidden table in which Tx.Set and its relatives store raw
 // keys. The state key is RawPrefix and the raw key verbatim, and the value is verbatim too.
@@ -15,11 +15,11 @@ import (
 //   - The prefix does not count toward quorate.KeyBytesMax, so each old key fits.
 //   - Backups hold raw keys like rows, and exports as stored_key and stored_row of the table "\u0000raw".
 //   - A user needs rights for all keys (~*) to use raw keys. They count toward the bytes of such a user.
-//   - In 92da7ba, raw access could also reach the rows of tables and of package kv, under
+//   - In v0.1.0, raw access could also reach the rows of tables and of package kv, under
 //     undocumented keys. Now it cannot: a raw key such as "kv\x00a" is only a raw key.
 const RawPrefix = engine.RawPrefix
 
-// ArgsOfFirstRelease returns the arguments of a call in the wire form of 92da7ba in today's form.
+// ArgsOfFirstRelease returns the arguments of a call in the wire form of v0.1.0 in today's form.
 // It does not modify list, and leaves the check of the arguments to Check.
 //
 // One thing differs: a last field that is a slice took all remaining arguments, also inside TXN.
@@ -31,7 +31,7 @@ func ArgsOfFirstRelease(op *quorate.Operation, list [][]byte) ([][]byte, error) 
 }
 
 // Replayed returns a call, whose arguments are in today's form, that runs as it did in the log entry
-// of 92da7ba with the given index. seed is the seed in the header of that entry plus the position
+// of v0.1.0 with the given index. seed is the seed in the header of that entry plus the position
 // of the call in it. In the call and in those that it runs:
 //
 //   - Tx.Rand draws exactly the old numbers, and View.Index returns index.

@@ -10,7 +10,7 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// FirstReleaseLeader returns the field leader of an error of release 92da7ba: the peer address of the leader,
+// FirstReleaseLeader returns the field leader of an error of release v0.1.0: the peer address of the leader,
 // if the node could not serve the call and another node leads. Otherwise it returns "".
 func FirstReleaseLeader(member Member, reply quorate.Reply) string {
 	if reply.Revision > 0 || quorate.CodeOf(reply.Err) != quorate.CodeUnavailable {
@@ -19,7 +19,7 @@ func FirstReleaseLeader(member Member, reply quorate.Reply) string {
 	return member.OtherLeader()
 }
 
-// FirstReleaseResult returns the result of a call as release 92da7ba has it, where a time.Duration is a
+// FirstReleaseResult returns the result of a call as release v0.1.0 has it, where a time.Duration is a
 // number of nanoseconds. The call has today's form.
 func FirstReleaseResult(service *quorate.Service, call *quorate.Call, result quorate.Value) quorate.Value {
 	op, ok := Lookup(service, call)

@@ -108,7 +108,7 @@ func (f Flush) Apply(tx *quorate.Tx) (Flushed, error) {
 		bytes int
 		began = time.Now()
 	)
-	// A replay must delete the keys that release 92da7ba did. That had no limit on time, and counted their prefix.
+	// A replay must delete the keys that release v0.1.0 did. That had no limit on time, and counted their prefix.
 	state, _ := internal.StateOf(tx)
 	_, replays := state.(engine.ReplayState)
 	for key := range records(tx).Keys(tx, from.bounds()...) {

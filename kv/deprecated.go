@@ -2,7 +2,7 @@ package kv
 
 import "github.com/quorate/quorate/internal/glob"
 
-// This file has the names of release 92da7ba that later releases replaced. They stay, so that its
+// This file has the names of release v0.1.0 that later releases replaced. They stay, so that its
 // programs compile. An Executor never calls these methods Check, not even for a struct that embeds
 // one of the types: see quorate.Checker.
 

@@ -14,7 +14,7 @@ import (
 	"github.com/quorate/quorate/internal/storage"
 )
 
-// Whether a call with an id took effect depended on which replies release 92da7ba had at that moment, and on how many.
+// Whether a call with an id took effect depended on which replies release v0.1.0 had at that moment, and on how many.
 // So the replay keeps and evicts them by the rules of that release (internal/machine/once.go and session.go in it).
 
 const (

@@ -12,7 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/transport"
 )
 
-// identity is what a migration needs of node.json. The file is of release 92da7ba, of a later release, or the marker
+// identity is what a migration needs of node.json. The file is of release v0.1.0, of a later release, or the marker
 // of a migration. node/unmigrated.go tells them apart in the same way.
 type identity struct {
 	Version   int    `json:"version"`

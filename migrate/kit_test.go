@@ -154,7 +154,7 @@ func ready(t *testing.T, nodes ...*node.Node) {
 	}
 }
 
-// expectAnswers repeats the recorded calls, and compares the answers with those of release 92da7ba. The queries come
+// expectAnswers repeats the recorded calls, and compares the answers with those of release v0.1.0. The queries come
 // last, so they also show that no retry has taken effect.
 func (a archive) expectAnswers(t *testing.T, n *node.Node) {
 	t.Helper()

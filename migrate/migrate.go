@@ -1,10 +1,10 @@
-// Package migrate converts data directories of release 92da7ba, which package node does not open. Directories of
+// Package migrate converts data directories of release v0.1.0, which package node does not open. Directories of
 // later releases need no conversion. The migrate command of package cli calls it.
 //
 // Stop all nodes of the cluster, call [Directory] for each, and start them as before, in any order. Once a majority
 // runs, the cluster continues with the newest log among them, which has every acknowledged write.
 //
-// The log of 92da7ba holds commands, and [Directory] runs the commands that the old state does not reflect. The
+// The log of v0.1.0 holds commands, and [Directory] runs the commands that the old state does not reflect. The
 // operations of the service must therefore behave as they did before: change them only after the migration.
 //
 // The package never changes or deletes an old file.
@@ -28,7 +28,7 @@ import (
 type Config struct {
 	// Dir is the data directory of a stopped node. Its disk needs free space of up to twice its size.
 	Dir string
-	// RenameCounters maps old counter names to new names. In 92da7ba, counters and a table could have the same
+	// RenameCounters maps old counter names to new names. In v0.1.0, counters and a table could have the same
 	// name. Such counters need a new name in the program, and an entry here.
 	RenameCounters map[string]string
 	// Log receives one line for each step. The default discards them.

@@ -22,7 +22,7 @@ import (
 	"github.com/quorate/quorate/kv"
 )
 
-// These tests are for what takes release 92da7ba too long to write, or needs a crash at a certain moment.
+// These tests are for what takes release v0.1.0 too long to write, or needs a crash at a certain moment.
 
 func TestSource_FindEnd(t *testing.T) {
 	base := position{5, 2}

@@ -154,7 +154,7 @@ func TestDirectory_Refused(t *testing.T) {
 		change  func(*testing.T, vfs.FS)
 	}{
 		{`belongs to the service "shop"`, kv.Service, nil},
-		{"call STOCK: release 92da7ba has accepted it, but this program does not: service shop has no such operation", defineShop(), nil},
+		{"call STOCK: release v0.1.0 has accepted it, but this program does not: service shop has no such operation", defineShop(), nil},
 		{"its arguments are not item (string);", defineShop(quorate.Write[shortStock]("STOCK", "")), nil},
 		{"its arguments are not item (string), n (unsigned", defineShop(quorate.Write[unsignedStock]("STOCK", "")), nil},
 		{`table "stock" is not part of service`, defineShop(prices, quorate.Write[carelessStock]("STOCK", "")), nil},

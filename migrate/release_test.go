@@ -39,7 +39,7 @@ func incOverHTTP(ctx context.Context, addr, id string) (int64, error) {
 	return answer.Value, err
 }
 
-// Three processes of release 92da7ba are killed one after the other under load. The first one to be killed is in the
+// Three processes of release v0.1.0 are killed one after the other under load. The first one to be killed is in the
 // majority that starts first.
 func TestCluster_KilledUnderLoad(t *testing.T) {
 	program := testkit.ReleaseNamed(t, "v0.1.0").Program(t)

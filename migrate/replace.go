@@ -9,7 +9,7 @@ import (
 
 // A migration works inside the data directory, which may be a mount point. node.json says how far it has come:
 //
-//	of 92da7ba   The old files are in place, and the old release can run. What is in migrating/ does not count.
+//	of v0.1.0    The old files are in place, and the old release can run. What is in migrating/ does not count.
 //	the marker   migrating/ is complete, and no node starts. The old files move to migrating/92da7ba/, which
 //	             then becomes 92da7ba/. After that the new files move up, node.json last.
 //	of today     The migration is complete.
@@ -18,7 +18,7 @@ import (
 
 const (
 	stagingDir = "migrating"
-	keptDir    = "92da7ba"
+	keptDir    = "92da7ba" // the commit of v0.1.0
 	// These are in stagingDir.
 	markerFile = "marker"
 	logCopyDir = "old-wal"

@@ -70,7 +70,7 @@ func replayLog(ctx context.Context, old *source, service *quorate.Service, rows 
 
 func (r *replayer) replayEntry(data []byte) error {
 	if len(data) < entryHeaderBytes || data[0] != entryVersion {
-		return errors.New("it is not in the format of release 92da7ba")
+		return errors.New("it is not in the format of release v0.1.0")
 	}
 	calls, _, err := entry.ReadCalls(data[entryHeaderBytes:])
 	if err != nil {
@@ -110,7 +110,7 @@ type result struct {
 func (r *replayer) run(old *quorate.Call) (result, error) {
 	op, call, err := r.prepare(old)
 	if err != nil {
-		return result{}, fmt.Errorf("release 92da7ba has accepted it, but this program does not: %w; migrate with the operations that the log was written with", err)
+		return result{}, fmt.Errorf("release v0.1.0 has accepted it, but this program does not: %w; migrate with the operations that the log was written with", err)
 	}
 	// The reply has the index, as it had then.
 	res := result{Reply: quorate.Reply{Revision: r.index}, writes: op.Writes()}
@@ -197,7 +197,7 @@ const (
 )
 
 // errUndecided is the error of a command that came too close to a limit of its entry.
-var errUndecided = errors.New("its entry is at a limit of release 92da7ba, so it is not known whether the call took effect; " +
+var errUndecided = errors.New("its entry is at a limit of release v0.1.0, so it is not known whether the call took effect; " +
 	"start that release with --snapshot-entries 1, write until the file snapshot changes, stop it, and migrate again")
 
 // entryFull reports whether the old release has refused the next call because its entry was full.

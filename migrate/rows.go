@@ -14,7 +14,7 @@ import (
 	"github.com/quorate/quorate/internal"
 )
 
-// In release 92da7ba all keys of a service shared one space:
+// In release v0.1.0 all keys of a service shared one space:
 //
 //	old key                 old value                     today
 //	ff name 00 key          a row                         name 00 key, with the same row

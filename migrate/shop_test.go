@@ -8,7 +8,7 @@ import (
 	"github.com/quorate/quorate"
 )
 
-//lint:file-ignore SA1019 this is a service of release 92da7ba
+//lint:file-ignore SA1019 this is a service of release v0.1.0
 
 // The service shop of testdata/record/main.go, with the least changes that today's release needs.
 

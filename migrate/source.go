@@ -33,7 +33,7 @@ type oldState struct {
 	replies, expiring, sessions uint64
 }
 
-// source is the data of release 92da7ba, open for reading.
+// source is the data of release v0.1.0, open for reading.
 type source struct {
 	db    *pebble.DB
 	log   *wal.Log
@@ -114,7 +114,7 @@ func (s *source) openState(dir directory) (err error) {
 	}
 	defer closer.Close()
 	if len(data) != 1+8*8 || data[0] != 2 {
-		return errors.New("it is not a state of release 92da7ba")
+		return errors.New("it is not a state of release v0.1.0")
 	}
 	n := func(i int) uint64 { return binary.LittleEndian.Uint64(data[1+8*i:]) }
 	s.state = oldState{position{n(0), n(1)}, logtime.Time(n(2)), n(4), n(5), n(7)}

@@ -102,7 +102,7 @@ func convertKey(rows *rowConverter, space storage.Space, key, value []byte) ([]r
 		return nil, nil
 	}
 	if !ok {
-		return nil, fmt.Errorf("a key of the space %c is not in the format of release 92da7ba", space)
+		return nil, fmt.Errorf("a key of the space %c is not in the format of release v0.1.0", space)
 	}
 	return []row{{bytes.Clone(key), bytes.Clone(value)}}, nil
 }

@@ -116,7 +116,7 @@ func (i *BackupInfo) reflect(state storage.Meta) {
 // ArchiveLog writes the committed log entries from first to last to w. Restore accepts them after a
 // backup, and can therefore restore the state at any entry. Entries that the log of this node lacks are read
 // from other members; Member.FirstIndex says how far back their logs reach; see Config.LogRetention. Members
-// of release 6dd6c22 send no entries.
+// of release v0.2.0 send no entries.
 func (n *Node) ArchiveLog(ctx context.Context, w io.Writer, first, last uint64) error {
 	return n.replica.ArchiveLog(ctx, w, first, last)
 }

@@ -29,7 +29,7 @@ import (
 //	state-N/      the state
 //	logtime       note of log time
 //	removed-ID/   all of this, of a node that was removed from its cluster; see removed.go
-//	92da7ba/      the directory as that release left it; see package migrate
+//	92da7ba/      the directory as v0.1.0 left it; see package migrate
 //
 // It belongs to one node permanently. If a part of it is missing the node refuses to start: without its
 // log it has forgotten its votes and the entries that it acknowledged.
@@ -74,7 +74,7 @@ type identity struct {
 	Rival bool `json:"rival,omitempty"`
 	// Recovery is set while the cluster is recovered without a majority.
 	Recovery *recoveryPlan `json:"recovery,omitempty"`
-	// Migration is set after a migration from release 92da7ba, until the node starts with the chosen state.
+	// Migration is set after a migration from release v0.1.0, until the node starts with the chosen state.
 	Migration *migration `json:"migration,omitempty"`
 	// InitialMembers is the initial members of the cluster, with their addresses at that time, if
 	// this node is one of them.

@@ -2,7 +2,7 @@ package node
 
 import "context"
 
-// This file has the names of release 92da7ba that later releases replaced. They stay, so that its
+// This file has the names of release v0.1.0 that later releases replaced. They stay, so that its
 // programs compile.
 
 // HandOver transfers leadership to another node if this one leads.

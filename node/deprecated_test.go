@@ -34,7 +34,7 @@ func (g oldGet) Read(view *quorate.View) ([]byte, error) {
 	return value, nil
 }
 
-// oldService is a service as release 92da7ba had them: it lists no tables.
+// oldService is a service as release v0.1.0 had them: it lists no tables.
 var oldService = quorate.Define("old", quorate.Write[oldSet]("SET", ""), quorate.Read[oldGet]("GET", ""))
 
 func TestExecute_DeprecatedFields(t *testing.T) {

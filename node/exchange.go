@@ -22,7 +22,7 @@ type memberInfo struct {
 	// Cluster is empty until the node is in one.
 	Cluster string `json:"cluster,omitempty"`
 	// Level is the level of that cluster, and LevelMax the highest one that the node supports. Release
-	// 6dd6c22 sends neither. They are no part of the profile, because that release passes profiles on without them.
+	// v0.2.0 sends neither. They are no part of the profile, because that release passes profiles on without them.
 	Level    int `json:"level,omitempty"`
 	LevelMax int `json:"level_max,omitempty"`
 	// First is the ids of the members with which the cluster was formed.

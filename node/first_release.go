@@ -3,7 +3,7 @@ package node
 import "github.com/quorate/quorate/internal/raftgroup"
 
 // OtherLeader returns the peer address of the leader, or "" if there is none or this node leads. Packages httpapi
-// and respapi add it to errors, for clients of release 92da7ba.
+// and respapi add it to errors, for clients of release v0.1.0.
 //
 // Deprecated: Use Status.LeaderPeer.
 func (n *Node) OtherLeader() string {

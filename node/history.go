@@ -64,7 +64,7 @@ func fork(config Config, dir *directory, r *replica.Replica, lineage []Ancestor)
 }
 
 // beginRestored forks a directory from Restore again at its first start: other histories may have begun since the
-// restore, and the directory may be one of several copies. Restore forks too, because release 6dd6c22 may be the
+// restore, and the directory may be one of several copies. Restore forks too, because release v0.2.0 may be the
 // first to start the directory.
 func (n *Node) beginRestored() error {
 	id := n.dir.identity()

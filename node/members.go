@@ -180,7 +180,7 @@ func (e *exchange) askLeader(ctx context.Context, change memberChange) error {
 		return quorate.Errorf(quorate.CodeUnavailable, "cannot change the members: there is no leader")
 	}
 	err := e.forward(ctx, leader, replica.MethodChangeMembers, change)
-	// A leader of 6dd6c22 calls each error of raft not_applied, also if the change is in its log.
+	// A leader of v0.2.0 calls each error of raft not_applied, also if the change is in its log.
 	if err != nil && strings.HasPrefix(err.Error(), "the members could not be changed: ") {
 		return retry.Unknown(err.Error())
 	}

@@ -24,7 +24,7 @@ func completeMigrated(p platform.Platform, m platform.Migrated) (hash uint64, er
 		id.InitialMembers = append(id.InitialMembers, initialMember{transport.NodeID(founder.Node), founder.Peer})
 	}
 	if m.Cluster != "" {
-		// Release 6dd6c22 must not start here: it would drop the field Migration, and cannot read the longest raw keys.
+		// Release v0.2.0 must not start here: it would drop the field Migration, and cannot read the longest raw keys.
 		id.raiseLevel(p.LevelMax)
 	}
 	dir := &directory{fs: p.FS, path: m.Dir, levelMax: p.LevelMax, updating: make(chan struct{}, 1)}

@@ -12,7 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/transport"
 )
 
-// Package migrate converts the directory of each member of a cluster of release 92da7ba separately, and applies
+// Package migrate converts the directory of each member of a cluster of release v0.1.0 separately, and applies
 // the whole old log, committed or not. So the members start with different, provisional states. Before they
 // take part in raft, they choose one:
 //
@@ -98,9 +98,9 @@ func (e *exchange) chooseState(ctx context.Context) error {
 
 // describeAwaited says what a migrated node waits for, given the errors of asking some addresses.
 func (e *exchange) describeAwaited(own *migration, addrs []string, errs []error) []string {
-	missing := []string{"a majority of the members must be migrated from release 92da7ba and running"}
+	missing := []string{"a majority of the members must be migrated from Quorate release v0.1.0 and running"}
 	if own.Supports != "" {
-		missing[0] = "the member " + e.describe(own.Supports) + " has the newest log from release 92da7ba, and must be running; if it is lost, run recover"
+		missing[0] = "the member " + e.describe(own.Supports) + " has the newest log from Quorate release v0.1.0, and must be running; if it is lost, run recover"
 	}
 	for i, err := range errs {
 		if err != nil {

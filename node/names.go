@@ -12,7 +12,7 @@ import (
 
 // A new node with the name of a silent member replaces that member. So no two members may have one name, and a node
 // that has met a running member with its name must never count as its successor. Such a node sets Renamed in
-// node.json, which release 6dd6c22 understands in the same way.
+// node.json, which release v0.2.0 understands in the same way.
 
 // successors returns the members that may run in the place of another one: they have its name. Where one of the two has
 // no name, the address decides; otherwise it may have changed hands. The initial members, and a member that took the name
@@ -28,7 +28,7 @@ func (e *exchange) successors(id transport.NodeID) (ids []transport.NodeID) {
 		if p.Name != "" && all[at].Name != "" {
 			same = p.Name == all[at].Name && !p.Renamed
 		}
-		// An initial member of release 6dd6c22 does not say that it is one.
+		// An initial member of release v0.2.0 does not say that it is one.
 		initial := slices.ContainsFunc(e.dir.identity().InitialMembers, func(m initialMember) bool { return m.Node == p.Node })
 		if p.Node != id && same && !initial {
 			ids = append(ids, p.Node)

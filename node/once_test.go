@@ -416,7 +416,7 @@ func TestNode_Close_WhileAnOutcomeIsUnknown(t *testing.T) {
 	}
 }
 
-// Release 92da7ba sent both increments in the same form. Only its own replies are compared in that form.
+// Release v0.1.0 sent both increments in the same form. Only its own replies are compared in that form.
 func TestOnce_OtherCallWithTheSameOldForm_IsRefused(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := startCluster(t, 1)

@@ -36,7 +36,7 @@ type profile struct {
 	Addrs addrs `json:"addrs,omitempty"`
 }
 
-// relayed returns the profile as release 6dd6c22 passes it on: without the fields that came later.
+// relayed returns the profile as release v0.2.0 passes it on: without the fields that came later.
 func (p profile) relayed() profile {
 	p.Backups, p.Addrs = false, ""
 	return p

@@ -12,7 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/transport"
 )
 
-// A member of release 6dd6c22 passes profiles on without Backups and Addrs.
+// A member of release v0.2.0 passes profiles on without Backups and Addrs.
 func TestMemberRecords_Learn_KeepsNewerFields(t *testing.T) {
 	records := &memberRecords{
 		id: "self", members: make(map[transport.NodeID]*memberRecord), unsaved: make(chan struct{}, 1),

@@ -59,7 +59,7 @@ func ExportRows(service *quorate.Service, config Config, backup io.Reader, w io.
 	})
 }
 
-// rowsHeader is the first line of exported rows. Release 6dd6c22 requires that it begins with the revision.
+// rowsHeader is the first line of exported rows. Release v0.2.0 requires that it begins with the revision.
 type rowsHeader struct {
 	Revision headerRevision `json:"revision"`
 	Lineage  []Ancestor     `json:"lineage,omitempty"`

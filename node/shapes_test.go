@@ -64,7 +64,7 @@ func TestOpen_ChangedType_DoesNotJoin(t *testing.T) {
 	})
 }
 
-// Rows of release 6dd6c22 have no record. The first release that opens them records its shapes, without any write.
+// Rows of release v0.2.0 have no record. The first release that opens them records its shapes, without any write.
 func TestOpen_UnrecordedRows_TakeTheFirstShape(t *testing.T) {
 	testkit.Long(t)
 	inBubble(t, func(t *testing.T) {

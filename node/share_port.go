@@ -29,5 +29,5 @@ func SharePort(port net.Listener) (own net.Listener, listen func(addr string) (n
 // stops at the first byte that rules out both. It does not authenticate the peer: the node does that, with
 // Config.PeerTLS.
 //
-// A node of release 6dd6c22 with TLS offers no protocol, and is not recognized.
+// A node of release v0.2.0 with TLS offers no protocol, and is not recognized.
 func IsPeer(first io.Reader) bool { return transport.IsPeer(first) }

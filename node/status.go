@@ -129,7 +129,7 @@ type Member struct {
 	Version string `json:"version,omitempty"`
 	// Voter is false for a learner, which is catching up or stands by to replace a voter.
 	Voter bool `json:"voter"`
-	// Backups is true if the member has Config.Backups. A member of release 6dd6c22 reports that only while it leads.
+	// Backups is true if the member has Config.Backups. A member of release v0.2.0 reports that only while it leads.
 	Backups bool `json:"backups,omitempty"`
 	// SilentMS is, for a member that was not reached, the number of milliseconds since it last
 	// responded to the leader; 0 if it has not responded since the leader was elected.
@@ -140,13 +140,13 @@ type Member struct {
 	Role         Role   `json:"role,omitempty"`
 	Term         uint64 `json:"term,omitempty"`
 	AppliedIndex uint64 `json:"applied_index,omitempty"`
-	// NotReady says why a member that was reached cannot serve; empty if it can. A member of release 6dd6c22
+	// NotReady says why a member that was reached cannot serve; empty if it can. A member of release v0.2.0
 	// does not report that, and is judged by its role and term.
 	NotReady string `json:"not_ready,omitempty"`
 	// LeaderPriority is Config.LeaderPriority of the member.
 	LeaderPriority int `json:"leader_priority,omitempty"`
 	// FirstIndex is the oldest entry in the log of the member, as in Status. It is 0 if ArchiveLog cannot get entries
-	// from the member, because it has no data yet or runs release 6dd6c22.
+	// from the member, because it has no data yet or runs release v0.2.0.
 	FirstIndex uint64 `json:"first_index,omitempty"`
 	// Lag is the number of entries by which the member's state trails the most up-to-date member.
 	Lag uint64 `json:"lag"`
@@ -295,11 +295,11 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) statusReply {
 	// The member read its clock between the question and the answer.
 	m.ClockOffsetMS = max(status.NowMS-n.config.platform.Now().UnixMilli(), 0) + min(status.NowMS-asked.UnixMilli(), 0)
 	m.Calls, m.NotReady, m.LeaderPriority = status.Calls, status.NotReady, status.LeaderPriority
-	if status.LevelMax > 0 { // not 6dd6c22
+	if status.LevelMax > 0 { // not v0.2.0
 		m.FirstIndex = status.FirstIndex
 	}
 	m.Backups = status.Backups != nil || status.IdleBackups != nil
-	m.Level, m.LevelMax = max(status.Level, level.First), max(status.LevelMax, level.First) // 6dd6c22 sends neither
+	m.Level, m.LevelMax = max(status.Level, level.First), max(status.LevelMax, level.First) // v0.2.0 sends neither
 	return status
 }
 
@@ -337,7 +337,7 @@ type statusReply struct {
 	NowMS    int64 `json:"now_ms"`
 	LevelMax int   `json:"level_max"`
 	// IdleBackups is the result of Config.Backups on a member that neither leads nor makes the backups. It is not in
-	// Status.Backups, which release 6dd6c22 takes for the status of the cluster's backups.
+	// Status.Backups, which release v0.2.0 takes for the status of the cluster's backups.
 	IdleBackups *BackupStatus `json:"idle_backups,omitempty"`
 }
 

@@ -2,7 +2,7 @@ package node
 
 import "testing"
 
-// A member of release 6dd6c22 reports only its role and term.
+// A member of release v0.2.0 reports only its role and term.
 func TestStatus_MarkNonFollowers(t *testing.T) {
 	for _, c := range []struct {
 		other Member

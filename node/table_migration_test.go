@@ -222,7 +222,7 @@ func TestMigration_LateUpdateOfTheOldRelease(t *testing.T) {
 	})
 }
 
-// Release 6dd6c22 would ignore a migration, so none begins while it can return.
+// Release v0.2.0 would ignore a migration, so none begins while it can return.
 func TestMigration_WaitsForLevel2(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		levelMax := 1

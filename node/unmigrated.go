@@ -9,7 +9,7 @@ import (
 )
 
 // checkMigrated returns an error for the node.json of a directory that package migrate has to convert
-// first, or has not finished converting. That of release 92da7ba has version 1 too, but neither starts nor
+// first, or has not finished converting. That of release v0.1.0 has version 1 too, but neither starts nor
 // a checksum.
 func checkMigrated(dir string, data []byte) error {
 	var found struct {
@@ -23,9 +23,9 @@ func checkMigrated(dir string, data []byte) error {
 	case json.Unmarshal(data, &found) != nil, found.Node == "", found.Starts != nil, found.Checksum != nil:
 		return nil
 	case found.Migrating:
-		return permanentError{fmt.Errorf("its migration from release 92da7ba was interrupted; finish it with: %s", migrateCommand(dir))}
+		return permanentError{fmt.Errorf("its migration from Quorate release v0.1.0 was interrupted; finish it with: %s", migrateCommand(dir))}
 	case found.Version == 1:
-		return permanentError{fmt.Errorf("it was written by release 92da7ba; stop all nodes of the cluster, and convert the directory of each with: %s", migrateCommand(dir))}
+		return permanentError{fmt.Errorf("it was written by Quorate release v0.1.0; stop all nodes of the cluster, and convert the directory of each with: %s", migrateCommand(dir))}
 	}
 	return nil
 }

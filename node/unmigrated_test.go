@@ -13,7 +13,7 @@ import (
 
 func TestDataDir_NotMigrated_NamesTheCommand(t *testing.T) {
 	for name, identity := range map[string]string{
-		"of 92da7ba":  `{"version": 1, "service": "kv", "node": "0102030405060708", "peer": "127.0.0.1:7302"}`,
+		"of v0.1.0":   `{"version": 1, "service": "kv", "node": "0102030405060708", "peer": "127.0.0.1:7302"}`,
 		"interrupted": `{"version": 9999, "migrating": true, "service": "kv", "node": "0102030405060708", "peer": "127.0.0.1:7302"}`,
 	} {
 		dir := t.TempDir()
@@ -28,7 +28,7 @@ func TestDataDir_NotMigrated_NamesTheCommand(t *testing.T) {
 				t.Fatalf("%s: %v, want a permanent error", name, err)
 			}
 			text := err.Error()
-			if !strings.Contains(text, "release 92da7ba") || !strings.Contains(text, " migrate --data-dir ") || strings.Contains(text, "damaged") || strings.Contains(text, " away") {
+			if !strings.Contains(text, "release v0.1.0") || !strings.Contains(text, " migrate --data-dir ") || strings.Contains(text, "damaged") || strings.Contains(text, " away") {
 				t.Errorf("%s: %v", name, err)
 			}
 		}

@@ -60,7 +60,7 @@ func (s Status) Upgrade() Upgrade {
 	case s.Cluster == "":
 		return Upgrade{Summary: "the cluster has not formed yet"}
 	case s.Level == 0:
-		u.Summary = "level 1; the node that answers runs release 6dd6c22, which knows no other level"
+		u.Summary = "level 1; the node that answers runs Quorate release v0.2.0, which knows no other level"
 	case u.FinishDue:
 		u.Summary = fmt.Sprintf("level %d; all members support level %d, so upgrade finish is due", u.Level, u.LevelMax)
 	case len(u.Older) > 0:

@@ -8,7 +8,7 @@ import (
 	"github.com/quorate/quorate"
 )
 
-// This file has the names of release 92da7ba that later releases replaced. They stay, so that its
+// This file has the names of release v0.1.0 that later releases replaced. They stay, so that its
 // tests compile.
 
 // Nodes is a cluster in memory.

@@ -1,6 +1,6 @@
 package respapi
 
-// This file has the names of release 92da7ba that later releases replaced. They stay, so that its
+// This file has the names of release v0.1.0 that later releases replaced. They stay, so that its
 // programs compile.
 
 // Refusal is an error in Redis format.

@@ -8,7 +8,7 @@ import (
 )
 
 // dialect is the form of the calls and replies of QUORATE EXECUTE on a connection. The greeting of a client decides
-// it, before any call is sent: a client of the first release, 92da7ba, begins each connection with a frame
+// it, before any call is sent: a client of the first release, v0.1.0, begins each connection with a frame
 // without calls, and later ones begin with QUORATE CLUSTER and never send such a frame.
 type dialect uint8
 

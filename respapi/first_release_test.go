@@ -43,7 +43,7 @@ func (d delay) Apply(*quorate.Tx) (delayed, error) {
 
 var timers = quorate.Define("timers", quorate.Write[delay]("DELAY", ""))
 
-// oldReader decodes replies as the client of 92da7ba does. It panics if they end too early.
+// oldReader decodes replies as the client of v0.1.0 does. It panics if they end too early.
 type oldReader struct{ data []byte }
 
 func (r *oldReader) take(n uint64) []byte {
@@ -79,7 +79,7 @@ func (r *oldReader) value() string {
 	}
 }
 
-// oldReplies describes replies in the form of 92da7ba, without their indexes, ages and messages.
+// oldReplies describes replies in the form of v0.1.0, without their indexes, ages and messages.
 func oldReplies(body string) string {
 	r := oldReader{[]byte(body)}
 	replies := make([]string, r.number())
@@ -148,7 +148,7 @@ func TestFirstRelease_ErrorsOfNode(t *testing.T) {
 	}
 }
 
-// Only a frame without calls, before QUORATE CLUSTER and all other frames, is the greeting of 92da7ba.
+// Only a frame without calls, before QUORATE CLUSTER and all other frames, is the greeting of v0.1.0.
 func TestFirstRelease_LaterClientsGetTheCurrentForm(t *testing.T) {
 	_, address := mustServe(t, respapi.Config{Executor: failing})
 	stale := frameOf(internal.Wire{Name: "too_stale"}.Call())

@@ -22,7 +22,7 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// oldScript is command lines for release 92da7ba, each with the variables before it. A line that begins with !
+// oldScript is command lines for release v0.1.0, each with the variables before it. A line that begins with !
 // has another meaning in later releases.
 var oldScript = []string{
 	"put a 1", "get a", "get a -o json", "get none", "get none -o json", "put a 2 --nx -o json", "put none 2 --xx",

@@ -223,7 +223,7 @@ func fieldOf(from jsonwire.Field) (field, error) {
 		return f, nil
 	}
 	if _, err := strconv.ParseInt(text, 10, 64); err == nil && f.typ == durationType {
-		text += "ns" // as in release 92da7ba
+		text += "ns" // as in release v0.1.0
 	}
 	if f.defaultArg, err = f.codec.fromDefault([]byte(text)); err != nil {
 		return field{}, fmt.Errorf("its default %w", err)

@@ -6,10 +6,10 @@ import (
 	"slices"
 )
 
-// The arguments of release 92da7ba differ in two ways. The last field could be a slice, and took all
+// The arguments of release v0.1.0 differ in two ways. The last field could be a slice, and took all
 // remaining arguments. A default replaced a missing argument, but not a zero one.
 
-// FromFirstRelease returns the arguments of a call of release 92da7ba in today's form. It does not
+// FromFirstRelease returns the arguments of a call of release v0.1.0 in today's form. It does not
 // modify list.
 func FromFirstRelease(codec Codec, list [][]byte) ([][]byte, error) {
 	switch c := codec.(type) {
@@ -72,7 +72,7 @@ func MayHaveEmptyMaps(list [][]byte) bool {
 	return slices.ContainsFunc(list, func(arg []byte) bool { return string(arg) == emptyCollection })
 }
 
-// WithoutEmptyMaps returns arguments as release 6dd6c22 has them, which leaves out a map that is empty. It takes an
+// WithoutEmptyMaps returns arguments as release v0.2.0 has them, which leaves out a map that is empty. It takes an
 // argument for a map if the codec, which may be nil, does not know it. It does not modify list.
 func WithoutEmptyMaps(codec Codec, list [][]byte) ([][]byte, error) {
 	var fields []field

@@ -15,11 +15,11 @@ import (
 )
 
 // A type with a marshaler and an unmarshaler is read by its methods. If it is stored by its structure, it also has a plain
-// form, the only one that release 6dd6c22 knew: the number of a constant, or the 16 numbers of a UUID. That form is
+// form, the only one that release v0.2.0 knew: the number of a constant, or the 16 numbers of a UUID. That form is
 // accepted where the methods refuse the input, unless it would turn bad input into a value. It never replaces what
 // the methods have read.
 //
-// A default tag and an export of 6dd6c22 must keep their meaning, so there the plain form comes first.
+// A default tag and an export of v0.2.0 must keep their meaning, so there the plain form comes first.
 
 // withMethods returns the codec of a type from the one that it has without a marshaler.
 func withMethods(t reflect.Type, plain typeCodec) typeCodec {

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Omitted is how a caller of release 92da7ba sent an argument with a default that is left out today.
+// Omitted is how a caller of release v0.1.0 sent an argument with a default that is left out today.
 type Omitted uint8
 
 // The forms of such an argument.

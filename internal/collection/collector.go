@@ -19,7 +19,7 @@ import (
 //
 //	2^63+1 number   when a step last ended at this note, in nanoseconds since 1970; 0 at first
 //
-// No collection has that number. Release 6dd6c22 takes the notes for a collection without an owner, and deletes them.
+// No collection has that number. Release v0.2.0 takes the notes for a collection without an owner, and deletes them.
 const notes = 1<<63 + 1
 
 const (

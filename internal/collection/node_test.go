@@ -17,7 +17,7 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// Nodes of release 6dd6c22 maintain the same collections. The digests are of the rows that it stores for these changes.
+// Nodes of release v0.2.0 maintain the same collections. The digests are of the rows that it stores for these changes.
 func TestLarge_RowsAsReleased(t *testing.T) {
 	setItemsMax(t, 8)
 	for typ, want := range map[string]string{

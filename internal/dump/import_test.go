@@ -125,7 +125,7 @@ func TestImport_CallFails(t *testing.T) {
 	}
 }
 
-// Release 6dd6c22 has written lines whose calls take most of the second that a call may take.
+// Release v0.2.0 has written lines whose calls take most of the second that a call may take.
 func TestImport_SplitsLongLines(t *testing.T) {
 	s, calls := newStore(t), 0
 	s.before = func(string) error {

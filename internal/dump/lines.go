@@ -173,7 +173,7 @@ func (p part) storeStep() step {
 // expire returns the operation that sets the expiry of the part.
 func (p part) expire() step { return step{"expire", `{"key":` + quote(p.key) + p.expiry.json() + "}"} }
 
-// transaction returns steps as one call. The conditions come last, because release 6dd6c22 recognizes a
+// transaction returns steps as one call. The conditions come last, because release v0.2.0 recognizes a
 // transaction by its first field.
 func transaction(conditions string, steps ...step) step {
 	then := make([]string, len(steps))

@@ -102,7 +102,7 @@ type ApplyContext struct {
 	ReadCaller bool
 	// Optimistic means that the transaction runs on a follower, and the leader will repeat its writes.
 	Optimistic bool
-	// Replay means that the command is from a log of release 92da7ba, which has accepted it.
+	// Replay means that the command is from a log of release v0.1.0, which has accepted it.
 	Replay bool
 	// TimeMax is the time limit of a command; 0 without a node.
 	TimeMax time.Duration

@@ -1,6 +1,6 @@
 package engine
 
-// ReplayState is the state below a call that is replayed from a log of release 92da7ba.
+// ReplayState is the state below a call that is replayed from a log of release v0.1.0.
 type ReplayState interface {
 	State
 	// Opened is called when the call uses another table than before.

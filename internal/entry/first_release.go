@@ -7,7 +7,7 @@ import (
 	"github.com/quorate/quorate"
 )
 
-// AppendFirstReleaseReplies is AppendReplies for a client of release 92da7ba. There an error has the peer address
+// AppendFirstReleaseReplies is AppendReplies for a client of release v0.1.0. There an error has the peer address
 // of the leader, as a length (uvarint) and bytes, between its message and its outcome, and the code too_stale is
 // too_old.
 //

@@ -15,7 +15,7 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// Types that release 6dd6c22 accepted.
+// Types that release v0.2.0 accepted.
 type (
 	// cents is written as 12.34.
 	cents int64
@@ -133,7 +133,7 @@ func (p percent) MarshalJSON() ([]byte, error) { return json.Marshal(p.fraction(
 
 func (p percent) fraction() float64 { return float64(p) / 100 }
 
-// More types that release 6dd6c22 accepted.
+// More types that release v0.2.0 accepted.
 type (
 	// payment has a member that only its unmarshaler knows.
 	payment struct {

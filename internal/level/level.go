@@ -4,8 +4,8 @@
 // cluster's level. Only an operator raises that level, once every member supports it. Until then each
 // node can go back to its previous release.
 //
-//	level 1   release 6dd6c22
-//	level 2   the level itself is recorded: in node.json, the state, log entries and backups;
+//	level 1   release v0.2.0
+//	level 2   release v0.3.0; the level itself is recorded: in node.json, the state, log entries and backups;
 //	          streams and databases 1 to 15 can be stored
 //
 // The level is part of the replicated state (storage.Meta), and a log entry raises it. docs/FORMATS.md lists
@@ -37,7 +37,7 @@ func NewerFormat(format string, version, highest int) error {
 func Needs(level int, example string) string {
 	release := "a newer version"
 	if level == 2 {
-		release = "a release newer than 6dd6c22"
+		release = "a newer version, built with Quorate v0.3.0 or later"
 	}
 	if example == "" || example == "(devel)" {
 		return release

@@ -14,7 +14,7 @@ type Migrated struct {
 	Term, Index uint64
 }
 
-// Founder is a member of a cluster of release 92da7ba, whose members never changed.
+// Founder is a member of a cluster of release v0.1.0, whose members never changed.
 type Founder struct{ Node, Peer string }
 
 // CompleteMigrated opens the state as a node does, and adds the other files of a data directory. It returns the

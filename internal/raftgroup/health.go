@@ -194,7 +194,7 @@ func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan st
 	var commit uint64
 	var serves bool
 	if _, refused := errors.AsType[*transport.RemoteError](err); refused {
-		// Release 6dd6c22 does not know the method. Its appends tell the commit index.
+		// Release v0.2.0 does not know the method. Its appends tell the commit index.
 		commit, serves, err = g.Committed(), true, nil
 	} else if err == nil {
 		d := decode(answer)

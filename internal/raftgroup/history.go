@@ -19,7 +19,7 @@ import (
 //	index, revision  Unix time in microseconds. A cluster commits less than one transaction a microsecond, so
 //	                 it stays behind the clock. That is below 2^53, and exact in JSON, until the year 2255
 //	term             Unix time in seconds. A node with an empty log refuses a term above termRiseMax, also in
-//	                 release 6dd6c22, so the unit cannot be finer. Elections can be faster for a while: see TermWait
+//	                 release v0.2.0, so the unit cannot be finer. Elections can be faster for a while: see TermWait
 //
 // docs/decisions/backups.md has the reasons.
 
@@ -129,7 +129,7 @@ func (s *SnapshotStore) BeginHistory(log *wal.Log, machine *statemachine.Machine
 // HasBegun reports whether a node has begun the history of a cluster that it has recovered. since is the index after
 // the last entry of the old cluster. It is called before Start.
 //
-// BeginHistory leaves a snapshot after since. Release 6dd6c22 writes a configuration at since, and continues the log.
+// BeginHistory leaves a snapshot after since. Release v0.2.0 writes a configuration at since, and continues the log.
 // Its history has begun once a command takes effect or the members change. Its commands have no effect while the
 // state of the old cluster is ahead of the log.
 func (s *SnapshotStore) HasBegun(log *wal.Log, state storage.Meta, since uint64) (bool, error) {

@@ -13,7 +13,7 @@ import (
 	"github.com/quorate/quorate/internal/storage/wal"
 )
 
-// The survivor has a snapshot at entry 10 and a state at entry 14. Release 6dd6c22 has continued its log at 11.
+// The survivor has a snapshot at entry 10 and a state at entry 14. Release v0.2.0 has continued its log at 11.
 func TestSnapshotStore_HasBegun(t *testing.T) {
 	const since, state, term = 11, 14, 3
 	kinds := map[rune]raft.LogType{'m': raft.LogConfiguration, 'n': raft.LogNoop, 'c': raft.LogCommand}

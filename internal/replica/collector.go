@@ -12,7 +12,7 @@ import (
 // auditRetry is the wait after a step of an audit has failed.
 const auditRetry = time.Second
 
-// auditGarbage looks once in each term that this node leads for garbage without a note: what a leader of release 6dd6c22
+// auditGarbage looks once in each term that this node leads for garbage without a note: what a leader of release v0.2.0
 // has left, or a restore of rows. It only reads unless it finds some.
 func (p *proposer) auditGarbage(ctx context.Context, log *slog.Logger) {
 	for audited := uint64(0); ctx.Err() == nil; {

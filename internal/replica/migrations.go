@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// migrationLevel is the cluster level from which a migration can begin. Release 6dd6c22 would ignore it.
+	// migrationLevel is the cluster level from which a migration can begin. Release v0.2.0 would ignore it.
 	migrationLevel = 2
 	// askVotersInterval is how often the voters are asked whether a migration can begin.
 	askVotersInterval = 100 * time.Millisecond
@@ -174,7 +174,7 @@ func (m migrator) askVoters(ctx context.Context, records []byte, mayLead func(tr
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			if _, refused := errors.AsType[*transport.RemoteError](err); refused { // 6dd6c22 refuses the method
+			if _, refused := errors.AsType[*transport.RemoteError](err); refused { // v0.2.0 refuses the method
 				if older == "" || mayLead(member.ID) {
 					older = member.ID
 				}

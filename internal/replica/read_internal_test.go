@@ -11,7 +11,7 @@ import (
 	"github.com/quorate/quorate/internal/transport"
 )
 
-// A leader of release 6dd6c22 serves only methodReadIndex. It is offered the other method once in each term.
+// A leader of release v0.2.0 serves only methodReadIndex. It is offered the other method once in each term.
 func TestReader_RequestReadIndex_FromEachRelease(t *testing.T) {
 	for _, c := range []struct {
 		served []transport.Method

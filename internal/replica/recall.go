@@ -143,7 +143,7 @@ func (r *router) settleLeader(ctx context.Context, changed <-chan struct{}) erro
 	}
 	_, err = callLeader(ctx, r.port, leader, transport.Calls, methodSettle, body, changed)
 	if transport.IsNotServed(err, transport.Calls, methodSettle) {
-		return nil // a leader of release 6dd6c22 shows only what it has committed
+		return nil // a leader of release v0.2.0 shows only what it has committed
 	}
 	return err
 }

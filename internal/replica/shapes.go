@@ -117,7 +117,7 @@ func (r *Replica) CheckShapesOf(ctx context.Context, leader transport.Member) er
 	for range recordPagesMax {
 		page, err := r.port.Call(ctx, leader, transport.Probe, methodRecord, binary.AppendUvarint(nil, uint64(len(text))))
 		if _, answered := errors.AsType[*transport.RemoteError](err); answered {
-			return nil // release 6dd6c22 has no record
+			return nil // release v0.2.0 has no record
 		}
 		if err != nil {
 			return err

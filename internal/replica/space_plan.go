@@ -16,7 +16,7 @@ import (
 //     majority limits the growth, and does not stand aside.
 //   - A voter without which no majority stores entries is needed. It does not stand aside either, so that
 //     deletions are committed. It refuses only committed entries that its disk cannot hold (raftgroup.Room).
-//   - A voter of release 6dd6c22 cannot stand aside, so it limits the growth.
+//   - A voter of release v0.2.0 cannot stand aside, so it limits the growth.
 
 // unlimitedSpace is more than any disk has, and can be added to such sizes.
 const unlimitedSpace = math.MaxInt64 / 4
@@ -30,7 +30,7 @@ func resumeStep(reserve int64) int64 { return max(reserve/resumeShare, spaceStep
 type memberSpace struct {
 	transport.Member
 	spaceReport
-	// old is true for a member of release 6dd6c22.
+	// old is true for a member of release v0.2.0.
 	old bool
 }
 

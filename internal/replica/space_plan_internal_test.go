@@ -28,7 +28,7 @@ func TestPlanSpace(t *testing.T) {
 		"another voter is silent":       {[]member{{total: 90}, {silent: true}, {total: -1, aside: true}}, -1, "n-n"},
 		"two have stood aside":          {[]member{{total: 90}, {total: -1, aside: true}, {total: -2, aside: true}}, -2, "nnn"},
 		"two of five are full":          {[]member{{total: 90}, {total: -1}, {total: 70}, {total: -9}, {total: 80}}, 70, "-a-a-"},
-		"release 6dd6c22":               {[]member{{total: 90}, {total: 80}, {total: -1, old: true}}, -1, "--n"},
+		"release v0.2.0":                {[]member{{total: 90}, {total: 80}, {total: -1, old: true}}, -1, "--n"},
 		"a learner is full":             {[]member{{total: 90}, {total: -1, learner: true}}, 90, "na"},
 		"a learner is no majority":      {[]member{{total: 90}, {total: -1}, {total: 80, learner: true}}, -1, "nn-"},
 		"too little room to return":     {[]member{{total: 90}, {total: 80}, {total: 1, aside: true}}, 80, "nna"},

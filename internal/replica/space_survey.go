@@ -41,7 +41,7 @@ type spaceReport struct {
 	OldData string `json:"old_data,omitempty"`
 }
 
-// headroomBytes is the length of the reply to methodHeadroom, which release 6dd6c22 has instead of methodSpace:
+// headroomBytes is the length of the reply to methodHeadroom, which release v0.2.0 has instead of methodSpace:
 // Total as i64, little-endian, a byte that is 1 if Reclaiming is set, and Reserve as i64.
 const headroomBytes = 8 + 1 + 8
 
@@ -143,7 +143,7 @@ func (r *Replica) serveSpace(_ context.Context, _ transport.Member, body []byte,
 	r.reportSpace(terms, reply, func(report spaceReport) ([]byte, error) { return json.Marshal(report) })
 }
 
-// serveHeadroom answers a leader of release 6dd6c22. That leader waits for each voter, so none stands aside.
+// serveHeadroom answers a leader of release v0.2.0. That leader waits for each voter, so none stands aside.
 func (r *Replica) serveHeadroom(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
 	r.reportSpace(&spaceTerms{Needed: true}, reply, func(report spaceReport) ([]byte, error) {
 		answer := append(binary.LittleEndian.AppendUint64(nil, uint64(report.Total)), 0)

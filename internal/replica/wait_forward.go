@@ -77,7 +77,7 @@ func (r *Replica) forwardWaiting(ctx context.Context, router *router, leader tra
 	return reply
 }
 
-// askOlderToHandOver answers a call that cannot wait on a leader of release 6dd6c22. That leader transfers its
+// askOlderToHandOver answers a call that cannot wait on a leader of release v0.2.0. That leader transfers its
 // leadership to a node which forwards an unknown operation, and no operation has a space in its name.
 func (r *router) askOlderToHandOver(ctx context.Context, leader transport.Member, name string, changed <-chan struct{}) quorate.Reply {
 	r.send(ctx, leader, []quorate.Call{{Name: "WAIT " + name}}, sentCalls{later: changed})

@@ -10,7 +10,7 @@ import (
 
 // A client sends a call that it has refused itself as a lookup, which a node answers from its cached replies
 // and never executes. The name of the call gets a prefix that no operation can have, so a node of release
-// 6dd6c22 answers that it does not know the operation.
+// v0.2.0 answers that it does not know the operation.
 const (
 	lookupPrefix  = "?"
 	guessedPrefix = "??" // for engine.Raw.Guessed

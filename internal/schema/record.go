@@ -29,7 +29,7 @@ import (
 //	00 "sp/" table       ->  rows done, next key                      the progress of a migration
 //
 // Stage and version repeat the JSON, so that a write to a table that has a migration need not parse it.
-// Release 6dd6c22 stores these keys without reading them, so the shapes are recorded at level 1 too. A migration
+// Release v0.2.0 stores these keys without reading them, so the shapes are recorded at level 1 too. A migration
 // begins only at level 2.
 const (
 	// Prefix begins the keys of the record. Progress is not part of it.

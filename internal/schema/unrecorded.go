@@ -8,7 +8,7 @@ import (
 	"github.com/quorate/quorate/internal/shape"
 )
 
-// Conflicts returns why a release must not use a state with a record. Rows from release 6dd6c22, and imported
+// Conflicts returns why a release must not use a state with a record. Rows from release v0.2.0, and imported
 // ones, have no record yet: they conflict only with a release that their keys and versions contradict.
 func Conflicts(state index.Reader, recorded, release *shape.Schema) []error {
 	conflicts := recorded.Conflicts(release)

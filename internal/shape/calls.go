@@ -34,7 +34,7 @@ type comparison struct {
 	conflicts map[string]error
 }
 
-// Untold stands for a sender that tells no shapes, such as a client or follower of release 6dd6c22.
+// Untold stands for a sender that tells no shapes, such as a client or follower of release v0.2.0.
 var Untold = NewCalls(new(Schema))
 
 // NewCalls returns the calls of the operations and the watches of the tables in a schema.
@@ -134,7 +134,7 @@ func (c *Calls) WatchConflict(table string, own, recorded Table) error {
 	case recorded.Row == nil, watcher.Key == own.Key && watcher.Row == own.Row && watcher.Version == own.Version:
 		return nil // nothing is known, or the watcher has the types of the node
 	case watcher.Row == nil:
-		watcher = Table{Version: 1, Key: recorded.Key, Row: recorded.Row} // release 6dd6c22 has no other version
+		watcher = Table{Version: 1, Key: recorded.Key, Row: recorded.Row} // release v0.2.0 has no other version
 	}
 	return compareTables(recorded, watcher)
 }

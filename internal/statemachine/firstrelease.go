@@ -6,10 +6,10 @@ import (
 	"github.com/quorate/quorate/internal/args"
 )
 
-// migratedBelow is above the revision of every reply of release 92da7ba. A migrated state continues above it.
+// migratedBelow is above the revision of every reply of release v0.1.0. A migrated state continues above it.
 const migratedBelow = 1 << 40
 
-// fingerprint returns the fingerprint of a call. It is that of release 6dd6c22, whose nodes and clients leave out an empty
+// fingerprint returns the fingerprint of a call. It is that of release v0.2.0, whose nodes and clients leave out an empty
 // map: a retry may come through one of them.
 func (r *runner) fingerprint(call *quorate.Call) fingerprint {
 	list := internal.Raw(call).Args
@@ -32,7 +32,7 @@ func (r *runner) matchesOlderRelease(call *quorate.Call, known fingerprint, revi
 	return r.fingerprintWith(call, internal.Raw(call).Args) == known || r.matchesFirstRelease(call, known, revision)
 }
 
-// matchesFirstRelease reports whether release 92da7ba can have given a call this fingerprint. A migrated state has
+// matchesFirstRelease reports whether release v0.1.0 can have given a call this fingerprint. A migrated state has
 // such fingerprints for one window, and they cannot be converted: they hash the old form of the arguments.
 func (r *runner) matchesFirstRelease(call *quorate.Call, known fingerprint, revision uint64) bool {
 	op, ok := internal.Lookup(r.machine.service, call)

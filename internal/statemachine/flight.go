@@ -23,7 +23,7 @@ const (
 	WindowMax = 12
 	// FlightTimeMax bounds the log time between the stamps of the entries in flight. Readers rely on it too.
 	FlightTimeMax = 500 * time.Millisecond
-	// windowLevel is the first cluster level with several entries in flight. Release 6dd6c22 takes each entry as proof
+	// windowLevel is the first cluster level with several entries in flight. Release v0.2.0 takes each entry as proof
 	// that the one before it was committed.
 	windowLevel = 2
 	// flightBytesMax is the size of the writes in flight at which no entry follows. A follower that catches up gets as

@@ -43,7 +43,7 @@ func NoOp(term uint64) []byte {
 	return h.Append(nil)
 }
 
-// NoOpAfterGap is NoOp for a state that skips revisions. Release 6dd6c22 begins a recovered cluster with it.
+// NoOpAfterGap is NoOp for a state that skips revisions. Release v0.2.0 begins a recovered cluster with it.
 func NoOpAfterGap(term, gap uint64) []byte {
 	h := entry.Header{NoOp: true, Term: term, Count: gap}
 	return h.Append(nil)

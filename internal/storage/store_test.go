@@ -204,7 +204,7 @@ func TestOpen_MetaOfAnotherVersion(t *testing.T) {
 	}
 }
 
-// The format stays that of release 6dd6c22, whatever Pebble offers.
+// The format stays that of release v0.2.0, whatever Pebble offers.
 func TestOpen_FormatOfPebble(t *testing.T) {
 	fs := vfs.NewMem()
 	s, err := storage.Open(options(fs))

@@ -13,7 +13,7 @@ import (
 	"github.com/quorate/quorate/pki"
 )
 
-// answerAsFirstRelease is the acceptor of release 92da7ba, for a node of another group.
+// answerAsFirstRelease is the acceptor of release v0.1.0, for a node of another group.
 func answerAsFirstRelease(conn net.Conn) {
 	defer conn.Close()
 	seal := func(text []byte) []byte {
@@ -53,8 +53,8 @@ func TestTransport_Call_ToFirstRelease(t *testing.T) {
 			from     *node
 			to, want string
 		}{
-			{plain, "old", "older release 92da7ba"},
-			{secure, "old", "older release 92da7ba"},
+			{plain, "old", "older Quorate release v0.1.0"},
+			{secure, "old", "older Quorate release v0.1.0"},
 			{plain, "secure", "does it have a secret"},
 			{secure, "plain", "does it have the secret"},
 		} {

@@ -285,7 +285,7 @@ func TestGarbage_InSteps(t *testing.T) {
 	})
 }
 
-// A leader finds the garbage of release 6dd6c22, which has no notes, and ignores a wrong note.
+// A leader finds the garbage of release v0.2.0, which has no notes, and ignores a wrong note.
 func TestGarbage_Audit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGarbageRun(t, 0)

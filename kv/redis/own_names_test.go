@@ -11,7 +11,7 @@ import (
 	"github.com/quorate/quorate/quoratetest"
 )
 
-// A program of release 6dd6c22 may use names that databases and streams have taken since.
+// A program of release v0.2.0 may use names that databases and streams have taken since.
 
 var ownTable = quorate.NewTable[string, string]("kv.1")
 

@@ -47,7 +47,7 @@ func Table() respapi.Table {
 		d, found := docs[commands[i].Name]
 		invariant.Must(found, "docs.resp3 has %s", commands[i].Name)
 		commands[i].Docs = d
-		// Release 6dd6c22 lacks these commands, so its programs may have operations with their names.
+		// Release v0.2.0 lacks these commands, so its programs may have operations with their names.
 		_, isStream := streams[commands[i].Name]
 		commands[i].Fallback = isStream || commands[i].Name == "MOVE"
 		acceptEmptyKey(&commands[i])

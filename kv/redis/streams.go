@@ -51,7 +51,7 @@ func errStreamLevel() error {
 	return quorate.Errorf(quorate.CodeConflict, "streams need cluster level 2: upgrade all nodes, then run quorate upgrade finish")
 }
 
-// explainOldLeader replaces the error with which a leader of release 6dd6c22 refuses a stream command.
+// explainOldLeader replaces the error with which a leader of release v0.2.0 refuses a stream command.
 func explainOldLeader(err error) error {
 	const text = " is not a command for hashes, lists, sets or sorted sets"
 	if quorate.CodeOf(err) == quorate.CodeInvalid && strings.HasSuffix(err.Error(), text) {

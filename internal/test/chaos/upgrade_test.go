@@ -131,7 +131,7 @@ func TestUpgrade_FromTheLastRelease(t *testing.T) {
 	load.install(1, binary)
 	load.install(2, binary)
 	load.install(0, old)
-	c.mustRefuse(c.command(binary, "upgrade", "finish"), 1, "runs release 6dd6c22")
+	c.mustRefuse(c.command(binary, "upgrade", "finish"), 1, "runs Quorate release v0.2.0")
 	load.install(0, binary)
 	c.mustRun(binary, "members", "--wait", "healthy")
 	for _, command := range [][]string{{"status"}, {"members"}, {"upgrade", "status"}} {

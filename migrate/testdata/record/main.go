@@ -1,4 +1,4 @@
-// Command record writes the archives in the folder above. It compiles only inside release 92da7ba: see run.
+// Command record writes the archives in the folder above. It compiles only inside release v0.1.0: see run.
 package main
 
 import (
