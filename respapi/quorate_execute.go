@@ -249,6 +249,7 @@ func (c *conn) replyFrame(f *frame) int {
 	if f.old != nil {
 		c.server.translateResults(f)
 	}
+	f.refuseLegacyStreams()
 	for i := range f.replies {
 		if err := entry.Check(f.replies[i]); err != nil {
 			e := quorate.Errorf(quorate.CodeInternal, "encode the result: %v", err)
