@@ -10,11 +10,13 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate/internal/atomicfile"
+	"github.com/quorate/quorate/internal/level"
 	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/node"
 )
@@ -168,6 +170,7 @@ func (r *clientFlags) requestBackup(ctx context.Context, m node.Member) (io.Read
 	if err != nil {
 		return nil, failed("%v", err)
 	}
+	request.Header.Set(level.Header, strconv.Itoa(level.Max))
 	if user, password := r.login(); user+password != "" {
 		request.SetBasicAuth(user, password)
 	}
@@ -181,8 +184,8 @@ func (r *clientFlags) requestBackup(ctx context.Context, m node.Member) (io.Read
 	}
 	defer response.Body.Close()
 	answer := struct{ Error string }{Error: response.Status}
-	_ = json.NewDecoder(response.Body).Decode(&answer) // the status is enough
-	if response.StatusCode == http.StatusForbidden {
+	_ = json.NewDecoder(response.Body).Decode(&answer)                                             // the status is enough
+	if response.StatusCode == http.StatusForbidden || response.StatusCode == http.StatusConflict { // a retry would not help
 		return nil, failed("%s", answer.Error)
 	}
 	return nil, unavailable(false, "%s did not send a backup: %s", m.Name, answer.Error)

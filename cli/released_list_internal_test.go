@@ -301,7 +301,7 @@ var routeRequests = []string{
 	`GET /watch?follow=false`, `GET /v1/watch?follow=false&prefix=a`, `GET /v1/WATCH?follow=false&after=2`,
 	`GET /watch?follow=false - Last-Event-ID:never`, `GET /watch?follow=false - Accept:text/event-stream`,
 	`POST /get {"key":"a"} Quorate-Wait:never`, `GET /v1/openapi.json`, `GET /v1/LEASE.WATCH?follow=false`,
-	`POST /lease.renew {"session":1}`,
+	`POST /lease.renew {"session":1}`, `GET /v1/backup - Quorate-Level-Max:none`,
 	`GET /livez`, `HEAD /livez`, `GET /readyz`, `GET /readyz?local`, `GET /metrics`, `GET /v1/events`, `GET / - Accept:text/html`,
 }
 

@@ -3,9 +3,11 @@ package httpapi
 import (
 	"context"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/level"
 )
 
 const backupPath = "/v1/backup"
@@ -17,7 +19,12 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, nil, quorate.Errorf(quorate.CodeInvalid, "%s has no query parameters", backupPath))
 		return
 	}
-	ctx, cancel := context.WithCancel(r.Context())
+	reader, err := readerLevel(r)
+	if err != nil {
+		s.fail(w, nil, err)
+		return
+	}
+	ctx, cancel := context.WithCancel(level.WithReader(r.Context(), reader))
 	defer cancel()
 	defer context.AfterFunc(s.closing, cancel)()
 	if err := s.users.Administer(ctx, "backup"); err != nil {
@@ -37,6 +44,19 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// readerLevel returns the highest cluster level whose backups the caller reads, or level.Undeclared.
+func readerLevel(r *http.Request) (int, error) {
+	text := r.Header.Get(level.Header)
+	if text == "" {
+		return level.Undeclared, nil
+	}
+	declared, err := strconv.Atoi(text)
+	if err != nil || declared < level.First {
+		return 0, quorate.Errorf(quorate.CodeInvalid, "the header %s must be a cluster level, such as %d", level.Header, level.Max)
+	}
+	return declared, nil
+}
+
 // backupWriter writes a response that may take hours. Its client must read each piece within
 // responseTimeout.
 type backupWriter struct {
@@ -47,11 +67,16 @@ type backupWriter struct {
 
 // Write implements io.Writer.
 func (b *backupWriter) Write(p []byte) (int, error) {
-	if !b.begun {
-		b.begun = true
-		b.Header().Set("Content-Type", "application/octet-stream")
-	}
-	// A server of the user's own may have no deadlines.
+	// A server of the user's own may have no deadlines, and may not flush.
 	_ = b.control.SetWriteDeadline(time.Now().Add(responseTimeout))
-	return b.ResponseWriter.Write(p)
+	if b.begun {
+		return b.ResponseWriter.Write(p)
+	}
+	b.begun = true
+	b.Header().Set("Content-Type", "application/octet-stream")
+	n, err := b.ResponseWriter.Write(p)
+	// The second piece may take long: the node first chooses a format.
+	_ = b.control.Flush()
+	_ = b.control.SetWriteDeadline(time.Time{})
+	return n, err
 }

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -15,18 +16,19 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/level"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 )
 
 // getBackup asks a server whose backups are made by a function, and returns the response.
-func getBackup(t *testing.T, backup func(context.Context, io.Writer) error) (*httpapi.Server, net.Conn, *http.Response) {
+func getBackup(t *testing.T, backup func(context.Context, io.Writer) error, headers ...string) (*httpapi.Server, net.Conn, *http.Response) {
 	t.Helper()
 	server := httpapi.New(httpapi.Config{Executor: inmem.New(kv.Service), Backup: backup})
 	listener := testkit.NewPipeListener()
 	testkit.Serve(t, server, listener)
 	conn := listener.Dial(t)
-	if _, err := io.WriteString(conn, "GET /v1/backup HTTP/1.1\r\nHost: localhost\r\n\r\n"); err != nil {
+	if _, err := io.WriteString(conn, "GET /v1/backup HTTP/1.1\r\nHost: localhost\r\n"+strings.Join(headers, "")+"\r\n"); err != nil {
 		t.Fatal(err)
 	}
 	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
@@ -52,6 +54,39 @@ func TestBackup_Slow(t *testing.T) {
 			t.Errorf("%d bytes arrived, and then %v", len(content), err)
 		}
 	})
+}
+
+// Released commands give up unless the response begins within their timeout.
+func TestBackup_BeginsWithTheFirstWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		_, _, response := getBackup(t, func(ctx context.Context, w io.Writer) error {
+			_, first := io.WriteString(w, "first ")
+			time.Sleep(time.Hour)
+			_, second := io.WriteString(w, "second")
+			return errors.Join(first, second, ctx.Err())
+		})
+		if waited := time.Since(began); waited > 0 {
+			t.Errorf("the response began after %v", waited)
+		}
+		if content, err := io.ReadAll(response.Body); string(content) != "first second" || err != nil {
+			t.Errorf("%q arrived, and then %v", content, err)
+		}
+	})
+}
+
+func TestBackup_LevelOfTheCaller(t *testing.T) {
+	for value, want := range map[string]string{"": "reads 0", "1": "reads 1", "7": "reads 7", "0": `"invalid"`, "-1": `"invalid"`, "two": `"invalid"`} {
+		synctest.Test(t, func(t *testing.T) {
+			_, _, response := getBackup(t, func(ctx context.Context, w io.Writer) error {
+				_, err := fmt.Fprint(w, "reads ", level.OfReader(ctx))
+				return err
+			}, "Quorate-Level-Max: "+value+"\r\n")
+			if content, err := io.ReadAll(response.Body); !strings.Contains(string(content), want) || err != nil {
+				t.Errorf("%q: got %s and %v, want %s", value, content, err, want)
+			}
+		})
+	}
 }
 
 func TestBackup_ClientStopsReading(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 )
 
 // Collector finds garbage: rows that belong to another row, which has ended. It notes them in the state, and a trigger
-// deletes what is noted. Only the leader uses it.
+// deletes what is noted. Only the leader collects garbage.
 type Collector interface {
 	// Concerns reports whether Note needs the changes of a key of the state.
 	Concerns(key []byte) bool
@@ -18,6 +18,8 @@ type Collector interface {
 	// Audit looks for garbage that no entry has noted, from a position on. The first position is 0, and so is next
 	// after the last one. note is nil if it has found none.
 	Audit(view *quorate.View, from uint64) (note func(*quorate.Tx) error, next uint64)
+	// IsStream reports whether the stored row of a key of package kv holds a stream.
+	IsStream(row []byte) bool
 }
 
 // Collecting returns a trigger with the Collector that makes its notes.

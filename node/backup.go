@@ -24,7 +24,7 @@ import (
 //	└──────────────────────────────────────────────────┘
 //
 // The JSON is a backupHeader, for people and scripts that look at the beginning of a file. Every byte is
-// covered by a checksum. The version is the level of the cluster.
+// covered by a checksum. The version is the level of the cluster, or a lower one for an older caller (backup_level.go).
 
 const (
 	backupMagic = "QBACKUP"
@@ -78,6 +78,9 @@ type backupHeader struct {
 	BackupInfo
 	// Lineage lists the cluster's ancestors.
 	Lineage []Ancestor `json:"lineage,omitempty"`
+	// Level is the level of the cluster if the backup has the format of a lower level, and otherwise 0. Releases up
+	// to v0.3.0 ignore it.
+	Level int `json:"level,omitempty"`
 }
 
 // errOtherBackup refuses a second backup at the same time.
@@ -95,17 +98,43 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) error {
 	if err != nil {
 		return err
 	}
+	err = n.writeBackup(ctx, w, snapshot)
+	return errors.Join(err, snapshot.Close())
+}
+
+func (n *Node) writeBackup(ctx context.Context, w io.Writer, snapshot *storage.Snapshot) (err error) {
 	id := n.dir.identity()
 	info := BackupInfo{Service: id.Service, Cluster: id.Cluster, MadeAt: n.config.platform.Now().UTC().Truncate(time.Millisecond), Version: programVersion()}
 	info.reflect(snapshot.Meta())
-	header, err := backupHeader{info, id.Lineage}.encode(snapshot.Meta().Level())
-	if err == nil {
-		_, err = w.Write(header)
+	header := backupHeader{BackupInfo: info, Lineage: id.Lineage}
+	// Released commands wait only a few seconds for the response to begin, and backupLevel may take longer. It never
+	// refuses these callers, so the response can begin now.
+	sent := 0
+	if level.OfReader(ctx) == level.Undeclared {
+		if sent, err = io.WriteString(w, backupMagic); err != nil {
+			return err
+		}
 	}
-	if err == nil {
-		_, err = io.Copy(w, &pausingReader{ctx, snapshot})
+	version, err := n.backupLevel(ctx, snapshot.View())
+	if err != nil {
+		return err
 	}
-	return errors.Join(err, snapshot.Close())
+	var state io.Reader = snapshot
+	if own := snapshot.Meta().Level(); version < own {
+		header.Level = own
+		if state, err = storage.Relabel(group, snapshot, version); err != nil {
+			return err
+		}
+	}
+	encoded, err := header.encode(version)
+	if err != nil {
+		return err
+	}
+	if _, err := w.Write(encoded[sent:]); err != nil {
+		return err
+	}
+	_, err = io.Copy(w, &pausingReader{ctx, state})
+	return err
 }
 
 // reflect sets what describes the position of a state.
@@ -228,11 +257,19 @@ type pausingReader struct {
 func (p *pausingReader) Read(b []byte) (int, error) {
 	began := time.Now()
 	n, err := p.Reader.Read(b)
-	if worked := time.Since(began); worked >= time.Millisecond {
-		time.Sleep(min(readPauseRatio*worked, readPauseMax))
-	}
+	pauseAfterWork(began)
 	if err == nil {
 		err = p.ctx.Err()
 	}
 	return n, err
+}
+
+// pauseAfterWork pauses in proportion to the work since began, unless that is too short, and reports whether it paused.
+func pauseAfterWork(began time.Time) bool {
+	worked := time.Since(began)
+	if worked < time.Millisecond {
+		return false
+	}
+	time.Sleep(min(readPauseRatio*worked, readPauseMax))
+	return true
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/quorate/quorate/internal/level"
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/replica"
+	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/textfile"
 )
 
@@ -166,6 +167,11 @@ func restoreState(dir *directory, r *replica.Replica, backup io.Reader) (info Ba
 	info = header.BackupInfo
 	if info.Service != own.Service {
 		return info, nil, fmt.Errorf("the backup belongs to the service %q, but this program runs %q", info.Service, own.Service)
+	}
+	if header.Level > level.First { // the backup was made for an older caller
+		if snapshot, err = storage.Relabel(group, snapshot, min(header.Level, dir.levelMax)); err != nil {
+			return info, nil, source.explain(fmt.Errorf("%w: %w", raftgroup.ErrSnapshot, err))
+		}
 	}
 	state, err := r.Restore(own.Node, snapshot)
 	if errors.Is(err, raftgroup.ErrSnapshot) {

@@ -101,23 +101,36 @@ func hasRows(state engine.ReadState, from, to uint64) bool {
 	return false
 }
 
-// numberInRow is numberOf for the stored row of a key, which may be nil. It does not decode the roots.
+// IsStream implements internal.Collector.
+func (*collector) IsStream(row []byte) bool {
+	typ, _ := headInRow(row)
+	return typ.Text() == Stream
+}
+
+// numberInRow is numberOf for the stored row of a key, which may be nil.
 func numberInRow(row []byte) uint64 {
+	_, number := headInRow(row)
+	return number.Uint()
+}
+
+// headInRow returns the type and number of the Large in the stored row of a key, or zero values for any other row.
+// It does not decode the roots.
+func headInRow(row []byte) (typ, number quorate.Value) {
 	if len(row) < 2 || row[0] != codec.RowVersion {
-		return 0
+		return typ, number
 	}
 	value := row[min(1+codec.ElementBytes(row[1:]), len(row)):]
 	if len(value) == 0 || values.Kind(value[0]) != values.KindList {
-		return 0
+		return typ, number
 	}
 	_, roots, rest := codec.CutHead(value)
 	if roots < 2 || values.Kind(rest[0]) != values.KindList {
-		return 0
+		return typ, number
 	}
 	_, _, rest = codec.CutHead(rest)
-	_, rest = codec.CutElement(rest) // the type
-	number, _ := codec.CutElement(rest)
-	return number.Uint()
+	typ, rest = codec.CutElement(rest)
+	number, _ = codec.CutElement(rest)
+	return typ, number
 }
 
 // Audit implements internal.Collector.

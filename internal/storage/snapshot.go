@@ -91,7 +91,7 @@ func (v *View) Snapshot(group uint64) (*Snapshot, error) {
 	}
 	defer v.release()
 	s := &Snapshot{view: v, blocks: v.blocks(), encoder: encoder, freeCache: v.store.reserveCache(snapshotCacheBytes)}
-	s.header(group)
+	s.buffered.Write(encodeHeader(group, v.meta))
 	return s, nil
 }
 
@@ -148,11 +148,14 @@ func (c *blockReader) read() error {
 // Meta describes the state in the snapshot.
 func (s *Snapshot) Meta() Meta { return s.view.meta }
 
-func (s *Snapshot) header(group uint64) {
+// View returns the state in the snapshot, which is valid until Close.
+func (s *Snapshot) View() *View { return s.view }
+
+func encodeHeader(group uint64, m Meta) []byte {
 	head := append([]byte(streamMagic), StreamVersion)
 	head = binary.LittleEndian.AppendUint64(head, group)
-	head = s.view.meta.append(head)
-	s.buffered.Write(binary.LittleEndian.AppendUint32(head, crc32.Checksum(head, castagnoli)))
+	head = m.append(head)
+	return binary.LittleEndian.AppendUint32(head, crc32.Checksum(head, castagnoli))
 }
 
 // Read implements io.Reader.
