@@ -153,7 +153,7 @@ func TestLogin_OnOutdatedNode(t *testing.T) {
 // TestRevoke_UnderFaults disables a user that writes through all nodes, while one of them is killed.
 func TestRevoke_UnderFaults(t *testing.T) {
 	testkit.Long(t)
-	for seed := range seeds.From(t, testkit.Size[uint64](1, 2, 5)) {
+	for seed := range seeds.From(t, 5) {
 		onFollower(t, func(s *server, c *quoratetest.Cluster) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			ctx, cancel := context.WithTimeout(s.Context(), 5*time.Minute)

@@ -309,7 +309,7 @@ func TestRecover_Refused(t *testing.T) {
 
 // Both survivors lose their power at random moments of the recovery, again and again.
 func TestRecover_PowerFailures(t *testing.T) {
-	for seed := range seeds.From(t, testkit.Size[uint64](1, 20)) {
+	for seed := range seeds.From(t, testkit.Size[uint64](2, 20)) {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
 			inBubble(t, func(t *testing.T) { crashWhileRecovering(t, rand.New(rand.NewPCG(seed, 0))) })
 		})

@@ -143,7 +143,7 @@ func TestGroup_Status(t *testing.T) {
 // shuts down, so a caller would wait forever. Here, all calls end with the raft instance. The
 // bubble fails if a goroutine is left.
 func TestGroup_Close_AnswersProposals(t *testing.T) {
-	for seed := range seeds.From(t, testkit.Size[uint64](1, 3, 10)) {
+	for seed := range seeds.From(t, testkit.Size[uint64](1, 10)) {
 		inCluster(t, 3, func(t *testing.T, c *cluster) {
 			rng := rand.New(rand.NewPCG(seed, 4))
 			closing := c.leader()
@@ -192,7 +192,7 @@ func TestGroup_Close_AnswersQueuedFutures(t *testing.T) {
 // queued to be applied.
 func TestGroup_Close_AnswersProposalsOfASingleNode(t *testing.T) {
 	testkit.Concurrent(t)
-	for seed := range seeds.From(t, testkit.Size[uint64](1, 6, 20)) {
+	for seed := range seeds.From(t, testkit.Size[uint64](2, 20)) {
 		inCluster(t, 1, func(t *testing.T, c *cluster) {
 			rng := rand.New(rand.NewPCG(seed, 5))
 			n := c.nodes[0]

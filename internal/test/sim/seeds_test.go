@@ -25,20 +25,16 @@ var (
 	failuresFlag = flag.String("failures", filepath.Join(os.TempDir(), "quorate-sim"), "directory for the files of failed seeds")
 )
 
-// Without -seeds or -duration, a run has a fixed number of seeds and leaves out those that take the
-// most time.
-const seedsSmall, seedsFull = 1, 4
+// Without -seeds or -duration, a run has a fixed number of seeds.
+const seedsSmall, seedsFull = 3, 20
 
 // seedsMany is how many seeds from 1 on have every kind of fault. The step sim runs as many.
 const seedsMany = 100
-
-var slowSeeds = []uint64{2, 5, 12, 15, 22}
 
 // seedQueue returns seeds until it is time to stop.
 type seedQueue struct {
 	mu     sync.Mutex
 	next   uint64
-	skip   []uint64
 	left   int       // -1: no limit
 	end    time.Time // zero: no time limit
 	failed bool
@@ -50,7 +46,7 @@ func newSeedQueue(t *testing.T) *seedQueue {
 	case seeds.Duration() > 0:
 		s.left, s.end = -1, time.Now().Add(seeds.Duration())
 	case s.left == 0:
-		s.left, s.skip = testkit.Size(seedsSmall, seedsFull), slowSeeds
+		s.left = testkit.Size(seedsSmall, seedsFull)
 	}
 	return s
 }
@@ -65,7 +61,7 @@ func (s *seedQueue) take() (uint64, bool) {
 	if s.left > 0 {
 		s.left--
 	}
-	for slices.Contains(s.skip, s.next) || !isSelected(newPlan(s.next)) {
+	for !isSelected(newPlan(s.next)) {
 		s.next++
 	}
 	seed := s.next
