@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/cli"
 	"github.com/quorate/quorate/internal/platform"
@@ -24,28 +25,32 @@ import (
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/internal/test/testkit"
 	kvredis "github.com/quorate/quorate/kv/redis"
+	"github.com/quorate/quorate/lease"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/respapi"
 )
 
-// testdata/released/COMMIT has what a release has stored, and never changes:
+// A folder of testdata/released has what the first release of a cluster level has stored, and never changes:
 //
 //	writes.txt  the commands that the release executed
 //	reads.txt   commands that read keys, and what it answered
 //	state.txt   the same for what only a data directory and a backup keep: users, cached replies, revisions
 //	stored.zip  its data directory after kill -9, a backup, regular backups with their log, and both exports
 //
-// For a new release, copy the text files, add commands for its new formats, and run
+// Later releases run the commands of their level during the tests, and need no folder. For a new level,
+// copy the text files, add commands for its formats, list the folder here, and run
 //
-//	go test -tags=long ./cli -run TestReleased_Record -record=COMMIT
+//	go test -tags=long ./cli -run TestReleased_Record -record=NAME
 //
-// Package migrate has the data of 92da7ba.
-const (
-	released    = "testdata/released"
-	lastRelease = "6dd6c22"
-)
+// Package migrate has the data of v0.1.0.
+var recordings = []string{1: "testdata/released/6dd6c22", 2: "testdata/released/v0.3.0"}
 
-var recordFlag = flag.String("record", "", "the released commit whose data TestReleased_Record records")
+func recordingOf(r testkit.Release) string { return recordings[min(r.Level, len(recordings)-1)] }
+
+var recordFlag = flag.String("record", "", "the release whose data TestReleased_Record records")
+
+// storedService is the service of the quorate program.
+var storedService = quorate.Define(kvredis.Service.Name(), kvredis.Service, lease.Service)
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -102,7 +107,7 @@ func openStored(t *testing.T, dir string, at time.Time) (*node.Node, string) {
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
-	n, err := node.Open(ctx, kvredis.Service, config)
+	n, err := node.Open(ctx, storedService, config)
 	must(t, err)
 	t.Cleanup(func() { must(t, n.Close(context.Background())) })
 	return n, mustServe(t, n, func(c *respapi.Config) {
@@ -113,7 +118,7 @@ func openStored(t *testing.T, dir string, at time.Time) (*node.Node, string) {
 func mustRunStored(t *testing.T, args ...string) {
 	t.Helper()
 	var log bytes.Buffer
-	if exit := cli.Run(t.Context(), kvredis.Service, args, nil, io.Discard, &log); exit != 0 {
+	if exit := cli.Run(t.Context(), storedService, args, nil, io.Discard, &log); exit != 0 {
 		t.Fatalf("%s: exit code %d: %s", args, exit, &log)
 	}
 }
@@ -121,39 +126,48 @@ func mustRunStored(t *testing.T, args ...string) {
 // Everything that a release has stored opens, and gives the answers that the release gave.
 func TestReleased_Opens(t *testing.T) {
 	testkit.Long(t)
-	commits, err := os.ReadDir(released)
+	for _, folder := range recordings[1:] {
+		t.Run("recorded/"+filepath.Base(folder), func(t *testing.T) { openRecording(t, folder) })
+	}
+	// v0.2.0 is the only release of level 1, and takes a minute to archive its log.
+	testkit.ForReleases(t, 2, func(t *testing.T, r testkit.Release) {
+		t.Parallel() // it mostly waits for the archived log
+		folder := t.TempDir()
+		recordRelease(t, r, folder)
+		openRecording(t, folder)
+	})
+}
+
+func openRecording(t *testing.T, from string) {
+	stored := t.TempDir()
+	archive, err := zip.OpenReader(filepath.Join(from, "stored.zip"))
 	must(t, err)
-	for _, commit := range commits {
-		from, stored := filepath.Join(released, commit.Name()), t.TempDir()
-		archive, err := zip.OpenReader(filepath.Join(from, "stored.zip"))
-		must(t, err)
-		must(t, errors.Join(os.CopyFS(stored, archive), archive.Close()))
-		backup, err := os.ReadFile(filepath.Join(stored, "backup.qbk"))
-		must(t, err)
-		info, err := node.VerifyBackup(bytes.NewReader(backup))
-		must(t, err)
-		for name, reads := range map[string][]string{
-			"data": {"state.txt", "reads.txt"}, "backup.qbk": {"state.txt", "reads.txt"}, "backups": {"state.txt", "reads.txt"},
-			"rows.jsonl": {"reads.txt"}, "export.jsonl": {"reads.txt"},
-		} {
-			t.Run(commit.Name()+"/"+name, func(t *testing.T) {
-				source, dir := filepath.Join(stored, name), t.TempDir()
-				if name == "data" {
-					dir = source
-				} else if name != "export.jsonl" {
-					mustRunStored(t, "restore", source, "--data-dir", dir)
-				}
-				_, addr := openStored(t, dir, info.MadeAt) // replies are kept for an hour
-				if name == "export.jsonl" {
-					mustRunStored(t, "import", source, "--addr", addr, "--timeout", testkit.Timeout.String())
-				}
-				for _, file := range reads {
-					want, err := os.ReadFile(filepath.Join(from, file))
-					must(t, err)
-					mustMatch(t, converse(t, addr, filepath.Join(from, file)), string(want))
-				}
-			})
-		}
+	must(t, errors.Join(os.CopyFS(stored, archive), archive.Close()))
+	backup, err := os.ReadFile(filepath.Join(stored, "backup.qbk"))
+	must(t, err)
+	info, err := node.VerifyBackup(bytes.NewReader(backup))
+	must(t, err)
+	for name, reads := range map[string][]string{
+		"data": {"state.txt", "reads.txt"}, "backup.qbk": {"state.txt", "reads.txt"}, "backups": {"state.txt", "reads.txt"},
+		"rows.jsonl": {"reads.txt"}, "export.jsonl": {"reads.txt"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			source, dir := filepath.Join(stored, name), t.TempDir()
+			if name == "data" {
+				dir = source
+			} else if name != "export.jsonl" {
+				mustRunStored(t, "restore", source, "--data-dir", dir)
+			}
+			_, addr := openStored(t, dir, info.MadeAt) // replies are kept for an hour
+			if name == "export.jsonl" {
+				mustRunStored(t, "import", source, "--addr", addr, "--timeout", testkit.Timeout.String())
+			}
+			for _, file := range reads {
+				want, err := os.ReadFile(filepath.Join(from, file))
+				must(t, err)
+				mustMatch(t, converse(t, addr, filepath.Join(from, file)), string(want))
+			}
+		})
 	}
 }
 
@@ -189,9 +203,11 @@ func serveRelease(t *testing.T, program, dir string, flags ...string) (addr stri
 	return addr, kill
 }
 
-// Until the upgrade is finished, the last release reads everything that this one writes.
-func TestReleased_ReadsWhatThisReleaseWrites(t *testing.T) {
-	old, from := testkit.ReleaseNamed(t, "v0.2.0").Program(t), filepath.Join(released, lastRelease)
+// Until the upgrade is finished, each release reads everything that this one writes.
+func TestReleased_ReadsWhatThisReleaseWrites(t *testing.T) { testkit.ForReleases(t, 1, rollBackTo) }
+
+func rollBackTo(t *testing.T, r testkit.Release) {
+	old, from := r.Program(t), recordingOf(r)
 	dir, backup, restored := t.TempDir(), filepath.Join(t.TempDir(), "backup.qbk"), t.TempDir()
 	_, kill := serveRelease(t, old, dir)
 	kill()
@@ -223,19 +239,30 @@ func TestReleased_ReadsWhatThisReleaseWrites(t *testing.T) {
 
 func TestReleased_Record(t *testing.T) {
 	if *recordFlag == "" {
-		t.Skip("it records the data of a release with -record=COMMIT")
+		t.Skip("it records the data of a release with -record=NAME")
 	}
-	program, to, stored := testkit.ReleaseNamed(t, *recordFlag).Program(t), filepath.Join(released, *recordFlag), t.TempDir()
+	r := testkit.ReleaseNamed(t, *recordFlag)
+	if _, err := os.Stat(filepath.Join(recordingOf(r), "stored.zip")); err == nil {
+		t.Fatalf("%s is recorded already, and never changes", recordingOf(r))
+	}
+	recordRelease(t, r, recordingOf(r))
+}
+
+// recordRelease runs the commands of a release's level with that release, and writes the recording to a folder.
+func recordRelease(t *testing.T, r testkit.Release, to string) {
+	program, stored := r.Program(t), t.TempDir()
 	in := func(name string) string { return filepath.Join(stored, name) }
 	run := func(args ...string) []byte {
-		out, err := exec.Command(program, args...).Output()
+		cmd := exec.Command(program, args...)
+		cmd.Env, cmd.Stderr = append(os.Environ(), "QUORATE_TIMEOUT="+testkit.Timeout.String()), t.Output()
+		out, err := cmd.Output()
 		must(t, err)
 		return out
 	}
 	live := filepath.Join(stored, "live")
 	addr, kill := serveRelease(t, program, live, "--snapshot-entries", "24", "--backup-to", in("backups"))
 	record := func(name string) {
-		must(t, os.WriteFile(filepath.Join(to, name), []byte(converse(t, addr, filepath.Join(to, name))), 0o644))
+		must(t, os.WriteFile(filepath.Join(to, name), []byte(converse(t, addr, filepath.Join(recordingOf(r), name))), 0o644))
 	}
 	await := func(pattern string) {
 		testkit.WaitFor(t, pattern, func() error {
@@ -253,12 +280,12 @@ func TestReleased_Record(t *testing.T) {
 	run("put", "last-write", "yes", "--addr", addr)
 	record("state.txt")
 	record("reads.txt")
-	testkit.WaitFor(t, "the archived log", func() error {
-		if out := run("backup", "log", in("backups")); !bytes.Contains(out, []byte("last-write")) {
-			return errors.New(string(out))
+	const archiveEvery = time.Minute
+	for end := time.Now().Add(archiveEvery + testkit.Timeout); !bytes.Contains(run("backup", "log", in("backups")), []byte("last-write")); time.Sleep(time.Second) {
+		if time.Now().After(end) {
+			t.Fatal("the release has not archived its last write")
 		}
-		return nil
-	})
+	}
 	kill()
 	must(t, os.CopyFS(in("data"), os.DirFS(live))) // before a backup flushes the state
 	addr, kill = serveRelease(t, program, live)

@@ -188,6 +188,7 @@ type status struct {
 	StateHash     string                 `json:"state_hash"`
 	ContentHash   string                 `json:"content_hash"`
 	ContentIndex  uint64                 `json:"content_index"`
+	Level         int                    `json:"level"`
 	Migrations    []node.MigrationStatus `json:"migrations"`
 }
 

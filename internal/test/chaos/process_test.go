@@ -22,8 +22,10 @@ type process struct {
 	own bool
 	// program is the program to run instead of the one under test, or "".
 	program string
-	log     string
-	cmd     *exec.Cmd // nil while it does not run
+	// env is the whole environment of the program.
+	env []string
+	log string
+	cmd *exec.Cmd // nil while it does not run
 	// started is when the process was last started, or resumed. early is true if it was terminated soon
 	// after.
 	started time.Time
@@ -65,7 +67,7 @@ func (p *process) start() error {
 func (p *process) command() (*exec.Cmd, error) {
 	if !p.own {
 		cmd := exec.Command(cmp.Or(p.program, binary), p.config.args()...)
-		cmd.Env = []string{} // without the user's settings, such as QUORATE_JOIN
+		cmd.Env = append([]string{}, p.env...) // without the user's settings, such as QUORATE_JOIN
 		return cmd, nil
 	}
 	program, err := os.Executable()

@@ -11,9 +11,11 @@ import (
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
-// Nodes of the last release join, lead and open a cluster of level 1 whose numbers are from the clock.
-func TestHistory_WithTheLastRelease(t *testing.T) {
-	old := testkit.ReleaseNamed(t, "v0.2.0").Program(t)
+// Nodes of each release join, lead and open a cluster of their level that this release has restored or recovered.
+func TestHistory_WithEachRelease(t *testing.T) { testkit.ForReleases(t, 1, shareHistory) }
+
+func shareHistory(t *testing.T, r testkit.Release) {
+	old := r.Program(t)
 	c := newCluster(t, settings{program: old, resp: true})
 	backup := filepath.Join(c.dir, "state.qbk")
 	c.mustRun(old, "inc", "hits")
@@ -21,7 +23,7 @@ func TestHistory_WithTheLastRelease(t *testing.T) {
 	c.killAll()
 	c.must(os.RemoveAll(c.nodes[0].config.Dir))
 	c.must(exec.Command(binary, "restore", backup, "--data-dir", c.nodes[0].config.Dir).Run())
-	c.start(0) // the last release is the first to start the directory
+	c.start(0) // the old release is the first to start the directory
 
 	var index uint64
 	serve := func(want string) {
@@ -31,7 +33,7 @@ func TestHistory_WithTheLastRelease(t *testing.T) {
 			c.must(os.RemoveAll(c.nodes[i].config.Dir))
 			c.start(i)
 		}
-		testkit.WaitFor(t, "a node of the last release leads", func() error {
+		testkit.WaitFor(t, "a node of the old release leads", func() error {
 			return c.command(old, "members", "make-leader", c.nodes[1].config.Peer).Run()
 		})
 		if got := c.mustRun(old, "inc", "hits"); got != want {

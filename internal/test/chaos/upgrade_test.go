@@ -120,9 +120,32 @@ func (c *cluster) mustRefuse(cmd *exec.Cmd, code int, text string) {
 	}
 }
 
-// Three nodes of the last release are upgraded under load. One goes back, the leader is killed during the
-// finish, and no call fails or counts twice.
-func TestUpgrade_FromTheLastRelease(t *testing.T) {
+// Three nodes of each release are upgraded under load, and one goes back. No call fails or counts twice.
+func TestUpgrade_FromEachRelease(t *testing.T) {
+	testkit.ForReleases(t, 1, func(t *testing.T, r testkit.Release) {
+		old := r.Program(t)
+		c := newCluster(t, settings{program: old, resp: true, snapshot: 16, trailing: 8})
+		load := c.startIncrements()
+		for i := range c.nodes {
+			load.install(i, binary)
+		}
+		load.install(0, old)
+		if s, err := c.status(1, ""); s.Level != r.Level {
+			t.Errorf("the cluster is at level %d (%v), want %d", s.Level, err, r.Level)
+		}
+		load.install(0, binary)
+		c.mustRun(binary, "upgrade", "finish")
+		load.progress()
+		load.stop()
+		c.waitConverged()
+		if got, want := c.mustRun(old, "get", "hits"), fmt.Sprintln(load.calls.Load()); got != want {
+			t.Errorf("the counter is %s after %s calls", got, want)
+		}
+	})
+}
+
+// The finish waits for all members, survives the death of the leader, and then keeps v0.2.0 out.
+func TestUpgrade_FinishOfLevel2(t *testing.T) {
 	old := testkit.ReleaseNamed(t, "v0.2.0").Program(t)
 	c := newCluster(t, settings{program: old, resp: true, snapshot: 16, trailing: 8})
 	load := c.startIncrements()
@@ -182,7 +205,7 @@ func TestUpgrade_FromTheLastRelease(t *testing.T) {
 	}
 }
 
-// A leader of the last release knows the operation, but not how to wait.
+// A leader of v0.2.0 knows the operation, but not how to wait.
 func TestUpgrade_WaitingCallTakesOverLeadership(t *testing.T) {
 	c := newCluster(t, settings{program: testkit.ReleaseNamed(t, "v0.2.0").Program(t)})
 	upgraded := c.follower()

@@ -1,0 +1,231 @@
+//go:build long
+
+package chaos
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorate/quorate/internal/test/testkit"
+)
+
+const exitUsage = 2
+
+// toolLine is a line of testdata/tools.txt.
+type toolLine struct {
+	text     string
+	varies   bool
+	variable string // stores the output, if not empty
+}
+
+// toolResult is what a line has done.
+type toolResult struct {
+	toolLine
+	exit     int
+	out, log string
+}
+
+func toolScript(t *testing.T) (script []toolLine) {
+	content, err := os.ReadFile("testdata/tools.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for text := range strings.Lines(string(content)) {
+		var line toolLine
+		line.text, line.varies = strings.CutPrefix(strings.TrimSpace(text), "~")
+		if variable, rest, ok := strings.Cut(line.text, "= "); ok {
+			line = toolLine{text: rest, varies: true, variable: variable}
+		}
+		if line.text != "" && line.text[0] != '#' {
+			script = append(script, line)
+		}
+	}
+	return script
+}
+
+// runTool runs a script with one program, against a new cluster of another program.
+func runTool(t *testing.T, tool, nodes string, script []toolLine) (results []toolResult) {
+	c := newCluster(t, settings{program: nodes, resp: true, election: time.Second})
+	defer c.close()
+	first := c.nodes[0].config
+	variables := map[string]string{"PROGRAM": tool, "HTTP": first.HTTP, "PEER0": first.Peer, "PEER2": c.nodes[2].config.Peer}
+	for _, line := range script {
+		words := strings.Fields(line.text)
+		if words[0] == "kill" {
+			i, err := strconv.Atoi(words[1])
+			c.must(err)
+			c.kill(i)
+			results = append(results, toolResult{toolLine: line})
+			continue
+		}
+		for i := range words {
+			words[i] = os.Expand(words[i], func(name string) string { return variables[name] })
+		}
+		var out, log strings.Builder
+		cmd := exec.CommandContext(testkit.Context(t), tool, words...)
+		cmd.Dir, cmd.Stdout, cmd.Stderr = c.dir, &out, &log
+		cmd.Env = []string{"QUORATE_ADDR=" + first.RESP, "QUORATE_TIMEOUT=" + testkit.Timeout.String()}
+		if err := cmd.Run(); cmd.ProcessState == nil {
+			t.Fatal(err)
+		}
+		variables[line.variable] = strings.TrimSpace(out.String())
+		results = append(results, toolResult{line, cmd.ProcessState.ExitCode(), out.String(), log.String()})
+	}
+	return results
+}
+
+// remoteCommands returns the commands of a program, from the given one down, that have the flag --addr.
+func remoteCommands(t *testing.T, program string, command ...string) (found []string) {
+	complete := func(word string) string {
+		out, err := exec.Command(program, slices.Concat([]string{"__complete"}, command, []string{word})...).Output()
+		if err != nil {
+			t.Fatalf("complete %s: %v", command, err)
+		}
+		return string(out)
+	}
+	if strings.Contains(complete("--addr"), "--addr\t") {
+		found = append(found, strings.Join(command, " "))
+	}
+	for line := range strings.Lines(complete("")) {
+		if name, _, ok := strings.Cut(line, "\t"); ok && name != "help" && name[0] != '-' {
+			found = append(found, remoteCommands(t, program, append(slices.Clip(command), name)...)...)
+		}
+	}
+	return found
+}
+
+// mustCover fails the test unless each remote command of a program has succeeded at least once.
+func mustCover(t *testing.T, program string, results []toolResult) {
+	commands := remoteCommands(t, program)
+	if !slices.Contains(commands, "status") {
+		t.Fatalf("the remote commands are %q", commands)
+	}
+	for _, command := range commands {
+		tried := slices.DeleteFunc(slices.Clone(results), func(r toolResult) bool { return !strings.HasPrefix(r.text+" ", command+" ") })
+		if !slices.ContainsFunc(tried, func(r toolResult) bool { return r.exit == 0 }) {
+			t.Errorf("testdata/tools.txt has no line in which %q succeeds: %+v", command, tried)
+		}
+	}
+}
+
+// A script of each release gives the same results after an upgrade of the nodes, and of the command line too. The
+// release with its own nodes decides what is right.
+func TestTools_OfEachRelease(t *testing.T) {
+	testkit.ForReleases(t, 0, func(t *testing.T, r testkit.Release) {
+		old := r.Program(t)
+		want := runTool(t, old, old, toolScript(t))
+		mustCover(t, old, want)
+		want = slices.DeleteFunc(want, func(r toolResult) bool { return r.exit == exitUsage })
+		var script []toolLine
+		for _, result := range want {
+			script = append(script, result.toolLine)
+		}
+		tools := map[string]string{"released": old}
+		if r.Level > 0 { // v0.2.0 has changed commands of v0.1.0; see TestFirstRelease in cmd/quorate
+			tools["current"] = binary
+		}
+		for name, tool := range tools {
+			for i, got := range runTool(t, tool, binary, script) {
+				if difference := got.differenceFrom(want[i]); difference != "" {
+					t.Errorf("the %s command line: %s: %s\n got %.2000q %s\nwant %.2000q", name, got.text, difference, got.out, got.log, want[i].out)
+				}
+			}
+		}
+	})
+}
+
+// The script is complete before the next release needs it.
+func TestTools_ScriptHasEveryCommand(t *testing.T) {
+	results := runTool(t, binary, binary, toolScript(t))
+	mustCover(t, binary, results)
+	for _, r := range results {
+		if r.exit == exitUsage {
+			t.Errorf("every release would skip the line %s: %s", r.text, r.log)
+		}
+	}
+}
+
+// differenceFrom describes what a result lacks of a released one, or returns "".
+func (r toolResult) differenceFrom(want toolResult) string {
+	wanted := jsonValues(want.out)
+	switch {
+	case r.exit != want.exit:
+		return fmt.Sprintf("exit code %d, want %d", r.exit, want.exit)
+	case wanted != nil:
+		return jsonDifference("output", jsonValues(r.out), wanted, r.varies)
+	case !r.varies && r.out != want.out:
+		return "the output differs"
+	}
+	return ""
+}
+
+// jsonValues returns the JSON values of which a text consists, or nil.
+func jsonValues(text string) (all []any) {
+	for decoder := json.NewDecoder(strings.NewReader(text)); decoder.More(); {
+		var value any
+		if decoder.Decode(&value) != nil {
+			return nil
+		}
+		all = append(all, value)
+	}
+	return all
+}
+
+// jsonDifference describes what got lacks of want, or returns "". Objects may gain fields. If the values vary, only
+// types are compared, and not the elements of nested lists, whose order and optional fields depend on timing.
+func jsonDifference(path string, got, want any, varies bool) string {
+	if reflect.TypeOf(got) != reflect.TypeOf(want) {
+		return fmt.Sprintf("%s is %v, want %v", path, got, want)
+	}
+	switch want := want.(type) {
+	case map[string]any:
+		for name, field := range want {
+			if d := jsonDifference(path+"."+name, got.(map[string]any)[name], field, varies || name == "revision" || name == "index"); d != "" {
+				return d
+			}
+		}
+	case []any:
+		got := got.([]any)
+		if varies && strings.Contains(path, ".") {
+			return ""
+		}
+		if len(got) != len(want) {
+			return fmt.Sprintf("%s has %d elements, want %d", path, len(got), len(want))
+		}
+		for i := range want {
+			if d := jsonDifference(fmt.Sprintf("%s[%d]", path, i), got[i], want[i], varies); d != "" {
+				return d
+			}
+		}
+	default:
+		if !varies && got != want {
+			return fmt.Sprintf("%s is %v, want %v", path, got, want)
+		}
+	}
+	return ""
+}
+
+func TestTools_DifferencesAreFound(t *testing.T) {
+	want := toolResult{out: `{"a":[1],"revision":2}`}
+	for out, differs := range map[string][2]bool{ // for an exact line, and for one that varies
+		`{"a":[1],"revision":3,"new":4}`: {false, false},
+		`{"a":[2],"revision":2}`:         {true, false},
+		`{"a":[1]}`:                      {true, true},
+		`{"a":"1","revision":2}`:         {true, true},
+		``:                               {true, true},
+	} {
+		for i, varies := range []bool{false, true} {
+			if d := (toolResult{toolLine: toolLine{varies: varies}, out: out}).differenceFrom(want); (d != "") != differs[i] {
+				t.Errorf("%s, varying %t: the difference is %q", out, varies, d)
+			}
+		}
+	}
+}
