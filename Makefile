@@ -49,10 +49,15 @@ pictures:
 
 # Archives, packages, SBOMs and checksums of the commit, in dist. For some systems
 # only: make release TARGETS='linux/amd64 darwin/arm64'
-.PHONY: release manifests
+.PHONY: release tags manifests
 release:
 	rm -rf dist
 	go -C deploy/release run . -out ../../dist $(TARGETS)
+
+# Creates the git tag of each release in internal/test/testkit/releases.txt.
+tags:
+	go -C deploy/release run . -tags
+	git --no-pager tag --list 'v*'
 
 # Renews the manifests for Kubernetes after a change of the chart. Needs helm.
 manifests:

@@ -3,6 +3,8 @@
 //
 //	go -C deploy/release run . -out ../../dist linux/amd64 windows/arm64
 //
+// With -tags it only creates the git tags of the releases so far.
+//
 // The same commit, tags and version of Go give the same bytes. So the program is built in a fresh clone, each
 // file has the time of the commit, and nothing names the machine or its user.
 package main
@@ -27,13 +29,20 @@ const allTargets = "linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/am
 func main() {
 	log.SetFlags(0)
 	out := flag.String("out", "", "output folder, which must not exist yet")
+	tags := flag.Bool("tags", false, "only create the git tags of the releases in "+releaseTable)
 	flag.Parse()
+	if *tags {
+		if err := createTags("."); err != nil {
+			log.Fatal(err)
+		}
+		return
+	}
 	targets := flag.Args()
 	if len(targets) == 0 {
 		targets = strings.Fields(allTargets)
 	}
 	if *out == "" {
-		log.Fatal("usage: release -out FOLDER [OS/ARCH...]")
+		log.Fatal("usage: release -out FOLDER [OS/ARCH...], or release -tags")
 	}
 	if err := run(*out, targets); err != nil {
 		log.Fatal(err)
@@ -78,18 +87,24 @@ func run(out string, targets []string) (err error) {
 	return r.writeChecksums()
 }
 
-// clone copies the commit with the tags, from which the go command derives the version.
+// clone copies the commit with the tags, from which the go command derives the version. The copy gets the tags of
+// all releases, even if the repository lacks them.
 func (r *release) clone() error {
-	top, err := output(exec.Command("git", "rev-parse", "--show-toplevel"))
+	top, err := git(".", "rev-parse", "--show-toplevel")
 	if err != nil {
 		return err
 	}
-	if changes, _ := output(exec.Command("git", "status", "--porcelain", "--untracked-files=no")); len(changes) > 0 {
+	if changes, _ := git(top, "status", "--porcelain", "--untracked-files=no"); changes != "" {
 		log.Print("uncommitted changes are not part of the release")
 	}
 	r.source = filepath.Join(r.work, "source")
-	_, err = output(exec.Command("git", "clone", "--quiet", "--shared", strings.TrimSpace(string(top)), r.source))
-	return err
+	if _, err := git(top, "clone", "--quiet", "--shared", top, r.source); err != nil {
+		return err
+	}
+	if shallow, err := git(r.source, "rev-parse", "--is-shallow-repository"); shallow != "false" {
+		return err // it lacks the commits of the releases
+	}
+	return createTags(r.source)
 }
 
 // describe builds the program for this machine, and asks it for its version, man page and completions.
