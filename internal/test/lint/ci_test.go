@@ -3,47 +3,88 @@
 package lint_test
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
-// machine is a folder of programs, the only ones that .ci/run finds. It has no apt-get.
-type machine string
+// machine has the only programs that .ci/run finds, which exclude apt-get, and a small repository with a copy of .ci.
+type machine struct{ bin, repository string }
 
-// newMachine returns a machine with all programs for the quick steps. Go, git and the programs that
-// tests use do nothing, and succeed.
+// newMachine returns a machine with all programs for the quick steps. Go and the programs that tests use do nothing,
+// and succeed.
 func newMachine(t *testing.T) machine {
 	t.Helper()
-	m := machine(t.TempDir())
-	for _, name := range strings.Fields("bash sh env dirname mktemp mkdir ln rm sort sed grep tee") {
-		if err := os.Symlink(testkit.Program(t, name), filepath.Join(string(m), name)); err != nil {
+	m := machine{t.TempDir(), t.TempDir()}
+	for _, name := range strings.Fields("bash sh env git awk cksum dirname mktemp mkdir ln rm sort uniq sed grep tee") {
+		if err := os.Symlink(testkit.Program(t, name), filepath.Join(m.bin, name)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for _, name := range strings.Fields("go git redis-server redis-cli curl node gcc") {
+	for _, name := range strings.Fields("go redis-server redis-cli curl node gcc shellcheck") {
 		m.install(t, name, "")
 	}
+	if err := os.CopyFS(filepath.Join(m.repository, ".ci"), os.DirFS(filepath.Join(root, ".ci"))); err != nil {
+		t.Fatal(err)
+	}
+	m.edit(t, "node/node.go", "go func() {}()")
+	m.edit(t, "internal/test/mutation/bugs/first.txt", "run: ./node\n-- node/node.go --")
+	m.edit(t, "internal/test/mutation/bugs/second.txt", "run: ./kv\n-- kv/kv.go --")
+	m.git(t, "init", "--initial-branch=main")
+	m.commit(t)
 	return m
 }
 
 func (m machine) install(t *testing.T, name, script string) {
 	t.Helper()
-	if err := os.WriteFile(filepath.Join(string(m), name), []byte("#!/bin/sh\n"+script+"\n"), 0o700); err != nil {
+	if err := os.WriteFile(filepath.Join(m.bin, name), []byte("#!/bin/sh\n"+script+"\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// edit appends a line to a file of the repository.
+func (m machine) edit(t *testing.T, name, line string) {
+	t.Helper()
+	path := filepath.Join(m.repository, name)
+	content, _ := os.ReadFile(path) // it may be new
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, append(content, line+"\n"...), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// command returns a command in a process group of its own, which its children may signal.
+func (m machine) command(program string, args ...string) *exec.Cmd {
+	command := exec.Command(filepath.Join(m.bin, program), args...)
+	command.Dir, command.Env = m.repository, []string{"PATH=" + m.bin, "TMPDIR=" + m.bin}
+	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	return command
+}
+
+func (m machine) git(t *testing.T, args ...string) {
+	t.Helper()
+	if out, err := m.command("git", args...).CombinedOutput(); err != nil {
+		t.Fatalf("git %s: %v: %s", args, err, out)
+	}
+}
+
+func (m machine) commit(t *testing.T) {
+	t.Helper()
+	m.git(t, "add", "--all")
+	m.git(t, "-c", "user.name=test", "-c", "user.email=test@example.com", "commit", "--allow-empty", "--message=edit")
 }
 
 // run runs .ci/run, and returns the lines that it prints.
 func (m machine) run(t *testing.T, ci string, args ...string) (lines []string, passed bool) {
 	t.Helper()
-	command := exec.Command(filepath.Join(string(m), "bash"), append([]string{filepath.Join(root, ".ci", "run")}, args...)...)
-	command.Env = []string{"PATH=" + string(m), "CI=" + ci}
+	command := m.command("bash", append([]string{".ci/run"}, args...)...)
+	command.Env = append(command.Env, "CI="+ci)
 	out, err := command.CombinedOutput()
 	return strings.Split(strings.TrimSpace(string(out)), "\n"), err == nil
 }
@@ -75,7 +116,7 @@ func TestCI_LastLine(t *testing.T) {
 			m := newMachine(t)
 			m.install(t, "go", c.goScript)
 			if c.hidden != "" {
-				if err := os.Remove(filepath.Join(string(m), c.hidden)); err != nil {
+				if err := os.Remove(filepath.Join(m.bin, c.hidden)); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -87,7 +128,7 @@ func TestCI_LastLine(t *testing.T) {
 	}
 }
 
-// A step that is in no list never runs, and one that CONTRIBUTING.md lacks runs only with --all.
+// A step that is in no list never runs.
 func TestCI_StepsAreListed(t *testing.T) {
 	steps, passed := newMachine(t).run(t, "", "--list")
 	if !passed || !slices.Contains(steps, "test") {
