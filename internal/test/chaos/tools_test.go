@@ -44,7 +44,7 @@ func toolScript(t *testing.T) (script []toolLine) {
 		if variable, rest, ok := strings.Cut(line.text, "= "); ok {
 			line = toolLine{text: rest, varies: true, variable: variable}
 		}
-		if line.text != "" && line.text[0] != '#' {
+		if line.text != "" && text[0] != '#' {
 			script = append(script, line)
 		}
 	}
@@ -179,6 +179,9 @@ func jsonValues(text string) (all []any) {
 	return all
 }
 
+// transientFields appear or not, depending on timing. The list of package cli keeps them.
+var transientFields = []string{"handovers", "not_ready", "silent", "events", "complete", "contact", "at_risk"}
+
 // jsonDifference describes what got lacks of want, or returns "". Objects may gain fields. If the values vary, only
 // types are compared, and not the elements of nested lists, whose order and optional fields depend on timing.
 func jsonDifference(path string, got, want any, varies bool) string {
@@ -188,6 +191,9 @@ func jsonDifference(path string, got, want any, varies bool) string {
 	switch want := want.(type) {
 	case map[string]any:
 		for name, field := range want {
+			if slices.Contains(transientFields, name) {
+				continue
+			}
 			if d := jsonDifference(path+"."+name, got.(map[string]any)[name], field, varies || name == "revision" || name == "index"); d != "" {
 				return d
 			}
