@@ -34,6 +34,7 @@ func (n *Node) backupLevel(ctx context.Context, state *storage.View) (int, error
 		return 0, err
 	}
 	if found == "" {
+		n.config.Log.Info("sending a backup of format 1 to a caller that may be older; restore it with this release to keep the cluster level")
 		return level.First, nil
 	}
 	if reader != level.Undeclared {

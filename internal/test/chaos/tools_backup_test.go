@@ -39,6 +39,7 @@ func TestTools_Backup_RestoresWhole(t *testing.T) {
 	c := newCluster(t, settings{resp: true})
 	c.mustRun(binary, "inc", "hits", "--id", "first")
 	c.mustRun(binary, strings.Fields("redis RPUSH list"+strings.Repeat(" element", 300))...)
+	c.mustRun(binary, "inc", "hits", "--id", `"quoted"`)
 	session := strings.TrimSpace(c.mustRun(binary, "lease.open", "1h"))
 	c.mustRun(binary, "lease.acquire", "door", session)
 	keys, holders := c.mustRun(binary, "export", "-"), c.mustRun(binary, "lease.holders", "door")
@@ -47,16 +48,22 @@ func TestTools_Backup_RestoresWhole(t *testing.T) {
 		if out, err := c.command(old, "backup", file).CombinedOutput(); err != nil {
 			t.Fatalf("backup: %v: %s", err, out)
 		}
-		current := restoredAlone(t, binary, file)
-		for _, again := range []*cluster{current, restoredAlone(t, old, file)} {
-			again.mustRun(old, "inc", "hits", "--id", "first")
-			if got := again.mustRun(binary, "export", "-"); got != keys {
-				t.Errorf("%s restores %s, want %s", again.nodes[0].program, got, keys)
+		for program, want := range map[string]int{binary: level.Max, old: r.Level} {
+			again := restoredAlone(t, program, file)
+			if program == old && r.Name == "v0.3.0" { // see docs/UPGRADING.md#older-command-lines
+				again.mustRun(old, "upgrade", "finish")
 			}
-		}
-		s, err := current.status(0, "")
-		if got := current.mustRun(binary, "lease.holders", "door"); got != holders || s.Level != level.Max {
-			t.Errorf("the restored cluster is at level %d (%v) with the holders %s, want %s", s.Level, err, got, holders)
+			again.mustRun(old, "inc", "hits", "--id", "first")
+			if want > level.First {
+				again.mustRun(old, "inc", "hits", "--id", `"quoted"`)
+				s, err := again.status(0, "")
+				if got := again.mustRun(binary, "lease.holders", "door"); got != holders || s.Level != want {
+					t.Errorf("%s restores level %d (%v) with the holders %s, want %d and %s", program, s.Level, err, got, want, holders)
+				}
+			}
+			if got := again.mustRun(binary, "export", "-"); got != keys {
+				t.Errorf("%s restores %s, want %s", program, got, keys)
+			}
 		}
 	})
 }
