@@ -100,6 +100,7 @@ func TestCI_Changed_SelectsSteps(t *testing.T) {
 		{"table.go", "", "narrow", "sim"},
 		{".github/workflows/test.yml", "", "scripts", "long sim"},
 		{".ci/steps", "step_sim() { true; }", "scripts sim", "torture"},
+		{".ci/steps", "has_python_tools() { true; }", "languages queues", "sim"},
 	} {
 		m := newMachine(t)
 		m.git(t, "switch", "--create", "work")
