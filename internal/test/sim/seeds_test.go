@@ -31,10 +31,14 @@ const seedsSmall, seedsFull = 3, 20
 // seedsMany is how many seeds from 1 on have every kind of fault. The step sim runs as many.
 const seedsMany = 100
 
+// slowSeeds take ten times as long as others, and minutes under the race detector. Only the full size without it runs them.
+var slowSeeds = []uint64{2, 13}
+
 // seedQueue returns seeds until it is time to stop.
 type seedQueue struct {
 	mu     sync.Mutex
 	next   uint64
+	skip   []uint64
 	left   int       // -1: no limit
 	end    time.Time // zero: no time limit
 	failed bool
@@ -47,6 +51,9 @@ func newSeedQueue(t *testing.T) *seedQueue {
 		s.left, s.end = -1, time.Now().Add(seeds.Duration())
 	case s.left == 0:
 		s.left = testkit.Size(seedsSmall, seedsFull)
+		if s.left == seedsSmall || testkit.Racing() {
+			s.skip = slowSeeds
+		}
 	}
 	return s
 }
@@ -61,7 +68,7 @@ func (s *seedQueue) take() (uint64, bool) {
 	if s.left > 0 {
 		s.left--
 	}
-	for !isSelected(newPlan(s.next)) {
+	for slices.Contains(s.skip, s.next) || !isSelected(newPlan(s.next)) {
 		s.next++
 	}
 	seed := s.next

@@ -12,7 +12,7 @@ import (
 // for benchmarks or under the race detector.
 func Main(m *testing.M) {
 	flag.Parse()
-	if Size(true, false) && !racing() && flag.Lookup("test.bench").Value.String() == "" && os.Getenv("GOGC") == "" {
+	if Size(true, false) && !Racing() && flag.Lookup("test.bench").Value.String() == "" && os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(400)
 	}
 	m.Run()

@@ -57,7 +57,7 @@ func Long(t testing.TB) {
 // to find. With the detector it runs only if the build tag long is set.
 func Sequential(t testing.TB) {
 	t.Helper()
-	if racing() {
+	if Racing() {
 		Long(t)
 	}
 }
@@ -66,12 +66,13 @@ func Sequential(t testing.TB) {
 // detector, or if the build tag long is set.
 func Concurrent(t testing.TB) {
 	t.Helper()
-	if !racing() {
+	if !Racing() {
 		Long(t)
 	}
 }
 
-func racing() bool { return buildSetting("-race") == "true" }
+// Racing reports whether the race detector is on.
+func Racing() bool { return buildSetting("-race") == "true" }
 
 // Soaking reports whether this run has the soak size.
 func Soaking() bool { return Size(false, false, true) }
