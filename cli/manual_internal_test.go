@@ -28,8 +28,6 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/resp"
-	"github.com/quorate/quorate/kv/redis"
-	"github.com/quorate/quorate/lease"
 	"github.com/quorate/quorate/respapi"
 )
 
@@ -40,9 +38,6 @@ const (
 	beginGenerated = "<!-- begin generated -->\n"
 	endGenerated   = "<!-- end generated -->\n"
 )
-
-// programService is the service of cmd/quorate.
-var programService = quorate.Define(redis.Service.Name(), redis.Service, lease.Service)
 
 func manualCommands() *cobra.Command {
 	root := newProgram(programService, "quorate", nil, nil, nil).rootCommand()

@@ -30,9 +30,13 @@ import (
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/kv/redis"
+	"github.com/quorate/quorate/lease"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/respapi"
 )
+
+// programService is the service of cmd/quorate.
+var programService = quorate.Define(redis.Service.Name(), redis.Service, lease.Service)
 
 // The list has what scripts and clients of the program quorate rely on.
 // Add a request for each new route to routeRequests, so that the list of the next release has it.
