@@ -32,6 +32,7 @@ func createTags(dir string) error {
 		return err
 	}
 	var updates strings.Builder
+	releases := 0
 	for line := range strings.Lines(strings.TrimPrefix(string(table), "\ufeff")) {
 		line = strings.TrimSpace(line)
 		if line == "" || line[0] == '#' {
@@ -41,6 +42,7 @@ func createTags(dir string) error {
 		if fields == nil {
 			return fmt.Errorf("%s: %.100q is not a name, a full commit hash and a level, in UTF-8", releaseTable, line)
 		}
+		releases++
 		name, commit := fields[1], fields[2]
 		if _, err := git(top, "cat-file", "-e", commit+"^{commit}"); err != nil {
 			return fmt.Errorf("the repository lacks commit %s of %s: check %s, or run git fetch --unshallow", commit, name, releaseTable)
@@ -51,6 +53,9 @@ func createTags(dir string) error {
 		} else if tagged != commit {
 			return fmt.Errorf("the tag %s points to %s, but %s names %s", name, tagged, releaseTable, commit)
 		}
+	}
+	if releases == 0 {
+		return fmt.Errorf("%s lists no release; its lines must end with LF or CRLF", releaseTable)
 	}
 	update := exec.Command("git", "-C", top, "update-ref", "--stdin")
 	update.Stdin = strings.NewReader(updates.String())

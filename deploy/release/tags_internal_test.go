@@ -32,6 +32,7 @@ func TestCreateTags(t *testing.T) {
 	for _, step := range []struct{ table, refusal, tags string }{
 		{"\ufeff# a comment\r\n" + one + " 0\r\n", "", one},
 		{one + " 0", "", one},
+		{"# a comment\r" + two + " 1\r", "lists no release", one},
 		{two + " 1\nv0.1.0 " + second + " 0", "the tag v0.1.0 points to", one},
 		{two + " 1\nv0.3.0 " + second[:7] + " 1", "full commit hash", one},
 		{two + " 1\nv0.3.0 " + strings.Repeat("a", 40) + " 1", "lacks commit", one},
