@@ -147,28 +147,27 @@ func (s *shop) checkReplies(c *cluster) {
 	}
 }
 
-// checkMigrating checks the data, and that both migrations continue from where they were.
+// checkMigrating checks the data, and that every node sees the progress that the leader stores, whatever their releases.
 func (s *shop) checkMigrating(c *cluster) {
 	c.t.Helper()
-	s.checkReplies(c) // so node 0 has caught up
-	testkit.WaitFor(c.t, "both migrations make progress", func() error {
-		now, err := c.status(0, "")
-		if err != nil || len(now.Migrations) != 2 {
-			return fmt.Errorf("the migrations are %v (%v)", now.Migrations, err)
-		}
-		for _, m := range now.Migrations {
-			if m.Done < s.migrated[m.Table] {
-				c.t.Fatalf("stored data has changed: the migration %v had done %d rows", m, s.migrated[m.Table])
+	s.checkReplies(c)
+	for i := range c.nodes {
+		testkit.WaitFor(c.t, fmt.Sprintf("node %d sees both migrations advance", i), func() error {
+			now, err := c.status(i, "")
+			if err != nil || len(now.Migrations) != 2 {
+				return fmt.Errorf("the migrations are %v (%v)", now.Migrations, err)
 			}
-			if m.Done == s.migrated[m.Table] {
-				return fmt.Errorf("%v has not advanced", m)
+			for _, m := range now.Migrations {
+				if m.Done <= s.migrated[m.Table] {
+					return fmt.Errorf("it has %v, after %d rows", m, s.migrated[m.Table])
+				}
 			}
-		}
-		for _, m := range now.Migrations {
-			s.migrated[m.Table] = m.Done
-		}
-		return nil
-	})
+			for _, m := range now.Migrations {
+				s.migrated[m.Table] = m.Done
+			}
+			return nil
+		})
+	}
 	for _, id := range []uint64{1, s.migrated["prices"], shopRows} {
 		c.mustAnswer("1", "/check", fmt.Sprintf(`{"first":%d,"count":1}`, id))
 	}
