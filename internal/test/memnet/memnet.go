@@ -1,5 +1,5 @@
 // Package memnet is an in-memory network for tests. Its listeners and connections behave like TCP.
-// A test can cut and delay links, block dials, lose large writes, and power off hosts.
+// A test can cut and delay links, limit bandwidth, block or ignore dials, lose large writes, and power off hosts.
 //
 // A Host listens at addresses that begin with its name: host "n1" may listen at "n1" and at
 // "n1:peer".
@@ -42,6 +42,9 @@ type Network struct {
 	limits map[direction]int
 	// delays holds the delay of each direction.
 	delays map[direction]func() time.Duration
+	// adapters holds the bandwidth of each host, and silent the hosts that refuse no dial.
+	adapters map[string]*adapter
+	silent   map[string]bool
 	// pipes holds the open connections, two pipes for each.
 	pipes map[*pipe]struct{}
 }
@@ -57,6 +60,8 @@ func New() *Network {
 		blocked:   make(map[direction]bool),
 		limits:    make(map[direction]int),
 		delays:    make(map[direction]func() time.Duration),
+		adapters:  make(map[string]*adapter),
+		silent:    make(map[string]bool),
 		pipes:     make(map[*pipe]struct{}),
 	}
 	n.changed = sync.NewCond(&n.mu)
@@ -189,9 +194,20 @@ func (n *Network) listen(addr string, host *Host) (net.Listener, error) {
 	return l, nil
 }
 
-// Dial connects to an address. It fails at once if there is no listener. If the link is cut or
+// Dial connects to an address. It fails at once if there is no listener, but see Silence. If the link is cut or
 // blocked, it waits until that or ctx ends.
 func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	conn, err := h.dialOnce(ctx, addr)
+	for pause := redialMin; errors.Is(err, syscall.ECONNREFUSED) && h.network.isSilent(hostOf(addr)); pause = min(2*pause, redialMax) {
+		if err := sleep(ctx, pause); err != nil {
+			return nil, opError("dial", addr, err)
+		}
+		conn, err = h.dialOnce(ctx, addr)
+	}
+	return conn, err
+}
+
+func (h *Host) dialOnce(ctx context.Context, addr string) (net.Conn, error) {
 	n := h.network
 	there, back := direction{h.name, hostOf(addr)}, direction{hostOf(addr), h.name}
 	if err := n.travel(ctx, there, back); err != nil {
@@ -219,6 +235,8 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	}
 	out, in := newPipe(there, h, l.host, n.delays[there]), newPipe(back, l.host, h, n.delays[back])
 	out.writeBytesMax, in.writeBytesMax = n.limits[there], n.limits[back]
+	near, far := n.adapterOf(there.from), n.adapterOf(there.to)
+	out.turn, in.turn = turn{up: &near.up, down: &far.down}, turn{up: &far.up, down: &near.down}
 	n.pipes[out], n.pipes[in] = struct{}{}, struct{}{}
 	l.backlog = append(l.backlog, &conn{network: n, reads: out, writes: in, local: l.addr, remote: address(h.name)})
 	n.changed.Broadcast()
@@ -235,6 +253,11 @@ func (n *Network) travel(ctx context.Context, ways ...direction) error {
 		}
 	}
 	n.mu.Unlock()
+	return sleep(ctx, wait)
+}
+
+// sleep waits for some time, or until ctx ends.
+func sleep(ctx context.Context, wait time.Duration) error {
 	if wait <= 0 {
 		return nil
 	}

@@ -32,6 +32,9 @@ type pipe struct {
 	inFlight int
 	// delay returns the delay of the next write; nil means none.
 	delay func() time.Duration
+	// turn limits the bandwidth. nextTurn wakes a writer that has used up its turn.
+	turn     turn
+	nextTurn deadline
 	// writeBytesMax is the size of the largest write that arrives; 0 means any.
 	writeBytesMax int
 	// arrival is when the newest bytes arrive. Later writes do not arrive earlier.
@@ -103,11 +106,11 @@ func (p *pipe) land() {
 }
 
 // depart returns when bytes written now arrive, and wakes the reader then.
-func (p *pipe) depart() time.Time {
+func (p *pipe) depart(bytes int) time.Time {
 	now := time.Now()
-	arrival := now
+	arrival := now.Add(p.turn.send(bytes))
 	if p.delay != nil {
-		arrival = now.Add(p.delay())
+		arrival = arrival.Add(p.delay())
 	}
 	if arrival.Before(p.arrival) {
 		arrival = p.arrival
@@ -136,7 +139,7 @@ func (p *pipe) write(from []byte) (written int, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for {
-		switch room := p.room(); {
+		switch room := min(p.room(), p.turn.room()); {
 		case p.writerClosed:
 			return written, net.ErrClosed
 		case p.broken || p.sourceOff:
@@ -151,10 +154,15 @@ func (p *pipe) write(from []byte) (written int, err error) {
 			n := min(room, len(from))
 			p.buffer = append(p.buffer, from[:n]...)
 			from, written = from[n:], written+n
-			p.flights = append(p.flights, flight{n, p.depart()})
+			p.flights = append(p.flights, flight{n, p.depart(n)})
 			p.inFlight += n
 			p.changed.Broadcast()
 			continue
+		case p.turn.room() <= 0:
+			p.nextTurn.set(p.turn.end, func() { p.change(func() {}) })
+			if p.nextTurn.passed() {
+				continue
+			}
 		}
 		p.changed.Wait()
 	}
@@ -165,7 +173,7 @@ func (p *pipe) closeWriter() {
 	p.change(func() {
 		if !p.writerClosed {
 			p.writerClosed = true
-			p.depart()
+			p.depart(0)
 		}
 		p.writeBy.set(time.Time{}, nil)
 	})
