@@ -22,6 +22,7 @@ var (
 	Raw       = hooks.Raw
 	NewCall   = hooks.NewCall
 	Check     = hooks.Check
+	ServiceOf = hooks.ServiceOf
 	Lookup    = hooks.Lookup
 	Bind      = hooks.Bind
 	Signature = hooks.Signature

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/httpapi"
+	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/ports"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/respapi"
@@ -36,7 +37,7 @@ type instance struct {
 // runNode runs the node once. The ports are open before the node is ready, and early calls wait.
 func (s *Server) runNode(ctx context.Context) error {
 	// The ports come first, because a port in use is the most common mistake.
-	listeners, err := ports.Open(s.config.clientPorts()...)
+	listeners, err := ports.OpenWith(platform.Of(&s.config.Node).ListenForClients, s.config.clientPorts()...)
 	if err != nil {
 		return err
 	}

@@ -51,13 +51,19 @@ type Port struct{ Name, Addr string }
 type Listeners map[string]net.Listener
 
 // Open opens all ports or none. Its error is a *ListenError.
-func Open(ports ...Port) (Listeners, error) {
+func Open(ports ...Port) (Listeners, error) { return OpenWith(nil, ports...) }
+
+// OpenWith is Open with a replacement for net.Listen, which may be nil.
+func OpenWith(listen func(network, addr string) (net.Listener, error), ports ...Port) (Listeners, error) {
+	if listen == nil {
+		listen = net.Listen
+	}
 	opened := make(Listeners)
 	for _, port := range ports {
 		if port.Addr == "" {
 			continue
 		}
-		listener, err := net.Listen("tcp", port.Addr)
+		listener, err := listen("tcp", port.Addr)
 		if err != nil {
 			opened.Close()
 			return nil, &ListenError{port.Name, port.Addr, err}
