@@ -54,6 +54,8 @@ type attempt struct {
 	started time.Time
 	// wait is nil unless the call waits while its operation is blocked.
 	wait *engine.Wait
+	// login is what the connection of the attempt has logged in with.
+	login credentials
 	// result receives the outcome once.
 	result chan result
 	// timer is stopped unless the caller waits.
@@ -145,6 +147,7 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 	} else if a.wait = h.waitLeft(ctx, calls); a.wait != nil {
 		replies, err = c.runBlocked(ctx, h, a)
 	} else {
+		a.login = cn.login
 		replies, err = cn.run(ctx, a)
 	}
 	addr := h.node.addr
@@ -154,6 +157,7 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 	if err != nil {
 		return refuse(len(calls), h.failure(fmt.Errorf("%s: %w", addr, err)))
 	}
+	c.retryReplacedLogin(a.login, replies)
 	c.reuse(a)
 	// If any calls are retried, the last one is among them.
 	if err := replies[len(replies)-1].Err; err != nil {

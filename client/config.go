@@ -27,7 +27,8 @@ type Config struct {
 	// the password is sent in the clear.
 	User, Password string
 	// Login, if set, returns the user and password for each new connection, so that a password can change
-	// while the client runs. The method pki.Secret.Login is such a function.
+	// while the client runs. The method pki.Secret.Login is such a function. Calls and watches continue on
+	// a new connection when the old password is removed.
 	Login func() (user, password string)
 	// Timeout bounds calls whose context has no deadline. Default 5 s.
 	Timeout time.Duration

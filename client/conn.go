@@ -32,6 +32,7 @@ type conn struct {
 	client *Client
 	node   *node
 	wire   net.Conn
+	login  credentials
 	// cluster is what the node named in the handshake.
 	cluster *cluster
 	// outstanding is how many frames are queued or in flight.
@@ -62,7 +63,7 @@ var (
 )
 
 func newConn(n *node, c *Client, wire *greeted) *conn {
-	cn := &conn{client: c, node: n, wire: wire.Conn, cluster: &wire.cluster, wake: make(chan struct{}, 1), opened: time.Now()}
+	cn := &conn{client: c, node: n, wire: wire.Conn, login: wire.login, cluster: &wire.cluster, wake: make(chan struct{}, 1), opened: time.Now()}
 	cn.watchdog = time.AfterFunc(silentMin, cn.checkAlive)
 	cn.watchdog.Stop()
 	return cn

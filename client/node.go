@@ -97,6 +97,7 @@ type greeted struct {
 	net.Conn
 	replies *resp.ReplyReader
 	cluster cluster
+	login   credentials
 }
 
 // connect dials a node and performs the handshake.
@@ -113,8 +114,8 @@ func (c *Client) connect(ctx context.Context, n *node) (*greeted, error) {
 	if c.config.TLS != nil {
 		wire = tls.Client(wire, tlsFor(c.config.TLS, n.addr))
 	}
-	user, password := c.config.Login()
-	made, err := handshake(wire, resp.AppendAuth(nil, user, password), internal.Shapes(c.service))
+	login := c.credentials()
+	made, err := handshake(wire, resp.AppendAuth(nil, login.user, login.password), internal.Shapes(c.service))
 	if err == nil && !stop() {
 		err = context.Cause(ctx)
 	}
@@ -122,6 +123,7 @@ func (c *Client) connect(ctx context.Context, n *node) (*greeted, error) {
 		_ = wire.Close() // the error says more
 		return nil, err
 	}
+	made.login = login
 	return made, nil
 }
 
@@ -158,7 +160,7 @@ func handshake(wire net.Conn, hello []byte, shapes *shape.Calls) (*greeted, erro
 	if err != nil {
 		return nil, fmt.Errorf("handshake: %w", err)
 	}
-	made := &greeted{wire, replies, found}
+	made := &greeted{Conn: wire, replies: replies, cluster: found}
 	return made, made.confirmShapes(shapes)
 }
 

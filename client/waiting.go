@@ -82,7 +82,7 @@ func (c *Client) runWaiting(ctx, staying context.Context, n *node, cluster strin
 		}
 		_ = cn.Close() // which ends the write and the read
 	})
-	a.sentAt = a.started
+	a.sentAt, a.login = a.started, cn.login
 	err := cn.exchange(a, sent, read)
 	switch open := stop(); {
 	case open && err == nil:

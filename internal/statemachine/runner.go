@@ -181,6 +181,10 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 	at := engine.ApplyContext{Revision: r.revision(), Time: r.meta.Clock.Time, Offset: r.meta.Clock.Offset, NextExpiry: r.batch.ExpiryStats().NextExpiry, Log: r.machine.log}
 	at.TimeMax, at.Level = r.machine.timeout, r.base.Level()
 	user, err := actorOf(call).authorize(&at, r.users)
+	if errors.Is(err, internal.ErrRevoked) { // it is not the reply of the id: a retry may have a valid login
+		r.refused = true
+		return quorate.Reply{Err: err}
+	}
 	if err != nil {
 		return r.refuse(err)
 	}
