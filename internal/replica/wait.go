@@ -187,7 +187,7 @@ func (r *Replica) wakeWaiters(ctx context.Context, p *proposer) {
 	var seenTerm uint64
 	var triggersDue bool // the triggers need a first entry in seenTerm
 	for ctx.Err() == nil {
-		changed := p.group.Changed()
+		changed, sooner := p.group.Changed(), room.Sooner()
 		var check <-chan time.Time
 		if term, err := p.group.LeaderTerm(); err == nil {
 			if term != seenTerm {
@@ -207,12 +207,13 @@ func (r *Replica) wakeWaiters(ctx context.Context, p *proposer) {
 				continue
 			default:
 				check = time.After(expiryRetry)
+				sooner = nil // the refused entry has signalled it too
 			}
 		}
 		select {
 		case <-ctx.Done():
 		case <-changed:
-		case <-room.Sooner():
+		case <-sooner:
 		case <-check:
 		}
 	}
