@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/node"
 )
 
@@ -88,7 +89,8 @@ type round struct {
 
 // beginRound notes the time, and then waits for a majority.
 func (d *duty) beginRound(ctx context.Context) (r round) {
-	r.now = d.now().UTC()
+	// The wall clock dates files; intervals below an hour are measured on the monotonic clock.
+	r.now = platform.Of(d.node).Now().UTC()
 	r.began = time.Now()
 	ctx, cancel := context.WithTimeout(ctx, confirmWithin)
 	defer cancel()

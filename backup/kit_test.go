@@ -198,7 +198,6 @@ func (c *cluster) launch(m *member) {
 		schedule.Log = slog.New(slog.NewTextHandler(&c.log, nil)).With("member", m.name)
 		p.scheduler, err = backup.NewScheduler(schedule)
 		c.must("make a scheduler", err)
-		p.scheduler.SetClock(c.now)
 		config.Backups = p.scheduler.Status
 	}
 	config.Listen, config.Dial = p.host.Listen, p.host.Dial

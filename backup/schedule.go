@@ -57,8 +57,6 @@ type Schedule struct {
 // if it has a Scheduler, and otherwise the member with the lowest id that has one.
 type Scheduler struct {
 	schedule Schedule // with its defaults
-	// now is the wall clock. It dates files; intervals below an hour are measured on the monotonic clock.
-	now func() time.Time
 	reporter
 }
 
@@ -78,7 +76,7 @@ func NewScheduler(schedule Schedule) (*Scheduler, error) {
 			return nil, fmt.Errorf("%.64q is not the id of a cluster: give 8 to 32 of the hexadecimal digits that backup list shows", id)
 		}
 	}
-	s := &Scheduler{now: time.Now}
+	s := new(Scheduler)
 	s.reporter = reporter{log: cmp.Or(schedule.Log, slog.New(slog.DiscardHandler)).With("place", schedule.Store.String())}
 	s.schedule = Schedule{
 		Store:    watchedStore{schedule.Store, &s.reporter},

@@ -114,7 +114,12 @@ type Config struct {
 }
 
 func init() {
-	platform.Of = func(config any) *platform.Platform { return &config.(*Config).platform }
+	platform.Of = func(config any) *platform.Platform {
+		if n, ok := config.(*Node); ok {
+			return &n.config.platform
+		}
+		return &config.(*Config).platform
+	}
 }
 
 const (
