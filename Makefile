@@ -12,13 +12,13 @@ check:
 explore:
 	./.ci/explore $(MINUTES)
 
-# Fresh seeds of the simulator for a minute. `go test ./...` runs a few.
+# Fresh seeds of the simulator for a minute, half of it for each kind of plan. `go test ./...` runs a few.
 sim:
-	go test ./internal/test/sim -run '^TestSeeds$$' -count=1 -seed=0 -duration=1m -v
+	go test ./internal/test/sim -run '^Test(Product|Seeds)$$' -count=1 -seed=0 -duration=30s -v
 
 # Fresh seeds for hours: make soak HOURS=8
 soak:
-	go test ./internal/test/sim -run '^TestSeeds$$' -count=1 -seed=0 -duration=$(HOURS)h -timeout=0 -v
+	go test ./internal/test/sim -run '^Test(Product|Seeds)$$' -count=1 -seed=0 -duration=$$(awk 'BEGIN { print $(HOURS) / 2 }')h -timeout=0 -v
 
 # Plants every bug and runs the test that must find it.
 planted:

@@ -88,8 +88,8 @@ func (w *simulation) injectAilment(f fault, p *machine, dice *rand.Rand) {
 	case allLinksSlow:
 		w.delayLinks(f, pick(dice, 100*time.Millisecond, 200*time.Millisecond, 300*time.Millisecond), w.machines...)
 	case fullDisk:
-		l.disk.full.Store(true)
-		w.afterFault(f.For, func() { l.disk.full.Store(false) })
+		p.hardware.free.Store(10 << 20)
+		w.afterFault(f.For, func() { p.hardware.free.Store(0) })
 	case packetsLost:
 		w.cutFor(f, w.cutLinks(oneWay, p.index, dice))
 		return
@@ -122,10 +122,8 @@ const packetBytesMax = 1400
 func (w *simulation) delaySyncs(f fault, each time.Duration, machines ...*machine) {
 	w.logEvent("each sync takes %v", each)
 	for _, p := range machines {
-		if l := p.running(); l != nil {
-			l.disk.delaySyncs(each)
-			w.afterFault(f.For, func() { l.disk.delaySyncs(0) })
-		}
+		p.hardware.extraSync.Store(int64(each))
+		w.afterFault(f.For, func() { p.hardware.extraSync.Store(0) })
 	}
 }
 
@@ -141,16 +139,16 @@ func (w *simulation) delayLinks(f fault, each time.Duration, machines ...*machin
 // impairFor counts links as broken for the duration of a fault. set begins and ends the fault of one.
 func (w *simulation) impairFor(f fault, ways []link, set func(from, to string, on bool)) {
 	w.logEvent("impaired links: %v", ways)
-	impair := func(on bool) {
+	impair := func(by int) {
 		for _, way := range ways {
 			w.mu.Lock()
-			w.impaired[way] = on
+			w.impaired[way] += by
 			w.mu.Unlock()
-			set(host(way.from), host(way.to), on)
+			set(host(way.from), host(way.to), by > 0)
 		}
 	}
-	impair(true)
-	w.afterFault(f.For, func() { impair(false) })
+	impair(1)
+	w.afterFault(f.For, func() { impair(-1) })
 }
 
 // hangReads stores rows, waits until a node has them on its disk only, and makes its reads hang. The

@@ -60,13 +60,22 @@ func (p *machine) currentJournal() *journal {
 // sampleInterval is how often the status of all nodes is checked.
 const sampleInterval = 20 * time.Millisecond
 
+// sampleStep returns the time between two samples. Product plans are longer than core plans, and have wider bounds.
+func (p plan) sampleStep() time.Duration {
+	if p.Product != nil {
+		return 10 * sampleInterval
+	}
+	return sampleInterval
+}
+
 // sampleNodes checks the status of all nodes until quit ends.
 func (w *simulation) sampleNodes(quit context.Context) {
-	interval := sampleInterval
-	if w.plan.IdlePeriods != nil {
-		interval = time.Second // most of the time nothing happens
-	}
+	observe := w.newObserver()
 	for quit.Err() == nil {
+		interval := w.plan.sampleStep()
+		if w.plan.IdlePeriods != nil || w.resting.Load() {
+			interval = time.Second // most of the time nothing happens
+		}
 		sleep(quit, interval)
 		// All other goroutines are idle, so nothing changes between two samples of one node.
 		synctest.Wait()
@@ -81,8 +90,12 @@ func (w *simulation) sampleNodes(quit context.Context) {
 			continue
 		}
 		w.timeline.noteCommits(w.now(), statuses)
-		if w.faultsDone.Err() == nil {
+		if w.plan.Product != nil {
+			observe(statuses)
+		} else if w.faultsDone.Err() == nil {
 			w.checkLiveness(statuses)
+		}
+		if w.faultsDone.Err() == nil {
 			w.timeline.noteSteadiness(w.now(), &w.period, statuses)
 		}
 	}
@@ -90,6 +103,9 @@ func (w *simulation) sampleNodes(quit context.Context) {
 
 // sample checks the status of one node.
 func (w *simulation) sample(p *machine, l *process, s node.Status) {
+	if w.restored.Load() {
+		return
+	}
 	w.stats.countSample()
 	w.checkCluster(p, s.Cluster)
 	w.checkLevel(l, s)
@@ -171,7 +187,7 @@ const recoverMax = 10 * time.Second
 
 // checkRecovery ends all faults and checks that the cluster accepts writes through every node.
 func (w *simulation) checkRecovery() {
-	limit := recoverMax
+	limit := recoverMax + w.slack()
 	if w.plan.Members && w.plan.Links.Stalls > 0 {
 		limit *= 3 // while a lost voter is replaced, all others may be needed, and each stall ends a term
 	}
@@ -293,23 +309,23 @@ func (w *simulation) statuses() (lines []string) {
 func (w *simulation) checkConvergence() {
 	began := w.now()
 	for w.ctx.Err() == nil && !w.converged() {
-		if w.now()-began > recoverMax {
-			w.fail("progress", "%v after the last call the nodes differ: %q", recoverMax, w.statuses())
+		if limit := recoverMax + w.slack(); w.now()-began > limit {
+			w.fail("progress", "%v after the last call the nodes differ: %q", limit, w.statuses())
 			return
 		}
 		w.sleep(20 * time.Millisecond)
 	}
-	var hash string
+	hashes := make(map[uint64]string) // by index, since the sessions of a product plan still write
 	for _, p := range w.survivors() {
 		l := p.running()
 		if w.ctx.Err() != nil || l == nil {
 			return
 		}
 		got, index, err := l.node.ContentHash(context.Background())
-		if err != nil || hash != "" && got != hash {
+		if hash := hashes[index]; err != nil || hash != "" && got != hash {
 			w.fail("state", "n%d has content %s at index %d (%v), another node %s", p.index, got, index, err, hash)
 		}
-		hash = got
+		hashes[index] = got
 	}
 }
 

@@ -104,6 +104,7 @@ type clients struct {
 type client struct {
 	*clients
 	number int
+	route  route
 	random *rand.Rand
 	// answeredCalls holds answered operations with an id, to be repeated later.
 	answeredCalls []*operation
@@ -112,7 +113,9 @@ type client struct {
 
 func (c *clients) start() {
 	for range c.sim.plan.Load.Clients {
-		c.calls.Go(c.client().run)
+		one := c.client()
+		one.route = c.sim.plan.routeOf(one.number)
+		c.calls.Go(one.run)
 	}
 }
 
@@ -232,7 +235,7 @@ func (c *client) draw() *operation {
 	switch n := r.IntN(100); {
 	case n < l.Reads:
 		o.Name = "get"
-		if r.IntN(100) < l.Stale {
+		if r.IntN(100) < l.Stale && c.route == routeEmbedded { // an age does not include the way to a remote client
 			o.Stale = between(r, time.Millisecond, 2*time.Second)
 		}
 	case n < l.Reads+(100-l.Reads)*4/10:
@@ -308,6 +311,9 @@ func (c *client) finish(o *operation) {
 		c.attempt(c.pickNode(), []*operation{o})
 	}
 	c.ring.update(o)
+	if o.Outcome == answered {
+		c.sim.activateFeature("counters")
+	}
 	if o.ID != "" && o.Outcome == answered {
 		c.answeredCalls = append(c.answeredCalls, o)
 	}
@@ -346,7 +352,7 @@ func (c *client) attempt(at int, operations []*operation) {
 	floor := c.sim.replySeen(0)
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	replies, sent, received := c.sim.execute(ctx, at, calls)
+	replies, sent, received := c.send(ctx, at, operations, calls)
 	switch {
 	case !sent:
 		for _, o := range operations {
@@ -365,8 +371,8 @@ func (c *client) attempt(at int, operations []*operation) {
 	newest := uint64(0)
 	for i, o := range operations {
 		o.recordReply(c.sim, at, replies[i], floor)
-		// Calls without an id take effect in the order of their revisions.
-		if o.ID == "" && replies[i].Revision > 0 {
+		// Calls without an id take effect in the order of their revisions. The Go client gives each call an id.
+		if o.ID == "" && c.route != routeGoClient && replies[i].Revision > 0 {
 			if replies[i].Revision < newest {
 				c.sim.fail("order", "operation %d took effect at revision %d, before an earlier operation of its slice, at revision %d", o.Number, replies[i].Revision, newest)
 			}

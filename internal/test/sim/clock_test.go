@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -74,23 +73,25 @@ func (c *clock) resume() {
 
 // eventLogHandler is a slog.Handler that writes to the event log.
 type eventLogHandler struct {
-	machine *machine
-	attrs   []slog.Attr
+	sim  *simulation
+	host string
 }
 
-func (eventLogHandler) Enabled(_ context.Context, level slog.Level) bool {
-	return level >= slog.LevelInfo
+func (j eventLogHandler) Enabled(_ context.Context, level slog.Level) bool {
+	return level >= slog.LevelInfo || j.sim.plan.Product != nil
 }
 
 func (j eventLogHandler) Handle(_ context.Context, r slog.Record) error {
+	j.sim.logged.LoadOrStore(r.Message, nil)
+	if r.Level < slog.LevelInfo {
+		return nil
+	}
 	var line strings.Builder
 	r.Attrs(func(a slog.Attr) bool { fmt.Fprintf(&line, " %s", a); return true })
-	j.machine.sim.logEvent("n%d: %s%s", j.machine.index, r.Message, line.String())
+	j.sim.logEvent("%s: %s%s", j.host, r.Message, line.String())
 	return nil
 }
 
-func (j eventLogHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return eventLogHandler{j.machine, append(slices.Clone(j.attrs), attrs...)}
-}
+func (j eventLogHandler) WithAttrs([]slog.Attr) slog.Handler { return j }
 
 func (j eventLogHandler) WithGroup(string) slog.Handler { return j }

@@ -24,6 +24,9 @@ type condition struct {
 	majority int
 	// voters holds the running voters. healthy holds those whose disk is well and whose links are not slow.
 	voters, healthy machineSet
+	// able holds the voters that can commit, however slowly. full and stalled hold the running nodes whose disk is
+	// nearly full, and whose disk hangs or fails.
+	able, full, stalled machineSet
 	// reaches holds, for each machine, itself and those with which it has a link that works both ways.
 	reaches [machinesMax]machineSet
 	// slowest is the most that a fault adds to one sync and one round trip.
@@ -38,6 +41,9 @@ func (w *simulation) condition() (c condition) {
 	if !changing && len(members.voters) > 0 {
 		c.majority = len(members.voters)/2 + 1
 	}
+	if w.restored.Load() {
+		c.majority = (len(w.survivors()) + 1) / 2
+	}
 	for i, p := range w.machines {
 		l := p.running()
 		if l == nil {
@@ -50,8 +56,17 @@ func (w *simulation) condition() (c condition) {
 			lag += time.Duration(factor) * (w.plan.Links.Delay + w.plan.Links.Jitter)
 		}
 		c.slowest = max(c.slowest, syncTime+2*lag)
-		if slices.Contains(members.voters, l.id) && !l.removed.Load() {
+		if p.hardware.free.Load() > 0 {
+			c.full |= 1 << i
+		}
+		if l.disk.isStalled() {
+			c.stalled |= 1 << i
+		}
+		if slices.Contains(members.voters, l.id) && !l.removed.Load() || w.restored.Load() {
 			c.voters |= 1 << i
+			if !c.stalled.has(i) && syncTime <= syncTimeMax && lag < w.plan.ElectionTimeout/4 {
+				c.able |= 1 << i
+			}
 			if !diskAils && lag == 0 {
 				c.healthy |= 1 << i
 			}
@@ -60,7 +75,7 @@ func (w *simulation) condition() (c condition) {
 	c.uniform = c.healthy == 0 && (slices.Contains(w.plan.Kinds, allDisksSlow) || slices.Contains(w.plan.Kinds, allLinksSlow))
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	works := func(way link) bool { return w.cutCounts[way] == 0 && !w.impaired[way] }
+	works := func(way link) bool { return w.cutCounts[way] == 0 && w.impaired[way] == 0 }
 	for a := range w.machines {
 		for b := range w.machines {
 			if works(link{a, b}) && works(link{b, a}) {

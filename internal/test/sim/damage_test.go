@@ -48,7 +48,9 @@ func (c damagedConn) Write(frames []byte) (int, error) {
 		frames = slices.Clone(frames)
 		d.apply(frames)
 	}
-	return c.Conn.Write(frames)
+	n, err := c.Conn.Write(frames)
+	c.sim.machines[c.from].peerBytes.Add(int64(n))
+	return n, err
 }
 
 // apply damages the last entry of each append among some frames, as drawn in internal/transport and

@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"cmp"
 	"errors"
 	"math/rand/v2"
 	"strings"
@@ -35,9 +36,10 @@ type disk struct {
 	onBadWrite func(error)
 	// faulted is set once the disk has failed.
 	faulted atomic.Bool
-	// hasSize means that the disk tells its free space, and full that it has hardly any.
-	hasSize bool
-	full    atomic.Bool
+	// hardware belongs to the machine. hasSize means that the disk tells its free space.
+	hardware *hardware
+	hasSize  bool
+	logReads logReads
 	// waiting counts the syncs that take long now.
 	waiting atomic.Int32
 
@@ -46,8 +48,8 @@ type disk struct {
 	// slow is the longest that a sync takes; random draws each duration.
 	slow   time.Duration
 	random *rand.Rand
-	// delay is the least that a sync takes.
-	delay time.Duration
+	// hangs counts the faults that make syncs hang.
+	hangs int
 	// hanging is closed when syncs go on; nil if they never hung.
 	hanging chan struct{}
 	// awaitReads waits while reads of tables hang; nil if they do not.
@@ -64,7 +66,7 @@ type failure struct {
 }
 
 func newDisk(mem *vfs.MemFS, random *rand.Rand) *disk {
-	return &disk{FS: mem, mem: mem, random: random}
+	return &disk{FS: mem, mem: mem, hardware: new(hardware), random: random}
 }
 
 // slowDown makes every sync of the log take up to the given time.
@@ -80,15 +82,24 @@ func (d *disk) hang() (resume func()) {
 	defer d.mu.Unlock()
 	hanging := make(chan struct{})
 	d.hanging = hanging
-	return func() { close(hanging) }
+	d.hangs++
+	return func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.hangs--
+		close(hanging)
+	}
 }
 
-// delaySyncs makes every sync of the log take the given time.
-func (d *disk) delaySyncs(by time.Duration) {
+// isStalled reports whether syncs hang or fail.
+func (d *disk) isStalled() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.delay = by
+	return d.hangs > 0 || d.failing != failure{} || d.faulted.Load()
 }
+
+// delay returns the least that a fault adds to a sync.
+func (d *disk) delay() time.Duration { return time.Duration(d.hardware.extraSync.Load()) }
 
 // hangReads makes every read of a table wait until resume is called. The first one calls hit.
 func (d *disk) hangReads(hit func()) (resume func()) {
@@ -111,8 +122,8 @@ func (d *disk) hangReads(hit func()) (resume func()) {
 func (d *disk) ailment() (syncTime time.Duration, ails bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	syncTime = d.delay + d.slow
-	return syncTime, syncTime > 0 || d.waiting.Load() > 0 || d.awaitReads != nil || d.failing != failure{} || d.faulted.Load() || d.full.Load()
+	syncTime = d.delay() + d.slow
+	return syncTime, syncTime > 0 || d.waiting.Load() > 0 || d.awaitReads != nil || d.failing != failure{} || d.faulted.Load() || d.hardware.free.Load() > 0
 }
 
 // awaitResume waits while the disk hangs.
@@ -137,9 +148,9 @@ func (d *disk) pause() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.slow <= 0 {
-		return d.delay
+		return d.delay()
 	}
-	return d.delay + time.Duration(d.random.Int64N(int64(d.slow)))
+	return d.delay() + time.Duration(d.random.Int64N(int64(d.slow)))
 }
 
 // broken returns an error if an operation must fail.
@@ -165,10 +176,7 @@ func (d *disk) GetDiskUsage(path string) (vfs.DiskUsage, error) {
 		return d.FS.GetDiskUsage(path)
 	}
 	const total = 16 << 30
-	free := uint64(total / 2)
-	if d.full.Load() {
-		free = 10 << 20
-	}
+	free := uint64(cmp.Or(d.hardware.free.Load(), total/2))
 	return vfs.DiskUsage{AvailBytes: free, UsedBytes: total - free, TotalBytes: total}, nil
 }
 
@@ -176,7 +184,7 @@ func (d *disk) GetDiskUsage(path string) (vfs.DiskUsage, error) {
 func (d *disk) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
 	f, err := d.FS.Open(name, options...)
 	if err != nil || !strings.HasSuffix(name, ".sst") {
-		return f, err
+		return d.wrap(name, f, err)
 	}
 	return tableFile{f, d}, nil
 }
@@ -200,6 +208,9 @@ func (f tableFile) ReadAt(b []byte, offset int64) (int, error) {
 
 // Create implements vfs.FS.
 func (d *disk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if category == "pebble-compaction" && d.hardware.damaged.Load() {
+		time.Sleep(10 * time.Millisecond) // Pebble retries a failed compaction without a pause, which would stop virtual time
+	}
 	f, err := d.FS.Create(name, category)
 	return d.wrap(name, f, err)
 }
@@ -235,6 +246,13 @@ func (f *logFile) Write(b []byte) (int, error) {
 		return 0, err
 	}
 	return f.File.Write(b)
+}
+
+// ReadAt implements vfs.File.
+func (f *logFile) ReadAt(b []byte, offset int64) (int, error) {
+	n, err := f.File.ReadAt(b, offset)
+	f.disk.logReads.count(n)
+	return n, err
 }
 
 // trailerBytes is the size of what follows the records of a batch.
@@ -283,6 +301,7 @@ func (f *logFile) Sync() error { return f.sync(f.File.Sync) }
 func (f *logFile) SyncData() error { return f.sync(f.File.SyncData) }
 
 func (f *logFile) sync(inner func() error) error {
+	time.Sleep(time.Duration(f.disk.hardware.usualSync.Load()))
 	f.disk.waiting.Add(1)
 	f.disk.awaitResume()
 	if wait := f.disk.pause(); wait > 0 {

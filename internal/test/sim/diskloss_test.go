@@ -125,7 +125,11 @@ func (p *machine) startGhost(image *vfs.MemFS, change func(*node.Config)) (*node
 	if change != nil {
 		change(&config)
 	}
-	n, err := node.Start(service, config)
+	program := p.program()
+	if program == olderService {
+		program = service
+	}
+	n, err := node.Start(program, config)
 	if err != nil {
 		h.PowerOff()
 	}

@@ -2,6 +2,11 @@
 // and disks in memory. It breaks the network, the disks, the clocks and the power while clients
 // call, and checks every promise of the product.
 //
+// Each seed gives two plans. A product plan (TestProduct) runs whole servers and their clients with a random subset of
+// features. The files product_* draw, run and shrink such plans, and each of the files setting_*, workload_*, fault_*,
+// action_* and checker_* registers features: see product_feature_test.go. A core plan (TestSeeds) runs package node
+// alone under dense faults. The rest of this comment describes core plans, and the checks that both have.
+//
 // Every command leaves a mark in the state, in its own transaction: the token of its operation and
 // the revision. So the final state shows which operations took effect, in which order and how
 // often. The replies that clients received are compared with it (effects_test.go):
@@ -56,14 +61,16 @@
 // operations. To reproduce a failure, run the seed many times with -seed=S -seeds=1 -count=50, or
 // read the files that it left.
 //
-//	go test ./internal/test/sim                          three seeds; 20 with -tags=long
-//	go test ./internal/test/sim -seed=7 -seeds=1         one seed again
-//	go test ./internal/test/sim -duration=1h -timeout=0  new seeds for an hour
-//	go test ./internal/test/sim -idle -duration=10m      idle periods only
-//	go test ./internal/test/sim -members -duration=10m   only seeds in which the members change
-//	go test ./internal/test/sim -levels -duration=10m    only seeds in which the level is raised
-//	go test ./internal/test/sim -ailing -duration=10m    only seeds with a lasting fault
-//	go test ./internal/test/sim -failures=DIR            where failures leave plan, history, log and drawing
+//	go test ./internal/test/sim                                       three plans of each kind; more with -tags=long
+//	go test ./internal/test/sim -run Seeds -seed=7 -seeds=1           one core plan again
+//	go test ./internal/test/sim -run Seeds -duration=1h -timeout=0    core plans for an hour
+//	go test ./internal/test/sim -run Seeds -idle                      only plans with idle periods
+//	go test ./internal/test/sim -run Seeds -members                   only plans in which the members change
+//	go test ./internal/test/sim -run Seeds -levels                    only plans in which the level is raised
+//	go test ./internal/test/sim -run Seeds -ailing                    only plans with a lasting fault
+//	go test ./internal/test/sim -failures=DIR                         where failures leave plan, history, log and drawing
+//
+// docs/TESTING.md has the flags of product plans.
 //
 // Goroutines cannot be killed, so a node that loses its power is fenced instead: its network is
 // dead, its replies are dropped, and the next node starts from an image of the disk that was taken

@@ -15,8 +15,12 @@ func (w *simulation) injectFaults() {
 			return
 		}
 		target := w.aim(f)
-		w.disturb(0)
 		w.logEvent("fault: %s, n%d", f, target)
+		if of := featureNamed(string(f.Kind)); of != nil {
+			w.injectFeature(of, f, w.machines[target])
+			continue
+		}
+		w.disturb(0)
 		w.inject(f, w.machines[target], rand.New(rand.NewPCG(f.Dice, 0)))
 	}
 	sleep(w.ctx, w.plan.Safety-w.now())

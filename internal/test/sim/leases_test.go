@@ -46,6 +46,9 @@ const (
 )
 
 func (l *leaseClients) start() {
+	if !l.sim.plan.runs("ttls") {
+		return
+	}
 	for i := range leaseClientsCount {
 		random := source(l.sim.plan.Seed, fmt.Sprintf("leaser %d", i))
 		l.calls.Go(func() { l.run(random) })
@@ -54,7 +57,7 @@ func (l *leaseClients) start() {
 
 func (l *leaseClients) run(random *rand.Rand) {
 	for l.quit.Err() == nil && l.sim.ctx.Err() == nil {
-		l.sim.sleep(time.Duration(1+random.Int64N(500)) * time.Millisecond)
+		l.sim.sleep(time.Duration(1+random.Int64N(500)) * time.Millisecond * l.sim.plan.pace())
 		node, dice := random.IntN(len(l.sim.machines)), random.IntN(10)
 		ttl := time.Duration(1 + random.Int64N(int64(leaseMax)))
 		switch pick := random.Uint64(); {
@@ -76,6 +79,7 @@ func (l *leaseClients) hold(node int, ttl time.Duration) {
 	if reply, ok := l.ask(node, hold{name, ttl}); ok && reply.Err == nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
+		l.sim.activateFeature("ttls")
 		one.answered = l.sim.now()
 		if l.leases = append(l.leases, one); len(l.leases) > leasesKept {
 			l.leases = l.leases[1:]

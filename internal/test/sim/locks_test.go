@@ -182,6 +182,7 @@ func (c *lockClients) noteGrant(one *claim, hold *lease.Hold) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	w.stats.countSessions(1, 0)
+	w.activateFeature("elections")
 	if token <= one.floor {
 		w.fail("lock-token", "claim %s has the token %d, and began after token %d was granted", one.value, token, one.floor)
 	}

@@ -25,7 +25,10 @@ type machine struct {
 	// slowdown is the factor by which all traffic from and to this machine is slower; 0 means 1.
 	slowdown atomic.Int64
 	// lag is the time that is added to all traffic from and to this machine.
-	lag atomic.Int64
+	lag      atomic.Int64
+	hardware hardware
+	// peerBytes counts the bytes that were written to connections that this machine has dialed.
+	peerBytes atomic.Int64
 	// firstLevel selects a release that supports only the first level.
 	firstLevel atomic.Bool
 	// startStop is held while the node is started or stopped. It is a channel because that takes
@@ -59,6 +62,9 @@ type process struct {
 	// id is that of the node.
 	id   string
 	node *node.Node
+	// service is its release. stopServer stops the server around the node; it is nil in a core plan.
+	service    *quorate.Service
+	stopServer func()
 	// began is when it started.
 	began time.Duration
 	// levelMax is the highest level that its release supports.
@@ -84,7 +90,7 @@ func newPlace(w *simulation, i int) *machine {
 }
 
 // log returns a logger that writes to the event log.
-func (p *machine) log() *slog.Logger { return slog.New(eventLogHandler{p, nil}) }
+func (p *machine) log() *slog.Logger { return slog.New(eventLogHandler{p.sim, host(p.index)}) }
 
 // running returns the running node, or nil.
 func (p *machine) running() *process {
@@ -126,30 +132,28 @@ func (p *machine) start() {
 	state := p.state
 	p.mu.Unlock()
 	d := newDisk(mem, source(w.plan.Seed, fmt.Sprintf("disk %d/%d", p.index, lives)))
-	d.hasSize = slices.Contains(w.plan.Kinds, fullDisk)
-	l := &process{machine: p, began: w.now(), levelMax: p.levelMax(), disk: d, host: w.net.Host(host(p.index))}
+	d.hardware, d.hasSize = &p.hardware, slices.Contains(w.plan.Kinds, fullDisk) || w.plan.Product != nil
+	l := &process{machine: p, service: p.program(), began: w.now(), levelMax: p.levelMax(), disk: d, host: w.net.Host(host(p.index))}
 	d.onSync = func(m walRecord) {
-		if !l.ended.Load() {
+		if !l.ended.Load() && !w.restored.Load() {
 			p.synced(d, m)
 		}
 	}
 	d.onVote = func(v vote) {
-		if !l.ended.Load() {
+		if !l.ended.Load() && !w.restored.Load() {
 			p.voted(v)
 		}
 	}
 	d.onBadWrite = func(err error) { w.fail("log", "n%d writes to its log %v", p.index, err) }
-	n, err := node.Start(p.program(), w.config(p, d, l.host))
-	if err != nil {
+	if err := l.launch(); err != nil {
 		l.host.PowerOff()
-		if p.isTooOld(err) {
+		if l.remedy(err) {
 			p.start()
 		} else if !d.faulted.Load() {
 			w.fail("restart", "n%d does not start on its own disk: %v", p.index, err)
 		}
 		return
 	}
-	l.node = n
 	l.id = l.status().ID
 	w.mu.Lock()
 	other := w.disks[l.id]
@@ -166,8 +170,17 @@ func (p *machine) start() {
 	w.background.Go(func() { p.awaitStop(l) })
 }
 
+// remedy reports whether an error of the node is due to its release or to damage. It does what an operator would do.
+func (l *process) remedy(err error) bool {
+	return l.machine.isTooOld(err) || l.hasWrongRelease(err) || l.metDamage(err)
+}
+
 // program returns the release of the service that runs here.
 func (p *machine) program() *quorate.Service {
+	if p.sim.plan.Product != nil {
+		d := p.sim.releases()
+		return d.chain[d.installed[p.index].Load()].service
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.older {
@@ -195,7 +208,7 @@ func (p *machine) awaitStop(l *process) {
 	if l.ended.Load() || l.closing.Load() || l.removed.Load() {
 		return
 	}
-	if removed := isRemoved(l.node.Err()); !l.disk.faulted.Load() && !(removed && p.sim.wasRemoved(l.id)) && !p.isTooOld(l.node.Err()) {
+	if removed := isRemoved(l.node.Err()); !l.disk.faulted.Load() && !(removed && p.sim.wasRemoved(l.id)) && !l.remedy(l.node.Err()) {
 		p.sim.fail("stop", "n%d stopped by itself: %v", p.index, l.node.Err())
 	}
 	p.sim.logEvent("n%d stopped: %v", p.index, l.node.Err())
@@ -237,8 +250,10 @@ func (p *machine) crash(l *process, percent int) {
 	p.mu.Lock()
 	p.image = image
 	p.mu.Unlock()
-	w.background.Go(func() { l.node.Close(canceled()) })
-	p.inspect(image)
+	w.background.Go(func() { l.close(canceled()) })
+	if !w.restored.Load() {
+		p.inspect(image)
+	}
 }
 
 // closeNode shuts a node down as an operator does. The caller holds startStop.
@@ -253,11 +268,11 @@ func (p *machine) closeNode(wait time.Duration) {
 	p.mu.Lock()
 	p.process = nil
 	p.mu.Unlock()
-	err := l.node.Close(ctx)
+	err := l.close(ctx)
 	l.ended.Store(true)
 	p.sim.setStopped(l.id, true)
 	l.host.PowerOff()
-	if err != nil && !l.disk.faulted.Load() && !(isRemoved(err) && p.sim.wasRemoved(l.id)) && !p.isTooOld(err) {
+	if err != nil && !l.disk.faulted.Load() && !(isRemoved(err) && p.sim.wasRemoved(l.id)) && !l.remedy(err) {
 		p.sim.fail("stop", "n%d closes with %v", p.index, err)
 	}
 	if l.disk.faulted.Load() {
@@ -298,6 +313,7 @@ func (w *simulation) meet(p *machine, r logEntry) logEntry {
 	was, known := w.entries[position{r.index, r.term}]
 	if !known {
 		w.entries[position{r.index, r.term}] = r
+		w.entryBytes.Add(int64(len(r.data)))
 		// A configuration in its place was lost. A snapshot that covers its index does not have it.
 		w.configurations = slices.DeleteFunc(w.configurations, func(c configuration) bool { return c.index == r.index && c.term < r.term })
 		h, _, err := entry.Read(r.data)

@@ -265,7 +265,8 @@ func (w *simulation) checkMembership() {
 			if had[id] { // one that never heard of its admission may ask again
 				removed[id] = c.term
 			}
-			if mayApply, asked := w.requested[id]; asked && !mayApply && w.nodesIn(before, w.machines[w.disks[id].machine]) == 1 {
+			replaced := w.plan.has("quick-replacement") && w.countEvents(never, "replaced by another member member="+id) > 0
+			if mayApply, asked := w.requested[id]; asked && !mayApply && !replaced && w.nodesIn(before, w.machines[w.disks[id].machine]) == 1 {
 				w.fail("outcome", "the removal of %s was answered not_applied, and took effect at %d", id, index)
 			}
 			switch gone := !machines[w.disks[id].machine]; {
@@ -308,8 +309,8 @@ func (w *simulation) checkMembers() {
 		if wrong == "" {
 			return
 		}
-		if w.now()-began > membersMax {
-			w.fail("progress", "%v after the last fault %s: %q", membersMax, wrong, w.statuses())
+		if limit := membersMax + w.slack(); w.now()-began > limit {
+			w.fail("progress", "%v after the last fault %s: %q", limit, wrong, w.statuses())
 		}
 	}
 }

@@ -248,7 +248,7 @@ func (w *simulation) removeDirectory(p *machine) {
 	l.ended.Store(true)
 	l.host.PowerOff()
 	w.background.Go(func() {
-		l.node.Close(canceled())
+		l.close(canceled())
 		if _, err := l.disk.mem.Stat(dataDir + "/node.json"); err == nil {
 			w.fail("directory", "n%d has created its data directory again", p.index)
 		}

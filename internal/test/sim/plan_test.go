@@ -56,6 +56,8 @@ type plan struct {
 	// IdlePeriods are times without writes. In a plan that has some, there are only clients with
 	// locks.
 	IdlePeriods []idlePeriod `json:",omitempty"`
+	// Product is nil in a core plan.
+	Product *productPlan `json:",omitempty"`
 }
 
 // upgrade is a node that restarts with the newer release, at the latest when all faults end.
@@ -173,6 +175,8 @@ func (k kind) losesDisk() bool { return slices.Index(kinds, k) >= slices.Index(k
 
 // fault is one fault of a plan.
 type fault struct {
+	// Name identifies a fault of a product plan.
+	Name string `json:",omitempty"`
 	At   time.Duration
 	For  time.Duration
 	Kind kind

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/kv"
 )
 
 // Probes show whether a node serves. Each machine has one that writes and one that reads. Unlike a client,
@@ -31,7 +32,7 @@ func (w *simulation) startProbes() {
 			random := source(w.plan.Seed, name+" probe "+host(p.index))
 			w.faults.Go(func() {
 				for w.faultsDone.Err() == nil {
-					sleep(w.faultsDone, probeInterval+within(random, probeInterval/4))
+					sleep(w.faultsDone, min(w.plan.pace(), 4)*(probeInterval+within(random, probeInterval/4)))
 					if l := p.running(); l != nil {
 						w.probe(l, which, random)
 					}
@@ -49,18 +50,29 @@ func (w *simulation) probe(l *process, which int, random *rand.Rand) {
 			padding = append(padding, byte(random.Uint32()))
 		}
 	}
+	timeout := probeTimeout
+	if w.plan.has("full-disks") {
+		timeout = serveMax / 2 // a write may have to become a deletion
+	}
 	l.probing[which].Store(int64(w.now()))
 	defer l.probing[which].Store(0)
 	for w.faultsDone.Err() == nil && l.machine.running() == l {
-		ctx, cancel := context.WithTimeout(w.faultsDone, probeTimeout)
+		ctx, cancel := context.WithTimeout(w.faultsDone, timeout)
 		row := max(w.coldRowsLeft.Add(-1)+1, 0)
 		var err error
-		if probeNames[which] == "write" {
+		writes := probeNames[which] == "write"
+		switch {
+		case writes && w.observed().full != 0: // a full disk may refuse other writes
+			_, err = quorate.Do(ctx, l.node, kv.Delete{Key: "probe"})
+		case writes:
 			_, err = quorate.Do(ctx, l.node, writeProbe{row, hex.EncodeToString(padding)})
-		} else {
+		default:
 			_, err = quorate.Ask(ctx, l.node, readProbe{row})
 		}
 		cancel()
+		if err == nil && writes {
+			w.probeWritten.Store(int64(w.now()))
+		}
 		if err == nil {
 			return
 		}

@@ -150,6 +150,7 @@ func (q *queueClients) attempt(ctx context.Context, l *process, one *take, rando
 	switch outcome := l.outcomeOf(err); {
 	case outcome == notApplied:
 	case outcome == answered && err == nil:
+		w.activateFeature("waiters")
 		one.outcome, one.item = answered, item
 	case outcome == answered && len(one.attempts) == 1 && a.returned-a.began < wait:
 		w.fail("queue-wait", "a wait of %v through n%d ran out after %v", wait, a.node, a.returned-a.began)

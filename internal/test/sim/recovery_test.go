@@ -20,7 +20,7 @@ import (
 // old cluster. They must not serve it, and stop.
 func (w *simulation) loseMajority() {
 	all := w.survivors()
-	if len(all) < 3 || w.plan.Members || w.plan.Ailing || w.plan.IdlePeriods != nil || w.ctx.Err() != nil {
+	if len(all) < 3 || w.plan.Product != nil || w.plan.Members || w.plan.Ailing || w.plan.IdlePeriods != nil || w.ctx.Err() != nil {
 		return
 	}
 	dice := source(w.plan.Seed, "majority")

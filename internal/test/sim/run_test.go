@@ -29,16 +29,20 @@ const answeredMean = 100
 func run(t *testing.T, seed uint64) result { return runPlan(t, newPlan(seed)) }
 
 // runPlan runs one plan. A bubble that does not end is a failure too.
-func runPlan(t *testing.T, p plan) (r result) {
+func runPlan(t *testing.T, p plan) result { return runPlanWith(t, p, func(*simulation) {}) }
+
+// runPlanWith is runPlan with a function that gets the simulation before it starts.
+func runPlanWith(t *testing.T, p plan, started func(*simulation)) (r result) {
 	began := time.Now()
 	defer func() {
-		if failure := recover(); failure != nil {
-			r.sim.findings = append(r.sim.findings, finding{"leaks", fmt.Sprint(failure), 0})
+		if failure := recover(); failure != nil && (p.Product == nil || !r.sim.stopped.Load()) {
+			r.sim.addFinding(finding{"leaks", fmt.Sprint(failure), 0})
 		}
 		r.sim.stats.real = time.Since(began)
 	}()
 	synctest.Test(t, func(t *testing.T) {
 		r.sim = newSimulation(t, p)
+		started(r.sim)
 		r.sim.run()
 	})
 	w := r.sim
@@ -72,6 +76,8 @@ func (w *simulation) run() {
 	watching, blind := context.WithCancel(context.Background())
 	var watch, direct = make(chan struct{}), make(chan struct{})
 	go func() { defer close(watch); w.sampleNodes(watching) }()
+	w.prepareProduct()
+	brief, lasting := w.startWorkloads(w.faultsDone, false, 1), w.startWorkloads(w.ctx, true, 1)
 	go func() { defer close(direct); w.injectFaults() }()
 	for _, u := range w.plan.Upgrades {
 		if u.At < 0 {
@@ -100,7 +106,9 @@ func (w *simulation) run() {
 	w.faults.Done()
 	w.checkRecovery()
 	w.checkUpgrade()
+	w.recovered.Store(true)
 	end()
+	brief.finish()
 	c.calls.Wait()
 	leases.calls.Wait()
 	bank.calls.Wait()
@@ -109,19 +117,24 @@ func (w *simulation) run() {
 	w.checkReads()
 	w.faults.Wait()
 	w.sleep(commandTimeMax) // until running commands have ended
+	w.awaitRepair()
 	w.checkConvergence()
 	c.readAll()
 	w.readMarks()
 	watchers.check()
 	bank.check()
 	queue.check()
+	w.verifyProduct()
+	w.restoreBackups()
+	lasting.finish()
+	w.closePrograms()
 	blind()
 	<-watch
 	w.loseMajority()
 	w.closeAll()
 	w.length.Store(int64(w.now()))
 	w.stats.virtual = w.now()
-	w.stop()
+	w.cancel()
 	if w.stats.faults[hanging] > 0 {
 		time.Sleep(w.plan.hangs()) // until hanging commands return
 	}
@@ -179,7 +192,10 @@ func (r result) writeArtifacts(dir, verdicts string) error {
 	if err := os.WriteFile(filepath.Join(dir, "plan.json"), plan, 0o644); err != nil {
 		return err
 	}
-	if err := os.WriteFile(filepath.Join(dir, "events.txt"), []byte(r.sim.events.String()+verdicts), 0o644); err != nil {
+	r.sim.mu.Lock()
+	events := r.sim.events.String()
+	r.sim.mu.Unlock()
+	if err := os.WriteFile(filepath.Join(dir, "events.txt"), []byte(events+verdicts), 0o644); err != nil {
 		return err
 	}
 	if err := os.WriteFile(filepath.Join(dir, "goroutines.txt"), r.sim.stacks, 0o644); err != nil {

@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -38,22 +39,17 @@ var slowSeeds = []uint64{2, 13}
 type seedQueue struct {
 	mu     sync.Mutex
 	next   uint64
-	skip   []uint64
-	left   int       // -1: no limit
-	end    time.Time // zero: no time limit
+	skip   func(seed uint64) bool // may be nil
+	left   int                    // -1: no limit
+	end    time.Time              // zero: no time limit
 	failed bool
 }
 
-func newSeedQueue(t *testing.T) *seedQueue {
-	s := &seedQueue{next: seeds.First(t), left: int(seeds.Count())}
-	switch {
-	case seeds.Duration() > 0:
+// newSeedQueue returns the seeds that the flags ask for, or else count seeds.
+func newSeedQueue(t *testing.T, count int) *seedQueue {
+	s := &seedQueue{next: seeds.First(t), left: cmp.Or(int(seeds.Count()), count)}
+	if seeds.Duration() > 0 {
 		s.left, s.end = -1, time.Now().Add(seeds.Duration())
-	case s.left == 0:
-		s.left = testkit.Size(seedsSmall, seedsFull)
-		if s.left == seedsSmall || testkit.Racing() {
-			s.skip = slowSeeds
-		}
 	}
 	return s
 }
@@ -68,7 +64,7 @@ func (s *seedQueue) take() (uint64, bool) {
 	if s.left > 0 {
 		s.left--
 	}
-	for slices.Contains(s.skip, s.next) || !isSelected(newPlan(s.next)) {
+	for s.skip != nil && s.skip(s.next) {
 		s.next++
 	}
 	seed := s.next
@@ -92,34 +88,37 @@ func (s *seedQueue) stop() {
 // still.
 const slowSeed = 2 * time.Minute
 
-func TestSeeds(t *testing.T) {
-	queue := newSeedQueue(t)
-	t.Logf("seeds from %d on", queue.next)
-	began, total := time.Now(), newStats()
+// drain runs each seed as a subtest, on all processors.
+func (s *seedQueue) drain(t *testing.T, run func(t *testing.T, seed uint64)) {
+	t.Logf("seeds from %d on", s.next)
 	var workers sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
-			for {
-				seed, ok := queue.take()
-				if !ok {
-					return
-				}
-				t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
-					slow := time.AfterFunc(slowSeed, func() { fmt.Printf("seed %d is still running after %v\n", seed, slowSeed) })
-					defer slow.Stop()
-					r := run(t, seed)
-					total.add(r.sim.stats)
-					if len(r.sim.findings) > 0 {
-						t.Error(r.report(*failuresFlag))
-					}
-					if slices.ContainsFunc(r.sim.findings, func(f finding) bool { return *checkFlag == "" || f.check == *checkFlag }) {
-						queue.stop()
-					}
-				})
+			for seed, ok := s.take(); ok; seed, ok = s.take() {
+				t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) { run(t, seed) })
 			}
 		})
 	}
 	workers.Wait()
+}
+
+func TestSeeds(t *testing.T) {
+	queue := newSeedQueue(t, testkit.Size(seedsSmall, seedsFull))
+	quick := seeds.Count() == 0 && seeds.Duration() == 0 && (queue.left == seedsSmall || testkit.Racing())
+	queue.skip = func(seed uint64) bool { return quick && slices.Contains(slowSeeds, seed) || !isSelected(newPlan(seed)) }
+	began, total := time.Now(), newStats()
+	queue.drain(t, func(t *testing.T, seed uint64) {
+		slow := time.AfterFunc(slowSeed, func() { fmt.Printf("seed %d is still running after %v\n", seed, slowSeed) })
+		defer slow.Stop()
+		r := run(t, seed)
+		total.add(r.sim.stats)
+		if len(r.sim.findings) > 0 {
+			t.Error(r.report(*failuresFlag))
+		}
+		if slices.ContainsFunc(r.sim.findings, func(f finding) bool { return *checkFlag == "" || f.check == *checkFlag }) {
+			queue.stop()
+		}
+	})
 	t.Log(total.summary(time.Since(began)))
 	fixed := seeds.First(t) == 1 && !*idleFlag && !*membersFlag && !*levelsFlag && !*ailingFlag
 	if (total.runs >= seedsMany || total.runs >= seedsFull && fixed) && !*idleFlag && total.answered < answeredMean*total.runs && !t.Failed() {

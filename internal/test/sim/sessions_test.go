@@ -67,7 +67,7 @@ func (k *sessionLink) Execute(ctx context.Context, calls []quorate.Call) []quora
 // newerNode returns the first node with the newer release from a machine on, or nil.
 func (w *simulation) newerNode(from int) *process {
 	for i := range w.machines {
-		if l := w.machines[(from+i)%len(w.machines)].running(); l != nil && l.node.Service() == service {
+		if l := w.machines[(from+i)%len(w.machines)].running(); l != nil && l.service != olderService {
 			return l
 		}
 	}
@@ -101,8 +101,8 @@ func (k *sessionLink) setCut(cut bool) {
 	k.wasCut = k.wasCut || cut
 }
 
-// outageMax is how much of a time without commits counts against a session: the tick before it, and one in its first entry.
-const outageMax = time.Second + 2*sampleInterval
+// outageMax returns how much of a time without commits counts against a session: the tick before it, and one in its first entry.
+func (p plan) outageMax() time.Duration { return time.Second + 2*p.sampleStep() }
 
 // checkEnd checks that a session which is now seen to have expired has had its time.
 func (k *sessionLink) checkEnd() {
@@ -112,7 +112,7 @@ func (k *sessionLink) checkEnd() {
 	k.mu.Unlock()
 	w.stats.countSessions(0, 1)
 	least := k.ttl - time.Duration(float64(k.ttl)*clocksApart) - earlyMax
-	switch committing := w.timeline.committing(renewed, w.now(), outageMax); {
+	switch committing := w.timeline.committing(renewed, w.now(), w.plan.outageMax()); {
 	case w.now()-renewed < least:
 		w.fail("session-early", "a session with a TTL of %v has expired, and was renewed at %v", k.ttl, renewed)
 	case committing < least:
@@ -129,7 +129,7 @@ func (p plan) hasOnlyOutages() bool {
 			return false
 		}
 	}
-	return !p.mixed() && !p.Levels && !p.Load.Slow && p.Links.Stalls == 0
+	return p.Product == nil && !p.mixed() && !p.Levels && !p.Load.Slow && p.Links.Stalls == 0
 }
 
 // abandonSessions opens one session after the other, renews it a few times, and waits until its entry is deleted.

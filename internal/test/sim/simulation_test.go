@@ -34,7 +34,7 @@ type simulation struct {
 	effects map[int64][]uint64
 	// ctx ends when a check fails.
 	ctx        context.Context
-	stop       context.CancelFunc
+	cancel     context.CancelFunc
 	faults     sync.WaitGroup // running faults
 	background sync.WaitGroup // goroutines that wait for a node to stop, or close it
 	// closing is set when the run is over: a node that started now would never end.
@@ -43,6 +43,17 @@ type simulation struct {
 	faultsDone context.Context
 	endFaults  context.CancelFunc
 
+	// reached is the highest result of now, and stopped is set if the run ends early. Both can be read outside the bubble.
+	reached atomic.Int64
+	stopped atomic.Bool
+	// recovered is set when the cluster has recovered from the last fault. resting is set while the run only waits.
+	recovered, resting atomic.Bool
+	// restored is set when a restore has replaced the cluster. The checks of the log ignore the new cluster.
+	restored atomic.Bool
+	// states holds the values of stateOf, knownFindings a message for each known failure, and logged the product's messages.
+	states, knownFindings, logged sync.Map
+	// entryBytes is the size of entries, and probeWritten when a probe last wrote.
+	entryBytes, probeWritten atomic.Int64
 	// period is the time since the faults last changed.
 	period period
 	// timeline is empty in a plan with idle periods.
@@ -62,8 +73,8 @@ type simulation struct {
 	stacks   []byte // of all goroutines at the first finding
 	// cutCounts is how many faults cut each link.
 	cutCounts map[link]int
-	// impaired holds the links that fail in another way.
-	impaired map[link]bool
+	// impaired is how many faults break each link in another way.
+	impaired map[link]int
 	// cluster is the first cluster id that was seen.
 	cluster string
 	// suspendedTime is the total suspension of machines, outageTime the total time that all nodes
@@ -128,8 +139,8 @@ func newSimulation(t *testing.T, p plan) *simulation {
 	calm, soothe := context.WithCancel(ctx)
 	w := &simulation{
 		t: t, plan: p, net: memnet.New(), history: &history{}, stats: newStats(), events: new(strings.Builder),
-		began: time.Now(), ctx: ctx, stop: stop, faultsDone: calm, endFaults: soothe,
-		cutCounts: make(map[link]int), impaired: make(map[link]bool),
+		began: time.Now(), ctx: ctx, cancel: stop, timeline: timeline{step: p.sampleStep()}, faultsDone: calm, endFaults: soothe,
+		cutCounts: make(map[link]int), impaired: make(map[link]int),
 		leaders: make(map[uint64]string), revisions: make(map[uint64]uint64), hashes: make(map[uint64]string),
 		disks: make(map[string]*diskState), requested: make(map[string]bool), changing: make(chan struct{}, 1),
 		entries: make(map[position]logEntry), committed: make(map[uint64]logEntry), transactions: make(map[uint64][]logEntry),
@@ -157,6 +168,24 @@ const stacksBytesMax = 8 << 20
 // fail records a failed check and ends the run.
 func (w *simulation) fail(check, format string, args ...any) {
 	v := finding{check, fmt.Sprintf(format, args...), w.now()}
+	w.record(v, v)
+}
+
+// record ends the run with a finding, unless its evidence has the signature of a known failure.
+func (w *simulation) record(v finding, evidence any) {
+	if !w.tolerate(v, evidence) {
+		w.addFinding(v)
+		w.stop()
+	}
+}
+
+// stop ends the run early.
+func (w *simulation) stop() {
+	w.stopped.Store(true)
+	w.cancel()
+}
+
+func (w *simulation) addFinding(v finding) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.stacks == nil {
@@ -167,7 +196,6 @@ func (w *simulation) fail(check, format string, args ...any) {
 		w.findings = append(w.findings, v)
 	}
 	fmt.Fprintln(w.events, v)
-	w.stop()
 }
 
 // logEvent adds a line to the event log.
@@ -178,12 +206,29 @@ func (w *simulation) logEvent(format string, args ...any) {
 	w.events.WriteString(line)
 }
 
+// countEvents counts the recent events that contain a text.
+func (w *simulation) countEvents(recent time.Duration, text string) (count int) {
+	w.mu.Lock()
+	events := w.events.String()
+	w.mu.Unlock()
+	for line := range strings.Lines(events) {
+		if stamp, event, _ := strings.Cut(line, " "); strings.Contains(event, text) {
+			if at, err := time.ParseDuration(stamp); err == nil && at >= w.now()-recent {
+				count++
+			}
+		}
+	}
+	return count
+}
+
 // now returns the time since the start; after the end, the length of the run.
 func (w *simulation) now() time.Duration {
 	if length := w.length.Load(); length != 0 {
 		return time.Duration(length)
 	}
-	return time.Since(w.began)
+	now := time.Since(w.began)
+	w.reached.Store(int64(now))
+	return now
 }
 
 // sleep waits for d, or until a check fails.
@@ -218,6 +263,9 @@ func (w *simulation) config(p *machine, d *disk, h *memnet.Host) node.Config {
 		Dir: dataDir, Peer: p.address, Join: join, Alone: alone, Log: p.log(),
 		ElectionTimeout: w.plan.ElectionTimeout, ReplaceAfter: w.plan.ReplaceAfter,
 		SnapshotEntries: w.plan.SnapshotEntries, TrailingEntries: max(1, w.plan.TrailingEntries), CallTimeout: w.plan.CallTimeout,
+	}
+	if w.plan.SnapshotEntries == 0 {
+		config.TrailingEntries = 0 // both have their defaults
 	}
 	if w.plan.Members {
 		config.Name = host(p.index)

@@ -15,6 +15,9 @@ const never = time.Duration(math.MaxInt64 / 2)
 // timeline records when the cluster committed, and when it was steady. It comes from the samples of the nodes and
 // from the faults, and not from the code for waiters or sessions.
 type timeline struct {
+	// step is the time between two samples.
+	step time.Duration
+
 	// mu guards the fields below.
 	mu sync.Mutex
 	// commits has each sample with a higher revision than all before it.
@@ -54,7 +57,7 @@ const linksSettle = 3 * time.Second
 func (t *timeline) noteCommits(now time.Duration, statuses map[*process]node.Status) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if now-t.sampled > sampleInterval {
+	if now-t.sampled > t.step {
 		t.resumed = now
 	}
 	t.sampled = now
@@ -63,6 +66,13 @@ func (t *timeline) noteCommits(now time.Duration, statuses map[*process]node.Sta
 			t.commits = append(t.commits, commit{now, s.Revision})
 		}
 	}
+}
+
+// noteGap records that commits may have been missed, because a server that drains is not sampled.
+func (t *timeline) noteGap(now time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.resumed = now
 }
 
 // noteSteadiness extends or begins a span if a sample is steady.
@@ -83,7 +93,7 @@ func (t *timeline) noteSteadiness(now time.Duration, p *period, statuses map[*pr
 	if len(t.spans) > 0 {
 		last = t.spans[len(t.spans)-1]
 	}
-	if last.period == p.began && last.term == p.term && now-last.to <= sampleInterval {
+	if last.period == p.began && last.term == p.term && now-last.to <= t.step {
 		t.spans[len(t.spans)-1].to = now
 		return
 	}
@@ -135,7 +145,7 @@ func (t *timeline) reached(revision uint64) time.Duration {
 func (t *timeline) committing(from, to, gapMax time.Duration) (total time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.resumed > from || to-t.sampled > sampleInterval {
+	if t.resumed > from || to-t.sampled > t.step {
 		return to - from
 	}
 	for _, c := range t.commits {
@@ -149,7 +159,10 @@ func (t *timeline) committing(from, to, gapMax time.Duration) (total time.Durati
 
 // latencyMax bounds the time for which a call is under way in a span, with a dial and the commands before it.
 func (p plan) latencyMax() time.Duration {
-	d := 2*callSteps*(p.Links.Delay+p.Links.Jitter) + sampleInterval
+	d := 2*callSteps*(p.Links.Delay+p.Links.Jitter) + p.sampleStep()
+	if p.Product != nil {
+		d += 2 * callSteps * usualSyncMax
+	}
 	if p.Links.Stalls > 0 {
 		d += p.ElectionTimeout / 2 // a stall of a quarter ends a span
 	}

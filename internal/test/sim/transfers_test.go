@@ -44,11 +44,14 @@ var (
 )
 
 func (b *transferClients) start() {
+	if !b.sim.plan.runs("transactions") {
+		return
+	}
 	for i := range transferClientsCount {
 		random := source(b.sim.plan.Seed, fmt.Sprintf("banker %d", i))
 		b.calls.Go(func() {
 			for b.quit.Err() == nil && b.sim.ctx.Err() == nil {
-				b.sim.sleep(time.Duration(1+random.Int64N(300)) * time.Millisecond)
+				b.sim.sleep(time.Duration(1+random.Int64N(300)) * time.Millisecond * b.sim.plan.pace())
 				b.transfer(random)
 			}
 		})
@@ -88,6 +91,7 @@ func (b *transferClients) transfer(random *rand.Rand) {
 	switch {
 	case l.ended.Load() || quorate.OutcomeUnknown(err) && !errors.Is(err, errRefused):
 	case err == nil:
+		b.sim.activateFeature("transactions")
 		one.outcome = answered
 	default:
 		one.outcome = notApplied

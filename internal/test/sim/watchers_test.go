@@ -34,17 +34,24 @@ type markWatcher struct {
 func (w *simulation) startWatchers() *watchers {
 	ctx, stop := context.WithCancel(w.ctx)
 	ws := &watchers{sim: w, stop: stop}
+	if !w.plan.runs("watches") {
+		return ws
+	}
 	for i, pauseMax := range []time.Duration{1, time.Second} {
 		m := &markWatcher{sim: w, random: rand.New(rand.NewPCG(w.plan.Seed, uint64(i))), seen: make(map[int64][]uint64), sizes: make(map[uint64]int)}
 		ws.all = append(ws.all, m)
-		ws.running.Go(func() { m.run(ctx, pauseMax) })
+		var on quorate.Executor = m
+		if w.plan.routeOf(i) != routeEmbedded {
+			on = w.programFor("watches").client
+		}
+		ws.running.Go(func() { m.run(ctx, on, pauseMax) })
 	}
 	return ws
 }
 
-func (m *markWatcher) run(ctx context.Context, pauseMax time.Duration) {
+func (m *markWatcher) run(ctx context.Context, on quorate.Executor, pauseMax time.Duration) {
 	var marks map[int64][]uint64
-	for changes, err := range markTable.Watch(ctx, m, 0) {
+	for changes, err := range markTable.Watch(ctx, on, 0) {
 		if err != nil {
 			if code := quorate.CodeOf(err); ctx.Err() == nil && code != quorate.CodeUnavailable {
 				m.sim.fail("watch", "the watch ended: %v", err)
@@ -68,6 +75,7 @@ func (m *markWatcher) run(ctx context.Context, pauseMax time.Duration) {
 			marks[c.Key], m.seen[c.Key] = *c.Row, *c.Row
 		}
 		if changes.Revision != 0 {
+			m.sim.activateFeature("watches")
 			m.sizes[changes.Revision] = len(marks)
 			m.revision.Store(changes.Revision)
 		}

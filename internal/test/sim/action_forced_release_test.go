@@ -1,0 +1,71 @@
+package sim_test
+
+import (
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/lease"
+)
+
+// revokedHold is a hold that an operator has released.
+type revokedHold struct {
+	Session lease.ID
+	// Closed means that the operator has closed the whole session.
+	Closed bool
+	// Used is for how long the holder has kept using the lock in a calm cluster.
+	Used, TTL time.Duration
+}
+
+var revokedCheck = newCheck(check[revokedHold]{
+	name: "lock-revoked", promise: 5, rule: "a holder learns within its TTL that it has lost its lock",
+	holds: func(e revokedHold) bool { return e.Used <= e.TTL }, sound: revokedHold{Used: 1, TTL: 2}, broken: revokedHold{Used: 3, TTL: 2},
+})
+
+// The operator releases the lock of a live holder, or closes its session.
+var _ = register(feature{
+	name: "forced-release", class: classAction, needs: "locks",
+	inject: func(a *actor, _ fault, _ *machine) {
+		state := stateOf[contenders](a.simulation)
+		c, hold, claim := state.revokeAny()
+		for c == nil && a.wait(time.Second) {
+			c, hold, claim = state.revokeAny()
+		}
+		if c == nil {
+			return
+		}
+		id := c.session.ID()
+		command := pick[quorate.Command[bool]](a.random, lease.Release{Name: c.lock, Session: id, Claim: claim}, lease.Close{Session: id})
+		if _, closes := command.(lease.Close); closes {
+			c.closed.Store(true)
+		}
+		if existed, err := quorate.Do(a.quit, a.program().client, command); err != nil || !existed {
+			return
+		}
+		a.activate()
+		a.logEvent("the operator has sent %T%+v", command, command)
+		ttl := settingOf[holdersPlan](a.plan, "locks").TTL
+		for since := a.now(); a.wait(time.Second) && hold.Context().Err() == nil; {
+			revokedCheck.on(a.simulation, revokedHold{id, c.closed.Load(), min(a.now()-since, a.observed().calm()), ttl})
+		}
+	},
+})
+
+// revokeAny marks one hold as revoked, and returns it with the number of its claim. It returns nil if there is none.
+func (state *contenders) revokeAny() (*contender, *lease.Hold, uint64) {
+	state.mu.Lock()
+	defer state.mu.Unlock()
+	for _, c := range state.all {
+		if c.hold != nil && !c.revoked {
+			c.revoked = true
+			return c, c.hold, c.claims
+		}
+	}
+	return nil, nil, 0
+}
+
+// revokeAll marks all holds as revoked, because a restore may lose their grants.
+func (state *contenders) revokeAll() {
+	for c, _, _ := state.revokeAny(); c != nil; {
+		c, _, _ = state.revokeAny()
+	}
+}

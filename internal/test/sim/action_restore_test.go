@@ -1,0 +1,77 @@
+package sim_test
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/quorate/quorate/node"
+)
+
+// The operator stops the cluster, and restores an earlier moment on new disks at the same addresses. All programs keep
+// running. It is the last action of a run, because the checks of the log know only one cluster.
+var restoreAction = register(feature{name: "restore", class: classAction, needs: "scheduled-backups"})
+
+// restoredTime is how long the workloads use the restored cluster.
+const restoredTime = 45 * time.Second
+
+// restoreBackups stops a cluster with scheduled backups and checks some points of its window. If the plan has a
+// restore, the run continues from one of them.
+func (w *simulation) restoreBackups() {
+	if !w.plan.has("scheduled-backups") || w.ctx.Err() != nil {
+		return
+	}
+	a := w.newActor(w.ctx, restoreAction, "operator")
+	var points []restorePoint
+	for range 2 {
+		if point, ok := w.drawRestorePoint(a.random); ok {
+			points = append(points, point)
+		}
+	}
+	for _, p := range w.machines {
+		p.exclusive(func() { p.closeNode(5 * time.Second) })
+	}
+	points = slices.DeleteFunc(points, func(point restorePoint) bool { return !w.checkPoint(point) || point.release == nil })
+	if !w.plan.has("restore") || len(points) == 0 {
+		return
+	}
+	if err := w.restore(points[0]); err != nil {
+		restoreCheck.on(w, restoredState{Source: fmt.Sprintf("%+v", points[0]), Err: err})
+		return
+	}
+	a.activate()
+	w.createUser() // the backup may have an older password
+	w.insist("finish the upgrade", func() error { return w.onNode(func(n *node.Node) error { return n.FinishUpgrade(w.ctx) }) })
+	again := w.startWorkloads(w.ctx, false, 2)
+	w.sleep(restoredTime)
+	again.finish()
+}
+
+// restore starts a new cluster from a point.
+func (w *simulation) restore(point restorePoint) error {
+	w.logEvent("the cluster is restored to %+v", point)
+	w.restored.Store(true)
+	stateOf[contenders](w).revokeAll()
+	r, err := w.openAt(point)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	all := w.survivors()
+	for _, p := range all {
+		p.clock.set(0)
+		p.mu.Lock()
+		p.image = vfs.NewCrashableMem()
+		p.mu.Unlock()
+		w.releases().installed[p.index].Store(int64(point.release.Number))
+	}
+	if _, err := node.Restore(point.release.service, onDisk(all[0].image), r); err != nil {
+		return err
+	}
+	for _, p := range all {
+		p.exclusive(p.start)
+	}
+	return nil
+}

@@ -1,0 +1,136 @@
+package sim_test
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+// coverage collects what the product plans of a run have tried and found.
+type coverage struct {
+	began time.Time
+
+	// mu guards the fields below.
+	mu           sync.Mutex
+	runs         int
+	virtual, cpu time.Duration
+	// pairs has the features that were active in the same seed, and logged the messages of the product.
+	pairs  map[[2]string]bool
+	logged map[string]bool
+	// first says when each known failure was first found, and counts in how many seeds.
+	first  map[string]string
+	counts map[string]int
+}
+
+func newCoverage() *coverage {
+	return &coverage{
+		began: time.Now(), pairs: make(map[[2]string]bool), logged: make(map[string]bool), first: make(map[string]string), counts: make(map[string]int),
+	}
+}
+
+func (c *coverage) add(seed uint64, r report) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.runs++
+	c.virtual += r.Virtual
+	c.cpu += r.CPU
+	for _, a := range r.Active {
+		for _, b := range r.Active {
+			c.pairs[[2]string{a, b}] = true
+		}
+	}
+	for _, message := range r.Logged {
+		c.logged[message] = true
+	}
+	for name := range r.Known {
+		c.counts[name]++
+		c.first[name] = cmp.Or(c.first[name], fmt.Sprintf("first after %v, in seed %d", time.Since(c.began).Round(time.Second), seed))
+	}
+}
+
+// drawableFeatures returns the names of all features except the checkers.
+func drawableFeatures() (names []string) {
+	for _, f := range features {
+		if f.class != classChecker {
+			names = append(names, f.name)
+		}
+	}
+	return names
+}
+
+// untriedPairs returns the pairs of features that were never active in the same seed.
+func (c *coverage) untriedPairs() (untried []string) {
+	names := drawableFeatures()
+	for i, a := range names {
+		for _, b := range names[i+1:] {
+			if !c.pairs[[2]string{a, b}] {
+				untried = append(untried, a+"+"+b)
+			}
+		}
+	}
+	return untried
+}
+
+// summary describes the run. branches has the file of each marked branch, by its message.
+func (c *coverage) summary(branches map[string]string) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "figures: %d seeds, %.1f cluster-hours, %.0f cluster-hours per CPU hour\n", c.runs, c.virtual.Hours(), c.virtual.Hours()/c.cpu.Hours())
+	listed := make(map[string]bool)
+	for _, k := range knownFailures {
+		if !listed[k.name] {
+			fmt.Fprintf(&b, "known failure %s: %d seeds, %s\n", k.name, c.counts[k.name], cmp.Or(c.first[k.name], "not found"))
+		}
+		listed[k.name] = true
+	}
+	untried, count := c.untriedPairs(), len(drawableFeatures())
+	fmt.Fprintf(&b, "%d of %d pairs of features were never active together: %s\n", len(untried), count*(count-1)/2, strings.Join(untried, " "))
+	var unreached []string
+	for message, file := range branches {
+		if !c.logged[message] {
+			unreached = append(unreached, fmt.Sprintf("\n  %s: %s", file, message))
+		}
+	}
+	slices.Sort(unreached)
+	fmt.Fprintf(&b, "%d of %d marked branches were never reached:%s", len(unreached), len(branches), strings.Join(unreached, ""))
+	return b.String()
+}
+
+// simulatedFolders lists the folders whose branches product plans should reach.
+var simulatedFolders = []string{
+	"auth", "backup", "client", "httpapi", "node", "respapi", "server", "internal/admission", "internal/feed", "internal/raftgroup",
+	"internal/replica", "internal/statemachine", "internal/storage", "internal/storage/wal", "internal/transport",
+}
+
+// logCall matches a log statement with a constant message.
+var logCall = regexp.MustCompile(`\.(?:Debug|Info|Warn|Error)\(("(?:[^"\\]|\\.)*")[,)]`)
+
+// loggedMessages returns the file of each log statement, by its message. The product logs only rare events, so a log
+// statement of any level marks a rare branch.
+func loggedMessages(t *testing.T) map[string]string {
+	root, files := os.DirFS("../../.."), make(map[string]string)
+	for _, folder := range simulatedFolders {
+		paths, err := fs.Glob(root, folder+"/*.go")
+		if err != nil || len(paths) == 0 {
+			t.Fatalf("folder %s has no source files: %v", folder, err)
+		}
+		for _, path := range slices.DeleteFunc(paths, func(path string) bool { return strings.HasSuffix(path, "_test.go") }) {
+			text, err := fs.ReadFile(root, path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, match := range logCall.FindAllSubmatch(text, -1) {
+				message, _ := strconv.Unquote(string(match[1])) // the compiler has accepted it
+				files[message] = path
+			}
+		}
+	}
+	return files
+}

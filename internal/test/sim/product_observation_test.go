@@ -1,0 +1,92 @@
+package sim_test
+
+import (
+	"cmp"
+	"sync/atomic"
+	"time"
+
+	"github.com/quorate/quorate/node"
+)
+
+// observation is one sample of a product plan. It does not change after it has been published.
+type observation struct {
+	now time.Duration
+	condition
+	// changed is when the faults last changed, or an event last delayed all calls.
+	changed time.Duration
+	// disturbed is when such an event ends, or has ended.
+	disturbed time.Duration
+	// calmSince is since when there has been one leader, no busy link, and no fault other than full disks.
+	calmSince time.Duration
+	// leader leads the highest term that has had a leader; nil if that node no longer leads.
+	leader   *process
+	term     uint64
+	statuses map[*process]node.Status
+}
+
+// calm returns for how long the cluster has been calm.
+func (o *observation) calm() time.Duration { return o.now - o.calmSince }
+
+// observed returns the newest observation.
+func (w *simulation) observed() *observation {
+	return cmp.Or(stateOf[atomic.Pointer[observation]](w).Load(), new(observation))
+}
+
+// newObserver returns a function that turns each sample into an observation, and passes it to the features.
+func (w *simulation) newObserver() func(map[*process]node.Status) {
+	var observers []func(*observation)
+	for _, f := range w.plan.features() {
+		if f.observe != nil {
+			observers = append(observers, f.observe(w))
+		}
+	}
+	return func(statuses map[*process]node.Status) {
+		o := w.nextObservation(w.observed(), statuses)
+		stateOf[atomic.Pointer[observation]](w).Store(o)
+		// The checks of waiters, sessions and TTLs take their bounds from the period.
+		w.period = period{condition: o.condition, began: max(o.changed, o.calmSince), leader: o.leader, term: o.term}
+		if o.calm() > 0 && o.full == 0 {
+			w.period.must = o.mustServe()
+		} else {
+			w.servingSince.Store(int64(o.now))
+		}
+		for _, observe := range observers {
+			observe(o)
+		}
+	}
+}
+
+func (w *simulation) nextObservation(last *observation, statuses map[*process]node.Status) *observation {
+	o := &observation{now: w.now(), condition: w.condition(), changed: last.changed, calmSince: last.calmSince, term: last.term, statuses: statuses}
+	w.disturbedMu.Lock()
+	o.disturbed = w.disturbedUntil
+	w.disturbedMu.Unlock()
+	for l, s := range statuses {
+		if s.Role == node.Leader && s.Term >= o.term {
+			o.leader, o.term = l, s.Term
+		}
+	}
+	if o.term != last.term {
+		w.logEvent("n%d leads term %d", o.leader.machine.index, o.term)
+	}
+	isDisturbed := o.disturbed >= last.now
+	if isDisturbed || o.condition != last.condition {
+		o.changed = o.now
+	}
+	if w.linksAreBusy(o.now-last.now) || isDisturbed || !w.isFaultless(o.condition) || o.leader == nil || o.term != last.term || o.processes != last.processes {
+		o.calmSince = o.now
+	}
+	return o
+}
+
+// isFaultless reports whether all nodes run and reach each other, and have no fault other than a full disk.
+func (w *simulation) isFaultless(c condition) bool {
+	var all machineSet
+	for _, p := range w.survivors() {
+		if c.processes[p.index] == nil {
+			return false
+		}
+		all |= 1 << p.index
+	}
+	return c.majority > 0 && c.able.len() >= 2*c.majority-1 && c.slowest == 0 && c.stalled == 0 && c.isConnected(all)
+}

@@ -1,0 +1,114 @@
+package sim_test
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/quorate/quorate/internal/test/seeds"
+	"github.com/quorate/quorate/internal/test/testkit"
+)
+
+// Each product plan runs in a process of its own. A panic in a node or a halt of virtual time is then one finding, and
+// the heap, the memory limit and the CPU time belong to one plan.
+
+// selectionVariable passes a selection as JSON to such a process.
+const selectionVariable = "QUORATE_SIM_SELECTION"
+
+// reportPrefix begins the line of output that has the report.
+const reportPrefix = "report: "
+
+// report is the result of one product plan.
+type report struct {
+	// Check and Message describe the first finding that is not known. They are empty if there is none.
+	Check, Message string
+	// Known has the first message of each known failure, by name.
+	Known map[string]string
+	// Active lists the features that had an effect, and Logged the messages that the product has logged.
+	Active, Logged []string
+	Virtual, CPU   time.Duration
+}
+
+// runSelection runs a plan in a new process. A failure, or the only seed of a run, leaves its files in dir.
+func runSelection(t *testing.T, s selection, dir string) (r report) {
+	encoded, _ := json.Marshal(s) // it has only numbers and strings
+	command := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestProduct$", "-failures="+dir, "-fail-on="+*failOnFlag, fmt.Sprint("-seeds=", seeds.Count()))
+	command.Env = append(os.Environ(), selectionVariable+"="+string(encoded), "GOMAXPROCS=1", "GOGC=200")
+	output, err := command.CombinedOutput()
+	_, line, _ := bytes.Cut(output, []byte(reportPrefix))
+	if err := cmp.Or(err, json.NewDecoder(bytes.NewReader(line)).Decode(&r)); err != nil && r.Check == "" {
+		r.Check, r.Message = "crash", fmt.Sprintf("check: crash: the process ended with %v:\n%.3000s", err, output)
+		if err := errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, "output.txt"), output, 0o644)); err != nil {
+			t.Error(err)
+		}
+	}
+	if state := command.ProcessState; state != nil {
+		r.CPU = state.UserTime() + state.SystemTime()
+	}
+	return r
+}
+
+// runInThisProcess runs the plan that runSelection has passed, prints its report, and ends the process.
+func runInThisProcess(t *testing.T, encoded string) {
+	var s selection
+	if err := json.Unmarshal([]byte(encoded), &s); err != nil {
+		t.Fatal(err)
+	}
+	started, ended := make(chan *simulation, 1), make(chan result, 1)
+	go func() { ended <- runPlanWith(t, newProductPlan(s), func(w *simulation) { started <- w }) }()
+	r := awaitResult(<-started, ended)
+	summary := r.sim.summarize()
+	if summary.Check != "" || seeds.Count() == 1 {
+		if err := r.writeArtifacts(*failuresFlag, ""); err != nil {
+			summary.Message += fmt.Sprintf("\nits files could not be written: %v", err)
+		}
+	}
+	line, _ := json.Marshal(summary) // it has only numbers and strings
+	fmt.Printf("%s%s\n", reportPrefix, line)
+	os.Exit(0) // after a failure, goroutines of the run may be stuck
+}
+
+// haltMax is for how long, in real time, virtual time may stand still.
+const haltMax = testkit.Timeout
+
+// awaitResult waits outside the bubble until a run has ended or failed, or its virtual time has halted.
+func awaitResult(w *simulation, ended <-chan result) result {
+	for seen, moved := int64(0), time.Now(); time.Since(moved) < haltMax; {
+		select {
+		case r := <-ended:
+			return r
+		case <-time.After(50 * time.Millisecond):
+		}
+		if w.stopped.Load() && w.length.Load() == 0 {
+			return result{sim: w}
+		}
+		if now := w.reached.Load(); now != seen {
+			seen, moved = now, time.Now()
+		}
+	}
+	w.addFinding(finding{"halt", "virtual time stands still: a goroutine spins, or waits for a mutex", time.Duration(w.reached.Load())})
+	return result{sim: w}
+}
+
+func (w *simulation) summarize() report {
+	r := report{Known: make(map[string]string), Active: w.activeFeatures(), Virtual: time.Duration(w.reached.Load())}
+	for name, message := range w.knownFindings.Range {
+		r.Known[name.(string)] = message.(string)
+	}
+	for message := range w.logged.Range {
+		r.Logged = append(r.Logged, message.(string))
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.findings) > 0 {
+		r.Check, r.Message = w.findings[0].check, w.findings[0].String()
+	}
+	return r
+}

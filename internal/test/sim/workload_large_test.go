@@ -1,0 +1,147 @@
+package sim_test
+
+import (
+	"bytes"
+	"context"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"github.com/quorate/quorate"
+)
+
+// largeRows holds large values under the multiples of largeStride, and small rows between them that are never deleted.
+var largeRows = quorate.NewTable[int, []byte]("large")
+
+const largeStride = 16
+
+// storeLarge stores Count values from the number First on. The first value is Sent, and the leader generates the others.
+type storeLarge struct {
+	First, Count int
+	Sent         []byte
+}
+
+func (c storeLarge) Apply(tx *quorate.Tx) (bool, error) {
+	for number := c.First; number < c.First+c.Count; number++ {
+		value := c.Sent
+		if number > c.First {
+			value = randomBytes(number, len(c.Sent))
+		}
+		largeRows.Put(tx, largeStride*number, value)
+		for i := 1; i < largeStride; i++ {
+			largeRows.Put(tx, largeStride*number+i, nil)
+		}
+	}
+	return true, nil
+}
+
+// deleteLarge deletes the values with a number below Count.
+type deleteLarge struct{ Count int }
+
+func (c deleteLarge) Apply(tx *quorate.Tx) (bool, error) {
+	for number := range c.Count {
+		largeRows.Delete(tx, largeStride*number)
+	}
+	return true, nil
+}
+
+type readLarge struct{ Number int }
+
+func (q readLarge) Read(view *quorate.View) ([]byte, error) {
+	value, _ := largeRows.Get(view, largeStride*q.Number)
+	return value, nil
+}
+
+// largePlan describes the calls of the workload.
+type largePlan struct{ Calls, Values, ValueBytes int }
+
+// largeValues is the progress of the workload.
+type largeValues struct {
+	// offered counts the bytes of all calls so far.
+	offered atomic.Int64
+	// deleted is when the deletion of the values was sent, and downloading has the machines that were sending a backup.
+	deleted     time.Duration
+	downloading machineSet
+	// querying means that a query was blocked then.
+	querying bool
+}
+
+// largeCall is the result of a call whose deadline was several times what its bytes need.
+type largeCall struct {
+	Bytes       int64
+	Needs, Took time.Duration
+	Faultless   bool
+	Terms       uint64
+	Err         error
+}
+
+var largeCallCheck = newCheck(check[largeCall]{
+	name: "carried", promise: 7, rule: "without faults, a call that the links can carry in time commits",
+	holds: func(e largeCall) bool { return !e.Faultless || quorate.CodeOf(e.Err) != quorate.CodeUnavailable },
+	sound: largeCall{Faultless: true}, broken: largeCall{Faultless: true, Err: quorate.Errorf(quorate.CodeUnavailable, "timeout")},
+})
+
+var _ = register(feature{
+	name: "large-values", class: classWorkload,
+	parts: []quorate.Part{largeRows, quorate.Write[storeLarge]("SIM.LARGE", ""), quorate.Write[deleteLarge]("SIM.FREE", ""), quorate.Read[readLarge]("SIM.FETCH", "")},
+	draw: func(p *plan, r *rand.Rand) any {
+		total := int(min(pick[int64](r, 4<<20, 16<<20, 40<<20), 30*p.slowestRate()))
+		size := pick(r, 64<<10, 250<<10, 900<<10)
+		each := min(pick(r, 1, 1, 4, 12), total/size)
+		return largePlan{Calls: total / size / each, Values: each, ValueBytes: size}
+	},
+	run: func(a *actor) {
+		if a.restored.Load() || !a.awaitMoment() {
+			return
+		}
+		p := settingOf[largePlan](a.plan, "large-values")
+		for i := 0; i < p.Calls && a.wait(10*time.Millisecond); i++ {
+			a.storeLarge(storeLarge{i * p.Values, p.Values, randomBytes(i*p.Values, p.ValueBytes)})
+		}
+		a.think(4 * time.Second)
+		a.deleteLarge(p.Calls * p.Values)
+	},
+})
+
+func (a *actor) storeLarge(command storeLarge) {
+	state, before := stateOf[largeValues](a.simulation), a.observed()
+	call := largeCall{Bytes: int64(command.Count * len(command.Sent))}
+	call.Needs = a.plan.transferTime(call.Bytes)
+	state.offered.Add(call.Bytes)
+	ctx, cancel := context.WithTimeout(a.ctx, 20*time.Second+call.Needs+a.backlogTime())
+	defer cancel()
+	_, call.Err = quorate.Do(ctx, a.program().client, command)
+	after := a.observed()
+	call.Took, call.Terms = a.now()-before.now, after.term-before.term
+	call.Faultless = a.isFaultless(after.condition) && after.full == 0 && after.changed <= before.now && !a.plan.has("connection-limit")
+	if !largeCallCheck.on(a.simulation, call) || call.Err != nil {
+		a.logEvent("a large call failed: %+v", call)
+		return
+	}
+	a.activate()
+	if a.random.IntN(8) > 0 {
+		return
+	}
+	if value, err := quorate.Ask(ctx, a.program().client, readLarge{command.First}); err == nil && !bytes.Equal(value, command.Sent) {
+		a.fail("answers", "large value %d is read with other contents, and %d of its %d bytes", command.First, len(value), len(command.Sent))
+	}
+}
+
+func (a *actor) deleteLarge(count int) {
+	state := stateOf[largeValues](a.simulation)
+	state.deleted = a.now()
+	for a.ctx.Err() == nil {
+		_, err := settle(a, deleteLarge{count})
+		state.querying = stateOf[blockedQueries](a.simulation).until.Load() > int64(state.deleted)
+		for i := range a.machines {
+			if stateOf[downloads](a.simulation)[i].Load() > 0 {
+				state.downloading |= 1 << i
+			}
+		}
+		if err == nil {
+			a.logEvent("the large values are deleted")
+			return
+		}
+		a.sleep(retryPause)
+	}
+}
