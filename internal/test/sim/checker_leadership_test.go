@@ -76,17 +76,19 @@ func (e *electionSeries) add(o *observation, flapping machineSet) {
 
 // priorityReturns is the times at which one process was given leadership because of its priority.
 type priorityReturns struct {
-	Node int
-	At   []time.Duration
+	Node            int
+	At              []time.Duration
+	ElectionTimeout time.Duration
 }
 
 var returnsCheck = newCheck(check[priorityReturns]{
 	name: "priority-returns", promise: 8, rule: "a preferred node that keeps losing leadership waits longer each time",
-	holds: func(e priorityReturns) bool { // docs/HEALTH.md gives 30 s for the first wait, and 60 s for the second
+	holds: func(e priorityReturns) bool { // docs/HEALTH.md gives 30 election timeouts for the first wait, and 60 for the second
 		last := len(e.At) - 1
-		return last < 2 || e.At[last]-e.At[last-2] >= 80*time.Second
+		return last < 2 || e.At[last]-e.At[last-2] >= 80*e.ElectionTimeout
 	},
-	sound: priorityReturns{At: []time.Duration{0, time.Minute, 3 * time.Minute}}, broken: priorityReturns{At: []time.Duration{0, time.Minute / 2, time.Minute}},
+	sound:  priorityReturns{ElectionTimeout: time.Second, At: []time.Duration{0, time.Minute, 3 * time.Minute}},
+	broken: priorityReturns{ElectionTimeout: time.Second, At: []time.Duration{0, time.Minute / 2, time.Minute}},
 })
 
 var _ = register(feature{name: "priority-returns", class: classChecker, observe: func(w *simulation) func(*observation) {
@@ -98,7 +100,7 @@ var _ = register(feature{name: "priority-returns", class: classChecker, observe:
 		i, priority := o.leader.machine.index, o.statuses[o.leader].LeaderPriority
 		if priority > before && w.countEvents(w.plan.ElectionTimeout, "higher priority") > 0 {
 			returns[o.leader] = append(returns[o.leader], o.now)
-			returnsCheck.on(w, priorityReturns{i, returns[o.leader]})
+			returnsCheck.on(w, priorityReturns{i, returns[o.leader], w.plan.ElectionTimeout})
 		}
 		before = priority
 	}
@@ -134,7 +136,10 @@ var _ = register(feature{name: "handover", class: classChecker, observe: func(w 
 			return
 		}
 		leader, waited := o.leader.machine.index, o.now-since
-		if !handoverCheck.on(w, dueHandover{leader, better.machine.index, o.full.has(leader), waited, float64(committed-index) / waited.Seconds()}) {
+		if waited > handoverMax && w.countEvents(o.now-better.began, host(better.machine.index)+": this node became the leader") > 0 {
+			hasLed[better] = true // between two samples
+			since, index = o.now, committed
+		} else if !handoverCheck.on(w, dueHandover{leader, better.machine.index, o.full.has(leader), waited, float64(committed-index) / waited.Seconds()}) {
 			since, index = o.now, committed
 		}
 	}

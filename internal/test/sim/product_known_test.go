@@ -24,6 +24,9 @@ var _ = []bool{
 	known("slow-link-restarts-appends", endsRun, func(w *simulation, e stuckFollower) bool {
 		return e.Received >= 1 && w.backlogTime() > 20*time.Second // the append that is sent again has 10 s
 	}),
+	known("slow-link-restarts-appends", endsRun, func(w *simulation, e bytesSent) bool { // the link was full all the time
+		return w.backlogTime() > 20*time.Second && e.Sent > mebibytes(w.plan.slowestRate())*e.During.Seconds()/2
+	}),
 	known("catching-up-rereads-the-log", runContinues, func(_ *simulation, e bytesRead) bool { return e.ForAppends > max(e.ForLogEnd, e.Read/3) }),
 	known("log-end-rereads-entries", runContinues, func(_ *simulation, e bytesRead) bool { return e.ForLogEnd > e.Read/3 }),
 	known("slow-disk-prevents-elections", runContinues, func(w *simulation, e unserved) bool {

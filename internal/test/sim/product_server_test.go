@@ -74,8 +74,9 @@ func (l *process) close(ctx context.Context) error {
 		return l.node.Close(ctx)
 	}
 	if ctx.Err() == nil {
+		end := l.machine.sim.beginGap()
 		l.stopServer()
-		l.machine.sim.timeline.noteGap(l.machine.sim.now())
+		end()
 	}
 	defer l.stopServer()
 	return l.node.Close(ctx)

@@ -4,6 +4,7 @@ import (
 	"math"
 	"sort"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate/node"
@@ -17,6 +18,8 @@ const never = time.Duration(math.MaxInt64 / 2)
 type timeline struct {
 	// step is the time between two samples.
 	step time.Duration
+	// gaps counts the calls of beginGap that have not ended.
+	gaps atomic.Int32
 
 	// mu guards the fields below.
 	mu sync.Mutex
@@ -68,11 +71,16 @@ func (t *timeline) noteCommits(now time.Duration, statuses map[*process]node.Sta
 	}
 }
 
-// noteGap records that commits may have been missed, because a server that drains is not sampled.
-func (t *timeline) noteGap(now time.Duration) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.resumed = now
+// beginGap records that commits may be missed until end is called, because a server that drains is not sampled.
+func (w *simulation) beginGap() (end func()) {
+	t := &w.timeline
+	t.gaps.Add(1)
+	return func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.resumed = w.now()
+		t.gaps.Add(-1)
+	}
 }
 
 // noteSteadiness extends or begins a span if a sample is steady.
@@ -145,7 +153,7 @@ func (t *timeline) reached(revision uint64) time.Duration {
 func (t *timeline) committing(from, to, gapMax time.Duration) (total time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.resumed > from || to-t.sampled > t.step {
+	if t.gaps.Load() > 0 || t.resumed > from || to-t.sampled > t.step {
 		return to - from
 	}
 	for _, c := range t.commits {
