@@ -2,6 +2,7 @@ package statemachine
 
 import (
 	"errors"
+	"strings"
 	"sync/atomic"
 
 	"github.com/quorate/quorate"
@@ -13,6 +14,7 @@ import (
 	"github.com/quorate/quorate/internal/index"
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/schema"
+	"github.com/quorate/quorate/internal/session"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -181,7 +183,8 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 	at := engine.ApplyContext{Revision: r.revision(), Time: r.meta.Clock.Time, Offset: r.meta.Clock.Offset, NextExpiry: r.batch.ExpiryStats().NextExpiry, Log: r.machine.log}
 	at.TimeMax, at.Level = r.machine.timeout, r.base.Level()
 	user, err := actorOf(call).authorize(&at, r.users)
-	if errors.Is(err, internal.ErrRevoked) { // it is not the reply of the id: a retry may have a valid login
+	// A caller may retry its id with a valid login. A node retries with the same login, until the log has decided.
+	if errors.Is(err, internal.ErrRevoked) && call.ID != "" && !strings.HasPrefix(string(call.ID), session.NodePrefix) {
 		r.refused = true
 		return quorate.Reply{Err: err}
 	}

@@ -7,6 +7,8 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/admission"
+	"github.com/quorate/quorate/internal/retry"
+	"github.com/quorate/quorate/internal/session"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/kv"
 )
@@ -29,6 +31,11 @@ func TestUsers_ChangeHoldsFromTheNextCall(t *testing.T) {
 		if quorate.CodeOf(replies[i].Err) != want {
 			t.Errorf("call %d: %v, want %q", i, replies[i].Err, want)
 		}
+	}
+	// Update asks under the id of a node until the answer is decided.
+	refused := r.apply(t, withID("second", inc), withID(session.NodePrefix+"a", inc))
+	if retry.Decided(refused[0]) || !retry.Decided(refused[1]) {
+		t.Errorf("without a valid login, the ids of a caller and of a node get %+v", refused)
 	}
 	r.machine.Gate().SetHeadroom(admission.Headroom{})
 	must(t, r.apply(t, set("on ~* +@all -put -inc -append"))[0].Err)
