@@ -37,7 +37,7 @@ type leaderTraffic struct {
 	Work, Sent, Read float64
 	// Largest is the size of the largest call.
 	Largest float64
-	// ForAppends and ForLogEnd are the logReads since its process started.
+	// ForAppends and ForLogEnd are parts of Read; see logReads.
 	ForAppends, ForLogEnd float64
 	// Followers is the number of other machines, and Readers the number of watchers and archivers of the log.
 	Followers, Readers int
@@ -97,7 +97,7 @@ var _ = register(feature{name: "resources", class: classChecker, observe: observ
 func observeResources(w *simulation) func(*observation) {
 	var leader *process
 	var began time.Duration
-	var sent, read int64
+	var sent, read, forAppends, forLogEnd int64
 	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	large, readers := settingOf[largePlan](w.plan, "large-values"), 0
 	if w.plan.has("watches") {
@@ -118,10 +118,11 @@ func observeResources(w *simulation) func(*observation) {
 		nowSent, nowRead := o.leader.machine.peerBytes.Load(), reads.all.Load()
 		if o.leader != leader || o.changed == o.now || w.damage.Load() != nil { // damaged entries are sent again
 			leader, began, sent, read = o.leader, o.now, nowSent, nowRead
+			forAppends, forLogEnd = reads.forAppends.Load(), reads.forLogEnd.Load()
 		}
 		e := leaderTraffic{
 			Leader: leader.machine.index, During: o.now - began, Work: work, Sent: mebibytes(nowSent - sent), Read: mebibytes(nowRead - read),
-			ForAppends: mebibytes(reads.forAppends.Load()), ForLogEnd: mebibytes(reads.forLogEnd.Load()),
+			ForAppends: mebibytes(reads.forAppends.Load() - forAppends), ForLogEnd: mebibytes(reads.forLogEnd.Load() - forLogEnd),
 			Largest: mebibytes(int64(large.Values * large.ValueBytes)), Followers: len(w.machines) - 1, Readers: readers,
 		}
 		if !sentCheck.on(w, bytesSent(e)) || !readCheck.on(w, bytesRead(e)) {

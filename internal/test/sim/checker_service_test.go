@@ -90,7 +90,7 @@ func (m *serviceMonitor) describe(o *observation) unserved {
 		m.led = o.now
 	}
 	return unserved{
-		Limit: serveMax + 20*o.slowest + m.sim.backlogTime(), Leaderless: o.now - m.led, Terms: term - m.firstTerm,
+		Limit: serveMax + 20*o.slowest + min(2*o.busy, m.sim.backlogTime()), Leaderless: o.now - m.led, Terms: term - m.firstTerm,
 		Slowest: o.slowest, FullDisks: o.full.len(), StalledDisks: o.stalled.len(),
 	}
 }

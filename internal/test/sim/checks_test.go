@@ -315,18 +315,34 @@ func (w *simulation) checkConvergence() {
 		}
 		w.sleep(20 * time.Millisecond)
 	}
-	hashes := make(map[uint64]string) // by index, since the sessions of a product plan still write
+	for !w.compareContents() {
+		if w.now()-began > 2*(recoverMax+w.slack()) {
+			w.fail("progress", "the nodes are never at the same index: %q", w.statuses())
+		}
+		w.sleep(7 * time.Millisecond)
+	}
+}
+
+// compareContents checks that all nodes have the same content. It returns false if a session of a product plan has
+// written meanwhile.
+func (w *simulation) compareContents() (done bool) {
+	var hash string
+	var at uint64
 	for _, p := range w.survivors() {
 		l := p.running()
 		if w.ctx.Err() != nil || l == nil {
-			return
+			break
 		}
 		got, index, err := l.node.ContentHash(context.Background())
-		if hash := hashes[index]; err != nil || hash != "" && got != hash {
+		if err == nil && hash != "" && index != at && w.plan.Product != nil {
+			return false
+		}
+		if err != nil || hash != "" && got != hash {
 			w.fail("state", "n%d has content %s at index %d (%v), another node %s", p.index, got, index, err, hash)
 		}
-		hashes[index] = got
+		hash, at = got, index
 	}
+	return true
 }
 
 // converged reports whether all nodes have the same indexes.

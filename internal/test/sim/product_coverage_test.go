@@ -19,9 +19,9 @@ type coverage struct {
 	began time.Time
 
 	// mu guards the fields below.
-	mu           sync.Mutex
-	runs         int
-	virtual, cpu time.Duration
+	mu            sync.Mutex
+	runs, stopped int
+	virtual, cpu  time.Duration
 	// pairs has the features that were active in the same seed, and logged the messages of the product.
 	pairs  map[[2]string]bool
 	logged map[string]bool
@@ -42,6 +42,10 @@ func (c *coverage) add(seed uint64, r report) {
 	c.runs++
 	c.virtual += r.Virtual
 	c.cpu += r.CPU
+	if r.Stopped {
+		c.stopped++
+		r.Active = nil // not all checks have seen these features
+	}
 	for _, a := range r.Active {
 		for _, b := range r.Active {
 			c.pairs[[2]string{a, b}] = true
@@ -82,7 +86,8 @@ func (c *coverage) untriedPairs() (untried []string) {
 // summary describes the run. branches has the file of each marked branch, by its message.
 func (c *coverage) summary(branches map[string]string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "figures: %d seeds, %.1f cluster-hours, %.0f cluster-hours per CPU hour\n", c.runs, c.virtual.Hours(), c.virtual.Hours()/c.cpu.Hours())
+	fmt.Fprintf(&b, "figures: %d seeds (%d ended early), %.1f cluster-hours, %.0f cluster-hours per CPU hour\n",
+		c.runs, c.stopped, c.virtual.Hours(), c.virtual.Hours()/c.cpu.Hours())
 	listed := make(map[string]bool)
 	for _, k := range knownFailures {
 		if !listed[k.name] {

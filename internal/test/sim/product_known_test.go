@@ -11,10 +11,10 @@ import (
 
 // Leadership and replication.
 var _ = []bool{
-	known("large-write-deposes-leaders", endsRun, func(w *simulation, e electionSeries) bool {
+	known("large-write-deposes-leaders", runContinues, func(w *simulation, e electionSeries) bool {
 		return 2*w.handoversUnderLoad(e.During) >= len(e.Leaders)
 	}),
-	known("large-write-deposes-leaders", endsRun, func(w *simulation, e largeCall) bool {
+	known("large-write-deposes-leaders", runContinues, func(w *simulation, e largeCall) bool {
 		return w.handoversUnderLoad(e.Took) > 1
 	}),
 	known("large-write-deposes-leaders", endsRun, func(w *simulation, e unserved) bool { return w.handoversUnderLoad(e.For) > 3 }),
@@ -52,16 +52,21 @@ var _ = []bool{
 
 // Service code and migrations.
 var _ = []bool{
-	known("rename-skips-the-migration", endsRun, func(w *simulation, e rowMeaning) bool {
+	known("rename-skips-the-migration", runContinues, func(w *simulation, e rowMeaning) bool {
 		return e.Got < 0 && (e.Want-e.Got)%migrationOffset == 0 && slices.Contains(w.releases().changesSince(0), changeRename)
 	}),
 	known("rename-loses-attachments", runContinues, func(_ *simulation, e attachedRow) bool { return slices.Contains(e.Changes, changeRename) }),
 	known("kept-tx-writes", runContinues, func(_ *simulation, e mistakeResult) bool { return e.Mistake == mistakeKeepTx && e.Stored }),
 	known("query-has-no-time-limit", runContinues, func(_ *simulation, e mistakeResult) bool { return e.Mistake == mistakeBlock && e.Query }),
 	known("failing-migration-is-irreversible", runContinues, func(w *simulation, _ faultyRollout) bool { return w.countEvents(time.Minute, "migration is stuck") > 0 }),
-	known("skipped-rename-serves-an-empty-table", endsRun, func(w *simulation, e rowMeaning) bool {
-		r := w.releases().current()
-		return r.lacksDeclarations() && r.from.name != r.to.name
+	known("skipped-rename-serves-an-empty-table", runContinues, func(w *simulation, e rowMeaning) bool {
+		skipped := false
+		for stored := range w.releases().rollouts.Range {
+			r := stored.(rollout)
+			skipped = skipped || r.lacksDeclarations() && r.from.name != r.to.name
+		}
+		_, fixed := fixedAmounts()[e.Key] // the other rows are written to either table while both releases run
+		return skipped && (e.Got == 0 || !fixed)
 	}),
 }
 
@@ -69,7 +74,9 @@ var _ = []bool{
 var _ = []bool{
 	known("full-disk-stops-sessions", runContinues, func(_ *simulation, e lostHold) bool { return strings.Contains(e.Refusal, "is nearly full") }),
 	known("full-disk-stops-sessions", runContinues, func(_ *simulation, e unusedLock) bool { return e.FullDisks > 0 && !e.Waiting }),
-	known("restore-revives-a-claim", runContinues, func(w *simulation, e unusedLock) bool { return w.restored.Load() && e.Alive }),
+	known("restore-revives-a-claim", runContinues, func(w *simulation, e unusedLock) bool {
+		return w.restored.Load() && e.Alive && e.Holder.Session < 1<<40 // the ids of newer sessions continue from the clock
+	}),
 	known("released-holder-is-not-told", runContinues, func(_ *simulation, e revokedHold) bool { return !e.Closed }),
 	known("rate-limit-takes-locks", runContinues, func(_ *simulation, e lostHold) bool { return strings.Contains(e.Refusal, "calls a second") }),
 	known("rate-limit-blocks-a-lock", runContinues, func(_ *simulation, e unusedLock) bool {

@@ -18,6 +18,8 @@ type observation struct {
 	disturbed time.Duration
 	// calmSince is since when there has been one leader, no busy link, and no fault other than full disks.
 	calmSince time.Duration
+	// busy is for how long some link has been busy since changed.
+	busy time.Duration
 	// leader leads the highest term that has had a leader; nil if that node no longer leads.
 	leader   *process
 	term     uint64
@@ -70,10 +72,16 @@ func (w *simulation) nextObservation(last *observation, statuses map[*process]no
 		w.logEvent("n%d leads term %d", o.leader.machine.index, o.term)
 	}
 	isDisturbed := o.disturbed >= last.now
-	if isDisturbed || o.condition != last.condition {
+	isBusy := w.linksAreBusy(o.now - last.now)
+	switch {
+	case isDisturbed || o.condition != last.condition:
 		o.changed = o.now
+	case isBusy:
+		o.busy = last.busy + o.now - last.now
+	default:
+		o.busy = last.busy
 	}
-	if w.linksAreBusy(o.now-last.now) || isDisturbed || !w.isFaultless(o.condition) || o.leader == nil || o.term != last.term || o.processes != last.processes {
+	if isBusy || isDisturbed || !w.isFaultless(o.condition) || o.leader == nil || o.term != last.term || o.processes != last.processes {
 		o.calmSince = o.now
 	}
 	return o

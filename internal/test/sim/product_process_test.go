@@ -31,6 +31,8 @@ type report struct {
 	Check, Message string
 	// Known has the first message of each known failure, by name.
 	Known map[string]string
+	// Stopped means that the run has ended early, before the checks of its history.
+	Stopped bool
 	// Active lists the features that had an effect, and Logged the messages that the product has logged.
 	Active, Logged []string
 	Virtual, CPU   time.Duration
@@ -78,6 +80,9 @@ func runInThisProcess(t *testing.T, encoded string) {
 // haltMax is for how long, in real time, virtual time may stand still.
 const haltMax = testkit.Timeout
 
+// runMax is far more virtual time than all limits of a run add up to.
+const runMax = 2 * time.Hour
+
 // awaitResult waits outside the bubble until a run has ended or failed, or its virtual time has halted.
 func awaitResult(w *simulation, ended <-chan result) result {
 	for seen, moved := int64(0), time.Now(); time.Since(moved) < haltMax; {
@@ -86,10 +91,13 @@ func awaitResult(w *simulation, ended <-chan result) result {
 			return r
 		case <-time.After(50 * time.Millisecond):
 		}
-		if w.stopped.Load() && w.length.Load() == 0 {
+		if w.stopped.Load() && !w.checking.Load() {
 			return result{sim: w}
 		}
-		if now := w.reached.Load(); now != seen {
+		if now := w.reached.Load(); now > int64(runMax) {
+			w.addFinding(finding{"progress", "the run does not end", runMax})
+			return result{sim: w}
+		} else if now != seen || w.checking.Load() { // the checks after the run have their own limit
 			seen, moved = now, time.Now()
 		}
 	}
@@ -98,7 +106,7 @@ func awaitResult(w *simulation, ended <-chan result) result {
 }
 
 func (w *simulation) summarize() report {
-	r := report{Known: make(map[string]string), Active: w.activeFeatures(), Virtual: time.Duration(w.reached.Load())}
+	r := report{Known: make(map[string]string), Stopped: w.stopped.Load(), Active: w.activeFeatures(), Virtual: time.Duration(w.reached.Load())}
 	for name, message := range w.knownFindings.Range {
 		r.Known[name.(string)] = message.(string)
 	}

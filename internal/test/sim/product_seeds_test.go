@@ -82,11 +82,8 @@ func explain(t *testing.T, s selection, failed report, dir string) {
 		}
 		return r.Check == failed.Check
 	})
-	command := smallest.command() + " -shrink=0"
-	if *failOnFlag != "" {
-		command += " -fail-on=" + *failOnFlag
-	}
-	t.Logf("the smallest failing plan of %d runs:\n%s\n%s\nrun it again: %s", runs, newProductPlan(smallest).describe(), failed.Message, command)
+	t.Logf("the smallest failing plan of %d runs:\n%s\n%s\nrun it again: %s -shrink=0",
+		runs, newProductPlan(smallest).describe(), failed.Message, smallest.command())
 }
 
 // parseSelection checks the values of the flags, and returns their selection without a seed.

@@ -46,6 +46,7 @@ func runPlanWith(t *testing.T, p plan, started func(*simulation)) (r result) {
 		r.sim.run()
 	})
 	w := r.sim
+	w.checking.Store(true)
 	all := w.history.operations()
 	w.stats.countOperations(all)
 	w.stats.skipped = w.checkMerges()

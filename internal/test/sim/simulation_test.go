@@ -46,6 +46,8 @@ type simulation struct {
 	// reached is the highest result of now, and stopped is set if the run ends early. Both can be read outside the bubble.
 	reached atomic.Int64
 	stopped atomic.Bool
+	// checking is set when the bubble has ended.
+	checking atomic.Bool
 	// recovered is set when the cluster has recovered from the last fault. resting is set while the run only waits.
 	recovered, resting atomic.Bool
 	// restored is set when a restore has replaced the cluster. The checks of the log ignore the new cluster.

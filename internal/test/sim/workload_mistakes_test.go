@@ -2,12 +2,14 @@ package sim_test
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/node"
 )
 
 // strayRows holds what failed commands have written. It must stay empty.
@@ -84,7 +86,7 @@ var _ = register(feature{
 	name: "contained", class: classChecker,
 	parts: []quorate.Part{strayRows, quorate.Write[badCommand]("SIM.BAD", ""), quorate.Read[badQuery]("SIM.BADREAD", ""), quorate.Write[slowCommand]("SIM.SLOW", "")},
 	verify: func(a *actor) {
-		a.makeMistake(a.program().client, mistakePanic)
+		a.insist("call a command that panics, and then a correct command", func() error { return a.onNode(a.panicAndContinue) })
 		a.mustView("read the stray rows", func(view *quorate.View) error {
 			for _, mistake := range strayRows.Range(view) {
 				mistakeCheck.on(a.simulation, mistakeResult{Mistake: mistake, Stored: true})
@@ -94,6 +96,17 @@ var _ = register(feature{
 	},
 })
 
+// panicAndContinue returns an error unless a panic is reported as such, and the next call succeeds.
+func (a *actor) panicAndContinue(n *node.Node) error {
+	if _, err := quorate.Do(a.ctx, n, badCommand{a.name, mistakePanic}); quorate.CodeOf(err) != quorate.CodePanicked {
+		return fmt.Errorf("the command that panics returns %v", err)
+	}
+	_, err := quorate.Do(a.ctx, n, slowCommand{})
+	return err
+}
+
+// makeMistake calls a bad operation, and then a correct command into which a kept Tx could write. The probes and the
+// other workloads show whether other calls are harmed.
 func (a *actor) makeMistake(on quorate.Executor, mistake string) {
 	if mistake == mistakeKeepTx && testkit.Racing() {
 		return // it is a data race for as long as kept-tx-writes is a known failure
