@@ -76,7 +76,10 @@ type space struct {
 	// reclaiming has an element while Reclaim runs. It guards restUntil.
 	reclaiming chan struct{}
 	restUntil  time.Time
-	tasks      sync.WaitGroup
+	// wasteRestUntil is restUntil for a disk with room. It is separate because a compaction on a full disk may have spent
+	// hours waiting for space.
+	wasteRestUntil time.Time
+	tasks          sync.WaitGroup
 }
 
 // newSpace takes a first look at the disk, so that the node stores no more than fits from its start on.
@@ -180,9 +183,9 @@ func (s *space) measure() (storage.Headroom, error) {
 // bytes that were written before it was measured.
 func (s *space) update(ctx context.Context, own storage.Headroom, written int64) {
 	if own.Tight {
-		s.reclaim(ctx, s.full || own.Reclaiming, s.machine.Reclaim, reclaimPause, 0)
+		s.reclaim(ctx, s.full || own.Reclaiming, s.machine.Reclaim, &s.restUntil, reclaimPause, 0)
 	} else if own.Wasteful {
-		s.reclaim(ctx, false, s.machine.ReclaimAll, reclaimPause, wasteRest)
+		s.reclaim(ctx, false, s.machine.ReclaimAll, &s.wasteRestUntil, reclaimPause, wasteRest)
 	}
 	limit := memberSpace{Member: s.self, spaceReport: s.report(own)}
 	leads, next := s.group.IsLeader(), int64(unlimitedSpace)
@@ -191,7 +194,7 @@ func (s *space) update(ctx context.Context, own storage.Headroom, written int64)
 		limit, next = plan.limit, plan.nextCheck
 		if plan.shortage && own.Garbage {
 			// A member returns once a snapshot fits, and the size of a snapshot is known only without deleted data.
-			s.reclaim(ctx, false, s.machine.ReclaimAll, reclaimAllPause, spaceInterval)
+			s.reclaim(ctx, false, s.machine.ReclaimAll, &s.restUntil, reclaimAllPause, spaceInterval)
 		}
 	} else {
 		s.plan.Store(nil)
@@ -304,14 +307,14 @@ func (s *space) setHeadroom(headroom admission.Headroom, next int64, announce bo
 
 // reclaim frees the space of deleted data in the background, unless that is under way. Afterwards it rests for pause
 // times as long as it took and at least for rest, unless the next time is urgent.
-func (s *space) reclaim(ctx context.Context, urgent bool, reclaim func(context.Context) error, pause int, rest time.Duration) {
+func (s *space) reclaim(ctx context.Context, urgent bool, reclaim func(context.Context) error, restUntil *time.Time, pause int, rest time.Duration) {
 	select {
 	case s.reclaiming <- struct{}{}:
 	default:
 		return
 	}
 	began := time.Now()
-	if !urgent && began.Before(s.restUntil) {
+	if !urgent && began.Before(*restUntil) {
 		<-s.reclaiming
 		return
 	}
@@ -320,6 +323,6 @@ func (s *space) reclaim(ctx context.Context, urgent bool, reclaim func(context.C
 		if err := reclaim(ctx); err != nil {
 			s.log.Debug("cannot reclaim the space of deleted data", "error", err)
 		}
-		s.restUntil = time.Now().Add(max(time.Duration(pause)*time.Since(began), rest))
+		*restUntil = time.Now().Add(max(time.Duration(pause)*time.Since(began), rest))
 	})
 }

@@ -2,7 +2,12 @@ package sim_test
 
 import (
 	"sync/atomic"
+	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/test/testkit"
 )
 
 // hardware is the properties of a machine's disk that outlast a process.
@@ -77,3 +82,36 @@ var _ = register(feature{
 		a.untilSilent()
 	},
 })
+
+// While the disk is full, a compaction waits for space. That wait must not delay the next compaction.
+func TestSpace_IsFreedAfterTheDiskWasFull(t *testing.T) {
+	testkit.Long(t)
+	p := newBarePlan(1)
+	p.Nodes, p.Clocks, p.Safety = 1, make([]clockPlan, 1), formingTime
+	synctest.Test(t, func(t *testing.T) {
+		w := newSimulation(t, p)
+		m := w.machines[0]
+		m.exclusive(m.start)
+		defer w.closeAll()
+		do := func(command quorate.Command[bool]) {
+			if _, err := quorate.Do(t.Context(), m.running().node, command); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for range 2 { // two tables with the same keys, so that a compaction must write
+			do(storeLarge{Count: 20, Sent: randomBytes(0, 500<<10)})
+			m.restartWith(func() {})
+		}
+		do(storeLarge{Count: 20, Sent: randomBytes(0, 500<<10)})
+		m.hardware.free.Store(100 << 20)
+		time.Sleep(20 * time.Second)
+		m.hardware.free.Store(0)
+		time.Sleep(5 * time.Second)
+		stateOf[largeValues](w).deleted = w.now()
+		do(deleteLarge{20})
+		verifySpace(&actor{simulation: w})
+		for _, finding := range w.findings {
+			t.Error(finding)
+		}
+	})
+}
