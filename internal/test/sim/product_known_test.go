@@ -48,6 +48,10 @@ var _ = []bool{
 		r := w.releases().current()
 		return e.Waiting == len(e.Leaders) && len(r.to.added) > len(r.from.added)
 	}),
+	known("waiting-migration-overrules-other-handovers", runContinues, func(w *simulation, e electionSeries) bool {
+		return 2*w.countEvents(e.During, "transferring leadership to the older release") >= len(e.Leaders)-1
+	}),
+	known("lagging-voter-keeps-an-ailing-leader", runContinues, func(_ *simulation, e unserved) bool { return e.Terms == 0 && e.Lagging > 0 }),
 }
 
 // Service code and migrations.

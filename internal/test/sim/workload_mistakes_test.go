@@ -123,6 +123,7 @@ func (a *actor) makeMistake(on quorate.Executor, mistake string) {
 		until.Store(int64(never))
 		defer func() { until.Store(int64(a.now() + blockTime)) }()
 	}
+	a.logEvent("an operation %s; query: %v", mistake, result.Query)
 	var err error
 	if result.Query {
 		_, err = quorate.Ask(ctx, on, badQuery(bad))
