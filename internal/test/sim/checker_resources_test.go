@@ -80,8 +80,8 @@ var heldCheck = newCheck(check[bytesHeld]{
 type bytesStored struct {
 	Node  int
 	State float64
-	// They were deleted while the node sent a backup, or while a query was blocked.
-	DuringBackup, DuringQuery bool
+	// They were deleted while the node sent a backup or a snapshot, or while a query was blocked.
+	DuringBackup, DuringSnapshot, DuringQuery bool
 }
 
 var storedCheck = newCheck(check[bytesStored]{
@@ -148,6 +148,6 @@ func verifySpace(a *actor) {
 				size += info.Size()
 			}
 		}
-		storedCheck.on(a.simulation, bytesStored{p.index, mebibytes(size), state.downloading.has(p.index), state.querying})
+		storedCheck.on(a.simulation, bytesStored{p.index, mebibytes(size), state.downloading.has(p.index), state.sending == l, state.querying})
 	}
 }

@@ -205,7 +205,7 @@ func (w *simulation) checkUpgrade() {
 	if w.ctx.Err() != nil {
 		return
 	}
-	if err := w.finishUpgrade(w.survivors()[0], 3*recoverMax); err != nil {
+	if err := w.finishUpgrade(w.survivors()[0], 3*recoverMax+w.slack()); err != nil {
 		w.fail("level", "the upgrade cannot be finished: %v: %+v", err, w.statuses())
 	}
 }

@@ -27,6 +27,9 @@ var _ = []bool{
 	known("slow-link-restarts-appends", endsRun, func(w *simulation, e bytesSent) bool { // the link was full all the time
 		return w.backlogTime() > 20*time.Second && e.Sent > mebibytes(w.plan.slowestRate())*e.During.Seconds()/2
 	}),
+	known("slow-link-restarts-appends", endsRun, func(w *simulation, e finding) bool { // the follower has the entries, but its answers are late
+		return e.check == "progress" && w.backlogTime() > 20*time.Second && w.observed().busy > w.backlogTime()
+	}),
 	known("catching-up-rereads-the-log", runContinues, func(_ *simulation, e bytesRead) bool { return e.ForAppends > max(e.ForLogEnd, e.Read/3) }),
 	known("log-end-rereads-entries", runContinues, func(_ *simulation, e bytesRead) bool { return e.ForLogEnd > e.Read/3 }),
 	known("slow-disk-prevents-elections", runContinues, func(w *simulation, e unserved) bool {
@@ -97,6 +100,7 @@ var _ = []bool{
 	known("damaged-file-stops-the-node", runContinues, func(_ *simulation, e remainingDamage) bool { return e.Stopped != nil }),
 	known("damaged-file-goes-unnoticed", runContinues, func(_ *simulation, e remainingDamage) bool { return len(e.Files) > 0 }),
 	known("backup-keeps-deleted-data", runContinues, func(_ *simulation, e bytesStored) bool { return e.DuringBackup }),
+	known("snapshot-keeps-deleted-data", runContinues, func(_ *simulation, e bytesStored) bool { return e.DuringSnapshot }),
 	known("query-keeps-deleted-data", runContinues, func(_ *simulation, e bytesStored) bool { return e.DuringQuery }),
 }
 

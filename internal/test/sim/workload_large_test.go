@@ -2,6 +2,7 @@ package sim_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"sync/atomic"
@@ -62,6 +63,8 @@ type largeValues struct {
 	// deleted is when the deletion of the values was sent, and downloading has the machines that were sending a backup.
 	deleted     time.Duration
 	downloading machineSet
+	// sending is the leader if a follower needed a snapshot then.
+	sending *process
 	// querying means that a query was blocked then.
 	querying bool
 }
@@ -132,6 +135,7 @@ func (a *actor) deleteLarge(count int) {
 	state.deleted = a.now()
 	for a.ctx.Err() == nil {
 		_, err := settle(a, deleteLarge{count})
+		state.sending = cmp.Or(a.observed().snapshotSender(), state.sending)
 		state.querying = stateOf[blockedQueries](a.simulation).until.Load() > int64(state.deleted)
 		for i := range a.machines {
 			if stateOf[downloads](a.simulation)[i].Load() > 0 {
@@ -144,4 +148,14 @@ func (a *actor) deleteLarge(count int) {
 		}
 		a.sleep(retryPause)
 	}
+}
+
+// snapshotSender returns the leader if its log has dropped entries that another node lacks, and otherwise nil.
+func (o *observation) snapshotSender() *process {
+	for _, s := range o.statuses {
+		if s.LastIndex+1 < o.statuses[o.leader].FirstIndex {
+			return o.leader
+		}
+	}
+	return nil
 }
