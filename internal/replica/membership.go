@@ -231,7 +231,7 @@ func (m *membership) next(seats []seat) change {
 	for _, s := range seats {
 		switch {
 		case !m.isLost(s):
-		case !s.voter && s.replaced, s.voter && (len(standby) > 0 || s.succeeded) && m.majorityWithout(seats, s.id):
+		case !s.voter && s.replaced, s.voter && (len(standby) > reservedFrom(s, seats) || s.succeeded) && m.majorityWithout(seats, s.id):
 			return change{remove: s.id}
 		}
 	}
@@ -239,6 +239,20 @@ func (m *membership) next(seats []seat) change {
 		return change{promote: standby[0].id}
 	}
 	return change{}
+}
+
+// reservedFrom returns how many standbys must not replace a voter, because they succeed other voters. Those are removed
+// once their successors vote, so one standby would replace two voters.
+func reservedFrom(voter seat, seats []seat) (count int) {
+	if voter.replaced {
+		return 0
+	}
+	for _, s := range seats {
+		if s.voter && s.replaced && !s.succeeded && !s.answers {
+			count++
+		}
+	}
+	return count
 }
 
 // isLost reports whether a member may be replaced without being asked to.
