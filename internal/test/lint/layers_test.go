@@ -15,6 +15,7 @@ const module = "github.com/quorate/quorate"
 // only. A folder that is not listed belongs to the nearest package above it.
 var layers = map[string]int{
 	"internal/invariant":    -6,
+	"internal/base/backoff": -6,
 	"internal/jsonwire":     -6,
 	"internal/notation":     -6,
 	"internal/textfile":     -6,
