@@ -12,7 +12,7 @@ package transport
 //	length  bytes after the first eight: 10 + the length of the body
 //	crc32c  CRC-32C (Castagnoli) of those bytes
 //	id      chosen by the dialer, increases by one with each call; an answer
-//	        repeats the id of its call
+//	        repeats the id of its call; in a ping or pong, 1 reports progress
 //	method  number of the handler, in call frames; 0 in all others
 //	form    1 call     dialer to acceptor; on Bulk the header of the stream
 //	        2 answer   acceptor to dialer
@@ -112,6 +112,8 @@ func appendFrame(dst []byte, f frame) []byte {
 type frameReader struct {
 	source       *bufio.Reader
 	bodyBytesMax int
+	// inBody is true while next reads the body of a frame.
+	inBody bool
 }
 
 func newFrameReader(source io.Reader, bodyBytesMax int) *frameReader {
@@ -140,7 +142,10 @@ func (r *frameReader) next(spare []byte) (frame, error) {
 	}
 	sum := checksum(header[framePrefixBytes:])
 	r.source.Discard(frameHeaderBytes) // cannot fail after Peek
-	if f.body, err = readBody(r.source, spare, int(length)-frameFixedBytes); err != nil {
+	r.inBody = true
+	f.body, err = readBody(r.source, spare, int(length)-frameFixedBytes)
+	r.inBody = false
+	if err != nil {
 		return frame{}, err
 	}
 	if sum = crc32.Update(sum, crc32.MakeTable(crc32.Castagnoli), f.body); sum != want {

@@ -18,9 +18,9 @@ const (
 	// largest frames, which take 0.5 s at 1 Gbit/s.
 	queueBytesMax = 64 << 20
 
-	// writeBytesMax is the size of the largest write. Each write may take DeadAfter, so a
-	// connection with at least 105 KiB/s is slow but not dead.
-	writeBytesMax = 1 << 20
+	// writeBytesMax is the size of the largest write. Each write may take DeadAfter, so 13 KiB/s keep
+	// a connection alive even if the other side reports no progress (progress.go).
+	writeBytesMax = 128 << 10
 
 	// spareBytesMax is the largest buffer that a connection keeps for its next batch.
 	spareBytesMax = 1 << 20
@@ -55,6 +55,8 @@ type frameWriter struct {
 	// lastRead is when the last bytes arrived, as the time since started.
 	lastRead atomic.Int64
 	started  time.Time
+	// progress is when a slow frame last advanced.
+	progress moment
 
 	// mu guards the fields below.
 	mu sync.Mutex
@@ -137,31 +139,38 @@ func (w *frameWriter) write(every time.Duration, tick func() error) {
 // flush writes until the queue is empty.
 func (w *frameWriter) flush() error {
 	for batch := w.nextBatch(); len(batch) > 0; batch = w.nextBatch() {
-		for piece := range slices.Chunk(batch, writeBytesMax) {
-			if err := w.writePiece(piece); err != nil {
-				return fmt.Errorf("write: %w", err)
-			}
+		if err := w.writeBatch(batch); err != nil {
+			return fmt.Errorf("write: %w", err)
 		}
 		w.releaseBatch(batch)
 	}
 	return nil
 }
 
-// writePiece does one write.
-func (w *frameWriter) writePiece(piece []byte) error {
+// writeBatch writes a batch in pieces.
+func (w *frameWriter) writeBatch(batch []byte) error {
+	began := time.Now()
+	for piece := range slices.Chunk(batch, writeBytesMax) {
+		w.extendWriteDeadline()
+		n, err := w.conn.Write(piece)
+		w.counters.bytesOut.Add(uint64(n))
+		if err != nil {
+			return err
+		}
+		if n == writeBytesMax && time.Since(began) >= progressInterval {
+			// The buffers were full, so they accepted this piece because earlier bytes have arrived.
+			w.markRead()
+			w.markProgress()
+		}
+	}
+	return nil
+}
+
+// extendWriteDeadline gives the current or next write the full timeout.
+func (w *frameWriter) extendWriteDeadline() {
 	if w.timeout > 0 {
 		w.conn.SetWriteDeadline(time.Now().Add(w.timeout))
 	}
-	n, err := w.conn.Write(piece)
-	w.counters.bytesOut.Add(uint64(n))
-	if err == nil && len(piece) == writeBytesMax {
-		// A piece of full size was taken only because earlier ones arrived, but for those that the
-		// buffers of the system hold (some MiB at most). Without this a frame that takes longer
-		// than DeadAfter could never pass; with it only what these buffers hold must get through in
-		// that time.
-		w.markRead()
-	}
-	return err
 }
 
 // nextBatch hands all waiting frames to the writer.
@@ -240,31 +249,52 @@ func (w *frameWriter) silentFor() time.Duration {
 }
 
 // frames returns a reader of the connection's frames. If timeout is above zero, a read that gets no
-// byte for so long fails with errSilent.
-func (w *frameWriter) frames(patience time.Duration, class Class) *frameReader {
-	return newFrameReader(&readMonitor{writer: w, timeout: patience}, class.bodyBytesMax())
+// byte for so long fails with errSilent. The progress of slow frames is reported in frames of the form report.
+func (w *frameWriter) frames(patience time.Duration, class Class, report form) *frameReader {
+	monitor := &readMonitor{writer: w, timeout: patience, report: report}
+	monitor.frames = newFrameReader(monitor, class.bodyBytesMax())
+	return monitor.frames
 }
 
 // readMonitor reads a connection and notes when bytes arrive.
 type readMonitor struct {
 	writer  *frameWriter
+	frames  *frameReader
 	timeout time.Duration
+	report  form
+	// waited is the time spent waiting for the rest of a body, since the last report or the last wait for a header.
+	waited time.Duration
 }
 
 func (e *readMonitor) Read(p []byte) (int, error) {
+	began := time.Now()
 	if e.timeout > 0 {
-		e.writer.conn.SetReadDeadline(time.Now().Add(e.timeout))
+		e.writer.conn.SetReadDeadline(began.Add(e.timeout))
 	}
 	n, err := e.writer.conn.Read(p)
 	if n > 0 {
 		e.writer.markRead()
 		e.writer.counters.bytesIn.Add(uint64(n))
+		e.noteWait(began)
 	}
 	var timeout net.Error
 	if errors.As(err, &timeout) && timeout.Timeout() {
 		err = errSilent
 	}
 	return n, err
+}
+
+// noteWait reports progress once in each progressInterval that a body takes to arrive.
+func (e *readMonitor) noteWait(began time.Time) {
+	if !e.frames.inBody {
+		e.waited = 0
+		return
+	}
+	e.waited += time.Since(began)
+	if e.waited >= progressInterval {
+		e.waited = 0
+		e.writer.reportProgress(e.report)
+	}
 }
 
 var _ io.Reader = (*readMonitor)(nil)

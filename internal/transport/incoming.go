@@ -261,10 +261,10 @@ func (in *incoming) heartbeat() (every time.Duration, tick func() error) {
 // serve handles the frames of the connection and returns why it was closed. The dialer sends pings,
 // so a silent dialer is dead.
 func (in *incoming) serve() error {
-	frames := in.writer.frames(in.transport.config.DeadAfter, in.class)
 	if in.class == Bulk {
-		return in.serveStream(frames)
+		return in.serveStream(in.writer.frames(in.transport.config.DeadAfter, Bulk, formPing))
 	}
+	frames := in.writer.frames(in.transport.config.DeadAfter, in.class, formPong)
 	for {
 		f, err := frames.next(nil)
 		if err != nil {
@@ -275,6 +275,7 @@ func (in *incoming) serve() error {
 		case formCall:
 			err = in.call(f)
 		case formPing:
+			in.writer.notePing(f)
 			err = in.writer.append(frame{form: formPong})
 		default:
 			err = fmt.Errorf("%w: form %d from a dialer", errMalformed, f.form)

@@ -95,7 +95,7 @@ func (o *outgoing) read() error {
 
 	var writer sync.WaitGroup
 	writer.Go(func() { o.writer.write(o.transport.config.PingInterval, o.keepAlive) })
-	frames := o.writer.frames(0, o.route.class)
+	frames := o.writer.frames(0, o.route.class, formPing)
 	for {
 		f, err := frames.next(nil)
 		if err == nil {
@@ -114,6 +114,7 @@ func (o *outgoing) read() error {
 func (o *outgoing) handle(f frame) error {
 	switch f.form {
 	case formPong:
+		o.writer.notePing(f)
 		return nil
 	case formAnswer, formFailure:
 	default:

@@ -25,6 +25,9 @@ type Stats struct {
 
 // counters are the counters of Stats.
 type counters struct {
+	// congested is when a slow frame last advanced.
+	congested moment
+
 	refusals                       [Outdated + 1]atomic.Uint64
 	bytesIn, bytesOut              atomic.Uint64
 	framesIn, framesOut            atomic.Uint64

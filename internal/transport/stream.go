@@ -14,9 +14,8 @@ const (
 	// cheap to copy, and large enough that the frame around it does not matter.
 	streamReadBytes = 256 << 10
 
-	// streamAheadBytes is how far the sender reads ahead of the connection: one full write in
-	// progress and one ready.
-	streamAheadBytes = 2 * writeBytesMax
+	// streamAheadBytes is how far the sender reads ahead of the connection: 17 ms at 1 Gbit/s.
+	streamAheadBytes = 2 << 20
 )
 
 const _ = uint(chunkBytesMax - streamReadBytes) // must not be negative
@@ -114,7 +113,7 @@ func (s *sender) send(ctx context.Context, header frame, body io.Reader) ([]byte
 // handler is slow, so a silent receiver is dead. The writer has no such limit, because a slow
 // receiver may block it.
 func (s *sender) read() {
-	frames := s.writer.frames(s.transport.config.DeadAfter, Bulk)
+	frames := s.writer.frames(s.transport.config.DeadAfter, Bulk, formPing)
 	for {
 		f, err := frames.next(nil)
 		if err == nil {
@@ -124,6 +123,7 @@ func (s *sender) read() {
 		case err != nil:
 			s.failure = maybeSent(err)
 		case f.form == formPing:
+			s.writer.notePing(f)
 			continue
 		case f.form == formAnswer:
 			s.answer, err = f.body, errAnswered

@@ -13,6 +13,7 @@
 //     trust in that certificate.
 //   - Frames of one class arrive in the order in which they were sent, or the connection ends.
 //     Nothing is sent twice. When certificates change, only Log keeps that order.
+//   - A connection lives as long as bytes advance, however slowly, and ends after DeadAfter of silence.
 //   - An error tells "surely not sent" (ErrUnsent) from "may have arrived".
 //   - Memory is allocated for bytes that have arrived, not for a declared length, and every
 //     queue has a named maximum.

@@ -1,0 +1,90 @@
+package transport
+
+import (
+	"errors"
+	"sync/atomic"
+	"time"
+)
+
+// A large frame can take minutes on a slow link, and pings wait behind it. Its sender cannot tell that from a dead
+// link, because the buffers of the system and of proxies accept megabytes. So the receiver of a slow frame reports
+// that bytes arrive, and each report extends the sender's deadlines. Releases up to v0.3.0 send no reports, and treat
+// them as ordinary pings and pongs. Towards those releases, a write that had to wait for buffer space shows progress.
+
+const (
+	// progressInterval is the time in transit from which a frame is slow, and the least time between two reports.
+	// Reports then cost 360 bytes a second.
+	progressInterval = 50 * time.Millisecond
+	// progressID is the id of a ping or pong that reports progress.
+	progressID = 1
+)
+
+var errDisconnected = errors.New("closed by this node")
+
+// moment is a time that goroutines share. The zero value is the zero time.
+type moment struct{ at atomic.Pointer[time.Time] }
+
+func (m *moment) setNow() { m.at.Store(new(time.Now())) }
+
+func (m *moment) get() time.Time {
+	if at := m.at.Load(); at != nil {
+		return *at
+	}
+	return time.Time{}
+}
+
+// markProgress notes that a slow frame has advanced, in either direction.
+func (w *frameWriter) markProgress() {
+	w.progress.setNow()
+	w.counters.congested.setNow()
+}
+
+// reportProgress tells the other side that bytes of its slow frame have arrived.
+func (w *frameWriter) reportProgress(as form) {
+	w.markProgress()
+	_ = w.append(frame{id: progressID, form: as}) // a full queue has other signs of life
+}
+
+// notePing handles a ping or pong of the other side, which may report progress.
+func (w *frameWriter) notePing(f frame) {
+	if f.id == progressID {
+		w.markProgress()
+		w.extendWriteDeadline()
+	}
+}
+
+// LastProgress returns when a slow frame last advanced on the connection of a class to a member. It is zero if there is
+// no connection, or if every frame has passed quickly.
+func (t *Transport) LastProgress(to Member, class Class) time.Time {
+	if o := t.established(route{to, class}); o != nil {
+		return o.writer.progress.get()
+	}
+	return time.Time{}
+}
+
+// LastCongestion returns when a slow frame last advanced on any connection. Other frames then queue on the link.
+func (t *Transport) LastCongestion() time.Time { return t.counters.congested.get() }
+
+// Disconnect closes the connection of a class to a member, if there is one. Its queued frames are dropped, and its
+// outstanding calls fail.
+func (t *Transport) Disconnect(to Member, class Class) {
+	if o := t.established(route{to, class}); o != nil {
+		o.writer.close(errDisconnected)
+	}
+}
+
+// established returns the connection of a route, or nil if there is none or it is still being dialed.
+func (t *Transport) established(route route) *outgoing {
+	t.mu.Lock()
+	o := t.outgoing[route]
+	t.mu.Unlock()
+	if o == nil {
+		return nil
+	}
+	select {
+	case <-o.ready:
+		return o
+	default:
+		return nil
+	}
+}
