@@ -8,6 +8,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/rawconn"
 	"github.com/quorate/quorate/internal/share"
 )
@@ -22,12 +23,10 @@ const (
 	// streams) = 96, and twice that while connections from before a restart are not yet known to be
 	// dead. The rest is for probes.
 	connectionsMax = 512
-
-	// acceptPauseMin and acceptPauseMax bound the pause after a failed accept, for example when the
-	// process has no file descriptors left.
-	acceptPauseMin = 5 * time.Millisecond
-	acceptPauseMax = time.Second
 )
+
+// acceptBackoff gives the pause after a failed accept, for example when the process has no file descriptors left.
+var acceptBackoff = backoff.Schedule{Min: 5 * time.Millisecond, Max: time.Second}
 
 // errReplaced closes a Log connection when its node opens a newer one.
 var errReplaced = errors.New("replaced by a newer connection of the same node")
@@ -37,12 +36,12 @@ var errRestarted = errors.New("its node has restarted")
 
 // accept is the goroutine that accepts connections.
 func (t *Transport) accept() {
-	pause := acceptPauseMin
+	failures := 0
 	for {
 		conn, err := t.config.Listener.Accept()
 		switch {
 		case err == nil:
-			pause = acceptPauseMin
+			failures = 0
 			t.serveConn(rawconn.Wrap(conn))
 			continue
 		case t.ctx.Err() != nil:
@@ -51,11 +50,10 @@ func (t *Transport) accept() {
 			t.config.Log.Error("transport: listener closed", "error", err)
 			return
 		}
+		failures++
+		pause := acceptBackoff.After(failures)
 		t.config.Log.Warn("transport: accept failed", "error", err, "wait", pause)
-		select {
-		case <-time.After(pause):
-			pause = min(2*pause, acceptPauseMax)
-		case <-t.ctx.Done():
+		if !backoff.Sleep(t.ctx, pause) {
 			return
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/rawconn"
 	"github.com/quorate/quorate/internal/share"
 )
@@ -78,19 +79,16 @@ func (p *sharedPort) release(listens *bool) error {
 // accept is the goroutine that accepts connections. It never waits for a client or for a listener.
 func (p *sharedPort) accept() {
 	defer p.cancel()
-	for pause := acceptPauseMin; p.ctx.Err() == nil; {
+	for failures := 0; p.ctx.Err() == nil; {
 		conn, err := p.port.Accept()
 		switch {
 		case errors.Is(err, net.ErrClosed):
 			return
 		case err != nil:
-			select {
-			case <-time.After(pause):
-			case <-p.ctx.Done():
-			}
-			pause = min(2*pause, acceptPauseMax)
+			failures++
+			backoff.Sleep(p.ctx, acceptBackoff.After(failures))
 		default:
-			pause = acceptPauseMin
+			failures = 0
 			p.admit(conn)
 		}
 	}
