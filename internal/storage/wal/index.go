@@ -1,5 +1,7 @@
 package wal
 
+import "sort"
+
 // entryPos is the position of the record of an entry.
 type entryPos struct {
 	segment        *segment
@@ -13,6 +15,19 @@ type index struct {
 	positions []entryPos
 	// bytes is the sum of the lengths in positions.
 	bytes int64
+	// runs has the terms and kinds of all entries, in order. The first run may begin before first.
+	runs []run
+}
+
+// run is a series of entries with one term and kind. It ends where the next run begins.
+type run struct {
+	first, term uint64
+	kind        uint8
+}
+
+// runsUpTo returns how many runs begin at or before the entry at i.
+func (x *index) runsUpTo(i uint64) int {
+	return sort.Search(len(x.runs), func(k int) bool { return x.runs[k].first > i })
 }
 
 func (x *index) empty() bool { return len(x.positions) == 0 }
@@ -52,11 +67,14 @@ func (x *index) oldestNeeded(anchor *segment) *segment {
 }
 
 // add adds the entry at i. It returns false if i is not the next index.
-func (x *index) add(i uint64, s entryPos) bool {
+func (x *index) add(i, term uint64, kind uint8, s entryPos) bool {
 	if x.empty() {
-		x.first = i
+		x.first, x.runs = i, nil
 	} else if i != x.lastIndex()+1 {
 		return false
+	}
+	if n := len(x.runs); n == 0 || x.runs[n-1].term != term || x.runs[n-1].kind != kind {
+		x.runs = append(x.runs, run{i, term, kind})
 	}
 	x.positions = append(x.positions, s)
 	x.bytes += int64(s.length)
@@ -82,6 +100,7 @@ func (x *index) truncateBack(last uint64) {
 	}
 	x.release(x.positions[keep:])
 	x.positions = x.positions[:keep]
+	x.runs = x.runs[:x.runsUpTo(last)]
 }
 
 // truncateFront removes every entry before first.
@@ -92,6 +111,7 @@ func (x *index) truncateFront(first uint64) {
 	drop := min(first-x.first, uint64(len(x.positions)))
 	x.release(x.positions[:drop])
 	x.positions = x.positions[drop:]
+	x.runs = x.runs[x.runsUpTo(first)-1:]
 	x.first = first
 }
 

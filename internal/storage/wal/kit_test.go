@@ -115,6 +115,9 @@ func read(l *wal.Log) (state, error) {
 		if err != nil {
 			return s, fmt.Errorf("entry %d of %d..%d: %w", i, first, last, err)
 		}
+		if got, ok := l.Summary(i); !ok || got.Term != e.Term || got.Kind != e.Kind || got.Bytes < len(e.Data) {
+			return s, fmt.Errorf("entry %d has term %d and kind %d, but the summary %+v", i, e.Term, e.Kind, got)
+		}
 		s.entries = append(s.entries, e)
 	}
 	for _, i := range []uint64{0, first - 1, last + 1, last + 1000} {

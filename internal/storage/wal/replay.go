@@ -227,7 +227,7 @@ func (p *replay) apply(s *segment, r recordAt) error {
 	first, last := p.index.firstIndex(), p.index.lastIndex()
 	switch r.kind {
 	case recordEntry:
-		sound = p.index.add(r.index, entryPos{s, uint32(r.offset), uint32(r.size())})
+		sound = p.index.add(r.index, r.term, r.entryKind, entryPos{s, uint32(r.offset), uint32(r.size())})
 	case recordTruncateBack:
 		sound = !p.complete || (first == r.term && last > r.index)
 		p.index.truncateBack(r.index)

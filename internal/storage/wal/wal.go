@@ -229,6 +229,29 @@ func (l *Log) lock(mu chan struct{}) error {
 	return nil
 }
 
+// Summary is what the log knows of an entry without reading the disk.
+type Summary struct {
+	Term uint64
+	Kind uint8
+	// Bytes is the size of the entry on disk.
+	Bytes int
+	// Cached is true if the whole entry is in memory.
+	Cached bool
+}
+
+// Summary describes the entry at index, and reports whether the log has it. It never reads the disk.
+func (l *Log) Summary(index uint64) (Summary, bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	position, ok := l.index.position(index)
+	if !ok {
+		return Summary{}, false
+	}
+	run := l.index.runs[l.index.runsUpTo(index)-1]
+	_, cached := l.cache.entry(index)
+	return Summary{Term: run.term, Kind: run.kind, Bytes: int(position.length), Cached: cached}, true
+}
+
 // Entry reads the entry at index, or returns ErrNotFound. An entry that was damaged stops the log.
 func (l *Log) Entry(index uint64) (Entry, error) {
 	l.mu.Lock()
