@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -24,6 +25,12 @@ var errRefused = errors.New("refused")
 
 func impossible(format string, args ...any) error {
 	return fmt.Errorf("%w, because a correct member never sends this: %s", errRefused, fmt.Sprintf(format, args...))
+}
+
+// isRejection reports whether another member has answered with errRefused.
+func isRejection(err error) bool {
+	remote, ok := errors.AsType[*transport.RemoteError](err)
+	return ok && strings.HasPrefix(remote.Text, errRefused.Error())
 }
 
 // refusalInterval is how often refused RPCs are logged.

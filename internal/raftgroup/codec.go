@@ -8,9 +8,6 @@ import (
 
 	msgpack "github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
-
-	"github.com/quorate/quorate/internal/entry"
-	"github.com/quorate/quorate/internal/transport"
 )
 
 // The bodies of raft's RPCs, numbers little-endian. They do not name the sender, which is known
@@ -154,30 +151,6 @@ func (d *decoder) bytes() []byte {
 }
 
 func flag(flags byte, bit int) bool { return flags&(1<<bit) != 0 }
-
-// An append must fit at least one entry, even the largest.
-const _ = uint(transport.LogBytesMax - entry.BytesMax - 64<<10)
-
-// appendBytesMax bounds the entries of one append. All entries in flight in a steady state fit
-// twice, and a follower that catches up gets 4 MiB at a time.
-const appendBytesMax = 4 << 20
-
-// trim limits the entries of an append to appendBytesMax, but to no less than one, and cuts them
-// before an entry that must not be sent. raft continues after the last entry that is left in the
-// request (replication.go: pipelineSend, updateLastAppended).
-func trim(req *raft.AppendEntriesRequest) {
-	size := 0
-	for i, entry := range req.Entries {
-		size += len(entry.Data) + len(entry.Extensions) + 3*binary.MaxVarintLen64
-		// An entry of a later term: this node was deposed while raft still sends, and its successor
-		// has written to its log. Other nodes must get the entry from the successor, see
-		// checkLastIndex.
-		if i > 0 && size > appendBytesMax || entry.Type == termOnly || entry.Term > req.Term {
-			req.Entries = req.Entries[:i]
-			return
-		}
-	}
-}
 
 // lastOffset is the offset of the leader's last index in an append.
 const lastOffset = 1 + 4*8

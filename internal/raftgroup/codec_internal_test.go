@@ -299,64 +299,6 @@ func FuzzDecoders(f *testing.F) {
 	})
 }
 
-func TestTrim_LimitsTheSize(t *testing.T) {
-	for _, c := range []struct {
-		name  string
-		sizes []int
-		want  int
-	}{
-		{"nothing", nil, 0},
-		{"one larger than the limit", []int{6 << 20}, 1},
-		{"a large one after a small one", []int{10, 6 << 20}, 1},
-		{"a small one after a large one", []int{6 << 20, 10}, 1},
-		{"as many as fit", slices.Repeat([]int{256 << 10}, 15), 15},
-		{"more than fits", slices.Repeat([]int{256 << 10}, 40), 15},
-		{"many small ones", slices.Repeat([]int{100}, 256), 256},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			req := &raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 9, LeaderCommitIndex: 1 << 40}
-			for i, size := range c.sizes {
-				req.Entries = append(req.Entries, &raft.Log{Index: uint64(10 + i), Data: make([]byte, size)})
-			}
-			trim(req)
-			if len(req.Entries) != c.want {
-				t.Fatalf("%d of %d entries are left", len(req.Entries), len(c.sizes))
-			}
-			body := encodeAppend(req, 0)
-			if len(req.Entries) > 1 && len(body) > appendBytesMax {
-				t.Errorf("the body has %d bytes", len(body))
-			}
-			got, err := decodeAppend(body, sender)
-			if err != nil || got.LeaderCommitIndex != uint64(9+c.want) {
-				t.Errorf("the commit index is %d (%v)", got.LeaderCommitIndex, err)
-			}
-		})
-	}
-}
-
-func TestTrim_BeforeATermOnlyEntry(t *testing.T) {
-	for at := range 3 {
-		req := &raft.AppendEntriesRequest{Term: 1, Entries: []*raft.Log{{Index: 1}, {Index: 2}, {Index: 3}}}
-		req.Entries[at].Type = termOnly
-		if trim(req); len(req.Entries) != at {
-			t.Errorf("%d entries are sent, want only those before entry %d", len(req.Entries), at)
-		}
-	}
-}
-
-// raft may still send for a deposed leader, from the log that its successor writes to. A follower
-// that got entries of the successor that way would miss them in the successor's own first append,
-// which was sent before they existed.
-func TestTrim_BeforeAnEntryOfALaterTerm(t *testing.T) {
-	req := &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 4, LeaderCommitIndex: 7,
-		Entries: []*raft.Log{{Index: 5, Term: 3}, {Index: 6, Term: 4}, {Index: 7, Term: 4}}}
-	trim(req)
-	got, err := decodeAppend(encodeAppend(req, 7), sender)
-	if err != nil || len(got.Entries) != 1 || got.LeaderCommitIndex != 5 {
-		t.Errorf("%d entries are sent, committed up to %d (%v)", len(got.Entries), got.LeaderCommitIndex, err)
-	}
-}
-
 func TestIsHeartbeat(t *testing.T) {
 	if !isHeartbeat(&raft.AppendEntriesRequest{Term: 3}) {
 		t.Error("a heartbeat was not recognized")

@@ -57,14 +57,6 @@ func (g *Group) SetLastSnapshot(index, term uint64) {
 	}
 }
 
-// SetHeldLogBytesMax replaces heldLogBytesMax.
-func (g *Group) SetHeldLogBytesMax(n int64) {
-	h := g.current.Load().transport.holds
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.bytesMax = n
-}
-
 // AskForVote sends a RequestVote to a node.
 func AskForVote(ctx context.Context, t *transport.Transport, to transport.Member, term, lastIndex, lastTerm uint64, transfer bool) (granted bool, err error) {
 	answer, err := t.Call(ctx, to, transport.Control, methodVote, encodeVote(term, lastIndex, lastTerm, transfer))

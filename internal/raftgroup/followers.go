@@ -21,13 +21,39 @@ type follower struct {
 	heartbeat time.Time
 	roundTrip time.Duration
 	times     linkTimes
-	// stored is the last entry of the newest append that the member accepted.
-	stored uint64
+	// stored is the last entry of the newest append that the member accepted. That was in storedTerm, at accepted.
+	// advanced is when stored last changed.
+	stored, storedTerm uint64
+	accepted, advanced time.Time
+	// failedTerm is the term in which an append has failed since then; 0 if none has. rejects is true if the member found
+	// that append invalid, so that sending it again is no progress.
+	failedTerm uint64
+	rejects    bool
 	// checkedIn is when the member last checked in, and report what it said.
 	checkedIn time.Time
 	report    checkIn
 	// healthySince is when the member began to check in as healthy without a gap, if it is healthy.
 	healthySince time.Time
+}
+
+// noteStored is called when the member has the log of a term up to last.
+func (f *follower) noteStored(term, last uint64) {
+	f.accepted = time.Now()
+	if last != f.stored {
+		f.advanced = f.accepted
+	}
+	f.stored, f.storedTerm = last, term
+	f.failedTerm, f.rejects = 0, false
+}
+
+// get returns what is known of a member, without its address.
+func (f *followers) get(id transport.NodeID) follower {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if known := f.known[id]; known != nil {
+		return *known
+	}
+	return follower{}
 }
 
 // update changes what is known of a member.

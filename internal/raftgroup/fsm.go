@@ -22,12 +22,19 @@ type applyResult struct {
 // snapshot only once the newest configuration was applied (snapshot.go: takeSnapshot).
 func (f fsm) ApplyBatch(logs []*raft.Log) []any {
 	results := make([]any, len(logs))
-	entries := make([]statemachine.Entry, 0, len(logs))
-	for _, log := range logs {
-		if log.Type == raft.LogCommand {
-			entries = append(entries, statemachine.Entry{Index: log.Index, Term: log.Term, Data: log.Data})
+	for done := 0; done < len(logs); {
+		entries, count, err := loadCommands(f.group.config.WAL, logs[done:])
+		if err != nil {
+			f.group.fail(err) // so merge refuses the entries
 		}
+		f.apply(logs[done:done+count], entries, results[done:])
+		done += count
 	}
+	return results
+}
+
+// apply applies some entries, given the commands among them, and sets their results.
+func (f fsm) apply(logs []*raft.Log, entries []statemachine.Entry, results []any) {
 	outcomes, err := f.merge(entries)
 	if err == nil {
 		f.group.applied.Advance(logs[len(logs)-1].Index)
@@ -44,7 +51,6 @@ func (f fsm) ApplyBatch(logs []*raft.Log) []any {
 			outcomes = outcomes[1:]
 		}
 	}
-	return results
 }
 
 // merge merges entries once they are durable here. It refuses them if the node is stopping: after

@@ -78,6 +78,8 @@ type Config struct {
 	// LogBytes is the size of the log at which a snapshot is taken, regardless of the number of
 	// entries, unless members hold the log (logHolds). Default: 128 MiB.
 	LogBytes int64
+	// HeldBytesMax returns the size that the log may reach while members hold it. If it is nil, there is no limit.
+	HeldBytesMax func() int64
 	// PrepareTerm is called in each term that this node leads, after the no-op entry of the term
 	// was applied. The node serves as the leader once it has returned nil. Its context ends when
 	// the node no longer leads the term. May be nil.
@@ -112,6 +114,8 @@ type Group struct {
 	applied watermark.Mark
 	// installed is the index of the newest snapshot from another node. The log agrees with it.
 	installed atomic.Uint64
+	// logEnd caches the last LogEnd that was read from the log.
+	logEnd atomic.Value
 	// Term is the newest term that this node has heard of.
 	Term watermark.Mark
 	// Configurations is what this node knows of the members, and changes them.

@@ -63,9 +63,9 @@ func (g *Group) newRaft(t *roomTransport) (r *raft.Raft, err error) {
 	return raft.NewRaft(raftConfig(&g.config), fsm{g}, logs, g.stable, g.config.Snapshots, t)
 }
 
-// appendEntriesMax is how many entries raft puts into one append. It is far above what a batcher
-// has in flight, so that one append carries all of them.
-const appendEntriesMax = 256
+// raftBatchEntries is how many entries raft stores, applies or puts into an append at a time. It is far above what a
+// batcher has in flight.
+const raftBatchEntries = 256
 
 func raftConfig(config *Config) *raft.Config {
 	c := raft.DefaultConfig()
@@ -76,7 +76,7 @@ func raftConfig(config *Config) *raft.Config {
 	// busy machine answers are late.
 	c.LeaderLeaseTimeout = config.ElectionTimeout
 	c.CommitTimeout = min(c.CommitTimeout, config.ElectionTimeout/4)
-	c.MaxAppendEntries = appendEntriesMax
+	c.MaxAppendEntries = raftBatchEntries
 	c.TrailingLogs = config.TrailingEntries
 	c.SnapshotThreshold = 1 << 62 // never: snapshotLoop takes snapshots
 	c.SnapshotInterval = time.Hour

@@ -40,16 +40,29 @@ func (e LogEnd) Compare(other LogEnd) int {
 
 // EndOf returns the newest entry that a node has: in its state, its log or its newest snapshot.
 func EndOf(log *wal.Log, snapshots *SnapshotStore, state storage.Meta) LogEnd {
+	return endOf(log, snapshots, state, LogEnd{})
+}
+
+// endOf is EndOf, given an earlier result. It reads no entry if the log still ends there.
+func endOf(log *wal.Log, snapshots *SnapshotStore, state storage.Meta, earlier LogEnd) LogEnd {
 	if snapshots.isAheadOf(log, state) {
 		return LogEnd{Term: state.Term, Index: state.Index}
 	}
 	index, term := snapshots.last()
-	last, err := log.Entry(log.LastIndex())
-	if end := (LogEnd{Term: last.Term, Index: last.Index}); err == nil && end.Compare(LogEnd{Term: term, Index: index}) >= 0 {
-		end.Complete = fromNanos(newestProven(log, last).Time)
-		return end
+	snapshot := LogEnd{Term: term, Index: index}
+	index = log.LastIndex()
+	summary, ok := log.Summary(index)
+	end := LogEnd{Term: summary.Term, Index: index}
+	switch {
+	case !ok || end.Compare(snapshot) < 0:
+		return snapshot
+	case end.Compare(earlier) == 0:
+		return earlier
 	}
-	return LogEnd{Term: term, Index: index}
+	if last, err := log.Entry(index); err == nil {
+		end.Complete = fromNanos(newestProven(log, last).Time)
+	}
+	return end
 }
 
 // isAheadOf reports whether a state reflects entries after the newest snapshot that the log does not have. A
@@ -59,8 +72,8 @@ func (s *SnapshotStore) isAheadOf(log *wal.Log, state storage.Meta) bool {
 	if state.Index <= s.SnapshotIndex() || state.Index > s.flushedIndex() {
 		return false
 	}
-	e, err := log.Entry(state.Index)
-	return err != nil || e.Term != state.Term
+	e, ok := log.Summary(state.Index)
+	return !ok || e.Term != state.Term
 }
 
 // newestProven returns the newest entry of which the log proves that no later leader acknowledged a write
@@ -92,7 +105,9 @@ func newestProven(log *wal.Log, last wal.Entry) wal.Entry {
 // CurrentEnd returns the end of the log of a node that is in the group. Its state reflects all that was acknowledged
 // before confirmed.
 func (g *Group) CurrentEnd(confirmed time.Time) LogEnd {
-	end := EndOf(g.config.WAL, g.config.Snapshots, g.config.Machine.Meta())
+	earlier, _ := g.logEnd.Load().(LogEnd)
+	end := endOf(g.config.WAL, g.config.Snapshots, g.config.Machine.Meta(), earlier)
+	g.logEnd.Store(end)
 	for _, complete := range []time.Time{confirmed, g.Configurations.majorityContact()} {
 		if complete.After(end.Complete) {
 			end.Complete = complete
@@ -123,14 +138,18 @@ func (c *Configurations) majorityContact() time.Time {
 	return contacts[(len(contacts)+1)/2-1]
 }
 
-// rateEntries is the number of log entries from which the rate of writes is estimated.
-const rateEntries = 64
+// rateEntries is the number of log entries from which the rate of writes is estimated. An entry that is not in
+// memory is read only if it has at most rateEntryBytesMax, so an estimate reads at most 64 KiB.
+const rateEntries, rateEntryBytesMax = 64, 1 << 10
 
 // writesAfter estimates how many writes were acknowledged from end.Complete to another time.
 func writesAfter(log *wal.Log, end LogEnd, to time.Time) uint64 {
 	var newest, oldest uint64 // revisions
 	var since time.Time
 	for index := end.Index; index > 0 && end.Index-index < rateEntries; index-- {
+		if s, _ := log.Summary(index); !s.Cached && s.Bytes > rateEntryBytesMax {
+			break
+		}
 		e, err := log.Entry(index)
 		if err != nil {
 			break

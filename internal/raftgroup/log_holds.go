@@ -8,16 +8,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-const (
-	// heldLogBytesMax is the size that the log may reach while it is held. If a snapshot is sent at
-	// 100 MB/s while clients write 10 MB/s, that is enough for a state of 10 GB. A restart reads
-	// such a log in two seconds.
-	heldLogBytesMax = 1 << 30
-	// holdTimeout is how long the log is held for a member that no longer accepts entries. It is
-	// longer than an append (appendTimeout) and the longest pause before the next one, 10 s
-	// (replication.go: replicateTo).
-	holdTimeout = 30 * time.Second
-)
+// holdTimeout is how long the log is held for a member that no longer receives entries. It is longer than the attempts
+// at an append (resendTime) and the longest pause before the next one, 10 s (replication.go: replicateTo).
+const holdTimeout = 30 * time.Second
 
 // logHolds keeps the entries in the log that follow a snapshot which is sent to a member.
 //
@@ -30,7 +23,9 @@ const (
 // more snapshot.
 type logHolds struct {
 	log      *slog.Logger
-	bytesMax int64 // heldLogBytesMax
+	bytesMax func() int64 // Config.HeldBytesMax
+	// lastProgress returns when bytes of a slow append last reached a member.
+	lastProgress func(raft.ServerID) time.Time
 
 	mu      sync.Mutex
 	members map[raft.ServerID]logHold
@@ -45,8 +40,8 @@ type logHold struct {
 	expires time.Time
 }
 
-func newLogHolds(log *slog.Logger) *logHolds {
-	return &logHolds{log: log, bytesMax: heldLogBytesMax, members: make(map[raft.ServerID]logHold)}
+func newLogHolds(log *slog.Logger, bytesMax func() int64, lastProgress func(raft.ServerID) time.Time) *logHolds {
+	return &logHolds{log: log, bytesMax: bytesMax, lastProgress: lastProgress, members: make(map[raft.ServerID]logHold)}
 }
 
 // begin holds the log for a member to which a snapshot is being sent.
@@ -65,6 +60,14 @@ func (h *logHolds) advance(id raft.ServerID, last uint64) {
 	}
 }
 
+// receiving reports whether a snapshot is being sent to a member.
+func (h *logHolds) receiving(id raft.ServerID) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	hold, ok := h.members[id]
+	return ok && hold.expires.IsZero()
+}
+
 // release ends the hold of a member.
 func (h *logHolds) release(id raft.ServerID) {
 	h.mu.Lock()
@@ -75,16 +78,17 @@ func (h *logHolds) release(id raft.ServerID) {
 // limit returns up to which entry the log may be truncated, at most to. It releases the members
 // that have caught up or have stopped, and if the log is too large, all others too.
 func (h *logHolds) limit(to uint64, logBytes int64) uint64 {
+	tooLarge := h.bytesMax != nil && logBytes > h.bytesMax() // before the lock, because it asks the disk
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	limit := to
 	for id, hold := range h.members {
 		receiving := hold.expires.IsZero()
 		switch {
-		case !receiving && (hold.last > to || time.Now().After(hold.expires)):
+		case !receiving && (hold.last > to || time.Now().After(hold.expires) && time.Since(h.lastProgress(id)) > holdTimeout):
 			delete(h.members, id)
 		case hold.last > to: // it needs none of these entries
-		case logBytes > h.bytesMax:
+		case tooLarge:
 			h.log.Warn("truncating the log before a member has caught up: clients write faster than it receives the state, which is sent again",
 				"member", id, "bytes", logBytes)
 			delete(h.members, id)

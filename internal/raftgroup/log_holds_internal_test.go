@@ -5,11 +5,14 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 func TestLogHolds_Limit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newLogHolds(slog.New(slog.DiscardHandler))
+		var progress time.Time
+		h := newLogHolds(slog.New(slog.DiscardHandler), nil, func(raft.ServerID) time.Time { return progress })
 		want := func(when string, to, limit uint64) {
 			t.Helper()
 			if got := h.limit(to, 0); got != limit {
@@ -31,6 +34,9 @@ func TestLogHolds_Limit(t *testing.T) {
 		h.advance("b", 60)
 		h.advance("b", 20) // a late answer
 		want("the member follows", 100, 59)
+		time.Sleep(holdTimeout + 1)
+		progress = time.Now()
+		want("a slow append is arriving", 100, 59)
 		time.Sleep(holdTimeout + 1)
 		want("the member has stopped", 100, 100)
 

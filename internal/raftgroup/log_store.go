@@ -53,9 +53,15 @@ func (l *logStore) LastIndex() (uint64, error) { return l.log.LastIndex(), nil }
 // A log that begins right after an installed snapshot does not have the entry at the snapshot's
 // index. A follower needs the term of that entry when all its entries conflict with those of the
 // leader (raft.go: appendEntries). Without it, the leader would go back in its log forever.
+//
+// A command that is not in memory is returned without its data: see log_reads.go.
 func (l *logStore) GetLog(index uint64, into *raft.Log) error {
 	if l.hidden != nil && l.hidden.Load() == index && l.hidden.CompareAndSwap(index, 0) {
 		return raft.ErrLogNotFound
+	}
+	if s, ok := l.log.Summary(index); ok && !s.Cached && raft.LogType(s.Kind) == raft.LogCommand {
+		*into = raft.Log{Index: index, Term: s.Term, Type: raft.LogCommand}
+		return nil
 	}
 	e, err := l.log.Entry(index)
 	if errors.Is(err, wal.ErrNotFound) {
@@ -68,11 +74,15 @@ func (l *logStore) GetLog(index uint64, into *raft.Log) error {
 	if err != nil {
 		return l.exitOnFailure(fmt.Errorf("read entry %d: %w", index, err))
 	}
-	*into = raft.Log{
+	*into = raftEntry(e)
+	return nil
+}
+
+func raftEntry(e wal.Entry) raft.Log {
+	return raft.Log{
 		Index: e.Index, Term: e.Term, Type: raft.LogType(e.Kind),
 		Data: e.Data, Extensions: e.Extensions, AppendedAt: fromNanos(e.Time),
 	}
-	return nil
 }
 
 // StoreLog implements raft.LogStore.

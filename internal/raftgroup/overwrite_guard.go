@@ -1,13 +1,11 @@
 package raftgroup
 
 import (
-	"errors"
 	"fmt"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/quorate/quorate/internal/storage/wal"
 	"github.com/quorate/quorate/internal/watermark"
 )
 
@@ -171,11 +169,8 @@ func (o *overwriteGuard) termAt(index uint64) (term uint64, known bool) {
 	if snapshot, term := o.config.Snapshots.last(); index == snapshot {
 		return term, true
 	}
-	e, err := o.config.WAL.Entry(index)
-	if err != nil && !errors.Is(err, wal.ErrNotFound) {
-		return 0, false // the log has failed and stops the node
-	}
-	return e.Term, err == nil
+	s, known := o.config.WAL.Summary(index)
+	return s.Term, known
 }
 
 // FailLeaderBehind stops the node, because the state of a confirmed leader reflects the log only up

@@ -3,6 +3,7 @@ package raftgroup
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,6 +17,10 @@ import (
 // arrived since the previous one. A full window leaves room for appends without entries.
 const pipelineMax = statemachine.WindowMax + 4
 
+// pipelineBytesMax is the size of the unanswered appends to one follower from which the next append waits. It fills
+// a link of 1 Gbit/s with a round trip of 67 ms.
+const pipelineBytesMax = 2 * appendBytesMax
+
 // pipeline implements raft.AppendPipeline: it sends appends without waiting for the previous
 // response.
 type pipeline struct {
@@ -26,6 +31,10 @@ type pipeline struct {
 	sent      chan *appendFuture // in the order of sending
 	consumer  chan raft.AppendFuture
 	delivery  sync.WaitGroup
+	// loaded has the appends with entries that may be unanswered, oldest first, and loadedBytes is their size. Only
+	// raft's sending goroutine uses them.
+	loaded      []*appendFuture
+	loadedBytes int
 }
 
 // AppendEntriesPipeline implements raft.Transport.
@@ -44,25 +53,34 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 	if err := p.transport.stall.Err(); err != nil {
 		return nil, err
 	}
-	if p.transport.hasSteppedDown(req.Term) {
-		return nil, raft.ErrNotLeader
+	if len(req.Entries) > 0 && !p.awaitCapacity() {
+		return nil, raft.ErrPipelineShutdown
 	}
-	trim(req)
-	p.transport.boundCommit(req)
-	f := &appendFuture{start: time.Now(), req: req, resp: resp, done: make(chan struct{})}
+	if err := p.transport.prepareAppend(req); err != nil {
+		return nil, err
+	}
+	body := encodeAppend(req, p.transport.lastIndex())
+	f := &appendFuture{start: time.Now(), req: req, resp: resp, bytes: len(body), done: make(chan struct{})}
 	last, stored, hasEntries := lastEntry(req), storedCommit(req), len(req.Entries) > 0
+	if hasEntries {
+		p.loaded = append(p.loaded, f)
+		p.loadedBytes += f.bytes
+	}
+	for _, entry := range req.Entries {
+		entry.Data, entry.Extensions = nil, nil // raft keeps the request, but needs only the indexes
+	}
 	select {
 	case p.sent <- f:
 	case <-p.ctx.Done():
 		return nil, raft.ErrPipelineShutdown
 	}
-	err := p.transport.config.RPC.transport.Send(p.to, transport.Log, methodAppend, encodeAppend(req, p.transport.lastIndex()), func(body []byte, err error) {
+	err := p.transport.config.RPC.transport.Send(p.to, transport.Log, methodAppend, body, func(body []byte, err error) {
 		if err == nil {
 			err = p.transport.readAppendResponse(body, f.resp)
 		}
 		if f.complete(err) {
 			p.transport.followers.update(p.to.ID, func(known *follower) { known.noteAppend(f.start, hasEntries) })
-			p.transport.accepted(raft.ServerID(p.to.ID), last, stored)
+			p.transport.accepted(raft.ServerID(p.to.ID), req.Term, last, stored)
 		}
 	})
 	if err != nil {
@@ -70,6 +88,43 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 		return nil, err
 	}
 	return f, nil
+}
+
+// awaitCapacity waits until the follower can use another append with entries. It returns false if the pipeline closes.
+//
+// A follower syncs each append by itself. If a slow follower got every entry in an append of its own, it would lag by
+// pipelineMax syncs, and could not vote until it had worked through them.
+func (p *pipeline) awaitCapacity() bool {
+	for len(p.loaded) > 0 {
+		oldest := p.loaded[0]
+		if !oldest.answered() && !p.full() {
+			return true
+		}
+		select {
+		case <-oldest.done:
+		case <-p.ctx.Done():
+			return false
+		}
+		p.loaded = slices.Delete(p.loaded, 0, 1)
+		p.loadedBytes -= oldest.bytes
+	}
+	return true
+}
+
+// spareAppends is how many appends a follower may have beyond its window, so that it never waits for the next one.
+const spareAppends = 2
+
+// full reports whether the loaded appends keep the link and the disk of the follower busy.
+func (p *pipeline) full() bool {
+	if p.loadedBytes >= pipelineBytesMax {
+		return true
+	}
+	times := p.transport.followers.get(p.to.ID).times
+	if times.trips.count == 0 {
+		return false
+	}
+	window, _ := fitWindow([]linkTimes{times}, 1)
+	return len(p.loaded) >= window+spareAppends
 }
 
 // deliver passes responses to raft in the order of the appends. raft reads none after the first
@@ -132,6 +187,7 @@ type appendFuture struct {
 	start time.Time
 	req   *raft.AppendEntriesRequest
 	resp  *raft.AppendEntriesResponse
+	bytes int
 	done  chan struct{} // closed when err and resp are set
 	err   error
 }
@@ -145,6 +201,15 @@ func (f *appendFuture) complete(err error) (accepted bool) {
 	accepted = err == nil && f.resp.Success
 	close(f.done)
 	return accepted
+}
+
+func (f *appendFuture) answered() bool {
+	select {
+	case <-f.done:
+		return true
+	default:
+		return false
+	}
 }
 
 // Error implements raft.Future.

@@ -186,12 +186,12 @@ func TestGroup_Snapshot_LogIsHeldForItsReceiver(t *testing.T) {
 // once the writes stop.
 func TestGroup_Snapshot_HeldLogIsLimited(t *testing.T) {
 	testkit.Long(t)
+	const bytesMax = 32 << 10
 	inClusterOf(t, 3, func(_ int, config *raftgroup.Config, _ *wal.Options) {
 		config.SnapshotEntries, config.TrailingEntries = 50, 10
+		config.HeldBytesMax = func() int64 { return bytesMax }
 	}, func(t *testing.T, c *cluster) {
 		lead := c.leader()
-		const bytesMax = 32 << 10
-		c.nodes[lead].group.SetHeldLogBytesMax(bytesMax)
 		slow := c.dropFromLog(lead)
 		c.delay(slow, 200*time.Millisecond)
 		stop := c.write(lead)

@@ -62,6 +62,7 @@ func (g *Group) logChange(last leadership) leadership {
 		g.config.Log.Info("this node became the leader", "term", now.term)
 	case last.role == Leader && now.role != Leader:
 		g.config.Log.Info("this node is no longer the leader", "term", now.term)
+		g.dropSlowAppends()
 	}
 	switch {
 	case now.role == Leader || now.leader == last.leader:

@@ -13,10 +13,6 @@ import (
 	"github.com/quorate/quorate/internal/transport"
 )
 
-// appendTimeout bounds an append that is not pipelined. A follower may have to sync a few MiB to a
-// slow disk first.
-const appendTimeout = 10 * time.Second
-
 // raftTransport implements raft.Transport for one raft instance, on the transport between nodes.
 type raftTransport struct {
 	config *Config
@@ -61,7 +57,7 @@ func newTransport(config *Config, stable *stableStore, guard *overwriteGuard, st
 	ctx, cancel := context.WithCancel(context.Background())
 	return &raftTransport{
 		config: config, stable: stable, guard: guard, stall: stall, members: members,
-		holds: newLogHolds(config.Log), consumer: make(chan raft.RPC), ctx: ctx, cancel: cancel,
+		holds: newLogHolds(config.Log, config.HeldBytesMax, config.lastProgress), consumer: make(chan raft.RPC), ctx: ctx, cancel: cancel,
 	}
 }
 
@@ -333,18 +329,18 @@ func (t *raftTransport) lastIndex() uint64 {
 	return 0
 }
 
-func (t *raftTransport) call(to raft.ServerID, class transport.Class, method transport.Method, body []byte, timeout time.Duration) ([]byte, error) {
+func (t *raftTransport) call(ctx context.Context, to raft.ServerID, class transport.Class, method transport.Method, body []byte) ([]byte, error) {
 	if err := t.stall.Err(); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(t.ctx, timeout)
-	defer cancel()
 	return t.config.RPC.transport.Call(ctx, t.config.member(to), class, method, body)
 }
 
-// callControl makes a call that must not take longer than an election.
+// callControl makes a call that waits for no disk, and must not take longer than an election timeout.
 func (t *raftTransport) callControl(to raft.ServerID, method transport.Method, body []byte) ([]byte, error) {
-	return t.call(to, transport.Control, method, body, t.config.ElectionTimeout)
+	ctx, cancel := context.WithTimeout(t.ctx, t.config.ElectionTimeout)
+	defer cancel()
+	return t.call(ctx, to, transport.Control, method, body)
 }
 
 // AppendEntries implements raft.Transport.
@@ -358,8 +354,6 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, re
 	if heartbeat {
 		answer, err = t.callControl(id, methodHeartbeat, encodeAppend(req, 0))
 	} else {
-		trim(req)
-		t.boundCommit(req)
 		answer, err = t.sendAppend(id, req)
 	}
 	if err != nil {
@@ -373,7 +367,7 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, re
 		t.members.noteContact(transport.NodeID(id), sent)
 		t.followers.update(transport.NodeID(id), func(f *follower) { f.heartbeat, f.roundTrip = sent, time.Since(sent) })
 	case resp.Success:
-		t.accepted(id, lastEntry(req), storedCommit(req))
+		t.accepted(id, req.Term, lastEntry(req), storedCommit(req))
 	case heartbeat && resp.Term > req.Term:
 		t.learnTerm(transport.NodeID(id), resp.Term)
 	}
@@ -407,9 +401,9 @@ func (t *raftTransport) learnTerm(from transport.NodeID, term uint64) {
 
 // accepted is called when a follower has accepted an append. It has the leader's log up to last,
 // and the committed log up to stored on its disk.
-func (t *raftTransport) accepted(id raft.ServerID, last, stored uint64) {
+func (t *raftTransport) accepted(id raft.ServerID, term, last, stored uint64) {
 	t.holds.advance(id, last)
-	t.followers.update(transport.NodeID(id), func(f *follower) { f.stored = last })
+	t.followers.update(transport.NodeID(id), func(f *follower) { f.noteStored(term, last) })
 	t.config.SetStoredIndex(transport.NodeID(id), stored)
 }
 
@@ -452,15 +446,19 @@ func (t *raftTransport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, _ *ra
 }
 
 // InstallSnapshot implements raft.Transport. It has no timeout: the transport between nodes gives
-// up a receiver that no longer responds.
+// up a receiver that no longer responds. A deposed sender cancels, because the receiver cannot vote
+// or accept entries meanwhile.
 func (t *raftTransport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	t.holds.begin(id, req.LastLogIndex)
-	answer, err := t.config.RPC.transport.Stream(t.ctx, t.config.member(id), methodSnapshot, encodeSnapshot(req), data)
+	ctx, stop := t.whileReplicating(id, req.Term)
+	defer stop()
+	answer, err := t.config.RPC.transport.Stream(ctx, t.config.member(id), methodSnapshot, encodeSnapshot(req), data)
 	if err == nil {
 		resp.Term, resp.Success, err = t.readResult(answer)
 	}
 	if err == nil && resp.Success {
 		t.holds.advance(id, req.LastLogIndex)
+		t.followers.update(transport.NodeID(id), func(f *follower) { f.noteStored(req.Term, req.LastLogIndex) })
 		t.config.Counters.Snapshots.Sent.Add(1)
 	} else {
 		t.config.Counters.Snapshots.Failed.Add(1)

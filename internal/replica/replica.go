@@ -226,7 +226,7 @@ func (r *Replica) Start(members Members) error {
 		Appended:        r.clock.Appended,
 		ElectionTimeout: r.config.ElectionTimeout, Priority: r.config.LeaderPriority, Stall: &r.stall, Room: &space.room,
 		SnapshotEntries: r.config.SnapshotEntries, TrailingEntries: r.config.TrailingEntries, LogBytes: r.config.Platform.LogBytes,
-		LogRetention: r.config.LogRetention, RetainedBytesMax: r.retainedBytesMax,
+		LogRetention: r.config.LogRetention, RetainedBytesMax: r.retainedBytesMax, HeldBytesMax: r.heldBytesMax,
 	}
 	group, err := raftgroup.Start(c)
 	if err != nil {
