@@ -93,6 +93,9 @@ type Config struct {
 	Failed func(error)
 }
 
+// tolerated returns the longest delay that does not count as slow: a quarter of the election timeout.
+func (c *Config) tolerated() time.Duration { return c.ElectionTimeout / looksPerTimeout }
+
 // Group is this node's part in one raft group.
 type Group struct {
 	config   Config

@@ -33,10 +33,12 @@ func (g *Group) startRaft() error {
 		return errors.Join(fmt.Errorf("start raft: %w", err), t.Close())
 	}
 	g.guard.raft.Store(r)
+	t.election.raft.Store(r)
+	g.stable.election.Store(t.election)
 	g.running.Store(true)
 	state := raftState(r)
 	t.raft.Store(&state)
-	i := &instance{raft: r, transport: t, room: room, observer: newObserver(g.observed), stopped: make(chan struct{})}
+	i := &instance{raft: r, transport: t, room: room, observer: newObserver(g.observed, t.election), stopped: make(chan struct{})}
 	r.RegisterObserver(i.observer)
 	g.current.Store(i)
 	g.config.RPC.raft.Store(t)
@@ -89,10 +91,13 @@ func raftConfig(config *Config) *raft.Config {
 }
 
 // newObserver sends to observed when raft's state or leader changes. A signal is dropped if the
-// last one was not received yet: the receiver looks at raft itself.
-func newObserver(observed chan struct{}) *raft.Observer {
+// last one was not received yet: the receiver looks at raft itself. It tells the election of each
+// request for a vote, before raft handles it.
+func newObserver(observed chan struct{}, e *election) *raft.Observer {
 	return raft.NewObserver(nil, false, func(o *raft.Observation) bool {
-		switch o.Data.(type) {
+		switch data := o.Data.(type) {
+		case raft.RequestVoteRequest:
+			e.request.Store(&data)
 		case raft.LeaderObservation, raft.RaftState:
 			select {
 			case observed <- struct{}{}:
@@ -101,6 +106,15 @@ func newObserver(observed chan struct{}) *raft.Observer {
 		}
 		return false
 	})
+}
+
+// setTrailingEntries sets how many entries raft keeps in the log after a snapshot.
+func (i *instance) setTrailingEntries(count uint64) error {
+	i.transport.election.reloading.Lock()
+	defer i.transport.election.reloading.Unlock()
+	c := i.raft.ReloadableConfig()
+	c.TrailingLogs = count
+	return i.raft.ReloadConfig(c)
 }
 
 // stopRaft shuts an instance down. Calls in flight are answered by raft, or when stopped is closed.

@@ -129,9 +129,7 @@ func (q *quietLog) shouldShrink(config *Config) bool {
 
 // takeSnapshot takes a snapshot, after which raft truncates the log to about keptBytes at most.
 func (g *Group) takeSnapshot(i *instance, keptBytes int64) error {
-	reloadable := i.raft.ReloadableConfig()
-	reloadable.TrailingLogs = trailingEntries(&g.config, keptBytes)
-	if err := i.raft.ReloadConfig(reloadable); err != nil {
+	if err := i.setTrailingEntries(trailingEntries(&g.config, keptBytes)); err != nil {
 		return err
 	}
 	taken := i.raft.Snapshot()

@@ -25,12 +25,22 @@ const (
 // again without a check of its log (raft.go: requestVote). So the first step is kept in memory, and
 // the second one writes both as one record.
 //
+// Before that, raft writes the new term by itself (raft.go: requestVote, electSelf). If the vote is
+// foreseeable, it is written with the term, and raft's two steps then cost no sync.
+//
 // The store also makes it safe to handle heartbeats concurrently with raft, see withFixedTerm.
 type stableStore struct {
 	log     *wal.Log
 	running *atomic.Bool
 	// votedTerm is the first step of a vote, not written yet.
 	votedTerm uint64
+	// election foresees votes; nil until raft runs.
+	election atomic.Pointer[election]
+	// foreseen is true while the stored vote is one that raft has not cast yet. raft is told of no vote then: it would
+	// treat the request as a duplicate, and not restart its timer. The WAL refuses a vote for another candidate.
+	foreseen bool
+	// saving is true while a new term is written.
+	saving atomic.Bool
 
 	// changing is held while the term changes. Heartbeats share it, and never wait for it.
 	changing sync.RWMutex
@@ -119,14 +129,29 @@ func (s *stableStore) setTerm(term uint64) error {
 	if term < s.term.Load() {
 		return fmt.Errorf("raft decreases the term from %d to %d", s.term.Load(), term)
 	}
-	vote := s.log.Vote()
-	vote.Term = term
-	if err := s.save(vote); err != nil {
+	if err := s.saveTerm(term); err != nil {
 		return err
 	}
 	s.rise(term - s.term.Load())
 	s.term.Store(term)
 	return nil
+}
+
+// saveTerm writes a new term, and the vote in it if that is foreseeable.
+func (s *stableStore) saveTerm(term uint64) error {
+	vote := s.log.Vote()
+	vote.Term = term
+	s.foreseen = false
+	if e := s.election.Load(); e != nil {
+		defer e.noteSave(time.Now())
+		if candidate := e.candidateFor(term); candidate != nil {
+			vote.VotedTerm, vote.Candidate = term, candidate
+			s.foreseen = true
+		}
+	}
+	s.saving.Store(true)
+	defer s.saving.Store(false)
+	return s.save(vote)
 }
 
 // Set implements raft.StableStore.
@@ -136,6 +161,7 @@ func (s *stableStore) Set(key, value []byte) error {
 	}
 	vote := s.log.Vote()
 	vote.VotedTerm, vote.Candidate = s.votedTerm, value
+	s.foreseen = false
 	return s.save(vote)
 }
 
@@ -163,6 +189,9 @@ func (s *stableStore) GetUint64(key []byte) (uint64, error) {
 	case keyTerm:
 		return s.log.Vote().Term, nil
 	case keyVoteTerm:
+		if s.foreseen {
+			return 0, nil
+		}
 		return s.log.Vote().VotedTerm, nil
 	}
 	return 0, errNotFound

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/transport"
 )
 
@@ -88,13 +89,10 @@ func (s *succession) replaceLeader() {
 		if now := g.Leader(); now.ID != "" && now.ID != leader.ID {
 			return
 		}
-		if agreed && i.raft.CurrentTerm() == term {
+		if agreed && !g.stable.saving.Load() && i.raft.CurrentTerm() == term && i.raft.State() == raft.Follower {
 			i.transport.campaign()
 		}
-		select {
-		case <-time.After(g.config.ElectionTimeout / 20):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, g.config.ElectionTimeout/20)
 	}
 }
 
@@ -108,7 +106,8 @@ func (s *succession) isGone(ctx context.Context, leader transport.Member) bool {
 			return false
 		}
 	}
-	for pause := time.Millisecond; ctx.Err() == nil; pause *= 2 {
+	pauses := backoff.Schedule{Min: time.Millisecond, Max: s.group.config.ElectionTimeout}
+	for failures := 1; ctx.Err() == nil; failures++ {
 		_, err := s.group.config.RPC.transport.Call(ctx, leader, transport.Control, methodConfirm, encodeTerm(0))
 		if IsRefused(err) {
 			return true
@@ -119,10 +118,7 @@ func (s *succession) isGone(ctx context.Context, leader transport.Member) bool {
 			return false
 		}
 		// The connections and the port of a process do not close at the same moment.
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, pauses.After(failures))
 	}
 	return false
 }

@@ -23,6 +23,7 @@ type raftTransport struct {
 	members   *Configurations
 	holds     *logHolds
 	followers followers
+	election  *election
 	consumer  chan raft.RPC
 
 	// heartbeatHandler handles heartbeats concurrently with raft's main goroutine. NewRaft sets it,
@@ -57,7 +58,8 @@ func newTransport(config *Config, stable *stableStore, guard *overwriteGuard, st
 	ctx, cancel := context.WithCancel(context.Background())
 	return &raftTransport{
 		config: config, stable: stable, guard: guard, stall: stall, members: members,
-		holds: newLogHolds(config.Log, config.HeldBytesMax, config.lastProgress), consumer: make(chan raft.RPC), ctx: ctx, cancel: cancel,
+		election: &election{config: config, stall: stall},
+		holds:    newLogHolds(config.Log, config.HeldBytesMax, config.lastProgress), consumer: make(chan raft.RPC), ctx: ctx, cancel: cancel,
 	}
 }
 
@@ -235,6 +237,9 @@ func (t *raftTransport) handlePreVote(in *incoming) error {
 	if err != nil {
 		return err
 	}
+	if t.stable.saving.Load() {
+		return errVoting
+	}
 	req := &raft.RequestPreVoteRequest{RPCHeader: vote.RPCHeader, Term: vote.Term,
 		LastLogIndex: vote.LastLogIndex, LastLogTerm: vote.LastLogTerm}
 	if state := t.raft.Load(); state != nil {
@@ -244,7 +249,12 @@ func (t *raftTransport) handlePreVote(in *incoming) error {
 			}
 		}
 	}
-	return t.dispatch(in, req, nil)
+	return t.dispatch(in, req, func(response any) error {
+		if resp, ok := response.(*raft.RequestPreVoteResponse); ok && resp.Granted {
+			t.election.supported.Store(new(time.Now()))
+		}
+		return nil
+	})
 }
 
 func (t *raftTransport) handleTimeoutNow(in *incoming) error {
@@ -421,7 +431,7 @@ func storedCommit(req *raft.AppendEntriesRequest) uint64 {
 
 // RequestVote implements raft.Transport.
 func (t *raftTransport) RequestVote(id raft.ServerID, _ raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	answer, err := t.callControl(id, methodVote, encodeVote(req.Term, req.LastLogIndex, req.LastLogTerm, req.LeadershipTransfer))
+	answer, err := t.callVoter(id, methodVote, encodeVote(req.Term, req.LastLogIndex, req.LastLogTerm, req.LeadershipTransfer))
 	if err != nil {
 		return err
 	}
@@ -431,7 +441,11 @@ func (t *raftTransport) RequestVote(id raft.ServerID, _ raft.ServerAddress, req 
 
 // RequestPreVote implements raft.WithPreVote.
 func (t *raftTransport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	answer, err := t.callControl(id, methodPreVote, encodeVote(req.Term, req.LastLogIndex, req.LastLogTerm, false))
+	if t.election.defers() {
+		return errVoting
+	}
+	t.election.fitTimer() // raft may store its own vote next
+	answer, err := t.callVoter(id, methodPreVote, encodeVote(req.Term, req.LastLogIndex, req.LastLogTerm, false))
 	if err != nil {
 		return err
 	}
