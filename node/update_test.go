@@ -589,3 +589,32 @@ func TestView_IsConsistent(t *testing.T) {
 		}
 	})
 }
+
+// The pauses between runs grow to 100 ms on average, however many conflicts there were.
+func TestUpdate_Conflicts_PausesDoNotShrink(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		const conflicts = 100
+		c := startBank(t, 3, 1, 0)
+		defer c.close()
+		leader, follower := c.nodes[c.leader()], c.nodes[c.follower()]
+		deposit := func(tx *quorate.Tx) error {
+			accounts.Add(tx, account(0), 1)
+			return nil
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		began, runs := time.Now(), 0
+		err := follower.Update(ctx, func(tx *quorate.Tx) error {
+			balance, _ := accounts.Get(tx, account(0))
+			accounts.Add(tx, account(1), balance+1)
+			runs++
+			if runs > conflicts {
+				return nil
+			}
+			return leader.Update(ctx, deposit)
+		})
+		if mean := time.Since(began) / conflicts; err != nil || runs != conflicts+1 || mean < 60*time.Millisecond {
+			t.Errorf("%d runs with pauses of %v on average: %v", runs, mean, err)
+		}
+	})
+}

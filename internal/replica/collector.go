@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/base/backoff"
 )
 
 // auditRetry is the wait after a step of an audit has failed.
@@ -48,7 +49,7 @@ func (p *proposer) audit(ctx context.Context, c internal.Collector, term uint64,
 		default:
 			from = next
 		}
-		if !sleep(ctx, pause) {
+		if !backoff.Sleep(ctx, pause) {
 			return
 		}
 		if now, _ := p.group.LeaderTerm(); now != term {

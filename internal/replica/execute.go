@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/batch"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/entry"
@@ -20,15 +21,15 @@ const (
 	// callTimeMax bounds how long a call is retried. Replies are cached for an hour, and nothing
 	// may be sent again after that.
 	callTimeMax = 30 * time.Minute
-	// retryMin and retryMax bound the wait between two attempts. A change of leader ends it early.
-	retryMin = 10 * time.Millisecond
-	retryMax = 200 * time.Millisecond
 	// chunkBytesMax bounds the calls of one attempt. It fits a frame between nodes.
 	chunkBytesMax = 4 << 20
 	// leadersLostMax is how many leaders may be lost while they have a call without an id. The call
 	// may be the reason, and must not end one leader after the other.
 	leadersLostMax = 2
 )
+
+// retryPauses separates the attempts at a call. A change of leader ends a pause early.
+var retryPauses = backoff.Schedule{Min: 10 * time.Millisecond, Max: 200 * time.Millisecond}
 
 // Execute implements quorate.Executor; see node.Node.Execute.
 func (r *Replica) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
@@ -93,7 +94,7 @@ func (r *Replica) executeWithRetry(ctx context.Context, calls []quorate.Call) []
 		if slices.ContainsFunc(replies, leaderLost) {
 			leadersLost++
 		}
-		if attempts.Record(replies) && (leadersLost == leadersLostMax || r.isFencedOff(internal.Raw(&pending[0]).Fence) || !r.pause(ctx, changed, backoff(attempts.Count()))) {
+		if attempts.Record(replies) && (leadersLost == leadersLostMax || r.isFencedOff(internal.Raw(&pending[0]).Fence) || !r.pause(ctx, changed, retryPauses.After(attempts.Count()))) {
 			attempts.GiveUp()
 		}
 	}
@@ -121,11 +122,6 @@ func chunk(calls []quorate.Call) int {
 
 // The calls of one chunk must fit one batch.
 const _ = uint(chunkBytesMax - batch.BytesMax)
-
-// backoff returns how long to wait after a number of attempts: 10, 20, 40 ms and so on up to retryMax.
-func backoff(attempts int) time.Duration {
-	return min(retryMin<<min(attempts-1, 10), retryMax)
-}
 
 // pause waits before calls are retried. It returns false if there is no time left, or no node.
 func (r *Replica) pause(ctx context.Context, changed <-chan struct{}, wait time.Duration) bool {

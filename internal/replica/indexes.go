@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/index"
 	"github.com/quorate/quorate/internal/statemachine"
 )
@@ -27,19 +28,20 @@ type indexer struct {
 }
 
 func (x indexer) run(ctx context.Context) {
-	for wait := indexRetryMin; ctx.Err() == nil; {
+	pauses := backoff.Schedule{Min: indexRetryMin, Max: indexRetryMax}
+	for attempts := 1; ctx.Err() == nil; {
 		changed, recorded := x.group.Changed(), x.machine.ShapesChanged()
 		var retry <-chan time.Time
 		if x.leads(ctx) && !x.doTasks(ctx) {
-			retry = time.After(wait)
+			retry = time.After(pauses.After(attempts))
 		}
 		select {
 		case <-ctx.Done():
 		case <-changed: // only a new term or a migration brings new tasks
-			wait = indexRetryMin
+			attempts = 1
 		case <-recorded:
 		case <-retry:
-			wait = min(2*wait, indexRetryMax)
+			attempts++
 		}
 	}
 }

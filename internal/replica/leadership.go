@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/statemachine"
 )
@@ -27,7 +28,7 @@ func (r *Replica) RunOnLeader(ctx context.Context, run func(ctx context.Context,
 		if ctx.Err() == nil && r.closing.Err() == nil && r.confirmTerm(ctx, term) {
 			return err
 		}
-		r.pause(ctx, r.changed(), retryMax)
+		r.pause(ctx, r.changed(), retryPauses.Max)
 	}
 	if err := ctx.Err(); err != nil {
 		return err
@@ -45,12 +46,8 @@ func (r *Replica) runInTerm(ctx context.Context, term uint64, run func(ctx conte
 		cancel(statemachine.ErrDeposed)
 	})
 	// A token that is ahead of the clock could come again after a restore.
-	if wait := raftgroup.TermWait(term, r.config.Platform.Now()); wait > 0 {
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
+	if wait := raftgroup.TermWait(term, r.config.Platform.Now()); wait > 0 && !backoff.Sleep(ctx, wait) {
+		return context.Cause(ctx)
 	}
 	return run(ctx, term)
 }
@@ -74,7 +71,7 @@ func (r *Replica) awaitTerm(ctx context.Context, met func(term uint64) bool) boo
 		}
 		select {
 		case <-changed:
-		case <-time.After(retryMax): // there is no channel before the replica has started
+		case <-time.After(retryPauses.Max): // there is no channel before the replica has started
 		case <-ctx.Done():
 		case <-r.closing.Done():
 		}
@@ -97,7 +94,7 @@ func (r *Replica) ConfirmTerm(ctx context.Context, term uint64) error {
 		if err == nil && r.leaderTerm() == term {
 			return nil
 		}
-		if err != nil && !r.pause(ctx, changed, backoff(attempts)) {
+		if err != nil && !r.pause(ctx, changed, retryPauses.After(attempts)) {
 			return internal.WithCause(asUnavailable(err), internal.ContextError(ctx))
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/transport"
@@ -122,7 +123,7 @@ func (c *clock) collect(ctx context.Context, state logtime.State, others []trans
 	arrived := make(chan heard)
 	for i, other := range others {
 		asking.Go(func() {
-			for again := true; again; again = sleep(ctx, timeRetry) {
+			for again := true; again; again = backoff.Sleep(ctx, timeRetry) {
 				other.Addr = c.locate(other.ID) // the member may have moved
 				answer, err := c.exchange(ctx, other, logtime.Reading{})
 				if err != nil {
@@ -238,12 +239,4 @@ func (c *clock) saveNote() {
 }
 
 // sleep waits, and returns false if ctx ended meanwhile.
-func sleep(ctx context.Context, wait time.Duration) bool {
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}
+func sleep(ctx context.Context, wait time.Duration) bool { return backoff.Sleep(ctx, wait) }

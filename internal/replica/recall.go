@@ -81,13 +81,13 @@ func needsProof(call *quorate.Call, err error) bool {
 // awaitSettled waits until the state of this node reflects the calls that the leader has at this moment. An
 // earlier attempt whose caller has given up may be among them.
 func (r *Replica) awaitSettled(ctx context.Context) error {
-	for wait := retryMin; ; wait = min(2*wait, retryMax) {
+	for attempts := 1; ; attempts++ {
 		changed := r.changed()
 		err := error(r.forming())
 		if router := r.router.Load(); router != nil {
 			err = router.settle(ctx, changed)
 		}
-		if err == nil || !r.pause(ctx, changed, wait) {
+		if err == nil || !r.pause(ctx, changed, retryPauses.After(attempts)) {
 			return err
 		}
 	}

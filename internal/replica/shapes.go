@@ -58,7 +58,7 @@ func (r *Replica) guardShapes(ctx context.Context, reader *reader) {
 			r.ReportShapes()
 			reported = true
 		default:
-			again = time.After(retryMax)
+			again = time.After(retryPauses.Max)
 		}
 		select {
 		case <-ctx.Done():

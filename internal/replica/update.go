@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -36,8 +35,9 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 	fence := r.fenceOf(ctx)
 	ctx, cancel := r.withDeadline(ctx)
 	defer cancel()
-	for wait := retryMin; ; wait = min(2*wait, retryMax) {
+	for attempts := 1; ; attempts++ {
 		changed := r.changed()
+		wait := retryPauses.After(attempts)
 		u := update{replica: r, fn: fn, actor: actor, fence: fence}
 		u.run(ctx)
 		switch {
@@ -46,7 +46,7 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 		case quorate.CodeOf(u.reply.Err) == statemachine.CodeConflict:
 			// Two that take turns at the same rows should not stay in step.
 			changed = nil
-			wait = rand.N(wait) + 1
+			wait = retryPauses.Jittered(attempts)
 			u.reply.Err = quorate.Errorf(quorate.CodeConflict, keptChanging)
 		case retry.Unserved(u.reply):
 			// Also where fn failed: what it saw may never have been the state.
@@ -98,8 +98,8 @@ func (u *update) run(ctx context.Context) {
 	u.runHere(ctx)
 	// If the reply was lost, the log decides: it has the reply under the id of this run if the run was
 	// committed, and otherwise refuses that id from now on.
-	for wait := retryMin; retry.Lost(u.reply); wait = min(2*wait, retryMax) {
-		if !r.pause(ctx, r.changed(), wait) {
+	for attempts := 1; retry.Lost(u.reply); attempts++ {
+		if !r.pause(ctx, r.changed(), retryPauses.After(attempts)) {
 			return
 		}
 		// The question itself is never too large.

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
@@ -42,7 +41,7 @@ func (r *Replica) updateOnce(ctx context.Context, once *engine.Once, fn func(tx 
 			u := first
 			u.runOnce(ctx, once, fn)
 			// The pause is random, because two that take turns at the same rows should not stay in step.
-			if attempts.Record([]quorate.Reply{u.reply}) && (r.isFencedOff(u.fence) || !r.pause(ctx, changed, rand.N(backoff(attempts.Count()))+1)) {
+			if attempts.Record([]quorate.Reply{u.reply}) && (r.isFencedOff(u.fence) || !r.pause(ctx, changed, retryPauses.Jittered(attempts.Count()))) {
 				attempts.GiveUp()
 			}
 		}

@@ -42,7 +42,7 @@ func (r *Replica) View(ctx context.Context, fn func(view *quorate.View) error, o
 func (r *Replica) awaitFresh(ctx context.Context, age time.Duration) error {
 	ctx, cancel := r.withDeadline(ctx)
 	defer cancel()
-	for wait := retryMin; ; wait = min(2*wait, retryMax) {
+	for attempts := 1; ; attempts++ {
 		changed := r.changed()
 		err := error(r.forming())
 		if router := r.router.Load(); router != nil {
@@ -51,7 +51,7 @@ func (r *Replica) awaitFresh(ctx context.Context, age time.Duration) error {
 		if err == nil {
 			return nil
 		}
-		if quorate.CodeOf(err) == quorate.CodeTooStale || !r.pause(ctx, changed, wait) {
+		if quorate.CodeOf(err) == quorate.CodeTooStale || !r.pause(ctx, changed, retryPauses.After(attempts)) {
 			return asUnavailable(err)
 		}
 	}

@@ -81,7 +81,7 @@ func (r *Replica) waitWithRetry(ctx context.Context, call quorate.Call) []quorat
 			failingSince = time.Now()
 		}
 		impatient := wait.Patience > 0 && time.Since(failingSince) >= wait.Patience
-		if impatient || r.isFencedOff(internal.Raw(&call).Fence) || !r.pause(ctx, changed, backoff(attempts.Count())) {
+		if impatient || r.isFencedOff(internal.Raw(&call).Fence) || !r.pause(ctx, changed, retryPauses.After(attempts.Count())) {
 			attempts.GiveUp()
 			return attempts.Replies()
 		}

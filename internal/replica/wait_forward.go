@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/stats"
@@ -51,7 +52,7 @@ func (r *Replica) forwardWaiting(ctx context.Context, router *router, leader tra
 		defer hangUp()
 		withdrawing, cancel := context.WithTimeout(calling, withdrawTimeMax)
 		defer cancel()
-		for again := true; again; again = sleep(withdrawing, withdrawInterval) {
+		for again := true; again; again = backoff.Sleep(withdrawing, withdrawInterval) {
 			_, _ = r.port.Call(withdrawing, leader, transport.Calls, methodWithdraw, tag) // the reply to the call decides
 		}
 	})
