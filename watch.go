@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/codec"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/shape"
@@ -244,9 +245,7 @@ func (w *watcher) next(ctx context.Context) (engine.Page, error) {
 			return page, err
 		}
 		w.step.Wait = min(w.step.Wait, time.Second) // so that the end of an outage shows before the next one begins
-		select {
-		case <-ctx.Done():
-		case <-time.After(watchRetry):
+		if backoff.Sleep(ctx, watchRetry) {
 			outage := CodeOf(err) == CodeUnavailable && !w.starting && time.Since(firstError) >= outagePatience
 			if w.step.Eager || outage || time.Since(failingSince) >= watchPatience {
 				return page, err

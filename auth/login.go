@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/backoff"
 )
 
 // Session is a client that has logged in. The zero Session is a client that has not.
@@ -91,10 +92,7 @@ func (u *Users) Login(ctx context.Context, address, name, password string) (Sess
 func (u *Users) delayFailure(ctx context.Context) {
 	crowd := time.Duration(u.delayed.Add(1) - 1)
 	defer u.delayed.Add(-1)
-	select {
-	case <-time.After(min(failureDelay+crowd*crowdDelay, waitMax)):
-	case <-ctx.Done():
-	}
+	backoff.Sleep(ctx, min(failureDelay+crowd*crowdDelay, waitMax))
 }
 
 // find returns the login for a password.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/backoff"
 )
 
 // A generated password cannot be guessed, and is stored as its SHA-256 in hex, as in Redis. Any other one is
@@ -150,9 +151,7 @@ func (v *verifier) match(ctx context.Context, client string, hashes []string, pa
 	if len(unknown) == 0 {
 		return hash, err
 	}
-	select {
-	case <-time.After(time.Until(q.next)):
-	case <-ctx.Done():
+	if !backoff.Sleep(ctx, time.Until(q.next)) {
 		return "", errBusy
 	}
 	if !returning {

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/crosssite"
 )
 
@@ -88,9 +89,6 @@ func record(start func(io.Writer) error, stop func()) http.HandlerFunc {
 			return
 		}
 		defer stop()
-		select {
-		case <-time.After(length):
-		case <-r.Context().Done():
-		}
+		backoff.Sleep(r.Context(), length)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/level"
 	"github.com/quorate/quorate/internal/monitor"
 	"github.com/quorate/quorate/node"
@@ -195,12 +196,7 @@ func pause(ctx context.Context, end time.Time) bool {
 	if time.Until(end) < 2*pollInterval {
 		return false
 	}
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(pollInterval):
-		return true
-	}
+	return backoff.Sleep(ctx, pollInterval)
 }
 
 // findMember returns the member with a name, id or peer address.

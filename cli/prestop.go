@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/monitor"
 	"github.com/quorate/quorate/node"
 )
@@ -91,9 +92,7 @@ func awaitSpare(ctx context.Context, timeout time.Duration, readStatus func(cont
 		if time.Until(end) <= 0 {
 			return "", err
 		}
-		select {
-		case <-time.After(min(prestopInterval, time.Until(end))):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, min(prestopInterval, time.Until(end))) {
 			return "", failed("interrupted")
 		}
 	}

@@ -14,6 +14,8 @@ import (
 	"golang.org/x/sys/windows/svc"
 	"golang.org/x/sys/windows/svc/eventlog"
 	"golang.org/x/sys/windows/svc/mgr"
+
+	"github.com/quorate/quorate/internal/base/backoff"
 )
 
 // stopMax bounds the time that server.Run takes to stop, and that the log takes to be written.
@@ -88,9 +90,7 @@ func stopService(ctx context.Context, service *mgr.Service) error {
 		if status.State == svc.Running {
 			_, _ = service.Control(svc.Stop) // it may have ended meanwhile
 		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, 100*time.Millisecond) {
 			return errors.New("it has not stopped")
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"github.com/quorate/quorate/internal/base/backoff"
 )
 
 // A node that ails may not know it: a leader that has been replaced, or a follower whose disk has just begun to
@@ -36,9 +38,10 @@ const (
 	// So load that slows down whichever node has it does not drive the client around.
 	movesMax    = 4
 	movesMemory = 10 * time.Second
-	// rivalDoublings bounds the pause before an address that did not answer is asked again: 500 ms x 2^6 = 32 s.
-	rivalDoublings = 6
 )
+
+// rivalPauses separates the questions to an address that does not answer.
+var rivalPauses = backoff.Schedule{Min: checkInterval, Max: 32 * time.Second}
 
 // errLeft ends the calls at a node from which the client has moved.
 var errLeft = errors.New("another node is healthier")
@@ -109,7 +112,7 @@ func (c *Client) endStep(k *check) {
 // runCheck compares a node with others until nothing waits on it, or the client has moved.
 func (c *Client) runCheck(k *check, delay time.Duration) {
 	defer k.cancel()
-	for sleep(k.ctx, delay) {
+	for backoff.Sleep(k.ctx, delay) {
 		round, needed := c.nextComparison(k)
 		if !needed {
 			return
@@ -182,7 +185,7 @@ func (c *Client) rivalIsBetter(k *check, round comparison) bool {
 		if round.stalled && own.serves && !behind || !round.stalled && (round.listing || !behind) {
 			return false
 		}
-		if !sleep(waiting, lagInterval) {
+		if !backoff.Sleep(waiting, lagInterval) {
 			return k.ctx.Err() == nil
 		}
 	}
@@ -196,8 +199,8 @@ func (c *Client) reportRival(n *node, answered bool) {
 		n.askFailures = 0
 		return
 	}
-	n.nextAsk = time.Now().Add(checkInterval << n.askFailures)
-	n.askFailures = min(n.askFailures+1, rivalDoublings)
+	n.askFailures++
+	n.nextAsk = time.Now().Add(rivalPauses.After(n.askFailures))
 }
 
 // move sends the calls of a node, and later ones, to its rival.
@@ -218,15 +221,4 @@ func (c *Client) move(k *check) {
 	for _, cn := range conns {
 		cn.close(errLeft)
 	}
-}
-
-// sleep waits for some time, and returns false if ctx ends first.
-func sleep(ctx context.Context, length time.Duration) bool {
-	timer := time.NewTimer(length)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }

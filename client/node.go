@@ -249,7 +249,7 @@ func (c *Client) disconnected(cn *conn, cause error) {
 // delayDial sets the time of the next dial after a failure.
 func (n *node) delayDial() {
 	n.failures++
-	n.nextDial = time.Now().Add(backoff(n.failures))
+	n.nextDial = time.Now().Add(retryPauses.Jittered(n.failures))
 }
 
 // broadcast wakes all callers of pick. c.mu must be held.

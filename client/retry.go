@@ -2,20 +2,19 @@ package client
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/entry"
 )
 
+// retryPauses separates attempts and dials. The pauses are jittered, because many callers lose a node together.
+var retryPauses = backoff.Schedule{Min: 10 * time.Millisecond, Max: 500 * time.Millisecond}
+
 const (
-	// backoffMin and backoffMax bound the pause between attempts. It is random, with a bound that
-	// doubles each time, so that callers that lost the same node do not come back at once.
-	backoffMin = 10 * time.Millisecond
-	backoffMax = 500 * time.Millisecond
 	// retryTimeMin is the least time left for which another attempt is made. One that is cut off by
 	// the deadline leaves the outcome unknown, where those before may have been refused for sure.
 	retryTimeMin = 50 * time.Millisecond
@@ -78,7 +77,7 @@ func attemptTimeout(left time.Duration, before int) time.Duration {
 
 // pause waits before the next attempt. It returns false if there is no time for one.
 func (c *Client) pause(ctx context.Context, attempts int) bool {
-	length := backoff(attempts)
+	length := retryPauses.Jittered(attempts)
 	if deadline, _ := ctx.Deadline(); time.Until(deadline) < length+retryTimeMin {
 		return false
 	}
@@ -90,12 +89,6 @@ func (c *Client) pause(ctx context.Context, attempts int) bool {
 	case <-c.ctx.Done():
 	}
 	return ctx.Err() == nil && c.ctx.Err() == nil
-}
-
-// backoff returns a random pause after a number of failed attempts or dials.
-func backoff(failures int) time.Duration {
-	doublings := min(max(failures-1, 0), 10) // 10 ms x 2^10 is over backoffMax
-	return time.Duration(rand.Int64N(int64(min(backoffMin<<doublings, backoffMax)) + 1))
 }
 
 // The longest attempt, extended by what is too little for another, fits frameTimeoutMax.

@@ -32,13 +32,13 @@ func TestAttemptTimeout_LeavesTimeForRetries(t *testing.T) {
 func TestBackoff_IsBounded(t *testing.T) {
 	var longest time.Duration
 	for attempts := range 2000 {
-		pause := backoff(attempts)
-		if pause < 0 || pause > backoffMax || attempts <= 1 && pause > backoffMin {
+		pause := retryPauses.Jittered(attempts)
+		if pause < 0 || pause > retryPauses.Max || attempts <= 1 && pause > retryPauses.Min {
 			t.Fatalf("the pause after %d attempts is %v", attempts, pause)
 		}
 		longest = max(longest, pause)
 	}
-	if longest < backoffMax/2 {
+	if longest < retryPauses.Max/2 {
 		t.Errorf("the longest pause is %v", longest)
 	}
 }

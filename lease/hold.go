@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/backoff"
 )
 
 // Hold is a lock, a leadership or a slot in a semaphore that a session has been granted. It must be released,
@@ -91,7 +92,7 @@ func (h *Hold) join(ctx context.Context) (err error) {
 	for {
 		h.token, err = quorate.Do(ctx, h.session.on, h.claim)
 		h.uncertain = h.uncertain || quorate.OutcomeUnknown(err)
-		if err == nil || h.claim.Try || !isTransient(err) || !sleep(ctx, retryPause) {
+		if err == nil || h.claim.Try || !isTransient(err) || !backoff.Sleep(ctx, retryPause) {
 			return err
 		}
 	}
@@ -101,7 +102,7 @@ func (h *Hold) join(ctx context.Context) (err error) {
 func (h *Hold) await(ctx context.Context) (err error) {
 	for h.token == 0 {
 		h.token, err = quorate.Ask(ctx, h.session.on, Await{h.claim.Name, h.claim.Session, h.claim.Claim}, quorate.Wait(quorate.WaitMax))
-		if err != nil && !errors.Is(err, ErrHeld) && (!isTransient(err) || !sleep(ctx, retryPause)) {
+		if err != nil && !errors.Is(err, ErrHeld) && (!isTransient(err) || !backoff.Sleep(ctx, retryPause)) {
 			return err
 		}
 	}
@@ -193,7 +194,7 @@ func (h *Hold) release() {
 			h.releaseErr = err
 			return
 		}
-		if !sleep(s.ctx, retryPause) {
+		if !backoff.Sleep(s.ctx, retryPause) {
 			return
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/backoff"
 )
 
 const (
@@ -93,7 +94,7 @@ func (s *Session) Close(ctx context.Context) error {
 func (s *Session) renewUntilEnd(sent time.Time) {
 	defer s.lapse.Stop()
 	interval := s.ttl / renewalsPerTTL
-	for pause := interval - time.Since(sent); sleep(s.ctx, pause); {
+	for pause := interval - time.Since(sent); backoff.Sleep(s.ctx, pause); {
 		sent = time.Now()
 		err := s.renew(min(max(interval, attemptMin), attemptMax))
 		switch {
@@ -154,15 +155,4 @@ func isTransient(err error) bool {
 		return true
 	}
 	return quorate.OutcomeUnknown(err)
-}
-
-// sleep waits for some time, and returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }

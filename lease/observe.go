@@ -6,6 +6,7 @@ import (
 	"iter"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/backoff"
 )
 
 // Observe yields the leader of an election, and then each new leader. While there is no leader, the Holder is
@@ -33,7 +34,7 @@ func Observe(ctx context.Context, on quorate.Executor, name string) iter.Seq2[Ho
 				query.Seen = &roster.Version
 			case errors.Is(err, errUnchanged):
 			case isTransient(err):
-				sleep(ctx, retryPause)
+				backoff.Sleep(ctx, retryPause)
 			default:
 				yield(Holder{}, err)
 				return

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"os"
 	"time"
+
+	"github.com/quorate/quorate/internal/base/backoff"
 )
 
 // A process goes on writing to its open files when they are removed, or when their directory is renamed,
@@ -33,9 +35,7 @@ func (n *Node) watchDirectory(ctx context.Context) {
 		if missing != "" {
 			wait = recheckDelay
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, wait) {
 			return
 		}
 		checked := make(chan string, 1)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/backoff"
 )
 
 const (
@@ -166,11 +167,11 @@ func (r *round) runWorkload() {
 		r.recorder.run(func() { r.upgrade(endFaults) })
 	} else {
 		r.callsLeft.Store(callsMax)
-		sleep(r.over, r.length)
+		backoff.Sleep(r.over, r.length)
 	}
 	endFaults()
 	for end := time.Now().Add(r.overtime); r.over.Err() == nil && r.history.answered().all() < answersMin && time.Now().Before(end); {
-		sleep(r.over, 10*time.Millisecond)
+		backoff.Sleep(r.over, 10*time.Millisecond)
 	}
 	stopCallers()
 	callers.Wait()

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/node"
 )
 
@@ -33,7 +34,7 @@ func between(r *rand.Rand, least, most time.Duration) time.Duration {
 // run injects a sequence of faults until s.ctx ends.
 func (s *nemesis) run(r *rand.Rand, fault func(r *rand.Rand, length time.Duration)) {
 	for {
-		sleep(s.ctx, between(r, quietMin, quietMax))
+		backoff.Sleep(s.ctx, between(r, quietMin, quietMax))
 		if s.ctx.Err() != nil {
 			return
 		}
@@ -69,7 +70,7 @@ func (s *nemesis) networkFault(r *rand.Rand, length time.Duration) {
 	}
 	s.count("cuts")
 	s.nodes.Cut(cut...)
-	sleep(s.ctx, length)
+	backoff.Sleep(s.ctx, length)
 	s.nodes.Heal()
 }
 
@@ -80,26 +81,26 @@ func (s *nemesis) nodeFault(r *rand.Rand, length time.Duration) {
 	case kind < 2:
 		s.count("stops")
 		s.nodes.Stop(target)
-		sleep(s.ctx, length)
+		backoff.Sleep(s.ctx, length)
 		s.nodes.Start(target)
 	case kind < 5:
 		s.count("kills")
 		target.exclusive(func() { target.kill(survives, r) })
-		sleep(s.ctx, length)
+		backoff.Sleep(s.ctx, length)
 		s.nodes.Start(target)
 	case kind < 6:
 		s.count("outages")
 		for _, n := range s.nodes.all {
 			n.exclusive(func() { n.kill(survives, r) })
 		}
-		sleep(s.ctx, length)
+		backoff.Sleep(s.ctx, length)
 		for _, n := range s.nodes.all {
 			s.nodes.Start(n)
 		}
 	case kind < 8:
 		s.count("pauses")
 		s.nodes.Pause(target)
-		sleep(s.ctx, length)
+		backoff.Sleep(s.ctx, length)
 		s.nodes.Resume(target)
 	default:
 		s.transferFault(target, r.IntN(2) == 0, between(r, 0, 3*linkMax), length)
@@ -122,9 +123,9 @@ func (s *nemesis) transferFault(target *Node, cut bool, delay, length time.Durat
 	}
 	var transfer sync.WaitGroup
 	transfer.Go(func() { l.node.TransferLeadership(ctx) })
-	sleep(s.ctx, delay)
+	backoff.Sleep(s.ctx, delay)
 	s.nodes.Cut(target)
-	sleep(s.ctx, length)
+	backoff.Sleep(s.ctx, length)
 	s.nodes.Heal()
 	transfer.Wait()
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/backoff"
 )
 
 // UpgradeFrom makes each round of CheckLinearizable a rolling upgrade from an older release of the
@@ -59,7 +60,7 @@ func (r *round) upgrade(endFaults func()) {
 	r.callsLeft.Store(share)
 	r.awaitAnswers("before the upgrade")
 	for _, step := range steps {
-		sleep(r.over, between(random, quietMin, quietMax))
+		backoff.Sleep(r.over, between(random, quietMin, quietMax))
 		if r.over.Err() != nil {
 			return
 		}
@@ -74,7 +75,7 @@ func (r *round) upgrade(endFaults func()) {
 			r.nemesis.count("refused rollbacks")
 		}
 	}
-	sleep(r.over, between(random, quietMin, quietMax))
+	backoff.Sleep(r.over, between(random, quietMin, quietMax))
 	endFaults()
 	if r.over.Err() != nil {
 		return
@@ -82,13 +83,13 @@ func (r *round) upgrade(endFaults func()) {
 	r.nodes.WaitMigrated()
 	r.callsLeft.Store(share)
 	r.awaitAnswers("after the upgrade")
-	sleep(r.over, quietMax/4)
+	backoff.Sleep(r.over, quietMax/4)
 }
 
 // awaitAnswers waits for answersMin further answers, without which a stage of an upgrade proves nothing.
 func (r *round) awaitAnswers(when string) {
 	before := r.history.answered().all()
-	for end := time.Now().Add(waitMax + r.overtime); r.over.Err() == nil; sleep(r.over, 10*time.Millisecond) {
+	for end := time.Now().Add(waitMax + r.overtime); r.over.Err() == nil; backoff.Sleep(r.over, 10*time.Millisecond) {
 		got := r.history.answered().all() - before
 		if got >= answersMin {
 			return

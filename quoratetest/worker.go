@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/base/backoff"
 )
 
 const (
@@ -37,7 +38,7 @@ type worker struct {
 // run makes calls until quit ends.
 func (c *worker) run(quit context.Context) {
 	for quit.Err() == nil {
-		sleep(quit, time.Millisecond+time.Duration(c.random.Int64N(int64(pauseMax))))
+		backoff.Sleep(quit, time.Millisecond+time.Duration(c.random.Int64N(int64(pauseMax))))
 		if c.callsLeft.Load() > 0 {
 			c.callsLeft.Add(-1)
 			c.callOnce()
@@ -85,7 +86,7 @@ func (c *worker) callOnce() {
 		if call.ID == "" {
 			break
 		}
-		sleep(c.over, pauseMax)
+		backoff.Sleep(c.over, pauseMax)
 	}
 	c.history.finish(o, quorate.Reply{}, false)
 }
@@ -116,14 +117,4 @@ func (c *worker) attempt(call quorate.Call) quorate.Reply {
 	ctx, cancel := context.WithTimeout(c.over, attemptTimeout)
 	defer cancel()
 	return n.Execute(ctx, []quorate.Call{call})[0]
-}
-
-// sleep waits for d or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }

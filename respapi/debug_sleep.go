@@ -6,6 +6,8 @@ import (
 	"math"
 	"strconv"
 	"time"
+
+	"github.com/quorate/quorate/internal/base/backoff"
 )
 
 const debugBuild = true
@@ -19,10 +21,7 @@ func (c *conn) debugged(args [][]byte) bool {
 	if err != nil || math.IsNaN(seconds) || seconds < 0 || seconds > timeoutMax.Seconds() {
 		return false
 	}
-	select {
-	case <-time.After(time.Duration(seconds * float64(time.Second))):
-	case <-c.server.base.Done():
-	}
+	backoff.Sleep(c.server.base, time.Duration(seconds*float64(time.Second)))
 	c.replyOK()
 	return true
 }

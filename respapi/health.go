@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"github.com/quorate/quorate/internal/base/backoff"
 )
 
 const (
@@ -85,7 +87,7 @@ func (h *healthMonitor) leaving() *outage {
 
 // run checks the node until ctx ends.
 func (h *healthMonitor) run(ctx context.Context) {
-	for sleep(ctx, healthInterval) {
+	for backoff.Sleep(ctx, healthInterval) {
 		if h.server.member.Health() != nil {
 			h.followFailure(ctx)
 		}
@@ -102,7 +104,7 @@ func (h *healthMonitor) followFailure(ctx context.Context) {
 	downAfter := max(leaveAfter, min(h.server.config.Timeout, timeoutDefault))
 	var found alternatives
 	var surveyed, firstReached time.Time
-	for ok := true; ok; ok = sleep(ctx, healthInterval) {
+	for ok := true; ok; ok = backoff.Sleep(ctx, healthInterval) {
 		if time.Since(began) >= surveyAfter && time.Since(surveyed) >= surveyInterval {
 			previous := found
 			found = h.server.peers.alternatives(ctx)
@@ -140,7 +142,7 @@ func (h *healthMonitor) declare(ctx context.Context, o *outage) {
 	}
 	if len(o.others) > 0 && (previous == nil || len(previous.others) == 0) {
 		earlier := h.beginPeriod()
-		sleep(ctx, healthInterval) // a node with a full disk still completes calls
+		backoff.Sleep(ctx, healthInterval) // a node with a full disk still completes calls
 		earlier.cancel()
 	}
 }

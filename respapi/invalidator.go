@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/watermark"
 )
 
@@ -93,7 +94,7 @@ func (inv *invalidator) skipTo(revision uint64) {
 // follow passes on the changes until ctx ends.
 func (inv *invalidator) follow(ctx context.Context) {
 	config := &inv.server.config
-	for ok := true; ok; ok = sleep(ctx, retryPause) {
+	for ok := true; ok; ok = backoff.Sleep(ctx, retryPause) {
 		for changes, err := range config.Table.Changes(ctx, config.Executor, inv.passed.Index()) {
 			if err != nil {
 				break // if it lasts, check drops the caches
@@ -125,7 +126,7 @@ func (inv *invalidator) deliver(ctx context.Context, changes Changes) {
 // check drops all caches whenever the invalidator cannot show that it keeps up with the leader. A node that is cut
 // off sees no changes, and neither does one whose disk hangs.
 func (inv *invalidator) check(ctx context.Context) {
-	for sleep(ctx, checkInterval) {
+	for backoff.Sleep(ctx, checkInterval) {
 		if inv.caches.counts().clients > 0 && !inv.awaitNewest() {
 			inv.caches.invalidateAll()
 		}
@@ -164,14 +165,4 @@ func (inv *invalidator) ask(query quorate.Call, age time.Duration) quorate.Reply
 	defer cancel()
 	query.StaleMax = age
 	return inv.server.config.Executor.Execute(ctx, []quorate.Call{query})[0]
-}
-
-// sleep returns true after some time, or false when ctx ends.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

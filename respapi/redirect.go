@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/quorate/quorate/internal/base/backoff"
 )
 
 // A node that cannot serve refuses commands on data before they run, if another node may serve. The error is
@@ -58,7 +60,7 @@ func (c *conn) sendsAway() bool {
 func (c *conn) pauseBeforeRefusal() {
 	c.flush()
 	c.work.Pause()
-	c.out.whileExecuting(func() { sleep(c.server.drained, refusalPause) })
+	c.out.whileExecuting(func() { backoff.Sleep(c.server.drained, refusalPause) })
 }
 
 // redirect returns the error for a command and its arguments with the name, after sendsAway has returned true.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/deadline"
 	"github.com/quorate/quorate/internal/rawconn"
 	"github.com/quorate/quorate/internal/resp"
@@ -152,10 +153,7 @@ func (s *Server) Serve(listener net.Listener) error {
 			return fmt.Errorf("serve Redis on %s: %w", listener.Addr(), err)
 		default:
 			s.config.Log.Warn("accept a Redis connection", "error", err)
-			select {
-			case <-time.After(acceptPause):
-			case <-s.base.Done():
-			}
+			backoff.Sleep(s.base, acceptPause)
 		}
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/quorate/quorate/internal/base/backoff"
 )
 
 const (
@@ -74,11 +76,9 @@ func (s *store) backOff(ctx context.Context, r *request, cause error) error {
 		cause = errors.New(cause.Error())
 	}
 	if retryable && r.failures < maxAttempts && r.stalls < 2 {
-		pause := min(firstBackoff<<(r.failures-1), maxBackoff)
-		select {
-		case <-time.After(pause - rand.N(pause/2)):
+		pause := backoff.Schedule{Min: firstBackoff, Max: maxBackoff}.After(r.failures)
+		if backoff.Sleep(ctx, pause-rand.N(pause/2)) {
 			return nil
-		case <-ctx.Done():
 		}
 	}
 	if ctx.Err() != nil && !errors.Is(cause, ctx.Err()) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/share"
 	"github.com/quorate/quorate/internal/statemachine"
@@ -107,9 +108,7 @@ func (l *listings) take(ctx context.Context, atLeast uint64) (uint64, error) {
 	if revision, ok := l.reuse(atLeast); ok {
 		return revision, nil
 	}
-	select {
-	case <-time.After(flushInterval - time.Since(l.flushed)):
-	case <-ctx.Done():
+	if !backoff.Sleep(ctx, flushInterval-time.Since(l.flushed)) {
 		return 0, ctx.Err()
 	}
 	view, err := l.machine.FlushedView()

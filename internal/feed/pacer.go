@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -101,12 +102,10 @@ func (p *pacer) pay(ctx context.Context, rows int64) (unpaid int64) {
 	for rows > 0 && p.limitsRows() {
 		interval := perProcessor(busyRowInterval) * time.Duration(p.paying.Load())
 		paid := min(rows, max(1, int64(time.Second/interval)))
-		select {
-		case <-time.After(time.Duration(paid) * interval):
-			rows -= paid
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, time.Duration(paid)*interval) {
 			return rows
 		}
+		rows -= paid
 	}
 	return 0
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/statemachine"
 )
 
@@ -153,10 +154,7 @@ func (ws *waiters) run(head uint64) {
 			idle = 0
 		}
 		if head >= state.Revision {
-			select {
-			case <-time.After(ws.rest(count)):
-			case <-ws.ctx.Done():
-			}
+			backoff.Sleep(ws.ctx, ws.rest(count))
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/retry"
 )
 
@@ -87,7 +88,7 @@ func (c *rawClient) Close() {
 func (c *rawClient) Do(ctx context.Context) (errs []error) {
 	if c.conn == nil {
 		if err := c.dial(ctx); err != nil {
-			pause(ctx, redialPause)
+			backoff.Sleep(ctx, redialPause)
 			return slices.Repeat([]error{quorate.Errorf(quorate.CodeUnavailable, "%v", err)}, int(c.Pipeline))
 		}
 	}

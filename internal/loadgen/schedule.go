@@ -4,6 +4,8 @@ import (
 	"context"
 	"math"
 	"time"
+
+	"github.com/quorate/quorate/internal/base/backoff"
 )
 
 const (
@@ -73,24 +75,13 @@ func (s *schedule) next(ctx context.Context) (time.Time, bool) {
 
 // wait waits until t. It returns false if ctx ends first.
 func (s *schedule) wait(ctx context.Context, t time.Time) bool {
-	pause(ctx, time.Until(t)-sleepMax)
+	if coarse := time.Until(t) - sleepMax; coarse > 0 {
+		backoff.Sleep(ctx, coarse)
+	}
 	if left := time.Until(t); left > 0 && ctx.Err() == nil {
 		s.sleep(left)
 	}
 	return ctx.Err() == nil
-}
-
-// pause waits for d, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	if d <= 0 {
-		return
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }
 
 // recordBacklog counts the calls that were due before end and never sent, with the time that they

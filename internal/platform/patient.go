@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/quorate/quorate/internal/base/backoff"
 )
 
 // On Windows a file cannot be renamed, removed or replaced, and sometimes not opened, while another
@@ -35,12 +37,13 @@ type patientFS struct {
 // retry runs an operation until held does not explain its error, or until the time is over.
 func retry[T any](limit time.Duration, held func(error) bool, operation func() (T, error)) (T, error) {
 	end := time.Now().Add(limit)
-	for pause := time.Millisecond; ; pause = min(2*pause, pauseMax) {
+	pauses := backoff.Schedule{Min: time.Millisecond, Max: pauseMax}
+	for attempts := 1; ; attempts++ {
 		result, err := operation()
 		if err == nil || !held(err) || !time.Now().Before(end) {
 			return result, err
 		}
-		time.Sleep(pause)
+		time.Sleep(pauses.After(attempts))
 	}
 }
 
