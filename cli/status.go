@@ -104,6 +104,9 @@ func (p *program) printStatus(w io.Writer, s node.Status) error {
 	if priorities := leaderPriorities(s); priorities != "" {
 		fmt.Fprintf(w, "priority %s\n", priorities)
 	}
+	if s.LeaderReason != "" {
+		fmt.Fprintf(w, "election %s\n", escape(s.LeaderReason))
+	}
 	if s.Handovers > 0 {
 		fmt.Fprintf(w, "handovers of leadership by this node: %d\n", s.Handovers)
 	}

@@ -51,6 +51,8 @@ type Status struct {
 	Leader string `json:"leader"`
 	// LeaderPeer is the peer address of the leader.
 	LeaderPeer string `json:"leader_peer"`
+	// LeaderReason says, for people, why the leader last changed. It is empty if this node has not seen the change.
+	LeaderReason string `json:"leader_reason,omitempty"`
 	// Revision is the number of transactions in the state.
 	Revision uint64 `json:"revision"`
 	// AppliedIndex is the last log entry that the state reflects.
@@ -239,7 +241,7 @@ func (n *Node) own() Status {
 	s := Status{
 		ID: string(id.Node), Name: n.exchange.own().title(), Cluster: id.Cluster, Service: id.Service, Peer: id.Peer, Role: Forming,
 		Revision: r.State.Revision, AppliedIndex: r.State.Index, StateHash: fmt.Sprintf("%016x", r.State.Chain),
-		LeaderPriority: n.config.LeaderPriority, Handovers: n.replica.Counters().Handovers.Load(),
+		LeaderPriority: n.config.LeaderPriority, Handovers: n.replica.Counters().Handovers.Load(), LeaderReason: r.LeaderReason,
 	}
 	if id.Cluster != "" {
 		s.Level = id.Version

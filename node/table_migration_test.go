@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -148,6 +149,43 @@ func upgradePurses(t *testing.T, r *rand.Rand, release *quorate.Service, moves b
 	if log := c.log.String(); strings.Contains(log, "stuck") || strings.Contains(log, "not part of this release") {
 		t.Errorf("the log has complaints:\n%s", log)
 	}
+}
+
+// like is a command of the next release that does not use the migrated table.
+type like struct{}
+
+func (like) Apply(*quorate.Tx) (bool, error) { return true, nil }
+
+// The new command needs an upgraded leader, and writes to the table need an old one.
+func TestMigration_WaitsWhileANewCommandIsCalled(t *testing.T) {
+	testkit.Sequential(t)
+	inBubble(t, func(t *testing.T) {
+		next := migratedPurses(toCents)
+		next.parts = append(next.parts, quorate.Write[like]("LIKE", ""))
+		release := nextRelease(next)
+		c := startPurses(t, 3, 10, nil)
+		defer c.close()
+		c.replace(1, release)
+		c.replace(2, release)
+		c.lead(0)
+		term := c.nodes[0].Status(t.Context()).Term
+		pay := func() error {
+			_, err := Pay{ID: 1, Euros: 1}.through(t.Context(), c.nodes[0])
+			return err
+		}
+		var paying sync.WaitGroup
+		for range 30 {
+			paying.Go(func() { _ = pay() })
+			_, err := quorate.Do(t.Context(), c.nodes[2], like{})
+			c.must(err)
+			time.Sleep(time.Second / 2)
+		}
+		c.must(pay())
+		paying.Wait()
+		if elections := c.nodes[0].Status(t.Context()).Term - term; elections != 2 {
+			t.Errorf("%d elections, want one to the new release and one back", elections)
+		}
+	})
 }
 
 // payInOneSlice makes a call that waits for the older release, and after it one that need not.

@@ -12,6 +12,7 @@ import (
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/ports"
+	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/web"
@@ -136,7 +137,7 @@ func (s *Server) drain(ctx context.Context, in *instance, apis *ports.Group, own
 	ctx, cancel := context.WithTimeout(ctx, drainMax)
 	defer cancel()
 	// Leadership goes first, so that the other nodes serve while this one drains.
-	in.node.TransferLeadership(ctx)
+	in.node.TransferLeadership(raftgroup.ForShutdown(ctx))
 	own.cancel()
 	idle := in.mounted.close()
 	err := apis.Shutdown(ctx)

@@ -5,48 +5,19 @@ import (
 	"encoding/binary"
 	"io"
 	"reflect"
-	"testing/synctest"
-	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate/internal/transport"
 )
 
-// SetRefusingSince sets the time since when raft has refused entries because of a leadership
-// transfer.
-func (g *Group) SetRefusingSince(since time.Time) { g.transfer.refusing.Store(&since) }
+// RestartRaft replaces the raft instance soon.
+func (g *Group) RestartRaft() { g.requestRestart() }
 
-// Transfer lets raft transfer leadership, without the guard of TransferLeadership.
-func (g *Group) Transfer() error {
-	i := g.current.Load()
-	return i.await(i.raft.LeadershipTransfer())
-}
-
-// Transferrer returns Transfer for the current raft instance. It can be called after Close.
+// Transferrer returns a function that queues a future in the current raft instance. It can be called after Close.
 func (g *Group) Transferrer() func() error {
 	i := g.current.Load()
 	return func() error { return i.await(i.raft.LeadershipTransfer()) }
-}
-
-// DrainReplicationRequests returns a function that removes the requests to the goroutines that
-// replicate in the current term, so that goroutines of raft that are blocked on them can end. raft
-// must be idle when it is called.
-func (g *Group) DrainReplicationRequests() (take func()) {
-	leading := reflect.ValueOf(g.current.Load().raft).Elem().FieldByName("leaderState").FieldByName("replState")
-	var waiting []reflect.Value
-	for _, follower := range leading.Seq2() {
-		field := follower.Elem().FieldByName("triggerDeferErrorCh")
-		waiting = append(waiting, reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem())
-	}
-	return func() {
-		for _, questions := range waiting {
-			for questions.Len() > 0 {
-				questions.TryRecv()
-				synctest.Wait()
-			}
-		}
-	}
 }
 
 // SetLastSnapshot changes which snapshot raft remembers as its newest one. raft must be idle.

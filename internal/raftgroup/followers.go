@@ -90,12 +90,29 @@ func (f follower) healthy(timeout time.Duration) bool {
 	return f.report.healthy && time.Since(f.checkedIn) < contactTimeouts*timeout && time.Since(f.heartbeat) < 2*f.roundTrip+timeout/2
 }
 
+// state describes a voter for the decision of the leader of a term.
+func (f follower) state(term uint64, config *Config) voterState {
+	v := voterState{
+		id: f.ID, priority: f.report.priority, healthy: f.healthy(config.ElectionTimeout),
+		failing: f.failedTerm == term, slow: f.times.sync() >= config.tolerated(), stored: f.stored,
+	}
+	if v.healthy {
+		v.healthyFor = time.Since(f.healthySince)
+	}
+	return v
+}
+
 // linkDelay returns how long a message to the member and its answer take, or have taken so far, in the worse of the
-// two directions in which connections are dialed. This node has led for a given time.
-func (f follower) linkDelay(led, timeout time.Duration) time.Duration {
+// two directions in which connections are dialed. This node has led for a given time. If it has congested its own link, small
+// messages queue behind large ones, so only a long silence counts.
+func (f follower) linkDelay(led, timeout time.Duration, congested bool) time.Duration {
+	silent := min(time.Since(f.checkedIn), led)
+	if congested && silent <= contactTimeouts*timeout {
+		return 0
+	}
 	// raft pauses for up to a fifth of the timeout between two heartbeats (replication.go: heartbeat).
 	delay := max(f.roundTrip, min(time.Since(f.heartbeat)-f.roundTrip, led)-timeout/5)
-	if silent := min(time.Since(f.checkedIn), led); silent > timeout {
+	if silent > timeout {
 		delay = max(delay, silent-timeout/checkInsPerTimeout)
 	}
 	return delay

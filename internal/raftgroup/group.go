@@ -8,7 +8,8 @@
 //   - This node serves reads as the leader only in a term whose no-op entry it has applied, and
 //     only after a majority has confirmed that term (package readindex).
 //   - A node whose disk fails stops. While its disk hangs, it takes no part.
-//   - A leader that is far slower than a majority without it hands over.
+//   - One owner decides when a leader hands over, and to whom (placement.go).
+//   - Work that advances is not restarted, however slow it is.
 //
 // It does not know what an entry means, does not batch, and does not retry.
 //
@@ -16,8 +17,8 @@
 // prevents that from outside. Comments on such code name the file and the function of
 // hashicorp/raft, as in (raft.go: persistVote).
 //
-// A group runs raft's own goroutines; supervise, noOpLoop, snapshotLoop, succession, keepContact and
-// the two of office; one goroutine for each RPC that was not answered yet, one for each pipeline to a
+// A group runs raft's own goroutines; supervise, noOpLoop, snapshotLoop, succession, keepContact,
+// leaderMonitor and placement; one goroutine for each RPC that was not answered yet, one for each pipeline to a
 // follower, and one while raft receives a commit index early (AdvanceCommit).
 package raftgroup
 
@@ -98,12 +99,17 @@ func (c *Config) tolerated() time.Duration { return c.ElectionTimeout / looksPer
 
 // Group is this node's part in one raft group.
 type Group struct {
-	config   Config
-	stable   *stableStore
-	guard    *overwriteGuard
-	transfer transferState
-	office   *office
-	contact  contact
+	config    Config
+	stable    *stableStore
+	guard     *overwriteGuard
+	monitor   *leaderMonitor
+	placement *placement
+	changes   leaderChanges
+	contact   contact
+
+	// probing is held while the disk is probed. It guards probed, which is when that last ended.
+	probing chanMutex
+	probed  time.Time
 
 	// current is the running raft instance; nil while it is being replaced.
 	current atomic.Pointer[instance]
@@ -131,7 +137,7 @@ type Group struct {
 	ctx      context.Context // ends with Close
 	cancel   context.CancelFunc
 	tasks    sync.WaitGroup
-	restart  chan string   // a reason to restart raft
+	restart  chan struct{} // raft must be restarted
 	observed chan struct{} // raft's state or leader may have changed
 
 	// mu guards the fields below.
@@ -153,13 +159,13 @@ func Start(config Config) (*Group, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	g := &Group{
 		config: config, ctx: ctx, cancel: cancel, Stall: cmp.Or(config.Stall, new(Stall)),
-		restart: make(chan string, 1), observed: make(chan struct{}, 1), changed: make(chan struct{}),
+		restart: make(chan struct{}, 1), observed: make(chan struct{}, 1), changed: make(chan struct{}),
 	}
 	g.Configurations.group, g.Configurations.contacts = g, make(map[transport.NodeID]time.Time)
 	g.stable = newStableStore(config.WAL, &g.running)
 	g.guard = &overwriteGuard{config: &g.config, stable: g.stable, applied: &g.applied, fail: g.fail}
 	config.Snapshots.machine = config.Machine
-	g.office = newOffice(g)
+	g.monitor, g.placement, g.probing = &leaderMonitor{group: g}, newPlacement(g), make(chanMutex, 1)
 	config.RPC.stable.Store(g.stable)
 	config.RPC.group.Store(g)
 	s := &succession{group: g, woken: make(chan struct{}, 1)}
@@ -183,8 +189,8 @@ func Start(config Config) (*Group, error) {
 	g.tasks.Go(g.noOpLoop)
 	g.tasks.Go(g.snapshotLoop)
 	g.tasks.Go(g.keepContact)
-	g.tasks.Go(g.office.watch)
-	g.tasks.Go(g.office.run)
+	g.tasks.Go(g.monitor.run)
+	g.tasks.Go(g.placement.run)
 	return g, nil
 }
 

@@ -3,239 +3,199 @@ package raftgroup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/transport"
 )
 
-// raft's own transfer needs the leader's main goroutine, and first replicates the whole log to the target (raft.go:
-// leadershipTransfer). A leader whose disk hangs, or whose entry is refused, can do neither. So a handover sends
-// TimeoutNow itself. The target does not need the leader's vote, since the trial has shown a majority without it.
-
 const (
-	// fasterFactor is how many times faster than an ailing leader its successor must be.
+	// fasterFactor is how many times faster than a degraded leader its successor must be.
 	fasterFactor = 4
-	// settledTimeouts is for how many election timeouts a member must be healthy before its priority counts.
-	settledTimeouts = 10
-	// retryTimeouts is the pause after a handover has found no successor, in election timeouts.
-	retryTimeouts = 1
+	// drainSyncs is how many syncs a follower needs for the appends in flight, and for those that were held back.
+	drainSyncs = spareAppends + 3
 )
 
-var errYielding = quorate.Errorf(quorate.CodeUnavailable, "this node is handing leadership over to another node")
+var errYielding = quorate.Errorf(quorate.CodeUnavailable, "this node is transferring leadership to another node")
 
-// handover is the plan to let one of some voters lead.
+// handover is one attempt to let a candidate lead. It is the only way in which a leader gives up its term:
+//
+//	probe       the candidates time a commit, if the reason asks for that
+//	catch up    the best candidate stores what the log has now, while writes continue
+//	drain       this node takes no more entries, and the candidate stores the rest
+//	campaign    the candidate gets TimeoutNow
+//
+// raft's own transfer is not used. It needs the leader's main goroutine and first replicates the whole log, which a
+// degraded leader cannot do. It also gives up after an election timeout, and can then block forever (raft.go:
+// leadershipTransfer; hashicorp/raft issue 696).
 type handover struct {
-	complaint
-	// ailing is true if this node does not commit in time. It then cannot wait for its entries.
-	ailing     bool
-	candidates []transport.Member
-	// withSelf is true if this node may be a part of the successor's majority.
-	withSelf bool
+	group    *Group
+	instance *instance
+	term     uint64
+	claim
+	// timings has the result of each candidate that has passed its probe.
+	timings map[transport.NodeID]time.Duration
 }
 
-// run hands over whenever that is due, until the group closes.
-func (o *office) run() {
-	g := o.group
-	for {
-		select {
-		case <-o.looked:
-		case <-g.ctx.Done():
+func (h *handover) run() {
+	ctx, stop := h.instance.transport.while(h.group.config.ElectionTimeout/20, func(context.Context) bool {
+		return h.leads() && h.group.ctx.Err() == nil && (h.reason.requested() || h.group.placement.requesting.Load() == 0)
+	})
+	defer stop()
+	if h.reason.probed() {
+		h.probe(ctx)
+	}
+	for len(h.to) > 0 && ctx.Err() == nil {
+		if h.catchUp(ctx) && h.yield(ctx) {
 			return
 		}
-		i := g.current.Load()
-		if i == nil || i.raft.State() != raft.Leader {
-			continue
-		}
-		h, due := o.plan(i)
-		if !due || o.handOver(i, h) {
-			continue
-		}
-		pause := retryTimeouts * g.config.ElectionTimeout
-		if h.withSelf {
-			pause = settledTimeouts * g.config.ElectionTimeout // nothing is urgent
-		}
-		o.pause(pause, h.ailing)
+		h.to = h.to[1:]
 	}
 }
 
-// pause waits for a time, or until a leader that was not ailing has a complaint.
-func (o *office) pause(duration time.Duration, ailing bool) {
-	over := time.After(duration)
-	for ailing || o.complaint.Load() == nil {
-		select {
-		case <-o.looked:
-		case <-over:
-			return
-		case <-o.group.ctx.Done():
-			return
-		}
-	}
-}
+func (h *handover) leads() bool { return !h.instance.transport.hasSteppedDown(h.term) }
 
-// plan returns the handover that is due, if there is one.
-func (o *office) plan(i *instance) (h handover, due bool) {
-	g := o.group
-	voters := g.OtherVoters()
-	if c := o.complaint.Load(); c != nil {
-		return handover{complaint: *c, ailing: true, candidates: voters}, len(voters) > 1
+// candidate returns the best remaining candidate.
+func (h *handover) candidate() follower { return h.instance.transport.followers.get(h.to[0]) }
+
+// probe keeps the candidates that pass a probe. After the first, it waits for the others only briefly, since one of them
+// may be down.
+func (h *handover) probe(ctx context.Context) {
+	g := h.group
+	ctx, cancel := context.WithTimeout(ctx, probeTimeouts*g.config.ElectionTimeout)
+	defer cancel()
+	request := probe{asCandidate: true, withSender: h.reason == ReasonPriority}
+	if h.reason.degraded() {
+		request.index = g.Committed() // otherwise the candidate catches up afterwards
 	}
-	if err := g.Aside.Err(); err != nil {
-		return handover{complaint: complaint{cause: err.Error()}, candidates: voters}, len(voters) > 1
-	}
-	h = handover{complaint: complaint{cause: "another member has a higher priority"}, withSelf: true}
-	timeout := g.config.ElectionTimeout
-	for _, f := range i.transport.followers.of(voters) {
-		// Members that became healthy together say so up to a check-in apart. The first must not win for that.
-		healthy := time.Since(f.healthySince)
-		if f.report.priority > int64(g.config.Priority) && f.healthy(timeout) && healthy >= (settledTimeouts-1)*timeout {
-			h.candidates = append(h.candidates, f.Member)
-			due = due || healthy >= settledTimeouts*timeout
+	members := slices.DeleteFunc(g.OtherVoters(), func(m transport.Member) bool { return !slices.Contains(h.to, m.ID) })
+	timings := g.askAll(ctx, h.instance, members, request)
+	h.timings = make(map[transport.NodeID]time.Duration)
+	for range members {
+		if t := <-timings; t.err == nil && t.took <= h.limit() {
+			h.timings[t.member.ID] = t.took
+			defer time.AfterFunc(g.config.tolerated(), cancel).Stop()
 		}
 	}
-	return h, due
+	h.to = slices.DeleteFunc(h.to, func(id transport.NodeID) bool {
+		_, passed := h.timings[id]
+		return !passed
+	})
 }
 
 // limit returns how long a successor may take for a commit.
-func (o *office) limit(h handover) time.Duration {
+func (h *handover) limit() time.Duration {
 	switch {
-	case h.ailing:
-		// The complaint may have ended, as when the whole network was down for a moment.
-		if c := o.complaint.Load(); c != nil {
-			return c.delay / fasterFactor
+	case h.reason.degraded():
+		// The degradation may have ended, as when the whole network was down for a moment.
+		if d := h.group.monitor.degradation.Load(); d != nil {
+			return d.delay / fasterFactor
 		}
 		return -1
-	case h.withSelf:
-		return o.tolerated() // a slower one would hand over again
+	case h.reason == ReasonPriority:
+		return h.group.config.tolerated() // a slower one would hand over again
 	}
-	return trialTimeouts * o.group.config.ElectionTimeout
+	return probeTimeouts * h.group.config.ElectionTimeout
 }
 
-// handOver reports whether it has ended the leadership of this node.
-func (o *office) handOver(i *instance, h handover) bool {
-	g := o.group
-	term := i.raft.CurrentTerm()
-	leads := func() bool { return i.raft.State() == raft.Leader && i.raft.CurrentTerm() == term }
-	ctx, cancel := context.WithTimeout(i.transport.ctx, trialTimeouts*g.config.ElectionTimeout)
-	defer cancel()
-	timings := g.askAll(ctx, i, h.candidates, trial{index: g.Committed(), asCandidate: true, withSender: h.withSelf})
-	passed := o.collect(timings, h)
-	if len(passed) == 0 || !leads() || !g.transfer.inProgress.CompareAndSwap(false, true) {
-		return false
-	}
-	defer g.transfer.inProgress.Store(false)
+// catchUp reports whether the candidate follows closely enough that a drain is short.
+func (h *handover) catchUp(ctx context.Context) bool {
+	last := h.instance.raft.LastIndex()
+	return h.reason.degraded() || h.await(ctx, last, func() bool { return h.hasStored(last) })
+}
 
-	o.yielding.Store(true)
-	defer o.yielding.Store(false)
-	to, ok := o.drain(i, h, passed)
-	if !ok || !leads() {
+// hasStored reports whether the candidate has the log up to an index, and still answers.
+func (h *handover) hasStored(index uint64) bool {
+	f := h.candidate()
+	return f.storedTerm == h.term && f.stored >= index && time.Since(f.accepted) < h.patience()
+}
+
+// patience returns how long a working candidate may need for entries that a majority has received.
+func (h *handover) patience() time.Duration {
+	f, timeout := h.candidate(), h.group.config.ElectionTimeout
+	return timeout/2 + 2*f.roundTrip + min(drainSyncs*f.times.sync(), stallTimeouts*timeout)
+}
+
+// await reports whether a condition is met within the candidate's patience. That time starts again while bytes of an
+// uncommitted entry up to an index are reaching the candidate, since calls wait for those anyway.
+func (h *handover) await(ctx context.Context, index uint64, met func() bool) bool {
+	g := h.group
+	pauses := backoff.Schedule{Min: 200 * time.Microsecond, Max: g.config.ElectionTimeout / 200}
+	since := time.Now()
+	for polls := 1; !met(); polls++ {
+		if progress := g.config.lastProgress(raft.ServerID(h.to[0])); progress.After(since) && g.Committed() < index {
+			since = progress
+		}
+		if time.Since(since) > h.patience() || h.candidate().failedTerm == h.term || !backoff.Sleep(ctx, pauses.After(polls)) {
+			return false
+		}
+	}
+	return true
+}
+
+// yield stops writes, and tells the candidate to campaign. It reports whether the candidate may have been told.
+func (h *handover) yield(ctx context.Context) bool {
+	p := h.group.placement
+	p.yielding.Store(true)
+	defer p.yielding.Store(false)
+	return h.drain(ctx) && h.leads() && h.campaign()
+}
+
+// drain waits for the entries in flight, and reports whether the candidate can win.
+//
+// A degraded leader waits for two checks of the monitor instead. They confirm the degradation, and give the voters time to
+// store the entries that can reach them. The candidate with the longest log then does not need the vote of this node.
+func (h *handover) drain(ctx context.Context) bool {
+	g, i := h.group, h.instance
+	if h.reason.degraded() {
+		waited := backoff.Sleep(ctx, 2*g.config.tolerated())
+		stored := func(id transport.NodeID) uint64 { return i.transport.followers.get(id).stored }
+		slices.SortStableFunc(h.to, func(a, b transport.NodeID) int { return cmp.Compare(stored(b), stored(a)) })
+		return waited && h.timings[h.to[0]] <= h.limit()
+	}
+	complete := func() bool { return h.hasStored(i.raft.LastIndex()) }
+	answered := h.await(ctx, i.raft.LastIndex(), func() bool { return g.placement.proposals.Load() == 0 && complete() })
+	return answered || h.reason.requested() && complete() // a caller does not wait for a slow disk of this node
+}
+
+// campaign sends TimeoutNow, and waits for the next leader. It reports whether the candidate may have received it.
+func (h *handover) campaign() bool {
+	g, to := h.group, h.group.config.member(raft.ServerID(h.to[0]))
+	h.report()
+	// The candidate stores its vote before this node hears of it, and an entry meanwhile would cost it the election.
+	ctx, cancel := context.WithTimeout(h.instance.transport.ctx, g.config.ElectionTimeout+h.patience())
+	defer cancel()
+	defer context.AfterFunc(g.ctx, cancel)()
+	// Not through the raftTransport, which is silent while the disk hangs.
+	_, err := g.config.RPC.transport.Call(ctx, to, transport.Control, methodTimeoutNow, encode(0).body)
+	if _, refused := errors.AsType[*transport.RemoteError](err); refused || errors.Is(err, transport.ErrUnsent) {
+		g.config.Log.Info("the member has not accepted leadership", "member", to.ID, "error", err)
 		return false
 	}
-	if h.ailing {
-		g.config.Log.Warn("handing over leadership", "reason", h.cause, "ms", h.delay.Milliseconds(), "member", to.ID)
-	} else {
-		g.config.Log.Info("handing over leadership", "reason", h.cause, "member", to.ID)
-	}
-	g.config.Counters.Handovers.Add(1)
-	if !h.withSelf {
-		o.noteLeft()
-	}
-	// Not through the raftTransport, which is silent while the disk hangs. The answer may be lost or late.
-	ctx, cancel = context.WithTimeout(i.transport.ctx, contactTimeouts*g.config.ElectionTimeout)
-	defer cancel()
-	_, err := g.config.RPC.transport.Call(ctx, to, transport.Control, methodTimeoutNow, encode(0).body)
-	if err != nil && ctx.Err() == nil {
-		return !leads()
-	}
-	for changed := g.Changed(); leads() && ctx.Err() == nil; changed = g.Changed() {
+	for changed := g.Changed(); (h.leads() || g.Leader().ID == "") && ctx.Err() == nil; changed = g.Changed() {
 		select {
 		case <-changed:
 		case <-ctx.Done():
 		}
 	}
-	return !leads()
+	return true
 }
 
-// collect returns the candidates that pass their trial. After the first, it waits for the others only briefly,
-// since one of them may be down.
-func (o *office) collect(timings <-chan timing, h handover) (passed []timing) {
-	var enough <-chan time.Time
-	for range h.candidates {
-		select {
-		case t := <-timings:
-			if t.err != nil || t.took > o.limit(h) {
-				continue
-			}
-			passed = append(passed, t)
-			if enough == nil {
-				enough = time.After(o.tolerated())
-			}
-		case <-enough:
-			return passed
-		}
+// report tells the log, the counters and the other members of the handover.
+func (h *handover) report() {
+	g := h.group
+	if d := g.monitor.degradation.Load(); d != nil && h.reason.degraded() {
+		g.config.Log.Warn("handing over leadership", "reason", h.reason.String(), "ms", d.delay.Milliseconds(), "member", h.to[0])
+	} else {
+		g.config.Log.Info("handing over leadership", "reason", h.reason.String(), "member", h.to[0])
 	}
-	return passed
-}
-
-// drain waits for the entries in flight, and returns the successor.
-//
-// An ailing leader waits for two looks instead. They confirm the complaint, and give the voters time to store the
-// entries that can reach them: one that lacks an entry of another would not get its vote.
-func (o *office) drain(i *instance, h handover, passed []timing) (to transport.Member, ok bool) {
-	g := o.group
-	best := func() (follower, bool) {
-		var members []transport.Member
-		for _, t := range passed {
-			if t.took <= o.limit(h) {
-				members = append(members, t.member)
-			}
-		}
-		if len(members) == 0 {
-			return follower{}, false
-		}
-		return slices.MaxFunc(i.transport.followers.of(members), func(a, b follower) int {
-			stored, priority := cmp.Compare(a.stored, b.stored), cmp.Compare(a.report.priority, b.report.priority)
-			if h.withSelf {
-				return cmp.Or(priority, stored) // a more distant member catches up while this node waits
-			}
-			return cmp.Or(stored, priority)
-		}), true
+	if h.reason.probed() {
+		g.config.Counters.Handovers.Add(1)
 	}
-	const pollsPerLook = 50
-	ticker := time.NewTicker(o.tolerated() / pollsPerLook)
-	defer ticker.Stop()
-	for range 2 * pollsPerLook {
-		select {
-		case <-ticker.C:
-		case <-i.transport.ctx.Done():
-			return to, false
-		}
-		if h.ailing {
-			continue
-		}
-		last := i.raft.LastIndex()
-		if f, found := best(); found && f.stored >= last && g.applied.Index() >= last {
-			return f.Member, true
-		}
-	}
-	f, found := best()
-	return f.Member, found && h.ailing
-}
-
-// preferred returns the voter with the highest priority among those that are healthy and have all committed entries;
-// "" if none is known.
-func (g *Group) preferred(i *instance) transport.NodeID {
-	committed := g.Committed()
-	fit := slices.DeleteFunc(i.transport.followers.of(g.OtherVoters()), func(f follower) bool {
-		return !f.healthy(g.config.ElectionTimeout) || f.stored < committed
-	})
-	if len(fit) == 0 {
-		return ""
-	}
-	return slices.MaxFunc(fit, func(a, b follower) int {
-		return cmp.Or(cmp.Compare(a.report.priority, b.report.priority), cmp.Compare(a.stored, b.stored))
-	}).ID
+	g.announceHandover(h.term, h.reason)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/transport"
 )
 
@@ -63,10 +64,10 @@ func (g *Group) leaderHealth() error {
 	if _, err := g.LeaderTerm(); err != nil {
 		return err
 	}
-	if g.office.yielding.Load() {
+	if g.placement.yielding.Load() {
 		return errYielding
 	}
-	if g.office.stuckLooks.Load() >= stallTimeouts*looksPerTimeout {
+	if g.monitor.waitingChecks.Load() >= stallTimeouts*looksPerTimeout {
 		return errNotCommitting
 	}
 	return g.Stall.Err()
@@ -154,25 +155,24 @@ func (c *contact) compare(commit, applied uint64, timeout time.Duration) {
 
 // keepContact checks in with each leader until the group closes. A node that cannot serve tries again sooner.
 func (g *Group) keepContact() {
-	longest := g.config.ElectionTimeout / checkInsPerTimeout
-	shortest := g.config.ElectionTimeout / 100
-	for pause := shortest; ; {
+	pauses := backoff.Schedule{Min: g.config.ElectionTimeout / 100, Max: g.config.ElectionTimeout / checkInsPerTimeout}
+	for failures := 1; ; failures++ {
 		changed := g.Changed()
 		healthy := g.Health() == nil
 		if leader := g.Leader(); leader.ID != "" && leader.ID != g.config.Self {
 			g.checkIn(leader, healthy, changed)
 		}
+		pause := pauses.After(failures)
 		switch {
 		case healthy:
-			pause = longest
+			pause = pauses.Max
 		case g.Health() == nil:
-			pause = shortest // the leader does not know yet
+			pause = pauses.Min // the leader does not know yet
 		}
 		select {
 		case <-time.After(pause):
-			pause = min(pause*3/2, longest)
 		case <-changed:
-			pause = shortest
+			failures = 0
 		case <-g.ctx.Done():
 			return
 		}
@@ -189,7 +189,7 @@ type checkIn struct {
 func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan struct{}) {
 	ctx, cancel := context.WithTimeout(g.ctx, g.config.ElectionTimeout)
 	defer cancel()
-	request := encode(9).u64(uint64(g.office.priority())).flags(healthy)
+	request := encode(9).u64(uint64(g.reportedPriority())).flags(healthy)
 	answer, err := g.config.RPC.transport.CallUntil(ctx, changed, leader, transport.Control, methodCheckIn, request.body)
 	var commit uint64
 	var serves bool

@@ -120,6 +120,9 @@ func (c *Configurations) change(ctx context.Context, request func(r *raft.Raft, 
 	if i == nil || previous == 0 {
 		return 0, errNotParticipating()
 	}
+	if c.group.placement.yielding.Load() {
+		return 0, errYielding
+	}
 	if ctx.Err() != nil {
 		return 0, quorate.Errorf(quorate.CodeUnavailable, "the deadline passed before the membership change began")
 	}

@@ -1,6 +1,7 @@
 package raftgroup_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -106,7 +107,7 @@ func (a *ailing) mustMove(limit time.Duration) {
 	}
 }
 
-func TestOffice_AilingLeaderHandsOver(t *testing.T) {
+func TestPlacement_AilingLeaderHandsOver(t *testing.T) {
 	disk := func(sync time.Duration) func(*ailing) {
 		return func(a *ailing) { a.syncs[0].Store(int64(sync)) }
 	}
@@ -159,7 +160,7 @@ func TestOffice_AilingLeaderHandsOver(t *testing.T) {
 	}
 }
 
-func TestOffice_NoNeedlessElection(t *testing.T) {
+func TestPlacement_NoNeedlessElection(t *testing.T) {
 	testkit.Long(t)
 	disks := func(sync time.Duration, nodes ...int) func(*ailing) {
 		return func(a *ailing) {
@@ -206,7 +207,7 @@ func TestOffice_NoNeedlessElection(t *testing.T) {
 }
 
 // The target of a transfer has raised its term, and was cut off before it could ask for votes.
-func TestOffice_HigherTermDeposesTheLeader(t *testing.T) {
+func TestPlacement_HigherTermDeposesTheLeader(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
 		leader := c.leader()
 		away, other := (leader+1)%3, (leader+2)%3
@@ -234,7 +235,7 @@ func TestOffice_HigherTermDeposesTheLeader(t *testing.T) {
 	})
 }
 
-func TestOffice_Priority(t *testing.T) {
+func TestPlacement_Priority(t *testing.T) {
 	testkit.Long(t)
 	await := func(a *ailing, leader int, least, most time.Duration) {
 		a.t.Helper()
@@ -305,7 +306,7 @@ func TestGroup_Health(t *testing.T) {
 }
 
 // The voter with the highest priority becomes healthy a moment after another one.
-func TestOffice_Priority_TheHighestWins(t *testing.T) {
+func TestPlacement_Priority_TheHighestWins(t *testing.T) {
 	testkit.Long(t)
 	inClusterOf(t, 3, func(i int, c *raftgroup.Config, _ *wal.Options) { c.Priority = i }, func(t *testing.T, c *cluster) {
 		c.transferTo(0)
@@ -327,4 +328,57 @@ func TestOffice_Priority_TheHighestWins(t *testing.T) {
 			t.Errorf("node %d leads, want node 2", leader)
 		}
 	})
+}
+
+// The successor is always a few entries behind.
+func TestPlacement_PlannedHandoverUnderLoad(t *testing.T) {
+	testkit.Long(t)
+	for want, c := range map[raftgroup.Reason]struct {
+		priorities map[int]int
+		cause      func(*raftgroup.Group)
+	}{
+		raftgroup.ReasonPriority:         {map[int]int{2: 1}, func(*raftgroup.Group) {}},
+		raftgroup.ReasonDiskSpace:        {nil, func(g *raftgroup.Group) { g.Aside.Set(errors.New("no space")) }},
+		raftgroup.ReasonUnknownOperation: {nil, func(g *raftgroup.Group) { g.Suggest(raftgroup.ReasonUnknownOperation, member(2).ID) }},
+		raftgroup.ReasonOperator:         {nil, func(g *raftgroup.Group) { g.TransferLeadership(context.Background(), member(2).ID) }},
+		raftgroup.ReasonShutdown:         {nil, func(g *raftgroup.Group) { g.TransferLeadership(raftgroup.ForShutdown(context.Background()), "") }},
+	} {
+		inAiling(t, 3, 5*time.Millisecond, c.priorities, func(t *testing.T, a *ailing) {
+			for i, ms := range []time.Duration{20, 20, 90} {
+				a.syncs[i].Store(int64(ms * time.Millisecond))
+			}
+			time.Sleep(2 * electionTimeout)
+			_, before := a.newest()
+			c.cause(a.nodes[0].group)
+			a.until("a handover", func() bool { return !a.nodes[0].group.IsLeader() })
+			a.mustMove(electionTimeout)
+			for i, n := range a.nodes {
+				if s := n.group.Status(); s.Term != before+1 || !strings.HasSuffix(s.LeaderReason, want.String()) {
+					t.Errorf("node %d has seen %d elections because %q, want one because %q", i, s.Term-before, s.LeaderReason, want)
+				}
+			}
+		})
+	}
+}
+
+func TestPlacement_PriorityOfAnUnreliableNode(t *testing.T) {
+	testkit.Long(t)
+	for _, restarts := range []bool{false, true} {
+		inClusterOf(t, 3, func(i int, c *raftgroup.Config, _ *wal.Options) { c.Priority = i / 2 }, func(t *testing.T, c *cluster) {
+			for range 12 {
+				time.Sleep(16 * time.Second)
+				c.cut(2)
+				time.Sleep(4 * time.Second)
+				if restarts {
+					c.stop(2)
+					c.start(2)
+					c.eachLink(2, c.net.Break)
+				}
+				c.heal(2)
+			}
+			if led := c.nodes[2].logged.count("this node became the leader"); led < 2 || led > 4 {
+				t.Errorf("restarts %v: the node has led %d times in four minutes, want waits of 30, 60 and 120 s", restarts, led)
+			}
+		})
+	}
 }

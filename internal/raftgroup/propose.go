@@ -36,7 +36,9 @@ func (g *Group) submit(i *instance, data []byte) Proposal {
 	if err := storage.CheckEntry(data); err != nil {
 		return Proposal{err: quorate.Errorf(quorate.CodeInternal, "no node could merge the log entry of the call, so it was not applied: %v", err)}
 	}
-	if g.office.yielding.Load() {
+	g.placement.proposals.Add(1) // first, so that a handover either sees the proposal or prevents it
+	if g.placement.yielding.Load() {
+		g.placement.proposals.Add(-1)
 		return Proposal{err: errYielding}
 	}
 	return Proposal{group: g, instance: i, future: i.raft.Apply(data, 0)}
@@ -58,14 +60,14 @@ func (g *Group) InLog(after uint64, data []byte) bool {
 }
 
 // Wait returns the index of the entry once its effects are in the state of this node. The error is an *quorate.Error
-// with the outcome.
+// with the outcome. Wait must be called once for each proposal.
 func (p Proposal) Wait() (index uint64, err error) {
 	if p.err != nil {
 		return 0, p.err
 	}
 	future := p.future
 	err = p.instance.await(future)
-	p.group.transfer.noteRefusal(err)
+	p.group.placement.proposals.Add(-1)
 	if err != nil {
 		return 0, proposalError(err)
 	}

@@ -23,9 +23,10 @@ const (
 	methodSnapshot   transport.Method = 7
 	methodSucceed    transport.Method = 8
 	methodCompare    transport.Method = 9
-	methodTrial      transport.Method = 26
+	methodProbe      transport.Method = 26
 	methodCheckIn    transport.Method = 27
 	methodRoom       transport.Method = 32
+	methodHandover   transport.Method = 45
 )
 
 // errNotRunning answers RPCs that arrive before raft runs or after it has stopped.
@@ -55,9 +56,10 @@ func NewRPC(t *transport.Transport) *RPC {
 	t.Handle(transport.Control, methodConfirm, r.handleConfirm)
 	t.Handle(transport.Control, methodSucceed, r.handleSucceed)
 	t.Handle(transport.Control, methodCompare, r.handle((*raftTransport).handleCompare))
-	t.Handle(transport.Control, methodTrial, r.handleTrial)
+	t.Handle(transport.Control, methodProbe, r.handleProbe)
 	t.Handle(transport.Control, methodCheckIn, r.handleCheckIn)
 	t.Handle(transport.Control, methodRoom, r.handle((*raftTransport).handleRoom))
+	t.Handle(transport.Control, methodHandover, r.handleHandover)
 	t.HandleStream(methodSnapshot, r.handleSnapshot)
 	return r
 }

@@ -83,7 +83,7 @@ func (g *Group) reconcileLog(index, term uint64) error {
 		return err
 	}
 	if before >= index && g.config.WAL.LastIndex() != before {
-		g.requestRestart(restartForSnapshot)
+		g.requestRestart()
 	}
 	return nil
 }

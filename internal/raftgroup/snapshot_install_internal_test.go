@@ -140,7 +140,7 @@ func TestReconcileLog(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			l := logOf(t, c.first, c.last, 2)
-			g := &Group{config: Config{WAL: l.log}, restart: make(chan string, 1)}
+			g := &Group{config: Config{WAL: l.log}, restart: make(chan struct{}, 1)}
 			if err := g.reconcileLog(c.index, c.term); (err != nil) != c.refused {
 				t.Errorf("reconcileLog: %v", err)
 			}
@@ -164,7 +164,7 @@ func TestReconcileLog_FailedRead(t *testing.T) {
 	mustSucceed(t, err)
 	mustSucceed(t, l.Append([]wal.Entry{{Index: 1, Term: 1}, {Index: 2, Term: 1}}))
 	broken.Store(true)
-	g := &Group{config: Config{WAL: l}, restart: make(chan string, 1)}
+	g := &Group{config: Config{WAL: l}, restart: make(chan struct{}, 1)}
 	if err := g.reconcileLog(1, 2); !errors.Is(err, errorfs.ErrInjected) || l.LastIndex() != 2 {
 		t.Errorf("reconcileLog: %v, and the log ends at %d", err, l.LastIndex())
 	}

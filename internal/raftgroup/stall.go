@@ -13,7 +13,7 @@ import (
 // raft sends heartbeats from goroutines that never touch the disk (replication.go: heartbeat). So a
 // leader whose disk hangs without an error would lead forever and commit nothing, and such a follower
 // would count as one that is there. While its disk hangs, a node therefore sends and answers no RPC of
-// raft, and the others go on as if it were cut off. Usually a leader has handed over before: see office.
+// raft, and the others go on as if it were cut off. Usually a leader has handed over before: see placement.
 //
 // The node does not stop, as it does after an error: nothing is lost, and disks that several nodes
 // share hang together.

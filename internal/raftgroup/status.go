@@ -34,6 +34,8 @@ type Status struct {
 	Role   Role
 	Term   uint64
 	Leader transport.Member
+	// LeaderReason says why the leader was elected; empty if this node has not seen the change.
+	LeaderReason string
 	// LedTerm is the last term in which this node has served as the leader since it was started.
 	LedTerm       uint64
 	CommitIndex   uint64
@@ -56,7 +58,7 @@ func (g *Group) Status() Status {
 	s := Status{
 		Role: roleOf(i.raft.State()), Term: i.raft.CurrentTerm(), Leader: g.Leader(), LedTerm: g.noOpTerm.Load(),
 		CommitIndex: g.Committed(), LastIndex: i.raft.LastIndex(), FirstIndex: g.config.WAL.FirstIndex(),
-		SnapshotIndex: g.config.Snapshots.SnapshotIndex(), Stalled: g.Stall.Err(),
+		SnapshotIndex: g.config.Snapshots.SnapshotIndex(), Stalled: g.Stall.Err(), LeaderReason: g.observeLeader(i),
 	}
 	s.Unapplied = s.CommitIndex - min(s.CommitIndex, i.raft.AppliedIndex())
 	return s

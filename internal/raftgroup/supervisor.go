@@ -19,14 +19,13 @@ func (g *Group) supervise() {
 		case <-g.config.WAL.Failed():
 			g.fail(g.config.WAL.Err())
 			return
-		case reason := <-g.restart:
-			if err := g.restartRaft(reason); err != nil {
+		case <-g.restart:
+			if err := g.restartRaft(); err != nil {
 				g.fail(err)
 				return
 			}
 		case <-g.observed:
 		case <-ticker.C:
-			g.checkTransfer()
 		}
 		last = g.logChange(last)
 	}
@@ -55,11 +54,15 @@ func (g *Group) logChange(last leadership) leadership {
 	if now == last {
 		return last
 	}
+	log := g.config.Log
+	if cause := g.observeLeader(i); cause != "" {
+		log = log.With("reason", cause)
+	}
 	g.Term.Advance(now.term)
 	g.notifyChanged()
 	switch {
 	case now.role == Leader && last.role != Leader:
-		g.config.Log.Info("this node became the leader", "term", now.term)
+		log.Info("this node became the leader", "term", now.term)
 	case last.role == Leader && now.role != Leader:
 		g.config.Log.Info("this node is no longer the leader", "term", now.term)
 		g.dropSlowAppends()
@@ -69,29 +72,23 @@ func (g *Group) logChange(last leadership) leadership {
 	case now.leader.ID == "":
 		g.config.Log.Warn("there is no leader", "term", now.term)
 	default:
-		g.config.Log.Info("another node is the leader", "leader", now.leader.ID, "peer", now.leader.Addr, "term", now.term)
+		log.Info("another node is the leader", "leader", now.leader.ID, "peer", now.leader.Addr, "term", now.term)
 	}
 	return now
 }
 
-// restartForSnapshot is a reason to restart raft. All others are of a leadership transfer.
-const restartForSnapshot = "the log conflicted with a snapshot"
-
-func (g *Group) requestRestart(reason string) {
+// requestRestart is called when the log has conflicted with a snapshot.
+func (g *Group) requestRestart() {
 	select {
-	case g.restart <- reason:
+	case g.restart <- struct{}{}:
 	default: // a restart is pending
 	}
 }
 
 // restartRaft replaces the raft instance by a new one, which reads the log and the snapshot again.
-func (g *Group) restartRaft(reason string) error {
-	g.config.Log.Warn("restarting raft inside the node", "reason", reason)
-	if restarts := &g.config.Counters.RaftRestarts; reason == restartForSnapshot {
-		restarts.Snapshot.Add(1)
-	} else {
-		restarts.Transfer.Add(1)
-	}
+func (g *Group) restartRaft() error {
+	g.config.Log.Warn("restarting raft inside the node", "reason", "the log conflicted with a snapshot")
+	g.config.Counters.RaftRestarts.Snapshot.Add(1)
 	i := g.current.Swap(nil)
 	g.stopRaft(i)
 	g.running.Store(false)

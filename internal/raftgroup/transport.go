@@ -453,10 +453,9 @@ func (t *raftTransport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, r
 	return err
 }
 
-// TimeoutNow implements raft.Transport.
-func (t *raftTransport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, _ *raft.TimeoutNowRequest, _ *raft.TimeoutNowResponse) error {
-	_, err := t.callControl(id, methodTimeoutNow, encode(0).body)
-	return err
+// TimeoutNow implements raft.Transport. Only raft's own leadership transfer calls it, which is not used: see handover.
+func (t *raftTransport) TimeoutNow(raft.ServerID, raft.ServerAddress, *raft.TimeoutNowRequest, *raft.TimeoutNowResponse) error {
+	return errors.ErrUnsupported
 }
 
 // InstallSnapshot implements raft.Transport. It has no timeout: the transport between nodes gives

@@ -378,8 +378,7 @@ func (m *membership) cannotServe(id transport.NodeID, reason string) string {
 	return fmt.Sprintf("member %s cannot serve: %s", m.config.Name(id), reason)
 }
 
-// lead transfers leadership to a voter. raft would transfer it to a learner too (raft.go:
-// initiateLeadershipTransfer).
+// lead transfers leadership to a voter.
 func (m *membership) lead(ctx context.Context, id transport.NodeID) error {
 	members := m.group.Members()
 	at := slices.IndexFunc(members, func(member raftgroup.Member) bool { return member.ID == id })

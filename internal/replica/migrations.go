@@ -5,10 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/schema"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/transport"
@@ -29,21 +33,17 @@ type migrator struct {
 	service *quorate.Service
 	port    *transport.Transport
 	self    transport.NodeID
-	// caughtUp is router.caughtUp.
-	caughtUp func(transport.NodeID) bool
-	log      *slog.Logger
+	log     *slog.Logger
 }
 
 // migration is what a migrator remembers about a table during one term.
 type migration struct {
-	// due is when it is attended to next, and backoff the last wait after a failure.
-	due     time.Time
-	backoff time.Duration
+	// due is when it is attended to next, and failures counts the steps that have failed in a row.
+	due      time.Time
+	failures int
 	// logged is when its phase was last logged.
 	logged time.Time
 	phase  schema.Phase
-	// offered is when each member of the older release was last offered the leadership.
-	offered map[transport.NodeID]time.Time
 }
 
 func (m migrator) run(ctx context.Context) {
@@ -76,7 +76,7 @@ func (m migrator) attend(ctx context.Context, known map[string]*migration) (next
 		}
 		state := known[task.Table]
 		if state == nil || state.phase != task.Phase {
-			state = &migration{phase: task.Phase, offered: make(map[transport.NodeID]time.Time)}
+			state = &migration{phase: task.Phase}
 			known[task.Table] = state
 		}
 		if !time.Now().Before(state.due) {
@@ -98,20 +98,20 @@ func (m migrator) advance(ctx context.Context, task schema.Task, state *migratio
 	}
 	var err error
 	if task.Phase == schema.Waiting {
-		err = m.begin(ctx, task.Table, state, log)
+		err = m.begin(ctx, task.Table, log)
 		state.due = time.Now().Add(askVotersInterval)
 	} else {
 		err = m.step(ctx, task.Table, log)
 	}
 	switch {
 	case err == nil:
-		state.backoff = 0
+		state.failures = 0
 	case quorate.CodeOf(err) == quorate.CodeUnavailable:
 		state.due = time.Now().Add(indexRetryMin)
 	default:
 		log.Error("migration is stuck; retrying", "error", err)
-		state.backoff = min(max(2*state.backoff, indexRetryMin), indexRetryMax)
-		state.due = time.Now().Add(state.backoff)
+		state.failures++
+		state.due = time.Now().Add(backoff.Schedule{Min: indexRetryMin, Max: indexRetryMax}.After(state.failures))
 	}
 }
 
@@ -127,24 +127,13 @@ func (m migrator) step(ctx context.Context, table string, log *slog.Logger) erro
 	return nil
 }
 
-// begin begins a migration if no voter that answers would have to stop. Otherwise such a voter gets the
-// leadership as soon as a call needs the older release.
-func (m migrator) begin(ctx context.Context, table string, state *migration, log *slog.Logger) error {
+// begin begins a migration if no voter that answers would have to stop.
+func (m migrator) begin(ctx context.Context, table string, log *slog.Logger) error {
 	body, err := json.Marshal(schema.Begun(m.machine.RecordedSchema().Tables[table], m.machine.Release(), table))
 	if err != nil {
 		return err
 	}
-	// A transfer that fails stops all writes for a while, so the same member is not tried again soon.
-	mayLead := func(id transport.NodeID) bool {
-		return m.caughtUp(id) && time.Since(state.offered[id]) >= transferInterval
-	}
-	older, majority := m.askVoters(ctx, body, mayLead)
-	if older != "" && mayLead(older) && m.machine.OlderReleaseWanted() {
-		state.offered[older] = time.Now()
-		log.Info("transferring leadership to the older release, which writes the table until its migration begins", "member", string(older))
-		m.group.TransferLeadership(ctx, older)
-	}
-	if older != "" || !majority || m.machine.Meta().Level() < migrationLevel {
+	if !m.askVoters(ctx, body) || m.machine.Meta().Level() < migrationLevel {
 		return nil
 	}
 	if err := m.batch.Do(ctx, []quorate.Call{m.machine.BeginMigration(table)})[0].Err; err != nil {
@@ -154,40 +143,33 @@ func (m migrator) begin(ctx context.Context, table string, state *migration, log
 	return nil
 }
 
-// askVoters asks the voters whether they can run with some records. It returns one that cannot, if possible one
-// that may lead, or else whether a majority can.
-func (m migrator) askVoters(ctx context.Context, records []byte, mayLead func(transport.NodeID) bool) (older transport.NodeID, majority bool) {
+// askVoters reports whether a majority of the voters can run with some records, and none answers that it cannot. Such a
+// voter is suggested as the leader if a call needs the older release.
+func (m migrator) askVoters(ctx context.Context, records []byte) bool {
 	ctx, cancel := context.WithTimeout(ctx, askVotersTimeout)
 	defer cancel()
+	wanted := sync.OnceValue(m.machine.OlderReleaseWanted)
 	var asking sync.WaitGroup
-	var mu sync.Mutex // guards older and able
-	voters, able := 0, 0
-	for _, member := range m.group.Members() {
-		if !member.Voter {
-			continue
-		}
-		voters++
+	var able, older atomic.Int32
+	voters := slices.DeleteFunc(m.group.Members(), func(member raftgroup.Member) bool { return !member.Voter })
+	for _, member := range voters {
 		asking.Go(func() {
 			var err error
 			if member.ID != m.self {
 				_, err = m.port.Call(ctx, member.Member, transport.Calls, methodCanRun, records)
 			}
-			mu.Lock()
-			defer mu.Unlock()
 			if _, refused := errors.AsType[*transport.RemoteError](err); refused { // v0.2.0 refuses the method
-				if older == "" || mayLead(member.ID) {
-					older = member.ID
-				}
-				if mayLead(older) {
-					cancel()
+				older.Add(1)
+				if wanted() {
+					m.group.Suggest(raftgroup.ReasonMigration, member.ID)
 				}
 			} else if err == nil {
-				able++
+				able.Add(1)
 			}
 		})
 	}
 	asking.Wait()
-	return older, able > voters/2
+	return older.Load() == 0 && int(able.Load()) > len(voters)/2
 }
 
 // serveCanRun replies with an error if this release conflicts with the records in the request, which are JSON.

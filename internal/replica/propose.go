@@ -20,7 +20,7 @@ type proposer struct {
 	machine    *statemachine.Machine
 	clock      *clock
 	space      *space
-	transfers  *transfers
+	transfers  *transferReasons
 	retries    context.Context // see Replica
 	batch      *batch.Batcher
 	slow       *slowLog
@@ -36,7 +36,7 @@ type proposer struct {
 	before uint64
 }
 
-func newProposer(group *raftgroup.Group, machine *statemachine.Machine, clock *clock, space *space, transfers *transfers, retries context.Context, slow *slowLog) *proposer {
+func newProposer(group *raftgroup.Group, machine *statemachine.Machine, clock *clock, space *space, transfers *transferReasons, retries context.Context, slow *slowLog) *proposer {
 	p := &proposer{group: group, machine: machine, clock: clock, space: space, transfers: transfers, retries: retries, slow: slow}
 	p.flights = make(chan flight, statemachine.WindowMax)
 	p.batch = batch.New(p)
@@ -50,6 +50,7 @@ func (p *proposer) execute(ctx context.Context, calls []quorate.Call) []quorate.
 	p.group.AwaitTerm(ctx)
 	var timing batch.Timing
 	replies := p.resolve(ctx, calls, p.batch.DoTimed(ctx, calls, &timing))
+	p.transfers.noteExecuted(calls, replies)
 	p.slow.commands(ctx, calls, time.Since(began), timing)
 	return replies
 }
@@ -83,14 +84,14 @@ func (p *proposer) Window() (entries int, spacing time.Duration) {
 		w.entries, w.spacing = p.group.Window()
 		w.at = time.Now()
 	}
-	if w.entries > 1 && (!p.machine.AllowsWindow() || p.transfers.overloaded()) {
+	if w.entries > 1 && !p.machine.AllowsWindow() {
 		return 1, w.spacing
 	}
 	return w.entries, w.spacing
 }
 
-// Accepted implements batch.Log. raft refuses entries during a leadership transfer, and accepts them again if that
-// times out. An entry after a refused one would name a revision that another state will get.
+// Accepted implements batch.Log. The group refuses entries during a handover, and accepts them again if that
+// fails. An entry after a refused one would name a revision that another state will get.
 func (p *proposer) Accepted() bool {
 	newest := p.newest.Load()
 	return newest != nil && p.group.InLog(p.before, newest.Entry)
@@ -148,11 +149,8 @@ func (p *proposer) Await() ([]quorate.Reply, error) {
 	}
 	_, err := f.proposal.Wait()
 	p.machine.AnswerWaiters(executed, err)
-	// Only after the last entry in flight: one of them has the reply to a forwarded call that was abandoned. Without it
-	// the follower would send that call to the next leader.
-	if p.newest.CompareAndSwap(executed, nil) && p.transfers.overloaded() {
-		p.transfers.start("")
-	}
+	p.newest.CompareAndSwap(executed, nil)
+	p.transfers.checkAbandoned()
 	if err == nil {
 		return executed.Replies, nil
 	}

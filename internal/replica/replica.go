@@ -232,11 +232,11 @@ func (r *Replica) Start(members Members) error {
 	if err != nil {
 		return err
 	}
-	transfers := &transfers{group: group, machine: r.machine, calls: &r.calls, sinceBoot: r.config.Platform.SinceBoot, log: r.config.Log}
+	transfers := &transferReasons{group: group, machine: r.machine}
 	space.group = group
 	slow := &slowLog{log: r.config.Log}
 	router := &router{
-		service: r.config.Service, policy: &r.policy, port: r.port, group: group, storedIndex: members.StoredIndex, transfers: transfers, counters: r.counters,
+		service: r.config.Service, policy: &r.policy, port: r.port, group: group, transfers: transfers, counters: r.counters,
 		shapes:   r.shapes,
 		members:  newMembership(group, members, r.config.ElectionTimeout, r.config.Log),
 		reader:   newReader(group, r.machine, r.clock, r.port),
@@ -255,7 +255,7 @@ func (r *Replica) Start(members Members) error {
 	r.background.Go(func() { indexer{router.proposer, r.config.Service, r.config.Log}.run(r.closing) })
 	r.background.Go(func() { r.guardShapes(r.closing, router.reader) })
 	r.background.Go(func() {
-		migrator{router.proposer, r.config.Service, r.port, members.Self, router.caughtUp, r.config.Log}.run(r.closing)
+		migrator{router.proposer, r.config.Service, r.port, members.Self, r.config.Log}.run(r.closing)
 	})
 	r.background.Go(func() { r.clock.synchronize(r.closing, group) })
 	r.background.Go(func() { r.clock.keepNote(r.closing) })

@@ -19,19 +19,17 @@ import (
 // router makes one attempt at calls: from the state of this node, in the log if it leads, or by
 // forwarding them to the leader. It exists once the node is in a cluster.
 type router struct {
-	service *quorate.Service
-	policy  *retry.Policy
-	port    *transport.Transport
-	group   *raftgroup.Group
-	// storedIndex is Members.StoredIndex.
-	storedIndex func(transport.NodeID) uint64
-	reader      *reader
-	proposer    *proposer
-	feed        *feed.Feed
-	transfers   *transfers
-	members     *membership
-	counters    counters
-	shapes      *forwardedShapes
+	service   *quorate.Service
+	policy    *retry.Policy
+	port      *transport.Transport
+	group     *raftgroup.Group
+	reader    *reader
+	proposer  *proposer
+	feed      *feed.Feed
+	transfers *transferReasons
+	members   *membership
+	counters  counters
+	shapes    *forwardedShapes
 	// tags numbers forwarded calls. It begins anywhere, so that calls of other nodes have other
 	// numbers.
 	tags atomic.Uint64
@@ -54,7 +52,9 @@ func (r *router) route(ctx context.Context, calls []quorate.Call, changed <-chan
 		if leader.ID == "" {
 			return refuse(len(calls), r.noLeader())
 		}
-		return r.forward(ctx, leader, calls, changed)
+		replies := r.forward(ctx, leader, calls, changed)
+		r.transfers.noteForwarded(calls, replies)
+		return replies
 	}
 	replies, err := r.reader.read(ctx, calls)
 	if errors.Is(err, errBehind) || slices.ContainsFunc(replies, needsOlderRelease) {
@@ -99,15 +99,6 @@ func (r *router) routeForwarded(ctx context.Context, calls []quorate.Call) []quo
 	return r.reader.readOnLeader(ctx, calls)
 }
 
-// transferLagMax is how many committed entries a member may lack and still be given leadership.
-const transferLagMax = 100
-
-// caughtUp reports whether a member may be given leadership. One that lags cannot win the election: the
-// transfer would only stop writes.
-func (r *router) caughtUp(id transport.NodeID) bool {
-	return r.storedIndex(id)+transferLagMax >= r.group.Status().CommitIndex
-}
-
 // supported returns how many of the first calls that another node forwarded this release of the
 // service supports, and the error of the call after them. The other node has checked the calls:
 // what this node does not know is newer, and not wrong. So they are to be retried, and soon on the
@@ -118,10 +109,8 @@ func (r *router) supported(from transport.Member, calls []quorate.Call) (int, er
 		if raw := internal.Raw(&calls[i]); raw.Refusal != nil || ok && !internal.Signature(op).Newer(raw.Args) {
 			continue
 		}
-		if r.caughtUp(from.ID) {
-			r.transfers.start(from.ID)
-		}
-		return i, quorate.Errorf(quorate.CodeUnavailable, "the leader runs an older release of the service, which does not know this form of %.64q yet", internal.QualifiedName(&calls[i]))
+		r.group.Suggest(raftgroup.ReasonUnknownOperation, from.ID)
+		return i, quorate.Errorf(quorate.CodeUnavailable, olderLeaderText+", which does not know this form of %.64q yet", internal.QualifiedName(&calls[i]))
 	}
 	return len(calls), nil
 }

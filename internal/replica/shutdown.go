@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/quorate/quorate/internal/raftgroup"
 )
 
 const (
@@ -50,7 +52,7 @@ func (r *Replica) Stop(ctx context.Context) {
 // drain transfers leadership and waits for the calls in flight, until ctx ends or the replica is
 // aborted. In this order: a leader that refuses calls refuses them for the whole cluster.
 func (r *Replica) drain(ctx context.Context, router *router) {
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(raftgroup.ForShutdown(ctx))
 	defer cancel()
 	defer context.AfterFunc(r.calls.forced, cancel)()
 	defer time.AfterFunc(closingRetryMax, r.stopRetries).Stop()

@@ -1,59 +1,70 @@
 package replica
 
 import (
-	"context"
-	"log/slog"
+	"strings"
+	"sync"
 	"sync/atomic"
-	"time"
 
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/statemachine"
-	"github.com/quorate/quorate/internal/transport"
 )
 
-const (
-	// transferInterval is the minimum time between two transfers that a node starts by itself. Two
-	// releases that each know an operation which the other lacks must not pass leadership back and
-	// forth forever.
-	transferInterval = 10 * time.Second
-	// stuckMax is the number of abandoned calls still running with which a node should not lead: each
-	// of them uses up a processor.
-	stuckMax = 2
-)
+// stuckMax is the number of abandoned calls still running with which a node should not lead: each of them uses up a
+// processor.
+const stuckMax = 2
 
-// transfers transfers leadership where another member should lead.
-type transfers struct {
-	group     *raftgroup.Group
-	machine   *statemachine.Machine
-	calls     *inflight
-	sinceBoot func() time.Duration
-	log       *slog.Logger
+// olderLeaderText begins the error of a leader that does not know an operation, in every release since v0.2.0.
+const olderLeaderText = "the leader runs an older release of the service"
 
-	// last is when the last transfer started, since boot; 0 if there was none.
-	last atomic.Int64
-	// stuck is the most abandoned calls that were still running at a transfer.
-	stuck atomic.Int64
+// transferReasons tells the group what the calls of the service say about who should lead. The group decides.
+type transferReasons struct {
+	group   *raftgroup.Group
+	machine *statemachine.Machine
+
+	// stuck is the number of abandoned calls at the last suggestion, which was made in stuckTerm. Only the goroutine that
+	// awaits entries uses them.
+	stuck     int
+	stuckTerm uint64
+
+	// newer has the names of the operations of this release that a leader did not know. anyNewer is true if there is one.
+	newer    sync.Map
+	anyNewer atomic.Bool
 }
 
-// overloaded returns true if another member should lead because abandoned calls are still running
-// here: more than at any transfer before. Where every node has some, leadership must not go round
-// forever.
-func (t *transfers) overloaded() bool {
-	stuck := int64(t.machine.Abandoned())
-	return stuck >= stuckMax && stuck > t.stuck.Load()
+// checkAbandoned suggests another leader if abandoned calls are still running here. Those with which this node was
+// elected again are no reason: every node may have some.
+func (t *transferReasons) checkAbandoned() {
+	stuck, term := t.machine.Abandoned(), t.group.DurableTerm()
+	if stuck >= stuckMax && (stuck > t.stuck || term == t.stuckTerm) {
+		t.stuck, t.stuckTerm = stuck, term
+		t.group.Suggest(raftgroup.ReasonAbandonedCalls, "")
+	}
 }
 
-// start transfers leadership to a member, or to any if it is "", unless the last transfer is less
-// than transferInterval ago. It returns at once.
-func (t *transfers) start(to transport.NodeID) {
-	now, last := t.sinceBoot(), t.last.Load()
-	if last != 0 && now-time.Duration(last) < transferInterval || !t.last.CompareAndSwap(last, int64(max(now, 1))) || !t.group.IsLeader() {
+// noteForwarded learns from the replies of a leader which operations it does not know. It refuses all calls from the
+// first such call on.
+func (t *transferReasons) noteForwarded(calls []quorate.Call, replies []quorate.Reply) {
+	for i, reply := range replies {
+		if reply.Err != nil && quorate.CodeOf(reply.Err) == quorate.CodeUnavailable && strings.Contains(reply.Err.Error(), olderLeaderText) {
+			t.newer.Store(internal.QualifiedName(&calls[i]), true)
+			t.anyNewer.Store(true)
+			t.group.NoteNewerOperation()
+			return
+		}
+	}
+}
+
+// noteExecuted tells the group if this leader has served an operation that an earlier leader did not know.
+func (t *transferReasons) noteExecuted(calls []quorate.Call, replies []quorate.Reply) {
+	if !t.anyNewer.Load() {
 		return
 	}
-	t.calls.run(func(ctx context.Context) {
-		if t.group.TransferLeadership(ctx, to); !t.group.IsLeader() {
-			t.log.Info("leadership transferred", "member", to)
-			t.stuck.Store(max(t.stuck.Load(), int64(t.machine.Abandoned())))
+	for i, reply := range replies {
+		if _, newer := t.newer.Load(internal.QualifiedName(&calls[i])); newer && !needsOlderRelease(reply) {
+			t.group.NoteNewerOperation()
+			return
 		}
-	})
+	}
 }

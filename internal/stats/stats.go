@@ -68,7 +68,7 @@ type Counters struct {
 	LeaderChanges atomic.Uint64
 	// Handovers counts how often this node has handed leadership over, because it ailed or another had a higher priority.
 	Handovers atomic.Uint64
-	// RaftRestarts counts them by their reason.
+	// RaftRestarts counts them by their reason. Transfer stays 0.
 	RaftRestarts struct{ Snapshot, Transfer atomic.Uint64 }
 }
 

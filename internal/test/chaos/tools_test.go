@@ -180,7 +180,7 @@ func jsonValues(text string) (all []any) {
 }
 
 // transientFields appear or not, depending on timing. The list of package cli keeps them.
-var transientFields = []string{"handovers", "not_ready", "silent", "events", "complete", "contact", "at_risk"}
+var transientFields = []string{"handovers", "leader_reason", "not_ready", "silent", "events", "complete", "contact", "at_risk"}
 
 // jsonDifference describes what got lacks of want, or returns "". Objects may gain fields. If the values vary, only
 // types are compared, and not the elements of nested lists, whose order and optional fields depend on timing.

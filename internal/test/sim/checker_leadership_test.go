@@ -127,17 +127,19 @@ var handoverCheck = newCheck(check[dueHandover]{
 var _ = register(feature{name: "handover", class: classChecker, observe: func(w *simulation) func(*observation) {
 	var since time.Duration
 	var index uint64
-	hasLed := make(map[*process]bool)
+	hasLed := make(map[*machine]bool)
 	return func(o *observation) {
-		hasLed[o.leader] = true
+		if o.leader != nil {
+			hasLed[o.leader.machine] = true
+		}
 		better, committed := o.betterLeader(hasLed), o.statuses[o.leader].CommitIndex
 		if better == nil || o.calm() == 0 || o.changed == o.now || w.restored.Load() { // the voters of a restored cluster are not known
 			since, index = o.now, committed
 			return
 		}
 		leader, waited := o.leader.machine.index, o.now-since
-		if waited > handoverMax && w.countEvents(o.now-better.began, host(better.machine.index)+": this node became the leader") > 0 {
-			hasLed[better] = true // between two samples
+		if waited > handoverMax && w.countEvents(o.now, host(better.machine.index)+": this node became the leader") > 0 {
+			hasLed[better.machine] = true // between two samples
 			since, index = o.now, committed
 		} else if !handoverCheck.on(w, dueHandover{leader, better.machine.index, o.full.has(leader), waited, float64(committed-index) / waited.Seconds()}) {
 			since, index = o.now, committed
@@ -145,14 +147,15 @@ var _ = register(feature{name: "handover", class: classChecker, observe: func(w 
 	}
 }})
 
-// betterLeader returns a ready node to which the leader must hand over, or nil. A node that has led may be backing off.
-func (o *observation) betterLeader(hasLed map[*process]bool) *process {
+// betterLeader returns a ready node to which the leader must hand over, or nil. A node that has led may be backing off,
+// also after a restart.
+func (o *observation) betterLeader(hasLed map[*machine]bool) *process {
 	if o.leader == nil {
 		return nil
 	}
 	for l, s := range o.statuses {
 		isBetter := o.full.has(o.leader.machine.index) || s.LeaderPriority > o.statuses[o.leader].LeaderPriority
-		if isBetter && !hasLed[l] && s.NotReady == "" && l.service == o.leader.service && o.mustServe().has(l.machine.index) {
+		if isBetter && !hasLed[l.machine] && s.NotReady == "" && l.service == o.leader.service && o.mustServe().has(l.machine.index) {
 			return l
 		}
 	}

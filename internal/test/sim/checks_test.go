@@ -212,8 +212,8 @@ func (w *simulation) checkRecovery() {
 	w.checkReleases()
 }
 
-// releaseTransferMax is how long it may take until a node with the newer release leads: a leader
-// transfers leadership for that reason once in 10 s.
+// releaseTransferMax is how long it may take until a node with the newer release leads: that reason
+// may still be in a cooldown.
 const releaseTransferMax = recoverMax + 10*time.Second
 
 // checkReleases checks that every node with the newer release gets its new operations answered,

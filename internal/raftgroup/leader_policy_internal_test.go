@@ -1,0 +1,130 @@
+package raftgroup
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/quorate/quorate/internal/transport"
+)
+
+// calm returns the situation of a leader with two healthy voters, a and b. The election timeout is a second.
+func calm() situation {
+	return situation{now: time.Unix(1e9, 0), timeout: time.Second, voters: []voterState{
+		{id: "a", healthy: true, healthyFor: time.Minute}, {id: "b", healthy: true, healthyFor: time.Minute},
+	}}
+}
+
+type circumstance func(*situation)
+
+func claimed(reason Reason, to ...transport.NodeID) circumstance {
+	return func(s *situation) { s.claims = append(s.claims, claim{reason, to}) }
+}
+
+// replaced says that a leader was replaced at some times, given in seconds before now.
+func replaced(leader transport.NodeID, reason Reason, ago ...time.Duration) circumstance {
+	return func(s *situation) {
+		for _, seconds := range ago {
+			s.history = s.history.after(leader, reason, s.now.Add(-seconds*time.Second), s.timeout)
+		}
+	}
+}
+
+func TestDecide(t *testing.T) {
+	type all = []circumstance
+	preferB := func(s *situation) { s.voters[1].priority = 5 }
+	unhealthyA := func(s *situation) { s.voters[0].healthy, s.voters[0].healthyFor = false, 0 }
+	failingA := func(s *situation) { s.voters[0].failing = true }
+	newerUsed := func(ago time.Duration) circumstance { return func(s *situation) { s.newerUsed = s.now.Add(-ago) } }
+	slowDisk, migration, unknown := claimed(ReasonSlowDisk), claimed(ReasonMigration, "a"), claimed(ReasonUnknownOperation, "b")
+	for name, c := range map[string]struct {
+		given all
+		want  string
+	}{
+		"no reason":                             {nil, ""},
+		"the operator outranks health":          {all{slowDisk, claimed(ReasonOperator, "b")}, "operator [b]"},
+		"health outranks space":                 {all{claimed(ReasonDiskSpace), slowDisk}, "slow-disk [a b]"},
+		"space outranks releases":               {all{unknown, claimed(ReasonDiskSpace)}, "disk-space [a b]"},
+		"an operation outranks a migration":     {all{migration, unknown}, "unknown-operation [b]"},
+		"a migration outranks priority":         {all{preferB, migration}, "migration [a]"},
+		"a failed attempt lets lower ones pass": {all{slowDisk, unknown, func(s *situation) { s.retryAt[ReasonSlowDisk] = s.now.Add(1) }}, "unknown-operation [b]"},
+
+		"priority orders successors":         {all{preferB, claimed(ReasonShutdown)}, "shutdown [b a]"},
+		"an unhealthy voter comes last":      {all{unhealthyA, claimed(ReasonShutdown)}, "shutdown [b a]"},
+		"a slow voter comes last":            {all{preferB, func(s *situation) { s.voters[1].slow = true }, claimed(ReasonShutdown)}, "shutdown [a b]"},
+		"a failing voter is no successor":    {all{failingA, claimed(ReasonOperator, "a")}, ""},
+		"unless the leader may be the cause": {all{failingA, claimed(ReasonNotCommitting)}, "not-committing [a b]"},
+		"a learner is no successor":          {all{claimed(ReasonUnknownOperation, "learner")}, ""},
+		"two voters need the slow leader":    {all{slowDisk, func(s *situation) { s.voters = s.voters[:1] }}, ""},
+		"a full leader needs a majority":     {all{unhealthyA, claimed(ReasonDiskSpace)}, ""},
+
+		"priority":                         {all{preferB}, "priority [b]"},
+		"priority of an unsettled voter":   {all{preferB, func(s *situation) { s.voters[1].healthyFor = 9 * time.Second }}, ""},
+		"priority after a loss":            {all{preferB, replaced("b", reasonLost, 29)}, ""},
+		"priority after the cooldown":      {all{preferB, replaced("b", reasonLost, 30)}, "priority [b]"},
+		"priority after three losses":      {all{preferB, replaced("b", reasonLost, 300, 200, 119)}, ""},
+		"priority after the operator":      {all{preferB, replaced("b", ReasonOperator, 29)}, ""},
+		"priority after one restart":       {all{preferB, replaced("b", ReasonShutdown, 11)}, "priority [b]"},
+		"priority after repeated restarts": {all{preferB, replaced("b", ReasonShutdown, 30, 11)}, ""},
+		"old losses are forgotten":         {all{preferB, replaced("b", reasonLost, 5000, 4000, 30)}, "priority [b]"},
+
+		"the successor fails alike":           {all{slowDisk, replaced("a", ReasonSlowDisk, 3)}, ""},
+		"and so did other leaders":            {all{slowDisk, replaced("a", ReasonSlowDisk, 27), replaced("b", ReasonSlowDisk, 23, 15)}, ""},
+		"the earlier handovers have helped":   {all{slowDisk, replaced("a", ReasonSlowDisk, 300, 200, 4)}, "slow-disk [b a]"},
+		"another fault does not wait":         {all{slowDisk, replaced("a", ReasonNotCommitting, 1)}, "slow-disk [b a]"},
+		"a request does not wait":             {all{claimed(ReasonOperator, "a"), replaced("a", ReasonOperator, 0)}, "operator [a]"},
+		"a migration does not undo health":    {all{migration, replaced("a", ReasonSlowDisk, 20)}, ""},
+		"a migration follows the operator":    {all{migration, replaced("c", ReasonMigration, 1), replaced("a", ReasonOperator, 0)}, "migration [a]"},
+		"a migration waits for a new command": {all{migration, newerUsed(time.Second)}, ""},
+		"but not once it is unused":           {all{migration, newerUsed(2 * time.Second)}, "migration [a]"},
+		"a new command waits for no migration": {
+			all{unknown, replaced("a", ReasonUnknownOperation, 9, 6, 3), replaced("b", ReasonMigration, 0)}, "unknown-operation [b]"},
+	} {
+		s := calm()
+		for _, apply := range c.given {
+			apply(&s)
+		}
+		got := ""
+		if decided, due := decide(s); due {
+			got = fmt.Sprint(reasonTexts[decided.reason].name, " ", decided.to)
+		}
+		if got != c.want {
+			t.Errorf("%s: decided %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+// Two members each have a lasting reason to hand over to the other.
+func TestDecide_NoTwoReasonsMakeLeadershipCircle(t *testing.T) {
+	for first := ReasonPriority; first < ReasonOperator; first++ {
+		for second := max(first, ReasonMigration); second < ReasonOperator; second++ {
+			s, changes := calm(), 0
+			reasons, ids := []Reason{first, second}, []transport.NodeID{"x", "y"}
+			for range 3600 {
+				s.now = s.now.Add(time.Second)
+				s.claims, s.voters[0].id, s.voters[0].priority = []claim{{reason: reasons[0]}}, ids[1], 0
+				if reasons[0] == ReasonPriority {
+					s.voters[0].priority = 1
+				}
+				if decided, due := decide(s); due {
+					s.history = s.history.after(ids[0], decided.reason, s.now, s.timeout)
+					slices.Reverse(reasons)
+					slices.Reverse(ids)
+					changes++
+				}
+			}
+			if changes < 2 || changes > 26 { // there and back for nine doublings, and then each 16 minutes
+				t.Errorf("%s against %s: %d changes in an hour", reasonTexts[first].name, reasonTexts[second].name, changes)
+			}
+		}
+	}
+}
+
+func TestReason_NamesAreDistinct(t *testing.T) {
+	for reason := range reasonCount {
+		if got := reasonNamed(reasonTexts[reason].name); got != reason || reason.String() == "" {
+			t.Errorf("reason %d (%q) is read as %d", reason, reason, got)
+		}
+	}
+}

@@ -1,0 +1,56 @@
+package raftgroup
+
+import "slices"
+
+// Reason is a reason for a change of leader. A greater value has the higher rank.
+type Reason uint8
+
+// The reasons, from the lowest rank to the highest.
+const (
+	reasonLost Reason = iota // there was no handover
+	ReasonPriority
+	ReasonMigration
+	ReasonUnknownOperation
+	ReasonAbandonedCalls
+	ReasonDiskSpace
+	ReasonSlowLinks
+	ReasonSlowDisk
+	ReasonNotCommitting
+	ReasonOperator
+	ReasonShutdown
+	reasonCount
+)
+
+// reasonText has the name of a reason between nodes, which never changes, and a clause about the leader for people.
+type reasonText struct{ name, clause string }
+
+var reasonTexts = [reasonCount]reasonText{
+	reasonLost:             {"lost", "it failed, was cut off, or gave no reason"},
+	ReasonPriority:         {"priority", "another member has a higher priority"},
+	ReasonMigration:        {"migration", "only the older release writes a table until its migration begins"},
+	ReasonUnknownOperation: {"unknown-operation", "its release does not know an operation that was called"},
+	ReasonAbandonedCalls:   {"abandoned-calls", "abandoned calls occupy its processors"},
+	ReasonDiskSpace:        {"disk-space", "its disk is nearly full"},
+	ReasonSlowLinks:        {"slow-links", "its connections to the other members are slow or broken"},
+	ReasonSlowDisk:         {"slow-disk", "its disk is slow"},
+	ReasonNotCommitting:    {"not-committing", "its log entries are not being committed"},
+	ReasonOperator:         {"operator", "an operator or the program has requested it"},
+	ReasonShutdown:         {"shutdown", "it is shutting down"},
+}
+
+// String completes "the leader is replaced, because".
+func (r Reason) String() string { return reasonTexts[r].clause }
+
+// reasonNamed returns reasonLost for a reason of a later release.
+func reasonNamed(name string) Reason {
+	return Reason(max(0, slices.IndexFunc(reasonTexts[:], func(t reasonText) bool { return t.name == name })))
+}
+
+// requested reports whether a caller waits for the handover. It has no cooldown.
+func (r Reason) requested() bool { return r >= ReasonOperator }
+
+// degraded reports whether the leader does not commit in time.
+func (r Reason) degraded() bool { return r >= ReasonSlowLinks && r <= ReasonNotCommitting }
+
+// probed reports whether the successor must pass a probe. For the other reasons, a slow successor is better than none.
+func (r Reason) probed() bool { return r.degraded() || r == ReasonDiskSpace || r == ReasonPriority }
