@@ -1,6 +1,7 @@
 package raftgroup
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"sync"
@@ -18,9 +19,11 @@ type leaderChanges struct {
 	// mu guards the fields below.
 	mu sync.Mutex
 	// leader is the newest one that this node has known, in term. cause says why it was elected; it is empty for the first.
-	leader  transport.NodeID
-	term    uint64
-	cause   string
+	leader transport.NodeID
+	term   uint64
+	cause  string
+	// missed is since when this node has known no leader; zero while it knows one.
+	missed  time.Time
 	notice  handoverNotice
 	history leaderHistory
 }
@@ -36,21 +39,24 @@ type handoverNotice struct {
 func (c *leaderChanges) observe(leader transport.NodeID, term uint64, timeout time.Duration) (cause string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	ended := cmp.Or(c.missed, time.Now())
 	if leader == "" {
+		c.missed = ended
 		return ""
 	}
+	c.missed = time.Time{}
 	if term < c.term || term == c.term && leader == c.leader {
 		return c.cause
 	}
 	reason := reasonLost
-	if c.notice.term == c.term && time.Now().Before(c.notice.expires) {
+	if c.notice.term == c.term && ended.Before(c.notice.expires) {
 		reason = c.notice.reason
 	}
 	if c.leader != "" {
 		c.cause = "the previous leader was replaced because " + reason.String()
 	}
 	if c.leader != "" && c.leader != leader {
-		c.history = c.history.after(c.leader, reason, time.Now(), timeout)
+		c.history = c.history.after(c.leader, reason, ended, timeout)
 	}
 	c.leader, c.term = leader, term
 	return c.cause

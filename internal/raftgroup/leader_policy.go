@@ -87,7 +87,7 @@ func (s situation) coolsDown(reason Reason) bool {
 	past := s.history.handovers[reason]
 	wait := reason.cooldown(past.count, s.timeout)
 	switch {
-	case reason == ReasonMigration && s.now.Sub(s.newerUsed) < wait:
+	case reason == ReasonMigration && min(s.now.Sub(s.newerUsed), s.now.Sub(s.history.handovers[ReasonUnknownOperation].at)) < wait:
 		return true // the older release would hand back immediately
 	case reason == ReasonPriority:
 		return false // each member has its own cooldown

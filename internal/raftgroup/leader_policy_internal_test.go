@@ -77,6 +77,7 @@ func TestDecide(t *testing.T) {
 		"a migration does not undo health":    {all{migration, replaced("a", ReasonSlowDisk, 20)}, ""},
 		"a migration follows the operator":    {all{migration, replaced("c", ReasonMigration, 1), replaced("a", ReasonOperator, 0)}, "migration [a]"},
 		"a migration waits for a new command": {all{migration, newerUsed(time.Second)}, ""},
+		"also before its first call":          {all{migration, replaced("a", ReasonUnknownOperation, 1)}, ""},
 		"but not once it is unused":           {all{migration, newerUsed(2 * time.Second)}, "migration [a]"},
 		"a new command waits for no migration": {
 			all{unknown, replaced("a", ReasonUnknownOperation, 9, 6, 3), replaced("b", ReasonMigration, 0)}, "unknown-operation [b]"},

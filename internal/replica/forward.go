@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/retry"
 	"github.com/quorate/quorate/internal/shape"
 	"github.com/quorate/quorate/internal/stats"
@@ -226,7 +227,11 @@ func (r *Replica) answerForwarded(ctx context.Context, from transport.Member, sh
 		raw.Refusal = r.machine.CheckCall(&calls[i])
 	}
 	// The other node checked them, perhaps with another release of the service.
-	supported, older := router.supported(from, calls)
+	supported, older := router.supported(calls)
+	if older != nil {
+		// Last, so that the sender learns from the reply which operation is new before it leads.
+		defer router.group.Suggest(raftgroup.ReasonUnknownOperation, from.ID)
+	}
 	valid, invalid := check(r.config.Service, calls[:supported], nil)
 	replies := invalid.Merge(route(router, ctx, valid))
 	return r.recall(ctx, calls, append(replies, refuse(len(calls)-supported, older)...))

@@ -103,13 +103,12 @@ func (r *router) routeForwarded(ctx context.Context, calls []quorate.Call) []quo
 // service supports, and the error of the call after them. The other node has checked the calls:
 // what this node does not know is newer, and not wrong. So they are to be retried, and soon on the
 // node that supports them: it gets the leadership.
-func (r *router) supported(from transport.Member, calls []quorate.Call) (int, error) {
+func (r *router) supported(calls []quorate.Call) (int, error) {
 	for i := range calls {
 		op, ok := internal.Lookup(r.service, &calls[i])
 		if raw := internal.Raw(&calls[i]); raw.Refusal != nil || ok && !internal.Signature(op).Newer(raw.Args) {
 			continue
 		}
-		r.group.Suggest(raftgroup.ReasonUnknownOperation, from.ID)
 		return i, quorate.Errorf(quorate.CodeUnavailable, olderLeaderText+", which does not know this form of %.64q yet", internal.QualifiedName(&calls[i]))
 	}
 	return len(calls), nil

@@ -15,14 +15,20 @@ type electionSeries struct {
 	// Flapping counts the machines that come and go, and Returns their elections while they had a priority.
 	Flapping, Returns int
 	// Waiting counts the elections during which a migration waited for a rollout.
-	Waiting int
-	Slowest time.Duration
+	Waiting                  int
+	Slowest, ElectionTimeout time.Duration
 }
 
 var electionsCheck = newCheck(check[electionSeries]{
 	name: "election-count", promise: 7, rule: "a change of leader that did not help makes the next one wait longer",
 	// A few elections follow the fault. After that, leadership may go and return once each time that the wait doubles.
-	holds: func(e electionSeries) bool { return float64(len(e.Leaders)) <= 4+2*math.Log2(1+e.During.Seconds()/30) },
+	holds: func(e electionSeries) bool {
+		firstWait := 30 * time.Second
+		if e.Waiting >= len(e.Leaders)-1 { // calls need both releases, so docs/HEALTH.md gives a wait below their deadline
+			firstWait = max(2*e.ElectionTimeout, time.Second)
+		}
+		return float64(len(e.Leaders)) <= 4+2*math.Log2(1+e.During.Seconds()/firstWait.Seconds())
+	},
 	sound: electionSeries{Leaders: make([]int, 10), During: 10 * time.Minute}, broken: electionSeries{Leaders: make([]int, 10), During: time.Minute},
 })
 
@@ -41,6 +47,7 @@ var _ = register(feature{name: "election-count", class: classChecker, observe: f
 			return
 		}
 		term, series.During = o.term, o.now-began
+		series.ElectionTimeout = w.plan.ElectionTimeout
 		series.add(o, flapping)
 		if !electionsCheck.on(w, series) {
 			series, began = electionSeries{}, o.now

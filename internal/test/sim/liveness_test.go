@@ -21,6 +21,8 @@ const (
 	unreadyTimeouts = 2
 	// priorityTimeouts is when the preferred node leads, at the latest.
 	priorityTimeouts = 18
+	// cooldownTimeouts is how long a preferred node may wait after it has lost leadership, with the time to notice that.
+	cooldownTimeouts = 30 + 4
 )
 
 const (
@@ -69,6 +71,9 @@ func (w *simulation) checkLiveness(statuses map[*process]node.Status) {
 	campaigns := false
 	for l, s := range statuses {
 		campaigns = campaigns || s.Role == node.Candidate && p.must.has(l.machine.index)
+		if s.Role == node.Leader {
+			l.machine.led = w.now()
+		}
 		if s.Role == node.Leader && s.Term > p.term {
 			w.checkElection(l, s.Term)
 		}
@@ -169,6 +174,9 @@ func (w *simulation) checkElection(l *process, term uint64) {
 func (w *simulation) checkPreferred(l *process) {
 	p, priorities := &w.period, w.plan.Priorities
 	if priorities == nil || p.leader == nil || w.now()-p.began <= p.campaigning+w.bound(priorityTimeouts) {
+		return
+	}
+	if led := l.machine.led; led > 0 && w.now()-led <= w.bound(cooldownTimeouts) {
 		return
 	}
 	if i, leader := l.machine.index, p.leader.machine.index; priorities[i] > priorities[leader] {

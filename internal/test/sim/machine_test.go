@@ -29,6 +29,8 @@ type machine struct {
 	hardware hardware
 	// peerBytes counts the bytes that were written to connections that this machine has dialed.
 	peerBytes atomic.Int64
+	// led is when the machine last led; 0 if it has not. Only the check of liveness uses it.
+	led time.Duration
 	// firstLevel selects a release that supports only the first level.
 	firstLevel atomic.Bool
 	// startStop is held while the node is started or stopped. It is a channel because that takes
