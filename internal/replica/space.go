@@ -56,6 +56,8 @@ type space struct {
 	deleteOldData func() (bool, error)
 	// survey belongs to run, except for its field patient.
 	survey survey
+	// stalled belongs to run.
+	stalled raftgroup.StalledMembers
 
 	// terms is what a leader, which may be this node, has last decided about this node.
 	terms atomic.Pointer[spaceTerms]
@@ -86,7 +88,7 @@ type space struct {
 func newSpace(config *Config, machine *statemachine.Machine, port *transport.Transport, self transport.Member) *space {
 	s := &space{
 		machine: machine, self: self, log: config.Log, segmentBytes: config.Platform.SegmentBytes, deleteOldData: config.DeleteOldData,
-		survey: survey{port: port, memory: config.ElectionTimeout * 3 / 2, patience: config.ElectionTimeout},
+		survey: survey{port: port, memory: reportTimeouts * config.ElectionTimeout, patience: config.ElectionTimeout},
 		woken:  make(chan struct{}, 1), reclaiming: make(chan struct{}, 1),
 	}
 	s.room.Changed = s.wake
@@ -220,7 +222,9 @@ func (s *space) update(ctx context.Context, own storage.Headroom, written int64)
 func (s *space) lead(ctx context.Context, self memberSpace, written int64) *spacePlan {
 	before := s.plan.Load()
 	members := s.group.Members()
-	plan := planSpace(self, members, s.survey.ask(ctx, s.self.ID, members, before, written))
+	others := s.survey.ask(ctx, s.self.ID, members, before, written)
+	s.markStalled(others)
+	plan := planSpace(self, members, others)
 	s.plan.Store(plan)
 	if own, ok := plan.terms[s.self.ID]; ok {
 		s.terms.Store(&own)
@@ -229,6 +233,18 @@ func (s *space) lead(ctx context.Context, self memberSpace, written int64) *spac
 		s.wake() // the members learn their terms with the next question
 	}
 	return plan
+}
+
+// markStalled sets the field stalled of the other members.
+func (s *space) markStalled(others []memberSpace) {
+	aside := make(map[transport.NodeID]bool)
+	for _, m := range others {
+		aside[m.ID] = m.Aside
+	}
+	stalled := s.stalled.Find(s.group, aside)
+	for i, m := range others {
+		others[i].stalled = stalled[m.ID]
+	}
 }
 
 // report returns what this node tells the leader.

@@ -17,6 +17,8 @@ import (
 //   - A voter without which no majority stores entries is needed. It does not stand aside either, so that
 //     deletions are committed. It refuses only committed entries that its disk cannot hold (raftgroup.Room).
 //   - A voter of release v0.2.0 cannot stand aside, so it limits the growth.
+//   - A stalled voter (raftgroup.StalledMembers) is part of no majority, like one that does not answer. It limits the
+//     growth only while nothing can be committed without it, because it will have to store what is proposed meanwhile.
 
 // unlimitedSpace is more than any disk has, and can be added to such sizes.
 const unlimitedSpace = math.MaxInt64 / 4
@@ -32,6 +34,8 @@ type memberSpace struct {
 	spaceReport
 	// old is true for a member of release v0.2.0.
 	old bool
+	// stalled is true for a voter that has reported its space, but does not help to commit entries.
+	stalled bool
 }
 
 // spacePlan is what the leader concludes from the reports of the members.
@@ -57,7 +61,7 @@ func planSpace(self memberSpace, members []raftgroup.Member, others []memberSpac
 	}
 	majority := len(votes)/2 + 1
 	all := append([]memberSpace{self}, others...)
-	voters := slices.DeleteFunc(slices.Clone(all), func(m memberSpace) bool { return !votes[m.ID] && m.ID != self.ID })
+	voters := slices.DeleteFunc(slices.Clone(all), func(m memberSpace) bool { return m.stalled || !votes[m.ID] && m.ID != self.ID })
 	slices.SortStableFunc(voters, func(a, b memberSpace) int { return cmp.Compare(b.Total, a.Total) })
 	common := voters[min(majority, len(voters))-1]
 
@@ -76,7 +80,8 @@ func planSpace(self memberSpace, members []raftgroup.Member, others []memberSpac
 		if m.Total > 0 && !m.Aside {
 			p.nextCheck = min(p.nextCheck, m.Total)
 		}
-		if votes[m.ID] && (t.Needed || !t.Aside && !m.Aside && m.Total >= common.Total-margin) {
+		counts := votes[m.ID] && (!m.stalled || len(voters) < majority)
+		if counts && (t.Needed || !t.Aside && !m.Aside && m.Total >= common.Total-margin) {
 			reserve = min(reserve, m.Reserve)
 			if m.Total < p.limit.Total {
 				p.limit = m

@@ -11,8 +11,8 @@ import (
 func TestPlanSpace(t *testing.T) {
 	// Sizes are in MiB, of a reserve of 32. The first member leads.
 	type member struct {
-		total                       int64
-		aside, old, learner, silent bool
+		total                                int64
+		aside, old, learner, silent, stalled bool
 	}
 	for name, tt := range map[string]struct {
 		members []member
@@ -34,6 +34,13 @@ func TestPlanSpace(t *testing.T) {
 		"too little room to return":     {[]member{{total: 90}, {total: 80}, {total: 1, aside: true}}, 80, "nna"},
 		"enough room to return":         {[]member{{total: 90}, {total: 80}, {total: 3, aside: true}}, 80, "nn-"},
 		"aside, and the others fill up": {[]member{{total: 12}, {total: 10}, {total: -1, aside: true}}, 10, "nna"},
+
+		"another voter is stalled":     {[]member{{total: 90}, {total: 80, stalled: true}, {total: -1, aside: true}}, -1, "nnn"},
+		"one of five is stalled":       {[]member{{total: 90}, {total: 80, stalled: true}, {total: 70}, {total: -1}, {total: -30, aside: true}}, -1, "n-nna"},
+		"stalled, with more room":      {[]member{{total: 90}, {total: 80, stalled: true}, {total: 5}}, 5, "n-n"},
+		"stalled, with less room":      {[]member{{total: 9}, {total: 4}, {total: -3, stalled: true}}, 4, "nn-"},
+		"stalled, of release v0.2.0":   {[]member{{total: 90}, {total: 80}, {total: -1, old: true, stalled: true}}, 80, "nnn"},
+		"stalled, and another is down": {[]member{{total: 90}, {silent: true}, {total: -1, stalled: true}}, -1, "n-n"},
 	} {
 		var members []raftgroup.Member
 		var answers []memberSpace
@@ -41,7 +48,7 @@ func TestPlanSpace(t *testing.T) {
 			id := transport.Member{ID: transport.NodeID(fmt.Sprint(i))}
 			members = append(members, raftgroup.Member{Member: id, Voter: !m.learner})
 			if !m.silent {
-				answers = append(answers, memberSpace{id, spaceReport{Total: m.total << 20, Reserve: 32 << 20, Aside: m.aside}, m.old})
+				answers = append(answers, memberSpace{id, spaceReport{Total: m.total << 20, Reserve: 32 << 20, Aside: m.aside}, m.old, m.stalled})
 			}
 		}
 		plan, got := planSpace(answers[0], members, answers[1:]), ""

@@ -16,6 +16,10 @@ import (
 // spacePatience is how long the leader waits for the report of a member, beyond two round trips.
 const spacePatience = 250 * time.Millisecond
 
+// reportTimeouts is for how many election timeouts a report counts. A slow disk or a busy link can delay several
+// reports in a row. A voter that is down counts as stalled sooner.
+const reportTimeouts = 5
+
 // spaceTerms is what the leader has decided about a member. It is the request of methodSpace, as JSON; null leaves
 // the terms as they are. Before it gets any, a node catches up only while it has headroom.
 type spaceTerms struct {

@@ -1,0 +1,90 @@
+package raftgroup
+
+import (
+	"time"
+
+	"github.com/quorate/quorate/internal/transport"
+)
+
+const (
+	// storeTimeouts is how many election timeouts a member may take to store an append that has arrived. That may
+	// need several syncs. A member whose disk hangs is noticed sooner, because it refuses heartbeats.
+	storeTimeouts = 2 * stallTimeouts
+	// transitRateMin is the rate at which an append is expected to travel at least, in bytes per second. Four
+	// followers that share 2 Mbit/s get more.
+	transitRateMin = 50 << 10
+)
+
+// StalledMembers finds the members that contribute nothing to the leader's commits, although they may answer other
+// calls. It uses only their answers to heartbeats and appends, which every release sends. The zero value is ready.
+// It is not safe for concurrent use.
+type StalledMembers struct {
+	// histories has an element for each other voter at the last call of Find, which was in term.
+	histories map[transport.NodeID]storeHistory
+	term      uint64
+}
+
+// storeHistory is how a member has stored the entries of one leader.
+type storeHistory struct {
+	// began is the time of the first observation.
+	began time.Time
+	// stored is the member's last entry, and advanced is when that last changed or the member owed no entry.
+	stored   uint64
+	advanced time.Time
+	// appendBytes is the size of its next append. It takes a scan of the log's index, so it is 0 until it is needed.
+	appendBytes int64
+	// goal is the commit index when the member was last silent or overdue. It is stalled until it has that entry.
+	goal uint64
+}
+
+// Find returns the other voters that accept no heartbeats or store no entries, or have not caught up since. The
+// members that stand aside owe no entries. The leader calls Find regularly.
+func (s *StalledMembers) Find(g *Group, aside map[transport.NodeID]bool) map[transport.NodeID]bool {
+	i := g.current.Load()
+	if i == nil {
+		return nil
+	}
+	before := s.histories
+	if term := i.raft.CurrentTerm(); term != s.term {
+		s.term, before = term, nil
+	}
+	s.histories = make(map[transport.NodeID]storeHistory)
+	stalled := make(map[transport.NodeID]bool)
+	for _, f := range i.transport.followers.of(g.OtherVoters()) {
+		h, known := before[f.ID]
+		if !known {
+			h = storeHistory{began: time.Now(), advanced: time.Now()}
+		}
+		stalled[f.ID] = h.observe(g, f, !aside[f.ID] && f.stored < i.raft.LastIndex())
+		s.histories[f.ID] = h
+	}
+	return stalled
+}
+
+// observe updates the history of a member, which may owe entries, and reports whether the member is stalled.
+func (h *storeHistory) observe(g *Group, f follower, owes bool) bool {
+	if !owes || f.stored != h.stored {
+		h.stored, h.advanced, h.appendBytes = f.stored, time.Now(), 0
+	}
+	// One heartbeat that times out changes nothing.
+	silent := min(time.Since(f.heartbeat), time.Since(h.began)) > g.config.ElectionTimeout*3/2+2*f.roundTrip
+	if silent || h.overdue(&g.config) {
+		h.goal = g.Committed()
+		return true
+	}
+	return owes && f.stored < h.goal
+}
+
+// overdue reports whether the member's next append has taken longer than a slow link and a slow disk explain.
+func (h *storeHistory) overdue(config *Config) bool {
+	transit := time.Since(h.advanced) - storeTimeouts*config.ElectionTimeout
+	if transit <= 0 {
+		return false
+	}
+	if h.appendBytes == 0 {
+		backlog := config.WAL.BytesAfter(h.stored)
+		nextEntry := backlog - config.WAL.BytesAfter(h.stored+1)
+		h.appendBytes = max(nextEntry, min(backlog, appendBytesMax))
+	}
+	return transit.Seconds()*transitRateMin > float64(h.appendBytes)
+}
