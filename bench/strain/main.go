@@ -4,6 +4,10 @@
 //	go -C bench run ./strain            takes about 50 minutes
 //	go -C bench run ./strain -quick     takes about 15 minutes
 //
+// The scenarios with slow links and slow syncs are skipped without a network namespace:
+//
+//	go -C bench run -exec 'unshare -rn' ./strain -only '^slow'
+//
 // The scenarios are in scenario.go. Each one runs on new clusters. If one fails, the others still
 // run. Comparisons alternate between two cases, so that both see the same drift of the machine. The
 // result is the median of the ratios within each round.

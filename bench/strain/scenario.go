@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/quorate/quorate/bench/internal/cluster"
@@ -62,7 +63,7 @@ type scenario struct {
 
 // scenarios returns all scenarios in the order of the report.
 func scenarios() []scenario {
-	return []scenario{
+	return slices.Concat([]scenario{
 		{"keys", "Two clusters are filled in random order, one with few keys and one with many. Then `redis-benchmark` writes 8 bytes to random ones of these " +
 			"keys on the leader, with 64 connections and pipelines of 64, alternating between the clusters. Before each measurement, both clusters are " +
 			"idle.", strainKeys},
@@ -99,7 +100,7 @@ func scenarios() []scenario {
 		{versions, "`quorate bench` alternates between a cluster of this program and one of the program of `-before`, each with its own client. CPU is that of " +
 			"all three nodes for a call, and peak memory that of the largest process during a turn. There are no pauses, so what a cluster flushes after its turn counts against the other one.", strainVersions},
 		{"build", "The program is built as for a release, without cgo and without symbols, with an empty build cache.", strainBuild},
-	}
+	}, slowLinkScenarios(), slowSyncScenarios())
 }
 
 // execute runs a scenario and returns its result.
@@ -113,7 +114,9 @@ func (s scenario) execute(ctx context.Context, w config, dir string) outcome {
 		err = errors.Join(s.run(ctx, l), l.close())
 	}
 	l.out.Took = time.Since(began).Round(100 * time.Millisecond).String()
-	if err != nil {
+	if errors.Is(err, errors.ErrUnsupported) {
+		l.notef("skipped: %v", err)
+	} else if err != nil {
 		l.out.Error = err.Error()
 		l.logf("failed: %v", err)
 	}
@@ -134,6 +137,16 @@ type runner struct {
 // quorate starts a cluster that is closed after the scenario.
 func (l *runner) quorate(ctx context.Context, flags ...string) (*cluster.Cluster, error) {
 	return l.keep(cluster.Quorate(ctx, l.dir, l.binary, flags...))
+}
+
+// quorateUnder is like quorate under some conditions, and also returns the leader.
+func (l *runner) quorateUnder(ctx context.Context, under cluster.Conditions) (*cluster.Cluster, *cluster.Node, error) {
+	c, err := l.keep(under.Quorate(ctx, l.dir, l.binary))
+	if err != nil {
+		return nil, nil, err
+	}
+	leader, err := c.Leader(ctx)
+	return c, leader, err
 }
 
 // keep closes a cluster after the scenario.

@@ -17,6 +17,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 )
 
@@ -38,7 +39,8 @@ type Node struct {
 	// RESP, HTTP and Client are the addresses of its servers, or empty. Client is for etcd.
 	RESP, HTTP, Client string
 
-	member *pipes // only if the node is a copy of this program
+	syncDelay atomic.Int64 // a time.Duration
+	member    *pipes       // only if the node is a copy of this program
 }
 
 // Cluster contains the nodes of one system: three, or one if the system has no clusters.
@@ -46,6 +48,7 @@ type Cluster struct {
 	Nodes []*Node
 
 	conditions Conditions
+	network    *network    // only with Conditions.Namespaces
 	delays     []io.Closer // what causes the conditions
 
 	dir   string

@@ -1,7 +1,7 @@
 package cluster
 
 import (
-	"errors"
+	"context"
 	"time"
 
 	"github.com/quorate/quorate/bench/internal/delay"
@@ -13,6 +13,19 @@ type Conditions struct {
 	RoundTrip time.Duration
 	// Sync is added to each sync of a node, until the node is restarted.
 	Sync time.Duration
+	// Namespaces gives each Quorate node a network namespace, for Cluster.LimitLinks. It excludes RoundTrip.
+	Namespaces bool
+}
+
+// DelaySyncs replaces Conditions.Sync, which must not be 0, for one node.
+func (n *Node) DelaySyncs(by time.Duration) { n.syncDelay.Store(int64(by)) }
+
+// quorateAddrs returns the addresses of the nodes for RESP, then for HTTP, then for peers, and then any spare ones.
+func (c *Cluster) quorateAddrs(ctx context.Context) ([]string, error) {
+	if c.conditions.Namespaces {
+		return c.connect(ctx)
+	}
+	return FreeAddrs(4 * Size)
 }
 
 // link returns the addresses at which the nodes reach each other. With a round trip they are those
@@ -33,17 +46,20 @@ func (c *Cluster) link(listen, spare []string) ([]string, error) {
 
 // launch starts the processes of all nodes.
 func (c *Cluster) launch() error {
-	all := func() error {
-		var errs []error
-		for _, n := range c.Nodes {
-			errs = append(errs, n.Start())
+	for _, n := range c.Nodes {
+		if err := c.launchNode(n); err != nil {
+			return err
 		}
-		return errors.Join(errs...)
 	}
+	return nil
+}
+
+func (c *Cluster) launchNode(n *Node) error {
 	if c.conditions.Sync == 0 {
-		return all()
+		return n.Start()
 	}
-	syncs, err := delay.Syncs(c.conditions.Sync, all)
+	n.DelaySyncs(c.conditions.Sync)
+	syncs, err := delay.Syncs(func() time.Duration { return time.Duration(n.syncDelay.Load()) }, n.Start)
 	if err == nil {
 		c.delays = append(c.delays, syncs)
 	}

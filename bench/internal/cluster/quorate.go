@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -58,7 +59,7 @@ func (under Conditions) Quorate(ctx context.Context, dir, binary string, flags .
 		return nil, err
 	}
 	c.conditions = under
-	addrs, err := FreeAddrs(4 * Size)
+	addrs, err := c.quorateAddrs(ctx)
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
@@ -73,6 +74,9 @@ func (under Conditions) Quorate(ctx context.Context, dir, binary string, flags .
 			"serve", "--data-dir", n.Dir, "--log-format", "text",
 			"--http", n.HTTP, "--resp", n.RESP, "--peer", listen[i], "--advertise", peers[i], "--join", strings.Join(peers, ","),
 		}, flags...)...)
+		if under.Namespaces {
+			c.network.enter(i, n.Process)
+		}
 	}
 	c.ready = func(ctx context.Context, n *Node) error {
 		_, err := get(ctx, "http://"+n.HTTP+"/readyz")
@@ -90,12 +94,34 @@ func (under Conditions) Quorate(ctx context.Context, dir, binary string, flags .
 	return c.start(ctx)
 }
 
+// Post calls an operation of a Quorate node over HTTP, with the longest deadline. The id may be empty.
+func (n *Node) Post(ctx context.Context, operation, id string, arguments any) error {
+	body, err := json.Marshal(arguments)
+	if err != nil {
+		return err
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+n.HTTP+"/"+operation, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	request.Header.Set("Quorate-Timeout", "1m")
+	if id != "" {
+		request.Header.Set("Idempotency-Key", id)
+	}
+	_, err = send(request)
+	return err
+}
+
 // get returns the body of a successful response.
 func get(ctx context.Context, url string) ([]byte, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return nil, err
 	}
+	return send(request)
+}
+
+func send(request *http.Request) ([]byte, error) {
 	answer, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return nil, err

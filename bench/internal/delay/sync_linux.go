@@ -21,7 +21,7 @@ import (
 //
 // The processes inherit a seccomp filter from the thread that starts them. The kernel reports their
 // syncs to this program, which lets each continue after the delay: see seccomp_unotify(2).
-func Syncs(by time.Duration, start func() error) (io.Closer, error) {
+func Syncs(by func() time.Duration, start func() error) (io.Closer, error) {
 	s := &syncs{by: by, closed: make(chan struct{})}
 	started := make(chan error)
 	go func() {
@@ -42,7 +42,7 @@ func Syncs(by time.Duration, start func() error) (io.Closer, error) {
 
 // syncs delays the syncs of one filter.
 type syncs struct {
-	by       time.Duration
+	by       func() time.Duration
 	listener *os.File // nil if the filter was refused
 	closed   chan struct{}
 	running  sync.WaitGroup
@@ -124,10 +124,10 @@ func readable(fd uintptr) bool {
 func (s *syncs) hold(raw syscall.RawConn, id uint64) {
 	clock, err := newAlarm()
 	if err == nil {
-		clock.sleep(s.by)
+		clock.sleep(s.by())
 		clock.close()
 	} else {
-		time.Sleep(s.by)
+		time.Sleep(s.by())
 	}
 	r := response{id: id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE}
 	_ = raw.Control(func(fd uintptr) {

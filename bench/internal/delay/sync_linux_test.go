@@ -18,7 +18,7 @@ func TestSyncs_DelaysChild(t *testing.T) {
 	for _, call := range []string{"fsync", "fdatasync"} {
 		cmd := exec.Command("dd", "if="+os.DevNull, "of="+path, "conv="+call)
 		began := time.Now()
-		syncs, err := delay.Syncs(by, cmd.Start)
+		syncs, err := delay.Syncs(func() time.Duration { return by }, cmd.Start)
 		if errors.Is(err, errors.ErrUnsupported) {
 			testkit.SkipMissing(t, "%v", err)
 		}

@@ -10,6 +10,6 @@ import (
 )
 
 // Syncs returns errors.ErrUnsupported, because only Linux can delay the syncs of a process.
-func Syncs(time.Duration, func() error) (io.Closer, error) {
+func Syncs(func() time.Duration, func() error) (io.Closer, error) {
 	return nil, fmt.Errorf("delay syncs without Linux: %w", errors.ErrUnsupported)
 }
