@@ -54,7 +54,7 @@ func (c *conn) clusterNodes() []clusterNode {
 	c.away.askedNodes = true
 	s := c.server
 	others := s.otherAddrs()
-	if o := s.health.leaving(); o != nil {
+	if o := s.health.leaving(); o != nil && !o.othersSilent {
 		var nodes []clusterNode
 		for _, addr := range o.others {
 			nodes = append(nodes, s.clusterNode(addr, false))

@@ -28,6 +28,8 @@ type outage struct {
 	reason error
 	// others has the addresses to which clients are sent, the best first. It is empty if no other node may serve.
 	others []string
+	// othersSilent is true if no address in others answers. Clients may try them, but none is listed as the primary.
+	othersSilent bool
 }
 
 // text returns the text of the errors that clients get.
@@ -117,7 +119,7 @@ func (h *healthMonitor) followFailure(ctx context.Context) {
 		if reason == nil {
 			return
 		}
-		o := &outage{began: began, reason: reason, others: found.addrs}
+		o := &outage{began: began, reason: reason, others: found.addrs, othersSilent: found.silent}
 		if found.reached && time.Since(firstReached) < followTime && h.leaving() == nil {
 			o.others = nil
 		}

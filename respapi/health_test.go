@@ -262,6 +262,8 @@ func TestOutage_ProbesRedisPorts(t *testing.T) {
 	_, locked := mustServe(t, respapi.Config{Password: "secret"})
 	serving, failing, dead := answering(false), answering(true), testkit.FreeAddr(t)
 	cases := [][3]string{{locked, serving, serving}, {dead, serving, serving}, {dead, locked, "n1:7301"}, {locked, failing, "n1:7301"}}
+	silent := func() string { return testkit.Listen(t).Addr().String() }
+	cases = append(cases, [][3]string{{silent(), silent(), "n1:7301"}, {silent(), serving, serving}, {silent(), locked, locked}}...)
 	var clients []*talker
 	for _, tt := range cases {
 		a := newAiling("n1:7301", tt[0], tt[1])

@@ -29,6 +29,8 @@ const (
 	peerFailing peerState = iota
 	// peerSilent does not answer this node. It may answer clients.
 	peerSilent
+	// peerUnprobed is on a network that this process cannot dial.
+	peerUnprobed
 	// peerAlive answers at its Redis port, and does not tell its health.
 	peerAlive
 	peerServing
@@ -121,10 +123,12 @@ type alternatives struct {
 	addrs []string
 	// reached is true if one of them has told this node, through its peer port, that it can serve.
 	reached bool
+	// silent is true if they answer at neither port: they may be down as well as out of reach.
+	silent bool
 }
 
 // alternatives asks the other members. A node that is cut off reaches none through the peer port, exactly as if they
-// were down. So it also tries their Redis ports, and if those are silent too, it assumes that they serve.
+// were down. So it also tries their Redis ports.
 func (p *peers) alternatives(ctx context.Context) (found alternatives) {
 	addrs := p.server.otherAddrs()
 	if p.server.config.Address == "" || len(addrs) == 0 {
@@ -151,6 +155,7 @@ func (p *peers) alternatives(ctx context.Context) (found alternatives) {
 			found.addrs = append(found.addrs, addr)
 		}
 	}
+	found.silent = best == peerSilent
 	// Clients stay with a node that is known to serve. Of the others each gets its turn, since any of them may be down.
 	if best != peerServing {
 		turn := int(time.Now().Unix() % int64(len(found.addrs)))
@@ -178,7 +183,7 @@ func (p *peers) majorityMayServe(members []peerStatus, addrs []string, states []
 // probe sends QUORATE HEALTH to another member. One that requires a login or TLS shows only that it is alive.
 func (p *peers) probe(ctx context.Context, addr string) peerState {
 	if _, ok := p.server.Addr().(*net.TCPAddr); !ok {
-		return peerSilent // the members are on a network that this process cannot dial
+		return peerUnprobed
 	}
 	deadline := time.Now().Add(probeTimeout)
 	nc, err := (&net.Dialer{Deadline: deadline}).DialContext(ctx, "tcp", addr)
