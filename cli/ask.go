@@ -38,7 +38,7 @@ func mayHaveArrived(err error) bool {
 type question func(left time.Duration) []byte
 
 // ask sends a command to one address after another and returns the first answer that is no error.
-// Each address gets an equal share of the time.
+// Each address gets an equal share of the time, and silent addresses come last.
 func (r *clientFlags) ask(ctx context.Context, timeout time.Duration, command question) ([]byte, error) {
 	answer, err := r.askValue(ctx, timeout, command)
 	return []byte(answer.Text()), err
@@ -57,24 +57,30 @@ func (r *clientFlags) askEach(ctx context.Context, timeout time.Duration, comman
 	timed, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var last error
-	for i, addr := range r.addrs {
-		end, _ := timed.Deadline()
-		left := time.Until(end) / time.Duration(len(r.addrs)-i)
+	refused := false // whether last is a refusal, which says more than other errors
+	end, _ := timed.Deadline()
+	for addrs := r.addrs; len(addrs) > 0; addrs = addrs[1:] {
+		shares := time.Duration(len(addrs))
+		addrs = r.nextAddrs(timed, addrs, time.Until(end)/shares, refused)
+		if len(addrs) == 0 {
+			break
+		}
+		left := time.Until(end) / shares
 		share, cancel := context.WithTimeout(timed, left)
-		answer, err := d.ask(share, addr, resp.AppendAuth(nil, user, password), command(left))
+		answer, err := d.ask(share, addrs[0], resp.AppendAuth(nil, user, password), command(left))
 		cancel()
 		if err == nil {
 			return answer, unknown, nil
 		}
 		unknown = unknown || mayHaveArrived(err)
-		if _, refused := errors.AsType[*refusal](last); !refused { // which says more
+		if !refused {
 			last = err
+			_, refused = errors.AsType[*refusal](err)
 		}
 	}
 	if ctx.Err() != nil {
 		return resp.Value{}, unknown, failed("interrupted")
 	}
-	_, refused := errors.AsType[*refusal](last)
 	if f := d.failure(r.program); f != nil && (!refused || f.exit != exitUnavailable) {
 		return resp.Value{}, unknown, f
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"slices"
@@ -174,7 +175,10 @@ func (r *clientFlags) requestBackup(ctx context.Context, m node.Member) (io.Read
 	if user, password := r.login(); user+password != "" {
 		request.SetBasicAuth(user, password)
 	}
-	client := http.Client{Transport: &http.Transport{TLSClientConfig: r.tls, TLSHandshakeTimeout: r.timeout, ResponseHeaderTimeout: r.timeout, DisableKeepAlives: true}}
+	client := http.Client{Transport: &http.Transport{
+		DialContext:     (&net.Dialer{Timeout: r.timeout}).DialContext,
+		TLSClientConfig: r.tls, TLSHandshakeTimeout: r.timeout, ResponseHeaderTimeout: r.timeout, DisableKeepAlives: true,
+	}}
 	response, err := client.Do(request)
 	if err != nil {
 		return nil, unavailable(false, "%s did not send a backup: %v", m.Name, err)

@@ -389,3 +389,22 @@ func TestAddr_NodeWithoutCluster(t *testing.T) {
 		}
 	})
 }
+
+func TestAddr_SilentFirst_IsSkipped(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b, _ := bubbleOf(t)
+		b.network.Silence("127.0.0.1")
+		live := mustServe(t, &fake{}, withStatus(`{"members":[{"name":"a","voter":true,"reached":true}]}`))
+		for kind, first := range map[string]string{"drops": nobody(t), "accepts": listen(t).Addr().String()} {
+			for _, command := range []string{"status", "members", "members remove b", "users", "upgrade finish", "backup -", "put k v"} {
+				args := append(strings.Fields(command), "--timeout", "1m", "--addr")
+				want := run(t, "", append(args, live)...)
+				began := time.Now()
+				got := run(t, "", append(args, first+","+live)...)
+				if took := time.Since(began); took > 2*time.Second || got != want {
+					t.Errorf("%s, first address %s: %+v after %v, want %+v", command, kind, got, took, want)
+				}
+			}
+		}
+	})
+}

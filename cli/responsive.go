@@ -1,0 +1,69 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/quorate/quorate/internal/resp"
+)
+
+const (
+	// headStart is how long an address may be silent before the next address is tried too, as in package client.
+	headStart = 150 * time.Millisecond
+	// fallbackWait is how long the remaining addresses may be silent after a node has refused a command.
+	fallbackWait = time.Second
+)
+
+// nextAddrs orders the addresses that a command has not tried yet, within a share of its time. After a refusal it
+// returns none if all are silent, since they would take the time in which the refusal can be reported or retried.
+func (r *clientFlags) nextAddrs(ctx context.Context, addrs []string, share time.Duration, refused bool) []string {
+	if refused {
+		return r.responsiveFirst(ctx, addrs, min(share, fallbackWait))
+	}
+	if len(addrs) > 1 {
+		if ordered := r.responsiveFirst(ctx, addrs, share); ordered != nil {
+			return ordered
+		}
+	}
+	return addrs
+}
+
+// responsiveFirst returns the addresses with the first one that responds at the front, or nil if none responds in
+// time. It sends a harmless question, because a command must run on one node at a time.
+func (r *clientFlags) responsiveFirst(ctx context.Context, addrs []string, timeout time.Duration) []string {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	responded := make(chan int, len(addrs))
+	var asking sync.WaitGroup
+	for i := 0; i < len(addrs) && ctx.Err() == nil; i++ {
+		ended := make(chan struct{})
+		asking.Go(func() {
+			defer close(ended)
+			if r.responds(ctx, addrs[i]) {
+				responded <- i
+				cancel()
+			}
+		})
+		select {
+		case <-ended:
+		case <-time.After(min(headStart, timeout/time.Duration(len(addrs)))):
+		}
+	}
+	asking.Wait()
+	if len(responded) == 0 {
+		return nil
+	}
+	first := <-responded
+	return slices.Concat(addrs[first:first+1], addrs[:first], addrs[first+1:])
+}
+
+// responds reports whether a server at an address sends any reply. It does not log in, so that a wrong password is
+// not counted twice.
+func (r *clientFlags) responds(ctx context.Context, addr string) bool {
+	_, err := newDialer(r, func() {}).ask(ctx, addr, nil, resp.AppendCall(nil, "QUORATE", []byte("CLUSTER")))
+	_, refused := errors.AsType[*refusal](err)
+	return err == nil || refused
+}
