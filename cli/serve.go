@@ -1,7 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"net"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -19,6 +22,17 @@ const claimMargin = 250 * time.Millisecond
 // without a leader, a candidate requests votes within two election timeouts.
 func claimWait(election time.Duration) time.Duration { return 2*election + claimMargin }
 
+// aloneWait returns Config.AloneWait for a node with this advertised address. Unlike a test, a service gets the full
+// wait on loopback too, where a tunnel may end. A name that the operator has chosen may be registered only when the node
+// starts, and resolvers commonly take 5 s to notice that.
+func aloneWait(addr string) time.Duration {
+	host, _, _ := net.SplitHostPort(addr)
+	if _, err := netip.ParseAddr(host); err == nil || host == "" || ports.IsLoopback(addr) {
+		return 3 * time.Second
+	}
+	return 6 * time.Second
+}
+
 func (p *program) serveCommand() *cobra.Command { return p.serveWith((*serverFlags).run) }
 
 // serveWith returns the command serve, which ends with a call of run.
@@ -33,8 +47,9 @@ for a new or replacement machine, and for a machine that has lost its disk.
 
 If any member in --join belongs to a cluster, a new node joins that cluster and becomes
 a voter once it has caught up. Otherwise the new nodes form a cluster as soon as they can
-all reach each other. With --alone, a new node forms a single-node cluster, unless an
-existing cluster has a member at its address, in which case it joins that cluster.
+all reach each other. With --alone, a new node forms a single-node cluster, unless a
+cluster with a member at its address reaches it within a few seconds, in which case it joins
+that cluster. Only the first start needs --alone: do not leave it in a service's settings.
 
 A new node with neither flag refuses to start, so that a node that lost its disk cannot
 form a second cluster. On a loopback address it waits for 2 s instead, and forms
@@ -70,6 +85,7 @@ or belongs to another service or cluster. The last line of the log says what to 
 				s.config.LogRetention = -1
 			}
 			s.config.Restore = p.restoreFrom(cmd.Context(), s.restore, until, s.backups.to)
+			s.config.AloneWait = aloneWait(cmp.Or(s.config.Advertise, s.config.Peer))
 			if ports.IsLoopback(s.config.Peer) {
 				s.config.AloneAfter = claimWait(s.config.ElectionTimeout)
 			}

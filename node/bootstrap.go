@@ -35,7 +35,7 @@ import (
 // lowest id restores the backup as a cluster of its own, and the others join it.
 //
 // A node that is to be the only member needs Config.Alone, or first listens for members of a cluster
-// that know its address (Config.AloneAfter). With Config.Alone it listens only briefly; see rival.go.
+// that know its address (Config.AloneAfter). With Config.Alone it listens for Config.AloneWait; see rival.go.
 
 const (
 	// askInterval is how often the other nodes are asked.

@@ -64,9 +64,14 @@ type Config struct {
 	ReplaceAfter time.Duration
 	// Alone lets a node with an empty data directory bootstrap a cluster in which it is the only
 	// member. A new node needs either Join or Alone, so that a node which has lost its disk and its
-	// configuration does not start a second cluster. With Alone it first listens for up to 250 ms, and joins
-	// a cluster that has a member with its address and its Name.
+	// configuration does not start a second cluster. With Alone it first listens for AloneWait, and joins
+	// a cluster that has a member with its address and its Name. If no member reaches it in that time, it cannot know
+	// that it has lost its disk, so set Alone only for the first start of a cluster that may grow.
 	Alone bool
+	// AloneWait is how long a new node with Alone, or a restored node at its first start, listens for a cluster that
+	// has a member at its address. Default 3 s. If Advertise is a loopback address, the default is a quarter of
+	// ElectionTimeout, and at most 250 ms.
+	AloneWait time.Duration
 	// Restore opens the backup from which a new cluster is initialized. It is called only if this node has an
 	// empty data directory and no node in Join is in a cluster, so it can stay in the configuration. Of the nodes
 	// that form the cluster, one restores the backup, and the others join it. May be nil.
@@ -217,6 +222,9 @@ func (c Config) check() error {
 	}
 	if len(c.Join) > joinMax {
 		return fmt.Errorf("%d addresses to join are over the limit of %d", len(c.Join), joinMax)
+	}
+	if c.AloneWait < 0 {
+		return fmt.Errorf("an AloneWait of %v is negative", c.AloneWait)
 	}
 	if c.CallTimeout < 0 {
 		return fmt.Errorf("a call timeout of %v is negative", c.CallTimeout)

@@ -40,9 +40,8 @@ func (n *Node) watchMembers(ctx context.Context) error {
 			n.removed()
 			return nil
 		}
-		left, absent := n.exchange.handshake(ctx)
-		leader := n.replica.Status().Leader.ID
-		hasLeader := leader != ""
+		left := n.exchange.handshake(ctx)
+		hasLeader := n.replica.Status().Leader.ID != ""
 		if own := n.exchange.own(); own != told {
 			told, found = own, time.Time{} // the search tells the others
 		}
@@ -72,10 +71,9 @@ func (n *Node) watchMembers(ctx context.Context) error {
 				nextReport += leaderlessInterval
 			}
 		}
-		if hasLeader && leader != told.Node {
-			absent = nil // the leader knocks
-		}
-		if !n.exchange.knock(ctx, absent, ticker.C) {
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
 			return nil
 		}
 	}
@@ -129,9 +127,8 @@ func (e *exchange) search(ctx context.Context) (missing []string, leader transpo
 
 // handshake asks all other members whether they are there. Followers have no other reason to connect to
 // each other, and a node that has not met a member could not recognize an older copy of its disk. It
-// reports whether one is in another cluster: this one may have been recovered without this node. It also
-// returns the members at whose addresses there is no node, or one without a cluster.
-func (e *exchange) handshake(ctx context.Context) (left bool, absent []transport.Member) {
+// reports whether one is in another cluster: this one may have been recovered without this node.
+func (e *exchange) handshake(ctx context.Context) (left bool) {
 	asked, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	members := e.members()
@@ -144,6 +141,7 @@ func (e *exchange) handshake(ctx context.Context) (left bool, absent []transport
 			calls.Go(func() {
 				_, err := e.port.Call(asked, m.Member, transport.Control, replica.MethodPing, nil)
 				errs[i] = err
+				e.knocker.note(m.Member, err)
 				if refused, ok := errors.AsType[*transport.RefusedError](err); ok && refused.Reason == transport.WrongCluster {
 					elsewhere.Store(true)
 				}
@@ -154,13 +152,7 @@ func (e *exchange) handshake(ctx context.Context) (left bool, absent []transport
 	if ctx.Err() == nil {
 		e.presence.note(others, errs, votes(members))
 	}
-	for i, m := range others {
-		refused, _ := errors.AsType[*transport.RefusedError](errs[i])
-		if raftgroup.IsRefused(errs[i]) || refused != nil && refused.Reason == transport.NoCluster {
-			absent = append(absent, m.Member)
-		}
-	}
-	return elsewhere.Load(), absent
+	return elsewhere.Load()
 }
 
 // checkMoved returns an error if this node still runs at its previous address: its data directory

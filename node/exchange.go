@@ -60,8 +60,9 @@ type exchange struct {
 	replica *replica.Replica
 	records *memberRecords
 	port    *transport.Transport
-	// presence is kept up to date by handshake.
+	// presence and knocker are kept up to date by handshake.
 	presence *presence
+	knocker  *knocker
 	// closing ends when the node begins to close.
 	closing context.Context
 	// dismissed is members that were removed and have to hear of it.

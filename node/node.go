@@ -172,6 +172,7 @@ func (n *Node) open() error {
 	n.exchange.frozen.Store(n.dir.identity().Recovery != nil)
 	n.presence = newPresence(n.config, n.exchange.describe)
 	n.exchange.presence = n.presence
+	n.exchange.knocker = &knocker{exchange: n.exchange}
 	n.port.Handle(transport.Probe, replica.MethodMemberInfo, n.exchange.serve)
 	n.port.Handle(transport.Probe, replica.MethodJoin, n.exchange.serveJoin)
 	n.port.Handle(transport.Control, replica.MethodStatus, n.serveStatus)
@@ -264,6 +265,7 @@ func (n *Node) joinCluster() error {
 	}
 	n.exchange.compareMembers()
 	n.background.Go(func() { n.watchRivals(n.ctx, isNew) })
+	n.background.Go(func() { n.exchange.knocker.run(n.ctx) })
 	return n.watchMembers(n.ctx)
 }
 

@@ -2,63 +2,53 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/replica"
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/ports"
 )
 
 // A rival is another cluster of the same service that has a member at the address of this node. Clients of the rival
 // reach this node, so the node must not serve them from a second state. A node with Config.Alone has no other address
-// to ask, so the members of the rival come to it: they knock at each member's address that refuses connections.
+// to ask, so the members of the rival come to it: they knock at the address of each absent member (knock.go).
 //
-//   - A new node with Config.Alone listens for a moment before it forms a cluster. If it has a rival, it has lost its
-//     disk, and joins the rival.
+//   - A new node with Config.Alone listens before it forms a cluster. If it has a rival, it has lost its
+//     disk, and joins the rival. It keeps listening while it is dialed by a node that it cannot ask.
 //   - A node that is already the only member of a cluster refuses calls while it has a rival with a leader.
 //
 // A foreign dial alone proves nothing: the node asks the dialer for its members. A cluster of several members never
 // yields, and no member stops or changes its state because of a rival.
 
 const (
-	// aloneWaitMax is how long a new node with Config.Alone listens, at the default election timeout: one
-	// knockInterval, and four round trips of 40 ms for a connection with TLS.
-	aloneWaitMax = 250 * time.Millisecond
+	// aloneWaitDefault is the default of Config.AloneWait: knockAfter, followerInterval, and three round trips of
+	// 450 ms for a connection with TLS. None of these depends on the election timeout.
+	aloneWaitDefault = 3 * time.Second
+	// loopbackWaitMax replaces aloneWaitDefault for tests and trials on one machine. Releases up to v0.3.0 use it at
+	// all addresses.
+	loopbackWaitMax = 250 * time.Millisecond
 	// newClusterAge is how long after its start a new cluster also yields to a rival without a leader. A cluster of
 	// two has none after the loss of its founder, and its other member dials only every searchInterval at first.
 	newClusterAge = 10 * time.Second
 )
 
 // aloneWait returns how long a new node listens for a rival.
-func (c Config) aloneWait() time.Duration { return min(c.ElectionTimeout/4, aloneWaitMax) }
+func (c Config) aloneWait() time.Duration {
+	switch {
+	case c.AloneWait > 0:
+		return c.AloneWait
+	case ports.IsLoopback(c.Advertise):
+		return c.loopbackWait()
+	}
+	return aloneWaitDefault
+}
 
-// knockInterval returns how often a node dials a member whose address refuses connections.
-func (c Config) knockInterval() time.Duration { return c.aloneWait() / 3 }
+// loopbackWait returns the default of AloneWait at a loopback address.
+func (c Config) loopbackWait() time.Duration { return min(c.ElectionTimeout/4, loopbackWaitMax) }
 
 // rivalMemory returns how long a claim counts. A rival dials at least every searchInterval, and may need an election.
 func (c Config) rivalMemory() time.Duration { return 3*searchInterval + 3*c.ElectionTimeout }
-
-// knock dials members until a tick arrives, so that a new node at one of their addresses soon hears of this cluster.
-// It returns false if ctx ends.
-func (e *exchange) knock(ctx context.Context, absent []transport.Member, tick <-chan time.Time) bool {
-	for {
-		var next <-chan time.Time
-		if len(absent) > 0 {
-			next = time.After(e.config.knockInterval())
-		}
-		select {
-		case <-next:
-			for _, m := range absent {
-				_ = e.port.Send(m, transport.Control, replica.MethodPing, nil, func([]byte, error) {}) // only the handshake matters
-			}
-		case <-tick:
-			return true
-		case <-ctx.Done():
-			return false
-		}
-	}
-}
 
 // claim is what a member of a rival says.
 type claim struct {
@@ -68,10 +58,18 @@ type claim struct {
 }
 
 // claimOf asks a node that has dialed this one for its members. It returns nil if that node is no member of a rival.
-func (e *exchange) claimOf(ctx context.Context, dial foreignDial) *claim {
+// After an error, that is unknown.
+func (e *exchange) claimOf(ctx context.Context, dial foreignDial) (*claim, error) {
 	infos, errs := e.with(ctx, []string{dial.by.Addr})
-	info, own := infos[0], e.dir.identity()
-	if errs[0] != nil || info.Cluster == "" || info.Cluster == own.Cluster || info.Service != own.Service || recoveredFrom(own.Lineage, info.Cluster) != nil {
+	if errs[0] != nil {
+		return nil, fmt.Errorf("the node at %s, which has dialed this node, does not answer (%w)", dial.by.Addr, cause(errs[0]))
+	}
+	return claimIn(infos[0], e.dir.identity()), nil
+}
+
+// claimIn returns the claim of another node to the address of this node, or nil.
+func claimIn(info memberInfo, own *identity) *claim {
+	if info.Cluster == "" || info.Cluster == own.Cluster || info.Service != own.Service || recoveredFrom(own.Lineage, info.Cluster) != nil {
 		return nil
 	}
 	at := slices.IndexFunc(info.Profiles, func(p profile) bool { return p.Peer == own.Peer && info.mayHave(p.Node) })
@@ -86,8 +84,9 @@ func (c *claim) isNamed(name string) bool {
 	return name == "" || c.member.Name == "" || name == c.member.Name
 }
 
-// awaitClaim returns the first claim that counts, or nil after a time.
-func (n *Node) awaitClaim(ctx context.Context, wait time.Duration, counts func(*claim) bool) *claim {
+// awaitClaim returns the first claim that counts, or nil after a time. In that case, unverified is not nil if a dialer
+// could not be asked.
+func (n *Node) awaitClaim(ctx context.Context, wait time.Duration, counts func(*claim) bool) (_ *claim, unverified error) {
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	for {
@@ -96,13 +95,31 @@ func (n *Node) awaitClaim(ctx context.Context, wait time.Duration, counts func(*
 			if len(n.replica.Members()) > 1 {
 				continue
 			}
-			if c := n.exchange.claimOf(ctx, dial); c != nil && counts(c) {
-				return c
+			c, err := n.exchange.claimOf(ctx, dial)
+			if err != nil {
+				unverified = err
+			} else if c != nil && counts(c) {
+				return c, nil
 			}
 		case <-timer.C:
-			return nil
+			return nil, unverified
 		case <-ctx.Done():
-			return nil
+			return nil, nil
+		}
+	}
+}
+
+// awaitAnyClaim returns the first claim, or nil after a whole wait in which every dialer could be asked.
+func (n *Node) awaitAnyClaim(ctx context.Context) *claim {
+	defer n.presence.awaited.Store(nil)
+	for wait := n.config.aloneWait(); ; wait = max(wait, aloneWaitDefault) {
+		c, unverified := n.awaitClaim(ctx, wait, func(*claim) bool { return true })
+		if unverified == nil {
+			return c
+		}
+		if n.presence.awaited.Swap(&[]string{unverified.Error()}) == nil {
+			n.config.Log.Warn("not forming a cluster while another cluster may have a member at this address; "+
+				"make its node reachable, or stop it", "error", unverified)
 		}
 	}
 }
@@ -110,7 +127,7 @@ func (n *Node) awaitClaim(ctx context.Context, wait time.Duration, counts func(*
 // findFormerCluster returns the addresses of the cluster that a new node with Config.Alone has to join; none if it
 // may form its own.
 func (n *Node) findFormerCluster(ctx context.Context) (addrs []string, err error) {
-	c := n.awaitClaim(ctx, n.config.aloneWait(), func(*claim) bool { return true })
+	c := n.awaitAnyClaim(ctx)
 	switch {
 	case c == nil:
 		return nil, ctx.Err()
@@ -139,7 +156,8 @@ func (n *Node) outlastRival(ctx context.Context) error {
 		if n.dir.identity().Rival {
 			wait = n.config.rivalMemory()
 		}
-		c := n.awaitClaim(ctx, wait, func(c *claim) bool { return n.yieldsTo(c, false) })
+		// A dialer that cannot be asked may be the remains of the lost cluster.
+		c, _ := n.awaitClaim(ctx, wait, func(c *claim) bool { return n.yieldsTo(c, false) })
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -156,7 +174,7 @@ func (n *Node) watchRivals(ctx context.Context, isNew bool) {
 		return n.yieldsTo(c, isNew && time.Since(began) < newClusterAge)
 	}
 	for {
-		c := n.awaitClaim(ctx, n.config.rivalMemory(), counts)
+		c, _ := n.awaitClaim(ctx, n.config.rivalMemory(), counts) // only a verified claim stops a node that serves
 		if ctx.Err() != nil {
 			return
 		}

@@ -47,19 +47,28 @@ func (c *cluster) mustRefuse(i int) {
 }
 
 func TestAlone_FirstStart_IsQuick(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		began := time.Now()
-		c := startCluster(t, 1)
-		defer c.close()
-		first := time.Since(began)
-		c.stop(0)
-		began = time.Now()
-		c.start(0)
-		c.ready()
-		if second := time.Since(began); first > 300*time.Millisecond || second > 50*time.Millisecond {
-			t.Errorf("the first start took %v, and the second %v", first, second)
-		}
-	})
+	for _, tt := range []struct {
+		peer        string
+		wait, limit time.Duration
+	}{
+		{"127.0.0.1:7302", 0, 300 * time.Millisecond},
+		{addr(0), 0, 3050 * time.Millisecond},
+		{addr(0), time.Second, 1050 * time.Millisecond},
+	} {
+		inBubble(t, func(t *testing.T) {
+			c := newCluster(t, 1)
+			c.change = func(_ int, config *node.Config) { config.Peer, config.Join, config.AloneWait = tt.peer, nil, tt.wait }
+			for start, limit := range []time.Duration{tt.limit, 50 * time.Millisecond} {
+				began := time.Now()
+				c.start(0)
+				c.ready()
+				if took := time.Since(began); took > limit {
+					t.Errorf("%v: start %d took %v", tt, start+1, took)
+				}
+				c.stop(0)
+			}
+		})
+	}
 }
 
 func TestAlone_FounderLosesItsDisk_Joins(t *testing.T) {
@@ -117,7 +126,7 @@ func TestAlone_AddressOfAMember_FormsNoCluster(t *testing.T) {
 		c.change = func(_ int, config *node.Config) { config.Name, config.Join, config.Alone = host(0), nil, true }
 		c.isolate(0)
 		c.start(0)
-		time.Sleep(time.Second)
+		time.Sleep(4 * time.Second)
 		c.heal()
 		time.Sleep(20 * time.Second)
 		c.mustRefuse(0)
@@ -206,6 +215,7 @@ func TestRival_Stranger_StopsNobody(t *testing.T) {
 		c.stop(0)
 		c.start(3)
 		c.start(0)
+		time.Sleep(3 * time.Second) // Config.AloneWait
 		serves(3)
 
 		loseDisk(c, 2)

@@ -197,7 +197,7 @@ func (n *Node) launch() (*process, error) {
 func (c *Cluster) config(n *Node, l *process) node.Config {
 	config := platform.With(node.Config{
 		Dir: dataDir, Peer: n.addr(), Alone: len(c.all) == 1, Log: slog.New(processLog{c.log.Handler(), l}).With("at", n.Name()),
-		ElectionTimeout: electionTimeout,
+		ElectionTimeout: electionTimeout, AloneWait: electionTimeout / 4, // the network has no other cluster
 		SnapshotEntries: c.limits.snapshotEntries, TrailingEntries: c.limits.trailingEntries, Listen: l.host.Listen, Dial: l.host.Dial,
 	}, platform.Platform{
 		FS: l.disk, SegmentBytes: segmentBytes, Merged: func(revision uint64, now time.Time) {
