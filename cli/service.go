@@ -32,11 +32,15 @@ func (p *program) serviceCommand() *cobra.Command {
 in front of a working serve command. Relative paths keep their meaning. The service does
 not inherit this shell's environment variables.
 
+Leave out --alone: after the loss of its disk, the node could form a second cluster. For a
+single node, run serve --alone once in a terminal, then install the command without it.
+
 Windows restarts a node that fails, unless its exit code is 2 or 9. The node logs to
 the Application log in Event Viewer, or to --log-file.`,
-		Example: "  " + p.name + ` service install serve --alone --data-dir C:\ProgramData\` + p.dirName() + " --http " + defaultHTTP + " --peer " + defaultPeer,
-		Args:    func(_ *cobra.Command, words []string) error { return p.checkServe(words) },
-		RunE:    func(_ *cobra.Command, words []string) error { return s.install(p, words) },
+		Example: "  " + p.name + ` service install serve --data-dir C:\ProgramData\` + p.dirName() + " --http :7300 --peer :7302" + p.shell.nextLine() +
+			"      --join " + p.shell.quote("a:7302,b:7302,c:7302") + " --secret-file cluster.secret",
+		Args: func(_ *cobra.Command, words []string) error { return p.checkServe(words) },
+		RunE: func(_ *cobra.Command, words []string) error { return s.install(p, words) },
 	}
 	install.Flags().StringVar(&s.account, "account", "", `account without a password, such as "NT SERVICE\`+p.dirName()+`" (default: LocalSystem)`)
 	uninstall := &cobra.Command{

@@ -15,7 +15,7 @@ if [ "$1:${2:-}" = configure: ] || [ "$1" = 1 ]; then
   cat <<'TEXT'
 To start a node:
   quorate secret > /etc/quorate/cluster.secret    # once; copy the file to the other members
-  editor /etc/quorate/quorate.yaml                # set join, or alone
+  editor /etc/quorate/quorate.yaml                # set join; it also describes a single node
   systemctl enable --now quorate
 TEXT
 fi

@@ -2,10 +2,14 @@
 #
 #   quorate config check --config /etc/quorate/quorate.yaml && systemctl restart quorate
 
-# Set either join or alone. List the members' peer addresses, identically on every member:
+# List the members' peer addresses, identically on every member:
 #join: [a:7302, b:7302, c:7302]
-# Or form a cluster of one node, which other nodes can join later:
-#alone: true
+# For a cluster of one node, which other nodes can join later, run this before the first start:
+#
+#   echo QUORATE_ALONE=true > /run/quorate-first-start.env
+#
+# Delete that file when the node is ready. Do not set alone here: after the loss of its data, the node
+# could form a second cluster.
 
 http: ":7300"
 resp: ":7301"
