@@ -160,3 +160,22 @@ func TestAlone_UnreachableDialerIsGone_FormsACluster(t *testing.T) {
 		o.ready()
 	})
 }
+
+// A proxy or member that is slow to answer must not be overloaded with connections.
+func TestKnock_AcceptedButUnanswered_IsRare(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		o := newFounderOutage(t, 2, time.Second)
+		defer o.close()
+		var dials atomic.Int64
+		o.failDials(func(context.Context, string) (net.Conn, error) {
+			dials.Add(1)
+			conn, _ := net.Pipe()
+			return conn, nil
+		})
+		o.stop(0)
+		time.Sleep(20 * time.Second)
+		if dials.Load() > 40 {
+			t.Errorf("%d connections in 20 s", dials.Load())
+		}
+	})
+}

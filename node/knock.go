@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"net"
 	"sync"
 	"time"
 
@@ -12,8 +13,11 @@ import (
 const (
 	// knockAfter is how long after its last answer a member counts as absent: its next ping is overdue.
 	knockAfter = searchInterval + overlapInterval
-	// overlapInterval is the time between knocks while an earlier knock is pending. It is below loopbackWaitMax.
+	// overlapInterval is the time between knocks while an earlier knock is connecting. It is below loopbackWaitMax.
 	overlapInterval = 150 * time.Millisecond
+	// acceptedInterval is the time between knocks while an earlier knock has a connection but no answer. More
+	// connections would keep a slow link, proxy or member from ever answering in time.
+	acceptedInterval = time.Second
 	// followerInterval is the time between the knocks of one follower at another. They matter only if the leader does
 	// not reach the address.
 	followerInterval = 500 * time.Millisecond
@@ -40,6 +44,21 @@ type knockTarget struct {
 	// knocked is when the last knock began, and pending how many knocks have not ended.
 	knocked time.Time
 	pending int
+	// accepted is how many of the pending knocks have a connection.
+	accepted int
+}
+
+// interval returns the time between two knocks.
+func (t *knockTarget) interval(c Config, betweenFollowers bool) time.Duration {
+	switch {
+	case t.accepted > 0:
+		return acceptedInterval
+	case betweenFollowers:
+		return followerInterval
+	case t.pending > 0:
+		return overlapInterval
+	}
+	return c.loopbackWait() / 3
 }
 
 // run knocks until ctx ends.
@@ -70,7 +89,7 @@ func (k *knocker) updateTargets() {
 		if known := k.targets[m.Member]; known != nil {
 			targets[m.Member] = known
 		} else if m.ID != self && m.Addr != "" {
-			targets[m.Member] = &knockTarget{absentAt: time.Now().Add(overlapInterval)}
+			targets[m.Member] = &knockTarget{absentAt: time.Now().Add(knockAfter)}
 		}
 	}
 	k.targets = targets
@@ -84,12 +103,7 @@ func (k *knocker) takeDue() (due map[transport.Member]*knockTarget, pause time.D
 	defer k.mu.Unlock()
 	due, pause = make(map[transport.Member]*knockTarget), searchInterval
 	for member, target := range k.targets {
-		interval := e.config.loopbackWait() / 3
-		if leader != "" && leader != self && leader != member.ID {
-			interval = followerInterval
-		} else if target.pending > 0 {
-			interval = overlapInterval
-		}
+		interval := target.interval(e.config, leader != "" && leader != self && leader != member.ID)
 		wait := max(time.Until(target.absentAt), time.Until(target.knocked.Add(interval)))
 		if wait <= 0 {
 			target.knocked = time.Now()
@@ -105,10 +119,34 @@ func (k *knocker) takeDue() (due map[transport.Member]*knockTarget, pause time.D
 func (k *knocker) knock(ctx context.Context, member transport.Member, target *knockTarget) {
 	ctx, cancel := context.WithTimeout(ctx, knockTimeout)
 	defer cancel()
+	accepted := 0
+	ctx = context.WithValue(ctx, onConnectKey{}, sync.OnceFunc(func() {
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		accepted++
+		target.accepted++
+	}))
 	k.note(member, k.exchange.port.Knock(ctx, member))
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	target.pending--
+	target.accepted -= accepted
+}
+
+// onConnectKey is the context key of a function that tracedDial calls when it has a connection.
+type onConnectKey struct{}
+
+// tracedDial is Config.Dial that tells a knock of its connection, before the handshake.
+func (c Config) tracedDial(ctx context.Context, addr string) (conn net.Conn, err error) {
+	if c.Dial != nil {
+		conn, err = c.Dial(ctx, addr)
+	} else {
+		conn, err = new(net.Dialer).DialContext(ctx, "tcp", addr)
+	}
+	if onConnect, ok := ctx.Value(onConnectKey{}).(func()); ok && err == nil {
+		onConnect()
+	}
+	return conn, err
 }
 
 // note postpones the knocks at a member if the result of a ping or a knock shows that they are not needed.

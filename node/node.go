@@ -164,7 +164,7 @@ func (n *Node) open() error {
 	}
 	n.records = openRecords(n.dir.identity().Node, n.dir, n.config.Log, func() transport.Starts { return startsOf(n.dir, n.replica) }, n.replica.Members, n.fail)
 	n.port = transport.New(transport.Config{
-		Listener: listener, Dial: n.config.Dial, Group: group, Self: n.dir.self, RollbackDetector: n.records, Ready: n.ready.Load, Log: n.config.Log,
+		Listener: listener, Dial: n.config.tracedDial, Group: group, Self: n.dir.self, RollbackDetector: n.records, Ready: n.ready.Load, Log: n.config.Log,
 		TLS: n.config.PeerTLS, AlsoPlain: n.config.AlsoPlain,
 		OnForeignDial: n.wrongCluster.onForeignDial, OnHandshake: n.wrongCluster.onHandshake,
 	})

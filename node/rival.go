@@ -22,8 +22,8 @@ import (
 // yields, and no member stops or changes its state because of a rival.
 
 const (
-	// aloneWaitDefault is the default of Config.AloneWait: knockAfter, followerInterval, and three round trips of
-	// 450 ms for a connection with TLS. None of these depends on the election timeout.
+	// aloneWaitDefault is the default of Config.AloneWait: knockAfter, which exceeds each interval, and three round trips of
+	// 600 ms for a connection with TLS. None of these depends on the election timeout.
 	aloneWaitDefault = 3 * time.Second
 	// loopbackWaitMax replaces aloneWaitDefault for tests and trials on one machine. Releases up to v0.3.0 use it at
 	// all addresses.
