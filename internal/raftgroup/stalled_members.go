@@ -3,17 +3,14 @@ package raftgroup
 import (
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/quorate/quorate/internal/transport"
 )
 
-const (
-	// storeTimeouts is how many election timeouts a member may take to store an append that has arrived. That may
-	// need several syncs. A member whose disk hangs is noticed sooner, because it refuses heartbeats.
-	storeTimeouts = 2 * stallTimeouts
-	// transitRateMin is the rate at which an append is expected to travel at least, in bytes per second. Four
-	// followers that share 2 Mbit/s get more.
-	transitRateMin = 50 << 10
-)
+// storeTimeouts is how many election timeouts a member may take to store an append that has arrived. That may need
+// several syncs. A member whose disk hangs is noticed sooner, because it refuses heartbeats.
+const storeTimeouts = 2 * stallTimeouts
 
 // StalledMembers finds the members that contribute nothing to the leader's commits, although they may answer other
 // calls. It uses only their answers to heartbeats and appends, which every release sends. The zero value is ready.
@@ -28,11 +25,9 @@ type StalledMembers struct {
 type storeHistory struct {
 	// began is the time of the first observation.
 	began time.Time
-	// stored is the member's last entry, and advanced is when that last changed or the member owed no entry.
+	// stored is the member's last entry, and advanced is when it last stored an entry, received bytes, or owed nothing.
 	stored   uint64
 	advanced time.Time
-	// appendBytes is the size of its next append. It takes a scan of the log's index, so it is 0 until it is needed.
-	appendBytes int64
 	// goal is the commit index when the member was last silent or overdue. It is stalled until it has that entry.
 	goal uint64
 }
@@ -64,27 +59,16 @@ func (s *StalledMembers) Find(g *Group, aside map[transport.NodeID]bool) map[tra
 // observe updates the history of a member, which may owe entries, and reports whether the member is stalled.
 func (h *storeHistory) observe(g *Group, f follower, owes bool) bool {
 	if !owes || f.stored != h.stored {
-		h.stored, h.advanced, h.appendBytes = f.stored, time.Now(), 0
+		h.stored, h.advanced = f.stored, time.Now()
+	}
+	if progress := g.config.lastProgress(raft.ServerID(f.ID)); progress.After(h.advanced) && !f.rejects {
+		h.advanced = progress
 	}
 	// One heartbeat that times out changes nothing.
 	silent := min(time.Since(f.heartbeat), time.Since(h.began)) > g.config.ElectionTimeout*3/2+2*f.roundTrip
-	if silent || h.overdue(&g.config) {
+	if silent || time.Since(h.advanced) > storeTimeouts*g.config.ElectionTimeout {
 		h.goal = g.Committed()
 		return true
 	}
 	return owes && f.stored < h.goal
-}
-
-// overdue reports whether the member's next append has taken longer than a slow link and a slow disk explain.
-func (h *storeHistory) overdue(config *Config) bool {
-	transit := time.Since(h.advanced) - storeTimeouts*config.ElectionTimeout
-	if transit <= 0 {
-		return false
-	}
-	if h.appendBytes == 0 {
-		backlog := config.WAL.BytesAfter(h.stored)
-		nextEntry := backlog - config.WAL.BytesAfter(h.stored+1)
-		h.appendBytes = max(nextEntry, min(backlog, appendBytesMax))
-	}
-	return transit.Seconds()*transitRateMin > float64(h.appendBytes)
 }
