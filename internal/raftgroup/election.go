@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/internal/transport"
 )
@@ -39,6 +40,8 @@ type election struct {
 	supported atomic.Pointer[time.Time]
 	// saved is the last write of a term; may be nil.
 	saved atomic.Pointer[termWrite]
+	// queued counts the requests that wait for raft.
+	queued atomic.Int32
 
 	// reloading is held while raft's configuration is changed.
 	reloading sync.Mutex
@@ -122,6 +125,42 @@ func (e *election) restartTimer() {
 func (e *election) defers() bool {
 	supported := e.supported.Load()
 	return supported != nil && time.Since(*supported) < e.diskTime()*5/4
+}
+
+// queuedVotesMax bounds election.queued: a vote and a pre-vote from each of eight other members.
+const queuedVotesMax = 16
+
+// dispatchVote is dispatch that does not block the connection while raft waits for the disk. The candidate uses that
+// connection to see that this node is alive.
+func (t *raftTransport) dispatchVote(in *incoming, command any, done func(response any) error) error {
+	queued := &t.election.queued
+	started := queued.Add(1) <= queuedVotesMax && t.start(func() {
+		defer queued.Add(-1)
+		if err := t.dispatch(in, command, done); err != nil {
+			in.reply(nil, err)
+		}
+	})
+	if !started {
+		queued.Add(-1)
+		return errVoting
+	}
+	return nil
+}
+
+// askForVote repeats a request that fails while the election lasts. Otherwise a slow voter would extend an election in
+// which a voter that has just started takes no part.
+func (t *raftTransport) askForVote(id raft.ServerID, term uint64, body []byte) ([]byte, error) {
+	for began, timeout := time.Now(), t.config.ElectionTimeout; ; {
+		answer, err := t.callVoter(id, methodVote, body)
+		if err == nil || time.Since(began) > voteTimeouts*timeout || !backoff.Sleep(t.ctx, timeout/2) || !t.campaigns(term) {
+			return answer, err
+		}
+	}
+}
+
+func (t *raftTransport) campaigns(term uint64) bool {
+	state := t.raft.Load()
+	return state != nil && (*state).State() == raft.Candidate && t.stable.term.Load() == term
 }
 
 // callVoter asks for a vote or a pre-vote. The call and the election continue while the voter shows that it is alive.

@@ -229,7 +229,7 @@ func (t *raftTransport) handleVote(in *incoming) error {
 		return err
 	}
 	req.ID = nil
-	return t.dispatch(in, req, nil)
+	return t.dispatchVote(in, req, nil)
 }
 
 func (t *raftTransport) handlePreVote(in *incoming) error {
@@ -249,7 +249,7 @@ func (t *raftTransport) handlePreVote(in *incoming) error {
 			}
 		}
 	}
-	return t.dispatch(in, req, func(response any) error {
+	return t.dispatchVote(in, req, func(response any) error {
 		if resp, ok := response.(*raft.RequestPreVoteResponse); ok && resp.Granted {
 			t.election.supported.Store(new(time.Now()))
 		}
@@ -431,7 +431,7 @@ func storedCommit(req *raft.AppendEntriesRequest) uint64 {
 
 // RequestVote implements raft.Transport.
 func (t *raftTransport) RequestVote(id raft.ServerID, _ raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	answer, err := t.callVoter(id, methodVote, encodeVote(req.Term, req.LastLogIndex, req.LastLogTerm, req.LeadershipTransfer))
+	answer, err := t.askForVote(id, req.Term, encodeVote(req.Term, req.LastLogIndex, req.LastLogTerm, req.LeadershipTransfer))
 	if err != nil {
 		return err
 	}
