@@ -38,11 +38,20 @@ type handover struct {
 	instance *instance
 	term     uint64
 	claim
+	// urgent is true if this node cannot wait for its entries.
+	urgent bool
 	// timings has the result of each candidate that has passed its probe.
 	timings map[transport.NodeID]time.Duration
 }
 
-func (h *handover) run() {
+func newHandover(g *Group, i *instance, term uint64, c claim) *handover {
+	d := g.monitor.degradation.Load()
+	stuck := d != nil && d.reason == ReasonNotCommitting
+	return &handover{group: g, instance: i, term: term, claim: c, urgent: c.reason.degraded() || c.reason.requested() && stuck}
+}
+
+// run reports whether a candidate may have been told to campaign.
+func (h *handover) run() bool {
 	ctx, stop := h.instance.transport.while(h.group.config.ElectionTimeout/20, func(context.Context) bool {
 		return h.leads() && h.group.ctx.Err() == nil && (h.reason.requested() || h.group.placement.requesting.Load() == 0)
 	})
@@ -52,10 +61,11 @@ func (h *handover) run() {
 	}
 	for len(h.to) > 0 && ctx.Err() == nil {
 		if h.catchUp(ctx) && h.yield(ctx) {
-			return
+			return true
 		}
 		h.to = h.to[1:]
 	}
+	return false
 }
 
 func (h *handover) leads() bool { return !h.instance.transport.hasSteppedDown(h.term) }
@@ -105,8 +115,14 @@ func (h *handover) limit() time.Duration {
 
 // catchUp reports whether the candidate follows closely enough that a drain is short.
 func (h *handover) catchUp(ctx context.Context) bool {
+	switch {
+	case h.reason.degraded():
+		return h.timings[h.to[0]] <= h.limit()
+	case h.urgent:
+		return h.candidate().stored >= h.group.Committed()
+	}
 	last := h.instance.raft.LastIndex()
-	return h.reason.degraded() || h.await(ctx, last, func() bool { return h.hasStored(last) })
+	return h.await(ctx, last, func() bool { return h.hasStored(last) })
 }
 
 // hasStored reports whether the candidate has the log up to an index, and still answers.
@@ -152,7 +168,7 @@ func (h *handover) yield(ctx context.Context) bool {
 // store the entries that can reach them. The candidate with the longest log then does not need the vote of this node.
 func (h *handover) drain(ctx context.Context) bool {
 	g, i := h.group, h.instance
-	if h.reason.degraded() {
+	if h.urgent {
 		waited := backoff.Sleep(ctx, 2*g.config.tolerated())
 		stored := func(id transport.NodeID) uint64 { return i.transport.followers.get(id).stored }
 		slices.SortStableFunc(h.to, func(a, b transport.NodeID) int { return cmp.Compare(stored(b), stored(a)) })
@@ -177,7 +193,7 @@ func (h *handover) campaign() bool {
 		g.config.Log.Info("the member has not accepted leadership", "member", to.ID, "error", err)
 		return false
 	}
-	for changed := g.Changed(); (h.leads() || g.Leader().ID == "") && ctx.Err() == nil; changed = g.Changed() {
+	for changed := g.Changed(); (h.leads() || g.Leader().ID == "" && h.reason != ReasonShutdown) && ctx.Err() == nil; changed = g.Changed() {
 		select {
 		case <-changed:
 		case <-ctx.Done():

@@ -51,6 +51,8 @@ type situation struct {
 	// priority is the leader's.
 	priority int64
 	voters   []voterState
+	// snapshotting is true while the leader sends a snapshot, which a handover would cancel.
+	snapshotting bool
 	// claims are in any order. ReasonPriority needs none.
 	claims []claim
 	// newerUsed is when an operation was last called that an earlier leader did not know.
@@ -115,7 +117,7 @@ func (s situation) suits(c claim, v voterState) bool {
 	case c.reason.degraded():
 		return true // what this node knows of the voter may be its own fault, so the probe decides
 	case v.failing:
-		return false
+		return c.reason.requested() && slices.ContainsFunc(s.claims, func(other claim) bool { return other.reason == ReasonNotCommitting })
 	case c.reason >= ReasonDiskSpace:
 		return true
 	case c.reason == ReasonPriority:
@@ -134,7 +136,7 @@ func (s situation) isFeasible(reason Reason, candidates []voterState) bool {
 	case reason == ReasonDiskSpace: // this node stores no more entries afterwards
 		return len(slices.DeleteFunc(slices.Clone(candidates), func(v voterState) bool { return !v.healthy })) >= majority
 	case reason == ReasonPriority:
-		return slices.ContainsFunc(candidates, func(v voterState) bool { return v.healthyFor >= settledTimeouts*s.timeout })
+		return !s.snapshotting && slices.ContainsFunc(candidates, func(v voterState) bool { return v.healthyFor >= settledTimeouts*s.timeout })
 	}
 	return true
 }

@@ -55,6 +55,8 @@ func TestDecide(t *testing.T) {
 		"a slow voter comes last":            {all{preferB, func(s *situation) { s.voters[1].slow = true }, claimed(ReasonShutdown)}, "shutdown [a b]"},
 		"a failing voter is no successor":    {all{failingA, claimed(ReasonOperator, "a")}, ""},
 		"unless the leader may be the cause": {all{failingA, claimed(ReasonNotCommitting)}, "not-committing [a b]"},
+		"also on request":                    {all{failingA, claimed(ReasonNotCommitting), claimed(ReasonOperator, "a")}, "operator [a]"},
+		"priority cancels no snapshot":       {all{preferB, func(s *situation) { s.snapshotting = true }}, ""},
 		"a learner is no successor":          {all{claimed(ReasonUnknownOperation, "learner")}, ""},
 		"two voters need the slow leader":    {all{slowDisk, func(s *situation) { s.voters = s.voters[:1] }}, ""},
 		"a full leader needs a majority":     {all{unhealthyA, claimed(ReasonDiskSpace)}, ""},

@@ -33,9 +33,10 @@ type placement struct {
 	yielding  atomic.Bool
 	proposals atomic.Int32
 
-	// Only the goroutine of run uses these. failures counts the attempts in term that found no successor.
+	// Only the goroutine of run uses these. term is that of the last step. failures has the attempts that did not replace
+	// this node, also if it had to be elected again.
 	term     uint64
-	failures [reasonCount]int
+	failures [reasonCount]streak
 	retryAt  [reasonCount]time.Time
 
 	// mu guards the fields below.
@@ -69,12 +70,15 @@ func newPlacement(g *Group) *placement {
 	return &placement{group: g, woken: make(chan struct{}, 1), requests: make(chan transferRequest), suggested: make(map[suggestion]time.Time)}
 }
 
-// Suggest gives a reason why a member should lead instead of this node, or any voter if to is "". It returns immediately.
+// Suggest gives a reason why a member should lead instead of this node, or any voter if to names none. It returns immediately.
 // The caller repeats it for as long as the reason lasts.
 func (g *Group) Suggest(reason Reason, to transport.NodeID) {
 	term, err := g.LeaderTerm()
 	if err != nil {
 		return
+	}
+	if !isVoter(g.servers(), to) {
+		to = "" // a voter may have the same release as that standby
 	}
 	p := g.placement
 	p.mu.Lock()
@@ -170,24 +174,35 @@ func (p *placement) step(requested ...claim) {
 	if i == nil || i.raft.State() != raft.Leader {
 		return
 	}
-	if term := i.raft.CurrentTerm(); term != p.term {
-		p.term = term
-		clear(p.failures[:])
-		clear(p.retryAt[:])
-		g.observeLeader(i)
-	}
+	p.term = i.raft.CurrentTerm()
+	g.observeLeader(i)
 	decided, due := decide(p.situation(i, requested))
 	if !due {
 		return
 	}
-	(&handover{group: g, instance: i, term: p.term, claim: decided}).run()
-
-	// This counts only if the term continues. An attempt of a degraded leader is urgent, and delays no call any further.
-	if !decided.reason.degraded() {
-		p.failures[decided.reason]++
+	campaigned := newHandover(g, i, p.term, decided).run()
+	if leader := g.Leader().ID; leader != "" && leader != g.config.Self {
+		clear(p.failures[:])
+		clear(p.retryAt[:])
+		return
 	}
-	pauses := backoff.Schedule{Min: g.config.ElectionTimeout, Max: settledTimeouts * g.config.ElectionTimeout}
-	p.retryAt[decided.reason] = time.Now().Add(pauses.After(p.failures[decided.reason]))
+	p.postpone(decided.reason, campaigned)
+}
+
+// postpone sets the time of the next attempt after one that has failed. The more it has cost, the longer the pauses get.
+func (p *placement) postpone(reason Reason, campaigned bool) {
+	timeout := p.group.config.ElectionTimeout
+	pauses := backoff.Schedule{Min: timeout, Max: settledTimeouts * timeout}
+	switch {
+	case campaigned:
+		pauses.Max = cooldownMax * timeout
+	case reason.degraded(): // the probe has delayed no call, and the next one is urgent
+		p.retryAt[reason] = time.Now().Add(timeout)
+		return
+	}
+	failures := &p.failures[reason]
+	*failures = failures.extended(time.Now(), pauses.After(failures.count)+helpedTimeouts*timeout)
+	p.retryAt[reason] = time.Now().Add(pauses.After(failures.count))
 }
 
 // situation collects the input of a decision.
@@ -200,6 +215,7 @@ func (p *placement) situation(i *instance, claims []claim) situation {
 	for _, f := range i.transport.followers.of(g.OtherVoters()) {
 		s.voters = append(s.voters, f.state(p.term, &g.config))
 	}
+	s.snapshotting = slices.ContainsFunc(g.servers(), func(m raft.Server) bool { return i.transport.holds.receiving(m.ID) })
 	if d := g.monitor.degradation.Load(); d != nil {
 		s.claims = append(s.claims, claim{reason: d.reason})
 	}

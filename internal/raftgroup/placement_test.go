@@ -123,21 +123,9 @@ func TestPlacement_AilingLeaderHandsOver(t *testing.T) {
 			disk(time.Second)(a)
 			a.slowLinks(1, 20*time.Millisecond)
 		}, 3 * time.Second},
-		"links of 300 ms": {3, func(a *ailing) { a.slowLinks(0, 300*time.Millisecond) }, 4 * time.Second},
-		"links of 700 ms": {3, func(a *ailing) { a.slowLinks(0, 700*time.Millisecond) }, 5 * time.Second},
-		"an entry is refused": {3, func(a *ailing) {
-			log := a.nodes[0].log
-			next := log.LastIndex() + 1
-			a.cut(0)
-			a.until("a new entry", func() bool { return log.LastIndex() >= next })
-			e, err := log.Entry(next)
-			if err != nil {
-				a.t.Fatal(err)
-			}
-			a.eachLink(0, a.net.Break)
-			flipBit(e.Data) // in the cache of the log
-			a.heal(0)
-		}, 3500 * time.Millisecond},
+		"links of 300 ms":     {3, func(a *ailing) { a.slowLinks(0, 300*time.Millisecond) }, 4 * time.Second},
+		"links of 700 ms":     {3, func(a *ailing) { a.slowLinks(0, 700*time.Millisecond) }, 5 * time.Second},
+		"an entry is refused": {3, (*ailing).damageNextEntry, 3500 * time.Millisecond},
 		"it hangs, and the others refuse trials": {3, func(a *ailing) {
 			for _, n := range a.nodes[1:] {
 				n.group.Aside.Set(errors.New("as an older release"))
@@ -381,4 +369,30 @@ func TestPlacement_PriorityOfAnUnreliableNode(t *testing.T) {
 			}
 		})
 	}
+}
+
+// damageNextEntry makes the followers refuse the next entry of node 0.
+func (a *ailing) damageNextEntry() {
+	log := a.nodes[0].log
+	next := log.LastIndex() + 1
+	a.cut(0)
+	a.until("a new entry", func() bool { return log.LastIndex() >= next })
+	e, err := log.Entry(next)
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	a.eachLink(0, a.net.Break)
+	flipBit(e.Data) // in the cache of the log
+	a.heal(0)
+}
+
+func TestPlacement_OperatorReplacesAStuckLeader(t *testing.T) {
+	testkit.Long(t)
+	inAiling(t, 3, 90*time.Millisecond, nil, func(t *testing.T, a *ailing) {
+		a.nodes[2].group.Aside.Set(errors.New("no probe finds a majority"))
+		a.damageNextEntry()
+		a.mustStay(4)
+		a.nodes[0].group.TransferLeadership(t.Context(), member(1).ID)
+		a.mustMove(electionTimeout)
+	})
 }
