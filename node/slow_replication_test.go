@@ -115,3 +115,25 @@ func TestReplication_DeposedLeaderStopsSending(t *testing.T) {
 		})
 	}
 }
+
+func TestReplication_SaturatedLeaderHandsOverOnlyToAFasterLink(t *testing.T) {
+	testkit.Long(t)
+	for othersMegabits, want := range map[int64]uint64{4: 0, 8: 0, 100: 1} {
+		inBubble(t, func(t *testing.T) {
+			c := startCluster(t, 3)
+			defer c.close()
+			leader := c.leader()
+			term := c.nodes[leader].Status(t.Context()).Term
+			for i := range c.nodes {
+				c.net.LimitBandwidth(host(i), othersMegabits*megabit)
+			}
+			c.net.LimitBandwidth(host(leader), 4*megabit)
+			for range 20 {
+				c.putRandom(leader, 1, 250_000)
+			}
+			if s := c.nodes[leader].Status(t.Context()); s.Term-term != want {
+				t.Errorf("4 against %d Mbit/s: %d elections (%s), want %d", othersMegabits, s.Term-term, s.LeaderReason, want)
+			}
+		})
+	}
+}

@@ -59,6 +59,9 @@ func (h *handover) run() bool {
 	if h.reason.probed() {
 		h.probe(ctx)
 	}
+	if h.reason == ReasonLowBandwidth {
+		h.probeBandwidth(ctx)
+	}
 	for len(h.to) > 0 && ctx.Err() == nil {
 		if h.catchUp(ctx) && h.yield(ctx) {
 			return true

@@ -18,6 +18,7 @@ type leaderMonitor struct {
 	waitingChecks atomic.Int32
 	// degradation is the result of the last check; nil if there is none.
 	degradation atomic.Pointer[degradation]
+	saturation  saturation
 
 	// Only the goroutine of run uses these. term is the last one that this node has led, and since when. applied is
 	// the index at the last check, and pending whether an entry came after it.
@@ -68,12 +69,14 @@ func (m *leaderMonitor) check(explained time.Duration) {
 	if i == nil || i.raft.State() != raft.Leader {
 		m.waitingChecks.Store(0)
 		m.degradation.Store(nil)
+		m.saturation.restart(0)
 		return
 	}
 	if term := i.raft.CurrentTerm(); term != m.term {
 		m.term, m.since = term, time.Now()
 		m.pending, m.slowLinkChecks = false, 0
 	}
+	m.saturation.check(g, i)
 	worst := degradation{ReasonSlowDisk, g.Stall.lasting(g.config.tolerated())}
 	if delay := m.linkDelay(i, explained); delay > worst.delay {
 		worst = degradation{ReasonSlowLinks, delay}

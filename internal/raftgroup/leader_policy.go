@@ -131,7 +131,7 @@ func (s situation) suits(c claim, v voterState) bool {
 func (s situation) isFeasible(reason Reason, candidates []voterState) bool {
 	majority := (len(s.voters)+1)/2 + 1
 	switch {
-	case reason.degraded():
+	case reason.degraded() || reason == ReasonLowBandwidth:
 		return len(s.voters) >= majority
 	case reason == ReasonDiskSpace: // this node stores no more entries afterwards
 		return len(slices.DeleteFunc(slices.Clone(candidates), func(v voterState) bool { return !v.healthy })) >= majority
@@ -211,7 +211,7 @@ func (h leaderHistory) after(leader transport.NodeID, reason Reason, now time.Ti
 	if reason == ReasonShutdown && !known {
 		record.losses.count = 0 // a single restart is no fault
 	}
-	if reason.degraded() {
+	if reason.degraded() || reason == ReasonLowBandwidth {
 		record.degradations = record.degradations.extended(now, memory)
 	}
 	members[leader] = record

@@ -12,6 +12,7 @@ const (
 	ReasonMigration
 	ReasonUnknownOperation
 	ReasonAbandonedCalls
+	ReasonLowBandwidth
 	ReasonDiskSpace
 	ReasonSlowLinks
 	ReasonSlowDisk
@@ -30,6 +31,7 @@ var reasonTexts = [reasonCount]reasonText{
 	ReasonMigration:        {"migration", "only the older release writes a table until its migration begins"},
 	ReasonUnknownOperation: {"unknown-operation", "its release does not know an operation that was called"},
 	ReasonAbandonedCalls:   {"abandoned-calls", "abandoned calls occupy its processors"},
+	ReasonLowBandwidth:     {"low-bandwidth", "its link is saturated, and another member has a much faster one"},
 	ReasonDiskSpace:        {"disk-space", "its disk is nearly full"},
 	ReasonSlowLinks:        {"slow-links", "its connections to the other members are slow or broken"},
 	ReasonSlowDisk:         {"slow-disk", "its disk is slow"},
@@ -53,4 +55,6 @@ func (r Reason) requested() bool { return r >= ReasonOperator }
 func (r Reason) degraded() bool { return r >= ReasonSlowLinks && r <= ReasonNotCommitting }
 
 // probed reports whether the successor must pass a probe. For the other reasons, a slow successor is better than none.
-func (r Reason) probed() bool { return r.degraded() || r == ReasonDiskSpace || r == ReasonPriority }
+func (r Reason) probed() bool {
+	return r.degraded() || r == ReasonLowBandwidth || r == ReasonDiskSpace || r == ReasonPriority
+}

@@ -194,6 +194,8 @@ func (p *placement) postpone(reason Reason, campaigned bool) {
 	timeout := p.group.config.ElectionTimeout
 	pauses := backoff.Schedule{Min: timeout, Max: settledTimeouts * timeout}
 	switch {
+	case reason == ReasonLowBandwidth: // the probe takes bandwidth
+		pauses = backoff.Schedule{Min: memberCooldownMin * timeout, Max: cooldownMax * timeout}
 	case campaigned:
 		pauses.Max = cooldownMax * timeout
 	case reason.degraded(): // the probe has delayed no call, and the next one is urgent
@@ -218,6 +220,9 @@ func (p *placement) situation(i *instance, claims []claim) situation {
 	s.snapshotting = slices.ContainsFunc(g.servers(), func(m raft.Server) bool { return i.transport.holds.receiving(m.ID) })
 	if d := g.monitor.degradation.Load(); d != nil {
 		s.claims = append(s.claims, claim{reason: d.reason})
+	}
+	if g.monitor.saturation.rate.Load() > 0 {
+		s.claims = append(s.claims, claim{reason: ReasonLowBandwidth})
 	}
 	if g.Aside.Err() != nil {
 		s.claims = append(s.claims, claim{reason: ReasonDiskSpace})

@@ -27,6 +27,8 @@ const (
 	methodCheckIn    transport.Method = 27
 	methodRoom       transport.Method = 32
 	methodHandover   transport.Method = 45
+	methodBandwidth  transport.Method = 46
+	methodDiscard    transport.Method = 47
 )
 
 // errNotRunning answers RPCs that arrive before raft runs or after it has stopped.
@@ -60,6 +62,8 @@ func NewRPC(t *transport.Transport) *RPC {
 	t.Handle(transport.Control, methodCheckIn, r.handleCheckIn)
 	t.Handle(transport.Control, methodRoom, r.handle((*raftTransport).handleRoom))
 	t.Handle(transport.Control, methodHandover, r.handleHandover)
+	t.Handle(transport.Control, methodBandwidth, r.handle(r.handleBandwidth))
+	t.HandleStream(methodDiscard, handleDiscard)
 	t.HandleStream(methodSnapshot, r.handleSnapshot)
 	return r
 }
