@@ -134,15 +134,18 @@ const queuedVotesMax = 16
 // connection to see that this node is alive.
 func (t *raftTransport) dispatchVote(in *incoming, command any, done func(response any) error) error {
 	queued := &t.election.queued
-	started := queued.Add(1) <= queuedVotesMax && t.start(func() {
+	if queued.Add(1) > queuedVotesMax {
+		queued.Add(-1)
+		return errVoting
+	}
+	started := t.start(func() {
 		defer queued.Add(-1)
 		if err := t.dispatch(in, command, done); err != nil {
 			in.reply(nil, err)
 		}
 	})
 	if !started {
-		queued.Add(-1)
-		return errVoting
+		return errNotRunning
 	}
 	return nil
 }

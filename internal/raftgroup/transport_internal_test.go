@@ -233,7 +233,7 @@ func TestTransport_Close_EndsCalls(t *testing.T) {
 		// raft accepts the first call and never responds. It does not accept the second.
 		go func() { <-tr.consumer }()
 		mustSucceed(t, tr.handleVote(&incoming{ctx: t.Context(), body: body, reply: func(_ []byte, err error) { replied <- err }}))
-		go func() { refused <- tr.handleVote(&incoming{ctx: t.Context(), body: body}) }()
+		mustSucceed(t, tr.handleVote(&incoming{ctx: t.Context(), body: body, reply: func(_ []byte, err error) { refused <- err }}))
 		synctest.Wait()
 		mustSucceed(t, tr.Close(), tr.Close())
 		for _, answer := range []chan error{replied, refused} {
@@ -252,7 +252,9 @@ func TestTransport_Vote_ConnectionCloses(t *testing.T) {
 		tr := newTestTransport(stableOn(t, vfs.NewMem()))
 		gone, cancel := context.WithCancel(t.Context())
 		cancel()
-		if err := tr.handleVote(&incoming{ctx: gone, body: encodeVote(2, 1, 1, false)}); !errors.Is(err, context.Canceled) {
+		replied := make(chan error, 1)
+		mustSucceed(t, tr.handleVote(&incoming{ctx: gone, body: encodeVote(2, 1, 1, false), reply: func(_ []byte, err error) { replied <- err }}))
+		if err := <-replied; !errors.Is(err, context.Canceled) {
 			t.Errorf("the call returned %v", err)
 		}
 		mustSucceed(t, tr.Close())
