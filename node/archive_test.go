@@ -68,6 +68,9 @@ func TestNode_ArchiveLog_FromOtherMembers(t *testing.T) {
 		}
 		compare(1, status.AppliedIndex)
 		compare(2, 2)
+		c.net.LimitBandwidth(host(0), 20_000) // a piece takes 30 s
+		compare(1, status.AppliedIndex)
+		c.net.LimitBandwidth(host(0), 0)
 		c.net.Cut(host(0), host(1))
 		compare(1, status.AppliedIndex)
 		c.net.Cut(host(0), host(keeper))

@@ -9,8 +9,10 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/storage/wal"
 	"github.com/quorate/quorate/internal/transport"
@@ -31,7 +33,7 @@ const (
 	// logPieceBytes is the size at which a reply ends. Forwarded calls share its connection, and wait 4 ms for it
 	// at 1 Gbit/s.
 	logPieceBytes = 512 << 10
-	// logPieceTimeout bounds one request. It fits the largest entry at 25 Mbit/s.
+	// logPieceTimeout bounds a request while no bytes advance. A member whose disk hangs keeps its connection alive.
 	logPieceTimeout = 10 * time.Second
 	// logApplyWait is how long a member waits until it has applied the requested entries.
 	logApplyWait = time.Second
@@ -91,9 +93,7 @@ func (s *logSources) read(ctx context.Context, first, last uint64) (records []by
 	request := binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, first), last)
 	var reasons []string
 	for i, m := range s.members {
-		asked, cancel := context.WithTimeout(ctx, logPieceTimeout)
-		records, err = s.port.Call(asked, m, transport.Calls, methodLog, request)
-		cancel()
+		records, err = s.ask(ctx, m, request)
 		if err == nil {
 			end, err = checkLogPiece(records, first, last)
 		}
@@ -116,6 +116,25 @@ func (s *logSources) read(ctx context.Context, first, last uint64) (records []by
 		return nil, 0, errNoSource
 	}
 	return nil, 0, fmt.Errorf("%w (%s)", errNoSource, strings.Join(reasons, "; "))
+}
+
+// ask sends a request to one member, with a deadline that progress extends.
+func (s *logSources) ask(ctx context.Context, m transport.Member, request []byte) ([]byte, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer cancel()
+	watching.Go(func() {
+		defer cancel()
+		for left := logPieceTimeout; left > 0 && backoff.Sleep(ctx, left); {
+			left = time.Until(s.port.LastProgress(m, transport.Calls).Add(logPieceTimeout))
+		}
+	})
+	records, err := s.port.Call(ctx, m, transport.Calls, methodLog, request)
+	if errors.Is(err, context.Canceled) {
+		err = fmt.Errorf("no progress for %v", logPieceTimeout)
+	}
+	return records, err
 }
 
 // checkLogPiece returns the index of the last record in a reply, or an error unless the reply consists of

@@ -24,8 +24,6 @@ import (
 // the form that names their shapes.
 
 const (
-	// forwardTimeMax bounds the time that another node may ask for.
-	forwardTimeMax = time.Minute
 	// forwardedBytesMax bounds the replies to forwarded calls, below what a frame carries.
 	forwardedBytesMax = 15 << 20
 	// droppedBytesMax is more than the error takes that replaces a reply which does not fit: a
@@ -145,7 +143,7 @@ func readTimeLeft(body []byte) (left time.Duration, rest []byte, err error) {
 	if size <= 0 {
 		return 0, nil, errors.New("truncated request")
 	}
-	return time.Duration(min(ms, uint64(forwardTimeMax.Milliseconds()))) * time.Millisecond, body[size:], nil
+	return time.Duration(min(ms, uint64(callTimeMax.Milliseconds()))) * time.Millisecond, body[size:], nil
 }
 
 var errLeaderChanged = errors.New("the leader changed during the request")

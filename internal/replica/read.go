@@ -57,7 +57,7 @@ func (r *reader) read(ctx context.Context, calls []quorate.Call) ([]quorate.Repl
 		return r.readStale(ctx, calls, tolerated)
 	}
 	began := time.Now()
-	if err := r.refreshUntil(ctx, r.closing); err != nil {
+	if err := r.refreshWith(ctx, r.catchUpBriefly); err != nil {
 		return nil, asUnavailable(err)
 	}
 	return r.answer(ctx, calls, began), nil
@@ -97,11 +97,12 @@ func asUnavailable(err error) error {
 }
 
 // refresh returns nil once the state of this node reflects everything that was acknowledged before
-// refresh was called.
-func (r *reader) refresh(ctx context.Context) error { return r.refreshUntil(ctx, nil) }
+// refresh was called. It keeps waiting for one index: with a new index for each attempt, a follower that is
+// always behind would never succeed.
+func (r *reader) refresh(ctx context.Context) error { return r.refreshWith(ctx, r.catchUp) }
 
-// refreshUntil is refresh that does not wait for the state once stop is closed.
-func (r *reader) refreshUntil(ctx context.Context, stop <-chan struct{}) error {
+// refreshWith is refresh with a function that waits for the state to reach an index.
+func (r *reader) refreshWith(ctx context.Context, catchUp func(context.Context, uint64) bool) error {
 	confirm := r.follower.Index
 	if r.group.IsLeader() {
 		confirm = r.confirmLeader
@@ -110,23 +111,36 @@ func (r *reader) refreshUntil(ctx context.Context, stop <-chan struct{}) error {
 	if err != nil {
 		return err
 	}
-	if r.machine.Applied().Index() < confirmed.Index && !r.catchUp(ctx, confirmed.Index, stop) {
+	if r.machine.Applied().Index() < confirmed.Index && !catchUp(ctx, confirmed.Index) {
 		return errBehind
 	}
 	r.age.confirm(confirmed)
 	return nil
 }
 
-// catchUp waits until the state reflects the log up to index. It returns false if that takes longer
-// than catchUpMax, or if stop is closed.
-func (r *reader) catchUp(ctx context.Context, index uint64, stop <-chan struct{}) bool {
-	ctx, cancel := context.WithTimeout(ctx, catchUpMax)
-	defer cancel()
+// catchUp waits until the state reflects the log up to index, and reports whether it does. A node that closes may get
+// no more entries, and then waits only for catchUpMax.
+func (r *reader) catchUp(ctx context.Context, index uint64) bool {
 	select {
 	case <-r.machine.Applied().Reached(index):
 		return true
 	case <-ctx.Done():
-	case <-stop:
+		return false
+	case <-r.closing:
+	}
+	ctx, cancel := context.WithTimeout(ctx, catchUpMax)
+	defer cancel()
+	return r.machine.Applied().Wait(ctx, index) == nil
+}
+
+// catchUpBriefly is catchUp for queries, which the leader can answer instead.
+func (r *reader) catchUpBriefly(ctx context.Context, index uint64) bool {
+	select {
+	case <-r.machine.Applied().Reached(index):
+		return true
+	case <-time.After(catchUpMax):
+	case <-ctx.Done():
+	case <-r.closing:
 	}
 	return false
 }

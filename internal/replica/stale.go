@@ -63,7 +63,7 @@ func (r *reader) completeAt() time.Time {
 
 // refreshOlder is refresh if the state of this node may be older than an age.
 func (r *reader) refreshOlder(ctx context.Context, age time.Duration) error {
-	if asked := r.age.confirmedAt(); !asked.IsZero() && since(asked) <= age {
+	if r.age.isAtMost(age) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, refreshMax)
@@ -86,7 +86,9 @@ func (r *reader) keepConfirmed(ctx context.Context) {
 	for {
 		select {
 		case <-ticker.C:
-			_ = r.refreshOlder(ctx, confirmAge) // it is tried again
+			if !r.age.isAtMost(confirmAge) {
+				_ = r.refresh(ctx) // it is tried again
+			}
 		case <-ctx.Done():
 			return
 		}
@@ -140,6 +142,12 @@ func (a *stateAge) confirm(round readindex.Confirmed) {
 	if round.Asked.After(a.asked) {
 		a.asked = round.Asked
 	}
+}
+
+// isAtMost reports whether the state is known to be no older than an age.
+func (a *stateAge) isAtMost(age time.Duration) bool {
+	asked := a.confirmedAt()
+	return !asked.IsZero() && since(asked) <= age
 }
 
 // confirmedAt returns when the newest of those rounds began; zero if there was none.

@@ -44,7 +44,7 @@ func (r *Replica) forwardWaiting(ctx context.Context, router *router, leader tra
 	body = entry.AppendCalls(body, calls)
 
 	// The request outlives ctx, since only its reply tells whether the withdrawal came in time.
-	calling, hangUp := context.WithTimeout(context.WithoutCancel(ctx), wait.Max+forwardTimeMax)
+	calling, hangUp := context.WithCancel(context.WithoutCancel(ctx))
 	defer hangUp()
 	withdrawn := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
@@ -108,7 +108,7 @@ func (r *Replica) serveWait(ctx context.Context, from transport.Member, body []b
 		return
 	}
 	id := forwardedWait{from.ID, tag}
-	ctx, cancel := context.WithTimeout(ctx, wait.Max+forwardTimeMax)
+	ctx, cancel := context.WithTimeout(ctx, callTimeMax)
 	r.forwardedWaits.Store(id, cancel) // before the connection delivers a withdrawal
 	answer := func(replies []quorate.Reply) {
 		r.forwardedWaits.Delete(id)
