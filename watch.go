@@ -173,8 +173,8 @@ func (t Table[K, V]) watcher(ctx context.Context, on Executor, after uint64, bou
 }
 
 const (
-	// stepTimeout bounds a step. A client waits for a change, takes a while to give up a silent node or to
-	// outlast an election, and waits for a change again on another node.
+	// stepTimeout bounds a step, unless its page is arriving. A client waits for a change, takes a while to give up a
+	// silent node or to outlast an election, and waits for a change again on another node.
 	stepTimeout = 3 * engine.StepWaitMax
 	// watchPatience is how long steps may fail before the error is yielded. It covers the start of a node, and a
 	// user that is over its rate.
@@ -296,7 +296,7 @@ func (w *watcher) try(ctx context.Context) (page engine.Page, err error) {
 	}
 	call.raw.Shapes, call.raw.Database = w.shapes, w.op.database
 	call.raw.StepWait = max(w.step.Wait, time.Second) // a step that does not wait may read the log for as long
-	ctx, cancel := context.WithTimeout(engine.WithAffinity(ctx, &w.affinity), stepTimeout)
+	ctx, cancel := context.WithTimeoutCause(engine.WithAffinity(ctx, &w.affinity), stepTimeout, &engine.StepTimeout{Watch: ctx})
 	defer cancel()
 	err = execute(ctx, w.on, call, &page)
 	if e, ok := err.(*Error); ok && errors.Is(e.cause, context.DeadlineExceeded) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/bits"
 	"slices"
 	"time"
 
@@ -49,9 +50,11 @@ type attempt struct {
 	// command that asks the node about itself.
 	calls int
 	body  []byte
-	// timeout is how long the caller waits after started.
+	// timeout is how long the caller waits after started, or after the last progress of the connection.
 	timeout time.Duration
 	started time.Time
+	// spare is the time that the caller has beyond timeout. The frame may be queued for so long before the node gets less time.
+	spare time.Duration
 	// wait is nil unless the call waits while its operation is blocked.
 	wait *engine.Wait
 	// login is what the connection of the attempt has logged in with.
@@ -139,7 +142,8 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 	h.node, h.cluster = cn.node, cn.cluster.id
 	deadline, _ := ctx.Deadline()
 	a := c.newAttempt(calls)
-	a.timeout = attemptTimeout(deadline.Sub(a.started), h.attempts)
+	a.timeout = attemptTimeout(deadline.Sub(a.started), h.attempts+bits.Len(uint(len(a.body)/largeFrameBytes)))
+	a.spare = deadline.Sub(a.started) - a.timeout
 	var replies []quorate.Reply
 	if wait := internal.Raw(&calls[0]).StepWait; wait > 0 && len(calls) == 1 {
 		a.timeout = wait + waitingMargin
@@ -201,14 +205,14 @@ func (cn *conn) run(ctx context.Context, a *attempt) ([]quorate.Reply, error) {
 	return replies, err
 }
 
-// wait waits for the answer until ctx ends or the attempt times out. If the connection brought
-// other answers meanwhile, the attempt gets the same time again: answers come in the order of the
-// frames, and sending a frame again would make a busy node busier.
+// wait waits for the answer until ctx ends or the attempt times out. Any progress of the connection
+// restarts the timeout: answers come in the order of the frames, and sending a frame again would
+// make a busy node or link busier.
 func (cn *conn) wait(ctx context.Context, a *attempt) result {
 	timer := a.timer
 	timer.Reset(a.timeout)
 	defer timer.Stop()
-	for extended := false; ; extended = true {
+	for {
 		select {
 		case got := <-a.result:
 			return got
@@ -219,8 +223,8 @@ func (cn *conn) wait(ctx context.Context, a *attempt) result {
 			if deadline, _ := ctx.Deadline(); !time.Now().Before(deadline) {
 				return cn.abandon(a, errDeadline)
 			}
-			more := a.timeout - time.Since(cn.lastAnswer())
-			if extended || more <= 0 {
+			more := a.timeout - cn.monitor.silence()
+			if more <= 0 {
 				return cn.abandon(a, errNoAnswer)
 			}
 			timer.Reset(more)

@@ -29,19 +29,17 @@ const (
 
 // conn is an established connection. The node answers frames in the order in which they were sent.
 type conn struct {
-	client *Client
-	node   *node
-	wire   net.Conn
-	login  credentials
+	client  *Client
+	node    *node
+	wire    net.Conn
+	monitor *monitoredConn
+	login   credentials
 	// cluster is what the node named in the handshake.
 	cluster *cluster
 	// outstanding is how many frames are queued or in flight.
 	outstanding atomic.Int64
 	// wake tells the writer that a frame is queued or that the connection has ended.
 	wake chan struct{}
-	// lastAnswered is when the last answer came, as the time since opened.
-	lastAnswered atomic.Int64
-	opened       time.Time
 
 	// mu guards the fields below. It is never held while something blocks.
 	mu sync.Mutex
@@ -63,14 +61,11 @@ var (
 )
 
 func newConn(n *node, c *Client, wire *greeted) *conn {
-	cn := &conn{client: c, node: n, wire: wire.Conn, login: wire.login, cluster: &wire.cluster, wake: make(chan struct{}, 1), opened: time.Now()}
+	cn := &conn{client: c, node: n, wire: wire.Conn, monitor: wire.monitor, login: wire.login, cluster: &wire.cluster, wake: make(chan struct{}, 1)}
 	cn.watchdog = time.AfterFunc(silentMin, cn.checkAlive)
 	cn.watchdog.Stop()
 	return cn
 }
-
-// lastAnswer returns when the last answer came.
-func (cn *conn) lastAnswer() time.Time { return cn.opened.Add(time.Duration(cn.lastAnswered.Load())) }
 
 // enqueue gives a frame to the writer. If it fails the frame is surely never sent.
 func (cn *conn) enqueue(a *attempt) error {
@@ -178,10 +173,10 @@ func (cn *conn) remove(a *attempt) {
 // silenceMax returns how long a connection may be silent while this frame is the oldest.
 func silenceMax(a *attempt) time.Duration { return max(a.timeout, silentMin) }
 
-// silence returns how long the oldest frame in flight has waited without any answer on the connection. cn.mu must
+// silence returns how long the oldest frame in flight has waited without any progress on the connection. cn.mu must
 // be held.
 func (cn *conn) silence() time.Duration {
-	return min(time.Since(cn.inFlight[0].sentAt), time.Since(cn.lastAnswer()))
+	return min(time.Since(cn.inFlight[0].sentAt), cn.monitor.silence())
 }
 
 // isStalled reports whether the connection has been silent for silentMin while a frame waits.
@@ -191,8 +186,8 @@ func (cn *conn) isStalled() bool {
 	return len(cn.inFlight) > 0 && cn.silence() >= silentMin
 }
 
-// checkAlive closes the connection if the oldest frame in flight is overdue and no other answer
-// came meanwhile: the node is stopped or cannot be reached. Before that, it has a silent node compared with others.
+// checkAlive closes the connection if the oldest frame in flight is overdue and no bytes
+// advanced meanwhile: the node is stopped or cannot be reached. Before that, it has a silent node compared with others.
 func (cn *conn) checkAlive() {
 	cn.mu.Lock()
 	cn.watching = cn.err == nil && len(cn.inFlight) > 0
@@ -227,7 +222,7 @@ func appendFrame(dst []byte, a *attempt) []byte {
 		return appendWaitingFrame(dst, a)
 	}
 	var digits [20]byte
-	left := a.timeout - margin(a.timeout) - a.sentAt.Sub(a.started)
+	left := a.timeout - margin(a.timeout) - max(a.sentAt.Sub(a.started)-a.spare, 0)
 	ms := strconv.AppendInt(digits[:0], max(left.Milliseconds(), 1), 10)
 	return resp.AppendCall(dst, "QUORATE", []byte("EXECUTE"), ms, a.body)
 }
@@ -249,7 +244,6 @@ func (cn *conn) read(replies *resp.ReplyReader) error {
 
 // popOldest removes and returns the oldest frame in flight; nil if there is none.
 func (cn *conn) popOldest() *attempt {
-	cn.lastAnswered.Store(int64(time.Since(cn.opened)))
 	cn.mu.Lock()
 	defer cn.mu.Unlock()
 	if len(cn.inFlight) == 0 {

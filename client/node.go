@@ -95,6 +95,7 @@ func (c *Client) runConn(n *node) {
 // greeted is a connection after the handshake.
 type greeted struct {
 	net.Conn
+	monitor *monitoredConn
 	replies *resp.ReplyReader
 	cluster cluster
 	login   credentials
@@ -110,7 +111,8 @@ func (c *Client) connect(ctx context.Context, n *node) (*greeted, error) {
 	}
 	stop := context.AfterFunc(ctx, func() { _ = plain.Close() })
 	defer stop()
-	wire := rawconn.Wrap(plain)
+	monitor := &monitoredConn{Conn: rawconn.Wrap(plain), opened: time.Now()}
+	wire := net.Conn(monitor)
 	if c.config.TLS != nil {
 		wire = tls.Client(wire, tlsFor(c.config.TLS, n.addr))
 	}
@@ -124,6 +126,7 @@ func (c *Client) connect(ctx context.Context, n *node) (*greeted, error) {
 		return nil, err
 	}
 	made.login = login
+	made.monitor = monitor
 	return made, nil
 }
 

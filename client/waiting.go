@@ -77,6 +77,7 @@ func (c *Client) runWaiting(ctx, staying context.Context, n *node, cluster strin
 	defer close(answered)
 	withdraws := a.wait != nil
 	stop := context.AfterFunc(ctx, func() {
+		cn.awaitSilence(caller, staying, answered)
 		if withdraws && caller.Err() == context.Canceled {
 			cn.withdraw(staying, sent, answered)
 		}
@@ -100,6 +101,25 @@ func (c *Client) runWaiting(ctx, staying context.Context, n *node, cluster strin
 		err = contextErr(ctx)
 	}
 	return err
+}
+
+// awaitSilence lets an attempt outlast its timeout while bytes advance, unless the caller or the client leaves.
+func (cn *waitingConn) awaitSilence(caller, staying context.Context, answered <-chan struct{}) {
+	for cn.monitor.silence() < waitingMargin {
+		select {
+		case <-time.After(waitingMargin - cn.monitor.silence()):
+		case <-answered:
+			return
+		case <-staying.Done():
+			return
+		case <-caller.Done():
+			timeout, ok := context.Cause(caller).(*engine.StepTimeout)
+			if !ok {
+				return
+			}
+			caller = timeout.Watch
+		}
+	}
 }
 
 // exchange sends a frame, closes sent, and passes the answer to read.

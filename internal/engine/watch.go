@@ -109,6 +109,16 @@ type Affinity struct {
 	Node any
 }
 
+// StepTimeout is the cause with which the context of a step expires. That deadline is not the caller's, so a client may
+// continue to receive a page until Watch ends.
+type StepTimeout struct{ Watch context.Context }
+
+// Error implements error.
+func (*StepTimeout) Error() string { return context.DeadlineExceeded.Error() }
+
+// Unwrap returns context.DeadlineExceeded.
+func (*StepTimeout) Unwrap() error { return context.DeadlineExceeded }
+
 // affinityKey is the context key of WithAffinity.
 type affinityKey struct{}
 
