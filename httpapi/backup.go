@@ -67,16 +67,15 @@ type backupWriter struct {
 
 // Write implements io.Writer.
 func (b *backupWriter) Write(p []byte) (int, error) {
-	// A server of the user's own may have no deadlines, and may not flush.
-	_ = b.control.SetWriteDeadline(time.Now().Add(responseTimeout))
+	body := extendingWriter{b.ResponseWriter}
 	if b.begun {
-		return b.ResponseWriter.Write(p)
+		return body.Write(p)
 	}
 	b.begun = true
 	b.Header().Set("Content-Type", "application/octet-stream")
-	n, err := b.ResponseWriter.Write(p)
+	n, err := body.Write(p)
 	// The second piece may take long: the node first chooses a format.
-	_ = b.control.Flush()
+	_ = b.control.Flush() // a server of the user's own may not flush
 	_ = b.control.SetWriteDeadline(time.Time{})
 	return n, err
 }

@@ -186,7 +186,7 @@ func sendLarge(w http.ResponseWriter, reply quorate.Reply, aged bool) {
 	w.Header().Set("Content-Type", "application/json")
 	_, err := io.WriteString(w, valueField)
 	if err == nil {
-		err = reply.Value.WriteJSON(w)
+		err = reply.Value.WriteJSON(extendingWriter{w})
 	}
 	if err == nil {
 		_, err = w.Write(appendRest(nil, reply, aged))
@@ -288,6 +288,9 @@ func (s *Server) harden(next http.Handler) http.Handler {
 		limited.request.Body = &limited.body
 		if r.ContentLength < 0 || r.ContentLength > bodyBytesSmall {
 			defer discardRest(w, r)()
+			if r.Context().Value(connKey{}) != nil { // a server of the user's own keeps its deadline
+				limited.request.Body = &extendingBody{ReadCloser: &limited.body, control: http.NewResponseController(w)}
+			}
 		}
 		next.ServeHTTP(w, &limited.request)
 	})

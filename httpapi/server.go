@@ -20,14 +20,13 @@ import (
 // Limits of connections.
 const (
 	headerTimeout = 5 * time.Second
-	// receiveTimeout bounds how long a request may take to arrive: 1 MiB of arguments in base64 needs 750
-	// kbit/s, and the largest body 5 Mbit/s.
+	// receiveTimeout bounds how long a request may take to arrive, or each progressBytes of a large body.
 	receiveTimeout = 15 * time.Second
 	// idleTimeout is longer than proxies and load balancers keep idle connections, which is a minute
 	// by default. If the server closed first, a request could be lost.
 	idleTimeout = 2 * time.Minute
 	// responseTimeout bounds a request from its first byte to the last one of the response:
-	// receiveTimeout to arrive, timeoutMax to run, and as long for the client to read.
+	// receiveTimeout to arrive, timeoutMax to run, and as long for the client to read. Progress restarts it.
 	responseTimeout = receiveTimeout + timeoutMax + receiveTimeout
 	headerBytesMax  = 16 << 10
 )

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -414,4 +415,45 @@ func TestServer_AnswersClientsThatStillSend(t *testing.T) {
 		}
 		conn.Close()
 	}
+}
+
+func TestServer_SlowBody_ArrivesUnlessItTrickles(t *testing.T) {
+	for bytesPerSecond, want := range map[int]int{20_000: http.StatusOK, 10: http.StatusBadRequest} {
+		synctest.Test(t, func(t *testing.T) {
+			_, listener := mustServe(t, inmem.New(kv.Service))
+			conn := listener.Dial(t)
+			body := fmt.Appendf(nil, `{"key":"a","value":%q}`, strings.Repeat("x", 1_000_000))
+			fmt.Fprintf(conn, "POST /put HTTP/1.1\r\nHost: here\r\nQuorate-Timeout: 60s\r\nContent-Length: %d\r\n\r\n", len(body))
+			go func() {
+				for piece := range slices.Chunk(body, bytesPerSecond) {
+					if _, err := conn.Write(piece); err != nil {
+						return
+					}
+					time.Sleep(time.Second)
+				}
+			}()
+			if status, text := mustAnswer(t, conn); status != want {
+				t.Errorf("at %d bytes a second: status %d, %s", bytesPerSecond, status, text)
+			}
+			time.Sleep(time.Minute) // until the sender has ended
+		})
+	}
+}
+
+func TestServer_SlowReader_GetsALargeReply(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, listener := mustServe(t, inmem.Func(func(context.Context, []quorate.Call) []quorate.Reply {
+			return []quorate.Reply{{Value: values.Bytes(strings.Repeat("x", 2<<20)), Revision: 1}}
+		}))
+		conn := listener.Dial(t)
+		io.WriteString(conn, request(""))
+		response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		for err == nil {
+			time.Sleep(time.Second)
+			_, err = io.CopyN(io.Discard, response.Body, 10_000)
+		}
+		if err != io.EOF {
+			t.Error(err)
+		}
+	})
 }

@@ -179,14 +179,10 @@ func (s *watchStream) write(text []byte) bool {
 		}
 		s.w.Header().Set("X-Accel-Buffering", "no") // or nginx would hold changes back
 	}
-	control := http.NewResponseController(s.w)
-	for piece := range slices.Chunk(text, bodyBytesSmall) {
-		_ = control.SetWriteDeadline(time.Now().Add(responseTimeout))
-		if _, err := s.w.Write(piece); err != nil {
-			return false
-		}
+	_, err := extendingWriter{s.w}.Write(text)
+	if err == nil {
+		err = http.NewResponseController(s.w).Flush()
 	}
-	err := control.Flush()
 	return err == nil || errors.Is(err, http.ErrNotSupported)
 }
 
