@@ -39,7 +39,7 @@ func TestForward_SlowCommit_IsSentOnce(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
-				c := startBank(t, 2, 1, 0)
+				c := startBank(t, 3, 1, 0)
 				defer c.close()
 				leader, through := c.routed()
 				c.net.LimitBandwidth(host(leader), rate)
