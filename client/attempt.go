@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/bits"
 	"slices"
 	"time"
 
@@ -142,8 +141,9 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 	h.node, h.cluster = cn.node, cn.cluster.id
 	deadline, _ := ctx.Deadline()
 	a := c.newAttempt(calls)
-	a.timeout = attemptTimeout(deadline.Sub(a.started), h.attempts+bits.Len(uint(len(a.body)/largeFrameBytes)))
-	a.spare = deadline.Sub(a.started) - a.timeout
+	left := deadline.Sub(a.started)
+	a.timeout = max(attemptTimeout(left, h.attempts), transferTimeout(left, len(a.body)))
+	a.spare = left - a.timeout
 	var replies []quorate.Reply
 	if wait := internal.Raw(&calls[0]).StepWait; wait > 0 && len(calls) == 1 {
 		a.timeout = wait + waitingMargin

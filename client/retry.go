@@ -22,9 +22,9 @@ const (
 	// s, so that a slow call is served in the end. A node without a leader answers sooner.
 	attemptTimeoutMax = 2 * time.Second
 	attemptDoublings  = 4
-	// largeFrameBytes is the size from which the first attempt may take twice as long, and again for each doubling of
-	// the size. The client cannot see such a frame advance in socket buffers or between the nodes.
-	largeFrameBytes = 128 << 10
+	// byteTimeout is 32 s for 1 MiB. A value that is also the result crosses up to six links between three nodes, which
+	// takes 25 s at 2 Mbit/s.
+	byteTimeout = 32 * time.Second / (1 << 20)
 	// frameTimeoutMax is the longest time that a node spends on a frame.
 	frameTimeoutMax = time.Minute
 	// attemptTimeoutMin is the least that an attempt gets if the deadline allows it: a node with a
@@ -69,13 +69,19 @@ func (c *Client) interrupted(ctx context.Context, replies []quorate.Reply, rejec
 	return internal.Interrupted(ctx, replies)
 }
 
-// attemptTimeout returns how long an attempt may take, by the time left and the doublings of its bound.
-func attemptTimeout(left time.Duration, doublings int) time.Duration {
-	timeout := min(max(left/3, attemptTimeoutMin), attemptTimeoutMax<<min(doublings, attemptDoublings))
+// attemptTimeout returns how long an attempt may take, by the time left and the attempts before it.
+func attemptTimeout(left time.Duration, before int) time.Duration {
+	timeout := min(max(left/3, attemptTimeoutMin), attemptTimeoutMax<<min(before, attemptDoublings))
 	if left-timeout < retryTimeMin {
 		return left
 	}
 	return timeout
+}
+
+// transferTimeout returns the least time for an attempt of some size. The client cannot see a large frame advance in
+// socket buffers or between the nodes. A third of the time left remains for another attempt.
+func transferTimeout(left time.Duration, bytes int) time.Duration {
+	return min(time.Duration(bytes)*byteTimeout, left*2/3, frameTimeoutMax)
 }
 
 // pause waits before the next attempt. It returns false if there is no time for one.

@@ -100,14 +100,15 @@ func TestClient_SlowLink_NodeFallsSilent_IsLeft(t *testing.T) {
 }
 
 func TestClient_SlowReplication_SendsALargeValueOnce(t *testing.T) {
-	withAiling(t, 0, func(a *ailing) {
-		eachPeer(2, a.net.Cut) // so that the leader has no faster successor
-		for i := range a.nodes {
-			a.net.LimitBandwidth(hostOf(i), largeBytes*2/3)
-		}
-		a.must(putLarge(within(a.t, time.Minute), a.client))
-		a.expectTraffic(1)
-	})
+	for used := range 2 {
+		withAiling(t, used, func(a *ailing) {
+			for i := range a.nodes {
+				a.net.LimitBandwidth(hostOf(i), largeBytes/4)
+			}
+			a.must(putLarge(within(a.t, time.Minute), a.client))
+			a.expectTraffic(1)
+		})
+	}
 }
 
 // A commit takes longer than a third of the default timeout.
