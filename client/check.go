@@ -17,7 +17,7 @@ import (
 //	the node                              the client
 //	reaches the revision of the rival     stays
 //	stays behind, or does not answer      moves to the rival
-//	says that it cannot serve             moves if calls wait; the node itself ends its watches
+//	says that it cannot serve             moves if calls wait and the rival still serves; the node itself ends its watches
 //
 // To move, the client closes its connections to the node. Their calls are sent again as after any lost connection.
 // Where all nodes are slow, none is ahead of the leader, so the client moves once at most.
@@ -186,9 +186,17 @@ func (c *Client) rivalIsBetter(k *check, round comparison) bool {
 			return false
 		}
 		if !backoff.Sleep(waiting, lagInterval) {
-			return k.ctx.Err() == nil
+			return k.ctx.Err() == nil && (behind || c.rivalStillServes(k, round))
 		}
 	}
+}
+
+// rivalStillServes asks the rival again. When a commit is slow, the leader says so before its followers do.
+func (c *Client) rivalStillServes(k *check, round comparison) bool {
+	asking, cancel := context.WithTimeout(k.ctx, rivalTimeout)
+	defer cancel()
+	theirs, err := c.askProgress(asking, k.rival, round.cluster)
+	return err == nil && theirs.serves
 }
 
 // reportRival notes whether another node has answered at an address.
