@@ -47,6 +47,13 @@ func TestReplication_LargeWriteOnSlowLinks(t *testing.T) {
 				for i := range c.nodes {
 					c.net.LimitBandwidth(host(i), int64(given.megabits*megabit))
 				}
+				defer time.AfterFunc(7*time.Second, func() {
+					for i, n := range c.nodes {
+						if err := n.Health(); err != nil {
+							t.Errorf("node %d is not ready during the write: %v", i, err)
+						}
+					}
+				}).Stop()
 				c.putRandom(leader, given.megabytes, 1e6)
 				elections := c.nodes[leader].Status(t.Context()).Term - term
 				needed := int64(given.megabytes * 1e6 * (given.nodes - 1))

@@ -14,7 +14,7 @@ import (
 // processor time, and large messages that are still in transit.
 type leaderMonitor struct {
 	group *Group
-	// waitingChecks is how many checks in a row have found the same entry waiting to be merged.
+	// waitingChecks is how many checks in a row have found the same entry waiting to be merged, and not in transit.
 	waitingChecks atomic.Int32
 	// degradation is the result of the last check; nil if there is none.
 	degradation atomic.Pointer[degradation]
@@ -126,14 +126,18 @@ func (m *leaderMonitor) stuck(i *instance) time.Duration {
 	}
 	m.waitingChecks.Add(1)
 	m.stuckChecks++
-	if m.isReplicating(i) {
+	if m.isReplicating(i, 0) {
 		m.stuckChecks = 0
+	}
+	if m.isReplicating(i, applied) { // not while a needed voter catches up: calls wait for more than their own bytes then
+		m.waitingChecks.Store(0)
 	}
 	return time.Duration(m.stuckChecks) * m.group.config.tolerated()
 }
 
-// isReplicating reports whether the log is on its way to the voters that a majority still lacks.
-func (m *leaderMonitor) isReplicating(i *instance) bool {
+// isReplicating reports whether the log is on its way to the voters that a majority still lacks, counting those that have
+// the entry at an index.
+func (m *leaderMonitor) isReplicating(i *instance, from uint64) bool {
 	g := m.group
 	voters, last := g.OtherVoters(), i.raft.LastIndex()
 	recent := time.Now().Add(-g.config.tolerated())
@@ -143,7 +147,7 @@ func (m *leaderMonitor) isReplicating(i *instance) bool {
 		switch {
 		case f.storedTerm == m.term && f.stored >= last:
 			missing--
-		case f.rejects:
+		case f.rejects || f.stored < from:
 		case f.advanced.After(recent) || g.config.lastProgress(id).After(recent) || i.transport.holds.receiving(id):
 			receiving++
 		}
