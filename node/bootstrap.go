@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/progress"
 	"github.com/quorate/quorate/internal/replica"
 	"github.com/quorate/quorate/internal/transport"
@@ -70,10 +71,7 @@ func (b *bootstrap) run(ctx context.Context) error {
 		infos, errs := b.with(ctx, b.addrs)
 		done, missing, err := b.try(ctx, infos, errs)
 		if _, duplicate := errors.AsType[duplicateError](err); duplicate {
-			select {
-			case <-time.After(duplicateWait):
-			case <-ctx.Done():
-			}
+			backoff.Sleep(ctx, duplicateWait)
 		}
 		if done || err != nil {
 			return err

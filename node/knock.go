@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/transport"
 )
 
@@ -71,9 +72,7 @@ func (k *knocker) run(ctx context.Context) {
 		for member, target := range due {
 			knocks.Go(func() { k.knock(ctx, member, target) })
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, pause) {
 			return
 		}
 	}

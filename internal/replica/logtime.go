@@ -237,6 +237,3 @@ func (c *clock) saveNote() {
 	}
 	c.NoteWritten(note)
 }
-
-// sleep waits, and returns false if ctx ended meanwhile.
-func sleep(ctx context.Context, wait time.Duration) bool { return backoff.Sleep(ctx, wait) }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/admission"
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/storage"
@@ -146,7 +147,7 @@ func (s *space) run(ctx context.Context) {
 		default:
 			s.update(ctx, headroom, written)
 		}
-		if !sleep(ctx, spaceIntervalMin) {
+		if !backoff.Sleep(ctx, spaceIntervalMin) {
 			return
 		}
 		interval := spaceInterval
