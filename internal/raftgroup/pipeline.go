@@ -119,11 +119,10 @@ func (p *pipeline) full() bool {
 	if p.loadedBytes >= pipelineBytesMax {
 		return true
 	}
-	times := p.transport.followers.get(p.to.ID).times
-	if times.trips.count == 0 {
-		return false
+	window := 1
+	if times := p.transport.followers.get(p.to.ID).times; times.trips.count > 0 {
+		window, _ = fitWindow([]linkTimes{times}, 1)
 	}
-	window, _ := fitWindow([]linkTimes{times}, 1)
 	return len(p.loaded) >= window+spareAppends
 }
 
