@@ -2,32 +2,9 @@ package sim_test
 
 import (
 	"math"
-	"runtime/debug"
 	"runtime/metrics"
-	"strings"
-	"sync/atomic"
 	"time"
 )
-
-// logReads counts the bytes that a process has read from its log.
-type logReads struct {
-	all atomic.Int64
-	// Of the large reads, forAppends were for replication, and forLogEnd to describe the log to another node.
-	forAppends, forLogEnd atomic.Int64
-}
-
-func (r *logReads) count(size int) {
-	r.all.Add(int64(size))
-	if size < 32<<10 {
-		return
-	}
-	switch stack := string(debug.Stack()); {
-	case strings.Contains(stack, ".setupAppendEntries("):
-		r.forAppends.Add(int64(size))
-	case strings.Contains(stack, ".CurrentEnd("):
-		r.forLogEnd.Add(int64(size))
-	}
-}
 
 // leaderTraffic is what a leader has sent and read since it was elected or the faults changed. All sizes are in MiB.
 type leaderTraffic struct {
@@ -37,8 +14,6 @@ type leaderTraffic struct {
 	Work, Sent, Read float64
 	// Largest is the size of the largest call.
 	Largest float64
-	// ForAppends and ForLogEnd are parts of Read; see logReads.
-	ForAppends, ForLogEnd float64
 	// Followers is the number of other machines, and Readers the number of watchers and archivers of the log.
 	Followers, Readers int
 }
@@ -97,7 +72,7 @@ var _ = register(feature{name: "resources", class: classChecker, observe: observ
 func observeResources(w *simulation) func(*observation) {
 	var leader *process
 	var began time.Duration
-	var sent, read, forAppends, forLogEnd int64
+	var sent, read int64
 	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	large, readers := settingOf[largePlan](w.plan, "large-values"), 0
 	if w.plan.has("watches") {
@@ -114,15 +89,12 @@ func observeResources(w *simulation) func(*observation) {
 			leader = nil
 			return
 		}
-		reads := &o.leader.disk.logReads
-		nowSent, nowRead := o.leader.machine.peerBytes.Load(), reads.all.Load()
+		nowSent, nowRead := o.leader.machine.peerBytes.Load(), o.leader.disk.logReads.Load()
 		if o.leader != leader || o.changed == o.now || w.damage.Load() != nil { // damaged entries are sent again
 			leader, began, sent, read = o.leader, o.now, nowSent, nowRead
-			forAppends, forLogEnd = reads.forAppends.Load(), reads.forLogEnd.Load()
 		}
 		e := leaderTraffic{
 			Leader: leader.machine.index, During: o.now - began, Work: work, Sent: mebibytes(nowSent - sent), Read: mebibytes(nowRead - read),
-			ForAppends: mebibytes(reads.forAppends.Load() - forAppends), ForLogEnd: mebibytes(reads.forLogEnd.Load() - forLogEnd),
 			Largest: mebibytes(int64(large.Values * large.ValueBytes)), Followers: len(w.machines) - 1, Readers: readers,
 		}
 		if !sentCheck.on(w, bytesSent(e)) || !readCheck.on(w, bytesRead(e)) {

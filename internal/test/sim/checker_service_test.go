@@ -15,8 +15,6 @@ type unserved struct {
 	// Slowest is the most that a fault adds to a sync and a round trip.
 	Slowest                 time.Duration
 	FullDisks, StalledDisks int
-	// Lagging counts the nodes of a healthy majority without the leader that lack committed entries.
-	Lagging int
 }
 
 var commitsCheck = newCheck(check[unserved]{
@@ -93,20 +91,6 @@ func (m *serviceMonitor) describe(o *observation) unserved {
 	}
 	return unserved{
 		Limit: serveMax + 20*o.slowest + min(2*o.busy, m.sim.backlogTime()), Leaderless: o.now - m.led, Terms: term - m.firstTerm,
-		Slowest: o.slowest, FullDisks: o.full.len(), StalledDisks: o.stalled.len(), Lagging: o.laggingBesideLeader(),
+		Slowest: o.slowest, FullDisks: o.full.len(), StalledDisks: o.stalled.len(),
 	}
-}
-
-// laggingBesideLeader returns unserved.Lagging.
-func (o *observation) laggingBesideLeader() (count int) {
-	healthy := o.mustServe()
-	if o.leader == nil || healthy.has(o.leader.machine.index) {
-		return 0
-	}
-	for l, s := range o.statuses {
-		if healthy.has(l.machine.index) && s.LastIndex < o.statuses[o.leader].CommitIndex {
-			count++
-		}
-	}
-	return count
 }

@@ -39,7 +39,7 @@ type disk struct {
 	// hardware belongs to the machine. hasSize means that the disk tells its free space.
 	hardware *hardware
 	hasSize  bool
-	logReads logReads
+	logReads atomic.Int64 // bytes
 	// waiting counts the syncs that take long now.
 	waiting atomic.Int32
 
@@ -251,7 +251,7 @@ func (f *logFile) Write(b []byte) (int, error) {
 // ReadAt implements vfs.File.
 func (f *logFile) ReadAt(b []byte, offset int64) (int, error) {
 	n, err := f.File.ReadAt(b, offset)
-	f.disk.logReads.count(n)
+	f.disk.logReads.Add(int64(n))
 	return n, err
 }
 
