@@ -53,7 +53,9 @@ func (m *markWatcher) run(ctx context.Context, on quorate.Executor, pauseMax tim
 	var marks map[int64][]uint64
 	for changes, err := range markTable.Watch(ctx, on, 0) {
 		if err != nil {
-			if code := quorate.CodeOf(err); ctx.Err() == nil && code != quorate.CodeUnavailable {
+			code := quorate.CodeOf(err)
+			limited := code == quorate.CodeOverloaded && m.sim.plan.has("rate-limit") // the watch continues
+			if ctx.Err() == nil && code != quorate.CodeUnavailable && !limited {
 				m.sim.fail("watch", "the watch ended: %v", err)
 			}
 			continue
