@@ -485,7 +485,8 @@ func TestRecover_SaysUpToWhenNothingIsLost(t *testing.T) {
 		if lost := acknowledged[kept]; lost.Before(found.Complete) {
 			t.Errorf("a write of %v is lost, and the log should be complete up to %v", lost, found.Complete)
 		}
-		if lost := len(acknowledged) - kept; int(found.AtRisk) < lost || int(found.AtRisk) > 5*lost {
+		const untilHeartbeat = 200 // the writes during which the survivor cannot tell that its leader is gone
+		if lost := len(acknowledged) - kept; int(found.AtRisk) < lost || int(found.AtRisk) > (lost+untilHeartbeat)*3/2 {
 			t.Errorf("%d writes are lost, and about %d should be at risk", lost, found.AtRisk)
 		}
 		if since := acknowledged[len(acknowledged)-1].Sub(found.Complete); since > 100*time.Millisecond {
