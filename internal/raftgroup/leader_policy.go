@@ -191,7 +191,13 @@ func (s streak) coolsDown(now time.Time, timeout time.Duration) bool {
 func (h leaderHistory) after(leader transport.NodeID, reason Reason, now time.Time, timeout time.Duration) leaderHistory {
 	switch past := h.handovers[reason]; {
 	case reason.requested():
-		h.handovers = [reasonCount]streak{} // an operator has changed something
+		// An operator has changed something, so the counts restart. A cooldown that still runs continues: the request may be
+		// repeated because that reason has undone it.
+		for other, earlier := range h.handovers {
+			if now.Sub(earlier.at) >= Reason(other).cooldown(earlier.count, timeout) {
+				h.handovers[other] = streak{}
+			}
+		}
 	case reason != reasonLost:
 		h.handovers[reason] = past.extended(now, reason.cooldown(past.count, timeout)+helpedTimeouts*timeout)
 		h.lastHandover = reason
