@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"time"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -45,6 +47,9 @@ func (d *duty) nextEntry() uint64 {
 func (d *duty) archive(ctx context.Context, r round) error {
 	next := d.nextEntry()
 	name := segment{d.service, max(next, firstAvailable(r.status)), r.status.AppliedIndex, d.cluster}
+	if name.first > next && d.slowMemberHas(ctx, r.status, next) {
+		name.first = next
+	}
 	if name.first <= name.last {
 		if name.first > next && !knowsMembers(r.status) {
 			// A gap is never filled later.
@@ -88,6 +93,19 @@ func firstAvailable(status node.Status) uint64 {
 		}
 	}
 	return first
+}
+
+// slowMemberWait is how long a member has to prevent a gap. A dial to a lost member may take 2 s of it.
+const slowMemberWait = 5 * time.Second
+
+// slowMemberHas reports whether a log entry can be fetched from a member that the status has not reached in time.
+func (d *duty) slowMemberHas(ctx context.Context, status node.Status, index uint64) bool {
+	if !slices.ContainsFunc(status.Members, func(m node.Member) bool { return !m.Reached }) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, slowMemberWait)
+	defer cancel()
+	return d.node.ArchiveLog(ctx, io.Discard, index, index) == nil
 }
 
 // storeSegment stores a segment and reads it back.
