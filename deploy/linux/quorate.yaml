@@ -4,9 +4,9 @@
 
 # List the members' peer addresses, identically on every member:
 #join: [a:7302, b:7302, c:7302]
-# For a cluster of one node, which other nodes can join later, run this before the first start:
+# For a cluster of one node, which other nodes can join later, start it the first time like this:
 #
-#   echo QUORATE_ALONE=true > /run/quorate-first-start.env
+#   echo QUORATE_ALONE=true > /run/quorate-first-start.env && systemctl enable --now quorate
 #
 # Delete that file when the node is ready. Do not set alone here: after the loss of its data, the node
 # could form a second cluster.
