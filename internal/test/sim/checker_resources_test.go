@@ -26,7 +26,10 @@ type (
 
 var sentCheck = newCheck(check[bytesSent]{
 	name: "bytes-sent", promise: 7, rule: "a leader sends each follower at most a snapshot and the log, one of them twice",
-	holds: func(e bytesSent) bool { return e.Sent <= float64(e.Followers)*(2+3*e.Work+0.02*e.During.Seconds()) },
+	// An entry counts as work only once it is synced, and is sent before that.
+	holds: func(e bytesSent) bool {
+		return e.Sent <= float64(e.Followers)*(2+e.Largest+3*e.Work+0.02*e.During.Seconds())
+	},
 	sound: bytesSent{Work: 6, Sent: 12, Followers: 2}, broken: bytesSent{Work: 6, Sent: 79, Followers: 2},
 })
 

@@ -238,6 +238,8 @@ type logFile struct {
 	// pending holds the written records that are not synced, and ballots the votes.
 	pending []walRecord
 	ballots []vote
+	// rewritten holds the pieces of a batch that a start has not written completely again yet.
+	rewritten []byte
 }
 
 // Write implements vfs.File.
@@ -265,6 +267,32 @@ func (f *logFile) has(b []byte, offset int64) bool {
 	return string(stored[:n]) == string(b)
 }
 
+// rewriteBytes is the size of the pieces in which a start writes the last batch again.
+const rewriteBytes = 1 << 20
+
+// recordsOf returns the records that a write to a segment completes.
+func (f *logFile) recordsOf(b []byte, offset int64) []walRecord {
+	f.mu.Lock()
+	batch := append(f.rewritten, b...)
+	f.rewritten = nil
+	f.mu.Unlock()
+	records, err := readWALRecords(batch)
+	if err != nil && len(batch) >= trailerBytes && f.has(b, offset) {
+		// Each start writes the last batch again, with whatever a crash has left in the place of its trailer.
+		records, err = readWALRecords(batch[:len(batch)-trailerBytes])
+		if err != nil && len(b) == rewriteBytes {
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			f.rewritten = batch
+			return nil
+		}
+	}
+	if err != nil {
+		f.disk.onBadWrite(err)
+	}
+	return records
+}
+
 // WriteAt implements vfs.File.
 func (f *logFile) WriteAt(b []byte, offset int64) (int, error) {
 	if err := f.disk.broken(false); err != nil {
@@ -272,15 +300,7 @@ func (f *logFile) WriteAt(b []byte, offset int64) (int, error) {
 	}
 	var marks []walRecord
 	if f.segment {
-		var err error
-		marks, err = readWALRecords(b)
-		if err != nil && len(b) >= trailerBytes && f.has(b, offset) {
-			// Each start writes the last batch again, with whatever a crash has left in the place of its trailer.
-			marks, err = readWALRecords(b[:len(b)-trailerBytes])
-		}
-		if err != nil {
-			f.disk.onBadWrite(err)
-		}
+		marks = f.recordsOf(b, offset)
 	}
 	n, err := f.File.WriteAt(b, offset)
 	if err == nil {
