@@ -104,26 +104,14 @@ func (d *duty) survey(ctx context.Context, r *round) (ok bool) {
 	if r.status.Cluster != d.cluster {
 		return false
 	}
-	r.now = r.now.Add(clockOffset(r.status))
+	// One wrong clock among three must neither delete the window nor vouch for a time that has not come.
+	r.now = r.now.Add(r.status.ClockOffset())
 	err := d.refresh(ctx, r.now)
 	d.report(readingLocation, err)
 	r.catalog = d.catalog
 	r.own = d.own
 	r.revision = r.status.Revision
 	return err == nil
-}
-
-// clockOffset returns by how much the clocks of the members are ahead of this one, in the median. So one wrong clock
-// among three neither deletes the window nor vouches for a time that has not come.
-func clockOffset(status node.Status) time.Duration {
-	offsets := []int64{0}
-	for _, m := range status.Members {
-		if m.Reached && m.ID != status.ID {
-			offsets = append(offsets, m.ClockOffsetMS)
-		}
-	}
-	slices.Sort(offsets)
-	return time.Duration(offsets[(len(offsets)-1)/2]) * time.Millisecond
 }
 
 // judge decides on the standing of the cluster. Without a majority it keeps the last decision.

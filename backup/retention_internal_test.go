@@ -29,7 +29,7 @@ func TestClockOffset(t *testing.T) {
 		for _, offset := range offsets {
 			status.Members = append(status.Members, node.Member{Reached: true, ClockOffsetMS: offset})
 		}
-		if got := clockOffset(status); got != want {
+		if got := status.ClockOffset(); got != want {
 			t.Errorf("with the other clocks at %v ms, the offset is %v, want %v", offsets, got, want)
 		}
 	}

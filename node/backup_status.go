@@ -23,7 +23,7 @@ func (n *Node) ownBackups() *BackupStatus {
 		return nil
 	}
 	backups := n.config.Backups()
-	lag := n.config.platform.Now().Sub(backups.Archived)
+	lag := n.config.platform.Now().Sub(backups.Archived) + time.Duration(n.clockOffset.Load())
 	if backups.Error == "" && !backups.Archived.IsZero() && lag > archiveLagMax {
 		backups.Error = fmt.Sprintf("the archived log is %v behind: check that the location answers and is fast enough", lag.Round(time.Second))
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/node"
 )
 
@@ -73,5 +74,28 @@ func TestStatus_Backups_LeaderWithoutSchedule(t *testing.T) {
 		check(host(1), second, "<<<…")
 		c.stop(1)
 		check("", second, "n1 has a schedule and does not answer")
+	})
+}
+
+func TestStatus_ArchiveLagIgnoresOneWrongClock(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		defer c.close()
+		c.change = func(i int, config *node.Config) {
+			if i == 0 {
+				platform.Of(config).Now = func() time.Time { return time.Now().Add(time.Hour) }
+				config.Backups = func() node.BackupStatus { return node.BackupStatus{Member: addr(0), Archived: time.Now()} }
+			}
+		}
+		for i := range c.nodes {
+			c.start(i)
+		}
+		c.ready()
+		c.nodes[0].Status(t.Context()) // as a scheduler does in each round
+		for i, n := range c.nodes {
+			if b := n.Status(t.Context()).Backups; b == nil || b.Error != "" {
+				t.Errorf("node %d shows %+v", i, b)
+			}
+		}
 	})
 }

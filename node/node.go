@@ -54,6 +54,8 @@ type Node struct {
 	presence     *presence
 	// ready is set once the node may take part in its cluster; see run.
 	ready atomic.Bool
+	// clockOffset is the last Status.ClockOffset. Backups are dated by the clocks of the majority.
+	clockOffset atomic.Int64
 	// backingUp is true while Backup runs.
 	backingUp   atomic.Bool
 	backupTimes backupTimes

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -187,6 +188,9 @@ func (n *Node) Status(ctx context.Context) Status {
 	for _, reply := range replies {
 		s.addSilence(reply.Members)
 	}
+	if slices.ContainsFunc(s.Members, func(m Member) bool { return m.Reached && m.ID != s.ID }) || len(s.Members) == 1 {
+		n.clockOffset.Store(int64(s.ClockOffset()))
+	}
 	s.markNonFollowers()
 	s.Backups = n.clusterBackups(s.Members, replies)
 	newest := s.AppliedIndex
@@ -202,6 +206,18 @@ func (n *Node) Status(ctx context.Context) Status {
 	}
 	s.Summary, s.FinishDue = s.Describe(), s.Upgrade().FinishDue
 	return s
+}
+
+// ClockOffset returns by how much the wall clocks of the members that were reached are ahead of this node's, in the median.
+func (s Status) ClockOffset() time.Duration {
+	offsets := []int64{0}
+	for _, m := range s.Members {
+		if m.Reached && m.ID != s.ID {
+			offsets = append(offsets, m.ClockOffsetMS)
+		}
+	}
+	slices.Sort(offsets)
+	return time.Duration(offsets[(len(offsets)-1)/2]) * time.Millisecond
 }
 
 // addSilence adds how long the leader has not heard from members that were not reached.
