@@ -124,7 +124,9 @@ func (s situation) suits(c claim, v voterState) bool {
 		// Members that became healthy together say so up to a check-in apart. The first must not win for that.
 		return v.priority > s.priority && v.healthyFor >= (settledTimeouts-1)*s.timeout && !record.losses.coolsDown(s.now, s.timeout)
 	}
-	return !record.degradations.coolsDown(s.now, s.timeout)
+	// Calls wait for these reasons, so a member that comes and goes is passed over only until it has settled.
+	unsettled := record.outages.count > 1 && record.outages.coolsDown(s.now, s.timeout) && v.healthyFor < settledTimeouts*s.timeout
+	return !unsettled && !record.degradations.coolsDown(s.now, s.timeout)
 }
 
 // isFeasible reports whether the cluster as a whole allows a handover to some candidates.
@@ -165,8 +167,9 @@ type leaderHistory struct {
 	members      map[transport.NodeID]memberRecord
 }
 
-// memberRecord counts how often a member has lost leadership, and how often that was because it was degraded.
-type memberRecord struct{ losses, degradations streak }
+// memberRecord counts how often a member has lost leadership: for any reason, because it was slow, and because it
+// failed or had no space.
+type memberRecord struct{ losses, degradations, outages streak }
 
 // streak is a number of events that followed each other closely, and the time of the last one.
 type streak struct {
@@ -219,6 +222,9 @@ func (h leaderHistory) after(leader transport.NodeID, reason Reason, now time.Ti
 	}
 	if reason.degraded() || reason == ReasonLowBandwidth {
 		record.degradations = record.degradations.extended(now, memory)
+	}
+	if reason == reasonLost || reason == ReasonDiskSpace {
+		record.outages = record.outages.extended(now, memory)
 	}
 	members[leader] = record
 	h.members = members
