@@ -242,7 +242,7 @@ func TestPlacement_Priority(t *testing.T) {
 		await(a, 2, 8*s, 42*s)
 		a.mustStay(15)
 
-		// Health comes first, for as long as the fault lasts. As a follower the node keeps up, so only its trial fails.
+		// Health comes first, for as long as the fault lasts. As a follower the node keeps up, so only its probe fails.
 		a.syncs[2].Store(int64(280 * time.Millisecond))
 		await(a, 1, s, 4*s)
 		a.mustStay(80)
