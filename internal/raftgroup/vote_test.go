@@ -119,11 +119,16 @@ func TestVote_ForAnUnknownMember(t *testing.T) {
 // up to date arrives late.
 func TestVote_CrashWhileItIsWritten(t *testing.T) {
 	testkit.Long(t)
+	t.Run("with its term", func(t *testing.T) { crashInEachWriteOfAVote(t, false) })
+	t.Run("after its term", func(t *testing.T) { crashInEachWriteOfAVote(t, true) })
+}
+
+func crashInEachWriteOfAVote(t *testing.T, termKnown bool) {
 	crashes := 0
 	for more := true; more; crashes++ {
 		// The long timeout keeps the two from campaigning by themselves.
 		inClusterOf(t, 3, withLongTimeout(0, 1), func(t *testing.T, c *cluster) {
-			more = c.crashInAVote(crashes)
+			more = c.crashInAVote(crashes, termKnown)
 		})
 		if t.Failed() {
 			return
@@ -135,8 +140,8 @@ func TestVote_CrashWhileItIsWritten(t *testing.T) {
 }
 
 // crashInAVote crashes node 1 before the write with number before of a vote. It returns false if
-// there is no such write.
-func (c *cluster) crashInAVote(before int) bool {
+// there is no such write. With termKnown, node 1 has already refused a candidate of that term.
+func (c *cluster) crashInAVote(before int, termKnown bool) bool {
 	const late, voter, third = 0, 1, 2
 	c.t.Helper()
 	d := &crashPoint{disk: c.nodes[voter].disk, before: before}
@@ -169,6 +174,11 @@ func (c *cluster) crashInAVote(before int) bool {
 	c.until("node 1 has all entries", func() bool { return c.nodes[voter].log.LastIndex() == last })
 	c.stop(third)
 	impostor := c.impersonate(third)
+	if termKnown {
+		if granted, err := raftgroup.AskForVote(c.t.Context(), impostor, member(voter), term+1, 1, 1, false); err != nil || granted {
+			c.t.Fatalf("the vote for a short log was granted: %v (%v)", granted, err)
+		}
+	}
 	d.armed = true
 	granted, err := raftgroup.AskForVote(c.t.Context(), impostor, member(voter), term+1, last, term, false)
 	if err != nil || !granted {
