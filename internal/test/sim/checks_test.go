@@ -114,13 +114,10 @@ func (w *simulation) sample(p *machine, l *process, s node.Status) {
 	if !known && s.Role == node.Leader {
 		w.leaderChanges.Add(1)
 		w.leaders[s.Term] = s.ID
-		if w.plan.Members || l.began > w.led {
-			// If all nodes have restarted since the last leader, none knows how long that was.
-			w.outageTime.Add(int64(w.now() - w.led))
-		}
+		w.timeUnknown = w.timeUnknown || w.plan.Members || l.began > w.led
 	}
 	if s.Role == node.Leader {
-		w.led = w.now()
+		w.noteLeading(s)
 	}
 	revision, reached := w.revisions[s.AppliedIndex]
 	hash, seen := w.hashes[s.Revision]

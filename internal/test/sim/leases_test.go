@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/node"
 )
 
 // leaseClients store keys with a TTL and check how long they live. A key lives for its TTL, counted
@@ -134,13 +135,7 @@ func (w *simulation) checkLife(one *timedKey, began time.Duration, seen lifetime
 	if age := w.now() - one.called; seen.Left+age+apart(age)+earlyMax < one.ttl {
 		w.fail("early", "%s has a TTL of %v; %v after the request it has %v left (found: %v)", one.name, one.ttl, age, seen.Left, seen.Found)
 	}
-	late := w.lateness() - one.before + w.plan.lateMax()
-	// sample adds the time without a leader when it sees the next one. It does not see one that is shutting down.
-	if w.plan.Members {
-		w.mu.Lock()
-		late += w.now() - w.led
-		w.mu.Unlock()
-	}
+	late := w.lateness() + w.uncountedOutage() - one.before + w.plan.lateMax()
 	serves := int64(began) > w.servingSince.Load() && began-time.Duration(w.servingSince.Load()) > w.plan.lateMax()
 	if age := began - one.answered; seen.Found && (serves || seen.Left > 0) && age+max(seen.Left, 0) > one.ttl+apart(age)+late {
 		w.fail("late", "%s has a TTL of %v; after %v it exists and has %v left; it may be late by %v", one.name, one.ttl, age, seen.Left, late)
@@ -152,6 +147,34 @@ func (w *simulation) checkLife(one *timedKey, began time.Duration, seen lifetime
 // were not counted.
 func (w *simulation) lateness() time.Duration {
 	return time.Duration(w.leaderChanges.Load())*w.plan.changeMax() + time.Duration(w.outageTime.Load()) + time.Duration(w.suspendedTime.Load())
+}
+
+// noteLeading ends an outage if a leader commits, or has nothing to commit. The caller holds mu.
+func (w *simulation) noteLeading(s node.Status) {
+	if s.CommitIndex < s.LastIndex && s.CommitIndex <= w.ledIndex {
+		return
+	}
+	if w.timeUnknown {
+		w.outageTime.Add(int64(w.now() - w.led))
+	}
+	w.led, w.ledIndex, w.timeUnknown = w.now(), s.CommitIndex, false
+}
+
+// uncountedOutage returns what noteLeading may add to outageTime next. A new leader can answer calls before the next
+// sample, and no sample sees a leader that is shutting down.
+func (w *simulation) uncountedOutage() time.Duration {
+	var started time.Duration
+	for _, p := range w.machines {
+		if l := p.running(); l != nil {
+			started = max(started, l.began)
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.timeUnknown || w.plan.Members || started > w.led {
+		return w.now() - w.led
+	}
+	return 0
 }
 
 // ask calls through a node. It returns false if no reply arrived.

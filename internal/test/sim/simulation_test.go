@@ -91,7 +91,11 @@ type simulation struct {
 	// leaders is the leader of each term, revisions the revision after each log entry, and hashes
 	// the hash of the state at each revision.
 	leaders map[uint64]string
-	// led is when a node was last seen leading.
+	// timeUnknown is true if a node has become the leader that has restarted since led. It may be the only node that
+	// received the newest entry in time, so that no node knows the age of that entry.
+	timeUnknown bool
+	// led is when a leader was last seen serving, and ledIndex was its commit index.
+	ledIndex  uint64
 	led       time.Duration
 	revisions map[uint64]uint64
 	hashes    map[uint64]string
