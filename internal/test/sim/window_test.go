@@ -75,7 +75,7 @@ func (w *simulation) loseWindow(f fault, l *process, dice *rand.Rand) {
 }
 
 // stallTransfer lets a leadership transfer time out between two entries, while an earlier one waits for the disk of
-// the leader. raft refuses the first of the two, and would accept the second.
+// the leader. The leader refuses the first of the two, and would accept the second.
 func (w *simulation) stallTransfer(f fault, l *process) {
 	target := w.machines[(l.machine.index+1)%len(w.machines)].running()
 	if target == nil {
@@ -90,15 +90,13 @@ func (w *simulation) stallTransfer(f fault, l *process) {
 		w.logEvent("the transfer ends, outcome unknown: %v: %v", quorate.OutcomeUnknown(err), err)
 	})
 	w.faults.Go(func() {
-		// MakeLeader first asks the target whether it can serve. The question must arrive, and the transfer not yet begin.
-		// It begins before a second entry may follow: that would wait for the disk, and keep raft from beginning it.
-		delay := w.plan.Links.Delay
-		sleep(w.ctx, 2*delay-min(delay, windowSpacing)/2)
-		w.cutFor(f, []link{{l.machine.index, target.machine.index}})
 		w.afterFault(f.For, l.disk.hang())
 		w.incrementOnce(l, f.For)
-		for _, wait := range []time.Duration{timeout / 2, 5 * timeout / 8} {
-			sleep(w.ctx, wait)
+		// That entry and the question of MakeLeader must reach the target. Otherwise the leader never stops writes.
+		sleep(w.ctx, 2*w.plan.Links.Delay+windowSpacing)
+		w.cutFor(f, []link{{l.machine.index, target.machine.index}, {target.machine.index, l.machine.index}})
+		for range 8 {
+			sleep(w.ctx, timeout/8)
 			w.incrementOnce(l, f.For)
 		}
 	})
