@@ -89,6 +89,8 @@ var layers = map[string]int{
 	"internal/raftgroup": 6,
 	"internal/feed":      6,
 
+	"internal/replication/leaderjob": 6,
+
 	"internal/replica": 7,
 
 	"node": 8,

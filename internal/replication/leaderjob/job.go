@@ -1,0 +1,63 @@
+// Package leaderjob runs the background jobs of a leader: indexes, migrations, collection, expiry and triggers.
+//
+// It keeps three rules. A job runs only during a term that this node leads. A job that fails or hangs delays no other
+// job. While callers are active, the paced jobs together work at most half of the time.
+//
+// The runner also keeps the progress and last error of each job, and logs failures and recoveries. It stores nothing:
+// a job that must survive its leader keeps its position in the state. Package replica defines the jobs.
+package leaderjob
+
+import (
+	"context"
+	"time"
+)
+
+// Kind is a class of jobs. Its values appear in the status and in metrics.
+type Kind string
+
+// The kinds of jobs.
+const (
+	Collection Kind = "collection"
+	Expiry     Kind = "expiry"
+	Index      Kind = "index"
+	Migration  Kind = "migration"
+	Trigger    Kind = "trigger"
+)
+
+// ID identifies a job. Name is its index, table or trigger, and empty for a job that serves its whole kind.
+type ID struct {
+	Kind Kind
+	Name string
+}
+
+// Job is work that is done in steps, on a goroutine of its own.
+type Job struct {
+	ID
+	// Step does a bounded part of the work. Its context ends with the term. After an error it is called again, with
+	// a growing pause unless the result has a Wait.
+	Step func(ctx context.Context) (Result, error)
+	// Urgent exempts the job from pacing, because callers wait for its steps.
+	Urgent bool
+}
+
+// Source returns the jobs that have work, and a channel that is closed when there may be others. The runner starts
+// those that are not running, and calls the source again after each job that finishes. A source with a nil channel is
+// called once in each term.
+type Source func() (jobs []Job, changed <-chan struct{})
+
+// Progress is how far a job has come. A job without a Phase is idle.
+type Progress struct {
+	Phase string
+	// Done counts the rows or other units that the phase has passed.
+	Done uint64
+}
+
+// Result is the outcome of a step. Without Finished, Wait and Wake, the next step follows as soon as pacing allows.
+type Result struct {
+	// Progress may be left empty by a step that fails. The job then keeps its earlier progress.
+	Progress
+	Finished bool
+	// Wait, if positive, and Wake, if not nil, delay the next step until the first of the two.
+	Wait time.Duration
+	Wake <-chan struct{}
+}

@@ -1,0 +1,125 @@
+package leaderjob
+
+import (
+	"cmp"
+	"log/slog"
+	"slices"
+	"time"
+)
+
+// logInterval is how often the log repeats the progress of a job, or an error that has not changed.
+const logInterval = 10 * time.Second
+
+// Status describes a job. All but ID and FailuresTotal is empty unless the job has reported in the term that this
+// node leads.
+type Status struct {
+	ID
+	Progress
+	// Err is the error of the last step. Failures counts the steps that have failed in a row, from FailingSince on.
+	Err          error
+	Failures     int
+	FailingSince time.Time
+	// FailuresTotal counts the failed steps of all terms.
+	FailuresTotal uint64
+}
+
+// record is the status of a job in a term.
+type record struct {
+	Status
+	term uint64
+	// logged is when the job was last logged, or when its phase began.
+	logged time.Time
+}
+
+// enter forgets what belongs to another term.
+func (c *record) enter(term uint64) {
+	if c.term != term {
+		*c = record{Status: Status{ID: c.ID, FailuresTotal: c.FailuresTotal}, term: term}
+	}
+}
+
+// Jobs returns all jobs that have ever reported, ordered by kind and name.
+func (r *Runner) Jobs() (jobs []Status) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	term := r.term()
+	for _, c := range r.records {
+		c.enter(term)
+		jobs = append(jobs, c.Status)
+	}
+	slices.SortFunc(jobs, func(a, b Status) int { return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name)) })
+	return jobs
+}
+
+// Report records the outcome of a step, and returns how many have failed in a row. The runner reports its own steps.
+// Triggers are reported from outside, because they run in the log entry that wakes them.
+func (r *Runner) Report(id ID, progress Progress, err error) (failures int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	term := r.term()
+	if term == 0 {
+		return 0
+	}
+	c := r.records[id]
+	if c == nil {
+		c = &record{Status: Status{ID: id}}
+		r.records[id] = c
+	}
+	c.enter(term)
+	if err != nil {
+		c.fail(r.config.Log, progress, err)
+	} else {
+		c.succeed(r.config.Log, progress)
+	}
+	return c.Failures
+}
+
+func (c *record) fail(log *slog.Logger, progress Progress, err error) {
+	if c.Err == nil {
+		c.FailingSince = time.Now()
+	}
+	c.Failures++
+	c.FailuresTotal++
+	if c.Err == nil || c.Err.Error() != err.Error() || time.Since(c.logged) >= logInterval {
+		c.logged = time.Now()
+		c.logFailure(log.With("job", c.String(), "count", c.Failures, "error", err))
+	}
+	c.Err = err
+	c.Progress = cmp.Or(progress, c.Progress)
+}
+
+// logFailure uses the messages and attributes for which operators of released versions search.
+func (c *record) logFailure(log *slog.Logger) {
+	switch c.Kind {
+	case Index:
+		log.Error("index is stuck; retrying", "index_name", c.Name)
+	case Migration:
+		log.Error("migration is stuck; retrying", "table", c.Name)
+	case Trigger:
+		log.Error("trigger failed; retrying", "operation", c.String())
+	default:
+		log.Error("job failed; retrying")
+	}
+}
+
+func (c *record) succeed(log *slog.Logger, progress Progress) {
+	if c.Err != nil {
+		log.Info("job has recovered", "job", c.String(), "count", c.Failures)
+	}
+	switch {
+	case progress.Phase != c.Phase:
+		c.logged = time.Now()
+	case progress.Done != c.Done && time.Since(c.logged) >= logInterval:
+		c.logged = time.Now()
+		log.Info("job is not finished", "job", c.String(), "phase", progress.Phase, "count", progress.Done)
+	}
+	c.Status = Status{ID: c.ID, Progress: progress, FailuresTotal: c.FailuresTotal}
+}
+
+// String returns the kind and the name, as in "trigger reminders".
+func (id ID) String() string {
+	if id.Name == "" {
+		return string(id.Kind)
+	}
+	return string(id.Kind) + " " + id.Name
+}
