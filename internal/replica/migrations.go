@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/raftgroup"
+	"github.com/quorate/quorate/internal/replication/leaderjob"
 	"github.com/quorate/quorate/internal/schema"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/transport"
@@ -27,7 +27,7 @@ const (
 	askVotersTimeout = time.Second
 )
 
-// migrator begins migrations and makes their steps while this node leads. It has one step at a time among the other calls.
+// migrator begins migrations and makes their steps while this node leads.
 type migrator struct {
 	*proposer
 	service *quorate.Service
@@ -36,83 +36,47 @@ type migrator struct {
 	log     *slog.Logger
 }
 
-// migration is what a migrator remembers about a table during one term.
-type migration struct {
-	// due is when it is attended to next, and failures counts the steps that have failed in a row.
-	due      time.Time
-	failures int
-	// logged is when its phase was last logged.
-	logged time.Time
-	phase  schema.Phase
-}
-
-func (m migrator) run(ctx context.Context) {
-	known := make(map[string]*migration)
-	for ctx.Err() == nil {
-		changed, recorded := m.group.Changed(), m.machine.ShapesChanged()
-		var due <-chan time.Time
-		if _, err := m.group.LeaderTerm(); err != nil {
-			clear(known)
-		} else if next, unfinished := m.attend(ctx, known); unfinished {
-			due = time.After(time.Until(next))
-		}
-		select {
-		case <-ctx.Done():
-		case <-changed:
-		case <-recorded:
-		case <-due:
-		}
+// jobs is a leaderjob.Source with a job for each table whose migration is unfinished.
+func (m migrator) jobs() (jobs []leaderjob.Job, changed <-chan struct{}) {
+	changed = m.machine.ShapesChanged()
+	for _, task := range m.tasks() {
+		jobs = append(jobs, leaderjob.Job{
+			ID:   leaderjob.ID{Kind: leaderjob.Migration, Name: task.Table},
+			Step: func(ctx context.Context) (leaderjob.Result, error) { return m.advance(ctx, task.Table) },
+		})
 	}
+	return jobs, changed
 }
 
-// attend makes one step of each migration that is due, so that none holds up the others. It returns when the next is due.
-func (m migrator) attend(ctx context.Context, known map[string]*migration) (next time.Time, unfinished bool) {
+// tasks returns the unfinished migrations that this release can advance.
+func (m migrator) tasks() []schema.Task {
 	if len(m.machine.ShapeConflicts()) > 0 {
-		return next, false // the node is about to stop
+		return nil // the node is about to stop
 	}
-	for _, task := range m.machine.Migrations() {
-		if _, declared := m.machine.Release().Tables[task.Table]; !declared {
-			continue
-		}
-		state := known[task.Table]
-		if state == nil || state.phase != task.Phase {
-			state = &migration{phase: task.Phase}
-			known[task.Table] = state
-		}
-		if !time.Now().Before(state.due) {
-			m.advance(ctx, task, state)
-		}
-		if !unfinished || state.due.Before(next) {
-			next, unfinished = state.due, true
-		}
-	}
-	return next, unfinished
+	return slices.DeleteFunc(m.machine.Migrations(), func(task schema.Task) bool {
+		_, declared := m.machine.Release().Tables[task.Table]
+		return !declared
+	})
 }
 
-// advance makes one step of a migration, and notes when the next one is due.
-func (m migrator) advance(ctx context.Context, task schema.Task, state *migration) {
-	log := m.log.With("table", task.Table)
-	if time.Since(state.logged) >= indexLogInterval && (task.Phase != schema.Waiting || state.logged.IsZero()) {
-		log.Info("migration is not finished", "phase", string(task.Phase), "count", task.Done)
-		state.logged = time.Now()
+// advance makes one step of the migration of a table.
+func (m migrator) advance(ctx context.Context, table string) (leaderjob.Result, error) {
+	recorded := m.machine.ShapesChanged()
+	tasks := m.tasks()
+	at := slices.IndexFunc(tasks, func(task schema.Task) bool { return task.Table == table })
+	if at < 0 {
+		return leaderjob.Result{Finished: true}, nil
 	}
-	var err error
-	if task.Phase == schema.Waiting {
-		err = m.begin(ctx, task.Table, log)
-		state.due = time.Now().Add(askVotersInterval)
-	} else {
-		err = m.step(ctx, task.Table, log)
+	log := m.log.With("table", table)
+	result := leaderjob.Result{Progress: leaderjob.Progress{Phase: string(tasks[at].Phase), Done: tasks[at].Done}}
+	if tasks[at].Phase != schema.Waiting {
+		return result, m.step(ctx, table, log)
 	}
-	switch {
-	case err == nil:
-		state.failures = 0
-	case quorate.CodeOf(err) == quorate.CodeUnavailable:
-		state.due = time.Now().Add(indexRetryMin)
-	default:
-		log.Error("migration is stuck; retrying", "error", err)
-		state.failures++
-		state.due = time.Now().Add(backoff.Schedule{Min: indexRetryMin, Max: indexRetryMax}.After(state.failures))
+	if err := m.begin(ctx, table, log); err != nil {
+		return result, err
 	}
+	result.Wait, result.Wake = askVotersInterval, recorded
+	return result, nil
 }
 
 func (m migrator) step(ctx context.Context, table string, log *slog.Logger) error {

@@ -26,6 +26,8 @@ type proposer struct {
 	slow       *slowLog
 	entryCalls *stats.Sizes
 	platform   platform.Platform
+	// served counts the proposals of callers, without those that must be retried: they may be waiting for a job.
+	served atomic.Uint64
 
 	window window
 	// flights passes entries from Submit to Await.
@@ -50,6 +52,9 @@ func (p *proposer) execute(ctx context.Context, calls []quorate.Call) []quorate.
 	p.group.AwaitTerm(ctx)
 	var timing batch.Timing
 	replies := p.resolve(ctx, calls, p.batch.DoTimed(ctx, calls, &timing))
+	if len(replies) > 0 && (replies[0].Err == nil || quorate.CodeOf(replies[0].Err) != quorate.CodeUnavailable) {
+		p.served.Add(1)
+	}
 	p.transfers.noteExecuted(calls, replies)
 	p.slow.commands(ctx, calls, time.Since(began), timing)
 	return replies

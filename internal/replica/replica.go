@@ -248,6 +248,7 @@ func (r *Replica) Start(members Members) error {
 	router.reader.noLeader, router.reader.slow, router.reader.closing = router.noLeader, slow, r.closing.Done()
 	router.reader.leader.Rounds, router.reader.follower.Rounds = &r.counters.ReadRounds, &r.counters.ReadRounds
 	router.proposer.entryCalls, router.proposer.platform = &r.counters.EntryCalls, r.config.Platform
+	router.jobs = r.newJobRunner(router.proposer)
 	r.router.Store(router)
 	r.background.Go(func() { router.proposer.expireKeys(r.closing, r.config.Log) })
 	r.background.Go(func() { router.proposer.auditGarbage(r.closing, r.config.Log) })
@@ -255,7 +256,7 @@ func (r *Replica) Start(members Members) error {
 	r.background.Go(func() { indexer{router.proposer, r.config.Service, r.config.Log}.run(r.closing) })
 	r.background.Go(func() { r.guardShapes(r.closing, router.reader) })
 	r.background.Go(func() {
-		migrator{router.proposer, r.config.Service, r.port, members.Self, r.config.Log}.run(r.closing)
+		router.jobs.Run(r.closing, migrator{router.proposer, r.config.Service, r.port, members.Self, r.config.Log}.jobs)
 	})
 	r.background.Go(func() { r.clock.synchronize(r.closing, group) })
 	r.background.Go(func() { r.clock.keepNote(r.closing) })

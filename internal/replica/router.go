@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/feed"
 	"github.com/quorate/quorate/internal/raftgroup"
+	"github.com/quorate/quorate/internal/replication/leaderjob"
 	"github.com/quorate/quorate/internal/retry"
 	"github.com/quorate/quorate/internal/schema"
 	"github.com/quorate/quorate/internal/statemachine"
@@ -25,6 +26,7 @@ type router struct {
 	group     *raftgroup.Group
 	reader    *reader
 	proposer  *proposer
+	jobs      *leaderjob.Runner
 	feed      *feed.Feed
 	transfers *transferReasons
 	members   *membership
