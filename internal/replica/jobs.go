@@ -1,8 +1,9 @@
 package replica
 
 import (
+	"errors"
+
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/replication/leaderjob"
 )
 
@@ -12,6 +13,6 @@ func (r *Replica) newJobRunner(p *proposer) *leaderjob.Runner {
 
 // isTransient reports whether the step of a job has failed because of the cluster's condition, which has its own reports.
 func isTransient(err error) bool {
-	code := quorate.CodeOf(err)
-	return code == quorate.CodeUnavailable || code == quorate.CodeOverloaded || internal.OutcomeUnknown(err)
+	e, ok := errors.AsType[*quorate.Error](err)
+	return ok && (e.Code == quorate.CodeUnavailable || e.Code == quorate.CodeOverloaded || quorate.OutcomeUnknown(e))
 }
