@@ -12,8 +12,12 @@ import (
 // also run at a given time, the function returns BlockedUntil, which undoes the writes of that run.
 //
 // A trigger has full rights, is subject to the limits of a command, and usually runs in the log entry of the
-// write that wakes it. It must not write when it has nothing to do. An error other than Blocked is logged, and
-// the function runs again after a second.
+// write that wakes it. It must not write when it has nothing to do. One that keeps waking itself has a backlog:
+// while callers write, the leader pauses between its runs, so that it takes about an eighth of the time.
+//
+// A panic or an error other than Blocked undoes the writes of the run. The function then runs again after a second, or
+// after a minute if it has exceeded the time limit of a command. Writes do not wake it meanwhile, but a new leader runs it
+// immediately. Until a run succeeds, the status, the metrics and the leader's log report the failure.
 func Trigger(name string, fn func(tx *Tx) error) Part { return &trigger{name: name, fn: fn} }
 
 type trigger struct {

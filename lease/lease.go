@@ -30,6 +30,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 )
 
 // Limits. They ensure that the attached rows of a session can be deleted in one transaction.
@@ -51,7 +52,7 @@ var (
 // Service is the part to list in Define. All its tables and operations begin with "lease.".
 var Service = quorate.Define("lease",
 	numbers, clock, currentTick, sessions, deadlines, attachments, owners, locks, claims, queue, withdrawn, Entries,
-	quorate.Trigger("lease.expire", expire),
+	quorate.Trigger(internal.SessionTrigger, expire),
 	quorate.Write[Open]("LEASE.OPEN", "Open a session and return its id. It expires unless it is renewed within its TTL."),
 	quorate.Write[Renew]("LEASE.RENEW", "Renew a session and return its TTL."),
 	quorate.Write[Close]("LEASE.CLOSE", "End a session, releasing its locks and deleting its entries."),

@@ -35,7 +35,7 @@ const (
 // of a row with two Values, of which the second one is what stored returns.
 func Collector(holdsValues func(stateKey []byte) bool, stored func(quorate.Reader) Stored) quorate.Part {
 	c := &collector{holdsValues, stored}
-	return internal.Collecting(quorate.Trigger("collections.free", c.free), c)
+	return internal.Collecting(quorate.Trigger(internal.CollectorTrigger, c.free), c)
 }
 
 // collector implements internal.Collector.

@@ -2,58 +2,46 @@ package replica
 
 import (
 	"context"
-	"log/slog"
+	"strconv"
 	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/replication/leaderjob"
 )
 
 // auditRetry is the wait after a step of an audit has failed.
 const auditRetry = time.Second
 
-// auditGarbage looks once in each term that this node leads for garbage without a note: what a leader of release v0.2.0
-// has left, or a restore of rows. It only reads unless it finds some.
-func (p *proposer) auditGarbage(ctx context.Context, log *slog.Logger) {
-	for audited := uint64(0); ctx.Err() == nil; {
-		changed := p.group.Changed()
-		if term, err := p.group.LeaderTerm(); err == nil && term != audited {
-			audited = term
-			for _, c := range p.machine.Collectors() {
-				p.audit(ctx, c, term, log)
-			}
-		}
-		select {
-		case <-ctx.Done():
-		case <-changed:
-		}
+// auditJobs is a leaderjob.Source. Its jobs look once in each term for garbage without a note: what a leader of release
+// v0.2.0 has left, or a restore of rows. They only read unless they find some.
+func (p *proposer) auditJobs() (jobs []leaderjob.Job, _ <-chan struct{}) {
+	for i, c := range p.machine.Collectors() {
+		a := &audit{proposer: p, collector: c}
+		jobs = append(jobs, leaderjob.Job{ID: leaderjob.ID{Kind: leaderjob.Collection, Scope: strconv.Itoa(i)}, Step: a.step})
 	}
+	return jobs, nil
 }
 
-// audit runs the audit of a collector to its end, or to that of the term. It takes at most half of a processor.
-func (p *proposer) audit(ctx context.Context, c internal.Collector, term uint64, log *slog.Logger) {
-	for from := uint64(0); ; {
-		began := time.Now()
-		note, next, err := p.machine.Audit(c, from)
-		pause := time.Since(began)
-		if err == nil && note != nil {
-			err = p.batch.Do(ctx, []quorate.Call{*note})[0].Err
-		}
-		switch {
-		case err != nil:
-			log.Debug("garbage collection scan failed; retrying", "error", err)
-			pause = auditRetry
-		case next == 0:
-			return
-		default:
-			from = next
-		}
-		if !backoff.Sleep(ctx, pause) {
-			return
-		}
-		if now, _ := p.group.LeaderTerm(); now != term {
-			return
-		}
+// audit is the audit of one collector in one term.
+type audit struct {
+	*proposer
+	collector internal.Collector
+	// from is the position after so many steps.
+	from, steps uint64
+}
+
+// step continues the audit. It takes at most half of a processor, even without callers.
+func (a *audit) step(ctx context.Context) (leaderjob.Result, error) {
+	began := time.Now()
+	note, next, err := a.machine.Audit(a.collector, a.from)
+	if err == nil && note != nil {
+		err = a.batch.Do(ctx, []quorate.Call{*note})[0].Err
 	}
+	if err != nil {
+		return leaderjob.Result{Wait: auditRetry}, err
+	}
+	a.from = next
+	a.steps++
+	return leaderjob.Result{Progress: leaderjob.Progress{Phase: "scanning", Done: a.steps}, Finished: next == 0, Wait: time.Since(began)}, nil
 }

@@ -2,55 +2,65 @@ package replica
 
 import (
 	"context"
-	"log/slog"
 	"time"
+
+	"github.com/quorate/quorate/internal/replication/leaderjob"
 )
 
 const (
-	// expiryCheckMax is how long expireKeys waits at most before it checks again. Timers stand
+	// expiryCheckMax is how long the job waits at most before it checks again. Timers stand
 	// still while the machine sleeps, and log time does not.
 	expiryCheckMax = time.Second
 	// expiryRetry is how long it waits after the time could not be put into the log.
 	expiryRetry = 100 * time.Millisecond
 )
 
-// expireKeys puts the time into the log whenever a key expires, while this node leads. Only a
+// expiryJobs is a leaderjob.Source. Its one job puts the time into the log whenever a key expires. Only a
 // merged stamp removes a key: the key is there until then, on every node, and gone for every later
 // leader. While nothing expires, nothing is put into the log.
-func (p *proposer) expireKeys(ctx context.Context, log *slog.Logger) {
-	for ctx.Err() == nil {
-		leader, sooner := p.group.Changed(), p.machine.ExpiryChanged()
-		var check <-chan time.Time
-		if _, err := p.group.LeaderTerm(); err == nil && p.machine.Meta().NextExpiry != 0 {
-			check = time.After(p.expireNext(ctx, log))
-		}
-		select {
-		case <-ctx.Done():
-		case <-leader:
-		case <-sooner:
-		case <-check:
-		}
-	}
+//
+// The job is urgent, because sessions expire by a key. Each entry bounds its own deletions.
+func (p *proposer) expiryJobs() ([]leaderjob.Job, <-chan struct{}) {
+	e := &expiryTimer{proposer: p}
+	return []leaderjob.Job{{ID: leaderjob.ID{Kind: leaderjob.Expiry}, Step: e.step, Urgent: true}}, nil
 }
 
-// expireNext puts the time into the log if the next key has expired. It returns how long to wait
-// before the next call.
-func (p *proposer) expireNext(ctx context.Context, log *slog.Logger) time.Duration {
+// expiryTimer is the expiry job of one term.
+type expiryTimer struct {
+	*proposer
+	// entries counts the entries that it has proposed without a pause.
+	entries uint64
+}
+
+func (e *expiryTimer) step(ctx context.Context) (result leaderjob.Result, err error) {
+	sooner := e.machine.ExpiryChanged()
+	if wait, expires := e.untilNext(); wait > 0 || !expires {
+		e.entries = 0
+		return leaderjob.Result{Wait: wait, Wake: sooner}, nil
+	}
+	if err := e.batch.ProposeTime(ctx); err != nil {
+		return leaderjob.Result{Wait: expiryRetry}, err
+	}
+	e.entries++
+	if e.entries > 1 { // a single entry is no backlog
+		result.Progress = leaderjob.Progress{Phase: "deleting", Done: e.entries}
+	}
+	return result, nil
+}
+
+// untilNext returns how long to wait for the next expiry, 0 if a key has expired. expires is false if no key has an expiry.
+func (e *expiryTimer) untilNext() (wait time.Duration, expires bool) {
 	// Before NextExpiry: ExpiryChanged tells of a change in between.
-	due := p.machine.Meta().NextExpiry
-	expiry := p.machine.NextExpiry()
+	due := e.machine.Meta().NextExpiry
+	if due == 0 {
+		return 0, false
+	}
+	expiry := e.machine.NextExpiry()
 	if expiry == 0 {
-		return expiryCheckMax
+		return expiryCheckMax, true
 	}
-	now := p.clock.Reading().Time
-	if wait := expiry.Sub(now); wait > 0 {
-		return min(wait, expiryCheckMax, pollDelay(now.Sub(due)))
-	}
-	if err := p.batch.ProposeTime(ctx); err != nil {
-		log.Debug("cannot append the expiry of a key to the log", "error", err)
-		return expiryRetry
-	}
-	return 0
+	now := e.clock.Reading().Time
+	return min(max(expiry.Sub(now), 0), expiryCheckMax, pollDelay(now.Sub(due))), true
 }
 
 // pollDelay returns when to look for the next expiry again, given how long Meta.Next has passed.

@@ -7,92 +7,69 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/index"
+	"github.com/quorate/quorate/internal/replication/leaderjob"
 	"github.com/quorate/quorate/internal/statemachine"
 )
 
-const (
-	// indexRetryMin and indexRetryMax bound the wait after a task has failed: until a disk has space, or
-	// a person has changed a row.
-	indexRetryMin, indexRetryMax = 100 * time.Millisecond, 30 * time.Second
-	// indexLogInterval is how often the progress of a task is logged.
-	indexLogInterval = 10 * time.Second
-)
+// reconcileRetry is the wait after an entry that has left the record or the indexes unreconciled.
+const reconcileRetry = time.Second
 
-// indexer fills and deletes indexes while this node leads. It has one step at a time among the other calls.
+// indexer fills and deletes indexes while this node leads.
 type indexer struct {
 	*proposer
 	service *quorate.Service
 	log     *slog.Logger
 }
 
-func (x indexer) run(ctx context.Context) {
-	pauses := backoff.Schedule{Min: indexRetryMin, Max: indexRetryMax}
-	for attempts := 1; ctx.Err() == nil; {
-		changed, recorded := x.group.Changed(), x.machine.ShapesChanged()
-		var retry <-chan time.Time
-		if x.leads(ctx) && !x.doTasks(ctx) {
-			retry = time.After(pauses.After(attempts))
-		}
-		select {
-		case <-ctx.Done():
-		case <-changed: // only a new term or a migration brings new tasks
-			attempts = 1
-		case <-recorded:
-		case <-retry:
-			attempts++
-		}
-	}
-}
-
-func (x indexer) leads(ctx context.Context) bool {
-	_, err := x.group.LeaderTerm()
-	return err == nil && ctx.Err() == nil
-}
-
-// doTasks does all tasks, and reports whether none remains. One that fails does not hold up the others.
-func (x indexer) doTasks(ctx context.Context) (done bool) {
+// jobs is a leaderjob.Source with a job for each index that has a task. Only a new term or a migration brings new tasks.
+func (x indexer) jobs() (jobs []leaderjob.Job, changed <-chan struct{}) {
+	changed = x.machine.ShapesChanged()
 	tasks, reconciled := x.machine.IndexTasks()
 	if !reconciled {
-		if x.batch.ProposeTime(ctx) != nil {
-			return false
-		}
-		tasks, reconciled = x.machine.IndexTasks()
+		jobs = append(jobs, leaderjob.Job{ID: leaderjob.ID{Kind: leaderjob.Index}, Step: x.reconcile, Urgent: true})
 	}
-	done = reconciled
 	for _, task := range tasks {
-		log := x.log.With("index_name", task.Name, "table", task.Table)
-		if err := x.doTask(ctx, task, log); err != nil {
-			done = false
-			if x.leads(ctx) && quorate.CodeOf(err) != quorate.CodeUnavailable {
-				log.Error("index is stuck; retrying", "error", err)
-			}
-		}
+		jobs = append(jobs, leaderjob.Job{
+			ID:   leaderjob.ID{Kind: leaderjob.Index, Name: task.Name, Scope: task.Table},
+			Step: func(ctx context.Context) (leaderjob.Result, error) { return x.step(ctx, &task) },
+		})
 	}
-	return done
+	return jobs, changed
 }
 
-func (x indexer) doTask(ctx context.Context, task index.Task, log *slog.Logger) error {
-	var logged time.Time
-	for {
-		step := new(statemachine.IndexStep)
-		if err := x.batch.Do(ctx, []quorate.Call{step.Call(x.service, task.ID)})[0].Err; err != nil {
-			return err
-		}
-		logDuplicates(log, step.Duplicates)
-		switch {
-		case !step.More && step.Phase == index.Filling:
-			log.Info("index is ready", "count", step.Done)
-			return nil
-		case !step.More:
-			log.Info("index deleted, since this release does not have it")
-			return nil
-		case time.Since(logged) >= indexLogInterval:
-			log.Info("index is not ready", "phase", step.Phase.String(), "count", step.Done)
-			logged = time.Now()
-		}
+// reconcile proposes the entry that records the shapes of this release and the tasks of its indexes.
+func (x indexer) reconcile(ctx context.Context) (leaderjob.Result, error) {
+	recorded := x.machine.ShapesChanged()
+	if err := x.batch.ProposeTime(ctx); err != nil {
+		return leaderjob.Result{}, err
 	}
+	_, reconciled := x.machine.IndexTasks()
+	return leaderjob.Result{Finished: reconciled, Wait: reconcileRetry, Wake: recorded}, nil
+}
+
+// step makes one step of a task, and updates it.
+func (x indexer) step(ctx context.Context, task *index.Task) (leaderjob.Result, error) {
+	recorded := x.machine.ShapesChanged()
+	step := new(statemachine.IndexStep)
+	if err := x.batch.Do(ctx, []quorate.Call{step.Call(x.service, task.ID)})[0].Err; err != nil {
+		return leaderjob.Result{Progress: indexProgress(task), Wake: recorded}, err
+	}
+	*task = step.Task
+	log := x.log.With("index_name", task.Name, "table", task.Table)
+	logDuplicates(log, step.Duplicates)
+	switch {
+	case step.More:
+	case task.Phase == index.Filling:
+		log.Info("index is ready", "count", task.Done)
+	case task.Phase == index.Dropping:
+		log.Info("index deleted, since this release does not have it")
+	}
+	return leaderjob.Result{Progress: indexProgress(task), Finished: !step.More}, nil
+}
+
+func indexProgress(task *index.Task) leaderjob.Progress {
+	return leaderjob.Progress{Phase: task.Phase.String(), Done: task.Done}
 }
 
 func logDuplicates(log *slog.Logger, pairs []string) {

@@ -28,6 +28,8 @@ type proposer struct {
 	platform   platform.Platform
 	// served counts the proposals of callers, without those that must be retried: they may be waiting for a job.
 	served atomic.Uint64
+	// commitTime is how long the last entry took from its submission to its outcome.
+	commitTime atomic.Int64
 
 	window window
 	// flights passes entries from Submit to Await.
@@ -67,7 +69,8 @@ type flight struct {
 	refused  int
 	err      error
 
-	proposal raftgroup.Proposal
+	proposal  raftgroup.Proposal
+	submitted time.Time
 }
 
 // window is a result of Group.Window, and when it was computed.
@@ -118,7 +121,7 @@ func (p *proposer) Submit(calls []quorate.Call, follows bool) (taken int, ok boo
 	}
 	p.space.noteWritten(executed.Bytes)
 	p.before = p.group.LastLogged()
-	f := flight{executed: executed}
+	f := flight{executed: executed, submitted: time.Now()}
 	f.proposal = p.group.Submit(executed.Entry)
 	p.flights <- f
 	return len(executed.Replies), true
@@ -153,6 +156,7 @@ func (p *proposer) Await() ([]quorate.Reply, error) {
 		return refuse(f.refused, f.err), f.err
 	}
 	_, err := f.proposal.Wait()
+	p.commitTime.Store(int64(time.Since(f.submitted)))
 	p.machine.AnswerWaiters(executed, err)
 	p.newest.CompareAndSwap(executed, nil)
 	p.transfers.checkAbandoned()

@@ -20,6 +20,9 @@
 //	leadership.go      functions that run while this node leads, and their fence
 //	backup.go          copies of the state
 //	archive.go         the committed log, from this node or from other members
+//	jobs.go            background jobs of the leader, which package leaderjob runs
+//	triggers.go        entries for waiters and triggers, and the pacing of triggers
+//	collector.go       search for garbage that no entry has noted
 //	expiry_timer.go    deletion of expired keys
 //	indexes.go         filling and deletion of indexes
 //	shapes.go          refusal of a release that would misread the data
@@ -32,7 +35,7 @@
 //	space*.go          free space on the disks of all members
 //	stats.go, slow.go  counts of calls, and the log of slow ones
 //
-// Goroutines: one each for expiry, waiters, indexes, shapes, migrations, log time, its note, the members, free space, and the age of the
+// Goroutines: those of package leaderjob; one each for shapes, log time, its note, the members, free space, and the age of the
 // state; one while space is reclaimed; one for each call that another node sends; one for each Update
 // while this node leads; one for a leadership transfer, and one while a session is closed.
 package replica
@@ -53,6 +56,7 @@ import (
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/raftgroup"
+	"github.com/quorate/quorate/internal/replication/leaderjob"
 	"github.com/quorate/quorate/internal/retry"
 	"github.com/quorate/quorate/internal/session"
 	"github.com/quorate/quorate/internal/statemachine"
@@ -128,6 +132,8 @@ type Replica struct {
 	forwardedWaits sync.Map
 	// waitersFrom is the log time before which no waiter runs in the newest term of this node.
 	waitersFrom atomic.Int64
+	// backlogs belongs to the execution of entries.
+	backlogs leaderjob.Backlogs
 
 	deadlines deadline.Shared // of calls without a deadline
 	// transactionBytes is the size of the transactions of other nodes that wait here.
@@ -174,7 +180,7 @@ func (r *Replica) Open() (err error) {
 	r.clock = newClock(logtime.NewClock(c.Platform.SinceBoot, c.Platform.Now, c.TimeNote), c.SaveTimeNote, term, c.Log)
 	r.machine = statemachine.New(statemachine.Config{
 		Service: c.Service, Store: r.snapshots.Store(), Limits: statemachine.DefaultLimits, Log: c.Log,
-		Timeout: c.CallTimeout, OnMerge: r.merged, LevelRecord: c.LevelRecord, Triggers: true,
+		Timeout: c.CallTimeout, OnMerge: r.merged, LevelRecord: c.LevelRecord, Triggers: true, OnTrigger: r.triggerRan,
 	})
 	return r.machine.RecordLevel(r.machine.Meta())
 }
@@ -250,13 +256,9 @@ func (r *Replica) Start(members Members) error {
 	router.proposer.entryCalls, router.proposer.platform = &r.counters.EntryCalls, r.config.Platform
 	router.jobs = r.newJobRunner(router.proposer)
 	r.router.Store(router)
-	r.background.Go(func() { router.proposer.expireKeys(r.closing, r.config.Log) })
-	r.background.Go(func() { router.proposer.auditGarbage(r.closing, r.config.Log) })
-	r.background.Go(func() { r.wakeWaiters(r.closing, router.proposer) })
-	r.background.Go(func() { indexer{router.proposer, r.config.Service, r.config.Log}.run(r.closing) })
 	r.background.Go(func() { r.guardShapes(r.closing, router.reader) })
 	r.background.Go(func() {
-		router.jobs.Run(r.closing, migrator{router.proposer, r.config.Service, r.port, members.Self, r.config.Log}.jobs)
+		r.runJobs(router, migrator{router.proposer, r.config.Service, r.port, members.Self, r.config.Log}.jobs)
 	})
 	r.background.Go(func() { r.clock.synchronize(r.closing, group) })
 	r.background.Go(func() { r.clock.keepNote(r.closing) })

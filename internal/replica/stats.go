@@ -83,7 +83,7 @@ func (r *Replica) Counters() *stats.Counters { return r.counters.Counters }
 // Measure returns the counts of a replica and what it measures now. The sizes are 0 once it closes.
 func (r *Replica) Measure() stats.Snapshot {
 	s := stats.Snapshot{
-		Counters: r.counters.Counters, Ready: r.Ready() == nil, FreeBytes: -1,
+		Counters: r.counters.Counters, Ready: r.Ready() == nil, FreeBytes: -1, JobFailures: r.jobFailures(),
 		CachedReplies: r.machine.Meta().CachedReplies, KeysExpired: r.machine.Expired(), Blocked: r.machine.Room().Count(),
 	}
 	if !r.calls.add() {

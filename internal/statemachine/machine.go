@@ -99,8 +99,8 @@ type Machine struct {
 	waitersOffset logtime.Offset
 	// waitersPassedOver is set if the calls of the last entry have left no room for the waiters that were ready.
 	waitersPassedOver bool
-	// lastTriggerError was logged last.
-	lastTriggerError string
+	// onTrigger is Config.OnTrigger.
+	onTrigger func(TriggerRun) (pauseMin, pauseMax time.Duration)
 }
 
 // Limits bounds the replies that the state keeps for calls with an id.
@@ -134,6 +134,9 @@ type Config struct {
 	LevelRecord LevelRecord
 	// Triggers runs the triggers of the service. A machine that only builds a state leaves them out.
 	Triggers bool
+	// OnTrigger is called after each run of a trigger, and must return at once. After a run with Again, it may return a
+	// pause: the trigger then runs in the first entry after pauseMin, and needs an entry after pauseMax. It may be nil.
+	OnTrigger func(TriggerRun) (pauseMin, pauseMax time.Duration)
 }
 
 // TimeoutDefault is how long one command or query may take.
@@ -154,6 +157,7 @@ func New(c Config) *Machine {
 		triggers, m.collectors = internal.Triggers(c.Service), internal.Collectors(c.Service)
 	}
 	m.room = waiting.NewRoom(triggers)
+	m.onTrigger = c.OnTrigger
 	if m.onMerge == nil {
 		m.onMerge = func(storage.Meta, storage.Meta) {}
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/entry"
-	"github.com/quorate/quorate/internal/index"
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/waiting"
 )
@@ -45,6 +44,8 @@ type waiterRun struct {
 	// last is true if the waiter cannot be blocked.
 	last  bool
 	state *accessRecorder
+	// began is set only for a trigger.
+	began time.Time
 	// blocked is set if the operation has returned quorate.Blocked, and readCaller if it has asked for its caller.
 	blocked    *engine.Blocked
 	readCaller bool
@@ -98,6 +99,9 @@ func (r *runner) executeWaiters() {
 			return
 		}
 		r.waiter = &waiterRun{Waiter: w, last: last, state: &accessRecorder{State: r.guard}}
+		if w.IsTrigger {
+			r.waiter.began = time.Now()
+		}
 		r.admission.Join(&w.Call, r.users, r.stamp.Term)
 		reply := r.execute(&w.Call)
 		r.answerWaiter(reply)
@@ -129,7 +133,7 @@ func (r *runner) answerWaiter(reply quorate.Reply) {
 	case run.IsTrigger && reply.Err == nil:
 		room.Block(run.Waiter, waiting.Run{Reads: run.state.ranges()})
 	case run.IsTrigger:
-		room.Block(run.Waiter, waiting.Run{WakeAt: r.meta.Clock.Time.Add(r.machine.triggerFailed(run.Call.Name, reply.Err))})
+		room.Block(run.Waiter, waiting.Run{WakeAt: r.meta.Clock.Time.Add(triggerRetryAfter(reply.Err))})
 	default:
 		r.served = append(r.served, servedWaiter{run.Waiter, reply})
 		r.repliesBytes += replyBytes(&reply)
@@ -137,6 +141,34 @@ func (r *runner) answerWaiter(reply quorate.Reply) {
 	}
 	if wrote {
 		room.Wake(slices.Values(run.state.written))
+	}
+	if run.IsTrigger && r.machine.onTrigger != nil {
+		r.reportTrigger(run, reply.Err)
+	}
+}
+
+// TriggerRun describes one run of a trigger. Its entry is not committed yet.
+type TriggerRun struct {
+	Name string
+	Took time.Duration
+	// Err is nil if the run has succeeded or was blocked.
+	Err error
+	// Again is true if the run has changed what it read, and WithCalls if its entry has calls.
+	Again, WithCalls bool
+}
+
+// reportTrigger passes a run to Config.OnTrigger, and pauses the trigger as that demands.
+func (r *runner) reportTrigger(run *waiterRun, err error) {
+	if run.blocked != nil {
+		err = nil
+	}
+	room, now := r.machine.room, r.meta.Clock.Time
+	pauseMin, pauseMax := r.machine.onTrigger(TriggerRun{
+		Name: strings.TrimPrefix(run.Call.Name, "trigger "), Took: time.Since(run.began), Err: err,
+		Again: room.IsReady(run.Waiter), WithCalls: r.taken > 0,
+	})
+	if pauseMax > 0 {
+		room.Pause(run.Waiter, now.Add(pauseMin), now.Add(pauseMax))
 	}
 }
 
@@ -153,12 +185,8 @@ func (r *runner) logTimeOf(until time.Time) logtime.Time {
 	return clock.Time.Add(left)
 }
 
-// triggerFailed logs the error of a trigger, unless it is the same as the last one, and returns when to try again.
-func (m *Machine) triggerFailed(name string, err error) time.Duration {
-	if text := name + ": " + err.Error(); text != m.lastTriggerError && !index.Awaited(err) {
-		m.lastTriggerError = text
-		m.log.Error("trigger failed; retrying", "operation", name, "error", err)
-	}
+// triggerRetryAfter returns how long a trigger sleeps after an error.
+func triggerRetryAfter(err error) time.Duration {
 	if quorate.CodeOf(err) == quorate.CodeTooSlow {
 		return slowTriggerRetry
 	}

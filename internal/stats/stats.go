@@ -104,6 +104,8 @@ type Snapshot struct {
 	// CachedReplies is the number of replies under ids that callers chose, and KeysExpired that of the keys
 	// which this node has deleted as the leader because their time was over.
 	CachedReplies, KeysExpired uint64
+	// JobFailures counts the failed steps of background jobs on this node. It has each kind of job.
+	JobFailures map[string]uint64
 	// PeerConnections is those with other nodes, and PeerRefusals counts those that this node refused, by reason.
 	PeerConnections int
 	PeerRefusals    map[string]uint64

@@ -32,7 +32,7 @@ const (
 )
 
 // Room holds the waiters of a leader. Only the goroutine that executes an entry calls Begin, Wake, WakeTwins,
-// Next, Block and End. All other methods are safe for concurrent use.
+// Next, Block, Pause and End. All other methods are safe for concurrent use.
 type Room struct {
 	memory *share.Pool
 	// sooner gets a value when an entry has ended and Due is not 0.
@@ -52,6 +52,8 @@ type Room struct {
 	byID map[quorate.CallID][]*Waiter
 	// wakeAt is at most the earliest time that a sleeping line has named; 0 if none has.
 	wakeAt logtime.Time
+	// paused has the triggers that are asleep although they have work.
+	paused []pausedLine
 	// entry counts the calls of Begin, and joined the waiters so far.
 	entry, joined uint64
 	// count is the number of waiters of callers that have no reply yet.
@@ -91,6 +93,9 @@ func (r *Room) due() logtime.Time {
 		return 1
 	}
 	due := r.wakeAt
+	for _, p := range r.paused {
+		due = earlier(due, p.due)
+	}
 	for _, w := range r.arrivals {
 		if w.state == arrived {
 			due = earlier(due, max(w.from, 1))
@@ -120,6 +125,7 @@ func (r *Room) Begin(now logtime.Time, continues bool) {
 		return w.state != arrived
 	})
 	r.left = 0
+	r.resume(now, continues)
 	if continues && (r.wakeAt == 0 || now < r.wakeAt) {
 		return
 	}

@@ -150,3 +150,22 @@ func TestRoom_Model(t *testing.T) {
 		})
 	}
 }
+
+func TestRoom_Pause(t *testing.T) {
+	r := NewRoom([]quorate.Call{{Name: "trigger"}})
+	written := slices.Values([][]byte{[]byte("b")})
+	r.Begin(1, false)
+	w, _ := r.Next()
+	r.Block(w, readsOf(1))
+	r.Wake(written)
+	r.Pause(w, 10, 20)
+	r.Begin(9, true)
+	r.Wake(written)
+	if r.IsReady(w) || r.Due() != 20 {
+		t.Errorf("during the pause: ready %t, and an entry is due at %d", r.IsReady(w), r.Due())
+	}
+	r.Begin(10, true)
+	if next, _ := r.Next(); next != w || r.Due() != 0 {
+		t.Errorf("after the pause: %v runs, and an entry is due at %d", next, r.Due())
+	}
+}

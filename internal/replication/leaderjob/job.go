@@ -24,10 +24,15 @@ const (
 	Trigger    Kind = "trigger"
 )
 
+// Kinds returns all kinds.
+func Kinds() []Kind { return []Kind{Collection, Expiry, Index, Migration, Trigger} }
+
 // ID identifies a job. Name is its index, table or trigger, and empty for a job that serves its whole kind.
 type ID struct {
 	Kind Kind
 	Name string
+	// Scope tells jobs with the same name apart, such as an index on the two tables of a move.
+	Scope string
 }
 
 // Job is work that is done in steps, on a goroutine of its own.

@@ -10,8 +10,7 @@ import (
 // logInterval is how often the log repeats the progress of a job, or an error that has not changed.
 const logInterval = 10 * time.Second
 
-// Status describes a job. All but ID and FailuresTotal is empty unless the job has reported in the term that this
-// node leads.
+// Status describes a job.
 type Status struct {
 	ID
 	Progress
@@ -19,36 +18,44 @@ type Status struct {
 	Err          error
 	Failures     int
 	FailingSince time.Time
-	// FailuresTotal counts the failed steps of all terms.
-	FailuresTotal uint64
 }
 
-// record is the status of a job in a term.
+// record is the status of a job, and when it was last logged or its phase began.
 type record struct {
 	Status
-	term uint64
-	// logged is when the job was last logged, or when its phase began.
 	logged time.Time
 }
 
-// enter forgets what belongs to another term.
-func (c *record) enter(term uint64) {
-	if c.term != term {
-		*c = record{Status: Status{ID: c.ID, FailuresTotal: c.FailuresTotal}, term: term}
+// leads reports whether this node leads, and forgets the records of an earlier term. The caller holds mu.
+func (r *Runner) leads() bool {
+	if term := r.term(); term != r.recordsTerm {
+		clear(r.records)
+		r.recordsTerm = term
 	}
+	return r.recordsTerm != 0
 }
 
-// Jobs returns all jobs that have ever reported, ordered by kind and name.
+// Jobs returns the jobs that have work or are failing, ordered by kind and name; none unless this node leads.
 func (r *Runner) Jobs() (jobs []Status) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	term := r.term()
+	if !r.leads() {
+		return nil
+	}
 	for _, c := range r.records {
-		c.enter(term)
 		jobs = append(jobs, c.Status)
 	}
-	slices.SortFunc(jobs, func(a, b Status) int { return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name)) })
+	slices.SortFunc(jobs, func(a, b Status) int {
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Scope, b.Scope))
+	})
 	return jobs
+}
+
+// Failures returns how many steps of a kind have failed, in all terms.
+func (r *Runner) Failures(kind Kind) uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.failures[kind]
 }
 
 // Report records the outcome of a step, and returns how many have failed in a row. The runner reports its own steps.
@@ -56,8 +63,8 @@ func (r *Runner) Jobs() (jobs []Status) {
 func (r *Runner) Report(id ID, progress Progress, err error) (failures int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	term := r.term()
-	if term == 0 {
+	idle := err == nil && progress.Phase == ""
+	if !r.leads() || idle && r.records[id] == nil {
 		return 0
 	}
 	c := r.records[id]
@@ -65,8 +72,11 @@ func (r *Runner) Report(id ID, progress Progress, err error) (failures int) {
 		c = &record{Status: Status{ID: id}}
 		r.records[id] = c
 	}
-	c.enter(term)
+	if idle {
+		delete(r.records, id)
+	}
 	if err != nil {
+		r.failures[id.Kind]++
 		c.fail(r.config.Log, progress, err)
 	} else {
 		c.succeed(r.config.Log, progress)
@@ -79,7 +89,6 @@ func (c *record) fail(log *slog.Logger, progress Progress, err error) {
 		c.FailingSince = time.Now()
 	}
 	c.Failures++
-	c.FailuresTotal++
 	if c.Err == nil || c.Err.Error() != err.Error() || time.Since(c.logged) >= logInterval {
 		c.logged = time.Now()
 		c.logFailure(log.With("job", c.String(), "count", c.Failures, "error", err))
@@ -113,7 +122,7 @@ func (c *record) succeed(log *slog.Logger, progress Progress) {
 		c.logged = time.Now()
 		log.Info("job is not finished", "job", c.String(), "phase", progress.Phase, "count", progress.Done)
 	}
-	c.Status = Status{ID: c.ID, Progress: progress, FailuresTotal: c.FailuresTotal}
+	c.Status = Status{ID: c.ID, Progress: progress}
 }
 
 // String returns the kind and the name, as in "trigger reminders".

@@ -5,7 +5,6 @@ import (
 	"context"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate/internal/base/backoff"
@@ -15,7 +14,10 @@ import (
 var retries = backoff.Schedule{Min: 100 * time.Millisecond, Max: 30 * time.Second}
 
 // pacedTimeMax bounds the time for which a step is charged. A longer step has waited for a disk or a peer.
-const pacedTimeMax = time.Second
+const pacedTimeMax = 250 * time.Millisecond
+
+// transientMax is how many transient errors in a row are no failure: 5 s at the shortest pause.
+const transientMax = 50
 
 // Group is the part of a raftgroup.Group that tells who leads.
 type Group interface {
@@ -31,6 +33,7 @@ type Config struct {
 	// Calls returns a number that grows while callers are active.
 	Calls func() uint64
 	// IsTransient reports whether the error of a step is no fault of its job, as during a leadership transfer.
+	// Such errors count as failures only if they persist.
 	IsTransient func(error) bool
 	Log         *slog.Logger
 }
@@ -38,28 +41,40 @@ type Config struct {
 // Runner runs jobs while this node leads. Its methods are safe for concurrent use.
 type Runner struct {
 	config Config
-	// pacing is the number of jobs that pause for callers.
-	pacing atomic.Int64
 
-	// mu guards records and their fields.
+	// mu guards the fields below, and all records.
 	mu sync.Mutex
-	// records has each job that has reported. The declarations of the service bound their number.
-	records map[ID]*record
+	// records has the jobs that have work or are failing in recordsTerm. The declarations of the service bound their number.
+	records     map[ID]*record
+	recordsTerm uint64
+	// paidUntil is when callers have had their share for all paced steps so far.
+	paidUntil time.Time
+	// failures counts the failed steps of all terms.
+	failures map[Kind]uint64
 }
 
 // New returns a runner that does nothing until Run.
-func New(config Config) *Runner { return &Runner{config: config, records: make(map[ID]*record)} }
+func New(config Config) *Runner {
+	return &Runner{config: config, records: make(map[ID]*record), failures: make(map[Kind]uint64)}
+}
 
 // Run runs the jobs of the sources in each term that this node leads. It returns when ctx has ended and all steps have
 // returned.
 func (r *Runner) Run(ctx context.Context, sources ...Source) {
-	for term := r.awaitOtherTerm(ctx, 0); ctx.Err() == nil; {
+	var running sync.WaitGroup
+	for _, source := range sources {
+		running.Go(func() { r.followTerms(ctx, source) })
+	}
+	running.Wait()
+}
+
+// followTerms runs one source in each term. Its steps of different terms never overlap.
+func (r *Runner) followTerms(ctx context.Context, source Source) {
+	for term := r.term(); ctx.Err() == nil; {
 		leading, cancel := context.WithCancel(ctx)
 		var running sync.WaitGroup
 		if term != 0 {
-			for _, source := range sources {
-				running.Go(func() { r.runSource(leading, source) })
-			}
+			running.Go(func() { r.runSource(leading, source) })
 		}
 		term = r.awaitOtherTerm(ctx, term)
 		cancel()
@@ -116,12 +131,17 @@ func (r *Runner) runSource(ctx context.Context, source Source) {
 
 // runJob makes the steps of a job until it has finished or ctx ends.
 func (r *Runner) runJob(ctx context.Context, job Job) {
+	transient := 0
 	for calls := r.config.Calls(); ctx.Err() == nil; {
 		began := time.Now()
 		result, err := job.Step(ctx)
 		callsBefore := calls
 		calls = r.config.Calls()
-		if err != nil && (ctx.Err() != nil || r.config.IsTransient(err)) {
+		if err == nil {
+			transient = 0
+		}
+		if ctx.Err() != nil || err != nil && transient < transientMax && r.config.IsTransient(err) {
+			transient++
 			backoff.Sleep(ctx, retries.Min)
 			continue
 		}
@@ -135,16 +155,22 @@ func (r *Runner) runJob(ctx context.Context, job Job) {
 		case result.Wait > 0 || result.Wake != nil:
 			sleep(ctx, result.Wait, result.Wake)
 		case !job.Urgent && calls != callsBefore:
-			r.pace(ctx, time.Since(began))
+			backoff.Sleep(ctx, time.Until(r.charge(time.Since(began))))
 		}
 	}
 }
 
-// pace pauses a job after a step. Each of n jobs may work for one part of the time in 2n.
-func (r *Runner) pace(ctx context.Context, worked time.Duration) {
-	jobs := r.pacing.Add(1)
-	defer r.pacing.Add(-1)
-	backoff.Sleep(ctx, min(worked, pacedTimeMax)*time.Duration(2*jobs-1))
+// charge accounts for a paced step, and returns when its job may continue. Each step takes twice its time from a schedule
+// that all jobs share.
+func (r *Runner) charge(worked time.Duration) time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	worked = min(worked, pacedTimeMax)
+	if began := time.Now().Add(-worked); r.paidUntil.Before(began) {
+		r.paidUntil = began
+	}
+	r.paidUntil = r.paidUntil.Add(2 * worked)
+	return r.paidUntil
 }
 
 // sleep returns when ctx ends, when wake is ready, or after wait if that is positive.
