@@ -119,6 +119,7 @@ func (p *program) printStatus(w io.Writer, s node.Status) error {
 	for _, m := range s.Migrations {
 		fmt.Fprintf(w, "table    %s has an unfinished migration: %s, %d done\n", m.Table, m.Phase, m.Done)
 	}
+	printJobs(w, monitor.DescribeJobs(s.Jobs))
 	fmt.Fprintln(w)
 	fmt.Fprintln(table, "ID\tPEER\tROLE\tVOTER\tTERM\tAPPLIED\tLAG\tHASH")
 	for _, m := range s.Members {
@@ -133,6 +134,12 @@ func (p *program) printStatus(w io.Writer, s node.Status) error {
 		return err
 	}
 	return printReasons(w, s)
+}
+
+func printJobs(w io.Writer, lines []string) {
+	for _, line := range lines {
+		fmt.Fprintf(w, "job      %s\n", escape(line))
+	}
 }
 
 // leaderPriorities lists the members whose priority as the leader is not the default.

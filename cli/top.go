@@ -94,6 +94,10 @@ func printScreen(out io.Writer, view monitor.View, format string, clears bool) e
 		if view.Backups != "" {
 			fmt.Fprintf(&screen, "backups  %s\n\n", escape(view.Backups))
 		}
+		if len(view.Jobs) > 0 {
+			printJobs(&screen, view.Jobs)
+			fmt.Fprintln(&screen)
+		}
 	}
 	for _, e := range view.Events[max(0, len(view.Events)-topEvents):] {
 		fmt.Fprintf(&screen, "%s  %s\n", notation.FormatTime(time.UnixMilli(e.Time).Truncate(time.Second)), escape(e.Text))

@@ -30,6 +30,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	s.members(status)
 	s.calls(counts)
 	s.storage(counts)
+	s.jobs(status.Jobs, counts.JobFailures)
 	s.gauge("indexes_not_ready", "Table indexes that are pending, being filled or being deleted.", float64(len(status.Indexes)))
 	s.gauge("migrations_unfinished", "Tables with a pending or running migration.", float64(len(status.Migrations)))
 
@@ -67,6 +68,19 @@ func (s scrape) server(status node.Status, counts stats.Snapshot) {
 	const restarts = "Restarts of raft inside the process."
 	s.counter("raft_restarts_total", restarts, counts.RaftRestarts.Snapshot.Load(), "reason", "snapshot")
 	s.counter("raft_restarts_total", restarts, counts.RaftRestarts.Transfer.Load(), "reason", "transfer")
+}
+
+func (s scrape) jobs(jobs []node.JobStatus, failures map[string]uint64) {
+	failing, done := make(map[string]float64), make(map[string]float64)
+	for _, job := range jobs {
+		failing[job.Kind] += oneIf(job.Error != "")
+		done[job.Kind] += float64(job.Done)
+	}
+	for kind, count := range failures {
+		s.gauge("jobs_failing", "Background jobs of the leader whose last attempt has failed.", failing[kind], "kind", kind)
+		s.gauge("jobs_progress", "Rows, runs or steps that the leader's unfinished jobs have completed in their current phase.", done[kind], "kind", kind)
+		s.counter("job_failures_total", "Failed attempts of background jobs while this node was the leader.", count, "kind", kind)
+	}
 }
 
 func (s scrape) members(status node.Status) {

@@ -3,6 +3,7 @@ package metrics_test
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/test/memnet"
@@ -21,6 +23,24 @@ import (
 	"github.com/quorate/quorate/metrics"
 	"github.com/quorate/quorate/node"
 )
+
+// service is kv.Service with a trigger, which fails while faults says so.
+var (
+	faults  = quorate.NewTable[string, bool]("faults")
+	service = quorate.Define(kv.Service.Name(), kv.Service, faults, quorate.Trigger("reaper", func(tx *quorate.Tx) error {
+		if broken, _ := faults.Get(tx, "reaper"); broken {
+			return errors.New("cannot reap")
+		}
+		return nil
+	}))
+)
+
+func (m *machine) breakTrigger(ctx context.Context, broken bool) error {
+	return m.Update(ctx, func(tx *quorate.Tx) error {
+		faults.Put(tx, "reaper", broken)
+		return nil
+	})
+}
 
 // machine is a node whose disk, clock, backups and certificate can go wrong.
 type machine struct {
@@ -59,7 +79,7 @@ func startMachine(t *testing.T, network *memnet.Network, name string, join []str
 		f(&config)
 	}
 	var err error
-	if m.Node, err = node.Start(kv.Service, config); err != nil {
+	if m.Node, err = node.Start(service, config); err != nil {
 		t.Fatal(err)
 	}
 	m.api = httpapi.New(httpapi.Config{Executor: m.Node, Routes: map[string]http.Handler{"GET /metrics": metrics.Handler(metrics.Config{

@@ -269,3 +269,23 @@ func expressions(t *testing.T) (all []string) {
 	}
 	return all
 }
+
+func TestMetrics_FailingTrigger(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		machines := startCluster(t)
+		for _, want := range []float64{1, 0} {
+			if err := machines[0].breakTrigger(t.Context(), want == 1); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(2500 * time.Millisecond)
+			for _, m := range machines {
+				if got := m.scrape(t)[`quorate_jobs_failing{kind="trigger"}`]; got != want {
+					t.Errorf("%s reports %v failing triggers, want %v", m.name, got, want)
+				}
+			}
+			if got := machines[0].scrape(t)[`quorate_job_failures_total{kind="trigger"}`]; got != 7 { // each scrape takes a second
+				t.Errorf("the leader has counted %v failures, want 7", got)
+			}
+		}
+	})
+}

@@ -142,6 +142,8 @@ func TestPrometheus_EachAlertFires(t *testing.T) {
 	}
 	provoke("ClocksApart", func() { n3.clockOffset.Store(int64(5 * time.Second)) })
 	provoke("CertificateExpires", func() { n2.certificateAge.Store(int64(88 * 24 * time.Hour)) })
+	provoke("JobFailing", func() { _ = n1.breakTrigger(t.Context(), true) })
+	p.await(`absent(ALERTS{alertname="JobFailing"})`, func() { _ = n1.breakTrigger(t.Context(), false) })
 	long := time.Now().Add(-3 * time.Hour)
 	for alert, backups := range map[string]node.BackupStatus{
 		"BackupOld":          {Member: "n2", Last: long},

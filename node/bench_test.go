@@ -61,7 +61,9 @@ func inParallel(b *testing.B, n *node.Node, callers int, f func(*testing.B, *nod
 }
 
 // threeOnDisk starts three nodes on real disks and loopback.
-func threeOnDisk(b *testing.B) (leader, follower *node.Node) {
+func threeOnDisk(b *testing.B) (leader, follower *node.Node) { return threeOnDiskWith(b, kv.Service) }
+
+func threeOnDiskWith(b *testing.B, service *quorate.Service) (leader, follower *node.Node) {
 	b.Helper()
 	var addrs []string
 	for range 3 {
@@ -69,7 +71,7 @@ func threeOnDisk(b *testing.B) (leader, follower *node.Node) {
 	}
 	var nodes []*node.Node
 	for _, addr := range addrs {
-		n, err := node.Start(kv.Service, node.Config{Dir: b.TempDir(), Peer: addr, Join: addrs})
+		n, err := node.Start(service, node.Config{Dir: b.TempDir(), Peer: addr, Join: addrs})
 		if err != nil {
 			b.Fatal(err)
 		}

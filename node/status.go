@@ -84,6 +84,9 @@ type Status struct {
 	Indexes []IndexStatus `json:"indexes,omitempty"`
 	// Migrations lists the migrations that are unfinished in the state of this node.
 	Migrations []MigrationStatus `json:"migrations,omitempty"`
+	// Jobs lists the background jobs of the leader that have work or are failing. It is empty if no leader answers, or if
+	// the leader runs release v0.3.0 or older.
+	Jobs []JobStatus `json:"jobs,omitempty"`
 	// IfLostForGood is Config.RecoverCommand while the majority of the voters does not answer.
 	IfLostForGood string `json:"if_lost_for_good,omitempty"`
 }
@@ -193,6 +196,7 @@ func (n *Node) Status(ctx context.Context) Status {
 	}
 	s.markNonFollowers()
 	s.Backups = n.clusterBackups(s.Members, replies)
+	s.Jobs = leaderJobs(replies)
 	newest := s.AppliedIndex
 	for _, m := range s.Members {
 		newest = max(newest, m.AppliedIndex)
@@ -359,7 +363,7 @@ type statusReply struct {
 	IdleBackups *BackupStatus `json:"idle_backups,omitempty"`
 }
 
-// ownReply returns the status of this node for the others. The leader adds when it heard from them.
+// ownReply returns the status of this node for the others. The leader adds its jobs, and when it heard from them.
 func (n *Node) ownReply() (statusReply, error) {
 	if err := n.replica.Status().Stalled; err != nil {
 		return statusReply{}, err
@@ -372,6 +376,7 @@ func (n *Node) ownReply() (statusReply, error) {
 	}
 	if reply.Role == Leader {
 		reply.Members = n.Members()
+		reply.Jobs = ownJobs(n.replica)
 	}
 	return reply, nil
 }

@@ -156,6 +156,13 @@ groups:
         annotations:
           summary: No member has the flag --backup-to any more. If that is intended, this alert resolves after a day.
 
+      - alert: JobFailing
+        expr: max by (job, kind) (quorate_jobs_failing) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A background job of the kind {{ $labels.kind }} keeps failing. `quorate status` shows its name and its error.
+
       - alert: CertificateExpires
         expr: quorate_certificate_expiry_timestamp_seconds - time() < 7 * 86400
         for: 0s

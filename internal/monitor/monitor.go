@@ -54,6 +54,8 @@ type View struct {
 	Health  string `json:"health"`
 	// Backups is the result of DescribeBackups.
 	Backups string `json:"backups,omitempty"`
+	// Jobs is the result of DescribeJobs for Status.Jobs.
+	Jobs []string `json:"jobs,omitempty"`
 	// Status has no members: they are in Members, by name.
 	Status  node.Status `json:"status"`
 	Members []Member    `json:"members"`
@@ -100,6 +102,7 @@ func (m *Monitor) Observe(now time.Time, status node.Status) View {
 	slices.SortFunc(m.view.Members, func(a, b Member) int { return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID)) })
 	m.view.Backups, m.view.Status = DescribeBackups(status.Backups), status
 	m.view.Status.Members = nil
+	m.view.Jobs = DescribeJobs(status.Jobs)
 	return m.view
 }
 

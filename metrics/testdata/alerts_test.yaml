@@ -53,3 +53,14 @@ tests:
       - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
         eval_time: 5h
         exp_samples: [{labels: '{alertname="BackupsSwitchedOff", job="quorate-a"}', value: 1}]
+
+  - name: a trigger keeps failing, which a node that is cut off does not know, and an index has failed only briefly
+    interval: 1m
+    input_series:
+      - {series: 'quorate_jobs_failing{job="quorate", instance="n1", kind="trigger"}', values: 1x5}
+      - {series: 'quorate_jobs_failing{job="quorate", instance="n2", kind="trigger"}', values: 0x5}
+      - {series: 'quorate_jobs_failing{job="quorate", instance="n1", kind="index"}', values: 0 1 0 0 1 1}
+    promql_expr_test:
+      - expr: count by (alertname, kind) (ALERTS{alertname="JobFailing", alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="JobFailing", kind="trigger"}', value: 1}]

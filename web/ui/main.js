@@ -12,8 +12,8 @@ const samplesMax = 900;
 // silenceMax is after how many milliseconds without a message the node counts as gone. It sends one a second.
 const silenceMax = 5000;
 
-const [summary, advice, backups, login, logout, where, container] =
-  ['summary', 'advice', 'backups', 'login', 'logout', 'where', 'page'].map((id) => document.getElementById(id));
+const [summary, advice, backups, jobs, login, logout, where, container] =
+  ['summary', 'advice', 'backups', 'jobs', 'login', 'logout', 'where', 'page'].map((id) => document.getElementById(id));
 
 // state is the last message, with all samples. page has an element, and may have the functions update and close.
 let state, catalog, page;
@@ -50,6 +50,9 @@ async function receive(message) {
   backups.hidden = !state.backups;
   backups.className = state.status.backups?.error ? 'problem' : 'muted';
   write(backups, `Backups: ${state.backups}`);
+  jobs.hidden = !state.jobs;
+  jobs.className = state.status.jobs?.some((job) => job.error) ? 'problem' : 'muted';
+  write(jobs, (state.jobs ?? []).map((line) => `Job: ${line}`).join('\n'));
   container.classList.remove('stale');
   login.hidden = true;
   container.hidden = false;
@@ -65,7 +68,7 @@ async function askForLogin(error) {
   showSummary('This cluster requires a login', '');
   write(login.querySelector('.error'), loggedIn() ? error.message : '');
   login.hidden = false;
-  container.hidden = backups.hidden = true;
+  container.hidden = backups.hidden = jobs.hidden = true;
   login.elements.user.focus();
   await next(login, 'submit');
   logIn(login.elements.user.value, login.elements.password.value);
@@ -104,6 +107,7 @@ for (;;) {
     showSummary(error.code ? error.message : 'This node is not responding', 'down');
     container.classList.add('stale');
     backups.classList.add('stale');
+    jobs.classList.add('stale');
   }
   await (document.hidden ? next(document, 'visibilitychange') : new Promise((resolve) => setTimeout(resolve, 500)));
 }

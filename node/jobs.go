@@ -1,0 +1,51 @@
+package node
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/quorate/quorate/internal/replica"
+)
+
+// JobStatus describes a background job of the leader that has work or is failing.
+type JobStatus struct {
+	// Kind is "collection", "expiry", "index", "migration" or "trigger".
+	Kind string `json:"kind"`
+	// Name is the index, table or trigger; empty for a job that serves its whole kind.
+	Name string `json:"name,omitempty"`
+	// Phase says what the job does, and Done how many rows, runs or steps that phase has completed.
+	Phase string `json:"phase,omitempty"`
+	Done  uint64 `json:"done"`
+	// Error is the error of the last attempt; empty if that has succeeded. Failures counts the attempts that have
+	// failed in a row under this leader, the first of them at FailingSince.
+	Error        string    `json:"error,omitempty"`
+	Failures     int       `json:"failures,omitempty"`
+	FailingSince time.Time `json:"failing_since,omitzero"`
+}
+
+// jobErrorRunesMax bounds JobStatus.Error, which the service chooses and the members exchange every second.
+const jobErrorRunesMax = 2000
+
+func ownJobs(r *replica.Replica) (all []JobStatus) {
+	for _, job := range r.Jobs() {
+		s := JobStatus{Kind: string(job.Kind), Name: job.Name, Phase: job.Phase, Done: job.Done}
+		if job.Err != nil {
+			s.Error = fmt.Sprintf("%.*s", jobErrorRunesMax, cmp.Or(job.Err.Error(), "an error without a message"))
+			s.Failures, s.FailingSince = job.Failures, job.FailingSince.UTC()
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+// leaderJobs returns the jobs of the member that leads the newest term.
+func leaderJobs(replies []statusReply) (jobs []JobStatus) {
+	var term uint64
+	for _, reply := range replies {
+		if reply.Role == Leader && reply.Term > term {
+			jobs, term = reply.Jobs, reply.Term
+		}
+	}
+	return jobs
+}
