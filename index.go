@@ -15,9 +15,9 @@ import (
 
 // Index finds the rows of a table by another key, of type I. Each write to the table updates it.
 //
-// The leader fills a new index from the existing rows. Until it has finished, calls that read
-// the index, or that give a row a new key in a unique index, are retried and eventually fail
-// with CodeUnavailable.
+// The leader fills a new index from the existing rows. Until it is Ready, lookups and the checks of a
+// unique index scan the table instead, with the same results. If the table is too large for that,
+// such calls are retried and eventually fail with CodeUnavailable. ReplaceIndex avoids both.
 type Index[I, K, V any] struct {
 	info  *indexInfo
 	table Table[K, V]
@@ -32,6 +32,8 @@ type indexInfo struct {
 	keyType  reflect.Type
 	prefix   string // of its entries
 	readyKey []byte
+	// predecessor is the old index of a ReplaceIndex, or nil.
+	predecessor *indexInfo
 	// appendKey appends the key of a row in the index. It returns nil if the row has none.
 	appendKey func(dst []byte, row decodedRow) []byte
 }
@@ -145,13 +147,18 @@ func (x Index[I, K, V]) Backward(from Reader, bounds ...Bound[I]) iter.Seq2[K, V
 	return x.rows(from.view(), bounds, true)
 }
 
-func (x Index[I, K, V]) rows(view *View, bounds []Bound[I], backward bool) iter.Seq2[K, V] {
+// checkUsable ends the call unless its service lists the index.
+func (x Index[I, K, V]) checkUsable(view *View) {
 	if x.info == nil {
 		view.fault(zeroIndex)
 	}
 	if err := x.info.checkListed(view.service); err != nil {
 		view.fail(err)
 	}
+}
+
+func (x Index[I, K, V]) rows(view *View, bounds []Bound[I], backward bool) iter.Seq2[K, V] {
+	x.checkUsable(view)
 	within := x.entryRange(view, bounds)
 	return func(yield func(K, V) bool) {
 		for row := range x.info.scan(view, within, backward) {
@@ -193,13 +200,13 @@ func (x *indexInfo) scan(view *View, within keyRange, backward bool) iter.Seq[de
 	return func(yield func(decodedRow) bool) {
 		view.checkTable(x.table)
 		view.awaitWhole(x.table)
-		if !x.ready(view) {
-			if x.TableIsEmpty(view.state) { // as in a new cluster, before its first entry
-				return
-			}
-			x.failNotReady(view)
-		}
 		if within.empty() {
+			return
+		}
+		if !x.ready(view) {
+			if !x.TableIsEmpty(view.state) { // an empty table needs no budget, as in a new cluster
+				x.scanTable(view, within, backward)(yield)
+			}
 			return
 		}
 		scan := view.state.Scan
@@ -208,7 +215,7 @@ func (x *indexInfo) scan(view *View, within keyRange, backward bool) iter.Seq[de
 		}
 		for entry, value := range view.unexpired(scan(within.start, within.end)) {
 			rowKey := x.rowKey(view, entry, value)
-			if view.restricts(x.table) && !view.at.User.Readable.Contain(rowKey) {
+			if !x.mayRead(view, rowKey) {
 				continue
 			}
 			if !yield(x.row(view, entry, rowKey)) {
@@ -216,6 +223,10 @@ func (x *indexInfo) scan(view *View, within keyRange, backward bool) iter.Seq[de
 			}
 		}
 	}
+}
+
+func (x *indexInfo) mayRead(view *View, rowKey []byte) bool {
+	return !view.restricts(x.table) || view.at.User.Readable.Contain(rowKey)
 }
 
 func (x *indexInfo) ready(view *View) bool {
@@ -238,13 +249,21 @@ func (x *indexInfo) rowKey(view *View, entry, value []byte) []byte {
 	return append(append(view.alloc(len(x.table.prefix)+len(key)), x.table.prefix...), key...)
 }
 
-// row returns the row of an entry. It must be one that has this entry.
-func (x *indexInfo) row(view *View, entry, rowKey []byte) decodedRow {
+// rowWithEntry returns a row if it exists and has an entry, and otherwise nil.
+func (x *indexInfo) rowWithEntry(view *View, entry, rowKey []byte) decodedRow {
 	if stored, found := view.get(rowKey); found {
 		row := x.table.decode(view, rowKey, stored)
 		if own, _ := x.entry(rowKey, row); bytes.Equal(own, entry) {
 			return row
 		}
+	}
+	return nil
+}
+
+// row returns the row of an entry. It must be one that has this entry.
+func (x *indexInfo) row(view *View, entry, rowKey []byte) decodedRow {
+	if row := x.rowWithEntry(view, entry, rowKey); row != nil {
+		return row
 	}
 	view.fault("index %s does not match row %.64q: its function has changed, or depends on more than the row; give the index a new name",
 		x.Name, rowKey[len(x.table.prefix):])

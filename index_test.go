@@ -320,6 +320,11 @@ func TestIndex_Range_FunctionHasChanged(t *testing.T) {
 }
 
 func TestIndex_Range_Rights(t *testing.T) {
+	t.Run("ready", func(t *testing.T) { testIndexRights(t) })
+	t.Run("not ready", func(t *testing.T) { synctest.Test(t, func(t *testing.T) { testIndexRights(t, "city", "email") }) })
+}
+
+func testIndexRights(t *testing.T, unready ...string) {
 	db := quoratetest.NewLocal(t, registry)
 	mustUpdate(t, db, func(tx *quorate.Tx) {
 		residents.Put(tx, "ann", resident{City: "Rome", Email: "a"})
@@ -327,6 +332,10 @@ func TestIndex_Range_Rights(t *testing.T) {
 	})
 	as := func(user *acl.User, fn func(*quorate.Tx)) error {
 		return db.Update(t.Context(), func(tx *quorate.Tx) error {
+			state, _ := internal.StateOf(tx)
+			for _, name := range unready {
+				state.Delete(index.ID{Table: "residents", Name: name}.ReadyKey())
+			}
 			internal.WithRights(&tx.View, user, func() { fn(tx) })
 			return nil
 		})

@@ -125,13 +125,8 @@ func (x *indexInfo) put(tx *Tx, entry, rowKey []byte, expiry logtime.Time) {
 // checkUnique ends the transaction unless a row is the only one with its key.
 func (x *indexInfo) checkUnique(tx *Tx, entry, rowKey []byte) {
 	tx.awaitWhole(x.table)
-	switch {
-	case x.ready(&tx.View):
-		if x.duplicate(&tx.View, entry, rowKey) != nil { // the user may have no right to know which one
-			tx.fail(Errorf(CodeConflict, "another row of table %q has the same key in the unique index %q", x.Table, x.Name))
-		}
-	case !tx.at.Optimistic: // otherwise the leader checks, if its release has the index
-		x.failNotReady(&tx.View)
+	if x.isTaken(&tx.View, entry, rowKey) { // the user may have no right to know by which row
+		tx.fail(Errorf(CodeConflict, "another row of table %q has the same key in the unique index %q", x.Table, x.Name))
 	}
 }
 

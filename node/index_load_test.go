@@ -133,10 +133,7 @@ func upgradeUnderLoad(t *testing.T, c censusCluster, rows int64) {
 	for i := range c.nodes {
 		l.restart(i, cityRelease)
 	}
-	for quorate.CodeOf(c.nodes[0].View(t.Context(), func(view *quorate.View) error {
-		cityCensus.byCity.Get(view, "")
-		return nil
-	})) == quorate.CodeUnavailable {
+	for len(c.nodes[0].Status(t.Context()).Indexes) > 0 {
 		if time.Sleep(10 * time.Millisecond); time.Since(began) > 10*time.Minute {
 			t.Fatalf("the index is not ready: %v", c.nodes[0].Status(t.Context()).Indexes)
 		}

@@ -270,7 +270,7 @@ func TestIndex_OlderLeader(t *testing.T) {
 		c.upgrade(1, emailRelease)
 		c.mustShow(1, "[{city citizens waiting 0} {email citizens waiting 0}]")
 		for round := range int64(2) {
-			c.mustFail(c.audit(1), quorate.CodeUnavailable, "needs a leader whose release has it")
+			c.must(c.audit(1)) // by a scan of the table
 			// The older leader takes the rows of a newer follower, and not its entries.
 			c.must(Relocate{ID: round, City: "Oslo", Email: fmt.Sprint(round)}.byUpdate(t.Context(), c.nodes[1]))
 			c.put(0, Relocate{ID: 10 + round})

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/index"
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/shape"
 	"github.com/quorate/quorate/internal/share"
@@ -100,6 +101,9 @@ type ApplyContext struct {
 	Clock logtime.Time
 	// ReadCaller is set once the operation has asked for Caller.
 	ReadCaller bool
+	// Scans limits the table scans that replace indexes which are not ready, and Scanned is their time in this call.
+	Scans   *index.ScanBudget
+	Scanned time.Duration
 	// Optimistic means that the transaction runs on a follower, and the leader will repeat its writes.
 	Optimistic bool
 	// Replay means that the command is from a log of release v0.1.0, which has accepted it.

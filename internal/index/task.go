@@ -102,10 +102,18 @@ type NotReady struct{ Task }
 
 // Error says what the index waits for.
 func (e NotReady) Error() string {
-	if e.Phase == Clearing || e.Phase == Filling {
+	if e.isMaintained() {
 		return "index " + e.Name + " is being filled; the status shows the progress, and the leader's log shows whether it is stuck"
 	}
 	return "index " + e.Name + " is not filled yet: that needs a leader whose release has it"
+}
+
+func (t Task) isMaintained() bool { return t.Phase == Clearing || t.Phase == Filling }
+
+// UnknownToLeader reports whether a call has failed in this process because the leader's release lacks an index.
+func UnknownToLeader(err error) bool {
+	cause, ok := errors.AsType[NotReady](err)
+	return ok && !cause.isMaintained()
 }
 
 // Awaited marks the causes that the function Awaited looks for.

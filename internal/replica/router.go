@@ -9,6 +9,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/feed"
+	"github.com/quorate/quorate/internal/index"
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/replication/leaderjob"
 	"github.com/quorate/quorate/internal/retry"
@@ -59,7 +60,7 @@ func (r *router) route(ctx context.Context, calls []quorate.Call, changed <-chan
 		return replies
 	}
 	replies, err := r.reader.read(ctx, calls)
-	if errors.Is(err, errBehind) || slices.ContainsFunc(replies, needsOlderRelease) {
+	if errors.Is(err, errBehind) || slices.ContainsFunc(replies, needsOtherRelease) {
 		if leader := r.group.Leader(); leader.ID != "" && !r.group.IsLeader() {
 			return r.forward(ctx, leader, calls, changed)
 		}
@@ -68,6 +69,11 @@ func (r *router) route(ctx context.Context, calls []quorate.Call, changed <-chan
 		return refuse(len(calls), err)
 	}
 	return replies
+}
+
+// needsOtherRelease reports whether the leader's release may answer a query that this release cannot.
+func needsOtherRelease(reply quorate.Reply) bool {
+	return needsOlderRelease(reply) || index.UnknownToLeader(reply.Err)
 }
 
 // needsOlderRelease reports whether a query waits for a migration that has not begun. The leader either runs the

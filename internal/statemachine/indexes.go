@@ -1,10 +1,25 @@
 package statemachine
 
 import (
+	"time"
+
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/index"
 )
+
+// scanBudgets limits the table scans that replace indexes which are not ready.
+type scanBudgets struct{ commands, queries, views index.ScanBudget }
+
+// newScanBudgets returns the budgets for a time limit of calls. A command holds up all other writes, and the fill. A query,
+// or a transaction on a follower, must have time left for its own work. A View is not retried.
+func newScanBudgets(timeout time.Duration) *scanBudgets {
+	return &scanBudgets{
+		commands: index.ScanBudget{TimeMax: min(timeout, TimeoutDefault) / 10, Share: 4},
+		queries:  index.ScanBudget{TimeMax: timeout / 2},
+		views:    index.ScanBudget{TimeMax: 5 * time.Second},
+	}
+}
 
 // IndexTasks returns the work on indexes that remains in the current state. If that is not reconciled, the next
 // entry that this node executes changes it.

@@ -91,6 +91,8 @@ type Machine struct {
 	turns share.Turns
 	// expiryChanged is notified when the next expiry is earlier than was known.
 	expiryChanged notifier
+	// scans is for calls that need an index which is not ready.
+	scans *scanBudgets
 	// room holds the waiters.
 	room *waiting.Room
 	// Only Execute uses the fields below. executed is the state that the waiters have seen last, and waitersOffset is at
@@ -158,6 +160,7 @@ func New(c Config) *Machine {
 	}
 	m.room = waiting.NewRoom(triggers)
 	m.onTrigger = c.OnTrigger
+	m.scans = newScanBudgets(m.timeout)
 	if m.onMerge == nil {
 		m.onMerge = func(storage.Meta, storage.Meta) {}
 	}

@@ -50,6 +50,7 @@ func (m *Machine) read(state *storage.View, calls []quorate.Call, clock logtime.
 		turns = internal.Raw(&calls[0]).Turns
 	}
 	at, users := ContextOf(state, clock), m.usersOf(state)
+	at.Scans = &m.scans.queries
 	limited := limitedView{View: state, timeout: m.timeout, work: turns.Work()}
 	defer limited.work.Pause()
 	for i := range calls {
@@ -107,6 +108,7 @@ func (m *Machine) RunView(clock logtime.Time, actor Actor, most time.Duration, f
 		return err
 	}
 	at := ContextOf(state, clock)
+	at.Scans = &m.scans.views
 	if _, err := actor.authorize(&at, m.usersOf(state)); err != nil {
 		return err
 	}

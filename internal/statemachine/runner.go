@@ -182,6 +182,7 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 	}
 	at := engine.ApplyContext{Revision: r.revision(), Time: r.meta.Clock.Time, Offset: r.meta.Clock.Offset, NextExpiry: r.batch.ExpiryStats().NextExpiry, Log: r.machine.log}
 	at.TimeMax, at.Level = r.machine.timeout, r.base.Level()
+	at.Scans = &r.machine.scans.commands
 	user, err := actorOf(call).authorize(&at, r.users)
 	// A caller may retry its id with a valid login. A node retries with the same login, until the log has decided.
 	if errors.Is(err, internal.ErrRevoked) && call.ID != "" && !strings.HasPrefix(string(call.ID), session.NodePrefix) {

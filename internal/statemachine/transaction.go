@@ -50,6 +50,7 @@ func (m *Machine) RunTransaction(view *storage.View, clock logtime.Time, actor A
 		return nil, err
 	}
 	at := ContextOf(view, 0)
+	at.Scans = &m.scans.queries
 	at.Revision++
 	at.Optimistic = true
 	at.Log, at.TimeMax = m.log, m.timeout

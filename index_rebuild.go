@@ -1,0 +1,114 @@
+package quorate
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/quorate/quorate/internal/index"
+)
+
+// Ready reports whether the index is filled, so that a lookup neither scans the table nor waits for the fill. An
+// operation can use it to choose between the two indexes of a ReplaceIndex.
+func (x Index[I, K, V]) Ready(from Reader) bool {
+	view := from.view()
+	x.checkUsable(view)
+	view.checkTable(x.info.table)
+	return x.info.ready(view) || x.info.TableIsEmpty(view.state)
+}
+
+// ReplaceIndex returns a part of a service that keeps an index up to date beside its successor, so that a table of any
+// size is indexed again without an outage. Operations read the old index until the successor is Ready. The previous release
+// can run and return at any time, because it finds its index intact. A later release lists only the successor.
+//
+// If both indexes are unique, writes do not wait for the fill. They are checked against the old index, and against the
+// rows that the successor has so far. The fill treats any other duplicate like one that existed before.
+func ReplaceIndex[Old, New, K, V any](old Index[Old, K, V], successor Index[New, K, V]) Part {
+	switch {
+	case old.info == nil || successor.info == nil:
+		panic("quorate: ReplaceIndex: " + zeroIndex)
+	case old.info.table != successor.info.table || old.info.Name == successor.info.Name:
+		panic(fmt.Sprintf("quorate: ReplaceIndex: indexes %q and %q must have the same table and different names", old.info.Name, successor.info.Name))
+	}
+	successor.info.predecessor = old.info
+	return indexReplacement{old.info, successor.info}
+}
+
+type indexReplacement struct{ old, successor *indexInfo }
+
+func (r indexReplacement) addTo(s *Service) error {
+	return cmp.Or(r.old.addTo(s), r.successor.addTo(s))
+}
+
+// computedEntry is an entry that was computed from its row, instead of being read from the index.
+type computedEntry struct{ entry, rowKey []byte }
+
+const (
+	// computedBytesMax bounds the memory for the computed entries of one lookup: some 200,000 with short keys. Each
+	// takes computedEntryBytes besides its keys.
+	computedBytesMax   = 32 << 20
+	computedEntryBytes = 64
+)
+
+// computeEntries scans the table for the entries that the index would have in a range. If that is over a limit, or a
+// row cannot have an entry, the call has to wait for the index.
+func (x *indexInfo) computeEntries(view *View, within keyRange) (found []computedEntry) {
+	scan := func(deadline time.Time) bool {
+		rows, size := prefixRange(x.table.prefix), 0
+		for rowKey, stored := range view.unexpired(view.state.Scan(rows.start, rows.end)) {
+			entry, err := x.entry(rowKey, x.table.decode(view, rowKey, stored))
+			if err != nil || size > computedBytesMax || time.Until(deadline) < 0 {
+				return false
+			}
+			if entry != nil && bytes.Compare(within.start, entry) <= 0 && bytes.Compare(entry, within.end) < 0 {
+				found = append(found, computedEntry{entry, bytes.Clone(rowKey)})
+				size += cap(entry) + len(rowKey) + computedEntryBytes
+			}
+		}
+		slices.SortFunc(found, func(a, b computedEntry) int { return bytes.Compare(a.entry, b.entry) })
+		return true
+	}
+	if !view.at.Scans.Scan(x.ID, &view.at.Scanned, scan) {
+		x.failNotReady(view)
+	}
+	return found
+}
+
+// scanTable is scan for an index that is not ready.
+func (x *indexInfo) scanTable(view *View, within keyRange, backward bool) iter.Seq[decodedRow] {
+	return func(yield func(decodedRow) bool) {
+		found := x.computeEntries(view, within)
+		if backward {
+			slices.Reverse(found)
+		}
+		for _, one := range found {
+			if !x.mayRead(view, one.rowKey) {
+				continue
+			}
+			// The loop may have deleted or moved the row.
+			if row := x.rowWithEntry(view, one.entry, one.rowKey); row != nil && !yield(row) {
+				return
+			}
+		}
+	}
+}
+
+// isTaken reports whether another row has the key of an entry in a unique index, which need not be ready.
+func (x *indexInfo) isTaken(view *View, entry, rowKey []byte) bool {
+	switch old := x.predecessor; {
+	case x.ready(view):
+		return x.duplicate(view, entry, rowKey) != nil
+	case view.at.Optimistic: // the leader checks, if its release has the index
+		return false
+	case old != nil && old.unique && old.ready(view):
+		task, _ := x.Task(view.state)
+		return task.Phase == index.Filling && x.duplicate(view, entry, rowKey) != nil // before that, entries may be stale
+	}
+	key := entry[:len(entry)-len(rowKey)+len(x.table.prefix)]
+	return slices.ContainsFunc(x.computeEntries(view, prefixRange(string(key))), func(other computedEntry) bool {
+		return !bytes.Equal(other.entry, entry)
+	})
+}
