@@ -28,6 +28,11 @@ var _ = register(feature{
 			if backups := o.statuses[o.leader].Backups; backups != nil && backups.Error != "" {
 				work = append(work, "backups: "+backups.Error)
 			}
+			for _, job := range o.statuses[o.leader].Jobs {
+				if job.Error != "" {
+					work = append(work, fmt.Sprintf("job: %+v", job))
+				}
+			}
 			return work
 		})
 	},
