@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -8,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -131,34 +131,15 @@ func typeWord(t reflect.Type) string {
 
 // plainTypeWord is typeWord without regard to the methods of the type.
 func plainTypeWord(t reflect.Type) string {
-	switch {
-	case t == reflect.TypeFor[quorate.Value]():
-		return "int|string"
-	case t == reflect.TypeFor[time.Duration]():
-		return "duration"
-	case values.IsTime(t):
-		return "time"
-	}
-	switch t.Kind() {
-	case reflect.Pointer:
+	if t.Kind() == reflect.Pointer {
 		return typeWord(t.Elem())
-	case reflect.Bool:
-		return "bool"
-	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
-		return "int"
-	case reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
-		return "uint"
-	case reflect.Float32, reflect.Float64:
-		return "float"
-	case reflect.Slice:
-		if t.Elem().Kind() != reflect.Uint8 {
-			return "json"
-		}
-		return "bytes"
-	case reflect.Array, reflect.Map, reflect.Struct:
-		return "json"
 	}
-	return "string"
+	return cmp.Or(scalarWords[gotype.StructureOf(t)], "json")
+}
+
+var scalarWords = map[gotype.Class]string{
+	gotype.Bool: "bool", gotype.Int: "int", gotype.Uint: "uint", gotype.Float: "float", gotype.String: "string",
+	gotype.Bytes: "bytes", gotype.Duration: "duration", gotype.Time: "time", gotype.Value: "int|string",
 }
 
 // usage returns the help text of the flag. pflag would take a word in back quotes for the type.

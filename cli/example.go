@@ -79,39 +79,37 @@ func exampleWord(name string, t reflect.Type) string {
 	case own.Adapter != nil:
 		return exampleWord(name, own.Adapter.Stored)
 	}
-	switch typeWord(t) {
-	case "string", "bytes":
+	switch gotype.ClassOf(t) {
+	case gotype.String, gotype.Bytes:
 		return name
-	case "bool":
+	case gotype.Bool:
 		return "true"
-	case "duration":
+	case gotype.Duration:
 		return "90s"
-	case "time":
+	case gotype.Time:
 		return "2006-01-02T15:04:05Z"
-	case "json":
-		return exampleJSON(name, t)
+	case gotype.Map:
+		return "{}"
+	case gotype.Slice:
+		return "[" + exampleJSON(name, t.Elem()) + "]"
+	case gotype.Array, gotype.ByteArray:
+		return "[" + strings.Join(slices.Repeat([]string{exampleJSON(name, t.Elem())}, t.Len()), ",") + "]"
+	case gotype.Struct:
+		return exampleObject(t)
 	}
 	return "1"
 }
 
-// exampleJSON returns a list, map or struct with the fields that are required.
 func exampleJSON(name string, t reflect.Type) string {
-	element := func(name string, t reflect.Type) string {
-		return string(internal.AppendTextJSON(nil, t, exampleWord(name, t)))
-	}
-	switch t.Kind() {
-	case reflect.Map:
-		return "{}"
-	case reflect.Slice:
-		return "[" + element(name, t.Elem()) + "]"
-	case reflect.Array:
-		elements := slices.Repeat([]string{element(name, t.Elem())}, t.Len())
-		return "[" + strings.Join(elements, ",") + "]"
-	}
+	return string(internal.AppendTextJSON(nil, t, exampleWord(name, t)))
+}
+
+// exampleObject returns a struct with the fields that are required.
+func exampleObject(t reflect.Type) string {
 	var members []string
 	for _, f := range jsonwire.Fields(t) {
 		if !mayBeLeftOut(f) {
-			members = append(members, string(jsonOf(values.Bytes(f.JSON)))+":"+element(nameOf(f.JSON), f.Type))
+			members = append(members, string(jsonOf(values.Bytes(f.JSON)))+":"+exampleJSON(nameOf(f.JSON), f.Type))
 		}
 	}
 	return "{" + strings.Join(members, ",") + "}"

@@ -5,7 +5,6 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/args"
@@ -139,14 +138,13 @@ func AppendTextJSON(dst []byte, t reflect.Type, text string) []byte {
 		}
 	case own.Adapter != nil:
 		return AppendTextJSON(dst, own.Adapter.Stored, text)
-	case t == reflect.TypeFor[quorate.Value]():
+	case own.Class == gotype.Value:
 		if n, err := strconv.ParseInt(text, 10, 64); err != nil || strconv.FormatInt(n, 10) != text {
 			return appendQuoted(dst, text)
 		}
-	case t == reflect.TypeFor[time.Duration](), values.IsTime(t), t.Kind() == reflect.String,
-		t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
+	case own.Class == gotype.Duration, own.Class == gotype.Time, own.Class == gotype.String, own.Class == gotype.Bytes:
 		return appendQuoted(dst, text)
-	case t.Kind() == reflect.Bool:
+	case own.Class == gotype.Bool:
 		if b, err := strconv.ParseBool(text); err == nil {
 			return strconv.AppendBool(dst, b)
 		}

@@ -41,45 +41,45 @@ func valueOf(r reflect.Value, shown bool) (Value, error) {
 			return v, err
 		}
 	}
-	switch {
-	case r.Type() == valueType:
-		return r.Interface().(Value), nil
-	case r.Type() == durationType:
+	switch class, own := gotype.Classify(r.Type()); class {
+	case gotype.Value:
+		v, _ := reflect.TypeAssert[Value](r)
+		return v, nil
+	case gotype.Duration:
 		return Bytes(time.Duration(r.Int()).String()), nil
-	case IsTime(r.Type()):
+	case gotype.Time:
 		return timeOf(r.Convert(timeType).Interface().(time.Time))
-	case gotype.MayBeAdapted(r.Type()):
-		own := gotype.Of(r.Type())
-		if own.Adapter != nil {
-			stored, err := own.Adapter.To(r)
-			if err != nil {
-				return Value{}, err
-			}
-			return valueOf(stored, shown)
+	case gotype.Adapted:
+		stored, err := own.Adapter.To(r)
+		if err != nil {
+			return Value{}, err
 		}
-		if r.Kind() == reflect.Struct {
-			return structOf(r, own, shown)
-		}
-	}
-	switch r.Kind() {
-	case reflect.Bool:
+		return valueOf(stored, shown)
+	case gotype.Struct:
+		return structOf(r, own, shown)
+	case gotype.Bool:
 		return Bool(r.Bool()), nil
-	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
+	case gotype.Int:
 		return Int(r.Int()), nil
-	case reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
+	case gotype.Uint:
 		return Uint(r.Uint()), nil
-	case reflect.Float32, reflect.Float64:
+	case gotype.Float:
 		return Float(r.Float()), nil
-	case reflect.String:
+	case gotype.String:
 		return Bytes(r.String()), nil
-	case reflect.Pointer:
+	case gotype.Pointer:
 		if r.IsNil() {
 			return Value{}, nil
 		}
 		return valueOf(r.Elem(), shown)
-	case reflect.Slice, reflect.Array:
+	case gotype.Bytes:
+		if shown && gotype.Of(r.Type().Elem()).Methods != nil {
+			return listOf(r, shown)
+		}
+		return Bytes(r.Bytes()), nil
+	case gotype.Slice, gotype.Array, gotype.ByteArray:
 		return listOf(r, shown)
-	case reflect.Map:
+	case gotype.Map:
 		return mapOf(r, shown)
 	}
 	return Value{}, CheckType(r.Type())
@@ -96,9 +96,6 @@ func timeOf(t time.Time) (Value, error) {
 }
 
 func listOf(r reflect.Value, shown bool) (Value, error) {
-	if r.Type().Elem().Kind() == reflect.Uint8 && r.Kind() == reflect.Slice && !(shown && gotype.Of(r.Type().Elem()).Methods != nil) {
-		return Bytes(r.Bytes()), nil
-	}
 	list := make([]Value, r.Len())
 	for i := range list {
 		v, err := valueOf(r.Index(i), shown)
@@ -250,24 +247,15 @@ func (v Value) into(r reflect.Value) error {
 		r.Set(reflect.ValueOf(v))
 		return nil
 	}
-	if v.kind == KindNone {
-		return nil
-	}
-	if r.Kind() == reflect.Pointer {
+	switch class, own := gotype.Classify(r.Type()); {
+	case v.kind == KindNone:
+	case class == gotype.Pointer:
 		r.Set(reflect.New(r.Type().Elem()))
 		return v.into(r.Elem())
-	}
-	var own *gotype.Type
-	if gotype.MayBeAdapted(r.Type()) {
-		own = gotype.Of(r.Type())
-		if own.Adapter != nil {
-			return v.intoAdapted(r, own.Adapter)
-		}
-	}
-	if v.kind == KindBytes {
-		return v.textInto(r)
-	}
-	switch {
+	case class == gotype.Adapted:
+		return v.intoAdapted(r, own.Adapter)
+	case v.kind == KindBytes:
+		return v.textInto(r, class)
 	case v.kind == KindBool && r.Kind() == reflect.Bool:
 		r.SetBool(v.Bool())
 	case v.kind == KindInt && r.CanInt() && !r.OverflowInt(v.Int()):
@@ -310,20 +298,20 @@ func (v Value) misfit(r reflect.Value) error {
 	return fmt.Errorf("a result of kind %s does not fit a %s", v.kind, r.Type())
 }
 
-func (v Value) textInto(r reflect.Value) error {
-	switch {
-	case r.Type() == durationType:
+func (v Value) textInto(r reflect.Value, class gotype.Class) error {
+	switch class {
+	case gotype.Duration:
 		d, err := time.ParseDuration(v.text)
 		r.SetInt(int64(d))
 		return err
-	case IsTime(r.Type()):
+	case gotype.Time:
 		t, err := time.Parse(time.RFC3339Nano, v.text)
 		r.Set(reflect.ValueOf(t.UTC()).Convert(r.Type()))
 		return err
-	case r.Kind() == reflect.String:
+	case gotype.String:
 		r.SetString(v.text)
 		return nil
-	case r.Kind() == reflect.Slice && r.Type().Elem().Kind() == reflect.Uint8:
+	case gotype.Bytes:
 		r.SetBytes([]byte(v.text))
 		return nil
 	}
@@ -356,7 +344,7 @@ func SetKey(key reflect.Value, name string) error {
 	switch {
 	case !isBasicKey(key) && gotype.Of(key.Type()).NamesKeys():
 		return gotype.Of(key.Type()).Methods.ReadName(key, name)
-	case key.Type() == durationType:
+	case gotype.ClassOf(key.Type()) == gotype.Duration:
 		d, err := time.ParseDuration(name)
 		key.SetInt(int64(d))
 		return err

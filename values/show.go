@@ -174,7 +174,7 @@ func misleads(r reflect.Value, m *gotype.Methods, text []byte) bool {
 	// A short secret may be a part of its mask by chance. Then another value has the same mask.
 	other, changed := reflect.New(r.Type()).Elem(), []byte(exact.text)
 	changed[0] ^= 1
-	_ = Bytes(changed).textInto(other) // it is text
+	_ = Bytes(changed).into(other) // it is text
 	otherText, _ := m.JSON(other)
 	return !bytes.Equal(bytes.Trim(otherText, jsonwire.Space), text)
 }
@@ -192,7 +192,7 @@ func spellsOut(text string, data []byte) bool {
 }
 
 func isText(r reflect.Value) bool {
-	return r.Kind() == reflect.String || r.Kind() == reflect.Slice && r.Type().Elem().Kind() == reflect.Uint8
+	return r.Kind() == reflect.String || gotype.ClassOf(r.Type()) == gotype.Bytes
 }
 
 func isInteger(r reflect.Value) bool { return r.CanInt() || r.CanUint() }

@@ -8,9 +8,8 @@ import (
 )
 
 var (
-	valueType    = reflect.TypeFor[Value]()
-	timeType     = reflect.TypeFor[time.Time]()
-	durationType = reflect.TypeFor[time.Duration]()
+	valueType = reflect.TypeFor[Value]()
+	timeType  = reflect.TypeFor[time.Time]()
 )
 
 // IsTime reports whether a type is time.Time or a type defined from it.

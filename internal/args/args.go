@@ -207,7 +207,7 @@ func fieldOf(from jsonwire.Field) (field, error) {
 		f.optional, f.typ = true, from.Type.Elem()
 	}
 	f.optional = f.optional || f.hidden || isEmptyStruct(from.Type)
-	if k := from.Type.Kind(); k == reflect.Map || k == reflect.Slice && from.Type.Elem().Kind() != reflect.Uint8 {
+	if class := gotype.StructureOf(from.Type); class == gotype.Map || class == gotype.Slice {
 		f.collection, f.optional = gotype.Of(from.Type).Adapter == nil, true
 	}
 	if k := from.Type.Kind(); k == reflect.Map || k == reflect.Struct || k == reflect.Array {
@@ -222,7 +222,7 @@ func fieldOf(from jsonwire.Field) (field, error) {
 	if !ok {
 		return f, nil
 	}
-	if _, err := strconv.ParseInt(text, 10, 64); err == nil && f.typ == durationType {
+	if _, err := strconv.ParseInt(text, 10, 64); err == nil && gotype.ClassOf(f.typ) == gotype.Duration {
 		text += "ns" // as in release v0.1.0
 	}
 	if f.defaultArg, err = f.codec.fromDefault([]byte(text)); err != nil {

@@ -125,14 +125,15 @@ func (d *jsonDecoder) decode(v reflect.Value, raw json.RawMessage) error {
 // decodePlain is decode without the methods that read back what the type of v shows.
 func (d *jsonDecoder) decodePlain(v reflect.Value, raw json.RawMessage) error {
 	t := v.Type()
-	if adapter := gotype.Of(t).Adapter; adapter != nil {
+	own := gotype.Of(t)
+	if adapter := own.Adapter; adapter != nil {
 		stored := reflect.New(adapter.Stored).Elem()
 		if err := d.decode(stored, raw); err != nil {
 			return err
 		}
 		return adapter.From(stored, v)
 	}
-	if _, plain := plainCodec(t); plain {
+	if own.Class.IsScalar() {
 		c, err := typeCodecOf(t)
 		if err != nil {
 			return err
@@ -143,14 +144,14 @@ func (d *jsonDecoder) decodePlain(v reflect.Value, raw json.RawMessage) error {
 		}
 		return c.parse(refTo(v), arg, nil)
 	}
-	switch t.Kind() {
-	case reflect.Pointer:
+	switch own.Class {
+	case gotype.Pointer:
 		if string(raw) == "null" {
 			return nil
 		}
 		v.Set(reflect.New(t.Elem()))
 		return d.decode(v.Elem(), raw)
-	case reflect.Slice, reflect.Array:
+	case gotype.Slice, gotype.Array, gotype.ByteArray:
 		return d.decodeList(v, raw)
 	}
 	if string(raw) == "null" && isEmptyStruct(t) {
@@ -160,7 +161,7 @@ func (d *jsonDecoder) decodePlain(v reflect.Value, raw json.RawMessage) error {
 	if err != nil {
 		return err
 	}
-	if t.Kind() == reflect.Map {
+	if own.Class == gotype.Map {
 		return d.decodeMap(v, given)
 	}
 	c, err := CodecOf(t)

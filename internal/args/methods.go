@@ -64,7 +64,7 @@ func withMethods(t reflect.Type, plain typeCodec) typeCodec {
 // isNamedBytes reports whether a type is a slice of one-byte constants that have names. It is stored as bytes, and shown
 // as a list.
 func isNamedBytes(t reflect.Type) bool {
-	return t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8 && gotype.Of(t.Elem()).Methods != nil
+	return gotype.ClassOf(t) == gotype.Bytes && gotype.Of(t.Elem()).Methods != nil
 }
 
 // decodeByMethods is decode for a type that is readable by its methods.
@@ -102,7 +102,7 @@ func choose(v reflect.Value, input []byte, plainFirst bool, err error, readPlain
 // acceptsPlainParts reports whether v, the plain form of input, may replace what its methods have refused. A struct, list
 // or map must be a value that the methods read back, in JSON that cannot have been meant for them.
 func acceptsPlainParts(v reflect.Value, input []byte) bool {
-	if _, word := plainCodec(v.Type()); word {
+	if gotype.ClassOf(v.Type()).IsScalar() {
 		return true
 	}
 	m := gotype.Of(v.Type()).Methods
@@ -238,12 +238,12 @@ func acceptsPlainText(v reflect.Value, text []byte) bool {
 // acceptsPlainString is acceptsPlainText for a JSON string. Any text is the plain form of a string or of bytes, so it
 // counts only if it is a value of the type. The word "nope" is four bytes, but not meant as an IPv4 address.
 func acceptsPlainString(v reflect.Value) bool {
-	switch {
-	case v.Kind() == reflect.String:
+	switch gotype.ClassOf(v.Type()) {
+	case gotype.String:
 		m := gotype.Of(v.Type()).Methods
 		again, ok := m.Reread(v)
 		return ok && again.String() == v.String() || v.Len() == 0 && m.IsText() // answers contain the zero value
-	case v.Kind() == reflect.Slice && v.Type().Elem().Kind() == reflect.Uint8:
+	case gotype.Bytes:
 		return slices.ContainsFunc(v.Bytes(), func(b byte) bool { return b < ' ' || b > '~' })
 	}
 	return true

@@ -50,8 +50,8 @@ func nestedCodec(t reflect.Type) (typeCodec, error) {
 	c.fromJSON = func(raw json.RawMessage) ([]byte, error) { return decode(jsonDecoder{}, raw) }
 	c.fromText = func(text []byte) ([]byte, error) { return decodeText(jsonDecoder{}, text) }
 	c.fromDefault = func(text []byte) ([]byte, error) { return decodeText(jsonDecoder{plainFirst: true}, text) }
-	switch adapter := gotype.Of(t).Adapter; {
-	case adapter != nil:
+	switch adapter := gotype.Of(t).Adapter; gotype.ClassOf(t) {
+	case gotype.Adapted:
 		inner, err := typeCodecOf(adapter.Stored)
 		c.word = inner.word
 		c.fromText = func(text []byte) ([]byte, error) {
@@ -66,7 +66,7 @@ func nestedCodec(t reflect.Type) (typeCodec, error) {
 		}
 		c.fromDefault = c.fromText
 		return c, err
-	case t.Kind() == reflect.Pointer:
+	case gotype.Pointer:
 		element, err := typeCodecOf(t.Elem())
 		c.word = element.word
 		c.fromText = func(text []byte) ([]byte, error) {
@@ -78,7 +78,7 @@ func nestedCodec(t reflect.Type) (typeCodec, error) {
 			return c.tryFormat(v)
 		}
 		return c, err
-	case t.Kind() == reflect.Slice || t.Kind() == reflect.Array:
+	case gotype.Slice, gotype.Array, gotype.ByteArray:
 		c.word = "list"
 	default:
 		c.word = "object"
@@ -102,27 +102,27 @@ const (
 
 // visitor returns the visitor for values of a type; nil if it would have nothing to do.
 func (purpose visit) visitor(t reflect.Type) visitor {
-	if t == valueType && purpose == checkKinds {
+	class := gotype.ClassOf(t)
+	switch {
+	case class == gotype.Value && purpose == checkKinds:
 		return checkKind
-	}
-	if _, plain := plainCodec(t); plain || gotype.Of(t).Adapter != nil {
+	case class.IsScalar(), class == gotype.Adapted:
 		return nil
-	}
-	if t.Kind() == reflect.Struct {
+	case class == gotype.Struct:
 		return purpose.structVisitor(t)
 	}
 	inner := purpose.visitor(t.Elem())
 	switch {
 	case inner == nil:
 		return nil
-	case t.Kind() == reflect.Pointer:
+	case class == gotype.Pointer:
 		return func(v reflect.Value) error {
 			if v.IsNil() {
 				return nil
 			}
 			return inner(v.Elem())
 		}
-	case t.Kind() == reflect.Map:
+	case class == gotype.Map:
 		return purpose.mapVisitor(inner)
 	}
 	return func(v reflect.Value) error {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/quorate/quorate/internal/gotype"
 	"github.com/quorate/quorate/internal/jsonwire"
-	"github.com/quorate/quorate/values"
 )
 
 // Schema is a JSON Schema, or an object in one, as alternating names and values. They keep their
@@ -120,15 +119,15 @@ func durationSchema() Schema { return Schema{"type", "string", "pattern", durati
 
 // numberSchema accepts the numbers that fit a type.
 func numberSchema(t reflect.Type) Schema {
-	switch bits := t.Bits(); t.Kind() {
-	case reflect.Float32, reflect.Float64:
+	switch bits := t.Bits(); gotype.ClassOf(t) {
+	case gotype.Float:
 		most := math.MaxFloat64
 		if bits == 32 {
 			most = math.MaxFloat32
 		}
 		text := strconv.FormatFloat(most, 'g', -1, bits)
 		return append(bounded("number", "-"+text, text), plainForm, Schema{"type", "number", "format", "double"})
-	case reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
+	case gotype.Uint:
 		return integerSchema(bits+1, "0", strconv.FormatUint(math.MaxUint64>>(64-bits), 10))
 	default:
 		most := int64(math.MaxInt64) >> (64 - bits)
@@ -217,46 +216,45 @@ func ResultSchema(t reflect.Type) Schema { return resultSchema(t, false) }
 
 // resultSchema is ResultSchema, or the same for values.Show.
 func resultSchema(t reflect.Type, shown bool) Schema {
-	switch own := gotype.Of(t); {
-	case shown && own.Methods != nil && own.Methods.IsText() && isInteger(t) && own.Methods.Zero() == nil:
+	own := gotype.Of(t)
+	switch {
+	case shown && own.Methods != nil && own.Methods.IsText() && own.Class.IsInteger() && own.Methods.Zero() == nil:
 		return anyOf(methodsSchema(t, own.Methods), numberSchema(t)) // a constant without a name is shown as its number
 	case shown && own.Methods != nil:
 		return methodsSchema(t, own.Methods)
-	case own.Adapter != nil:
-		return resultSchema(own.Adapter.Stored, shown)
-	case t == valueType:
-		return Schema{}
-	case t == durationType:
-		return durationSchema()
-	case values.IsTime(t):
-		return Schema{"type", "string", "format", "date-time"}
 	}
-	switch t.Kind() {
-	case reflect.Bool:
+	switch own.Class {
+	case gotype.Adapted:
+		return resultSchema(own.Adapter.Stored, shown)
+	case gotype.Value:
+		return Schema{}
+	case gotype.Duration:
+		return durationSchema()
+	case gotype.Time:
+		return Schema{"type", "string", "format", "date-time"}
+	case gotype.Bool:
 		return Schema{"type", "boolean"}
-	case reflect.String:
+	case gotype.String:
 		return stringSchema()
-	case reflect.Float32, reflect.Float64:
+	case gotype.Float:
 		// JSON has no numbers for these.
 		return anyOf(Schema{"type", "number", plainForm, Schema{"type", "number", "format", "double"}}, Schema{"enum", []string{"NaN", "+Inf", "-Inf"}})
-	case reflect.Pointer:
+	case gotype.Pointer:
 		return orNull(resultSchema(t.Elem(), shown))
-	case reflect.Slice:
-		if t.Elem().Kind() == reflect.Uint8 && !(shown && isNamedBytes(t)) {
+	case gotype.Slice, gotype.Bytes:
+		if own.Class == gotype.Bytes && !(shown && isNamedBytes(t)) {
 			return bytesSchema()
 		}
 		return Schema{"type", "array", "items", resultSchema(t.Elem(), shown)}
-	case reflect.Array:
+	case gotype.Array, gotype.ByteArray:
 		return Schema{"type", "array", "items", resultSchema(t.Elem(), shown), "minItems", t.Len(), "maxItems", t.Len()}
-	case reflect.Map:
+	case gotype.Map:
 		return Schema{"type", "object", "additionalProperties", resultSchema(t.Elem(), shown)}
-	case reflect.Struct:
+	case gotype.Struct:
 		return structSchema(t, shown)
 	}
 	return numberSchema(t)
 }
-
-func isInteger(t reflect.Type) bool { return t.Kind() >= reflect.Int && t.Kind() <= reflect.Uint64 }
 
 // structSchema returns the schema of a struct as a result, which always has all of its fields.
 func structSchema(t reflect.Type, shown bool) Schema {
@@ -298,12 +296,12 @@ func nestedSchema(t reflect.Type) (Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	switch t.Kind() {
-	case reflect.Pointer:
+	switch gotype.ClassOf(t) {
+	case gotype.Pointer:
 		return orNull(element.schema), nil
-	case reflect.Map:
+	case gotype.Map:
 		return Schema{"type", "object", "additionalProperties", element.schema}, nil
-	case reflect.Array:
+	case gotype.Array, gotype.ByteArray:
 		return Schema{"type", "array", "items", element.schema, "minItems", t.Len(), "maxItems", t.Len()}, nil
 	}
 	return Schema{"type", "array", "items", element.schema, "maxItems", CountMax}, nil

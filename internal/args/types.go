@@ -20,7 +20,6 @@ import (
 
 var (
 	valueType       = reflect.TypeFor[values.Value]()
-	durationType    = reflect.TypeFor[time.Duration]()
 	unmarshalerType = reflect.TypeFor[json.Unmarshaler]()
 )
 
@@ -90,11 +89,12 @@ func typeCodecOf(t reflect.Type) (typeCodec, error) {
 
 // newTypeCodec returns the codec that a type has without a marshaler.
 func newTypeCodec(t reflect.Type) (typeCodec, error) {
-	c, ok := plainCodec(t)
-	if !ok {
+	class := gotype.ClassOf(t)
+	if !class.IsScalar() {
 		return nestedCodec(t)
 	}
-	if t != valueType && !values.IsTime(t) && reflect.PointerTo(t).Implements(unmarshalerType) {
+	c := plainCodec(t)
+	if class != gotype.Value && class != gotype.Time && reflect.PointerTo(t).Implements(unmarshalerType) {
 		c.fromJSON = func(raw json.RawMessage) ([]byte, error) {
 			v := reflect.New(t).Elem()
 			if err := gotype.UnmarshalJSON(v, raw); err != nil {
@@ -108,42 +108,35 @@ func newTypeCodec(t reflect.Type) (typeCodec, error) {
 	return c, nil
 }
 
-// plainCodec returns the codec of a type whose values are one word of text.
-func plainCodec(t reflect.Type) (typeCodec, bool) {
-	switch {
-	case t == valueType:
-		return valueCodec, true
-	case t == durationType:
-		return durationCodec, true
-	case values.IsTime(t):
-		return timeCodec(t), true
-	}
-	switch t.Kind() {
-	case reflect.String:
+// plainCodec returns the codec of a scalar type.
+func plainCodec(t reflect.Type) typeCodec {
+	switch gotype.ClassOf(t) {
+	case gotype.Value:
+		return valueCodec
+	case gotype.Duration:
+		return durationCodec
+	case gotype.Time:
+		return timeCodec(t)
+	case gotype.String:
 		c := bytesCodec
 		c.schema = stringSchema()
-		return c, true
-	case reflect.Slice:
-		if t.Elem().Kind() != reflect.Uint8 {
-			return typeCodec{}, false
-		}
-		return bytesCodec, true
-	case reflect.Bool:
-		return boolCodec, true
-	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
+		return c
+	case gotype.Bool:
+		return boolCodec
+	case gotype.Int:
 		return numberCodec("integer", parseInt, func(v reflect.Value) []byte {
 			return strconv.AppendInt([]byte{}, v.Int(), 10)
-		}, t), true
-	case reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
+		}, t)
+	case gotype.Uint:
 		return numberCodec("unsigned integer", parseUint, func(v reflect.Value) []byte {
 			return strconv.AppendUint([]byte{}, v.Uint(), 10)
-		}, t), true
-	case reflect.Float32, reflect.Float64:
+		}, t)
+	case gotype.Float:
 		return numberCodec("number", parseFloat, func(v reflect.Value) []byte {
 			return strconv.AppendFloat([]byte{}, v.Float(), 'g', -1, 64)
-		}, t), true
+		}, t)
 	}
-	return typeCodec{}, false
+	return bytesCodec
 }
 
 // bytesCodec is the codec of strings and byte slices.

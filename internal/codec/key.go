@@ -14,7 +14,6 @@ import (
 
 	"github.com/quorate/quorate/internal/gotype"
 	"github.com/quorate/quorate/internal/jsonwire"
-	"github.com/quorate/quorate/values"
 )
 
 // The bytes of a key sort like the key, field by field:
@@ -110,7 +109,7 @@ const StringEndBytes = 2
 
 // keyOf is KeyOf for a part of a key. last means that it is the last part.
 func keyOf(t reflect.Type, last bool) (Key, error) {
-	if t.Kind() != reflect.Struct || values.IsTime(t) || gotype.Of(t).Adapter != nil {
+	if gotype.Of(t).Class != gotype.Struct {
 		form, err := keyCodecOf(t, last)
 		return Key{{form, whole}}, err
 	}
@@ -137,33 +136,31 @@ func keyOf(t reflect.Type, last bool) (Key, error) {
 }
 
 func keyCodecOf(t reflect.Type, last bool) (keyCodec, error) {
-	if a := gotype.KeyAdapter(t); a != nil {
-		return adaptedKey(a, last)
-	}
-	switch kind := t.Kind(); {
-	case values.IsTime(t):
+	switch class := gotype.Of(t).Class; {
+	case class == gotype.Adapted:
+		return adaptedKey(gotype.KeyAdapter(t), last)
+	case class == gotype.Time:
 		return timeKey, nil
-	case kind == reflect.Struct:
+	case class == gotype.Struct:
 		parts, err := keyOf(t, last)
 		return keyCodec{parts.Append, parts.Read}, err
-	case kind == reflect.String && last:
+	case class == gotype.String && last:
 		return lastStringKey, nil
-	case kind == reflect.String:
+	case class == gotype.String:
 		return stringKey, nil
-	case isBytes(t) && last:
+	case class == gotype.Bytes && last:
 		return lastBytesKey, nil
-	case isBytes(t):
+	case class == gotype.Bytes:
 		return bytesKey, nil
-	case isByteArray(t):
+	case class == gotype.ByteArray:
 		return arrayKey(t.Len()), nil
-	case kind == reflect.Bool:
+	case class == gotype.Bool:
 		return boolKey, nil
-	case isInt(kind):
-		return intKey(keyWidth(t)), nil
-	case isUint(kind):
-		return uintKey(keyWidth(t)), nil
-	}
-	if t.Kind() == reflect.Pointer {
+	case class == gotype.Int, class == gotype.Duration:
+		return intKey(gotype.Bits(t) / 8), nil
+	case class == gotype.Uint:
+		return uintKey(gotype.Bits(t) / 8), nil
+	case class == gotype.Pointer:
 		return keyCodec{}, fmt.Errorf("a pointer cannot be a key: use %s", t.Elem())
 	}
 	return keyCodec{}, fmt.Errorf("a %s cannot be a key: use a string, []byte, an integer, a bool, a time or a struct of these", t)
@@ -180,26 +177,6 @@ func adaptedKey(a *gotype.Adapter, last bool) (keyCodec, error) {
 			return rest, ok && a.From(stored, v) == nil
 		},
 	}, err
-}
-
-func isInt(kind reflect.Kind) bool { return kind >= reflect.Int && kind <= reflect.Int64 }
-
-func isUint(kind reflect.Kind) bool { return kind >= reflect.Uint && kind <= reflect.Uint64 }
-
-func isBytes(t reflect.Type) bool {
-	return t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8
-}
-
-func isByteArray(t reflect.Type) bool {
-	return t.Kind() == reflect.Array && t.Elem().Kind() == reflect.Uint8 && t.Len() > 0
-}
-
-// keyWidth returns the bytes of an integer type, the same on every machine.
-func keyWidth(t reflect.Type) int {
-	if t.Kind() == reflect.Int || t.Kind() == reflect.Uint {
-		return 8
-	}
-	return t.Bits() / 8
 }
 
 // lastStringKey is a string at the end of a key.

@@ -219,7 +219,7 @@ func RowOf(t reflect.Type) (Row, error) {
 
 // rowOf is RowOf for a type that values.CheckType accepts.
 func rowOf(t reflect.Type) Row {
-	if t.Kind() != reflect.Struct || values.IsTime(t) || t == valueType || gotype.Of(t).Adapter != nil {
+	if gotype.Of(t).Class != gotype.Struct {
 		only := rowCodecOf(t)
 		return Row{{rowCodec: only, index: whole, mapsFollow: only.missing != nil}}
 	}
@@ -237,42 +237,37 @@ func rowOf(t reflect.Type) Row {
 }
 
 func rowCodecOf(t reflect.Type) rowCodec {
-	switch kind, adapter := t.Kind(), gotype.Of(t).Adapter; {
-	case adapter != nil:
-		return adaptedRow(adapter, rowCodecOf(adapter.Stored))
-	case t == valueType:
-		return valueRow
-	case values.IsTime(t):
-		return timeRow
-	case isBytes(t):
-		return bytesRow
-	case isByteArray(t):
+	switch own := gotype.Of(t); own.Class {
+	case gotype.Adapted:
+		return adaptedRow(own.Adapter, rowCodecOf(own.Adapter.Stored))
+	case gotype.ByteArray:
 		return byteArrayRow(t.Len())
-	case kind == reflect.Bool:
-		return boolRow
-	case isInt(kind):
-		return intRow
-	case isUint(kind):
-		return uintRow
-	case kind == reflect.Float32:
-		return float32Row
-	case kind == reflect.Float64:
-		return float64Row
-	case kind == reflect.String:
-		return stringRow
-	case kind == reflect.Struct:
+	case gotype.Struct:
 		return structRow(rowOf(t))
-	case kind == reflect.Map:
+	case gotype.Map:
 		return mapRow(t, rowCodecOf(t.Key()), rowCodecOf(t.Elem()))
-	case kind == reflect.Pointer:
+	case gotype.Pointer:
 		return pointerRow(rowCodecOf(t.Elem()))
-	case kind == reflect.Array:
+	case gotype.Array:
 		return arrayRow(t.Len(), rowCodecOf(t.Elem()))
-	case t == reflect.TypeFor[[][]byte]():
-		return byteStringsRow()
-	default:
+	case gotype.Slice:
+		if t == reflect.TypeFor[[][]byte]() {
+			return byteStringsRow()
+		}
 		return sliceRow(rowCodecOf(t.Elem()))
+	case gotype.Float:
+		if t.Bits() == 32 {
+			return float32Row
+		}
+		return float64Row
+	default:
+		return scalarRows[own.Class]
 	}
+}
+
+var scalarRows = map[gotype.Class]rowCodec{
+	gotype.Bool: boolRow, gotype.Int: intRow, gotype.Duration: intRow, gotype.Uint: uintRow,
+	gotype.String: stringRow, gotype.Bytes: bytesRow, gotype.Time: timeRow, gotype.Value: valueRow,
 }
 
 // Reader decodes a row. The zero Reader is ready to use. Every value takes at least one byte, so a

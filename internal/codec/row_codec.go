@@ -328,7 +328,7 @@ func adaptedRow(a *gotype.Adapter, inner rowCodec) rowCodec {
 
 // mapRow encodes a map. An empty one is never read as nil, so that a command can assign to it.
 func mapRow(t reflect.Type, key, element rowCodec) rowCodec {
-	byBytes := t.Key().Kind() != reflect.String && !isInt(t.Key().Kind()) && !isUint(t.Key().Kind())
+	byBytes := t.Key().Kind() != reflect.String && !gotype.ClassOf(t.Key()).IsInteger()
 	return rowCodec{
 		missing: func(v reflect.Value) { v.Set(reflect.MakeMap(t)) },
 		append: func(dst []byte, v reflect.Value) []byte {

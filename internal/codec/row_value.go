@@ -13,8 +13,6 @@ import (
 // results.
 const valueDepthMax = 32
 
-var valueType = reflect.TypeFor[values.Value]()
-
 var valueRow = rowCodec{
 	append: func(dst []byte, v reflect.Value) []byte { return appendValue(dst, valueAt(v), valueDepthMax) },
 	read:   func(r *Reader, v reflect.Value) { *valueAt(v) = r.value(valueDepthMax) },

@@ -75,7 +75,7 @@ func Recover(err *error) {
 func (c codings) adapter(t reflect.Type) *Adapter {
 	var a *Adapter
 	switch {
-	case !MayBeAdapted(t):
+	case !mayBeAdapted(t):
 	case t == reflect.TypeFor[big.Float](): // its text is read with another precision, as another number
 	case c.text.complete():
 		a = c.text.adapter(t, "text")

@@ -5,30 +5,19 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"time"
 
 	"github.com/quorate/quorate/internal/jsonwire"
 )
 
-var (
-	timeType  = reflect.TypeFor[time.Time]()
-	errorType = reflect.TypeFor[error]()
-)
-
-// isValue reports whether a type is values.Value, whose package imports this one.
-func isValue(t reflect.Type) bool {
-	return t.Name() == "Value" && t.PkgPath() == "github.com/quorate/quorate/values"
-}
-
 // IsTime implements values.IsTime.
-func IsTime(t reflect.Type) bool { return t.Kind() == reflect.Struct && t.ConvertibleTo(timeType) }
+func IsTime(t reflect.Type) bool { return StructureOf(t) == Time }
 
 // Check implements values.CheckType.
 func Check(t reflect.Type) error { return checkType(t, nil) }
 
 // checkType is Check for a type nested in others.
 func checkType(t reflect.Type, within []reflect.Type) error {
-	if own := Of(t); own.Adapter != nil || isValue(t) || IsTime(t) {
+	if Of(t).Class == Adapted {
 		return nil
 	}
 	return checkStructure(t, within)
@@ -40,46 +29,36 @@ func checkStructure(t reflect.Type, within []reflect.Type) error {
 		return fmt.Errorf("%s contains itself: store the inner values as rows of a table, and only their keys here", t)
 	}
 	within = append(slices.Clip(within), t)
-	switch t.Kind() {
-	case reflect.Bool, reflect.String, reflect.Float32, reflect.Float64,
-		reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64,
-		reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
-		return nil
-	case reflect.Pointer:
+	switch StructureOf(t) {
+	case Unsupported:
+		return unsupported(t)
+	case Pointer:
 		if t.Elem().Kind() == reflect.Pointer {
 			return fmt.Errorf("%s is a pointer to a pointer: one * is enough", t)
 		}
 		return checkType(t.Elem(), within)
-	case reflect.Slice:
-		return checkType(t.Elem(), within)
-	case reflect.Array:
-		if t.Len() == 0 {
+	case Slice, Array, Bytes, ByteArray:
+		if t.Kind() == reflect.Array && t.Len() == 0 {
 			return fmt.Errorf("%s cannot hold anything: use a slice", t)
 		}
 		return checkType(t.Elem(), within)
-	case reflect.Map:
-		if k := t.Key().Kind(); !Of(t.Key()).NamesKeys() && k != reflect.String && !isInteger(k) {
+	case Map:
+		if key := Of(t.Key()); !key.NamesKeys() && key.Class != String && !key.Class.IsInteger() {
 			return fmt.Errorf("%s has keys of type %s: use a slice of structs, or a map whose keys are strings or integers, or have MarshalText and UnmarshalText", t, t.Key())
 		}
 		if err := checkType(t.Key(), within); err != nil {
 			return err
 		}
 		return checkType(t.Elem(), within)
-	case reflect.Struct:
+	case Struct:
 		return checkFields(t, within)
 	}
-	return unsupported(t)
-}
-
-func isInteger(k reflect.Kind) bool { return k >= reflect.Int && k <= reflect.Uint64 }
-
-func isBytes(t reflect.Type) bool {
-	return t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8
+	return nil
 }
 
 func unsupported(t reflect.Type) error {
 	switch {
-	case t == errorType:
+	case t == reflect.TypeFor[error]():
 		return errors.New("an error cannot be stored: return it as the second result, or use a string")
 	case t.Kind() == reflect.Interface:
 		return fmt.Errorf("%s can hold a value of any type, which could not be read back: use a concrete type, or quorate.Value", interfaceName(t))

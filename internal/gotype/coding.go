@@ -136,7 +136,7 @@ func lostText(v, decoded reflect.Value) string {
 			if !b.IsValid() || a.String() != b.String() {
 				return f.Name
 			}
-		case isBytes(a.Type()) && a.Len() > 0:
+		case StructureOf(a.Type()) == Bytes && a.Len() > 0:
 			if !b.IsValid() || !bytes.Equal(a.Bytes(), b.Bytes()) {
 				return f.Name
 			}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"reflect"
 	"sync"
-	"time"
 )
 
 // registration is what a program has registered for a type.
@@ -46,12 +45,12 @@ func claimRegistration(t reflect.Type) (claimed registration) {
 // Register implements values.Register.
 func Register[T, S any](name string, to func(T) (S, error), from func(S) (T, error)) error {
 	t, stored := target[T](), reflect.TypeFor[S]()
-	switch kind := t.Kind(); {
+	switch {
 	case name == "":
 		return errors.New("an adapter needs a name")
 	case to == nil || from == nil:
 		return errNilFunction
-	case !MayBeAdapted(t) || kind == reflect.Struct && IsTime(t):
+	case !mayBeAdapted(t) || IsTime(t):
 		return errors.New("only a named struct, slice, array or map has an adapter, and neither a time nor bytes: put the value in a struct")
 	case stored.Kind() == reflect.Pointer:
 		return fmt.Errorf("the stored type is a pointer: use %s", stored.Elem())
@@ -96,7 +95,7 @@ var errNilFunction = errors.New("a function is nil")
 
 // register calls add, which returns false if the type has that part already.
 func register(t reflect.Type, add func(*registration) bool) (err error) {
-	if t.PkgPath() == "" || t.Kind() == reflect.Interface || t == timeType || t == reflect.TypeFor[time.Duration]() || isValue(t) {
+	if t.PkgPath() == "" || t.Kind() == reflect.Interface || t == timeType || t == durationType || StructureOf(t) == Value {
 		return errors.New("its encoding cannot be changed: define a type of your own, which is not an interface")
 	}
 	update(t, func(r *registration) {
@@ -113,13 +112,13 @@ func register(t reflect.Type, add func(*registration) bool) (err error) {
 // registerFirst says where a registration belongs.
 const registerFirst = "register it in a variable above the tables that use it, or in a package that they import; func init runs too late"
 
-// MayBeAdapted reports whether a type can have an adapter. It is cheaper than Of.
-func MayBeAdapted(t reflect.Type) bool {
+// mayBeAdapted reports whether a type can have an adapter. It is cheaper than Of.
+func mayBeAdapted(t reflect.Type) bool {
 	switch t.Kind() {
 	case reflect.Struct:
 		return true
 	case reflect.Slice, reflect.Array, reflect.Map:
-		return t.Name() != "" && !isBytes(t)
+		return t.Name() != "" && StructureOf(t) != Bytes
 	}
 	return false
 }

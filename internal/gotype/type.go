@@ -4,7 +4,7 @@
 // method never changes stored bytes. Any other type needs an Adapter, which is registered or made of its
 // marshaling methods. A type is shown in JSON and as text by its Methods, if it has any.
 //
-// The package encodes nothing itself: packages values, codec and args do.
+// The package encodes nothing itself: packages values, codec and args do, each by the Class of a type.
 package gotype
 
 import (
@@ -17,6 +17,8 @@ import (
 
 // Type is what is special about a Go type itself, apart from the types inside it. It is immutable.
 type Type struct {
+	// Class is Adapted exactly if there is an Adapter.
+	Class Class
 	// Adapter is nil if the type is stored by its structure.
 	Adapter *Adapter
 	// Methods is nil if the type is shown as it is stored.
@@ -38,8 +40,8 @@ func Of(t reflect.Type) *Type {
 }
 
 func describe(t reflect.Type) *Type {
-	own := new(Type)
-	if t.Kind() == reflect.Pointer || t.Kind() == reflect.Interface || t == timeType || isValue(t) {
+	own := &Type{Class: StructureOf(t)}
+	if t.Kind() == reflect.Pointer || t.Kind() == reflect.Interface || t == timeType || own.Class == Value {
 		return own
 	}
 	r := claimRegistration(t)
@@ -49,7 +51,9 @@ func describe(t reflect.Type) *Type {
 		own.Adapter = codings.adapter(t)
 	}
 	own.Methods = codings.methods(t)
-	if t.Kind() == reflect.Struct && own.Adapter == nil {
+	if own.Adapter != nil {
+		own.Class = Adapted
+	} else if own.Class == Struct {
 		own.Shown = jsonwire.Fields(t)
 		own.Hidden = slices.DeleteFunc(slices.Clone(jsonwire.StoredFields(t)), func(f jsonwire.Field) bool { return !f.Hidden })
 	}
@@ -105,12 +109,12 @@ func storedParts(t reflect.Type) []reflect.Type {
 
 // structuralParts is storedParts without regard to adapters.
 func structuralParts(t reflect.Type) (parts []reflect.Type) {
-	switch t.Kind() {
-	case reflect.Map:
+	switch StructureOf(t) {
+	case Map:
 		return []reflect.Type{t.Key(), t.Elem()}
-	case reflect.Pointer, reflect.Slice, reflect.Array:
+	case Pointer, Slice, Array, Bytes, ByteArray:
 		return []reflect.Type{t.Elem()}
-	case reflect.Struct:
+	case Struct:
 		for f := range t.Fields() {
 			if jsonwire.Stored(f) {
 				parts = append(parts, f.Type)
@@ -131,7 +135,7 @@ func containsItself(t reflect.Type) bool {
 // LostFields returns the paths of the exported fields in a type that are tagged json:"-" and have no tag
 // that says whether to store them. They are not stored. Check accepts the type.
 func LostFields(t reflect.Type) (paths []string) {
-	if t.Kind() != reflect.Struct || Of(t).Adapter != nil {
+	if Of(t).Class != Struct {
 		for _, part := range storedParts(t) {
 			paths = append(paths, LostFields(part)...)
 		}

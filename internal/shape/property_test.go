@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"net/netip"
 	"reflect"
 	"slices"
 	"strconv"
@@ -14,6 +15,7 @@ import (
 	"github.com/quorate/quorate/internal/shape"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/values"
 )
 
 // editor makes random struct types, and edits them as a programmer would between two releases. The tag id
@@ -22,6 +24,8 @@ type editor struct {
 	*rand.Rand
 	forKey bool
 	names  int
+	// special has further types to choose from.
+	special []reflect.Type
 }
 
 var (
@@ -41,6 +45,8 @@ func (e *editor) anyType(depth int) reflect.Type {
 	switch {
 	case depth > 0 && choice == 0:
 		return e.anyStruct(depth - 1)
+	case e.special != nil && choice > 8:
+		return e.special[e.IntN(len(e.special))]
 	case e.forKey:
 		return keyScalars[e.IntN(len(keyScalars))]
 	case depth == 0 || choice > 4:
@@ -137,8 +143,12 @@ func (e *editor) editStruct(t reflect.Type, top bool) (edited reflect.Type, free
 // fill sets a value to a random one.
 func (e *editor) fill(v reflect.Value) {
 	switch {
-	case v.Type() == timeType:
-		v.Set(reflect.ValueOf(time.Unix(e.Int64N(1<<32), e.Int64N(1e9)).UTC()))
+	case v.Type() == addrType:
+		v.Set(reflect.ValueOf(netip.AddrFrom4([4]byte{10, 0, 0, byte(e.Uint32())})))
+	case v.Type() == valueType:
+		v.Set(reflect.ValueOf(values.Int(e.Int64())))
+	case v.CanConvert(timeType):
+		v.Set(reflect.ValueOf(time.Unix(e.Int64N(1<<32), e.Int64N(1e9)).UTC()).Convert(v.Type()))
 	case v.CanInt():
 		v.SetInt(int64(e.Uint64()) >> (64 - 1 - e.IntN(v.Type().Bits())))
 	case v.CanUint():

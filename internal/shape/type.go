@@ -13,7 +13,6 @@ import (
 
 	"github.com/quorate/quorate/internal/gotype"
 	"github.com/quorate/quorate/internal/jsonwire"
-	"github.com/quorate/quorate/values"
 )
 
 // Kind names an encoding. Its text is stored, and never changes.
@@ -113,50 +112,37 @@ func OfKey(t reflect.Type) *Type {
 	return &s
 }
 
+// kinds has the encoding of each class.
+var kinds = map[gotype.Class]Kind{
+	gotype.Bool: Bool, gotype.Int: Int, gotype.Duration: Int, gotype.Uint: Uint, gotype.Float: Float, gotype.String: Text,
+	gotype.Bytes: Text, gotype.Time: Time, gotype.Value: Value, gotype.ByteArray: Bytes, gotype.Array: Array,
+	gotype.Slice: Slice, gotype.Map: Map, gotype.Pointer: Pointer, gotype.Struct: Struct, gotype.Adapted: Adapted,
+}
+
 func describe(t reflect.Type) *Type {
-	switch kind, adapter := t.Kind(), gotype.Of(t).Adapter; {
-	case adapter != nil:
-		return &Type{Kind: Adapted, Form: adapter.Form(), Elem: Of(adapter.Stored)}
-	case t == reflect.TypeFor[values.Value]():
-		return &Type{Kind: Value}
-	case values.IsTime(t):
-		return &Type{Kind: Time}
-	case kind == reflect.Bool:
-		return &Type{Kind: Bool}
-	case kind >= reflect.Int && kind <= reflect.Int64:
-		return &Type{Kind: Int, Bits: bits(t)}
-	case kind >= reflect.Uint && kind <= reflect.Uint64:
-		return &Type{Kind: Uint, Bits: bits(t)}
-	case kind == reflect.Float32 || kind == reflect.Float64:
-		return &Type{Kind: Float, Bits: t.Bits()}
-	case kind == reflect.String, kind == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
-		return &Type{Kind: Text}
-	case kind == reflect.Array && t.Elem().Kind() == reflect.Uint8:
-		return &Type{Kind: Bytes, Len: t.Len()}
-	case kind == reflect.Array:
-		return &Type{Kind: Array, Len: t.Len(), Elem: Of(t.Elem())}
-	case kind == reflect.Slice:
-		return &Type{Kind: Slice, Elem: Of(t.Elem())}
-	case kind == reflect.Pointer:
-		return &Type{Kind: Pointer, Elem: Of(t.Elem())}
-	case kind == reflect.Map:
-		return &Type{Kind: Map, Key: Of(t.Key()), Elem: Of(t.Elem())}
-	}
-	s := &Type{Kind: Struct}
-	for f := range t.Fields() {
-		if jsonwire.Stored(f) {
-			s.Fields = append(s.Fields, Field{Name: f.Name, JSON: jsonwire.FieldName(f), Type: Of(f.Type)})
+	own := gotype.Of(t)
+	s := &Type{Kind: kinds[own.Class]}
+	switch s.Kind {
+	case Adapted:
+		s.Form, s.Elem = own.Adapter.Form(), Of(own.Adapter.Stored)
+	case Int, Uint, Float:
+		s.Bits = gotype.Bits(t)
+	case Bytes:
+		s.Len = t.Len()
+	case Array:
+		s.Len, s.Elem = t.Len(), Of(t.Elem())
+	case Slice, Pointer:
+		s.Elem = Of(t.Elem())
+	case Map:
+		s.Key, s.Elem = Of(t.Key()), Of(t.Elem())
+	case Struct:
+		for f := range t.Fields() {
+			if jsonwire.Stored(f) {
+				s.Fields = append(s.Fields, Field{Name: f.Name, JSON: jsonwire.FieldName(f), Type: Of(f.Type)})
+			}
 		}
 	}
 	return s
-}
-
-// bits returns the width of an integer type, the same on every machine.
-func bits(t reflect.Type) int {
-	if t.Kind() == reflect.Int || t.Kind() == reflect.Uint {
-		return 64
-	}
-	return t.Bits()
 }
 
 // Arguments returns the shape of the arguments of an operation. The fields of an embedded struct are
