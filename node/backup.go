@@ -96,7 +96,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) error {
 	defer n.backingUp.Store(false)
 	snapshot, err := n.replica.Snapshot(ctx)
 	if err != nil {
-		return err
+		return n.withStopCause(err)
 	}
 	err = n.writeBackup(ctx, w, snapshot)
 	return errors.Join(err, snapshot.Close())
@@ -147,7 +147,11 @@ func (i *BackupInfo) reflect(state storage.Meta) {
 // from other members; Member.FirstIndex says how far back their logs reach; see Config.LogRetention. Members
 // of release v0.2.0 send no entries.
 func (n *Node) ArchiveLog(ctx context.Context, w io.Writer, first, last uint64) error {
-	return n.replica.ArchiveLog(ctx, w, first, last)
+	err := n.replica.ArchiveLog(ctx, w, first, last)
+	if err != nil && n.Err() != nil {
+		return n.withStopCause(errClosing)
+	}
+	return err
 }
 
 // LogBytes returns the size of the entries after the given index in this node's log.

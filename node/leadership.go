@@ -18,7 +18,7 @@ import (
 //
 // A function that answers requests from memory checks its term with ConfirmTerm.
 func (n *Node) RunOnLeader(ctx context.Context, run func(ctx context.Context, term uint64) error) error {
-	return n.replica.RunOnLeader(ctx, run)
+	return n.withStopCause(n.replica.RunOnLeader(ctx, run))
 }
 
 // ConfirmTerm returns nil if this node still leads in a term that RunOnLeader passed to its function, and no
@@ -35,5 +35,5 @@ func (n *Node) ConfirmTerm(ctx context.Context, term uint64) error {
 	if err := n.exchange.rival.Load(); err != nil {
 		return err
 	}
-	return n.replica.ConfirmTerm(ctx, term)
+	return n.withStopCause(n.replica.ConfirmTerm(ctx, term))
 }

@@ -69,14 +69,14 @@ func (n *Node) Leader() (Member, bool) {
 // After an error for which quorate.OutcomeUnknown is true, the removal may still take effect. Call RemoveMember
 // again: it succeeds, or returns quorate.CodeNotFound once the member is removed.
 func (n *Node) RemoveMember(ctx context.Context, member string) error {
-	return n.exchange.requestChange(ctx, removeMember, member)
+	return n.withStopCause(n.exchange.requestChange(ctx, removeMember, member))
 }
 
 // MakeLeader transfers leadership to a voter, given by its name, id or peer address. It works on
 // every node. If ctx has no deadline, it takes at most 30 s. After an error for which
 // quorate.OutcomeUnknown is true, the voter may still take over.
 func (n *Node) MakeLeader(ctx context.Context, member string) error {
-	return n.exchange.requestChange(ctx, makeLeader, member)
+	return n.withStopCause(n.exchange.requestChange(ctx, makeLeader, member))
 }
 
 // memberChange is a request to the leader.

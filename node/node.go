@@ -1,6 +1,6 @@
 // Package node runs one copy of a service as a member of a cluster.
 //
-//	n, err := node.Open(ctx, service, node.Config{Dir: "data", Peer: "10.0.0.1:7302", Join: members})
+//	n, err := node.Open(ctx, service, node.Config{Dir: "data", Peer: "10.0.0.1:7302", Join: members, Log: slog.Default()})
 //	if err != nil {
 //		return err
 //	}
@@ -9,7 +9,8 @@
 //
 // A Node owns the data directory, the connections to the other nodes, and the bootstrap of the
 // cluster. Replication itself is implemented in internal/replica. A background error, such as a
-// disk failure, stops the node; see Done and Err.
+// disk failure, stops the node: calls then fail with that error, and the program must watch Done and
+// stop serving. Package server does that for you.
 //
 // The package reads no flags, handles no signals, prints nothing and has no global state: any number of
 // nodes can run in one process. Two of its dependencies do have global state: see docs/EMBEDDING.md.
@@ -78,7 +79,8 @@ type Node struct {
 
 var _ quorate.DB = (*Node)(nil)
 
-// Open opens a node and waits until it is ready, or until ctx ends. See Start.
+// Open opens a node and waits until it is ready, or until ctx ends. Set Config.Log to see what it
+// waits for, such as the other nodes. See Start.
 func Open(ctx context.Context, service *quorate.Service, config Config) (*Node, error) {
 	for {
 		n, err := Start(service, config)
@@ -361,7 +363,11 @@ func (n *Node) Execute(ctx context.Context, calls []quorate.Call) []quorate.Repl
 	if err := n.exchange.rival.Load(); err != nil {
 		return internal.WithOldFields(slices.Repeat([]quorate.Reply{{Err: err}}, len(calls)))
 	}
-	return n.replica.Execute(ctx, calls)
+	replies := n.replica.Execute(ctx, calls)
+	for i := range replies {
+		replies[i].Err = n.withStopCause(replies[i].Err)
+	}
+	return replies
 }
 
 // Update executes fn as one atomic transaction, and returns once a majority has stored what it
@@ -390,7 +396,7 @@ func (n *Node) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error 
 	if err := n.exchange.rival.Load(); err != nil {
 		return err
 	}
-	return n.replica.Update(ctx, fn)
+	return n.withStopCause(n.replica.Update(ctx, fn))
 }
 
 // View runs fn on a snapshot of the state, which reflects everything that was acknowledged before
@@ -400,15 +406,22 @@ func (n *Node) View(ctx context.Context, fn func(view *quorate.View) error, opti
 	if err := n.exchange.rival.Load(); err != nil {
 		return err
 	}
-	return n.replica.View(ctx, fn, options...)
+	return n.withStopCause(n.replica.View(ctx, fn, options...))
 }
 
 // AwaitRevision waits until the state of this node has reached a revision, and returns the node's
-// revision at that time. A program can use it to read the state again after each change:
+// revision at that time. It fails when the node stops. A program can use it to read the state again after each change:
 //
 //	for seen, err := n.AwaitRevision(ctx, 0); err == nil; seen, err = n.AwaitRevision(ctx, seen+1) {
 func (n *Node) AwaitRevision(ctx context.Context, revision uint64) (uint64, error) {
-	return n.replica.AwaitRevision(ctx, revision)
+	waiting, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(n.ctx, cancel)()
+	reached, err := n.replica.AwaitRevision(waiting, revision)
+	if err != nil && ctx.Err() == nil {
+		err = n.withStopCause(errClosing)
+	}
+	return reached, err
 }
 
 // ACL returns the users in the state of this node. It is for package auth.

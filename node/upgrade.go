@@ -98,7 +98,7 @@ func (n *Node) FinishUpgrade(ctx context.Context) error {
 	if err == nil {
 		n.awaitLevel(ctx, reached)
 	}
-	return err
+	return n.withStopCause(err)
 }
 
 // tryFinish makes one attempt to finish the upgrade, and returns the level that is reached if it succeeds.

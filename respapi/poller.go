@@ -84,7 +84,10 @@ func (p *poller) endRevoked() {
 func (p *poller) await(revision uint64) uint64 {
 	ctx, cancel := context.WithTimeout(p.server.drained, time.Second)
 	defer cancel()
-	reached, _ := p.server.member.AwaitRevision(ctx, revision) // after an error the state has not changed
+	reached, err := p.server.member.AwaitRevision(ctx, revision)
+	if err != nil {
+		<-ctx.Done() // a node that has stopped fails immediately
+	}
 	return reached
 }
 
