@@ -127,7 +127,7 @@ func TestEmbedded_IsOperated(t *testing.T) {
 	}
 
 	awaitMatch(t, `^2\n$`, quorate("inc", "hits", "--id=second", at))
-	program.stopCleanly(os.Interrupt)
+	program.stopCleanly(syscall.SIGTERM)
 	if stopped := strings.Count(program.printed(), "stopped: <nil>"); stopped != 3 {
 		t.Errorf("%d servers stopped without an error", stopped)
 	}

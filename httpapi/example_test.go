@@ -42,7 +42,7 @@ func ExampleReadArgs() {
 			httpapi.WriteResult(w, nil, err)
 			return
 		}
-		sum, err := quorate.Do(r.Context(), db, inc)
+		sum, err := quorate.Do(r.Context(), db, inc, quorate.Once(quorate.CallID(r.Header.Get("Idempotency-Key"))))
 		httpapi.WriteResult(w, sum, err)
 	})
 	for _, body := range []string{`{"value":5}`, ``, `{"value":"5"}`} {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"sync"
+	"syscall"
 
 	"github.com/quorate/quorate/backup"
 	"github.com/quorate/quorate/kv"
@@ -15,8 +16,7 @@ import (
 )
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	defer stop()
+	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	addrs := []string{"127.0.0.1:7302", "127.0.0.1:7312", "127.0.0.1:7322",
 		"127.0.0.1:7300", "127.0.0.1:7310", "127.0.0.1:7320", "127.0.0.1:7301", "127.0.0.1:7311", "127.0.0.1:7321"}
 	copy(addrs, os.Args[1:])

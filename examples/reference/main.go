@@ -4,14 +4,15 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"log"
 	"log/slog"
+	"net"
 	"net/http"
 	"os"
 	"os/signal"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/gin-gonic/gin"
@@ -19,6 +20,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/node"
+	"github.com/quorate/quorate/server"
 )
 
 func main() {
@@ -26,30 +28,32 @@ func main() {
 	peer := flag.String("peer", "127.0.0.1:8081", "address for connections between nodes")
 	dir := flag.String("data", "reference-data", "data directory")
 	join := flag.String("join", "", "comma-separated peer addresses of all nodes; empty for a single node")
+	insecure := flag.Bool("insecure", false, "allow addresses that other machines can reach, although there is no login")
 	flag.Parse()
-	config := node.Config{Dir: *dir, Peer: *peer, Alone: *join == "", Log: slog.Default()}
-	if *join != "" {
-		config.Join = strings.Split(*join, ",")
+	config := server.Config{
+		Node:      node.Config{Dir: *dir, Peer: *peer, Alone: *join == ""},
+		Listeners: []server.Listener{{Name: "gin", Addr: *addr, Serve: serve}},
+		Insecure:  *insecure,
+		Log:       slog.Default(),
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	if *join != "" {
+		config.Node.Join = strings.Split(*join, ",")
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, *addr, config); err != nil {
+	if err := server.Run(ctx, service, config); err != nil {
 		log.Fatal(err)
 	}
 }
 
-// run serves until ctx ends.
-func run(ctx context.Context, addr string, config node.Config) error {
-	db, err := node.Open(ctx, service, config)
-	if err != nil {
+// serve answers requests until package server closes the listener, after a signal or because the node has failed. It
+// then finishes the requests in flight.
+func serve(ctx context.Context, listener net.Listener, db *node.Node) error {
+	api := &http.Server{Handler: newRouter(db), ReadTimeout: 15 * time.Second}
+	if err := api.Serve(listener); ctx.Err() == nil {
 		return err
 	}
-	server := &http.Server{Addr: addr, Handler: newRouter(db), ReadTimeout: 15 * time.Second}
-	context.AfterFunc(ctx, func() { _ = server.Shutdown(context.Background()) })
-	if err = server.ListenAndServe(); errors.Is(err, http.ErrServerClosed) {
-		err = nil
-	}
-	return errors.Join(err, db.Close(context.Background()))
+	return api.Shutdown(context.WithoutCancel(ctx))
 }
 
 // newRouter returns the HTTP API of a node.
@@ -63,7 +67,8 @@ func newRouter(db quorate.Executor) *gin.Engine {
 	return router
 }
 
-// command returns a handler that reads a command from the request and executes it.
+// command returns a handler that reads a command from the request and executes it. Requests with the same
+// Idempotency-Key take effect once.
 func command[C quorate.Command[R], R any](db quorate.Executor) gin.HandlerFunc {
 	return func(c *gin.Context) {
 		var cmd C
@@ -71,7 +76,8 @@ func command[C quorate.Command[R], R any](db quorate.Executor) gin.HandlerFunc {
 			httpapi.WriteResult(c.Writer, nil, err)
 			return
 		}
-		result, err := quorate.Do(c.Request.Context(), db, cmd)
+		id := quorate.CallID(c.GetHeader("Idempotency-Key"))
+		result, err := quorate.Do(c.Request.Context(), db, cmd, quorate.Once(id))
 		httpapi.WriteResult(c.Writer, result, err)
 	}
 }

@@ -53,23 +53,26 @@ func TestRouter_AllNodes(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for i, c := range []struct {
-		path, body string
-		code       int
-		want       string
+		path, body, id string
+		code           int
+		want           string
 	}{
-		{"/put", `{"key":1,"value":2}`, 200, `{"value":2}`},
-		{"/inc", `{"key":1,"value":5}`, 200, `{"value":7}`},
-		{"/inc", `{"key":1}`, 200, `{"value":8}`},
-		{"/get", `{"key":1}`, 200, `{"value":8}`},
-		{"/delete", `{"key":1}`, 200, `{"value":true}`},
-		{"/delete", `{"key":1}`, 200, `{"value":false}`},
-		{"/get", `{"key":1}`, 404, `{"error":"key 1 does not exist","code":"not_found","outcome":"not_applied"}`},
-		{"/inc", `{"key":1,"value":"5"}`, 400, `{"error":"field \"value\" is a string, not an integer","code":"invalid","field":"value","outcome":"not_applied"}`},
+		{"/put", `{"key":1,"value":2}`, "", 200, `{"value":2}`},
+		{"/inc", `{"key":1,"value":5}`, "", 200, `{"value":7}`},
+		{"/inc", `{"key":1}`, "retried", 200, `{"value":8}`},
+		{"/inc", `{"key":1}`, "retried", 200, `{"value":8}`},
+		{"/get", `{"key":1}`, "", 200, `{"value":8}`},
+		{"/delete", `{"key":1}`, "", 200, `{"value":true}`},
+		{"/delete", `{"key":1}`, "", 200, `{"value":false}`},
+		{"/get", `{"key":1}`, "", 404, `{"error":"key 1 does not exist","code":"not_found","outcome":"not_applied"}`},
+		{"/inc", `{"key":1,"value":"5"}`, "", 400, `{"error":"field \"value\" is a string, not an integer","code":"invalid","field":"value","outcome":"not_applied"}`},
 	} {
 		var response *httptest.ResponseRecorder
 		for { // retry until the cluster has formed
 			response = httptest.NewRecorder()
-			apis[i%len(apis)].ServeHTTP(response, httptest.NewRequestWithContext(ctx, http.MethodPost, c.path, strings.NewReader(c.body)))
+			request := httptest.NewRequestWithContext(ctx, http.MethodPost, c.path, strings.NewReader(c.body))
+			request.Header.Set("Idempotency-Key", c.id)
+			apis[i%len(apis)].ServeHTTP(response, request)
 			if response.Code != http.StatusServiceUnavailable || ctx.Err() != nil {
 				break
 			}

@@ -37,7 +37,8 @@ func Run(ctx context.Context, web net.Listener, config server.Config) error {
 
 // visa takes a ticket for the person in the form.
 func visa(w http.ResponseWriter, r *http.Request, db quorate.DB) {
-	number, err := quorate.Do(r.Context(), db, queue.Take{Queue: "visa", Name: r.FormValue("name")})
+	id := quorate.CallID(r.Header.Get("Idempotency-Key")) // if there is one, a repeated request gets the same ticket
+	number, err := quorate.Do(r.Context(), db, queue.Take{Queue: "visa", Name: r.FormValue("name")}, quorate.Once(id))
 	switch {
 	case err == nil:
 		fmt.Fprintf(w, "ticket %d\n", number)

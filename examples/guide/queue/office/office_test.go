@@ -73,8 +73,10 @@ func testOffice(t *testing.T, web, redis string, run func(context.Context, node.
 		return nil
 	})
 	base := "http://" + web
-	if got := mustPost(t, base+"/visa", "application/x-www-form-urlencoded", url.Values{"name": {"ann"}}.Encode()); got != "ticket 1\n" {
-		t.Errorf("POST /visa: got %q", got)
+	for range 2 { // the second is a retry
+		if got := mustPost(t, base+"/visa", "application/x-www-form-urlencoded", url.Values{"name": {"ann"}}.Encode()); got != "ticket 1\n" {
+			t.Errorf("POST /visa: got %q", got)
+		}
 	}
 	if got := mustPost(t, base+"/api/take", "application/json", `{"queue":"visa"}`); !strings.HasPrefix(got, `{"value":2,`) {
 		t.Errorf("POST /api/take: got %s", got)
@@ -112,9 +114,16 @@ func TestTransfer_Atomic(t *testing.T) {
 	})
 }
 
+// mustPost sends a request whose id is its URL.
 func mustPost(t *testing.T, url, kind, body string) string {
 	t.Helper()
-	response, err := http.Post(url, kind, strings.NewReader(body))
+	request, err := http.NewRequest(http.MethodPost, url, strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	request.Header.Set("Content-Type", kind)
+	request.Header.Set("Idempotency-Key", url)
+	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		t.Fatal(err)
 	}
