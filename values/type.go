@@ -19,7 +19,7 @@ func IsTime(t reflect.Type) bool { return gotype.IsTime(t) }
 // use instead. The supported types are bools, numbers, strings, []byte, time.Time, time.Duration and
 // Value, and pointers, slices, arrays, maps and structs of these. The keys of a map are strings or
 // integers, or have MarshalText and UnmarshalText. A struct must not have unexported fields, except those
-// tagged json:"-" or quorate:"-", which are omitted.
+// tagged json:"-" or quorate:"-", which are omitted. A time keeps its instant but not its zone: it is read back in UTC.
 //
 // Any other named type is accepted if it has both the marshaling and the unmarshaling method for text, binary
 // or JSON, or if it has an adapter: see Register.
