@@ -32,7 +32,7 @@ func schemaOf(s *Service) *shape.Schema {
 		t := m.from.shape()
 		t.Retired = true
 		if m.to != nil {
-			t.MovedTo = m.to.name
+			t.MovedTo, t.Renamed = m.to.name, m.keepsKeys
 		}
 		declared.Tables[name] = t
 	}

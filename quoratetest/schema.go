@@ -2,6 +2,7 @@ package quoratetest
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -25,16 +26,20 @@ const schemaVariable = "QUORATETEST_SCHEMA"
 //	func TestSchema(t *testing.T) { quoratetest.CheckSchema(t, service, "testdata/schema.json") }
 //
 // It fails t for each change that would misread stored rows, leave a table behind or break a caller. The
-// message names the table, the field and the declaration that makes the change legal. It also fails for
+// message names the table, the field and the declaration that makes the change legal. That includes changes
+// that keep the encoding, such as int to time.Duration, or another JSON name of an argument. It also fails for
 // an exported field that json:"-" keeps from being stored.
 //
 // After a legal change the file is outdated. That is a failure too, because the next change must be
-// compared with the current schema. This command writes a missing or outdated file:
+// compared with the current schema. The message names each renamed or retyped field: check that it still
+// means the same. This command writes a missing or outdated file:
 //
 //	QUORATETEST_SCHEMA=update go test -run TestSchema
 //
 // It never replaces a file that is damaged or that the service conflicts with. If no cluster has run
 // what the file describes, restore the file of your last release, or delete it.
+//
+// A file of Quorate v0.3.0 is accepted, but does not tell int from time.Duration until that command has rewritten it.
 func CheckSchema(t testing.TB, service *quorate.Service, path string) {
 	t.Helper()
 	mode := os.Getenv(schemaVariable)
@@ -42,7 +47,7 @@ func CheckSchema(t testing.TB, service *quorate.Service, path string) {
 		t.Errorf("%s is %q: set it to update, or unset it", schemaVariable, mode)
 		return
 	}
-	own := schemaFile{Format: schemaFormat, Service: service.Name(), Schema: *internal.Schema(service)}
+	own := schemaFile{Format: schemaFormat, Service: service.Name(), Schema: *internal.Schema(service).WithSource()}
 	problems := slices.Clone(internal.HiddenFields(service))
 	if len(own.Tables) == 0 {
 		problems = append(problems, "it lists no tables, so their types are unknown: list them in quorate.Define")
@@ -54,41 +59,61 @@ func CheckSchema(t testing.TB, service *quorate.Service, path string) {
 	case err != nil:
 		problems = append(problems, err.Error())
 	default:
-		if err := committed.admits(own, path); err != nil {
+		own.keepRetired(committed)
+		if outdated, err = committed.compare(service, path); err != nil {
 			problems = append(problems, err.Error())
 		}
-		own.keepRetired(committed)
-		outdated = committed.lacks(own)
 	}
 	for _, problem := range problems {
 		t.Errorf("service %s: %s", service.Name(), problem)
 	}
-	if len(problems) > 0 || outdated == "" {
-		return
+	command := fmt.Sprintf("%s=update go test -run '%s'", schemaVariable, runPattern(t))
+	switch {
+	case len(problems) > 0, outdated == "" && committed.Format == schemaFormat:
+	case mode == "update":
+		if err := own.write(path); err != nil {
+			t.Errorf("service %s: write the schema file: %v", service.Name(), err)
+			return
+		}
+		t.Logf("the schema file %s\nwrote %s: commit it", cmp.Or(outdated, lacksGoTypes), path)
+	case outdated == "":
+		t.Logf("the schema file %s %s\nwrite it with this command, and commit it: %s", path, lacksGoTypes, command)
+	default:
+		t.Errorf("service %s: the schema file %s %s\nwrite it with this command, and commit it: %s", service.Name(), path, outdated, command)
 	}
-	if mode == "" {
-		t.Errorf("service %s: the schema file %s %s\nwrite it with this command, and commit it: %s=update go test -run '%s'",
-			service.Name(), path, outdated, schemaVariable, runPattern(t))
-		return
-	}
-	if err := own.write(path); err != nil {
-		t.Errorf("service %s: write the schema file: %v", service.Name(), err)
-		return
-	}
-	t.Logf("wrote %s: commit it", path)
 }
 
-// admits returns all that is wrong if a release follows the one that the file at path describes.
-func (f schemaFile) admits(release schemaFile, path string) error {
-	if f.Service != release.Service {
-		return fmt.Errorf("%s is the schema of the service %q, whose data no other service can open: restore that name, or give each service its own file", path, f.Service)
+const lacksGoTypes = "has format 1, which cannot reveal a change such as int to time.Duration"
+
+// compare returns the legal changes that the file at path lacks, or "". The error has all that is wrong if the service
+// follows the release that the file describes.
+func (f schemaFile) compare(service *quorate.Service, path string) (outdated string, _ error) {
+	if f.Service != service.Name() {
+		return "", fmt.Errorf("%s is the schema of the service %q, whose data no other service can open: restore that name, or give each service its own file", path, f.Service)
 	}
-	changes := f.Changes(&release.Schema)
-	if len(changes) == 0 {
-		return nil
+	declared, hasSource := internal.Schema(service), f.Format > 1
+	own := declared.WithSource()
+	conflicts, fields := f.Changes(own), ""
+	for _, edit := range f.Edits(own, hasSource) {
+		if edit.Breaks {
+			conflicts = append(conflicts, errors.New(edit.Text))
+		} else if !slices.ContainsFunc(conflicts, func(err error) bool { return strings.HasPrefix(err.Error(), edit.Text) }) {
+			fields += "\n" + edit.Text
+		}
 	}
-	return fmt.Errorf("it cannot follow the release in %s:\n%w\nif no cluster has run that release, restore the file of your last release, or delete it",
-		path, errors.Join(changes...))
+	if len(conflicts) > 0 {
+		return "", fmt.Errorf("it cannot follow the release in %s:\n%w%s\nif no cluster has run that release, restore the file of your last release, or delete it",
+			path, errors.Join(conflicts...), fields)
+	}
+	if fields != "" {
+		fields += "\nif a renamed or retyped field has another meaning, declare quorate.Migrate or quorate.Move, or rename its index or operation"
+	}
+	release := schemaFile{Schema: *declared}
+	if hasSource {
+		release.Schema = *own
+	}
+	release.keepRetired(f)
+	return f.lacks(release) + fields, nil
 }
 
 // keepRetired adds the tables that an earlier release has dropped or moved. A cluster remembers their

@@ -15,8 +15,9 @@ import (
 	"github.com/quorate/quorate/internal/textfile"
 )
 
-// schemaFormat is the version of the file of CheckSchema.
-const schemaFormat = 1
+// schemaFormat is the version of the file of CheckSchema. Format 1, of release v0.3.0, lacks shape.TypeSource and
+// shape.FieldSource.
+const schemaFormat = 2
 
 // schemaFile is the file of CheckSchema, in JSON. Users commit it, so later releases must read it.
 type schemaFile struct {
@@ -58,7 +59,10 @@ func parseSchemaFile(content []byte) (f schemaFile, err error) {
 	if f.Format > schemaFormat {
 		return f, fmt.Errorf("has format %d, and this release of Quorate reads %d: use a newer one", f.Format, schemaFormat)
 	}
-	if f.Format != schemaFormat || f.Service == "" {
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
+		return f, fmt.Errorf("is damaged: %v; %s", err, restore)
+	}
+	if f.Format < 1 || f.Service == "" {
 		return f, errors.New(`lacks "format" or "service", so CheckSchema has not written it: pass another path, or delete it`)
 	}
 	// A misspelled field would otherwise be read as one that is absent.

@@ -1,12 +1,15 @@
 package quoratetest_test
 
 import (
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/internal/test/wallets"
 	"github.com/quorate/quorate/quoratetest"
@@ -68,12 +71,40 @@ func TestCheckSchema_WritesOnlyIfAsked(t *testing.T) {
 	}
 }
 
-// The file has the first format, and never changes.
+// The files never change. Release v0.3.0 wrote the files of format 1.
 func TestCheckSchema_Format(t *testing.T) {
-	golden := schemaAt{t, "testdata/schema-1.json"}
-	golden.check("", wallets.Migrating)
-	if got := newSchema(t, wallets.Migrating).content(); got != golden.content() {
-		t.Errorf("the file is now:\n%s", got)
+	schemaAt{t, "testdata/schema-1.json"}.check("", wallets.Migrating)
+	first, second := schemaAt{t, "testdata/kinds-1.json"}, schemaAt{t, "testdata/kinds-2.json"}
+	first.check("", kinds)
+	second.check("", kinds)
+	s := newSchema(t, kinds)
+	written := s.content()
+	s.save(first.content())
+	s.check("update", kinds)
+	if written != second.content() || s.content() != written {
+		t.Errorf("a new file is now:\n%s\nand an updated file:\n%s", written, s.content())
+	}
+}
+
+func TestCheckSchema_FirstFormat_StillRefusesChanges(t *testing.T) {
+	first := func(service *quorate.Service) schemaAt {
+		s := newSchema(t, service) // its types need none of the new members
+		s.save(strings.Replace(s.content(), `"format": 2`, `"format": 1`, 1))
+		return s
+	}
+	first(wallets.Old).check("update", wallets.Careless, "field Owner has moved")
+	first(asArgument[before]()).check("update", asArgument[after](), `was "queue" in JSON`)
+	first(asRow[int32]()).check("update", asRow[time.Duration](), "another meaning")
+	first(asRow[before]()).check("", asRow[after](), "legal changes", "Queue is renamed to Desk")
+}
+
+// Nodes record these shapes and clients send them, so they must have nothing that only a schema file has. Release v0.3.0
+// wrote the file.
+func TestShapes_AreAsReleased(t *testing.T) {
+	newSchema(t, kinds)
+	got, err := json.Marshal(internal.Schema(kinds))
+	if want := (schemaAt{t, "testdata/kinds-shapes.json"}).content(); err != nil || string(got) != strings.TrimSpace(want) {
+		t.Errorf("got %s, %v\nwant %s", got, err, want)
 	}
 }
 
@@ -148,7 +179,8 @@ func TestCheckSchema_FileAsSaved(t *testing.T) {
 		good + good:              "is not JSON in line",
 		"{\n\t\"format\": 1,\n}": "is not JSON in line 3",
 		edited("\n", "\r\n<<<<<<< HEAD\r\n=======\r\n>>>>>>> main\r\n"): "has a merge conflict in line 2",
-		edited(`"format": 1`, `"format": 2, "more": 1`):                 "has format 2",
+		edited(`"format": 2`, `"format": 3, "more": 1`):                 "has format 3",
+		edited(`"format": 2`, `"format": "2"`):                          "is damaged",
 		edited(`"tables"`, `"tabels"`):                                  `unknown field "tabels"`,
 		edited(`"bits": 64`, `"bits": "64"`):                            "is damaged",
 		edited(`{ "kind": "string" }`, "null"):                          "a part of a type",

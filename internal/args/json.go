@@ -267,7 +267,11 @@ func (d *jsonDecoder) decodeFields(c *StructCodec, v reflect.Value, given map[st
 	}
 	if len(given) > 0 {
 		name := slices.Min(slices.Collect(maps.Keys(given)))
-		return atPath(name, fmt.Errorf("is not known: the object takes %s", c.Usage()))
+		err := fmt.Errorf("is not known: the object takes %s", c.Usage())
+		if d.stored {
+			err = fmt.Errorf("%w; if the field was renamed, tag it `json:%.64q`, or rename it in the file", err, name)
+		}
+		return atPath(name, err)
 	}
 	return nil
 }

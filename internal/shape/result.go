@@ -18,7 +18,7 @@ func Result(t reflect.Type) *Type {
 	case Struct:
 		s.Fields = nil
 		for _, f := range jsonwire.StoredFields(t) {
-			s.Fields = append(s.Fields, Field{Name: f.Name, JSON: f.JSON, Type: Result(f.Type)})
+			s.Fields = append(s.Fields, newField(f.StructField, f.Name, Result(f.Type)))
 		}
 	}
 	return &s

@@ -29,6 +29,9 @@ type Table struct {
 	Retired bool   `json:"retired,omitempty"`
 	MovedTo string `json:"moved_to,omitempty"`
 	Gone    bool   `json:"gone,omitempty"`
+
+	// Renamed is true in a release that moves the rows with quorate.Rename.
+	Renamed bool `json:"-"`
 }
 
 // Oldest returns the first version of which the table has a row shape.

@@ -41,13 +41,16 @@ type Type struct {
 	Kind Kind `json:"kind"`
 	// Bits is the width of a number. In a record it is the widest that any release has used, and
 	// Narrowest the narrowest, if that differs.
-	Bits      int     `json:"bits,omitempty"`
-	Narrowest int     `json:"narrowest,omitempty"`
-	Len       int     `json:"len,omitempty"` // of an array
-	Key       *Type   `json:"key,omitempty"` // of a map
-	Elem      *Type   `json:"elem,omitempty"`
-	Form      string  `json:"form,omitempty"` // of an adapted type: see gotype.Adapter
-	Fields    []Field `json:"fields,omitempty"`
+	Bits      int    `json:"bits,omitempty"`
+	Narrowest int    `json:"narrowest,omitempty"`
+	Len       int    `json:"len,omitempty"` // of an array
+	Key       *Type  `json:"key,omitempty"` // of a map
+	Elem      *Type  `json:"elem,omitempty"`
+	Form      string `json:"form,omitempty"` // of an adapted type: see gotype.Adapter
+	TypeSource
+	Fields []Field `json:"fields,omitempty"`
+
+	source reflect.Type // for WithSource; nil in a decoded shape
 }
 
 // Field is a stored field of a struct.
@@ -59,10 +62,26 @@ type Field struct {
 	// the release that led last ends before the field, which rows may still hold.
 	Former []string `json:"former,omitempty"`
 	Absent bool     `json:"absent,omitempty"`
+	FieldSource
+
+	source FieldSource // for WithSource
 }
 
 // String returns the type as a Go programmer would name it.
 func (t *Type) String() string {
+	name := t.encoding()
+	if t.Go == "[]byte" {
+		name = t.Go
+	} else if t.Go != "" {
+		name = t.Go + " (" + name + ")"
+	}
+	if t.Marshals != "" {
+		name += " marshaled as " + t.Marshals
+	}
+	return name
+}
+
+func (t *Type) encoding() string {
 	switch t.Kind {
 	case Int, Uint, Float:
 		return string(t.Kind) + strconv.Itoa(t.Bits)
@@ -102,7 +121,7 @@ func Of(t reflect.Type) *Type {
 // OfKey is Of for the key of a table or index, in which some types have another adapter.
 func OfKey(t reflect.Type) *Type {
 	if adapter := gotype.KeyAdapter(t); adapter != nil {
-		return &Type{Kind: Adapted, Form: adapter.Form(), Elem: OfKey(adapter.Stored)}
+		return &Type{Kind: Adapted, Form: adapter.Form(), Elem: OfKey(adapter.Stored), source: t}
 	}
 	s := *Of(t)
 	s.Fields = slices.Clone(s.Fields)
@@ -121,7 +140,7 @@ var kinds = map[gotype.Class]Kind{
 
 func describe(t reflect.Type) *Type {
 	own := gotype.Of(t)
-	s := &Type{Kind: kinds[own.Class]}
+	s := &Type{Kind: kinds[own.Class], source: t}
 	switch s.Kind {
 	case Adapted:
 		s.Form, s.Elem = own.Adapter.Form(), Of(own.Adapter.Stored)
@@ -138,7 +157,7 @@ func describe(t reflect.Type) *Type {
 	case Struct:
 		for f := range t.Fields() {
 			if jsonwire.Stored(f) {
-				s.Fields = append(s.Fields, Field{Name: f.Name, JSON: jsonwire.FieldName(f), Type: Of(f.Type)})
+				s.Fields = append(s.Fields, newField(f, f.Name, Of(f.Type)))
 			}
 		}
 	}
@@ -154,14 +173,11 @@ func Arguments(t reflect.Type) *Type {
 		uses[f.Name]++
 	}
 	for _, f := range fields {
-		if uses[f.Name] > 1 { // in several embedded structs, so only JSON tells them apart
-			f.Name = f.JSON
+		name := f.Name
+		if uses[name] > 1 { // in several embedded structs, so only JSON tells them apart
+			name = f.JSON
 		}
-		argument := Of(f.Type)
-		if argument.Kind == Pointer {
-			argument = argument.Elem
-		}
-		s.Fields = append(s.Fields, Field{Name: f.Name, JSON: f.JSON, Type: argument})
+		s.Fields = append(s.Fields, newField(f.StructField, name, Of(f.Type).target()))
 	}
 	return s
 }

@@ -67,7 +67,7 @@ func (t *Type) fits(depth int) bool {
 	if t == nil {
 		return true
 	}
-	return depth > 0 && len(t.Form) <= sentNameBytesMax && t.Key.fits(depth-1) && t.Elem.fits(depth-1) &&
+	return depth > 0 && max(len(t.Form), len(t.Go), len(t.Marshals)) <= sentNameBytesMax && t.Key.fits(depth-1) && t.Elem.fits(depth-1) &&
 		!slices.ContainsFunc(t.Fields, func(f Field) bool {
 			return max(len(f.Name), len(f.JSON)) > sentNameBytesMax || !f.Type.fits(depth-1)
 		})
