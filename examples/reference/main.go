@@ -28,12 +28,11 @@ func main() {
 	peer := flag.String("peer", "127.0.0.1:8081", "address for connections between nodes")
 	dir := flag.String("data", "reference-data", "data directory")
 	join := flag.String("join", "", "comma-separated peer addresses of all nodes; empty for a single node")
-	insecure := flag.Bool("insecure", false, "allow addresses that other machines can reach, although there is no login")
 	flag.Parse()
 	config := server.Config{
 		Node:      node.Config{Dir: *dir, Peer: *peer, Alone: *join == ""},
 		Listeners: []server.Listener{{Name: "gin", Addr: *addr, Serve: serve}},
-		Insecure:  *insecure,
+		Insecure:  true, // like the demo, it has no login on any address
 		Log:       slog.Default(),
 	}
 	if *join != "" {
