@@ -15,6 +15,10 @@ func NewCounters[K any](name string) Counters[K] {
 // Add adds n to a counter and returns the sum. It keeps the expiry of the counter. An overflow ends
 // the transaction with CodeOverflow.
 func (c Counters[K]) Add(tx *Tx, key K, n int64) int64 {
+	defer tx.leave()
+	if !tx.enter() {
+		return 0
+	}
 	rowKey := c.open(&tx.View).stateKey(&tx.View, key, toRead|toWrite)
 	old := tx.beforeWrite(&c.impl.tableInfo, rowKey)
 	var was int64

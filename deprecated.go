@@ -123,12 +123,22 @@ func (v *View) Index() uint64 {
 // Raw keys are separate from all tables. A user needs rights for all keys (~*) to use them.
 //
 // Deprecated: Use a Table.
-func (v *View) Get(key []byte) (value []byte, found bool) { return v.get(v.rawKey(key, toRead)) }
+func (v *View) Get(key []byte) (value []byte, found bool) {
+	defer v.leave()
+	if !v.enter() {
+		return nil, false
+	}
+	return v.get(v.rawKey(key, toRead))
+}
 
 // End returns when a raw key expires, and false if it never does or does not exist.
 //
 // Deprecated: Use Table.Expiry.
 func (v *View) End(key []byte) (end time.Time, ends bool) {
+	defer v.leave()
+	if !v.enter() {
+		return end, false
+	}
 	end = v.expiry(v.rawKey(key, toRead))
 	return end, !end.IsZero()
 }
@@ -139,6 +149,10 @@ func (v *View) End(key []byte) (end time.Time, ends bool) {
 //
 // Deprecated: Use Table.Range.
 func (v *View) Scan(start, end []byte) iter.Seq2[[]byte, []byte] {
+	return guarded(v, func() iter.Seq2[[]byte, []byte] { return v.scanRaw(start, end) })
+}
+
+func (v *View) scanRaw(start, end []byte) iter.Seq2[[]byte, []byte] {
 	within := prefixRange(rawTable.prefix)
 	within.raiseStart(v.rawKey(start, toRead))
 	if end != nil {
@@ -160,17 +174,33 @@ func (v *View) Scan(start, end []byte) iter.Seq2[[]byte, []byte] {
 // the value slice.
 //
 // Deprecated: Use Table.Put.
-func (t *Tx) Set(key, value []byte) { t.set(t.rawKey(key, toWrite), value) }
+func (t *Tx) Set(key, value []byte) {
+	defer t.leave()
+	if !t.enter() {
+		return
+	}
+	t.set(t.rawKey(key, toWrite), value)
+}
 
 // Replace is like Set, but keeps the expiry of the key.
 //
 // Deprecated: Use Table.Replace.
-func (t *Tx) Replace(key, value []byte) { t.replace(t.rawKey(key, toWrite), value) }
+func (t *Tx) Replace(key, value []byte) {
+	defer t.leave()
+	if !t.enter() {
+		return
+	}
+	t.replace(t.rawKey(key, toWrite), value)
+}
 
 // SetUntil is like Set, with an expiry. It deletes the key if end is in the past or is the zero time.
 //
 // Deprecated: Use Table.PutWithExpiry.
 func (t *Tx) SetUntil(key, value []byte, end time.Time) {
+	defer t.leave()
+	if !t.enter() {
+		return
+	}
 	t.setWithExpiry(t.rawKey(key, toWrite), value, nonzero(end))
 }
 
@@ -179,7 +209,11 @@ func (t *Tx) SetUntil(key, value []byte, end time.Time) {
 //
 // Deprecated: Use Table.PutWithExpiry.
 func (t *Tx) SetEnd(key []byte, end time.Time) bool {
-	value, found := t.Get(key)
+	defer t.leave()
+	if !t.enter() {
+		return false
+	}
+	value, found := t.get(t.rawKey(key, toRead))
 	if found {
 		t.setWithExpiry(t.rawKey(key, toWrite), value, end)
 	}
@@ -189,12 +223,20 @@ func (t *Tx) SetEnd(key []byte, end time.Time) bool {
 // Delete deletes a raw key if it exists.
 //
 // Deprecated: Use Table.Delete.
-func (t *Tx) Delete(key []byte) { t.delete(t.rawKey(key, toWrite)) }
+func (t *Tx) Delete(key []byte) {
+	defer t.leave()
+	if !t.enter() {
+		return
+	}
+	t.delete(t.rawKey(key, toWrite))
+}
 
 // Rand returns random numbers, which differ for each command.
 //
 // Deprecated: Use math/rand/v2 or crypto/rand: only the leader runs a command.
 func (t *Tx) Rand() *rand.Rand {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	switch {
 	case t.rand != nil:
 	case t.replay != nil:

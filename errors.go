@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate/internal/args"
+	"github.com/quorate/quorate/internal/gotype"
 )
 
 // Code identifies a kind of error. Services define codes of their own.
@@ -122,7 +123,11 @@ func argsError(err error) error {
 		code = coded.Code
 	}
 	if e, ok := errors.AsType[*args.Error](err); ok {
-		return &Error{Code: code, Message: e.Message, Field: e.Field}
+		invalid := &Error{Code: code, Message: e.Message, Field: e.Field}
+		if p, ok := errors.AsType[*gotype.Panic](err); ok {
+			invalid.cause = p
+		}
+		return invalid
 	}
 	if ok && err == error(coded) {
 		return err

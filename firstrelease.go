@@ -71,6 +71,8 @@ const callDepthMax = 4
 
 // descend begins a nested call, which ascend ends.
 func (t *Tx) descend(name string) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	switch {
 	case t.service == nil:
 		return Errorf(CodeInvalid, "a command cannot run %.64q in a transaction without a service", name)
@@ -81,7 +83,11 @@ func (t *Tx) descend(name string) error {
 	return nil
 }
 
-func (t *Tx) ascend() { t.depth-- }
+func (t *Tx) ascend() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.depth--
+}
 
 // byItsType returns the operation of a call from NewCall, or nil. The service may be nil.
 func (s *Service) byItsType(call *Call) *Operation {

@@ -36,6 +36,11 @@ func init() {
 		Read:      (*Operation).runQuery,
 		ResetTx:   (*Tx).reset,
 		ResetView: (*View).reset,
+		OpenTx:    (*Tx).open,
+		OpenView:  (*View).open,
+		EndView:   (*View).end,
+		ScanState: scanState,
+		UserCode:  func(o *Operation) engine.UserCode { return o.userCode },
 		Alloc:     (*View).alloc,
 
 		Shapes:        shapesOf,

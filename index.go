@@ -126,8 +126,9 @@ func (x *indexInfo) checkListed(s *Service) *Error {
 func (x Index[I, K, V]) Get(from Reader, key I) (rowKey K, row V, ok bool) {
 	for k, v := range x.Range(from, Equal(key)) {
 		if ok {
-			from.view().fail(Errorf(CodeConflict, "rows %.64q and %.64q of table %q have the same key in the unique index %q: change or delete one",
+			from.view().failUse(Errorf(CodeConflict, "rows %.64q and %.64q of table %q have the same key in the unique index %q: change or delete one",
 				fmt.Sprint(rowKey), fmt.Sprint(k), x.info.Table, x.info.Name))
+			break
 		}
 		if rowKey, row, ok = k, v, true; !x.info.unique {
 			break
@@ -139,12 +140,12 @@ func (x Index[I, K, V]) Get(from Reader, key I) (rowKey K, row V, ok bool) {
 // Range yields the rows within all bounds, ordered by index key and then by table key. The loop
 // may write to the table; it does not visit rows that it has added or moved.
 func (x Index[I, K, V]) Range(from Reader, bounds ...Bound[I]) iter.Seq2[K, V] {
-	return x.rows(from.view(), bounds, false)
+	return guarded(from.view(), func() iter.Seq2[K, V] { return x.rows(from.view(), bounds, false) })
 }
 
 // Backward is like Range, but in descending order.
 func (x Index[I, K, V]) Backward(from Reader, bounds ...Bound[I]) iter.Seq2[K, V] {
-	return x.rows(from.view(), bounds, true)
+	return guarded(from.view(), func() iter.Seq2[K, V] { return x.rows(from.view(), bounds, true) })
 }
 
 // checkUsable ends the call unless its service lists the index.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"reflect"
-	"runtime/debug"
 	"strings"
 
 	"github.com/quorate/quorate/internal/args"
@@ -21,6 +20,7 @@ type Operation struct {
 	database  int          // not 0 in a copy that Operation.in has made
 	kind      reflect.Type // the struct whose fields are the arguments
 	result    reflect.Type
+	userCode  engine.UserCode
 	signature args.Signature
 	service   *Service   // set by Define
 	watch     *watchInfo // nil unless the operation publishes a table
@@ -47,8 +47,8 @@ func Write[C Command[R], R any](name, doc string) Operation {
 		}
 		r, err := c.Operation.Apply(tx)
 		binder.Release(c)
-		if err = cmp.Or(tx.err, err); err != nil {
-			return Value{}, err
+		if err != nil {
+			return Value{}, cmp.Or(tx.failure(), err)
 		}
 		return valueFrom(r)
 	}
@@ -68,8 +68,8 @@ func Read[Q Query[R], R any](name, doc string) Operation {
 		}
 		r, err := q.Operation.Read(view)
 		binder.Release(q)
-		if err = cmp.Or(view.err, err); err != nil {
-			return Value{}, err
+		if err != nil {
+			return Value{}, cmp.Or(view.failure(), err)
 		}
 		return valueFrom(r)
 	}
@@ -95,6 +95,7 @@ func newOperation[C, R any](name, doc string) (Operation, *args.Binder[C]) {
 	}
 	binder := args.NewBinder[C](codec)
 	op.signature = args.NewSignature(codec, op.result, result)
+	op.userCode = userCodeOf(op.kind, op.result, binder.Validates())
 	op.encode, op.decode = codec.FromStruct, binder.New
 	op.check = func(args [][]byte) error { return binder.Check(name, args) }
 	return op, binder
@@ -184,14 +185,18 @@ func (o *Operation) checkArgs(list [][]byte) (err error) {
 	if size > ArgsBytesMax {
 		return Errorf(CodeTooLarge, "arguments of %d bytes are over the limit of %d", size, ArgsBytesMax)
 	}
-	defer o.recoverPanic(new(Value), &err)
+	defer func() {
+		if p := recover(); p != nil {
+			err = panicError(o.name, p)
+		}
+	}()
 	return argsError(o.check(list))
 }
 
-// runCommand runs a command in tx. The caller drops its writes if there is an error. A panic
+// runCommand runs a command in tx, and ends tx. The caller drops its writes if there is an error. A panic
 // becomes an error of code CodePanicked, whose cause is the panic with its stack.
 func (o *Operation) runCommand(tx *Tx, args [][]byte) (v Value, err error) {
-	defer o.recoverPanic(&v, &err)
+	defer o.endCall(&tx.View, &v, &err)
 	if !o.container {
 		tx.checkOperation(o.name, true)
 	}
@@ -201,7 +206,7 @@ func (o *Operation) runCommand(tx *Tx, args [][]byte) (v Value, err error) {
 
 // runQuery runs a query on view. Errors are as for run.
 func (o *Operation) runQuery(view *View, args [][]byte) (v Value, err error) {
-	defer o.recoverPanic(&v, &err)
+	defer o.endCall(view, &v, &err)
 	if !o.container {
 		view.checkOperation(o.name, false)
 	}
@@ -209,31 +214,20 @@ func (o *Operation) runQuery(view *View, args [][]byte) (v Value, err error) {
 	return v, replicableError(err)
 }
 
-// recoverPanic turns a panic into an error. Its message does not have the text of the panic, which
-// is not meant for callers.
-func (o *Operation) recoverPanic(v *Value, err *error) {
-	p := recover()
-	if p == nil {
-		return
-	}
-	*v = Value{}
-	if failed, ok := asFailure(p); ok {
-		*err = replicableError(failed.err)
-		return
-	}
-	if p == engine.ErrAbandoned {
-		*err = Errorf(CodeTooSlow, "operation %s took too long; none of its writes were applied", o.name)
-		return
-	}
-	*err = &Error{
-		Code: CodePanicked, Message: "operation " + o.name + " panicked", cause: fmt.Errorf("%v\n%s", p, debug.Stack()),
+// endCall ends the handle of a call, and turns a panic or the failure of a table into the error of the call. It must be deferred.
+func (o *Operation) endCall(view *View, v *Value, err *error) {
+	failed := view.end()
+	if p := recover(); p != nil {
+		*v, *err = Value{}, panicError(o.name, p)
+	} else if failed != nil && *err == nil {
+		*v, *err = Value{}, replicableError(failed)
 	}
 }
 
 // functionOperation returns an operation that runs a function in a transaction.
 func functionOperation(s *Service, fn func(*Tx) error) *Operation {
 	return &Operation{
-		name: functionName, writes: true, container: true, service: s,
+		name: functionName, writes: true, container: true, service: s, userCode: engine.InBody,
 		apply: func(tx *Tx, _ [][]byte) (Value, error) {
 			return Value{}, runView(&tx.View, func() error { return fn(tx) })
 		},
@@ -248,14 +242,19 @@ const functionName = "Update"
 func runView(view *View, fn func() error) (err error) {
 	defer recoverFailure(&err)
 	err = fn()
-	return cmp.Or(view.err, err)
+	return cmp.Or(view.failure(), err)
 }
 
 // failure is the panic by which a method of a table ends the transaction.
 type failure struct{ err *Error }
 
 // Error is the message of the panic in a test that calls Apply directly.
-func (f failure) Error() string { return cmp.Or(f.err.cause, error(f.err)).Error() }
+func (f failure) Error() string {
+	if f.err.Code == CodePanicked && f.err.cause != nil { // its message hides the details
+		return f.err.cause.Error()
+	}
+	return f.err.Error()
+}
 
 func recoverFailure(err *error) {
 	if p := recover(); p != nil {

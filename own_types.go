@@ -58,7 +58,7 @@ func shownFrom[T any](v T) (Value, error) {
 // asFailure returns the failure that a panic stands for, if any. An adapter of a key fails by a panic.
 func asFailure(p any) (failure, bool) {
 	if err, ok := p.(*gotype.Error); ok {
-		return failure{Errorf(CodeInvalid, "a key is not valid: %v", err)}, true
+		return failure{Errorf(CodeInvalid, "a key is not valid: %w", err)}, true
 	}
 	failed, ok := p.(failure)
 	return failed, ok

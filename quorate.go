@@ -117,7 +117,7 @@ func Ask[R any](ctx context.Context, on Executor, q Query[R], options ...Option)
 
 func run[R any](ctx context.Context, on Executor, operation any, options []Option) (R, error) {
 	var result R
-	call, err := on.Service().Call(operation, options...)
+	call, err := guardedCall(ctx, on, operation, options)
 	if err != nil {
 		return result, err
 	}

@@ -9,11 +9,19 @@ type RowRef []byte
 // Ref returns the reference to the row under key, which need not exist. The caller needs the right to write
 // the row.
 func (t Table[K, V]) Ref(tx *Tx, key K) RowRef {
+	defer tx.leave()
+	if !tx.enter() {
+		return nil
+	}
 	return bytes.Clone(t.open(&tx.View).stateKey(&tx.View, key, toWrite))
 }
 
 // Delete deletes the row if it exists, as Table.Delete does.
 func (r RowRef) Delete(tx *Tx) {
+	defer tx.leave()
+	if !tx.enter() {
+		return
+	}
 	name, key, _ := bytes.Cut(r, []byte{0})
 	table := tx.service.table(string(name))
 	if m := tx.service.retired[string(name)]; m != nil && m.keepsKeys {

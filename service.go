@@ -151,6 +151,9 @@ func (o Operation) addTo(s *Service) error {
 			return fmt.Errorf("%s is operation %s and operation %s: define a separate type for one of them", o.kind, other.name, o.name)
 		}
 	}
+	if o.name == args.TxnName { // it is the last, and can run all others
+		o.userCode = s.userCode()
+	}
 	s.operations = append(s.operations, o)
 	return nil
 }

@@ -150,6 +150,10 @@ func (t Table[K, V]) info() *tableInfo {
 // Get returns the row under key, and whether it exists.
 func (t Table[K, V]) Get(from Reader, key K) (row V, ok bool) {
 	view := from.view()
+	defer view.leave()
+	if !view.enter() {
+		return row, false
+	}
 	rowKey := t.open(view).stateKey(view, key, toRead)
 	stored, ok := view.get(rowKey)
 	if !ok && view.migrates {
@@ -164,6 +168,10 @@ func (t Table[K, V]) Get(from Reader, key K) (row V, ok bool) {
 
 // Put stores a row that never expires.
 func (t Table[K, V]) Put(tx *Tx, key K, row V) {
+	defer tx.leave()
+	if !tx.enter() {
+		return
+	}
 	rowKey := t.open(&tx.View).stateKey(&tx.View, key, toWrite)
 	old := tx.beforeWrite(&t.impl.tableInfo, rowKey)
 	tx.set(rowKey, t.impl.writeRow(&tx.View, rowKey, row))
@@ -173,6 +181,10 @@ func (t Table[K, V]) Put(tx *Tx, key K, row V) {
 // PutWithExpiry stores a row that is deleted when View.Now reaches expiry. With the zero time it
 // never expires.
 func (t Table[K, V]) PutWithExpiry(tx *Tx, key K, row V, expiry time.Time) {
+	defer tx.leave()
+	if !tx.enter() {
+		return
+	}
 	rowKey := t.open(&tx.View).stateKey(&tx.View, key, toWrite)
 	old := tx.beforeWrite(&t.impl.tableInfo, rowKey)
 	tx.setWithExpiry(rowKey, t.impl.writeRow(&tx.View, rowKey, row), expiry)
@@ -187,6 +199,10 @@ func (t Table[K, V]) Overwrite(tx *Tx, key K, row V) {
 
 // OverwriteWithExpiry is like Overwrite, but sets an expiry as PutWithExpiry does.
 func (t Table[K, V]) OverwriteWithExpiry(tx *Tx, key K, row V, expiry time.Time) {
+	defer tx.leave()
+	if !tx.enter() {
+		return
+	}
 	rowKey := t.open(&tx.View).stateKey(&tx.View, key, toWrite)
 	old := tx.beforeWrite(&t.impl.tableInfo, rowKey)
 	tx.setWithExpiry(rowKey, t.impl.writeRow(&tx.View, nil, row), expiry)
@@ -195,6 +211,10 @@ func (t Table[K, V]) OverwriteWithExpiry(tx *Tx, key K, row V, expiry time.Time)
 
 // Replace stores a row and keeps the expiry of the existing row.
 func (t Table[K, V]) Replace(tx *Tx, key K, row V) {
+	defer tx.leave()
+	if !tx.enter() {
+		return
+	}
 	rowKey := t.open(&tx.View).stateKey(&tx.View, key, toWrite)
 	old := tx.beforeWrite(&t.impl.tableInfo, rowKey)
 	tx.replace(rowKey, t.impl.writeRow(&tx.View, rowKey, row))
@@ -205,11 +225,19 @@ func (t Table[K, V]) Replace(tx *Tx, key K, row V) {
 // exist.
 func (t Table[K, V]) Expiry(from Reader, key K) time.Time {
 	view := from.view()
+	defer view.leave()
+	if !view.enter() {
+		return time.Time{}
+	}
 	return view.rowExpiry(&t.open(view).tableInfo, t.impl.stateKey(view, key, toRead))
 }
 
 // Delete deletes a row if it exists.
 func (t Table[K, V]) Delete(tx *Tx, key K) {
+	defer tx.leave()
+	if !tx.enter() {
+		return
+	}
 	rowKey := t.open(&tx.View).stateKey(&tx.View, key, toWrite)
 	old := tx.beforeWrite(&t.impl.tableInfo, rowKey)
 	tx.delete(rowKey)
@@ -219,38 +247,36 @@ func (t Table[K, V]) Delete(tx *Tx, key K) {
 // Range yields the rows within all bounds, in ascending order of their keys. The loop may write to
 // the table; it does not visit rows that it has added.
 func (t Table[K, V]) Range(from Reader, bounds ...Bound[K]) iter.Seq2[K, V] {
-	view := from.view()
-	within := t.open(view).keyRange(view, bounds)
-	if within.empty() {
-		return func(func(K, V) bool) {}
-	}
-	return t.impl.rows(view, view.scan(&t.impl.tableInfo, within, false))
+	return scanTable(t, from.view(), bounds, false, (*table[K, V]).readRow)
 }
 
 // Backward is like Range, but in descending order.
 func (t Table[K, V]) Backward(from Reader, bounds ...Bound[K]) iter.Seq2[K, V] {
-	view := from.view()
-	within := t.open(view).keyRange(view, bounds)
-	if within.empty() {
-		return func(func(K, V) bool) {}
-	}
-	return t.impl.rows(view, view.scan(&t.impl.tableInfo, within, true))
+	return scanTable(t, from.view(), bounds, true, (*table[K, V]).readRow)
 }
 
 // Keys yields the keys of Range without decoding the rows.
 func (t Table[K, V]) Keys(from Reader, bounds ...Bound[K]) iter.Seq[K] {
-	view := from.view()
-	within := t.open(view).keyRange(view, bounds)
+	keys := scanTable(t, from.view(), bounds, false, func(*table[K, V], *View, []byte, []byte) (none struct{}) { return none })
 	return func(yield func(K) bool) {
-		if within.empty() {
-			return
-		}
-		for rowKey := range view.unexpired(view.scan(&t.impl.tableInfo, within, false)) {
-			if !yield(t.impl.readKey(view, rowKey)) {
-				return
-			}
-		}
+		keys(func(key K, _ struct{}) bool { return yield(key) })
 	}
+}
+
+// scanTable yields the keys within all bounds, and what read makes of their rows.
+func scanTable[K, V, R any](t Table[K, V], view *View, bounds []Bound[K], backward bool, read func(t *table[K, V], view *View, rowKey, stored []byte) R) iter.Seq2[K, R] {
+	return guarded(view, func() iter.Seq2[K, R] {
+		within := t.open(view).keyRange(view, bounds)
+		if within.empty() {
+			return noRows[K, R]
+		}
+		scan := view.scan(&t.impl.tableInfo, within, backward)
+		return func(yield func(K, R) bool) {
+			scan(func(rowKey, stored []byte) bool {
+				return view.expired(rowKey) || yield(t.impl.readKey(view, rowKey), read(t.impl, view, rowKey, stored))
+			})
+		}
+	})
 }
 
 // open returns the table, which the service of view must list if it lists any.
@@ -282,16 +308,6 @@ func (v *View) checkListed(t *tableInfo) {
 		v.noteReplayed(t)
 	}
 	v.lastTable = t
-}
-
-func (t *table[K, V]) rows(view *View, scan iter.Seq2[[]byte, []byte]) iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) {
-		for rowKey, stored := range view.unexpired(scan) {
-			if !yield(t.readKey(view, rowKey), t.readRow(view, rowKey, stored)) {
-				return
-			}
-		}
-	}
 }
 
 // stateKey returns the key of a row in the state, and checks the rights for it.
@@ -341,7 +357,7 @@ func (t *table[K, V]) writeRow(view *View, rowKey []byte, row V) []byte {
 	r.row = row
 	var err error
 	if r.buf, err = t.row.Append(codec.AppendVersion(r.buf, t.version), r.rowValue, t.unknownFields(view, rowKey, &r.reader)); err != nil {
-		view.fail(Errorf(CodeInvalid, "a row of table %s cannot be stored: %v", t.name, err))
+		view.fail(Errorf(CodeInvalid, "a row of table %s cannot be stored: %w", t.name, err))
 	}
 	stored := append(view.alloc(len(r.buf)), r.buf...)
 	r.row, r.reader = *new(V), codec.Reader{}
@@ -385,7 +401,7 @@ func (t *table[K, V]) readRow(view *View, rowKey, stored []byte) (row V) {
 // mustRead fails if the row under rowKey could not be read.
 func (t *table[K, V]) mustRead(view *View, rowKey []byte, err error) {
 	if err != nil {
-		view.fault("row %.64q of table %s is not a %s: %v; a newer release wrote it, or it is damaged",
+		view.fault("row %.64q of table %s is not a %s: %w; a newer release wrote it, or it is damaged",
 			rowKey[len(t.prefix):], t.name, reflect.TypeFor[V](), err)
 	}
 }

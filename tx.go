@@ -6,15 +6,18 @@ import (
 	"fmt"
 	"iter"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/logtime"
 )
 
 // Reader is a *View or a *Tx.
 type Reader interface{ view() *View }
 
-// View is a snapshot of the state. Use it only in the function and the goroutine that received it.
+// View is a snapshot of the state. It belongs to the call that received it, and so do its iterators. After that call has
+// ended, reads find nothing and writes have no effect. The node logs such a late use, and another call that makes one fails.
 type View struct {
 	state   engine.ReadState
 	at      engine.ApplyContext
@@ -24,31 +27,64 @@ type View struct {
 	// err is the first failure of a table. It fails the operation even if that recovers from
 	// the panic.
 	err error
-	// block is the unused part of the newest block of memory for alloc, which had blockBytes.
-	block      []byte
-	blockBytes int
-	// readKey is memory for the key of getEncoded.
-	readKey []byte
+	// memory is nil until it is needed.
+	memory *memory
 	// replay is nil unless the operation is replayed from a log of release v0.1.0.
 	replay *replay
 	// migrates repeats that of the service, so that other services pay one comparison for migrations.
 	migrates bool
+
+	// ended is set when the call has returned, and usedLate once a later use has been reported.
+	ended, usedLate bool
+	// savepoints counts the calls of Savepoint that have not returned.
+	savepoints int32
+	// mu guards the state, and all fields of the View and its Tx that change: see handle.go.
+	mu sync.Mutex
 }
 
-// reset makes v, which may be zero, the view of another query. It keeps its memory.
-func (v *View) reset(s *Service, state engine.ReadState, at engine.ApplyContext) {
-	listed := v.lastTable
-	if s != v.service {
-		listed = nil
+// memory is shared by the handles of consecutive calls. Only the handle of the running call uses it.
+type memory struct {
+	// block is the unused part of the newest block for alloc, which had blockBytes.
+	block      []byte
+	blockBytes int
+	// readKey is for the key of getEncoded.
+	readKey []byte
+}
+
+func (v *View) ownMemory() *memory {
+	if v.memory == nil {
+		v.memory = new(memory)
 	}
-	*v = View{state: state, at: at, service: s, lastTable: listed, block: v.block, blockBytes: v.blockBytes, readKey: v.readKey, migrates: s != nil && s.migrates}
+	return v.memory
+}
+
+// open implements engine.Hooks.OpenView.
+func (v *View) open(previous *View, s *Service, state engine.ReadState, at *engine.ApplyContext) {
+	v.state = state
+	v.at = *at
+	v.service = s
+	v.migrates = s != nil && s.migrates
+	v.memory = previous.ownMemory()
+	if s == previous.service {
+		v.lastTable = previous.lastTable
+	}
+}
+
+// reset implements engine.Hooks.ResetView.
+func (v *View) reset(s *Service, state engine.ReadState, at engine.ApplyContext) {
+	*v = View{memory: v.memory}
+	v.open(v, s, state, &at)
 }
 
 func (v *View) view() *View { return v }
 
 // Caller returns the user for whom the operation runs, or "". See WithCaller.
 func (v *View) Caller() string {
-	v.at.ReadCaller = true
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if !v.ended {
+		v.at.ReadCaller = true
+	}
 	return v.at.Caller
 }
 
@@ -67,16 +103,17 @@ const blockBytesMax = 2 << 10
 // alloc returns an empty slice with room for a key or value of size bytes. It is cheaper than make,
 // because several share one block of memory.
 func (v *View) alloc(size int) []byte {
-	if size > len(v.block) {
+	m := v.ownMemory()
+	if size > len(m.block) {
 		if size > blockBytesMax/8 {
 			return make([]byte, 0, size)
 		}
 		// Twice as large each time: many views need only one key.
-		v.blockBytes = min(max(2*v.blockBytes, size), blockBytesMax)
-		v.block = make([]byte, v.blockBytes)
+		m.blockBytes = min(max(2*m.blockBytes, size), blockBytesMax)
+		m.block = make([]byte, m.blockBytes)
 	}
-	room := v.block[:0:size]
-	v.block = v.block[size:]
+	room := m.block[:0:size]
+	m.block = m.block[size:]
 	return room
 }
 
@@ -133,10 +170,16 @@ type Tx struct {
 	rand         *rand.Rand // nil until Rand is called
 }
 
-// reset makes t, which may be zero, the transaction of another command. It keeps its memory.
+// open implements engine.Hooks.OpenTx.
+func (t *Tx) open(previous *View, s *Service, state engine.State, at *engine.ApplyContext) {
+	t.View.open(previous, s, state, at)
+	t.state = state
+}
+
+// reset implements engine.Hooks.ResetTx.
 func (t *Tx) reset(s *Service, state engine.State, at engine.ApplyContext) {
-	t.View.reset(s, state, at)
-	*t = Tx{View: t.View, state: state}
+	*t = Tx{View: View{memory: t.memory}}
+	t.open(&t.View, s, state, &at)
 }
 
 // Revision returns the number of this transaction. It is greater than the revision of every transaction
@@ -146,18 +189,52 @@ func (t *Tx) Revision() uint64 { return t.at.Revision }
 // Savepoint runs fn and returns its error. If fn fails, only its writes are undone, and the
 // transaction can continue.
 func (t *Tx) Savepoint(fn func() error) (err error) {
-	restore, due, bytes := t.state.Savepoint(), t.at.NextExpiry, t.writtenBytes
-	outer := t.squasher
-	t.squasher = squasher{at: bytes}
+	saved := t.beginSavepoint()
+	if saved.restore == nil {
+		return errEnded
+	}
 	err = errPanicked // until fn returns
 	defer func() {
-		t.squasher = outer
-		if err != nil {
-			restore()
-			t.at.NextExpiry, t.writtenBytes = due, bytes
+		if !t.endSavepoint(saved, err != nil) {
+			err = errEnded
 		}
 	}()
 	return fn()
+}
+
+// savepoint is a Tx at the beginning of Savepoint.
+type savepoint struct {
+	restore      func()
+	nextExpiry   logtime.Time
+	writtenBytes int
+	squasher     squasher
+}
+
+// beginSavepoint returns the zero savepoint if the call has ended.
+func (t *Tx) beginSavepoint() (saved savepoint) {
+	defer t.leave()
+	if !t.enter() {
+		return saved
+	}
+	saved = savepoint{t.state.Savepoint(), t.at.NextExpiry, t.writtenBytes, t.squasher}
+	t.squasher = squasher{at: t.writtenBytes}
+	t.savepoints++
+	return saved
+}
+
+// endSavepoint reports whether the call is still running.
+func (t *Tx) endSavepoint(saved savepoint, undo bool) bool {
+	defer t.leave()
+	if !t.enter() {
+		return false
+	}
+	t.savepoints--
+	t.squasher = saved.squasher
+	if undo {
+		saved.restore()
+		t.at.NextExpiry, t.writtenBytes = saved.nextExpiry, saved.writtenBytes
+	}
+	return true
 }
 
 // squashBytes is after how many written bytes a squasher looks for rows that were written again.

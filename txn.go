@@ -148,6 +148,7 @@ func (t *Tx) runTxn(txn args.Txn) (args.TxnResult, error) {
 		}
 		result.Results[i] = args.TxnReply{Value: value}
 		if err != nil {
+			t.reportHandled(call.Name, err)
 			e := replyError(err)
 			result.Results[i] = args.TxnReply{Code: string(e.Code), Message: e.Message, Value: e.Value}
 		}
@@ -157,6 +158,7 @@ func (t *Tx) runTxn(txn args.Txn) (args.TxnResult, error) {
 
 func (t *Tx) met(c args.Condition) (bool, error) {
 	value, err := t.call(c.Call)
+	t.reportHandled(c.Call.Name, err)
 	switch {
 	case CodeOf(err) == CodeForbidden && c.Fails != string(CodeForbidden), index.Awaited(err):
 		return false, err // the condition may hold
@@ -186,35 +188,65 @@ func replyError(err error) *Error {
 }
 
 // call runs a call of a TXN. If it fails, its writes are undone, and the TXN can go on.
-func (t *Tx) call(call args.Call) (Value, error) {
+func (t *Tx) call(call args.Call) (_ Value, err error) {
+	err = errEnded // also if the call is abandoned
+	defer t.leave()
+	if !t.enter() {
+		return Value{}, err
+	}
+	return t.runNested(call)
+}
+
+func (t *Tx) runNested(call args.Call) (Value, error) {
 	op, err := t.service.check(callInTxn(call))
 	if err != nil {
 		return Value{}, err
 	}
 	t.squash()
 	restore := func() {}
-	before := *t
-	t.squasher = squasher{at: t.writtenBytes}
-	defer func() { t.squasher = before.squasher }()
 	if op.writes {
 		restore = t.state.Savepoint()
 	}
-	value, err := op.runInTxn(t, call.Args)
+	inner := t.openNested(op.name)
+	value, err := op.runInTxn(inner, call.Args)
+	inner.mu.Lock()
+	defer inner.mu.Unlock()
+	t.at.Database, t.at.ReadCaller, t.lastTable, t.rand = inner.at.Database, inner.at.ReadCaller, inner.lastTable, inner.rand
 	if err == nil {
-		t.resultBytes += value.Size()
-		err = t.checkResults()
+		inner.resultBytes += value.Size()
+		err = inner.checkResults()
 	}
 	if err != nil {
-		restore()
 		// Its writes, and an error that ended it, do not count for the transaction.
-		t.at.NextExpiry, t.writtenBytes, t.resultBytes, t.err = before.at.NextExpiry, before.writtenBytes, before.resultBytes, before.err
+		restore()
 		if e, ok := errors.AsType[*Error](err); ok {
 			t.resultBytes += e.Value.Size() // such as the value that a conflict has found
 			err = cmp.Or(t.checkResults(), err)
 		}
 		return Value{}, err
 	}
+	t.at.NextExpiry, t.writtenBytes, t.resultBytes = inner.at.NextExpiry, inner.writtenBytes, inner.resultBytes
 	return value, nil
+}
+
+// openNested returns the handle of a call inside the transaction.
+func (t *Tx) openNested(operation string) *Tx {
+	inner := &Tx{
+		View:        View{err: t.err, replay: t.replay},
+		resultBytes: t.resultBytes, writtenBytes: t.writtenBytes, squasher: squasher{at: t.writtenBytes}, depth: t.depth, rand: t.rand,
+	}
+	inner.open(&t.View, t.service, t.state, &t.at)
+	inner.at.Operation = operation
+	return inner
+}
+
+// reportHandled tells the guard of the error of a nested call that does not fail the transaction. err may be nil.
+func (t *Tx) reportHandled(operation string, err error) {
+	if err != nil && t.at.Guard != nil {
+		info := t.at.CallInfo()
+		info.Operation = operation
+		t.at.Guard.Failed(info, err)
+	}
 }
 
 // checkResults refuses results of a TXN that are too large together.

@@ -130,7 +130,7 @@ func (s *Server) run(w http.ResponseWriter, r *http.Request, name string, op *qu
 	}
 	reply = replies[0]
 	if reply.Err == nil {
-		reply.Value, reply.Err = internal.Shown(reply.Value)
+		reply.Value, reply.Err = s.guard.Shown(op, &call, reply.Value)
 	}
 	return call, reply, nil
 }
@@ -152,9 +152,11 @@ func (s *Server) readArgs(r *http.Request, op *quorate.Operation, call *quorate.
 	if op == nil {
 		err = s.noRoute(r)
 	} else {
-		raw.Args, err = internal.ArgsFromJSON(op, body)
+		raw.Args, err = s.guard.ArgsFromJSON(op, call, body)
 	}
-	if err != nil && call.ID != "" {
+	if quorate.CodeOf(err) == quorate.CodeTooSlow && call.ID != "" { // a guess would run the same unmarshaler
+		internal.RefuseGuessed(call, args.NoGuess(), err)
+	} else if err != nil && call.ID != "" {
 		internal.RefuseJSON(call, op, body, err)
 	}
 	return err

@@ -59,6 +59,7 @@ import (
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/share"
+	"github.com/quorate/quorate/internal/state/usercode"
 )
 
 // Config configures a Server. Executor is required.
@@ -119,6 +120,7 @@ type Config struct {
 type Server struct {
 	config  Config
 	member  internal.FoundMember
+	guard   *usercode.Guard // nil without a node
 	users   *auth.Users
 	handler http.Handler
 	http    *http.Server
@@ -155,6 +157,7 @@ func New(config Config) *Server {
 	}
 	s := &Server{
 		config:  config,
+		guard:   usercode.Of(config.Executor),
 		member:  internal.FindMember(config.Executor),
 		catalog: sync.OnceValue(func() []byte { return newCatalog(config.Service) }),
 		openAPI: sync.OnceValue(func() []byte { return OpenAPI(config.Service) }),

@@ -12,8 +12,13 @@ var (
 // taken effect.
 func Shown(result quorate.Value) (quorate.Value, error) {
 	shown, err := result.Shown()
-	if err != nil {
-		return shown, &quorate.Error{Code: quorate.CodeInternal, OutcomeUnknown: true, Message: "the call succeeded, but its result cannot be shown: " + err.Error()}
+	return shown, NotShown(err)
+}
+
+// NotShown returns the error of a call whose result a marshaler has refused; nil for nil.
+func NotShown(err error) error {
+	if err == nil {
+		return nil
 	}
-	return shown, nil
+	return &quorate.Error{Code: quorate.CodeInternal, OutcomeUnknown: true, Message: "the call succeeded, but its result cannot be shown: " + err.Error()}
 }

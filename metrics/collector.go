@@ -150,6 +150,10 @@ func (s scrape) calls(counts stats.Snapshot) {
 	s.histogram("read_round_duration_seconds", "Time to confirm leadership for pending reads.", counts.ReadRounds.Read())
 	s.gauge("remembered_calls", "Cached replies of calls with an id that their caller chose. The limit is 8,388,608.", float64(counts.CachedReplies))
 	s.gauge("calls_blocked", "Calls that wait on the leader until their operations can continue.", float64(counts.Blocked))
+	s.counter("call_panics_total", "Panics in service code on this node.", counts.Mistakes.Panics)
+	s.counter("call_timeouts_total", "Calls that this node has abandoned at their time limit.", counts.Mistakes.Timeouts)
+	s.counter("call_late_uses_total", "Calls whose Tx, View or iterator was used after they had ended.", counts.Mistakes.LateUses)
+	s.gauge("calls_abandoned_running", "Abandoned calls that are still running. Each may occupy a processor.", float64(counts.Mistakes.Runaways))
 	s.gauge("watchers_waiting", "Watches that have read all changes and wait for the next.", float64(counts.Watchers))
 	s.counter("keys_ended_total", "Expired keys that this node has deleted as the leader.", counts.KeysExpired)
 }

@@ -44,6 +44,7 @@ var ErrDiverged = statemachine.ErrDiverged
 // Node is one running copy of a service.
 type Node struct {
 	descentFunc
+	guardFunc
 	service      *quorate.Service
 	config       Config
 	dir          *directory
@@ -129,9 +130,10 @@ func Start(service *quorate.Service, config Config) (*Node, error) {
 		Group: group, Service: service, Dir: config.Dir, Platform: config.platform, Log: config.Log, Failed: n.fail,
 		ElectionTimeout: config.ElectionTimeout, LeaderPriority: config.LeaderPriority, CallTimeout: config.CallTimeout,
 		SnapshotEntries: config.SnapshotEntries, TrailingEntries: config.TrailingEntries, LogRetention: config.LogRetention, LogBytesMax: config.LogBytesMax,
-		Waiting:  n.whyWaiting,
+		Waiting: n.whyWaiting, Cluster: n.Cluster,
 		TimeNote: dir.loadTimeNote(), SaveTimeNote: dir.saveTimeNote, LevelRecord: dir, DeleteOldData: config.deleteOldData,
 	})
+	n.guardFunc = n.replica.Guard
 	defer close(n.opened)
 	if err := n.open(); err != nil {
 		n.cancel()

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/stats"
 )
 
@@ -38,3 +39,6 @@ func callsOf(counters *stats.Counters) (c Calls) {
 	}
 	return c
 }
+
+// guardFunc has an unexported name, so that a Node can embed it.
+type guardFunc = engine.GuardFunc

@@ -3,7 +3,7 @@ package quoratetest
 import (
 	"cmp"
 	"context"
-	"log/slog"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate/internal/feed"
 	"github.com/quorate/quorate/internal/level"
 	"github.com/quorate/quorate/internal/logtime"
+	"github.com/quorate/quorate/internal/state/usercode"
 	"github.com/quorate/quorate/internal/statemachine"
 )
 
@@ -31,7 +32,7 @@ type Local struct {
 
 // NewLocal returns a DB that runs a service on a state in memory, without a disk or other nodes.
 // Calls are executed one at a time, as a leader does. Call ids, expiry, transactions, waiting,
-// triggers and watches work as on a node.
+// triggers and watches work as on a node. Mistakes such as a panic or the late use of a Tx appear in the test's log.
 //
 // Its clock starts at midnight of 2000-01-01 UTC and only Advance moves it. The duration of quorate.Wait is
 // measured on the caller's clock, like the deadline of its context, and does not follow this clock.
@@ -39,7 +40,7 @@ func NewLocal(t testing.TB, service *quorate.Service) *Local {
 	t.Helper()
 	c := &Local{t: t, service: service, lock: make(chan struct{}, 1)}
 	c.machine = statemachine.New(statemachine.Config{
-		Service: service, Store: openStore(t), Limits: statemachine.DefaultLimits, Log: slog.New(slog.DiscardHandler), Triggers: true,
+		Service: service, Store: openStore(t), Limits: statemachine.DefaultLimits, Log: errorLog(t), Triggers: true,
 	})
 	c.feed = feed.New(c.machine, &c.log, func(context.Context, time.Duration) error { return nil })
 	t.Cleanup(func() {
@@ -58,7 +59,10 @@ func (c *Local) Execute(ctx context.Context, calls []quorate.Call) []quorate.Rep
 	calls = internal.ResolveCalls(c.service, calls)
 	replies := make([]quorate.Reply, len(calls))
 	write := anyWrites(c.service, calls)
-	for i, call := range calls {
+	if write && c.machine.Guard().Reenters() {
+		return slices.Repeat([]quorate.Reply{{Err: usercode.ErrReentry}}, len(calls))
+	}
+	for i, call := range c.machine.Guard().Validate(c.service, calls) {
 		op, err := internal.Check(c.service, call)
 		switch {
 		case err != nil:
@@ -168,6 +172,9 @@ func (c *Local) Service() *quorate.Service { return c.service }
 func (c *Local) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error {
 	if ctx.Err() != nil {
 		return contextErr(ctx)
+	}
+	if c.machine.Guard().Reenters() {
+		return usercode.ErrReentry
 	}
 	if once := engine.AcceptOnce(ctx); once != nil {
 		return c.updateOnce(ctx, once, fn)

@@ -13,6 +13,7 @@ import (
 	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/retry"
+	"github.com/quorate/quorate/internal/state/usercode"
 )
 
 // batchSizeMin and batchSizeMax bound the calls that run as one Execute. A client with small
@@ -62,6 +63,8 @@ type pipeline struct {
 
 // pendingCall is a command that is one call, in the order of the replies.
 type pendingCall struct {
+	// guard may be nil.
+	guard    *usercode.Guard
 	cmd      *command
 	args     [][]byte // without the names
 	call     quorate.Call
@@ -116,7 +119,8 @@ func (s *Server) prepare(one *pendingCall) {
 	call := &one.call
 	if op := one.cmd.operation; op != nil {
 		call.Name = op.Name()
-		internal.Raw(call).Args, one.refused = internal.ArgsFromText(op, one.args)
+		one.guard = s.guard
+		internal.Raw(call).Args, one.refused = s.guard.ArgsFromText(op, call, one.args)
 	} else {
 		var err error
 		if table := one.cmd.table; table.CallIn != nil {
@@ -170,6 +174,9 @@ func (one *pendingCall) answer(reply quorate.Reply) resp.Value {
 	}
 	if one.recalled != nil && internal.NeverApplied(reply) {
 		return ErrorReply(one.recalled)
+	}
+	if op := one.cmd.operation; op != nil && reply.Err == nil {
+		reply.Value, reply.Err = one.guard.Shown(op, &one.call, reply.Value)
 	}
 	if !one.writes {
 		reply.Err = notApplied(reply.Err)

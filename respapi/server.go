@@ -19,6 +19,7 @@ import (
 	"github.com/quorate/quorate/internal/rawconn"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/share"
+	"github.com/quorate/quorate/internal/state/usercode"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/tlsconn"
 )
@@ -27,6 +28,7 @@ import (
 type Server struct {
 	config   Config
 	member   internal.FoundMember
+	guard    *usercode.Guard // nil without a node
 	commands map[string]*command
 	// databases is how many the service has. hasLevel is set once the cluster is known to allow them all.
 	databases int
@@ -88,6 +90,7 @@ func New(config Config) *Server {
 	config = config.withDefaults()
 	s := &Server{
 		config:      config,
+		guard:       usercode.Of(config.Executor),
 		member:      internal.FindMember(config.Executor),
 		runID:       newRunID(),
 		started:     time.Now(),

@@ -315,7 +315,7 @@ func (s *Server) transaction(calls []queued, watched []watch) ([]pendingCall, in
 		one := &ones[i]
 		one.cmd, one.args, one.database = call.cmd, call.args[1:], call.database
 		if s.prepare(one); one.refused == nil {
-			_, one.refused = internal.Check(s.config.Service, one.call)
+			_, one.refused = internal.Check(s.config.Service, s.guard.Validate(s.config.Service, []quorate.Call{one.call})[0])
 		}
 		if one.refused == nil {
 			txn.Then = append(txn.Then, internal.InTxn(one.call))

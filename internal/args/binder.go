@@ -75,6 +75,9 @@ func NewBinder[C any](codec *StructCodec) *Binder[C] {
 	return b
 }
 
+// Validates reports whether Check calls a method of C.
+func (b *Binder[C]) Validates() bool { return b.validation != noValidation }
+
 // Bind builds a command or query. The caller releases it, unless there is an error or a panic.
 func (b *Binder[C]) Bind(args [][]byte) (*Scratch[C], error) {
 	s := b.scratch.Get().(*Scratch[C])

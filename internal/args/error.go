@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/quorate/quorate/internal/gotype"
 )
 
 // Error says what is wrong with the arguments of a call.
@@ -61,11 +63,19 @@ func atPath(step string, err error) *pathError {
 
 // fieldError returns the error of a field in JSON, or of a part of it.
 func fieldError(err *pathError) error {
-	return errorf(err.path, "field %.256q %v", err.path, err.err)
+	return errorf(err.path, "field %.256q %v", err.path, err.err).withPanic(err.err)
 }
 
 // argumentError returns the error of an argument that has no name in its text.
 func argumentError(name string, err error) error {
 	inner := atPath(name, err)
-	return errorf(inner.path, "argument %.256s %v", inner.path, inner.err)
+	return errorf(inner.path, "argument %.256s %v", inner.path, inner.err).withPanic(inner.err)
+}
+
+// withPanic keeps the panic of an unmarshaler in err, if there is one, for the log.
+func (e *Error) withPanic(err error) *Error {
+	if p, ok := errors.AsType[*gotype.Panic](err); ok {
+		e.cause = p
+	}
+	return e
 }

@@ -36,8 +36,7 @@ func (l *Large) Clean(tx *quorate.Tx) {
 
 // clean deletes rows of a collection, its owner first, and reports whether none is left.
 func clean(tx *quorate.Tx, number uint64, left *budget) (done bool) {
-	state, _ := internal.StateOf(tx)
-	for key, row := range state.Scan(stateKey(number, 0), stateKey(number+1, 0)) {
+	for key, row := range internal.ScanState(&tx.View, stateKey(number, 0), stateKey(number+1, 0)) {
 		if left.spent() {
 			return false
 		}

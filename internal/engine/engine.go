@@ -112,6 +112,9 @@ type ApplyContext struct {
 	TimeMax time.Duration
 	// Log is the log of the node, for commands. It is nil without a node.
 	Log *slog.Logger
+	// Guard is told of mistakes in the call, which has this Operation and ID. It is nil without a state machine.
+	Guard         Guard
+	Operation, ID string
 }
 
 // Raw is the inner part of a call: its encoded arguments and its session data.

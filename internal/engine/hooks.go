@@ -94,12 +94,19 @@ type Hooks[Service, Operation, Call, Reply, Value, Tx, View, Executor any] struc
 	// ShowAs is internal.ShowAs without its type.
 	ShowAs func(watch *Operation, show any, needs string)
 
-	// ResetTx makes a transaction, which may be the zero one, that of another command. It keeps
-	// its memory.
-	ResetTx func(*Tx, *Service, State, ApplyContext)
-	// ResetView makes a view, which may be the zero one, that of another query. It keeps its
-	// memory.
+	// OpenTx and OpenView make a zero handle the handle of a call. It shares the memory of a previous handle, which is zero
+	// or has ended, and may be itself.
+	OpenTx   func(tx *Tx, previous *View, s *Service, state State, at *ApplyContext)
+	OpenView func(view, previous *View, s *Service, state ReadState, at *ApplyContext)
+	// EndView ends a handle as Apply and Read do, and returns why its call must fail, or nil.
+	EndView func(*View) error
+	// ResetTx and ResetView reuse a handle, which may be zero, for another call. A node never does that.
+	ResetTx   func(*Tx, *Service, State, ApplyContext)
 	ResetView func(*View, *Service, ReadState, ApplyContext)
+	// ScanState is ReadState.Scan for code that users may call with a handle that has ended.
+	ScanState func(view *View, start, end []byte) iter.Seq2[[]byte, []byte]
+	// UserCode returns where an operation runs code of the user.
+	UserCode func(*Operation) UserCode
 	// StateOf returns the state below a transaction, and its context.
 	StateOf func(*Tx) (State, ApplyContext)
 	// Alloc returns an empty slice with room for a key or value of the state. It costs less

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"encoding"
 	"encoding/json"
-	"fmt"
 	"reflect"
 	"runtime"
+	"runtime/debug"
 	"slices"
 
 	"github.com/quorate/quorate/internal/jsonwire"
@@ -117,7 +117,7 @@ func UnmarshalJSON(v reflect.Value, raw []byte) (err error) {
 // recoverUser turns a panic in a function of the user into an error. Bad input must not end a server.
 func recoverUser(err *error) {
 	if p := recover(); p != nil {
-		*err = fmt.Errorf("panic: %v", p)
+		*err = &Panic{p, debug.Stack()}
 	}
 }
 

@@ -160,4 +160,4 @@ func (m *Methods) ReadName(key reflect.Value, name string) error {
 }
 
 // invalid returns an error that continues the name of a value. It bounds the cause, which may quote the input.
-func invalid(t reflect.Type, err error) error { return fmt.Errorf("is not a valid %s: %.200v", t, err) }
+func invalid(t reflect.Type, err error) error { return fmt.Errorf("is not a valid %s: %.200w", t, err) }

@@ -12,6 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/retry"
+	"github.com/quorate/quorate/internal/state/usercode"
 	"github.com/quorate/quorate/internal/stats"
 )
 
@@ -41,6 +42,9 @@ func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []
 	if internal.IsWatch(r.config.Service, calls) {
 		return r.executeWatch(ctx, calls)
 	}
+	if anyWrites(r.config.Service, calls) && r.machine.Guard().Reenters() {
+		return refuse(len(calls), usercode.ErrReentry)
+	}
 	if internal.Waits(calls) {
 		return r.executeWaiting(ctx, calls)
 	}
@@ -68,7 +72,8 @@ func (r *Replica) admit(ctx context.Context, calls []quorate.Call) (all, valid [
 	calls = r.withShapeRefusals(calls)
 	calls = withFence(r.config.Service, calls, r.fenceOf(ctx))
 	users := r.machine.Users()
-	valid, invalid = check(r.config.Service, calls, func(call *quorate.Call) error { return r.rates.Admit(users, internal.Raw(call).Login) })
+	validated := r.machine.Guard().Validate(r.config.Service, calls)
+	valid, invalid = check(r.config.Service, validated, func(call *quorate.Call) error { return r.rates.Admit(users, internal.Raw(call).Login) })
 	return calls, valid, invalid
 }
 

@@ -230,7 +230,7 @@ func (r *Replica) answerForwarded(ctx context.Context, from transport.Member, sh
 		// Last, so that the sender learns from the reply which operation is new before it leads.
 		defer router.group.Suggest(raftgroup.ReasonUnknownOperation, from.ID)
 	}
-	valid, invalid := check(r.config.Service, calls[:supported], nil)
+	valid, invalid := check(r.config.Service, r.machine.Guard().Validate(r.config.Service, calls[:supported]), nil)
 	replies := invalid.Merge(route(router, ctx, valid))
 	return r.recall(ctx, calls, append(replies, refuse(len(calls)-supported, older)...))
 }

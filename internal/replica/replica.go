@@ -78,6 +78,8 @@ type Config struct {
 	Failed func(error)
 	// Waiting says why Start has not been called yet. It may be nil if the replica gets no calls.
 	Waiting func() string
+	// Cluster returns the id of the cluster. It may be nil if the replica gets no calls.
+	Cluster func() string
 
 	// The fields of node.Config with the same names.
 	ElectionTimeout time.Duration
@@ -180,7 +182,7 @@ func (r *Replica) Open() (err error) {
 	r.clock = newClock(logtime.NewClock(c.Platform.SinceBoot, c.Platform.Now, c.TimeNote), c.SaveTimeNote, term, c.Log)
 	r.machine = statemachine.New(statemachine.Config{
 		Service: c.Service, Store: r.snapshots.Store(), Limits: statemachine.DefaultLimits, Log: c.Log,
-		Timeout: c.CallTimeout, OnMerge: r.merged, LevelRecord: c.LevelRecord, Triggers: true, OnTrigger: r.triggerRan,
+		Timeout: c.CallTimeout, OnMerge: r.merged, LevelRecord: c.LevelRecord, Triggers: true, OnTrigger: r.triggerRan, Cluster: c.Cluster,
 	})
 	return r.machine.RecordLevel(r.machine.Meta())
 }

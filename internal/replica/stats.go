@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/stats"
 )
 
@@ -80,11 +81,15 @@ func outcomeOf(err error, command bool) stats.Outcome {
 // Counters returns the counts of a replica.
 func (r *Replica) Counters() *stats.Counters { return r.counters.Counters }
 
+// Guard returns the guard of the service's code, once the replica is open.
+func (r *Replica) Guard() engine.Guard { return r.machine.Guard() }
+
 // Measure returns the counts of a replica and what it measures now. The sizes are 0 once it closes.
 func (r *Replica) Measure() stats.Snapshot {
 	s := stats.Snapshot{
 		Counters: r.counters.Counters, Ready: r.Ready() == nil, FreeBytes: -1, JobFailures: r.jobFailures(),
 		CachedReplies: r.machine.Meta().CachedReplies, KeysExpired: r.machine.Expired(), Blocked: r.machine.Room().Count(),
+		Mistakes: r.machine.Guard().Counts(),
 	}
 	if !r.calls.add() {
 		return s

@@ -12,6 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/index"
 	"github.com/quorate/quorate/internal/retry"
+	"github.com/quorate/quorate/internal/state/usercode"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/transport"
@@ -25,6 +26,9 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 		return closed()
 	}
 	defer r.calls.remove()
+	if r.machine.Guard().Reenters() {
+		return usercode.ErrReentry
+	}
 	if once := engine.AcceptOnce(ctx); once != nil {
 		return r.updateOnce(ctx, once, fn)
 	}
@@ -147,7 +151,7 @@ func (u *update) runOnLeader(ctx context.Context) {
 		select {
 		case tx := <-turn:
 			ran = true
-			u.failed = runInTurn(tx, u.fn, ended)
+			statemachine.JoinCommand(ctx, tx, func() { u.failed = runInTurn(tx, u.fn, ended) })
 		case u.reply = <-answered:
 			// Under the id of a caller, the reply may also say that an earlier one cannot be read.
 			if !ran && internal.OutcomeUnknown(u.reply.Err) && (!u.once || retry.Lost(u.reply)) {
@@ -158,15 +162,15 @@ func (u *update) runOnLeader(ctx context.Context) {
 	}
 }
 
-// errNotReturned is the error of a function that panicked or ended its goroutine.
-var errNotReturned = quorate.Errorf(quorate.CodePanicked, "the function did not return")
-
 // runInTurn runs a function and sends its error to ended. A panic continues in the caller, unless it
 // says that the function took too long.
 func runInTurn(tx *quorate.Tx, fn func(*quorate.Tx) error, ended chan<- error) (err error) {
-	err = errNotReturned
+	returned := false
 	defer func() {
 		p := recover()
+		if !returned {
+			err = usercode.Panicked("Update", p)
+		}
 		ended <- err
 		if p == engine.ErrAbandoned {
 			err = nil // the reply says it
@@ -175,6 +179,7 @@ func runInTurn(tx *quorate.Tx, fn func(*quorate.Tx) error, ended chan<- error) (
 		}
 	}()
 	err = internal.RunTx(tx, fn)
+	returned = true
 	return err
 }
 

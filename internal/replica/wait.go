@@ -63,7 +63,7 @@ func (r *Replica) waitWithRetry(ctx context.Context, call quorate.Call) []quorat
 		identified, numbers := r.identify(&r.waitSessions, calls)
 		defer r.endCalls(&r.waitSessions, numbers)
 		calls = identified
-	} else if replies := r.readBeforeWaiting(ctx, calls); replies[0].Err == nil {
+	} else if replies := r.readBeforeWaiting(ctx, calls); replies[0].Err == nil || isMistake(replies[0].Err) {
 		return replies
 	} else {
 		calls[0].ID, internal.Raw(&calls[0]).AckedBelow = "", 0 // a query has no answer to remember
@@ -86,6 +86,12 @@ func (r *Replica) waitWithRetry(ctx context.Context, call quorate.Call) []quorat
 			return attempts.Replies()
 		}
 	}
+}
+
+// isMistake reports whether a query has hung or panicked. It must not run again on the leader, where it would block all writes.
+func isMistake(err error) bool {
+	code := quorate.CodeOf(err)
+	return code == quorate.CodeTooSlow || code == quorate.CodePanicked
 }
 
 // readBeforeWaiting tries a query once as any other. If it is not blocked, it needs no log entry.

@@ -201,6 +201,7 @@ func TestMachine_Read_AbandonsASlowQuery(t *testing.T) {
 		if quorate.CodeOf(replies[0].Err) != quorate.CodeTooSlow || quorate.CodeOf(replies[1].Err) != quorate.CodeOverloaded {
 			t.Errorf("a query that takes too long gets %+v", replies)
 		}
+		time.Sleep(callTimeout) // the abandoned query ends at its next read
 	})
 }
 

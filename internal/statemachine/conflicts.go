@@ -89,8 +89,8 @@ func anyKey(keys []byte, test func(key []byte) bool) bool {
 // conflicts reports whether test may hold for a key that was written after a revision, including by
 // the entries in flight and the earlier calls of the same entry.
 func (g *guard) conflicts(after uint64, now logtime.Time, test func(key []byte) bool) bool {
-	g.lock()
-	defer g.mu.Unlock()
+	g.Lock()
+	defer g.Unlock()
 	for _, x := range g.flying {
 		if x.base.Revision >= after && anyKey(x.keys, test) {
 			return true

@@ -141,7 +141,7 @@ func (r *runner) executeFirst(call *quorate.Call, fp fingerprint) (reply quorate
 
 // copyToBatch copies data into memory that the batch may keep.
 func (r *runner) copyToBatch(data []byte) []byte {
-	return append(internal.Alloc(&r.tx.View, len(data)), data...)
+	return append(internal.Alloc(&r.memory, len(data)), data...)
 }
 
 // bufBytesMax is the size up to which scratch.buf is reused.

@@ -5,10 +5,9 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/logtime"
+	"github.com/quorate/quorate/internal/state/usercode"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -62,10 +61,7 @@ func (x *Execution) resolve(outcome Outcome) {
 const (
 	// slowAfter is the duration after which a call is logged as slow.
 	slowAfter = 100 * time.Millisecond
-	// timeoutChecks is how often a call is checked before it is abandoned. A call is slow if it is found
-	// running twice.
-	timeoutChecks = 200
-	// entryChecks is after how many checks an entry ends. The calls that wait should not wait for all of
+	// entryChecks is after how many checks by the guard an entry ends. The calls that wait should not wait for all of
 	// a slow batch.
 	entryChecks = 10
 )
@@ -117,63 +113,42 @@ func (m *Machine) execute(view *storage.View, from start, stamp logtime.Stamp, c
 
 // run runs calls in a goroutine of their own, so that one can be abandoned.
 func (r *runner) run(execute func()) {
-	first := len(r.replies)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		execute()
-	}()
-	r.watch(first, done)
-}
-
-// watch returns when all calls that were started, from the one at an index on, have a reply. It abandons one that
-// takes too long.
-func (r *runner) watch(at int, done <-chan struct{}) {
-	m, g := r.machine, r.guard
-	interval := m.timeout / timeoutChecks
-	m.timer.Reset(interval)
-	defer m.timer.Stop()
-	var call *quorate.Call
-	var elapsed time.Duration // how long that call has been running, as far as seen
-	defer func() { r.noteSlow(call, elapsed) }()
-	for checks := 1; ; checks++ {
-		select {
-		case <-done:
-			if g.abandon(len(r.replies)) { // it exited its goroutine
-				r.rollBackAbandoned(quorate.Errorf(quorate.CodePanicked, "operation %s exited its goroutine", g.call.Name))
-			}
-			return
-		case <-m.timer.C:
-		}
-		m.timer.Reset(interval)
-		r.stop.Store(checks >= entryChecks)
-		now, running := g.current()
-		if now != at || now < 0 || elapsed > 0 && running != call { // an idle trigger leaves its index to the next call
-			r.noteSlow(call, elapsed)
-			at, elapsed = now, 0
-			continue
-		}
-		call = running
-		before := elapsed
-		elapsed += interval
-		if before < slowAfter && elapsed >= slowAfter {
-			m.log.Warn("slow call blocks others", "operation", call.Name)
-		}
-		if elapsed >= m.timeout && g.abandon(at) {
-			m.log.Error("call abandoned after its timeout; none of its writes were applied", "operation", call.Name, "limit", m.timeout)
-			m.abandoned.Add(1)
-			r.admission.ChargeRunaway(call)
-			r.scratch = new(scratch) // the call may still use the old one
-			r.rollBackAbandoned(quorate.Errorf(quorate.CodeTooSlow, "operation %s took longer than %v; none of its writes were applied", call.Name, m.timeout))
-			return
-		}
+	r.slow = slowCall{}
+	err := r.machine.guard.Supervise(&r.guard.Run, func() { usercode.AsCommand(execute) }, r.observe)
+	r.chargeSlow()
+	if err == nil {
+		return
 	}
+	if quorate.CodeOf(err) == quorate.CodeTooSlow {
+		r.admission.ChargeRunaway(r.slow.call)
+	}
+	r.scratch = new(scratch) // the call may still use the old one
+	r.rollBackAbandoned(err)
 }
 
-// noteSlow counts the time of a call that was found running more than once.
-func (r *runner) noteSlow(call *quorate.Call, elapsed time.Duration) {
-	if elapsed > 0 {
-		r.admission.ChargeSlow(call, elapsed)
+// slowCall is what the last check has found running, and for how long.
+type slowCall struct {
+	call    *quorate.Call
+	elapsed time.Duration
+	checks  int
+}
+
+// observe implements usercode.Observer.
+func (r *runner) observe(call *quorate.Call, elapsed time.Duration) {
+	if elapsed == 0 {
+		r.chargeSlow()
+	}
+	if r.slow.elapsed < slowAfter && elapsed >= slowAfter {
+		r.machine.log.Warn("slow call blocks others", "operation", call.Name)
+	}
+	r.slow = slowCall{call, elapsed, r.slow.checks + 1}
+	r.stop.Store(r.slow.checks >= entryChecks)
+}
+
+// chargeSlow counts the time of a call that was found running more than once.
+func (r *runner) chargeSlow() {
+	if r.slow.elapsed > 0 {
+		r.admission.ChargeSlow(r.slow.call, r.slow.elapsed)
 	}
 }
 
@@ -193,9 +168,6 @@ func (r *runner) count() uint64 { return uint64(max(1, len(r.replies))) }
 
 // finish encodes the log entry.
 func (r *runner) finish() *Execution {
-	// Do not keep the batch alive, which may be large.
-	internal.ResetTx(&r.tx, nil, nil, engine.ApplyContext{})
-	internal.ResetView(&r.view, nil, nil, engine.ApplyContext{})
 	r.machine.scratch = r.scratch
 	clock, endings := r.meta.Clock, r.batch.ExpiryStats()
 	h := entry.Header{

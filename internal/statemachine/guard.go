@@ -2,88 +2,40 @@ package statemachine
 
 import (
 	"bytes"
+	"context"
 	"iter"
-	"runtime"
-	"sync"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/logtime"
+	"github.com/quorate/quorate/internal/state/usercode"
 	"github.com/quorate/quorate/internal/storage"
 )
 
-// guard is the state that the commands of one entry see. The watcher can abandon the running
-// command through it: the command's next access to the state panics, and the batch belongs to the
-// watcher.
+// guard is the state that the commands of one entry see. Once the running command is abandoned, its next access
+// panics, and the batch belongs to the supervisor.
 type guard struct {
 	recentWrites *recentWrites // the machine's
 	flying       []*Execution  // as in start
 
-	// mu guards the fields below, and the batch while a call is running. It is held for one access
-	// by a command, never while its code runs.
-	mu    sync.Mutex
+	// The lock of Run guards the fields below while a call is running.
+	usercode.Run
 	batch storage.DataState
-	// running is the index of the running call, -1 if there is none.
-	running int
-	// call is the running call, or the last one.
-	call      *quorate.Call
-	abandoned bool
 	// wroteUsers is set by a write to users or the audit trail. No further call joins that entry.
 	wroteUsers bool
 }
 
-// enter marks the start of a call.
-func (g *guard) enter(at int, call *quorate.Call) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.running, g.call = at, call
-}
-
-// leave marks the end of a call. If that was abandoned, it also ends the goroutine: the batch is no
-// longer its own.
-func (g *guard) leave(m *Machine) {
-	g.mu.Lock()
-	abandoned := g.abandoned
-	g.running = -1
-	g.mu.Unlock()
-	if abandoned {
-		m.abandoned.Add(-1)
-		runtime.Goexit()
-	}
-}
-
-// current returns the running call and its index, which is -1 if there is none.
-func (g *guard) current() (int, *quorate.Call) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.running, g.call
-}
-
-// abandon gives up the call at an index. It returns false if that has ended.
-func (g *guard) abandon(at int) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.running != at {
-		return false
-	}
-	g.abandoned = true
-	return true
-}
-
-// lock begins one access by a command; the caller unlocks mu. It panics if the call was abandoned.
-func (g *guard) lock() {
-	g.mu.Lock()
-	if g.abandoned {
-		g.mu.Unlock()
-		panic(engine.ErrAbandoned)
-	}
+// JoinCommand is usercode.Run.Join for the command that has a transaction.
+func JoinCommand(ctx context.Context, tx *quorate.Tx, work func()) {
+	state, _ := internal.StateOf(tx)
+	state.(*guard).Join(ctx, work)
 }
 
 // Get implements engine.State.
 func (g *guard) Get(key []byte) ([]byte, bool) {
-	g.lock()
-	defer g.mu.Unlock()
+	g.Lock()
+	defer g.Unlock()
 	value, found := g.batch.Get(key)
 	mustBeOpen(g.batch)
 	return value, found
@@ -91,8 +43,8 @@ func (g *guard) Get(key []byte) ([]byte, bool) {
 
 // Expiry implements engine.State.
 func (g *guard) Expiry(key []byte) logtime.Time {
-	g.lock()
-	defer g.mu.Unlock()
+	g.Lock()
+	defer g.Unlock()
 	if g.batch.ExpiryStats().NextExpiry == 0 {
 		return 0 // nothing in the state expires
 	}
@@ -107,63 +59,63 @@ func (g *guard) noteWrite(key []byte) {
 
 // Set implements engine.State.
 func (g *guard) Set(key, value []byte) {
-	g.lock()
-	defer g.mu.Unlock()
+	g.Lock()
+	defer g.Unlock()
 	g.noteWrite(key)
 	g.batch.Set(key, value)
 }
 
 // Replace implements engine.State.
 func (g *guard) Replace(key, value []byte) {
-	g.lock()
-	defer g.mu.Unlock()
+	g.Lock()
+	defer g.Unlock()
 	g.noteWrite(key)
 	g.batch.Replace(key, value)
 }
 
 // ReplaceFrozen implements engine.FrozenWriter.
 func (g *guard) ReplaceFrozen(key, value []byte) {
-	g.lock()
-	defer g.mu.Unlock()
+	g.Lock()
+	defer g.Unlock()
 	g.noteWrite(key)
 	g.batch.SetFrozen(storage.Data, key, value)
 }
 
 // SetExpiry implements engine.State.
 func (g *guard) SetExpiry(key []byte, end logtime.Time) {
-	g.lock()
-	defer g.mu.Unlock()
+	g.Lock()
+	defer g.Unlock()
 	g.batch.SetExpiry(key, end)
 }
 
 // Delete implements engine.State.
 func (g *guard) Delete(key []byte) {
-	g.lock()
-	defer g.mu.Unlock()
+	g.Lock()
+	defer g.Unlock()
 	g.noteWrite(key)
 	g.batch.Delete(key)
 }
 
 // Savepoint implements engine.State.
 func (g *guard) Savepoint() (restore func()) {
-	g.lock()
-	defer g.mu.Unlock()
+	g.Lock()
+	defer g.Unlock()
 	undo := g.batch.Savepoint()
 	return func() {
-		g.lock()
-		defer g.mu.Unlock()
+		g.Lock()
+		defer g.Unlock()
 		undo()
 	}
 }
 
 // Squasher is storage.Batch.Squasher.
 func (g *guard) Squasher() (squash func() int) {
-	g.lock()
-	defer g.mu.Unlock()
+	g.Lock()
+	defer g.Unlock()
 	inner := g.batch.Squasher()
 	return func() int {
-		g.lock()
-		defer g.mu.Unlock()
+		g.Lock()
+		defer g.Unlock()
 		return inner()
 	}
 }
@@ -195,14 +147,14 @@ func (g *guard) scan(begin batchScan, start, end []byte) iter.Seq2[[]byte, []byt
 }
 
 func (g *guard) begin(begin batchScan, start, end []byte) *storage.Scan {
-	g.lock()
-	defer g.mu.Unlock()
+	g.Lock()
+	defer g.Unlock()
 	return begin(g.batch.Batch, storage.Data, start, end)
 }
 
 func (g *guard) next(scan *storage.Scan) (key, value []byte, ok bool) {
-	g.lock()
-	defer g.mu.Unlock()
+	g.Lock()
+	defer g.Unlock()
 	key, value, ok = scan.Next()
 	mustBeOpen(g.batch)
 	return key, value, ok

@@ -32,6 +32,7 @@ import (
 	"github.com/quorate/quorate/internal/session"
 	"github.com/quorate/quorate/internal/shape"
 	"github.com/quorate/quorate/internal/share"
+	"github.com/quorate/quorate/internal/state/usercode"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/waiting"
 	"github.com/quorate/quorate/internal/watermark"
@@ -63,9 +64,9 @@ type Machine struct {
 	// need not look for replies to evict. It is nil until the first search. Invariant: it changes
 	// what is read, but never the result.
 	oldest atomic.Pointer[[]byte]
-	// scratch is memory that executions reuse, and timer watches them. Only Execute uses both.
+	// scratch is memory that executions reuse. Only Execute uses it.
 	scratch *scratch
-	timer   *time.Timer
+	guard   *usercode.Guard
 	// receiptSession is the name under which this machine writes receipts, and receipts counts them. Only Execute
 	// uses the count.
 	receiptSession string
@@ -79,7 +80,7 @@ type Machine struct {
 	olderReleaseWanted atomic.Bool
 	// reconciled is when the state last knew the shapes and the indexes of the service. Only Execute uses it.
 	reconciled storage.ShapesStamp
-	// abandoned counts the abandoned calls that are still running.
+	// abandoned counts the abandoned commands that are still running.
 	abandoned atomic.Int64
 	// expired counts the keys that executions have deleted because their time was over.
 	expired atomic.Uint64
@@ -132,6 +133,8 @@ type Config struct {
 	// OnMerge is called for each entry that is about to change the state, and must return at once.
 	// Default: nothing.
 	OnMerge func(before, after storage.Meta)
+	// Cluster returns the id of the cluster. It may be nil.
+	Cluster func() string
 	// LevelRecord may be nil.
 	LevelRecord LevelRecord
 	// Triggers runs the triggers of the service. A machine that only builds a state leaves them out.
@@ -148,9 +151,9 @@ const TimeoutDefault = quorate.TxTimeMax
 func New(c Config) *Machine {
 	m := &Machine{
 		service: c.Service, limits: c.Limits, store: c.Store, log: c.Log, levelRecord: c.LevelRecord,
-		timeout: cmp.Or(c.Timeout, TimeoutDefault), onMerge: c.OnMerge, timer: time.NewTimer(time.Hour), turns: share.NewTurns(),
+		timeout: cmp.Or(c.Timeout, TimeoutDefault), onMerge: c.OnMerge, turns: share.NewTurns(),
 	}
-	m.timer.Stop()
+	m.guard = usercode.New(c.Log, m.timeout, c.Cluster)
 	m.release = internal.Schema(c.Service)
 	m.receiptSession = session.NodePrefix + rand.Text()
 	m.gate = admission.NewGate(admission.Config{ReplyWindow: c.Limits.Window, RepliesMax: c.Limits.CachedRepliesMax, Measure: m.measureRows})
@@ -170,9 +173,12 @@ func New(c Config) *Machine {
 	return m
 }
 
-// Abandoned returns how many abandoned calls are still running. Each occupies a processor until the
+// Abandoned returns how many abandoned commands are still running. Each occupies a processor until the
 // process exits, because Go cannot stop a goroutine.
 func (m *Machine) Abandoned() int { return int(m.abandoned.Load()) }
+
+// Guard returns the guard of the service's code.
+func (m *Machine) Guard() *usercode.Guard { return m.guard }
 
 // Applied returns the watermark of the applied index.
 func (m *Machine) Applied() *watermark.Mark { return &m.applied }
@@ -230,6 +236,7 @@ func (m *Machine) ReplaceStore(s *storage.Store) error {
 
 // Close closes the state.
 func (m *Machine) Close() error {
+	m.guard.Close()
 	defer m.gate.Wait() // measurements end when the state is closed
 	return m.state().Close()
 }

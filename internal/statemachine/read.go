@@ -1,7 +1,9 @@
 package statemachine
 
 import (
+	"cmp"
 	"iter"
+	"runtime/debug"
 	"slices"
 	"time"
 	"unsafe"
@@ -13,6 +15,7 @@ import (
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/schema"
 	"github.com/quorate/quorate/internal/share"
+	"github.com/quorate/quorate/internal/state/usercode"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -49,55 +52,123 @@ func (m *Machine) read(state *storage.View, calls []quorate.Call, clock logtime.
 	if len(calls) > 0 && internal.Raw(&calls[0]).Turns != (share.Turns{}) {
 		turns = internal.Raw(&calls[0]).Turns
 	}
-	at, users := ContextOf(state, clock), m.usersOf(state)
-	at.Scans = &m.scans.queries
-	limited := limitedView{View: state, timeout: m.timeout, work: turns.Work()}
-	defer limited.work.Pause()
+	q := &queries{
+		machine: m, calls: calls, replies: make([]quorate.Reply, 0, len(calls)), at: ContextOf(state, clock), users: m.usersOf(state),
+		state: limitedView{View: state, timeout: m.timeout, work: turns.Work()},
+	}
 	for i := range calls {
 		words += len(internal.Raw(&calls[i]).Args)
 	}
-	limited.work.Add(words)
-	replies := make([]quorate.Reply, len(calls))
-	answered, full := 0, false
-	var view quorate.View
-	for i := range calls {
-		call := &calls[i]
-		if full {
-			replies[i].Err = internal.ErrNoMemory
-			continue
-		}
-		if !limited.nextQuery() || answered >= repliesBytesMax {
-			replies[i].Err = quorate.Errorf(quorate.CodeOverloaded,
-				"the queries before this one took more than %v or %d bytes; try again", m.timeout, repliesBytesMax)
-			continue
-		}
-		op, ok := internal.Lookup(m.service, call)
-		if !ok || op.Writes() {
-			replies[i].Err = quorate.Errorf(quorate.CodeUnknownOperation, "service %s has no query %.64q", m.service.Name(), call.Name)
-			continue
-		}
-		if err := m.CheckCall(call); err != nil {
-			replies[i].Err = err
-			continue
-		}
-		if _, err := actorOf(call).authorize(&at, users); err != nil {
-			replies[i] = quorate.Reply{Revision: at.Revision, Err: err}
-			continue
-		}
-		limited.memory = internal.Raw(call).Memory
-		internal.ResetView(&view, m.service, &limited, at)
-		value, err := internal.Read(op, &view, internal.Raw(call).Args)
-		replies[i] = m.newReply(op, at.Revision, value, err)
-		answered += replyBytes(&replies[i])
-		if full = limited.releaseRows() || !internal.HoldReply(call, &replies[i]); full {
-			replies[i] = quorate.Reply{Err: internal.ErrNoMemory}
-		}
-		if replies[i].Err != nil && schema.NotBegun(replies[i].Err) {
-			// The older release will answer the query. It can be retried only together with the next ones.
-			return append(replies[:i], slices.Repeat(replies[i:i+1], len(calls)-i)...)
+	q.at.Scans = &m.scans.queries
+	q.state.work.Add(words)
+	q.answerAll()
+	if len(q.replies) < len(calls) {
+		q.supervise()
+	}
+	return q.replies
+}
+
+// queries answers one slice of queries. The queries of this module cannot block, and run on the goroutine of their
+// caller. From the first query of a user on, all are supervised.
+type queries struct {
+	machine *Machine
+	calls   []quorate.Call
+	// replies answers the first calls, and has repliesBytes.
+	replies      []quorate.Reply
+	repliesBytes int
+	at           engine.ApplyContext
+	users        *acl.List
+	state        limitedView
+	// handles and handle are as in runner. handle is nil at first.
+	handles handles[quorate.View]
+	handle  *quorate.View
+}
+
+// supervise answers the remaining queries on another goroutine.
+func (q *queries) supervise() {
+	q.state.run = new(usercode.Run)
+	if err := q.machine.guard.Supervise(q.state.run, q.answerAll, nil); err != nil {
+		q.state.releaseRows()
+		q.replies = append(q.replies, quorate.Reply{Revision: q.at.Revision, Err: err})
+		q.refuseRest(q.overloaded())
+	}
+}
+
+// answerAll answers queries until none is left, or the next one needs supervision.
+func (q *queries) answerAll() {
+	defer q.state.work.Pause()
+	q.state.work.Resume()
+	for len(q.replies) < len(q.calls) {
+		call := &q.calls[len(q.replies)]
+		op, ok := internal.Lookup(q.machine.service, call)
+		switch {
+		case !q.state.nextQuery() || q.repliesBytes >= repliesBytesMax:
+			q.refuseRest(q.overloaded())
+		case !ok || op.Writes():
+			err := quorate.Errorf(quorate.CodeUnknownOperation, "service %s has no query %.64q", q.machine.service.Name(), call.Name)
+			q.replies = append(q.replies, quorate.Reply{Err: err})
+		case q.state.run == nil && internal.UserCode(op) != 0:
+			return
+		default:
+			q.answer(op, call)
 		}
 	}
-	return replies
+}
+
+func (q *queries) overloaded() error {
+	return quorate.Errorf(quorate.CodeOverloaded, "the queries before this one took more than %v or %d bytes; try again", q.machine.timeout, repliesBytesMax)
+}
+
+func (q *queries) refuseRest(err error) {
+	for len(q.replies) < len(q.calls) {
+		q.replies = append(q.replies, quorate.Reply{Err: err})
+	}
+}
+
+// answer answers the next query, and refuses the remaining ones if they must not run.
+func (q *queries) answer(op *quorate.Operation, call *quorate.Call) {
+	m := q.machine
+	if err := cmp.Or(m.CheckCall(call), m.guard.Admit(op, call)); err != nil {
+		q.replies = append(q.replies, quorate.Reply{Err: err})
+		return
+	}
+	if _, err := actorOf(call).authorize(&q.at, q.users); err != nil {
+		q.replies = append(q.replies, quorate.Reply{Revision: q.at.Revision, Err: err})
+		return
+	}
+	value, err := q.runQuery(op, call)
+	if q.state.overdue != nil {
+		m.guard.TimedOut(usercode.InfoOf(call), m.timeout, string(q.state.overdue))
+		q.state.overdue = nil
+	}
+	reply := m.newReply(call, q.at.Revision, value, err)
+	q.repliesBytes += replyBytes(&reply)
+	switch {
+	case q.state.releaseRows() || !internal.HoldReply(call, &reply):
+		q.refuseRest(internal.ErrNoMemory)
+	case reply.Err != nil && schema.NotBegun(reply.Err):
+		// The older release will answer the query. It can be retried only together with the next ones.
+		q.refuseRest(reply.Err)
+	default:
+		q.replies = append(q.replies, reply)
+	}
+}
+
+// runQuery runs a query with a new handle. It does not return if the call is abandoned.
+func (q *queries) runQuery(op *quorate.Operation, call *quorate.Call) (quorate.Value, error) {
+	view, args := q.handles.next(len(q.calls)-len(q.replies)), internal.Raw(call).Args
+	q.at.Guard, q.at.Operation, q.at.ID = q.machine.guard, call.Name, string(call.ID)
+	q.state.memory = internal.Raw(call).Memory
+	internal.OpenView(view, cmp.Or(q.handle, view), q.machine.service, &q.state, &q.at)
+	q.handle = view
+	run := q.state.run
+	if run == nil {
+		return internal.Read(op, view, args)
+	}
+	run.Enter(call)
+	value, err := internal.Read(op, view, args)
+	run.Leave()
+	return value, err
 }
 
 // RunView calls fn with the current state, for at most the given time.
@@ -115,21 +186,33 @@ func (m *Machine) RunView(clock logtime.Time, actor Actor, most time.Duration, f
 	return m.runView(&limitedView{View: state, timeout: most}, at, fn)
 }
 
-func (m *Machine) runView(state *limitedView, at engine.ApplyContext, fn func(*quorate.View) error) (err error) {
-	defer func() {
-		if p := recover(); state.Err() != nil {
-			err = quorate.Errorf(quorate.CodeUnavailable, "the snapshot was closed during the read: %v", state.Err())
-		} else if p == engine.ErrAbandoned {
-			err = quorate.Errorf(quorate.CodeTooSlow, "the function took longer than %v, the limit for a snapshot", state.timeout)
-		} else if p != nil {
-			panic(p)
-		}
-	}()
+func (m *Machine) runView(state *limitedView, at engine.ApplyContext, fn func(*quorate.View) error) error {
+	at.Guard, at.Operation = m.guard, "View"
 	view := internal.NewView(m.service, state, at)
-	return internal.RunView(view, func() error {
-		internal.CheckOperation(view, string(acl.Read), false)
-		return fn(view)
+	err := m.runFunction(state, at.CallInfo(), view, fn, func() error {
+		return internal.RunView(view, func() error {
+			internal.CheckOperation(view, string(acl.Read), false)
+			return fn(view)
+		})
 	})
+	if state.Err() != nil {
+		return quorate.Errorf(quorate.CodeUnavailable, "the snapshot was closed during the read: %v", state.Err())
+	}
+	return err
+}
+
+// runFunction calls work, which runs the function fn of a user with a handle, on this goroutine. It ends the handle. At the
+// time limit it releases the state.
+func (m *Machine) runFunction(state *limitedView, call engine.CallInfo, handle *quorate.View, fn any, work func() error) error {
+	inline := &usercode.Inline{Call: call, Limit: state.timeout, Function: fn, Release: state.Release}
+	state.run = &inline.Run
+	var returned, failed error
+	tooSlow := m.guard.RunInline(inline, func() {
+		defer func() { failed = internal.EndView(handle) }()
+		returned = work()
+	})
+	m.guard.Failed(call, failed)
+	return cmp.Or(tooSlow, returned, failed)
 }
 
 // ContextOf returns the context of a query on a state. Clock is log time now.
@@ -149,12 +232,16 @@ func failAll(count int, err error) []quorate.Reply {
 	return replies
 }
 
-// limitedView is the state that queries see. Queries run on the goroutine of their caller and block
-// no one else. After the timeout, the next access to the state ends the query.
+// limitedView is the state that queries see. They block no one else. After the timeout, the next access
+// to the state ends the query.
 type limitedView struct {
 	*storage.View
 	timeout time.Duration
 	steps   int
+	// run is nil unless the query can be abandoned. The View is then released, and run guards the memory below.
+	run *usercode.Run
+	// overdue is the stack of the access that has found the time to be over; nil if none has.
+	overdue []byte
 	// started is when the time of the current query was first checked; spent is how long the
 	// queries before it took.
 	started time.Time
@@ -175,6 +262,10 @@ const rowsBytesMax = quorate.TxBytesMax
 
 // holdRow takes memory for a large row, and ends the query if there is none.
 func (l *limitedView) holdRow(row []byte) {
+	if l.run != nil {
+		l.run.Lock()
+		defer l.run.Unlock()
+	}
 	if l.rowsBytes += len(row); l.rowsBytes > rowsBytesMax {
 		return
 	}
@@ -214,6 +305,11 @@ const valueUnit = 128
 
 // step counts an access to the state that returned a value.
 func (l *limitedView) step(value []byte) {
+	if l.run != nil {
+		l.run.Queued.Store(true)
+		defer l.run.Queued.Store(false)
+	}
+	l.mustRun()
 	l.waited(l.work.Add(1 + len(value)/valueUnit))
 	if l.steps++; l.steps%stepsPerCheck != 0 {
 		return
@@ -223,6 +319,7 @@ func (l *limitedView) step(value []byte) {
 	case l.started.IsZero():
 		l.started = now
 	case now.Sub(l.started) > l.timeout:
+		l.overdue = debug.Stack()
 		panic(engine.ErrAbandoned)
 	}
 	l.waited(l.work.Yield(now))
@@ -242,10 +339,17 @@ func mustBeOpen(state interface{ Err() error }) {
 	}
 }
 
+// mustRun follows each read. It ends a query whose state is closed or released.
+func (l *limitedView) mustRun() {
+	mustBeOpen(l.View)
+	if l.run.Abandoned() {
+		panic(engine.ErrAbandoned)
+	}
+}
+
 // Get implements engine.ReadState.
 func (l *limitedView) Get(key []byte) ([]byte, bool) {
 	value, found := l.View.Get(key)
-	mustBeOpen(l.View)
 	l.step(value)
 	if l.memory != nil && len(value) >= share.TextBytesMin {
 		l.holdRow(value)
@@ -256,7 +360,7 @@ func (l *limitedView) Get(key []byte) ([]byte, bool) {
 // Expiry implements engine.ReadState.
 func (l *limitedView) Expiry(key []byte) logtime.Time {
 	end := l.View.Expiry(key)
-	mustBeOpen(l.View)
+	l.mustRun()
 	return end
 }
 
@@ -264,7 +368,7 @@ func (l *limitedView) Expiry(key []byte) logtime.Time {
 func (l *limitedView) Scan(start, end []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func([]byte, []byte) bool) {
 		l.View.Scan(start, end)(l.counting(yield))
-		mustBeOpen(l.View)
+		l.mustRun()
 	}
 }
 
@@ -272,7 +376,7 @@ func (l *limitedView) Scan(start, end []byte) iter.Seq2[[]byte, []byte] {
 func (l *limitedView) ScanBackward(start, end []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func([]byte, []byte) bool) {
 		l.View.ScanBackward(start, end)(l.counting(yield))
-		mustBeOpen(l.View)
+		l.mustRun()
 	}
 }
 

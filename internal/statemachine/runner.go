@@ -15,6 +15,7 @@ import (
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/schema"
 	"github.com/quorate/quorate/internal/session"
+	"github.com/quorate/quorate/internal/state/usercode"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -33,8 +34,8 @@ const (
 const _ = uint(entry.BytesMax - entry.HeaderBytesMax - batchBytesMax - callBytesMax - quorate.RowBytesMax - 64<<10 -
 	forwardedBytesMax - entry.ForwardedBytesMax)
 
-// runner executes the calls of one entry. It belongs to the goroutine that runs them, until watch
-// abandons a call: then it belongs to watch.
+// runner executes the calls of one entry. It belongs to the goroutine that runs them, until a call is
+// abandoned: then it belongs to the caller of run.
 type runner struct {
 	*scratch
 	machine *Machine
@@ -73,13 +74,20 @@ type runner struct {
 	refused bool
 	// stop is set when no further call may start.
 	stop atomic.Bool
+	// slow belongs to the caller of run.
+	slow slowCall
+	// handles is for the next calls. handle is the newest one, whose memory the next one gets.
+	handles handles[quorate.Tx]
+	handle  *quorate.View
+	// at is the context of the running call.
+	at engine.ApplyContext
 }
 
 // scratch is memory that consecutive runners reuse, so that a call allocates little. Its content
 // means nothing to the next runner.
 type scratch struct {
-	tx   quorate.Tx
-	view quorate.View
+	// memory is a handle without a call. The handles of all calls share its memory.
+	memory quorate.View
 	// key and buf hold what is encoded before the batch copies it.
 	key, buf []byte
 	// callBuf holds the call that fingerprint encodes.
@@ -98,7 +106,9 @@ func (m *Machine) newRunner(view *storage.View, from start, stamp logtime.Stamp,
 	if r.scratch == nil {
 		r.scratch = new(scratch)
 	}
-	r.guard = &guard{recentWrites: &m.recentWrites, flying: from.flying, batch: storage.DataState{Batch: r.batch}, running: -1}
+	r.guard = &guard{recentWrites: &m.recentWrites, flying: from.flying, batch: storage.DataState{Batch: r.batch}}
+	r.guard.Runaways = &m.abandoned
+	r.handle = &r.memory
 	r.meta.Clock = meta.Clock.Advance(stamp.Time, stamp.Term, stamp.Offset)
 	r.admission = m.gate.Begin(calls, r.users, stamp.Term, r.meta.Clock.Time)
 	r.reconcile(m.shapesOf(view))
@@ -176,14 +186,20 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 		r.refused = true
 		return quorate.Reply{Err: err}
 	}
+	if err := r.machine.guard.Admit(op, call); err != nil {
+		r.refused = true
+		return quorate.Reply{Err: err}
+	}
 	if err := r.admission.Admit(call); err != nil {
 		r.refused = true
 		return quorate.Reply{Err: err}
 	}
-	at := engine.ApplyContext{Revision: r.revision(), Time: r.meta.Clock.Time, Offset: r.meta.Clock.Offset, NextExpiry: r.batch.ExpiryStats().NextExpiry, Log: r.machine.log}
+	at := &r.at
+	*at = engine.ApplyContext{Revision: r.revision(), Time: r.meta.Clock.Time, Offset: r.meta.Clock.Offset, NextExpiry: r.batch.ExpiryStats().NextExpiry, Log: r.machine.log}
 	at.TimeMax, at.Level = r.machine.timeout, r.base.Level()
 	at.Scans = &r.machine.scans.commands
-	user, err := actorOf(call).authorize(&at, r.users)
+	at.Guard, at.Operation, at.ID = r.machine.guard, call.Name, string(call.ID)
+	user, err := actorOf(call).authorize(at, r.users)
 	// A caller may retry its id with a valid login. A node retries with the same login, until the log has decided.
 	if errors.Is(err, internal.ErrRevoked) && call.ID != "" && !strings.HasPrefix(string(call.ID), session.NodePrefix) {
 		r.refused = true
@@ -193,24 +209,8 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 		return r.refuse(err)
 	}
 	before := r.batch.Bytes()
-	var value quorate.Value
-	// Abandoning the call replaces r.scratch, and this goroutine may go on for a while.
-	scratch, args := r.scratch, internal.Raw(call).Args
-	state, view := engine.State(r.guard), &scratch.tx.View
-	if r.waiter != nil {
-		state = r.waiter.state
-	}
-	r.guard.enter(len(r.replies), call)
-	if op.Writes() {
-		internal.ResetTx(&scratch.tx, r.machine.service, state, at)
-		value, err = internal.Apply(op, &scratch.tx, args)
-	} else {
-		view = &scratch.view
-		internal.ResetView(view, r.machine.service, state, at)
-		value, err = internal.Read(op, view, args)
-	}
-	r.guard.leave(r.machine)
-	if err != nil && r.noteBlocked(view, err) {
+	value, err := r.runOperation(op, call)
+	if err != nil && r.noteBlocked(r.handle, err) {
 		r.batch.Rollback()
 		r.refused = true
 		return quorate.Reply{Err: err}
@@ -226,7 +226,7 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 		r.refused = err != nil
 		r.noteGrowth(user, err == nil)
 	}
-	reply := r.machine.newReply(op, at.Revision, value, err)
+	reply := r.machine.newReply(call, at.Revision, value, err)
 	if !internal.HoldReply(call, &reply) {
 		reply, r.refused = quorate.Reply{Err: internal.ErrNoMemory}, true
 	}
@@ -238,6 +238,44 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 		reply.Revision = 0
 	}
 	return reply
+}
+
+// runOperation runs an operation with a new handle. It does not return if the call is abandoned.
+func (r *runner) runOperation(op *quorate.Operation, call *quorate.Call) (value quorate.Value, err error) {
+	state, args := engine.State(r.guard), internal.Raw(call).Args
+	if r.waiter != nil {
+		state = r.waiter.state
+	}
+	tx := r.handles.next(len(r.calls) - len(r.replies))
+	internal.OpenTx(tx, r.handle, r.machine.service, state, &r.at)
+	r.handle = &tx.View
+	if internal.UserCode(op) != 0 {
+		r.guard.BlockWrites()
+	}
+	r.guard.Enter(call)
+	if op.Writes() {
+		value, err = internal.Apply(op, tx, args)
+	} else {
+		value, err = internal.Read(op, &tx.View, args)
+	}
+	r.guard.Leave()
+	return value, err
+}
+
+// handlesMax is how many handles are allocated together: about 20 KiB, which a kept handle keeps in memory.
+const handlesMax = 64
+
+// handles is unused transactions or views.
+type handles[T any] []T
+
+// next returns a zero handle. So many calls are expected, including this one.
+func (h *handles[T]) next(calls int) *T {
+	if len(*h) == 0 {
+		*h = make([]T, min(max(calls, 1), handlesMax))
+	}
+	handle := &(*h)[0]
+	*h = (*h)[1:]
+	return handle
 }
 
 // refuse answers a call that was not run.
@@ -260,9 +298,9 @@ func replyBytes(reply *quorate.Reply) int {
 
 // newReply returns the reply of an operation. If other nodes could not decode the result, the reply
 // is an error.
-func (m *Machine) newReply(op *quorate.Operation, revision uint64, value quorate.Value, err error) quorate.Reply {
-	if err != nil && quorate.CodeOf(err) == quorate.CodePanicked {
-		m.log.Error("operation panicked; none of its writes were applied", "operation", op.Name(), "panic", errors.Unwrap(err))
+func (m *Machine) newReply(call *quorate.Call, revision uint64, value quorate.Value, err error) quorate.Reply {
+	if err != nil {
+		m.guard.Failed(usercode.InfoOf(call), err)
 	}
 	if err != nil && index.Awaited(err) {
 		revision = 0 // so that the call is retried
@@ -272,7 +310,7 @@ func (m *Machine) newReply(op *quorate.Operation, revision uint64, value quorate
 	}
 	reply := quorate.Reply{Value: value, Revision: revision, Err: err}
 	if err := entry.Check(reply); err != nil {
-		return quorate.Reply{Revision: revision, Err: quorate.Errorf(quorate.CodeFailed, "the result of %s cannot be encoded: %v", op.Name(), err)}
+		return quorate.Reply{Revision: revision, Err: quorate.Errorf(quorate.CodeFailed, "the result of %s cannot be encoded: %v", call.Name, err)}
 	}
 	return reply
 }

@@ -101,7 +101,7 @@ func (p pages) keep(number uint64, record []byte) {
 	}
 	key := p.key(n)
 	before, found := p.batch.Get(storage.Sessions, key)
-	page := append(internal.Alloc(&p.scratch.tx.View, len(before)+2+len(record)), before...)
+	page := append(internal.Alloc(&p.scratch.memory, len(before)+2+len(record)), before...)
 	page = append(append(page, slot, byte(len(record))), record...)
 	if !found {
 		p.add(key, page)

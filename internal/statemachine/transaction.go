@@ -2,6 +2,7 @@ package statemachine
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"iter"
@@ -34,17 +35,8 @@ import (
 const CodeConflict quorate.Code = "transaction_conflict"
 
 // RunTransaction runs fn on a view and returns what the leader needs to commit its writes: nil if
-// fn wrote nothing. Clock is log time now. The error is the one of fn, or has the code TooSlow.
+// fn wrote nothing. Clock is log time now. The error is the one of fn, or has the code TooSlow: then the view may be released.
 func (m *Machine) RunTransaction(view *storage.View, clock logtime.Time, actor Actor, fn func(*quorate.Tx) error) (transaction []byte, err error) {
-	defer func() {
-		if p := recover(); p != nil && view.Err() != nil {
-			err = view.Err()
-		} else if p == engine.ErrAbandoned {
-			err = quorate.Errorf(quorate.CodeTooSlow, "the function took longer than %v; none of its writes were applied", m.timeout)
-		} else if p != nil {
-			panic(p)
-		}
-	}()
 	shapes := m.shapesOf(view)
 	if err := shapes.refusal(); err != nil {
 		return nil, err
@@ -54,6 +46,7 @@ func (m *Machine) RunTransaction(view *storage.View, clock logtime.Time, actor A
 	at.Revision++
 	at.Optimistic = true
 	at.Log, at.TimeMax = m.log, m.timeout
+	at.Guard, at.Operation = m.guard, "Update"
 	user, err := actor.authorize(&at, m.usersOf(view))
 	if err != nil {
 		return nil, err
@@ -65,12 +58,13 @@ func (m *Machine) RunTransaction(view *storage.View, clock logtime.Time, actor A
 	}
 	at.Time = max(at.Time, clock)
 	batch := view.Begin()
-	r := &recorder{DataState: storage.DataState{Batch: batch}, limit: limitedView{timeout: m.timeout}, keys: make(map[string]struct{}), tables: make(map[string]bool)}
+	r := &recorder{DataState: storage.DataState{Batch: batch}, limit: limitedView{View: view, timeout: m.timeout}, keys: make(map[string]struct{}), tables: make(map[string]bool)}
 	if user != nil {
 		r.recordKey(acl.Key(user.Name)) // fn runs again if the rights change before the commit
 	}
-	if err := internal.RunTx(internal.NewTx(m.service, r, at), fn); err != nil {
-		return nil, err
+	tx := internal.NewTx(m.service, r, at)
+	if err := m.runFunction(&r.limit, at.CallInfo(), &tx.View, fn, func() error { return internal.RunTx(tx, fn) }); err != nil {
+		return nil, cmp.Or(view.Err(), err)
 	}
 	if len(r.tables) == 0 {
 		return nil, view.Err() // a closed state looks empty
@@ -121,7 +115,7 @@ func (r *recorder) recordWrite(key []byte) {
 func (r *recorder) Get(key []byte) ([]byte, bool) {
 	r.recordKey(key)
 	value, found := r.DataState.Get(key)
-	mustBeOpen(r.Batch)
+	r.limit.mustRun()
 	return value, found
 }
 
@@ -129,7 +123,7 @@ func (r *recorder) Get(key []byte) ([]byte, bool) {
 func (r *recorder) Expiry(key []byte) logtime.Time {
 	r.recordKey(key)
 	end := r.DataState.Expiry(key)
-	mustBeOpen(r.Batch)
+	r.limit.mustRun()
 	return end
 }
 
@@ -179,7 +173,7 @@ func (r *recorder) limited(scan keyValues) keyValues {
 				return
 			}
 		}
-		mustBeOpen(r.Batch)
+		r.limit.mustRun()
 	}
 }
 

@@ -88,7 +88,7 @@ func (r *runner) wakeWaiters() {
 
 // fitsWaiter reports whether the entry can take another run. After a change of users, that needs the new rights.
 func (r *runner) fitsWaiter() bool {
-	return !r.guard.abandoned && !r.guard.wroteUsers && !r.isFull() && len(r.replies) < entry.CallsMax
+	return !r.guard.Abandoned() && !r.guard.wroteUsers && !r.isFull() && len(r.replies) < entry.CallsMax
 }
 
 // executeWaiters runs waiters until none is ready or the entry is full.

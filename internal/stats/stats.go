@@ -109,6 +109,14 @@ type Snapshot struct {
 	// PeerConnections is those with other nodes, and PeerRefusals counts those that this node refused, by reason.
 	PeerConnections int
 	PeerRefusals    map[string]uint64
+	Mistakes        Mistakes
+}
+
+// Mistakes counts the calls in which service code has panicked, has exceeded its time limit, or has kept its Tx or View.
+type Mistakes struct {
+	Panics, Timeouts, LateUses uint64
+	// Runaways is the calls that have exceeded their time limit and are still running.
+	Runaways int64
 }
 
 // Source is where calls come from.

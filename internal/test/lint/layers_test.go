@@ -58,6 +58,7 @@ var layers = map[string]int{
 	"auth":                    2,
 	"lease":                   2,
 	"internal/admission":      2,
+	"internal/state/usercode": 2,
 	"internal/collection":     2,
 	"internal/storage/resync": 2,
 

@@ -1,0 +1,165 @@
+package quorate
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"runtime"
+	"runtime/debug"
+
+	"github.com/quorate/quorate/internal/engine"
+)
+
+// A View or Tx is the handle of one call, and is never reused. Each exported function that uses the state begins with
+//
+//	defer view.leave()
+//	if !view.enter() {
+//		return
+//	}
+//
+// and calls no other such function. So a use from any goroutine is complete before the call ends, or has no effect.
+
+// errEnded is the error of a handle that is used after its call.
+var errEnded = Errorf(CodeFailed, "the call has ended: its Tx, View and iterators can no longer be used")
+
+// enter locks the handle, and reports whether its call is still running.
+func (v *View) enter() bool {
+	v.mu.Lock()
+	if v.ended {
+		v.refuseLateUse()
+	}
+	return !v.ended
+}
+
+// refuseLateUse logs a late use. If that is a part of another call, it fails that call.
+func (v *View) refuseLateUse() {
+	v.reportLateUse()
+	if isInCall() {
+		panic(failure{errEnded})
+	}
+}
+
+func (v *View) reportLateUse() {
+	if !v.usedLate {
+		v.usedLate = true
+		v.at.Guard.LateUse(v.at.CallInfo())
+	}
+}
+
+// leave unlocks the handle. It must be deferred.
+func (v *View) leave() { v.unlock(recover()) }
+
+// unlock unlocks the handle after a use, which has panicked unless p is nil. The panic continues only if a call will
+// recover it. On a goroutine that the service has started it would end the process, so the call fails when it returns.
+func (v *View) unlock(p any) {
+	if p == nil {
+		v.mu.Unlock()
+		return
+	}
+	defer v.mu.Unlock()
+	if v.at.Guard == nil || isInCall() {
+		panic(p)
+	}
+	if p == engine.ErrAbandoned {
+		v.reportLateUse()
+	}
+	v.err = cmp.Or(v.err, panicError(v.at.Operation, p))
+}
+
+// failUse is fail for a caller that has not entered the handle.
+func (v *View) failUse(err *Error) {
+	defer v.leave()
+	if v.enter() {
+		v.fail(err)
+	}
+}
+
+// failure returns the first failure of a table, or nil.
+func (v *View) failure() error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.err
+}
+
+// end waits for the current use of the handle, refuses later uses, and returns why the call must fail, or nil. A handle
+// without a guard, as from quoratetest.NewTx, stays usable.
+func (v *View) end() error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.ended = v.at.Guard != nil
+	if v.err == nil && v.savepoints > 0 {
+		return Errorf(CodeFailed, "the call has ended while another goroutine was in its Savepoint")
+	}
+	return v.err
+}
+
+// guarded returns the iterator that begin makes, as a part of a handle. The body of a loop runs without the lock.
+func guarded[K, V any](view *View, begin func() iter.Seq2[K, V]) (seq iter.Seq2[K, V]) {
+	seq = noRows[K, V]
+	defer view.leave()
+	if !view.enter() {
+		return seq
+	}
+	rows := begin()
+	return func(yield func(K, V) bool) {
+		locked := true
+		defer func() {
+			if locked {
+				view.unlock(recover())
+			}
+		}()
+		if !view.enter() {
+			return
+		}
+		rows(func(key K, row V) bool {
+			locked = false
+			view.mu.Unlock()
+			more := yield(key, row)
+			locked = true
+			if !more {
+				view.mu.Lock()
+				return false
+			}
+			return view.enter()
+		})
+	}
+}
+
+func noRows[K, V any](func(K, V) bool) {}
+
+// scanState implements engine.Hooks.ScanState.
+func scanState(view *View, start, end []byte) iter.Seq2[[]byte, []byte] {
+	return guarded(view, func() iter.Seq2[[]byte, []byte] { return view.state.Scan(start, end) })
+}
+
+// isInCall reports whether a function that recovers the failures of tables is on the stack. It is slow.
+func isInCall() bool {
+	stack := make([]uintptr, 64)
+	depth := runtime.Callers(0, stack)
+	for depth == len(stack) {
+		stack = make([]uintptr, 8*depth)
+		depth = runtime.Callers(0, stack)
+	}
+	for frames := runtime.CallersFrames(stack[:depth]); ; {
+		frame, more := frames.Next()
+		switch frame.Function {
+		case modulePath + ".(*Operation).runCommand", modulePath + ".(*Operation).runQuery", modulePath + ".runView":
+			return true
+		}
+		if !more {
+			return false
+		}
+	}
+}
+
+// panicError returns the error of an operation that is panicking with p. Its message does not have the text of the panic,
+// which is not meant for callers.
+func panicError(operation string, p any) error {
+	if failed, ok := asFailure(p); ok {
+		return replicableError(failed.err)
+	}
+	if p == engine.ErrAbandoned {
+		return Errorf(CodeTooSlow, "operation %s took too long; none of its writes were applied", operation)
+	}
+	return &Error{Code: CodePanicked, Message: "operation " + operation + " panicked", cause: fmt.Errorf("%v\n%s", p, debug.Stack())}
+}

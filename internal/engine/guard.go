@@ -1,0 +1,46 @@
+package engine
+
+// UserCode is the set of places in which an operation runs code of the user. It is empty for the operations of this
+// module, which neither block nor end the process.
+type UserCode uint8
+
+// The places of user code.
+const (
+	InBody      UserCode = 1 << iota // Apply, Read or a function
+	InValidate                       // Validate
+	InArguments                      // marshalers and adapters of arguments
+	InResult                         // marshalers and adapters of the result
+
+	InCheck = InValidate | InArguments
+)
+
+// CallInfo names a call in the log. Only Operation is always set.
+type CallInfo struct{ Operation, Caller, Address, ID string }
+
+// CallInfo returns the call that runs in the context.
+func (at *ApplyContext) CallInfo() CallInfo {
+	return CallInfo{Operation: at.Operation, Caller: at.Caller, ID: at.ID}
+}
+
+// Guard is what package quorate uses of a usercode.Guard, which documents the methods.
+type Guard interface {
+	LateUse(CallInfo)
+	Failed(CallInfo, error)
+	Watch(CallInfo, func()) error
+}
+
+// GuardFunc returns the guard of a node. The node embeds it, and so needs no public method for it.
+type GuardFunc func() Guard
+
+func (f GuardFunc) guard() Guard { return f() }
+
+// Guarded is an Executor that embeds a GuardFunc.
+type Guarded interface{ guard() Guard }
+
+// GuardOf returns the guard of an Executor, or nil.
+func GuardOf(executor any) Guard {
+	if g, ok := executor.(Guarded); ok {
+		return g.guard()
+	}
+	return nil
+}

@@ -1,0 +1,134 @@
+package usercode
+
+import (
+	"slices"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/engine"
+)
+
+// This file guards the user code that runs before and after an operation. In all its functions, the guard may be nil.
+
+// covers reports whether an operation, which may be nil, has user code in some places.
+func (g *Guard) covers(op *quorate.Operation, places engine.UserCode) bool {
+	return g != nil && op != nil && internal.UserCode(op)&places != 0
+}
+
+// Validate checks the calls whose check runs user code, and returns the calls with those marked as checked or refused. It
+// does not modify its argument.
+func (g *Guard) Validate(s *quorate.Service, calls []quorate.Call) []quorate.Call {
+	for i := range calls {
+		if g.unchecked(s, &calls[i]) != nil {
+			checked := slices.Clone(calls)
+			g.validate(s, checked[i:])
+			return checked
+		}
+	}
+	return calls
+}
+
+// unchecked returns the operation of a call that Validate has to check, or nil.
+func (g *Guard) unchecked(s *quorate.Service, call *quorate.Call) *quorate.Operation {
+	if raw := internal.Raw(call); raw.Checked || raw.Refusal != nil {
+		return nil
+	}
+	if op, _ := internal.Lookup(s, call); g.covers(op, engine.InCheck) {
+		return op
+	}
+	return nil
+}
+
+func (g *Guard) validate(s *quorate.Service, calls []quorate.Call) {
+	for len(calls) > 0 {
+		run := new(Run)
+		err := g.Supervise(run, func() {
+			for ; len(calls) > 0; calls = calls[1:] {
+				g.check(run, s, &calls[0])
+			}
+		}, nil)
+		if err != nil {
+			internal.Raw(&calls[0]).Refusal = err
+		}
+	}
+}
+
+func (g *Guard) check(run *Run, s *quorate.Service, call *quorate.Call) {
+	op := g.unchecked(s, call)
+	if op == nil {
+		return
+	}
+	err := g.Admit(op, call)
+	if err == nil {
+		own := *call
+		run.Enter(call)
+		_, err = internal.Check(s, own)
+		run.Leave()
+	}
+	if err != nil {
+		g.Failed(InfoOf(call), err)
+		internal.Raw(call).Refusal = err
+		return
+	}
+	internal.Bind(op, call)
+	internal.Raw(call).Checked = true
+}
+
+// ArgsFromJSON is internal.ArgsFromJSON for a call.
+func (g *Guard) ArgsFromJSON(op *quorate.Operation, call *quorate.Call, body []byte) ([][]byte, error) {
+	if !g.covers(op, engine.InArguments) {
+		return internal.ArgsFromJSON(op, body)
+	}
+	return g.parse(op, *call, [][]byte{body}, func(op *quorate.Operation, input [][]byte) ([][]byte, error) {
+		return internal.ArgsFromJSON(op, input[0])
+	})
+}
+
+// ArgsFromText is internal.ArgsFromText for a call.
+func (g *Guard) ArgsFromText(op *quorate.Operation, call *quorate.Call, text [][]byte) ([][]byte, error) {
+	if !g.covers(op, engine.InArguments) {
+		return internal.ArgsFromText(op, text)
+	}
+	return g.parse(op, *call, text, internal.ArgsFromText)
+}
+
+func (g *Guard) parse(op *quorate.Operation, call quorate.Call, input [][]byte, parse func(*quorate.Operation, [][]byte) ([][]byte, error)) ([][]byte, error) {
+	own := make([][]byte, len(input)) // the server reuses its buffers while an abandoned call continues
+	for i := range input {
+		own[i] = slices.Clone(input[i])
+	}
+	internal.Raw(&call).Args = own
+	if err := g.Admit(op, &call); err != nil {
+		return nil, err
+	}
+	return convert(g, call, func() ([][]byte, error) { return parse(op, own) })
+}
+
+// Shown is internal.Shown for the result of a call. The operation may be nil.
+func (g *Guard) Shown(op *quorate.Operation, call *quorate.Call, result quorate.Value) (quorate.Value, error) {
+	if !g.covers(op, engine.InResult) {
+		return internal.Shown(result)
+	}
+	shown, err := convert(g, *call, result.Shown)
+	if quorate.CodeOf(err) == quorate.CodeTooSlow {
+		return shown, &quorate.Error{Code: quorate.CodeTooSlow, OutcomeUnknown: op.Writes(), Message: "the call succeeded, but a marshaler of its result took too long"}
+	}
+	return shown, internal.NotShown(err)
+}
+
+// convert supervises a single function.
+func convert[T any](g *Guard, call quorate.Call, fn func() (T, error)) (T, error) {
+	var run Run
+	var zero, result T
+	var failed error
+	err := g.Supervise(&run, func() {
+		run.Enter(&call)
+		result, failed = fn()
+		run.Leave()
+	}, nil)
+	if err != nil {
+		return zero, err
+	}
+	g.Failed(InfoOf(&call), failed)
+	return result, failed
+}

@@ -1,0 +1,29 @@
+package internal
+
+import (
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/engine"
+)
+
+// Functions for the guard that engine.Hooks describes.
+var (
+	OpenTx    = hooks.OpenTx
+	OpenView  = hooks.OpenView
+	EndView   = hooks.EndView
+	ScanState = hooks.ScanState
+	UserCode  = hooks.UserCode
+)
+
+// RunsUserCode reports whether a call may run code of the user. The service may be nil.
+func RunsUserCode(s *quorate.Service, call *quorate.Call) bool {
+	if s == nil {
+		return true
+	}
+	op, known := Lookup(s, call)
+	return !known || UserCode(op) != 0
+}
+
+// FindGuard returns the guard of the node behind an Executor, or nil.
+func FindGuard(on quorate.Executor) engine.Guard {
+	return engine.GuardOf(find[engine.Guarded](on, nil))
+}
