@@ -25,6 +25,7 @@ type frame struct {
 	refused error
 	muted   bool
 	replies []quorate.Reply
+	budget  engine.ReplyBudget
 	// old is nil unless the client is of the first release.
 	old *oldFrame
 }
@@ -61,6 +62,9 @@ const (
 
 // A frame fits if all replies are dropped but that of the largest transaction.
 const _ = uint(frameReplyBytesMax - (entry.CallsMax+1)*droppedBytesMax - engine.ResultsBytesMax)
+
+// errFrameFull is retried by the client, in another frame, and not by the node.
+var errFrameFull = quorate.Errorf(quorate.CodeOverloaded, "earlier replies have filled the message to the client; try again")
 
 // fits reports whether a frame may run together with the others.
 func (fs *frames) fits(f *frame) bool {
@@ -129,7 +133,9 @@ func (s *Server) readFrame(args [][]byte) *frame {
 	default:
 		f.calls = calls
 	}
+	f.budget.Init(frameReplyBytesMax, len(f.calls), errFrameFull)
 	for i := range f.calls {
+		internal.Raw(&f.calls[i]).Budget = &f.budget
 		if isNodeSession(&f.calls[i]) {
 			f.calls, f.refused = nil, errorf("only nodes may use a session whose name begins with %s", session.NodePrefix)
 			return f

@@ -163,6 +163,8 @@ type Raw struct {
 	// Memory is what the connection or request of the call may hold, which includes the reply. A call
 	// whose reply does not fit is not applied. nil has no limit.
 	Memory *share.Account
+	// Budget is nil unless the reply must fit a message to another process.
+	Budget *ReplyBudget
 	// Turns is that of the server which got the call, for reading and for long replies. A zero one is
 	// replaced by that of the node.
 	Turns share.Turns

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/retry"
@@ -25,7 +26,7 @@ import (
 
 const (
 	// forwardedBytesMax bounds the replies to forwarded calls, below what a frame carries.
-	forwardedBytesMax = 15 << 20
+	forwardedBytesMax = 24 << 20
 	// droppedBytesMax is more than the error takes that replaces a reply which does not fit: a
 	// code, a sentence and an index.
 	droppedBytesMax = 128
@@ -37,6 +38,12 @@ const _ = uint(forwardedBytesMax - entry.CallsMax*droppedBytesMax)
 // forward sends calls to the leader, or the first of them. They are not waited for once there may be another
 // leader: this one may be paused. If they may not be repeated, the log then has their replies.
 func (r *router) forward(ctx context.Context, leader transport.Member, calls []quorate.Call, changed <-chan struct{}) (replies []quorate.Reply) {
+	for i := range calls {
+		// The leader may return this much, and the message to the client must then hold it.
+		if budget := internal.Raw(&calls[i]).Budget; budget != nil && budget.Left() < forwardedBytesMax {
+			return refuse(len(calls), budget.Full)
+		}
+	}
 	defer func() {
 		for i := range replies {
 			r.counters.Forwarded[outcomeOf(replies[i].Err, true)].Add(1)
@@ -108,6 +115,9 @@ func (r *router) readReplies(calls []quorate.Call, answer []byte, err error) []q
 		return refuse(len(calls), r.unanswered(calls, true, err))
 	}
 	for i := range replies {
+		if budget := internal.Raw(&calls[i]).Budget; budget != nil {
+			budget.Take(replies[i].Value.Size())
+		}
 		if call := &calls[i]; internal.HoldReply(call, &replies[i]) {
 			continue
 		} else if replies[i].Err = internal.ErrNoMemory; writes(r.service, call) {
@@ -212,6 +222,9 @@ func (r *Replica) executeForwarded(ctx context.Context, from transport.Member, s
 	return appendForwarded(replies, anyWrites(r.config.Service, calls))
 }
 
+// errMessageFull makes a node of any release forward the remaining calls again.
+var errMessageFull = quorate.Errorf(quorate.CodeUnavailable, "earlier replies have filled the message from the leader; try again")
+
 // answerForwarded checks the calls of another node, and passes the valid ones to route.
 func (r *Replica) answerForwarded(ctx context.Context, from transport.Member, shapes *shape.Calls, calls []quorate.Call,
 	route func(*router, context.Context, []quorate.Call) []quorate.Reply) []quorate.Reply {
@@ -219,9 +232,12 @@ func (r *Replica) answerForwarded(ctx context.Context, from transport.Member, sh
 	if router == nil {
 		return refuse(len(calls), notLeader())
 	}
+	budget := new(engine.ReplyBudget)
+	budget.Init(forwardedBytesMax, len(calls), errMessageFull)
 	for i := range calls {
 		raw := internal.Raw(&calls[i])
 		raw.Shapes = shapes
+		raw.Budget = budget
 		raw.Refusal = r.machine.CheckCall(&calls[i])
 	}
 	// The other node checked them, perhaps with another release of the service.
@@ -236,7 +252,7 @@ func (r *Replica) answerForwarded(ctx context.Context, from transport.Member, sh
 }
 
 // appendForwarded encodes replies. From the first reply on that does not fit, they are replaced by
-// an error: the calls took effect, and what they returned is lost.
+// an error. That happens to queries: the results of commands have a budget.
 func appendForwarded(replies []quorate.Reply, writes bool) []byte {
 	body := entry.AppendReplies(nil, replies)
 	if len(body) <= forwardedBytesMax {

@@ -169,6 +169,9 @@ func (r *runner) cachedReply(call *quorate.Call, known []byte, fp fingerprint) q
 	if err != nil {
 		return quorate.Reply{Err: r.unreadable(err)}
 	}
+	if err := reserveReply(call, &reply); err != nil {
+		return quorate.Reply{Err: &quorate.Error{Code: quorate.CodeOf(err), OutcomeUnknown: true, Message: err.Error()}}
+	}
 	if !internal.HoldReply(call, &reply) {
 		return quorate.Reply{Err: internal.ErrReplyLost}
 	}

@@ -165,6 +165,9 @@ func (r *runner) execute(call *quorate.Call) quorate.Reply {
 	if fence := internal.Raw(call).Fence; fence != 0 && fence != r.stamp.Term {
 		return quorate.Reply{Err: ErrDeposed}
 	}
+	if budget := internal.Raw(call).Budget; budget != nil && budget.Left() < 0 {
+		return quorate.Reply{Err: budget.Full}
+	}
 	if call.ID != "" {
 		// This comes before the operation is looked up: a retry must get its first answer even from
 		// an older release.
@@ -227,6 +230,9 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 		r.noteGrowth(user, err == nil)
 	}
 	reply := r.machine.newReply(call, at.Revision, value, err)
+	if err := reserveReply(call, &reply); err != nil {
+		reply, r.refused = quorate.Reply{Err: err}, true
+	}
 	if !internal.HoldReply(call, &reply) {
 		reply, r.refused = quorate.Reply{Err: internal.ErrNoMemory}, true
 	}
@@ -294,6 +300,25 @@ func replyBytes(reply *quorate.Reply) int {
 		size += len(e.Message) + e.Value.Size()
 	}
 	return size
+}
+
+// reserveReply returns why a reply could not be delivered, or nil.
+func reserveReply(call *quorate.Call, reply *quorate.Reply) error {
+	budget := internal.Raw(call).Budget
+	if budget == nil {
+		return nil
+	}
+	size := replyBytes(reply)
+	if size > budget.Left() { // the estimate is far too high for many small values
+		size = len(entry.AppendReply(nil, *reply))
+	}
+	if size > budget.Max {
+		return quorate.Errorf(quorate.CodeTooLarge, "a result of %d bytes is over the limit of %d; none of the writes were applied: return less at a time", size, budget.Max)
+	}
+	if !budget.Take(size) {
+		return budget.Full
+	}
+	return nil
 }
 
 // newReply returns the reply of an operation. If other nodes could not decode the result, the reply

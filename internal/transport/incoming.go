@@ -145,6 +145,8 @@ type incoming struct {
 	cancel context.CancelFunc
 	// unanswered holds a token for each call without a reply.
 	unanswered chan struct{}
+	// largeAnswer holds a token during answerLarge.
+	largeAnswer chan struct{}
 	// older is the Log connection that this one replaced, or nil.
 	older *incoming
 	// done is closed when no handler of this connection runs or will run, nor of those that it
@@ -156,12 +158,13 @@ type incoming struct {
 // replaces. It returns nil if there are too many connections.
 func (t *Transport) register(conn net.Conn, request hello) *incoming {
 	s := &incoming{
-		transport:  t,
-		writer:     newFrameWriter(&t.counters, t.config.DeadAfter),
-		class:      request.class,
-		from:       request.from,
-		unanswered: make(chan struct{}, outstandingMax),
-		done:       make(chan struct{}),
+		transport:   t,
+		writer:      newFrameWriter(&t.counters, t.config.DeadAfter),
+		class:       request.class,
+		from:        request.from,
+		unanswered:  make(chan struct{}, outstandingMax),
+		largeAnswer: make(chan struct{}, 1),
+		done:        make(chan struct{}),
 	}
 	s.writer.conn = conn
 	t.mu.Lock()

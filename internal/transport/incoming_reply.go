@@ -33,11 +33,28 @@ func (in *incoming) answer(id uint64, body []byte, err error) error {
 	if limit := in.class.bodyBytesMax(); err == nil && len(body) > limit {
 		err = fmt.Errorf("the reply has %d bytes, limit %d", len(body), limit)
 	}
+	if err == nil && in.class == Calls && len(body) >= largeAnswerBytes {
+		return in.answerLarge(id, body)
+	}
 	if err == nil {
 		return in.writer.append(frame{id: id, form: formAnswer, body: body})
 	}
 	text := err.Error()
 	return in.writer.append(frame{id: id, form: formFailure, body: []byte(text[:min(len(text), errorBytesMax)])})
+}
+
+// largeAnswerBytes is the size from which the answer to a call waits for the queue.
+const largeAnswerBytes = 1 << 20
+
+// answerLarge queues an answer once half of the queue is free. A few at the same time would otherwise close a healthy
+// connection, and large results are not cached. The write timeout ends the wait if the dialer does not read.
+func (in *incoming) answerLarge(id uint64, body []byte) error {
+	in.largeAnswer <- struct{}{}
+	defer func() { <-in.largeAnswer }()
+	if err := in.writer.waitBacklog(queueBytesMax / 2); err != nil {
+		return err
+	}
+	return in.writer.append(frame{id: id, form: formAnswer, body: body})
 }
 
 // recoverPanic closes the connection after the panic of a handler. It must be deferred.
