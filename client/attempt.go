@@ -13,6 +13,7 @@ import (
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/retry"
+	"github.com/quorate/quorate/internal/state/usercode"
 )
 
 // history is the result of earlier attempts at the same calls.
@@ -30,6 +31,7 @@ type history struct {
 	unknownIn []string
 	// waitingSince is zero unless the call has the option quorate.Wait.
 	waitingSince time.Time
+	crashes      retry.Crashes
 }
 
 // mayRepeatIn reports whether a cluster would recognize a call that an earlier attempt has applied.
@@ -41,6 +43,16 @@ func (h *history) mayRepeatIn(c *cluster) bool {
 func (c *Client) mayWrite(call quorate.Call) bool {
 	operation, known := internal.Lookup(c.service, &call)
 	return c.policy.Writes(&call) && (!known || operation.Writes())
+}
+
+// runsUserCode reports whether any call may run code of the user.
+func (c *Client) runsUserCode(calls []quorate.Call) bool {
+	for i := range calls {
+		if internal.RunsUserCode(c.service, &calls[i]) {
+			return true
+		}
+	}
+	return false
 }
 
 // attempt is one frame on one connection: calls of one caller, who waits.
@@ -56,6 +68,8 @@ type attempt struct {
 	spare time.Duration
 	// wait is nil unless the call waits while its operation is blocked.
 	wait *engine.Wait
+	// userCode is true if a call may run until the time limit of the node.
+	userCode bool
 	// login is what the connection of the attempt has logged in with.
 	login credentials
 	// result receives the outcome once.
@@ -134,6 +148,9 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 	if err == nil && !h.mayRepeatIn(cn.cluster) && slices.ContainsFunc(calls, c.mayWrite) {
 		err = errRows
 	}
+	if err == nil && usercode.InCommand() && slices.ContainsFunc(calls, c.mayWrite) && usercode.ReentersCluster(cn.cluster.id) {
+		return refuse(len(calls), usercode.ErrReentry)
+	}
 	if err != nil {
 		h.node, h.rejected = nil, errors.Is(err, errRejected) || err == errRows
 		return refuse(len(calls), h.failure(unsent(err)))
@@ -152,6 +169,7 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 		replies, err = c.runBlocked(ctx, h, a)
 	} else {
 		a.login = cn.login
+		a.userCode = c.runsUserCode(calls)
 		replies, err = cn.run(ctx, a)
 	}
 	addr := h.node.addr
@@ -159,7 +177,11 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 		h.node = nil // the caller left too little time, which is not the fault of the node
 	}
 	if err != nil {
-		return refuse(len(calls), h.failure(fmt.Errorf("%s: %w", addr, err)))
+		failure := h.failure(fmt.Errorf("%s: %w", addr, err))
+		if h.node != nil && !errors.Is(err, errUnsent) {
+			failure = internal.WithCause(failure, c.unanswered(ctx, h.node, h.cluster, a.started, err))
+		}
+		return refuse(len(calls), failure)
 	}
 	c.retryReplacedLogin(a.login, replies)
 	c.reuse(a)
@@ -207,27 +229,39 @@ func (cn *conn) run(ctx context.Context, a *attempt) ([]quorate.Reply, error) {
 
 // wait waits for the answer until ctx ends or the attempt times out. Any progress of the connection
 // restarts the timeout: answers come in the order of the frames, and sending a frame again would
-// make a busy node or link busier.
+// make a busy node or link busier. User code gets its time limit on a node that answers a probe.
 func (cn *conn) wait(ctx context.Context, a *attempt) result {
 	timer := a.timer
-	timer.Reset(a.timeout)
+	interval := a.timeout
+	if a.userCode {
+		interval = min(a.timeout, silentMin) / 2
+	}
+	timer.Reset(interval)
 	defer timer.Stop()
+	probing := noProbe
 	for {
 		select {
 		case got := <-a.result:
 			return got
 		case <-ctx.Done():
 			return cn.abandon(a, contextErr(ctx))
+		case <-probing.done:
+			cn.awaitSlowCall(probing)
+			probing = noProbe
 		case <-timer.C:
 			// The last attempt has all the time left, so that it may time out at the deadline.
 			if deadline, _ := ctx.Deadline(); !time.Now().Before(deadline) {
 				return cn.abandon(a, errDeadline)
 			}
-			more := a.timeout - cn.monitor.silence()
+			silence := min(cn.monitor.silence(), time.Since(a.started))
+			more := cn.timeoutOf(a) - silence
 			if more <= 0 {
 				return cn.abandon(a, errNoAnswer)
 			}
-			timer.Reset(more)
+			if a.userCode && silence >= interval/2 && cn.slowCallTime.Load() == 0 {
+				probing = cn.client.startProbe(cn.node, cn.cluster.id)
+			}
+			timer.Reset(min(more, interval))
 		}
 	}
 }

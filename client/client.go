@@ -27,6 +27,8 @@
 //     when the nodes at the initial addresses have been replaced.
 //   - No call returns after its deadline. The client gives up on an unresponsive node after a
 //     fraction of the remaining time.
+//   - A slow operation is not sent again while its node responds and its time limit lasts. A call that was on two
+//     nodes when they stopped may be the cause, and fails with quorate.CodePanicked instead of reaching a third.
 //   - The client moves away from an unhealthy node. While calls have waited half a second without any reply, or
 //     while a watch is waiting, it polls one other node for its progress on a separate connection. If the other
 //     node can serve, and the current node keeps lagging behind it, does not respond or cannot serve, calls and

@@ -38,6 +38,8 @@ type conn struct {
 	cluster *cluster
 	// outstanding is how many frames are queued or in flight.
 	outstanding atomic.Int64
+	// slowCallTime is 0, or the time.Duration that the next answer may take: see awaitSlowCall. It is written under mu.
+	slowCallTime atomic.Int64
 	// wake tells the writer that a frame is queued or that the connection has ended.
 	wake chan struct{}
 
@@ -196,7 +198,7 @@ func (cn *conn) checkAlive() {
 		return
 	}
 	silence := cn.silence()
-	left := silenceMax(cn.inFlight[0]) - silence
+	left := max(silenceMax(cn.inFlight[0]), time.Duration(cn.slowCallTime.Load())) - silence
 	if left > 0 {
 		cn.watchdog.Reset(min(left, silentMin-silence%silentMin))
 	}
@@ -249,6 +251,7 @@ func (cn *conn) popOldest() *attempt {
 	if len(cn.inFlight) == 0 {
 		return nil
 	}
+	cn.slowCallTime.Store(0)
 	a := cn.inFlight[0]
 	cn.inFlight[0] = nil
 	if cn.inFlight = cn.inFlight[1:]; len(cn.inFlight) == 0 {

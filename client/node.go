@@ -53,6 +53,8 @@ type node struct {
 	rejected bool
 	// check is nil unless the node is being compared with others.
 	check *check
+	// probe is nil unless one is running.
+	probe *probe
 	// nextAsk is when it may be asked as the rival of another node, after askFailures questions without an answer.
 	nextAsk     time.Time
 	askFailures int

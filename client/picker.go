@@ -155,11 +155,11 @@ func (c *Client) dialCandidate(avoid *node, now time.Time) (candidate *node) {
 func (c *Client) pickConn(n *node, now time.Time) *conn {
 	least := n.conns[0]
 	for _, cn := range n.conns[1:] {
-		if cn.outstanding.Load() < least.outstanding.Load() {
+		if cn.load() < least.load() {
 			least = cn
 		}
 	}
-	if least.outstanding.Load() >= framesPerConn && n.dialling == 0 && len(n.conns) < c.config.ConnsPerNode && !now.Before(n.nextDial) {
+	if least.load() >= framesPerConn && n.dialling == 0 && len(n.conns) < c.config.ConnsPerNode && !now.Before(n.nextDial) {
 		c.dial(n)
 	}
 	return least

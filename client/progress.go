@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/resp"
 )
 
@@ -17,6 +18,8 @@ type progress struct {
 	// revision is that of its state.
 	revision uint64
 	serves   bool
+	// callTimeout is its time limit for a call; the default if it does not say.
+	callTimeout time.Duration
 }
 
 // askProgress asks a node of a cluster, until the deadline of ctx. A node answers in order, so the question takes a
@@ -55,14 +58,23 @@ func (c *Client) idleConn(n *node, cluster string) *conn {
 }
 
 // readProgress reads the answer to QUORATE HEALTH PROGRESS: OK or why the node cannot serve, the id of its server,
-// and its revision. Later releases may append more.
+// its revision, and after release v0.3.0 its call timeout in milliseconds. Later releases may append more.
 func readProgress(answer resp.Value) (progress, error) {
 	if answer.IsError() && answer.Prefix() == "ERR" {
-		return progress{serves: true}, nil
+		return progress{serves: true, callTimeout: quorate.TxTimeMax}, nil
 	}
 	if list := answer.List(); len(list) >= 3 {
 		revision, err := strconv.ParseUint(list[2].Text(), 10, 64)
-		return progress{server: list[1].Text(), revision: revision, serves: list[0].Text() == "OK"}, err
+		return progress{server: list[1].Text(), revision: revision, serves: list[0].Text() == "OK", callTimeout: readCallTimeout(list[3:])}, err
 	}
 	return progress{}, fmt.Errorf("the answer to QUORATE HEALTH is %.40q", answer.Text())
+}
+
+func readCallTimeout(fields []resp.Value) time.Duration {
+	if len(fields) > 0 {
+		if ms, err := strconv.ParseUint(fields[0].Text(), 10, 32); err == nil {
+			return time.Duration(ms) * time.Millisecond
+		}
+	}
+	return quorate.TxTimeMax
 }

@@ -48,6 +48,8 @@ type FoundMember struct {
 	Descent DescentFunc
 	// ReplyWait is how long a server waits for a reply by default. It follows the method CallTimeout.
 	ReplyWait time.Duration
+	// CallTimeout is the result of that method.
+	CallTimeout time.Duration
 }
 
 // FindMember returns the Member behind an Executor. Each method is taken from the Executor if it has the method,
@@ -78,9 +80,10 @@ func FindMember(on quorate.Executor) FoundMember {
 		users,
 		find[hasHealth](on, fallback),
 	}
+	callTimeout := find[hasCallTimeout](on, fallback).CallTimeout()
 	return FoundMember{
 		Member: member, Clustered: find[hasCluster](on, nil) != nil, DB: db, Descent: find[hasDescent](on, fallback).descent,
-		ReplyWait: engine.ReplyWait(find[hasCallTimeout](on, fallback).CallTimeout()),
+		ReplyWait: engine.ReplyWait(callTimeout), CallTimeout: callTimeout,
 	}
 }
 

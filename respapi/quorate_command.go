@@ -87,7 +87,8 @@ func quorateCluster(c *conn, _ [][]byte) {
 }
 
 // quorateHealth answers QUORATE HEALTH [PROGRESS] from memory. With PROGRESS the answer is an array, by which the Go
-// client compares nodes: OK or the reason, the run id of the server, and the revision of the state.
+// client compares nodes: OK or the reason, the run id of the server, the revision of the state, and the call timeout
+// in milliseconds.
 func quorateHealth(c *conn, args [][]byte) {
 	verdict := "OK"
 	err := c.server.member.Health()
@@ -97,7 +98,8 @@ func quorateHealth(c *conn, args [][]byte) {
 	switch {
 	case len(args) == 3 && strings.EqualFold(string(args[2]), "PROGRESS"):
 		revision, _ := c.server.member.AwaitRevision(c.server.base, 0) // every state has reached 0
-		c.reply(resp.ArrayValue(resp.BulkValue(verdict), resp.BulkValue(c.server.runID), resp.BulkValue(strconv.FormatUint(revision, 10))))
+		timeout := strconv.FormatInt(c.server.member.CallTimeout.Milliseconds(), 10)
+		c.reply(resp.ArrayValue(resp.BulkValue(verdict), resp.BulkValue(c.server.runID), resp.BulkValue(strconv.FormatUint(revision, 10)), resp.BulkValue(timeout)))
 	case len(args) > 2:
 		c.reply(ErrorReply(syntaxError()))
 	case err != nil:

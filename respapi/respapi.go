@@ -11,7 +11,7 @@
 //	CLUSTER SLOTS                   the nodes, for cluster clients of Redis
 //	QUORATE STATUS                  status of the node as JSON
 //	QUORATE HEALTH                  OK if the node can serve, otherwise TRYAGAIN and the reason
-//	QUORATE HEALTH PROGRESS         for the Go client: OK or the reason, the run id, the revision
+//	QUORATE HEALTH PROGRESS         for the Go client: OK or the reason, the run id, the revision, the call timeout
 //	QUORATE CLUSTER                 id of the node's cluster, Redis addresses of its members
 //	QUORATE REMOVE-MEMBER n3 [<ms>] name, id or peer address of a member
 //	QUORATE MAKE-LEADER n2 [<ms>]   transfers leadership

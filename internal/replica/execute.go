@@ -93,9 +93,11 @@ func (r *Replica) withDeadline(ctx context.Context) (context.Context, func()) {
 // a final reply or ctx ends.
 func (r *Replica) executeWithRetry(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	attempts, leadersLost := r.policy.Start(calls), 0
+	var crashes retry.Crashes
 	for len(attempts.Pending()) > 0 {
 		changed, pending := r.changed(), attempts.Pending()
 		replies := r.attempt(ctx, pending[:chunk(pending)], changed)
+		crashes.Note(r.config.Service, pending, replies)
 		if slices.ContainsFunc(replies, leaderLost) {
 			leadersLost++
 		}

@@ -91,6 +91,7 @@ func (r *router) send(ctx context.Context, leader transport.Member, calls []quor
 	}
 	body = binary.LittleEndian.AppendUint64(binary.AppendUvarint(append(body, left...), sent.term), sent.tag)
 	body = append(entry.AppendCalls(body, calls), stats.SourceOf(ctx).Trace...)
+	began := time.Now()
 	answer, err := callLeader(ctx, r.port, leader, transport.Calls, method, body, sent.later)
 	if err == nil && len(answer) == 0 && !older {
 		answer, err = callLeader(ctx, r.port, leader, transport.Calls, method, withShapes(body, shapes), sent.later)
@@ -99,13 +100,17 @@ func (r *router) send(ctx context.Context, leader transport.Member, calls []quor
 		r.shapes.older.Store(new(current))
 		return r.send(ctx, leader, calls, sent)
 	}
-	return r.readReplies(calls, answer, err)
+	return r.readReplies(calls, answer, r.withSuspect(ctx, leader, began, err))
 }
 
 // readReplies returns the replies to forwarded calls from the results of callLeader.
 func (r *router) readReplies(calls []quorate.Call, answer []byte, err error) []quorate.Reply {
 	if err != nil {
-		return refuse(len(calls), r.unanswered(calls, !errors.Is(err, transport.ErrUnsent), err))
+		failure := r.unanswered(calls, !errors.Is(err, transport.ErrUnsent), err)
+		if lost, ok := err.(lostRequest); ok {
+			failure = internal.WithCause(failure, lost.leader)
+		}
+		return refuse(len(calls), failure)
 	}
 	replies, err := entry.ReadReplies(answer)
 	if err == nil && len(replies) != len(calls) {

@@ -2,12 +2,15 @@ package replica
 
 import (
 	"context"
+	"errors"
+	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/retry"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/transport"
 )
 
 // The leader may die, be paused or be cut off before a follower has the replies to the calls that
@@ -80,4 +83,36 @@ func anyMissing(replies, logged []quorate.Reply) bool {
 		}
 	}
 	return false
+}
+
+// lostRequest is the error of a request that its leader may have received.
+type lostRequest struct {
+	error
+	leader *retry.Unanswered
+}
+
+// withSuspect returns an error of callLeader, which may be nil, as a lostRequest if it is one.
+func (r *router) withSuspect(ctx context.Context, leader transport.Member, sent time.Time, err error) error {
+	if err == nil || errors.Is(err, transport.ErrUnsent) {
+		return err
+	}
+	isDown := func() bool {
+		ctx, cancel := context.WithTimeout(ctx, retry.ProbeTimeout)
+		defer cancel()
+		_, err := r.port.Call(ctx, leader, transport.Control, MethodPing, nil)
+		if isBroken(err) { // the ping may have used an old connection
+			err = r.port.Knock(ctx, leader)
+		}
+		return ctx.Err() == nil && isBroken(err)
+	}
+	return lostRequest{err, &retry.Unanswered{Node: leader.Addr, Sent: sent, Broken: isBroken(err), IsDown: isDown}}
+}
+
+// isBroken reports whether an error means that another node has closed or refused a connection.
+func isBroken(err error) bool {
+	if err == nil || err == errLeaderChanged || transport.IsSilence(err) {
+		return false
+	}
+	_, answered := errors.AsType[*transport.RemoteError](err)
+	return !answered && !errors.Is(err, transport.ErrClosed) && !retry.IsUnreachable(err)
 }

@@ -69,12 +69,14 @@ func (r *Replica) waitWithRetry(ctx context.Context, call quorate.Call) []quorat
 		calls[0].ID, internal.Raw(&calls[0]).AckedBelow = "", 0 // a query has no answer to remember
 	}
 
+	var crashes retry.Crashes
 	var failingSince time.Time
 	attempts := r.policy.Start(calls)
 	for {
 		changed, tried := r.changed(), time.Now()
-		reply := r.attemptWaiting(ctx, calls[0], wait.Since(ctx, began), changed)
-		if !attempts.Record([]quorate.Reply{reply}) {
+		replies := []quorate.Reply{r.attemptWaiting(ctx, calls[0], wait.Since(ctx, began), changed)}
+		crashes.Note(r.config.Service, calls, replies)
+		if !attempts.Record(replies) {
 			return attempts.Replies()
 		}
 		if failingSince.IsZero() || time.Since(tried) > wait.Patience {

@@ -56,6 +56,7 @@ func (r *Replica) forwardWaiting(ctx context.Context, router *router, leader tra
 			_, _ = r.port.Call(withdrawing, leader, transport.Calls, methodWithdraw, tag) // the reply to the call decides
 		}
 	})
+	began := time.Now()
 	answer, err := callLeader(calling, r.port, leader, transport.Calls, methodWait, body, changed)
 	if err == nil && len(answer) == 0 {
 		answer, err = callLeader(calling, r.port, leader, transport.Calls, methodWait, withShapes(body, shapes), changed)
@@ -67,7 +68,7 @@ func (r *Replica) forwardWaiting(ctx context.Context, router *router, leader tra
 	if err != nil && transport.IsNotServed(err, transport.Calls, methodWait) {
 		return router.askOlderToHandOver(ctx, leader, call.Name, changed)
 	}
-	reply := router.readReplies(calls, answer, err)[0]
+	reply := router.readReplies(calls, answer, router.withSuspect(ctx, leader, began, err))[0]
 	if err != nil && !errors.Is(err, transport.ErrUnsent) {
 		r.calls.run(func(ctx context.Context) { // that node may still lead
 			ctx, cancel := context.WithTimeout(ctx, withdrawTimeMax)

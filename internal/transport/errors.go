@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"strconv"
 )
 
@@ -174,4 +175,10 @@ func (e *callError) Unwrap() error { return e.cause }
 func (t *Transport) callFailed(to Member, class Class, method Method, cause error) error {
 	t.config.Log.Debug("transport: call failed", "member", to.String(), "class", class.String(), "method", method, "error", cause)
 	return &callError{to, cause}
+}
+
+// IsSilence reports whether a call failed because the other node did not respond in time.
+func IsSilence(err error) bool {
+	timeout, ok := errors.AsType[net.Error](err)
+	return ok && timeout.Timeout() || errors.Is(err, errSilent)
 }

@@ -1,0 +1,94 @@
+package retry
+
+import (
+	"errors"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+)
+
+// No guard survives a stack overflow or os.Exit, and retries would carry such a call to every member. The first crash looks like
+// any other, so the call is retried. After the second one it is not.
+const (
+	crashesMax = 2
+	// crashWindow is for how long after it was sent a call is suspected. A stack takes seconds to overflow, and a call that
+	// waits may see unrelated crashes for minutes.
+	crashWindow = 30 * time.Second
+	// ProbeTimeout bounds Unanswered.IsDown.
+	ProbeTimeout = 500 * time.Millisecond
+)
+
+// Unanswered is the cause in the error of calls that a node has received and not answered.
+type Unanswered struct {
+	Node string
+	Sent time.Time
+	// Broken is true if the other side has closed the connection, and false if the sender has stopped waiting.
+	Broken bool
+	// IsDown probes the node, and reports whether its process is gone. Silence is no such evidence.
+	IsDown func() bool
+}
+
+// Error names the node.
+func (u *Unanswered) Error() string { return u.Node + " did not answer" }
+
+// IsUnreachable reports whether the error of a probe is about the network, and says nothing about the node.
+func IsUnreachable(err error) bool {
+	return errors.Is(err, syscall.ENETUNREACH) || errors.Is(err, syscall.EHOSTUNREACH)
+}
+
+// Crashes follows the nodes that stop while they have the same calls. The zero value is ready.
+type Crashes struct{ suspects []suspect }
+
+type suspect struct {
+	*Unanswered
+	// crashed stays set if the node restarts.
+	crashed bool
+}
+
+// Note takes the replies of an attempt at the first calls, before Attempts.Record does. If crashesMax nodes have stopped, it
+// makes the errors of the calls with user code final. It may probe nodes. The service may be nil.
+func (c *Crashes) Note(s *quorate.Service, calls []quorate.Call, replies []quorate.Reply) {
+	if len(replies) == 0 {
+		return
+	}
+	last := replies[len(replies)-1]
+	if Decided(last) {
+		c.suspects = nil
+		return
+	}
+	lost, ok := errors.AsType[*Unanswered](last.Err)
+	runsUserCode := func(call quorate.Call) bool { return internal.RunsUserCode(s, &call) }
+	if !ok || !slices.ContainsFunc(calls[:len(replies)], runsUserCode) {
+		return
+	}
+	c.add(lost, internal.Waits(calls))
+	down := c.down()
+	for i := range replies {
+		if len(down) >= crashesMax && runsUserCode(calls[i]) {
+			err := quorate.Errorf(quorate.CodePanicked, "the nodes %s and %s stopped while they had this call of %.64s, so it is not sent to another node: "+
+				"look for a stack overflow or an exit in their output", down[0], down[1], calls[i].Name)
+			err.OutcomeUnknown = internal.OutcomeUnknown(replies[i].Err)
+			replies[i].Err = err
+		}
+	}
+}
+
+// add adds a suspect. A call that waits is on a node during most of its crashes, so restarted nodes do not count for it.
+func (c *Crashes) add(lost *Unanswered, waits bool) {
+	c.suspects = slices.DeleteFunc(c.suspects, func(s suspect) bool { return s.Node == lost.Node })
+	c.suspects = append(c.suspects, suspect{lost, lost.Broken && !waits && lost.IsDown()})
+	c.suspects = slices.DeleteFunc(c.suspects, func(s suspect) bool { return time.Since(s.Sent) > crashWindow })
+}
+
+// down returns the suspects that have stopped, if there can be enough of them.
+func (c *Crashes) down() (nodes []string) {
+	for i, s := range slices.Backward(c.suspects) {
+		if len(nodes)+i+1 >= crashesMax && (s.crashed || s.IsDown()) {
+			nodes = append(nodes, s.Node)
+		}
+	}
+	return nodes
+}
