@@ -1,0 +1,166 @@
+package usercode_test
+
+import (
+	"bufio"
+	"fmt"
+	"net/http/httptest"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/httpapi"
+	"github.com/quorate/quorate/internal/stats"
+	"github.com/quorate/quorate/quoratetest"
+)
+
+func TestGuard_SlowTransaction_IsLocatedAndRolledBack(t *testing.T) {
+	eachTransaction(t, func(t *testing.T, c *cluster, run func() error) {
+		c.apply = func(tx *quorate.Tx) error {
+			counts.Add(tx, "slow", 1)
+			c.hang()
+			aside(func() { counts.Add(tx, "slow", 1) })
+			return nil
+		}
+		time.AfterFunc(2*time.Second, c.release)
+		wantCode(t, run(), quorate.CodeTooSlow)
+		<-c.released.Done()
+		c.expect(stats.Mistakes{Timeouts: 1, LateUses: 1}, "(*cluster).hang", "user=ann")
+		if n := c.count("slow"); n != 0 {
+			t.Errorf("the counter is %d", n)
+		}
+	})
+}
+
+func hangInRange(view *quorate.View) error {
+	for range counts.Range(view) {
+		current.Load().hang()
+	}
+	return nil
+}
+
+func TestGuard_HungQuery_RunsOnce(t *testing.T) {
+	for name, test := range map[string]struct {
+		limit, deadline time.Duration
+		option          quorate.Option
+	}{
+		"stale":          {time.Second, time.Minute, quorate.Stale(time.Minute)},
+		"waiting":        {time.Second, time.Minute, quorate.Wait(time.Minute)},
+		"short deadline": {time.Second, 1200 * time.Millisecond, quorate.Once("id")},
+		"long limit":     {10 * time.Second, time.Minute, quorate.Once("id")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, 3, test.limit, func(t *testing.T, c *cluster) {
+				c.read = hangInRange
+				began := time.Now()
+				wantCode(t, errorOf(quorate.Ask(within(t, test.deadline), c.client, query{}, test.option)), quorate.CodeTooSlow)
+				if took := time.Since(began); took < test.limit || took > test.limit*11/10 || c.hung.Load() != 1 {
+					t.Errorf("%d copies run after %v", c.hung.Load(), took)
+				}
+				c.expect(stats.Mistakes{Timeouts: 1, Runaways: 1}, "hangInRange", "operation=QUERY", "user=ann", "client=c")
+			})
+		})
+	}
+}
+
+func TestGuard_HungCommand_RunsOnce(t *testing.T) {
+	withCluster(t, 3, 10*time.Second, func(t *testing.T, c *cluster) {
+		c.apply = func(tx *quorate.Tx) error { return hangInRange(&tx.View) }
+		wantCode(t, errorOf(quorate.Do(within(t, time.Minute), c.client, command{})), quorate.CodeTooSlow)
+		c.expect(stats.Mistakes{Timeouts: 1, Runaways: 1}, "hangInRange")
+	})
+}
+
+func TestGuard_Runaways_AreBounded(t *testing.T) {
+	withCluster(t, 1, 0, func(t *testing.T, c *cluster) {
+		c.read = hangInRange
+		for step, want := range []int64{4, 32} {
+			for i := range 40 {
+				wantCode(t, errorOf(quorate.Ask(t.Context(), c.client, query{step * i})), quorate.CodeTooSlow)
+			}
+			c.expect(stats.Mistakes{Timeouts: uint64(want), Runaways: want})
+		}
+		c.must(errorOf(quorate.Do(t.Context(), c.client, add{})))
+		c.release()
+		c.expect(stats.Mistakes{Timeouts: 32})
+		c.must(errorOf(quorate.Ask(t.Context(), c.client, query{})))
+	})
+}
+
+func TestGuard_Panic_IsLoggedAndCounted(t *testing.T) {
+	for _, mistake := range []func(){runtime.Goexit, func() { panic("a mistake") }} {
+		withCluster(t, 1, 0, func(t *testing.T, c *cluster) {
+			c.read = func(*quorate.View) error {
+				mistake()
+				return nil
+			}
+			c.apply = func(tx *quorate.Tx) error { return c.read(&tx.View) }
+			ctx := within(t, time.Minute)
+			wantCode(t, errorOf(quorate.Ask(ctx, c.leader(), query{})), quorate.CodePanicked)
+			wantCode(t, errorOf(quorate.Do(ctx, c.client, command{}, quorate.Once("order-7"))), quorate.CodePanicked)
+			wantCode(t, errorOf(quorate.Do(ctx, c.leader(), echo{word{"panic in Validate"}})), quorate.CodePanicked)
+			c.expect(stats.Mistakes{Panics: 3}, "call_id=order-7", "user=ann", "query.Read", "command.Apply", "echo.Validate")
+		})
+	}
+}
+
+func TestGuard_ValidateAndCodecs(t *testing.T) {
+	for _, place := range []string{"%s in Validate", "%s in UnmarshalText", "%s in MarshalJSON", "row: %s in UnmarshalText"} {
+		for mistake, want := range map[string]stats.Mistakes{"hang": {Timeouts: 2, Runaways: 2}, "panic": {Panics: 2}} {
+			text := fmt.Sprintf(place, mistake)
+			t.Run(text, func(t *testing.T) {
+				withCluster(t, 1, 0, func(t *testing.T, c *cluster) {
+					response := httptest.NewRecorder()
+					request := httptest.NewRequest("POST", "http://localhost/v1/say", strings.NewReader(`{"word":"`+text+`"}`))
+					request.Header.Set("Content-Type", "application/json")
+					httpapi.New(httpapi.Config{Service: service, Executor: c.leader()}).Handler().ServeHTTP(response, request)
+					conn, err := c.net.Host("c").Dial(t.Context(), "n0:7301")
+					c.must(err)
+					defer conn.Close()
+					fmt.Fprintf(conn, "SAY %q\r\n", text)
+					line, err := bufio.NewReader(conn).ReadString('\n')
+					c.must(err)
+					if response.Code < 400 || line[0] != '-' {
+						t.Errorf("the answers are %s and %s", response.Body, line)
+					}
+					c.expect(want, "word.misbehave", "operation=SAY")
+				})
+			})
+		}
+	}
+}
+
+func TestGuard_WriteInsideACommand_IsRefused(t *testing.T) {
+	withCluster(t, 3, 0, func(t *testing.T, c *cluster) {
+		leader, follower, local := c.leader(), c.follower(), quoratetest.NewLocal(t, service)
+		for _, test := range []struct {
+			outer quorate.DB
+			inner quorate.Executor
+			want  quorate.Code
+		}{
+			{leader, leader, quorate.CodeInvalid}, {leader, follower, quorate.CodeInvalid}, {leader, c.client, quorate.CodeInvalid},
+			{local, local, quorate.CodeInvalid}, {leader, local, ""},
+		} {
+			c.apply = func(*quorate.Tx) error {
+				if db, ok := test.inner.(quorate.DB); ok {
+					wantCode(t, db.Update(t.Context(), func(*quorate.Tx) error { return nil }), test.want)
+				}
+				return errorOf(quorate.Do(t.Context(), test.inner, add{Key: "inner"}))
+			}
+			wantCode(t, errorOf(quorate.Do(t.Context(), test.outer, command{})), test.want)
+			wantCode(t, test.outer.Update(t.Context(), c.apply), test.want)
+		}
+		// A goroutine that the command does not wait for may write.
+		later := make(chan error)
+		c.must(leader.Update(t.Context(), func(*quorate.Tx) error {
+			go func() { later <- errorOf(quorate.Do(t.Context(), leader, add{Key: "inner"})) }()
+			time.Sleep(time.Millisecond)
+			return nil
+		}))
+		c.must(<-later)
+		if n := c.count("inner"); n != 1 {
+			t.Errorf("%d inner commands were applied, want the last one", n)
+		}
+	})
+}
