@@ -15,8 +15,6 @@ var _ = []bool{
 		return e.Got < 0 && (e.Want-e.Got)%migrationOffset == 0 && slices.Contains(w.releases().changesSince(0), changeRename)
 	}),
 	known("rename-loses-attachments", runContinues, func(_ *simulation, e attachedRow) bool { return slices.Contains(e.Changes, changeRename) }),
-	known("kept-tx-writes", runContinues, func(_ *simulation, e mistakeResult) bool { return e.Mistake == mistakeKeepTx && e.Stored }),
-	known("query-has-no-time-limit", runContinues, func(_ *simulation, e mistakeResult) bool { return e.Mistake == mistakeBlock && e.Query }),
 	known("failing-migration-is-irreversible", runContinues, func(w *simulation, _ faultyRollout) bool { return w.countEvents(time.Minute, "migration is stuck") > 0 }),
 	known("skipped-rename-serves-an-empty-table", runContinues, func(w *simulation, e rowMeaning) bool {
 		skipped := false

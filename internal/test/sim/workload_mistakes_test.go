@@ -3,12 +3,15 @@ package sim_test
 import (
 	"context"
 	"fmt"
+	"iter"
+	"maps"
 	"math/rand/v2"
+	"runtime"
 	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/node"
 )
 
@@ -16,7 +19,12 @@ import (
 var strayRows = quorate.NewTable[string, string]("stray")
 
 // The mistakes of service code.
-const mistakePanic, mistakeBlock, mistakeKeepTx = "panics", "blocks", "keeps its Tx"
+const (
+	mistakePanic, mistakeExit        = "panics", "exits its goroutine"
+	mistakeBlock, mistakeBlockInScan = "blocks", "blocks in a scan"
+	mistakeKeepTx, mistakeRace       = "keeps its Tx and an iterator", "races with its end"
+	mistakeReenter                   = "calls Do"
+)
 
 // blockTime is how long a blocked operation runs, several times the limit.
 const blockTime = 4 * time.Second
@@ -26,25 +34,58 @@ type badCommand struct{ Name, Mistake string }
 
 func (c badCommand) Apply(tx *quorate.Tx) (bool, error) {
 	strayRows.Put(tx, c.Name, c.Mistake)
-	if c.Mistake != mistakeKeepTx {
-		return badQuery(c).Read(&tx.View)
+	write := func() { strayRows.Put(tx, c.Name, c.Mistake) }
+	switch c.Mistake {
+	case mistakeKeepTx:
+		time.AfterFunc(commandTimeUsual/2, write)
+	case mistakeRace:
+		go write()
 	}
-	time.AfterFunc(commandTimeUsual/2, func() {
-		defer func() { _ = recover() }() // a panic is one way to refuse the late use
-		strayRows.Put(tx, c.Name, c.Mistake)
-	})
-	return false, errRefused
+	return badQuery(c).Read(&tx.View)
 }
 
-// badQuery panics or blocks.
+// badQuery makes a mistake. It never succeeds.
 type badQuery badCommand
 
-func (q badQuery) Read(*quorate.View) (bool, error) {
-	if q.Mistake == mistakePanic {
+func (q badQuery) Read(view *quorate.View) (bool, error) {
+	rows := strayRows.Range(view)
+	switch q.Mistake {
+	case mistakePanic:
 		panic("a mistake in an operation")
+	case mistakeExit:
+		runtime.Goexit()
+	case mistakeKeepTx:
+		time.AfterFunc(commandTimeUsual/2, func() { _ = maps.Collect(rows) })
+		return false, errRefused
+	case mistakeRace:
+		go maps.Collect(rows)
+		return false, errRefused
+	case mistakeBlockInScan:
+		next, stop := iter.Pull2(internal.ScanState(view, nil, nil))
+		defer stop()
+		next()
 	}
 	time.Sleep(blockTime)
 	return true, nil
+}
+
+// strayCommand is correct, but is called only inside another command.
+type strayCommand struct{}
+
+func (strayCommand) Apply(tx *quorate.Tx) (bool, error) {
+	strayRows.Put(tx, "inner", mistakeReenter)
+	return true, nil
+}
+
+// reenter calls Do inside a transaction of the leader.
+func reenter(ctx context.Context, n *node.Node) error {
+	return n.Update(ctx, func(tx *quorate.Tx) error {
+		if _, at := internal.StateOf(tx); at.Optimistic { // on a follower, the function blocks no write
+			return errRefused
+		}
+		_, err := quorate.Do(ctx, n, strayCommand{})
+		return err
+	})
 }
 
 // slowCommand is correct, and takes a moment.
@@ -55,7 +96,7 @@ func (slowCommand) Apply(tx *quorate.Tx) (bool, error) {
 	return writeProbe{}.Apply(tx)
 }
 
-// blockedQueries has the time at which the last blocked query ends on the nodes.
+// blockedQueries has the time by which the nodes have abandoned the last blocked query.
 type blockedQueries struct{ until atomic.Int64 }
 
 // mistakeResult is the effect of one mistake.
@@ -72,8 +113,8 @@ var mistakeCheck = newCheck(check[mistakeResult]{
 var _ = register(feature{
 	name: "mistakes", class: classWorkload,
 	draw: func(_ *plan, r *rand.Rand) any {
-		all := []string{mistakePanic, mistakeBlock, mistakeKeepTx}
-		return []string{pick(r, all...), pick(r, all...)}
+		all := []string{mistakePanic, mistakeExit, mistakeBlock, mistakeBlockInScan, mistakeKeepTx, mistakeRace, mistakeReenter}
+		return []string{pick(r, all...), pick(r, all...), pick(r, all...)}
 	},
 	run: func(a *actor) {
 		for a.think(3 * time.Second) {
@@ -84,7 +125,10 @@ var _ = register(feature{
 
 var _ = register(feature{
 	name: "contained", class: classChecker,
-	parts: []quorate.Part{strayRows, quorate.Write[badCommand]("SIM.BAD", ""), quorate.Read[badQuery]("SIM.BADREAD", ""), quorate.Write[slowCommand]("SIM.SLOW", "")},
+	parts: []quorate.Part{
+		strayRows, quorate.Write[badCommand]("SIM.BAD", ""), quorate.Read[badQuery]("SIM.BADREAD", ""),
+		quorate.Write[slowCommand]("SIM.SLOW", ""), quorate.Write[strayCommand]("SIM.STRAY", ""),
+	},
 	verify: func(a *actor) {
 		a.insist("call a command that panics, and then a correct command", func() error { return a.onNode(a.panicAndContinue) })
 		a.mustView("read the stray rows", func(view *quorate.View) error {
@@ -108,26 +152,29 @@ func (a *actor) panicAndContinue(n *node.Node) error {
 // makeMistake calls a bad operation, and then a correct command into which a kept Tx could write. The probes and the
 // other workloads show whether other calls are harmed.
 func (a *actor) makeMistake(on quorate.Executor, mistake string) {
-	if mistake == mistakeKeepTx && testkit.Racing() {
-		return // it is a data race for as long as kept-tx-writes is a known failure
-	}
-	bad, result := badCommand{string(a.newID()), mistake}, mistakeResult{Mistake: mistake, Query: mistake != mistakeKeepTx && a.random.IntN(2) == 0}
+	bad, result := badCommand{string(a.newID()), mistake}, mistakeResult{Mistake: mistake, Query: mistake != mistakeReenter && a.random.IntN(2) == 0}
 	ctx, cancel := context.WithTimeout(a.ctx, 5*blockTime)
 	defer cancel()
-	if mistake == mistakeBlock { // other calls wait for it
+	blocks := mistake == mistakeBlock || mistake == mistakeBlockInScan
+	if blocks { // other calls wait for it
 		a.disturb(blockTime)
 		defer a.disturb(0)
 	}
-	if mistake == mistakeBlock && result.Query {
+	if blocks && result.Query {
 		until := &stateOf[blockedQueries](a.simulation).until
 		until.Store(int64(never))
-		defer func() { until.Store(int64(a.now() + blockTime)) }()
+		defer func() { until.Store(int64(a.now() + quorate.TxTimeMax)) }()
 	}
 	a.logEvent("an operation %s; query: %v", mistake, result.Query)
 	var err error
-	if result.Query {
+	switch {
+	case mistake == mistakeReenter:
+		err = a.onNode(func(n *node.Node) error { return reenter(ctx, n) })
+	case result.Query && a.random.IntN(2) == 0:
+		_, err = quorate.Ask(ctx, on, badQuery(bad), pick(a.random, quorate.Stale(time.Minute), quorate.Wait(time.Second)))
+	case result.Query:
 		_, err = quorate.Ask(ctx, on, badQuery(bad))
-	} else {
+	default:
 		_, err = quorate.Do(ctx, on, bad)
 	}
 	result.Succeeded = err == nil
