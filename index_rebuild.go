@@ -15,6 +15,10 @@ import (
 // operation can use it to choose between the two indexes of a ReplaceIndex.
 func (x Index[I, K, V]) Ready(from Reader) bool {
 	view := from.view()
+	defer view.leave()
+	if !view.enter() {
+		return false
+	}
 	x.checkUsable(view)
 	view.checkTable(x.info.table)
 	return x.info.ready(view) || x.info.TableIsEmpty(view.state)

@@ -211,7 +211,8 @@ func (t *Tx) runNested(call args.Call) (Value, error) {
 	value, err := op.runInTxn(inner, call.Args)
 	inner.mu.Lock()
 	defer inner.mu.Unlock()
-	t.at.Database, t.at.ReadCaller, t.lastTable, t.rand = inner.at.Database, inner.at.ReadCaller, inner.lastTable, inner.rand
+	t.at.Database, t.at.ReadCaller, t.at.Scanned = inner.at.Database, inner.at.ReadCaller, inner.at.Scanned
+	t.lastTable, t.rand = inner.lastTable, inner.rand
 	if err == nil {
 		inner.resultBytes += value.Size()
 		err = inner.checkResults()
