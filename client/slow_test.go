@@ -111,7 +111,8 @@ func TestClient_SlowReplication_SendsALargeValueOnce(t *testing.T) {
 	}
 }
 
-// A commit takes longer than a third of the default timeout.
+// A commit takes longer than a first attempt. A call may wait for two syncs, after two for the frame before it, and the
+// client may move once: 8 s in all.
 func TestClient_SlowDisksEverywhere_Serve(t *testing.T) {
 	for used := range 2 {
 		t.Run(fmt.Sprint("node ", used), func(t *testing.T) {
@@ -123,9 +124,11 @@ func TestClient_SlowDisksEverywhere_Serve(t *testing.T) {
 				for range 3 {
 					callers.Go(func() {
 						for range 5 {
-							if _, err := inc(a.t.Context(), a.client, "hits"); err != nil {
+							ctx, cancel := context.WithTimeout(a.t.Context(), 9*time.Second)
+							if _, err := inc(ctx, a.client, "hits"); err != nil {
 								a.t.Error(err)
 							}
+							cancel()
 						}
 					})
 					time.Sleep(100 * time.Millisecond)
