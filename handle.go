@@ -10,7 +10,8 @@ import (
 	"github.com/quorate/quorate/internal/engine"
 )
 
-// A View or Tx is the handle of one call, and is never reused. Each exported function that uses the state begins with
+// A View or Tx is the handle of one call, and is never reused once user code has seen it. Each exported function that uses
+// the state begins with
 //
 //	defer view.leave()
 //	if !view.enter() {

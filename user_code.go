@@ -11,7 +11,8 @@ import (
 // modulePath is the import path of this package.
 var modulePath = reflect.TypeFor[Code]().PkgPath()
 
-// userCodeOf returns where an operation with the given types runs code of the user.
+// userCodeOf returns where an operation with the given types runs code of the user. An operation for which it returns 0
+// must not pass its handle to such code.
 func userCodeOf(kind, result reflect.Type, validates bool) engine.UserCode {
 	switch kind.PkgPath() {
 	case modulePath, modulePath + "/kv", modulePath + "/kv/redis", modulePath + "/lease":

@@ -156,7 +156,7 @@ func (q *queries) answer(op *quorate.Operation, call *quorate.Call) {
 
 // runQuery runs a query with a new handle. It does not return if the call is abandoned.
 func (q *queries) runQuery(op *quorate.Operation, call *quorate.Call) (quorate.Value, error) {
-	view, args := q.handles.next(len(q.calls)-len(q.replies)), internal.Raw(call).Args
+	view, args := q.handles.next(op, len(q.calls)-len(q.replies)), internal.Raw(call).Args
 	q.at.Guard, q.at.Operation, q.at.ID = q.machine.guard, call.Name, string(call.ID)
 	q.state.memory = internal.Raw(call).Memory
 	internal.OpenView(view, cmp.Or(q.handle, view), q.machine.service, &q.state, &q.at)

@@ -252,7 +252,7 @@ func (r *runner) runOperation(op *quorate.Operation, call *quorate.Call) (value 
 	if r.waiter != nil {
 		state = r.waiter.state
 	}
-	tx := r.handles.next(len(r.calls) - len(r.replies))
+	tx := r.handles.next(op, len(r.calls)-len(r.replies))
 	internal.OpenTx(tx, r.handle, r.machine.service, state, &r.at)
 	r.handle = &tx.View
 	if internal.UserCode(op) != 0 {
@@ -266,22 +266,6 @@ func (r *runner) runOperation(op *quorate.Operation, call *quorate.Call) (value 
 	}
 	r.guard.Leave()
 	return value, err
-}
-
-// handlesMax is how many handles are allocated together: about 20 KiB, which a kept handle keeps in memory.
-const handlesMax = 64
-
-// handles is unused transactions or views.
-type handles[T any] []T
-
-// next returns a zero handle. So many calls are expected, including this one.
-func (h *handles[T]) next(calls int) *T {
-	if len(*h) == 0 {
-		*h = make([]T, min(max(calls, 1), handlesMax))
-	}
-	handle := &(*h)[0]
-	*h = (*h)[1:]
-	return handle
 }
 
 // refuse answers a call that was not run.

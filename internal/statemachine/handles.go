@@ -1,0 +1,40 @@
+package statemachine
+
+import (
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+)
+
+// handlesMax is how many handles are allocated together: about 20 KiB, which a kept handle keeps in memory.
+const handlesMax = 64
+
+// handles provides the transactions or views of consecutive calls. A handle that user code has seen is never reused.
+type handles[T any] struct {
+	unused []T
+	// own is for the operations of this module. They take turns, because each handle is opened from the previous one.
+	own [2]*T
+}
+
+// next returns a zero handle for an operation. So many calls are expected, including this one.
+func (h *handles[T]) next(op *quorate.Operation, calls int) *T {
+	if internal.UserCode(op) == 0 {
+		return h.reuse()
+	}
+	if len(h.unused) == 0 {
+		h.unused = make([]T, min(max(calls, 1), handlesMax))
+	}
+	handle := &h.unused[0]
+	h.unused = h.unused[1:]
+	return handle
+}
+
+func (h *handles[T]) reuse() *T {
+	h.own[0], h.own[1] = h.own[1], h.own[0]
+	if h.own[0] == nil {
+		h.own[0] = new(T)
+	} else {
+		var zero T
+		*h.own[0] = zero
+	}
+	return h.own[0]
+}
