@@ -14,9 +14,11 @@ import (
 // any other, so the call is retried. After the second one it is not.
 const (
 	crashesMax = 2
-	// crashWindow is for how long after it was sent a call is suspected. A stack takes seconds to overflow, and a call that
-	// waits may see unrelated crashes for minutes.
+	// crashWindow is for how long after it was sent a call is suspected. A stack takes seconds to overflow.
 	crashWindow = 30 * time.Second
+	// waiterWindow is how soon a node must be lost after it got a call that waits. That allows for an election and the first
+	// run. Afterwards the call is asleep.
+	waiterWindow = 3 * time.Second
 	// ProbeTimeout bounds Unanswered.IsDown.
 	ProbeTimeout = 500 * time.Millisecond
 )
@@ -76,8 +78,13 @@ func (c *Crashes) Note(s *quorate.Service, calls []quorate.Call, replies []quora
 	}
 }
 
-// add adds a suspect. A call that waits is on a node during most of its crashes, so restarted nodes do not count for it.
+// add adds a suspect. A call that waits is on a node during most of its crashes, so late losses and restarted nodes do not
+// count for it.
 func (c *Crashes) add(lost *Unanswered, waits bool) {
+	if waits && time.Since(lost.Sent) > waiterWindow {
+		c.suspects = nil
+		return
+	}
 	c.suspects = slices.DeleteFunc(c.suspects, func(s suspect) bool { return s.Node == lost.Node })
 	c.suspects = append(c.suspects, suspect{lost, lost.Broken && !waits && lost.IsDown()})
 	c.suspects = slices.DeleteFunc(c.suspects, func(s suspect) bool { return time.Since(s.Sent) > crashWindow })

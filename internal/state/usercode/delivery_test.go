@@ -115,3 +115,22 @@ func TestResult_ManyLargeOnes_ShareAConnection(t *testing.T) {
 		callers.Wait()
 	})
 }
+
+func TestClient_Waiter_SurvivesTwoUnrelatedCrashes(t *testing.T) {
+	withCluster(t, 5, 0, func(t *testing.T, c *cluster) {
+		var runs atomic.Int64
+		c.received = func(i int) {
+			if runs.Add(1) <= 2 {
+				time.AfterFunc(4*time.Second, func() { c.crash(i) })
+			}
+		}
+		due := time.Now().Add(15 * time.Second)
+		c.apply = func(tx *quorate.Tx) error {
+			if tx.Now().Before(due) {
+				return quorate.BlockedUntil(due, quorate.Errorf(quorate.CodeNotFound, "too early"))
+			}
+			return nil
+		}
+		c.must(errorOf(quorate.Do(within(t, time.Minute), c.client, command{}, quorate.Wait(time.Minute))))
+	})
+}
