@@ -194,11 +194,7 @@ func (t *Tx) Savepoint(fn func() error) (err error) {
 		return errEnded
 	}
 	err = errPanicked // until fn returns
-	defer func() {
-		if !t.endSavepoint(saved, err != nil) {
-			err = errEnded
-		}
-	}()
+	defer func() { err = cmp.Or(t.endSavepoint(saved, err != nil), err) }()
 	return fn()
 }
 
@@ -208,6 +204,8 @@ type savepoint struct {
 	nextExpiry   logtime.Time
 	writtenBytes int
 	squasher     squasher
+	// outer is the number of savepoints around this one.
+	outer int32
 }
 
 // beginSavepoint returns the zero savepoint if the call has ended.
@@ -216,25 +214,31 @@ func (t *Tx) beginSavepoint() (saved savepoint) {
 	if !t.enter() {
 		return saved
 	}
-	saved = savepoint{t.state.Savepoint(), t.at.NextExpiry, t.writtenBytes, t.squasher}
+	saved = savepoint{t.state.Savepoint(), t.at.NextExpiry, t.writtenBytes, t.squasher, t.savepoints}
 	t.squasher = squasher{at: t.writtenBytes}
 	t.savepoints++
 	return saved
 }
 
-// endSavepoint reports whether the call is still running.
-func (t *Tx) endSavepoint(saved savepoint, undo bool) bool {
+var errOverlap = Errorf(CodeFailed, "Savepoint was called by two goroutines at once, so one could undo the writes of the other")
+
+// endSavepoint returns an error if the call has ended or must fail.
+func (t *Tx) endSavepoint(saved savepoint, undo bool) error {
 	defer t.leave()
 	if !t.enter() {
-		return false
+		return errEnded
 	}
 	t.savepoints--
+	if t.savepoints != saved.outer {
+		t.err = cmp.Or(t.err, error(errOverlap))
+		return errOverlap
+	}
 	t.squasher = saved.squasher
 	if undo {
 		saved.restore()
 		t.at.NextExpiry, t.writtenBytes = saved.nextExpiry, saved.writtenBytes
 	}
-	return true
+	return nil
 }
 
 // squashBytes is after how many written bytes a squasher looks for rows that were written again.

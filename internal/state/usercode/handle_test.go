@@ -172,3 +172,26 @@ func TestTx_FailureOnAnotherGoroutine_FailsTheCall(t *testing.T) {
 		}
 	})
 }
+
+// The failure of the first savepoint would undo the write of the second one, which succeeds.
+func TestTx_OverlappingSavepoints_FailTheCall(t *testing.T) {
+	withCluster(t, 1, 0, func(t *testing.T, c *cluster) {
+		wantCode(t, c.leader().Update(t.Context(), func(tx *quorate.Tx) error {
+			var second sync.WaitGroup
+			defer second.Wait()
+			defer c.release()
+			_ = tx.Savepoint(func() error {
+				second.Go(func() {
+					_ = tx.Savepoint(func() error {
+						counts.Add(tx, "second", 1)
+						c.hang()
+						return nil
+					})
+				})
+				time.Sleep(time.Millisecond)
+				return errors.New("undo")
+			})
+			return nil
+		}), quorate.CodeFailed)
+	})
+}
