@@ -88,10 +88,34 @@ func (v *View) end() error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.ended = v.at.Guard != nil
-	if v.err == nil && v.savepoints > 0 {
-		return Errorf(CodeFailed, "the call has ended while another goroutine was in its Savepoint")
+	if v.err == nil && v.savepoints+v.spans > 0 {
+		return Errorf(CodeFailed, "the call has ended while another goroutine was in its Savepoint, or in an operation of package kv")
 	}
 	return v.err
+}
+
+// beginSpan implements engine.Hooks.BeginSpan.
+func (v *View) beginSpan() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.spans++
+}
+
+// endSpan implements engine.Hooks.EndSpan.
+func (v *View) endSpan() {
+	v.mu.Lock()
+	v.spans--
+	v.unlock(recover())
+}
+
+// guardedAlloc implements engine.Hooks.Alloc. The memory of a handle that has ended belongs to the next call.
+func (v *View) guardedAlloc(size int) []byte {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.ended {
+		return make([]byte, 0, size)
+	}
+	return v.alloc(size)
 }
 
 // guarded returns the iterator that begin makes, as a part of a handle. The body of a loop runs without the lock.

@@ -41,7 +41,9 @@ func init() {
 		EndView:   (*View).end,
 		ScanState: scanState,
 		UserCode:  func(o *Operation) engine.UserCode { return o.userCode },
-		Alloc:     (*View).alloc,
+		Alloc:     (*View).guardedAlloc,
+		BeginSpan: (*View).beginSpan,
+		EndSpan:   (*View).endSpan,
 
 		Shapes:        shapesOf,
 		CheckShapes:   (*Service).checkShapes,

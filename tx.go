@@ -36,8 +36,8 @@ type View struct {
 
 	// ended is set when the call has returned, and usedLate once a later use has been reported.
 	ended, usedLate bool
-	// savepoints counts the calls of Savepoint that have not returned.
-	savepoints int32
+	// savepoints counts the calls of Savepoint that have not returned, and spans the open spans: see beginSpan.
+	savepoints, spans int32
 	// mu guards the state, and all fields of the View and its Tx that change: see handle.go.
 	mu sync.Mutex
 }

@@ -10,6 +10,9 @@ var (
 	OpenTx    = hooks.OpenTx
 	OpenView  = hooks.OpenView
 	EndView   = hooks.EndView
+	BeginSpan = hooks.BeginSpan
+	EndSpan   = hooks.EndSpan
+	ViewOf    = hooks.ViewOf
 	ScanState = hooks.ScanState
 	UserCode  = hooks.UserCode
 )

@@ -25,6 +25,8 @@ func (r Rename) Validate() error {
 
 // Apply implements quorate.Command.
 func (r Rename) Apply(tx *quorate.Tx) (renamed bool, err error) {
+	internal.BeginSpan(&tx.View)
+	defer internal.EndSpan(&tx.View)
 	target, err := targetOf(tx, r.ToDB)
 	if err != nil {
 		return false, err
@@ -75,6 +77,8 @@ var errCopyToItself = quorate.Errorf(quorate.CodeInvalid, "cannot copy a key to 
 
 // Apply implements quorate.Command.
 func (c Copy) Apply(tx *quorate.Tx) (copied bool, err error) {
+	internal.BeginSpan(&tx.View)
+	defer internal.EndSpan(&tx.View)
 	target, err := targetOf(tx, c.ToDB)
 	if err != nil {
 		return false, err

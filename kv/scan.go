@@ -67,6 +67,8 @@ func (s Scan) Validate() error {
 
 // Read implements quorate.Query.
 func (s Scan) Read(view *quorate.View) (Page, error) {
+	internal.BeginSpan(view)
+	defer internal.EndSpan(view)
 	if s.Values {
 		internal.CheckOperation(view, "GET", false)
 	}

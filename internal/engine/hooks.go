@@ -103,6 +103,9 @@ type Hooks[Service, Operation, Call, Reply, Value, Tx, View, Executor any] struc
 	// ResetTx and ResetView reuse a handle, which may be zero, for another call. A node never does that.
 	ResetTx   func(*Tx, *Service, State, ApplyContext)
 	ResetView func(*View, *Service, ReadState, ApplyContext)
+	// BeginSpan and EndSpan, which must be deferred, surround uses of a handle that are valid only together. A call that ends
+	// in between fails. A panic in between fails the call, and does not continue on a goroutine that the service has started.
+	BeginSpan, EndSpan func(*View)
 	// ScanState is ReadState.Scan for code that users may call with a handle that has ended.
 	ScanState func(view *View, start, end []byte) iter.Seq2[[]byte, []byte]
 	// UserCode returns where an operation runs code of the user.

@@ -56,6 +56,8 @@ func compileError(err error) *respapi.Error {
 
 // Apply implements quorate.Command.
 func (e Eval) Apply(tx *quorate.Tx) (quorate.Value, error) {
+	internal.BeginSpan(&tx.View)
+	defer internal.EndSpan(&tx.View)
 	script, err := lua.Compile(e.Script)
 	if err != nil {
 		return quorate.Value{}, err
