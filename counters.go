@@ -12,6 +12,11 @@ func NewCounters[K any](name string) Counters[K] {
 	return Counters[K]{t}
 }
 
+// Formerly is Table.Formerly for counters.
+func (c Counters[K]) Formerly(names ...string) Counters[K] {
+	return Counters[K]{c.Table.Formerly(names...)}
+}
+
 // Add adds n to a counter and returns the sum. It keeps the expiry of the counter. An overflow ends
 // the transaction with CodeOverflow.
 func (c Counters[K]) Add(tx *Tx, key K, n int64) int64 {
@@ -20,6 +25,7 @@ func (c Counters[K]) Add(tx *Tx, key K, n int64) int64 {
 		return 0
 	}
 	rowKey := c.open(&tx.View).stateKey(&tx.View, key, toRead|toWrite)
+	tx.unmoved(c.info(), rowKey) // fails for a row that cannot be converted, which beforeWrite would discard
 	old := tx.beforeWrite(&c.impl.tableInfo, rowKey)
 	var was int64
 	if stored, ok := tx.get(rowKey); ok {

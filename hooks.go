@@ -79,6 +79,10 @@ func init() {
 		ListsTables: (*Service).listsTables,
 		MigrateRow:  migrateRow,
 
+		Rehearse:      rehearse,
+		RehearsalStep: rehearsalStep,
+		DescribeKey:   describeKey,
+
 		WithTypes:    withTypes,
 		HiddenFields: hiddenFields,
 

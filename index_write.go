@@ -21,6 +21,11 @@ type indexedRow struct {
 	expiry  logtime.Time
 }
 
+// unindexedRow returns a row that has no entries.
+func (t *tableInfo) unindexedRow(rowKey []byte) *indexedRow {
+	return &indexedRow{table: t, rowKey: rowKey, entries: make([][]byte, len(t.indexes))}
+}
+
 // beforeWrite returns a row that is about to be written, nil if its table has no index.
 func (t *Tx) beforeWrite(table *tableInfo, rowKey []byte) *indexedRow {
 	if table.indexes == nil && !t.migrates {
@@ -30,11 +35,13 @@ func (t *Tx) beforeWrite(table *tableInfo, rowKey []byte) *indexedRow {
 }
 
 func (t *Tx) prepareWrite(table *tableInfo, rowKey []byte) *indexedRow {
-	if t.migrates {
-		t.admitWrite(table, rowKey)
-	}
-	if table.indexes == nil {
+	l := t.lineageOf(table)
+	unindexed := l != nil && l.admitWrite(t, rowKey)
+	switch {
+	case table.indexes == nil:
 		return nil
+	case unindexed:
+		return table.unindexedRow(rowKey)
 	}
 	return t.oldRow(table, rowKey)
 }
@@ -49,6 +56,11 @@ func (t *Tx) afterWrite(old *indexedRow) {
 func (t *Tx) oldRow(table *tableInfo, rowKey []byte) *indexedRow {
 	if err := table.checkIndexesListed(t.service); err != nil {
 		t.fail(err)
+	}
+	if table.previous != nil {
+		if stored, found := t.get(rowKey); found && table.isOlder(stored) {
+			return t.olderRow(table, rowKey, stored)
+		}
 	}
 	// A row that is older than an index may be one that cannot have an entry. It must be possible to replace it.
 	row, _ := t.indexedRow(table, rowKey)
@@ -67,7 +79,7 @@ func (t *tableInfo) checkIndexesListed(s *Service) *Error {
 
 // indexedRow returns the entries that a row should have. The error is that of an index in which it cannot have one.
 func (t *Tx) indexedRow(table *tableInfo, rowKey []byte) (r *indexedRow, failed *Error) {
-	r = &indexedRow{table: table, rowKey: rowKey, entries: make([][]byte, len(table.indexes))}
+	r = table.unindexedRow(rowKey)
 	stored, found := t.get(rowKey)
 	if !found {
 		return r, nil // if it has expired, so have its entries
@@ -151,7 +163,7 @@ func indexNames(s *Service, yield func(table, name string)) {
 // fillIndex implements engine.Hooks.FillIndex.
 func fillIndex(tx *Tx, name string, rowKey, stored []byte) (duplicates string) {
 	x := tx.service.indexes[name]
-	if tx.expired(rowKey) {
+	if tx.hidden(rowKey, stored) {
 		return ""
 	}
 	row := x.table.decode(&tx.View, rowKey, stored)
@@ -177,18 +189,26 @@ func fillIndex(tx *Tx, name string, rowKey, stored []byte) (duplicates string) {
 func replayIndexed(tx *Tx, replay func(admit func(key []byte) bool) error) error {
 	var rows []*indexedRow
 	seen := make(map[string]bool)
+	gate := newReplayGate(tx)
 	err := replay(func(key []byte) bool {
 		name, _, _ := bytes.Cut(key, []byte{0})
-		if m := tx.service.retired[string(name)]; m != nil {
-			m.admitReplayed(tx)
-		}
-		if table := tx.service.tables[string(name)]; table != nil && table.indexes != nil && !seen[string(key)] {
+		table := tx.service.tables[string(name)]
+		switch indexed := table != nil && table.indexes != nil; {
+		case seen[string(key)]:
+		case gate.waiting[string(name)] != nil:
+			seen[string(key)] = true
+			gate.admit(string(name), bytes.Clone(key))
+			if indexed {
+				rows = append(rows, table.unindexedRow(bytes.Clone(key)))
+			}
+		case indexed:
 			seen[string(key)] = true
 			rows = append(rows, tx.oldRow(table, bytes.Clone(key)))
 		}
 		return !bytes.HasPrefix(key, []byte(index.Prefix))
 	})
 	if err == nil {
+		gate.finish()
 		tx.reindex(rows...)
 	}
 	return err

@@ -1,11 +1,13 @@
 package quorate
 
 import (
+	"errors"
 	"fmt"
+	"reflect"
 	"runtime/debug"
 
 	"github.com/quorate/quorate/internal/codec"
-	"github.com/quorate/quorate/internal/schema"
+	"github.com/quorate/quorate/internal/engine"
 )
 
 // Migrate returns the next version of a table, whose rows have the type V. List only the returned table in
@@ -18,19 +20,42 @@ import (
 // convert must therefore depend only on its arguments. Rows keep their expiry. An index keeps its entries,
 // unless it is renamed. Rename it if the conversion changes the rows' index keys.
 //
-// The migration begins when every running voter has a release that declares it, and the cluster level is 2 or
-// above. Until then you can roll back to the older release, and only that release writes the table: a command
-// that both releases have is executed by the older release, and other writes wait. Once the migration has
-// begun, the older release is refused.
+// The migration begins when every running voter has a release that declares it, the cluster level is 2 or above, and
+// the leader has rehearsed all migrations of the release on all rows. Until then you can roll back to the older
+// release, and only that release writes the table: a command that both releases have is executed by the older
+// release, and other writes wait. Once the migration has begun, the older release is refused.
+//
+// If the rehearsal fails, the status names the row. Rows can then be read and deleted, and the last failed row can
+// be overwritten.
 func Migrate[K, Old, V any](old Table[K, Old], convert func(key K, row Old) V) Table[K, V] {
+	if convert == nil {
+		panic(migrateUsage)
+	}
+	t := TryMigrate(old, func(key K, row Old) (V, error) { return convert(key, row), nil })
+	t.impl.dropsRows = old.impl.dropsRows
+	return t
+}
+
+const migrateUsage = "quorate: Migrate needs a table from quorate.NewTable and a function"
+
+// ErrDropRow is returned, or wrapped, by the function of TryMigrate or TryMove to delete a row instead of converting it.
+var ErrDropRow = errors.New("the migration drops the row")
+
+// TryMigrate is like Migrate, for a function that can fail. ErrDropRow deletes the row; an index that contains such a
+// row needs a new name. Any other error fails the rehearsal, and each call that reads the row.
+func TryMigrate[K, Old, V any](old Table[K, Old], convert func(key K, row Old) (V, error)) Table[K, V] {
 	if old.impl == nil || convert == nil {
-		panic("quorate: Migrate needs a table from quorate.NewTable and a function")
+		panic(migrateUsage)
 	}
 	from, t := old.impl, NewTable[K, V](old.impl.name)
-	t.impl.version, t.impl.previous = from.version+1, &from.tableInfo
+	t.impl.version, t.impl.previous, t.impl.dropsRows = from.version+1, &from.tableInfo, true
 	t.impl.upgrade = func(view *View, rowKey, stored []byte) []byte {
 		defer from.explainPanic(view, rowKey)
-		return t.impl.writeRow(view, nil, convert(from.readKey(view, rowKey), from.readRow(view, rowKey, stored)))
+		row, err := convert(from.readKey(view, rowKey), from.readRow(view, rowKey, stored))
+		if !from.keeps(view, rowKey, err) {
+			return nil
+		}
+		return t.impl.writeRow(view, nil, row)
 	}
 	return t
 }
@@ -51,18 +76,48 @@ func (t *tableInfo) setVersion(version int) {
 	t.version = version
 }
 
-// currentRow returns a stored row in the type of the table, without its version.
-func (t *tableInfo) currentRow(view *View, rowKey, stored []byte) []byte {
-	version, row := codec.SplitVersion(stored)
+// atVersion returns a version of the table, or nil if the release does not declare it.
+func (t *tableInfo) atVersion(version int) *tableInfo {
+	for t != nil && max(t.version, 1) != version {
+		t = t.previous
+	}
+	return t
+}
+
+// isOlder reports whether a stored row has yet to be converted.
+func (t *tableInfo) isOlder(stored []byte) bool {
+	version, _ := codec.SplitVersion(stored)
+	return version < t.version
+}
+
+// current returns a stored row as this version of the table stores it, or nil if a migration drops the row.
+func (t *tableInfo) current(view *View, rowKey, stored []byte) []byte {
+	version, _ := codec.SplitVersion(stored)
 	if version == t.version {
-		return row
+		return stored
 	}
-	if version > t.version || t.upgrade == nil {
-		view.fault("row %.64q of table %s has version %d, which this release cannot convert to its version %d",
-			rowKey[len(t.prefix):], t.name, version, t.version)
+	if version > t.version || t.previous == nil {
+		view.fault("%s has version %d, which this release cannot convert to its version %d", t.rowName(rowKey), version, t.version)
 	}
-	_, row = codec.SplitVersion(t.upgrade(view, rowKey, stored))
+	if stored = t.previous.current(view, rowKey, stored); stored == nil {
+		return nil
+	}
+	return t.upgrade(view, rowKey, stored)
+}
+
+// currentRow is current without the version.
+func (t *tableInfo) currentRow(view *View, rowKey, stored []byte) []byte {
+	_, row := codec.SplitVersion(t.current(view, rowKey, stored))
 	return row
+}
+
+// keeps reports whether a function has converted a row. It fails if the function has returned an error other than
+// ErrDropRow.
+func (t *tableInfo) keeps(view *View, rowKey []byte, err error) bool {
+	if err != nil && !errors.Is(err, ErrDropRow) {
+		view.fail(Errorf(CodeFailed, "the migration of table %q failed for row %s: %.500s", t.name, t.keyText(rowKey), err.Error()))
+	}
+	return err == nil
 }
 
 // explainPanic adds the row to the panic of a function that converts it.
@@ -73,73 +128,47 @@ func (t *tableInfo) explainPanic(view *View, rowKey []byte) {
 	}
 	if p != nil {
 		message := fmt.Sprintf("the migration of table %q panicked", t.name)
-		view.fail(&Error{Code: CodePanicked, Message: message, cause: fmt.Errorf("%s for row %.64q: %v\n%s", message, rowKey[len(t.prefix):], p, debug.Stack())})
+		view.fail(&Error{Code: CodePanicked, Message: message, cause: fmt.Errorf("%s for row %s: %v\n%s", message, t.keyText(rowKey), p, debug.Stack())})
 	}
 }
 
-// admitWrite ends the transaction if a write to a row has to wait for a migration. If the row is still in the
-// table from which it is being moved, admitWrite moves it.
-func (t *Tx) admitWrite(table *tableInfo, rowKey []byte) {
-	if m := t.service.moves[table]; m != nil {
-		m.admitWrite(t, rowKey)
-	}
-	if table.previous == nil {
-		return
-	}
-	// Only a follower has to wait for a record: a leader records its tables first, and a test keeps no record.
-	stage, version := schema.StageOf(t.state, table.recordKey)
-	if version < table.version && (stage != schema.Unrecorded || t.at.Optimistic) {
-		t.await(schema.NotReady{Table: table.name})
-	}
+// attempt returns the failure of a conversion, instead of ending the transaction or query. fn must not write.
+func (v *View) attempt(fn func()) (err error) {
+	before := v.err
+	defer func() { v.err = before }()
+	defer recoverFailure(&err)
+	fn()
+	return nil
 }
 
-// await ends the transaction or query with an error after which it is retried.
-func (v *View) await(cause error) {
-	v.fail(&Error{Code: CodeUnavailable, Message: cause.Error(), cause: cause})
-}
-
-// migrateRow implements engine.Hooks.MigrateRow.
-func migrateRow(tx *Tx, name string, rowKey, stored []byte) (written int, duplicates string) {
-	before := tx.writtenBytes
-	if m := tx.service.retired[name]; m != nil {
-		duplicates = m.moveRow(tx, rowKey, stored)
-		return tx.writtenBytes - before, duplicates
-	}
-	t := tx.service.tables[name]
-	if version, _ := codec.SplitVersion(stored); version == t.version || tx.expired(rowKey) {
-		return 0, ""
-	}
-	stored = t.storable(&tx.View, rowKey, t.currentRow(&tx.View, rowKey, stored))
-	tx.replace(rowKey, stored)
-	t.checkEntries(tx, rowKey, stored)
-	return tx.writtenBytes - before, ""
-}
-
-// storable returns a converted row with the version of the table.
-func (t *tableInfo) storable(view *View, rowKey, row []byte) []byte {
-	stored := append(codec.AppendVersion(nil, t.version), row...)
+// checkConverted fails if a row of the table is over a limit after its migration.
+func (t *tableInfo) checkConverted(view *View, oldKey, newKey, stored []byte) {
 	if len(stored) > RowBytesMax {
-		view.fail(Errorf(CodeTooLarge, "row %.64q of table %s has %d bytes after its migration, over the limit of %d", rowKey[len(t.prefix):], t.name, len(stored), RowBytesMax))
+		view.fail(Errorf(CodeTooLarge, "%s has %d bytes after its migration, over the limit of %d", t.rowName(oldKey), len(stored), RowBytesMax))
 	}
-	return stored
+	if len(newKey) > KeyBytesMax && engine.CountedKeyBytes(newKey) > KeyBytesMax {
+		view.fail(Errorf(CodeTooLarge, "%s has a key of %d bytes after its migration, over the limit of %d", t.rowName(oldKey), len(newKey), KeyBytesMax))
+	}
 }
 
-// checkEntries ends the transaction if a ready index lacks the entry of a converted row.
-func (t *tableInfo) checkEntries(tx *Tx, rowKey, stored []byte) {
-	if t.indexes == nil {
-		return
+// rowName names a row in a message.
+func (t *tableInfo) rowName(rowKey []byte) string {
+	return fmt.Sprintf("row %s of table %q", t.keyText(rowKey), t.name)
+}
+
+// keyText returns the key of a row as its type prints it.
+func (t *tableInfo) keyText(rowKey []byte) string {
+	key, _ := codec.KeyOf(t.keyType) // NewTable has checked the type
+	return showKey(key, t.keyType, rowKey[len(t.prefix):])
+}
+
+func showKey(key codec.Key, keyType reflect.Type, stored []byte) string {
+	value := reflect.New(keyType).Elem()
+	if _, ok := key.Read(value, stored); !ok {
+		return fmt.Sprintf("%.200q", stored)
 	}
-	row := t.decode(&tx.View, rowKey, stored)
-	for _, x := range t.indexes {
-		entry, err := x.entry(rowKey, row)
-		if err != nil {
-			tx.fail(err)
-		}
-		if entry == nil || !x.ready(&tx.View) {
-			continue
-		}
-		if _, found := tx.state.Get(entry); !found {
-			tx.fail(Errorf(CodeFailed, "the migration gives row %s another key in the index %q: give the index a new name", row, x.Name))
-		}
+	if value.Kind() == reflect.String || value.Kind() == reflect.Slice {
+		return fmt.Sprintf("%.200q", value.Interface())
 	}
+	return fmt.Sprintf("%.200s", fmt.Sprintf("%+v", value.Interface()))
 }

@@ -1,30 +1,26 @@
 package quorate
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/quorate/quorate/internal/codec"
-	"github.com/quorate/quorate/internal/schema"
 	"github.com/quorate/quorate/internal/shape"
 )
 
-// move retires a table. Its rows go to another table, or are deleted.
-//
-// While rows are being moved, each is in exactly one of the two tables. A write to a row moves it first, and a
-// read of one key looks into both tables. Everything else waits until the old table is gone.
+// move is a declaration that retires a table. Its rows go to another table, or are deleted.
 type move struct {
 	from, to *tableInfo // to is nil if the rows are deleted
 	err      error      // what is wrong with the declaration; Define refuses it
-	// forward returns the key in the state and the row, without its version, that a row has in the new table.
-	forward func(view *View, rowKey, stored []byte) (newKey, row []byte)
-	// back returns the key in the state that a row of the new table had, nil if it cannot have had one. back
+	// convert takes a row in the version of from, and returns its key and bytes in the version of to. The bytes are nil
+	// if the row is dropped.
+	convert func(view *View, rowKey, stored []byte) (newKey, converted []byte)
+	// oldKey returns the key in the state that a row of the new table had, nil if it cannot have had one. oldKey
 	// itself is nil if that is not known.
-	back func(view *View, newKey []byte) []byte
-	// keepsKeys is true for a Rename.
-	keepsKeys bool
+	oldKey func(view *View, newKey []byte) []byte
+	// renames is true for a Rename. unclear is why it cannot take rows. Define accepts that, since there may be none left.
+	renames bool
+	unclear error
 }
 
 // Move declares that the rows of a table move to a new table with a different key. List it in Define instead of both
@@ -35,21 +31,39 @@ type move struct {
 // single rows continue while the leader moves the rows; ranges, indexes and watches of the new table wait. If
 // oldKey is nil, calls that use single rows wait too.
 //
-// A move begins under the same conditions as a migration: see Migrate. The name of the old table cannot be used again.
+// Declarations compose: either table may come from Migrate, and a further Migrate, Move, Rename or Drop may continue
+// from the new table.
+//
+// A move begins under the same conditions as a migration: see Migrate. If its rehearsal fails for a row, from.Delete
+// deletes that row. The name of the old table cannot be used again.
 func Move[OldKey, Old, K, V any](from Table[OldKey, Old], to Table[K, V], convert func(OldKey, Old) (K, V), oldKey func(K) (OldKey, bool)) Part {
+	if convert == nil {
+		return TryMove(from, to, nil, oldKey)
+	}
+	return TryMove(from, to, func(key OldKey, old Old) (K, V, error) {
+		newKey, row := convert(key, old)
+		return newKey, row, nil
+	}, oldKey)
+}
+
+// TryMove is like Move, for a function that can fail. ErrDropRow deletes the row. Any other error fails the rehearsal,
+// and each call that reads the row.
+func TryMove[OldKey, Old, K, V any](from Table[OldKey, Old], to Table[K, V], convert func(OldKey, Old) (K, V, error), oldKey func(K) (OldKey, bool)) Part {
 	if from.impl == nil || to.impl == nil || convert == nil {
 		return &move{err: errors.New("quorate.Move needs two tables from quorate.NewTable and a function")}
 	}
 	old, t := from.impl, to.impl
 	m := &move{from: &old.tableInfo, to: &t.tableInfo}
-	m.forward = func(view *View, rowKey, stored []byte) ([]byte, []byte) {
+	m.convert = func(view *View, rowKey, stored []byte) ([]byte, []byte) {
 		defer old.explainPanic(view, rowKey)
-		key, row := convert(old.readKey(view, rowKey), old.readRow(view, rowKey, stored))
-		newKey := t.stateKey(view, key, noAccess)
-		return newKey, t.currentRow(view, newKey, t.writeRow(view, nil, row))
+		key, row, err := convert(old.readKey(view, rowKey), old.readRow(view, rowKey, stored))
+		if !old.keeps(view, rowKey, err) {
+			return nil, nil
+		}
+		return t.stateKey(view, key, noAccess), t.writeRow(view, nil, row)
 	}
 	if oldKey != nil {
-		m.back = func(view *View, newKey []byte) []byte {
+		m.oldKey = func(view *View, newKey []byte) []byte {
 			defer t.explainPanic(view, newKey)
 			if key, ok := oldKey(t.readKey(view, newKey)); ok {
 				return old.stateKey(view, key, noAccess)
@@ -60,33 +74,84 @@ func Move[OldKey, Old, K, V any](from Table[OldKey, Old], to Table[K, V], conver
 	return m
 }
 
-// Rename is like Move, for two Tables or two Counters with the same types.
+// Rename is like Move, for two Tables or two Counters with the same types. If the new table comes from Migrate, the
+// rows enter its first version that has their types, and are converted from there.
 func Rename(from, to Part) Part {
-	m := &move{from: tableOf(from), to: tableOf(to), keepsKeys: true}
+	m := &move{from: tableOf(from), to: tableOf(to), renames: true}
 	if m.from == nil || m.to == nil {
 		return &move{err: errors.New("quorate.Rename needs two tables from quorate.NewTable or quorate.NewCounters")}
 	}
-	old, t := m.from.shape(), m.to.shape()
-	err := errors.Join(shape.CompareKeys(old.Key, t.Key), shape.CompareRows(old.Row, t.Row))
-	if err == nil && !shape.Covers(t.Row, old.Row) {
-		err = errors.New("its rows would lose a field")
+	entry, certain := entryVersion(m.from, m.to)
+	if entry == nil {
+		return &move{err: fmt.Errorf("table %q cannot be renamed to %q: %w: use quorate.Move", m.from.name, m.to.name, m.from.fits(m.to))}
 	}
-	if err != nil {
-		m.err = fmt.Errorf("table %q cannot be renamed to %q: %w: use quorate.Move", m.from.name, m.to.name, err)
+	if !certain {
+		m.unclear = fmt.Errorf("it is not clear which version of %q the rows of %q have: pass version 1 to quorate.Rename and keep each quorate.Migrate from it, or use quorate.Move",
+			m.to.name, m.from.name)
 	}
-	m.forward = func(view *View, rowKey, stored []byte) ([]byte, []byte) {
-		// The new table starts a record of its own, which has no fields that an earlier release has left behind.
-		row := m.from.currentRow(view, rowKey, stored)
-		unknown, err := m.from.row.Unknown(new(codec.Reader), row)
-		if err != nil {
-			view.fault("row %.64q of table %s is damaged: %v", rowKey[len(m.from.prefix):], m.from.name, err)
+	m.convert = func(view *View, rowKey, stored []byte) ([]byte, []byte) {
+		if m.unclear != nil {
+			view.fail(Errorf(CodeFailed, "%v", m.unclear))
 		}
-		return append([]byte(m.to.prefix), rowKey[len(m.from.prefix):]...), row[:len(row)-len(unknown)]
+		newKey := append([]byte(m.to.prefix), rowKey[len(m.from.prefix):]...)
+		stored = append(codec.AppendVersion(nil, entry.version), m.from.knownFields(view, rowKey, stored)...)
+		return newKey, m.to.current(view, newKey, stored)
 	}
-	m.back = func(_ *View, newKey []byte) []byte {
+	m.oldKey = func(_ *View, newKey []byte) []byte {
 		return append([]byte(m.from.prefix), newKey[len(m.to.prefix):]...)
 	}
 	return m
+}
+
+// entryVersion returns the version of a table in which renamed rows arrive, or nil if none has their types. A new name
+// starts at version 1, unless its declaration repeats the version and the Go type of the old table.
+func entryVersion(from, to *tableInfo) (entry *tableInfo, certain bool) {
+	for t := to; t != nil; t = t.previous {
+		if from.fits(t) == nil {
+			entry = t
+		}
+	}
+	complete := to.atVersion(1) != nil
+	twin := to.atVersion(from.version)
+	if entry == nil || twin == nil || twin.rowType != from.rowType {
+		return entry, complete
+	}
+	return entry, entry == twin || complete && entry.rowType == from.rowType
+}
+
+// fits returns why another table cannot take the rows of this one as they are, or nil.
+func (t *tableInfo) fits(other *tableInfo) error {
+	from, to := t.shape(), other.shape()
+	err := errors.Join(shape.CompareKeys(from.Key, to.Key), shape.CompareRows(from.Row, to.Row))
+	if err == nil && !shape.Covers(to.Row, from.Row) {
+		return errors.New("its rows would lose a field")
+	}
+	return err
+}
+
+// knownFields returns a row without its version, and without the fields that an earlier release has left behind. The
+// record of a renamed table does not have them.
+func (t *tableInfo) knownFields(view *View, rowKey, stored []byte) []byte {
+	_, row := codec.SplitVersion(stored)
+	unknown, err := t.row.Unknown(new(codec.Reader), row)
+	if err != nil {
+		view.fault("%s is damaged: %v", t.rowName(rowKey), err)
+	}
+	return row[:len(row)-len(unknown)]
+}
+
+// Formerly notes the earlier names of a table in its declaration, and returns the table. It replaces a Rename or Move that
+// has finished. The release is refused on data that still has a table with one of these names.
+//
+//	var orders = quorate.NewTable[int64, Order]("orders2").Formerly("orders")
+func (t Table[K, V]) Formerly(names ...string) Table[K, V] {
+	for _, name := range names {
+		if _, err := newTableInfo(name); err != nil || name == t.impl.name {
+			panic(fmt.Sprintf("quorate: table %q: Formerly needs the name of another table, not %q", t.impl.name, name))
+		}
+	}
+	t.impl.formerly = append(t.impl.formerly, names...)
+	return t
 }
 
 // tableOf returns the table that a part is, or nil.
@@ -110,142 +175,9 @@ func (m *move) addTo(s *Service) error {
 	if m.err != nil {
 		return m.err
 	}
-	if other := s.retired[m.from.name]; other != nil && other != m {
+	if other := s.retired[m.from.name]; other != nil && other.move != m {
 		return fmt.Errorf("table %q is moved, renamed or dropped twice: remove one", m.from.name)
 	}
-	s.retired[m.from.name] = m
-	if m.to == nil {
-		return nil
-	}
-	if other := s.moves[m.to]; other != nil && other != m {
-		return fmt.Errorf("the tables %q and %q are both moved to %q: copy the rows of one with a command", other.from.name, m.from.name, m.to.name)
-	}
-	s.moves[m.to] = m
-	return m.to.addTo(s)
-}
-
-// stage returns how far the old table is retired. Without a record, only its rows can tell.
-func (m *move) stage(view *View) schema.Stage {
-	stage, _ := schema.StageOf(view.state, m.from.recordKey)
-	if stage != schema.Unrecorded {
-		return stage
-	}
-	if target, _ := schema.StageOf(view.state, m.to.recordKey); target != schema.Unrecorded {
-		return schema.Gone
-	}
-	if view.at.Optimistic { // the leader may be of the older release
-		return schema.Live
-	}
-	whole := prefixRange(m.from.prefix)
-	for range view.state.Scan(whole.start, whole.end) {
-		return schema.Live
-	}
-	return schema.Gone
-}
-
-func (m *move) await(view *View, stage schema.Stage) {
-	view.await(schema.NotReady{Table: m.to.name, Begun: stage == schema.Retiring})
-}
-
-// awaitWhole ends the transaction or query unless a table has all its rows.
-func (v *View) awaitWhole(t *tableInfo) {
-	if !v.migrates {
-		return
-	}
-	if m := v.service.moves[t]; m != nil {
-		if stage := m.stage(v); stage != schema.Gone {
-			m.await(v, stage)
-		}
-	}
-}
-
-// unmoved returns a row that has not arrived in its new table yet: its old key in the state, nil if there is no such row,
-// and what the new table will store.
-func (v *View) unmoved(t *tableInfo, newKey []byte) (oldKey, stored []byte) {
-	m := v.service.moves[t]
-	if m == nil {
-		return nil, nil
-	}
-	stage := m.stage(v)
-	if stage == schema.Gone {
-		return nil, nil
-	}
-	if m.back == nil {
-		m.await(v, stage)
-	}
-	if oldKey = m.back(v, newKey); oldKey == nil {
-		return nil, nil
-	}
-	stored, found := v.get(oldKey)
-	if !found {
-		return nil, nil
-	}
-	key, row := m.forward(v, oldKey, stored)
-	if !bytes.Equal(key, newKey) { // several new keys lead back to this row
-		return nil, nil
-	}
-	return oldKey, t.storable(v, newKey, row)
-}
-
-// rowExpiry returns when a row of a table expires, even if the row has yet to be moved there.
-func (v *View) rowExpiry(t *tableInfo, rowKey []byte) time.Time {
-	if v.migrates {
-		if oldKey, _ := v.unmoved(t, rowKey); oldKey != nil {
-			rowKey = oldKey
-		}
-	}
-	return v.expiry(rowKey)
-}
-
-// admitWrite is Tx.admitWrite for the new table.
-func (m *move) admitWrite(tx *Tx, newKey []byte) {
-	if stage := m.stage(&tx.View); stage == schema.Live {
-		m.await(&tx.View, stage)
-	}
-	if oldKey, stored := tx.unmoved(m.to, newKey); oldKey != nil {
-		m.place(tx, oldKey, newKey, stored)
-	}
-}
-
-// admitReplayed ends a transaction of the older release that writes the old table, unless that has been retired and
-// the write only takes a row out of it. This release could not update the indexes of that table.
-func (m *move) admitReplayed(tx *Tx) {
-	if stage, _ := schema.StageOf(tx.state, m.from.recordKey); stage == schema.Live {
-		tx.await(schema.NotReady{Table: m.from.name})
-	}
-}
-
-// moveRow moves a row of the old table, in a step of the leader. It names two rows that have the same key in
-// a unique index.
-func (m *move) moveRow(tx *Tx, oldKey, stored []byte) (duplicates string) {
-	if tx.expired(oldKey) {
-		tx.delete(oldKey)
-		return ""
-	}
-	newKey, row := m.forward(&tx.View, oldKey, stored)
-	if m.back != nil && !bytes.Equal(m.back(&tx.View, newKey), oldKey) {
-		tx.fail(Errorf(CodeFailed, "row %.64q of table %q gets the key %.64q, which the second function of quorate.Move does not map back to the old key",
-			oldKey[len(m.from.prefix):], m.from.name, newKey[len(m.to.prefix):]))
-	}
-	return m.place(tx, oldKey, newKey, m.to.storable(&tx.View, newKey, row))
-}
-
-// place replaces a row of the old table by one of the new table.
-func (m *move) place(tx *Tx, oldKey, newKey, stored []byte) (duplicates string) {
-	if _, taken := tx.get(newKey); taken {
-		tx.fail(Errorf(CodeConflict, "row %.64q of table %q gets the key %.64q, which another row of table %q has",
-			oldKey[len(m.from.prefix):], m.from.name, newKey[len(m.to.prefix):], m.to.name))
-	}
-	expiry := tx.state.Expiry(oldKey)
-	tx.delete(oldKey)
-	tx.set(newKey, stored)
-	if expiry != 0 {
-		tx.state.SetExpiry(newKey, expiry)
-	}
-	for _, x := range m.to.indexes {
-		if rows := fillIndex(tx, x.Name, newKey, stored); rows != "" {
-			duplicates = rows
-		}
-	}
-	return duplicates
+	s.retired[m.from.name] = &route{move: m}
+	return nil
 }

@@ -1,9 +1,19 @@
 package quorate
 
-import "bytes"
+import (
+	"bytes"
+	"reflect"
+	"slices"
+
+	"github.com/quorate/quorate/internal/schema"
+)
 
 // RowRef refers to a row of any table. It can be stored in keys and rows, so that code which does not know the
-// table can delete the row later. It follows a Rename of its table, but not a Move.
+// table can delete the row later.
+//
+// A reference follows a Rename of its table, even after the declaration is removed. It follows a Move if, when the row
+// is moved, the row exists and the reference is stored as a RowRef in a listed table. The bytes of a stored reference
+// never change, so use Aliases to compare references or to look one up.
 type RowRef []byte
 
 // Ref returns the reference to the row under key, which need not exist. The caller needs the right to write
@@ -13,7 +23,25 @@ func (t Table[K, V]) Ref(tx *Tx, key K) RowRef {
 	if !tx.enter() {
 		return nil
 	}
-	return bytes.Clone(t.open(&tx.View).stateKey(&tx.View, key, toWrite))
+	rowKey := t.open(&tx.View).stateKey(&tx.View, key, toWrite)
+	if l := tx.lineageOf(t.info()); l != nil {
+		rowKey = l.reference(tx, rowKey)
+	}
+	return bytes.Clone(rowKey)
+}
+
+// reference returns the key by which to refer to a row. While the older release can return, that is the key which it knows.
+func (l *lineage) reference(tx *Tx, rowKey []byte) []byte {
+	var oldKey []byte
+	if l.waits(&tx.View) {
+		_, oldKey = l.locate(&tx.View, rowKey, tx.failedRehearsal())
+	} else {
+		_, oldKey = l.fetch(tx, rowKey)
+	}
+	if oldKey == nil {
+		return rowKey
+	}
+	return oldKey
 }
 
 // Delete deletes the row if it exists, as Table.Delete does.
@@ -22,17 +50,124 @@ func (r RowRef) Delete(tx *Tx) {
 	if !tx.enter() {
 		return
 	}
-	name, key, _ := bytes.Cut(r, []byte{0})
+	name, key, _ := bytes.Cut(r.resolve(&tx.View), []byte{0})
 	table := tx.service.table(string(name))
-	if m := tx.service.retired[string(name)]; m != nil && m.keepsKeys {
-		table = m.to
+	listed := table // whose rights apply
+	if retired := tx.service.retired[string(name)]; retired != nil {
+		table, listed = retired.from, retired.lineage.table
 	}
-	if table == nil {
-		return
+	if listed != nil {
+		tx.checkRow(listed, append([]byte(listed.prefix), key...), toWrite)
 	}
-	rowKey := append([]byte(table.prefix), key...)
-	tx.checkRow(table, rowKey, toWrite)
-	old := tx.beforeWrite(table, rowKey)
-	tx.delete(rowKey)
-	tx.afterWrite(old)
+	if table != nil {
+		tx.deleteRow(table, append([]byte(table.prefix), key...))
+	}
+}
+
+// aliasesMax bounds the names that a reference follows. Only edited exports can have links that form a cycle.
+const aliasesMax = 256
+
+// Aliases returns the references that mean the same row: first the current one, and then those from before each
+// Rename or Move.
+func (r RowRef) Aliases(from Reader) []RowRef {
+	view := from.view()
+	defer view.leave()
+	if !view.enter() {
+		return nil
+	}
+	return r.aliases(view)
+}
+
+func (r RowRef) aliases(view *View) []RowRef {
+	aliases := []RowRef{r.resolve(view)}
+	for i := 0; i < len(aliases) && len(aliases) < aliasesMax; i++ {
+		name, key, _ := bytes.Cut(aliases[i], []byte{0})
+		if former := schema.Predecessor(view.state, name); former != nil {
+			aliases = append(aliases, slices.Concat(former, []byte{0}, key))
+		}
+		if former := schema.Predecessor(view.state, aliases[i]); former != nil {
+			aliases = append(aliases, bytes.Clone(former))
+		}
+	}
+	return aliases
+}
+
+// resolve returns the reference to where the row is now.
+func (r RowRef) resolve(view *View) RowRef {
+	for range aliasesMax {
+		name, key, _ := bytes.Cut(r, []byte{0})
+		if view.service.tables[string(name)] != nil {
+			break
+		}
+		if _, unmoved := view.state.Get(r); unmoved {
+			break
+		}
+		if moved := schema.Successor(view.state, r); moved != nil {
+			r = bytes.Clone(moved)
+		} else if renamed := schema.Successor(view.state, name); renamed != nil {
+			r = slices.Concat(renamed, []byte{0}, key)
+		} else {
+			break
+		}
+	}
+	return r
+}
+
+// needsLink reports whether a row gets a new key on the route, and a stored reference may mean that row.
+func (r *route) needsLink(view *View, oldKey []byte) bool {
+	return !r.keepsKeys() && slices.ContainsFunc(view.service.referrers, func(t *tableInfo) bool { return t.mayRefer(view, oldKey) })
+}
+
+var rowRefType = reflect.TypeFor[RowRef]()
+
+// mayRefer reports whether a table that stores references may have one to a row. Only a table whose keys are the
+// references can tell exactly.
+func (t *tableInfo) mayRefer(view *View, rowKey []byte) bool {
+	if t.keyType != rowRefType || hasRefs(t.rowType) {
+		return schema.HasRows(view.state, t.name)
+	}
+	return slices.ContainsFunc(RowRef(rowKey).aliases(view), func(alias RowRef) bool {
+		_, found := view.state.Get(append([]byte(t.prefix), alias...))
+		return found
+	})
+}
+
+// findReferrers notes the tables of a service that can store references.
+func (s *Service) findReferrers() {
+	note := func(t *tableInfo) {
+		for ; t != nil && t.rowType != nil; t = t.previous {
+			if hasRefs(t.keyType) || hasRefs(t.rowType) {
+				s.referrers = append(s.referrers, t)
+			}
+		}
+	}
+	for _, t := range s.tables {
+		note(t)
+	}
+	for _, r := range s.retired {
+		note(r.from)
+	}
+}
+
+// hasRefs reports whether a value of a type can contain a RowRef.
+func hasRefs(t reflect.Type) bool {
+	seen := make(map[reflect.Type]bool)
+	for todo := []reflect.Type{t}; len(todo) > 0; todo = todo[1:] {
+		t := todo[0]
+		if seen[t] {
+			continue
+		}
+		seen[t] = true
+		switch t.Kind() {
+		case reflect.Map:
+			todo = append(todo, t.Key(), t.Elem())
+		case reflect.Array, reflect.Pointer, reflect.Slice:
+			todo = append(todo, t.Elem())
+		case reflect.Struct:
+			for f := range t.Fields() {
+				todo = append(todo, f.Type)
+			}
+		}
+	}
+	return seen[rowRefType]
 }

@@ -30,11 +30,14 @@ type Service struct {
 	hasDatabases bool
 	// inDatabases returns the operations of the databases other than 0.
 	inDatabases func() map[operationKey]*Operation
-	// retired has the declarations that move or drop a table, by its name, and moves the former by their new table.
-	retired map[string]*move
-	moves   map[*tableInfo]*move
-	// migrates is true if there is any of them, or a table from Migrate.
-	migrates bool
+	// retired has the tables that are moved or dropped, by name. lineages has them too, with their targets and the
+	// tables from Migrate.
+	retired  map[string]*route
+	lineages map[string]*lineage
+	// migrates is true if there is a lineage, and dropsRows if a table has tableInfo.dropsRows.
+	migrates, dropsRows bool
+	// referrers has the tables whose keys or rows can contain a RowRef.
+	referrers []*tableInfo
 }
 
 // Part is a Table, Counters, an Index, an Operation, a *Service, or the result of Trigger, Move, Rename or Drop.
@@ -52,7 +55,7 @@ type Part interface {
 func Define(name string, parts ...Part) *Service {
 	s := &Service{
 		name: name, byName: make(map[string]*Operation), byType: make(map[reflect.Type]*Operation), tables: make(map[string]*tableInfo),
-		indexes: make(map[string]*indexInfo), retired: make(map[string]*move), moves: make(map[*tableInfo]*move),
+		indexes: make(map[string]*indexInfo), retired: make(map[string]*route), lineages: make(map[string]*lineage),
 		triggers: make(map[string]*trigger),
 	}
 	s.shapes = sync.OnceValue(s.describeCalls)
@@ -72,6 +75,9 @@ func (s *Service) define(parts []Part) error {
 			return err
 		}
 	}
+	if err := s.joinLineages(); err != nil {
+		return err
+	}
 	isWatch := func(op Operation) bool { return op.watch != nil }
 	watches := slices.DeleteFunc(slices.Clone(s.operations), func(op Operation) bool { return !isWatch(op) })
 	s.operations = slices.DeleteFunc(s.operations, isWatch)
@@ -88,7 +94,8 @@ func (s *Service) define(parts []Part) error {
 		s.byName[op.name], s.byType[op.kind] = op, op
 	}
 	s.findDatabases()
-	return s.checkMigrations()
+	s.findReferrers()
+	return nil
 }
 
 // watches returns the operations that publish tables.

@@ -1,8 +1,8 @@
 package quorate
 
 import (
-	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/quorate/quorate/internal/args"
 	"github.com/quorate/quorate/internal/shape"
@@ -13,9 +13,10 @@ func (t *tableInfo) shape() shape.Table {
 	if t.rowType == nil {
 		return shape.Table{}
 	}
-	s := shape.Table{Version: t.version, Key: shape.OfKey(t.keyType), Row: shape.Of(t.rowType)}
+	s := shape.Table{Version: t.version, Key: shape.OfKey(t.keyType), Row: shape.Of(t.rowType), Formerly: t.formerly}
 	if t.previous != nil {
-		s.Older = t.previous.shape().Rows()
+		older := t.previous.shape()
+		s.Older, s.Formerly = older.Rows(), slices.Concat(older.Formerly, t.formerly)
 	}
 	return s
 }
@@ -24,15 +25,16 @@ func (t *tableInfo) shape() shape.Table {
 func schemaOf(s *Service) *shape.Schema {
 	declared := &shape.Schema{
 		Tables: make(map[string]shape.Table), Indexes: make(map[string]shape.Index), Operations: make(map[string]shape.Operation),
+		Partial: !s.listsTables(),
 	}
 	for _, name := range s.tableNames() {
 		declared.Tables[name] = s.table(name).shape()
 	}
 	for name, m := range s.retired {
 		t := m.from.shape()
-		t.Retired = true
+		t.Retired, t.Renamed, t.Unclear = true, m.renames, m.unclear
 		if m.to != nil {
-			t.MovedTo, t.Renamed = m.to.name, m.keepsKeys
+			t.MovedTo = m.to.name
 		}
 		declared.Tables[name] = t
 	}
@@ -52,16 +54,4 @@ func resultShape(t reflect.Type) *shape.Type {
 		return nil
 	}
 	return shape.Result(t)
-}
-
-// checkMigrations notes whether a service that is being defined has migrations, and returns why they cannot run.
-func (s *Service) checkMigrations() error {
-	s.migrates = len(s.retired) > 0
-	for name, t := range s.tables {
-		if s.retired[name] != nil {
-			return fmt.Errorf("table %q is in use, and is also moved, renamed or dropped: remove it and its indexes and watches from Define", name)
-		}
-		s.migrates = s.migrates || t.previous != nil
-	}
-	return nil
 }

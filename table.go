@@ -38,10 +38,13 @@ type tableInfo struct {
 	row              codec.Row
 	recordKey        []byte // of its recorded shape
 	// version counts from 1. previous is the version before it, if the table comes from Migrate. upgrade then
-	// returns what this version stores for a row of an earlier one.
+	// returns what this version stores for a row of that one, or nil to drop the row.
 	version  int
 	previous *tableInfo
 	upgrade  func(view *View, rowKey, stored []byte) []byte
+	// dropsRows is true if this version or an earlier one comes from TryMigrate.
+	dropsRows bool
+	formerly  []string
 	// counters is true for the table of NewCounters.
 	counters bool
 	// database is true for the tables of the databases 1 to 15. A table of the program with the same name replaces it.
@@ -238,10 +241,10 @@ func (t Table[K, V]) Delete(tx *Tx, key K) {
 	if !tx.enter() {
 		return
 	}
-	rowKey := t.open(&tx.View).stateKey(&tx.View, key, toWrite)
-	old := tx.beforeWrite(&t.impl.tableInfo, rowKey)
-	tx.delete(rowKey)
-	tx.afterWrite(old)
+	if !tx.isRetired(t.info()) {
+		t.open(&tx.View)
+	}
+	tx.deleteRow(t.info(), t.impl.stateKey(&tx.View, key, toWrite))
 }
 
 // Range yields the rows within all bounds, in ascending order of their keys. The loop may write to
@@ -273,7 +276,7 @@ func scanTable[K, V, R any](t Table[K, V], view *View, bounds []Bound[K], backwa
 		scan := view.scan(&t.impl.tableInfo, within, backward)
 		return func(yield func(K, R) bool) {
 			scan(func(rowKey, stored []byte) bool {
-				return view.expired(rowKey) || yield(t.impl.readKey(view, rowKey), read(t.impl, view, rowKey, stored))
+				return view.hidden(rowKey, stored) || yield(t.impl.readKey(view, rowKey), read(t.impl, view, rowKey, stored))
 			})
 		}
 	})

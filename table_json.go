@@ -199,13 +199,16 @@ func exportRows(view *View, write func(line []byte) error) error {
 	if err := exportRange(view, prefixRange(rawTable.prefix), write); err != nil {
 		return err
 	}
-	return exportRange(view, keyRange{[]byte{1}, bytes.Repeat([]byte{0xff}, tableNameMax+1)}, write)
+	if err := exportRange(view, keyRange{[]byte{1}, bytes.Repeat([]byte{0xff}, tableNameMax+1)}, write); err != nil {
+		return err
+	}
+	return exportLinks(view, write)
 }
 
 func exportRange(view *View, within keyRange, write func(line []byte) error) error {
 	var line []byte
 	t := rawTable
-	var retired *move // of t
+	var retired *route // of t
 	form := forExport
 	if view.at.Level <= level.First {
 		form = forFirstLevel
@@ -221,17 +224,19 @@ func exportRange(view *View, within keyRange, write func(line []byte) error) err
 		switch {
 		case retired == nil:
 			line, err = t.appendRow(line[:0], view, stateKey, stored, view.expiry(stateKey), form)
-		case retired.to != nil:
-			newKey, row := retired.forward(view, stateKey, stored)
-			line, err = retired.to.appendRow(line[:0], view, newKey, retired.to.storable(view, newKey, row), view.expiry(stateKey), form)
+		case retired.lineage.table != nil:
+			line, err = retired.appendMoved(line[:0], view, stateKey, stored, form)
 		default:
 			if stage, _ := schema.StageOf(view.state, t.recordKey); stage == schema.Retiring {
 				continue // a part of the table is deleted already
 			}
-			line, err = t.appendRow(line[:0], view, stateKey, stored, view.expiry(stateKey), form)
+			line, err = untypedTable(t.name).appendRow(line[:0], view, stateKey, stored, view.expiry(stateKey), form)
 		}
 		if err != nil {
 			return err
+		}
+		if len(line) == 0 { // the row is dropped
+			continue
 		}
 		if err := write(append(line, '\n')); err != nil {
 			return err
@@ -242,7 +247,7 @@ func exportRange(view *View, within keyRange, write func(line []byte) error) err
 
 // storedTable returns the table that converts the rows under a name, and the declaration that retires it, if any.
 // The rows of a table that the service does not have keep their stored bytes. It returns nil for an invalid name.
-func (s *Service) storedTable(name string) (*tableInfo, *move) {
+func (s *Service) storedTable(name string) (*tableInfo, *route) {
 	if m := s.retired[name]; m != nil {
 		return m.from, m
 	}
@@ -323,8 +328,12 @@ func importRow(tx *Tx, line []byte) error {
 	switch {
 	case fields.Table == "", (key == nil) == (fields.StoredKey == nil), (row == nil) == (fields.StoredRow == nil):
 		return errors.New("a line needs table, key and row")
+	case fields.Table == linksTable && key == nil && row == nil:
+		return importLink(tx, fields.StoredKey, fields.StoredRow)
+	case retired != nil && retired.lineage.table == nil && (key != nil || row != nil):
+		return engine.ErrNoRow
 	case t == nil, tx.service.table(fields.Table) == nil && retired == nil && (key != nil || row != nil):
-		return fmt.Errorf("there is no table %.64q in the service %s", fields.Table, tx.service.name)
+		return fmt.Errorf("there is no table %.64q in the service %s: if it was renamed, moved or dropped, use a release with that declaration", fields.Table, tx.service.name)
 	case t == rawTable && key == nil && len(fields.StoredKey) == 0:
 		return errors.New("a raw key must not be empty")
 	}
@@ -332,10 +341,11 @@ func importRow(tx *Tx, line []byte) error {
 	if err != nil {
 		return fmt.Errorf("table %s: %w", t.name, err)
 	}
-	if retired != nil && retired.to != nil {
-		t = retired.to
-		stateKey, stored = retired.forward(&tx.View, stateKey, stored)
-		stored = t.storable(&tx.View, stateKey, stored)
+	if retired != nil && stored != nil {
+		t, stateKey, stored = retired.imported(&tx.View, stateKey, stored)
+	}
+	if stored == nil && tx.lineageOf(t) != nil {
+		return engine.ErrNoRow
 	}
 	expiry, err := parseExpiry(fields.Expires)
 	if err != nil {
@@ -347,7 +357,10 @@ func importRow(tx *Tx, line []byte) error {
 	if !expiry.IsZero() && !expiry.After(tx.Now()) {
 		return engine.ErrExpired
 	}
-	old := tx.beforeWrite(t, stateKey)
+	var old *indexedRow
+	if retired == nil || t != retired.from {
+		old = tx.beforeWrite(t, stateKey)
+	}
 	tx.setWithExpiry(stateKey, stored, expiry)
 	tx.afterWrite(old)
 	return nil
@@ -376,14 +389,13 @@ func parseExpiry(raw json.RawMessage) (time.Time, error) {
 }
 
 // parseRow returns what the table stores for the key and the row of a line. Either is nil if the line has it as bytes.
+// stored is nil if a migration drops the row.
 func (t *tableInfo) parseRow(view *View, fields *lineFields, key, row json.RawMessage) (stateKey, stored []byte, err error) {
 	if fields.Version == 0 && t.rowType != nil { // a release without the table exports the version as a part of the row
 		fields.Version, fields.StoredRow = codec.SplitVersion(fields.StoredRow)
 	}
-	typed, version := t, cmp.Or(fields.Version, 1)
-	for typed != nil && max(typed.version, 1) != version {
-		typed = typed.previous
-	}
+	version := cmp.Or(fields.Version, 1)
+	typed := t.atVersion(version)
 	if typed == nil {
 		return nil, nil, fmt.Errorf(`the row has version %d, which this release cannot convert: a row in its current form needs "version":%d`, version, t.version)
 	}
@@ -404,7 +416,8 @@ func (t *tableInfo) parseRow(view *View, fields *lineFields, key, row json.RawMe
 	stateKey = append([]byte(t.prefix), storedKey...)
 	if t.version > 1 {
 		stored = append(codec.AppendVersion(nil, version), stored...)
-		stored = t.storable(view, stateKey, t.currentRow(view, stateKey, stored))
+		stored = t.current(view, stateKey, stored)
+		t.checkConverted(view, stateKey, stateKey, stored)
 	}
 	return stateKey, stored, nil
 }

@@ -177,7 +177,10 @@ func TestDefine_Migrations_Refused(t *testing.T) {
 	for want, parts := range map[string][]quorate.Part{
 		`two tables are called "a"`:      {a, next},
 		`table "a" is in use`:            {a, quorate.Rename(a, b)},
-		`table "b" is in use`:            {quorate.Rename(a, b), quorate.Rename(b, table("c"))},
+		`table "b" is in use`:            {b, quorate.Rename(a, b), quorate.Rename(b, table("c"))},
+		"moved back to its own name":     {quorate.Rename(a, b), quorate.Rename(b, a)},
+		"keep that Migrate":              {quorate.Rename(a, b), table("b").AtVersion(2)},
+		`two tables are called "b"`:      {quorate.Rename(a, b), quorate.Rename(quorate.NewCounters[int]("b"), quorate.NewCounters[int]("c"))},
 		"dropped twice":                  {quorate.Drop("a"), quorate.Rename(a, b)},
 		"are both moved":                 {quorate.Rename(a, b), quorate.Rename(table("c"), b)},
 		"use quorate.Move":               {quorate.Rename(quorate.NewCounters[string]("c"), b)},

@@ -120,7 +120,7 @@ func (v *View) alloc(size int) []byte {
 // get returns the value under a key of the state. It must not be modified.
 func (v *View) get(key []byte) (value []byte, found bool) {
 	value, found = v.state.Get(key)
-	if found && v.expired(key) {
+	if found && v.hidden(key, value) {
 		return nil, false
 	}
 	return value, found
@@ -147,11 +147,16 @@ func (v *View) expired(key []byte) bool {
 	return end != 0 && end <= v.at.Time
 }
 
-// unexpired yields the rows of a scan that have not expired.
+// hidden reports whether a stored key no longer exists for callers: it has expired, or a migration drops it.
+func (v *View) hidden(key, value []byte) bool {
+	return v.expired(key) || v.migrates && v.dropped(key, value)
+}
+
+// unexpired yields the rows of a scan that are not hidden.
 func (v *View) unexpired(scan iter.Seq2[[]byte, []byte]) iter.Seq2[[]byte, []byte] {
 	return func(yield func([]byte, []byte) bool) {
 		for key, value := range scan {
-			if !v.expired(key) && !yield(key, value) {
+			if !v.hidden(key, value) && !yield(key, value) {
 				return
 			}
 		}
@@ -168,6 +173,8 @@ type Tx struct {
 	squasher     squasher
 	depth        int        // of nested calls; see descend
 	rand         *rand.Rand // nil until Rand is called
+	// searchedEntries counts the index entries that removeEntry has read.
+	searchedEntries int
 }
 
 // open implements engine.Hooks.OpenTx.

@@ -321,6 +321,10 @@ func (t *table[K, V]) readChanges(data []byte) (rows []Change[K, V], err error) 
 				return Errorf(CodeInternal, "the changes of table %s are malformed", t.name)
 			}
 			change := Change[K, V]{Key: t.readKey(view, c.Key), Expired: c.Expired}
+			if !c.Deleted && t.dropsRows {
+				c.Value = t.current(view, c.Key, c.Value)
+				c.Deleted = c.Value == nil
+			}
 			if !c.Deleted {
 				change.Row = new(t.readRow(view, c.Key, c.Value))
 			}

@@ -108,7 +108,8 @@ func describeEntry(e entry.Archived, written time.Time) (Entry, error) {
 	for one, ok := decoder.Next(); ok; one, ok = decoder.Next() {
 		var action Action
 		switch space := storage.Space(one.Key[0]); {
-		case bytes.HasPrefix(one.Key[1:], []byte(index.Prefix)), bytes.HasPrefix(one.Key[1:], []byte(schema.Prefix)):
+		case bytes.HasPrefix(one.Key[1:], []byte(index.Prefix)), bytes.HasPrefix(one.Key[1:], []byte(schema.Prefix)),
+			bytes.HasPrefix(one.Key[1:], []byte(schema.LinkPrefix)):
 			continue // indexes and recorded shapes would crowd out the rows
 		case space == storage.Data && one.Deleted:
 			action = ActionDelete

@@ -118,6 +118,9 @@ func (p *program) printStatus(w io.Writer, s node.Status) error {
 	}
 	for _, m := range s.Migrations {
 		fmt.Fprintf(w, "table    %s has an unfinished migration: %s, %d done\n", m.Table, m.Phase, m.Done)
+		if m.Error != "" {
+			fmt.Fprintf(w, "         %s\n", escape(m.Error))
+		}
 	}
 	printJobs(w, monitor.DescribeJobs(s.Jobs))
 	fmt.Fprintln(w)

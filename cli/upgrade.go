@@ -37,6 +37,7 @@ at its level and any node can be rolled back to the old release.`,
 Every member, including learners, must run the new release and be reachable. Afterwards,
 the old release can no longer start, join, or restore newer backups. The command
 succeeds if the cluster is already at that level, so it is safe to repeat.`, finishUpgrade),
+		p.upgradeCheckCommand(),
 	)
 	return cmd
 }

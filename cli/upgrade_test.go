@@ -49,3 +49,17 @@ func TestUpgrade_Finish_SaysTheOutcome(t *testing.T) {
 		})
 	}
 }
+
+func TestUpgrade_Check(t *testing.T) {
+	testkit.Long(t)
+	for rows, want := range map[string]string{
+		`{"table":"kv","key":"a","row":{"value":1}}`:             "",
+		`{"table":"orders","key":"a","row":1}`:                   `there is no table "orders"`,
+		`{"table":"kv","version":2,"key":"a","row":{"value":1}}`: "has version 2",
+	} {
+		got := run(t, rows, "upgrade", "check", "-")
+		if passed := got.exit == 0 && strings.Contains(got.out, "can run"); passed != (want == "") || !strings.Contains(got.log, want) {
+			t.Errorf("for %s: %+v, want the error %q", rows, got, want)
+		}
+	}
+}

@@ -10,6 +10,10 @@ var (
 	ListsTables = hooks.ListsTables
 	MigrateRow  = hooks.MigrateRow
 
+	Rehearse      = hooks.Rehearse
+	RehearsalStep = hooks.RehearsalStep
+	DescribeKey   = hooks.DescribeKey
+
 	Shapes        = hooks.Shapes
 	CheckShapes   = hooks.CheckShapes
 	ShapeConflict = hooks.ShapeConflict

@@ -5,7 +5,8 @@ import "github.com/quorate/quorate"
 // attachmentKey is a row under its session.
 type attachmentKey struct {
 	Session ID
-	Row     quorate.RowRef
+	// Row is a key of owners. If it had the type RowRef, a Move would keep a link for every row, attached or not.
+	Row []byte
 }
 
 // attachments and owners have the same pairs.
@@ -16,6 +17,8 @@ var (
 
 // Attach binds the row under a key to a session: the transaction that ends the session deletes the row. A row
 // belongs to at most one session: the last Attach wins. Attach fails with ErrEnded if the session has ended.
+//
+// The row stays attached through a Rename or Move of its table.
 //
 // The key stays attached if the row is replaced or deleted. Call Detach in a command that deletes the row.
 func Attach[K, V any](tx *quorate.Tx, id ID, table quorate.Table[K, V], key K) error {
@@ -29,7 +32,7 @@ func Attach[K, V any](tx *quorate.Tx, id ID, table quorate.Table[K, V], key K) e
 	if err := addPart(tx, id); err != nil {
 		return err
 	}
-	Detach(tx, table, key)
+	detach(tx, row)
 	attachments.Put(tx, attachmentKey{id, row}, true)
 	owners.Put(tx, row, id)
 	return nil
@@ -40,13 +43,36 @@ const refBytesMax = NameBytesMax + 65
 
 // Detach undoes Attach, and leaves the row as it is.
 func Detach[K, V any](tx *quorate.Tx, table quorate.Table[K, V], key K) {
-	row := table.Ref(tx, key)
-	if len(row) > refBytesMax {
-		return
+	detach(tx, table.Ref(tx, key))
+}
+
+// detach removes the attachments of a row, under its current and its earlier names.
+func detach(tx *quorate.Tx, row quorate.RowRef) {
+	for _, alias := range row.Aliases(tx) {
+		if owner, attached := owners.Get(tx, alias); attached {
+			attachments.Delete(tx, attachmentKey{owner, alias})
+			owners.Delete(tx, alias)
+			removePart(tx, owner)
+		}
 	}
-	if owner, attached := owners.Get(tx, row); attached {
-		attachments.Delete(tx, attachmentKey{owner, row})
-		owners.Delete(tx, row)
-		removePart(tx, owner)
+}
+
+// deleteAttached deletes an attachment and its row. Release v0.3.0 kept an attachment from before a Rename when the row
+// was attached again. The row belongs to the attachment with the newest name.
+func deleteAttached(tx *quorate.Tx, key attachmentKey) {
+	row := quorate.RowRef(key.Row)
+	if owner, attached := ownerOf(tx, row); !attached || owner == key.Session {
+		row.Delete(tx)
 	}
+	attachments.Delete(tx, key)
+	owners.Delete(tx, row)
+}
+
+func ownerOf(tx *quorate.Tx, row quorate.RowRef) (owner ID, attached bool) {
+	for _, alias := range row.Aliases(tx) {
+		if owner, attached = owners.Get(tx, alias); attached {
+			break
+		}
+	}
+	return owner, attached
 }

@@ -83,9 +83,7 @@ func endSession(tx *quorate.Tx, id ID, s session, most int) (parts int) {
 	deadlines.Delete(tx, deadlineKey{s.Deadline, id})
 	sessions.Delete(tx, id)
 	for key := range attachments.Keys(tx, quorate.PrefixFields(attachmentKey{Session: id}, 1)) {
-		key.Row.Delete(tx)
-		attachments.Delete(tx, key)
-		owners.Delete(tx, key.Row)
+		deleteAttached(tx, key)
 		parts++
 	}
 	for key := range claims.Keys(tx, quorate.PrefixFields(claimKey{Session: id}, 1)) {

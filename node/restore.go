@@ -93,6 +93,8 @@ func (s *backupSource) explain(err error) error {
 //
 // Instead of a backup, Restore also accepts rows from ExportRows, which include no cached replies or
 // sessions. Such a cluster has the highest level.
+//
+// Restore returns ErrShape if Open would refuse the restored data.
 func Restore(service *quorate.Service, config Config, backup io.Reader) (info BackupInfo, err error) {
 	err = inNewDirectory(service, config, func(config Config, dir *directory, r *replica.Replica) error {
 		info, err = restore(config, dir, r, backup)
@@ -184,7 +186,7 @@ func restoreState(dir *directory, r *replica.Replica, backup io.Reader) (info Ba
 	if info.Cluster != "" {
 		lineage = extend(header.Lineage, Ancestor{Cluster: info.Cluster, Term: state.Term, Index: state.Index, When: info.MadeAt})
 	}
-	return info, lineage, nil
+	return info, lineage, r.CheckShapes(false)
 }
 
 // hasRows reports whether a stream has exported rows, and not a backup.

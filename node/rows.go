@@ -40,9 +40,6 @@ func ExportRows(service *quorate.Service, config Config, backup io.Reader, w io.
 		if err != nil {
 			return err
 		}
-		if err := r.CheckShapes(false); err != nil {
-			return err
-		}
 		out := bufio.NewWriter(w)
 		err = r.ReadRestored(func(view *quorate.View) error {
 			header := json.NewEncoder(out)
@@ -150,6 +147,7 @@ func loadRows(r *replica.Replica, from io.Reader) (loaded loadedRows, err error)
 				loaded.count++
 			case errors.Is(err, engine.ErrExpired):
 				loaded.expired++
+			case errors.Is(err, engine.ErrNoRow):
 			case isHeader(line):
 				return false, lines.errorf("the revision, the lineage and the users must come before all rows")
 			default:

@@ -13,16 +13,19 @@ var ErrShape = statemachine.ErrShape
 // MigrationStatus describes a quorate.Migrate, Move, Rename or Drop that has not finished.
 type MigrationStatus struct {
 	Table string `json:"table"`
-	// Phase is "waiting" until every running voter has the declaration and the cluster is at level 2 or above,
-	// and then "converting", "moving" or "deleting".
+	// Phase is "waiting" until every running voter has the declaration, the cluster is at level 2 or above and
+	// the rehearsal has succeeded, and then "converting", "moving" or "deleting".
 	Phase string `json:"phase"`
 	// Done is the number of rows that the phase has processed.
 	Done uint64 `json:"done"`
+	// Error names the first row of the table for which the rehearsal has failed, and the cause.
+	Error string `json:"error,omitempty"`
 }
 
 func unfinishedMigrations(r *replica.Replica) (all []MigrationStatus) {
-	for _, task := range r.Migrations() {
-		all = append(all, MigrationStatus{task.Table, string(task.Phase), task.Done})
+	tasks, failure := r.Migrations()
+	for _, task := range tasks {
+		all = append(all, MigrationStatus{task.Table, string(task.Phase), task.Done, failure.ReasonFor(task.Table)})
 	}
 	return all
 }

@@ -70,10 +70,12 @@ func TestOpen_UnrecordedRows_TakeTheFirstShape(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := startPurses(t, 1, 10, nil)
 		defer c.close()
-		rows := exportRows(t, oldPurseService, c.mustBackup(0)) + `{"table":"wallets","stored_key":"AA==","stored_row":"AQ=="}`
+		c.addOther(oldPurseService)
+		without := quorate.Define("purses", euroTable("other"))
+		rows := exportRows(t, without, c.mustBackup(0)) + `{"table":"wallets","stored_key":"AA==","stored_row":"AQ=="}`
 		c.stop(0)
 		c.disks[0] = vfs.NewMem()
-		_, err := node.Restore(oldPurseService, c.config(0), strings.NewReader(rows)) // which records nothing
+		_, err := node.Restore(without, c.config(0), strings.NewReader(rows)) // which records nothing
 		c.must(err)
 		second := func() quorate.Table[int64, centPurse] {
 			return quorate.NewTable[int64, centPurse]("purses").AtVersion(2)
@@ -154,11 +156,19 @@ func TestRename_LeavesNoFieldBehind(t *testing.T) {
 	})
 }
 
+// addOther adds the table "other" to a release, so that the next release can omit all other tables.
+func (c purseCluster) addOther(release *quorate.Service) {
+	c.t.Helper()
+	c.replace(0, quorate.Define("purses", release, euroTable("other")))
+	c.must(c.nodes[0].Update(c.t.Context(), func(*quorate.Tx) error { return nil }))
+}
+
 func TestOpen_TableLeftOut_IsReportedAndExported(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := startPurses(t, 1, 3, nil)
 		defer c.close()
 		without := quorate.Define("purses", euroTable("other"))
+		c.addOther(oldPurseService)
 		c.replace(0, without)
 		c.mustLog(`table \"purses\" is not part of this release`)
 		rows := exportRows(t, without, c.mustBackup(0))

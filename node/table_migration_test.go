@@ -105,7 +105,7 @@ func upgradePurses(t *testing.T, r *rand.Rand, release *quorate.Service, moves b
 	c.lead(0)
 	c.exercise(r, rows, 30, false)
 	c.verifyWhole(0, moves)
-	if got := fmt.Sprint(c.migrations(0)); got != "[{purses waiting 0}]" {
+	if got := fmt.Sprint(c.migrations(0)); got != "[{purses waiting 0 }]" {
 		t.Errorf("the migrations are %s", got)
 	}
 	c.replace(0, oldPurseService)
@@ -317,6 +317,7 @@ func TestMigration_ExportAndImport(t *testing.T) {
 			release, backup := nextRelease(d.release()), c.mustBackup(0)
 			for i, exporter := range []*quorate.Service{oldPurseService, release, quorate.Define("purses", euroTable("other"))} {
 				if i == 2 {
+					c.addOther(release)
 					backup = c.mustBackup(0)
 				}
 				c.stop(0)

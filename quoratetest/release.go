@@ -140,6 +140,9 @@ func (c *Cluster) unfinished() (left []string) {
 		s := l.status()
 		for _, m := range s.Migrations {
 			left = append(left, fmt.Sprintf("the migration of table %s is %s after %d rows", m.Table, m.Phase, m.Done))
+			if m.Error != "" {
+				left = append(left, m.Error)
+			}
 		}
 		for _, index := range s.Indexes {
 			left = append(left, fmt.Sprintf("index %s is %s after %d rows", index.Name, index.Phase, index.Done))

@@ -90,6 +90,8 @@ type ApplyContext struct {
 	NextExpiry logtime.Time
 	// Level is the cluster level of the state; 0 without a cluster.
 	Level int
+	// Term is the term of the newest log entry in the state; 0 without a cluster.
+	Term uint64
 	// Database is the database of package kv in which the operation runs.
 	Database int
 	// Caller is the user who made the call.

@@ -162,6 +162,12 @@ type Hooks[Service, Operation, Call, Reply, Value, Tx, View, Executor any] struc
 	// MigrateRow converts or moves a row of a table whose migration has begun, and returns how many bytes that has
 	// written. duplicates is as for FillIndex.
 	MigrateRow func(tx *Tx, table string, rowKey, row []byte) (written int, duplicates string)
+	// Rehearse returns the error with which MigrateRow would fail for a key of the state, and writes nothing.
+	Rehearse func(view *View, key, value []byte, to Rehearsal) error
+	// RehearsalStep returns the call of a query that runs a function. It can only be executed in this process.
+	RehearsalStep func(*Service, func(*View)) Call
+	// DescribeKey names a row, or a key that it has claimed in a Rehearsal.
+	DescribeKey func(s *Service, key []byte) string
 
 	// Triggers returns a call for each trigger of a service. They can only be executed in this process.
 	Triggers func(*Service) []Call

@@ -5,6 +5,20 @@ import "errors"
 // ErrExpired is the result of Hooks.ImportRow for a valid row whose expiry has passed. The row is not stored.
 var ErrExpired = errors.New("the row has expired")
 
+// ErrNoRow is the result of Hooks.ImportRow for a valid line that adds no row: a link, or a row that the service drops.
+var ErrNoRow = errors.New("the line adds no row")
+
+// Rehearsal collects what Hooks.Rehearse finds. It must not keep the slices.
+type Rehearsal interface {
+	// Enter is called with the key of a row before any function gets that row.
+	Enter(rowKey []byte)
+	// Claim is called with each key in a table or unique index that no other row may get. enforced means that
+	// no write can give the key to a second row of the same table.
+	Claim(key []byte, enforced bool)
+	// Include asks for the keys with a prefix to be rehearsed too.
+	Include(prefix string)
+}
+
 // RowText is a JSON object.
 type RowText []byte
 

@@ -9,6 +9,7 @@
 package index
 
 import (
+	"bytes"
 	"encoding/binary"
 	"iter"
 	"strings"
@@ -66,6 +67,14 @@ func (id ID) rows() string { return id.Table + "\x00" }
 
 // ReadyKey returns the key that exists while the index is ready.
 func (id ID) ReadyKey() []byte { return id.key(readyPrefix) }
+
+// MarkedReady returns the index whose ReadyKey a key is, if it is one.
+func MarkedReady(key []byte) (id ID, ok bool) {
+	if !bytes.HasPrefix(key, []byte(readyPrefix)) {
+		return id, false
+	}
+	return idOf(key, readyPrefix), true
+}
 
 // TableIsEmpty reports whether the table of the index has no rows.
 func (id ID) TableIsEmpty(state Reader) bool {

@@ -9,6 +9,7 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/raftgroup"
+	"github.com/quorate/quorate/internal/schema"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/transport"
@@ -47,6 +48,10 @@ func (r *Replica) Load(revision, term uint64, next func(tx *quorate.Tx) (more bo
 	more := true
 	load := internal.Function(r.config.Service, func(tx *quorate.Tx) (err error) {
 		more, err = next(tx)
+		if !more {
+			state, _ := internal.StateOf(tx)
+			schema.RecordImported(state, r.machine.Release())
+		}
 		return err
 	})
 	for index := uint64(2); err == nil && more; index++ {

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -30,16 +31,21 @@ const (
 // migrator begins migrations and makes their steps while this node leads.
 type migrator struct {
 	*proposer
-	service *quorate.Service
-	port    *transport.Transport
-	self    transport.NodeID
-	log     *slog.Logger
+	service   *quorate.Service
+	port      *transport.Transport
+	self      transport.NodeID
+	log       *slog.Logger
+	rehearser *rehearser
 }
 
-// jobs is a leaderjob.Source with a job for each table whose migration is unfinished.
+// jobs is a leaderjob.Source with a job for each table whose migration has begun, and one for all that wait.
 func (m migrator) jobs() (jobs []leaderjob.Job, changed <-chan struct{}) {
 	changed = m.machine.ShapesChanged()
-	for _, task := range m.tasks() {
+	for _, task := range declaredTasks(m.machine) {
+		if task.Phase == schema.Waiting {
+			jobs = append(jobs, leaderjob.Job{ID: rehearsalJob, Step: m.begin, Urgent: true})
+			continue
+		}
 		jobs = append(jobs, leaderjob.Job{
 			ID:   leaderjob.ID{Kind: leaderjob.Migration, Name: task.Table},
 			Step: func(ctx context.Context) (leaderjob.Result, error) { return m.advance(ctx, task.Table) },
@@ -48,40 +54,32 @@ func (m migrator) jobs() (jobs []leaderjob.Job, changed <-chan struct{}) {
 	return jobs, changed
 }
 
-// tasks returns the unfinished migrations that this release can advance.
-func (m migrator) tasks() []schema.Task {
-	if len(m.machine.ShapeConflicts()) > 0 {
+// declaredTasks returns the unfinished migrations that this release can advance.
+func declaredTasks(machine *statemachine.Machine) []schema.Task {
+	if len(machine.ShapeConflicts()) > 0 {
 		return nil // the node is about to stop
 	}
-	return slices.DeleteFunc(m.machine.Migrations(), func(task schema.Task) bool {
-		_, declared := m.machine.Release().Tables[task.Table]
+	return slices.DeleteFunc(machine.Migrations(), func(task schema.Task) bool {
+		_, declared := machine.Release().Tables[task.Table]
 		return !declared
 	})
 }
 
 // advance makes one step of the migration of a table.
 func (m migrator) advance(ctx context.Context, table string) (leaderjob.Result, error) {
-	recorded := m.machine.ShapesChanged()
-	tasks := m.tasks()
-	at := slices.IndexFunc(tasks, func(task schema.Task) bool { return task.Table == table })
+	tasks := declaredTasks(m.machine)
+	at := slices.IndexFunc(tasks, func(task schema.Task) bool { return task.Table == table && task.Phase != schema.Waiting })
 	if at < 0 {
 		return leaderjob.Result{Finished: true}, nil
 	}
 	log := m.log.With("table", table)
 	result := leaderjob.Result{Progress: leaderjob.Progress{Phase: string(tasks[at].Phase), Done: tasks[at].Done}}
-	if tasks[at].Phase != schema.Waiting {
-		return result, m.step(ctx, table, log)
-	}
-	if err := m.begin(ctx, table, log); err != nil {
-		return result, err
-	}
-	result.Wait, result.Wake = askVotersInterval, recorded
-	return result, nil
+	return result, m.step(ctx, table, log)
 }
 
 func (m migrator) step(ctx context.Context, table string, log *slog.Logger) error {
 	step := new(statemachine.MigrationStep)
-	if err := m.batch.Do(ctx, []quorate.Call{step.Call(m.service, table)})[0].Err; err != nil {
+	if err := m.commit(ctx, step.Call(m.service, table)); err != nil {
 		return err
 	}
 	logDuplicates(log, step.Duplicates)
@@ -91,20 +89,54 @@ func (m migrator) step(ctx context.Context, table string, log *slog.Logger) erro
 	return nil
 }
 
-// begin begins a migration if no voter that answers would have to stop.
-func (m migrator) begin(ctx context.Context, table string, log *slog.Logger) error {
-	body, err := json.Marshal(schema.Begun(m.machine.RecordedSchema().Tables[table], m.machine.Release(), table))
-	if err != nil {
-		return err
+// begin begins the waiting migrations if the voters and the rehearsal allow it. While this node leads, no row is stored in
+// their tables, so the result of the rehearsal holds for the rest of its term.
+func (m migrator) begin(ctx context.Context) (leaderjob.Result, error) {
+	result := leaderjob.Result{Progress: leaderjob.Progress{Phase: string(schema.Waiting)}, Wait: askVotersInterval, Wake: m.machine.ShapesChanged()}
+	term, err := m.group.LeaderTerm()
+	tasks := waitingTasks(m.machine)
+	if err != nil || len(tasks) == 0 {
+		return leaderjob.Result{Finished: true}, err
 	}
-	if !m.askVoters(ctx, body) || m.machine.Meta().Level() < migrationLevel {
+	if !m.mayBegin(ctx) {
+		return result, m.publish(ctx, term, nil)
+	}
+	asked := time.Now()
+	failure, err := m.rehearser.result(ctx, tasks)
+	switch {
+	case err != nil:
+		return leaderjob.Result{}, err
+	case time.Since(asked) > askVotersInterval && !m.mayBegin(ctx): // a node was rolled back meanwhile
+		return result, nil
+	case failure.Err() != nil:
+		failure.Term = term
+		return result, cmp.Or(m.publish(ctx, term, &failure), failure.Err())
+	}
+	if err := m.commit(ctx, m.machine.BeginMigrations(term)); err != nil {
+		return result, err
+	}
+	for _, task := range tasks {
+		m.log.Info("migration has begun; a release without it can no longer run", "table", task.Table)
+	}
+	return result, nil
+}
+
+// publish stores the failure of a rehearsal, which allows repairs. nil withdraws it, and leaves the writes to the older release.
+func (m migrator) publish(ctx context.Context, term uint64, failure *schema.Failure) error {
+	if failure.Equal(m.machine.FailedRehearsal()) {
 		return nil
 	}
-	if err := m.batch.Do(ctx, []quorate.Call{m.machine.BeginMigration(table)})[0].Err; err != nil {
-		return err
-	}
-	log.Info("migration has begun; a release without it can no longer run")
-	return nil
+	return m.commit(ctx, m.machine.StoreFailure(term, failure))
+}
+
+func (m migrator) commit(ctx context.Context, call quorate.Call) error {
+	return m.batch.Do(ctx, []quorate.Call{call})[0].Err
+}
+
+// mayBegin reports whether the waiting migrations can begin without stopping a voter that answers.
+func (m migrator) mayBegin(ctx context.Context) bool {
+	records, _ := json.Marshal(schema.Begun(m.machine.RecordedSchema(), m.machine.Release())) // shapes always have a form in JSON
+	return m.askVoters(ctx, records) && m.machine.Meta().Level() >= migrationLevel
 }
 
 // askVoters reports whether a majority of the voters can run with some records, and none answers that it cannot. Such a
@@ -145,11 +177,15 @@ func (r *Replica) serveCanRun(_ context.Context, _ transport.Member, body []byte
 	reply(nil, err)
 }
 
-// Migrations returns the migrations that are unfinished in the state of this node.
-func (r *Replica) Migrations() []schema.Task {
+// Migrations returns the migrations that are unfinished in the state of this node, and why their rehearsal has failed.
+func (r *Replica) Migrations() ([]schema.Task, *schema.Failure) {
 	if !r.calls.add() {
-		return nil
+		return nil, nil
 	}
 	defer r.calls.remove()
-	return r.machine.Migrations()
+	tasks := r.machine.Migrations()
+	if len(tasks) == 0 {
+		return nil, nil
+	}
+	return tasks, r.machine.FailedRehearsal()
 }

@@ -27,6 +27,7 @@
 //	indexes.go         filling and deletion of indexes
 //	shapes.go          refusal of a release that would misread the data
 //	migrations.go      beginning and steps of migrations
+//	rehearsal.go       rehearsal of the waiting migrations
 //	members.go         members of the group
 //	membership.go      learners, voters and standbys, as the leader decides
 //	level.go           raising the level of the cluster
@@ -35,7 +36,7 @@
 //	space*.go          free space on the disks of all members
 //	stats.go, slow.go  counts of calls, and the log of slow ones
 //
-// Goroutines: those of package leaderjob; one each for shapes, log time, its note, the members, free space, and the age of the
+// Goroutines: those of package leaderjob; one each for shapes, rehearsals, log time, its note, the members, free space, and the age of the
 // state; one while space is reclaimed; one for each call that another node sends; one for each Update
 // while this node leads; one for a leadership transfer, and one while a session is closed.
 package replica
@@ -260,7 +261,7 @@ func (r *Replica) Start(members Members) error {
 	r.router.Store(router)
 	r.background.Go(func() { r.guardShapes(r.closing, router.reader) })
 	r.background.Go(func() {
-		r.runJobs(router, migrator{router.proposer, r.config.Service, r.port, members.Self, r.config.Log}.jobs)
+		r.runJobs(router, migrator{router.proposer, r.config.Service, r.port, members.Self, r.config.Log, r.startRehearser(router.jobs)}.jobs)
 	})
 	r.background.Go(func() { r.clock.synchronize(r.closing, group) })
 	r.background.Go(func() { r.clock.keepNote(r.closing) })

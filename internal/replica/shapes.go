@@ -88,8 +88,14 @@ func (r *Replica) ReportShapes() {
 	}
 }
 
-// The request of methodRecord is a uvarint of an offset. The reply is the recorded tables and indexes as JSON, from
+// The request of methodRecord is a uvarint of an offset. The reply is a sentRecord as JSON, from
 // that offset on and at most recordPageBytes of it.
+
+// sentRecord is the recorded tables and indexes. Release v0.3.0 sends and reads no contents.
+type sentRecord struct {
+	shape.Schema
+	shape.Contents
+}
 
 // recordPageBytes fits a frame to a node that is in no cluster.
 const recordPageBytes = 48 << 10
@@ -97,7 +103,7 @@ const recordPageBytes = 48 << 10
 func (r *Replica) serveRecord(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
 	accepted := r.calls.run(func(context.Context) {
 		recorded := r.machine.RecordedSchema()
-		text, err := json.Marshal(shape.Schema{Tables: recorded.Tables, Indexes: recorded.Indexes})
+		text, err := json.Marshal(sentRecord{shape.Schema{Tables: recorded.Tables, Indexes: recorded.Indexes}, r.machine.Contents()})
 		offset, _ := binary.Uvarint(body)
 		text = text[min(offset, uint64(len(text))):]
 		reply(text[:min(len(text), recordPageBytes)], err)
@@ -131,11 +137,12 @@ func (r *Replica) CheckShapesOf(ctx context.Context, leader transport.Member) er
 	if err != nil {
 		return err
 	}
-	return statemachine.ShapeError(recorded.Conflicts(r.machine.Release()))
+	release := r.machine.Release()
+	return statemachine.ShapeError(append(recorded.Conflicts(release), recorded.Gaps(release, recorded.Contents)...))
 }
 
-func decodeSchema(text []byte) (*shape.Schema, error) {
-	s := new(shape.Schema)
+func decodeSchema(text []byte) (*sentRecord, error) {
+	s := new(sentRecord)
 	if json.Unmarshal(text, s) != nil || !s.Valid() {
 		return nil, errors.New("the shapes that another node sent cannot be read")
 	}

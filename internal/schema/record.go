@@ -26,17 +26,21 @@ import (
 //	00 "sh/t" table      ->  stage u8, version, shape.Table as JSON
 //	00 "sh/i" index      ->  shape.Index as JSON
 //	00 "sh/o" operation  ->  shape.Operation as JSON, without its result
+//	00 "sh/u" table      ->  01                                       the leader omits the table
+//	00 "sh/f"            ->  Failure as JSON                          the rehearsal has failed
 //	00 "sp/" table       ->  rows done, next key                      the progress of a migration
 //
 // Stage and version repeat the JSON, so that a write to a table that has a migration need not parse it.
 // Release v0.2.0 stores these keys without reading them, so the shapes are recorded at level 1 too. A migration
-// begins only at level 2.
+// begins only at level 2. Release v0.3.0 likewise ignores "sh/u", "sh/f" and links.
 const (
 	// Prefix begins the keys of the record. Progress is not part of it.
 	Prefix          = "\x00sh/"
 	tablePrefix     = Prefix + "t"
 	indexPrefix     = Prefix + "i"
 	operationPrefix = Prefix + "o"
+	omittedPrefix   = Prefix + "u"
+	failureKey      = Prefix + "f"
 	progressPrefix  = "\x00sp/"
 )
 
@@ -125,36 +129,70 @@ const recordBytesMax = 1 << 20
 // Reconcile makes the record of a state describe what a release stores too, and reports whether that has changed
 // it. The release must not conflict with recorded, which is the record so far.
 func Reconcile(state index.State, recorded, release *shape.Schema) (changed bool) {
-	next := follow(recorded, release)
-	store := func(key string, value []byte) {
-		if stored, _ := state.Get([]byte(key)); !bytes.Equal(stored, value) && len(value) <= recordBytesMax {
-			state.Set([]byte(key), value)
-			changed = true
-		}
-	}
+	next := follow(state, recorded, release)
 	for name, t := range sorted(next.Tables) {
-		store(tablePrefix+name, encodeTable(t))
+		changed = store(state, tablePrefix+name, encodeTable(t)) || changed
+		changed = annotate(state, release, name, t) || changed
 	}
 	for name, x := range sorted(next.Indexes) {
-		store(indexPrefix+name, encode(x))
+		changed = store(state, indexPrefix+name, encode(x)) || changed
 	}
 	for name, op := range sorted(next.Operations) {
-		store(operationPrefix+name, encode(op))
+		changed = store(state, operationPrefix+name, encode(op)) || changed
 	}
 	for name := range sorted(recorded.Indexes) {
 		if _, kept := next.Indexes[name]; !kept {
-			state.Delete([]byte(indexPrefix + name))
-			changed = true
+			changed = remove(state, indexPrefix+name) || changed
 		}
 	}
 	return changed
 }
 
+// annotate records whether a release has renamed or omitted a table. That has keys of its own, because release v0.3.0
+// would delete further fields from the record of the table.
+func annotate(state index.State, release *shape.Schema, name string, stored shape.Table) (changed bool) {
+	own, declared := release.Tables[name]
+	if !declared {
+		return !release.Partial && !stored.Retired && store(state, omittedPrefix+name, []byte{1})
+	}
+	if own.Renamed && stored.Retired && Successor(state, []byte(name)) == nil {
+		changed = Link(state, []byte(name), []byte(own.MovedTo))
+	}
+	return remove(state, omittedPrefix+name) || changed
+}
+
+// store sets a key unless it has the value or the value is too large, and reports whether it did.
+func store(state index.State, key string, value []byte) bool {
+	if stored, _ := state.Get([]byte(key)); bytes.Equal(stored, value) || len(value) > recordBytesMax {
+		return false
+	}
+	state.Set([]byte(key), value)
+	return true
+}
+
+// remove deletes a key, and reports whether it existed.
+func remove(state index.State, key string) bool {
+	_, found := state.Get([]byte(key))
+	if found {
+		state.Delete([]byte(key))
+	}
+	return found
+}
+
+// Touch writes the record of a table again, so that the leader looks for new work on its indexes.
+func Touch(state index.State, table string) {
+	if stored, found := state.Get(TableKey(table)); found {
+		state.Set(TableKey(table), stored)
+	}
+}
+
 // Pending returns the tables whose record Reconcile would change.
 func Pending(state index.Reader, recorded, release *shape.Schema) (tables []string) {
-	for name, t := range follow(recorded, release).Tables {
+	for name, t := range follow(state, recorded, release).Tables {
 		value := encodeTable(t)
 		if stored, _ := state.Get(TableKey(name)); !bytes.Equal(stored, value) && len(value) <= recordBytesMax {
+			tables = append(tables, name)
+		} else if _, declared := release.Tables[name]; !release.Partial && !t.Retired && declared == isOmitted(state, name) {
 			tables = append(tables, name)
 		}
 	}
@@ -165,7 +203,7 @@ func Pending(state index.Reader, recorded, release *shape.Schema) (tables []stri
 // wait for the first write.
 func Overdue(state index.Reader, pending []string) bool {
 	for _, name := range pending {
-		if hasRows(state, name) {
+		if HasRows(state, name) {
 			return true
 		}
 	}
@@ -173,20 +211,12 @@ func Overdue(state index.Reader, pending []string) bool {
 }
 
 // follow returns the record after a release has led.
-func follow(recorded, release *shape.Schema) *shape.Schema {
+func follow(state index.Reader, recorded, release *shape.Schema) *shape.Schema {
 	next := newSchema()
 	maps.Copy(next.Tables, recorded.Tables)
 	for name, own := range release.Tables {
-		_, known := next.Tables[name]
-		if _, arrived := recorded.Tables[own.MovedTo]; arrived && !known { // the cluster is younger than the move
-			next.Tables[name] = shape.Table{Retired: true, MovedTo: own.MovedTo, Gone: true}
-		} else {
-			next.Tables[name] = mergeTable(next.Tables[name], own)
-		}
-	}
-	for name, own := range release.Tables {
-		if own.MovedTo != "" && !next.Tables[name].Retired {
-			delete(next.Tables, own.MovedTo) // Begin records it
+		if own.MovedTo == "" {
+			followLineage(state, next, release, release.Lineage(name))
 		}
 	}
 	maps.Copy(next.Indexes, release.Indexes)
@@ -205,6 +235,40 @@ func follow(recorded, release *shape.Schema) *shape.Schema {
 		}
 	}
 	return next
+}
+
+// followLineage updates the records of a lineage, whose names go from the newest to the oldest. It leaves the tables
+// that the rows have yet to reach to Begin.
+func followLineage(state index.Reader, next, release *shape.Schema, names []string) {
+	inUse, fresh := false, true
+	for _, name := range names {
+		stored, known := next.Tables[name]
+		if !known && !HasRows(state, name) {
+			continue
+		}
+		next.Tables[name] = mergeTable(stored, release.Tables[name])
+		inUse, fresh = inUse || !stored.Gone, false
+	}
+	if !inUse {
+		start := names[0]
+		if fresh && len(names) > 1 { // other nodes of a new cluster may run the release before the last move
+			start = names[1]
+		}
+		next.Tables[start] = mergeTable(next.Tables[start], release.Tables[start])
+	}
+	if _, arrived := next.Tables[names[0]]; !arrived || slices.ContainsFunc(names[1:], func(name string) bool { return isLive(next, name) }) {
+		return
+	}
+	for _, name := range names[1:] {
+		if _, known := next.Tables[name]; !known { // the cluster is younger than the move
+			next.Tables[name] = shape.Table{Retired: true, MovedTo: release.Tables[name].MovedTo, Gone: true}
+		}
+	}
+}
+
+func isLive(recorded *shape.Schema, table string) bool {
+	stored, known := recorded.Tables[table]
+	return known && !stored.Retired
 }
 
 // mergeTable returns the record of a table, at the same version, after a release has led. Rows that were stored
@@ -245,7 +309,8 @@ func StoredTables(state index.Reader) iter.Seq[string] {
 	}
 }
 
-func hasRows(state index.Reader, table string) bool {
+// HasRows reports whether a table has rows, which may have expired.
+func HasRows(state index.Reader, table string) bool {
 	return !index.ID{Table: table}.TableIsEmpty(state)
 }
 

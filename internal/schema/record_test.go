@@ -49,10 +49,8 @@ func TestRecord_GoldenFile(t *testing.T) {
 	}
 	lead(t, state, release)
 	state.Set([]byte("converted\x00a"), []byte{codec.RowVersion})
-	for _, name := range []string{"converted", "moved", "dropped"} {
-		if err := schema.Begin(state, release, name); err != nil {
-			t.Fatal(err)
-		}
+	if err := schema.Begin(state, release); err != nil {
+		t.Fatal(err)
 	}
 	for _, name := range []string{"converted", "dropped"} {
 		_, _, err := schema.Step(state, name, func(rowKey, _ []byte) int {

@@ -37,10 +37,11 @@ func Tasks(state index.Reader, recorded, release *shape.Schema) (tasks []Task) {
 	all := maps.Clone(recorded.Tables)
 	maps.Copy(all, release.Tables)
 	for name := range sorted(all) {
-		stored, own := recorded.Tables[name], release.Tables[name]
-		if waits(stored, own) {
+		stored := recorded.Tables[name]
+		phase := phaseOf(stored)
+		if waits(stored, release.Tables[name]) || phase != "" && lineageWaits(recorded, release, name) {
 			tasks = append(tasks, Task{Table: name, Phase: Waiting})
-		} else if phase := phaseOf(stored); phase != "" {
+		} else if phase != "" {
 			done, _ := progress(state, name)
 			tasks = append(tasks, Task{name, phase, done})
 		}
@@ -54,6 +55,12 @@ func waits(stored, own shape.Table) bool {
 		return !stored.Retired
 	}
 	return len(own.Older) > 0 && own.Version > stored.Version
+}
+
+// lineageWaits reports whether a migration in the lineage of a table has not begun. The others then pause, because the
+// release writes rows only in their final form.
+func lineageWaits(recorded, release *shape.Schema, table string) bool {
+	return slices.ContainsFunc(release.Lineage(table), func(name string) bool { return waits(recorded.Tables[name], release.Tables[name]) })
 }
 
 // phaseOf returns the phase of a recorded table, "" if no migration is under way.
@@ -80,22 +87,26 @@ func progress(state index.Reader, table string) (done uint64, next []byte) {
 	return done, stored[size:]
 }
 
-// Begun returns the records that change when the migration of a table begins. A release that conflicts with them
-// can no longer run from then on.
-func Begun(stored shape.Table, release *shape.Schema, table string) *shape.Schema {
-	own := release.Tables[table]
-	stored = mergeTable(stored, own)
-	next := &shape.Schema{Tables: make(map[string]shape.Table)}
-	if own.Retired {
-		stored.Retired, stored.MovedTo = true, own.MovedTo
-	} else {
-		rows := append(stored.Rows(), own.Rows()[stored.Version+1-own.Oldest():]...)
-		stored.Version, stored.Older, stored.Row = own.Version, rows[:len(rows)-1], own.Row
-	}
-	next.Tables[table] = stored
-	if target, moves := release.Tables[own.MovedTo]; moves {
-		target.Older = nil
-		next.Tables[own.MovedTo] = target
+// Begun returns the records that change when the waiting migrations of a release begin. A release that conflicts with
+// them can no longer run from then on.
+func Begun(recorded, release *shape.Schema) *shape.Schema {
+	next := newSchema()
+	for name, own := range release.Tables {
+		stored, known := recorded.Tables[name]
+		if stored.Gone || !lineageWaits(recorded, release, name) {
+			continue
+		}
+		if !known {
+			own.Older = nil // it has no rows
+		}
+		stored = mergeTable(stored, own)
+		if own.Retired {
+			stored.Retired, stored.MovedTo = true, release.Destination(name)
+		} else {
+			rows := append(stored.Rows(), own.Rows()[stored.Version+1-own.Oldest():]...)
+			stored.Version, stored.Older, stored.Row = own.Version, rows[:len(rows)-1], rows[len(rows)-1]
+		}
+		next.Tables[name] = stored
 	}
 	return next
 }
@@ -110,16 +121,19 @@ func loadTable(state index.Reader, name string) (t shape.Table, err error) {
 	return t, json.Unmarshal(text, &t)
 }
 
-// Begin begins the migration of a table in a reconciled state, unless it has begun.
-func Begin(state index.State, release *shape.Schema, table string) error {
-	stored, err := loadTable(state, table)
-	if err != nil || !waits(stored, release.Tables[table]) {
+// Begin begins all waiting migrations of a release in a reconciled state. They begin together, because the first
+// would end the possibility of a rollback for all.
+func Begin(state index.State, release *shape.Schema) error {
+	recorded, err := Load(state)
+	if err != nil {
 		return err
 	}
-	for name, t := range sorted(Begun(stored, release, table).Tables) {
+	for name, t := range sorted(Begun(recorded, release).Tables) {
 		state.Set(TableKey(name), encodeTable(t))
+		state.Delete([]byte(progressPrefix + name))
+		annotate(state, release, name, t)
 	}
-	state.Delete([]byte(progressPrefix + table))
+	StoreFailure(state, nil)
 	return nil
 }
 
@@ -167,6 +181,8 @@ type NotReady struct {
 	Table string
 	// Begun is false if a node of the older release can still answer the call.
 	Begun bool
+	// Failed is true if the rehearsal has failed.
+	Failed bool
 }
 
 // Error says what the table waits for.
@@ -174,7 +190,10 @@ func (e NotReady) Error() string {
 	if e.Begun {
 		return fmt.Sprintf("rows are being moved to table %s; the status shows the progress, and the leader's log shows whether the move is stuck", e.Table)
 	}
-	return fmt.Sprintf("the migration of table %s has not begun: that needs this release on every running voter, and cluster level 2 (upgrade finish)", e.Table)
+	if e.Failed {
+		return fmt.Sprintf("the migration of table %s has not begun, because the rehearsal has failed: delete the rows that the status names, deploy a corrected release, or roll back", e.Table)
+	}
+	return fmt.Sprintf("the migration of table %s has not begun: that needs this release on every running voter, cluster level 2 (upgrade finish), and a rehearsal on all rows", e.Table)
 }
 
 // Awaited implements the cause that index.Awaited looks for.

@@ -2,6 +2,7 @@ package schema
 
 import (
 	"fmt"
+	"maps"
 
 	"github.com/quorate/quorate/internal/codec"
 	"github.com/quorate/quorate/internal/index"
@@ -9,26 +10,67 @@ import (
 )
 
 // Conflicts returns why a release must not use a state with a record. Rows from release v0.2.0, and imported
-// ones, have no record yet: they conflict only with a release that their keys and versions contradict.
+// rows of unlisted tables, have no record yet: they conflict only with a release that their keys and versions contradict.
 func Conflicts(state index.Reader, recorded, release *shape.Schema) []error {
 	conflicts := recorded.Conflicts(release)
+	if len(conflicts) == 0 {
+		conflicts = recorded.Gaps(release, ContentsOf(state, recorded, release))
+	}
 	for name, own := range sorted(release.Tables) {
-		stored, known := recorded.Tables[name]
-		_, targetKnown := recorded.Tables[own.MovedTo]
-		if own.MovedTo != "" && !stored.Retired && !(known && targetKnown) && hasRows(state, name) && (targetKnown || hasRows(state, own.MovedTo)) {
-			conflicts = append(conflicts, fmt.Errorf("table %q: %w", name, shape.TargetExists(name, own.MovedTo)))
-		}
-		if stored.Row != nil || stored.Gone || own.Row == nil {
+		if stored := recorded.Tables[name]; stored.Row != nil || stored.Gone || own.Row == nil {
 			continue
 		}
-		for _, row := range state.Scan([]byte(name+"\x00"), prefixEnd(name+"\x00")) {
-			if version, _ := codec.SplitVersion(row); version < own.Oldest() || version > own.Version {
-				conflicts = append(conflicts, fmt.Errorf("table %q: it has rows of version %d, which this release cannot convert: run a release with that version, or with a quorate.Migrate from it", name, version))
-			}
-			break
+		if version, filled := firstVersion(state, name); filled && (version < own.Oldest() || version > own.Version) {
+			conflicts = append(conflicts, fmt.Errorf("table %q: it has rows of version %d, which this release cannot convert: run a release with that version, or with a quorate.Migrate from it", name, version))
 		}
 	}
 	return conflicts
+}
+
+// RecordImported records the tables in which a release has stored exported rows. They have its newest versions.
+func RecordImported(state index.State, release *shape.Schema) {
+	for name, own := range sorted(release.Tables) {
+		if !release.Partial && own.Row != nil && HasRows(state, name) {
+			store(state, tablePrefix+name, encodeTable(shape.Table{Version: own.Version, Key: own.Key, Row: own.Row}))
+		}
+	}
+}
+
+// firstVersion returns the version of the first row of a table, and whether there is a row.
+func firstVersion(state index.Reader, table string) (version int, filled bool) {
+	for _, row := range state.Scan([]byte(table+"\x00"), prefixEnd(table+"\x00")) {
+		version, _ = codec.SplitVersion(row)
+		return version, true
+	}
+	return 0, false
+}
+
+// ContentsOf returns which of the tables in some schemas have rows.
+func ContentsOf(state index.Reader, schemas ...*shape.Schema) (c shape.Contents) {
+	tables := make(map[string]shape.Table)
+	for _, s := range schemas {
+		maps.Copy(tables, s.Tables)
+		for _, t := range s.Tables {
+			for _, former := range t.Formerly {
+				tables[former] = t
+			}
+		}
+	}
+	for name := range sorted(tables) {
+		if !HasRows(state, name) {
+			continue
+		}
+		c.Filled = append(c.Filled, name)
+		if isOmitted(state, name) {
+			c.Omitted = append(c.Omitted, name)
+		}
+	}
+	return c
+}
+
+func isOmitted(state index.Reader, table string) bool {
+	_, found := state.Get([]byte(omittedPrefix + table))
+	return found
 }
 
 // Uncovered returns the values under TableKey that a state needs before a release may write its tables. They are

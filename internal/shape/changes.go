@@ -10,7 +10,7 @@ import (
 // finished. It is stricter than Conflicts, which must admit an older release that returns.
 func (s *Schema) Changes(release *Schema) []error {
 	settled := s.settled()
-	changes := settled.Conflicts(release)
+	changes := append(settled.Conflicts(release), settled.Gaps(release, settled.inUse())...)
 	for _, name := range slices.Sorted(maps.Keys(settled.Tables)) {
 		old := settled.Tables[name]
 		own, declared := release.Tables[name]

@@ -13,6 +13,8 @@ type Schema struct {
 	Tables     map[string]Table     `json:"tables,omitempty"`
 	Indexes    map[string]Index     `json:"indexes,omitempty"`
 	Operations map[string]Operation `json:"operations,omitempty"`
+	// Partial is true for a release that lists no tables, and so may use more than these.
+	Partial bool `json:"-"`
 }
 
 // Table is the shape of a table. Key and Row are nil if only its name is known.
@@ -30,8 +32,11 @@ type Table struct {
 	MovedTo string `json:"moved_to,omitempty"`
 	Gone    bool   `json:"gone,omitempty"`
 
-	// Renamed is true in a release that moves the rows with quorate.Rename.
-	Renamed bool `json:"-"`
+	// Only a release has the fields below. Formerly lists the tables from which earlier releases have moved the rows.
+	Formerly []string `json:"-"`
+	// Renamed is true if the rows keep their keys in MovedTo. Unclear is set if their version there is not known.
+	Renamed bool  `json:"-"`
+	Unclear error `json:"-"`
 }
 
 // Oldest returns the first version of which the table has a row shape.
@@ -62,7 +67,7 @@ func Transient(conflict error) bool {
 }
 
 // Conflicts returns an error for each table and index of a record that a release would misread. Each names the
-// declaration that makes the change legal.
+// declaration that makes the change legal. Gaps has the conflicts that depend on the rows.
 func (s *Schema) Conflicts(release *Schema) (conflicts []error) {
 	for _, name := range slices.Sorted(maps.Keys(s.Tables)) {
 		if err := s.tableConflict(release, name); err != nil {
@@ -84,17 +89,14 @@ func (s *Schema) Conflicts(release *Schema) (conflicts []error) {
 func (s *Schema) tableConflict(release *Schema, name string) error {
 	stored := s.Tables[name]
 	own, declared := release.Tables[name]
-	_, targetRecorded := s.Tables[own.MovedTo]
 	_, targetDeclared := release.Tables[stored.MovedTo]
 	switch {
 	case stored.Retired && declared && !own.Retired:
 		return fmt.Errorf("it was %s, and its name cannot be used again: run a release that declares this", stored.fate())
 	case stored.Gone:
 		return nil
-	case stored.Retired && (declared || targetDeclared) && own.MovedTo != stored.MovedTo:
+	case stored.Retired && (declared || targetDeclared) && !slices.Contains(release.Path(name), stored.MovedTo):
 		return &transientError{fmt.Errorf("it is being %s: keep that declaration until the status no longer lists the migration", stored.fate())}
-	case !stored.Retired && targetRecorded:
-		return TargetExists(name, own.MovedTo)
 	case stored.Row == nil || own.Row == nil:
 		return nil
 	}
@@ -103,7 +105,7 @@ func (s *Schema) tableConflict(release *Schema, name string) error {
 
 // TargetExists describes a move to a table that is in use.
 func TargetExists(table, target string) error {
-	return fmt.Errorf("it cannot be moved to the table %q, which exists already: copy its rows with a command, and then declare quorate.Drop(%q)", target, table)
+	return fmt.Errorf("it cannot be moved to the table %q, which exists already and has rows: copy its rows with a command, and then declare quorate.Drop(%q)", target, table)
 }
 
 func (t Table) fate() string {

@@ -1,6 +1,7 @@
 package shape_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
@@ -81,7 +82,7 @@ func TestSchema_Conflicts(t *testing.T) {
 		"from another type":          {tables{"t": {Version: 1, Key: text, Row: text}}, tables{"t": toV2}, "must keep the stored type", false},
 		"another key":                {tables{"t": v1}, tables{"t": {Version: 1, Key: number, Row: number}}, "quorate.Move", false},
 		"a move":                     {tables{"t": v1}, tables{"t": moved, "u": v1}, "", false},
-		"to a table that exists":     {tables{"t": v1, "u": v1}, tables{"t": moved, "u": v1}, "exists already", false},
+		"to a table that exists":     {tables{"t": v1, "u": v1}, tables{"t": moved, "u": v1}, "exists already", true},
 		"deleted while it moves":     {tables{"t": moved, "u": v1}, tables{"u": v1}, "keep that declaration", true},
 		"dropped while it moves":     {tables{"t": moved, "u": v1}, tables{"t": dropped}, "keep that declaration", true},
 		"deleted afterwards":         {tables{"t": gone, "u": v1}, tables{"u": v1}, "", false},
@@ -89,7 +90,14 @@ func TestSchema_Conflicts(t *testing.T) {
 		"a drop":                     {tables{"t": v1}, tables{"t": dropped}, "", false},
 		"a table is left out":        {tables{"t": toV2}, nil, "", false},
 	} {
-		err := errors.Join((&shape.Schema{Tables: c.recorded}).Conflicts(&shape.Schema{Tables: c.release})...)
+		recorded, release := &shape.Schema{Tables: c.recorded}, &shape.Schema{Tables: c.release}
+		var contents shape.Contents
+		for name, t := range c.recorded {
+			if !t.Gone {
+				contents.Filled = append(contents.Filled, name)
+			}
+		}
+		err := cmp.Or(errors.Join(recorded.Conflicts(release)...), errors.Join(recorded.Gaps(release, contents)...))
 		check(t, name, err, c.want)
 		if shape.Transient(err) != c.transient {
 			t.Errorf("%s: transient is %v", name, !c.transient)

@@ -78,6 +78,8 @@ type Machine struct {
 	recordsShapes atomic.Bool
 	// olderReleaseWanted is set by each call that waits for the beginning of a migration.
 	olderReleaseWanted atomic.Bool
+	// storedRows is nil unless a rehearsal is open.
+	storedRows atomic.Pointer[storedRows]
 	// reconciled is when the state last knew the shapes and the indexes of the service. Only Execute uses it.
 	reconciled storage.ShapesStamp
 	// abandoned counts the abandoned commands that are still running.

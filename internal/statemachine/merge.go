@@ -112,6 +112,7 @@ func (m *Machine) merge(e *Entry) (Outcome, error) {
 	} else {
 		err = m.store.Merge(writes, after)
 	}
+	m.storedRows.Load().note(writes)
 	if own == nil {
 		m.recentWrites.reset(after.Revision)
 	} else if err == nil {

@@ -220,6 +220,7 @@ func ContextOf(state *storage.View, clock logtime.Time) engine.ApplyContext {
 	meta := state.Meta()
 	return engine.ApplyContext{
 		Revision: meta.Revision, Time: meta.Clock.Time, Offset: meta.Clock.Offset, NextExpiry: meta.NextExpiry, Level: meta.Level(), Clock: clock,
+		Term: meta.Term,
 	}
 }
 

@@ -202,6 +202,7 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 	at.TimeMax, at.Level = r.machine.timeout, r.base.Level()
 	at.Scans = &r.machine.scans.commands
 	at.Guard, at.Operation, at.ID = r.machine.guard, call.Name, string(call.ID)
+	at.Term = r.stamp.Term
 	user, err := actorOf(call).authorize(at, r.users)
 	// A caller may retry its id with a valid login. A node retries with the same login, until the log has decided.
 	if errors.Is(err, internal.ErrRevoked) && call.ID != "" && !strings.HasPrefix(string(call.ID), session.NodePrefix) {

@@ -86,6 +86,13 @@ func ShapeError(conflicts []error) error {
 // RecordedSchema returns the shapes that the current state has recorded.
 func (m *Machine) RecordedSchema() *shape.Schema { return m.currentShapes().recorded }
 
+// Contents returns which recorded tables have rows in the current state.
+func (m *Machine) Contents() shape.Contents {
+	view := m.View()
+	defer view.Release()
+	return schema.ContentsOf(view, m.shapesOf(view).recorded)
+}
+
 // Release returns the shapes that the service declares.
 func (m *Machine) Release() *shape.Schema { return m.release }
 
@@ -133,6 +140,9 @@ func (r *runner) reconcile(s *shapes) {
 	}
 	state := storage.DataState{Batch: r.batch}
 	changed := m.recordsShapes.Load() && schema.Reconcile(state, s.recorded, m.release)
+	if schema.LoadFailure(state, r.stamp.Term) == nil {
+		changed = schema.StoreFailure(state, nil) || changed
+	}
 	if !index.Reconcile(state, m.knownIndexes(state, s.recorded)) && !changed {
 		m.reconciled = s.stamp
 	}
@@ -157,7 +167,12 @@ func (m *Machine) recordWritten(s *shapes, r *recorder) {
 		return
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.tables)) {
-		if value := s.uncovered[name]; value != nil {
+		value := s.uncovered[name]
+		if value == nil {
+			continue
+		}
+		// A transaction that has begun the migrations has recorded the table itself.
+		if _, version := schema.StageOf(r, schema.TableKey(name)); version == s.recorded.Tables[name].Version {
 			r.Set(schema.TableKey(name), value)
 		}
 	}
@@ -172,7 +187,7 @@ func (m *Machine) watchRefusal(table string) error {
 	for name, own := range m.release.Tables {
 		stored, known := s.recorded.Tables[name]
 		_, arrived := s.recorded.Tables[table]
-		if own.MovedTo == table && !stored.Gone && (known || !arrived) {
+		if own.Retired && m.release.Destination(name) == table && !stored.Gone && (known || !arrived) {
 			return quorate.Errorf(quorate.CodeUnavailable, "%v", schema.NotReady{Table: table, Begun: stored.Retired})
 		}
 	}

@@ -1,31 +1,11 @@
 package sim_test
 
 import (
-	"slices"
 	"strings"
-	"time"
 )
 
 // The faults of the product that are not fixed yet. A signature names the evidence of one cause, so that another cause
 // still fails the same check. Delete a signature with its fix; -fail-on=NAME shows and shrinks the failure.
-
-// Service code and migrations.
-var _ = []bool{
-	known("rename-skips-the-migration", runContinues, func(w *simulation, e rowMeaning) bool {
-		return e.Got < 0 && (e.Want-e.Got)%migrationOffset == 0 && slices.Contains(w.releases().changesSince(0), changeRename)
-	}),
-	known("rename-loses-attachments", runContinues, func(_ *simulation, e attachedRow) bool { return slices.Contains(e.Changes, changeRename) }),
-	known("failing-migration-is-irreversible", runContinues, func(w *simulation, _ faultyRollout) bool { return w.countEvents(time.Minute, "migration is stuck") > 0 }),
-	known("skipped-rename-serves-an-empty-table", runContinues, func(w *simulation, e rowMeaning) bool {
-		skipped := false
-		for stored := range w.releases().rollouts.Range {
-			r := stored.(rollout)
-			skipped = skipped || r.lacksDeclarations() && r.from.name != r.to.name
-		}
-		_, fixed := fixedAmounts()[e.Key] // the other rows are written to either table while both releases run
-		return skipped && (e.Got == 0 || !fixed)
-	}),
-}
 
 // Locks.
 var _ = []bool{

@@ -49,9 +49,9 @@ type release struct {
 	offset, indexShift int64
 	name               string
 	version            int
-	// newTable declares the table with its migrations. source declares the table from which the rows move; it may be nil.
+	// newTable declares the table with its migrations. sources declare the moves that lead to it, oldest first.
 	newTable func() ledgerTable
-	source   func(to *release) quorate.Part
+	sources  []relocation
 	// added holds the new commands so far.
 	added []addedCommand
 	// broken is true until the operator corrects a faulty function.
@@ -61,6 +61,10 @@ type release struct {
 	index   quorate.Index[int64, string, ledgerRow]
 	service *quorate.Service
 }
+
+// relocation declares a Rename or Move to the newest version of a table, whose amounts have an offset. It also returns the old
+// table and its offset.
+type relocation func(to ledgerTable, offset int64) (quorate.Part, ledgerTable, int64)
 
 // releaseOfService maps each *quorate.Service to its *release.
 var releaseOfService sync.Map
@@ -103,8 +107,7 @@ func newChain(plans []releasePlan) []*release {
 
 // next returns the release that follows.
 func (r release) next(p releasePlan) *release {
-	relocates := slices.Contains(p.Changes, changeRename) || slices.Contains(p.Changes, changeMove)
-	if !p.Keeps || relocates && r.source != nil { // two moves of one table cannot be declared together
+	if !p.Keeps {
 		r.dropDeclarations()
 	}
 	r.Number++
@@ -126,7 +129,7 @@ func (r release) next(p releasePlan) *release {
 
 func (r *release) dropDeclarations() {
 	name, version := r.name, r.version
-	r.since, r.source = r.Number, nil
+	r.since, r.sources = r.Number, nil
 	r.newTable = func() ledgerTable { return quorate.NewTable[string, ledgerRow](name).AtVersion(version) }
 }
 
@@ -160,7 +163,10 @@ func (r *release) relocate(c change) {
 	r.name, r.version = name, 1
 	r.newTable = func() ledgerTable { return quorate.NewTable[string, ledgerRow](name) }
 	if c == changeRename {
-		r.source = func(to *release) quorate.Part { return quorate.Rename(old(), to.table) }
+		r.sources = append(slices.Clip(r.sources), func(to ledgerTable, _ int64) (quorate.Part, ledgerTable, int64) {
+			from := old()
+			return quorate.Rename(from, to), from, oldOffset
+		})
 		return
 	}
 	var oldKey func(string) (string, bool)
@@ -168,11 +174,12 @@ func (r *release) relocate(c change) {
 		oldKey = func(key string) (string, bool) { return strings.CutPrefix(key, "+") }
 	}
 	r.prefix += "+"
-	r.source = func(to *release) quorate.Part {
-		return quorate.Move(old(), to.table, func(key string, row ledgerRow) (string, ledgerRow) {
-			return "+" + key, r.convert(key, row, to.offset-oldOffset)
-		}, oldKey)
-	}
+	r.sources = append(slices.Clip(r.sources), func(to ledgerTable, offset int64) (quorate.Part, ledgerTable, int64) {
+		from := old()
+		return quorate.Move(from, to, func(key string, row ledgerRow) (string, ledgerRow) {
+			return "+" + key, r.convert(key, row, offset-oldOffset)
+		}, oldKey), from, oldOffset
+	})
 }
 
 // define builds the service of the release, with the parts of all features.
@@ -182,8 +189,11 @@ func (r *release) define() {
 		return row.Group + r.indexShift, true
 	})
 	parts := []quorate.Part{r.table, r.index, service, redis.Service}
-	if r.source != nil {
-		parts[0] = r.source(r)
+	table, offset := r.table, r.offset
+	for _, declare := range slices.Backward(r.sources) {
+		var part quorate.Part
+		part, table, offset = declare(table, offset)
+		parts = append(parts, part)
 	}
 	for _, added := range r.added {
 		parts = append(parts, added.operation)

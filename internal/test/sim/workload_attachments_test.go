@@ -21,7 +21,7 @@ type attachedRow struct {
 
 var attachmentCheck = newCheck(check[attachedRow]{
 	name: "attachments", promise: 5, rule: "a row lives exactly as long as the session to which it was last attached",
-	holds: func(e attachedRow) bool { return e.Open == e.Exists || slices.Contains(e.Changes, changeMove) }, // see docs/LEASES.md
+	holds: func(e attachedRow) bool { return e.Open == e.Exists },
 	sound: attachedRow{Open: true, Exists: true}, broken: attachedRow{Exists: true},
 })
 

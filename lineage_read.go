@@ -1,0 +1,103 @@
+package quorate
+
+import (
+	"bytes"
+	"iter"
+	"time"
+
+	"github.com/quorate/quorate/internal/schema"
+)
+
+// lineageOf returns the lineage to which a table belongs, or nil if the table has no declarations.
+func (v *View) lineageOf(t *tableInfo) *lineage {
+	if !v.migrates {
+		return nil
+	}
+	return v.service.lineages[t.name]
+}
+
+// awaitWhole ends the transaction or query unless a table has all its rows.
+func (v *View) awaitWhole(t *tableInfo) {
+	l := v.lineageOf(t)
+	if l == nil {
+		return
+	}
+	for _, r := range l.routes {
+		if r.stage(v) != schema.Gone {
+			l.await(v, t.name)
+		}
+	}
+}
+
+// origins yields the keys in the old tables under which a row may still be stored, with their routes.
+func (l *lineage) origins(view *View, newKey []byte) iter.Seq2[*route, []byte] {
+	return func(yield func(*route, []byte) bool) {
+		for _, r := range l.routes {
+			if r.stage(view) == schema.Gone {
+				continue
+			}
+			if !r.reversible() {
+				l.await(view, l.table.name)
+			}
+			if oldKey := r.back(view, newKey); oldKey != nil && !yield(r, oldKey) {
+				return
+			}
+		}
+	}
+}
+
+// arriving returns what the row under oldKey will store under newKey. It returns nil if there is no such row, or if the
+// row gets another key: several new keys may lead back to it.
+func (r *route) arriving(view *View, oldKey, newKey []byte) []byte {
+	stored, found := view.get(oldKey)
+	if !found {
+		return nil
+	}
+	key, stored := r.forward(view, oldKey, stored)
+	if !bytes.Equal(key, newKey) {
+		return nil
+	}
+	return stored
+}
+
+// unmoved returns a row that has not arrived in its new table yet: its old key in the state, nil if there is no such row,
+// and what the new table will store.
+func (v *View) unmoved(t *tableInfo, newKey []byte) (oldKey, stored []byte) {
+	l := v.lineageOf(t)
+	if l == nil {
+		return nil, nil
+	}
+	for r, oldKey := range l.origins(v, newKey) {
+		if stored := r.arriving(v, oldKey, newKey); stored != nil {
+			return oldKey, stored
+		}
+	}
+	return nil, nil
+}
+
+// rowExpiry returns when a row of a table expires, even if the row has yet to be moved there.
+func (v *View) rowExpiry(t *tableInfo, rowKey []byte) time.Time {
+	if v.lineageOf(t) == nil {
+		return v.expiry(rowKey)
+	}
+	if oldKey, _ := v.unmoved(t, rowKey); oldKey != nil {
+		return v.expiry(oldKey)
+	}
+	if _, found := v.get(rowKey); !found {
+		return time.Time{}
+	}
+	return v.expiry(rowKey)
+}
+
+// dropped reports whether a key of the state is a row that the function of a TryMigrate drops. Like an expired row, it is
+// invisible until the leader deletes it.
+func (v *View) dropped(key, stored []byte) (dropped bool) {
+	if !v.service.dropsRows {
+		return false
+	}
+	name, _, _ := bytes.Cut(key, []byte{0})
+	if t := v.service.tables[string(name)]; t != nil && t.dropsRows {
+		_ = v.attempt(func() { dropped = t.current(v, key, stored) == nil }) // decoding the row reports the error
+	}
+	return dropped
+}

@@ -1,0 +1,196 @@
+package quorate
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/quorate/quorate/internal/index"
+	"github.com/quorate/quorate/internal/schema"
+)
+
+// After a failed rehearsal, no node of the older release is left to write the waiting tables. This release then deletes
+// their rows, which the older release can read as well. It stores a row only if that lets the migrations begin.
+
+// deleteRow deletes a row of a listed or retired table.
+func (t *Tx) deleteRow(table *tableInfo, rowKey []byte) {
+	switch l := t.lineageOf(table); {
+	case l != nil && l.waits(&t.View):
+		l.deleteWaiting(t, table, rowKey)
+	case l != nil && l.table != table: // the indexes of a retired table are being deleted
+		t.delete(rowKey)
+	default:
+		old := t.beforeWrite(table, rowKey)
+		t.delete(rowKey)
+		t.afterWrite(old)
+	}
+}
+
+// isRetired reports whether a table is the source of a Move or Rename of the service.
+func (v *View) isRetired(t *tableInfo) bool {
+	if !v.migrates || t == nil {
+		return false
+	}
+	r := v.service.retired[t.name]
+	return r != nil && r.from.keyType == t.keyType
+}
+
+// deleteWaiting is deleteRow before the migrations have begun.
+func (l *lineage) deleteWaiting(tx *Tx, table *tableInfo, rowKey []byte) {
+	failure := tx.failedRehearsal()
+	if failure == nil {
+		l.await(&tx.View, table.name)
+	}
+	if table == l.table {
+		if r, oldKey := l.locate(&tx.View, rowKey, failure); r != nil {
+			table, rowKey = r.from, oldKey
+		}
+	}
+	if tx.unindex(table, rowKey, failure) {
+		tx.delete(rowKey)
+	}
+}
+
+// locate returns the key in an old table that stands for a new key, whether or not it has a row. The route is nil if there
+// is no such key. failure may be nil.
+func (l *lineage) locate(view *View, newKey []byte, failure *schema.Failure) (via *route, key []byte) {
+	if _, arrived := view.state.Get(newKey); arrived {
+		return nil, nil
+	}
+	for r, oldKey := range l.origins(view, newKey) {
+		if _, found := view.get(oldKey); !found {
+			via, key = r, oldKey
+			continue
+		}
+		matches := true // also if the row cannot be converted
+		if !r.keepsKeys() && (failure == nil || !failure.Hung || !failure.Lists(oldKey)) {
+			_ = view.attempt(func() { matches = r.arriving(view, oldKey, newKey) != nil })
+		}
+		if matches {
+			return r, oldKey
+		}
+	}
+	return via, key
+}
+
+// beginByRepair begins the migrations if no failed row remains but the one that is about to be overwritten. Otherwise it
+// ends the transaction. It reports whether it has removed the row from its indexes.
+func (l *lineage) beginByRepair(tx *Tx, rowKey []byte) (unindexed bool) {
+	failure := tx.failedRehearsal()
+	if failure == nil || !failure.Complete || l.leavesFailedRows(&tx.View, rowKey, failure) {
+		l.await(&tx.View, l.table.name)
+	}
+	release := schemaOf(tx.service)
+	if !bytes.Equal(schema.Digest(release), failure.Release) {
+		l.await(&tx.View, l.table.name)
+	}
+	if err := schema.Begin(tx.state, release); err != nil {
+		tx.fault("%v", err)
+	}
+	return failure.Lists(rowKey) && tx.unindex(l.table, rowKey, failure)
+}
+
+// leavesFailedRows reports whether a failed row remains after a row has been overwritten.
+func (l *lineage) leavesFailedRows(view *View, rowKey []byte, failure *schema.Failure) bool {
+	if r, oldKey := l.locate(view, rowKey, failure); r != nil {
+		rowKey = oldKey
+	}
+	return slices.ContainsFunc(failure.Remaining(view.state), func(row schema.FailedRow) bool { return !bytes.Equal(row.Key, rowKey) })
+}
+
+// unindex removes a row of a waiting table from all its indexes, including those that only the older release has. It
+// reports whether the row exists.
+func (t *Tx) unindex(table *tableInfo, rowKey []byte, failure *schema.Failure) (found bool) {
+	stored, found := t.state.Get(rowKey)
+	if !found {
+		return false
+	}
+	ids := index.OfTable(t.state, table.name)
+	var entries [][]byte
+	if !failure.Hung && table.indexes != nil {
+		_ = t.attempt(func() { entries = table.entriesOf(&t.View, rowKey, stored) }) // without them, the indexes are searched
+	}
+	for i, entry := range entries {
+		x := table.indexes[i]
+		if x.lacks(&t.View, entry) || entry == nil && (!failure.Complete || failure.Lists(rowKey)) {
+			continue
+		}
+		if entry != nil {
+			t.delete(entry)
+		}
+		ids = slices.DeleteFunc(ids, func(id index.ID) bool { return id == x.ID })
+	}
+	for _, id := range ids {
+		t.removeEntry(id, rowKey)
+	}
+	return true
+}
+
+// olderRow is oldRow for a row that has yet to be converted. If its entries cannot be computed, it removes them.
+func (t *Tx) olderRow(table *tableInfo, rowKey, stored []byte) *indexedRow {
+	row := table.unindexedRow(rowKey)
+	row.expiry = t.state.Expiry(rowKey)
+	if t.attempt(func() { _, row.entries = table.verified(&t.View, rowKey, stored) }) != nil {
+		for _, x := range table.indexes {
+			t.removeEntry(x.ID, rowKey)
+		}
+	}
+	return row
+}
+
+// searchedEntriesMax bounds the index entries that one transaction searches. That takes a tenth of its time limit or less.
+const searchedEntriesMax = 200_000
+
+// removeEntry removes a row whose index key is unknown from an index. An index that is too large to search is rebuilt.
+func (t *Tx) removeEntry(id index.ID, rowKey []byte) {
+	read, done := id.RemoveRow(t.state, rowKey, searchedEntriesMax-t.searchedEntries)
+	t.searchedEntries += read
+	if !done {
+		id.Invalidate(t.state)
+		schema.Touch(t.state, id.Table)
+	}
+}
+
+// replayGate applies the rules for waiting tables to a transaction that another node has run, possibly with the older
+// release. So no row is stored between a rehearsal and the beginning of its migrations.
+type replayGate struct {
+	tx *Tx
+	// waiting and failure describe the state before the transaction. waiting has each name of the waiting lineages.
+	waiting map[string]*lineage
+	failure *schema.Failure
+	written [][]byte
+}
+
+func newReplayGate(tx *Tx) *replayGate {
+	g := &replayGate{tx: tx}
+	if !tx.migrates {
+		return g
+	}
+	g.waiting, g.failure = make(map[string]*lineage), tx.failedRehearsal()
+	for name, l := range tx.service.lineages {
+		if l.waits(&tx.View) {
+			g.waiting[name] = l
+		}
+	}
+	return g
+}
+
+// admit is called before the first write to a row of a waiting table. It removes the row from its indexes.
+func (g *replayGate) admit(name string, rowKey []byte) {
+	if g.failure == nil {
+		g.waiting[name].await(&g.tx.View, name)
+	}
+	table, _ := g.tx.service.storedTable(name)
+	g.tx.unindex(table, rowKey, g.failure)
+	g.written = append(g.written, rowKey)
+}
+
+// finish ends the transaction if it has stored a row in a table that still waits.
+func (g *replayGate) finish() {
+	for _, rowKey := range g.written {
+		name, _, _ := bytes.Cut(rowKey, []byte{0})
+		l := g.waiting[string(name)]
+		if _, stored := g.tx.state.Get(rowKey); stored && l.waits(&g.tx.View) {
+			l.await(&g.tx.View, string(name))
+		}
+	}
+}

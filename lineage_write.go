@@ -1,0 +1,157 @@
+package quorate
+
+import (
+	"bytes"
+
+	"github.com/quorate/quorate/internal/codec"
+	"github.com/quorate/quorate/internal/schema"
+)
+
+// admitWrite ends the transaction if a write to a row has to wait for a migration. If the row is still in an old table,
+// admitWrite moves it. A row that cannot be converted becomes a zero row with the same expiry. admitWrite reports
+// whether the row is now in no index.
+func (l *lineage) admitWrite(tx *Tx, rowKey []byte) (unindexed bool) {
+	if l.waits(&tx.View) {
+		unindexed = l.beginByRepair(tx, rowKey)
+	}
+	if l.table.dropsRows {
+		if stored, found := tx.state.Get(rowKey); found && tx.dropped(rowKey, stored) {
+			tx.delete(rowKey) // or Replace would keep its expiry
+		}
+	}
+	r, oldKey := l.fetch(tx, rowKey)
+	if r == nil {
+		return unindexed
+	}
+	r.relocate(tx, oldKey, rowKey, append(codec.AppendVersion(nil, l.table.version), codec.RowVersion))
+	return true
+}
+
+// fetch moves a row to the table of the lineage, if it is still in an old table. If the row cannot be converted, fetch
+// leaves it and returns where it is.
+func (l *lineage) fetch(tx *Tx, newKey []byte) (stuck *route, oldKey []byte) {
+	for r, oldKey := range l.origins(&tx.View, newKey) {
+		var stored []byte
+		err := tx.attempt(func() {
+			stored = r.arriving(&tx.View, oldKey, newKey)
+			l.table.entriesOf(&tx.View, newKey, stored)
+		})
+		if err != nil {
+			return r, oldKey
+		}
+		if stored != nil {
+			r.place(tx, oldKey, newKey, stored)
+		}
+	}
+	return nil, nil
+}
+
+// migrateRow implements engine.Hooks.MigrateRow.
+func migrateRow(tx *Tx, name string, rowKey, stored []byte) (written int, duplicates string) {
+	before := tx.writtenBytes
+	if r := tx.service.retired[name]; r != nil {
+		duplicates = r.moveRow(tx, rowKey, stored)
+	} else {
+		tx.service.tables[name].convertRow(tx, rowKey, stored)
+	}
+	return tx.writtenBytes - before, duplicates
+}
+
+// convertRow stores a row in the version of its table, in a step of the leader.
+func (t *tableInfo) convertRow(tx *Tx, rowKey, stored []byte) {
+	if !t.isOlder(stored) || tx.expired(rowKey) {
+		return
+	}
+	if stored, _ = t.verified(&tx.View, rowKey, stored); stored == nil {
+		tx.delete(rowKey)
+	} else {
+		tx.replace(rowKey, stored)
+	}
+}
+
+// verified is current, but also returns the row's entries, and fails if the row cannot be stored with its indexes as they are.
+func (t *tableInfo) verified(view *View, rowKey, stored []byte) (converted []byte, entries [][]byte) {
+	converted = t.current(view, rowKey, stored)
+	t.checkConverted(view, rowKey, rowKey, converted)
+	entries = t.entriesOf(view, rowKey, converted)
+	for i, x := range t.indexes {
+		if x.lacks(view, entries[i]) {
+			view.fail(Errorf(CodeFailed, "the migration gives %s another key in the index %q: give the index a new name", t.rowName(rowKey), x.Name))
+		}
+	}
+	return converted, entries
+}
+
+// entriesOf returns a row's entry in each index, nil where it has none. stored is nil for no row.
+func (t *tableInfo) entriesOf(view *View, rowKey, stored []byte) [][]byte {
+	entries := make([][]byte, len(t.indexes))
+	if stored == nil || t.indexes == nil {
+		return entries
+	}
+	row := t.decode(view, rowKey, stored)
+	for i, x := range t.indexes {
+		var err *Error
+		if entries[i], err = x.entry(rowKey, row); err != nil {
+			view.fail(err)
+		}
+	}
+	return entries
+}
+
+// lacks reports whether the index is ready, and yet does not have an entry.
+func (x *indexInfo) lacks(view *View, entry []byte) bool {
+	if entry == nil {
+		return false
+	}
+	_, found := view.state.Get(entry)
+	return !found && x.ready(view)
+}
+
+// moveRow moves a row of the old table, in a step of the leader. It names two rows that have the same key in
+// a unique index.
+func (r *route) moveRow(tx *Tx, oldKey, stored []byte) (duplicates string) {
+	if !tx.expired(oldKey) {
+		if newKey, stored := r.verified(&tx.View, oldKey, stored); stored != nil {
+			return r.place(tx, oldKey, newKey, stored)
+		}
+	}
+	tx.delete(oldKey)
+	return ""
+}
+
+// verified is forward, but fails if the new key does not lead back to the old one.
+func (r *route) verified(view *View, oldKey, stored []byte) (newKey, converted []byte) {
+	newKey, converted = r.forward(view, oldKey, stored)
+	if converted != nil && r.reversible() && !bytes.Equal(r.back(view, newKey), oldKey) {
+		view.fail(Errorf(CodeFailed, "%s becomes %s, which the second function of quorate.Move does not map back to the old key",
+			r.from.rowName(oldKey), r.lineage.table.rowName(newKey)))
+	}
+	return newKey, converted
+}
+
+// place replaces a row of the old table by one of the new table, and adds it to the indexes.
+func (r *route) place(tx *Tx, oldKey, newKey, stored []byte) (duplicates string) {
+	r.relocate(tx, oldKey, newKey, stored)
+	for _, x := range r.lineage.table.indexes {
+		if rows := fillIndex(tx, x.Name, newKey, stored); rows != "" {
+			duplicates = rows
+		}
+	}
+	return duplicates
+}
+
+// relocate is place without the indexes. The row keeps its expiry and its references.
+func (r *route) relocate(tx *Tx, oldKey, newKey, stored []byte) {
+	if _, taken := tx.get(newKey); taken {
+		tx.fail(Errorf(CodeConflict, "%s gets a key which another row has: %s", r.from.rowName(oldKey), r.lineage.table.rowName(newKey)))
+	}
+	if r.needsLink(&tx.View, oldKey) {
+		schema.Link(tx.state, oldKey, newKey)
+	}
+	expiry := tx.state.Expiry(oldKey)
+	tx.delete(oldKey)
+	tx.set(newKey, stored)
+	if expiry != 0 {
+		tx.state.SetExpiry(newKey, expiry)
+	}
+}

@@ -1,0 +1,91 @@
+package node_test
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/node"
+)
+
+func TestOpen_SkippedRename_IsRefusedEverywhere(t *testing.T) {
+	testkit.Long(t)
+	inBubble(t, func(t *testing.T) {
+		c := startPurses(t, 1, 3, nil)
+		defer c.close()
+		skipping, backup := quorate.Define("purses", euroTable("wallets")), c.mustBackup(0)
+		c.nodes, c.disks = append(c.nodes, nil), append(c.disks, vfs.NewMem())
+		c.mustRefuse(c.open(1, skipping), `omits the table "purses"`)
+		if members := c.nodes[0].Members(); len(members) != 1 {
+			t.Errorf("the members are %v", members)
+		}
+		c.stop(0)
+		c.nodes, c.disks = c.nodes[:1], []vfs.FS{vfs.NewMem()}
+		_, err := node.Restore(skipping, c.config(0), bytes.NewReader(backup))
+		c.mustRefuse(err, `omits the table "purses"`)
+		_, err = node.Restore(oldPurseService, c.config(0), strings.NewReader(exportRows(t, oldPurseService, backup)))
+		c.must(err)
+		c.mustRefuse(c.open(0, skipping), `omits the table "purses"`)
+		c.mustRefuse(c.open(0, quorate.Define("purses", quorate.Rename(euroTable("purses"), euroTable("wallets").AtVersion(2)))), "which version")
+	})
+}
+
+// Only Formerly connects a new table with a table that was omitted earlier. The Rename can be made up.
+func TestOpen_TableOmittedEarlier(t *testing.T) {
+	testkit.Long(t)
+	inBubble(t, func(t *testing.T) {
+		c := startPurses(t, 1, 3, nil)
+		defer c.close()
+		c.addOther(oldPurseService)
+		c.replace(0, quorate.Define("purses", euroTable("other")))
+		c.addOther(quorate.Define("purses", euroTable("wallets")))
+		c.stop(0)
+		careful := quorate.Define("purses", euroTable("wallets").Formerly("purses"))
+		c.mustRefuse(c.open(0, careful), `former table "purses"`)
+		c.must(c.open(0, nextRelease(renamedPurses())))
+		c.awaitMigrated(0)
+		c.must(c.verify(0))
+		c.replace(0, careful)
+	})
+}
+
+func TestDrop_AfterARename(t *testing.T) {
+	testkit.Long(t)
+	inBubble(t, func(t *testing.T) {
+		c := startPurses(t, 1, 3, nil)
+		defer c.close()
+		exported := exportRows(t, oldPurseService, c.mustBackup(0))
+		release := quorate.Define("purses", euroTable("other"), quorate.Rename(euroTable("purses"), euroTable("wallets")), quorate.Drop("wallets"))
+		c.replace(0, release)
+		c.awaitMigrated(0)
+		if rows := exportRows(t, release, c.mustBackup(0)) + exportRows(t, release, []byte(exported)); strings.Contains(rows, "table") {
+			t.Errorf("rows are left:\n%s", rows)
+		}
+	})
+}
+
+func TestRowRef_InARow_FollowsAMove(t *testing.T) {
+	testkit.Long(t)
+	inBubble(t, func(t *testing.T) {
+		c := startPurses(t, 1, 3, nil)
+		defer c.close()
+		old, notes := euroTable("purses"), quorate.NewTable[string, []quorate.RowRef]("notes")
+		c.replace(0, quorate.Define("purses", old, notes))
+		c.must(c.update(0, func(tx *quorate.Tx) { notes.Put(tx, "", []quorate.RowRef{old.Ref(tx, 1)}) }))
+		moved := nextRelease(movedPurses(textKey, nil))
+		c.replace(0, quorate.Define("purses", moved, notes))
+		c.awaitMigrated(0)
+		c.replace(0, quorate.Define("purses", quorate.NewTable[string, centPurse]("wallets"), notes))
+		c.must(c.update(0, func(tx *quorate.Tx) {
+			refs, _ := notes.Get(tx, "")
+			refs[0].Delete(tx)
+		}))
+		c.paid(Pay{ID: 1})
+		c.replace(0, moved)
+		c.must(c.verify(0))
+	})
+}

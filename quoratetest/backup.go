@@ -1,0 +1,28 @@
+package quoratetest
+
+import (
+	"os"
+	"testing"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/node"
+)
+
+// CheckBackup rehearses a release on real data, in a backup or a file of exported rows:
+//
+//	func TestUpgrade(t *testing.T) { quoratetest.CheckBackup(t, service, "prod.qbk") }
+//
+// It fails t if a node would refuse the data, or if a migration fails for a row. The message names the table and the
+// rows. The file is unpacked into t.TempDir, and is not changed.
+func CheckBackup(t testing.TB, service *quorate.Service, path string) {
+	t.Helper()
+	file, err := os.Open(path)
+	if err != nil {
+		t.Errorf("service %s: read the backup: %v", service.Name(), err)
+		return
+	}
+	defer file.Close()
+	if _, err := node.CheckBackup(t.Context(), service, node.Config{Dir: t.TempDir()}, file); err != nil {
+		t.Errorf("service %s cannot run on %s: %v", service.Name(), path, err)
+	}
+}
