@@ -166,14 +166,15 @@ func slowRehearsal(t *testing.T) purseCluster {
 		return toCents(old)
 	}))
 	c.replace(0, release)
-	c.replace(1, release)
+	c.stop(1)
+	c.startAs(1, release)
 	return c
 }
 
 // The older release stores a row among those that have been tried, during the rehearsal or after it.
 func TestRehearsal_CoversLateRows(t *testing.T) {
 	testkit.Long(t)
-	for _, after := range []time.Duration{0, 10 * time.Second} {
+	for _, after := range []time.Duration{time.Second / 2, 10 * time.Second} {
 		inBubble(t, func(t *testing.T) {
 			c := slowRehearsal(t)
 			defer c.close()
@@ -191,7 +192,7 @@ func TestRehearsal_InAdvance_WritesDoNotWaitForIt(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := slowRehearsal(t)
 		defer c.close()
-		time.Sleep(5 * time.Second)
+		c.ready()
 		_, err := Pay{ID: 1, Euros: 1}.through(t.Context(), c.nodes[2])
 		c.must(err)
 		c.stop(2)

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"time"
@@ -18,6 +19,8 @@ const (
 	scratchDir = "rehearsal"
 	// refreshInterval is how often a node rehearses the rows that the older release has stored.
 	refreshInterval = 100 * time.Millisecond
+	// unreadyMax bounds the delay of readiness by a rehearsal, because programs open their node with a deadline.
+	unreadyMax = 10 * time.Second
 	// Unless writes wait for a new result, a rehearsal is repeated after rehearsalPauseMin, or after rehearsalPauseFactor
 	// times its duration if that is longer.
 	rehearsalPauseMin    = 2 * time.Second
@@ -53,21 +56,36 @@ func (r *Replica) startRehearser(runner *leaderjob.Runner) *rehearser {
 	if err := h.scratch.Clear(); err != nil {
 		h.log.Warn("cannot delete the files of an interrupted rehearsal", "error", err)
 	}
-	r.background.Go(func() { h.run(r.closing, r.Ready) })
+	r.background.Go(func() { h.run(r.closing, r.serves, func() { r.rehearsed.Store(true) }) })
 	return h
+}
+
+// rehearsalReady is the part of Ready that makes a rolling upgrade wait for a follower's first rehearsal, while the older
+// release can still write.
+func (r *Replica) rehearsalReady() error {
+	if r.rehearsed.Load() || r.router.Load().group.IsLeader() {
+		return nil
+	}
+	if tasks, _ := r.Migrations(); slices.ContainsFunc(tasks, func(task schema.Task) bool { return task.Phase == schema.Waiting }) {
+		return errors.New("the node is rehearsing the migrations of its release")
+	}
+	return nil
 }
 
 func waitingTasks(machine *statemachine.Machine) []schema.Task {
 	return slices.DeleteFunc(declaredTasks(machine), func(task schema.Task) bool { return task.Phase != schema.Waiting })
 }
 
-// run rehearses in advance while migrations wait and the node is ready.
-func (h *rehearser) run(ctx context.Context, ready func() error) {
+// run rehearses in advance while migrations wait and the node serves. It calls rehearsed when readiness need not wait longer.
+func (h *rehearser) run(ctx context.Context, serves func() error, rehearsed func()) {
 	for ctx.Err() == nil {
 		changed := h.machine.ShapesChanged()
 		tasks := waitingTasks(h.machine)
-		if len(tasks) == 0 || ready() == nil {
+		if len(tasks) == 0 || serves() == nil {
+			limit := time.AfterFunc(unreadyMax, rehearsed)
 			h.prepare(ctx, tasks)
+			limit.Stop()
+			rehearsed()
 		}
 		var again <-chan time.Time
 		if len(tasks) > 0 {

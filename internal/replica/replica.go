@@ -145,6 +145,8 @@ type Replica struct {
 	lookups          lookups
 	// termWithoutTasks is a term in whose entries UnreadyIndexes has found no work on indexes.
 	termWithoutTasks atomic.Uint64
+	// rehearsed is set once Ready no longer waits for the first rehearsal.
+	rehearsed atomic.Bool
 	// shapeWarnings has the texts that ReportShapes has logged.
 	shapeWarnings sync.Map
 }
@@ -292,6 +294,14 @@ func (r *Replica) Status() Status {
 // Ready returns nil if this node can serve: a call through it would succeed. Otherwise the error says what is
 // missing. It is the one definition that probes, status and the servers follow, and it does not block.
 func (r *Replica) Ready() error {
+	if err := r.serves(); err != nil {
+		return err
+	}
+	return r.rehearsalReady()
+}
+
+// serves is Ready without the wait for a rehearsal.
+func (r *Replica) serves() error {
 	router := r.router.Load()
 	switch {
 	case r.closing.Err() != nil:
