@@ -228,8 +228,8 @@ func (c purseCluster) verifyStale(i int, moves bool) {
 // A function that the old release has run before a migration began must not store an old row afterwards.
 func TestMigration_LateUpdateOfTheOldRelease(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		// The old node is cut off for a second, and must keep its leader.
-		c := startPurses(t, 3, 10, func(config *node.Config) { config.ElectionTimeout = 3 * time.Second })
+		// The old node is cut off for a second, and must keep its leader and its function.
+		c := startPurses(t, 3, 10, func(config *node.Config) { config.ElectionTimeout, config.CallTimeout = 3*time.Second, 5*time.Second })
 		defer c.close()
 		release := nextRelease(migratedPurses(toCents))
 		c.replace(0, release)
