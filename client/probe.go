@@ -61,19 +61,19 @@ func (c *Client) refusesConnections(ctx context.Context, n *node) bool {
 
 // unanswered describes an attempt that was sent to a node and has ended with err.
 func (c *Client) unanswered(ctx context.Context, n *node, cluster string, sent time.Time, err error) *retry.Unanswered {
-	isDown := func() bool {
+	ask := func() (down, answers bool) {
 		if ctx.Err() != nil {
-			return false
+			return false, false
 		}
 		p := c.startProbe(n, cluster)
 		select {
 		case <-p.done:
-			return p.down
+			return p.down, p.err == nil
 		case <-ctx.Done():
-			return false
+			return false, false
 		}
 	}
-	return &retry.Unanswered{Node: n.addr, Sent: sent, Broken: isBroken(err), IsDown: isDown}
+	return &retry.Unanswered{Node: n.addr, Sent: sent, Broken: isBroken(err), Probe: ask}
 }
 
 // isBroken reports whether an error means that the other side has closed or refused a connection.

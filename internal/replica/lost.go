@@ -96,16 +96,16 @@ func (r *router) withSuspect(ctx context.Context, leader transport.Member, sent 
 	if err == nil || errors.Is(err, transport.ErrUnsent) {
 		return err
 	}
-	isDown := func() bool {
+	probe := func() (down, answers bool) {
 		ctx, cancel := context.WithTimeout(ctx, retry.ProbeTimeout)
 		defer cancel()
 		_, err := r.port.Call(ctx, leader, transport.Control, MethodPing, nil)
 		if isBroken(err) { // the ping may have used an old connection
 			err = r.port.Knock(ctx, leader)
 		}
-		return ctx.Err() == nil && isBroken(err)
+		return ctx.Err() == nil && isBroken(err), err == nil
 	}
-	return lostRequest{err, &retry.Unanswered{Node: leader.Addr, Sent: sent, Broken: isBroken(err), IsDown: isDown}}
+	return lostRequest{err, &retry.Unanswered{Node: leader.Addr, Sent: sent, Broken: isBroken(err), Probe: probe}}
 }
 
 // isBroken reports whether an error means that another node has closed or refused a connection.

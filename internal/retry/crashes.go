@@ -11,15 +11,17 @@ import (
 )
 
 // No guard survives a stack overflow or os.Exit, and retries would carry such a call to every member. The first crash looks like
-// any other, so the call is retried. After the second one it is not.
+// any other, so the call is retried. It is not retried while two of its nodes are down.
 const (
 	crashesMax = 2
+	// restartsMax is the limit for nodes that have returned meanwhile. A rolling restart can hit the same call twice.
+	restartsMax = 4
 	// crashWindow is for how long after it was sent a call is suspected. A stack takes seconds to overflow.
 	crashWindow = 30 * time.Second
 	// waiterWindow is how soon a node must be lost after it got a call that waits. That allows for an election and the first
 	// run. Afterwards the call is asleep.
 	waiterWindow = 3 * time.Second
-	// ProbeTimeout bounds Unanswered.IsDown.
+	// ProbeTimeout bounds Unanswered.Probe.
 	ProbeTimeout = 500 * time.Millisecond
 )
 
@@ -29,8 +31,8 @@ type Unanswered struct {
 	Sent time.Time
 	// Broken is true if the other side has closed the connection, and false if the sender has stopped waiting.
 	Broken bool
-	// IsDown probes the node, and reports whether its process is gone. Silence is no such evidence.
-	IsDown func() bool
+	// Probe reports whether the process of the node is gone, or answers. Silence is evidence of neither.
+	Probe func() (down, answers bool)
 }
 
 // Error names the node.
@@ -42,12 +44,11 @@ func IsUnreachable(err error) bool {
 }
 
 // Crashes follows the nodes that stop while they have the same calls. The zero value is ready.
-type Crashes struct{ suspects []suspect }
-
-type suspect struct {
-	*Unanswered
-	// crashed stays set if the node restarts.
-	crashed bool
+type Crashes struct {
+	// suspects has the last loss on each node.
+	suspects []*Unanswered
+	// crashes has the losses after which the node was found down.
+	crashes []*Unanswered
 }
 
 // Note takes the replies of an attempt at the first calls, before Attempts.Record does. If crashesMax nodes have stopped, it
@@ -58,7 +59,7 @@ func (c *Crashes) Note(s *quorate.Service, calls []quorate.Call, replies []quora
 	}
 	last := replies[len(replies)-1]
 	if Decided(last) {
-		c.suspects = nil
+		*c = Crashes{}
 		return
 	}
 	lost, ok := errors.AsType[*Unanswered](last.Err)
@@ -82,20 +83,32 @@ func (c *Crashes) Note(s *quorate.Service, calls []quorate.Call, replies []quora
 // count for it.
 func (c *Crashes) add(lost *Unanswered, waits bool) {
 	if waits && time.Since(lost.Sent) > waiterWindow {
-		c.suspects = nil
+		*c = Crashes{}
 		return
 	}
-	c.suspects = slices.DeleteFunc(c.suspects, func(s suspect) bool { return s.Node == lost.Node })
-	c.suspects = append(c.suspects, suspect{lost, lost.Broken && !waits && lost.IsDown()})
-	c.suspects = slices.DeleteFunc(c.suspects, func(s suspect) bool { return time.Since(s.Sent) > crashWindow })
+	isOld := func(u *Unanswered) bool { return time.Since(u.Sent) > crashWindow }
+	c.suspects = slices.DeleteFunc(c.suspects, func(u *Unanswered) bool { return u.Node == lost.Node })
+	c.suspects = slices.DeleteFunc(append(c.suspects, lost), isOld)
+	if lost.Broken && !waits && c.isDown(lost) {
+		c.crashes = slices.DeleteFunc(append(c.crashes, lost), isOld)
+	}
 }
 
-// down returns the suspects that have stopped, if there can be enough of them.
+// down returns the nodes that count against the calls, if there can be enough of them.
 func (c *Crashes) down() (nodes []string) {
+	if len(c.crashes) >= restartsMax {
+		return []string{c.crashes[0].Node, c.crashes[1].Node}
+	}
 	for i, s := range slices.Backward(c.suspects) {
-		if len(nodes)+i+1 >= crashesMax && (s.crashed || s.IsDown()) {
+		if len(nodes)+i+1 >= crashesMax && c.isDown(s) {
 			nodes = append(nodes, s.Node)
 		}
 	}
 	return nodes
+}
+
+// isDown probes a node. After a crash, the node is down until it answers.
+func (c *Crashes) isDown(u *Unanswered) bool {
+	down, answers := u.Probe()
+	return down || !answers && slices.Contains(c.crashes, u)
 }
