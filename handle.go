@@ -89,7 +89,7 @@ func (v *View) end() error {
 	defer v.mu.Unlock()
 	v.ended = v.at.Guard != nil
 	if v.err == nil && v.savepoints+v.spans > 0 {
-		return Errorf(CodeFailed, "the call has ended while another goroutine was in its Savepoint, or in an operation of package kv")
+		return Errorf(CodeFailed, "the call has ended while another goroutine was in its Savepoint, or in an operation of package kv or lease")
 	}
 	return v.err
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 )
 
 // A lock and an election are a semaphore with the limit 1. The queue is in the state, and the command that frees a
@@ -69,6 +70,8 @@ func (a Acquire) Validate() error {
 
 // Apply implements quorate.Command.
 func (a Acquire) Apply(tx *quorate.Tx) (uint64, error) {
+	internal.BeginSpan(&tx.View)
+	defer internal.EndSpan(&tx.View)
 	key := claimKey{a.Session, a.Name, a.Claim}
 	if c, exists := claims.Get(tx, key); exists {
 		return c.Token, nil
@@ -147,6 +150,8 @@ func (r Release) Validate() error { return checkSizes(r.Name, "") }
 
 // Apply implements quorate.Command.
 func (r Release) Apply(tx *quorate.Tx) (bool, error) {
+	internal.BeginSpan(&tx.View)
+	defer internal.EndSpan(&tx.View)
 	key := claimKey{r.Session, r.Name, r.Claim}
 	if _, lives := sessions.Get(tx, r.Session); lives && r.Final {
 		withdrawn.PutWithExpiry(tx, key, true, tx.Now().Add(withdrawnFor))

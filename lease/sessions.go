@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 )
 
 // ID identifies a session. No id is used twice.
@@ -37,6 +38,8 @@ func (o Open) Validate() error {
 
 // Apply implements quorate.Command.
 func (o Open) Apply(tx *quorate.Tx) (ID, error) {
+	internal.BeginSpan(&tx.View)
+	defer internal.EndSpan(&tx.View)
 	id := ID(nextNumber(tx))
 	s := session{TTL: o.TTL, Deadline: deadlineAfter(tx, o.TTL)}
 	sessions.Put(tx, id, s)
@@ -52,6 +55,8 @@ type Renew struct {
 
 // Apply implements quorate.Command.
 func (r Renew) Apply(tx *quorate.Tx) (time.Duration, error) {
+	internal.BeginSpan(&tx.View)
+	defer internal.EndSpan(&tx.View)
 	s, ok := sessions.Get(tx, r.Session)
 	if !ok || s.Token < r.Token {
 		return 0, ErrEnded
@@ -70,6 +75,8 @@ type Close struct {
 
 // Apply implements quorate.Command.
 func (c Close) Apply(tx *quorate.Tx) (bool, error) {
+	internal.BeginSpan(&tx.View)
+	defer internal.EndSpan(&tx.View)
 	s, ok := sessions.Get(tx, c.Session)
 	if ok {
 		endSession(tx, c.Session, s, partsPerRun)
