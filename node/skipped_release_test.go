@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -87,5 +88,22 @@ func TestRowRef_InARow_FollowsAMove(t *testing.T) {
 		c.paid(Pay{ID: 1})
 		c.replace(0, moved)
 		c.must(c.verify(0))
+	})
+}
+
+// The omitted table loses or gets its rows while the node is stopped, and neither the term nor the record changes.
+func TestOpen_SkippedRename_IsJudgedByTheCurrentRows(t *testing.T) {
+	testkit.Long(t)
+	inBubble(t, func(t *testing.T) {
+		c := startPurses(t, 3, 1, nil)
+		defer c.close()
+		c.converged()
+		skipping, leader, i := quorate.Define("purses", euroTable("wallets")), c.leader(), c.follower()
+		c.stop(i)
+		c.must(c.update(leader, func(tx *quorate.Tx) { oldPurses.delete(tx, 0) }))
+		c.must(c.open(i, skipping))
+		c.stop(i)
+		c.must(c.update(leader, func(tx *quorate.Tx) { oldPurses.put(tx, 0, centPurse{"x", 100}, time.Time{}) }))
+		c.mustRefuse(c.open(i, skipping), `omits the table "purses"`)
 	})
 }

@@ -27,6 +27,24 @@ func Conflicts(state index.Reader, recorded, release *shape.Schema) []error {
 	return conflicts
 }
 
+// Decisive returns the recorded tables whose first or last row can change the result of Conflicts, and whether each
+// has rows. It returns nil if there are none.
+func Decisive(state index.Reader, recorded, release *shape.Schema) map[string]bool {
+	var worst shape.Contents
+	decisive := make(map[string]bool)
+	for name, stored := range recorded.Tables {
+		_, declared := release.Tables[name]
+		if !stored.Gone && (!declared && !isOmitted(state, name) || len(release.Lineage(name)) > 1) {
+			worst.Filled = append(worst.Filled, name)
+			decisive[name] = HasRows(state, name)
+		}
+	}
+	if len(decisive) == 0 || len(recorded.Gaps(release, worst)) == 0 {
+		return nil
+	}
+	return decisive
+}
+
 // RecordImported records the tables in which a release has stored exported rows. They have its newest versions.
 func RecordImported(state index.State, release *shape.Schema) {
 	for name, own := range sorted(release.Tables) {

@@ -29,16 +29,29 @@ type shapes struct {
 	uncovered map[string][]byte
 	// pending is schema.Pending; empty if there are conflicts.
 	pending []string
+	// decisive is schema.Decisive. It is nil except during some rollouts.
+	decisive map[string]bool
+}
+
+// fitsRows reports whether the conflicts still hold for the rows of a state with the same stamp.
+func (s *shapes) fitsRows(view *storage.View) bool {
+	for table, filled := range s.decisive {
+		if schema.HasRows(view, table) != filled {
+			return false
+		}
+	}
+	return true
 }
 
 // shapesOf returns the shapes of a view. Nearly always they are those of the view before it.
 func (m *Machine) shapesOf(view *storage.View) *shapes {
 	stamp := view.ShapesStamp()
-	if known := m.shapes.Load(); known != nil && known.stamp == stamp {
+	if known := m.shapes.Load(); known != nil && known.stamp == stamp && (known.decisive == nil || known.fitsRows(view)) {
 		return known
 	}
 	recorded, err := schema.Load(view)
 	s := &shapes{stamp: stamp, recorded: recorded, conflicts: schema.Conflicts(view, recorded, m.release)}
+	s.decisive = schema.Decisive(view, recorded, m.release)
 	s.calls = shape.NewCalls(&shape.Schema{Operations: recorded.Operations})
 	if view.Err() != nil { // a closed state looks empty, and its readers fail
 		return s
@@ -55,7 +68,7 @@ func (m *Machine) shapesOf(view *storage.View) *shapes {
 }
 
 func (m *Machine) currentShapes() *shapes {
-	if known := m.shapes.Load(); known != nil && known.stamp == m.state().ShapesStamp() {
+	if known := m.shapes.Load(); known != nil && known.stamp == m.state().ShapesStamp() && known.decisive == nil {
 		return known
 	}
 	view := m.View()
