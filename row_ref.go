@@ -82,7 +82,7 @@ func (r RowRef) aliases(view *View) []RowRef {
 	aliases := []RowRef{r.resolve(view)}
 	for i := 0; i < len(aliases) && len(aliases) < aliasesMax; i++ {
 		name, key, _ := bytes.Cut(aliases[i], []byte{0})
-		if former := schema.Predecessor(view.state, name); former != nil {
+		if former := view.formerName(name); former != nil {
 			aliases = append(aliases, slices.Concat(former, []byte{0}, key))
 		}
 		if former := schema.Predecessor(view.state, aliases[i]); former != nil {
@@ -104,7 +104,7 @@ func (r RowRef) resolve(view *View) RowRef {
 		}
 		if moved := schema.Successor(view.state, r); moved != nil {
 			r = bytes.Clone(moved)
-		} else if renamed := schema.Successor(view.state, name); renamed != nil {
+		} else if renamed := view.nextName(name); renamed != nil {
 			r = slices.Concat(renamed, []byte{0}, key)
 		} else {
 			break
@@ -112,6 +112,27 @@ func (r RowRef) resolve(view *View) RowRef {
 	}
 	return r
 }
+
+// nextName returns the name to which a table was renamed, or nil.
+func (v *View) nextName(name []byte) []byte {
+	if r := v.service.retired[string(name)]; r != nil && r.hasRenamed(v) {
+		return []byte(r.to.name)
+	}
+	return schema.Successor(v.state, name)
+}
+
+// formerName is the reverse of nextName.
+func (v *View) formerName(name []byte) []byte {
+	for _, r := range v.service.retired {
+		if r.to != nil && r.to.name == string(name) && r.hasRenamed(v) {
+			return []byte(r.from.name)
+		}
+	}
+	return schema.Predecessor(v.state, name)
+}
+
+// hasRenamed reports whether the route is a Rename that has begun. It has no link while release v0.3.0 leads.
+func (r *route) hasRenamed(view *View) bool { return r.renames && r.stage(view) != schema.Live }
 
 // needsLink reports whether a row gets a new key on the route, and a stored reference may mean that row.
 func (r *route) needsLink(view *View, oldKey []byte) bool {

@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/node"
+	"github.com/quorate/quorate/quoratetest"
 )
 
 func TestOpen_SkippedRename_IsRefusedEverywhere(t *testing.T) {
@@ -105,5 +106,54 @@ func TestOpen_SkippedRename_IsJudgedByTheCurrentRows(t *testing.T) {
 		c.stop(i)
 		c.must(c.update(leader, func(tx *quorate.Tx) { oldPurses.put(tx, 0, centPurse{"x", 100}, time.Time{}) }))
 		c.mustRefuse(c.open(i, skipping), `omits the table "purses"`)
+	})
+}
+
+// A leader of release v0.3.0 renames a table without storing a link. A Local stores none either.
+func TestRowRef_WithoutALink_FollowsADeclaredRename(t *testing.T) {
+	wallets, old := euroTable("wallets"), euroTable("purses")
+	var ref quorate.RowRef
+	err := quoratetest.NewLocal(t, quorate.Define("purses", old)).Update(t.Context(), func(tx *quorate.Tx) error {
+		ref = old.Ref(tx, 1)
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = quoratetest.NewLocal(t, quorate.Define("purses", quorate.Rename(old, wallets))).Update(t.Context(), func(tx *quorate.Tx) error {
+		wallets.Put(tx, 1, euroPurse{})
+		if aliases := wallets.Ref(tx, 1).Aliases(tx); len(aliases) != 2 || !bytes.Equal(aliases[1], ref) {
+			t.Errorf("the aliases are %q", aliases)
+		}
+		ref.Delete(tx)
+		if _, found := wallets.Get(tx, 1); found {
+			t.Error("the row is not deleted")
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// The release with the Rename only restores the rows, and never serves.
+func TestRowRef_FollowsTheRenameOfImportedRows(t *testing.T) {
+	testkit.Long(t)
+	inBubble(t, func(t *testing.T) {
+		c := startPurses(t, 1, 3, nil)
+		defer c.close()
+		old := euroTable("purses")
+		c.replace(0, quorate.Define("purses", old))
+		var ref quorate.RowRef
+		c.must(c.update(0, func(tx *quorate.Tx) { ref = old.Ref(tx, 1) }))
+		rows := exportRows(t, oldPurseService, c.mustBackup(0))
+		c.stop(0)
+		c.disks[0] = vfs.NewMem()
+		_, err := node.Restore(nextRelease(renamedPurses()), c.config(0), strings.NewReader(rows))
+		c.must(err)
+		c.must(c.open(0, nextRelease(inEuros(euroTable("wallets")))))
+		c.must(c.update(0, ref.Delete))
+		c.paid(Pay{ID: 1})
+		c.must(c.verify(0))
 	})
 }

@@ -45,11 +45,15 @@ func Decisive(state index.Reader, recorded, release *shape.Schema) map[string]bo
 	return decisive
 }
 
-// RecordImported records the tables in which a release has stored exported rows. They have its newest versions.
+// RecordImported records the tables in which a release has stored exported rows. They have its newest versions, and
+// have passed its renames.
 func RecordImported(state index.State, release *shape.Schema) {
 	for name, own := range sorted(release.Tables) {
 		if !release.Partial && own.Row != nil && HasRows(state, name) {
 			store(state, tablePrefix+name, encodeTable(shape.Table{Version: own.Version, Key: own.Key, Row: own.Row}))
+		}
+		if end := release.Destination(name); own.Renamed && end != "" && HasRows(state, end) && Successor(state, []byte(name)) == nil {
+			Link(state, []byte(name), []byte(own.MovedTo))
 		}
 	}
 }
