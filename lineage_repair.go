@@ -34,6 +34,12 @@ func (v *View) isRetired(t *tableInfo) bool {
 	return r != nil && r.from.keyType == t.keyType
 }
 
+// mayHaveMoved reports whether a row may have left a retired table, so that deleting it there would have no effect.
+func (v *View) mayHaveMoved(t *tableInfo, rowKey []byte) bool {
+	_, found := v.state.Get(rowKey)
+	return !found && v.service.retired[t.name].stage(v) != schema.Live
+}
+
 // deleteWaiting is deleteRow before the migrations have begun.
 func (l *lineage) deleteWaiting(tx *Tx, table *tableInfo, rowKey []byte) {
 	failure := tx.failedRehearsal()

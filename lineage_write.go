@@ -19,17 +19,20 @@ func (l *lineage) admitWrite(tx *Tx, rowKey []byte) (unindexed bool) {
 			tx.delete(rowKey) // or Replace would keep its expiry
 		}
 	}
-	r, oldKey := l.fetch(tx, rowKey)
+	r, oldKey, stored := l.fetch(tx, rowKey)
 	if r == nil {
 		return unindexed
 	}
-	r.relocate(tx, oldKey, rowKey, append(codec.AppendVersion(nil, l.table.version), codec.RowVersion))
+	if stored == nil {
+		stored = append(codec.AppendVersion(nil, l.table.version), codec.RowVersion)
+	}
+	r.relocate(tx, oldKey, rowKey, stored)
 	return true
 }
 
 // fetch moves a row to the table of the lineage, if it is still in an old table. If the row cannot be converted, fetch
-// leaves it and returns where it is.
-func (l *lineage) fetch(tx *Tx, newKey []byte) (stuck *route, oldKey []byte) {
+// leaves it and returns where it is. converted is set if only an index has failed.
+func (l *lineage) fetch(tx *Tx, newKey []byte) (stuck *route, oldKey, converted []byte) {
 	for r, oldKey := range l.origins(&tx.View, newKey) {
 		var stored []byte
 		err := tx.attempt(func() {
@@ -37,13 +40,13 @@ func (l *lineage) fetch(tx *Tx, newKey []byte) (stuck *route, oldKey []byte) {
 			l.table.entriesOf(&tx.View, newKey, stored)
 		})
 		if err != nil {
-			return r, oldKey
+			return r, oldKey, stored
 		}
 		if stored != nil {
 			r.place(tx, oldKey, newKey, stored)
 		}
 	}
-	return nil, nil
+	return nil, nil, nil
 }
 
 // migrateRow implements engine.Hooks.MigrateRow.

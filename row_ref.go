@@ -36,7 +36,7 @@ func (l *lineage) reference(tx *Tx, rowKey []byte) []byte {
 	if l.waits(&tx.View) {
 		_, oldKey = l.locate(&tx.View, rowKey, tx.failedRehearsal())
 	} else {
-		_, oldKey = l.fetch(tx, rowKey)
+		_, oldKey, _ = l.fetch(tx, rowKey)
 	}
 	if oldKey == nil {
 		return rowKey

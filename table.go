@@ -241,7 +241,7 @@ func (t Table[K, V]) Delete(tx *Tx, key K) {
 	if !tx.enter() {
 		return
 	}
-	if !tx.isRetired(t.info()) {
+	if !tx.isRetired(t.info()) || tx.mayHaveMoved(t.info(), t.impl.stateKey(&tx.View, key, toWrite)) {
 		t.open(&tx.View)
 	}
 	tx.deleteRow(t.info(), t.impl.stateKey(&tx.View, key, toWrite))

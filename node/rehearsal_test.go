@@ -331,3 +331,32 @@ func TestCounters_Add_DoesNotOverwriteAFailedRow(t *testing.T) {
 		c.replace(0, oldPurseService)
 	})
 }
+
+func TestTable_Delete_OfAMovedRowByItsOldTable_Fails(t *testing.T) {
+	testkit.Long(t)
+	inBubble(t, func(t *testing.T) {
+		c := startPurses(t, 1, 3, nil)
+		defer c.close()
+		c.replace(0, nextRelease(renamedPurses()))
+		c.awaitMigrated(0)
+		c.mustFail(c.update(0, func(tx *quorate.Tx) { euroTable("purses").Delete(tx, 1) }), quorate.CodeInternal, "is not part of service")
+	})
+}
+
+// The row converts, but cannot have an entry in the index until it has grown.
+func TestCounters_Add_KeepsTheValueOfARowThatFailsInAnIndex(t *testing.T) {
+	testkit.Long(t)
+	inBubble(t, func(t *testing.T) {
+		c := startPurses(t, 1, 1, nil)
+		defer c.close()
+		sums := quorate.NewCounters[string]("sums")
+		move := quorate.Move(euroTable("purses"), sums.Table, func(id int64, _ euroPurse) (string, int64) { return textKey(id), 41 }, numberKey)
+		c.replace(0, quorate.Define("purses", move, quorate.NewIndex(sums.Table, "share", func(_ string, n int64) (int64, bool) { return 100 / (n - 41), true })))
+		c.awaitFailure("row 0 of")
+		var sum int64
+		c.must(c.update(0, func(tx *quorate.Tx) { sum = sums.Add(tx, textKey(0), 1) }))
+		if sum != 42 {
+			t.Errorf("41 + 1 is %d", sum)
+		}
+	})
+}
