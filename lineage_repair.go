@@ -117,7 +117,7 @@ func (t *Tx) unindex(table *tableInfo, rowKey []byte, failure *schema.Failure) (
 	}
 	for i, entry := range entries {
 		x := table.indexes[i]
-		if x.lacks(&t.View, entry) || entry == nil && (!failure.Complete || failure.Lists(rowKey)) {
+		if x.lacks(&t.View, entry, rowKey) || entry == nil && (!failure.Complete || failure.Lists(rowKey)) {
 			continue
 		}
 		if entry != nil {

@@ -78,11 +78,18 @@ func (t *tableInfo) verified(view *View, rowKey, stored []byte) (converted []byt
 	t.checkConverted(view, rowKey, rowKey, converted)
 	entries = t.entriesOf(view, rowKey, converted)
 	for i, x := range t.indexes {
-		if x.lacks(view, entries[i]) {
-			view.fail(Errorf(CodeFailed, "the migration gives %s another key in the index %q: give the index a new name", t.rowName(rowKey), x.Name))
+		if entries[i] != nil && x.ready(view) {
+			x.mustHave(view, entries[i], rowKey)
 		}
 	}
 	return converted, entries
+}
+
+// mustHave fails unless the index has the entry of a converted row.
+func (x *indexInfo) mustHave(view *View, entry, rowKey []byte) {
+	if _, found := view.state.Get(entry); !found {
+		view.fail(Errorf(CodeFailed, "the migration gives %s another key in the index %q: give the index a new name", x.table.rowName(rowKey), x.Name))
+	}
 }
 
 // entriesOf returns a row's entry in each index, nil where it has none. stored is nil for no row.
@@ -101,13 +108,13 @@ func (t *tableInfo) entriesOf(view *View, rowKey, stored []byte) [][]byte {
 	return entries
 }
 
-// lacks reports whether the index is ready, and yet does not have an entry.
-func (x *indexInfo) lacks(view *View, entry []byte) bool {
+// lacks reports whether the index has passed a row, and yet does not have its entry.
+func (x *indexInfo) lacks(view *View, entry, rowKey []byte) bool {
 	if entry == nil {
 		return false
 	}
 	_, found := view.state.Get(entry)
-	return !found && x.ready(view)
+	return !found && (x.ready(view) || x.HasFilled(view.state, rowKey))
 }
 
 // moveRow moves a row of the old table, in a step of the leader. It names two rows that have the same key in

@@ -38,6 +38,9 @@ func rehearseRow(view *View, rowKey, stored []byte, to engine.Rehearsal) {
 		to.Claim(rowKey, r.reversible())
 	}
 	for i, x := range l.table.indexes {
+		if r == nil && entries[i] != nil && x.HasFilled(view.state, rowKey) { // perhaps with another function
+			x.mustHave(view, entries[i], rowKey)
+		}
 		switch entry := entries[i]; {
 		case entry == nil && r == nil:
 			to.Include(x.prefix) // the row may have had an entry
@@ -52,7 +55,7 @@ func (x *indexInfo) rehearse(view *View, entry, value []byte, to engine.Rehearsa
 	rowKey := x.rowKey(view, entry, value)
 	to.Enter(rowKey)
 	stored, found := view.state.Get(rowKey)
-	if !found || !x.ready(view) {
+	if !found || !x.ready(view) && !x.HasFilled(view.state, rowKey) {
 		return
 	}
 	if stored = x.table.current(view, rowKey, stored); stored != nil {

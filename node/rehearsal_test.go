@@ -360,3 +360,29 @@ func TestCounters_Add_KeepsTheValueOfARowThatFailsInAnIndex(t *testing.T) {
 		}
 	})
 }
+
+// A new index is filled up to the failed row. The corrected function contradicts the entries that it has so far.
+func TestRehearsal_ChecksAPartlyFilledIndex(t *testing.T) {
+	testkit.Long(t)
+	release := func(index string, cents func(id int64) int64) *quorate.Service {
+		table := quorate.Migrate(euroTable("purses"), func(id int64, _ euroPurse) int64 { return cents(id) })
+		return quorate.Define("purses", quorate.NewIndex(table, index, func(_, cents int64) (int64, bool) {
+			time.Sleep(10 * time.Millisecond) // one row in each step
+			return cents, cents > 0
+		}))
+	}
+	for _, corrected := range []int64{0, 7} {
+		inBubble(t, func(t *testing.T) {
+			c := startPurses(t, 1, 6, nil)
+			defer c.close()
+			c.replace(0, release("cents", func(id int64) int64 { return 100 / (1 - id) }))
+			c.awaitFailure("row 1 of")
+			time.Sleep(time.Second)
+			cents := func(id int64) int64 { return corrected + id }
+			c.replace(0, release("cents", cents))
+			c.awaitFailure("give the index a new name")
+			c.replace(0, release("cents2", cents))
+			c.awaitMigrated(0)
+		})
+	}
+}

@@ -96,6 +96,12 @@ func Step(state State, id ID, add func(rowKey, row []byte)) (task Task, more boo
 	return task, false
 }
 
+// HasFilled reports whether the index is being filled, and that has passed a row.
+func (id ID) HasFilled(state Reader, rowKey []byte) bool {
+	task, found := id.Task(state)
+	return found && task.Phase == Filling && string(rowKey[len(id.rows()):]) < string(task.next)
+}
+
 // NotReady is the cause of the error of a call that needs an index which is not ready. The call is
 // retried, and its reply is not kept.
 type NotReady struct{ Task }
