@@ -86,7 +86,7 @@ func Rename(from, to Part) Part {
 		return &move{err: fmt.Errorf("table %q cannot be renamed to %q: %w: use quorate.Move", m.from.name, m.to.name, m.from.fits(m.to))}
 	}
 	if !certain {
-		m.unclear = fmt.Errorf("it is not clear which version of %q the rows of %q have: pass version 1 to quorate.Rename and keep each quorate.Migrate from it, or use quorate.Move",
+		m.unclear = fmt.Errorf("it is not clear which version of %q the rows of %q have: give the old table the types of version 1, pass that version to quorate.Rename and keep each quorate.Migrate from it, or use quorate.Move",
 			m.to.name, m.from.name)
 	}
 	m.convert = func(view *View, rowKey, stored []byte) ([]byte, []byte) {
@@ -114,9 +114,14 @@ func entryVersion(from, to *tableInfo) (entry *tableInfo, certain bool) {
 	complete := to.atVersion(1) != nil
 	twin := to.atVersion(from.version)
 	if entry == nil || twin == nil || twin.rowType != from.rowType {
-		return entry, complete
+		return entry, entry != nil && complete && !from.extends(entry.previous)
 	}
 	return entry, entry == twin || complete && entry.rowType == from.rowType
+}
+
+// extends reports whether the table can have rows that were stored with the types of a version, or of an earlier one.
+func (t *tableInfo) extends(version *tableInfo) bool {
+	return version != nil && (version.fits(t) == nil || t.extends(version.previous))
 }
 
 // fits returns why another table cannot take the rows of this one as they are, or nil.

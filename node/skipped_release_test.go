@@ -157,3 +157,20 @@ func TestRowRef_FollowsTheRenameOfImportedRows(t *testing.T) {
 		c.must(c.verify(0))
 	})
 }
+
+// The type of the old table has grown with the Migrate, so its declaration fits only version 2. Its rows are of version 1.
+func TestRename_PastAVersionThatFitsTheRows_IsRefused(t *testing.T) {
+	testkit.Long(t)
+	type grown struct {
+		Amount      uint32
+		Owner, Unit string
+	}
+	inBubble(t, func(t *testing.T) {
+		c := startPurses(t, 1, 1, nil)
+		defer c.close()
+		wallets := quorate.Migrate(euroTable("wallets"), func(_ int64, old euroPurse) grown { return grown{100 * old.Euros, old.Owner, "cent"} })
+		c.stop(0)
+		c.mustRefuse(c.open(0, quorate.Define("purses", quorate.Rename(quorate.NewTable[int64, grown]("purses"), wallets))), "which version")
+		c.must(c.open(0, quorate.Define("purses", quorate.Rename(euroTable("purses"), wallets))))
+	})
+}
