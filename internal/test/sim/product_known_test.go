@@ -10,6 +10,9 @@ import (
 // Locks.
 var _ = []bool{
 	known("full-disk-stops-sessions", runContinues, func(_ *simulation, e lostHold) bool { return strings.Contains(e.Refusal, "is nearly full") }),
+	known("full-disk-stops-sessions", runContinues, func(w *simulation, e lostHold) bool { // the renewal waits while space is reclaimed
+		return e.Refusal == "" && e.FullDisks > 0 && w.countEvents(e.TTL, "calls that need space are refused") > 0
+	}),
 	known("full-disk-stops-sessions", runContinues, func(_ *simulation, e unusedLock) bool { return e.FullDisks > 0 && !e.Waiting }),
 	known("restore-revives-a-claim", runContinues, func(w *simulation, e unusedLock) bool {
 		return w.restored.Load() && e.Alive && e.Holder.Session < 1<<40 // the ids of newer sessions continue from the clock
