@@ -58,8 +58,8 @@ var heldCheck = newCheck(check[bytesHeld]{
 type bytesStored struct {
 	Node  int
 	State float64
-	// They were deleted while the node sent a backup or a snapshot, or while a query was blocked.
-	DuringBackup, DuringSnapshot, DuringQuery bool
+	// They were deleted while the node sent a backup or a snapshot, or while a call was blocked.
+	DuringBackup, DuringSnapshot, DuringCall bool
 }
 
 var storedCheck = newCheck(check[bytesStored]{
@@ -123,6 +123,6 @@ func verifySpace(a *actor) {
 				size += info.Size()
 			}
 		}
-		storedCheck.on(a.simulation, bytesStored{p.index, mebibytes(size), state.downloading.has(p.index), state.sending == l, state.querying})
+		storedCheck.on(a.simulation, bytesStored{p.index, mebibytes(size), state.downloading.has(p.index), state.sending == l, state.blocked})
 	}
 }

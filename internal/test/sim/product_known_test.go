@@ -34,5 +34,5 @@ var _ = []bool{
 	known("damaged-file-goes-unnoticed", runContinues, func(_ *simulation, e remainingDamage) bool { return len(e.Files) > 0 }),
 	known("backup-keeps-deleted-data", runContinues, func(_ *simulation, e bytesStored) bool { return e.DuringBackup }),
 	known("snapshot-keeps-deleted-data", runContinues, func(_ *simulation, e bytesStored) bool { return e.DuringSnapshot }),
-	known("query-keeps-deleted-data", runContinues, func(_ *simulation, e bytesStored) bool { return e.DuringQuery }),
+	known("call-keeps-deleted-data", runContinues, func(_ *simulation, e bytesStored) bool { return e.DuringCall }),
 }

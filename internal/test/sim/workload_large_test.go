@@ -65,8 +65,8 @@ type largeValues struct {
 	downloading machineSet
 	// sending is the leader if a follower needed a snapshot then.
 	sending *process
-	// querying means that a query was blocked then.
-	querying bool
+	// blocked means that a blocked query or command held a view then.
+	blocked bool
 }
 
 // largeCall is the result of a call whose deadline was several times what its bytes need.
@@ -136,7 +136,6 @@ func (a *actor) deleteLarge(count int) {
 	for a.ctx.Err() == nil {
 		_, err := settle(a, deleteLarge{count})
 		state.sending = cmp.Or(a.observed().snapshotSender(), state.sending)
-		state.querying = stateOf[blockedQueries](a.simulation).until.Load() > int64(state.deleted)
 		for i := range a.machines {
 			if stateOf[downloads](a.simulation)[i].Load() > 0 {
 				state.downloading |= 1 << i
@@ -144,6 +143,8 @@ func (a *actor) deleteLarge(count int) {
 		}
 		if err == nil {
 			a.logEvent("the large values are deleted")
+			a.sleep(2 * time.Second) // until each node has begun to reclaim the space
+			state.blocked = stateOf[blockedCalls](a.simulation).until.Load() > int64(state.deleted)
 			return
 		}
 		a.sleep(retryPause)

@@ -96,8 +96,8 @@ func (slowCommand) Apply(tx *quorate.Tx) (bool, error) {
 	return writeProbe{}.Apply(tx)
 }
 
-// blockedQueries has the time by which the nodes have abandoned the last blocked query.
-type blockedQueries struct{ until atomic.Int64 }
+// blockedCalls has the time by which the nodes have abandoned the last blocked call.
+type blockedCalls struct{ until atomic.Int64 }
 
 // mistakeResult is the effect of one mistake.
 type mistakeResult struct {
@@ -159,9 +159,7 @@ func (a *actor) makeMistake(on quorate.Executor, mistake string) {
 	if blocks { // other calls wait for it
 		a.disturb(blockTime)
 		defer a.disturb(0)
-	}
-	if blocks && result.Query {
-		until := &stateOf[blockedQueries](a.simulation).until
+		until := &stateOf[blockedCalls](a.simulation).until
 		until.Store(int64(never))
 		defer func() { until.Store(int64(a.now() + quorate.TxTimeMax)) }()
 	}
