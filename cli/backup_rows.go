@@ -2,7 +2,7 @@ package cli
 
 import (
 	"fmt"
-	"os"
+	"io"
 
 	"github.com/spf13/cobra"
 
@@ -10,8 +10,7 @@ import (
 )
 
 func (p *program) backupRowsCommand() *cobra.Command {
-	var until moment
-	var tempDir string
+	var flags unpackFlags
 	cmd := &cobra.Command{
 		Use:   "rows FILE|PLACE",
 		Short: "Print the rows in a backup as JSON lines",
@@ -24,27 +23,17 @@ into a temporary directory, which you can choose with --temp-dir or TMPDIR.`,
 		Example: "  " + p.name + " backup - | " + p.name + " backup rows - > rows.json",
 		Args:    oneFile,
 		RunE: func(cmd *cobra.Command, words []string) error {
-			file, err := p.openRestore(cmd.Context(), words[0], until)
-			if err != nil {
-				return failed("%v", err)
-			}
-			defer file.Close()
-			dir, err := os.MkdirTemp(tempDir, p.dirName()+"-rows")
-			if err != nil {
-				return failed("create a directory for the unpacked state: %v; name a writable one with --temp-dir", err)
-			}
-			defer removeTemporary(dir)
-			meter := p.showProgress(cmd)
-			defer meter.Stop()
-			if err := node.ExportRows(p.service, node.Config{Dir: dir}, meter.Reader("unpacking", file), p.meteredOutput(meter, "writing rows")); err != nil {
-				return failed("%v", err)
-			}
-			return nil
+			return p.withBackup(cmd, words[0], flags, func(config node.Config, file io.Reader) error {
+				meter := p.showProgress(cmd)
+				defer meter.Stop()
+				if err := node.ExportRows(p.service, config, meter.Reader("unpacking", file), p.meteredOutput(meter, "writing rows")); err != nil {
+					return failed("%v", err)
+				}
+				return nil
+			})
 		},
 	}
-	cmd.Flags().Var(&until, "until", "print the state before this log entry or time")
-	cmd.Flags().StringVar(&until.History, "history", "", historyHelp)
-	pathVar(cmd.Flags(), &tempDir, "temp-dir", "directory with enough space for the unpacked state (default: the system's temporary directory)")
+	flags.addTo(cmd, "print")
 	return cmd
 }
 

@@ -2,7 +2,7 @@ package cli
 
 import (
 	"fmt"
-	"os"
+	"io"
 
 	"github.com/spf13/cobra"
 
@@ -10,8 +10,7 @@ import (
 )
 
 func (p *program) upgradeCheckCommand() *cobra.Command {
-	var until moment
-	var tempDir string
+	var flags unpackFlags
 	cmd := &cobra.Command{
 		Use:   "check FILE|PLACE",
 		Short: "Rehearse this release on a backup",
@@ -24,28 +23,18 @@ directory, which you can choose with --temp-dir or TMPDIR.`,
 		Example: "  " + p.name + " backup - | " + p.name + " upgrade check -",
 		Args:    oneFile,
 		RunE: func(cmd *cobra.Command, words []string) error {
-			file, err := p.openRestore(cmd.Context(), words[0], until)
-			if err != nil {
-				return failed("%v", err)
-			}
-			defer file.Close()
-			dir, err := os.MkdirTemp(tempDir, p.dirName()+"-check")
-			if err != nil {
-				return failed("create a directory for the unpacked state: %v; name a writable one with --temp-dir", err)
-			}
-			defer removeTemporary(dir)
-			meter := p.showProgress(cmd)
-			rows, err := node.CheckBackup(cmd.Context(), p.service, node.Config{Dir: dir}, meter.Reader("unpacking", file))
-			meter.Stop()
-			if err != nil {
-				return failed("%v", err)
-			}
-			_, err = fmt.Fprintf(p.out, "this release can run on the data; rows tried: %d\n", rows)
-			return printed(err)
+			return p.withBackup(cmd, words[0], flags, func(config node.Config, file io.Reader) error {
+				meter := p.showProgress(cmd)
+				rows, err := node.CheckBackup(cmd.Context(), p.service, config, meter.Reader("unpacking", file))
+				meter.Stop()
+				if err != nil {
+					return failed("%v", err)
+				}
+				_, err = fmt.Fprintf(p.out, "this release can run on the data; rows tried: %d\n", rows)
+				return printed(err)
+			})
 		},
 	}
-	cmd.Flags().Var(&until, "until", "check the state before this log entry or time")
-	cmd.Flags().StringVar(&until.History, "history", "", historyHelp)
-	pathVar(cmd.Flags(), &tempDir, "temp-dir", "directory with enough space for the unpacked state (default: the system's temporary directory)")
+	flags.addTo(cmd, "check")
 	return cmd
 }
