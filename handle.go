@@ -108,6 +108,22 @@ func (v *View) endSpan() {
 	v.unlock(recover())
 }
 
+// isolate implements engine.Hooks.Isolate.
+func (t *Tx) isolate(fn func()) error {
+	return t.Savepoint(func() (err error) {
+		before := t.err
+		defer func() {
+			if p := recover(); p == engine.ErrAbandoned {
+				panic(p)
+			} else if p != nil {
+				err, t.err = panicError(t.at.Operation, p), before
+			}
+		}()
+		fn()
+		return nil
+	})
+}
+
 // guardedAlloc implements engine.Hooks.Alloc. The memory of a handle that has ended belongs to the next call.
 func (v *View) guardedAlloc(size int) []byte {
 	v.mu.Lock()

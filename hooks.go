@@ -44,6 +44,7 @@ func init() {
 		Alloc:     (*View).guardedAlloc,
 		BeginSpan: (*View).beginSpan,
 		EndSpan:   (*View).endSpan,
+		Isolate:   (*Tx).isolate,
 
 		Shapes:        shapesOf,
 		CheckShapes:   (*Service).checkShapes,

@@ -12,6 +12,7 @@ var (
 	EndView   = hooks.EndView
 	BeginSpan = hooks.BeginSpan
 	EndSpan   = hooks.EndSpan
+	Isolate   = hooks.Isolate
 	ViewOf    = hooks.ViewOf
 	ScanState = hooks.ScanState
 	UserCode  = hooks.UserCode

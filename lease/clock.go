@@ -1,9 +1,12 @@
 package lease
 
 import (
+	"cmp"
+	"iter"
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 )
 
 // Sessions expire by a clock of their own, which counts ticks. A tick is a row with a TTL, so it is never shorter than
@@ -18,6 +21,9 @@ const (
 	// partsPerRun is after how many sessions and parts a transaction leaves the rest to the next run of expire, so that it
 	// takes a few milliseconds. Passing on a lock writes up to 17 KiB, so these parts write up to 4.3 MiB.
 	partsPerRun = 256
+	// overdueTick is the deadline of a session with an attached row that cannot be deleted yet, as in a table whose
+	// migration waits. To release v0.3.0 it is an ordinary past tick.
+	overdueTick = -1
 )
 
 // reading is the state of the clock.
@@ -50,16 +56,53 @@ func deadlineAfter(tx *quorate.Tx, ttl time.Duration) int64 {
 // because it has deleted deadlines that it had read.
 func expire(tx *quorate.Tx) error {
 	tick := advanceClock(tx)
-	work := 0
-	for due := range deadlines.Keys(tx, quorate.Before(deadlineKey{Tick: tick + 1})) {
-		s, _ := sessions.Get(tx, due.Session)
-		s.Deadline = due.Tick
-		work += 1 + endSession(tx, due.Session, s, partsPerRun-work)
-		if work >= partsPerRun {
-			break
+	for due, err := range endSessions(tx, 0, tick) {
+		if err != nil {
+			markOverdue(tx, due)
 		}
 	}
 	return nil
+}
+
+// expireOverdue is the trigger for the sessions that expire could not end. It fails while none of them can end, so the
+// status shows the cause, and the clock and the other sessions are not affected.
+func expireOverdue(tx *quorate.Tx) (first error) {
+	ended := false
+	for _, err := range endSessions(tx, overdueTick, overdueTick) {
+		first = cmp.Or(first, err)
+		ended = ended || err == nil
+	}
+	if ended {
+		return nil
+	}
+	return first
+}
+
+// endSessions ends the sessions of some ticks, within partsPerRun, and yields each result. A session with an error is unchanged.
+func endSessions(tx *quorate.Tx, first, last int64) iter.Seq2[deadlineKey, error] {
+	return func(yield func(deadlineKey, error) bool) {
+		work := 0
+		for due := range deadlines.Keys(tx, quorate.From(deadlineKey{Tick: first}), quorate.Before(deadlineKey{Tick: last + 1})) {
+			s, _ := sessions.Get(tx, due.Session)
+			s.Deadline = due.Tick
+			parts := s.Parts // a failure may come at the last one
+			err := internal.Isolate(tx, func() { parts = endSession(tx, due.Session, s, partsPerRun-work) })
+			work += 1 + parts
+			if !yield(due, err) || work >= partsPerRun {
+				return
+			}
+		}
+	}
+}
+
+// markOverdue leaves a session to expireOverdue.
+func markOverdue(tx *quorate.Tx, due deadlineKey) {
+	deadlines.Delete(tx, due)
+	deadlines.Put(tx, deadlineKey{overdueTick, due.Session}, true)
+	if s, lives := sessions.Get(tx, due.Session); lives {
+		s.Deadline = overdueTick
+		sessions.Put(tx, due.Session, s)
+	}
 }
 
 // advanceClock begins the next tick if the current one has ended, and returns the tick.

@@ -23,7 +23,7 @@
 //     cluster commits nothing counts as at most one second, so an outage alone never expires a session.
 //
 // The commands and queries are exported for callers that renew a session themselves. HTTP, the Redis protocol
-// and the command line use the same operations. The package uses only the public API of package quorate.
+// and the command line use the same operations.
 package lease
 
 import (
@@ -52,7 +52,7 @@ var (
 // Service is the part to list in Define. All its tables and operations begin with "lease.".
 var Service = quorate.Define("lease",
 	numbers, clock, currentTick, sessions, deadlines, attachments, owners, locks, claims, queue, withdrawn, Entries,
-	quorate.Trigger(internal.SessionTrigger, expire),
+	quorate.Trigger(internal.SessionTrigger, expire), quorate.Trigger("lease.expire_overdue", expireOverdue),
 	quorate.Write[Open]("LEASE.OPEN", "Open a session and return its id. It expires unless it is renewed within its TTL."),
 	quorate.Write[Renew]("LEASE.RENEW", "Renew a session and return its TTL."),
 	quorate.Write[Close]("LEASE.CLOSE", "End a session, releasing its locks and deleting its entries."),

@@ -227,6 +227,77 @@ func TestRehearsal_Failure_SessionsStillExpire(t *testing.T) {
 	}
 }
 
+// abandonLock opens a session that holds a lock, has some purses and is never renewed.
+func (c purseCluster) abandonLock(name string, ttl time.Duration, table quorate.Table[int64, euroPurse], ids ...int64) {
+	c.must(c.nodes[0].Update(c.t.Context(), func(tx *quorate.Tx) error {
+		session, _ := lease.Open{TTL: ttl}.Apply(tx)
+		_, err := lease.Acquire{Name: name, Session: session, Limit: 1}.Apply(tx)
+		for _, id := range ids {
+			err = errors.Join(err, lease.Attach(tx, session, table, id))
+		}
+		return err
+	}))
+	for _, id := range ids {
+		c.paid(Pay{ID: id})
+	}
+}
+
+func (c purseCluster) isHeld(name string) bool {
+	roster, err := quorate.Ask(c.t.Context(), c.nodes[0], lease.Holders{Name: name})
+	c.must(err)
+	return len(roster.Holders) > 0
+}
+
+func TestRehearsal_DelaysOnlyTheSessionsWithItsRows(t *testing.T) {
+	testkit.Sequential(t)
+	inBubble(t, func(t *testing.T) {
+		c := startPurses(t, 1, 100, nil)
+		defer c.close()
+		table := euroTable("purses")
+		c.replace(0, quorate.Define("purses", append(inEuros(table).parts, lease.Service)...))
+		c.abandonLock("with a row", 2*time.Second, table, 7)
+		c.abandonLock("other", 3*time.Second, table)
+		var fast atomic.Bool
+		release := migratedPurses(func(old euroPurse) centPurse {
+			if !fast.Load() {
+				time.Sleep(300 * time.Millisecond)
+			}
+			return toCents(old)
+		})
+		c.replace(0, quorate.Define("purses", nextRelease(release), lease.Service))
+		time.Sleep(8 * time.Second)
+		if !c.isHeld("with a row") || c.isHeld("other") {
+			t.Errorf("the lock with a row is held: %v; the other: %v", c.isHeld("with a row"), c.isHeld("other"))
+		}
+		fast.Store(true)
+		time.Sleep(3 * time.Second)
+		if c.isHeld("with a row") {
+			t.Error("the session has outlived the rehearsal")
+		}
+		c.must(c.verify(0))
+	})
+}
+
+func TestMigration_Waiting_TheOlderReleaseEndsASessionWithItsRows(t *testing.T) {
+	testkit.Long(t)
+	inBubble(t, func(t *testing.T) {
+		c := startPurses(t, 3, 10, nil)
+		defer c.close()
+		table := euroTable("purses")
+		old := quorate.Define("purses", append(inEuros(table).parts, lease.Service)...)
+		for i := range 3 {
+			c.replace(i, old)
+		}
+		c.abandonLock("lock", 20*time.Second, table, 7)
+		c.replace(1, quorate.Define("purses", append(migratedPurses(toCents).parts, lease.Service)...))
+		c.lead(1)
+		time.Sleep(30 * time.Second)
+		if c.isHeld("lock") || c.leader() == 1 {
+			t.Errorf("node %d leads, and the lock is held: %v", c.leader(), c.isHeld("lock"))
+		}
+	})
+}
+
 // The entry of a failed row is too far into its index to be searched for, so the index is rebuilt.
 func TestRehearsal_FailedRows_InALargeIndex(t *testing.T) {
 	testkit.Long(t)

@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -43,6 +44,8 @@ var _ = register(feature{name: "attached-rows", class: classWorkload, run: func(
 			}
 		case a.random.IntN(5) == 0:
 			_ = closeOldest() // after an error, the session is still open
+		case a.random.IntN(8) == 0:
+			a.abandonRow()
 		default:
 			a.attach(rows, fmt.Sprint(a.name, "/", a.random.IntN(5)), pick(a.random, open...))
 		}
@@ -51,7 +54,23 @@ var _ = register(feature{name: "attached-rows", class: classWorkload, run: func(
 	for len(open) > 0 && a.insist("close a session", closeOldest) {
 		a.compareAttachments(rows, open)
 	}
+	a.insist("see an abandoned row expire", func() error {
+		amounts, err := quorate.Ask(a.ctx, a.program().client, readAmounts{"key", []string{abandonedKey}})
+		if amounts[abandonedKey] != 0 {
+			return errors.New("the row still exists")
+		}
+		return err
+	})
 }})
+
+const abandonedKey = "abandoned"
+
+// abandonRow attaches a row to a session that is never renewed, so that its expiry can meet a migration.
+func (a *actor) abandonRow() {
+	if id, err := settle(a, lease.Open{TTL: between(a.random, time.Second, 5*time.Second)}); err == nil {
+		_, _ = settle(a, putAmount{abandonedKey, 1, id}) // the session may have expired already
+	}
+}
 
 // attach stores a row for a session, and updates the model.
 func (a *actor) attach(rows map[string]attachedRow, key string, session lease.ID) {
