@@ -41,24 +41,11 @@ func (m *Machine) RunTransaction(view *storage.View, clock logtime.Time, actor A
 	if err := shapes.refusal(); err != nil {
 		return nil, err
 	}
-	at := ContextOf(view, 0)
-	at.Scans = &m.scans.queries
-	at.Revision++
-	at.Optimistic = true
-	at.Log, at.TimeMax = m.log, m.timeout
-	at.Guard, at.Operation = m.guard, "Update"
+	r, at := m.beginRecording(view, clock, "Update")
 	user, err := actor.authorize(&at, m.usersOf(view))
 	if err != nil {
 		return nil, err
 	}
-	// The newest stamp is old if nothing was written for long, and fn may compare Now with another
-	// clock. Until a key expires, the current time hides no more keys than the stamp does.
-	if at.NextExpiry = view.NextExpiry(); at.NextExpiry != 0 {
-		clock = min(clock, at.NextExpiry-1)
-	}
-	at.Time = max(at.Time, clock)
-	batch := view.Begin()
-	r := &recorder{DataState: storage.DataState{Batch: batch}, limit: limitedView{View: view, timeout: m.timeout}, keys: make(map[string]struct{}), tables: make(map[string]bool)}
 	if user != nil {
 		r.recordKey(acl.Key(user.Name)) // fn runs again if the rights change before the commit
 	}
@@ -80,7 +67,27 @@ func (m *Machine) RunTransaction(view *storage.View, clock logtime.Time, actor A
 	for _, one := range r.ranges {
 		data = appendBytes(appendBytes(data, one.start), one.end)
 	}
-	return batch.AppendUnpatched(data), view.Err()
+	return r.Batch.AppendUnpatched(data), view.Err()
+}
+
+// beginRecording returns the state and the context for a function whose writes are not applied.
+func (m *Machine) beginRecording(view *storage.View, clock logtime.Time, operation string) (*recorder, engine.ApplyContext) {
+	at := ContextOf(view, 0)
+	at.Scans = &m.scans.queries
+	at.Revision++
+	at.Optimistic = true
+	at.Log, at.TimeMax = m.log, m.timeout
+	at.Guard, at.Operation = m.guard, operation
+	// The newest stamp is old if nothing was written for long, and the function may compare Now with another
+	// clock. Until a key expires, the current time hides no more keys than the stamp does.
+	if at.NextExpiry = view.NextExpiry(); at.NextExpiry != 0 {
+		clock = min(clock, at.NextExpiry-1)
+	}
+	at.Time = max(at.Time, clock)
+	return &recorder{
+		DataState: storage.DataState{Batch: view.Begin()}, limit: limitedView{View: view, timeout: m.timeout},
+		keys: make(map[string]struct{}), tables: make(map[string]bool),
+	}, at
 }
 
 func appendBytes(dst, b []byte) []byte {

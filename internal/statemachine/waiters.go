@@ -12,6 +12,8 @@ import (
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/logtime"
+	"github.com/quorate/quorate/internal/state/usercode"
+	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/waiting"
 )
 
@@ -212,39 +214,33 @@ func (m *Machine) answerWaiters(served []servedWaiter, err error) {
 //
 // A trigger that does not return within the time limit has work: an entry can abandon it.
 func (m *Machine) TriggersHaveWork(clock logtime.Time) bool {
-	triggers := internal.Triggers(m.service)
-	if len(triggers) == 0 {
-		return false
-	}
-	idle := make(chan bool, 1)
-	go func() {
-		defer close(idle) // a trigger may exit its goroutine
-		idle <- !m.tryTriggers(triggers, clock)
-	}()
-	select {
-	case isIdle := <-idle:
-		return !isIdle
-	case <-time.After(m.timeout):
-		return true
-	}
-}
-
-// tryTriggers is TriggersHaveWork without its time limit.
-func (m *Machine) tryTriggers(triggers []quorate.Call, clock logtime.Time) bool {
 	view := m.View()
 	defer view.Release()
-	for _, call := range triggers {
-		op, _ := internal.Lookup(m.service, &call)
-		writes, err := m.RunTransaction(view, clock, Actor{}, func(tx *quorate.Tx) error {
-			_, err := internal.Apply(op, tx, nil)
-			return err
-		})
-		blocked, _ := errors.AsType[*engine.Blocked](err)
-		if writes != nil || err != nil && (blocked == nil || !blocked.Until.IsZero()) {
-			return true
-		}
+	return slices.ContainsFunc(internal.Triggers(m.service), func(call quorate.Call) bool {
+		return m.shapesOf(view).refusal() != nil || m.hasWork(view, clock, &call)
+	})
+}
+
+// hasWork tries a trigger under the guard of a command, and discards its writes.
+func (m *Machine) hasWork(view *storage.View, clock logtime.Time, call *quorate.Call) bool {
+	op, _ := internal.Lookup(m.service, call)
+	state, at := m.beginRecording(view, clock, call.Name)
+	run := new(usercode.Run)
+	state.limit.run = run
+	var err error
+	try := func() {
+		run.BlockWrites()
+		run.Enter(call)
+		_, err = internal.Apply(op, internal.NewTx(m.service, state, at), nil)
+		run.Leave()
 	}
-	return false
+	if m.guard.Supervise(run, func() { usercode.AsCommand(try) }, nil) != nil {
+		return true
+	}
+	if blocked, ok := errors.AsType[*engine.Blocked](err); ok {
+		return !blocked.Until.IsZero()
+	}
+	return err != nil || len(state.tables) > 0 || view.Err() != nil
 }
 
 // accessRecorder is a state that records the keys which one run of a waiter reads and writes.

@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -162,5 +163,48 @@ func TestGuard_WriteInsideACommand_IsRefused(t *testing.T) {
 		if n := c.count("inner"); n != 1 {
 			t.Errorf("%d inner commands were applied, want the last one", n)
 		}
+	})
+}
+
+// A new leader tries the triggers before it has an entry in which to run them.
+func TestGuard_CoversTheTrialOfATrigger(t *testing.T) {
+	failOver := func(c *cluster, trigger func()) {
+		c.trigger.Store(&trigger)
+		c.crash(c.leading())
+		time.Sleep(10 * time.Second)
+	}
+	withCluster(t, 3, 0, func(t *testing.T, c *cluster) {
+		var tries atomic.Int64
+		follower := c.follower()
+		failOver(c, func() {
+			tries.Add(1)
+			wantCode(t, errorOf(quorate.Do(t.Context(), follower, add{Key: "inner"})), quorate.CodeInvalid)
+		})
+		if n := c.count("inner"); n != 0 || tries.Load() == 0 {
+			t.Errorf("%d of %d inner commands were applied", n, tries.Load())
+		}
+	})
+	withCluster(t, 3, 0, func(t *testing.T, c *cluster) {
+		failOver(c, c.hang)
+		c.expect(stats.Mistakes{Timeouts: 2, Runaways: 2})
+		if named := strings.Count(c.log.String(), `operation="trigger tidy" user=`); named != 2 {
+			t.Errorf("%d lines name the trigger, want those of its trial and its run:\n%s", named, c.log.String())
+		}
+	})
+}
+
+func TestGuard_HungQuery_FailsNoOtherQueryOfItsClient(t *testing.T) {
+	withCluster(t, 1, 0, func(t *testing.T, c *cluster) {
+		c.read = func(*quorate.View) error {
+			if c.hung.Load() == 0 {
+				c.hang()
+			}
+			return nil
+		}
+		call, err := service.Call(query{})
+		c.must(err)
+		replies := c.client.Execute(t.Context(), []quorate.Call{call, call})
+		wantCode(t, replies[0].Err, quorate.CodeTooSlow)
+		c.must(replies[1].Err)
 	})
 }

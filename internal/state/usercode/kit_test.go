@@ -29,7 +29,7 @@ var (
 	counts  = quorate.NewCounters[string]("counts")
 	byCount = quorate.NewIndex(counts.Table, "by_count", func(_ string, n int64) (int64, bool) { return n, true })
 	words   = quorate.NewTable[string, word]("words")
-	service = quorate.Define("mistakes", counts, byCount, words,
+	service = quorate.Define("mistakes", counts, byCount, words, quorate.Trigger("tidy", tidy),
 		quorate.Write[command]("COMMAND", ""), quorate.Read[query]("QUERY", ""), quorate.Write[add]("ADD", ""), quorate.Write[echo]("SAY", ""))
 )
 
@@ -39,6 +39,13 @@ var current atomic.Pointer[cluster]
 type command struct{}
 
 func (command) Apply(tx *quorate.Tx) (bool, error) { return true, current.Load().apply(tx) }
+
+func tidy(*quorate.Tx) error {
+	if trigger := current.Load().trigger.Load(); trigger != nil {
+		(*trigger)()
+	}
+	return nil
+}
 
 type query struct{ N int }
 
@@ -107,6 +114,8 @@ type cluster struct {
 
 	apply func(*quorate.Tx) error
 	read  func(*quorate.View) error
+	// trigger is called by each new leader.
+	trigger atomic.Pointer[func()]
 	// received is called when a server gets calls.
 	received func(node int)
 	// hung counts the calls of hang, which return after release.
