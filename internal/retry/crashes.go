@@ -3,6 +3,7 @@ package retry
 import (
 	"errors"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -71,12 +72,16 @@ func (c *Crashes) Note(s *quorate.Service, calls []quorate.Call, replies []quora
 	down := c.down()
 	for i := range replies {
 		if len(down) >= crashesMax && runsUserCode(calls[i]) {
-			err := quorate.Errorf(quorate.CodePanicked, "the nodes %s and %s stopped while they had this call of %.64s, so it is not sent to another node: "+
-				"look for a stack overflow or an exit in their output", down[0], down[1], calls[i].Name)
+			err := quorate.Errorf(quorate.CodePanicked, "nodes have stopped %d times while they had this call of %.64s, so it is not sent again: "+
+				"look for a stack overflow or an exit in the output of %s", len(down), calls[i].Name, distinct(down))
 			err.OutcomeUnknown = internal.OutcomeUnknown(replies[i].Err)
 			replies[i].Err = err
 		}
 	}
+}
+
+func distinct(nodes []string) string {
+	return strings.Join(slices.Compact(slices.Sorted(slices.Values(nodes))), " and ")
 }
 
 // add adds a suspect. A call that waits is on a node during most of its crashes, so late losses and restarted nodes do not
@@ -94,10 +99,13 @@ func (c *Crashes) add(lost *Unanswered, waits bool) {
 	}
 }
 
-// down returns the nodes that count against the calls, if there can be enough of them.
+// down returns the node of each loss that counts against the calls, if there can be enough of them.
 func (c *Crashes) down() (nodes []string) {
 	if len(c.crashes) >= restartsMax {
-		return []string{c.crashes[0].Node, c.crashes[1].Node}
+		for _, crash := range c.crashes {
+			nodes = append(nodes, crash.Node)
+		}
+		return nodes
 	}
 	for i, s := range slices.Backward(c.suspects) {
 		if len(nodes)+i+1 >= crashesMax && c.isDown(s) {

@@ -2,6 +2,7 @@ package retry_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -28,6 +29,9 @@ func TestCrashes_EndTheRetries(t *testing.T) {
 			err := replies[0].Err
 			if (quorate.CodeOf(err) == quorate.CodePanicked) != (loss == last) || !quorate.OutcomeUnknown(err) {
 				t.Errorf("loss %d, restarted %v: %v", loss, restarted, err)
+			}
+			if loss == 4 && !strings.HasSuffix(err.Error(), "output of n0 and n1 and n2") {
+				t.Errorf("the error does not name each node once: %v", err)
 			}
 		}
 	}
