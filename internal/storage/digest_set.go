@@ -19,6 +19,18 @@ type Scratch struct {
 // Clear deletes the directory.
 func (s Scratch) Clear() error { return s.FS.RemoveAll(s.Dir) }
 
+// prepare creates the directory. It fails if so many more bytes would take the space that the log and the memtables need.
+func (s Scratch) prepare(bytes int) error {
+	if err := s.FS.MkdirAll(s.Dir, 0o700); err != nil {
+		return err
+	}
+	disk, err := s.FS.GetDiskUsage(s.Dir)
+	if err != nil || int64(disk.AvailBytes)-int64(bytes) >= DiskReserve(disk) {
+		return nil // without a known size, the disk is not watched
+	}
+	return errors.New("the disk is nearly full: delete keys, or give it more space")
+}
+
 // KeyDigest is the beginning of the SHA-256 of a key.
 type KeyDigest [16]byte
 
@@ -72,7 +84,7 @@ func (s *DigestSet) path(i int) string {
 
 // spill moves the digests from the map to the files.
 func (s *DigestSet) spill() error {
-	if err := s.scratch.FS.MkdirAll(s.scratch.Dir, 0o700); err != nil {
+	if err := s.scratch.prepare(len(s.recent) * len(KeyDigest{})); err != nil {
 		return err
 	}
 	for len(s.files) < digestFiles {

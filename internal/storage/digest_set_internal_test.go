@@ -34,3 +34,21 @@ func TestDigestSet_FindsTheDuplicate(t *testing.T) {
 		}
 	}
 }
+
+// reportingFS reports a fixed usage.
+type reportingFS struct {
+	vfs.FS
+	usage vfs.DiskUsage
+}
+
+func (f reportingFS) GetDiskUsage(string) (vfs.DiskUsage, error) { return f.usage, nil }
+
+func TestDigestSet_LeavesTheReserveOfTheDisk(t *testing.T) {
+	for spare, fits := range map[uint64]bool{15: false, 16: true} {
+		disk := reportingFS{vfs.NewMem(), vfs.DiskUsage{TotalBytes: 1 << 40, AvailBytes: reserveMax + spare}}
+		set := DigestSet{scratch: Scratch{disk, "scratch"}, limit: 1}
+		if err := set.Add(KeyDigest{}); (err == nil) != fits {
+			t.Errorf("with %d bytes beside the reserve: %v", spare, err)
+		}
+	}
+}
