@@ -48,7 +48,7 @@ func (seen *numbers) rise(c *cluster, history string) {
 	if token := c.token(); token <= seen.token || token > 1<<32 { // an empty node refuses higher terms
 		c.t.Errorf("%s begins with token %d after %d", history, token, seen.token)
 	}
-	for range 2 {
+	for range 8 { // more terms than a first start takes seconds
 		c.stop(leader)
 		c.start(leader)
 		c.ready()
