@@ -74,6 +74,21 @@ func TryMove[OldKey, Old, K, V any](from Table[OldKey, Old], to Table[K, V], con
 	return m
 }
 
+// doubt returns a warning if a Move passes over a Migrate that keeps the Go type. The compiler then accepts a function
+// that was written for the earlier version.
+func (m *move) doubt() (warning error) {
+	if m.renames || m.to == nil {
+		return nil
+	}
+	for t := m.to.previous; t != nil; t = t.previous {
+		if t.rowType == m.to.rowType {
+			warning = fmt.Errorf("table %q: its rows enter version %d of %q and skip the quorate.Migrate from version %d, which has the same Go type: "+
+				"pass version %[4]d to quorate.Move with a function for that version, and list the newest version too", m.from.name, m.to.version, m.to.name, t.version)
+		}
+	}
+	return warning
+}
+
 // Rename is like Move, for two Tables or two Counters with the same types. If the new table comes from Migrate, the
 // rows enter its first version that has their types, and are converted from there.
 func Rename(from, to Part) Part {

@@ -32,7 +32,7 @@ func schemaOf(s *Service) *shape.Schema {
 	}
 	for name, m := range s.retired {
 		t := m.from.shape()
-		t.Retired, t.Renamed, t.Unclear = true, m.renames, m.unclear
+		t.Retired, t.Renamed, t.Unclear, t.Doubt = true, m.renames, m.unclear, m.doubt()
 		if m.to != nil {
 			t.MovedTo = m.to.name
 		}

@@ -355,3 +355,14 @@ func TestMigration_Watch(t *testing.T) {
 		synctest.Wait()
 	})
 }
+
+func TestMove_ThatSkipsAMigrateOfTheSameType_IsLogged(t *testing.T) {
+	testkit.Long(t)
+	inBubble(t, func(t *testing.T) {
+		c := startPurses(t, 1, 3, nil)
+		defer c.close()
+		later := quorate.Migrate(euroTable("wallets"), func(_ int64, old euroPurse) euroPurse { return old })
+		c.replace(0, quorate.Define("purses", quorate.Move(euroTable("purses"), later, func(id int64, old euroPurse) (int64, euroPurse) { return id, old }, nil)))
+		c.mustLog("skip the quorate.Migrate from version 1")
+	})
+}

@@ -193,3 +193,15 @@ func TestRenamedField_ExportedRows_AdviceWorks(t *testing.T) {
 		t.Errorf("with the new name: %v", err)
 	}
 }
+
+func TestCheckSchema_RefusesAMoveThatSkipsAMigrate(t *testing.T) {
+	old, euros := quorate.NewTable[int, int64]("wallets"), quorate.NewTable[string, int64]("accounts")
+	cents := quorate.Migrate(euros, func(_ string, n int64) int64 { return 100 * n })
+	moveTo := func(to quorate.Table[string, int64]) quorate.Part {
+		return quorate.Move(old, to, func(id int, n int64) (string, int64) { return fmt.Sprint(id), n }, nil)
+	}
+	refused(t, shop(old), shop(moveTo(cents)), "pass version 1 to quorate.Move")
+	refused(t, shop(moveTo(euros)), shop(moveTo(cents)), "pass version 1 to quorate.Move")
+	legal(t, shop(moveTo(euros)), shop(moveTo(euros), cents), "table accounts has changed")
+	newSchema(t, shop(moveTo(cents))).check("", shop(moveTo(cents)))
+}

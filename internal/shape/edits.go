@@ -49,6 +49,9 @@ func (s *Schema) Edits(release *Schema, hasSource bool) (edits []Edit) {
 		if own.Renamed && !old.Retired {
 			d.rename(own, release.Tables[own.MovedTo])
 		}
+		if own.Doubt != nil && s.Tables[own.MovedTo].Version < release.Tables[own.MovedTo].Version {
+			edits = append(edits, Edit{own.Doubt.Error(), true})
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Indexes)) {
 		if old, own := s.Indexes[name], release.Indexes[name]; old.Table == own.Table {

@@ -139,6 +139,11 @@ func (m *Machine) ShapeWarnings() []error {
 		if _, declared := m.release.Tables[name]; !declared && internal.ListsTables(m.service) {
 			warnings = append(warnings, shape.LeftOut(name))
 		}
+		for _, hop := range append(m.release.Path(name), name) {
+			if doubt := m.release.Tables[hop].Doubt; doubt != nil {
+				warnings = append(warnings, doubt)
+			}
+		}
 	}
 	return warnings
 }
