@@ -48,7 +48,7 @@ func (seen *numbers) rise(c *cluster, history string) {
 	if token := c.token(); token <= seen.token || token > 1<<32 { // an empty node refuses higher terms
 		c.t.Errorf("%s begins with token %d after %d", history, token, seen.token)
 	}
-	for range 8 { // more terms than a first start takes seconds
+	for range 2 {
 		c.stop(leader)
 		c.start(leader)
 		c.ready()
@@ -90,6 +90,12 @@ func TestHistory_NumbersOnlyRise(t *testing.T) {
 			t.Helper()
 			c.start(0)
 			seen.rise(c, history)
+			for range 6 { // more terms than a first start takes seconds
+				c.stop(0)
+				c.start(0)
+				c.ready()
+			}
+			seen.token = c.token()
 			lineage := c.nodes[0].Lineage()
 			if id := c.nodes[0].Cluster(); slices.Contains(ids, id) || len(lineage) != 1 || lineage[0].Cluster != first {
 				t.Errorf("%s has the id %s after %s, and the lineage %+v", history, id, ids, lineage)
