@@ -18,8 +18,8 @@ import (
 	"github.com/quorate/quorate/internal/storage"
 )
 
-// BenchmarkRehearsal rehearses a Move on a real disk, with the search for colliding keys. Neither ns/row nor the growth
-// of the live heap may rise with the rows. Without cgo, the caches of the storage are part of that heap.
+// BenchmarkRehearsal rehearses a Move on a real disk, with the search for colliding keys. ns/row may not rise with the
+// rows. The live heap may grow by the set of keys, 5 MiB, and without cgo by the block cache of the storage, 64 MiB.
 func BenchmarkRehearsal(b *testing.B) {
 	for _, rows := range []int64{200_000, 2_000_000} {
 		b.Run(fmt.Sprint(rows), func(b *testing.B) {
