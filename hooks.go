@@ -93,6 +93,9 @@ func init() {
 		FunctionWithResult: functionWithResult,
 		ReplicableError:    replicableError,
 
+		MarkUpkeep: markUpkeep,
+		IsUpkeep:   (*Service).isUpkeep,
+
 		Replayed:     replayed,
 		ResolveCalls: func(s *Service, calls []Call) []Call { return refuseWaitsAmong(resolveCalls(s, calls)) },
 		WithOutcome:  withOutcome,

@@ -25,6 +25,7 @@ type trigger struct {
 	fn   func(*Tx) error
 	// collector is nil, or an internal.Collector.
 	collector any
+	upkeep    bool // see internal.Upkeep
 }
 
 func (t *trigger) addTo(s *Service) error {
@@ -43,6 +44,7 @@ func triggerCalls(s *Service) (calls []Call) {
 	for _, name := range slices.Sorted(maps.Keys(s.triggers)) {
 		op := functionOperation(s, s.triggers[name].fn)
 		op.name = "trigger " + name
+		op.upkeep = s.triggers[name].upkeep
 		calls = append(calls, Call{Name: op.name, op: op})
 	}
 	return calls

@@ -178,6 +178,10 @@ type Hooks[Service, Operation, Call, Reply, Value, Tx, View, Executor any] struc
 	SetCollector func(trigger, collector any)
 	Collectors   func(*Service) []any
 
+	// MarkUpkeep is internal.Upkeep without its types. IsUpkeep reports whether the operation of a call has that mark.
+	MarkUpkeep func(part any) any
+	IsUpkeep   func(*Service, *Call) bool
+
 	// Replayed is internal.Replayed.
 	Replayed func(s *Service, call Call, index, seed uint64) (Call, error)
 	// ResolveCalls returns calls in which those from quorate.NewCall have the names of their operations, and
