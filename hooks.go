@@ -88,8 +88,8 @@ func init() {
 		HiddenFields: hiddenFields,
 
 		Triggers:           triggerCalls,
-		Collectors:         collectors,
-		SetCollector:       func(part, collector any) { part.(*trigger).collector = collector },
+		Extend:             func(e engine.Extension) any { return &extension{e} },
+		Extensions:         extensionValues,
 		FunctionWithResult: functionWithResult,
 		ReplicableError:    replicableError,
 

@@ -25,6 +25,7 @@ type Service struct {
 	tables     map[string]*tableInfo
 	indexes    map[string]*indexInfo
 	triggers   map[string]*trigger
+	extensions []*extension
 	shapes     func() *shape.Calls
 	// hasDatabases is true if the service has the tables of all databases.
 	hasDatabases bool
@@ -70,10 +71,16 @@ func (s *Service) define(parts []Part) error {
 	if s.name == "" {
 		return errors.New("a service needs a name")
 	}
-	for _, part := range append(slices.Clone(parts), txnOperation(s)) {
+	for _, part := range parts {
 		if err := part.addTo(s); err != nil {
 			return err
 		}
+	}
+	if err := s.extendOperations(); err != nil {
+		return err
+	}
+	if err := txnOperation(s).addTo(s); err != nil {
+		return err
 	}
 	if err := s.joinLineages(); err != nil {
 		return err
@@ -121,6 +128,11 @@ func (s *Service) addTo(outer *Service) error {
 	}
 	for _, t := range s.triggers {
 		if err := t.addTo(outer); err != nil {
+			return err
+		}
+	}
+	for _, e := range s.extensions {
+		if err := e.addTo(outer); err != nil {
 			return err
 		}
 	}

@@ -21,11 +21,9 @@ import (
 func Trigger(name string, fn func(tx *Tx) error) Part { return &trigger{name: name, fn: fn} }
 
 type trigger struct {
-	name string
-	fn   func(*Tx) error
-	// collector is nil, or an internal.Collector.
-	collector any
-	upkeep    bool // see internal.Upkeep
+	name   string
+	fn     func(*Tx) error
+	upkeep bool // see internal.Upkeep
 }
 
 func (t *trigger) addTo(s *Service) error {
@@ -48,14 +46,4 @@ func triggerCalls(s *Service) (calls []Call) {
 		calls = append(calls, Call{Name: op.name, op: op})
 	}
 	return calls
-}
-
-// collectors implements engine.Hooks.Collectors.
-func collectors(s *Service) (all []any) {
-	for _, name := range slices.Sorted(maps.Keys(s.triggers)) {
-		if c := s.triggers[name].collector; c != nil {
-			all = append(all, c)
-		}
-	}
-	return all
 }

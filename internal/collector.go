@@ -24,14 +24,8 @@ type Collector interface {
 
 // Collecting returns a trigger with the Collector that makes its notes.
 func Collecting(trigger quorate.Part, c Collector) quorate.Part {
-	hooks.SetCollector(trigger, c)
-	return trigger
+	return quorate.Define(CollectorTrigger, trigger, Extend(engine.Extension{Name: CollectorTrigger, Value: c}))
 }
 
 // Collectors returns the collectors of a service.
-func Collectors(s *quorate.Service) (all []Collector) {
-	for _, c := range hooks.Collectors(s) {
-		all = append(all, c.(Collector))
-	}
-	return all
-}
+func Collectors(s *quorate.Service) []Collector { return Extensions[Collector](s) }

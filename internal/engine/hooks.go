@@ -174,9 +174,9 @@ type Hooks[Service, Operation, Call, Reply, Value, Tx, View, Executor any] struc
 
 	// Triggers returns a call for each trigger of a service. They can only be executed in this process.
 	Triggers func(*Service) []Call
-	// SetCollector and Collectors are internal.Collecting and internal.Collectors without their types.
-	SetCollector func(trigger, collector any)
-	Collectors   func(*Service) []any
+	// Extend and Extensions are those of package internal without their types.
+	Extend     func(Extension) (part any)
+	Extensions func(*Service) []any
 
 	// MarkUpkeep is internal.Upkeep without its types. IsUpkeep reports whether the operation of a call has that mark.
 	MarkUpkeep func(part any) any
@@ -190,4 +190,13 @@ type Hooks[Service, Operation, Call, Reply, Value, Tx, View, Executor any] struc
 	ResolveCalls func(*Service, []Call) []Call
 	// WithOutcome returns an error in which the deprecated field Outcome agrees with OutcomeUnknown.
 	WithOutcome func(error) error
+}
+
+// Extension is a value that a package adds to a service.
+type Extension struct {
+	// Name is unique in a service, and appears in the errors of Define.
+	Name  string
+	Value any
+	// RunsIn is set if Value is code of the user. It names the operation of the library that runs this code.
+	RunsIn string
 }
