@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 )
 
 // A lineage is a table of a release together with the retired tables whose rows are moved to it, directly or through
@@ -100,10 +101,13 @@ func (s *Schema) gap(release *Schema, contents Contents, name string) error {
 // skippedAdvice follows an error about a release that lacks a declaration.
 const skippedAdvice = "run the release with that quorate.Rename or quorate.Move first, or add the declaration to this release"
 
+// leasePrefix begins the tables of package lease. An upgrade of Quorate may add one, and no service moves its rows there.
+const leasePrefix = "lease."
+
 // replacement returns an error if a table appears in the same release in which a table with rows disappears. That is
 // all that a skipped Rename or Move leaves to see.
 func (s *Schema) replacement(release *Schema, contents Contents, name string) error {
-	if release.Partial || slices.ContainsFunc(release.Lineage(name), func(table string) bool { return s.holds(contents, table) }) {
+	if release.Partial || strings.HasPrefix(name, leasePrefix) || slices.ContainsFunc(release.Lineage(name), func(table string) bool { return s.holds(contents, table) }) {
 		return nil
 	}
 	for _, old := range contents.Filled {

@@ -104,3 +104,15 @@ func TestSchema_Conflicts(t *testing.T) {
 		}
 	}
 }
+
+// A program of release v0.3.0 may omit a table. It must keep working when it is built with a release whose package
+// lease has more tables.
+func TestSchema_Gaps_NewTableOfTheLibrary(t *testing.T) {
+	recorded := &shape.Schema{Tables: map[string]shape.Table{"omitted": {Version: 1}}}
+	for added, want := range map[string]int{"lease.events": 0, "leases": 1} {
+		release := &shape.Schema{Tables: map[string]shape.Table{added: {Version: 1}}}
+		if gaps := recorded.Gaps(release, shape.Contents{Filled: []string{"omitted"}}); len(gaps) != want {
+			t.Errorf("with the table %s: got %v", added, gaps)
+		}
+	}
+}
