@@ -31,7 +31,7 @@ func TestCommand_Rules(t *testing.T) {
 		admin.want("ACL SETUSER ann on nopass ~a:* %r~b &c +@read +INCR -keys +ping rate=5/s bytes=2048KiB", "OK")
 		list := regexp.QuoteMeta("user ann on nopass ~a:* %R~b resetchannels &c -@all +@read +inc -scan rate=5/s bytes=2MiB user default on nopass ~* &* +@all")
 		admin.want("ACL LIST", list)
-		for _, rule := range strings.Fields("hunter2 ~a*b ~a? ~ %X~a %R &a*b +hunter2 +@none -info -config -redis #12 !12 ~table(none) rate=-1 bytes=9999999TiB (+get)") {
+		for _, rule := range strings.Fields("hunter2 ~a*b ~a? ~ %X~a %R &a*b lock= lock=a*b +hunter2 +@none -info -config -redis #12 !12 ~table(none) rate=-1 bytes=9999999TiB (+get)") {
 			if reply := admin.redis("ACL SETUSER ann off " + rule); !strings.HasPrefix(reply, "ERR rule 2: ") || strings.Contains(reply, "hunter2") {
 				t.Errorf("%s: %s", rule, reply)
 			}

@@ -30,7 +30,7 @@ var errNoNode = invalid("this server cannot manage users: its auth.Users has no 
 //	SETUSER name rule…         creates or changes a user; true
 //	DELUSER name…              the number of deleted users
 //	DRYRUN name operation arg… see DryRun
-//	AUDIT                      the newest 1,000 events; see Event
+//	AUDIT                      the newest 1,000 events, and those of package lease; see Event
 func (u *Users) Command(ctx context.Context, args ...string) (quorate.Value, error) {
 	if len(args) == 0 {
 		return quorate.Value{}, errUsage
@@ -117,7 +117,7 @@ func describe(user *acl.User) any {
 		Rate, Bytes              int64
 	}{
 		user.Flags(), append([]string{}, user.Hashes...),
-		user.OperationRules(), strings.Join(user.Keys, " "), strings.Join(user.Channels, " "), []string{}, user.Rate, user.Bytes,
+		user.OperationRules(), strings.Join(slices.Concat(user.Keys, user.Locks), " "), strings.Join(user.Channels, " "), []string{}, user.Rate, user.Bytes,
 	}
 }
 

@@ -26,6 +26,9 @@ func (u *Users) resolve(rule string, hashes []string) ([]string, error) {
 	if rule == "" {
 		return nil, nil
 	}
+	if _, ok := acl.LockPattern(rule); ok && !slices.Contains(internal.Tables(u.node.Service()), acl.LockTable) {
+		return nil, invalid("the service has no locks: it does not include package lease")
+	}
 	switch sign, name := rule[:1], rule[1:]; sign {
 	case ">", "<":
 		sign = map[string]string{">": "#", "<": "!"}[sign]

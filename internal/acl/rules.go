@@ -42,7 +42,7 @@ func CheckName(name string) error {
 // With returns a copy of the user after more rules. Its errors do not quote them: a mistyped rule may be a
 // password.
 func (u User) With(rules []string) (*User, error) {
-	for _, list := range []*[]string{&u.Hashes, &u.Operations, &u.Keys, &u.Channels} {
+	for _, list := range []*[]string{&u.Hashes, &u.Operations, &u.Keys, &u.Channels, &u.Locks} {
 		*list = slices.Clone(*list)
 	}
 	for _, rule := range rules {
@@ -66,12 +66,21 @@ func (u User) With(rules []string) (*User, error) {
 			writable = append(writable, rangeOf(pattern))
 		}
 	}
+	if u.HasLockRules() {
+		readable = append(readable, lockRanges...)
+		writable = append(writable, lockRanges...)
+	}
 	u.Readable, u.Writable = merged(readable), merged(writable)
-	u.Unrestricted = slices.Equal(u.Operations, []string{"+@all"}) && slices.Contains(u.Keys, "~*") && slices.Contains(u.Channels, "&*")
+	u.Unrestricted = slices.Equal(u.Operations, []string{"+@all"}) && slices.Contains(u.Keys, "~*") && slices.Contains(u.Channels, "&*") &&
+		!u.HasLockRules()
 	return &u, nil
 }
 
 func (u *User) apply(rule string) error {
+	if pattern, ok := LockPattern(rule); ok {
+		u.Locks = append(without(u.Locks, lockRule+pattern), lockRule+pattern)
+		return checkPattern(pattern)
+	}
 	switch rule[0] {
 	case '#':
 		if !validHash.MatchString(rule[1:]) {
@@ -96,7 +105,7 @@ func (u *User) apply(rule string) error {
 	return nil
 }
 
-var errUnknownRule = errors.New("unknown rule: use on, off, >password, ~prefix*, &channel, +operation, +@category, rate=100/s or bytes=1GiB")
+var errUnknownRule = errors.New("unknown rule: use on, off, >password, ~prefix*, &channel, lock=prefix*, +operation, +@category, rate=100/s or bytes=1GiB")
 
 func (u *User) applyWord(word string) error {
 	switch word {
@@ -112,6 +121,8 @@ func (u *User) applyWord(word string) error {
 		u.Channels = []string{"&*"}
 	case "resetchannels":
 		u.Channels = nil
+	case "resetlocks":
+		u.Locks = nil
 	case "allcommands":
 		return u.addOperation("+@all")
 	case "nocommands":
@@ -236,7 +247,7 @@ func (u *User) Rules() string {
 	for _, hash := range u.Hashes {
 		rules = append(rules, "#"+hash)
 	}
-	rules = append(rules, u.Keys...)
+	rules = slices.Concat(rules, u.Keys, u.Locks)
 	if !slices.Contains(u.Channels, "&*") {
 		rules = append(rules, "resetchannels")
 	}

@@ -33,13 +33,15 @@ type User struct {
 	// Operations, Keys and Channels are rules, such as +@read, %R~user:* and &news. Of the first kind, the
 	// last one that matches decides.
 	Operations, Keys, Channels []string
+	// Locks are rules such as lock=jobs:*. If there are any, they alone decide which locks the user may use.
+	Locks []string
 	// Rate bounds the calls per second through one node, and Bytes the size of the rows that the user may
 	// write. 0 is no limit.
 	Rate, Bytes int64
 
-	// Readable and Writable are the keys of the state that follow from Keys.
+	// Readable and Writable are the keys of the state that follow from Keys and Locks.
 	Readable, Writable Ranges
-	// Unrestricted is true if the user may use all operations, keys and channels.
+	// Unrestricted is true if the user may use all operations, keys, channels and locks.
 	Unrestricted bool
 }
 
@@ -58,8 +60,11 @@ func (u *User) IsAdmin() bool { return u.May("", Admin) }
 
 // MayUseChannel reports whether the user may send and receive the messages of a channel.
 func (u *User) MayUseChannel(channel string) bool {
-	return slices.ContainsFunc(u.Channels, func(rule string) bool {
-		prefix, isPrefix := strings.CutSuffix(rule[1:], "*")
-		return channel == prefix || isPrefix && strings.HasPrefix(channel, prefix)
-	})
+	return slices.ContainsFunc(u.Channels, func(rule string) bool { return matches(rule[1:], channel) })
+}
+
+// matches reports whether a name equals a pattern, or begins with the part before its final *.
+func matches(pattern, name string) bool {
+	prefix, isPrefix := strings.CutSuffix(pattern, "*")
+	return name == prefix || isPrefix && strings.HasPrefix(name, prefix)
 }
