@@ -109,7 +109,7 @@ func (v *View) endSpan() {
 }
 
 // isolate implements engine.Hooks.Isolate.
-func (t *Tx) isolate(fn func()) error {
+func (t *Tx) isolate(fn func() error) error {
 	return t.Savepoint(func() (err error) {
 		before := t.err
 		defer func() {
@@ -119,8 +119,11 @@ func (t *Tx) isolate(fn func()) error {
 				err, t.err = panicError(t.at.Operation, p), before
 			}
 		}()
-		fn()
-		return nil
+		err = fn()
+		if t.err != before { // fn has recovered from the failure of a table
+			err, t.err = t.err, before
+		}
+		return err
 	})
 }
 

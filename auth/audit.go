@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -60,8 +61,14 @@ func (u *Users) events(ctx context.Context) (events []Event, err error) {
 				return fmt.Errorf("read the audit trail: %w", err)
 			}
 		}
+		for _, source := range internal.Extensions[internal.AuditSource](u.node.Service()) {
+			for _, event := range source(view) {
+				events = append(events, Event(event))
+			}
+		}
 		return nil
 	})
+	slices.SortStableFunc(events, func(a, b Event) int { return a.Time.Compare(b.Time) })
 	return events, err
 }
 

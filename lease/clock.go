@@ -2,7 +2,7 @@ package lease
 
 import (
 	"cmp"
-	"iter"
+	"math/rand/v2"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -21,9 +21,11 @@ const (
 	// partsPerRun is after how many sessions and parts a transaction leaves the rest to the next run of expire, so that it
 	// takes a few milliseconds. Passing on a lock writes up to 17 KiB, so these parts write up to 4.3 MiB.
 	partsPerRun = 256
-	// overdueTick is the deadline of a session with an attached row that cannot be deleted yet, as in a table whose
-	// migration waits. To release v0.3.0 it is an ordinary past tick.
+	// overdueTick is the deadline of a session that waits for the functions of OnEnd, or has an attached row that cannot be
+	// deleted yet, as in a table whose migration waits. To release v0.3.0 it is an ordinary past tick.
 	overdueTick = -1
+	// overdueChoices is among how many such sessions a run of expireOverdue chooses. Reading their keys takes about 0.2 ms.
+	overdueChoices = 1000
 )
 
 // reading is the state of the clock.
@@ -52,47 +54,73 @@ func deadlineAfter(tx *quorate.Tx, ttl time.Duration) int64 {
 	return now.Tick + 1 + int64((ttl+tickLength-1)/tickLength)
 }
 
+func currentTickOf(tx *quorate.Tx) int64 {
+	now, _ := clock.Get(tx, "")
+	return now.Tick
+}
+
+// timeUntil returns the time until a tick begins, if there is no outage.
+func timeUntil(view *quorate.View, tick int64) time.Duration {
+	now, _ := clock.Get(view, "")
+	if tick <= now.Tick {
+		return 0
+	}
+	return time.Duration(tick-now.Tick-1)*tickLength + min(max(now.Ends.Sub(view.Now()), 0), outageGrace)
+}
+
 // expire is the trigger that advances the clock and ends the sessions that are due. If it leaves some, it runs again,
-// because it has deleted deadlines that it had read.
+// because it has deleted deadlines that it had read. It never runs a function of OnEnd, which could stop the clock.
 func expire(tx *quorate.Tx) error {
 	tick := advanceClock(tx)
-	for due, err := range endSessions(tx, 0, tick) {
-		if err != nil {
+	hasEndFuncs, work := len(endFuncsOf(tx)) > 0, 0
+	for due := range deadlines.Keys(tx, quorate.From(deadlineKey{}), quorate.Before(deadlineKey{Tick: tick + 1})) {
+		if hasEndFuncs {
 			markOverdue(tx, due)
+		} else if err := expireSession(tx, due, &work); err != nil {
+			markOverdue(tx, due)
+		}
+		if work++; work >= partsPerRun {
+			break
 		}
 	}
 	return nil
 }
 
-// expireOverdue is the trigger for the sessions that expire could not end. It fails while none of them can end, so the
-// status shows the cause, and the clock and the other sessions are not affected.
+// expireOverdue is the trigger for the sessions that expire has left. It fails while none of them can end, so the
+// status shows the cause. It ends one session in a run and tries them in random order, so that a session whose end
+// is slow or never returns cannot keep the others from ending.
 func expireOverdue(tx *quorate.Tx) (first error) {
-	ended := false
-	for _, err := range endSessions(tx, overdueTick, overdueTick) {
-		first = cmp.Or(first, err)
-		ended = ended || err == nil
+	var overdue []deadlineKey
+	for due := range deadlines.Keys(tx, quorate.PrefixFields(deadlineKey{Tick: overdueTick}, 1)) {
+		if overdue = append(overdue, due); len(overdue) == overdueChoices {
+			break
+		}
 	}
-	if ended {
-		return nil
+	work := 0
+	for _, i := range rand.Perm(len(overdue)) {
+		err := expireSession(tx, overdue[i], &work)
+		if err == nil {
+			return nil
+		}
+		first = cmp.Or(first, err)
+		if work++; work >= partsPerRun {
+			break
+		}
 	}
 	return first
 }
 
-// endSessions ends the sessions of some ticks, within partsPerRun, and yields each result. A session with an error is unchanged.
-func endSessions(tx *quorate.Tx, first, last int64) iter.Seq2[deadlineKey, error] {
-	return func(yield func(deadlineKey, error) bool) {
-		work := 0
-		for due := range deadlines.Keys(tx, quorate.From(deadlineKey{Tick: first}), quorate.Before(deadlineKey{Tick: last + 1})) {
-			s, _ := sessions.Get(tx, due.Session)
-			s.Deadline = due.Tick
-			parts := s.Parts // a failure may come at the last one
-			err := internal.Isolate(tx, func() { parts = endSession(tx, due.Session, s, partsPerRun-work) })
-			work += 1 + parts
-			if !yield(due, err) || work >= partsPerRun {
-				return
-			}
-		}
-	}
+// expireSession ends a session within partsPerRun, and adds its parts to work. After an error the session is unchanged.
+func expireSession(tx *quorate.Tx, due deadlineKey, work *int) error {
+	s, _ := sessions.Get(tx, due.Session)
+	s.Deadline = due.Tick
+	parts := s.Parts // a failure may come at the last one
+	err := internal.Isolate(tx, func() (err error) {
+		parts, err = endSession(tx, Ending{Session: due.Session, Expired: true}, s, partsPerRun-*work)
+		return err
+	})
+	*work += parts
+	return err
 }
 
 // markOverdue leaves a session to expireOverdue.

@@ -3,6 +3,7 @@ package lease_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -45,4 +46,44 @@ func TestReport(t *testing.T) {
 			}
 		}
 	})
+}
+
+type runningKey struct {
+	Worker lease.ID
+	Job    string
+}
+
+var (
+	running = quorate.NewTable[runningKey, string]("running")
+	pending = quorate.NewTable[string, string]("pending")
+)
+
+var requeue = lease.OnEnd("requeue", func(tx *quorate.Tx, ending lease.Ending) error {
+	for key, job := range running.Range(tx, quorate.PrefixFields(runningKey{Worker: ending.Session}, 1)) {
+		running.Delete(tx, key)
+		pending.Put(tx, key.Job, job)
+	}
+	return nil
+})
+
+func TestRequeue(t *testing.T) {
+	db := quoratetest.NewLocal(t, quorate.Define("jobs", lease.Service, running, pending, requeue))
+	dead, alive := mustDo(t, db, lease.Open{}), mustDo(t, db, lease.Open{TTL: time.Hour})
+	err := db.Update(t.Context(), func(tx *quorate.Tx) error {
+		running.Put(tx, runningKey{dead, "a"}, "")
+		running.Put(tx, runningKey{alive, "b"}, "")
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	db.Advance(time.Minute)
+	var jobs []string
+	err = db.View(t.Context(), func(view *quorate.View) error {
+		jobs = slices.Collect(pending.Keys(view))
+		return nil
+	})
+	if err != nil || !slices.Equal(jobs, []string{"a"}) {
+		t.Errorf("the pending jobs are %v, %v", jobs, err)
+	}
 }

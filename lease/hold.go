@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"os"
 	"sync"
 
 	"github.com/quorate/quorate"
@@ -30,18 +31,18 @@ type Hold struct {
 // Lock waits until the session holds a lock, or ctx or the session ends. It keeps its position in the queue through an
 // outage. Each call makes a separate claim, so the lock also excludes goroutines that share a session.
 func (s *Session) Lock(ctx context.Context, name string) (*Hold, error) {
-	return s.acquire(ctx, Acquire{Name: name})
+	return s.Acquire(ctx, Acquire{Name: name})
 }
 
 // TryLock is like Lock, but fails with ErrHeld instead of joining the queue, and does not wait through an outage.
 func (s *Session) TryLock(ctx context.Context, name string) (*Hold, error) {
-	return s.acquire(ctx, Acquire{Name: name, Try: true})
+	return s.Acquire(ctx, Acquire{Name: name, Try: true})
 }
 
 // Campaign waits until the session is the leader of an election. It is like Lock, with a value for Observe,
 // such as an address.
 func (s *Session) Campaign(ctx context.Context, name, value string) (*Hold, error) {
-	return s.acquire(ctx, Acquire{Name: name, Value: value})
+	return s.Acquire(ctx, Acquire{Name: name, Value: value})
 }
 
 // Semaphore is like Lock, but allows up to limit holders at a time. If the lock is held with a different limit,
@@ -51,17 +52,21 @@ func (s *Session) Semaphore(ctx context.Context, name string, limit int) (*Hold,
 	if err := claim.Validate(); err != nil { // in a call, 0 would become the default
 		return nil, err
 	}
-	return s.acquire(ctx, claim)
+	return s.Acquire(ctx, claim)
 }
 
-func (s *Session) acquire(ctx context.Context, claim Acquire) (*Hold, error) {
+// Acquire is the general form of Lock, TryLock, Campaign and Semaphore, and can also set a minimum hold time. It fills
+// in the fields Session, Claim, Host, Process and Reconciled.
+func (s *Session) Acquire(ctx context.Context, claim Acquire) (*Hold, error) {
 	if err := cmp.Or(ctx.Err(), s.Err()); err != nil {
 		return nil, err
 	}
 	s.mu.Lock()
-	s.claims++
-	claim.Session, claim.Claim = s.id, s.claims
+	s.lastClaim++
+	claim.Session, claim.Claim = s.id, s.lastClaim
+	s.claims[claim.Claim] = struct{}{}
 	s.mu.Unlock()
+	claim.Host, claim.Process, claim.Reconciled = s.host, os.Getpid(), true
 	h := &Hold{session: s, claim: claim, released: make(chan struct{})}
 	h.ctx, h.cancel = context.WithCancelCause(s.ctx)
 
@@ -83,6 +88,10 @@ func (s *Session) acquire(ctx context.Context, claim Acquire) (*Hold, error) {
 	h.cancel(err)
 	if joined {
 		h.startRelease()
+	} else {
+		s.mu.Lock()
+		delete(s.claims, claim.Claim)
+		s.mu.Unlock()
 	}
 	return nil, cmp.Or(ctx.Err(), s.Err(), err)
 }
@@ -92,7 +101,12 @@ func (h *Hold) join(ctx context.Context) (err error) {
 	for {
 		h.token, err = quorate.Do(ctx, h.session.on, h.claim)
 		h.uncertain = h.uncertain || quorate.OutcomeUnknown(err)
-		if err == nil || h.claim.Try || !isTransient(err) || !backoff.Sleep(ctx, retryPause) {
+		code := quorate.CodeOf(err)
+		if (code == quorate.CodeInvalid || code == quorate.CodeUnknownOperation) && h.claim.Reconciled {
+			h.claim.Host, h.claim.Process, h.claim.Reconciled = "", 0, false // release v0.3.0 refuses these arguments
+			continue
+		}
+		if err == nil || h.claim.Try || !isRetryable(err) || !backoff.Sleep(ctx, retryPause) {
 			return err
 		}
 	}
@@ -102,7 +116,7 @@ func (h *Hold) join(ctx context.Context) (err error) {
 func (h *Hold) await(ctx context.Context) (err error) {
 	for h.token == 0 {
 		h.token, err = quorate.Ask(ctx, h.session.on, Await{h.claim.Name, h.claim.Session, h.claim.Claim}, quorate.Wait(quorate.WaitMax))
-		if err != nil && !errors.Is(err, ErrHeld) && (!isTransient(err) || !backoff.Sleep(ctx, retryPause)) {
+		if err != nil && !errors.Is(err, ErrHeld) && (!isRetryable(err) || !backoff.Sleep(ctx, retryPause)) {
 			return err
 		}
 	}
@@ -136,7 +150,8 @@ func (h *Hold) begin(ctx context.Context) error {
 func (h *Hold) Token() uint64 { return h.token }
 
 // Context returns a context that ends before the hold can pass to another claim. Its cause is ErrLapsed, the
-// error of the session, or context.Canceled after Release.
+// error of the session, or context.Canceled after Release. If the hold is taken away, the context ends with the next
+// renewal, and the cause is ErrRevoked.
 func (h *Hold) Context() context.Context { return holdContext{h.ctx, h.session} }
 
 // holdContext looks at the clock whenever it is asked. After a pause of the process, its timer may not have fired yet.
@@ -177,6 +192,7 @@ func (h *Hold) startRelease() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		delete(s.holds, h)
+		delete(s.claims, h.claim.Claim)
 		if s.ctx.Err() != nil {
 			close(h.released)
 			return
@@ -190,7 +206,7 @@ func (h *Hold) release() {
 	s := h.session
 	for {
 		_, err := quorate.Do(s.ctx, s.on, Release{h.claim.Name, h.claim.Session, h.claim.Claim, h.uncertain})
-		if err == nil || !isTransient(err) {
+		if err == nil || !isRetryable(err) {
 			h.releaseErr = err
 			return
 		}

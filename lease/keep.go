@@ -3,6 +3,8 @@ package lease
 import (
 	"context"
 	"errors"
+	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -24,11 +26,16 @@ const (
 // ErrLapsed is the cause with which the context of a Hold ends if the session could not be renewed in time.
 var ErrLapsed = errors.New("the session was not renewed in time and may have expired")
 
+// ErrRevoked is the cause with which the context of a Hold ends if the cluster no longer has its claim.
+var ErrRevoked = errors.New("the lock was broken, released by another caller, or lost in a restore")
+
 // Session is a session that this process keeps alive. It is safe for concurrent use, and must be closed.
 type Session struct {
 	id  ID
 	on  quorate.Executor
 	ttl time.Duration
+	// host is the name of this machine, or "".
+	host string
 	// ctx ends with the session. It has the values of the context of Keep, and is the parent of all holds.
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
@@ -41,9 +48,11 @@ type Session struct {
 	lapse      *time.Timer
 	// renewed is closed and replaced after each renewal.
 	renewed chan struct{}
-	holds   map[*Hold]struct{}
-	// claims counts the claims so far, and token is the newest one that was granted.
-	claims, token uint64
+	// claims has the numbers of the claims, from before their Acquire until their release. holds has those that are granted.
+	claims map[uint64]struct{}
+	holds  map[*Hold]struct{}
+	// lastClaim is the highest number of a claim, and token is the newest one that was granted.
+	lastClaim, token uint64
 }
 
 // Keep opens a session, and renews it until Close. A ttl of 0 is 10 s. ctx limits only the call that opens the
@@ -59,7 +68,10 @@ func Keep(ctx context.Context, on quorate.Executor, ttl time.Duration) (*Session
 	if err != nil {
 		return nil, err
 	}
-	s := &Session{id: id, on: on, ttl: ttl, renewed: make(chan struct{}), holds: make(map[*Hold]struct{})}
+	s := &Session{id: id, on: on, ttl: ttl, renewed: make(chan struct{}), claims: make(map[uint64]struct{}), holds: make(map[*Hold]struct{})}
+	if host, err := os.Hostname(); err == nil && len(host) <= HostBytesMax {
+		s.host = host
+	}
 	s.ctx, s.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
 	s.lapse = time.AfterFunc(ttl, s.endLapsedHolds)
 	s.noteRenewal(sent)
@@ -91,32 +103,70 @@ func (s *Session) Close(ctx context.Context) error {
 }
 
 // renewUntilEnd renews the session, whose last renewal was sent at a time.
+//
+// After a Reconcile that has failed, the next attempt is a Renew. A member of release v0.3.0 refuses the former, and as
+// the leader it holds the call back until another member leads.
 func (s *Session) renewUntilEnd(sent time.Time) {
 	defer s.lapse.Stop()
 	interval := s.ttl / renewalsPerTTL
+	// catchUp means that a Reconcile follows the next Renew promptly. It is set at most once for each successful Reconcile.
+	reconciles, catchUp := true, true
 	for pause := interval - time.Since(sent); backoff.Sleep(s.ctx, pause); {
 		sent = time.Now()
-		err := s.renew(min(max(interval, attemptMin), attemptMax))
+		err := s.renew(min(max(interval, attemptMin), attemptMax), reconciles)
 		switch {
 		case err == nil:
 			s.noteRenewal(sent)
 			pause = interval - time.Since(sent)
-		case isTransient(err):
-			pause = retryPause
+			if !reconciles && catchUp {
+				pause = retryPause
+			}
+			reconciles, catchUp = true, reconciles
+		case reconciles && !isTransient(err) && quorate.CodeOf(err) != ErrEnded.Code:
+			reconciles, pause = false, 0
+		case isRetryable(err):
+			reconciles, pause = !reconciles, retryPause
 		default:
 			s.cancel(err)
 		}
 	}
 }
 
-func (s *Session) renew(timeout time.Duration) error {
-	s.mu.Lock()
-	token := s.token
-	s.mu.Unlock()
+// renew sends one Reconcile or Renew, and ends the holds that the cluster no longer has.
+func (s *Session) renew(timeout time.Duration, reconciles bool) error {
+	command := s.inventory()
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
-	_, err := quorate.Do(ctx, s.on, Renew{s.id, token})
+	if !reconciles {
+		_, err := quorate.Do(ctx, s.on, Renew{s.id, command.Token})
+		return err
+	}
+	lost, err := quorate.Do(ctx, s.on, command)
+	if len(lost) == 0 {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for h := range s.holds {
+		if slices.Contains(lost, h.token) {
+			h.cancel(ErrRevoked)
+		}
+	}
 	return err
+}
+
+// inventory returns the Reconcile for what the session has now.
+func (s *Session) inventory() Reconcile {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	command := Reconcile{Session: s.id, Token: s.token, Through: s.lastClaim}
+	for number := range s.claims {
+		command.Claims = append(command.Claims, number)
+	}
+	for h := range s.holds {
+		command.Held = append(command.Held, h.token)
+	}
+	return command
 }
 
 // noteRenewal takes the time at which a successful renewal was sent.
@@ -155,4 +205,10 @@ func isTransient(err error) bool {
 		return true
 	}
 	return quorate.OutcomeUnknown(err)
+}
+
+// isRetryable is isTransient for the calls of an open session. A member has opened it, so an operation is unknown only while
+// that member is away.
+func isRetryable(err error) bool {
+	return isTransient(err) || quorate.CodeOf(err) == quorate.CodeUnknownOperation
 }

@@ -17,8 +17,8 @@
 //     committed, even across a leader change.
 //   - Each grant has a higher token than all earlier grants, even after a restore.
 //   - The context of a Hold ends before the session can expire. It also ends if the holder cannot confirm that
-//     the session is alive, as in a cluster outage that outlasts the TTL. Only a restore, or a Close or Release
-//     sent by another caller, revokes a lock sooner.
+//     the session is alive, as in a cluster outage that outlasts the TTL. Only a restore, a Break, or a Close
+//     or Release sent by another caller revokes a lock sooner. The context then ends with the next renewal.
 //   - A session lives for at least its TTL after a renewal was sent, and up to a second longer. A period in which the
 //     cluster commits nothing counts as at most one second, so an outage alone never expires a session.
 //
@@ -37,10 +37,12 @@ import (
 const (
 	TTLMin        = time.Second
 	TTLMax        = 24 * time.Hour
+	HoldMinMax    = 24 * time.Hour
 	PartsMax      = 1000    // claims and attached rows of one session
 	HoldersMax    = 1000    // limit of a semaphore
 	NameBytesMax  = 1 << 10 // name of a lock; key of an entry; table and key of an attached row
 	ValueBytesMax = 4 << 10 // value of a claim or an entry
+	HostBytesMax  = 255     // name of the host of a claim
 )
 
 // Errors of the operations.
@@ -51,7 +53,7 @@ var (
 
 // Service is the part to list in Define. All its tables and operations begin with "lease.".
 var Service = quorate.Define("lease",
-	numbers, clock, currentTick, sessions, deadlines, attachments, owners, locks, claims, queue, withdrawn, Entries,
+	numbers, clock, currentTick, sessions, deadlines, attachments, owners, locks, claims, queue, withdrawn, Entries, events, auditSource,
 	internal.Upkeep(quorate.Trigger(internal.SessionTrigger, expire)),
 	internal.Upkeep(quorate.Trigger("lease.expire_overdue", expireOverdue)),
 	quorate.Write[Open]("LEASE.OPEN", "Open a session and return its id. It expires unless it is renewed within its TTL."),
@@ -64,6 +66,10 @@ var Service = quorate.Define("lease",
 	quorate.Write[Put]("LEASE.PUT", "Store an entry that is deleted when a session ends."),
 	quorate.Write[Delete]("LEASE.DELETE", "Delete an entry."),
 	quorate.Read[List]("LEASE.LIST", "Return one page of the entries with a prefix."),
+	internal.Upkeep(reconcileOperation()),
+	quorate.Read[Remaining]("LEASE.REMAINING", "Return the TTL of a session, and the time until it expires."),
+	quorate.Read[Locks]("LEASE.LOCKS", "Return one page of the holders and queued claims of the locks with a prefix."),
+	internal.Upkeep(quorate.Write[Break]("LEASE.BREAK", "Take a lock away from its holders, and return them. They learn of it with their next renewal.")),
 	quorate.Watch(Entries, "LEASE.WATCH", "Follow the entries."),
 )
 

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"iter"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -29,6 +30,17 @@ type claim struct {
 	// Ticket is its place in the queue. Token is 0 until it is granted.
 	Ticket, Token uint64
 	Value         string
+	// The fields below are zero if a leader of release v0.3.0 has made the claim. Since is the time of the grant, or else
+	// that of the claim. HoldUntil is the tick with which HoldMin has passed.
+	Host       string
+	Process    int
+	User       string
+	Since      time.Time
+	HoldMin    time.Duration
+	HoldUntil  int64
+	Reconciled bool
+	// Released means that a placeholder keeps the claim until HoldUntil.
+	Released bool
 }
 
 // queueKey sorts the claims of a lock: the holders first, and then by ticket.
@@ -58,12 +70,22 @@ type Acquire struct {
 	Limit   int    `doc:"maximum number of concurrent holders; must be the same in all claims" default:"1"`
 	Claim   uint64 `doc:"distinguishes several claims of one session" default:"0"`
 	Try     bool   `doc:"fail with the code held instead of joining the queue" default:"false"`
+	// HoldMin counts from the grant. It is measured by the clock of the sessions, which stands still during an outage.
+	HoldMin    time.Duration `doc:"keep the lock taken for at least this long, even if it is released or its session ends" default:"0s"`
+	Host       string        `doc:"name of the caller's machine, for operators" default:""`
+	Process    int           `doc:"id of the caller's process, for operators" default:"0"`
+	Reconciled bool          `doc:"release the claim as soon as a call of LEASE.RECONCILE omits it" default:"false"`
 }
 
 // Validate implements quorate.Validator.
 func (a Acquire) Validate() error {
-	if a.Limit < 1 || a.Limit > HoldersMax {
+	switch {
+	case a.Limit < 1 || a.Limit > HoldersMax:
 		return quorate.Errorf(quorate.CodeInvalid, "the limit is %d, and must be from 1 to %d", a.Limit, HoldersMax)
+	case a.HoldMin < 0 || a.HoldMin > HoldMinMax:
+		return quorate.Errorf(quorate.CodeInvalid, "the minimum hold time is %v, and must be from 0s to %v", a.HoldMin, HoldMinMax)
+	case len(a.Host) > HostBytesMax:
+		return quorate.Errorf(quorate.CodeTooLarge, "a host name of %d bytes is over the limit of %d", len(a.Host), HostBytesMax)
 	}
 	return checkSizes(a.Name, a.Value)
 }
@@ -72,9 +94,12 @@ func (a Acquire) Validate() error {
 func (a Acquire) Apply(tx *quorate.Tx) (uint64, error) {
 	internal.BeginSpan(&tx.View)
 	defer internal.EndSpan(&tx.View)
+	if err := checkLock(&tx.View, a.Name); err != nil {
+		return 0, err
+	}
 	key := claimKey{a.Session, a.Name, a.Claim}
 	if c, exists := claims.Get(tx, key); exists {
-		return c.Token, nil
+		return c.Token, checkOwner(&tx.View, a.Session, c.User)
 	}
 	if err := addPart(tx, a.Session); err != nil {
 		return 0, err
@@ -89,7 +114,10 @@ func (a Acquire) Apply(tx *quorate.Tx) (uint64, error) {
 	case a.Try && l.Held == a.Limit:
 		return 0, ErrHeld
 	}
-	c := claim{Ticket: nextNumber(tx), Value: a.Value}
+	c := claim{
+		Ticket: nextNumber(tx), Value: a.Value, Host: a.Host, Process: a.Process, User: tx.Caller(), Since: tx.Now(),
+		HoldMin: a.HoldMin, Reconciled: a.Reconciled,
+	}
 	if l.Held == a.Limit {
 		claims.Put(tx, key, c)
 		queue.Put(tx, queueKey{a.Name, true, c.Ticket}, key)
@@ -103,12 +131,16 @@ func (a Acquire) Apply(tx *quorate.Tx) (uint64, error) {
 
 // grant stores a claim that has got its token.
 func grant(tx *quorate.Tx, key claimKey, c claim) {
-	claims.Put(tx, key, c)
-	queue.Put(tx, queueKey{key.Name, false, c.Ticket}, key)
+	c.Since = tx.Now()
 	if s, lives := sessions.Get(tx, key.Session); lives { // otherwise expire is about to release the claim
 		s.Token = c.Token
 		sessions.Put(tx, key.Session, s)
+		if c.HoldMin > 0 {
+			c.HoldUntil = deadlineAfter(tx, c.HoldMin)
+		}
 	}
+	claims.Put(tx, key, c)
+	queue.Put(tx, queueKey{key.Name, false, c.Ticket}, key)
 }
 
 // Await returns the fencing token of a claim. While the claim is queued, it is blocked with ErrHeld: see quorate.Wait.
@@ -124,6 +156,9 @@ func (a Await) Validate() error { return checkSizes(a.Name, "") }
 
 // Read implements quorate.Query.
 func (a Await) Read(view *quorate.View) (uint64, error) {
+	if err := checkLock(view, a.Name); err != nil {
+		return 0, err
+	}
 	c, exists := claims.Get(view, claimKey{a.Session, a.Name, a.Claim})
 	switch {
 	case exists && c.Token == 0:
@@ -153,25 +188,52 @@ func (r Release) Apply(tx *quorate.Tx) (bool, error) {
 	internal.BeginSpan(&tx.View)
 	defer internal.EndSpan(&tx.View)
 	key := claimKey{r.Session, r.Name, r.Claim}
-	if _, lives := sessions.Get(tx, r.Session); lives && r.Final {
+	s, lives := sessions.Get(tx, r.Session)
+	c, exists := claims.Get(tx, key)
+	if !lives && !exists {
+		return false, nil
+	}
+	if !lives {
+		s.User = c.User
+	}
+	if err := checkOwner(&tx.View, r.Session, s.User); err != nil {
+		return false, err
+	}
+	if lives && r.Final {
 		withdrawn.PutWithExpiry(tx, key, true, tx.Now().Add(withdrawnFor))
 	}
-	return release(tx, key), nil
+	if !exists || c.Released {
+		return false, nil
+	}
+	if c.Token != 0 && s.User != tx.Caller() {
+		audit(tx, eventForced, "release %s", describeHold(key, c))
+	}
+	release(tx, key, c)
+	return true, nil
 }
 
-// release deletes a claim, and passes its place on. It reports whether the claim existed.
-func release(tx *quorate.Tx, key claimKey) bool {
-	c, exists := claims.Get(tx, key)
-	if !exists {
-		return false
+// release deletes a claim and passes its place on, or leaves both to a placeholder if its HoldMin has not passed.
+func release(tx *quorate.Tx, key claimKey, c claim) {
+	if c.HoldUntil == 0 || c.HoldUntil <= currentTickOf(tx) {
+		remove(tx, key, c)
+		return
 	}
+	claims.Delete(tx, key)
+	removePart(tx, key.Session)
+	key.Session = addSession(tx, session{Deadline: c.HoldUntil, Parts: 1, User: c.User})
+	c.Released = true
+	claims.Put(tx, key, c)
+	queue.Put(tx, queueKey{key.Name, false, c.Ticket}, key)
+}
+
+// remove deletes a claim, and passes its place on.
+func remove(tx *quorate.Tx, key claimKey, c claim) {
 	claims.Delete(tx, key)
 	queue.Delete(tx, queueKey{key.Name, c.Token == 0, c.Ticket})
 	removePart(tx, key.Session)
 	if c.Token != 0 {
 		passOn(tx, key.Name)
 	}
-	return true
 }
 
 // passOn gives a place that has become free to the first claim in the queue, if there is one.
@@ -220,27 +282,37 @@ func (h Holders) Validate() error { return checkSizes(h.Name, "") }
 
 // Read implements quorate.Query.
 func (h Holders) Read(view *quorate.View) (Roster, error) {
+	if err := checkLock(view, h.Name); err != nil {
+		return Roster{}, err
+	}
 	l, _ := locks.Get(view, h.Name)
 	if h.Seen != nil && *h.Seen == l.Version {
 		return Roster{}, quorate.Blocked(errUnchanged)
 	}
-	return Roster{Holders: holdersOf(view, h.Name), Version: l.Version}, nil
+	roster := Roster{Version: l.Version}
+	for key, c := range holdersOf(view, h.Name) {
+		roster.Holders = append(roster.Holders, Holder{key.Session, c.Token, c.Value})
+	}
+	return roster, nil
 }
 
-func holdersOf(from quorate.Reader, name string) (holders []Holder) {
-	for _, key := range queue.Range(from, quorate.PrefixFields(queueKey{Name: name}, 2)) {
-		c, _ := claims.Get(from, key)
-		holders = append(holders, Holder{key.Session, c.Token, c.Value})
+// holdersOf yields the claims that have been granted a lock.
+func holdersOf(from quorate.Reader, name string) iter.Seq2[claimKey, claim] {
+	return func(yield func(claimKey, claim) bool) {
+		for _, key := range queue.Range(from, quorate.PrefixFields(queueKey{Name: name}, 2)) {
+			if c, _ := claims.Get(from, key); !yield(key, c) {
+				return
+			}
+		}
 	}
-	return holders
 }
 
 // Holds reports whether a token holds a lock. A command that makes this check cannot be applied on behalf of an
 // earlier holder.
 func Holds(from quorate.Reader, name string, token uint64) bool {
-	for _, holder := range holdersOf(from, name) {
-		if holder.Token == token {
-			return true
+	for _, c := range holdersOf(from, name) {
+		if c.Token == token {
+			return !c.Released
 		}
 	}
 	return false

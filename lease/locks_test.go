@@ -2,6 +2,7 @@ package lease_test
 
 import (
 	"cmp"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -86,6 +87,68 @@ func TestHolds(t *testing.T) {
 		mustDo(t, db, lease.Release{Name: "lock", Session: id})
 		if holds(token) {
 			t.Error("a released token holds the lock")
+		}
+	})
+}
+
+// However its holder ends, a lock stays taken for the minimum hold time, and at most a second longer.
+func TestAcquire_HoldMin(t *testing.T) {
+	ends := map[string]func(lease.ID) quorate.Command[bool]{
+		"release": func(id lease.ID) quorate.Command[bool] { return lease.Release{Name: "lock", Session: id} },
+		"close":   func(id lease.ID) quorate.Command[bool] { return lease.Close{Session: id} },
+		"expiry":  func(lease.ID) quorate.Command[bool] { return lease.Delete{Key: "nothing"} },
+	}
+	for name, end := range ends {
+		t.Run(name, func(t *testing.T) {
+			inLocal(t, func(t *testing.T, db *quoratetest.Local) {
+				first, id, next := mustDo(t, db, lease.Open{}), mustDo(t, db, lease.Open{}), mustDo(t, db, lease.Open{TTL: time.Hour})
+				mustDo(t, db, lease.Acquire{Name: "lock", Session: first})
+				mustDo(t, db, lease.Acquire{Name: "lock", Session: id, HoldMin: time.Minute})
+				mustDo(t, db, lease.Acquire{Name: "lock", Session: next})
+				db.Advance(5200 * time.Millisecond) // the time in the queue does not count
+				mustDo(t, db, lease.Close{Session: first})
+				mustDo(t, db, end(id))
+				db.Advance(time.Minute - 1)
+				kept := listClaims(t, t.Context(), db, "")[0]
+				if kept.State != lease.StateKept {
+					t.Fatalf("just before the end of the minimum: %+v", kept)
+				}
+				err := db.View(t.Context(), func(view *quorate.View) error {
+					if lease.Holds(view, "lock", kept.Token) {
+						t.Error("the released token still holds the lock")
+					}
+					return nil
+				})
+				_, renewal := quorate.Do(t.Context(), db, lease.Renew{Session: kept.Session})
+				if err != nil || renewal == nil || mustDo(t, db, lease.Close{Session: kept.Session}) || mustDo(t, db, lease.Release{Name: "lock", Session: kept.Session}) {
+					t.Errorf("the placeholder acts as a session: %v, %v", err, renewal)
+				}
+				db.Advance(time.Second)
+				if got := holders(t, db, "lock"); len(got) != 1 || got[0].Session != next {
+					t.Errorf("after the minimum, the holders are %v", got)
+				}
+			})
+		})
+	}
+}
+
+func TestAcquire_HoldMin_EndsWithALongJobOrABreak(t *testing.T) {
+	inLocal(t, func(t *testing.T, db *quoratetest.Local) {
+		id := mustDo(t, db, lease.Open{TTL: time.Hour})
+		claim, release := lease.Acquire{Name: "lock", Session: id, HoldMin: time.Minute, Try: true}, lease.Release{Name: "lock", Session: id}
+		mustDo(t, db, claim)
+		db.Advance(61 * time.Second)
+		mustDo(t, db, release)
+		mustDo(t, db, claim)
+		mustDo(t, db, release)
+		if _, err := quorate.Do(t.Context(), db, claim); !errors.Is(err, lease.ErrHeld) {
+			t.Errorf("the same session got %v within the minimum", err)
+		}
+		mustDo(t, db, lease.Break{Name: "lock"})
+		token := mustDo(t, db, claim)
+		db.Advance(2 * time.Minute)
+		if got := holders(t, db, "lock"); len(got) != 1 || got[0].Token != token {
+			t.Errorf("the holders are %v", got)
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package lease_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -40,5 +41,62 @@ func TestRights(t *testing.T) {
 		if hold.Context().Err() == nil || quorate.CodeOf(session.Err()) != quorate.CodeForbidden {
 			t.Errorf("after a refused renewal, the hold has %v and the session %v", hold.Context().Err(), session.Err())
 		}
+	})
+}
+
+func TestRights_ByLockName(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *quoratetest.Cluster) {
+		db := c.Leader().Node()
+		users := auth.New(db, auth.Config{})
+		for name, rules := range map[string]string{
+			"limited":  "lock=Jobs:* LOCK=one +@read +@write",
+			"wide":     "~* &* +@all lock=Jobs:* lock=one",
+			"reset":    "~table(lease.*) +@read +@write lock=one resetlocks",
+			"explicit": "~table(lease.*) +lease.open +lease.renew +lease.acquire +lease.release +lease.close",
+			"careful":  "~table(lease.*) +@write -lease.release",
+		} {
+			if _, err := users.Command(t.Context(), append([]string{"SETUSER", name, "on", "nopass"}, strings.Fields(rules)...)...); err != nil {
+				t.Fatal(err)
+			}
+		}
+		foreign := mustDo(t, db, lease.Open{TTL: time.Hour})
+		mustDo(t, db, lease.Acquire{Name: "Jobs:foreign", Session: foreign})
+		mustDo(t, db, lease.Acquire{Name: "other", Session: foreign, Claim: 1, Reconciled: true})
+		want := func(user string, code quorate.Code, operations ...any) {
+			t.Helper()
+			for _, operation := range operations {
+				call, err := service.Call(operation)
+				if err == nil {
+					err = db.Execute(auth.As(t.Context(), user), []quorate.Call{call})[0].Err
+				}
+				if (err == nil) != (code == "") || err != nil && quorate.CodeOf(err) != code {
+					t.Errorf("%s: %T%+[2]v: got %v, want %q", user, operation, err, code)
+				}
+			}
+		}
+		for _, user := range []string{"limited", "wide"} {
+			own, err := quorate.Do(auth.As(t.Context(), user), db, lease.Open{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			want(user, quorate.CodeForbidden,
+				lease.Acquire{Name: "other", Session: own}, lease.Acquire{Name: "jobs:a", Session: own}, lease.Acquire{Name: "one more", Session: own},
+				lease.Await{Name: "other", Session: foreign}, lease.Holders{Name: "other"}, lease.Break{Name: "other"},
+				lease.Acquire{Name: "one", Session: foreign}, lease.Acquire{Name: "Jobs:foreign", Session: foreign}, lease.Put{Key: "k", Session: foreign},
+				lease.Release{Name: "Jobs:foreign", Session: foreign}, lease.Release{Name: "one", Session: foreign, Final: true},
+				lease.Renew{Session: foreign}, lease.Reconcile{Session: foreign}, lease.Remaining{Session: foreign}, lease.Close{Session: foreign})
+			want(user, "",
+				lease.Acquire{Name: "Jobs:a", Session: own}, lease.Acquire{Name: "one", Session: own}, lease.Await{Name: "one", Session: own},
+				lease.Holders{Name: "Jobs:foreign"}, lease.Renew{Session: own}, lease.Reconcile{Session: own}, lease.Remaining{Session: own},
+				lease.Release{Name: "one", Session: own})
+			if got := listClaims(t, auth.As(t.Context(), user), db, ""); len(got) != 2 || got[0].User != user || got[1].Name != "Jobs:foreign" {
+				t.Errorf("%s sees %+v", user, got)
+			}
+			want(user, "", lease.Break{Name: "Jobs:a"}, lease.Close{Session: own})
+		}
+		want("limited", quorate.CodeForbidden, lease.List{}, lease.Delete{Key: "k"})
+		want("careful", quorate.CodeForbidden, lease.Break{Name: "other"}, lease.Reconcile{Session: foreign, Through: 1})
+		want("explicit", "", lease.Reconcile{Session: foreign, Through: 1})
+		want("reset", "", lease.Holders{Name: "other"}, lease.Close{Session: foreign})
 	})
 }

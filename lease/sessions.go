@@ -10,8 +10,9 @@ import (
 // ID identifies a session. No id is used twice.
 type ID uint64
 
-// session is a row of sessions.
+// session is a row of sessions. Each renewal rewrites it, so it has only what renewals need.
 type session struct {
+	// TTL is 0 for a placeholder, which only keeps a released claim until its HoldMin has passed.
 	TTL time.Duration
 	// Deadline is the tick with which the session expires. The table deadlines has it too.
 	Deadline int64
@@ -19,9 +20,32 @@ type session struct {
 	Parts int
 	// Token is the newest one that it was granted.
 	Token uint64
+	// User is the caller who opened it.
+	User string
+	// Broken is set from a Break of one of its locks until the next Reconcile.
+	Broken bool
 }
 
 var sessions = quorate.NewTable[ID, session]("lease.sessions")
+
+func (s session) isPlaceholder() bool { return s.TTL == 0 }
+
+// ownSession returns a session that the caller may use. The error is ErrEnded if there is none.
+func ownSession(view *quorate.View, id ID) (session, error) {
+	s, ok := sessions.Get(view, id)
+	if !ok || s.isPlaceholder() {
+		return session{}, ErrEnded
+	}
+	return s, checkOwner(view, id, s.User)
+}
+
+// addSession stores a new session.
+func addSession(tx *quorate.Tx, s session) ID {
+	id := ID(nextNumber(tx))
+	sessions.Put(tx, id, s)
+	deadlines.Put(tx, deadlineKey{s.Deadline, id}, true)
+	return id
+}
 
 // Open opens a session and returns its id. See Keep.
 type Open struct {
@@ -40,14 +64,11 @@ func (o Open) Validate() error {
 func (o Open) Apply(tx *quorate.Tx) (ID, error) {
 	internal.BeginSpan(&tx.View)
 	defer internal.EndSpan(&tx.View)
-	id := ID(nextNumber(tx))
-	s := session{TTL: o.TTL, Deadline: deadlineAfter(tx, o.TTL)}
-	sessions.Put(tx, id, s)
-	deadlines.Put(tx, deadlineKey{s.Deadline, id}, true)
-	return id, nil
+	return addSession(tx, session{TTL: o.TTL, Deadline: deadlineAfter(tx, o.TTL), User: tx.Caller()}), nil
 }
 
-// Renew renews a session and returns its TTL, or fails with ErrEnded.
+// Renew renews a session and returns its TTL, or fails with ErrEnded. Unlike Reconcile, it cannot name a lock that
+// Break has taken from the session, so it fails with ErrEnded then too.
 type Renew struct {
 	Session ID     `doc:"id of the session"`
 	Token   uint64 `doc:"newest token of the session; if a restore has lost that grant, the session counts as ended" default:"0"`
@@ -57,58 +78,52 @@ type Renew struct {
 func (r Renew) Apply(tx *quorate.Tx) (time.Duration, error) {
 	internal.BeginSpan(&tx.View)
 	defer internal.EndSpan(&tx.View)
-	s, ok := sessions.Get(tx, r.Session)
-	if !ok || s.Token < r.Token {
+	s, err := ownSession(&tx.View, r.Session)
+	if err != nil {
+		return 0, err
+	}
+	if s.Token < r.Token || s.Broken {
 		return 0, ErrEnded
 	}
-	deadlines.Delete(tx, deadlineKey{s.Deadline, r.Session})
-	s.Deadline = deadlineAfter(tx, s.TTL)
-	sessions.Put(tx, r.Session, s)
-	deadlines.Put(tx, deadlineKey{s.Deadline, r.Session}, true)
+	extend(tx, r.Session, s)
 	return s.TTL, nil
 }
 
-// Close ends a session, and reports whether it existed.
-type Close struct {
+// extend stores a session with a deadline that is a TTL from now.
+func extend(tx *quorate.Tx, id ID, s session) {
+	deadlines.Delete(tx, deadlineKey{s.Deadline, id})
+	s.Deadline = deadlineAfter(tx, s.TTL)
+	sessions.Put(tx, id, s)
+	deadlines.Put(tx, deadlineKey{s.Deadline, id}, true)
+}
+
+// Remaining returns the lifetime of a session without renewing it, or fails with ErrEnded.
+type Remaining struct {
 	Session ID `doc:"id of the session"`
 }
 
-// Apply implements quorate.Command.
-func (c Close) Apply(tx *quorate.Tx) (bool, error) {
-	internal.BeginSpan(&tx.View)
-	defer internal.EndSpan(&tx.View)
-	s, ok := sessions.Get(tx, c.Session)
-	if ok {
-		endSession(tx, c.Session, s, partsPerRun)
-	}
-	return ok, nil
+// Lifetime is the result of Remaining.
+type Lifetime struct {
+	TTL time.Duration
+	// Remaining is the time until the session expires, unless it is renewed or an outage stops the clock. Deadlines are
+	// rounded up, so it can exceed the TTL.
+	Remaining time.Duration
 }
 
-// endSession deletes a session with its attached rows. It releases its claims until it has deleted so many parts, and
-// leaves the other claims to expire. It returns the number of deleted parts.
-func endSession(tx *quorate.Tx, id ID, s session, most int) (parts int) {
-	deadlines.Delete(tx, deadlineKey{s.Deadline, id})
-	sessions.Delete(tx, id)
-	for key := range attachments.Keys(tx, quorate.PrefixFields(attachmentKey{Session: id}, 1)) {
-		deleteAttached(tx, key)
-		parts++
+// Read implements quorate.Query.
+func (r Remaining) Read(view *quorate.View) (Lifetime, error) {
+	s, err := ownSession(view, r.Session)
+	if err != nil {
+		return Lifetime{}, err
 	}
-	for key := range claims.Keys(tx, quorate.PrefixFields(claimKey{Session: id}, 1)) {
-		if parts >= most {
-			deadlines.Put(tx, deadlineKey{Session: id}, true)
-			break
-		}
-		release(tx, key)
-		parts++
-	}
-	return parts
+	return Lifetime{TTL: s.TTL, Remaining: timeUntil(view, s.Deadline)}, nil
 }
 
 // addPart counts one more part of a session.
 func addPart(tx *quorate.Tx, id ID) error {
-	s, ok := sessions.Get(tx, id)
-	if !ok {
-		return ErrEnded
+	s, err := ownSession(&tx.View, id)
+	if err != nil {
+		return err
 	}
 	if s.Parts >= PartsMax {
 		return quorate.Errorf(quorate.CodeTooLarge, "session %d has %d claims and attached rows, which is the limit: open another session", id, s.Parts)

@@ -235,3 +235,24 @@ func TestSession_LargestEnd(t *testing.T) {
 		})
 	}
 }
+
+func TestRemaining(t *testing.T) {
+	inLocal(t, func(t *testing.T, db *quoratetest.Local) {
+		mustDo(t, db, lease.Open{TTL: time.Hour})
+		db.Advance(130 * time.Millisecond)
+		query := lease.Remaining{Session: mustDo(t, db, lease.Open{})}
+		db.Advance(3210 * time.Millisecond)
+		got, err := quorate.Ask(t.Context(), db, query)
+		if err != nil || got.TTL != 10*time.Second {
+			t.Fatalf("got %+v, %v", got, err)
+		}
+		db.Advance(got.Remaining - time.Millisecond)
+		if last, err := quorate.Ask(t.Context(), db, query); err != nil || last.Remaining != time.Millisecond {
+			t.Errorf("a millisecond before the end: got %+v, %v", last, err)
+		}
+		db.Advance(time.Millisecond)
+		if _, err := quorate.Ask(t.Context(), db, query); !errors.Is(err, lease.ErrEnded) {
+			t.Errorf("at the end: got %v", err)
+		}
+	})
+}

@@ -96,6 +96,8 @@ type ApplyContext struct {
 	Database int
 	// Caller is the user who made the call.
 	Caller string
+	// Origin is the login and address of the client; zero for the process itself.
+	Origin acl.Origin
 	// User has the rights of the call; nil if it has all.
 	User *acl.User
 	// Clock is the current log time as the node knows it, 0 for commands. Queries use it only

@@ -106,9 +106,9 @@ type Hooks[Service, Operation, Call, Reply, Value, Tx, View, Executor any] struc
 	// BeginSpan and EndSpan, which must be deferred, surround uses of a handle that are valid only together. A call that ends
 	// in between fails. A panic in between fails the call, and does not continue on a goroutine that the service has started.
 	BeginSpan, EndSpan func(*View)
-	// Isolate calls fn in a savepoint. If a table fails or fn panics, it returns that error, and the transaction can continue.
+	// Isolate calls fn in a savepoint. If fn or a table fails, or fn panics, it returns that error, and the transaction can continue.
 	// No other goroutine may have the handle.
-	Isolate func(tx *Tx, fn func()) error
+	Isolate func(tx *Tx, fn func() error) error
 	// ScanState is ReadState.Scan for code that users may call with a handle that has ended.
 	ScanState func(view *View, start, end []byte) iter.Seq2[[]byte, []byte]
 	// UserCode returns where an operation runs code of the user.

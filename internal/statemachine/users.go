@@ -50,14 +50,17 @@ func (m *Machine) ReadStep(call *quorate.Call) (engine.Step, acl.Ranges, error) 
 // Actor is for whom a function runs.
 type Actor struct {
 	Caller string
-	Login  acl.Login
+	acl.Origin
 }
 
-func actorOf(call *quorate.Call) Actor { return Actor{call.Caller, internal.Raw(call).Login} }
+func actorOf(call *quorate.Call) Actor {
+	raw := internal.Raw(call)
+	return Actor{call.Caller, acl.Origin{Login: raw.Login, Address: raw.Address}}
+}
 
 // authorize sets the caller and the rights of a context. It returns the user, nil for the process itself.
 func (a Actor) authorize(at *engine.ApplyContext, users *acl.List) (*acl.User, error) {
-	at.Caller, at.User = a.Caller, nil
+	at.Caller, at.Origin, at.User = a.Caller, a.Origin, nil
 	if a.Login == "" {
 		return nil, nil
 	}

@@ -1,0 +1,59 @@
+package lease
+
+import (
+	"fmt"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/engine"
+)
+
+// eventKind separates the events, so that many expiries cannot push out a forced release, and neither kind can push out
+// the events of package auth.
+type eventKind uint8
+
+const (
+	eventForced eventKind = iota
+	eventExpired
+)
+
+// eventsMax bounds the events of each kind. With the longest names, an event has under 3 KiB.
+const eventsMax = 1000
+
+type eventKey struct {
+	Kind   eventKind
+	Number uint64
+}
+
+// events is this package's part of the audit trail.
+var events = quorate.NewTable[eventKey, internal.AuditEvent]("lease.events")
+
+var auditSource = internal.Extend(engine.Extension{Name: "lease.events", Value: internal.AuditSource(readEvents)})
+
+func readEvents(view *quorate.View) (all []internal.AuditEvent) {
+	for _, event := range events.Range(view) {
+		all = append(all, event)
+	}
+	return all
+}
+
+// audit adds an event and drops the oldest one. It needs no right: rules from before this table do not cover it.
+func audit(tx *quorate.Tx, kind eventKind, format string, args ...any) {
+	event := internal.NewAuditEvent(tx, fmt.Sprintf(format, args...))
+	internal.WithRights(&tx.View, nil, func() {
+		key := eventKey{Kind: kind}
+		for newest := range events.Backward(tx, quorate.PrefixFields(key, 1)) {
+			key.Number = newest.Number + 1
+			break
+		}
+		events.Put(tx, key, event)
+		if key.Number >= eventsMax {
+			events.Delete(tx, eventKey{kind, key.Number - eventsMax})
+		}
+	})
+}
+
+// describeHold names a granted claim in an event.
+func describeHold(key claimKey, c claim) string {
+	return fmt.Sprintf("lock %.128q with token %d (session %d, host %.64q, process %d, user %.64q)", key.Name, c.Token, key.Session, c.Host, c.Process, c.User)
+}

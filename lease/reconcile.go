@@ -1,0 +1,76 @@
+package lease
+
+import (
+	"slices"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+)
+
+// Reconcile renews a session like Renew, and compares what the caller has with what the cluster has. It returns the
+// tokens in Held that hold no lock any more, as after a Break or a restore. It releases each claim with
+// Acquire.Reconciled that the caller no longer has, such as one that a restore has brought back.
+//
+// A caller numbers its claims in ascending order, and lists each one from before its Acquire until its Release. A call
+// that arrives late therefore releases nothing that the caller still has.
+type Reconcile struct {
+	Session ID       `doc:"id of the session"`
+	Token   uint64   `doc:"as in LEASE.RENEW" default:"0"`
+	Through uint64   `doc:"highest claim number that the caller has used" default:"0"`
+	Claims  []uint64 `doc:"numbers of the claims that the caller has, whether they are granted or not"`
+	Held    []uint64 `doc:"tokens that the caller uses"`
+}
+
+// reconcileOperation needs the right for LEASE.RENEW instead of its own, so that the rules of existing users apply to it.
+func reconcileOperation() quorate.Operation {
+	op := quorate.Write[Reconcile]("LEASE.RECONCILE", "Renew a session, release the claims that the caller no longer has, and return the tokens that it has lost.")
+	*internal.Container(&op) = true
+	return op
+}
+
+// Apply implements quorate.Command.
+func (r Reconcile) Apply(tx *quorate.Tx) (lost []uint64, err error) {
+	internal.BeginSpan(&tx.View)
+	defer internal.EndSpan(&tx.View)
+	internal.CheckOperation(&tx.View, "LEASE.RENEW", true)
+	s, err := ownSession(&tx.View, r.Session)
+	if err != nil {
+		return nil, err
+	}
+	if s.Token < r.Token {
+		return nil, ErrEnded
+	}
+	s.Broken = false
+	extend(tx, r.Session, s)
+	var granted []uint64
+	if s.Parts > 0 {
+		granted = r.releaseUnlisted(tx)
+	}
+	slices.Sort(granted)
+	for _, token := range r.Held {
+		if _, found := slices.BinarySearch(granted, token); !found {
+			lost = append(lost, token)
+		}
+	}
+	return lost, nil
+}
+
+// releaseUnlisted releases the claims that the caller no longer has, and returns the tokens of the other claims. Beyond
+// partsPerRun, it leaves claims to the next call.
+func (r Reconcile) releaseUnlisted(tx *quorate.Tx) (tokens []uint64) {
+	listed := slices.Sorted(slices.Values(r.Claims))
+	var unlisted []claimKey
+	for key, c := range claims.Range(tx, quorate.PrefixFields(claimKey{Session: r.Session}, 1)) {
+		if _, found := slices.BinarySearch(listed, key.Number); found || !c.Reconciled || key.Number > r.Through {
+			tokens = append(tokens, c.Token)
+		} else if len(unlisted) < partsPerRun {
+			unlisted = append(unlisted, key)
+		}
+	}
+	for _, key := range unlisted {
+		internal.CheckOperation(&tx.View, "LEASE.RELEASE", true)
+		c, _ := claims.Get(tx, key) // the release of an earlier claim may have granted it
+		release(tx, key, c)
+	}
+	return tokens
+}
