@@ -29,6 +29,9 @@ type lockFlags struct {
 	wait  positiveDuration
 	try   bool
 	limit int
+	value string
+	// holdMin is 0 unless it is set.
+	holdMin positiveDuration
 }
 
 // leaseCommands returns the commands of a service that includes package lease.
@@ -48,11 +51,14 @@ command, print the token and hold the lock until interrupted.
 The exit code is the command's exit code, 6 if others still hold the lock, or 4 if
 the lock is lost. In that case the command is killed before anyone else can acquire
 the lock. An interrupt is forwarded, and the lock is held until the command exits.`,
-		Example: "  " + p.name + " lock report -- ./make-report.sh\n  " + p.name + " lock uploads --limit 4 --wait 1m -- rsync -a in/ out/",
+		Example: "  " + p.name + " lock report -- ./make-report.sh\n  " + p.name + " lock uploads --limit 4 --wait 1m -- rsync -a in/ out/\n  " +
+			p.name + " lock nightly --try --hold-at-least 10m -- ./nightly.sh",
 		RunE: func(cmd *cobra.Command, words []string) error {
 			switch {
 			case len(words) == 0 || cmd.ArgsLenAtDash() == 0:
 				return missing(cmd, "NAME")
+			case f.limit < 1 || f.limit > lease.HoldersMax:
+				return usage("--limit is %d: must be from 1 to %d", f.limit, lease.HoldersMax)
 			case f.try && (f.wait > 0 || f.limit != 1):
 				return usage("--try cannot be combined with --wait or --limit")
 			}
@@ -64,8 +70,10 @@ the lock. An interrupt is forwarded, and the lock is held until the command exit
 	flags.Var(&f.wait, "wait", "give up after waiting this long for the lock (default: no limit)")
 	flags.BoolVar(&f.try, "try", false, "give up immediately if the lock is held")
 	flags.IntVar(&f.limit, "limit", 1, "maximum number of concurrent holders")
+	flags.Var(&f.holdMin, "hold-at-least", "keep the lock taken for this long after the grant, even if the command or this process ends sooner")
+	flags.StringVar(&f.value, "value", "", "text that others see beside the holder")
 	f.nodes.addTo(cmd)
-	return []*cobra.Command{cmd}
+	return []*cobra.Command{cmd, p.locksCommand()}
 }
 
 // runLock holds a lock while a command runs, or until ctx ends if there is none.
@@ -98,7 +106,7 @@ func (p *program) runLock(ctx context.Context, f *lockFlags, name string, comman
 	case ctx.Err() != nil:
 		return failed("interrupted")
 	case errors.Is(err, lease.ErrHeld), errors.Is(err, context.DeadlineExceeded) && f.wait > 0:
-		return &failure{problem: problem{Message: fmt.Sprintf("the lock %q is held by others", name), Code: lease.ErrHeld.Code}, exit: exitConflict}
+		return &failure{problem: problem{Message: fmt.Sprintf("the lock %q is held by %s", name, s.describeHolders(name)), Code: lease.ErrHeld.Code}, exit: exitConflict}
 	case errors.Is(err, lease.ErrEnded):
 		return unavailable(false, "the session expired while waiting for the lock %q", name)
 	case quorate.CodeOf(err) == quorate.CodeConflict:
@@ -120,15 +128,12 @@ func (p *program) runLock(ctx context.Context, f *lockFlags, name string, comman
 }
 
 func (f *lockFlags) acquire(ctx context.Context, session *lease.Session, name string) (*lease.Hold, error) {
-	if f.try {
-		return session.TryLock(ctx, name)
-	}
 	if f.wait > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Duration(f.wait))
 		defer cancel()
 	}
-	return session.Semaphore(ctx, name, f.limit)
+	return session.Acquire(ctx, lease.Acquire{Name: name, Value: f.value, Limit: f.limit, Try: f.try, HoldMin: time.Duration(f.holdMin)})
 }
 
 // runHolding runs a command. It passes on the end of interrupt, and kills the command when the hold ends.

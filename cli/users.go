@@ -64,8 +64,9 @@ has no rights. Quote the rules, and put -- before them if they begin with a minu
   +@read +@write +@admin    allow a category; +inc allows an operation, -inc forbids it
   ~user:*, ~table(jobs), ~* allow keys, a table, or all; %R~ for reads only, %W~ for writes
   &news:*                   allow channels
+  lock=report, lock=jobs:*  allow only these locks, and only the user's own sessions
   rate=1000/s, bytes=1GiB   limit the call rate per node, and the stored bytes
-  reset, resetkeys, resetchannels, resetpass`,
+  reset, resetkeys, resetchannels, resetlocks, resetpass`,
 		Example: "  " + p.name + " users set shop " + p.shell.quote("on ~* +@read +@write") + " --generate-password > shop.password",
 		RunE: func(cmd *cobra.Command, words []string) error {
 			if len(words) == 0 {
@@ -128,7 +129,7 @@ func (p *program) auditCommand() *cobra.Command {
 	nodes := p.newClientFlags()
 	cmd := &cobra.Command{
 		Use:     "audit",
-		Short:   "Show the latest 1,000 administrative actions",
+		Short:   "Show the latest administrative actions, and broken or expired locks",
 		GroupID: groupClient,
 		Args:    noWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {

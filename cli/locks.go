@@ -1,0 +1,101 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/lease"
+	"github.com/quorate/quorate/values"
+)
+
+func (p *program) locksCommand() *cobra.Command {
+	nodes := p.newClientFlags()
+	cmd := &cobra.Command{
+		Use:     "locks [PREFIX]",
+		GroupID: groupClient,
+		Short:   "List the holders and queues of locks",
+		Long: `List the holders of each lock, and then its queue in order. The state kept means that
+the holder has finished, and its minimum hold time has not passed.
+
+To take a lock away from its holder, run: ` + p.name + ` lease.break NAME`,
+		Example: "  " + p.name + " locks\n  " + p.name + " locks jobs: -o json",
+		RunE: func(cmd *cobra.Command, words []string) error {
+			if len(words) > 1 {
+				return usage("%s takes at most one prefix", cmd.CommandPath())
+			}
+			s, err := nodes.open(cmd.Context())
+			if err != nil {
+				return err
+			}
+			defer s.close()
+			claims, err := s.listClaims(append(words, "")[0])
+			if err != nil {
+				return s.outcome(false, err)
+			}
+			return p.printClaims(nodes.output.value, claims)
+		},
+	}
+	nodes.addTo(cmd)
+	return cmd
+}
+
+func (l *session) listClaims(prefix string) (claims []lease.Claim, err error) {
+	for page := (lease.ClaimPage{More: true}); page.More && err == nil; {
+		ctx, cancel := context.WithTimeout(l.ctx, l.flags.timeout)
+		page, err = quorate.Ask(ctx, l.client, lease.Locks{Prefix: prefix, After: page.Next})
+		cancel()
+		claims = append(claims, page.Claims...)
+	}
+	return claims, err
+}
+
+func (p *program) printClaims(output string, claims []lease.Claim) error {
+	if output != outputTable {
+		list, err := values.Of(claims)
+		if err != nil {
+			return err
+		}
+		return printed(printReply(p.out, output, quorate.Reply{Value: list}, false))
+	}
+	unlessZero := func(n uint64) string {
+		if n == 0 {
+			return ""
+		}
+		return strconv.FormatUint(n, 10)
+	}
+	var rows []map[string]string
+	for _, c := range claims {
+		rows = append(rows, map[string]string{
+			"name": c.Name, "state": string(c.State), "host": c.Host, "process": unlessZero(uint64(c.Process)), "user": c.User,
+			"age": c.Age.Round(time.Second).String(), "session": unlessZero(uint64(c.Session)), "token": unlessZero(c.Token), "value": c.Value,
+		})
+	}
+	return printRows(p.out, output, rows, "name", "state", "host", "process", "user", "age", "session", "token", "value")
+}
+
+// describeHolders names the holders of a lock in a message, as far as they are known.
+func (l *session) describeHolders(name string) string {
+	ctx, cancel := context.WithTimeout(l.ctx, min(l.flags.timeout, time.Second))
+	defer cancel()
+	page, _ := quorate.Ask(ctx, l.client, lease.Locks{Prefix: name}) // after an error it is empty
+	holders := slices.DeleteFunc(page.Claims, func(c lease.Claim) bool { return c.Name != name || c.State == lease.StateQueued })
+	if len(holders) == 0 || holders[0].Process == 0 {
+		return "others"
+	}
+	first := holders[0]
+	text := fmt.Sprintf("process %d on %q, which got it %v ago", first.Process, cmp.Or(first.Host, "an unknown host"), first.Age.Round(time.Second))
+	if first.State == lease.StateKept {
+		text += " and has finished; its minimum hold time has not passed"
+	}
+	if len(holders) > 1 {
+		text += fmt.Sprintf(", and by %d more", len(holders)-1)
+	}
+	return text
+}
