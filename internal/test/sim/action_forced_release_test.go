@@ -5,6 +5,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/lease"
+	"github.com/quorate/quorate/values"
 )
 
 // revokedHold is a hold that an operator has released.
@@ -21,7 +22,7 @@ var revokedCheck = newCheck(check[revokedHold]{
 	holds: func(e revokedHold) bool { return e.Used <= e.TTL }, sound: revokedHold{Used: 1, TTL: 2}, broken: revokedHold{Used: 3, TTL: 2},
 })
 
-// The operator releases the lock of a live holder, or closes its session.
+// The operator breaks or releases the lock of a live holder, or closes its session.
 var _ = register(feature{
 	name: "forced-release", class: classAction, needs: "locks",
 	inject: func(a *actor, _ fault, _ *machine) {
@@ -34,11 +35,15 @@ var _ = register(feature{
 			return
 		}
 		id := c.session.ID()
-		command := pick[quorate.Command[bool]](a.random, lease.Release{Name: c.lock, Session: id, Claim: claim}, lease.Close{Session: id})
+		command := pick[any](a.random, lease.Break{Name: c.lock, Token: hold.Token()}, lease.Release{Name: c.lock, Session: id, Claim: claim}, lease.Close{Session: id})
 		if _, closes := command.(lease.Close); closes {
 			c.closed.Store(true)
 		}
-		if existed, err := quorate.Do(a.quit, a.program().client, command); err != nil || !existed {
+		call, err := service.Call(command)
+		if err != nil {
+			panic(err) // a mistake of the simulator
+		}
+		if reply := a.program().client.Execute(a.quit, []quorate.Call{call})[0]; reply.Err != nil || reply.Value.Equal(values.Bool(false)) {
 			return
 		}
 		a.activate()

@@ -44,6 +44,9 @@ func (w *simulation) createUser() {
 	if rate := settingOf[int](w.plan, "rate-limit"); rate > 0 {
 		rules = append(rules, fmt.Sprintf("rate=%d/s", rate))
 	}
+	if w.plan.has("lock-rights") {
+		rules = append(rules, "lock=job*")
+	}
 	w.insist("create a user", func() error { return w.setUser(rules...) })
 }
 

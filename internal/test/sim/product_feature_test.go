@@ -36,8 +36,8 @@ type feature struct {
 	needs string
 	// nodesMin is the smallest cluster to which it applies.
 	nodesMin int
-	// parts are added to the service.
-	parts []quorate.Part
+	// parts are added to the service of every plan, and partsIfDrawn only if the plan has the feature.
+	parts, partsIfDrawn []quorate.Part
 
 	// draw returns the feature's own setting, for settingOf. It may change the plan.
 	draw func(p *plan, r *rand.Rand) any

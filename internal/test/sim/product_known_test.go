@@ -14,10 +14,6 @@ var _ = []bool{
 		return e.Refusal == "" && e.FullDisks > 0 && w.countEvents(e.TTL, "calls that need space are refused") > 0
 	}),
 	known("full-disk-stops-sessions", runContinues, func(_ *simulation, e unusedLock) bool { return e.FullDisks > 0 && !e.Waiting }),
-	known("restore-revives-a-claim", runContinues, func(w *simulation, e unusedLock) bool {
-		return w.restored.Load() && e.Alive && e.Holder.Session < 1<<40 // the ids of newer sessions continue from the clock
-	}),
-	known("released-holder-is-not-told", runContinues, func(_ *simulation, e revokedHold) bool { return !e.Closed }),
 	known("rate-limit-takes-locks", runContinues, func(_ *simulation, e lostHold) bool { return strings.Contains(e.Refusal, "calls a second") }),
 	known("rate-limit-blocks-a-lock", runContinues, func(_ *simulation, e unusedLock) bool {
 		return e.Alive && strings.Contains(e.Refusal, "calls a second")

@@ -91,16 +91,16 @@ func drawReleases(r *rand.Rand) (plans []releasePlan) {
 	return plans
 }
 
-// newChain returns the first release, and one further release for each plan.
-func newChain(plans []releasePlan) []*release {
+// newChain returns the first release of a plan, and its further releases.
+func newChain(run plan) []*release {
 	first := &release{name: "ledger", version: 1}
 	first.dropDeclarations()
 	chain := []*release{first}
-	for _, p := range plans {
+	for _, p := range settingOf[[]releasePlan](run, "releases") {
 		chain = append(chain, chain[len(chain)-1].next(p))
 	}
 	for _, r := range chain {
-		r.define()
+		r.define(run)
 	}
 	return chain
 }
@@ -183,7 +183,7 @@ func (r *release) relocate(c change) {
 }
 
 // define builds the service of the release, with the parts of all features.
-func (r *release) define() {
+func (r *release) define(run plan) {
 	r.table = r.newTable()
 	r.index = quorate.NewIndex(r.table, fmt.Sprint(r.name, ".group", r.indexShift), func(_ string, row ledgerRow) (int64, bool) {
 		return row.Group + r.indexShift, true
@@ -200,6 +200,9 @@ func (r *release) define() {
 	}
 	for _, f := range features {
 		parts = append(parts, f.parts...)
+		if run.has(f.name) {
+			parts = append(parts, f.partsIfDrawn...)
+		}
 	}
 	r.service = quorate.Define(service.Name(), parts...)
 	releaseOfService.Store(r.service, r)

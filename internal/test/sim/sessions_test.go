@@ -85,7 +85,7 @@ func (k *sessionLink) note(name string, sent time.Duration, reply quorate.Reply)
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if name == "LEASE.OPEN" || name == "LEASE.RENEW" {
+	if name == "LEASE.OPEN" || name == "LEASE.RENEW" || name == "LEASE.RECONCILE" {
 		k.tried = k.sim.now()
 		if reply.Err == nil {
 			k.renewed, k.wasCut = max(k.renewed, sent), k.cut.Load()

@@ -40,6 +40,9 @@ var _ = register(feature{
 	draw: func(_ *plan, r *rand.Rand) any { return pick(r, 20, 50, 100) },
 })
 
+// createUser limits the programs to their own locks and sessions.
+var _ = register(feature{name: "lock-rights", class: classSetting})
+
 // The API servers derive their limits from the memory limit of the process when they are created, right after OnStart.
 // The limit is lifted again because the process also holds the disks. The setting is in MiB.
 var _ = register(feature{
