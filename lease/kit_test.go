@@ -20,6 +20,12 @@ var (
 
 func TestSchema(t *testing.T) { quoratetest.CheckSchema(t, lease.Service, "testdata/schema.json") }
 
+// The file of a service that includes this package must not become outdated through an upgrade of Quorate.
+func TestSchema_OfAnIncludingService(t *testing.T) {
+	t.Setenv("QUORATETEST_SCHEMA", "")
+	quoratetest.CheckSchema(t, quorate.Define("lease", lease.Service), "testdata/schema-v0.3.0.json")
+}
+
 func mustDo[R any](t *testing.T, on quorate.Executor, command quorate.Command[R]) R {
 	t.Helper()
 	result, err := quorate.Do(t.Context(), on, command)

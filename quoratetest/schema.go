@@ -15,7 +15,9 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/shape"
+	"github.com/quorate/quorate/lease"
 )
 
 // schemaVariable is the environment variable that lets CheckSchema write its file, if it is "update".
@@ -93,6 +95,13 @@ func (f schemaFile) compare(service *quorate.Service, path string) (outdated str
 	}
 	declared, hasSource := internal.Schema(service), f.Format > 1
 	own := declared.WithSource()
+	release := schemaFile{Schema: *declared}
+	if hasSource {
+		release.Schema = *own
+	}
+	if service != lease.Service {
+		f.adoptLease(release)
+	}
 	conflicts, fields := f.Changes(own), ""
 	for _, edit := range f.Edits(own, hasSource) {
 		if edit.Breaks {
@@ -108,12 +117,25 @@ func (f schemaFile) compare(service *quorate.Service, path string) (outdated str
 	if fields != "" {
 		fields += "\nif a renamed or retyped field has another meaning, declare quorate.Migrate or quorate.Move, or rename its index or operation"
 	}
-	release := schemaFile{Schema: *declared}
-	if hasSource {
-		release.Schema = *own
-	}
 	release.keepRetired(f)
 	return f.lacks(release) + fields, nil
+}
+
+// adoptLease takes the parts of package lease from a release, if the file has that package too. They change with
+// Quorate, which checks them itself, so an upgrade of Quorate does not make a file outdated.
+func (f *schemaFile) adoptLease(release schemaFile) {
+	_, had := f.Tables[acl.LockTable]
+	if _, has := release.Tables[acl.LockTable]; !had || !has || f.Operations == nil {
+		return
+	}
+	f.Tables, f.Operations = maps.Clone(f.Tables), maps.Clone(f.Operations)
+	parts := internal.Schema(lease.Service)
+	for name := range parts.Tables {
+		f.Tables[name] = release.Tables[name]
+	}
+	for name := range parts.Operations {
+		f.Operations[name] = release.Operations[name]
+	}
 }
 
 // keepRetired adds the tables that an earlier release has dropped or moved. A cluster remembers their
