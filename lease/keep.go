@@ -111,9 +111,15 @@ func (s *Session) renewUntilEnd(sent time.Time) {
 	interval := s.ttl / renewalsPerTTL
 	// catchUp means that a Reconcile follows the next Renew promptly. It is set at most once for each successful Reconcile.
 	reconciles, catchUp := true, true
+	// refused means that the last Reconcile was refused permanently, so only Renew can tell that the session has ended.
+	refused := false
 	for pause := interval - time.Since(sent); backoff.Sleep(s.ctx, pause); {
 		sent = time.Now()
 		err := s.renew(min(max(interval, attemptMin), attemptMax), reconciles)
+		ended := quorate.CodeOf(err) == ErrEnded.Code
+		if reconciles {
+			refused = err != nil && !ended && !isTransient(err)
+		}
 		switch {
 		case err == nil:
 			s.noteRenewal(sent)
@@ -122,9 +128,9 @@ func (s *Session) renewUntilEnd(sent time.Time) {
 				pause = retryPause
 			}
 			reconciles, catchUp = true, reconciles
-		case reconciles && !isTransient(err) && quorate.CodeOf(err) != ErrEnded.Code:
+		case reconciles && refused:
 			reconciles, pause = false, 0
-		case isRetryable(err):
+		case isRetryable(err), ended && !reconciles && !refused: // Renew also reports a Break as the end
 			reconciles, pause = !reconciles, retryPause
 		default:
 			s.cancel(err)

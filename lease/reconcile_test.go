@@ -83,6 +83,24 @@ func TestSession_LearnsOfAForcedRelease(t *testing.T) {
 	}
 }
 
+func TestSession_KeepsOtherLocksIfABreakMeetsAFailedRenewal(t *testing.T) {
+	inLocal(t, func(t *testing.T, db *quoratetest.Local) {
+		var failed atomic.Bool
+		s := keep(t, linkTo(db, func(_ context.Context, call *quorate.Call) error {
+			if call.Name == "LEASE.RECONCILE" && !failed.Swap(true) {
+				return quorate.Errorf(quorate.CodeUnavailable, "there is no leader")
+			}
+			return nil
+		}))
+		hold, other := mustAcquire(t, s, kinds["lock"]), mustAcquire(t, s, lease.Acquire{Name: "other"})
+		mustDo(t, db, lease.Break{Name: "lock"})
+		time.Sleep(renewalInterval + time.Second)
+		if context.Cause(hold.Context()) != lease.ErrRevoked || other.Context().Err() != nil {
+			t.Errorf("the holds have the causes %v and %v", context.Cause(hold.Context()), context.Cause(other.Context()))
+		}
+	})
+}
+
 // A client of release v0.3.0 sends only Renew, which can report no more than the end of the session.
 func TestRenew_AfterABreak(t *testing.T) {
 	inLocal(t, func(t *testing.T, db *quoratetest.Local) {
