@@ -1,6 +1,7 @@
 package internal
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -19,10 +20,6 @@ type AuditSource func(*quorate.View) []AuditEvent
 
 // NewAuditEvent returns the event of an action in a transaction.
 func NewAuditEvent(tx *quorate.Tx, action string) AuditEvent {
-	at := hooks.Context(&tx.View)
-	event := AuditEvent{Time: tx.Now().UTC(), User: tx.Caller(), Client: at.Origin.Address, Action: action}
-	if at.Origin.Login != "" {
-		event.User = at.Origin.Login.User()
-	}
-	return event
+	origin := OriginOf(&tx.View)
+	return AuditEvent{Time: tx.Now().UTC(), User: cmp.Or(origin.Login.User(), tx.Caller()), Client: origin.Address, Action: action}
 }

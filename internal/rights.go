@@ -36,6 +36,9 @@ func Indirect[K, V any](table quorate.Table[K, V], owned func(*quorate.View, acl
 // UserOf returns the user whose rights a view has, nil if it has all.
 func UserOf(view *quorate.View) *acl.User { return hooks.Context(view).User }
 
+// OriginOf returns the client whose call a view belongs to; zero for the process itself.
+func OriginOf(view *quorate.View) acl.Origin { return hooks.Context(view).Origin }
+
 // WithRights runs fn while a view has the rights of another user, or all rights for nil.
 func WithRights(view *quorate.View, user *acl.User, fn func()) {
 	at := hooks.Context(view)

@@ -53,7 +53,16 @@ func audit(tx *quorate.Tx, kind eventKind, format string, args ...any) {
 	})
 }
 
+// auditExpiry adds an event for each lock that a session holds.
+func auditExpiry(tx *quorate.Tx, id ID) {
+	for key, c := range claims.Range(tx, quorate.PrefixFields(claimKey{Session: id}, 1)) {
+		if c.Token != 0 {
+			audit(tx, eventExpired, "expire %s", describeHold(key, c))
+		}
+	}
+}
+
 // describeHold names a granted claim in an event.
 func describeHold(key claimKey, c claim) string {
-	return fmt.Sprintf("lock %.128q with token %d (session %d, host %.64q, process %d, user %.64q)", key.Name, c.Token, key.Session, c.Host, c.Process, c.User)
+	return fmt.Sprintf("lock %.128q with token %d (session %d, host %.64q, process %d, user %.64q)", key.Name, c.Token, key.Session, c.Host, c.Process, c.Owner.user())
 }

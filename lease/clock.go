@@ -21,11 +21,11 @@ const (
 	// partsPerRun is after how many sessions and parts a transaction leaves the rest to the next run of expire, so that it
 	// takes a few milliseconds. Passing on a lock writes up to 17 KiB, so these parts write up to 4.3 MiB.
 	partsPerRun = 256
-	// overdueTick is the deadline of a session that waits for the functions of OnEnd, or has an attached row that cannot be
-	// deleted yet, as in a table whose migration waits. To release v0.3.0 it is an ordinary past tick.
-	overdueTick = -1
-	// overdueChoices is among how many such sessions a run of expireOverdue chooses. Reading their keys takes about 0.2 ms.
-	overdueChoices = 1000
+	// endingTick is the deadline of an expired session that waits for the functions of OnEnd, and overdueTick that of a
+	// session whose end has failed, as with a row in a table whose migration waits. To release v0.3.0 both are past ticks.
+	endingTick, overdueTick = -2, -1
+	// endingChoices and overdueChoices are among how many such sessions a run chooses. Reading 1,000 keys takes about 0.2 ms.
+	endingChoices, overdueChoices = 32, 1000
 )
 
 // reading is the state of the clock.
@@ -74,10 +74,10 @@ func expire(tx *quorate.Tx) error {
 	tick := advanceClock(tx)
 	hasEndFuncs, work := len(endFuncsOf(tx)) > 0, 0
 	for due := range deadlines.Keys(tx, quorate.From(deadlineKey{}), quorate.Before(deadlineKey{Tick: tick + 1})) {
-		if hasEndFuncs {
-			markOverdue(tx, due)
+		if s, _ := sessions.Get(tx, due.Session); hasEndFuncs && !s.isPlaceholder() {
+			postpone(tx, due, endingTick)
 		} else if err := expireSession(tx, due, &work); err != nil {
-			markOverdue(tx, due)
+			postpone(tx, due, overdueTick)
 		}
 		if work++; work >= partsPerRun {
 			break
@@ -86,19 +86,21 @@ func expire(tx *quorate.Tx) error {
 	return nil
 }
 
-// expireOverdue is the trigger for the sessions that expire has left. It fails while none of them can end, so the
-// status shows the cause. It ends one session in a run and tries them in random order, so that a session whose end
-// is slow or never returns cannot keep the others from ending.
-func expireOverdue(tx *quorate.Tx) (first error) {
-	var overdue []deadlineKey
-	for due := range deadlines.Keys(tx, quorate.PrefixFields(deadlineKey{Tick: overdueTick}, 1)) {
-		if overdue = append(overdue, due); len(overdue) == overdueChoices {
-			break
-		}
+// expireWithFuncs is the trigger that runs the functions of OnEnd. It ends one random session in a run, so that a
+// function that is slow for one session, or never returns, cannot keep the other sessions from ending.
+func expireWithFuncs(tx *quorate.Tx) error {
+	if due := shuffled(tx, endingTick, endingChoices); len(due) > 0 && expireSession(tx, due[0], new(0)) != nil {
+		postpone(tx, due[0], overdueTick)
 	}
+	return nil
+}
+
+// expireOverdue is the trigger for the sessions whose end has failed. It fails while none of them can end, so the
+// status shows the cause, and the clock and the other sessions are not affected.
+func expireOverdue(tx *quorate.Tx) (first error) {
 	work := 0
-	for _, i := range rand.Perm(len(overdue)) {
-		err := expireSession(tx, overdue[i], &work)
+	for _, due := range shuffled(tx, overdueTick, overdueChoices) {
+		err := expireSession(tx, due, &work)
 		if err == nil {
 			return nil
 		}
@@ -108,6 +110,17 @@ func expireOverdue(tx *quorate.Tx) (first error) {
 		}
 	}
 	return first
+}
+
+// shuffled returns the first sessions of a tick in random order.
+func shuffled(tx *quorate.Tx, tick int64, most int) (keys []deadlineKey) {
+	for due := range deadlines.Keys(tx, quorate.PrefixFields(deadlineKey{Tick: tick}, 1)) {
+		if keys = append(keys, due); len(keys) == most {
+			break
+		}
+	}
+	rand.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
+	return keys
 }
 
 // expireSession ends a session within partsPerRun, and adds its parts to work. After an error the session is unchanged.
@@ -123,12 +136,12 @@ func expireSession(tx *quorate.Tx, due deadlineKey, work *int) error {
 	return err
 }
 
-// markOverdue leaves a session to expireOverdue.
-func markOverdue(tx *quorate.Tx, due deadlineKey) {
+// postpone leaves a session to the trigger for endingTick or overdueTick.
+func postpone(tx *quorate.Tx, due deadlineKey, tick int64) {
 	deadlines.Delete(tx, due)
-	deadlines.Put(tx, deadlineKey{overdueTick, due.Session}, true)
+	deadlines.Put(tx, deadlineKey{tick, due.Session}, true)
 	if s, lives := sessions.Get(tx, due.Session); lives {
-		s.Deadline = overdueTick
+		s.Deadline = tick
 		sessions.Put(tx, due.Session, s)
 	}
 }

@@ -24,8 +24,8 @@ func (c Close) Apply(tx *quorate.Tx) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if s.User != tx.Caller() {
-		audit(tx, eventForced, "close session %d of user %.64q", c.Session, s.User)
+	if s.Owner.isForcedBy(&tx.View) {
+		audit(tx, eventForced, "close session %d of user %.64q", c.Session, s.Owner.user())
 	}
 	_, err = endSession(tx, Ending{Session: c.Session}, s, partsPerRun)
 	return err == nil, err
@@ -43,7 +43,7 @@ type Ending struct {
 // Detach. Several functions run in the order of Define.
 //
 // An error or a panic undoes the transaction, so the session keeps its rows and locks. Close then fails. An expiry is
-// retried, and the status shows the cause as the failure of the trigger lease.expire_overdue.
+// retried, and the status shows the cause as the failure of a trigger of this package.
 func OnEnd(name string, fn func(tx *quorate.Tx, ending Ending) error) quorate.Part {
 	if name == "" || fn == nil {
 		panic("lease.OnEnd needs a name and a function")
@@ -82,6 +82,9 @@ func endSession(tx *quorate.Tx, ending Ending, s session, most int) (parts int, 
 		if err := runEndFuncs(tx, ending); err != nil {
 			return s.Parts, err
 		}
+		if ending.Expired && s.Token != 0 {
+			auditExpiry(tx, id)
+		}
 	}
 	for key := range attachments.Keys(tx, quorate.PrefixFields(attachmentKey{Session: id}, 1)) {
 		deleteAttached(tx, key)
@@ -93,9 +96,6 @@ func endSession(tx *quorate.Tx, ending Ending, s session, most int) (parts int, 
 			break
 		}
 		c, _ := claims.Get(tx, key) // the release of an earlier claim may have granted it
-		if ending.Expired && !s.isPlaceholder() && c.Token != 0 && c.Token <= s.Token {
-			audit(tx, eventExpired, "expire %s", describeHold(key, c))
-		}
 		release(tx, key, c)
 		parts++
 	}

@@ -114,7 +114,7 @@ func TestOnEnd_MistakeDelaysOnlyItsSession(t *testing.T) {
 					time.Sleep(20 * time.Second)
 				}
 				jobs := fmt.Sprint(c.Leader().Node().Status(t.Context()).Jobs)
-				if got, left := allEndings(t, c), listClaims(t, t.Context(), c, ""); len(got) != 3 || got[id] != "" || len(left) != 1 || !strings.Contains(jobs, "lease.expire_overdue") {
+				if got, left := allEndings(t, c), listClaims(t, t.Context(), c, ""); len(got) != 3 || got[id] != "" || len(left) != 1 || !strings.Contains(jobs, "trigger lease.") {
 					t.Errorf("the endings are %v, the claims %v, and the jobs %s", got, left, jobs)
 				}
 				faulty.Store(0)
@@ -125,6 +125,31 @@ func TestOnEnd_MistakeDelaysOnlyItsSession(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestOnEnd_ManyFailuresDelayNoOtherSession(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sound atomic.Uint64
+		c := quoratetest.NewCluster(t, serviceWith(func(tx *quorate.Tx, ending lease.Ending) error {
+			if uint64(ending.Session) != sound.Load() {
+				return errors.New("a mistake")
+			}
+			return recordEnding(tx, ending)
+		}), 1)
+		err := c.Update(t.Context(), func(tx *quorate.Tx) (err error) {
+			for i := 0; i < 1100 && err == nil; i++ {
+				_, err = lease.Open{TTL: time.Second}.Apply(tx)
+			}
+			return err
+		})
+		time.Sleep(5 * time.Second)
+		id := openWithParts(t, c, 0)
+		sound.Store(uint64(id))
+		time.Sleep(3 * time.Second)
+		if got := allEndings(t, c); err != nil || got[id] == "" {
+			t.Errorf("the endings are %v, %v", got, err)
+		}
+	})
 }
 
 // Operations of the library reuse their handles, unless code of the user can keep one.

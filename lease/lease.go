@@ -55,6 +55,7 @@ var (
 var Service = quorate.Define("lease",
 	numbers, clock, currentTick, sessions, deadlines, attachments, owners, locks, claims, queue, withdrawn, Entries, events, auditSource,
 	internal.Upkeep(quorate.Trigger(internal.SessionTrigger, expire)),
+	internal.Upkeep(quorate.Trigger("lease.on_end", expireWithFuncs)),
 	internal.Upkeep(quorate.Trigger("lease.expire_overdue", expireOverdue)),
 	quorate.Write[Open]("LEASE.OPEN", "Open a session and return its id. It expires unless it is renewed within its TTL."),
 	internal.Upkeep(quorate.Write[Renew]("LEASE.RENEW", "Renew a session and return its TTL.")),

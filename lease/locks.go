@@ -34,7 +34,7 @@ type claim struct {
 	// that of the claim. HoldUntil is the tick with which HoldMin has passed.
 	Host       string
 	Process    int
-	User       string
+	Owner      owner
 	Since      time.Time
 	HoldMin    time.Duration
 	HoldUntil  int64
@@ -99,7 +99,7 @@ func (a Acquire) Apply(tx *quorate.Tx) (uint64, error) {
 	}
 	key := claimKey{a.Session, a.Name, a.Claim}
 	if c, exists := claims.Get(tx, key); exists {
-		return c.Token, checkOwner(&tx.View, a.Session, c.User)
+		return c.Token, checkOwner(&tx.View, a.Session, c.Owner)
 	}
 	if err := addPart(tx, a.Session); err != nil {
 		return 0, err
@@ -115,7 +115,7 @@ func (a Acquire) Apply(tx *quorate.Tx) (uint64, error) {
 		return 0, ErrHeld
 	}
 	c := claim{
-		Ticket: nextNumber(tx), Value: a.Value, Host: a.Host, Process: a.Process, User: tx.Caller(), Since: tx.Now(),
+		Ticket: nextNumber(tx), Value: a.Value, Host: a.Host, Process: a.Process, Owner: callerAsOwner(&tx.View), Since: tx.Now(),
 		HoldMin: a.HoldMin, Reconciled: a.Reconciled,
 	}
 	if l.Held == a.Limit {
@@ -194,9 +194,9 @@ func (r Release) Apply(tx *quorate.Tx) (bool, error) {
 		return false, nil
 	}
 	if !lives {
-		s.User = c.User
+		s.Owner = c.Owner
 	}
-	if err := checkOwner(&tx.View, r.Session, s.User); err != nil {
+	if err := checkOwner(&tx.View, r.Session, s.Owner); err != nil {
 		return false, err
 	}
 	if lives && r.Final {
@@ -205,7 +205,7 @@ func (r Release) Apply(tx *quorate.Tx) (bool, error) {
 	if !exists || c.Released {
 		return false, nil
 	}
-	if c.Token != 0 && s.User != tx.Caller() {
+	if c.Token != 0 && s.Owner.isForcedBy(&tx.View) {
 		audit(tx, eventForced, "release %s", describeHold(key, c))
 	}
 	release(tx, key, c)
@@ -220,10 +220,13 @@ func release(tx *quorate.Tx, key claimKey, c claim) {
 	}
 	claims.Delete(tx, key)
 	removePart(tx, key.Session)
-	key.Session = addSession(tx, session{Deadline: c.HoldUntil, Parts: 1, User: c.User})
+	key.Session = addSession(tx, session{Deadline: c.HoldUntil, Parts: 1, Owner: c.Owner})
 	c.Released = true
 	claims.Put(tx, key, c)
 	queue.Put(tx, queueKey{key.Name, false, c.Ticket}, key)
+	l, _ := locks.Get(tx, key.Name)
+	l.Version = nextNumber(tx)
+	locks.Put(tx, key.Name, l)
 }
 
 // remove deletes a claim, and passes its place on.
@@ -265,7 +268,7 @@ type Holders struct {
 // Roster is the result of Holders.
 type Roster struct {
 	Holders []Holder // in the order of their tokens
-	Version uint64   // 0 if there are none
+	Version uint64   // 0 if the lock is free
 }
 
 // Holder is a claim that holds a lock.
@@ -291,7 +294,9 @@ func (h Holders) Read(view *quorate.View) (Roster, error) {
 	}
 	roster := Roster{Version: l.Version}
 	for key, c := range holdersOf(view, h.Name) {
-		roster.Holders = append(roster.Holders, Holder{key.Session, c.Token, c.Value})
+		if !c.Released {
+			roster.Holders = append(roster.Holders, Holder{key.Session, c.Token, c.Value})
+		}
 	}
 	return roster, nil
 }

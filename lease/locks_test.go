@@ -110,7 +110,7 @@ func TestAcquire_HoldMin(t *testing.T) {
 				mustDo(t, db, end(id))
 				db.Advance(time.Minute - 1)
 				kept := listClaims(t, t.Context(), db, "")[0]
-				if kept.State != lease.StateKept {
+				if kept.State != lease.StateKept || len(holders(t, db, "lock")) > 0 {
 					t.Fatalf("just before the end of the minimum: %+v", kept)
 				}
 				err := db.View(t.Context(), func(view *quorate.View) error {

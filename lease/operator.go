@@ -38,7 +38,7 @@ type Claim struct {
 
 func describeClaim(view *quorate.View, key claimKey, c claim) Claim {
 	described := Claim{
-		Name: key.Name, State: StateHeld, Host: c.Host, Process: c.Process, User: c.User,
+		Name: key.Name, State: StateHeld, Host: c.Host, Process: c.Process, User: c.Owner.user(),
 		Session: key.Session, Claim: key.Number, Token: c.Token, Value: c.Value,
 	}
 	if c.Token == 0 {
@@ -139,6 +139,9 @@ func (b Break) Apply(tx *quorate.Tx) (broken []Claim, err error) {
 	}
 	for _, key := range keys {
 		c, _ := claims.Get(tx, key)
+		if err := checkOwner(&tx.View, key.Session, c.Owner); err != nil {
+			return nil, err
+		}
 		broken = append(broken, describeClaim(&tx.View, key, c))
 		audit(tx, eventForced, "break %s", describeHold(key, c))
 		remove(tx, key, c)

@@ -3,6 +3,7 @@ package lease
 import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/acl"
 )
 
 // A user with a rule lock= may use only the locks that those rules name, and only its own sessions. For other users,
@@ -16,10 +17,46 @@ func checkLock(view *quorate.View, name string) error {
 	return nil
 }
 
+// owner is who has opened a session or made a claim: the name of a caller, or one of the values below. Those are short,
+// because each renewal rewrites the owner of its session.
+type owner string
+
+const (
+	ownerUnknown owner = "" // a leader of release v0.3.0 records none
+	ownerDefault owner = "*"
+	ownerProcess owner = "-" // the process of a node
+)
+
+func callerAsOwner(view *quorate.View) owner {
+	if name := view.Caller(); name != "" {
+		return owner(name)
+	}
+	if internal.OriginOf(view).Login == "" {
+		return ownerProcess
+	}
+	return ownerDefault
+}
+
+// user returns the name of the owner's user, or "" if it has none.
+func (o owner) user() string {
+	switch o {
+	case ownerDefault:
+		return acl.Default
+	case ownerProcess:
+		return ""
+	}
+	return string(o)
+}
+
+// isForcedBy reports whether a call is known to come from another caller than the owner.
+func (o owner) isForcedBy(view *quorate.View) bool {
+	return o != ownerUnknown && o != callerAsOwner(view)
+}
+
 // checkOwner refuses a session that the user may not use.
-func checkOwner(view *quorate.View, id ID, owner string) error {
-	if user := internal.UserOf(view); user.HasLockRules() && owner != view.Caller() {
-		return quorate.Errorf(quorate.CodeForbidden, "user %s has no permissions to use session %d, which another user has opened", user.Name, id)
+func checkOwner(view *quorate.View, id ID, o owner) error {
+	if user := internal.UserOf(view); user.HasLockRules() && o != callerAsOwner(view) {
+		return quorate.Errorf(quorate.CodeForbidden, "user %s has no permissions to use session %d, because it is not that session's owner", user.Name, id)
 	}
 	return nil
 }

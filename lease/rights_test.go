@@ -51,6 +51,7 @@ func TestRights_ByLockName(t *testing.T) {
 		for name, rules := range map[string]string{
 			"limited":  "lock=Jobs:* LOCK=one +@read +@write",
 			"wide":     "~* &* +@all lock=Jobs:* lock=one",
+			"default":  "lock=Jobs:* lock=one",
 			"reset":    "~table(lease.*) +@read +@write lock=one resetlocks",
 			"explicit": "~table(lease.*) +lease.open +lease.renew +lease.acquire +lease.release +lease.close",
 			"careful":  "~table(lease.*) +@write -lease.release",
@@ -74,14 +75,14 @@ func TestRights_ByLockName(t *testing.T) {
 				}
 			}
 		}
-		for _, user := range []string{"limited", "wide"} {
+		for _, user := range []string{"limited", "wide", "default"} {
 			own, err := quorate.Do(auth.As(t.Context(), user), db, lease.Open{})
 			if err != nil {
 				t.Fatal(err)
 			}
 			want(user, quorate.CodeForbidden,
 				lease.Acquire{Name: "other", Session: own}, lease.Acquire{Name: "jobs:a", Session: own}, lease.Acquire{Name: "one more", Session: own},
-				lease.Await{Name: "other", Session: foreign}, lease.Holders{Name: "other"}, lease.Break{Name: "other"},
+				lease.Await{Name: "other", Session: foreign}, lease.Holders{Name: "other"}, lease.Break{Name: "other"}, lease.Break{Name: "Jobs:foreign"},
 				lease.Acquire{Name: "one", Session: foreign}, lease.Acquire{Name: "Jobs:foreign", Session: foreign}, lease.Put{Key: "k", Session: foreign},
 				lease.Release{Name: "Jobs:foreign", Session: foreign}, lease.Release{Name: "one", Session: foreign, Final: true},
 				lease.Renew{Session: foreign}, lease.Reconcile{Session: foreign}, lease.Remaining{Session: foreign}, lease.Close{Session: foreign})

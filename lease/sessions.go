@@ -20,8 +20,7 @@ type session struct {
 	Parts int
 	// Token is the newest one that it was granted.
 	Token uint64
-	// User is the caller who opened it.
-	User string
+	Owner owner
 	// Broken is set from a Break of one of its locks until the next Reconcile.
 	Broken bool
 }
@@ -36,7 +35,7 @@ func ownSession(view *quorate.View, id ID) (session, error) {
 	if !ok || s.isPlaceholder() {
 		return session{}, ErrEnded
 	}
-	return s, checkOwner(view, id, s.User)
+	return s, checkOwner(view, id, s.Owner)
 }
 
 // addSession stores a new session.
@@ -64,7 +63,7 @@ func (o Open) Validate() error {
 func (o Open) Apply(tx *quorate.Tx) (ID, error) {
 	internal.BeginSpan(&tx.View)
 	defer internal.EndSpan(&tx.View)
-	return addSession(tx, session{TTL: o.TTL, Deadline: deadlineAfter(tx, o.TTL), User: tx.Caller()}), nil
+	return addSession(tx, session{TTL: o.TTL, Deadline: deadlineAfter(tx, o.TTL), Owner: callerAsOwner(&tx.View)}), nil
 }
 
 // Renew renews a session and returns its TTL, or fails with ErrEnded. Unlike Reconcile, it cannot name a lock that
