@@ -39,16 +39,18 @@ import (
 // Main runs the command line of the process and exits with its exit code. Each flag has an
 // environment variable that begins with the name of the service: TICKETS_ADDR is --addr of the
 // service tickets. An interrupt or SIGTERM stops the command gracefully; a second signal stops it immediately.
+// While lock runs a command, signals are forwarded to that command instead.
 func Main(service *quorate.Service, options ...Option) {
 	// Without this, cobra refuses to run if it is started from the Windows Explorer.
 	cobra.MousetrapHelpText = ""
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop)
+	options = append(slices.Clip(options), func(p *program) { p.ownsSignals = true })
 	os.Exit(Run(ctx, service, os.Args[1:], os.Stdin, os.Stdout, os.Stderr, options...))
 }
 
 // Run runs one command and returns its exit code. If ctx is canceled, it stops the command
-// gracefully.
+// gracefully. It forwards no signals to a command under lock, which gets SIGTERM when ctx is canceled.
 func Run(ctx context.Context, service *quorate.Service, args []string, in io.Reader, out, log io.Writer, options ...Option) int {
 	p := newProgram(service, programName(), in, out, log)
 	for _, option := range options {
@@ -106,6 +108,8 @@ type program struct {
 	shell shell
 	// hangup gets SIGHUP, or what a Windows service gets instead.
 	hangup chan os.Signal
+	// ownsSignals is set by Main. Under Run, the signals of the process belong to the calling program.
+	ownsSignals bool
 
 	// connect opens connections to nodes, and sleep is loadgen.Config.Sleep. Tests replace both to
 	// run commands on virtual time.

@@ -38,6 +38,7 @@ var layers = map[string]int{
 	"internal/watermark":    0,
 	"internal/crosssite":    0,
 	"internal/deadline":     0,
+	"internal/job":          0,
 	"internal/linger":       0,
 	"internal/ports":        0,
 	"internal/rawconn":      0,

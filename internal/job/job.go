@@ -1,0 +1,68 @@
+// Package job runs a command and all processes that descend from it, for as long as a lock is held.
+//
+// Run returns only after every process of the job has exited, and kills them all when the hold ends or the calling
+// process dies. Acquiring and renewing the lock is left to the caller. docs/LEASES.md lists what escapes on each system.
+//
+// On Windows a job is a job object. On Unix, the program starts itself twice more:
+//
+//	caller               renews the lock
+//	└─ guard             in its own session; kills the job at the deadline, or when the caller or the relay dies
+//	   └─ relay          forwards signals and waits for the job; kills it when the caller or the guard dies
+//	      └─ command
+//
+// The relay and the command stay in the caller's process group, so the terminal, pipelines and job control work as they
+// do without a lock. Nothing that stops or kills that group reaches the guard. The caller adopts and reaps no other
+// process, so it may have children of its own.
+package job
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os/exec"
+	"time"
+)
+
+// ErrLost is the error of a job that was killed, or not started, because its hold had ended.
+var ErrLost = errors.New("the hold has ended")
+
+// Hold is the permission for a job to run. *lease.Hold implements it.
+type Hold interface {
+	// Context returns a context that ends with the hold.
+	Context() context.Context
+	// ValidUntil returns when the hold ends, and a channel that is closed when that time has changed.
+	ValidUntil() (deadline time.Time, renewed <-chan struct{})
+}
+
+// Command is the first process of a job.
+type Command struct {
+	// Args is the program, which is looked up in PATH, and its arguments.
+	Args []string
+	Env  []string
+	// The command inherits those of Stdin, Stdout and Stderr that are files, and gets a pipe for the others.
+	Stdin          io.Reader
+	Stdout, Stderr io.Writer
+	// ForwardSignals passes the signals of this process to the job. They stay caught after Run has returned, so that
+	// one more Ctrl-C does not prevent the release of the lock.
+	ForwardSignals bool
+}
+
+// Run runs the job, and returns the exit code of the command as a shell reports it. An error other than ErrLost means
+// that the command could not be started. On Unix, the end of stop sends SIGTERM to the job, unless the job has just
+// received SIGINT or SIGTERM.
+func (c Command) Run(stop context.Context, hold Hold) (int, error) {
+	if hold.Context().Err() != nil {
+		return 0, ErrLost
+	}
+	code, err := c.run(stop, hold)
+	if hold.Context().Err() != nil {
+		return 0, ErrLost
+	}
+	return code, err
+}
+
+// attach gives a process the environment and the streams of the command.
+func (c Command) attach(cmd *exec.Cmd) {
+	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Env, c.Stdin, c.Stdout, c.Stderr
+	cmd.WaitDelay = time.Second // a process outside the job may have been handed a pipe
+}

@@ -1,0 +1,92 @@
+//go:build unix
+
+package job
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+)
+
+// runRelay is the main function of the relay. It returns the exit code of the command when the whole job has ended.
+func runRelay(mark string, lifeline, requestPipe, reports *os.File) int {
+	witnessed := make(chan os.Signal, signalBuffer)
+	signal.Notify(witnessed, forwarded()...)
+	job, err := newTree(relayName, mark)
+	if err != nil {
+		send(reports, report{Failure: fmt.Sprintf("supervise it: %v", err)})
+		return exitKilled
+	}
+	decoder := json.NewDecoder(requestPipe)
+	var command launch
+	if decoder.Decode(&command) != nil {
+		return exitKilled
+	}
+	if job.child, err = command.start(mark, witnessed); err != nil {
+		errno, _ := errors.AsType[syscall.Errno](err)
+		send(reports, report{Errno: errno, Failure: err.Error()})
+		return exitKilled
+	}
+	if !relay(job, witnessed, decodeAll[syscall.Signal](decoder), receive[struct{}](lifeline)) {
+		job.kill()
+		return exitKilled
+	}
+	return job.childCode
+}
+
+// start starts the command. It must run on the main thread, as init does: on Linux the command dies with that thread.
+func (l launch) start(mark string, witnessed chan os.Signal) (pid int, err error) {
+	var args []string
+	for _, arg := range l.Args {
+		args = append(args, string(arg))
+	}
+	for _, ignored := range l.Ignored {
+		signal.Ignore(ignored) // for the command to inherit
+		defer signal.Notify(witnessed, ignored)
+	}
+	attributes := commandAttributes(mark)
+	attributes.Files = []uintptr{0, 1, 2}
+	for len(witnessed) > 0 {
+		<-witnessed // the command has missed it
+	}
+	return syscall.ForkExec(string(l.Path), args, attributes)
+}
+
+// relay forwards signals until the job has ended. It returns false as soon as the caller or the guard has closed its pipe.
+func relay(job *tree, witnessed <-chan os.Signal, requests <-chan syscall.Signal, guardDied <-chan struct{}) bool {
+	var filter signalFilter
+	sender := signalSender{job: job, group: processGroup(), owed: make(map[identity]syscall.Signal)}
+	poll := time.NewTicker(pollInterval)
+	defer poll.Stop()
+	for {
+		select {
+		case <-guardDied:
+			return false
+		case request, open := <-requests:
+			if !open {
+				return false
+			}
+			filter.request(request, time.Now())
+		case received := <-witnessed:
+			filter.witness(received.(syscall.Signal), time.Now())
+		case <-filter.due():
+			if sig, scope := filter.next(); scope != toNobody {
+				sender.send(sig, scope)
+			}
+		case <-job.exits:
+			if job.reap() && job.ended() {
+				return true
+			}
+		case <-poll.C:
+			job.track()
+			if job.childExited && job.ended() {
+				return true
+			}
+			sender.sendOwed()
+		}
+	}
+}

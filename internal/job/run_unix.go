@@ -1,0 +1,188 @@
+//go:build unix
+
+package job
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"syscall"
+	"time"
+)
+
+// The processes exchange JSON over pipes. Both ends are the same program, so the messages have no version.
+//
+//	deadlines   caller → guard          readings of sharedClock; the end of the pipe kills the job
+//	requests    caller → relay          a launch, then signals; the end of the pipe kills the job
+//	lifeline    guard → relay           nothing; the end of the pipe kills the job
+//	reports     guard, relay → caller   reports; the end of the pipe means that the job has ended
+
+// launch describes the command. It is not passed as arguments, so that pkill -f of the command spares the helpers.
+type launch struct {
+	// Path and Args are bytes, because they need not be UTF-8.
+	Path    []byte
+	Args    [][]byte
+	Ignored []syscall.Signal
+}
+
+// report is one event.
+type report struct {
+	// Guarded says that the guard has left the process group, so the command may start.
+	Guarded bool
+	// Expired says that the deadline has passed.
+	Expired bool
+	// Errno is why the command could not be started, and Failure why a helper could not.
+	Errno   syscall.Errno
+	Failure string
+}
+
+// supervisor is the caller's connection to the guard and the relay.
+type supervisor struct {
+	guard                        *exec.Cmd
+	deadlines, requests, reports *os.File
+}
+
+func (c Command) run(stop context.Context, hold Hold) (int, error) {
+	path, err := exec.LookPath(c.Args[0])
+	if err != nil {
+		return 0, err
+	}
+	signals := make(chan os.Signal, signalBuffer)
+	if c.ForwardSignals {
+		signal.Notify(signals, forwarded()...)
+	}
+	s, err := c.startSupervisor()
+	if err != nil {
+		return 0, fmt.Errorf("start the guard: %v", err) // unwrapped: it is not the command that is missing
+	}
+	command := launch{Path: []byte(path), Ignored: ignoredAtStart}
+	for _, arg := range c.Args {
+		command.Args = append(command.Args, []byte(arg))
+	}
+	exited := make(chan struct{})
+	go func() {
+		defer close(exited)
+		_ = s.guard.Wait() // its state says how it has ended
+	}()
+	err = s.supervise(stop, hold, command, signals)
+	<-exited
+	if s.guard.ProcessState == nil {
+		return 0, errors.New("wait for the guard: another part of this program has reaped it")
+	}
+	status, _ := s.guard.ProcessState.Sys().(syscall.WaitStatus)
+	return exitCode(status), err
+}
+
+func (c Command) startSupervisor() (*supervisor, error) {
+	var readers, writers [3]*os.File
+	var err error
+	for i := 0; i < len(readers) && err == nil; i++ {
+		readers[i], writers[i], err = os.Pipe()
+	}
+	s := &supervisor{guard: helperCommand(guardName), deadlines: writers[0], requests: writers[1], reports: readers[2]}
+	theirs := []*os.File{readers[0], readers[1], writers[2]}
+	defer closeAll(theirs...)
+	if err == nil {
+		c.attach(s.guard)
+		err = startHelper(s.guard, rand.Text(), theirs...)
+	}
+	if err != nil {
+		closeAll(s.deadlines, s.requests, s.reports)
+		return nil, err
+	}
+	return s, nil
+}
+
+// supervise informs the helpers until both have exited.
+func (s *supervisor) supervise(stop context.Context, hold Hold, command launch, signals <-chan os.Signal) (err error) {
+	defer closeAll(s.deadlines, s.requests, s.reports)
+	reports := receive[report](s.reports)
+	renewed, lost := s.extend(hold), hold.Context().Done()
+	// Requests wait until the launch has been sent.
+	var toForward <-chan os.Signal
+	var toStop <-chan struct{}
+	for {
+		select {
+		case <-renewed:
+			renewed = s.extend(hold)
+		case <-lost:
+			lost = nil
+			closeAll(s.deadlines, s.requests)
+			s.wakeGuard()
+		case received := <-toForward:
+			send(s.requests, received)
+		case <-toStop:
+			toStop = nil
+			send(s.requests, stopRequest)
+		case r, open := <-reports:
+			switch {
+			case !open:
+				return err
+			case r.Guarded:
+				send(s.requests, command)
+				toForward, toStop = signals, stop.Done()
+			case r.Expired:
+				err = ErrLost
+			case r.Errno != 0:
+				err = &os.PathError{Op: "fork/exec", Path: string(command.Path), Err: r.Errno}
+			default:
+				err = errors.New(r.Failure)
+			}
+		}
+	}
+}
+
+// extend sends the current deadline to the guard.
+func (s *supervisor) extend(hold Hold) (renewed <-chan struct{}) {
+	deadline, renewed := hold.ValidUntil()
+	now := sharedClock() // first, so that a pause of this process can only make the deadline earlier
+	if hold.Context().Err() == nil {
+		send(s.deadlines, now+time.Until(deadline))
+	}
+	s.wakeGuard()
+	return renewed
+}
+
+// wakeGuard continues a stopped guard. If it was stopped just as it left the process group, nobody else would.
+func (s *supervisor) wakeGuard() { _ = s.guard.Process.Signal(syscall.SIGCONT) }
+
+// send writes a message. An error means that the receiver has exited, which the sender learns from its own pipe.
+func send(pipe *os.File, message any) { _ = json.NewEncoder(pipe).Encode(message) }
+
+// receive returns the messages of a pipe. The channel is closed at the end of the pipe.
+func receive[T any](pipe *os.File) <-chan T { return decodeAll[T](json.NewDecoder(pipe)) }
+
+func decodeAll[T any](decoder *json.Decoder) <-chan T {
+	messages := make(chan T)
+	go func() {
+		defer close(messages)
+		for {
+			var message T
+			if decoder.Decode(&message) != nil {
+				return
+			}
+			messages <- message
+		}
+	}()
+	return messages
+}
+
+// closeAll closes files, which may be nil or closed already.
+func closeAll(files ...*os.File) {
+	for _, file := range files {
+		_ = file.Close()
+	}
+}
+
+// exitCode returns the exit code of a process as a shell reports it.
+func exitCode(status syscall.WaitStatus) int {
+	if status.Signaled() {
+		return signalExitBase + int(status.Signal())
+	}
+	return status.ExitStatus()
+}
