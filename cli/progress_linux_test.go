@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/cli"
 	"github.com/quorate/quorate/internal/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -20,6 +21,11 @@ import (
 
 // onTerminal runs a command with a file as its input and a pseudo-terminal for both outputs, and returns what that got.
 func onTerminal(t *testing.T, input string, args ...string) string {
+	t.Helper()
+	return serviceOnTerminal(t, kv.Service, input, args...)
+}
+
+func serviceOnTerminal(t *testing.T, service *quorate.Service, input string, args ...string) string {
 	t.Helper()
 	check := func(err error) {
 		t.Helper()
@@ -42,7 +48,7 @@ func onTerminal(t *testing.T, input string, args ...string) string {
 	defer in.Close()
 	go func() {
 		defer terminal.Close()
-		cli.Run(t.Context(), kv.Service, args, in, terminal, terminal)
+		cli.Run(t.Context(), service, args, in, terminal, terminal)
 	}()
 	shown, _ := io.ReadAll(master) // it ends with an error when the terminal is closed
 	return string(shown)
