@@ -3,7 +3,8 @@
 // Run returns only after every process of the job has exited, and kills them all when the hold ends or the calling
 // process dies. Acquiring and renewing the lock is left to the caller. docs/LEASES.md lists what escapes on each system.
 //
-// On Windows a job is a job object. On Unix, the program starts itself twice more:
+// On Windows a job is a job object, which a guard terminates at the deadline if the caller is suspended. The guard is
+// another process of the same program. On Unix there are two such helpers:
 //
 //	caller               renews the lock
 //	└─ guard             in its own session; kills the job at the deadline, or when the caller or the relay dies

@@ -50,6 +50,15 @@ func TestRun_HoldEnds_KillsOrphans(t *testing.T) {
 	s.mustHaveEnded("detached")
 }
 
+// The context of the hold does not end, as in a caller that is suspended.
+func TestRun_DeadlinePasses_KillsAll(t *testing.T) {
+	s := newStage(t)
+	mustExit := s.lock(tangle...)
+	s.actor(roleLock).order("renew 0s")
+	mustExit(exitLost)
+	s.mustHaveEnded(tangle...)
+}
+
 func TestRun_CallerKilled_KillsAll(t *testing.T) {
 	s := newStage(t)
 	s.lock(tangle...)

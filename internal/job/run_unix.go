@@ -5,14 +5,12 @@ package job
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"os/signal"
 	"syscall"
-	"time"
 )
 
 // The processes exchange JSON over pipes. Both ends are the same program, so the messages have no version.
@@ -139,38 +137,12 @@ func (s *supervisor) supervise(stop context.Context, hold Hold, command launch, 
 
 // extend sends the current deadline to the guard.
 func (s *supervisor) extend(hold Hold) (renewed <-chan struct{}) {
-	deadline, renewed := hold.ValidUntil()
-	now := sharedClock() // first, so that a pause of this process can only make the deadline earlier
-	if hold.Context().Err() == nil {
-		send(s.deadlines, now+time.Until(deadline))
-	}
-	s.wakeGuard()
-	return renewed
+	defer s.wakeGuard()
+	return sendDeadline(s.deadlines, hold)
 }
 
 // wakeGuard continues a stopped guard. If it was stopped just as it left the process group, nobody else would.
 func (s *supervisor) wakeGuard() { _ = s.guard.Process.Signal(syscall.SIGCONT) }
-
-// send writes a message. An error means that the receiver has exited, which the sender learns from its own pipe.
-func send(pipe *os.File, message any) { _ = json.NewEncoder(pipe).Encode(message) }
-
-// receive returns the messages of a pipe. The channel is closed at the end of the pipe.
-func receive[T any](pipe *os.File) <-chan T { return decodeAll[T](json.NewDecoder(pipe)) }
-
-func decodeAll[T any](decoder *json.Decoder) <-chan T {
-	messages := make(chan T)
-	go func() {
-		defer close(messages)
-		for {
-			var message T
-			if decoder.Decode(&message) != nil {
-				return
-			}
-			messages <- message
-		}
-	}()
-	return messages
-}
 
 // closeAll closes files, which may be nil or closed already.
 func closeAll(files ...*os.File) {

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// pollInterval is how often a job is checked for processes that have outlived the command.
+// pollInterval is how often a job is checked for processes that have outlived the command, and the guard reads the clock.
 const pollInterval = 20 * time.Millisecond
 
 // run forwards nothing: the console sends its events to all of its processes.
@@ -33,14 +33,14 @@ func (c Command) run(_ context.Context, hold Hold) (int, error) {
 	if err := cmd.Start(); err != nil {
 		return 0, err
 	}
-	if err = runInJob(hold.Context(), job, uint32(cmd.Process.Pid)); err != nil {
+	if err = runInJob(hold, job, uint32(cmd.Process.Pid)); err != nil {
 		_ = cmd.Process.Kill() // it may have exited
 	}
 	_ = cmd.Wait() // its state says how it has ended
 	return cmd.ProcessState.ExitCode(), err
 }
 
-// newJobObject returns a job object whose processes are killed when this process, which has the only handle, dies.
+// newJobObject returns a job object whose processes are killed when its last handle is closed.
 func newJobObject() (windows.Handle, error) {
 	job, err := windows.CreateJobObject(nil, nil)
 	if err != nil {
@@ -55,8 +55,8 @@ func newJobObject() (windows.Handle, error) {
 	return job, nil
 }
 
-// runInJob resumes a suspended process in a job, and waits until the job is empty. The end of held kills the job.
-func runInJob(held context.Context, job windows.Handle, pid uint32) error {
+// runInJob resumes a suspended process in a job, and waits until the job is empty. The end of the hold kills the job.
+func runInJob(hold Hold, job windows.Handle, pid uint32) (err error) {
 	process, err := windows.OpenProcess(windows.PROCESS_SET_QUOTA|windows.PROCESS_TERMINATE|windows.SYNCHRONIZE, false, pid)
 	if err != nil {
 		return fmt.Errorf("open its process: %w", err)
@@ -65,6 +65,16 @@ func runInJob(held context.Context, job windows.Handle, pid uint32) error {
 	if err := windows.AssignProcessToJobObject(job, process); err != nil {
 		return fmt.Errorf("add it to a job object: %w", err)
 	}
+	stopGuard, err := startGuard(job, hold)
+	if err != nil {
+		return fmt.Errorf("start the guard: %v", err) // unwrapped: it is not the command that is missing
+	}
+	defer func() {
+		if expired := stopGuard(); expired {
+			err = ErrLost
+		}
+	}()
+	held := hold.Context()
 	if held.Err() != nil {
 		return ErrLost
 	}

@@ -35,14 +35,14 @@ func (f file) onlySetsHooks(body *ast.BlockStmt) bool {
 	return true
 }
 
-// helperEntry is the only file that may take over a process before main: one that its package has started as a helper.
-const helperEntry = "internal/job/helper_unix.go"
+// helperEntry begins the only files that may take over a process before main: one that their package has started as a helper.
+const helperEntry = "internal/job/helper_"
 
 // checkEndings finds code that ends the process where a library must not, and
 // code that runs before main.
 func checkEndings(files []file) (broken []string) {
 	for _, f := range files {
-		if f.test || f.path == helperEntry {
+		if f.test || strings.HasPrefix(f.path, helperEntry) {
 			continue
 		}
 		pkg, _ := packageOf(f.folder)

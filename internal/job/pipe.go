@@ -1,0 +1,38 @@
+package job
+
+import (
+	"encoding/json"
+	"io"
+	"time"
+)
+
+// send writes a message. An error means that the receiver has exited, which the sender learns from its own pipe.
+func send(pipe io.Writer, message any) { _ = json.NewEncoder(pipe).Encode(message) }
+
+// receive returns the messages of a pipe. The channel is closed at the end of the pipe.
+func receive[T any](pipe io.Reader) <-chan T { return decodeAll[T](json.NewDecoder(pipe)) }
+
+func decodeAll[T any](decoder *json.Decoder) <-chan T {
+	messages := make(chan T)
+	go func() {
+		defer close(messages)
+		for {
+			var message T
+			if decoder.Decode(&message) != nil {
+				return
+			}
+			messages <- message
+		}
+	}()
+	return messages
+}
+
+// sendDeadline sends the current deadline of a hold to the guard, as a reading of sharedClock.
+func sendDeadline(pipe io.Writer, hold Hold) (renewed <-chan struct{}) {
+	deadline, renewed := hold.ValidUntil()
+	now := sharedClock() // first, so that a pause of this process can only make the deadline earlier
+	if hold.Context().Err() == nil {
+		send(pipe, now+time.Until(deadline))
+	}
+	return renewed
+}
