@@ -56,6 +56,13 @@ func TestMain(m *testing.M) {
 	if config := os.Getenv(nodeVariable); config != "" {
 		os.Exit(runNode(config))
 	}
+	if journal := os.Getenv(jobVariable); journal != "" {
+		if err := runJobProcess(journal, os.Args[1:]); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+		return
+	}
 	flag.Parse()
 	os.Exit(run(m))
 }

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"syscall"
+	"time"
 
 	"golang.org/x/sys/windows"
 )
@@ -41,4 +43,20 @@ func resume(*os.Process) error { return errors.ErrUnsupported }
 func endedBySignal(err error) bool {
 	exit, ok := errors.AsType[*exec.ExitError](err)
 	return ok && uint32(exit.ExitCode()) == uint32(windows.STATUS_CONTROL_C_EXIT)
+}
+
+// jobTTL is the TTL of quorate lock. Under Wine, starting the processes of a job can take a second.
+const jobTTL = 3 * time.Second
+
+// disturbances is what may happen to quorate lock. It may have exited already.
+var disturbances = map[string]func(*os.Process, time.Duration){
+	"Ctrl-C":     func(p *os.Process, _ time.Duration) { _ = sendEvent(p, windows.CTRL_C_EVENT) },
+	"Ctrl-Break": func(p *os.Process, _ time.Duration) { _ = sendEvent(p, windows.CTRL_BREAK_EVENT) },
+	"kill":       func(p *os.Process, _ time.Duration) { _ = p.Kill() },
+}
+
+// workerAttributes returns how a worker of a job is started.
+func workerAttributes(kind workerKind) *syscall.SysProcAttr {
+	flags := map[workerKind]uint32{workerGrouped: windows.CREATE_NEW_PROCESS_GROUP, workerDetached: windows.DETACHED_PROCESS}
+	return &syscall.SysProcAttr{CreationFlags: flags[kind]}
 }
