@@ -3,7 +3,7 @@ package internal
 import "github.com/quorate/quorate"
 
 // UpkeepBytesMax bounds the arguments of upkeep. A larger call is ordinary load.
-const UpkeepBytesMax = 32 << 10
+const UpkeepBytesMax = 30 << 10
 
 // Upkeep marks an Operation or a Trigger as upkeep: work that keeps or gives back what a caller already has, such as
 // the renewal, release and expiry of a lock. Package admission refuses upkeep last.
@@ -21,6 +21,16 @@ func IsUpkeep(s *quorate.Service, call *quorate.Call) bool {
 		size += len(arg)
 	}
 	return size <= UpkeepBytesMax
+}
+
+// AllUpkeep reports whether there are calls, and each of them is upkeep.
+func AllUpkeep(s *quorate.Service, calls []quorate.Call) bool {
+	for i := range calls {
+		if !IsUpkeep(s, &calls[i]) {
+			return false
+		}
+	}
+	return len(calls) > 0
 }
 
 // IsUpkeepName is IsUpkeep for a server that has not read the arguments yet.

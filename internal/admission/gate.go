@@ -31,23 +31,28 @@ type Gate struct {
 	headroom atomic.Pointer[Headroom]
 	// written is the sum of the arguments of Entry.End.
 	written atomic.Int64
-	// lastSpace counts what callers write while a disk is full.
-	lastSpace lastSpace
+	// While a disk is full, lastSpace counts what ordinary calls write, upkeepSpace what upkeep writes that adds rows, and
+	// upkeepCalls the other upkeep.
+	lastSpace, upkeepSpace lastSpace
+	upkeepCalls            buckets
 	// roomExpected is the log time until which a full disk may get room from what was deleted.
 	roomExpected logtime.Time
 	// limited is set if slow calls of the current entry may have to be refused.
 	limited bool
 	// beyond is the last call of the current entry if its reply was admitted beyond the share of its caller, or nil.
 	beyond *quorate.Call
+	// upkeepReply is the same for a reply that was admitted from the allowance of upkeep.
+	upkeepReply *quorate.Call
 }
 
 // NewGate returns a gate that has counted nothing, and knows no limit of the disk.
 func NewGate(c Config) *Gate {
 	g := &Gate{
-		repliesMax: c.RepliesMax,
-		time:       timeShares{usage: usage{window: timeWindow}, runaways: usage{window: runawayWindow}},
-		quotas:     quotas{measure: c.Measure},
-		lastSpace:  lastSpace{asked: usage{window: lastSpaceWindow}, granted: usage{window: lastSpaceWindow}},
+		repliesMax:  c.RepliesMax,
+		time:        timeShares{usage: usage{window: timeWindow}, runaways: usage{window: runawayWindow}},
+		quotas:      quotas{measure: c.Measure, overdrafts: usage{window: upkeepWindow}},
+		lastSpace:   lastSpace{asked: usage{window: lastSpaceWindow}, granted: usage{window: lastSpaceWindow}},
+		upkeepSpace: lastSpace{asked: usage{window: upkeepWindow}, granted: usage{window: upkeepWindow}},
 	}
 	g.chosenReplies.setWindow(c.ReplyWindow)
 	g.sessionReplies.setWindow(c.ReplyWindow)
@@ -78,7 +83,7 @@ type Entry struct {
 // whose rows were not measured in that term.
 func (g *Gate) Begin(calls []quorate.Call, users *acl.List, term uint64, now logtime.Time) Entry {
 	e := Entry{gate: g, headroom: g.headroom.Load(), now: now}
-	g.beyond = nil
+	g.beyond, g.upkeepReply = nil, nil
 	g.limited = g.time.begin(calls, now)
 	g.quotas.begin(calls, users, term)
 	return e
@@ -103,14 +108,14 @@ func (e *Entry) Admit(call *quorate.Call) error {
 // user is nil for the process itself. If Charge returns an error, the command must be rolled back.
 func (e *Entry) Charge(call *quorate.Call, user *acl.User, writes Writes, before, after int) error {
 	if e.gate.Written()-e.headroom.Since+int64(after) >= e.headroom.Total {
-		if err := e.chargeFullDisk(call, after-before, writes.Shrinks()); err != nil {
+		if err := e.chargeFullDisk(call, after-before, writes); err != nil {
 			return err
 		}
 	}
 	if user == nil || user.Bytes == 0 {
 		return nil
 	}
-	return e.gate.quotas.charge(user, writes.RowsGrowth())
+	return e.gate.quotas.charge(user, writes.RowsGrowth(), isUpkeep(call), e.now)
 }
 
 // End ends an entry that has so many bytes.

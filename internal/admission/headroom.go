@@ -2,6 +2,7 @@ package admission
 
 import (
 	"math"
+	"strings"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -26,7 +27,7 @@ type Headroom struct {
 var unlimited = Headroom{Total: math.MaxInt64, Replies: math.MaxInt64, Sessions: math.MaxInt64}
 
 // SetHeadroom sets how much the state may grow from the next entry on. Without room for more, Charge accepts
-// only calls that free space, and those that fit lastSpace.
+// only calls that free space, upkeep, and calls that fit lastSpace.
 func (g *Gate) SetHeadroom(headroom Headroom) { g.headroom.Store(&headroom) }
 
 // Written returns about how many bytes all entries that have ended add to the state.
@@ -37,20 +38,50 @@ func (g *Gate) Written() int64 { return g.written.Load() }
 const roomDelay = 2 * time.Second
 
 // chargeFullDisk returns the error of a call for which there is no headroom, or nil if the call may
-// write nevertheless. The call has written so many bytes, and shrinks is the result of Writes.Shrinks.
-func (e *Entry) chargeFullDisk(call *quorate.Call, wrote int, shrinks bool) error {
-	g := e.gate
+// write nevertheless. The call has written so many bytes.
+func (e *Entry) chargeFullDisk(call *quorate.Call, wrote int, writes Writes) error {
+	if isUpkeep(call) && e.hasSpaceForUpkeep(call, wrote, writes) {
+		return nil
+	}
+	g, shrinks := e.gate, writes.Shrinks()
 	if shrinks && wrote != 0 || e.headroom.Reclaiming {
 		g.roomExpected = e.now.Add(roomDelay)
 	}
-	if shrinks || e.headroom.Total <= 0 && g.lastSpace.take(internal.CallerOf(call), int64(wrote), e.headroom, e.now) {
+	if shrinks || e.headroom.Total <= 0 && e.hasLastSpace(call, wrote) {
 		return nil
 	}
 	if e.now < g.roomExpected || e.headroom.Total > 0 {
 		// Nodes retry the call, so a caller that has deleted enough does not notice.
-		return quorate.Errorf(quorate.CodeUnavailable, "the disk of %s is nearly full, and space is being reclaimed on it", e.headroom.Member)
+		return quorate.Errorf(quorate.CodeUnavailable, "the disk of %s is nearly full, and "+reclaimingText, e.headroom.Member)
 	}
 	return quorate.Errorf(quorate.CodeOverloaded, "the disk of %s is nearly full, so only calls that free space are accepted: delete keys, or give it more space", e.headroom.Member)
+}
+
+// reclaimingText ends the message of a refusal that may last only until space is reclaimed. It is part of the protocol.
+const reclaimingText = "space is being reclaimed on it"
+
+// IsReclaiming reports whether a leader has refused a call with an error because space is being reclaimed.
+func IsReclaiming(err error) bool {
+	return quorate.CodeOf(err) == quorate.CodeUnavailable && strings.HasSuffix(err.Error(), reclaimingText)
+}
+
+// hasSpaceForUpkeep counts upkeep on a full disk, and reports whether it is within its allowance. Unlike lastSpace, the
+// allowance does not end when other programs take the reserve.
+func (e *Entry) hasSpaceForUpkeep(call *quorate.Call, wrote int, writes Writes) bool {
+	switch reserve := e.headroom.Reserve; {
+	case internal.IsTrigger(call):
+		return true // it ends only sessions that were admitted
+	case writes.RowsGrowth() <= rewriteBytesMax:
+		return e.gate.upkeepCalls.takeUpkeep(call, reserve/upkeepReserveBytes) // only the log grows, until it is truncated
+	default:
+		return e.gate.upkeepSpace.take(upkeepOf(call), int64(wrote), reserve/upkeepSpaceShare, e.now)
+	}
+}
+
+// hasLastSpace counts an ordinary call on a full disk, and reports whether it may write so many bytes.
+func (e *Entry) hasLastSpace(call *quorate.Call, wrote int) bool {
+	caller, reserve := internal.CallerOf(call), e.headroom.Reserve
+	return caller != "" && e.headroom.Total > -reserve/overdraftShare && e.gate.lastSpace.take(caller, int64(wrote), reserve/lastSpaceShare, e.now)
 }
 
 const (
@@ -70,16 +101,12 @@ type lastSpace struct {
 	asked, granted usage
 }
 
-// take reports whether a caller may write so many bytes although the disk is full.
-func (s *lastSpace) take(caller string, bytes int64, headroom *Headroom, now logtime.Time) bool {
-	const all = "all"
-	if caller == "" || headroom.Total <= -headroom.Reserve/overdraftShare {
-		return false
-	}
+// take reports whether a caller may write so many bytes of a total for all callers.
+func (s *lastSpace) take(caller string, bytes, total int64, now logtime.Time) bool {
 	s.asked.add(caller, bytes, now)
-	if !share.Fair(s.asked.of(caller, now), headroom.Reserve/lastSpaceShare-s.granted.of(all, now)-bytes) {
+	if !share.Fair(s.asked.of(caller, now), total-s.granted.of(allCallers, now)-bytes) {
 		return false
 	}
-	s.granted.add(all, bytes, now)
+	s.granted.add(allCallers, bytes, now)
 	return true
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/logtime"
 )
 
 // The rule bytes= of a user bounds the size of the rows that the user may write. The leader measures that
@@ -34,6 +35,8 @@ type quotas struct {
 	byName    map[string]*quota
 	term      uint64 // in which they were counted
 	measuring sync.WaitGroup
+	// overdrafts counts the bytes that the upkeep of each user has added beyond its limit.
+	overdrafts usage
 }
 
 // quota is the usage of one user.
@@ -92,12 +95,24 @@ func (all *quotas) start(user *acl.User, q *quota) <-chan struct{} {
 
 // charge counts by how much a call has grown the rows of a user with a limit, or returns an error if that exceeds
 // the limit. A call that does not grow the rows always passes.
-func (all *quotas) charge(user *acl.User, growth int64) error {
+func (all *quotas) charge(user *acl.User, growth int64, upkeep bool, now logtime.Time) error {
 	q := all.byName[user.Name]
-	if used := q.offset.Load() + q.grown; growth > 0 && used+growth > user.Bytes {
+	if used := q.offset.Load() + q.grown; growth > 0 && used+growth > user.Bytes && !(upkeep && all.overdraw(user, growth, now)) {
 		return quorate.Errorf(quorate.CodeOverloaded, "user %s stores %d bytes, and %d more would exceed its limit of %d: delete keys, or raise bytes=",
 			user.Name, used, growth, user.Bytes)
 	}
 	q.grown += growth
 	return nil
+}
+
+// overdraw counts upkeep that exceeds the limit of a user, and reports whether it is within its allowance.
+func (all *quotas) overdraw(user *acl.User, growth int64, now logtime.Time) bool {
+	if growth <= rewriteBytesMax {
+		return true
+	}
+	if all.overdrafts.of(user.Name, now)+growth > upkeepQuotaBytes {
+		return false
+	}
+	all.overdrafts.add(user.Name, growth, now)
+	return true
 }

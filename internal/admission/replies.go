@@ -50,8 +50,27 @@ func (e *Entry) AdmitReply(call *quorate.Call, cached Cached) error {
 
 // HasRoomForReply reports whether the reply to a call with a new id may be cached, and counts the request.
 // Ids that users choose, sessions of clients and sessions of nodes have a limit each, so that none
-// crowds out another. Of the first two each caller has a fair share.
+// crowds out another. Of the first two each caller has a fair share, and upkeep has an allowance beyond the limit.
 func (e *Entry) HasRoomForReply(call *quorate.Call, cached Cached) bool {
+	e.gate.upkeepReply = nil
+	return e.hasOrdinaryRoom(call, cached) || isUpkeep(call) && e.hasUpkeepRoom(call)
+}
+
+// hasUpkeepRoom reports whether the caller of upkeep has room for another reply in the allowance.
+func (e *Entry) hasUpkeepRoom(call *quorate.Call) bool {
+	total := int64(e.gate.repliesMax / upkeepRepliesShare)
+	if reserve := e.headroom.Reserve; reserve > 0 {
+		total = min(total, reserve/upkeepSpaceShare/replyBytesUsual)
+	}
+	held := &e.gate.sharesOf(call).upkeep
+	if !share.Fair(held.of(upkeepOf(call), e.now)+1, total-held.of(allCallers, e.now)-1) {
+		return false
+	}
+	e.gate.upkeepReply = call
+	return true
+}
+
+func (e *Entry) hasOrdinaryRoom(call *quorate.Call, cached Cached) bool {
 	known, most, headroom := cached.Replies, e.gate.repliesMax, e.headroom.Replies
 	if inSession(call) {
 		known, headroom = cached.Sessions, e.headroom.Sessions
@@ -77,6 +96,18 @@ func (e *Entry) ChargeReply(call *quorate.Call, units int64) {
 	if e.gate.beyond == call && units > 0 {
 		s.extra.add(caller, units, e.now)
 	}
+	if e.gate.upkeepReply == call && units > 0 || units < 0 && s.hasUpkeep {
+		s.chargeUpkeep(upkeepOf(call), units, e.now)
+	}
+}
+
+// chargeUpkeep changes what a caller holds of the allowance for upkeep. Any call of the caller may free those replies,
+// because it acknowledges all earlier ones of its session.
+func (s *replyShares) chargeUpkeep(caller string, units int64, now logtime.Time) {
+	units = max(units, -max(s.upkeep.of(caller, now), 0))
+	s.upkeep.add(caller, units, now)
+	s.upkeep.add(allCallers, units, now)
+	s.hasUpkeep = s.upkeep.of(allCallers, now) > 0
 }
 
 // sharesOf returns the shares in which the reply to a call counts.
@@ -97,10 +128,14 @@ type replyShares struct {
 	// asked counts the new ids of each connection of callers that hold much, and extra those that each caller has
 	// got beyond its share.
 	asked, extra usage
+	// upkeep counts what each caller holds of the allowance for upkeep, and their sum. hasUpkeep is false if the sum is 0.
+	upkeep    usage
+	hasUpkeep bool
 }
 
 func (s *replyShares) setWindow(window time.Duration) {
 	s.window = window
+	s.upkeep.window = window
 	s.asked.window = extraWindow
 	s.extra.window = extraWindow
 }

@@ -75,6 +75,9 @@ func (e *Entry) ChargeSlow(call *quorate.Call, took time.Duration) {
 		s := &e.gate.time
 		s.slow.Store(int64(e.now))
 		s.add(caller, int64(took), e.now)
+		if isUpkeep(call) {
+			took = min(took, timeWindowMax/2) // a single pause of the process must not end sessions
+		}
 		s.add(operation(call), int64(took), e.now)
 	}
 }
@@ -95,10 +98,12 @@ func (s *timeShares) refusal(call *quorate.Call, now logtime.Time) error {
 	if caller == "" {
 		return nil
 	}
-	if took := time.Duration(s.of(caller, now)); took >= timeWindowMax && s.of(operation(call), now) > 0 {
+	// Upkeep is refused only for what its own operation has taken, and not after a single runaway.
+	upkeep, own := isUpkeep(call), time.Duration(s.of(operation(call), now))
+	if took := time.Duration(s.of(caller, now)); took >= timeWindowMax && (own > timeWindowMax || own > 0 && !upkeep) {
 		return quorate.Errorf(quorate.CodeOverloaded, "throttled: slow calls from this caller have blocked others for %v of the last %v; try again later", took, timeWindow)
 	}
-	if n := s.runaways.of(operation(call), now); n >= runawaysMax || n > 0 && s.runaways.of(repetition(call), now) > 0 {
+	if n := s.runaways.of(operation(call), now); n >= runawaysMax || n > 0 && !upkeep && s.runaways.of(repetition(call), now) > 0 {
 		return quorate.Errorf(quorate.CodeOverloaded, "throttled: a call like this from this caller recently blocked others until its time limit; try again in %v", runawayWindow)
 	}
 	return nil

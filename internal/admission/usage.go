@@ -10,6 +10,9 @@ import (
 // callersMax bounds the callers that are counted one by one. All others share a count.
 const callersMax = 10_000
 
+// allCallers is the name under which a usage counts a sum. No caller has it.
+const allCallers = "\x00all"
+
 // usage is a sliding-window counter for each name.
 type usage struct {
 	window time.Duration

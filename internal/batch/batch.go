@@ -20,6 +20,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/admission"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/internal/linger"
@@ -273,11 +274,7 @@ func (b *Batcher) enqueue(p *proposal) error {
 	if b.closed {
 		return errClosed()
 	}
-	var caller string
-	if len(p.calls) > 0 {
-		caller = internal.CallerOf(&p.calls[0])
-	}
-	if !b.queue.add(caller, p) {
+	if !b.queue.add(admission.QueuedAs(p.calls), p) {
 		return quorate.Errorf(quorate.CodeOverloaded, "too many calls are waiting (%d), and this caller has used up its share; try again later", b.queue.calls)
 	}
 	b.wake.Signal()

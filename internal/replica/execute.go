@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/admission"
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/batch"
 	"github.com/quorate/quorate/internal/engine"
@@ -73,7 +74,7 @@ func (r *Replica) admit(ctx context.Context, calls []quorate.Call) (all, valid [
 	calls = withFence(r.config.Service, calls, r.fenceOf(ctx))
 	users := r.machine.Users()
 	validated := r.machine.Guard().Validate(r.config.Service, calls)
-	valid, invalid = check(r.config.Service, validated, func(call *quorate.Call) error { return r.rates.Admit(users, internal.Raw(call).Login) })
+	valid, invalid = check(r.config.Service, validated, func(call *quorate.Call) error { return r.rates.AdmitCall(users, call) })
 	return calls, valid, invalid
 }
 
@@ -101,11 +102,19 @@ func (r *Replica) executeWithRetry(ctx context.Context, calls []quorate.Call) []
 		if slices.ContainsFunc(replies, leaderLost) {
 			leadersLost++
 		}
-		if attempts.Record(replies) && (leadersLost == leadersLostMax || r.isFencedOff(internal.Raw(&pending[0]).Fence) || !r.pause(ctx, changed, retryPauses.After(attempts.Count()))) {
+		if attempts.Record(replies) && (leadersLost == leadersLostMax || leftToClient(&pending[len(replies)-1], replies[len(replies)-1]) ||
+			r.isFencedOff(internal.Raw(&pending[0]).Fence) || !r.pause(ctx, changed, retryPauses.After(attempts.Count()))) {
 			attempts.GiveUp()
 		}
 	}
 	return attempts.Replies()
+}
+
+// leftToClient reports whether the Go client, and not this node, must retry a refused call. To reclaim space may take
+// minutes, and meanwhile the call would block its connection, which also carries upkeep. Only the frames of that client
+// have a budget.
+func leftToClient(call *quorate.Call, reply quorate.Reply) bool {
+	return internal.Raw(call).Budget != nil && admission.IsReclaiming(reply.Err)
 }
 
 // attempt makes one attempt at calls.

@@ -243,6 +243,9 @@ func (r *Replica) answerForwarded(ctx context.Context, from transport.Member, sh
 		raw := internal.Raw(&calls[i])
 		raw.Shapes = shapes
 		raw.Budget = budget
+		if op, ok := internal.Lookup(r.config.Service, &calls[i]); ok {
+			internal.Bind(op, &calls[i]) // admission classifies a call by its operation
+		}
 		raw.Refusal = r.machine.CheckCall(&calls[i])
 	}
 	// The other node checked them, perhaps with another release of the service.

@@ -26,7 +26,7 @@ func (w batchWrites) RowsGrowth() int64 {
 
 // noteGrowth moves callGrowth to growth if it was charged to the user, and drops it otherwise.
 func (r *runner) noteGrowth(user *acl.User, charged bool) {
-	if charged && r.callGrowth != 0 {
+	if charged && r.callGrowth != 0 && user != nil && user.Bytes != 0 { // a full disk asks for the growth of any upkeep
 		if r.growth == nil {
 			r.growth = make(map[string]int64)
 		}
