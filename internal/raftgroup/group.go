@@ -79,6 +79,8 @@ type Config struct {
 	// LogBytes is the size of the log at which a snapshot is taken, regardless of the number of
 	// entries, unless members hold the log (logHolds). Default: 128 MiB.
 	LogBytes int64
+	// LogBytesThatFit, if not nil, replaces LogBytes while its result is smaller. It must not block.
+	LogBytesThatFit func() int64
 	// HeldBytesMax returns the size that the log may reach while members hold it. If it is nil, there is no limit.
 	HeldBytesMax func() int64
 	// PrepareTerm is called in each term that this node leads, after the no-op entry of the term

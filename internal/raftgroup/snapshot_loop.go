@@ -37,10 +37,14 @@ func (g *Group) snapshotLoop() {
 			continue
 		}
 		asked := i.room.snapshotGoal.Swap(0) > g.config.Snapshots.SnapshotIndex()
-		keptBytes := g.config.LogBytes / 2
+		logBytes := g.config.LogBytes
+		if g.config.LogBytesThatFit != nil {
+			logBytes = min(logBytes, g.config.LogBytesThatFit())
+		}
+		keptBytes := logBytes / 2
 		if quiet.shouldShrink(&g.config) {
-			keptBytes = g.config.LogBytes / quietKeptShare
-		} else if !asked && !g.snapshotDue(i.raft.AppliedIndex()) {
+			keptBytes = logBytes / quietKeptShare
+		} else if !asked && !g.snapshotDue(i.raft.AppliedIndex(), logBytes) {
 			continue
 		}
 		if err := g.takeSnapshot(i, keptBytes); err == nil {
@@ -54,12 +58,12 @@ func (g *Group) snapshotLoop() {
 
 // snapshotDue reports whether enough entries were applied since the newest snapshot. Entries that
 // are not committed do not count: a snapshot does not remove them.
-func (g *Group) snapshotDue(applied uint64) bool {
+func (g *Group) snapshotDue(applied uint64, logBytes int64) bool {
 	newest := g.config.Snapshots.SnapshotIndex()
 	since := applied - min(applied, newest)
 	delay := snapshotDelay(g.config.Self, newest, g.config.SnapshotEntries/4)
 	return since >= g.config.SnapshotEntries+delay ||
-		since > 0 && g.config.WAL.Bytes() > g.config.LogBytes && g.config.WAL.BytesAfter(newest) > g.config.LogBytes/2
+		since > 0 && g.config.WAL.Bytes() > logBytes && g.config.WAL.BytesAfter(newest) > logBytes/2
 }
 
 // snapshotDelay returns after how many additional entries, at most delayMax, a node takes the

@@ -33,3 +33,13 @@ func (r *Replica) heldBytesMax() int64 {
 func heldBytes(state, retained, free int64) int64 {
 	return min(retained+max(heldBytesMin, heldStates*state), free/heldShare)
 }
+
+// logBytesThatFit implements raftgroup.Config.LogBytesThatFit. Upkeep and deletions keep the log growing on a full disk, and
+// other programs may have taken the space that was reserved for the log.
+func (r *Replica) logBytesThatFit(s *space) int64 {
+	own := s.own.Load()
+	if own == nil || own.Total > 0 || own.Free < spaceStep { // a snapshot needs space for a flush
+		return unlimitedSpace
+	}
+	return max((own.Free+r.wal.Bytes())/heldShare, spaceStep)
+}

@@ -238,6 +238,7 @@ func (r *Replica) Start(members Members) error {
 		ElectionTimeout: r.config.ElectionTimeout, Priority: r.config.LeaderPriority, Stall: &r.stall, Room: &space.room,
 		SnapshotEntries: r.config.SnapshotEntries, TrailingEntries: r.config.TrailingEntries, LogBytes: r.config.Platform.LogBytes,
 		LogRetention: r.config.LogRetention, RetainedBytesMax: r.retainedBytesMax, HeldBytesMax: r.heldBytesMax,
+		LogBytesThatFit: func() int64 { return r.logBytesThatFit(space) },
 	}
 	group, err := raftgroup.Start(c)
 	if err != nil {

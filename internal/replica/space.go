@@ -20,7 +20,7 @@ import (
 // A member whose disk is full stops, and disks of equal size are full at the same time. So each node watches its
 // own disk, and the leader asks the members for theirs (space_survey.go). It decides how much the state may grow, and
 // which members stand aside (space_plan.go). When a majority has no room left, the leader executes only what frees
-// space, and a few small writes.
+// space, upkeep, and a few small writes.
 
 const (
 	// spaceInterval is how often the free space is looked at, and spaceIntervalFull while a disk is
@@ -28,11 +28,11 @@ const (
 	spaceInterval     = time.Second
 	spaceIntervalFull = 200 * time.Millisecond
 	spaceIntervalMin  = 10 * time.Millisecond
-	// reclaimPause is how long Reclaim rests while the disk is not full, relative to how long it
+	// reclaimPause is how long Reclaim rests unless much was deleted, relative to how long it
 	// took. reclaimAllPause is the same for ReclaimAll, which also rests for at least spaceInterval.
 	reclaimPause    = 4
 	reclaimAllPause = 20
-	// wasteRest is the least rest after deleted data was reclaimed on a disk with room.
+	// wasteRest is the least rest after deleted data was reclaimed on a disk with room, or on a full disk.
 	wasteRest = 5 * time.Second
 	// spaceStep is the least that may be written between two checks, and the headroom that a full
 	// disk must get before all calls are accepted again.
@@ -60,6 +60,8 @@ type space struct {
 	// stalled belongs to run.
 	stalled raftgroup.StalledMembers
 
+	// own is the newest headroom on this node; nil before run has measured it.
+	own atomic.Pointer[storage.Headroom]
 	// terms is what a leader, which may be this node, has last decided about this node.
 	terms atomic.Pointer[spaceTerms]
 	// oldData names old data that could not be deleted, for errors; "" if there is none.
@@ -82,7 +84,10 @@ type space struct {
 	// wasteRestUntil is restUntil for a disk with room. It is separate because a compaction on a full disk may have spent
 	// hours waiting for space.
 	wasteRestUntil time.Time
-	tasks          sync.WaitGroup
+	// fullRestUntil is restUntil for a full disk, on which upkeep never stops writing. It is separate so that the first
+	// Reclaim there begins immediately.
+	fullRestUntil time.Time
+	tasks         sync.WaitGroup
 }
 
 // newSpace takes a first look at the disk, so that the node stores no more than fits from its start on.
@@ -185,11 +190,15 @@ func (s *space) measure() (storage.Headroom, error) {
 // update decides how much the state may grow and what this node stores, given the headroom on this node and the
 // bytes that were written before it was measured.
 func (s *space) update(ctx context.Context, own storage.Headroom, written int64) {
-	if own.Tight {
-		s.reclaim(ctx, s.full || own.Reclaiming, s.machine.Reclaim, &s.restUntil, reclaimPause, 0)
-	} else if own.Wasteful {
+	switch {
+	case own.Tight && s.full:
+		s.reclaim(ctx, own.Reclaiming, s.machine.Reclaim, &s.fullRestUntil, reclaimPause, wasteRest)
+	case own.Tight:
+		s.reclaim(ctx, own.Reclaiming, s.machine.Reclaim, &s.restUntil, reclaimPause, 0)
+	case own.Wasteful:
 		s.reclaim(ctx, false, s.machine.ReclaimAll, &s.wasteRestUntil, reclaimPause, wasteRest)
 	}
+	s.own.Store(&own)
 	limit := memberSpace{Member: s.self, spaceReport: s.report(own)}
 	leads, next := s.group.IsLeader(), int64(unlimitedSpace)
 	if leads {

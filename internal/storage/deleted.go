@@ -16,6 +16,9 @@ const (
 	// Reclaim rewrites at most wasteShare bytes for each one that was deleted.
 	wasteBytesMin = 4 << 20
 	wasteShare    = 4
+	// roomBytesMin is the least deleted data from which callers expect room. Each renewal of a session deletes a few
+	// bytes, and never brings any.
+	roomBytesMin = 512 << 10
 )
 
 // deletedSample has the deleted keys of a memtable whose hash ends with a number of zero bits.
@@ -95,9 +98,20 @@ func (d *deletedSample) learn(key string, bytes int) {
 
 // isWasteful reports whether much of the tables is deleted data. The caller has acquired the store.
 func (s *Store) isWasteful(tables int64) bool {
-	deleted := s.deletedBytes.Load()
-	if current := s.current.Load(); current.immutable() == nil { // otherwise Pebble lacks some of what was deleted
-		deleted += current.mutable().deleted.estimate(s.db)
+	return s.deletedBytes.Load()+s.unflushedDeletions() >= max(wasteBytesMin, tables/wasteShare)
+}
+
+// expectsRoom reports whether enough was deleted since the last Reclaim to give a full disk room. The caller has
+// acquired the store.
+func (s *Store) expectsRoom() bool {
+	return s.newlyDeletedBytes.Load()+s.unflushedDeletions() >= roomBytesMin
+}
+
+// unflushedDeletions estimates the bytes of Pebble that the memtable has deleted.
+func (s *Store) unflushedDeletions() int64 {
+	current := s.current.Load()
+	if current.immutable() != nil {
+		return 0 // Pebble lacks some of what was deleted
 	}
-	return deleted >= max(wasteBytesMin, tables/wasteShare)
+	return current.mutable().deleted.estimate(s.db)
 }

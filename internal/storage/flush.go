@@ -79,7 +79,9 @@ func (s *Store) rotateMemtable() {
 
 // flushMemtable writes an immutable memtable to Pebble.
 func (s *Store) flushMemtable(m *flushable) error {
-	s.deletedBytes.Add(m.deleted.estimate(s.db))
+	deleted := m.deleted.estimate(s.db)
+	s.deletedBytes.Add(deleted)
+	s.newlyDeletedBytes.Add(deleted)
 	batch, err := s.pebbleBatch(m)
 	if err == nil {
 		err = batch.Commit(pebble.NoSync)

@@ -67,7 +67,7 @@ type Headroom struct {
 	// Free is the free space of the disk once the memtables are flushed, and State the size of the state then.
 	Free, State int64
 	// Tight is set if space should be reclaimed, Reclaiming if there will be more room soon,
-	// because data was deleted.
+	// because much data was deleted.
 	Tight, Reclaiming bool
 	// Garbage is set if State may include deleted data.
 	Garbage bool
@@ -141,7 +141,7 @@ func (s *Store) headroom() (Headroom, error) {
 	// If other programs have filled the disk, there may be no space for the flush.
 	possible := int64(disk.AvailBytes) > unflushed+checkBytes
 	headroom.Tight = free-reserve < reserve/2 && possible && s.writes.Load() != s.reclaimed.writes.Load()
-	headroom.Reclaiming = headroom.Tight && s.deletes.Load() != s.reclaimed.deletes.Load()
+	headroom.Reclaiming = headroom.Tight && s.expectsRoom()
 	headroom.Garbage = possible && (s.deletes.Load() != s.reclaimed.deletes.Load() || s.reclaimed.writes.Load() < 0)
 	headroom.Wasteful = possible && s.isWasteful(int64(metrics.Total().TablesSize))
 	return headroom, nil
@@ -170,7 +170,7 @@ func (s *Store) reclaim(ctx context.Context, all bool) error {
 	if err := s.Flush(); err != nil {
 		return err
 	}
-	deletedBytes := s.deletedBytes.Load()
+	deletedBytes, newlyDeleted := s.deletedBytes.Load(), s.newlyDeletedBytes.Load()
 	cuts, err := s.reclaimCuts()
 	for i := 1; i < len(cuts) && err == nil && ctx.Err() == nil; i++ {
 		err = s.compact(ctx, cuts[i-1], cuts[i])
@@ -181,6 +181,7 @@ func (s *Store) reclaim(ctx context.Context, all bool) error {
 	if err == nil {
 		s.reclaimed.writes.Store(writes)
 		s.reclaimed.deletes.Store(deletes)
+		s.newlyDeletedBytes.Add(-newlyDeleted)
 	}
 	if err == nil && all {
 		s.deletedBytes.Add(-deletedBytes)

@@ -198,8 +198,9 @@ type Store struct {
 	// Reclaim has covered.
 	writeCounts
 	reclaimed writeCounts
-	// deletedBytes estimates the deleted data that flushes have left in Pebble since the last ReclaimAll.
-	deletedBytes atomic.Int64
+	// deletedBytes estimates the deleted data that flushes have left in Pebble since the last ReclaimAll, and
+	// newlyDeletedBytes since the last Reclaim or ReclaimAll.
+	deletedBytes, newlyDeletedBytes atomic.Int64
 	// reclaims is the number of calls of Reclaim that are running.
 	reclaims atomic.Int32
 	// spareWriteSet is the memory of a committed batch, for the next one.
