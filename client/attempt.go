@@ -70,6 +70,8 @@ type attempt struct {
 	wait *engine.Wait
 	// userCode is true if a call may run until the time limit of the node.
 	userCode bool
+	// upkeep is true if all calls are upkeep.
+	upkeep bool
 	// login is what the connection of the attempt has logged in with.
 	login credentials
 	// result receives the outcome once.
@@ -170,6 +172,7 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 	} else {
 		a.login = cn.login
 		a.userCode = c.runsUserCode(calls)
+		a.upkeep = internal.AllUpkeep(c.service, calls)
 		replies, err = cn.run(ctx, a)
 	}
 	addr := h.node.addr

@@ -68,6 +68,8 @@ type Client struct {
 	attempts  sync.Pool       // of *attempt
 	// Calls that wait have sessions of their own: a session keeps all its replies while one call is unanswered.
 	sessions, waitSessions session.Tracker
+	// upkeep and waitingUpkeep count the upkeep that inflight has refused.
+	upkeep, waitingUpkeep inflight
 
 	ctx     context.Context // ends with Close
 	cancel  context.CancelCauseFunc

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"runtime"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -69,17 +70,29 @@ func newConn(n *node, c *Client, wire *greeted) *conn {
 	return cn
 }
 
-// enqueue gives a frame to the writer. If it fails the frame is surely never sent.
+// enqueue gives a frame to the writer. If it fails the frame is surely never sent. Upkeep overtakes the other queued
+// frames, and may exceed the limits of the connection as much as those of the client.
 func (cn *conn) enqueue(a *attempt) error {
+	framesLimit, bytesLimit := int64(framesMax), frameBytesMax
+	if a.upkeep {
+		framesLimit += callsWaitingMax / upkeepShare
+		bytesLimit += bytesWaitingMax / upkeepShare
+	}
 	cn.mu.Lock()
 	defer cn.mu.Unlock()
 	switch {
 	case cn.err != nil:
 		return cn.err
-	case cn.outstanding.Load() >= framesMax, cn.bytes > 0 && cn.bytes+len(a.body) > frameBytesMax:
+	case cn.outstanding.Load() >= framesLimit, cn.bytes > 0 && cn.bytes+len(a.body) > bytesLimit:
 		return errFull
 	}
-	cn.queued = append(cn.queued, a)
+	at := len(cn.queued)
+	if a.upkeep {
+		if first := slices.IndexFunc(cn.queued, func(other *attempt) bool { return !other.upkeep }); first >= 0 {
+			at = first
+		}
+	}
+	cn.queued = slices.Insert(cn.queued, at, a)
 	cn.outstanding.Add(1)
 	cn.bytes += len(a.body)
 	if len(cn.queued) == 1 {

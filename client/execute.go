@@ -61,11 +61,11 @@ func (c *Client) execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 	if len(calls) == 0 {
 		return nil
 	}
-	bytes, err := c.inflight.add(calls)
+	counted, bytes, err := c.admit(calls)
 	if err != nil {
 		return refuse(len(calls), err)
 	}
-	defer c.inflight.remove(len(calls), bytes)
+	defer counted.remove(len(calls), bytes)
 	sessions := &c.sessions
 	if internal.Waits(calls) {
 		sessions = &c.waitSessions

@@ -60,7 +60,11 @@ func (s *Server) lookup(name string) (*quorate.Operation, bool) {
 
 // execute serves one request for an operation.
 func (s *Server) execute(w http.ResponseWriter, r *http.Request, op *quorate.Operation, database int) {
-	memory := s.memory.Account(share.Host(r.RemoteAddr))
+	pool := s.memory
+	if r.ContentLength <= internal.UpkeepBytesMax && internal.IsUpkeepName(s.config.Service, op.Name()) {
+		pool = s.upkeepMemory
+	}
+	memory := pool.Account(share.Host(r.RemoteAddr))
 	defer memory.Close()
 	call, reply, err := s.run(w, r, engine.QualifiedName(op.Name(), database), op, memory)
 	if err == nil {

@@ -137,6 +137,8 @@ type Server struct {
 	buffers sync.Pool
 	// memory is for bodies and responses, and places has one for each connection.
 	memory, places *share.Pool
+	// upkeepMemory replaces memory in the requests for upkeep.
+	upkeepMemory *share.Pool
 	// hashes and pages limit the content hashes and the pages of tables that are read at a time.
 	hashes, pages slots
 }
@@ -164,8 +166,10 @@ func New(config Config) *Server {
 		buffers: sync.Pool{New: func() any { return new(bytes.Buffer) }},
 		memory:  share.NewPool(share.Memory()),
 		places:  share.NewPool(int64(share.Connections())),
-		hashes:  make(slots, hashesMax),
-		pages:   make(slots, pagesMax),
+
+		upkeepMemory: share.NewPool(share.UpkeepMemory()),
+		hashes:       make(slots, hashesMax),
+		pages:        make(slots, pagesMax),
 	}
 	if s.users = config.Users; s.users == nil {
 		s.users = auth.New(config.Executor, auth.Config{Log: config.Log})

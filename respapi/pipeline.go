@@ -293,6 +293,9 @@ func (c *conn) executeUntil(ctx context.Context, calls []quorate.Call) []quorate
 		}
 		raw := internal.Raw(&calls[i])
 		raw.Memory, raw.Turns, raw.Port = c.replies, s.turns, c.port
+		if internal.IsUpkeep(nil, &calls[i]) {
+			raw.Memory = nil // the reply is small, and other replies may have taken all memory
+		}
 	}
 	var replies []quorate.Reply
 	switch {

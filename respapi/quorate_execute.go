@@ -19,6 +19,8 @@ type frame struct {
 	calls   []quorate.Call
 	timeout time.Duration
 	writes  bool
+	// upkeep is true if all calls are upkeep.
+	upkeep bool
 	// age is the age that its reads tolerate. It is 0 for a frame that writes, because its reads
 	// must see its writes.
 	age     time.Duration
@@ -32,8 +34,11 @@ type frame struct {
 
 // compatible reports whether two frames may run as one Execute. A node takes the smallest age for
 // all reads of an Execute, so one exact read would make all others fail without a leader. What one
-// caller tolerates must not depend on another.
-func (f *frame) compatible(other *frame) bool { return f.writes == other.writes && f.age == other.age }
+// caller tolerates must not depend on another. Upkeep runs separately, because the queue of the leader accepts or
+// refuses the calls of an Execute together.
+func (f *frame) compatible(other *frame) bool {
+	return f.writes == other.writes && f.age == other.age && f.upkeep == other.upkeep
+}
 
 // frames are consecutive frames. They are from independent callers and may run in any order. So all
 // compatible ones run as one Execute, at the same time as the others. Replies are sent in the order
@@ -52,8 +57,9 @@ const (
 	// more. With 4 KiB each, the replies are 64 MiB.
 	frameCallsMax = 16 << 10
 	// frameGroupsMax bounds what runs at the same time for one client: frames that write, exact
-	// reads, and reads of two ages. Most callers tolerate the same age.
-	frameGroupsMax = 4
+	// reads, and reads of two ages. Most callers tolerate the same age. Upkeep that writes and upkeep
+	// that reads are two more.
+	frameGroupsMax = 6
 	// frameReplyBytesMax bounds the reply to one frame. Clients accept 64 MiB.
 	frameReplyBytesMax = 48 << 20
 	// droppedBytesMax is more than the size of the error that replaces a reply that does not fit.
@@ -142,6 +148,7 @@ func (s *Server) readFrame(args [][]byte) *frame {
 		}
 	}
 	f.classify(s.config.Service)
+	f.upkeep = internal.AllUpkeep(s.config.Service, f.calls)
 	return f
 }
 
@@ -266,6 +273,9 @@ func (c *conn) replyFrame(f *frame) int {
 	size := 0
 	for i := range f.replies {
 		size += f.replies[i].Value.Size()
+	}
+	if f.upkeep {
+		size = 0 // as in executeUntil
 	}
 	fits := c.replies.Grow(size) // the encoded copy
 

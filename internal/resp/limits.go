@@ -16,8 +16,8 @@ const (
 const nameBytesMax = 64
 
 const (
-	// callBytesSmall is the size of a call that needs none of Limits.Memory.
-	callBytesSmall = 16 << 10
+	// callBytesSmall is the size of a call that needs none of Limits.Memory. The largest call of upkeep fits.
+	callBytesSmall = 32 << 10
 	// argumentBytes is the memory of an argument besides its bytes.
 	argumentBytes = 24
 )
