@@ -2,7 +2,7 @@
 //
 // The leader begins an [Entry] of its [Gate] for each log entry. It calls [Entry.Admit] before a call and
 // [Entry.Charge] after it; for a call with a new id also [Entry.AdmitReply] and [Entry.ChargeReply]. Each node
-// calls [Rates.Admit] for the calls that arrive there.
+// calls [Rates.AdmitCall] for the calls that arrive there.
 //
 // The package keeps one rule: nothing that it counts is a part of the state. Each node counts for itself, and
 // begins at zero when it starts. So a limit may change with a release, and a refusal is never cached.
@@ -59,6 +59,26 @@
 //	                                                 failures under way
 //	peer handshakes    transport         address     fair share of 128               the connection is closed
 //	calls in flight    client            Client      65,536 calls and 64 MiB         the client already has … calls
+//
+// # Upkeep
+//
+// Upkeep keeps or gives back what a caller already has: it renews, releases or ends a session or a lock (internal.Upkeep).
+// It has an allowance in each limit that could refuse it. Beyond the allowance, it is ordinary load. The sizes are in upkeep.go.
+//
+//	resource           allowance
+//	─────────────────  ──────────────────────────────────────────────────────────────────────────────────────────────
+//	calls a second     1,000 or rate= for each operation of a user, of which calls with the same arguments get 10
+//	stored rows        any call that adds no row; 64 KiB an hour for the others
+//	time of slow       1 s in 10 s for each operation of a caller, in which a call counts 0.5 s at most; refused for
+//	calls              running out of time only after three such calls
+//	cached replies     fair share of 1/8 of RepliesMax, or of 1/32 of the reserve if that is less
+//	disk space         calls that add no row: as for calls a second, for each caller, and more on a large disk. Other
+//	                   calls: a fair share of 1/32 of the reserve an hour. Triggers are never refused
+//	waiting calls      a share and turns apart from those of the caller's other calls ([QueuedAs])
+//	blocked calls      none is needed: a query that is no longer blocked is answered without waiting
+//	memory for calls   httpapi: fair share of share.UpkeepMemory. respapi: calls of up to 32 KiB and the replies to
+//	and replies        upkeep are free
+//	calls in flight    1/16 more, and as much again for calls that wait; upkeep overtakes frames that are not sent yet
 //
 // Package share has the pools for the limits of the servers. It is separate because the root package, storage and
 // transport depend on it, whereas this package needs the calls and errors of the root package.
