@@ -57,9 +57,8 @@ const (
 	// more. With 4 KiB each, the replies are 64 MiB.
 	frameCallsMax = 16 << 10
 	// frameGroupsMax bounds what runs at the same time for one client: frames that write, exact
-	// reads, and reads of two ages. Most callers tolerate the same age. Upkeep that writes and upkeep
-	// that reads are two more.
-	frameGroupsMax = 6
+	// reads, and reads of two ages. Most callers tolerate the same age. Upkeep may add as many.
+	frameGroupsMax = 4
 	// frameReplyBytesMax bounds the reply to one frame. Clients accept 64 MiB.
 	frameReplyBytesMax = 48 << 20
 	// droppedBytesMax is more than the size of the error that replaces a reply that does not fit.
@@ -77,7 +76,13 @@ func (fs *frames) fits(f *frame) bool {
 	if len(f.calls) == 0 {
 		return true
 	}
-	grouped := len(fs.groups) < frameGroupsMax || fs.group(f) >= 0
+	groups := 0
+	for _, group := range fs.groups {
+		if group[0].upkeep == f.upkeep {
+			groups++
+		}
+	}
+	grouped := groups < frameGroupsMax || fs.group(f) >= 0
 	return grouped && fs.calls+len(f.calls) <= max(batchSizeMin, fs.batchSize)
 }
 
