@@ -93,8 +93,9 @@ func init() {
 		FunctionWithResult: functionWithResult,
 		ReplicableError:    replicableError,
 
-		MarkUpkeep: markUpkeep,
-		IsUpkeep:   (*Service).isUpkeep,
+		MarkUpkeep:   markUpkeep,
+		IsUpkeep:     (*Service).isUpkeep,
+		IsUpkeepName: func(s *Service, name string) bool { return s.isUpkeep(&Call{Name: name}) },
 
 		Replayed:     replayed,
 		ResolveCalls: func(s *Service, calls []Call) []Call { return refuseWaitsAmong(resolveCalls(s, calls)) },

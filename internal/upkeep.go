@@ -34,6 +34,4 @@ func AllUpkeep(s *quorate.Service, calls []quorate.Call) bool {
 }
 
 // IsUpkeepName is IsUpkeep for a server that has not read the arguments yet.
-func IsUpkeepName(s *quorate.Service, name string) bool {
-	return hooks.IsUpkeep(s, &quorate.Call{Name: name})
-}
+func IsUpkeepName(s *quorate.Service, name string) bool { return hooks.IsUpkeepName(s, name) }

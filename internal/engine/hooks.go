@@ -179,8 +179,10 @@ type Hooks[Service, Operation, Call, Reply, Value, Tx, View, Executor any] struc
 	Extensions func(*Service) []any
 
 	// MarkUpkeep is internal.Upkeep without its types. IsUpkeep reports whether the operation of a call has that mark.
-	MarkUpkeep func(part any) any
-	IsUpkeep   func(*Service, *Call) bool
+	// IsUpkeepName is internal.IsUpkeepName.
+	MarkUpkeep   func(part any) any
+	IsUpkeep     func(*Service, *Call) bool
+	IsUpkeepName func(*Service, string) bool
 
 	// Replayed is internal.Replayed.
 	Replayed func(s *Service, call Call, index, seed uint64) (Call, error)
