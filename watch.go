@@ -142,6 +142,8 @@ type watcher struct {
 	yielded time.Time
 	// starting is set until the first page of a Table.Watch, which a program may begin while its node starts.
 	starting bool
+	// served is set once a step has succeeded.
+	served bool
 }
 
 func (t Table[K, V]) watcher(ctx context.Context, on Executor, after uint64, bounds []Bound[K]) (*watcher, error) {
@@ -305,6 +307,10 @@ func (w *watcher) try(ctx context.Context) (page engine.Page, err error) {
 		own.cause = nil
 		err = &own
 	}
+	if errors.Is(err, engine.ErrMemberUnreached) && w.served {
+		err = Errorf(CodeUnavailable, "%v", err) // the members that publish the table are down
+	}
+	w.served = w.served || err == nil
 	if CodeOf(err) == CodeUnknownOperation && call.Name == unpublishedName {
 		err = Errorf(CodeUnknownOperation, "clients cannot watch the table %q: add quorate.Watch(table, …) to the Define of its service", w.op.watch.table.name)
 	}

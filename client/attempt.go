@@ -32,6 +32,10 @@ type history struct {
 	// waitingSince is zero unless the call has the option quorate.Wait.
 	waitingSince time.Time
 	crashes      retry.Crashes
+	// refusedBy is the nodes whose release has refused the calls.
+	refusedBy []*node
+	// waited is set once a node may have let the call wait. A refusal is then not final while a member is down.
+	waited bool
 }
 
 // mayRepeatIn reports whether a cluster would recognize a call that an earlier attempt has applied.
@@ -147,6 +151,9 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 		c.active.Store(true)
 	}
 	cn, err := c.pick(ctx, h.node)
+	if err == nil {
+		cn = c.avoidRefusal(cn, calls, h)
+	}
 	if err == nil && !h.mayRepeatIn(cn.cluster) && slices.ContainsFunc(calls, c.mayWrite) {
 		err = errRows
 	}

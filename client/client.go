@@ -25,6 +25,9 @@
 //     responds. It never switches to an unrelated cluster, and never switches back. Watches are reset.
 //   - The client learns the addresses of all members from the node that it uses, and keeps working
 //     when the nodes at the initial addresses have been replaced.
+//   - If a node lacks the operation of a call or refuses its newer arguments, the call is sent to the other members.
+//     The refusal is returned once each member has refused the call or could not be reached within a second. A
+//     refused call is not sent again if a later call of the same Execute was applied.
 //   - No call returns after its deadline. The client gives up on an unresponsive node after a
 //     fraction of the remaining time.
 //   - A slow operation is not sent again while its node responds and its time limit lasts. A call that was on two
@@ -76,6 +79,8 @@ type Client struct {
 	running sync.WaitGroup // a goroutine for each connection and check, refreshMembers and closeSessions
 	// active is set by each call, and reset by refreshMembers.
 	active atomic.Bool
+	// anyRefusal is set once a node has had refusals.
+	anyRefusal atomic.Bool
 
 	// mu guards the fields below, and those of nodes that say so.
 	mu sync.Mutex

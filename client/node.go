@@ -49,6 +49,11 @@ type node struct {
 	nextDial time.Time
 	// lastErr is the error of the last dial; nil if it succeeded.
 	lastErr error
+	// dialled is when the last dial began. silent is set if the last failed dial took more than memberWaitMax.
+	dialled time.Time
+	silent  bool
+	// refusals has the operations that the node has refused since it was last without a connection, by qualified name.
+	refusals map[string]refusal
 	// rejected is set if the node refused this client for good.
 	rejected bool
 	// check is nil unless the node is being compared with others.
@@ -69,6 +74,7 @@ func (r rejection) Error() string { return "the node refused the client: " + r.t
 // dial starts to connect to a node. c.mu must be held.
 func (c *Client) dial(n *node) {
 	n.dialling++
+	n.dialled = time.Now()
 	c.running.Go(func() { c.runConn(n) })
 }
 
@@ -209,6 +215,9 @@ func (c *Client) connected(cn *conn) error {
 	}
 	n.dialling--
 	n.lastErr, n.rejected, n.cluster = nil, false, cn.cluster
+	if len(n.conns) == 0 {
+		n.refusals, n.silent = nil, false
+	}
 	n.conns = append(n.conns, cn)
 	if c.cluster != nil {
 		c.learn(cn.cluster)
@@ -228,7 +237,7 @@ func (c *Client) dialFailed(n *node, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n.dialling--
-	n.lastErr = err
+	n.lastErr, n.silent = err, time.Since(n.dialled) > memberWaitMax
 	_, n.rejected = errors.AsType[rejection](err)
 	n.delayDial()
 	c.config.Log.Debug("not connected", "resp", n.addr, "error", err)

@@ -42,6 +42,7 @@ func (c *Client) retry(ctx context.Context, calls []quorate.Call) []quorate.Repl
 	for pending := calls; len(pending) > 0; pending = attempts.Pending() {
 		h.attempts = attempts.Count()
 		replies := c.try(ctx, pending[:entry.Fitting(pending, frameCallsBytesMax)], &h)
+		rerouted := c.reroute(ctx, pending, replies, &h)
 		h.crashes.Note(c.service, pending, replies)
 		again := attempts.Record(replies)
 		if again && !slices.Contains(h.unknownIn, h.cluster) && slices.ContainsFunc(replies, func(r quorate.Reply) bool { return internal.OutcomeUnknown(r.Err) }) {
@@ -51,7 +52,7 @@ func (c *Client) retry(ctx context.Context, calls []quorate.Call) []quorate.Repl
 		switch {
 		case !again:
 			h = history{}
-		case h.rejected || !c.pause(ctx, attempts.Count()):
+		case h.rejected || !rerouted && !c.pause(ctx, attempts.Count()):
 			attempts.GiveUp()
 			return c.interrupted(ctx, attempts.Replies(), h.rejected)
 		}
