@@ -110,16 +110,18 @@ func TestRefusal_OtherMembersAreAsked(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
 				r := startReleases(t, beforePiles, beforePiles, withPiles)
-				_, err := quorate.Do(t.Context(), r.nodes[2], pile.Push{Pile: "p", Items: []string{"1", "2", "3"}})
+				_, err := quorate.Do(t.Context(), r.nodes[2], pile.Push{Pile: "p", Items: []string{"1", "2", "3", "4"}})
 				r.must(err)
 				c, frames := r.startingAt(withPiles, 0)
-				r.must(call(t.Context(), c))
+				for range 2 { // each old node refuses once
+					r.must(call(t.Context(), c))
+				}
 				frames.Store(0)
 				r.must(call(t.Context(), c))
 				direct, least := r.startingAt(withPiles, 2)
 				r.must(call(t.Context(), direct))
 				if frames.Load() != least.Load() {
-					t.Errorf("the second call took %d frames, want %d", frames.Load(), least.Load())
+					t.Errorf("a later call took %d frames, want %d", frames.Load(), least.Load())
 				}
 			})
 		})
