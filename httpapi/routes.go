@@ -80,9 +80,11 @@ const (
 // route serves one request.
 func (s *Server) route(w http.ResponseWriter, r *http.Request) {
 	defer s.sendPanic(w, r)
-	if s.refuseOverflow(w, r) {
+	release, admitted := s.admitOverflow(w, r)
+	if !admitted {
 		return
 	}
+	defer release()
 	if s.config.isPage(r) {
 		s.page(w, r)
 		return

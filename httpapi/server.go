@@ -8,10 +8,12 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/rawconn"
 	"github.com/quorate/quorate/internal/share"
 	"github.com/quorate/quorate/internal/tlsconn"
@@ -102,7 +104,7 @@ func (l *limitedListener) limit(conn net.Conn) net.Conn {
 		return &limitedConn{conn, sync.OnceFunc(func() { l.places.Return(caller, 1) })}
 	}
 	l.overflow.Add(conn)
-	return overflowConn{conn}
+	return overflowConn{conn, &l.overflow}
 }
 
 // limitedConn occupies a place until it is closed.
@@ -128,25 +130,50 @@ func closeWrite(conn net.Conn) error {
 	return nil
 }
 
-// overflowConn is a connection that got no place. It is there for one health check.
-type overflowConn struct{ net.Conn }
+// overflowConn is a connection that got no place. It is there for one health check or one call of upkeep.
+type overflowConn struct {
+	net.Conn
+	overflow *share.Overflow
+}
+
+// Close implements net.Conn.
+func (c overflowConn) Close() error {
+	c.overflow.Remove(c.Conn)
+	return c.Conn.Close()
+}
 
 // CloseWrite does the same as that of limitedConn.
 func (c overflowConn) CloseWrite() error { return closeWrite(c.Conn) }
 
-// refuseOverflow refuses a request on a connection that got no place, unless it is a health check.
-func (s *Server) refuseOverflow(w http.ResponseWriter, r *http.Request) (refused bool) {
+// admitOverflow refuses a request on a connection that got no place, unless it is a health check or upkeep. If it
+// returns true, release must be called after the request.
+func (s *Server) admitOverflow(w http.ResponseWriter, r *http.Request) (release func(), ok bool) {
 	conn := r.Context().Value(connKey{})
 	if secure, ok := conn.(*tlsconn.Conn); ok {
 		conn = secure.Conn
 	}
-	if _, over := conn.(overflowConn); !over {
-		return false
+	over, isOver := conn.(overflowConn)
+	if !isOver {
+		return func() {}, true
 	}
 	w.Header().Set("Connection", "close")
 	if isProbe(r) {
-		return false
+		return func() {}, true
+	}
+	if s.isUpkeep(r) {
+		if release, ok := over.overflow.Keep(over.Conn, share.Caller(over)); ok {
+			r.Header = r.Header.Clone()
+			r.Header.Del(waitHeader) // a waiter must not occupy the place of renewals
+			r.Body = http.MaxBytesReader(w, r.Body, internal.UpkeepBytesMax)
+			return release, true
+		}
 	}
 	sendFailureTo(w, r, s.failed(nil, quorate.Errorf(quorate.CodeOverloaded, "too many connections are open, most of them from your address or from another address that exceeds its share")))
-	return true
+	return nil, false
+}
+
+// isUpkeep reports whether a request calls an operation that is upkeep.
+func (s *Server) isUpkeep(r *http.Request) bool {
+	name, _ := splitName(strings.TrimPrefix(strings.TrimPrefix(r.URL.Path, "/v1/"), "/"))
+	return r.Method == http.MethodPost && r.ContentLength <= internal.UpkeepBytesMax && internal.IsUpkeepName(s.config.Service, name)
 }

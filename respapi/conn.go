@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -27,6 +28,9 @@ type conn struct {
 	address string
 	port    uint16
 	reader  connReader
+	// releasePlace frees its place among the connections. upkeepOnly is set if that place is over the limit.
+	releasePlace func()
+	upkeepOnly   bool
 
 	state atomic.Int32 // a connState; shared
 	info  clientInfo   // for CLIENT LIST; shared
@@ -68,9 +72,9 @@ type conn struct {
 }
 
 // newConn returns a connection. It does no I/O before serve.
-func newConn(s *Server, id uint64, nc net.Conn) *conn {
+func newConn(s *Server, id uint64, nc, wire net.Conn) *conn {
 	c := &conn{server: s, id: id, shapes: shape.Untold, ended: make(chan struct{})}
-	c.net, c.address = s.wrap(nc), share.Caller(nc)
+	c.net, c.address = wire, share.Caller(nc)
 	c.held, c.replies = s.memory.Account(c.address), s.memory.Account(c.address)
 	c.out.init(c.net, nc, &s.buffers, &c.work)
 	c.out.guard.reader = &c.reader
@@ -141,7 +145,7 @@ func (c *conn) handshake() error {
 	}
 	_ = c.out.respond(func() { c.out.appendReply(resp.ErrorValue(prefixError, errPlain.Error())) }) // the client may be gone
 	if secure.CloseWrite() == nil {
-		_, _ = io.CopyN(io.Discard, secure, rejectBytesMax) // as in Server.reject
+		_, _ = io.CopyN(io.Discard, secure, rejectBytesMax) // as in Server.refuseOverflow
 	}
 	return errPlain
 }
@@ -255,6 +259,8 @@ func looksLikeHTTP(name []byte) bool {
 // check returns why the client may not run the command now, or nil.
 func (c *conn) check(cmd *command, args resp.Call) error {
 	switch {
+	case c.upkeepOnly && !slices.Contains(upkeepCommands, cmd.name):
+		return errFull
 	case !cmd.validArity(len(args)):
 		return errorf("wrong number of arguments for '%s' command", cmd.name)
 	case !c.authenticated && !cmd.noAuth:

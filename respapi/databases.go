@@ -80,7 +80,7 @@ func (c *conn) nextDatabase() int {
 func (c *conn) checkDatabase(cmd *command) error {
 	switch database := c.nextDatabase(); {
 	case database == 0:
-	case cmd.name == "quorate|execute" || cmd.name == "quorate|execute-waiting":
+	case cmd.name == "quorate|execute" || cmd.name == "quorate|execute-waiting" || cmd.name == "quorate|poll":
 		return errorf("the calls of QUORATE EXECUTE name their own databases: SELECT 0 first")
 	case database == noDatabase && (cmd.replicated() || cmd.name == "watch"):
 		return errNoDatabase

@@ -27,6 +27,10 @@ func quorateCommands() map[string]*command {
 					docs:    NewDocs("quorate|execute-waiting", 6, "write", "server", "Runs one call in the binary format, waiting while its operation is blocked"),
 					handler: executeWaitingFrame, noMulti: true,
 				},
+				"POLL": {
+					docs:    NewDocs("quorate|poll", 6, "write", "server", "Runs one call in the binary format, and fails without effect if its operation is blocked"),
+					handler: addPollFrame, noMulti: true, batched: true,
+				},
 				"WAIT": {
 					docs:    NewDocs("quorate|wait", -4, "write", "generic", "Runs a command, waiting up to the given number of milliseconds while its operation is blocked"),
 					handler: handleOptions, immediate: true, batched: true,

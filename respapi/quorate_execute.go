@@ -23,7 +23,9 @@ type frame struct {
 	upkeep bool
 	// age is the age that its reads tolerate. It is 0 for a frame that writes, because its reads
 	// must see its writes.
-	age     time.Duration
+	age time.Duration
+	// polls is set for QUORATE POLL.
+	polls   bool
 	refused error
 	muted   bool
 	replies []quorate.Reply
@@ -37,7 +39,7 @@ type frame struct {
 // caller tolerates must not depend on another. Upkeep runs separately, because the queue of the leader accepts or
 // refuses the calls of an Execute together.
 func (f *frame) compatible(other *frame) bool {
-	return f.writes == other.writes && f.age == other.age && f.upkeep == other.upkeep
+	return f.writes == other.writes && f.age == other.age && f.upkeep == other.upkeep && !f.waits() && !other.waits()
 }
 
 // frames are consecutive frames. They are from independent callers and may run in any order. So all
@@ -78,11 +80,14 @@ func (fs *frames) fits(f *frame) bool {
 	}
 	groups := 0
 	for _, group := range fs.groups {
-		if group[0].upkeep == f.upkeep {
+		if group[0].waits() == f.waits() && (f.waits() || group[0].upkeep == f.upkeep) {
 			groups++
 		}
 	}
 	grouped := groups < frameGroupsMax || fs.group(f) >= 0
+	if f.waits() {
+		grouped = groups < pollsMax
+	}
 	return grouped && fs.calls+len(f.calls) <= max(batchSizeMin, fs.batchSize)
 }
 
@@ -106,8 +111,12 @@ func (fs *frames) add(f *frame) {
 }
 
 // addFrame adds a frame. It runs together with those that follow.
-func addFrame(c *conn, args [][]byte) {
-	f := c.server.readFrame(args)
+func addFrame(c *conn, args [][]byte) { c.addFrame(c.server.readFrame(args)) }
+
+func (c *conn) addFrame(f *frame) {
+	if c.upkeepOnly && !c.server.isUpkeep(f) {
+		f = &frame{refused: errFull}
+	}
 	c.translateFrame(f)
 	for i := range f.calls {
 		internal.Raw(&f.calls[i]).Shapes = c.shapes
@@ -251,9 +260,13 @@ func (c *conn) executeFrames(frames []*frame) {
 	}
 	ctx, cancel := context.WithTimeout(base, timeout)
 	defer cancel()
+	if frames[0].waits() {
+		defer time.AfterFunc(pollWait, cancel).Stop() // a deadline would make the last run final
+	}
 	replies := c.executeUntil(ctx, calls)
 	for _, f := range frames {
 		f.replies, replies = replies[:len(f.calls)], replies[len(f.calls):]
+		f.hideBlocked()
 	}
 }
 

@@ -1,13 +1,11 @@
 package respapi
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -195,83 +193,41 @@ func (s *Server) accept(nc net.Conn) {
 		// Keep-alive finds a dead client within two minutes. If it fails, the timeouts remain.
 		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: time.Minute, Interval: 15 * time.Second, Count: 4})
 	}
-	c := s.admit(nc)
-	if c == nil {
-		s.stats.rejected.Add(1)
-		if s.config.TLS == nil {
-			s.overflow.Add(rejected{nc})
-		}
-		go s.reject(nc)
+	caller := share.Caller(nc)
+	if !s.places.Take(caller, 1) {
+		s.acceptOverflow(nc)
 		return
 	}
-	go func() {
-		defer s.serving.Done()
-		defer s.forget(c)
-		c.serve()
-	}()
+	c := s.register(nc, s.wrap(nc), func() { s.places.Return(caller, 1) })
+	if c == nil {
+		_ = nc.Close() // nothing was read
+		return
+	}
+	go s.serveConn(c)
 }
 
-// admit registers a connection, or returns nil if there are too many.
-func (s *Server) admit(nc net.Conn) *conn {
-	if !s.places.Take(share.Caller(nc), 1) {
-		return nil
-	}
+// register registers a connection with its result of wrap. release frees its place. If the server shuts down, it
+// calls release and returns nil.
+func (s *Server) register(nc, wire net.Conn, release func()) *conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.draining.Load() {
-		s.places.Return(share.Caller(nc), 1)
+		release()
 		return nil
 	}
 	s.lastID++
-	c := newConn(s, s.lastID, nc)
+	c := newConn(s, s.lastID, nc, wire)
+	c.releasePlace = release
 	s.conns[c.id] = c
 	s.serving.Add(1)
 	return c
 }
 
-const (
-	// rejectTimeout bounds how long a connection over the limit is open.
-	rejectTimeout = time.Second
-	// rejectBytesMax bounds what is read from it.
-	rejectBytesMax = 64 << 10
-)
-
-// fullError is the answer to a client over the limit.
-var fullError = resp.AppendError(nil, prefixError, "max number of clients reached")
-
-// rejected is a connection over the limit. It is closed early if there are too many of them.
-type rejected struct{ net.Conn }
-
-// Close tells the client why.
-func (r rejected) Close() error {
-	_, _ = r.Write(fullError) // into an empty buffer
-	return r.Conn.Close()
-}
-
-// reject closes a connection over the limit. A client that sends PING gets its answer, because health
-// checks must not fail when others take all places. Any other one hears why. With TLS there is no
-// answer, since a handshake costs too much.
-func (s *Server) reject(nc net.Conn) {
-	defer nc.Close()
-	if s.config.TLS != nil || s.draining.Load() {
-		return
-	}
-	_ = nc.SetDeadline(time.Now().Add(rejectTimeout)) // if it fails, the next connections close this one
-	answer := fullError
-	first := make([]byte, 32)
-	n, _ := nc.Read(first) // a client that sends nothing hears the same
-	if bytes.Contains(bytes.ToUpper(first[:n]), []byte("PING")) {
-		pong := []byte("+PONG\r\n")
-		if o := s.health.leaving(); o != nil {
-			pong = resp.AppendError(nil, prefixDown, o.text())
-		}
-		answer = append(pong, fullError...) // the error answers what comes next
-	}
-	_, _ = nc.Write(answer)
-	// Closing it with unread bytes would reset it, and the client would not get the answer.
-	if tcp, ok := nc.(*net.TCPConn); ok && tcp.CloseWrite() == nil {
-		_, _ = io.CopyN(io.Discard, nc, rejectBytesMax)
-	}
+// serveConn serves a registered connection until it ends.
+func (s *Server) serveConn(c *conn) {
+	defer s.serving.Done()
+	defer s.forget(c)
+	c.serve()
 }
 
 // forget closes and unregisters a connection.
@@ -282,7 +238,7 @@ func (s *Server) forget(c *conn) {
 	s.shapes.release(c.shapes)
 	c.held.Close()
 	c.replies.Close()
-	s.places.Return(share.Caller(c.net), 1)
+	c.releasePlace()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.conns, c.id)

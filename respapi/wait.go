@@ -1,6 +1,7 @@
 package respapi
 
 import (
+	"bytes"
 	"context"
 	"strconv"
 	"time"
@@ -50,23 +51,30 @@ func (c *conn) executeWaiting(calls []quorate.Call, endsOnInput bool) []quorate.
 // executeWaitingFrame answers QUORATE EXECUTE-WAITING <timeout-ms> <call> <wait-ms> <waited-us> as QUORATE EXECUTE
 // is answered. The timeout is the time beyond the wait, and the time for which the node tries to reach a leader.
 func executeWaitingFrame(c *conn, args [][]byte) {
-	f := c.server.readFrame(args)
-	wait, waitErr := readWait(args[4])
-	waited, waitedErr := strconv.ParseUint(string(args[5]), 10, 40)
-	switch {
-	case f.refused != nil:
-	case waitErr != nil:
-		f.refused = waitErr
-	case waitedErr != nil || len(f.calls) != 1:
-		f.refused = errorf("QUORATE EXECUTE-WAITING needs exactly one call, and the time already waited in microseconds")
-	default:
+	f, wait := c.server.readWaitingFrame(args)
+	if f.refused == nil {
 		raw := internal.Raw(&f.calls[0])
-		raw.Shapes = c.shapes
-		raw.Wait = &engine.Wait{Max: wait, Waited: time.Duration(waited) * time.Microsecond, Patience: f.timeout}
+		raw.Shapes, raw.Wait = c.shapes, wait
 		f.replies = c.executeWaiting(f.calls, true)
 	}
 	if !c.replyMode.muted() {
 		c.replyFrame(f)
 	}
 	c.replies.Clear()
+}
+
+// readWaitingFrame parses the arguments of QUORATE EXECUTE-WAITING or POLL. A frame that it refuses has no calls.
+func (s *Server) readWaitingFrame(args [][]byte) (*frame, *engine.Wait) {
+	f := s.readFrame(args)
+	wait, waitErr := readWait(args[4])
+	waited, waitedErr := strconv.ParseUint(string(args[5]), 10, 40)
+	switch {
+	case f.refused != nil:
+		return f, nil
+	case waitErr != nil:
+		return &frame{refused: waitErr}, nil
+	case waitedErr != nil || len(f.calls) != 1:
+		return &frame{refused: errorf("QUORATE %s needs exactly one call, and the time already waited in microseconds", bytes.ToUpper(args[1]))}, nil
+	}
+	return f, &engine.Wait{Max: wait, Waited: time.Duration(waited) * time.Microsecond, Patience: f.timeout}
 }

@@ -1,0 +1,61 @@
+package httpapi
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/share"
+	"github.com/quorate/quorate/internal/test/memnet"
+	"github.com/quorate/quorate/lease"
+)
+
+func TestServer_ConnectionsUsedUp_UpkeepIsServed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := memnet.New()
+		listener, err := network.Listen("127.0.0.1:7300")
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := New(Config{Service: lease.Service, Executor: inmem.Func(func(_ context.Context, calls []quorate.Call) []quorate.Reply {
+			if internal.Waits(calls) {
+				t.Error("a call waits on a connection over the limit")
+			}
+			return []quorate.Reply{{Revision: 1, Err: lease.ErrEnded}}
+		})})
+		go func() { _ = s.http.Serve(&limitedListener{Listener: listener, places: share.NewPool(0)}) }()
+		defer s.Shutdown(t.Context())
+		client := http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
+			return network.Host("c").Dial(ctx, addr)
+		}}}
+		for range share.OverflowMax { // each request returns its place
+			for _, c := range []struct{ path, body, want string }{
+				{"/lease.renew", `{"session":1}`, "session_ended"},
+				{"/v1/LEASE.RELEASE", `{"name":"a","session":1}`, "session_ended"},
+				{"/lease.await", `{"name":"a","session":1}`, "session_ended"},
+				{"/lease.open", `{}`, "too many connections"},
+				{"/lease.renew", `{"session":1}` + strings.Repeat(" ", internal.UpkeepBytesMax), "too many connections"},
+			} {
+				request, _ := http.NewRequest(http.MethodPost, "http://127.0.0.1:7300"+c.path, strings.NewReader(c.body))
+				request.Header.Set(waitHeader, "1m")
+				response, err := client.Do(request)
+				if err != nil {
+					t.Fatal(err)
+				}
+				text, _ := io.ReadAll(response.Body)
+				if _ = response.Body.Close(); !strings.Contains(string(text), c.want) || !response.Close {
+					t.Fatalf("%s: %s, connection closed: %v", c.path, text, response.Close)
+				}
+			}
+		}
+		time.Sleep(time.Second) // the server lingers on a body that it has not read
+	})
+}
