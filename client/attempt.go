@@ -36,6 +36,8 @@ type history struct {
 	refusedBy []*node
 	// waited is set once a node may have let the call wait. A refusal is then not final while a member is down.
 	waited bool
+	// polled says how the last attempt has asked if its call is blocked and had no connection of its own.
+	polled pollKind
 }
 
 // mayRepeatIn reports whether a cluster would recognize a call that an earlier attempt has applied.
@@ -72,6 +74,8 @@ type attempt struct {
 	spare time.Duration
 	// wait is nil unless the call waits while its operation is blocked.
 	wait *engine.Wait
+	// polls is true if the call must not wait on the node, because it shares its connection.
+	polls bool
 	// userCode is true if a call may run until the time limit of the node.
 	userCode bool
 	// upkeep is true if all calls are upkeep.
@@ -150,9 +154,10 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 	if !c.active.Load() {
 		c.active.Store(true)
 	}
-	cn, err := c.pick(ctx, h.node)
-	if err == nil {
-		cn = c.avoidRefusal(cn, calls, h)
+	h.polled = notPolled
+	cn, err := c.pickFor(ctx, calls, h)
+	if err == nil && cn.reserved {
+		defer c.releaseReserved(cn)
 	}
 	if err == nil && !h.mayRepeatIn(cn.cluster) && slices.ContainsFunc(calls, c.mayWrite) {
 		err = errRows
@@ -175,7 +180,7 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 		a.timeout = wait + waitingMargin
 		replies, err = c.runStep(ctx, h, a)
 	} else if a.wait = h.waitLeft(ctx, calls); a.wait != nil {
-		replies, err = c.runBlocked(ctx, h, a)
+		replies, err = c.runBlocked(ctx, cn, &calls[0], h, a)
 	} else {
 		a.login = cn.login
 		a.userCode = c.runsUserCode(calls)
@@ -304,12 +309,20 @@ type canceled struct{ error }
 // Is makes it errDeadline.
 func (canceled) Is(target error) bool { return target == errDeadline }
 
+// frameRefusal is the error with which a node has answered a frame.
+type frameRefusal string
+
+// Error implements error.
+func (r frameRefusal) Error() string {
+	return fmt.Sprintf("the node refused the calls: %.200s", string(r))
+}
+
 // decode returns the replies in an answer. Its error wraps errUnsent if the node refused the frame,
 // and so ran none of its calls.
 func (a *attempt) decode(v resp.Value) ([]quorate.Reply, error) {
 	switch {
 	case v.IsError():
-		return nil, unsent(fmt.Errorf("the node refused the calls: %.200s", v.Text()))
+		return nil, unsent(frameRefusal(v.Text()))
 	case v.Kind() != resp.Bulk:
 		return nil, fmt.Errorf("the answer is a value of kind %s", v.Kind())
 	}

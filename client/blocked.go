@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"strconv"
 	"time"
 
@@ -32,9 +33,13 @@ func (h *history) waitLeft(ctx context.Context, calls []quorate.Call) *engine.Wa
 }
 
 // runBlocked sends a call that may wait to the node of the history. The client leaves that node as it does with a watch.
-func (c *Client) runBlocked(ctx context.Context, h *history, a *attempt) (replies []quorate.Reply, err error) {
+// If the call gets no connection of its own, it polls over the shared one.
+func (c *Client) runBlocked(ctx context.Context, shared *conn, call *quorate.Call, h *history, a *attempt) (replies []quorate.Reply, err error) {
 	if ctx.Err() != nil {
 		return nil, unsent(contextErr(ctx))
+	}
+	if shared.reserved {
+		return c.poll(ctx, shared, call, h, a)
 	}
 	a.timeout = a.wait.Max + waitingMargin
 	k := c.beginStep(h.node, false)
@@ -43,15 +48,22 @@ func (c *Client) runBlocked(ctx context.Context, h *history, a *attempt) (replie
 		replies, err = a.decode(value)
 		return err
 	})
+	if errors.Is(err, errNoOwnConn) && ctx.Err() == nil && k.ctx.Err() == nil {
+		return c.poll(ctx, shared, call, h, a)
+	}
 	return replies, err
 }
 
 // appendWaitingFrame appends QUORATE EXECUTE-WAITING <timeout-ms> <call> <wait-ms> <waited-us>. The timeout is the
-// time beyond the wait.
+// time beyond the wait. QUORATE POLL has the same arguments.
 func appendWaitingFrame(dst []byte, a *attempt) []byte {
 	number := func(n int64) []byte { return strconv.AppendInt(nil, n, 10) }
 	dialing := time.Since(a.started)
-	return resp.AppendCall(dst, "QUORATE", []byte("EXECUTE-WAITING"), number((waitingMargin - margin(waitingMargin)).Milliseconds()), a.body,
+	command := "EXECUTE-WAITING"
+	if a.polls {
+		command = "POLL"
+	}
+	return resp.AppendCall(dst, "QUORATE", []byte(command), number((waitingMargin - margin(waitingMargin)).Milliseconds()), a.body,
 		number(max((a.wait.Max-dialing).Milliseconds(), 1)), number((a.wait.Waited + dialing).Microseconds()))
 }
 

@@ -40,7 +40,8 @@
 //
 // Table.Watch works through a client if the service publishes the table. Each watch uses a dedicated
 // connection, as does each call with the option quorate.Wait. Such a call keeps its position in the queue when
-// it moves to another node.
+// it moves to another node. If it gets no connection, it polls over the shared one. If no node has room even for that
+// connection, the calls that renew, await or release a lock use a small reserve of the nodes.
 //
 // The package depends on the standard library and this module only.
 package client
@@ -67,6 +68,8 @@ type Client struct {
 	policy    retry.Policy
 	inflight  inflight
 	waiting   waitingConns
+	waiters   waiters
+	reserve   reserve
 	deadlines deadline.Shared // of calls without a deadline
 	attempts  sync.Pool       // of *attempt
 	// Calls that wait have sessions of their own: a session keeps all its replies while one call is unanswered.
@@ -117,6 +120,7 @@ func Open(service *quorate.Service, config Config) (*Client, error) {
 		return nil, err
 	}
 	c := &Client{service: service, config: config, changed: make(chan struct{})}
+	c.reserve.turn = make(chan struct{}, 1)
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	c.policy.Nodes = len(config.Addrs)
 	c.policy.Writes = func(call *quorate.Call) bool { return internal.Raw(call).Refusal == nil } // a lookup only reads

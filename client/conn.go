@@ -41,6 +41,10 @@ type conn struct {
 	outstanding atomic.Int64
 	// slowCallTime is 0, or the time.Duration that the next answer may take: see awaitSlowCall. It is written under mu.
 	slowCallTime atomic.Int64
+	// reserved is set if the connection is over the limit of its node. users, guarded by mu of the Client, counts
+	// the attempts that have such a connection.
+	reserved bool
+	users    int
 	// wake tells the writer that a frame is queued or that the connection has ended.
 	wake chan struct{}
 

@@ -47,7 +47,7 @@ func (c *Client) refreshMembers() {
 func (c *Client) askMembers() {
 	ctx, cancel := context.WithTimeout(c.ctx, dialTimeout)
 	defer cancel()
-	cn, err := c.pick(ctx, nil)
+	cn, err := c.pick(ctx, nil, false)
 	if err != nil {
 		return
 	}

@@ -52,6 +52,8 @@ type node struct {
 	// dialled is when the last dial began. silent is set if the last failed dial took more than memberWaitMax.
 	dialled time.Time
 	silent  bool
+	// nextWaitingDial is when it may be dialed for a blocked call; zero unless the last such dial has failed.
+	nextWaitingDial time.Time
 	// refusals has the operations that the node has refused since it was last without a connection, by qualified name.
 	refusals map[string]refusal
 	// rejected is set if the node refused this client for good.
@@ -92,11 +94,16 @@ func (c *Client) runConn(n *node) {
 		c.dialFailed(n, err)
 		return
 	}
-	stop := context.AfterFunc(c.ctx, func() { cn.close(errClosed) })
+	cn.serve(wire.replies)
+}
+
+// serve sends frames and reads their answers until the connection ends.
+func (cn *conn) serve(replies *resp.ReplyReader) {
+	stop := context.AfterFunc(cn.client.ctx, func() { cn.close(errClosed) })
 	defer stop()
 	var writer sync.WaitGroup
 	writer.Go(cn.write)
-	cn.close(cn.read(wire.replies))
+	cn.close(cn.read(replies))
 	writer.Wait()
 }
 
@@ -111,6 +118,11 @@ type greeted struct {
 
 // connect dials a node and performs the handshake.
 func (c *Client) connect(ctx context.Context, n *node) (*greeted, error) {
+	return c.connectWith(ctx, n, "")
+}
+
+// connectWith is connect with a preface before the handshake.
+func (c *Client) connectWith(ctx context.Context, n *node, preface string) (*greeted, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	plain, err := c.config.Dial(ctx, n.addr)
@@ -125,7 +137,7 @@ func (c *Client) connect(ctx context.Context, n *node) (*greeted, error) {
 		wire = tls.Client(wire, tlsFor(c.config.TLS, n.addr))
 	}
 	login := c.credentials()
-	made, err := handshake(wire, resp.AppendAuth(nil, login.user, login.password), internal.Shapes(c.service))
+	made, err := handshake(wire, preface, resp.AppendAuth(nil, login.user, login.password), internal.Shapes(c.service))
 	if err == nil && !stop() {
 		err = context.Cause(ctx)
 	}
@@ -150,12 +162,12 @@ func tlsFor(config *tls.Config, addr string) *tls.Config {
 
 // handshake sends AUTH, if there is one in hello, asks for the cluster, and tells the shapes of the calls. Calls go
 // only to a server that answers: it is a node, it is running, and it accepts this client.
-func handshake(wire net.Conn, hello []byte, shapes *shape.Calls) (*greeted, error) {
+func handshake(wire net.Conn, preface string, hello []byte, shapes *shape.Calls) (*greeted, error) {
 	lines := 1
 	if len(hello) > 0 {
 		lines++
 	}
-	if _, err := wire.Write(appendShapesCall(appendClusterCall(hello), shapes, helloShapesBytesMax)); err != nil {
+	if _, err := wire.Write(appendShapesCall(appendClusterCall(append([]byte(preface), hello...)), shapes, helloShapesBytesMax)); err != nil {
 		return nil, fmt.Errorf("handshake: %w", err)
 	}
 	replies := resp.NewReplyReader(wire, resp.ReplyLimits{Bytes: answerBytesMax, BulkBytes: answerBytesMax, Values: nodesMax})

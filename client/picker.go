@@ -22,8 +22,8 @@ const (
 var errRejected = errors.New("no node accepts this client")
 
 // pick returns the connection for a frame: to the preferred node, or to another one than avoid if
-// there is one. It waits for a dial if it must.
-func (c *Client) pick(ctx context.Context, avoid *node) (*conn, error) {
+// there is one. It waits for a dial if it must. For upkeep it returns errNoRoom instead once a node is known to be full.
+func (c *Client) pick(ctx context.Context, avoid *node, upkeep bool) (*conn, error) {
 	if ctx.Err() != nil {
 		return nil, contextErr(ctx)
 	}
@@ -37,6 +37,9 @@ func (c *Client) pick(ctx context.Context, avoid *node) (*conn, error) {
 	defer timer.Stop()
 	anyNode := false
 	for {
+		if upkeep && c.fullNode(avoid, anyNode) != nil {
+			return nil, errNoRoom
+		}
 		select {
 		case <-ctx.Done():
 			return nil, fmt.Errorf("%w, and no node was reached%s", contextErr(ctx), c.lastErrors())

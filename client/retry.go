@@ -9,6 +9,7 @@ import (
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/retry"
 )
 
 // retryPauses separates attempts and dials. The pauses are jittered, because many callers lose a node together.
@@ -36,23 +37,34 @@ const (
 func (c *Client) retry(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	attempts := c.policy.Start(calls)
 	var h history
+	var own *waiter
 	if internal.Waits(calls) {
 		h.waitingSince = time.Now()
+		own = c.waiters.add()
+		defer c.waiters.remove(own)
 	}
 	for pending := calls; len(pending) > 0; pending = attempts.Pending() {
 		h.attempts = attempts.Count()
 		replies := c.try(ctx, pending[:entry.Fitting(pending, frameCallsBytesMax)], &h)
 		rerouted := c.reroute(ctx, pending, replies, &h)
 		h.crashes.Note(c.service, pending, replies)
+		blocked := h.polled != notPolled && retry.Unserved(replies[0])
 		again := attempts.Record(replies)
 		if again && !slices.Contains(h.unknownIn, h.cluster) && slices.ContainsFunc(replies, func(r quorate.Reply) bool { return internal.OutcomeUnknown(r.Err) }) {
 			h.unknownIn = append(h.unknownIn, h.cluster)
 		}
-		c.reportResult(h.node, !again)
-		switch {
-		case !again:
+		if !again {
+			c.reportResult(h.node, true)
 			h = history{}
-		case h.rejected || !rerouted && !c.pause(ctx, attempts.Count()):
+			continue
+		}
+		pause := retryPauses.Jittered(attempts.Count())
+		if blocked {
+			pause = h.beforeWaitEnds(ctx, pending, c.waiters.pollPause(own, h.polled))
+		} else {
+			c.reportResult(h.node, false)
+		}
+		if h.rejected || !rerouted && !c.pause(ctx, pause) {
 			attempts.GiveUp()
 			return c.interrupted(ctx, attempts.Replies(), h.rejected)
 		}
@@ -87,8 +99,7 @@ func transferTimeout(left time.Duration, bytes int) time.Duration {
 }
 
 // pause waits before the next attempt. It returns false if there is no time for one.
-func (c *Client) pause(ctx context.Context, attempts int) bool {
-	length := retryPauses.Jittered(attempts)
+func (c *Client) pause(ctx context.Context, length time.Duration) bool {
 	if deadline, _ := ctx.Deadline(); time.Until(deadline) < length+retryTimeMin {
 		return false
 	}

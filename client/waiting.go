@@ -67,7 +67,11 @@ func (c *Client) runWaiting(ctx, staying context.Context, n *node, cluster strin
 	cn := c.waiting.take(n, cluster)
 	if cn == nil {
 		var err error
-		if cn, err = c.dialWaiting(ctx, n, cluster); err != nil {
+		dial := c.dialWaiting
+		if a.wait != nil {
+			dial = c.dialBlocked
+		}
+		if cn, err = dial(ctx, n, cluster); err != nil {
 			return unsent(err)
 		}
 	}

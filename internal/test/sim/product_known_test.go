@@ -3,13 +3,6 @@ package sim_test
 // The faults of the product that are not fixed yet. A signature names the evidence of one cause, so that another cause
 // still fails the same check. Delete a signature with its fix; -fail-on=NAME shows and shrinks the failure.
 
-// Locks.
-var _ = []bool{
-	known("connection-limit-blocks-a-lock", runContinues, func(w *simulation, e unusedLock) bool {
-		return w.plan.has("connection-limit") && e.Alive && e.Waiting
-	}),
-}
-
 // Stored data.
 var _ = []bool{
 	known("wrong-value-goes-unnoticed", runContinues, func(_ *simulation, e remainingDamage) bool { return len(e.Values) > 0 }),
