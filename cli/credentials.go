@@ -18,9 +18,9 @@ type credentials struct {
 	secretFile, ca, user, passwordFile string
 
 	// The results of read.
-	tls                      *tls.Config
-	secret                   *pki.Secret
-	password, formerPassword string
+	tls      *tls.Config
+	secret   *pki.Secret
+	password *passwordFile // nil without a file
 }
 
 func (c *credentials) addTo(cmd *cobra.Command) {
@@ -42,16 +42,18 @@ func (c *credentials) read() (err error) {
 		}
 		c.tls = cmp.Or(c.tls, c.secret.ClientTLS())
 	}
-	c.password, c.formerPassword, err = readPasswords("password-file", c.passwordFile)
+	if c.passwordFile != "" {
+		c.password, err = openPasswordFile("password-file", c.passwordFile)
+	}
 	return err
 }
 
 // login returns the user and password for a new connection.
 func (c *credentials) login() (user, password string) {
-	if c.secret != nil && c.user+c.password == "" {
+	if c.secret != nil && c.user == "" && c.password == nil {
 		return c.secret.Login()
 	}
-	return c.user, c.password
+	return c.user, c.password.current()
 }
 
 // readCA returns the TLS configuration that trusts the certificates in a file, nil if there is

@@ -60,7 +60,7 @@ const greetingBytesMax = 512
 
 func newDialer(nodes *clientFlags, onNoNode func()) *dialer {
 	addrs := slices.Compact(slices.Sorted(slices.Values(nodes.addrs)))
-	return &dialer{addrs: addrs, connect: nodes.connect, tls: nodes.tls, passwordHint: passwordHint(nodes.password), onNoNode: onNoNode, probes: make(map[string]probe)}
+	return &dialer{addrs: addrs, connect: nodes.connect, tls: nodes.tls, passwordHint: passwordHint(nodes.password.current()), onNoNode: onNoNode, probes: make(map[string]probe)}
 }
 
 // dial connects to an address. It is the Dial of client.Config.

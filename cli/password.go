@@ -76,12 +76,12 @@ func formerPassword(content []byte) string {
 
 // choosePassword logs in with the former password of the file if the nodes refuse its text.
 func (r *clientFlags) choosePassword() {
-	if r.password == r.formerPassword {
+	if r.password == nil || !r.password.isAmbiguous() {
 		return
 	}
 	_, err := r.ask(context.Background(), r.timeout, func(time.Duration) []byte { return resp.AppendCall(nil, "PING") })
 	if err != nil && strings.Contains(err.Error(), wrongPassword) {
-		r.password = r.formerPassword
+		r.password.useFormer()
 	}
 }
 

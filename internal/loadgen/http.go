@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -23,26 +24,34 @@ import (
 // times the CPU time, and the measured rate falls to 72 % for put and 44 % for get.
 type httpProtocol struct {
 	*Load
-	// heads are the requests up to the address of the node.
+	// heads are the requests up to the login.
 	heads map[*task]string
+	// login is the header with the password, if there is one. It is replaced after each refused login.
+	login *atomic.Pointer[string]
 }
 
 func newHTTPProtocol(l *Load) httpProtocol {
-	p := httpProtocol{l, make(map[*task]string)}
+	p := httpProtocol{l, make(map[*task]string), new(atomic.Pointer[string])}
 	// A node that gives up a call in time says why, so it gets less time than the client has.
 	timeout := min(max(l.Timeout*9/10, time.Millisecond), time.Minute)
-	login := ""
-	if user, password := l.Login(); user+password != "" {
-		login = "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password)) + "\r\n"
-	}
+	p.readLogin()
 	for _, t := range l.mix {
 		path := "/" + strings.ToLower(t.operation.Name())
 		if l.Stale > 0 && !t.operation.Writes() {
 			path += "?stale=" + url.QueryEscape(l.Stale.String())
 		}
-		p.heads[t] = fmt.Sprintf("POST %s HTTP/1.1\r\nContent-Type: application/json\r\nQuorate-Timeout: %v\r\n%sHost: ", path, timeout, login)
+		p.heads[t] = fmt.Sprintf("POST %s HTTP/1.1\r\nContent-Type: application/json\r\nQuorate-Timeout: %v\r\n", path, timeout)
 	}
 	return p
+}
+
+// readLogin gives later requests the current password.
+func (p httpProtocol) readLogin() {
+	login := ""
+	if user, password := p.Login(); user+password != "" {
+		login = "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password)) + "\r\n"
+	}
+	p.login.Store(&login)
 }
 
 // httpBodyMax bounds the body of a reply.
@@ -79,7 +88,8 @@ func (p httpProtocol) dial(ctx context.Context, addr string) (net.Conn, error) {
 
 // appendCall implements protocol.
 func (p httpProtocol) appendCall(dst []byte, addr string, t *task, n uint64) []byte {
-	dst = append(append(dst, p.heads[t]...), addr...)
+	dst = append(append(dst, p.heads[t]...), *p.login.Load()...)
+	dst = append(append(dst, "Host: "...), addr...)
 	dst = strconv.AppendInt(append(dst, "\r\nContent-Length: "...), int64(t.body.size(n)), 10)
 	return t.body.append(append(dst, "\r\n\r\n"...), n)
 }
@@ -95,6 +105,9 @@ func (p httpProtocol) replies(conn net.Conn) func() (last bool, err error) {
 		if status == 200 {
 			_, err = r.Discard(length)
 			return last, err
+		}
+		if status == 401 {
+			p.readLogin()
 		}
 		body := make([]byte, length)
 		if _, err := io.ReadFull(r, body); err != nil {
