@@ -29,6 +29,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
@@ -115,6 +116,8 @@ type program struct {
 	// run commands on virtual time.
 	connect connectFunc
 	sleep   func(time.Duration)
+	// borrowed is the flags with a separate variable that the plain one has set.
+	borrowed []*pflag.Flag
 }
 
 func newProgram(service *quorate.Service, name string, in io.Reader, out, log io.Writer) *program {

@@ -27,7 +27,8 @@ func (p *program) bindEnvironment(cmd *cobra.Command) {
 	useNotation(cmd.Flags())
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		if !isArgument(f) {
-			f.Usage += " [$" + p.variable(f.Name) + "]"
+			separateVariable(cmd, f)
+			f.Usage += " [$" + p.variableOf(f) + "]"
 		}
 	})
 	check := cmd.Args
@@ -78,13 +79,20 @@ func variableName(prefix, flag string) string {
 // fromEnvironment sets the flags that are not on the command line. It ignores empty variables.
 func (p *program) fromEnvironment(flags *pflag.FlagSet) (err error) {
 	flags.VisitAll(func(f *pflag.Flag) {
-		value := os.Getenv(p.variable(f.Name))
+		variable := p.variableOf(f)
+		if os.Getenv(variable) == "" {
+			variable = p.variable(f.Name)
+		}
+		value := os.Getenv(variable)
 		if err != nil || f.Changed || value == "" || f.Name == "help" || isArgument(f) {
 			return
 		}
 		if bad := f.Value.Set(value); bad != nil {
-			err = usage("environment variable %s %s", p.variable(f.Name), describeInvalid(f, value, bad))
+			err = usage("environment variable %s %s", variable, describeInvalid(f, value, bad))
 			return
+		}
+		if variable != p.variableOf(f) {
+			p.borrowed = append(p.borrowed, f)
 		}
 		f.Changed = true
 	})

@@ -134,6 +134,9 @@ func (l *surface) command(cmd *cobra.Command) {
 			variable = "$" + found[1]
 		}
 		l.add("%s %s default %q %s", flag, kind, f.DefValue, variable)
+		if f.Annotations[variableMark] != nil { // TestSeparateVariables_Job checks that the plain variable applies too
+			l.add("%s %s default %q $%s", flag, kind, f.DefValue, variableName(builtInName, f.Name))
+		}
 		if f.Shorthand != "" {
 			l.add("%s shorthand -%s", flag, f.Shorthand)
 		}
