@@ -32,6 +32,7 @@ type duty struct {
 	// recorded is the state of the stored record; empty if there is none.
 	recorded State
 	job      job
+	scan     logScan
 	// The timers are due when the catalog must be read again, a heartbeat or a segment must be written, and a backup or
 	// a deletion may begin.
 	reread, heartbeat, segment, mayBackUp, mayDelete timer

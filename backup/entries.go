@@ -44,7 +44,7 @@ const (
 )
 
 // Entries returns the archived entries of a service starting at a point, history by history; all of them for
-// the zero Point. An error ends the sequence.
+// the zero Point. It omits the clock and the renewals of package lease. An error ends the sequence.
 func Entries(ctx context.Context, store Store, service string, since Point) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		c, err := readCatalog(ctx, store, service)
@@ -123,5 +123,6 @@ func describeEntry(e entry.Archived, written time.Time) (Entry, error) {
 		table, key, _ := bytes.Cut(one.Key[1:], []byte{0})
 		described.Changes = append(described.Changes, Change{action, string(table), bytes.Clone(key)})
 	}
+	described.Changes = withoutUpkeep(described.Changes)
 	return described, decoder.Err()
 }

@@ -24,6 +24,7 @@ type jobResult struct {
 
 // startJob starts what is due, unless a job runs. Only the sole current history may delete.
 func (d *duty) startJob(ctx context.Context, r round, sole bool) {
+	d.scanLog(ctx, r) // also during a backup, which may take longer than the log is kept
 	if d.job.result != nil {
 		return
 	}
@@ -48,12 +49,13 @@ func (d *duty) startJob(ctx context.Context, r round, sole bool) {
 		}
 	}
 	age := r.now.Sub(newest.name.made)
-	changed := newest.Index < r.status.AppliedIndex
+	changed := d.isOutdated(newest, r)
 	if due := d.needsBase() || changed && (age < 0 || age >= d.schedule.Every); !due {
 		d.report(backingUp, nil) // another member may have made it
 	} else if d.mayBackUp.due() {
 		name := backupName{d.service, r.status.AppliedIndex, r.now}
 		d.mayBackUp.set(d.atMost(heartbeatEvery))
+		d.scan = logScan{base: r.status.AppliedIndex, last: r.status.AppliedIndex}
 		d.run(ctx, jobResult{task: backingUp, backup: name}, func(ctx context.Context) error { return d.backUp(ctx, name) })
 	}
 }
@@ -66,7 +68,7 @@ func (d *duty) needsBase() bool {
 // noteBackup sets node.BackupStatus.Last from the newest backup, which was read back.
 func (d *duty) noteBackup(r round, newest storedBackup) {
 	last := newest.MadeAt
-	if newest.Index >= r.status.AppliedIndex {
+	if !d.isOutdated(newest, r) {
 		last = r.now
 	}
 	d.update(func(b *node.BackupStatus) { b.Last = last })

@@ -2,6 +2,7 @@ package backup_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -97,6 +98,8 @@ type cluster struct {
 	members []*member
 	// schedule is for the members that start from now on. Each one sets Store and Log.
 	schedule backup.Schedule
+	// service is kv.Service if it is nil. It has the same name.
+	service *quorate.Service
 	// from is the point in the location from which the cluster begins; nil if it begins empty.
 	from *backup.Point
 	// log has the lines of the schedulers.
@@ -201,7 +204,7 @@ func (c *cluster) launch(m *member) {
 		config.Backups = p.scheduler.Status
 	}
 	config.Listen, config.Dial = p.host.Listen, p.host.Dial
-	p.node, err = node.Start(kv.Service, platform.With(config, platform.Platform{FS: m.disk, Now: c.now, SegmentBytes: segmentBytes}))
+	p.node, err = node.Start(cmp.Or(c.service, kv.Service), platform.With(config, platform.Platform{FS: m.disk, Now: c.now, SegmentBytes: segmentBytes}))
 	c.must("start "+m.name, err)
 	if p.scheduler != nil {
 		ctx, cancel := context.WithCancel(context.Background())

@@ -40,7 +40,8 @@ const LogRetention = 3 * archiveEvery
 // Schedule configures a Scheduler. Give all nodes of a cluster the same Schedule.
 type Schedule struct {
 	Store Store
-	// Every is the time between backups, at least 1 s. No backup is made while nothing changes. Default 1 hour.
+	// Every is the time between backups, at least 1 s. No backup is made while no data changes; the renewals
+	// of sessions are no data. Default 1 hour.
 	Every time.Duration
 	// Keep is the retention period for point-in-time restore. Default 7 days. However short it is, the newest backup
 	// and the log after it stay.
