@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/auth"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/quoratetest"
 	"github.com/quorate/quorate/respapi"
 )
 
 func TestPasswordFile_IsRereadByRunningCommands(t *testing.T) {
+	testkit.Long(t) // each login computes a slow hash
 	// Each replacement has the old password removed at some moment.
 	replacements := map[string]func(t *testing.T, file string, removeOld func()){
 		"in order": func(t *testing.T, file string, removeOld func()) {
