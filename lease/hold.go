@@ -106,7 +106,7 @@ func (h *Hold) join(ctx context.Context) (err error) {
 			h.claim.Host, h.claim.Process, h.claim.Reconciled = "", 0, false // release v0.3.0 refuses these arguments
 			continue
 		}
-		if err == nil || h.claim.Try || !isRetryable(err) || !backoff.Sleep(ctx, retryPause) {
+		if err == nil || h.claim.Try || !isTransient(err) || !backoff.Sleep(ctx, retryPause) {
 			return err
 		}
 	}
@@ -116,7 +116,7 @@ func (h *Hold) join(ctx context.Context) (err error) {
 func (h *Hold) await(ctx context.Context) (err error) {
 	for h.token == 0 {
 		h.token, err = quorate.Ask(ctx, h.session.on, Await{h.claim.Name, h.claim.Session, h.claim.Claim}, quorate.Wait(quorate.WaitMax))
-		if err != nil && !errors.Is(err, ErrHeld) && (!isRetryable(err) || !backoff.Sleep(ctx, retryPause)) {
+		if err != nil && !errors.Is(err, ErrHeld) && (!isTransient(err) || !backoff.Sleep(ctx, retryPause)) {
 			return err
 		}
 	}
@@ -206,7 +206,7 @@ func (h *Hold) release() {
 	s := h.session
 	for {
 		_, err := quorate.Do(s.ctx, s.on, Release{h.claim.Name, h.claim.Session, h.claim.Claim, h.uncertain})
-		if err == nil || !isRetryable(err) {
+		if err == nil || !isTransient(err) {
 			h.releaseErr = err
 			return
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/engine"
 )
 
 const (
@@ -118,7 +119,7 @@ func (s *Session) renewUntilEnd(sent time.Time) {
 		err := s.renew(min(max(interval, attemptMin), attemptMax), reconciles)
 		ended := quorate.CodeOf(err) == ErrEnded.Code
 		if reconciles {
-			refused = err != nil && !ended && !isTransient(err)
+			refused = quorate.CodeOf(err) == quorate.CodeUnknownOperation || err != nil && !ended && !isTransient(err)
 		}
 		switch {
 		case err == nil:
@@ -130,7 +131,7 @@ func (s *Session) renewUntilEnd(sent time.Time) {
 			reconciles, catchUp = true, reconciles
 		case reconciles && refused:
 			reconciles, pause = false, 0
-		case isRetryable(err), ended && !reconciles && !refused: // Renew also reports a Break as the end
+		case isTransient(err), ended && !reconciles && !refused: // Renew also reports a Break as the end
 			reconciles, pause = !reconciles, retryPause
 		default:
 			s.cancel(err)
@@ -210,11 +211,5 @@ func isTransient(err error) bool {
 	case quorate.CodeUnavailable, quorate.CodeOverloaded, quorate.CodeTooSlow, quorate.CodeInternal:
 		return true
 	}
-	return quorate.OutcomeUnknown(err)
-}
-
-// isRetryable is isTransient for the calls of an open session. A member has opened it, so an operation is unknown only while
-// that member is away.
-func isRetryable(err error) bool {
-	return isTransient(err) || quorate.CodeOf(err) == quorate.CodeUnknownOperation
+	return quorate.OutcomeUnknown(err) || errors.Is(err, engine.ErrMemberUnreached)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/lease"
 	"github.com/quorate/quorate/quoratetest"
@@ -242,4 +243,36 @@ func TestSession_WithMembersOfAnOlderRelease(t *testing.T) {
 			})
 		})
 	}
+}
+
+// During the rollout that adds this package, the only member that has it may be down.
+func TestSession_OutlastsTheRestartOfTheOnlyUpgradedMember(t *testing.T) {
+	inLocal(t, func(t *testing.T, db *quoratetest.Local) {
+		var down, rolledBack atomic.Bool
+		s := keep(t, linkTo(db, func(context.Context, *quorate.Call) error {
+			refusal := quorate.Errorf(quorate.CodeUnknownOperation, "no such operation")
+			switch {
+			case down.Load():
+				return internal.WithCause(refusal, engine.ErrMemberUnreached)
+			case rolledBack.Load():
+				return refusal
+			}
+			return nil
+		}))
+		hold := mustAcquire(t, s, kinds["lock"])
+		down.Store(true)
+		other := start(func() (*lease.Hold, error) { return s.Lock(t.Context(), "other") })
+		time.Sleep(8 * time.Second)
+		down.Store(false)
+		mustHold(t, other)
+		time.Sleep(time.Minute)
+		if hold.Context().Err() != nil {
+			t.Errorf("the hold has ended: %v", context.Cause(hold.Context()))
+		}
+		rolledBack.Store(true)
+		time.Sleep(renewalInterval)
+		if quorate.CodeOf(s.Err()) != quorate.CodeUnknownOperation {
+			t.Errorf("when no member has the operations, the session has the error %v", s.Err())
+		}
+	})
 }
