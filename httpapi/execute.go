@@ -61,7 +61,7 @@ func (s *Server) lookup(name string) (*quorate.Operation, bool) {
 // execute serves one request for an operation.
 func (s *Server) execute(w http.ResponseWriter, r *http.Request, op *quorate.Operation, database int) {
 	pool := s.memory
-	if r.ContentLength <= internal.UpkeepBytesMax && internal.IsUpkeepName(s.config.Service, op.Name()) {
+	if r.ContentLength >= 0 && r.ContentLength <= internal.UpkeepBytesMax && internal.IsUpkeepName(s.config.Service, op.Name()) {
 		pool = s.upkeepMemory
 	}
 	memory := pool.Account(share.Host(r.RemoteAddr))
