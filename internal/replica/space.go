@@ -34,6 +34,8 @@ const (
 	reclaimAllPause = 20
 	// wasteRest is the least rest after deleted data was reclaimed on a disk with room, or on a full disk.
 	wasteRest = 5 * time.Second
+	// fullRestMax is the longest rest on a full disk, where a compaction may have spent hours waiting for space.
+	fullRestMax = time.Minute
 	// spaceStep is the least that may be written between two checks, and the headroom that a full
 	// disk must get before all calls are accepted again.
 	spaceStep = 1 << 20
@@ -344,11 +346,16 @@ func (s *space) reclaim(ctx context.Context, urgent bool, reclaim func(context.C
 		<-s.reclaiming
 		return
 	}
+	full := s.full
 	s.tasks.Go(func() {
 		defer func() { <-s.reclaiming }()
 		if err := reclaim(ctx); err != nil {
 			s.log.Debug("cannot reclaim the space of deleted data", "error", err)
 		}
-		*restUntil = time.Now().Add(max(time.Duration(pause)*time.Since(began), rest))
+		rest = max(time.Duration(pause)*time.Since(began), rest)
+		if full {
+			rest = min(rest, fullRestMax)
+		}
+		*restUntil = time.Now().Add(rest)
 	})
 }
