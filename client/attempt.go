@@ -154,8 +154,8 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 	if !c.active.Load() {
 		c.active.Store(true)
 	}
-	h.polled = notPolled
 	cn, err := c.pickFor(ctx, calls, h)
+	h.polled = notPolled
 	if err == nil && cn.reserved {
 		defer c.releaseReserved(cn)
 	}

@@ -59,11 +59,11 @@ func (c *Client) runBlocked(ctx context.Context, shared *conn, call *quorate.Cal
 func appendWaitingFrame(dst []byte, a *attempt) []byte {
 	number := func(n int64) []byte { return strconv.AppendInt(nil, n, 10) }
 	dialing := time.Since(a.started)
-	command := "EXECUTE-WAITING"
+	command, timeout := "EXECUTE-WAITING", waitingMargin
 	if a.polls {
-		command = "POLL"
+		command, timeout = "POLL", a.timeout-dialing // a late answer would close the shared connection
 	}
-	return resp.AppendCall(dst, "QUORATE", []byte(command), number((waitingMargin - margin(waitingMargin)).Milliseconds()), a.body,
+	return resp.AppendCall(dst, "QUORATE", []byte(command), number(max((timeout-margin(timeout)).Milliseconds(), 1)), a.body,
 		number(max((a.wait.Max-dialing).Milliseconds(), 1)), number((a.wait.Waited + dialing).Microseconds()))
 }
 

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/client"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/internal/test/sample/pile"
@@ -35,8 +37,8 @@ type smallNode struct {
 	tls     *tls.Config
 	// older makes the node answer QUORATE POLL as release v0.3.0 does.
 	older bool
-	// polls counts those frames.
-	polls atomic.Int64
+	// polls counts those frames, and closed the connections that the client has closed after one.
+	polls, closed atomic.Int64
 }
 
 func onSmallNode(t *testing.T, secure bool, test func(t *testing.T, s *smallNode)) {
@@ -64,11 +66,22 @@ func (s *smallNode) must(err error) {
 // pollConn counts and rewrites the polls of a client.
 type pollConn struct {
 	net.Conn
-	node *smallNode
+	node   *smallNode
+	polled atomic.Bool
 }
 
-func (c pollConn) Write(b []byte) (int, error) {
-	c.node.polls.Add(int64(bytes.Count(b, []byte("\r\nPOLL\r\n"))))
+func (c *pollConn) Close() error {
+	if c.polled.Load() {
+		c.node.closed.Add(1)
+	}
+	return c.Conn.Close()
+}
+
+func (c *pollConn) Write(b []byte) (int, error) {
+	if n := bytes.Count(b, []byte("\r\nPOLL\r\n")); n > 0 {
+		c.node.polls.Add(int64(n))
+		c.polled.Store(true)
+	}
 	if c.node.older {
 		b = bytes.ReplaceAll(b, []byte("\r\nPOLL\r\n"), []byte("\r\nPOLZ\r\n"))
 	}
@@ -81,7 +94,7 @@ func (s *smallNode) dial() *client.Client {
 		if err != nil {
 			return nil, err
 		}
-		return pollConn{conn, s}, nil
+		return &pollConn{Conn: conn, node: s}, nil
 	}})
 	s.must(err)
 	s.t.Cleanup(func() { mustClose(s.t, c) })
@@ -271,6 +284,45 @@ func TestFullNode_ReserveIsOnlyForUpkeep(t *testing.T) {
 			if _, err := io.Copy(io.Discard, replies); err != nil {
 				t.Errorf("the node does not close the connection: %v", err)
 			}
+		}
+	})
+}
+
+// The node gives up a poll before the client gives up its only connection.
+func TestFullNode_PollKeepsItsConnectionWithoutALeader(t *testing.T) {
+	onSmallNode(t, false, func(t *testing.T, s *smallNode) {
+		c := s.dial()
+		_, err := quorate.Do(t.Context(), c, pile.Push{Pile: "other", Items: []string{"a"}})
+		s.must(err)
+		s.fill()
+		for _, n := range s.All() {
+			s.Cut(n)
+		}
+		_, _ = quorate.Ask(within(t, 1500*time.Millisecond), c, pile.Peek{Pile: "p"}, quorate.Wait(time.Second))
+		if s.polls.Load() == 0 || s.closed.Load() != 0 {
+			t.Errorf("after %d polls, %d connections that carried one were closed", s.polls.Load(), s.closed.Load())
+		}
+	})
+}
+
+// Polls beyond the allowance for upkeep are put off, and take nothing from the rate of their user.
+func TestFullNode_PollsLeaveTheRateToOtherCalls(t *testing.T) {
+	onSmallNode(t, false, func(t *testing.T, s *smallNode) {
+		c := s.dial()
+		session := s.keep(c)
+		sessions := slices.Repeat([]*lease.Session{session}, 200)
+		took := s.lockInTurn(sessions, func() {
+			_, err := auth.New(s.Leader().Node(), auth.Config{}).Command(t.Context(), "SETUSER", "default", "rate=20/s")
+			s.must(err)
+			time.Sleep(time.Second)
+		})
+		began := time.Now()
+		for range 15 {
+			_, err := quorate.Do(t.Context(), c, pile.Push{Pile: "p", Items: []string{"a"}})
+			s.must(err)
+		}
+		if burst := time.Since(began); took > 20*time.Second || burst > 200*time.Millisecond {
+			t.Errorf("200 handovers took %v, and then 15 calls took %v", took, burst)
 		}
 	})
 }

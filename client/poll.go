@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/retry"
 )
 
@@ -49,8 +50,9 @@ var errNoOwnConn = errors.New("no connection for a call that waits")
 // dialBlocked is dialWaiting for a blocked call. After a failure, only one call at a time dials the node.
 func (c *Client) dialBlocked(ctx context.Context, n *node, cluster string) (*waitingConn, error) {
 	c.mu.Lock()
-	early := time.Now().Before(n.nextWaitingDial)
-	if !early && !n.nextWaitingDial.IsZero() {
+	due := n.nextWaitingDial
+	early := time.Now().Before(due)
+	if !early && !due.IsZero() {
 		n.nextWaitingDial = time.Now().Add(dialTimeout)
 	}
 	c.mu.Unlock()
@@ -61,7 +63,10 @@ func (c *Client) dialBlocked(ctx context.Context, n *node, cluster string) (*wai
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err != nil {
-		n.nextWaitingDial = time.Now().Add(waitingDialPause)
+		if ctx.Err() == nil { // otherwise the node is not to blame
+			due = time.Now().Add(waitingDialPause)
+		}
+		n.nextWaitingDial = due
 		return nil, fmt.Errorf("%w: %w", errNoOwnConn, err)
 	}
 	n.nextWaitingDial = time.Time{}
@@ -82,6 +87,7 @@ func (c *Client) poll(ctx context.Context, cn *conn, call *quorate.Call, h *hist
 
 	a.polls, a.login, a.timeout = true, cn.login, attemptTimeout(time.Until(deadline), 0)
 	a.userCode = c.runsUserCode([]quorate.Call{*call})
+	a.upkeep = internal.IsUpkeep(c.service, call)
 	replies, err = cn.run(polling, a)
 	if refused, ok := errors.AsType[frameRefusal](err); ok && strings.HasPrefix(string(refused), "ERR unknown ") && !writes {
 		replies, err = pollOlder(polling, cn, a)

@@ -30,7 +30,13 @@ type reserve struct {
 
 // pickFor returns the connection for the next attempt at calls. A reserved one must be released.
 func (c *Client) pickFor(ctx context.Context, calls []quorate.Call, h *history) (*conn, error) {
-	upkeep := c.isUpkeep(calls)
+	if h.polled == polledQuery || h.polled == polledCommand {
+		// The node is healthy, so the next poll does not wait for the dials that look for a node with room.
+		if cn, _, _, _ := c.tryPick(h.node, true); cn != nil {
+			return c.avoidRefusal(cn, calls, h), nil
+		}
+	}
+	upkeep := internal.AllUpkeep(c.service, calls)
 	cn, err := c.pick(ctx, h.node, upkeep)
 	if err == errNoRoom || err == nil && upkeep && c.isBackingOff(cn.node) {
 		if full := c.fullNode(h.node, true); full != nil {
@@ -44,15 +50,6 @@ func (c *Client) pickFor(ctx context.Context, calls []quorate.Call, h *history) 
 		return nil, err
 	}
 	return c.avoidRefusal(cn, calls, h), nil
-}
-
-func (c *Client) isUpkeep(calls []quorate.Call) bool {
-	for i := range calls {
-		if !internal.IsUpkeep(c.service, &calls[i]) {
-			return false
-		}
-	}
-	return true
 }
 
 func (c *Client) isBackingOff(n *node) bool {
@@ -92,13 +89,27 @@ func (c *Client) takeReserved(ctx context.Context, n *node) (*conn, error) {
 	if cn := c.reserve.newest; cn != nil && cn.node == n && c.shareReserved(cn) {
 		return cn, nil
 	}
-	cn, err := c.dialReserved(ctx, n)
-	if err != nil {
-		c.reportResult(n, false)
-		return nil, fmt.Errorf("%s: %w", n.addr, err)
+	if !c.isFull(n) {
+		return nil, fmt.Errorf("%s: %w", n.addr, errNoRoom) // an attempt before this one has found it down
 	}
-	c.reserve.newest = cn
-	return cn, nil
+	cn, err := c.dialReserved(ctx, n)
+	if err == nil {
+		c.reserve.newest = cn
+		return cn, nil
+	}
+	c.reportResult(n, false)
+	if ctx.Err() == nil {
+		c.mu.Lock()
+		n.lastErr = err // a node that has died since it was full must not attract further attempts
+		c.mu.Unlock()
+	}
+	return nil, fmt.Errorf("%s: %w", n.addr, err)
+}
+
+func (c *Client) isFull(n *node) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return errors.Is(n.lastErr, errNoRoom)
 }
 
 // shareReserved adds an attempt to a reserved connection, and reports whether it could.
@@ -113,7 +124,8 @@ func (c *Client) shareReserved(cn *conn) bool {
 }
 
 func (c *Client) dialReserved(ctx context.Context, n *node) (*conn, error) {
-	ctx, cancel := context.WithCancel(ctx)
+	deadline, _ := ctx.Deadline()
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout(time.Until(deadline), 0)) // which leaves time for another node
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
 	wire, err := c.connectWith(ctx, n, resp.UpkeepPreface)

@@ -38,6 +38,7 @@ func (c *Client) retry(ctx context.Context, calls []quorate.Call) []quorate.Repl
 	attempts := c.policy.Start(calls)
 	var h history
 	var own *waiter
+	polls := 0 // attempts that found the call blocked
 	if internal.Waits(calls) {
 		h.waitingSince = time.Now()
 		own = c.waiters.add()
@@ -58,10 +59,13 @@ func (c *Client) retry(ctx context.Context, calls []quorate.Call) []quorate.Repl
 			h = history{}
 			continue
 		}
-		pause := retryPauses.Jittered(attempts.Count())
+		var pause time.Duration
 		if blocked {
+			polls++
 			pause = h.beforeWaitEnds(ctx, pending, c.waiters.pollPause(own, h.polled))
 		} else {
+			h.polled = notPolled
+			pause = retryPauses.Jittered(attempts.Count() - polls)
 			c.reportResult(h.node, false)
 		}
 		if h.rejected || !rerouted && !c.pause(ctx, pause) {

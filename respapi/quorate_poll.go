@@ -29,6 +29,8 @@ func addPollFrame(c *conn, args [][]byte) {
 	f.polls = true
 	if f.waits() {
 		internal.Raw(&f.calls[0]).Wait = wait
+	} else if len(f.calls) > 0 {
+		internal.Raw(&f.calls[0]).Polls = true
 	}
 	c.addFrame(f)
 }

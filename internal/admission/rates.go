@@ -18,6 +18,9 @@ func (r *Rates) AdmitCall(users *acl.List, call *quorate.Call) error {
 	if user == nil || isUpkeep(call) && r.upkeep.takeUpkeep(call, user.Rate) {
 		return nil
 	}
+	if internal.Raw(call).Polls && isUpkeep(call) {
+		return quorate.Blocked(nil) // the client polls again, and leaves the rate to the user's other calls
+	}
 	return r.admit(user)
 }
 

@@ -17,8 +17,10 @@ import (
 const (
 	// upkeepRate is the least allowance of each operation of a caller, in calls a second: 3,000 sessions with a TTL of 10 s.
 	// Calls with the same arguments get upkeepRepeats of it, so one runaway loop does not affect the caller's other sessions.
+	// The polls of one query get upkeepPolls, which is the highest rate of the Go client.
 	upkeepRate    = 1000
 	upkeepRepeats = 10
+	upkeepPolls   = 100
 	// On a full disk the allowance is one call a second for each upkeepReserveBytes of the reserve, up to 8,192.
 	upkeepReserveBytes = 32 << 10
 	// rewriteBytesMax is the growth of a call that only makes numbers in existing rows longer. A new row is larger.
@@ -60,6 +62,9 @@ func (b *buckets) takeUpkeep(call *quorate.Call, rate int64) bool {
 		_, _ = hash.Write(binary.AppendUvarint(length[:0], uint64(len(arg)))) // a hash never fails
 		_, _ = hash.Write(arg)
 	}
-	name := operation(call)
-	return b.take(bucket{name, max(rate, upkeepRate)}, bucket{name + "\x00" + strconv.FormatUint(hash.Sum64(), 16), upkeepRepeats})
+	name, repeats := operation(call), int64(upkeepRepeats)
+	if internal.Raw(call).Polls {
+		repeats = upkeepPolls
+	}
+	return b.take(bucket{name, max(rate, upkeepRate)}, bucket{name + "\x00" + strconv.FormatUint(hash.Sum64(), 16), repeats})
 }

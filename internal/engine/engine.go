@@ -152,6 +152,8 @@ type Raw struct {
 	// Once tells the executor to retry a call without an id safely: under an id that it assigns, or on the leader
 	// with a receipt.
 	Once bool
+	// Polls means that the client repeats this query while it is blocked.
+	Polls bool
 	// Follows means that the call before it in a batch is of the same caller. The batcher sets it.
 	Follows bool
 	// Port is that of the client, 0 if unknown. It tells the connections of an Address apart.

@@ -62,11 +62,21 @@ func (r *router) route(ctx context.Context, calls []quorate.Call, changed <-chan
 	replies, err := r.reader.read(ctx, calls)
 	if errors.Is(err, errBehind) || slices.ContainsFunc(replies, needsOtherRelease) {
 		if leader := r.group.Leader(); leader.ID != "" && !r.group.IsLeader() {
-			return r.forward(ctx, leader, calls, changed)
+			return blockFailedPolls(calls, r.forward(ctx, leader, calls, changed))
 		}
 	}
 	if err != nil {
 		return refuse(len(calls), err)
+	}
+	return replies
+}
+
+// blockFailedPolls treats each forwarded poll that has failed as blocked, because the leader's reply does not tell.
+func blockFailedPolls(calls []quorate.Call, replies []quorate.Reply) []quorate.Reply {
+	for i, reply := range replies {
+		if internal.Raw(&calls[i]).Polls && reply.Err != nil && retry.Decided(reply) {
+			replies[i].Err = quorate.Blocked(reply.Err)
+		}
 	}
 	return replies
 }
