@@ -33,6 +33,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/job"
 	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/server"
 )
@@ -46,8 +47,13 @@ func Main(service *quorate.Service, options ...Option) {
 	cobra.MousetrapHelpText = ""
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop)
-	options = append(slices.Clip(options), func(p *program) { p.ownsSignals = true })
-	os.Exit(Run(ctx, service, os.Args[1:], os.Stdin, os.Stdout, os.Stderr, options...))
+	var ran *program
+	options = append(slices.Clip(options), func(p *program) { ran, p.ownsSignals = p, true })
+	code := Run(ctx, service, os.Args[1:], os.Stdin, os.Stdout, os.Stderr, options...)
+	if ran.interrupted {
+		job.DieOfInterrupt()
+	}
+	os.Exit(code)
 }
 
 // Run runs one command and returns its exit code. If ctx is canceled, it stops the command
@@ -111,6 +117,8 @@ type program struct {
 	hangup chan os.Signal
 	// ownsSignals is set by Main. Under Run, the signals of the process belong to the calling program.
 	ownsSignals bool
+	// interrupted is whether the command of lock has died of a SIGINT that this process has received too.
+	interrupted bool
 
 	// connect opens connections to nodes, and sleep is loadgen.Config.Sleep. Tests replace both to
 	// run commands on virtual time.

@@ -47,8 +47,9 @@ command, print the token and hold the lock until interrupted.
 
 The exit code is the command's exit code, 6 if others still hold the lock, or 4 if
 the lock is lost. In that case the command and all processes that it has started are
-killed before anyone else can acquire the lock. Signals are forwarded, and the lock
-is held until all of those processes have exited.`,
+killed before anyone else can acquire the lock or, after a break, a forced release
+or a restore, at the next renewal. Signals are forwarded, and the lock is held until
+all of those processes have exited.`,
 		Example: "  " + p.name + " lock report -- ./make-report.sh\n  " + p.name + " lock uploads --limit 4 --wait 1m -- rsync -a in/ out/\n  " +
 			p.name + " lock nightly --try --hold-at-least 10m -- ./nightly.sh",
 		RunE: func(cmd *cobra.Command, words []string) error {

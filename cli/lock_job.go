@@ -26,6 +26,9 @@ func (p *program) runHolding(interrupt context.Context, hold *lease.Hold, comman
 		// The job may be killed at its deadline just before a renewal succeeds, and then the context has no cause.
 		cause := cmp.Or(context.Cause(hold.Context()), lease.ErrLapsed)
 		return unavailable(true, "the lock is lost, and the command was killed: %v", cause)
+	case errors.Is(err, job.ErrInterrupted):
+		p.interrupted = true
+		return &failure{exit: code, logged: true}
 	case err != nil:
 		return cannotStart(err)
 	case code != exitOK:

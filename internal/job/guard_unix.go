@@ -12,10 +12,11 @@ import (
 
 // runGuard is the main function of the guard. It returns the exit code of the relay, which is the command's.
 func runGuard(mark string, deadlinePipe, requests, reports *os.File) int {
-	signal.Notify(make(chan os.Signal, 1), forwarded()...) // caught and not ignored, which children would inherit
+	witnessed := make(chan os.Signal, signalBuffer)
+	signal.Notify(witnessed, forwarded()...)
+	var lifeline *os.File
 	job, err := newTree(guardName, mark)
 	if err == nil {
-		var lifeline *os.File
 		lifeline, err = startRelay(job, requests, reports)
 		defer lifeline.Close()
 		defer job.kill()
@@ -28,6 +29,14 @@ func runGuard(mark string, deadlinePipe, requests, reports *os.File) int {
 		send(reports, report{Failure: fmt.Sprintf("supervise it: %v", err)})
 		return exitKilled
 	}
+	for len(witnessed) > 0 {
+		<-witnessed // it was sent to the caller's group
+	}
+	go func() { // a stopped relay must not delay the deadline
+		for received := range witnessed {
+			send(lifeline, signalEvent{received.(syscall.Signal), atGuard})
+		}
+	}()
 	deadlines := receive[time.Duration](deadlinePipe)
 	deadline, open := <-deadlines
 	if open && sharedClock() < deadline {
@@ -36,6 +45,7 @@ func runGuard(mark string, deadlinePipe, requests, reports *os.File) int {
 	for open && !job.childExited {
 		left := deadline - sharedClock()
 		if left <= 0 {
+			job.kill() // first: the pipe may be full if the caller is stopped
 			send(reports, report{Expired: true})
 			return exitKilled
 		}

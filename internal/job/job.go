@@ -11,21 +11,35 @@
 //	   └─ relay          forwards signals and waits for the job; kills it when the caller or the guard dies
 //	      └─ command
 //
-// The relay and the command stay in the caller's process group, so the terminal, pipelines and job control work as they
-// do without a lock. Nothing that stops or kills that group reaches the guard. The caller adopts and reaps no other
-// process, so it may have children of its own.
+// The relay stays in the caller's process group. So does the command if there is a terminal, so that prompts, pipelines
+// and job control work as they do without a lock; otherwise it leads its own group. Nothing that stops or kills the
+// caller's group reaches the guard. The caller adopts and reaps no other process, so it may have children of its own.
 package job
 
 import (
 	"context"
 	"errors"
 	"io"
+	"os"
 	"os/exec"
+	"os/signal"
 	"time"
 )
 
 // ErrLost is the error of a job that was killed, or not started, because its hold had ended.
 var ErrLost = errors.New("the hold has ended")
+
+// ErrInterrupted accompanies the exit code if this process has received SIGINT and the command has died of it.
+// The caller should release the lock and then call DieOfInterrupt.
+var ErrInterrupted = errors.New("the command was interrupted")
+
+// DieOfInterrupt ends this process by SIGINT, which tells a shell to abort its script. It returns if that fails.
+func DieOfInterrupt() {
+	signal.Reset(os.Interrupt)
+	if self, err := os.FindProcess(os.Getpid()); err == nil && self.Signal(os.Interrupt) == nil {
+		time.Sleep(time.Minute) // another thread may handle the signal
+	}
+}
 
 // Hold is the permission for a job to run. *lease.Hold implements it.
 type Hold interface {
@@ -48,9 +62,9 @@ type Command struct {
 	ForwardSignals bool
 }
 
-// Run runs the job, and returns the exit code of the command as a shell reports it. An error other than ErrLost means
-// that the command could not be started. On Unix, the end of stop sends SIGTERM to the job, unless the job has just
-// received SIGINT or SIGTERM.
+// Run runs the job, and returns the exit code of the command as a shell reports it. An error other than ErrLost and
+// ErrInterrupted means that the command could not be started. On Unix, the end of stop sends SIGTERM to the job, unless
+// the job has just received SIGTERM, or a SIGINT that it has not inherited as ignored.
 func (c Command) Run(stop context.Context, hold Hold) (int, error) {
 	if hold.Context().Err() != nil {
 		return 0, ErrLost

@@ -53,8 +53,13 @@ func (s *stage) terminal() *terminal {
 		s.t.Skipf("there are no pseudo-terminals: %v", err)
 	}
 	s.t.Cleanup(func() { _ = master.Close() })
-	must(s.t, unix.IoctlSetPointerInt(int(master.Fd()), unix.TIOCSPTLCK, 0))
-	number, err := unix.IoctlGetUint32(int(master.Fd()), unix.TIOCGPTN)
+	raw, err := master.SyscallConn() // after Fd, Close would wait for the read below
+	must(s.t, err)
+	var number uint32
+	must(s.t, raw.Control(func(fd uintptr) {
+		must(s.t, unix.IoctlSetPointerInt(int(fd), unix.TIOCSPTLCK, 0))
+		number, err = unix.IoctlGetUint32(int(fd), unix.TIOCGPTN)
+	}))
 	must(s.t, err)
 	slave, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
 	must(s.t, err)
@@ -132,4 +137,35 @@ func TestTerminal_PromptsInAPipeline(t *testing.T) {
 	s.actor("worker").mustReport(syscall.SIGTERM)
 	term.press("second\n")
 	term.mustShow("got piped-first-second")
+}
+
+func TestTerminal_Closed_ReachesTheWorker(t *testing.T) {
+	s := newStage(t)
+	term := s.terminal()
+	term.press(`exec "$SELF" lock worker worker-2` + "\n")
+	s.actor("worker")
+	s.actor("worker-2")
+	must(t, term.master.Close())
+	s.actor("worker").mustReport(syscall.SIGHUP)
+	s.actor("worker-2").mustReport(syscall.SIGHUP)
+}
+
+func TestRun_Interrupted_EndsWorkersAndTheCaller(t *testing.T) {
+	s := newStage(t)
+	mustExit := s.script(`sleep 600 & exec "$SELF" script`)
+	s.actor("script")
+	s.actor(roleLock).signal(syscall.SIGINT)
+	mustExit(-1) // by a signal
+}
+
+func TestRun_SignalToAHelper_IsForwarded(t *testing.T) {
+	s := newStage(t)
+	s.script(`exec "$SELF" worker`)
+	helper := s.actor("worker").pid
+	for _, sig := range []syscall.Signal{syscall.SIGUSR1, syscall.SIGUSR2} {
+		_, helper = statOf(t, helper)
+		must(t, syscall.Kill(helper, sig))
+		s.actor("worker").mustReport(sig)
+	}
+	s.mustHaveNoMoreSignals("worker")
 }

@@ -204,3 +204,47 @@ func TestRun_NotAProgram(t *testing.T) {
 		t.Errorf("the error is %v", err)
 	}
 }
+
+func TestRun_ScriptWithoutInterpreter(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "script")
+	must(t, os.WriteFile(path, []byte("exit $1\n"), 0o700))
+	if code, err := (job.Command{Args: []string{path, "7"}}).Run(t.Context(), newHold(time.Hour)); code != 7 || err != nil {
+		t.Errorf("the exit code is %d (%v)", code, err)
+	}
+}
+
+// script runs a shell script as a job without a terminal.
+func (s *stage) script(text string) (mustExit func(want int)) {
+	cmd := s.command(self(roleLock, "sh", "-c", text)...)
+	cmd.SysProcAttr = attributesOf(roleDetached)
+	return s.start(cmd)
+}
+
+func TestRun_NoTerminal_CommandLeadsItsGroup(t *testing.T) {
+	newStage(t).script(`trap 'trap "" TERM; kill -TERM -$$ && exit 3' EXIT; :`)(3)
+}
+
+// The trap starts a worker after the processes have been listed.
+func TestRun_Terminated_LateOrphanGetsTheSignal(t *testing.T) {
+	s := newStage(t)
+	mustExit := s.script(`trap 'trap - TERM; "$SELF" worker-late & "$SELF" worker-2; kill $$' TERM; "$SELF" script & wait`)
+	s.actor("script")
+	s.actor(roleLock).signal(syscall.SIGTERM)
+	late := s.actor("worker-late")
+	s.actor("worker-2").mustRun()
+	s.actor("worker-2").order("exit 0")
+	late.mustReport(syscall.SIGTERM)
+	late.order("exit 0")
+	mustExit(128 + int(syscall.SIGTERM))
+}
+
+func TestRun_SignalHandled_IsOwedOnlyInTheSession(t *testing.T) {
+	s := newStage(t)
+	s.script(`trap 'exit 143' TERM; "$SELF" script grouped & "$SELF" script-2 detached & wait`)
+	for _, name := range []string{"script", "script-2", "grouped", "detached"} {
+		s.actor(name)
+	}
+	s.actor(roleLock).signal(syscall.SIGTERM)
+	s.actor("grouped").mustReport(syscall.SIGTERM)
+	s.mustHaveNoMoreSignals("detached")
+}

@@ -119,6 +119,8 @@ func runLock(hold *hold, command []string) int {
 	switch {
 	case errors.Is(err, job.ErrLost):
 		return exitLost
+	case errors.Is(err, job.ErrInterrupted):
+		job.DieOfInterrupt()
 	case err != nil:
 		panic(err)
 	}

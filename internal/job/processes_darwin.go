@@ -16,7 +16,9 @@ func listProcesses() ([]process, error) {
 	for i := range table {
 		entry := &table[i]
 		id := identity{pid: int(entry.Proc.P_pid), started: entry.Proc.P_starttime.Nano()}
-		all = append(all, process{identity: id, parent: int(entry.Eproc.Ppid), group: int(entry.Eproc.Pgid)})
+		p := process{identity: id, parent: int(entry.Eproc.Ppid), group: int(entry.Eproc.Pgid)}
+		p.ignoresInterrupt = entry.Proc.P_sigignore&interruptBit != 0
+		all = append(all, p)
 	}
 	return all, err
 }

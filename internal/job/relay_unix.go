@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 	"time"
 )
@@ -31,10 +32,11 @@ func runRelay(mark string, lifeline, requestPipe, reports *os.File) int {
 		send(reports, report{Errno: errno, Failure: err.Error()})
 		return exitKilled
 	}
-	if !relay(job, witnessed, decodeAll[syscall.Signal](decoder), receive[struct{}](lifeline)) {
+	if !command.relay(job, witnessed, decodeAll[signalEvent](decoder), receive[signalEvent](lifeline), reports) {
 		job.kill()
 		return exitKilled
 	}
+	send(reports, report{Ended: true, Signal: job.childSignal})
 	return job.childCode
 }
 
@@ -50,29 +52,41 @@ func (l launch) start(mark string, witnessed chan os.Signal) (pid int, err error
 	}
 	attributes := commandAttributes(mark)
 	attributes.Files = []uintptr{0, 1, 2}
+	attributes.Sys.Setpgid = !l.HasTerminal
 	for len(witnessed) > 0 {
 		<-witnessed // the command has missed it
 	}
-	return syscall.ForkExec(string(l.Path), args, attributes)
+	pid, err = syscall.ForkExec(string(l.Path), args, attributes)
+	if err == syscall.ENOEXEC { // a script without #!, which execvp(3) runs too
+		return syscall.ForkExec("/bin/sh", append([]string{"sh", "--", string(l.Path)}, args[1:]...), attributes)
+	}
+	return pid, err
 }
 
 // relay forwards signals until the job has ended. It returns false as soon as the caller or the guard has closed its pipe.
-func relay(job *tree, witnessed <-chan os.Signal, requests <-chan syscall.Signal, guardDied <-chan struct{}) bool {
-	var filter signalFilter
-	sender := signalSender{job: job, group: processGroup(), owed: make(map[identity]syscall.Signal)}
+func (l launch) relay(job *tree, witnessed <-chan os.Signal, fromCaller, fromGuard <-chan signalEvent, reports *os.File) bool {
+	filter := newSignalFilter(slices.Contains(l.Ignored, syscall.SIGINT))
+	sender := signalSender{
+		job: job, group: processGroup(), controlsTerminal: l.HasTerminal && l.LeadsSession,
+		reached: make(map[syscall.Signal]map[identity]bool),
+	}
 	poll := time.NewTicker(pollInterval)
 	defer poll.Stop()
 	for {
 		select {
-		case <-guardDied:
-			return false
-		case request, open := <-requests:
+		case event, open := <-fromGuard:
 			if !open {
 				return false
 			}
-			filter.request(request, time.Now())
+			filter.record(event, time.Now())
+		case event, open := <-fromCaller:
+			if !open {
+				return false
+			}
+			filter.record(event, time.Now())
 		case received := <-witnessed:
-			filter.witness(received.(syscall.Signal), time.Now())
+			filter.record(signalEvent{received.(syscall.Signal), atRelay}, time.Now())
+			send(reports, report{Signal: received.(syscall.Signal)})
 		case <-filter.due():
 			if sig, scope := filter.next(); scope != toNobody {
 				sender.send(sig, scope)

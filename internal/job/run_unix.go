@@ -10,14 +10,16 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"slices"
 	"syscall"
+	"time"
 )
 
 // The processes exchange JSON over pipes. Both ends are the same program, so the messages have no version.
 //
 //	deadlines   caller → guard          readings of sharedClock; the end of the pipe kills the job
 //	requests    caller → relay          a launch, then signals; the end of the pipe kills the job
-//	lifeline    guard → relay           nothing; the end of the pipe kills the job
+//	lifeline    guard → relay           signals; the end of the pipe kills the job
 //	reports     guard, relay → caller   reports; the end of the pipe means that the job has ended
 
 // launch describes the command. It is not passed as arguments, so that pkill -f of the command spares the helpers.
@@ -26,6 +28,8 @@ type launch struct {
 	Path    []byte
 	Args    [][]byte
 	Ignored []syscall.Signal
+	// HasTerminal and LeadsSession describe the caller.
+	HasTerminal, LeadsSession bool
 }
 
 // report is one event.
@@ -34,6 +38,10 @@ type report struct {
 	Guarded bool
 	// Expired says that the deadline has passed.
 	Expired bool
+	// Ended says that the job has ended, and Signal is then what has killed the command, if anything.
+	// Otherwise the relay has received Signal, and awaits the answer.
+	Ended  bool
+	Signal syscall.Signal
 	// Errno is why the command could not be started, and Failure why a helper could not.
 	Errno   syscall.Errno
 	Failure string
@@ -58,7 +66,7 @@ func (c Command) run(stop context.Context, hold Hold) (int, error) {
 	if err != nil {
 		return 0, fmt.Errorf("start the guard: %v", err) // unwrapped: it is not the command that is missing
 	}
-	command := launch{Path: []byte(path), Ignored: ignoredAtStart}
+	command := launch{Path: []byte(path), Ignored: ignoredAtStart, HasTerminal: hasTerminal(), LeadsSession: sessionOf(0) == os.Getpid()}
 	for _, arg := range c.Args {
 		command.Args = append(command.Args, []byte(arg))
 	}
@@ -104,6 +112,7 @@ func (s *supervisor) supervise(stop context.Context, hold Hold, command launch, 
 	// Requests wait until the launch has been sent.
 	var toForward <-chan os.Signal
 	var toStop <-chan struct{}
+	interrupted := false
 	for {
 		select {
 		case <-renewed:
@@ -113,10 +122,11 @@ func (s *supervisor) supervise(stop context.Context, hold Hold, command launch, 
 			closeAll(s.deadlines, s.requests)
 			s.wakeGuard()
 		case received := <-toForward:
-			send(s.requests, received)
+			interrupted = interrupted || received == syscall.SIGINT
+			send(s.requests, signalEvent{received.(syscall.Signal), atCaller})
 		case <-toStop:
 			toStop = nil
-			send(s.requests, stopRequest)
+			send(s.requests, signalEvent{stopRequest, atCaller})
 		case r, open := <-reports:
 			switch {
 			case !open:
@@ -126,11 +136,37 @@ func (s *supervisor) supervise(stop context.Context, hold Hold, command launch, 
 				toForward, toStop = signals, stop.Done()
 			case r.Expired:
 				err = ErrLost
+			case r.Ended:
+				if err == nil && r.Signal == syscall.SIGINT && mayDieOfInterrupt() && (interrupted || awaitInterrupt(signals)) {
+					err = ErrInterrupted
+				}
+			case r.Signal != 0:
+				// The delay lets the same signal, if this process has received it too, be sent first.
+				time.AfterFunc(echoWindow, func() { send(s.requests, signalEvent{r.Signal, answered}) })
 			case r.Errno != 0:
 				err = &os.PathError{Op: "fork/exec", Path: string(command.Path), Err: r.Errno}
 			default:
 				err = errors.New(r.Failure)
 			}
+		}
+	}
+}
+
+// mayDieOfInterrupt reports whether SIGINT can kill this process. The first process of a container is immune.
+func mayDieOfInterrupt() bool {
+	return os.Getpid() != 1 && !slices.Contains(ignoredAtStart, syscall.SIGINT)
+}
+
+// awaitInterrupt reports whether SIGINT arrives soon. After Ctrl-C, the end of the job may be noticed first.
+func awaitInterrupt(signals <-chan os.Signal) bool {
+	for timeout := time.After(echoWindow); ; {
+		select {
+		case received := <-signals:
+			if received == syscall.SIGINT {
+				return true
+			}
+		case <-timeout:
+			return false
 		}
 	}
 }

@@ -60,14 +60,16 @@ func listProcesses() ([]process, error) {
 		stat, _ := os.ReadFile("/proc/" + entry.Name() + "/stat") // empty if the process has exited
 		// The name is in parentheses and may contain anything. The fields after it begin with number 3 of proc_pid_stat(5).
 		fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-		const parent, group, started = 4 - 3, 5 - 3, 22 - 3
-		if len(fields) <= started {
+		const parent, group, started, ignored = 4 - 3, 5 - 3, 22 - 3, 33 - 3
+		if len(fields) <= ignored {
 			continue
 		}
 		p := process{identity: identity{pid: pid}}
 		p.parent, _ = strconv.Atoi(fields[parent])
 		p.group, _ = strconv.Atoi(fields[group])
 		p.started, _ = strconv.ParseInt(fields[started], 10, 64)
+		mask, _ := strconv.ParseUint(fields[ignored], 10, 64)
+		p.ignoresInterrupt = mask&interruptBit != 0
 		all = append(all, p)
 	}
 	return all, nil

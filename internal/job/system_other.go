@@ -22,7 +22,7 @@ func becomeHelper(string) error { return nil }
 
 // commandAttributes adds the mark to the environment.
 func commandAttributes(mark string) *syscall.ProcAttr {
-	return &syscall.ProcAttr{Env: append(os.Environ(), markVariable(mark))}
+	return &syscall.ProcAttr{Env: append(os.Environ(), markVariable(mark)), Sys: &syscall.SysProcAttr{}}
 }
 
 // markVariable has the mark in its name, so that a process in nested jobs has the variables of all of them.

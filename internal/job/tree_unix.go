@@ -9,6 +9,9 @@ import (
 	"time"
 )
 
+// interruptBit is SIGINT in a set of signals.
+const interruptBit = 1 << (uint(syscall.SIGINT) - 1)
+
 // identity tells a process from a later one with the same id. started is 0 on systems where it is unknown.
 type identity struct {
 	pid     int
@@ -19,6 +22,8 @@ type identity struct {
 type process struct {
 	identity
 	parent, group int
+	// ignoresInterrupt is whether the process ignores SIGINT, on Linux and macOS.
+	ignoresInterrupt bool
 	// root is set for a member of a tree whose parent is not a member: the helper's child, or an orphan.
 	root bool
 }
@@ -27,10 +32,12 @@ type process struct {
 type tree struct {
 	// mark identifies the job in the environment of its processes, on macOS.
 	mark string
-	// child is the process that the helper has started. childCode is valid once childExited is set.
+	// child is the process that the helper has started. childCode is valid once childExited is set, and so
+	// is childSignal, the signal that has killed it, if any.
 	child       int
 	childExited bool
 	childCode   int
+	childSignal syscall.Signal
 	// childless is whether the last reap has left no children.
 	childless bool
 	// exits receives SIGCHLD.
@@ -98,6 +105,9 @@ func (t *tree) reap() (reaped bool) {
 		reaped = true
 		if pid == t.child && !t.childExited {
 			t.childExited, t.childCode = true, exitCode(status)
+			if status.Signaled() {
+				t.childSignal = status.Signal()
+			}
 		}
 	}
 }
