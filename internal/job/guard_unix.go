@@ -18,10 +18,10 @@ func runGuard(mark string, deadlinePipe, requests, reports *os.File) int {
 	job, err := newTree(guardName, mark)
 	if err == nil {
 		lifeline, err = startRelay(job, requests, reports)
-		defer lifeline.Close()
-		defer job.kill()
 	}
 	if err == nil {
+		defer lifeline.Close()
+		defer job.kill()
 		// A new group is not enough: a parent in the same session would change whether the job's group is orphaned.
 		_, err = syscall.Setsid()
 	}
@@ -73,7 +73,8 @@ func startRelay(job *tree, requests, reports *os.File) (*os.File, error) {
 	relay := helperCommand(relayName)
 	relay.Stdin, relay.Stdout, relay.Stderr = os.Stdin, os.Stdout, os.Stderr
 	if err := startHelper(relay, job.mark, reader, requests, reports); err != nil {
-		return lifeline, err
+		closeAll(lifeline)
+		return nil, err
 	}
 	job.child = relay.Process.Pid
 	return lifeline, nil
