@@ -20,19 +20,25 @@ const (
 // eventsMax bounds the events of each kind. With the longest names, an event has under 3 KiB.
 const eventsMax = 1000
 
+// eventKey numbers the events of a kind from 1.
 type eventKey struct {
-	Kind   eventKind
-	Number uint64
+	Kind   eventKind `json:"-" quorate:"store"`
+	Number uint64    `json:"-" quorate:"store"`
+}
+
+// eventRow is a row of events.
+type eventRow struct {
+	Event internal.AuditEvent `json:"-" quorate:"store"`
 }
 
 // events is this package's part of the audit trail.
-var events = quorate.NewTable[eventKey, internal.AuditEvent]("lease.events")
+var events = quorate.NewTable[eventKey, eventRow]("lease.events")
 
 var auditSource = internal.Extend(engine.Extension{Name: "lease.events", Value: internal.AuditSource(readEvents)})
 
 func readEvents(view *quorate.View) (all []internal.AuditEvent) {
-	for _, event := range events.Range(view) {
-		all = append(all, event)
+	for _, row := range events.Range(view) {
+		all = append(all, row.Event)
 	}
 	return all
 }
@@ -41,13 +47,13 @@ func readEvents(view *quorate.View) (all []internal.AuditEvent) {
 func audit(tx *quorate.Tx, kind eventKind, format string, args ...any) {
 	event := internal.NewAuditEvent(tx, fmt.Sprintf(format, args...))
 	internal.WithRights(&tx.View, nil, func() {
-		key := eventKey{Kind: kind}
+		key := eventKey{Kind: kind, Number: 1}
 		for newest := range events.Backward(tx, quorate.PrefixFields(key, 1)) {
 			key.Number = newest.Number + 1
 			break
 		}
-		events.Put(tx, key, event)
-		if key.Number >= eventsMax {
+		events.Put(tx, key, eventRow{event})
+		if key.Number > eventsMax {
 			events.Delete(tx, eventKey{kind, key.Number - eventsMax})
 		}
 	})

@@ -25,22 +25,23 @@ type claimKey struct {
 	Number  uint64
 }
 
-// claim is a row of claims.
+// claim is a row of claims. Fields that release v0.3.0 lacks are hidden from JSON, here and in the other tables, so that an
+// export has the stored bytes, which that release can import.
 type claim struct {
 	// Ticket is its place in the queue. Token is 0 until it is granted.
 	Ticket, Token uint64
 	Value         string
 	// The fields below are zero if a leader of release v0.3.0 has made the claim. Since is the time of the grant, or else
 	// that of the claim. HoldUntil is the tick with which HoldMin has passed.
-	Host       string
-	Process    int
-	Owner      owner
-	Since      time.Time
-	HoldMin    time.Duration
-	HoldUntil  int64
-	Reconciled bool
+	Host       string        `json:"-" quorate:"store"`
+	Process    int           `json:"-" quorate:"store"`
+	Owner      owner         `json:"-" quorate:"store"`
+	Since      time.Time     `json:"-" quorate:"store"`
+	HoldMin    time.Duration `json:"-" quorate:"store"`
+	HoldUntil  int64         `json:"-" quorate:"store"`
+	Reconciled bool          `json:"-" quorate:"store"`
 	// Released means that a placeholder keeps the claim until HoldUntil.
-	Released bool
+	Released bool `json:"-" quorate:"store"`
 }
 
 // queueKey sorts the claims of a lock: the holders first, and then by ticket.

@@ -20,9 +20,9 @@ type session struct {
 	Parts int
 	// Token is the newest one that it was granted.
 	Token uint64
-	Owner owner
+	Owner owner `json:"-" quorate:"store"`
 	// Broken is set from a Break of one of its locks until the next Reconcile.
-	Broken bool
+	Broken bool `json:"-" quorate:"store"`
 }
 
 var sessions = quorate.NewTable[ID, session]("lease.sessions")

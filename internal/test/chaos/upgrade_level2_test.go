@@ -55,6 +55,10 @@ func TestUpgrade_WithTheDataOfLevel2(t *testing.T) {
 			load.install(i, current)
 			s.checkMigrating(c)
 		}
+		// Rows and a table of package lease that only the current release writes.
+		s.run(c, "lease.acquire broken "+s.run(c, "lease.open 1h"))
+		c.mustRun(current, "lease.break", "broken")
+		c.mustRun(current, "lease.acquire", "kept", s.holder, "--hold-min", "1h", "--host", "web1")
 		s.checkCopies(t, c, current, old)
 		load.install(0, old)
 		s.checkMigrating(c)
