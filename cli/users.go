@@ -129,7 +129,7 @@ func (p *program) auditCommand() *cobra.Command {
 	nodes := p.newClientFlags()
 	cmd := &cobra.Command{
 		Use:     "audit",
-		Short:   "Show the latest administrative actions, and broken or expired locks",
+		Short:   "Show the latest administrative actions",
 		GroupID: groupClient,
 		Args:    noWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
