@@ -40,19 +40,28 @@ func (r Reconcile) Apply(tx *quorate.Tx) (lost []uint64, err error) {
 	if s.Token < r.Token {
 		return nil, ErrEnded
 	}
+	// A settled session needs no scan of its claims. A caller that has exchanged a hold since has another Token.
+	onlyHolds := s.Parts == len(r.Held) && s.Parts == len(r.Claims) && s.Token == r.Token
+	if !s.Settled || !onlyHolds {
+		lost = r.missingIn(r.releaseUnlisted(tx))
+		before := s.Parts
+		s, _ = sessions.Get(tx, r.Session)
+		s.Settled = onlyHolds && len(lost) == 0 && s.Parts == before
+	}
 	s.Broken = false
 	extend(tx, r.Session, s)
-	var granted []uint64
-	if s.Parts > 0 {
-		granted = r.releaseUnlisted(tx)
-	}
+	return lost, nil
+}
+
+// missingIn returns the tokens in Held that are not among the granted ones.
+func (r Reconcile) missingIn(granted []uint64) (lost []uint64) {
 	slices.Sort(granted)
 	for _, token := range r.Held {
 		if _, found := slices.BinarySearch(granted, token); !found {
 			lost = append(lost, token)
 		}
 	}
-	return lost, nil
+	return lost
 }
 
 // releaseUnlisted releases the claims that the caller no longer has, and returns the tokens of the other claims. Beyond

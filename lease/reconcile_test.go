@@ -64,11 +64,13 @@ func TestSession_LearnsOfAForcedRelease(t *testing.T) {
 				inCluster(t, func(t *testing.T, c *quoratetest.Cluster) {
 					s := keep(t, c)
 					hold, other := mustAcquire(t, s, claim), mustAcquire(t, s, lease.Acquire{Name: "other"})
+					time.Sleep(2 * renewalInterval)
 					if how == "break" {
 						mustDo(t, c, lease.Break{Name: "lock"})
 					} else {
 						mustDo(t, c, lease.Release{Name: "lock", Session: s.ID(), Claim: 1})
 					}
+					mustDo(t, c, lease.Put{Key: "k", Session: s.ID()}) // the session has as many parts as before
 					time.Sleep(renewalInterval)
 					if cause := context.Cause(hold.Context()); cause != lease.ErrRevoked {
 						t.Errorf("after one renewal, the hold has the cause %v", cause)
@@ -154,6 +156,24 @@ func TestSession_DropsClaimsThatARestoreBringsBack(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A restore may bring back a session whose claims an earlier renewal has confirmed.
+func TestReconcile_AfterAnEqualCall(t *testing.T) {
+	inLocal(t, func(t *testing.T, db *quoratetest.Local) {
+		id := mustDo(t, db, lease.Open{})
+		token := mustDo(t, db, lease.Acquire{Name: "lock", Session: id, Claim: 1, Reconciled: true})
+		for range 3 {
+			mustDo(t, db, lease.Reconcile{Session: id, Token: token, Through: 1, Claims: []uint64{1}, Held: []uint64{token}})
+		}
+		if len(holders(t, db, "lock")) != 1 {
+			t.Fatal("the lock is lost")
+		}
+		mustDo(t, db, lease.Reconcile{Session: id, Token: token, Through: 2, Claims: []uint64{2}})
+		if got := holders(t, db, "lock"); len(got) != 0 {
+			t.Errorf("the caller only waits for another lock, but the holders are %v", got)
+		}
+	})
 }
 
 // Whatever the cluster has, one Reconcile leaves the claims that both sides have, and names each other token as lost.

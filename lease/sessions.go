@@ -21,6 +21,8 @@ type session struct {
 	// Token is the newest one that it was granted.
 	Token uint64
 	Owner owner `json:"-" quorate:"store"`
+	// Settled means that its parts have not changed since a Reconcile found that they are exactly the caller's holds.
+	Settled bool `json:"-" quorate:"store"`
 	// Broken is set from a Break of one of its locks until the next Reconcile.
 	Broken bool `json:"-" quorate:"store"`
 }
@@ -128,6 +130,7 @@ func addPart(tx *quorate.Tx, id ID) error {
 		return quorate.Errorf(quorate.CodeTooLarge, "session %d has %d claims and attached rows, which is the limit: open another session", id, s.Parts)
 	}
 	s.Parts++
+	s.Settled = false
 	sessions.Put(tx, id, s)
 	return nil
 }
@@ -136,6 +139,7 @@ func addPart(tx *quorate.Tx, id ID) error {
 func removePart(tx *quorate.Tx, id ID) {
 	if s, lives := sessions.Get(tx, id); lives {
 		s.Parts--
+		s.Settled = false
 		sessions.Put(tx, id, s)
 	}
 }
