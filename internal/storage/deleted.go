@@ -101,6 +101,20 @@ func (s *Store) isWasteful(tables int64) bool {
 	return s.deletedBytes.Load()+s.unflushedDeletions() >= max(wasteBytesMin, tables/wasteShare)
 }
 
+// awaitsOlderViews reports whether a view may still read the deleted data that the last flush has given to Pebble. A
+// compaction would then move that data to the last level, which Pebble does not rewrite on request. Once it has
+// reported true, it considers only the views that were open then, so later ones cannot postpone a compaction indefinitely.
+func (s *Store) awaitsOlderViews() bool {
+	s.postponedAt.CompareAndSwap(0, s.current.Load().pebble.sequence)
+	for p := range s.snapshots.Range {
+		if p.(*pebbleSnapshot).sequence < s.postponedAt.Load() {
+			return true
+		}
+	}
+	s.postponedAt.Store(0)
+	return false
+}
+
 // expectsRoom reports whether enough was deleted since the last Reclaim to give a full disk room. The caller has
 // acquired the store.
 func (s *Store) expectsRoom() bool {

@@ -50,3 +50,42 @@ func TestStore_Headroom_Wasteful(t *testing.T) {
 		mustClose(t, s)
 	}
 }
+
+// Few large values lie between many small ones, so Pebble would never rewrite their tables by itself.
+func TestStore_ReclaimAll_WaitsForAnOlderView(t *testing.T) {
+	fs := vfs.NewMem()
+	fs.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: 1 << 40, AvailBytes: 1 << 39})
+	s := mustOpen(t, fs)
+	defer mustClose(t, s)
+	write := func(one func(b *storage.Batch, user int)) {
+		must(t, commit(s, storage.Meta{Index: s.Meta().Index + 1, Term: 1}, func(b *storage.Batch) {
+			for user := range 100 {
+				one(b, user)
+			}
+		}))
+	}
+	expect := func(when string, wasteful, large bool) {
+		t.Helper()
+		if headroom, err := s.Headroom(); err != nil || headroom.Wasteful != wasteful || headroom.State > mib != large {
+			t.Errorf("%s, the headroom is %+v, %v", when, headroom, err)
+		}
+	}
+	values := noise(10 * mib)
+	write(func(b *storage.Batch, user int) {
+		b.Set(storage.Data, fmt.Append(nil, user, "/photo"), values[user*100<<10:][:100<<10])
+		for field := range 50 {
+			b.Set(storage.Data, fmt.Append(nil, user, "/", field), []byte("1"))
+		}
+	})
+	must(t, s.Flush())
+	view := s.View()
+	write(func(b *storage.Batch, user int) { b.Delete(storage.Data, fmt.Append(nil, user, "/photo")) })
+	must(t, s.ReclaimAll(t.Context()))
+	expect("while the view is open", true, true)
+	view.Release()
+	later := s.View()
+	defer later.Release()
+	must(t, commit(s, storage.Meta{Index: s.Meta().Index + 1, Term: 1}, func(b *storage.Batch) { b.Set(storage.Data, []byte("z"), []byte("1")) }))
+	must(t, s.ReclaimAll(t.Context()))
+	expect("after the second ReclaimAll", false, false)
+}

@@ -161,6 +161,7 @@ func (s *Store) DiskBytes() int64 {
 func (s *Store) Reclaim(ctx context.Context) error { return s.reclaim(ctx, false) }
 
 // ReclaimAll is like Reclaim, but continues to the end of the state. Headroom.State is exact afterwards.
+// While the disk has room, it leaves much deleted data to a later call if a view can still read that data.
 func (s *Store) ReclaimAll(ctx context.Context) error { return s.reclaim(ctx, true) }
 
 func (s *Store) reclaim(ctx context.Context, all bool) error {
@@ -169,6 +170,9 @@ func (s *Store) reclaim(ctx context.Context, all bool) error {
 	writes, deletes := s.writes.Load(), s.deletes.Load()
 	if err := s.Flush(); err != nil {
 		return err
+	}
+	if headroom, _ := s.Headroom(); all && headroom.Wasteful && !headroom.Tight && s.awaitsOlderViews() {
+		return nil // Headroom.Wasteful stays set, so the caller tries again
 	}
 	deletedBytes, newlyDeleted := s.deletedBytes.Load(), s.newlyDeletedBytes.Load()
 	cuts, err := s.reclaimCuts()

@@ -201,6 +201,8 @@ type Store struct {
 	// deletedBytes estimates the deleted data that flushes have left in Pebble since the last ReclaimAll, and
 	// newlyDeletedBytes since the last Reclaim or ReclaimAll.
 	deletedBytes, newlyDeletedBytes atomic.Int64
+	// postponedAt is 0, or the commit from before which views postpone ReclaimAll.
+	postponedAt atomic.Uint64
 	// reclaims is the number of calls of Reclaim that are running.
 	reclaims atomic.Int32
 	// spareWriteSet is the memory of a committed batch, for the next one.
