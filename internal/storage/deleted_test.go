@@ -77,7 +77,7 @@ func TestStore_ReclaimAll_WaitsForAnOlderView(t *testing.T) {
 			b.Set(storage.Data, fmt.Append(nil, user, "/", field), []byte("1"))
 		}
 	})
-	must(t, s.Flush())
+	must(t, s.ReclaimAll(t.Context())) // so that Pebble has no compaction of its own left
 	view := s.View()
 	write(func(b *storage.Batch, user int) { b.Delete(storage.Data, fmt.Append(nil, user, "/photo")) })
 	must(t, s.ReclaimAll(t.Context()))
