@@ -61,6 +61,7 @@ var layers = map[string]int{
 	"internal/admission":      2,
 	"internal/state/usercode": 2,
 	"internal/collection":     2,
+	"internal/storage/reread": 2,
 	"internal/storage/resync": 2,
 
 	"kv":                        3,
@@ -215,7 +216,7 @@ var alone = []struct {
 	{path: "github.com/spf13", packages: []string{"cli", "cmd/quorate"}},
 	{
 		path:     "github.com/cockroachdb/pebble",
-		packages: []string{"internal/storage/wal", "internal/storage/resync", "internal/storage", "internal/raftgroup", "internal/platform", "internal/test/memdisk", "internal/demo", "node", "migrate", "quoratetest"},
+		packages: []string{"internal/storage/wal", "internal/storage/reread", "internal/storage/resync", "internal/storage", "internal/raftgroup", "internal/platform", "internal/test/memdisk", "internal/demo", "node", "migrate", "quoratetest"},
 		tests:    true,
 	},
 	{path: "github.com/anishathalye/porcupine", packages: []string{"quoratetest"}, tests: true},
