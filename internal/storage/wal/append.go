@@ -103,6 +103,9 @@ func (l *Log) unlockWriter() {
 // writeBatch writes as many entries as fit into one batch, and returns their number and the offset
 // of the first one. If gap is true, the batch also removes the older entries.
 func (l *Log) writeBatch(entries []Entry, gap bool) (count int, start int64, err error) {
+	if err := l.leaveDamaged(); err != nil {
+		return 0, 0, err
+	}
 	before := int64(0)
 	if gap {
 		before = recordBytes
@@ -196,15 +199,29 @@ func (l *Log) rotate(least int64) error {
 	if err != nil {
 		return err
 	}
+	if err := l.seal(); err != nil {
+		return err
+	}
 	s := &l.stream
+	s.segment, s.offset, s.before = next, headerBytes, s.batch
+	s.limit = max(next.limit, headerBytes+least)
+	return nil
+}
+
+// seal writes the last mark of the current segment, unless the segment is damaged: the write could
+// fail on an unreadable sector.
+func (l *Log) seal() error {
+	s := &l.stream
+	if l.segments.isDamaged(s.segment) {
+		return nil
+	}
 	if err := l.writeAt([]byte(continued), s.offset); err != nil {
 		return err
 	}
 	if err := l.sync(); err != nil {
 		return err
 	}
-	s.segment, s.offset, s.before = next, headerBytes, s.batch
-	s.limit = max(next.limit, headerBytes+least)
+	s.segment.sealed.Store(true)
 	return nil
 }
 
@@ -241,11 +258,15 @@ func (l *Log) sync() error {
 	if err := s.file.SyncData(); err != nil {
 		return l.fail(fmt.Errorf("sync %s: %w", s.path, err))
 	}
+	s.durable.Store(l.stream.offset)
 	return nil
 }
 
 // writeMarker writes a record without payload as a batch of its own, and syncs it.
 func (l *Log) writeMarker(r record) error {
+	if err := l.leaveDamaged(); err != nil {
+		return err
+	}
 	s := &l.stream
 	if s.limit-s.offset < recordBytes {
 		if err := l.rotate(recordBytes); err != nil {
@@ -293,6 +314,12 @@ func (l *Log) TruncateFront(first uint64) error {
 	if first > newest+1 {
 		return fmt.Errorf("truncate front of log: %d is more than one after the last entry %d", first, newest)
 	}
+	return l.truncateFront(first, newest)
+}
+
+// truncateFront removes every entry before first from a log that ends at newest. The caller holds
+// writeMu.
+func (l *Log) truncateFront(first, newest uint64) error {
 	if err := l.writeMarker(record{kind: recordTruncateFront, index: first, term: newest}); err != nil {
 		return err
 	}

@@ -194,6 +194,7 @@ func (d directory) writeHeader(path string, h segmentHeader) (*segment, error) {
 		sequence: h.sequence, path: d.path(h.sequence, segmentSuffix),
 		seed: seed, limit: int64(h.size) - markBytes, hasMarks: true,
 	}
+	s.durable.Store(headerBytes)
 	if err := d.rename(path, s.path); err != nil {
 		return nil, err
 	}

@@ -67,7 +67,7 @@ import (
 //	1     index of the entry        term of the entry          entry, with kind and time
 //	2     last entry that is left   first entry at that time   all later entries are removed
 //	3     first entry that is left  last entry at that time    all earlier entries are removed
-//	4     0                         0                          a session begins
+//	4     0                         0                          a session begins, or continues after damage
 //	5     0                         0                          the session ended cleanly
 //
 // # Example

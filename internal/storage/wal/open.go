@@ -169,6 +169,7 @@ func (d directory) openSegment(sequence, group uint64) (*segment, error) {
 		return nil, fmt.Errorf("open segment %s: %w", path, err)
 	}
 	s := &segment{sequence: sequence, path: path, file: file}
+	s.durable.Store(headerBytes)
 	if err := s.readHeader(group); err != nil {
 		return nil, errors.Join(err, s.close())
 	}
@@ -216,6 +217,9 @@ func (l *Log) replay() error {
 		return err
 	}
 	tail := l.segments.live[p.tail]
+	for _, s := range l.segments.live[p.tail:] {
+		s.sealed.Store(false) // the next batch overwrites the mark
+	}
 	if p.tail+1 < len(l.segments.live) {
 		l.segments.next = l.segments.live[p.tail+1]
 		l.segments.live = l.segments.live[:p.tail+1]

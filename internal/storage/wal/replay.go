@@ -75,6 +75,7 @@ func (p *replay) run(chain []*segment) error {
 		if err := p.searchLaterBatches(s, data, end); err != nil {
 			return err
 		}
+		s.sealed.Store(s.continues(data, s.durable.Load()))
 		if s.continues(data, end) && i+1 == len(chain) {
 			return damaged(s.path, end, "the next segment is missing")
 		}
@@ -145,6 +146,7 @@ func (p *replay) replaySegment(i int, s *segment, data []byte) (int64, error) {
 			}
 		}
 		p.last = r.batch
+		s.durable.Store(offset)
 		p.tail, p.start, p.offset = i, p.batch[0].offset, offset
 		p.gapPath, p.torn = "", tornTail{}
 		p.batch = p.batch[:0]

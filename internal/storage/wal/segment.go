@@ -1,10 +1,12 @@
 package wal
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"strconv"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -23,6 +25,12 @@ type segment struct {
 	// readers counts the current reads; segmentPool.mu guards it. While there are any, the file is not
 	// closed, renamed or removed.
 	readers int
+	// damage is the first damage that the running log has found in it; segmentPool.mu guards it.
+	damage error
+	// durable is the offset at which its durable batches end. The bytes before it never change.
+	durable atomic.Int64
+	// sealed says that the mark at durable is durable too, and that it is the mark continued.
+	sealed atomic.Bool
 }
 
 // close closes the file.
@@ -38,12 +46,16 @@ func (s entryPos) read(index uint64) (Entry, error) {
 	// The length is that of a record that was valid when it was written or replayed, so it is
 	// within payloadMax.
 	b := make([]byte, s.length)
-	if err := readFull(s.segment.file, b, int64(s.offset)); err != nil {
+	err := readFull(s.segment.file, b, int64(s.offset))
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return Entry{}, damagedInUse(s.segment.path, int64(s.offset), "the file ends before entry "+strconv.FormatUint(index, 10)+" does")
+	}
+	if err != nil {
 		return Entry{}, fmt.Errorf("read entry %d of %s at offset %d: %w", index, s.segment.path, s.offset, err)
 	}
 	r, payload, ok := parseRecordAndPayload(b, s.segment.seed)
 	if !ok || r.kind != recordEntry || r.index != index {
-		return Entry{}, damaged(s.segment.path, int64(s.offset), "entry "+strconv.FormatUint(index, 10)+" is not what was written")
+		return Entry{}, damagedInUse(s.segment.path, int64(s.offset), "entry "+strconv.FormatUint(index, 10)+" is not what was written")
 	}
 	return r.entry(payload), nil
 }

@@ -3,8 +3,10 @@ package wal
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/quorate/quorate/internal/invariant"
 )
@@ -18,6 +20,8 @@ type segmentPool struct {
 	fail func(error) error
 	// finished is closed when the goroutine has ended.
 	finished chan struct{}
+	// newestDamaged is the highest sequence of a segment that was ever in damaged, 0 if there was none.
+	newestDamaged atomic.Uint64
 
 	// mu guards the fields below and the readers of each segment. The holder of Log.mu may lock it,
 	// but not the other way round. It is never held during I/O.
@@ -33,6 +37,9 @@ type segmentPool struct {
 	// obsolete holds segments that are not needed any more, oldest first. They are removed in this
 	// order, so that the files on disk are always a chain without a gap.
 	obsolete []*segment
+	// damaged holds the segments that are known to be damaged, oldest first, until their files are
+	// durably removed.
+	damaged []*segment
 	// spares holds the paths of files that can become a segment.
 	spares []string
 	// err is the error that stopped the log.
@@ -89,6 +96,25 @@ func (p *segmentPool) acquire(s *segment) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s.readers++
+}
+
+// needed returns the segments that are not obsolete, oldest first.
+func (p *segmentPool) needed() []*segment {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.open()[len(p.obsolete):]
+}
+
+// acquireNeeded is like acquire for a caller that does not hold Log.mu. It returns false if the
+// segment is obsolete or the log is closing.
+func (p *segmentPool) acquireNeeded(s *segment) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closing || s.sequence < p.live[0].sequence {
+		return false
+	}
+	s.readers++
+	return true
 }
 
 // newest returns the current segment and the offset of its header. The caller must release it.
@@ -163,12 +189,13 @@ func (p *segmentPool) stop() []*segment {
 	return open
 }
 
-// nextTask waits for the next task. It returns nil at the end.
+// nextTask waits for the next task. It returns nil at the end, but not before the damaged
+// segments that are obsolete were removed: the next Open would refuse them.
 func (p *segmentPool) nextTask() func() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for !p.closing && p.err == nil {
-		if p.requested && p.next == nil {
+	for p.err == nil && (!p.closing || len(p.damaged) > 0 && slices.Contains(p.obsolete, p.damaged[0])) {
+		if p.requested && p.next == nil && !p.closing {
 			return p.prepareNext
 		}
 		if len(p.obsolete) > 0 && p.obsolete[0].readers == 0 {
@@ -223,8 +250,11 @@ func (p *segmentPool) recycle() error {
 	p.mu.Lock()
 	s := p.obsolete[0]
 	p.obsolete = p.obsolete[1:]
-	keep := len(p.spares) < sparesMax
+	keep, isDamaged := len(p.spares) < sparesMax, s.damage != nil
 	p.mu.Unlock()
+	if isDamaged {
+		return p.removeDamaged(s)
+	}
 
 	// Its entries are not in the index any more, so no new read can begin.
 	info, err := s.file.Stat()
@@ -246,6 +276,25 @@ func (p *segmentPool) recycle() error {
 	if !slices.Contains(p.spares, spare) {
 		p.spares = append(p.spares, spare)
 	}
+	return nil
+}
+
+// removeDamaged removes the file of a damaged segment, which may be missing already. It never
+// becomes a spare, because its sectors may be bad.
+func (p *segmentPool) removeDamaged(s *segment) error {
+	if err := s.close(); err != nil {
+		return err
+	}
+	err := p.dir.remove(s.path)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = p.dir.sync()
+	}
+	if err != nil {
+		return err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.damaged = slices.DeleteFunc(p.damaged, func(d *segment) bool { return d == s })
 	return nil
 }
 

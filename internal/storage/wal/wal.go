@@ -15,6 +15,8 @@
 //   - A failed write or sync stops the log permanently. The kernel may drop the pages of a failed
 //     sync and report success for the next one, so nothing is retried.
 //   - Readers never wait for a write or a sync.
+//   - Damage that a running log finds does not stop it. The stream continues in a new segment, and
+//     the owner truncates the log past the damaged one (damage.go).
 //
 // There is one case that it cannot tell apart. If the log was not closed and its last batch has a
 // wrong checksum, either a crash tore that batch, or it was acknowledged and damaged later: the
@@ -43,8 +45,8 @@ import (
 var (
 	// ErrNotFound is returned by Entry for an index outside FirstIndex..LastIndex.
 	ErrNotFound = errors.New("entry not found")
-	// ErrCorrupt is returned by Open and Entry if the bytes on disk are not those that were
-	// written.
+	// ErrCorrupt is returned by Open, Entry and Damage if the bytes on disk are not those that
+	// were written.
 	ErrCorrupt = errors.New("log is damaged")
 	// ErrClosed is returned by every call after Close.
 	ErrClosed = errors.New("log is closed")
@@ -83,6 +85,9 @@ type Options struct {
 	Log *slog.Logger
 	// Syncs gets the duration of each sync of entries. It may be nil.
 	Syncs *stats.Durations
+	// OnDamage is called once for each segment in which the running log finds damage, on the
+	// goroutine that has found it. It must not block. It may be nil.
+	OnDamage func(error)
 }
 
 // withDefaults sets the defaults and checks the options.
@@ -252,7 +257,8 @@ func (l *Log) Summary(index uint64) (Summary, bool) {
 	return Summary{Term: run.term, Kind: run.kind, Bytes: int(position.length), Cached: cached}, true
 }
 
-// Entry reads the entry at index, or returns ErrNotFound. An entry that was damaged stops the log.
+// Entry reads the entry at index, or returns ErrNotFound. For a damaged entry it returns
+// ErrCorrupt, which Damage reports from then on. Any other failure of the disk stops the log.
 func (l *Log) Entry(index uint64) (Entry, error) {
 	l.mu.Lock()
 	if l.closing {
@@ -273,10 +279,16 @@ func (l *Log) Entry(index uint64) (Entry, error) {
 
 	e, err := s.read(index)
 	l.segments.release(s.segment)
-	if err != nil {
-		return Entry{}, l.fail(err)
+	switch {
+	case err == nil:
+		return e, nil
+	case errors.Is(err, ErrCorrupt):
+		l.noteDamage(s.segment, err)
+		return Entry{}, err
+	case l.segments.isDamaged(s.segment): // Verify has found that the disk works otherwise
+		return Entry{}, fmt.Errorf("%v: %w", err, ErrCorrupt)
 	}
-	return e, nil
+	return Entry{}, l.fail(err)
 }
 
 // Close writes a record that marks a clean end, and closes the files. It returns the error that
