@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"runtime"
@@ -11,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate/internal/level"
@@ -32,12 +34,22 @@ func newFailure(report func(error)) *failure {
 func (f *failure) set(err error) {
 	first := false
 	f.once.Do(func() {
-		first, f.err = true, err
+		first, f.err = true, markDamage(err)
 		close(f.failed)
 	})
 	if first && f.report != nil {
-		f.report(err)
+		f.report(f.err)
 	}
+}
+
+// markDamage wraps ErrDamaged around an error of Pebble that is caused by the content of a file. Pebble does not
+// report each corruption as an event, and does not count a table that ends early as one.
+func markDamage(err error) error {
+	damage := pebble.IsCorruptionError(err) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	if !damage || errors.Is(err, ErrDamaged) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", ErrDamaged, err)
 }
 
 func (f *failure) get() error {

@@ -12,6 +12,8 @@
 // A flipped bit on disk is reported as an error, or it is in bytes that nobody reads: Pebble has
 // checksums over all its files but OPTIONS, which it only compares with the options of this
 // program. A snapshot has checksums of its own, and its sender is not trusted.
+// Damage that a read or a compaction meets fails the store with ErrDamaged. VerifyTables finds it
+// earlier, and VerifyMetadata repairs the files that Pebble reads only when it opens.
 //
 // Commands, sessions and log entries are the business of internal/statemachine.
 package storage
@@ -150,7 +152,8 @@ type Options struct {
 	Dir string
 	Log *slog.Logger
 	// Failed is called at most once, from any goroutine, when the disk fails. It must return at
-	// once and must not use the store, which is unusable from then on.
+	// once and must not use the store, which is unusable from then on. The error wraps ErrDamaged
+	// if a file is missing or not what was written.
 	Failed func(error)
 	// MemtableBytes is the size at which the memtable is flushed; 0 means 32 MiB.
 	MemtableBytes int
@@ -178,6 +181,7 @@ const (
 // Store is the state on disk. One goroutine writes; any number may read.
 type Store struct {
 	fs            vfs.FS
+	tracked       *trackedFS // wraps fs for db
 	dir           string
 	db            *pebble.DB
 	cache         *pebble.Cache // of db, which frees it
@@ -236,6 +240,7 @@ func (s *Store) acquire() error {
 // Open opens the state in a directory, or creates an empty one.
 func Open(o Options) (*Store, error) {
 	s := &Store{fs: o.FS, dir: o.Dir, fail: newFailure(o.Failed), seed: memtable.NewSeed(), writeMu: make(chanMutex, 1), memtableBytes: cmp.Or(o.MemtableBytes, memtableBytes)}
+	s.tracked = newTrackedFS(o.FS)
 	s.reclaimed.writes.Store(-1) // nothing is known of those before
 	err := s.openPebble(func() (*pebble.DB, error) {
 		s.cache = pebble.NewCache(cacheBytes)
@@ -319,11 +324,12 @@ func (s *Store) checkEmpty() error {
 func pebbleOptions(o Options, s *Store) *pebble.Options {
 	fail := s.fail
 	options := &pebble.Options{
-		FS:                          guardedFS{o.FS, fail, s.urgent},
+		FS:                          guardedFS{s.tracked, fail, s.urgent},
 		DisableWAL:                  true,
 		MemTableSize:                pebbleMemtableBytes,
 		MemTableStopWritesThreshold: pebbleMemtablesMax,
 		Cache:                       s.cache,
+		MaxManifestFileSize:         manifestBytes,
 		MaxOpenFiles:                share.StateFiles(),
 		L0CompactionThreshold:       l0CompactionSublevels,
 		L0StopWritesThreshold:       l0StopWritesSublevels,
