@@ -52,7 +52,11 @@ func (g *Group) startRaft() error {
 // newRaft creates a raft instance. raft panics if it cannot read its log (api.go: NewRaft).
 func (g *Group) newRaft(t *roomTransport) (r *raft.Raft, err error) {
 	defer func() {
-		if p := recover(); p != nil {
+		switch p := recover().(type) {
+		case nil:
+		case error:
+			err = p
+		default:
 			err = fmt.Errorf("%v", p)
 		}
 	}()
@@ -60,7 +64,7 @@ func (g *Group) newRaft(t *roomTransport) (r *raft.Raft, err error) {
 		log: g.config.WAL, running: &g.running, snapshot: g.config.Snapshots.last,
 		checkTruncate: g.guard.checkTruncate, limitTruncate: func(to uint64, logBytes int64) uint64 { return t.holds.limit(limitToOld(&g.config, to), logBytes) },
 		async: func() bool { return g.IsLeader() && len(g.OtherVoters()) > 0 }, appended: g.config.Appended,
-		appending: &g.Stall.io, hidden: &t.hidden,
+		appending: &g.Stall.io, hidden: &t.hidden, isApplied: g.isAppliedByRaft, fail: g.fail,
 	}
 	return raft.NewRaft(raftConfig(&g.config), fsm{g}, logs, g.stable, g.config.Snapshots, t)
 }

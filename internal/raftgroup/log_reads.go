@@ -39,6 +39,7 @@ func (t *raftTransport) prepareAppend(req *raft.AppendEntriesRequest) error {
 	if t.hasSteppedDown(req.Term) {
 		return raft.ErrNotLeader
 	}
+	t.stopIfUnapplied(req, err)
 	t.boundCommit(req)
 	return err
 }

@@ -37,6 +37,10 @@ type logStore struct {
 	appending *waits
 	// hidden is roomTransport.hidden; may be nil.
 	hidden *atomic.Uint64
+	// isApplied reports whether raft has passed an entry to the state machine, and fail stops the
+	// group. Only a damaged entry needs them.
+	isApplied func(index uint64) bool
+	fail      func(error)
 }
 
 // termOnly is the type of an entry of which only index and term are known. It is never sent.
@@ -64,6 +68,9 @@ func (l *logStore) GetLog(index uint64, into *raft.Log) error {
 		return nil
 	}
 	e, err := l.log.Entry(index)
+	if errors.Is(err, wal.ErrCorrupt) {
+		return l.getDamaged(index, into, fmt.Errorf("read entry %d: %w", index, err))
+	}
 	if errors.Is(err, wal.ErrNotFound) {
 		if last, term := l.snapshot(); index == last && index > 1 { // entry 1 is sent without a previous one
 			*into = raft.Log{Index: index, Term: term, Type: termOnly}
@@ -76,6 +83,26 @@ func (l *logStore) GetLog(index uint64, into *raft.Log) error {
 	}
 	*into = raftEntry(e)
 	return nil
+}
+
+// getDamaged is GetLog for a damaged entry. raft uses the data of an entry only if it is a
+// configuration that it has yet to apply; then the group stops. Any other entry is returned without
+// its data, and an append does not send it, because fillAppend reads the log again.
+func (l *logStore) getDamaged(index uint64, into *raft.Log, damage error) error {
+	s, ok := l.log.Summary(index)
+	if !ok {
+		return raft.ErrLogNotFound // it was truncated meanwhile
+	}
+	kind := raft.LogType(s.Kind)
+	if covered, _ := l.snapshot(); kind != raft.LogConfiguration || index <= covered || l.isApplied(index) {
+		*into = raft.Log{Index: index, Term: s.Term, Type: kind}
+		return nil
+	}
+	l.fail(damage)
+	if l.running.Load() {
+		runtime.Goexit()
+	}
+	return damage
 }
 
 func raftEntry(e wal.Entry) raft.Log {

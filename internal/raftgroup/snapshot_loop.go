@@ -21,7 +21,7 @@ const (
 	snapshotInterval = 500 * time.Millisecond
 )
 
-// snapshotLoop takes snapshots, so that the log does not grow forever.
+// snapshotLoop takes snapshots, so that the log does not grow forever, and repairs a damaged log.
 func (g *Group) snapshotLoop() {
 	ticker := time.NewTicker(snapshotInterval)
 	defer ticker.Stop()
@@ -36,6 +36,9 @@ func (g *Group) snapshotLoop() {
 		if i == nil || g.Err() != nil {
 			continue
 		}
+		if g.config.WAL.Damage() != nil {
+			g.repairLog(i)
+		}
 		asked := i.room.snapshotGoal.Swap(0) > g.config.Snapshots.SnapshotIndex()
 		logBytes := g.config.LogBytes
 		if g.config.LogBytesThatFit != nil {
@@ -47,12 +50,17 @@ func (g *Group) snapshotLoop() {
 		} else if !asked && !g.snapshotDue(i.raft.AppliedIndex(), logBytes) {
 			continue
 		}
-		if err := g.takeSnapshot(i, keptBytes); err == nil {
-			g.config.Counters.Snapshots.Taken.Add(1)
-		} else if !errors.Is(err, raft.ErrNothingNewToSnapshot) {
-			g.config.Counters.Snapshots.Failed.Add(1)
-			g.config.Log.Warn("cannot take a snapshot", "error", err)
-		}
+		g.countSnapshot(g.takeSnapshot(i, keptBytes))
+	}
+}
+
+// countSnapshot counts the result of takeSnapshot, and logs a failure.
+func (g *Group) countSnapshot(err error) {
+	if err == nil {
+		g.config.Counters.Snapshots.Taken.Add(1)
+	} else if !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+		g.config.Counters.Snapshots.Failed.Add(1)
+		g.config.Log.Warn("cannot take a snapshot", "error", err)
 	}
 }
 

@@ -1,0 +1,45 @@
+package raftgroup
+
+import (
+	"errors"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/quorate/quorate/internal/storage/wal"
+)
+
+// A damaged log is repaired by a snapshot and a truncation past the damage, regardless of retention, trailing entries
+// and holds. A member that needs the removed entries then gets a snapshot. Only an entry that is needed before it was
+// applied stops the group: by the state machine (fsm.go), by raft (logStore.getDamaged), or by a follower of this node
+// (stopIfUnapplied).
+
+// repairLog removes the entries of damaged segments as far as they are applied. It does not wait until all of them
+// are: the rest may commit only with a follower that needs the damaged entry, and so must get a snapshot first.
+func (g *Group) repairLog(i *instance) {
+	log, snapshots := g.config.WAL, g.config.Snapshots
+	if newest := snapshots.SnapshotIndex(); newest < log.DamagedIndex() && newest < g.applied.Index() {
+		g.countSnapshot(g.takeSnapshot(i, g.config.LogBytes/2))
+	}
+	// A snapshot from another node counts only once the log agrees with it, see reconcileLog.
+	covered := min(snapshots.SnapshotIndex(), max(g.guard.appliedIndex(), g.installed.Load()))
+	if err := log.TruncateDamaged(covered); err != nil {
+		g.fail(err)
+	}
+}
+
+// isAppliedByRaft reports whether the running raft instance has passed an entry to the state machine.
+func (g *Group) isAppliedByRaft(index uint64) bool {
+	return g.running.Load() && index <= g.guard.raft.Load().AppliedIndex()
+}
+
+// stopIfUnapplied stops the group if an append has failed on a damaged entry that no snapshot can replace. The entry
+// might never commit, while the heartbeats of this node would prevent the election of another leader.
+func (t *raftTransport) stopIfUnapplied(req *raft.AppendEntriesRequest, err error) {
+	if !errors.Is(err, wal.ErrCorrupt) {
+		return
+	}
+	damaged := req.PrevLogEntry + uint64(len(req.Entries)) + 1
+	if damaged > max(t.guard.appliedIndex(), t.config.Snapshots.SnapshotIndex()) {
+		t.guard.fail(err)
+	}
+}
