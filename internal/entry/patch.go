@@ -47,8 +47,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func checksum(value []byte) uint32 { return crc32.Checksum(value, castagnoli) }
 
-// ErrSource is returned if the value that a patch changes is not the one in the state: the state is
-// damaged.
+// ErrSource is returned if the value that a patch changes is not the one in the state: this state is
+// damaged, or the leader's was.
 var ErrSource = errors.New("the log changes a value that is not in the state")
 
 // Diff returns a patch that makes value from old, the value of source. It returns nil if that does
@@ -94,7 +94,15 @@ func commonSuffix(a, b []byte) (n int) {
 
 // Apply returns the new value.
 func (p *Patch) Apply(old []byte) ([]byte, error) {
-	if checksum(old) != p.Sum || headBytes+p.Prefix > len(old) || p.Suffix > len(old) {
+	if checksum(old) != p.Sum {
+		return nil, ErrSource
+	}
+	return p.ApplyUnchecked(old)
+}
+
+// ApplyUnchecked makes the same change to a value that may differ from the leader's. It fails only if the value is too short.
+func (p *Patch) ApplyUnchecked(old []byte) ([]byte, error) {
+	if headBytes+p.Prefix > len(old) || p.Suffix > len(old) {
 		return nil, ErrSource
 	}
 	value := append(make([]byte, 0, p.Len()), p.Head...)

@@ -10,13 +10,24 @@ import (
 // be the one on which the entry was executed. If a patch shows that it is not, the error is
 // entry.ErrSource.
 func (s *Store) Merge(data []byte, m Meta) error {
+	return s.MergeTolerating(data, m, func([]byte) bool { return false })
+}
+
+// MergeTolerating is Merge, but calls tolerate with the key of each patch that does not fit, before anything is visible. If
+// that returns true, the patch changes the value that this state has, or is left out if that value is too short.
+func (s *Store) MergeTolerating(data []byte, m Meta, tolerate func(key []byte) bool) error {
 	w := s.spareWriteSet.Swap(nil)
 	if w == nil {
 		w = newWriteSet()
 	}
 	decoder := entry.NewWriteDecoder(data, w.keys)
 	for one, ok := decoder.Next(); ok; one, ok = decoder.Next() {
-		merged, err := s.resolve(&one)
+		merged, err := s.resolve(&one, (*entry.Patch).Apply)
+		if err == entry.ErrSource && tolerate(one.Key) {
+			if merged, err = s.resolve(&one, (*entry.Patch).ApplyUnchecked); err == entry.ErrSource {
+				continue
+			}
+		}
 		if err != nil {
 			return err
 		}
@@ -35,7 +46,7 @@ func (s *Store) Merge(data []byte, m Meta) error {
 }
 
 // resolve turns a write of an entry into one of the state: it applies the patch, if there is one.
-func (s *Store) resolve(one *entry.Write) (write, error) {
+func (s *Store) resolve(one *entry.Write, apply func(*entry.Patch, []byte) ([]byte, error)) (write, error) {
 	if p := one.Patch; p != nil {
 		source := p.Source
 		if len(source) == 0 {
@@ -46,7 +57,7 @@ func (s *Store) resolve(one *entry.Write) (write, error) {
 			return write{}, err // the disk failed, so old may be wrong
 		}
 		var err error
-		if one.Value, err = p.Apply(old); err != nil {
+		if one.Value, err = apply(p, old); err != nil {
 			return write{}, err
 		}
 	}

@@ -2,9 +2,9 @@ package storage
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -82,10 +82,13 @@ type checksumWriter struct {
 }
 
 // Snapshot returns the state of the view as a stream for a raft group. The stream releases the
-// view.
+// view. It fails once the store is known to be damaged.
 func (v *View) Snapshot(group uint64) (*Snapshot, error) {
 	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(blockBytes))
-	if err = errors.Join(err, v.acquire()); err != nil {
+	if err = cmp.Or(err, v.store.Damage()); err == nil {
+		err = v.acquire()
+	}
+	if err != nil {
 		v.Release()
 		return nil, err
 	}
@@ -118,8 +121,7 @@ func (c *blockReader) next() ([]byte, error) {
 	c.raw = c.raw[:0]
 	for len(c.spaces) > 0 && len(c.raw) < blockBytes {
 		if err := c.read(); err != nil {
-			c.view.store.fail.checkRead(err)
-			return nil, err
+			return nil, c.view.store.noteScanError(err)
 		}
 	}
 	c.sum.write(c.raw)
@@ -174,7 +176,7 @@ func (s *Snapshot) Read(p []byte) (int, error) {
 // nextBlock encodes the next block or the trailer.
 func (s *Snapshot) nextBlock() error {
 	raw, err := s.blocks.next()
-	if err != nil {
+	if err = cmp.Or(err, s.view.store.Damage()); err != nil {
 		return err
 	}
 	if len(raw) == 0 {

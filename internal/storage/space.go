@@ -91,6 +91,9 @@ func growth(free, state, reserve int64) int64 {
 // Headroom returns how much the state may still grow. The error is errors.ErrUnsupported if the
 // file system does not know its size.
 func (s *Store) Headroom() (headroom Headroom, err error) {
+	if s.Unusable() != nil {
+		return s.unusableHeadroom()
+	}
 	if err := s.acquire(); err != nil {
 		return Headroom{}, err
 	}

@@ -220,6 +220,10 @@ type Store struct {
 	// closeMu guards users: none is added once the store has failed or is being closed.
 	closeMu sync.RWMutex
 	closed  atomic.Bool
+	// released is closed once Pebble is.
+	released chan struct{}
+	// distrust and suspicion are the arguments of Distrust and Suspect.
+	distrust, suspicion atomic.Pointer[error]
 }
 
 // writeCounts counts writes, and the deletions among them.
@@ -242,6 +246,7 @@ func Open(o Options) (*Store, error) {
 	s := &Store{fs: o.FS, dir: o.Dir, fail: newFailure(o.Failed), seed: memtable.NewSeed(), writeMu: make(chanMutex, 1), memtableBytes: cmp.Or(o.MemtableBytes, memtableBytes)}
 	s.tracked = newTrackedFS(o.FS)
 	s.reclaimed.writes.Store(-1) // nothing is known of those before
+	s.released = make(chan struct{})
 	err := s.openPebble(func() (*pebble.DB, error) {
 		s.cache = pebble.NewCache(cacheBytes)
 		defer s.cache.Unref()
@@ -337,9 +342,9 @@ func pebbleOptions(o Options, s *Store) *pebble.Options {
 		Logger:                      logger{o.Log, fail},
 		EventListener: &pebble.EventListener{
 			BackgroundError: func(err error) { fail.set(fmt.Errorf("write state %s: %w", o.Dir, err)) },
-			// The reader that found the damage gets an error too.
+			// The reader that found the damage gets an error too, and fails the store if it needs the data.
 			DataCorruption: func(info pebble.DataCorruptionInfo) {
-				fail.set(fmt.Errorf("%w: %s: %v", ErrDamaged, info.Path, info.Details))
+				s.Distrust(fmt.Errorf("%w: %s: %v", ErrDamaged, info.Path, info.Details))
 			},
 		},
 	}
@@ -433,6 +438,7 @@ func (s *Store) Close() error {
 	failed := s.fail.get()
 	s.closeMu.Unlock()
 	closeAll := func() error {
+		defer close(s.released)
 		s.users.Wait()
 		var errs []error
 		for p := range s.snapshots.Range {
