@@ -47,7 +47,9 @@ type Machine struct {
 	log        *slog.Logger
 	timeout    time.Duration
 	onMerge    func(before, after storage.Meta)
+	tolerate   func(Mismatch) bool
 	applied    watermark.Mark
+	recordings recordings
 	// levelRecord is Config.LevelRecord. proposedLevel is nil except during ProposeLevel.
 	levelRecord   LevelRecord
 	proposedLevel atomic.Pointer[levelProposal]
@@ -135,6 +137,9 @@ type Config struct {
 	// OnMerge is called for each entry that is about to change the state, and must return at once.
 	// Default: nothing.
 	OnMerge func(before, after storage.Meta)
+	// Tolerate is called before an entry that does not fit the state takes effect, and must return at once. If it returns
+	// true, the entry is merged as far as it can be. Default: Merge fails with ErrDiverged.
+	Tolerate func(Mismatch) bool
 	// Cluster returns the id of the cluster. It may be nil.
 	Cluster func() string
 	// LevelRecord may be nil.
@@ -153,7 +158,7 @@ const TimeoutDefault = quorate.TxTimeMax
 func New(c Config) *Machine {
 	m := &Machine{
 		service: c.Service, limits: c.Limits, store: c.Store, log: c.Log, levelRecord: c.LevelRecord,
-		timeout: cmp.Or(c.Timeout, TimeoutDefault), onMerge: c.OnMerge, turns: share.NewTurns(),
+		timeout: cmp.Or(c.Timeout, TimeoutDefault), onMerge: c.OnMerge, tolerate: c.Tolerate, turns: share.NewTurns(),
 	}
 	m.guard = usercode.New(c.Log, m.timeout, c.Cluster)
 	m.release = internal.Schema(c.Service)
@@ -168,6 +173,9 @@ func New(c Config) *Machine {
 	m.scans = newScanBudgets(m.timeout)
 	if m.onMerge == nil {
 		m.onMerge = func(storage.Meta, storage.Meta) {}
+	}
+	if m.tolerate == nil {
+		m.tolerate = func(Mismatch) bool { return false }
 	}
 	m.users.Store(m.Users())
 	m.applied.Advance(m.store.Meta().Index)
@@ -194,6 +202,9 @@ func (m *Machine) state() *storage.Store {
 	defer m.storeMu.RUnlock()
 	return m.store
 }
+
+// Store returns the current store, which ReplaceStore may close at any time.
+func (m *Machine) Store() *storage.Store { return m.state() }
 
 // Meta returns the position of the state in the log.
 func (m *Machine) Meta() storage.Meta { return m.state().Meta() }

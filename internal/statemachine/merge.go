@@ -36,6 +36,14 @@ const (
 // same entries.
 var ErrDiverged = errors.New("state diverged from the leader")
 
+// Mismatch shows that the state differs from the leader's, but not which of the two is damaged.
+type Mismatch struct {
+	// Key has a patch that does not fit, and begins with its space. It is nil if the hashes of all entries differ.
+	Key []byte
+	// Index is that of the entry.
+	Index uint64
+}
+
 // NoOp returns the first entry of a leader's term. Once it is merged, no entry that an earlier
 // leader proposed can take effect.
 func NoOp(term uint64) []byte {
@@ -50,7 +58,7 @@ func NoOpAfterGap(term, gap uint64) []byte {
 }
 
 // Merge applies committed entries to the state, in log order. It runs no code of the service. After
-// an error the state must not be used any more, and the node must stop.
+// an error the state must not be used any more.
 func (m *Machine) Merge(entries []Entry) ([]Outcome, error) {
 	outcomes, shapes := make([]Outcome, len(entries)), m.store.ShapesStamp()
 	for i := range entries {
@@ -58,6 +66,7 @@ func (m *Machine) Merge(entries []Entry) ([]Outcome, error) {
 		if outcomes[i], err = m.merge(&entries[i]); err != nil {
 			return nil, fmt.Errorf("merge entry %d: %w", entries[i].Index, err)
 		}
+		m.recordings.add(m.store)
 		m.applied.Advance(entries[i].Index)
 	}
 	if m.store.ShapesStamp() != shapes {
@@ -93,7 +102,7 @@ func (m *Machine) merge(e *Entry) (Outcome, error) {
 		m.onMerge(before, after)
 		return Merged, m.store.SetMeta(after)
 	}
-	if h.Chain != before.Chain {
+	if h.Chain != before.Chain && !m.tolerate(Mismatch{Index: e.Index}) {
 		return 0, fmt.Errorf("%w at revision %d: the hash of all entries is %016x here and %016x on the leader of term %d",
 			ErrDiverged, before.Revision, before.Chain, h.Chain, e.Term)
 	}
@@ -110,7 +119,7 @@ func (m *Machine) merge(e *Entry) (Outcome, error) {
 		oldest := own.oldest // a copy, so that own can be freed
 		m.oldest.Store(&oldest)
 	} else {
-		err = m.store.Merge(writes, after)
+		err = m.store.MergeTolerating(writes, after, func(key []byte) bool { return m.tolerate(Mismatch{bytes.Clone(key), e.Index}) })
 	}
 	m.storedRows.Load().note(writes)
 	if own == nil {

@@ -2,6 +2,7 @@ package statemachine
 
 import (
 	"cmp"
+	"errors"
 	"iter"
 	"runtime/debug"
 	"slices"
@@ -227,8 +228,12 @@ func ContextOf(state *storage.View, clock logtime.Time) engine.ApplyContext {
 // failAll answers queries after the state could not be read.
 func failAll(count int, err error) []quorate.Reply {
 	replies := make([]quorate.Reply, count)
+	code := quorate.CodeInternal
+	if errors.Is(err, storage.ErrDamaged) {
+		code = quorate.CodeUnavailable // another node can answer
+	}
 	for i := range replies {
-		replies[i].Err = quorate.Errorf(quorate.CodeInternal, "read state: %v", err)
+		replies[i].Err = quorate.Errorf(code, "read state: %v", err)
 	}
 	return replies
 }
