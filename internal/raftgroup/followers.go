@@ -93,7 +93,7 @@ func (f follower) healthy(timeout time.Duration) bool {
 // state describes a voter for the decision of the leader of a term.
 func (f follower) state(term uint64, config *Config) voterState {
 	v := voterState{
-		id: f.ID, priority: f.report.priority, healthy: f.healthy(config.ElectionTimeout),
+		id: f.ID, priority: f.report.priority, condition: f.report.condition, healthy: f.healthy(config.ElectionTimeout),
 		failing: f.failedTerm == term, slow: f.times.sync() >= config.tolerated(), stored: f.stored,
 	}
 	if v.healthy {

@@ -35,10 +35,12 @@ func (f fsm) ApplyBatch(logs []*raft.Log) []any {
 
 // apply applies some entries, given the commands among them, and sets their results.
 func (f fsm) apply(logs []*raft.Log, entries []statemachine.Entry, results []any) {
+	f.group.merging.lock()
 	outcomes, err := f.merge(entries)
-	if err == nil {
+	if err == nil || isStateDamage(err) {
 		f.group.applied.Advance(logs[len(logs)-1].Index)
 	}
+	f.group.merging.unlock()
 	for i, log := range logs {
 		switch {
 		case log.Type == raft.LogConfiguration:
@@ -53,7 +55,7 @@ func (f fsm) apply(logs []*raft.Log, entries []statemachine.Entry, results []any
 	}
 }
 
-// merge merges entries once they are durable here. It refuses them if the node is stopping: after
+// merge merges entries once they are durable here. It refuses them if the node is stopping or the state is unusable: after
 // an entry that could not be merged, no other may be.
 func (f fsm) merge(entries []statemachine.Entry) ([]statemachine.Outcome, error) {
 	if len(entries) == 0 {
@@ -67,8 +69,12 @@ func (f fsm) merge(entries []statemachine.Entry) ([]statemachine.Outcome, error)
 		return nil, err
 	}
 	defer f.group.Stall.merging.begin().end()
-	outcomes, err := f.group.config.Machine.Merge(entries)
-	if err != nil {
+	machine := f.group.config.Machine
+	if err := machine.Store().Unusable(); err != nil {
+		return nil, err
+	}
+	outcomes, err := machine.Merge(entries)
+	if err != nil && !isStateDamage(err) {
 		f.group.fail(err)
 	}
 	return outcomes, err
@@ -94,8 +100,10 @@ func (f fsm) Snapshot() (raft.FSMSnapshot, error) {
 
 // Restore implements raft.FSM. It installs the snapshot that was received from another node.
 func (f fsm) Restore(source io.ReadCloser) error {
-	index, term, err := f.group.config.Snapshots.installStaged()
-	if errors.Is(err, errStale) {
+	f.group.merging.lock()
+	defer f.group.merging.unlock()
+	index, term, err := f.group.config.Snapshots.installStaged(f.group.catchUp)
+	if errors.Is(err, errStale) || isStateDamage(err) {
 		return err // nothing was changed
 	}
 	if err == nil {

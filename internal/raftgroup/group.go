@@ -8,6 +8,7 @@
 //   - This node serves reads as the leader only in a term whose no-op entry it has applied, and
 //     only after a majority has confirmed that term (package readindex).
 //   - A node whose disk fails stops. While its disk hangs, it takes no part.
+//   - A node whose state is damaged still votes and stores the log (damage.go).
 //   - One owner decides when a leader hands over, and to whom (placement.go).
 //   - Work that advances is not restarted, however slow it is.
 //
@@ -113,6 +114,11 @@ type Group struct {
 	probing chanMutex
 	probed  time.Time
 
+	// merging is held while entries are merged or the state is replaced, and receiving while a snapshot is received and
+	// installed. refill is nil unless this node has asked for one.
+	merging, receiving chanMutex
+	refill             atomic.Pointer[refill]
+
 	// current is the running raft instance; nil while it is being replaced.
 	current atomic.Pointer[instance]
 	// running is set while raft's goroutines use the log and the stable store.
@@ -168,6 +174,7 @@ func Start(config Config) (*Group, error) {
 	g.guard = &overwriteGuard{config: &g.config, stable: g.stable, applied: &g.applied, fail: g.fail}
 	config.Snapshots.machine = config.Machine
 	g.monitor, g.placement, g.probing = &leaderMonitor{group: g}, newPlacement(g), make(chanMutex, 1)
+	g.merging, g.receiving = make(chanMutex, 1), make(chanMutex, 1)
 	config.RPC.stable.Store(g.stable)
 	config.RPC.group.Store(g)
 	s := &succession{group: g, woken: make(chan struct{}, 1)}
@@ -179,7 +186,7 @@ func Start(config Config) (*Group, error) {
 	if err == nil {
 		err = mergeCommitted(&g.config, g.guard.recovered)
 	}
-	if err == nil {
+	if err == nil || isStateDamage(err) {
 		err = g.startRaft()
 	}
 	if err != nil {

@@ -1,6 +1,7 @@
 package raftgroup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,7 +18,7 @@ import (
 // Heartbeats show only that the leader reaches a follower. Calls also need the other direction, a leader that
 // commits, and a state that keeps up. So each follower checks in with its leader:
 //
-//	check-in  u8 1 | priority u64, as two's complement | flags u8 (1 healthy)
+//	check-in  u8 1 | priority u64, as two's complement | flags u8 (1 healthy, 2 its state is distrusted, 4 unusable)
 //	answer    u8 1 | commit index u64 | flags u8 (1 serves)
 
 const (
@@ -56,7 +57,7 @@ func (g *Group) unfit() error {
 	if err := g.Stall.Err(); err != nil {
 		return err
 	}
-	return g.Aside.Err()
+	return cmp.Or(g.CheckState(), g.Aside.Err())
 }
 
 // leaderHealth returns nil if this node leads and commits.
@@ -181,15 +182,17 @@ func (g *Group) keepContact() {
 
 // checkIn is what a follower tells its leader.
 type checkIn struct {
-	priority int64
-	healthy  bool
+	priority  int64
+	healthy   bool
+	condition condition
 }
 
 // checkIn checks in once. It does not wait for the answer after changed is closed.
 func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan struct{}) {
 	ctx, cancel := context.WithTimeout(g.ctx, g.config.ElectionTimeout)
 	defer cancel()
-	request := encode(9).u64(uint64(g.reportedPriority())).flags(healthy)
+	own := g.condition()
+	request := encode(9).u64(uint64(g.reportedPriority())).flags(healthy, own == distrusted, own == unusable)
 	answer, err := g.config.RPC.transport.CallUntil(ctx, changed, leader, transport.Control, methodCheckIn, request.body)
 	var commit uint64
 	var serves bool
@@ -202,7 +205,7 @@ func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan st
 		err = d.end()
 	}
 	if err == nil && serves && commit > 0 {
-		g.contact.compare(commit, max(g.applied.Index(), g.config.Snapshots.SnapshotIndex()), g.config.ElectionTimeout)
+		g.contact.compare(commit, g.appliedOrCovered(), g.config.ElectionTimeout)
 	}
 	// Last, or a node that returns after an absence would be healthy for a moment with its old state.
 	g.contact.note(leader.ID, serves, err)
@@ -211,7 +214,13 @@ func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan st
 // handleCheckIn answers a follower. It returns no error, which the follower would take for that of an older release.
 func (r *RPC) handleCheckIn(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
 	d := decode(body)
-	report := checkIn{priority: int64(d.u64()), healthy: flag(d.u8(), 0)}
+	priority, flags := d.u64(), d.u8()
+	report := checkIn{priority: int64(priority), healthy: flag(flags, 0)}
+	if flag(flags, 2) {
+		report.condition = unusable
+	} else if flag(flags, 1) {
+		report.condition = distrusted
+	}
 	var commit uint64
 	serves := false
 	if g := r.group.Load(); g != nil && d.end() == nil {

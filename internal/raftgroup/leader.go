@@ -47,6 +47,9 @@ func (g *Group) LeaderTerm() (uint64, error) {
 	if i.raft.State() != raft.Leader {
 		return 0, quorate.Errorf(quorate.CodeUnavailable, "this node is not the leader")
 	}
+	if g.condition() == unusable {
+		return 0, ErrDamaged
+	}
 	if i.raft.CurrentTerm() != term {
 		return 0, quorate.Errorf(quorate.CodeUnavailable, "this node has just become the leader and is not ready yet")
 	}
@@ -58,7 +61,7 @@ func (g *Group) LeaderTerm() (uint64, error) {
 func (g *Group) AwaitTerm(ctx context.Context) {
 	isOpening := func() bool {
 		i := g.current.Load()
-		return i != nil && i.raft.State() == raft.Leader && i.raft.CurrentTerm() != g.noOpTerm.Load() && g.Err() == nil
+		return i != nil && i.raft.State() == raft.Leader && i.raft.CurrentTerm() != g.noOpTerm.Load() && g.Err() == nil && g.condition() != unusable
 	}
 	for isOpening() && ctx.Err() == nil {
 		changed := g.Changed()

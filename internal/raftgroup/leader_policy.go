@@ -34,8 +34,9 @@ type claim struct {
 
 // voterState is another voter, as the leader sees it.
 type voterState struct {
-	id       transport.NodeID
-	priority int64
+	id        transport.NodeID
+	priority  int64
+	condition condition
 	// healthy is true if the voter says that it can serve, and healthyFor is for how long it has said so.
 	healthy    bool
 	healthyFor time.Duration
@@ -48,12 +49,13 @@ type voterState struct {
 type situation struct {
 	now     time.Time
 	timeout time.Duration // the election timeout
-	// priority is the leader's.
-	priority int64
-	voters   []voterState
+	// priority and condition are the leader's.
+	priority  int64
+	condition condition
+	voters    []voterState
 	// snapshotting is true while the leader sends a snapshot, which a handover would cancel.
 	snapshotting bool
-	// claims are in any order. ReasonPriority needs none.
+	// claims are in any order. ReasonPriority and ReasonDamaged need none.
 	claims []claim
 	// newerUsed is when an operation was last called that an earlier leader did not know.
 	newerUsed time.Time
@@ -64,7 +66,7 @@ type situation struct {
 
 // decide returns the claim of the highest rank that is due, with its candidates in the order of preference.
 func decide(s situation) (decided claim, due bool) {
-	claims := append(slices.Clone(s.claims), claim{reason: ReasonPriority})
+	claims := append(slices.Clone(s.claims), claim{reason: ReasonPriority}, claim{reason: ReasonDamaged})
 	slices.SortStableFunc(claims, func(a, b claim) int { return cmp.Compare(b.reason, a.reason) })
 	for _, c := range claims {
 		if !c.reason.requested() && (s.now.Before(s.retryAt[c.reason]) || s.coolsDown(c.reason)) {
@@ -93,6 +95,8 @@ func (s situation) coolsDown(reason Reason) bool {
 		return true // the older release would hand back immediately
 	case reason == ReasonPriority:
 		return false // each member has its own cooldown
+	case reason == ReasonDamaged && s.condition == unusable:
+		return false // this node serves no call
 	case s.history.lastHandover < reason:
 		return false // of two reasons that undo each other, only the lower one waits
 	}
@@ -114,6 +118,10 @@ func (s situation) suits(c claim, v voterState) bool {
 	switch {
 	case len(c.to) > 0 && !slices.Contains(c.to, v.id):
 		return false
+	case c.reason == ReasonDamaged:
+		return v.condition < s.condition && !v.failing
+	case v.condition > s.condition && !c.reason.requested():
+		return false // it would hand back
 	case c.reason.degraded():
 		return true // what this node knows of the voter may be its own fault, so the probe decides
 	case v.failing:
@@ -156,7 +164,7 @@ func (s situation) prefer(a, b voterState) int {
 		}
 		return 3
 	}
-	return cmp.Or(cmp.Compare(merit(a), merit(b)), cmp.Compare(a.priority, b.priority), cmp.Compare(a.stored, b.stored))
+	return cmp.Or(cmp.Compare(b.condition, a.condition), cmp.Compare(merit(a), merit(b)), cmp.Compare(a.priority, b.priority), cmp.Compare(a.stored, b.stored))
 }
 
 // leaderHistory is what a node remembers of the changes of leader. Every member observes every change, so the cooldowns

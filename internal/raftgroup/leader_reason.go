@@ -17,6 +17,7 @@ const (
 	ReasonSlowLinks
 	ReasonSlowDisk
 	ReasonNotCommitting
+	ReasonDamaged
 	ReasonOperator
 	ReasonShutdown
 	reasonCount
@@ -36,6 +37,7 @@ var reasonTexts = [reasonCount]reasonText{
 	ReasonSlowLinks:        {"slow-links", "its connections to the other members are slow or broken"},
 	ReasonSlowDisk:         {"slow-disk", "its disk is slow"},
 	ReasonNotCommitting:    {"not-committing", "its log entries are not being committed"},
+	ReasonDamaged:          {"damaged", "its state is damaged or suspect"},
 	ReasonOperator:         {"operator", "an operator or the program has requested it"},
 	ReasonShutdown:         {"shutdown", "it is shutting down"},
 }

@@ -28,7 +28,7 @@ func (g *Group) noOpLoop() {
 // commitNoOp makes the node ready to serve in the term that it leads. It reports whether it did.
 func (g *Group) commitNoOp(i *instance) bool {
 	term := i.raft.CurrentTerm()
-	if i.raft.State() != raft.Leader || g.noOpTerm.Load() == term {
+	if i.raft.State() != raft.Leader || g.noOpTerm.Load() == term || g.condition() == unusable {
 		return false
 	}
 	var index uint64

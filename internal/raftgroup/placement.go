@@ -198,7 +198,7 @@ func (p *placement) postpone(reason Reason, campaigned bool) {
 		pauses = backoff.Schedule{Min: memberCooldownMin * timeout, Max: cooldownMax * timeout}
 	case campaigned:
 		pauses.Max = cooldownMax * timeout
-	case reason.degraded(): // the probe has delayed no call, and the next one is urgent
+	case reason.degraded() || reason == ReasonDamaged: // the attempt has delayed no call, and the next one is urgent
 		p.retryAt[reason] = time.Now().Add(timeout)
 		return
 	}
@@ -211,7 +211,7 @@ func (p *placement) postpone(reason Reason, campaigned bool) {
 func (p *placement) situation(i *instance, claims []claim) situation {
 	g := p.group
 	s := situation{
-		now: time.Now(), timeout: g.config.ElectionTimeout, priority: int64(g.config.Priority),
+		now: time.Now(), timeout: g.config.ElectionTimeout, priority: int64(g.config.Priority), condition: g.condition(),
 		claims: claims, retryAt: p.retryAt, history: g.changes.past(),
 	}
 	for _, f := range i.transport.followers.of(g.OtherVoters()) {

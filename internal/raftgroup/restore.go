@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/statemachine"
@@ -24,7 +25,7 @@ func (s *SnapshotStore) Restore(machine *statemachine.Machine, self transport.No
 	if _, err = sink.receive(r); err != nil {
 		err = fmt.Errorf("%w: %w", ErrSnapshot, err)
 	} else {
-		err = mergeArchived(sink.received, r)
+		err = mergeArchived(sink.received, r, s.dir.Log)
 	}
 	if err == nil {
 		err = sink.received.Flush()
@@ -40,8 +41,16 @@ func (s *SnapshotStore) Restore(machine *statemachine.Machine, self transport.No
 }
 
 // mergeArchived merges archived log entries into a state. They may begin before its index.
-func mergeArchived(state *storage.Store, r io.Reader) error {
-	machine := statemachine.New(statemachine.Config{Store: state})
+func mergeArchived(state *storage.Store, r io.Reader, log *slog.Logger) error {
+	// The members have merged such a patch too. Another hash of all entries shows that the log is not that of the backup.
+	tolerate := func(m statemachine.Mismatch) bool {
+		if m.Key != nil {
+			log.Warn("a log entry changes a value that differs in the backup: the leader or the backup was damaged, so check the table",
+				"index", m.Index, "table", storage.TableName(m.Key))
+		}
+		return m.Key != nil
+	}
+	machine := statemachine.New(statemachine.Config{Store: state, Tolerate: tolerate})
 	r = bufio.NewReader(r)
 	for next := state.Meta().Index + 1; ; {
 		e, err := entry.ReadArchived(r)

@@ -156,6 +156,16 @@ func (r *Room) admitSnapshot() (keep int64, err error) {
 	return r.left.Keep, nil
 }
 
+// kept returns Allowance.Keep.
+func (r *Room) kept() int64 {
+	if r == nil {
+		return 0
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.left.Keep
+}
+
 // wish returns whether the node lacks room, and whether it then asks for a snapshot.
 func (r *Room) wish() (full, snapshot bool) {
 	if r == nil {

@@ -29,6 +29,8 @@ const (
 	methodHandover   transport.Method = 45
 	methodBandwidth  transport.Method = 46
 	methodDiscard    transport.Method = 47
+	methodSendState  transport.Method = 48
+	methodState      transport.Method = 49
 )
 
 // errNotRunning answers RPCs that arrive before raft runs or after it has stopped.
@@ -63,6 +65,8 @@ func NewRPC(t *transport.Transport) *RPC {
 	t.Handle(transport.Control, methodRoom, r.handle((*raftTransport).handleRoom))
 	t.Handle(transport.Control, methodHandover, r.handleHandover)
 	t.Handle(transport.Control, methodBandwidth, r.handle(r.handleBandwidth))
+	t.Handle(transport.Calls, methodSendState, r.handle(r.handleSendState))
+	t.HandleStream(methodState, r.handleState)
 	t.HandleStream(methodDiscard, handleDiscard)
 	t.HandleStream(methodSnapshot, r.handleSnapshot)
 	return r
@@ -116,7 +120,7 @@ func (r *RPC) handleSnapshot(ctx context.Context, from transport.Member, header 
 		return nil, errNotRunning
 	}
 	answer, err := t.config.Room.receiveSnapshot(&t.config.Snapshots.dir, body, func(body io.Reader) ([]byte, error) {
-		return t.handleSnapshot(ctx, headerOf(from), header, body)
+		return r.group.Load().receiveFromRaft(func() ([]byte, error) { return t.handleSnapshot(ctx, headerOf(from), header, body) })
 	})
 	t.noteRefusal(headerOf(from), err)
 	return answer, err

@@ -25,6 +25,11 @@ type SnapshotOptions struct {
 	Failed func(error)
 	// MemtableBytes is that of storage.Options.
 	MemtableBytes int
+	// AcceptDamaged opens a state that is too damaged to open as an unusable store, which another member can refill.
+	AcceptDamaged bool
+	// AsideFolder returns the name under which a damaged state stays in Dir when it is replaced. If it is nil or
+	// returns "", the state is deleted.
+	AsideFolder func() string
 }
 
 // snapshotDir is the directory of a SnapshotStore.

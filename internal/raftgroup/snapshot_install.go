@@ -1,16 +1,18 @@
 package raftgroup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
+	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/storage/wal"
 )
 
 // installStaged makes the staged snapshot the newest one, and its state the state of this node. It
 // returns index and term of the snapshot. raft calls it on the goroutine that applies entries, so
-// that none are applied meanwhile.
-func (s *SnapshotStore) installStaged() (index, term uint64, err error) {
+// that none are applied meanwhile. catchUp is Group.catchUp.
+func (s *SnapshotStore) installStaged(catchUp func(*storage.Store, uint64) error) (index, term uint64, err error) {
 	s.disk.lock()
 	defer s.disk.unlock()
 	staged := s.unstage()
@@ -20,7 +22,14 @@ func (s *SnapshotStore) installStaged() (index, term uint64, err error) {
 	if s.stale(staged) {
 		return 0, 0, errors.Join(errStale, staged.discard())
 	}
-	if own := s.machine.Meta().Index; own >= staged.received.Meta().Index {
+	own := s.machine.Meta().Index
+	if s.machine.Store().Damage() != nil { // it is replaced in any case, by a state that lacks none of its entries
+		err = cmp.Or(catchUp(staged.received, staged.meta.index), staged.received.Flush())
+		if err != nil || own > staged.received.Meta().Index {
+			return 0, 0, errors.Join(errStale, err, staged.discard())
+		}
+		err = s.replaceState(staged)
+	} else if own >= staged.received.Meta().Index {
 		err = s.keepState(staged, own)
 	} else {
 		err = s.replaceState(staged)
@@ -44,6 +53,9 @@ func (s *SnapshotStore) replaceState(staged *snapshotSink) error {
 	m := staged.meta
 	m.generation, m.flushed = staged.generation+1, staged.received.Meta().Index
 	if err := s.machine.RecordLevel(staged.received.Meta()); err != nil {
+		return errors.Join(err, staged.discard())
+	}
+	if err := s.setAside(); err != nil {
 		return errors.Join(err, staged.discard())
 	}
 	if err := s.save(&m); err != nil {

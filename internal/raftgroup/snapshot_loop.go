@@ -33,7 +33,7 @@ func (g *Group) snapshotLoop() {
 		case <-ticker.C:
 		}
 		i := g.current.Load()
-		if i == nil || g.Err() != nil {
+		if i == nil || g.Err() != nil || !g.maySnapshot() {
 			continue
 		}
 		if g.config.WAL.Damage() != nil {

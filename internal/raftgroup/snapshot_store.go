@@ -42,6 +42,15 @@ type chanMutex chan struct{}
 func (m chanMutex) lock()   { m <- struct{}{} }
 func (m chanMutex) unlock() { <-m }
 
+func (m chanMutex) tryLock() bool {
+	select {
+	case m <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
 // OpenSnapshots opens the state that the newest snapshot names, or a new one.
 func OpenSnapshots(o SnapshotOptions) (*SnapshotStore, error) {
 	s := &SnapshotStore{dir: snapshotDir{o}, disk: make(chanMutex, 1), readers: make(map[*snapshotReader]struct{})}
@@ -51,7 +60,7 @@ func OpenSnapshots(o SnapshotOptions) (*SnapshotStore, error) {
 	}
 	// The metadata may have been renamed without a successful sync. Nothing that the previous metadata needs may
 	// be removed until the new one is durable.
-	if s.newest.index > 0 {
+	if s.newest.index > 0 || s.newest.generation > 1 {
 		if err := s.dir.sync(); err != nil {
 			return nil, fmt.Errorf("sync %s: %w", o.Dir, err)
 		}
@@ -59,14 +68,28 @@ func OpenSnapshots(o SnapshotOptions) (*SnapshotStore, error) {
 	if err := s.dir.removeOldStates(s.newest.generation); err != nil {
 		return nil, err
 	}
-	if s.store, err = storage.Open(s.dir.stateOptions(s.newest.generation)); err != nil {
+	options := s.dir.stateOptions(s.newest.generation)
+	s.store, err = openStore(options, s.newest.flushed)
+	if errors.Is(err, storage.ErrDamaged) && o.AcceptDamaged {
+		s.store, err = storage.Placeholder(options, err)
+	}
+	if err != nil {
 		return nil, err
 	}
-	if index := s.store.Meta().Index; index < s.newest.flushed {
-		return nil, errors.Join(fmt.Errorf("%w: it reflects the log up to entry %d, but its snapshot was taken at %d: files are missing",
-			storage.ErrDamaged, index, s.newest.flushed), s.store.Close())
-	}
 	return s, nil
+}
+
+// openStore opens a state that was flushed at an index.
+func openStore(o storage.Options, flushed uint64) (*storage.Store, error) {
+	store, err := storage.Open(o)
+	if err != nil {
+		return nil, err
+	}
+	if index := store.Meta().Index; index < flushed {
+		return nil, errors.Join(fmt.Errorf("%w: it reflects the log up to entry %d, but its snapshot was taken at %d: files are missing",
+			storage.ErrDamaged, index, flushed), store.Close())
+	}
+	return store, nil
 }
 
 // Store returns the state as it was opened, for the state machine.
@@ -82,8 +105,8 @@ func (s *SnapshotStore) Missing() string {
 	}
 	path := current()
 	_, err := s.dir.FS.Stat(path)
-	// The state may have been replaced meanwhile.
-	if errors.Is(err, os.ErrNotExist) && path == current() {
+	// The state may have been set aside or replaced meanwhile.
+	if errors.Is(err, os.ErrNotExist) && s.machine.Store().Unusable() == nil && path == current() {
 		return path
 	}
 	return ""
@@ -200,13 +223,26 @@ func (s *SnapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	case id == stagedID || newest.index == 0:
 		return nil, nil, errors.New("there is no snapshot")
 	}
+	reader, err := s.newReader()
+	return newest.raftMeta(newestID), reader, err
+}
+
+// openState returns the current state as a snapshot.
+func (s *SnapshotStore) openState() (io.ReadCloser, error) {
+	s.disk.lock()
+	defer s.disk.unlock()
+	return s.newReader()
+}
+
+// newReader is openState for a caller that holds disk.
+func (s *SnapshotStore) newReader() (io.ReadCloser, error) {
 	stream, err := s.machine.View().Snapshot(s.dir.Group)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	reader := &snapshotReader{store: s, busy: make(chanMutex, 1), stream: stream}
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.readers[reader] = struct{}{}
-	s.mu.Unlock()
-	return newest.raftMeta(newestID), reader, nil
+	return reader, nil
 }

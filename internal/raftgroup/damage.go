@@ -1,0 +1,49 @@
+package raftgroup
+
+import (
+	"errors"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/storage"
+)
+
+// A member whose state is damaged keeps its log and its vote, which do not depend on the state. So it still counts in a
+// majority, and forgets nothing that it has acknowledged. It serves no call from its state if another node can, and hands
+// over to a member in a better condition. An unusable state merges no entries: refill.go makes up for them.
+
+// condition is how far a member can rely on its state. A greater value is worse.
+type condition uint8
+
+const (
+	sound condition = iota
+	// distrusted is a state that works, but has a damaged file or is suspect. It serves while its node has to lead.
+	distrusted
+	unusable
+)
+
+// ErrDamaged refuses a call that needs the state of a node.
+var ErrDamaged = quorate.Errorf(quorate.CodeUnavailable, "the state of this node is damaged or suspect: its status has the details")
+
+func (g *Group) condition() condition {
+	switch store := g.config.Machine.Store(); {
+	case store.Unusable() != nil:
+		return unusable
+	case store.Damage() != nil:
+		return distrusted
+	}
+	return sound
+}
+
+// CheckState returns ErrDamaged if this node must not answer calls from its state.
+func (g *Group) CheckState() error {
+	if c := g.condition(); c == unusable || c == distrusted && !g.IsLeader() {
+		return ErrDamaged
+	}
+	return nil
+}
+
+// isStateDamage reports whether an error of a merge leaves the group running.
+func isStateDamage(err error) bool { return errors.Is(err, storage.ErrDamaged) }
+
+// maySnapshot reports whether the log may be truncated. A state that replaces a damaged one needs the entries after it.
+func (g *Group) maySnapshot() bool { return g.condition() != unusable && g.refill.Load() == nil }

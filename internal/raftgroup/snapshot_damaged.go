@@ -1,0 +1,62 @@
+package raftgroup
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/quorate/quorate/internal/storage"
+)
+
+// Generation numbers the states of a data directory. It rises when a received state replaces the state of this node.
+func (s *SnapshotStore) Generation() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.newest.generation
+}
+
+// ErrSuperseded closes a distrusted state that is about to be replaced.
+var ErrSuperseded = fmt.Errorf("%w: it is being replaced", storage.ErrDamaged)
+
+// release closes a damaged state, so that its files can be moved or deleted. The caller holds disk.
+func (s *SnapshotStore) release() {
+	_ = s.closeReaders() // they have failed already
+	store := s.machine.Store()
+	store.Condemn(ErrSuperseded)
+	store.Release()
+}
+
+// setAside moves a damaged state to the folder that SnapshotOptions.AsideFolder names. The caller holds disk, and has a
+// complete replacement. After a crash, the state counts as damaged because it is missing.
+func (s *SnapshotStore) setAside() error {
+	if s.machine.Store().Damage() == nil {
+		return nil
+	}
+	folder := ""
+	if s.dir.AsideFolder != nil {
+		folder = s.dir.AsideFolder()
+	}
+	s.release()
+	if folder == "" {
+		return nil
+	}
+	if err := s.dir.FS.Rename(s.dir.statePath(s.Generation()), s.dir.path(folder)); err != nil {
+		return fmt.Errorf("move the damaged state to %s: %w", folder, err)
+	}
+	return nil
+}
+
+// DeleteDamaged deletes the files of a damaged state, to make room for its replacement. The directory stays.
+func (s *SnapshotStore) DeleteDamaged(generation uint64) error {
+	s.disk.lock()
+	defer s.disk.unlock()
+	if generation != s.Generation() || s.machine.Store().Damage() == nil {
+		return nil
+	}
+	s.release()
+	fs, dir := s.dir.FS, s.dir.statePath(generation)
+	names, err := fs.List(dir)
+	for _, name := range names {
+		err = errors.Join(err, fs.RemoveAll(fs.PathJoin(dir, name)))
+	}
+	return err
+}
