@@ -111,6 +111,15 @@ type Config struct {
 	// CallTimeout is the time limit for a command or query. A call that exceeds it is abandoned: it has no effect,
 	// and its error has quorate.CodeTooSlow. All other commands wait while it runs. Default 1 s.
 	CallTimeout time.Duration
+	// VerifyInterval is the pause between two verifications of the files of this node and, while it leads, between two
+	// comparisons of the contents of all members. Default 2 minutes; a negative value leaves both to Node.Verify.
+	VerifyInterval time.Duration
+	// VerifyBytesPerSecond limits how fast each of the two reads. Each also takes at most about 2 % of one core.
+	// Default 2 MiB.
+	VerifyBytesPerSecond int64
+	// NoRepair keeps this node from replacing its damaged data by that of the other members. A node that cannot use its
+	// state then stops, unless the others need its vote.
+	NoRepair bool
 
 	// platform is the disk and the clocks of the node.
 	platform platform.Platform
@@ -154,6 +163,12 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.CallTimeout == 0 {
 		c.CallTimeout = statemachine.TimeoutDefault
+	}
+	if c.VerifyInterval == 0 {
+		c.VerifyInterval = 2 * time.Minute
+	}
+	if c.VerifyBytesPerSecond == 0 {
+		c.VerifyBytesPerSecond = 2 << 20
 	}
 	if c.ReplaceAfter == 0 {
 		c.ReplaceAfter = 10 * time.Minute
@@ -225,6 +240,9 @@ func (c Config) check() error {
 	}
 	if c.AloneWait < 0 {
 		return fmt.Errorf("an AloneWait of %v is negative", c.AloneWait)
+	}
+	if c.VerifyBytesPerSecond < 0 {
+		return fmt.Errorf("a verification rate of %d bytes a second is negative", c.VerifyBytesPerSecond)
 	}
 	if c.CallTimeout < 0 {
 		return fmt.Errorf("a call timeout of %v is negative", c.CallTimeout)

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -16,6 +17,7 @@ import (
 	"github.com/quorate/quorate/internal/level"
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/replica"
+	"github.com/quorate/quorate/internal/replication/integrity"
 	"github.com/quorate/quorate/internal/transport"
 )
 
@@ -28,6 +30,8 @@ import (
 //	snapshot      index up to which the state is durable
 //	state-N/      the state
 //	logtime       note of log time
+//	integrity.json  verifications, damage and repairs; see package integrity
+//	damaged-TIME/ a damaged state that was replaced, or kept-TIME/; see old_data.go
 //	removed-ID/   all of this, of a node that was removed from its cluster; see removed.go
 //	92da7ba/      the directory as v0.1.0 left it; see package migrate
 //
@@ -120,6 +124,9 @@ type directory struct {
 	saved    atomic.Pointer[identity]
 	// updating is held while update writes. It is a channel, because that takes time.
 	updating chan struct{}
+	// written has a *writtenFile for each name.
+	written sync.Map
+	journal *integrity.Journal
 }
 
 // openDirectory locks the data directory of a node, or prepares a new one.
@@ -132,7 +139,11 @@ func openDirectory(c Config, service string) (*directory, error) {
 	if d.lock, err = d.fs.Lock(d.join(lockFile)); err != nil {
 		return nil, fmt.Errorf("data directory %s is in use by another process: %w", c.Dir, err)
 	}
-	id, err := d.identify(c, service)
+	d.openJournal(c)
+	var id identity
+	if err = d.continueRejoin(c); err == nil {
+		id, err = d.identify(c.forRejoin(d), service)
+	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("data directory %s: %w", c.Dir, err), d.lock.Close())
 	}
@@ -167,6 +178,8 @@ func (d *directory) identify(c Config, service string) (identity, error) {
 		if err := d.setAside(c, id.Node); err != nil {
 			return identity{}, err
 		}
+		c.Log.Warn("this node was removed from its cluster and joins as a new member; the cluster does not need its old data, "+
+			"which is deleted when space is short: rename the folder to keep it", "file", d.join(asidePrefix+string(id.Node)))
 		return d.prepare(c, service)
 	}
 	if err := d.check(id, service); err != nil {
@@ -196,10 +209,10 @@ func (d *directory) check(id identity, service string) error {
 		}
 	}
 	if names, err := d.fs.List(d.join(replica.LogDir)); err != nil || len(names) == 0 {
-		return damageError{fmt.Errorf("its log is missing, and with it the votes and entries of node %s", id.Node)}
+		return damageError{missing: true, error: fmt.Errorf("its log is missing, and with it the votes and entries of node %s", id.Node)}
 	}
 	if !d.has("state-") {
-		return damageError{errors.New("its state is missing")}
+		return damageError{missing: true, error: errors.New("its state is missing")}
 	}
 	return nil
 }
@@ -221,8 +234,14 @@ func (d *directory) prepare(c Config, service string) (identity, error) {
 	if !d.has(incompleteFile) {
 		for _, name := range []string{replica.LogDir, "state-", "snapshot"} {
 			if d.has(name) {
-				return identity{}, damageError{fmt.Errorf("there is %s but no %s: a part of the data directory is missing", name, identityFile)}
+				return identity{}, damageError{missing: true, error: fmt.Errorf("there is %s but no %s: a part of the data directory is missing", name, identityFile)}
 			}
+		}
+	}
+	if d.journal.Record().Damage != nil { // it belongs to the data that is gone
+		d.journal.Change(func(r *integrity.Record) { r.Damage = nil })
+		if err := d.journal.Save(); err != nil {
+			return identity{}, err
 		}
 	}
 	if err := d.syncParents(); err != nil {
@@ -267,12 +286,8 @@ func (d *directory) markComplete() error {
 }
 
 func (d *directory) load() (identity, error) {
-	file, err := d.fs.Open(d.join(identityFile))
+	data, err := d.read(identityFile, identityBytesMax)
 	if err != nil {
-		return identity{}, err
-	}
-	data, err := io.ReadAll(io.LimitReader(file, identityBytesMax))
-	if err = errors.Join(err, file.Close()); err != nil {
 		return identity{}, err
 	}
 	if err := checkMigrated(d.path, data); err != nil {
@@ -284,13 +299,13 @@ func (d *directory) load() (identity, error) {
 		return identity{}, permanentError{newerLevel("the data", id.Version, d.levelMax, id.RaisedBy)}
 	}
 	if err != nil {
-		return identity{}, damageError{fmt.Errorf("it is damaged: %w", err)}
+		return identity{}, damageError{error: fmt.Errorf("it is damaged: %w", err)}
 	}
 	if id.Version < 1 || id.Node == "" || id.Peer == "" && id.Starts.Count > 0 {
-		return identity{}, damageError{errors.New("it is damaged: it has no node id")}
+		return identity{}, damageError{error: errors.New("it is damaged: it has no node id")}
 	}
 	if id.Checksum != checksumOf(data, id.Checksum) {
-		return identity{}, damageError{errors.New("it is damaged: its checksum does not match")}
+		return identity{}, damageError{error: errors.New("it is damaged: its checksum does not match")}
 	}
 	return id, nil
 }
@@ -324,6 +339,19 @@ func (d *directory) update(change func(*identity)) error {
 
 // write replaces a file, durably and atomically.
 func (d *directory) write(name string, data []byte) error {
+	file := d.writtenFile(name)
+	file.lock <- struct{}{}
+	defer func() { <-file.lock }()
+	file.data = nil
+	err := d.replace(name, data)
+	if err == nil {
+		file.data = data
+	}
+	return err
+}
+
+// replace is write for a caller that holds the lock of the file.
+func (d *directory) replace(name string, data []byte) error {
 	file, err := d.fs.Create(d.join(name+".new"), vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err
@@ -367,13 +395,9 @@ func (d *directory) sync(path string) error {
 // loadTimeNote reads the note of log time; zero if there is none that can be read. Without it, keys
 // with a TTL live longer after a restart of all nodes.
 func (d *directory) loadTimeNote() logtime.Note {
-	file, err := d.fs.Open(d.join(timeFile))
-	if err != nil {
-		return logtime.Note{}
-	}
-	data, err := io.ReadAll(io.LimitReader(file, identityBytesMax))
+	data, err := d.read(timeFile, identityBytesMax)
 	note, damaged := logtime.ReadNote(data)
-	if errors.Join(err, file.Close(), damaged) != nil {
+	if err != nil || damaged != nil {
 		return logtime.Note{}
 	}
 	return note

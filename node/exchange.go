@@ -30,6 +30,10 @@ type memberInfo struct {
 	// Configuration is the newest one that is known to be committed.
 	Configuration raftgroup.Configuration `json:"configuration,omitzero"`
 	Leader        transport.NodeID        `json:"leader,omitempty"`
+	// Voters is those of the newest configuration. Damaged is true if the state of the node is damaged or suspect. Release
+	// v0.3.0 sends neither.
+	Voters  []transport.NodeID `json:"voters,omitempty"`
+	Damaged bool               `json:"damaged,omitempty"`
 	// Profiles is those of the other members.
 	Profiles []profile `json:"profiles,omitempty"`
 	// Lineage and Recovery are as in node.json. End is the end of the log; if Frozen is true, that does
@@ -101,7 +105,12 @@ func (e *exchange) info() memberInfo {
 	info.Level = id.Version
 	info.Configuration, info.Leader, info.Profiles = e.replica.Configuration(), e.replica.Status().Leader.ID, e.records.profiles()
 	info.Lineage, info.Recovery, info.Frozen, info.End = id.Lineage, id.Recovery, e.frozen.Load(), e.replica.LogEnd()
-	info.Migration = id.Migration
+	info.Migration, info.Damaged = id.Migration, e.replica.Damage() != nil
+	for _, m := range e.replica.Members() {
+		if m.Voter {
+			info.Voters = append(info.Voters, m.ID)
+		}
+	}
 	for _, m := range id.InitialMembers {
 		info.First = append(info.First, m.Node)
 	}
@@ -145,14 +154,7 @@ func (e *exchange) with(ctx context.Context, addrs []string) ([]memberInfo, []er
 }
 
 func (e *exchange) ask(ctx context.Context, to transport.Member, body []byte) (info memberInfo, err error) {
-	answer, err := e.port.Call(ctx, to, transport.Probe, replica.MethodMemberInfo, body)
-	if err == nil {
-		err = json.Unmarshal(answer, &info)
-	}
-	if err == nil {
-		err = info.check()
-	}
-	if err == nil {
+	if info, err = askForInfo(ctx, e.port, to, body); err == nil {
 		e.learn(info)
 	}
 	return info, err

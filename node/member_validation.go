@@ -24,7 +24,7 @@ const (
 
 // check returns an error if no node without a bug could have sent the info.
 func (info *memberInfo) check() error {
-	lists := [][]transport.NodeID{{info.Node}, info.First, info.Sees, info.Configuration.Members}
+	lists := [][]transport.NodeID{{info.Node}, info.First, info.Sees, info.Voters, info.Configuration.Members}
 	if info.Recovery != nil {
 		lists = append(lists, info.Recovery.Survivors)
 	}

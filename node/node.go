@@ -36,8 +36,8 @@ import (
 // group is the id of the only raft group of a cluster.
 const group = 1
 
-// ErrDiverged is wrapped by the error of a node that stopped because the same log entries produced
-// a different state than on the leader: its disk or its memory is faulty. Its state cannot be
+// ErrDiverged is wrapped by the error of a node that stopped because its contents differ from those of
+// a majority, and it was not repaired: see Config.NoRepair. Its disk or its memory is faulty. Its state cannot be
 // trusted; give the node an empty data directory.
 var ErrDiverged = statemachine.ErrDiverged
 
@@ -85,6 +85,9 @@ var _ quorate.DB = (*Node)(nil)
 func Open(ctx context.Context, service *quorate.Service, config Config) (*Node, error) {
 	for {
 		n, err := Start(service, config)
+		if errors.Is(err, ErrRestart) && ctx.Err() == nil {
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -100,7 +103,8 @@ func Open(ctx context.Context, service *quorate.Service, config Config) (*Node, 
 
 // Start opens a node and returns immediately. Until the cluster has formed and has a leader, calls fail
 // as unavailable; use Ready to wait. An error indicates a problem with the configuration or the data
-// directory.
+// directory. Only if the log or the identity of the node is damaged, Start waits up to 3 s for a majority from which the
+// node can be repaired. Without one, its error wraps ErrRestart.
 func Start(service *quorate.Service, config Config) (*Node, error) {
 	config, err := config.withDefaults()
 	if err != nil {
@@ -109,11 +113,24 @@ func Start(service *quorate.Service, config Config) (*Node, error) {
 	if config.choosesPort() {
 		return startOnAnyPort(service, config)
 	}
+	n, err := start(service, config)
+	if isDamage(err) {
+		if err = config.planRejoin(err, service.Name()); err != nil {
+			return nil, err
+		}
+		n, err = start(service, config)
+	}
+	return n, config.explain(err)
+}
+
+// start is Start for a complete configuration. Its errors have no advice yet.
+func start(service *quorate.Service, config Config) (*Node, error) {
 	config.makeRoomToStart()
 	dir, err := openDirectory(config, service.Name())
 	if err != nil {
-		return nil, config.explain(err)
+		return nil, err
 	}
+	config = config.forRejoin(dir)
 	if dir.identity().Cluster == "" {
 		if err := config.mayBootstrap(); err != nil {
 			return nil, errors.Join(permanentError{err}, dir.close())
@@ -132,13 +149,14 @@ func Start(service *quorate.Service, config Config) (*Node, error) {
 		SnapshotEntries: config.SnapshotEntries, TrailingEntries: config.TrailingEntries, LogRetention: config.LogRetention, LogBytesMax: config.LogBytesMax,
 		Waiting: n.whyWaiting, Cluster: n.Cluster,
 		TimeNote: dir.loadTimeNote(), SaveTimeNote: dir.saveTimeNote, LevelRecord: dir, DeleteOldData: config.deleteOldData,
+		Integrity: config.integrityConfig(dir), HasOthers: dir.identity().Cluster != "" && len(config.knownAddrs()) > 0,
 	})
 	n.guardFunc = n.replica.Guard
 	defer close(n.opened)
 	if err := n.open(); err != nil {
 		n.cancel()
 		n.closing.Store(true) // so that fail does not close it again
-		return nil, errors.Join(config.explain(err), n.replica.Close(), dir.close())
+		return nil, errors.Join(err, n.replica.Close(), dir.close())
 	}
 	n.background.Go(n.run)
 	n.background.Go(func() { n.records.run(n.ctx) })
@@ -270,6 +288,7 @@ func (n *Node) joinCluster() error {
 		return err
 	}
 	n.exchange.compareMembers()
+	n.background.Go(n.finishRejoin)
 	n.background.Go(func() { n.watchRivals(n.ctx, isNew) })
 	n.background.Go(func() { n.exchange.knocker.run(n.ctx) })
 	return n.watchMembers(n.ctx)

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"maps"
 	"os"
@@ -116,15 +115,11 @@ func openRecords(id transport.NodeID, dir *directory, log *slog.Logger, self fun
 }
 
 func (d *directory) loadMembers() (members []memberRecord, err error) {
-	file, err := d.fs.Open(d.join(membersFile))
+	data, err := d.read(membersFile, membersBytesMax)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, err
-	}
-	data, err := io.ReadAll(io.LimitReader(file, membersBytesMax))
-	if err = errors.Join(err, file.Close()); err != nil {
 		return nil, err
 	}
 	return members, json.Unmarshal(data, &members)

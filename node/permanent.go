@@ -8,13 +8,14 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate/internal/level"
+	"github.com/quorate/quorate/internal/replication/integrity"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/storage/wal"
 )
 
 // ErrPermanent is wrapped by the error of a node that would stop again after each restart, until
 // an operator changes its data directory or its configuration: it was removed, its data is
-// outdated, diverged, damaged or a copy, or belongs to another service, cluster or release.
+// outdated, damaged beyond its own repair or a copy, or belongs to another service, cluster or release.
 var ErrPermanent = errors.New("a restart does not help")
 
 // permanentError is an error that is ErrPermanent without its text.
@@ -26,13 +27,24 @@ func (p permanentError) Is(target error) bool { return target == ErrPermanent }
 // Unwrap returns the error.
 func (p permanentError) Unwrap() error { return p.error }
 
-// damageError is the error of a file of package node that is missing or not what was written.
-type damageError struct{ error }
+// damageError is the error of a file of package node that is not what was written, or is missing.
+type damageError struct {
+	error
+	missing bool
+}
 
-// explain adds what to do to an error of the data directory.
-func (c Config) explain(err error) error {
+// isDamage reports whether an error says that a part of the data directory is damaged or missing.
+func isDamage(err error) bool {
 	_, damaged := errors.AsType[damageError](err)
+	return damaged || errors.Is(err, wal.ErrCorrupt) || errors.Is(err, storage.ErrDamaged) || errors.Is(err, ErrDiverged)
+}
+
+// explain adds what to do to an error of the data directory, which may be nil.
+func (c Config) explain(err error) error {
+	stop, decided := errors.AsType[*integrity.StopError](err)
 	switch {
+	case err == nil:
+		return nil
 	case vfs.IsNoSpaceError(err):
 		old := ""
 		if folders := c.oldData(); len(folders) > 0 {
@@ -41,9 +53,33 @@ func (c Config) explain(err error) error {
 		return fmt.Errorf("the disk with the data directory %s is full%s: free some space on it, and start the node again with the same command: %w", c.Dir, old, err)
 	case errors.Is(err, level.ErrNewer), errors.Is(err, ErrShape):
 		return permanentError{err}
-	case damaged, errors.Is(err, wal.ErrCorrupt), errors.Is(err, storage.ErrDamaged), errors.Is(err, ErrDiverged), errors.Is(err, ErrOutdated):
-		return permanentError{fmt.Errorf("%w; move %s away and start the node again with --join, and it gets the data from the other members; "+
-			"if there are none, restore a backup", err, c.Dir)}
+	case errors.Is(err, ErrOutdated):
+		return permanentError{fmt.Errorf("%w; if the other members have a leader, move %s away and start the node again with --join, and it gets the data from them; "+
+			"otherwise put back its newest copy, or restore a backup", err, c.Dir)}
+	case decided && stop.Refusal != "":
+		return c.adviseRejoin(fmt.Errorf("%w; %s", err, stop.Refusal))
+	case errors.Is(err, wal.ErrCorrupt) && len(c.knownAddrs()) > 0:
+		return fmt.Errorf("%w to repair it: %w", ErrRestart, err)
+	case isDamage(err):
+		return c.adviseRestore(err)
 	}
 	return err
+}
+
+// adviseRejoin is for damage to a node without which the other members have a sound majority.
+func (c Config) adviseRejoin(damage error) error {
+	return permanentError{fmt.Errorf("%w; the other members have a sound majority: move %s away and start the node again with --join, and it gets the data from them", damage, c.Dir)}
+}
+
+// adviseToWait is for damage to a node whose cluster has no sound majority now. The error is no ErrPermanent.
+func (c Config) adviseToWait(damage error) error {
+	err := fmt.Errorf("%w until the other members have a sound majority: %v; keep %s, and start the members that are down; "+
+		"if they are permanently lost, run recover on a sound member, or restore a backup", ErrRestart, damage, c.Dir)
+	c.Log.Error(err.Error())
+	return err
+}
+
+// adviseRestore is for damage that no other member can repair.
+func (c Config) adviseRestore(damage error) error {
+	return permanentError{fmt.Errorf("%w; no other member can repair it: restore a backup into an empty data directory, and keep %s until that has worked", damage, c.Dir)}
 }

@@ -151,6 +151,9 @@ func (e *exchange) planRecovery(ctx context.Context, lost []string) (found Recov
 	}
 	found.sort()
 	found.Newest, found.Led, found.Contact, found.AtRisk = newest.title(), newest.End.Led, newest.End.Contact, newest.End.AtRisk
+	if newest.Damaged && len(plan.Survivors) > 1 && answer <= voters/2 {
+		return found, nil, quorate.Errorf(quorate.CodeFailed, "%s has the newest log, but its state is damaged: keep its data directory, stop it, and name it in --lost", newest.title())
+	}
 	// After a migration, a majority needs the member whose state was chosen.
 	stranded := newest.Migration != nil && !newest.hasChosenState()
 	if answer > voters/2 && self.Recovery == nil && !stranded {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"io/fs"
 
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/transport"
@@ -23,7 +23,7 @@ var ErrRemoved error = permanentError{errors.New("this node was removed from its
 // ErrRestart is wrapped by the error of a node that has to be started again, with the same
 // configuration. One reason is that the node has Config.Join and found on startup that it had been
 // removed from its cluster while it was down: the next start sets its data aside, and it joins as a new
-// member. Open restarts the node automatically until it is ready.
+// member. Another reason is a damaged log, which the next start repairs. Open restarts the node automatically until it is ready.
 var ErrRestart = errors.New("restarting this node")
 
 // asidePrefix begins the names of directories with the data of a removed node; see old_data.go.
@@ -83,18 +83,16 @@ func (d *directory) setAside(c Config, removed transport.NodeID) error {
 		return err
 	}
 	for _, name := range names {
-		if name == lockFile || name == identityFile || strings.HasPrefix(name, asidePrefix) {
+		if name == lockFile || name == identityFile || name == journalFile || isAside(name) {
 			continue
 		}
 		if err := d.fs.Rename(d.join(name), d.fs.PathJoin(d.path, aside, name)); err != nil {
 			return err
 		}
 	}
-	if err := d.fs.Rename(d.join(identityFile), d.fs.PathJoin(d.path, aside, identityFile)); err != nil {
+	if err := d.fs.Rename(d.join(identityFile), d.fs.PathJoin(d.path, aside, identityFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	c.Log.Warn("this node was removed from its cluster and joins as a new member; the cluster does not need its old data, "+
-		"which is deleted when space is short: rename the folder to keep it", "file", d.join(aside))
 	if err := d.sync(d.path); err != nil {
 		return err
 	}

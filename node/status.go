@@ -68,7 +68,7 @@ type Status struct {
 	// SnapshotIndex is the last entry that the newest snapshot reflects.
 	SnapshotIndex uint64 `json:"snapshot_index"`
 	// StateHash is a hash over all entries that were ever merged into the state. Nodes
-	// with the same Revision have the same StateHash.
+	// with the same Revision have the same StateHash. It says nothing about the contents: see Integrity.
 	StateHash string `json:"state_hash"`
 	// Level is the level of the cluster, 0 while it forms. FinishDue is true if Node.FinishUpgrade would
 	// raise it now. Upgrade has the details.
@@ -87,6 +87,8 @@ type Status struct {
 	// Jobs lists the background jobs of the leader that have work or are failing. It is empty if no leader answers, or if
 	// the leader runs release v0.3.0 or older.
 	Jobs []JobStatus `json:"jobs,omitempty"`
+	// Integrity is the result of Node.Integrity.
+	Integrity Integrity `json:"integrity,omitzero"`
 	// IfLostForGood is Config.RecoverCommand while the majority of the voters does not answer.
 	IfLostForGood string `json:"if_lost_for_good,omitempty"`
 }
@@ -167,6 +169,8 @@ type Member struct {
 	ClockOffsetMS int64 `json:"clock_offset_ms,omitempty"`
 	// Calls counts the calls that clients have made through the member.
 	Calls Calls `json:"calls,omitzero"`
+	// Integrity is what the member knows about the soundness of its data. It is empty for release v0.3.0 and older ones.
+	Integrity Integrity `json:"integrity,omitzero"`
 	// Error says why the member was not reached, for example because a node of another cluster has its address.
 	Error string `json:"error,omitempty"`
 }
@@ -262,6 +266,7 @@ func (n *Node) own() Status {
 		ID: string(id.Node), Name: n.exchange.own().title(), Cluster: id.Cluster, Service: id.Service, Peer: id.Peer, Role: Forming,
 		Revision: r.State.Revision, AppliedIndex: r.State.Index, StateHash: fmt.Sprintf("%016x", r.State.Chain),
 		LeaderPriority: n.config.LeaderPriority, Handovers: n.replica.Counters().Handovers.Load(), LeaderReason: r.LeaderReason,
+		Integrity: n.Integrity(),
 	}
 	if id.Cluster != "" {
 		s.Level = id.Version
@@ -316,7 +321,7 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) statusReply {
 	m.Role, m.Term, m.AppliedIndex, m.StateHash = status.Role, status.Term, status.AppliedIndex, status.StateHash
 	// The member read its clock between the question and the answer.
 	m.ClockOffsetMS = max(status.NowMS-n.config.platform.Now().UnixMilli(), 0) + min(status.NowMS-asked.UnixMilli(), 0)
-	m.Calls, m.NotReady, m.LeaderPriority = status.Calls, status.NotReady, status.LeaderPriority
+	m.Calls, m.NotReady, m.LeaderPriority, m.Integrity = status.Calls, status.NotReady, status.LeaderPriority, status.Integrity
 	if status.LevelMax > 0 { // not v0.2.0
 		m.FirstIndex = status.FirstIndex
 	}

@@ -22,6 +22,9 @@ func (r *Replica) Snapshot(ctx context.Context) (*storage.Snapshot, error) {
 		return nil, closed()
 	}
 	defer r.calls.remove()
+	if err := r.Damage(); err != nil {
+		return nil, quorate.Errorf(quorate.CodeUnavailable, "this node makes no backup, because its state is damaged or suspect: %v", err)
+	}
 	if err := r.awaitFresh(ctx, 0); err != nil {
 		return nil, err
 	}

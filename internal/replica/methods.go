@@ -2,8 +2,8 @@ package replica
 
 import "github.com/quorate/quorate/internal/transport"
 
-// The methods that nodes call on each other, besides those of package raftgroup (1 to 9, 26, 27, 32, 45 to 47). Package node serves
-// those that are exported.
+// The methods that nodes call on each other, besides those of package raftgroup (1 to 9, 26, 27, 32, 45 to 49) and
+// integrity (50 to 54). Package node serves those that are exported.
 //
 // A number is the version of its request and reply, and never changes. JSON may gain fields; any other
 // new form gets a new number, which an older release refuses.

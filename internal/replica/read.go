@@ -103,6 +103,9 @@ func (r *reader) refresh(ctx context.Context) error { return r.refreshWith(ctx, 
 
 // refreshWith is refresh with a function that waits for the state to reach an index.
 func (r *reader) refreshWith(ctx context.Context, catchUp func(context.Context, uint64) bool) error {
+	if err := r.group.CheckState(); err != nil {
+		return err
+	}
 	confirm := r.follower.Index
 	if r.group.IsLeader() {
 		confirm = r.confirmLeader

@@ -34,9 +34,10 @@
 //	transfer.go        leadership transfer
 //	logtime.go         log time, agreed on with the other members
 //	space*.go          free space on the disks of all members
+//	damage.go          what package integrity hears of damage
 //	stats.go, slow.go  counts of calls, and the log of slow ones
 //
-// Goroutines: those of package leaderjob; one each for shapes, rehearsals, log time, its note, the members, free space, and the age of the
+// Goroutines: those of packages leaderjob and integrity; one each for shapes, rehearsals, log time, its note, the members, free space, and the age of the
 // state; one while space is reclaimed; one for each call that another node sends; one for each Update
 // while this node leads; one for a leadership transfer, and one while a session is closed.
 package replica
@@ -57,6 +58,7 @@ import (
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/raftgroup"
+	"github.com/quorate/quorate/internal/replication/integrity"
 	"github.com/quorate/quorate/internal/replication/leaderjob"
 	"github.com/quorate/quorate/internal/retry"
 	"github.com/quorate/quorate/internal/session"
@@ -99,6 +101,10 @@ type Config struct {
 	// DeleteOldData deletes the data that is kept only while there is space, and reports whether there was any. Its
 	// error names what is left. May be nil.
 	DeleteOldData func() (bool, error)
+	// Integrity is nil for a replica that is never started. Damage is then an error.
+	Integrity *integrity.Config
+	// HasOthers is true if the directory knows other members, from which a state that cannot be opened can be refilled.
+	HasOthers bool
 }
 
 // LogDir is the directory of the log in Config.Dir.
@@ -124,6 +130,7 @@ type Replica struct {
 	snapshots *raftgroup.SnapshotStore
 	machine   *statemachine.Machine
 	clock     *clock
+	integrity *integrity.Monitor // nil without Config.Integrity
 	port      *transport.Transport
 	rpc       *raftgroup.RPC
 	// router is nil until Start.
@@ -160,6 +167,9 @@ func New(ctx context.Context, config Config) *Replica {
 	r.policy.Writes = func(call *quorate.Call) bool { return writes(config.Service, call) }
 	r.calls.forced, r.calls.force = context.WithCancel(context.Background())
 	r.retries, r.stopRetries = context.WithCancel(r.calls.forced)
+	if config.Integrity != nil {
+		r.integrity = integrity.New(ctx, *config.Integrity, config.Platform.Now, config.Log)
+	}
 	return r
 }
 
@@ -170,13 +180,14 @@ func (r *Replica) Open() (err error) {
 	disk := r.stall.Watch(c.Platform.FS)
 	r.wal, err = wal.Open(wal.Options{
 		FS: disk, Dir: disk.PathJoin(c.Dir, LogDir), Group: c.Group, SegmentBytes: c.Platform.SegmentBytes, Log: c.Log,
-		Syncs: &r.counters.Syncs,
+		Syncs: &r.counters.Syncs, OnDamage: r.noteLogDamage,
 	})
 	if err != nil {
 		return fmt.Errorf("open log: %w", err)
 	}
 	r.snapshots, err = raftgroup.OpenSnapshots(raftgroup.SnapshotOptions{
-		FS: disk, Dir: c.Dir, Group: c.Group, Log: c.Log, Failed: c.Failed, MemtableBytes: c.Platform.MemtableBytes,
+		FS: disk, Dir: c.Dir, Group: c.Group, Log: c.Log, Failed: r.stateFailed, MemtableBytes: c.Platform.MemtableBytes,
+		AcceptDamaged: c.HasOthers, AsideFolder: r.asideFolder,
 	})
 	if err != nil {
 		return err
@@ -186,7 +197,11 @@ func (r *Replica) Open() (err error) {
 	r.machine = statemachine.New(statemachine.Config{
 		Service: c.Service, Store: r.snapshots.Store(), Limits: statemachine.DefaultLimits, Log: c.Log,
 		Timeout: c.CallTimeout, OnMerge: r.merged, LevelRecord: c.LevelRecord, Triggers: true, OnTrigger: r.triggerRan, Cluster: c.Cluster,
+		Tolerate: r.tolerate,
 	})
+	if r.integrity != nil {
+		r.integrity.Restore(r.machine.Store(), r.snapshots.Generation())
+	}
 	return r.machine.RecordLevel(r.machine.Meta())
 }
 
@@ -204,6 +219,7 @@ func (r *Replica) merged(before, after storage.Meta) {
 func (r *Replica) Serve(port *transport.Transport) {
 	r.port, r.clock.port = port, port
 	r.rpc = raftgroup.NewRPC(port)
+	r.integrity.Serve(port)
 	port.Handle(transport.Calls, methodExecute, r.serveExecute)
 	port.Handle(transport.Calls, methodExecuteShaped, r.serveExecuteShaped)
 	port.Handle(transport.Calls, methodUpdate, r.serveUpdate)
@@ -262,6 +278,10 @@ func (r *Replica) Start(members Members) error {
 	router.proposer.entryCalls, router.proposer.platform = &r.counters.EntryCalls, r.config.Platform
 	router.jobs = r.newJobRunner(router.proposer)
 	r.router.Store(router)
+	r.integrity.Start(integrity.Parts{
+		Self: members.Self, Port: r.port, Group: group, Machine: r.machine, Snapshots: r.snapshots, WAL: r.wal,
+		ElectionTimeout: r.config.ElectionTimeout, Name: members.Name, Stop: r.config.Failed,
+	})
 	r.background.Go(func() { r.guardShapes(r.closing, router.reader) })
 	r.background.Go(func() {
 		r.runJobs(router, migrator{router.proposer, r.config.Service, r.port, members.Self, r.config.Log, r.startRehearser(router.jobs)}.jobs)

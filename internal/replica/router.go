@@ -60,7 +60,7 @@ func (r *router) route(ctx context.Context, calls []quorate.Call, changed <-chan
 		return replies
 	}
 	replies, err := r.reader.read(ctx, calls)
-	if errors.Is(err, errBehind) || slices.ContainsFunc(replies, needsOtherRelease) {
+	if errors.Is(err, errBehind) || err == raftgroup.ErrDamaged || slices.ContainsFunc(replies, needsOtherRelease) {
 		if leader := r.group.Leader(); leader.ID != "" && !r.group.IsLeader() {
 			return blockFailedPolls(calls, r.forward(ctx, leader, calls, changed))
 		}

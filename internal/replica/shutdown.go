@@ -35,6 +35,7 @@ func (r *Replica) Abort() {
 // context of New must have ended.
 func (r *Replica) Stop(ctx context.Context) {
 	r.background.Wait()
+	r.integrity.Wait()
 	router := r.router.Load()
 	if !r.aborted.Load() {
 		r.drain(ctx, router)
@@ -82,7 +83,7 @@ func (r *Replica) Close() error {
 	}
 	var errs []error
 	if r.machine != nil {
-		if !r.aborted.Load() {
+		if !r.aborted.Load() && r.machine.Store().Unusable() == nil {
 			errs = append(errs, r.machine.Flush())
 		}
 		errs = append(errs, r.machine.Close())

@@ -27,6 +27,9 @@ func staleMax(calls []quorate.Call) time.Duration {
 // readStale executes queries on the state as it is, if it is not older than they tolerate. Only
 // otherwise it asks the leader.
 func (r *reader) readStale(ctx context.Context, calls []quorate.Call, tolerated time.Duration) ([]quorate.Reply, error) {
+	if err := r.group.CheckState(); err != nil {
+		return nil, err
+	}
 	began := time.Now()
 	refreshErr := r.refreshOlder(ctx, tolerated)
 	// Before the read: while it runs, a newer state may be confirmed, which the read has not seen.
@@ -97,7 +100,7 @@ func (r *reader) keepConfirmed(ctx context.Context) {
 
 // refreshFor is refresh for a read that tolerates an age; 0 for none.
 func (r *reader) refreshFor(ctx context.Context, tolerated time.Duration) error {
-	if tolerated <= 0 {
+	if tolerated <= 0 || r.group.CheckState() != nil {
 		return r.refresh(ctx)
 	}
 	err := r.refreshOlder(ctx, tolerated)

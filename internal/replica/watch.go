@@ -17,7 +17,7 @@ import (
 // newFeed returns the feed of a replica that has joined its group.
 func (r *Replica) newFeed(group *raftgroup.Group) *feed.Feed {
 	f := feed.New(r.machine, committedLog{r.wal, group}, func(ctx context.Context, age time.Duration) error {
-		if age > 0 && r.router.Load().reader.age.isAtMost(age) {
+		if age > 0 && group.CheckState() == nil && r.router.Load().reader.age.isAtMost(age) {
 			return nil
 		}
 		return r.awaitFresh(ctx, 0)

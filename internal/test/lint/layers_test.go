@@ -94,34 +94,36 @@ var layers = map[string]int{
 
 	"internal/replication/leaderjob": 6,
 
-	"internal/replica": 7,
+	"internal/replication/integrity": 7,
 
-	"node": 8,
+	"internal/replica": 8,
 
-	"backup":           9,
-	"metrics":          9,
-	"migrate":          9,
-	"internal/monitor": 9,
-	"quoratetest":      9,
+	"node": 9,
 
-	"backup/s3": 10,
-	"web":       10,
+	"backup":           10,
+	"metrics":          10,
+	"migrate":          10,
+	"internal/monitor": 10,
+	"quoratetest":      10,
 
-	"server": 11,
+	"backup/s3": 11,
+	"web":       11,
 
-	"internal/demo": 12,
+	"server": 12,
 
-	"cli": 13,
+	"internal/demo": 13,
 
-	"cmd/quorate":             14,
-	"examples":                14,
-	"internal/test/redisdiff": 14,
-	"examples/platform":       15,
-	"examples/expiry":         15,
-	"internal/test/sim":       14,
-	"internal/test/chaos":     14,
-	"internal/test/mutation":  14,
-	"internal/test/lint":      14,
+	"cli": 14,
+
+	"cmd/quorate":             15,
+	"examples":                15,
+	"internal/test/redisdiff": 15,
+	"examples/platform":       16,
+	"examples/expiry":         16,
+	"internal/test/sim":       15,
+	"internal/test/chaos":     15,
+	"internal/test/mutation":  15,
+	"internal/test/lint":      15,
 }
 
 // packageOf returns the listed package that a folder belongs to: the folder itself or

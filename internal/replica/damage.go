@@ -1,0 +1,41 @@
+package replica
+
+import (
+	"errors"
+
+	"github.com/quorate/quorate/internal/replication/integrity"
+	"github.com/quorate/quorate/internal/statemachine"
+	"github.com/quorate/quorate/internal/storage"
+)
+
+// Integrity returns the monitor of a replica with Config.Integrity.
+func (r *Replica) Integrity() *integrity.Monitor { return r.integrity }
+
+// Damage returns why the state is damaged or suspect, or nil.
+func (r *Replica) Damage() error { return r.machine.Store().Damage() }
+
+// stateFailed stops the replica after an error of the disk. The monitor decides about a damaged state.
+func (r *Replica) stateFailed(err error) {
+	if r.integrity != nil && errors.Is(err, storage.ErrDamaged) {
+		r.integrity.Wake()
+		return
+	}
+	r.config.Failed(err)
+}
+
+func (r *Replica) noteLogDamage(err error) {
+	if r.integrity != nil {
+		r.integrity.NoteLogDamage(err)
+	}
+}
+
+func (r *Replica) tolerate(mismatch statemachine.Mismatch) bool {
+	return r.integrity != nil && r.integrity.Tolerate(r.machine.Store(), mismatch)
+}
+
+func (r *Replica) asideFolder() string {
+	if r.integrity == nil {
+		return ""
+	}
+	return r.integrity.AsideFolder()
+}

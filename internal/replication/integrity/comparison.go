@@ -1,0 +1,181 @@
+package integrity
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorate/quorate/internal/raftgroup"
+	"github.com/quorate/quorate/internal/transport"
+)
+
+// The state is compared in slices, each at its own index. So no view stays open for long, the work can be paced, and any
+// leader can continue it.
+
+const (
+	// regularSliceBytes is half a second at the default rate, and demandSliceBytes saves round trips.
+	regularSliceBytes = 1 << 20
+	demandSliceBytes  = 16 << 20
+	// differencesMax bounds Comparison.Differences.
+	differencesMax = 8
+)
+
+// Comparison is the result of comparing all slices, or those before Next.
+type Comparison struct {
+	Period
+	// Index is that of the last slice.
+	Index uint64 `json:"index,omitempty"`
+	// Members has those that have answered for each slice, and Agreeing those that were with a majority in each.
+	Members     []transport.NodeID `json:"members,omitempty"`
+	Agreeing    []transport.NodeID `json:"agreeing,omitempty"`
+	Differences []Difference       `json:"differences,omitempty"`
+	Next        []byte             `json:"next,omitempty"`
+}
+
+// Difference is a table in which members differ.
+type Difference struct {
+	Table string `json:"table"`
+	// Odd has the members that differ from a majority. It is empty if there was no majority.
+	Odd []transport.NodeID `json:"odd,omitempty"`
+}
+
+// sliceResult is the comparison of one slice.
+type sliceResult struct {
+	verdict
+	index   uint64
+	digests map[transport.NodeID]digest
+}
+
+// after returns the comparison with one more slice.
+func (c Comparison) after(result sliceResult) Comparison {
+	answered := slices.Sorted(maps.Keys(result.digests))
+	if c.Index == 0 {
+		c.Members, c.Agreeing = answered, result.agreeing
+	}
+	c.Members, c.Agreeing = intersection(c.Members, answered), intersection(c.Agreeing, result.agreeing)
+	c.Index, c.Next = result.index, result.next
+	isKnown := func(d Difference) bool { return d.Table == result.table && slices.Equal(d.Odd, result.odd) }
+	if result.differs && len(c.Differences) < differencesMax && !slices.ContainsFunc(c.Differences, isKnown) {
+		c.Differences = append(slices.Clip(c.Differences), Difference{result.table, result.odd})
+	}
+	return c
+}
+
+func intersection(a, b []transport.NodeID) []transport.NodeID {
+	return slices.DeleteFunc(slices.Clone(a), func(id transport.NodeID) bool { return !slices.Contains(b, id) })
+}
+
+// compareIfDue continues the comparison that the journal has, or begins the next one, if this node leads.
+func (m *Monitor) compareIfDue(running time.Duration) {
+	record, group := m.config.Journal.Record(), m.parts.Group
+	progress := Comparison{Period: Period{Began: m.now()}}
+	switch {
+	case !group.IsLeader() || len(group.Members()) < 2:
+		return
+	case record.Comparing != nil && record.Comparing.Index > 0:
+		progress = *record.Comparing
+	case record.Compared != nil && !m.isDue(record.Compared.Ended, running), record.Compared == nil && running < m.config.Interval:
+		return
+	}
+	if _, err := m.compareAll(m.ctx, progress, true); err != nil {
+		m.log.Debug("the comparison of the members is interrupted", "error", err)
+	}
+}
+
+var (
+	errNotLeading = errors.New("this node no longer leads")
+	errNoWitness  = errors.New("fewer than two members can compare their contents: the others are down, behind, damaged, or run release v0.3.0 or older")
+)
+
+// compareAll compares the slices that a comparison lacks, and reports the result to all members.
+func (m *Monitor) compareAll(ctx context.Context, c Comparison, regular bool) (Comparison, error) {
+	size, pace := demandSliceBytes, pacer{}
+	if regular {
+		size, pace = regularSliceBytes, pacer{bytesPerSecond: m.config.BytesPerSecond}
+	}
+	for {
+		request := digestRequest{Slice: slice{c.Next, size}}
+		if regular {
+			request.Progress = new(c)
+		}
+		result := m.compareSlice(ctx, request)
+		if len(result.digests) < 2 {
+			return c, errors.Join(ctx.Err(), errNoWitness)
+		}
+		if c = c.after(result); c.Next == nil {
+			break
+		}
+		read, took := 0, time.Duration(0)
+		for _, d := range result.digests {
+			read, took = max(read, min(d.Bytes, 2*size)), max(took, min(d.Took, restMax))
+		}
+		if err := pace.rest(ctx, read, took); err != nil {
+			return c, err
+		}
+		if regular && !m.parts.Group.IsLeader() {
+			return c, errNotLeading
+		}
+	}
+	c.Ended = m.now()
+	m.tell(ctx, m.parts.Group.Members(), report{Result: new(c)})
+	return c, nil
+}
+
+// compareSlice compares one slice on all members that answer, and tells those that differ.
+func (m *Monitor) compareSlice(ctx context.Context, request digestRequest) sliceResult {
+	members, timeout := m.parts.Group.Members(), m.parts.ElectionTimeout
+	request.Token = rand.Uint64()
+	preparing, cancel := context.WithTimeout(ctx, prepareTimeouts*timeout)
+	defer cancel()
+	indexes, _ := prepareMethod.askAll(preparing, m, members, request.Token)
+	for _, index := range indexes {
+		request.Index = max(request.Index, index)
+	}
+	digesting, cancel := context.WithTimeout(ctx, digestTimeouts*timeout)
+	defer cancel()
+	digests, _ := digestMethod.askAll(digesting, m, only(members, slices.Collect(maps.Keys(indexes))), request)
+	maps.DeleteFunc(digests, func(_ transport.NodeID, d digest) bool { return !d.follows(request.Slice.From) })
+
+	result := sliceResult{verdict: judge(votersOf(members), digests), index: request.Index, digests: digests}
+	switch {
+	case len(result.odd) > 0:
+		m.log.Error("members differ from the majority", "members", m.names(result.odd), "table", result.table, "index", result.index)
+		m.tell(ctx, only(members, result.odd), report{Differs: &request.Slice})
+	case result.differs:
+		m.log.Error("members differ, and no majority agrees: nothing is replaced", "table", result.table, "index", result.index)
+	}
+	return result
+}
+
+// follows reports whether a correct member could have sent a digest for the slice from a key.
+func (d digest) follows(from []byte) bool {
+	if d.First == nil {
+		return d.Next == nil
+	}
+	return len(d.First) > 0 && bytes.Compare(d.First, from) >= 0 && bytes.Compare(d.Next, d.First) > 0
+}
+
+// tell sends a report. A member that misses it gets the next one.
+func (m *Monitor) tell(ctx context.Context, members []raftgroup.Member, r report) {
+	ctx, cancel := context.WithTimeout(ctx, prepareTimeouts*m.parts.ElectionTimeout)
+	defer cancel()
+	reportMethod.askAll(ctx, m, members, r)
+}
+
+func only(members []raftgroup.Member, ids []transport.NodeID) []raftgroup.Member {
+	return slices.DeleteFunc(slices.Clone(members), func(member raftgroup.Member) bool { return !slices.Contains(ids, member.ID) })
+}
+
+func (m *Monitor) names(ids []transport.NodeID) string {
+	var names []string
+	for _, id := range ids {
+		names = append(names, m.parts.Name(id))
+	}
+	slices.Sort(names)
+	return strings.Join(names, ", ")
+}
