@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"math"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -8,6 +9,7 @@ import (
 
 // A deletion is a small write, so it gives Pebble no reason to compact the large value below it: an idle node would keep
 // deleted data forever. The store therefore estimates how much of it Pebble holds, from a sample of the deleted keys.
+// The tombstones of the sample carry the estimate into the tables, where obsolete.go finds it.
 
 const (
 	// sampledMax is how many deleted keys of one memtable are looked up in Pebble at a time.
@@ -77,6 +79,18 @@ func (d *deletedSample) estimate(db *pebble.DB) (bytes int64) {
 	return bytes << d.bits
 }
 
+// valueBytes returns the size that the tombstone of a key declares, after estimate: 0 unless the key is in the sample,
+// where it also stands for the keys that were left out. Pebble uses the size only for statistics, and adds the key.
+func (d *deletedSample) valueBytes(key []byte) uint32 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	sampled := d.keys[string(key)]
+	if sampled == nil || sampled.bytes == 0 {
+		return 0
+	}
+	return uint32(min(sampled.bytes<<d.bits-int64(len(key)), math.MaxInt32))
+}
+
 func (d *deletedSample) unknown() (keys []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -96,29 +110,11 @@ func (d *deletedSample) learn(key string, bytes int) {
 	}
 }
 
-// isWasteful reports whether much of the tables is deleted data. The caller has acquired the store.
-func (s *Store) isWasteful(tables int64) bool {
-	return s.deletedBytes.Load()+s.unflushedDeletions() >= max(wasteBytesMin, tables/wasteShare)
-}
-
-// awaitsOlderViews reports whether a view may still read the deleted data that the last flush has given to Pebble. A
-// compaction would then move that data to the last level, which Pebble does not rewrite on request. Once it has
-// reported true, it considers only the views that were open then, so later ones cannot postpone a compaction indefinitely.
-func (s *Store) awaitsOlderViews() bool {
-	s.postponedAt.CompareAndSwap(0, s.current.Load().pebble.sequence)
-	for p := range s.snapshots.Range {
-		if p.(*pebbleSnapshot).sequence < s.postponedAt.Load() {
-			return true
-		}
-	}
-	s.postponedAt.Store(0)
-	return false
-}
-
-// expectsRoom reports whether enough was deleted since the last Reclaim to give a full disk room. The caller has
-// acquired the store.
-func (s *Store) expectsRoom() bool {
-	return s.newlyDeletedBytes.Load()+s.unflushedDeletions() >= roomBytesMin
+// wastedBytes estimates how much ReclaimAll would free. The caller has acquired the store.
+func (s *Store) wastedBytes() (int64, error) {
+	_, inTables, err := s.reclaimable()
+	// The newest tombstones may be in a table already, or still in a memtable of Pebble.
+	return max(inTables, s.newlyDeletedBytes.Load()) + s.unflushedDeletions(), err
 }
 
 // unflushedDeletions estimates the bytes of Pebble that the memtable has deleted.

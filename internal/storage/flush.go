@@ -79,9 +79,7 @@ func (s *Store) rotateMemtable() {
 
 // flushMemtable writes an immutable memtable to Pebble.
 func (s *Store) flushMemtable(m *flushable) error {
-	deleted := m.deleted.estimate(s.db)
-	s.deletedBytes.Add(deleted)
-	s.newlyDeletedBytes.Add(deleted)
+	s.newlyDeletedBytes.Add(m.deleted.estimate(s.db))
 	batch, err := s.pebbleBatch(m)
 	if err == nil {
 		err = batch.Commit(pebble.NoSync)
@@ -112,18 +110,21 @@ func (s *Store) pebbleBatch(m *flushable) (*pebble.Batch, error) {
 	keys, bytes := m.NewestSize()
 	batch := s.db.NewBatchWithSize(batchHeaderBytes + (keys+1)*batchRecordBytes + bytes + len(metaKey) + metaBytes)
 	for r := range m.Newest() {
-		if err := addToBatch(batch, r); err != nil {
+		if err := addToBatch(batch, r, &m.deleted); err != nil {
 			return batch, err
 		}
 	}
 	return batch, batch.Set(metaKey, m.meta.append(nil), nil)
 }
 
-func addToBatch(batch *pebble.Batch, r memtable.Record) error {
-	if r.Deleted() {
-		return batch.Delete(r.Key, nil)
+func addToBatch(batch *pebble.Batch, r memtable.Record, sample *deletedSample) error {
+	if !r.Deleted() {
+		return batch.Set(r.Key, r.Value, nil)
 	}
-	return batch.Set(r.Key, r.Value, nil)
+	if size := sample.valueBytes(r.Key); size > 0 {
+		return batch.DeleteSized(r.Key, size, nil)
+	}
+	return batch.Delete(r.Key, nil)
 }
 
 // flushUpTo waits until Pebble has all commits up to a sequence number, and the store has released its older snapshot.

@@ -122,6 +122,10 @@ func (s *Store) headroom() (Headroom, error) {
 	if err != nil {
 		return Headroom{}, err
 	}
+	wasted, err := s.wastedBytes()
+	if err != nil {
+		return Headroom{}, err
+	}
 	total := int64(disk.TotalBytes)
 	headroom := Headroom{Replies: total/repliesShare - int64(replies), Sessions: total/repliesShare - int64(sessions), Reserve: DiskReserve(disk)}
 	unflushed := int64(0)
@@ -143,10 +147,10 @@ func (s *Store) headroom() (Headroom, error) {
 	headroom.Total = growth(free, tables, headroom.Reserve)
 	// If other programs have filled the disk, there may be no space for the flush.
 	possible := int64(disk.AvailBytes) > unflushed+checkBytes
-	headroom.Tight = free-reserve < reserve/2 && possible && s.writes.Load() != s.reclaimed.writes.Load()
-	headroom.Reclaiming = headroom.Tight && s.expectsRoom()
-	headroom.Garbage = possible && (s.deletes.Load() != s.reclaimed.deletes.Load() || s.reclaimed.writes.Load() < 0)
-	headroom.Wasteful = possible && s.isWasteful(int64(metrics.Total().TablesSize))
+	headroom.Tight = free-reserve < reserve/2 && possible && (wasted > 0 || s.writes.Load() != s.reclaimed.writes.Load())
+	headroom.Reclaiming = headroom.Tight && wasted >= roomBytesMin
+	headroom.Garbage = possible && (wasted > 0 || s.deletes.Load() != s.reclaimed.deletes.Load() || s.reclaimed.writes.Load() < 0)
+	headroom.Wasteful = possible && wasted >= max(wasteBytesMin, int64(metrics.Total().TablesSize)/wasteShare)
 	return headroom, nil
 }
 
@@ -163,8 +167,8 @@ func (s *Store) DiskBytes() int64 {
 // writes have the same keys, which may never come. It returns early if the disk has room again.
 func (s *Store) Reclaim(ctx context.Context) error { return s.reclaim(ctx, false) }
 
-// ReclaimAll is like Reclaim, but continues to the end of the state. Headroom.State is exact afterwards.
-// While the disk has room, it leaves much deleted data to a later call if a view can still read that data.
+// ReclaimAll is like Reclaim, but continues to the end of the state. Headroom.State is exact afterwards, except
+// for the data that open views still read. Headroom reports that data again once they are released.
 func (s *Store) ReclaimAll(ctx context.Context) error { return s.reclaim(ctx, true) }
 
 func (s *Store) reclaim(ctx context.Context, all bool) error {
@@ -174,10 +178,7 @@ func (s *Store) reclaim(ctx context.Context, all bool) error {
 	if err := s.Flush(); err != nil {
 		return err
 	}
-	if headroom, _ := s.Headroom(); all && headroom.Wasteful && !headroom.Tight && s.awaitsOlderViews() {
-		return nil // Headroom.Wasteful stays set, so the caller tries again
-	}
-	deletedBytes, newlyDeleted := s.deletedBytes.Load(), s.newlyDeletedBytes.Load()
+	newlyDeleted := s.newlyDeletedBytes.Load()
 	cuts, err := s.reclaimCuts()
 	for i := 1; i < len(cuts) && err == nil && ctx.Err() == nil; i++ {
 		err = s.compact(ctx, cuts[i-1], cuts[i])
@@ -190,9 +191,6 @@ func (s *Store) reclaim(ctx context.Context, all bool) error {
 		s.reclaimed.deletes.Store(deletes)
 		s.newlyDeletedBytes.Add(-newlyDeleted)
 	}
-	if err == nil && all {
-		s.deletedBytes.Add(-deletedBytes)
-	}
 	return err
 }
 
@@ -203,6 +201,9 @@ func (s *Store) compact(ctx context.Context, start, end []byte) error {
 	}
 	return s.fail.runGuarded(func() error {
 		defer s.users.Done()
+		if err := s.markReclaimable(start, end); err != nil {
+			return err
+		}
 		return s.db.Compact(ctx, start, end, false)
 	})
 }

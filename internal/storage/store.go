@@ -202,11 +202,10 @@ type Store struct {
 	// Reclaim has covered.
 	writeCounts
 	reclaimed writeCounts
-	// deletedBytes estimates the deleted data that flushes have left in Pebble since the last ReclaimAll, and
-	// newlyDeletedBytes since the last Reclaim or ReclaimAll.
-	deletedBytes, newlyDeletedBytes atomic.Int64
-	// postponedAt is 0, or the commit from before which views postpone ReclaimAll.
-	postponedAt atomic.Uint64
+	// newlyDeletedBytes estimates the deleted data that flushes have left in Pebble since the last Reclaim or ReclaimAll.
+	newlyDeletedBytes atomic.Int64
+	// obsolete caches the result of measureTables.
+	obsolete atomic.Pointer[obsoleteByTable]
 	// reclaims is the number of calls of Reclaim that are running.
 	reclaims atomic.Int32
 	// spareWriteSet is the memory of a committed batch, for the next one.
