@@ -6,12 +6,8 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"sync/atomic"
 	"time"
 )
-
-// downloads counts the backups that are being read from each machine.
-type downloads [machinesMax]atomic.Int32
 
 // A job reads one backup after the other over HTTP, and stores them slowly.
 var _ = register(feature{
@@ -29,9 +25,6 @@ var _ = register(feature{
 
 // download reads a backup from a machine, at 256 KiB/s until a certain time.
 func (a *actor) download(from *machine, slowUntil time.Duration) (*bytes.Buffer, error) {
-	count := &stateOf[downloads](a.simulation)[from.index]
-	count.Add(1)
-	defer count.Add(-1)
 	ctx, cancel := context.WithTimeout(a.ctx, slowUntil-a.now()+time.Minute)
 	defer cancel()
 	response, err := a.program().request(ctx, from.index, http.MethodGet, "/v1/backup", nil, "")

@@ -58,8 +58,6 @@ var heldCheck = newCheck(check[bytesHeld]{
 type bytesStored struct {
 	Node  int
 	State float64
-	// They were deleted while the node sent a backup or a snapshot, or while a call was blocked.
-	DuringBackup, DuringSnapshot, DuringCall bool
 }
 
 var storedCheck = newCheck(check[bytesStored]{
@@ -107,14 +105,13 @@ func observeResources(w *simulation) func(*observation) {
 }
 
 func verifySpace(a *actor) {
-	state := stateOf[largeValues](a.simulation)
-	if state.deleted == 0 {
+	if !stateOf[largeValues](a.simulation).deleted {
 		return
 	}
 	a.sleep(30 * time.Second)
 	for _, p := range a.survivors() {
 		l := p.running()
-		if l == nil || l.began > state.deleted { // a restart resets the count of deleted bytes
+		if l == nil {
 			continue
 		}
 		var size int64
@@ -123,6 +120,6 @@ func verifySpace(a *actor) {
 				size += info.Size()
 			}
 		}
-		storedCheck.on(a.simulation, bytesStored{p.index, mebibytes(size), state.downloading.has(p.index), state.sending == l, state.blocked})
+		storedCheck.on(a.simulation, bytesStored{p.index, mebibytes(size)})
 	}
 }

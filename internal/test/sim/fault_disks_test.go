@@ -107,7 +107,7 @@ func TestSpace_IsFreedAfterTheDiskWasFull(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		m.hardware.free.Store(0)
 		time.Sleep(5 * time.Second)
-		stateOf[largeValues](w).deleted = w.now()
+		stateOf[largeValues](w).deleted = true
 		do(deleteLarge{20})
 		verifySpace(&actor{simulation: w})
 		for _, finding := range w.findings {

@@ -8,7 +8,4 @@ var _ = []bool{
 	known("wrong-value-goes-unnoticed", runContinues, func(_ *simulation, e remainingDamage) bool { return len(e.Values) > 0 }),
 	known("damaged-file-stops-the-node", runContinues, func(_ *simulation, e remainingDamage) bool { return e.Stopped != nil }),
 	known("damaged-file-goes-unnoticed", runContinues, func(_ *simulation, e remainingDamage) bool { return len(e.Files) > 0 }),
-	known("backup-keeps-deleted-data", runContinues, func(_ *simulation, e bytesStored) bool { return e.DuringBackup }),
-	known("snapshot-keeps-deleted-data", runContinues, func(_ *simulation, e bytesStored) bool { return e.DuringSnapshot }),
-	known("call-keeps-deleted-data", runContinues, func(_ *simulation, e bytesStored) bool { return e.DuringCall }),
 }

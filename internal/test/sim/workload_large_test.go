@@ -2,7 +2,6 @@ package sim_test
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"math/rand/v2"
 	"sync/atomic"
@@ -60,13 +59,8 @@ type largePlan struct{ Calls, Values, ValueBytes int }
 type largeValues struct {
 	// offered counts the bytes of all calls so far.
 	offered atomic.Int64
-	// deleted is when the deletion of the values was sent, and downloading has the machines that were sending a backup.
-	deleted     time.Duration
-	downloading machineSet
-	// sending is the leader if a follower needed a snapshot then.
-	sending *process
-	// blocked means that a blocked query or command held a view then.
-	blocked bool
+	// deleted is set once the deletion of the values was sent.
+	deleted bool
 }
 
 // largeCall is the result of a call whose deadline was several times what its bytes need.
@@ -131,32 +125,12 @@ func (a *actor) storeLarge(command storeLarge) {
 }
 
 func (a *actor) deleteLarge(count int) {
-	state := stateOf[largeValues](a.simulation)
-	state.deleted = a.now()
+	stateOf[largeValues](a.simulation).deleted = true
 	for a.ctx.Err() == nil {
-		_, err := settle(a, deleteLarge{count})
-		state.sending = cmp.Or(a.observed().snapshotSender(), state.sending)
-		for i := range a.machines {
-			if stateOf[downloads](a.simulation)[i].Load() > 0 {
-				state.downloading |= 1 << i
-			}
-		}
-		if err == nil {
+		if _, err := settle(a, deleteLarge{count}); err == nil {
 			a.logEvent("the large values are deleted")
-			a.sleep(2 * time.Second) // until each node has begun to reclaim the space
-			state.blocked = stateOf[blockedCalls](a.simulation).until.Load() > int64(state.deleted)
 			return
 		}
 		a.sleep(retryPause)
 	}
-}
-
-// snapshotSender returns the leader if its log has dropped entries that another node lacks, and otherwise nil.
-func (o *observation) snapshotSender() *process {
-	for _, s := range o.statuses {
-		if s.LastIndex+1 < o.statuses[o.leader].FirstIndex {
-			return o.leader
-		}
-	}
-	return nil
 }

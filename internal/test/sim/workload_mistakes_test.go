@@ -7,7 +7,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"runtime"
-	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -96,9 +95,6 @@ func (slowCommand) Apply(tx *quorate.Tx) (bool, error) {
 	return writeProbe{}.Apply(tx)
 }
 
-// blockedCalls has the time by which the nodes have abandoned the last blocked call.
-type blockedCalls struct{ until atomic.Int64 }
-
 // mistakeResult is the effect of one mistake.
 type mistakeResult struct {
 	Mistake                  string
@@ -159,9 +155,6 @@ func (a *actor) makeMistake(on quorate.Executor, mistake string) {
 	if blocks { // other calls wait for it
 		a.disturb(blockTime)
 		defer a.disturb(0)
-		until := &stateOf[blockedCalls](a.simulation).until
-		until.Store(int64(never))
-		defer func() { until.Store(int64(a.now() + quorate.TxTimeMax)) }()
 	}
 	a.logEvent("an operation %s; query: %v", mistake, result.Query)
 	var err error
