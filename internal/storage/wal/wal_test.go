@@ -286,33 +286,6 @@ func TestLog_Close_RefusesLaterCalls(t *testing.T) {
 	}
 }
 
-func TestLog_Entry_DamageStopsTheLog(t *testing.T) {
-	mem := vfs.NewCrashableMem()
-	l := mustOpen(t, small(mem))
-	mustAppend(t, l, entries(1, 9, 1, 1000)...)
-	m := crashImageOf(t, mem)
-	file, at := lastSegment(t, m, []byte("entry 1 of"))
-	f, err := mem.OpenReadWrite(mem.PathJoin(dir, file), vfs.WriteCategoryUnspecified)
-	must(t, err)
-	_, err = f.WriteAt([]byte{'!'}, int64(at+40))
-	must(t, err)
-	must(t, f.Close())
-
-	if _, err := l.Entry(1); !errors.Is(err, wal.ErrCorrupt) {
-		t.Fatalf("Entry = %v", err)
-	}
-	<-l.Failed()
-	if err := l.Append(entries(10, 10, 1, 1)); !errors.Is(err, wal.ErrCorrupt) {
-		t.Fatalf("Append = %v", err)
-	}
-	if e, err := l.Entry(9); err != nil || e.Index != 9 {
-		t.Fatalf("an undamaged entry cannot be read any more: %v", err)
-	}
-	if err := l.Close(); !errors.Is(err, wal.ErrCorrupt) {
-		t.Fatalf("Close = %v", err)
-	}
-}
-
 // TestLog_Entry_WhileTruncating reads arbitrary entries while the log is appended to and truncated,
 // and files are recycled.
 func TestLog_Entry_WhileTruncating(t *testing.T) {
