@@ -73,7 +73,7 @@ func digestTable(records *mergingIter, size int) (d Digest) {
 func (s *Store) noteScanError(err error) error {
 	if err = markDamage(err); !errors.Is(err, ErrDamaged) {
 		s.fail.checkRead(err)
-	} else if !errors.Is(s.Damage(), ErrDamaged) { // Pebble's listener names the file
+	} else {
 		s.Distrust(err)
 	}
 	return err

@@ -49,7 +49,14 @@ func markDamage(err error) error {
 	if !damage || errors.Is(err, ErrDamaged) {
 		return err
 	}
+	if info := pebble.ExtractDataCorruptionInfo(err); info != nil {
+		return corruptionError(*info)
+	}
 	return fmt.Errorf("%w: %w", ErrDamaged, err)
+}
+
+func corruptionError(info pebble.DataCorruptionInfo) error {
+	return fmt.Errorf("%w: %s: %v", ErrDamaged, info.Path, info.Details)
 }
 
 func (f *failure) get() error {

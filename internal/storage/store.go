@@ -342,9 +342,7 @@ func pebbleOptions(o Options, s *Store) *pebble.Options {
 		EventListener: &pebble.EventListener{
 			BackgroundError: func(err error) { fail.set(fmt.Errorf("write state %s: %w", o.Dir, err)) },
 			// The reader that found the damage gets an error too, and fails the store if it needs the data.
-			DataCorruption: func(info pebble.DataCorruptionInfo) {
-				s.Distrust(fmt.Errorf("%w: %s: %v", ErrDamaged, info.Path, info.Details))
-			},
+			DataCorruption: func(info pebble.DataCorruptionInfo) { s.Distrust(corruptionError(info)) },
 		},
 	}
 	options.Levels[0].FilterPolicy = bloom.FilterPolicy(bloomBits)
