@@ -79,14 +79,18 @@ func (g *Group) appliedOrCovered() uint64 {
 }
 
 // installRefill makes a received state, which reflects the log up to a position, the state of this node. It waits until
-// this node knows that the entries in that state are committed, and does not lead: a leader's calls belong to its state.
+// this node knows that the entries in that state are committed. It fails on a leader, whose calls belong to its state.
 func (g *Group) installRefill(ctx context.Context, sink *snapshotSink, position uint64) error {
 	for ctx.Err() == nil {
 		if err := g.catchUp(sink.received, position); err != nil { // most of the work, while entries are merged
 			return errors.Join(err, sink.discard())
 		}
 		g.merging.lock()
-		if !g.IsLeader() && g.appliedOrCovered() >= sink.received.Meta().Index {
+		if g.IsLeader() {
+			g.merging.unlock()
+			return errors.Join(errors.New("this node has become the leader"), sink.discard())
+		}
+		if g.appliedOrCovered() >= sink.received.Meta().Index {
 			defer g.merging.unlock()
 			return g.replaceDamaged(sink, position)
 		}
@@ -122,8 +126,8 @@ func (g *Group) catchUp(state *storage.Store, position uint64) error {
 	if from > to {
 		return nil
 	}
-	// The source merges the same entries in the same way.
-	machine := statemachine.New(statemachine.Config{Store: state, Tolerate: func(statemachine.Mismatch) bool { return true }})
+	// An entry that does not fit makes the source suspect, so it is an error here.
+	machine := statemachine.New(statemachine.Config{Store: state})
 	if err := mergeLog(g.config.WAL, machine, from, to); err != nil {
 		return fmt.Errorf("merge the log into the received state: %w", err)
 	}

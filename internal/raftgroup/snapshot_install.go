@@ -112,12 +112,8 @@ func matchLog(log *wal.Log, index, term uint64) error {
 	case first > index+1:
 		return fmt.Errorf("the log begins at entry %d, but the newest snapshot (0: none) ends at %d: files are missing; put back the newest copy of the whole data directory", first, index)
 	}
-	e, err := log.Entry(index)
-	if err == nil && e.Term == term {
+	if s, ok := log.Summary(index); !ok || s.Term == term { // the repair of the log may have just removed the entry
 		return nil
-	}
-	if err != nil && !errors.Is(err, wal.ErrNotFound) {
-		return err
 	}
 	return log.TruncateFront(log.LastIndex() + 1)
 }
