@@ -63,7 +63,7 @@ func (r *Replica) ArchiveLog(ctx context.Context, w io.Writer, first, last uint6
 		e, err := router.group.CommittedEntry(ctx, index)
 		if err == nil {
 			records = entry.Archived(e).Append(records[:0])
-		} else if errors.Is(err, wal.ErrNotFound) {
+		} else if errors.Is(err, wal.ErrNotFound) || errors.Is(err, wal.ErrCorrupt) {
 			missing := last
 			if own := r.wal.FirstIndex(); own > index {
 				missing = min(last, own-1)

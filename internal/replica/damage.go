@@ -14,6 +14,9 @@ func (r *Replica) Integrity() *integrity.Monitor { return r.integrity }
 // Damage returns why the state is damaged or suspect, or nil.
 func (r *Replica) Damage() error { return r.machine.Store().Damage() }
 
+// Unusable returns the damage because of which the state merges no entries, or nil.
+func (r *Replica) Unusable() error { return r.machine.Store().Unusable() }
+
 // stateFailed stops the replica after an error of the disk. The monitor decides about a damaged state.
 func (r *Replica) stateFailed(err error) {
 	if r.integrity != nil && errors.Is(err, storage.ErrDamaged) {

@@ -60,7 +60,11 @@ func (r *reader) read(ctx context.Context, calls []quorate.Call) ([]quorate.Repl
 	if err := r.refreshWith(ctx, r.catchUpBriefly); err != nil {
 		return nil, asUnavailable(err)
 	}
-	return r.answer(ctx, calls, began), nil
+	replies := r.answer(ctx, calls, began)
+	if err := r.group.CheckState(); err != nil { // an entry that the read has waited for may not have fit
+		return nil, err
+	}
+	return replies, nil
 }
 
 // answer executes queries on the state as it is. They have waited since they began.
@@ -118,7 +122,7 @@ func (r *reader) refreshWith(ctx context.Context, catchUp func(context.Context, 
 		return errBehind
 	}
 	r.age.confirm(confirmed)
-	return nil
+	return r.group.CheckState()
 }
 
 // catchUp waits until the state reflects the log up to index, and reports whether it does. A node that closes may get

@@ -39,6 +39,7 @@ func (r *Replica) Stop(ctx context.Context) {
 	router := r.router.Load()
 	if !r.aborted.Load() {
 		r.drain(ctx, router)
+		r.integrity.SaveProgress()
 	}
 	// Calls that are still in flight are answered as raft and the port close.
 	r.calls.force()

@@ -35,6 +35,9 @@ func (r *reader) readStale(ctx context.Context, calls []quorate.Call, tolerated 
 	// Before the read: while it runs, a newer state may be confirmed, which the read has not seen.
 	complete := r.completeAt()
 	replies := r.answer(ctx, calls, began)
+	if err := r.group.CheckState(); err != nil {
+		return nil, err
+	}
 	// After the read: this node may have been paused meanwhile.
 	age := since(complete)
 	if complete.IsZero() || age > tolerated {

@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/index"
+	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/retry"
 	"github.com/quorate/quorate/internal/state/usercode"
 	"github.com/quorate/quorate/internal/statemachine"
@@ -203,6 +204,8 @@ func (u *update) runOnFollower(ctx context.Context) {
 	defer view.Release()
 	transaction, err := machine.RunTransaction(view, u.replica.clock.Reading().Time, u.actor, u.fn)
 	switch {
+	case u.router.group.CheckState() != nil:
+		u.reply.Err = raftgroup.ErrDamaged
 	case err != nil && view.Err() != nil:
 		u.reply.Err = quorate.Errorf(quorate.CodeUnavailable, "the state was closed while the function ran")
 	case index.Awaited(err):

@@ -74,7 +74,7 @@ func (l committedLog) FirstIndex() uint64 { return l.wal.FirstIndex() }
 // Entry implements feed.Log.
 func (l committedLog) Entry(ctx context.Context, index uint64) (statemachine.Entry, error) {
 	e, err := l.group.CommittedEntry(ctx, index)
-	if errors.Is(err, wal.ErrNotFound) {
+	if errors.Is(err, wal.ErrNotFound) || errors.Is(err, wal.ErrCorrupt) {
 		err = feed.ErrGone
 	}
 	return e, err
