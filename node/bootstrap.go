@@ -143,6 +143,9 @@ func (b *bootstrap) try(ctx context.Context, infos []memberInfo, errs []error) (
 		}
 		return done, missing, nil
 	}
+	if len(missing) == 0 && b.dir.journal.Record().Rejoin != nil {
+		missing = []string{"this node repairs itself from its cluster, and none of the other nodes has that cluster any more: keep its data directory, and restore a backup"}
+	}
 	if len(missing) > 0 {
 		b.sees.Store(nil)
 		return false, missing, nil

@@ -136,7 +136,7 @@ func TestDataDir_Damaged_SaysWhatToDo(t *testing.T) {
 				c := used(t)
 				writeFile(t, c.disks[0], "data/"+name, "something else")
 				_, err := node.Start(kv.Service, c.config(0))
-				if !errors.Is(err, node.ErrPermanent) || !strings.Contains(err.Error(), "move data away and start the node again") {
+				if !errors.Is(err, node.ErrPermanent) || !strings.Contains(err.Error(), "restore a backup into an empty data directory, and keep data") {
 					t.Errorf("Start returned %v", err)
 				}
 			})

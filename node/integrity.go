@@ -181,7 +181,7 @@ func (d Difference) String() string {
 	return fmt.Sprintf("table %s differs from the majority on %s", d.Table, joinNames(d.Members))
 }
 
-// Verify makes all members reread their files, and then compares their contents. It works on every node and while the
+// Verify compares the contents of all members, and makes them reread their files. It works on every node and while the
 // cluster serves. Nodes do the same in the background; Verify does it now and without pauses, so it reads the whole state
 // twice on each member. The members repair what it finds. The error says only that Verify has not ended: see Verification.Err.
 func (n *Node) Verify(ctx context.Context) (Verification, error) {

@@ -154,6 +154,9 @@ func (e *exchange) planRecovery(ctx context.Context, lost []string) (found Recov
 	if newest.Damaged && len(plan.Survivors) > 1 && answer <= voters/2 {
 		return found, nil, quorate.Errorf(quorate.CodeFailed, "%s has the newest log, but its state is damaged: keep its data directory, stop it, and name it in --lost", newest.title())
 	}
+	if err := e.replica.Unusable(); err != nil && len(plan.Survivors) == 1 {
+		return found, nil, quorate.Errorf(quorate.CodeFailed, "the only survivor cannot use its state: keep its data directory, and restore a backup: %v", err)
+	}
 	// After a migration, a majority needs the member whose state was chosen.
 	stranded := newest.Migration != nil && !newest.hasChosenState()
 	if answer > voters/2 && self.Recovery == nil && !stranded {

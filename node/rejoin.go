@@ -96,7 +96,7 @@ func (c Config) awaitSoundMajority(addrs []string, service string, own identity)
 	})
 	port.Start()
 	defer port.Close()
-	body, _ := json.Marshal(memberInfo{profile: stranger, Service: service}) // it has only texts
+	body, _ := json.Marshal(memberInfo{profile: stranger, Service: service, LevelMax: c.platform.LevelMax}) // it has only texts
 	ctx, cancel := context.WithTimeout(context.Background(), majorityWait)
 	defer cancel()
 	for {

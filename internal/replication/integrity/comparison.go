@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/transport"
 )
@@ -21,6 +22,8 @@ const (
 	// regularSliceBytes is half a second at the default rate, and demandSliceBytes saves round trips.
 	regularSliceBytes = 1 << 20
 	demandSliceBytes  = 16 << 20
+	// sliceRetries is how often a slice is compared again if a member has not answered.
+	sliceRetries = 2
 	// differencesMax bounds Comparison.Differences.
 	differencesMax = 8
 )
@@ -35,6 +38,8 @@ type Comparison struct {
 	Agreeing    []transport.NodeID `json:"agreeing,omitempty"`
 	Differences []Difference       `json:"differences,omitempty"`
 	Next        []byte             `json:"next,omitempty"`
+	// worked is how long the slowest members have worked for it, as far as this node has asked them.
+	worked time.Duration
 }
 
 // Difference is a table in which members differ.
@@ -49,6 +54,13 @@ type sliceResult struct {
 	verdict
 	index   uint64
 	digests map[transport.NodeID]digest
+	// settled is true if all members have answered, and those that differ have been told.
+	settled bool
+}
+
+// isContested reports whether members differ in a table without a majority.
+func (c Comparison) isContested() bool {
+	return slices.ContainsFunc(c.Differences, func(d Difference) bool { return len(d.Odd) == 0 })
 }
 
 // after returns the comparison with one more slice.
@@ -104,15 +116,23 @@ func (m *Monitor) compareAll(ctx context.Context, c Comparison, regular bool) (C
 			request.Progress = new(c)
 		}
 		result := m.compareSlice(ctx, request)
+		for range sliceRetries { // one missed slice would leave a member out of the whole result
+			if len(result.digests) >= max(2, len(c.Members)) || !backoff.Sleep(ctx, m.parts.ElectionTimeout/4) {
+				break
+			}
+			result = m.compareSlice(ctx, request)
+		}
 		if len(result.digests) < 2 {
 			return c, errors.Join(ctx.Err(), errNoWitness)
-		}
-		if c = c.after(result); c.Next == nil {
-			break
 		}
 		read, took := 0, time.Duration(0)
 		for _, d := range result.digests {
 			read, took = max(read, min(d.Bytes, 2*size)), max(took, min(d.Took, restMax))
+		}
+		c = c.after(result)
+		c.worked += took
+		if c.Next == nil {
+			break
 		}
 		if err := pace.rest(ctx, read, took); err != nil {
 			return c, err
@@ -142,14 +162,30 @@ func (m *Monitor) compareSlice(ctx context.Context, request digestRequest) slice
 	maps.DeleteFunc(digests, func(_ transport.NodeID, d digest) bool { return !d.follows(request.Slice.From) })
 
 	result := sliceResult{verdict: judge(votersOf(members), digests), index: request.Index, digests: digests}
-	switch {
-	case len(result.odd) > 0:
-		m.log.Error("members differ from the majority", "members", m.names(result.odd), "table", result.table, "index", result.index)
-		m.tell(ctx, only(members, result.odd), report{Differs: &request.Slice})
-	case result.differs:
-		m.log.Error("members differ, and no majority agrees: nothing is replaced", "table", result.table, "index", result.index)
+	result.settled = len(digests) == len(members)
+	if result.differs {
+		m.logDifference(result)
+	}
+	if len(result.odd) > 0 && !m.tell(ctx, only(members, result.odd), report{Differs: &request.Slice}) {
+		result.settled = false
 	}
 	return result
+}
+
+// logDifference logs a difference, unless it has just logged the same.
+func (m *Monitor) logDifference(result sliceResult) {
+	odd := m.names(result.odd)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.loggedDifference == odd+result.table && time.Since(m.loggedAt) < time.Minute {
+		return
+	}
+	m.loggedDifference, m.loggedAt = odd+result.table, time.Now()
+	if odd == "" {
+		m.log.Error("members differ, and no majority agrees: nothing is replaced", "table", result.table, "index", result.index)
+	} else {
+		m.log.Error("members differ from the majority", "members", odd, "table", result.table, "index", result.index)
+	}
 }
 
 // follows reports whether a correct member could have sent a digest for the slice from a key.
@@ -160,11 +196,12 @@ func (d digest) follows(from []byte) bool {
 	return len(d.First) > 0 && bytes.Compare(d.First, from) >= 0 && bytes.Compare(d.Next, d.First) > 0
 }
 
-// tell sends a report. A member that misses it gets the next one.
-func (m *Monitor) tell(ctx context.Context, members []raftgroup.Member, r report) {
+// tell sends a report, and returns whether all members have received it.
+func (m *Monitor) tell(ctx context.Context, members []raftgroup.Member, r report) bool {
 	ctx, cancel := context.WithTimeout(ctx, prepareTimeouts*m.parts.ElectionTimeout)
 	defer cancel()
-	reportMethod.askAll(ctx, m, members, r)
+	_, errs := reportMethod.askAll(ctx, m, members, r)
+	return len(errs) == 0
 }
 
 func only(members []raftgroup.Member, ids []transport.NodeID) []raftgroup.Member {

@@ -3,15 +3,12 @@ package integrity
 import (
 	"cmp"
 	"errors"
-	"fmt"
-	"slices"
 	"time"
 
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/storage"
-	"github.com/quorate/quorate/internal/transport"
 )
 
 // The store knows whether it is damaged, and so decides what this node serves. The monitor adds the description, keeps it
@@ -25,10 +22,8 @@ type knownDamage struct {
 	state, suspicion, log *Damage
 	// mismatches counts the entries that did not fit.
 	mismatches uint64
-	// hint is a slice in which another member has found this one odd; may be nil.
-	hint *slice
-	// trusted has the majority from which the contents of this node differ, if that is known.
-	trusted []transport.NodeID
+	// hint may be nil.
+	hint *hint
 }
 
 // current returns the worst damage, or nil.
@@ -71,35 +66,6 @@ func contentsError(cause string) error {
 	return causeError{cause, errors.Join(storage.ErrDamaged, statemachine.ErrDiverged)}
 }
 
-// Tolerate is statemachine.Config.Tolerate for a machine whose store is given. The entry is committed, and the leader may
-// be the damaged one. So this node merges it, and serves nothing from its state until a comparison has decided.
-func (m *Monitor) Tolerate(store *storage.Store, mismatch statemachine.Mismatch) bool {
-	cause, table := fmt.Sprintf("the hash of the entries before entry %d differs from the leader's", mismatch.Index), positionName
-	if mismatch.Key != nil {
-		table = shorten(storage.TableName(mismatch.Key))
-		cause = fmt.Sprintf("entry %d changes a value in table %s that differs from the leader's", mismatch.Index, table)
-	}
-	damage := m.newDamage(Suspected, cause)
-	damage.Table, damage.Key, damage.Next = table, mismatch.Key, "the node compares its contents with the other members"
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	store.Suspect(errors.New(cause))
-	if m.known.suspicion != nil {
-		damage.Found, damage.SoundAt = m.known.suspicion.Found, m.known.suspicion.SoundAt
-	}
-	m.known.suspicion = &damage
-	m.known.mismatches++
-	m.Wake()
-	return true
-}
-
-func (m *Monitor) addHint(hint slice) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.known.hint = cmp.Or(m.known.hint, &hint)
-	m.Wake()
-}
-
 // retryTimeoutsMax bounds the pause between two attempts at a verdict or a repair, in election timeouts.
 const retryTimeoutsMax = 10
 
@@ -133,59 +99,12 @@ func (m *Monitor) watchDamage() {
 func (m *Monitor) act() (done bool) {
 	m.mu.Lock()
 	known := m.known
-	m.known.hint = nil
 	m.mu.Unlock()
-	switch {
-	case known.state != nil:
+	if known.state != nil {
 		return m.repair(known)
-	case known.suspicion != nil:
-		if known.hint != nil {
-			m.examine(known.store, *known.hint)
-		}
-		return m.resolveSuspicion(known)
-	case known.hint != nil:
-		m.examine(known.store, *known.hint)
 	}
-	return true
-}
-
-// examine compares a slice, and condemns the store if a majority has other contents.
-func (m *Monitor) examine(store *storage.Store, s slice) sliceResult {
-	result := m.compareSlice(m.ctx, digestRequest{Slice: s})
-	if !slices.Contains(result.odd, m.parts.Self) || store != m.parts.Machine.Store() {
-		return result
-	}
-	damage := m.newDamage(Contents, fmt.Sprintf("the contents of this node differ from those of %s in table %s, at entry %d",
-		m.names(result.agreeing), result.table, result.index))
-	damage.Table = result.table
-	m.mu.Lock()
-	m.known.trusted = result.agreeing
-	m.mu.Unlock()
-	store.Condemn(contentsError(damage.Cause))
-	m.noteStateDamage(damage)
-	return result
-}
-
-// resolveSuspicion compares the value that did not fit, and reports whether that has decided anything.
-func (m *Monitor) resolveSuspicion(known knownDamage) bool {
-	m.saveDamage()
-	result := m.examine(known.store, slice{From: known.suspicion.Key, Bytes: 1})
-	if !slices.Contains(result.agreeing, m.parts.Self) {
-		m.setNext(Suspected, "no majority of the voters has answered with equal contents, so nothing is replaced: start the members that are down")
-		return len(result.odd) > 0
-	}
-	m.mu.Lock()
-	cleared := m.known.mismatches == known.mismatches
-	if cleared {
-		m.known.suspicion = nil
-		known.store.Suspect(nil)
-	}
-	m.mu.Unlock()
-	if cleared {
-		m.log.Warn("a log entry did not fit the state, but this node has the contents of the majority", "reason", known.suspicion.Cause)
-		m.saveDamage()
-	}
-	return cleared
+	done = known.hint == nil || m.followHint(known)
+	return (known.suspicion == nil || m.resolveSuspicion(known)) && done
 }
 
 // observeState brings the description up to date with the store.
@@ -194,7 +113,7 @@ func (m *Monitor) observeState() {
 	m.mu.Lock()
 	replaced, repaired, folder := store != m.known.store, m.known.state, m.refills.folder
 	if replaced {
-		m.known.store, m.known.state, m.known.trusted, m.refills = store, nil, nil, refillState{}
+		m.known.store, m.known.state, m.refills = store, nil, refillState{}
 		if store.Damage() == nil { // otherwise the suspicion is about the new store
 			m.known.suspicion = nil
 		}
@@ -204,6 +123,9 @@ func (m *Monitor) observeState() {
 	switch {
 	case replaced && repaired != nil:
 		m.noteRepair(Repair{Damage: *repaired, Method: Refilled, Folder: folder})
+	case replaced && folder != "":
+		m.log.Warn("a snapshot has replaced the suspect state of this node without a verdict; the old state is kept", "file", folder)
+		fallthrough
 	case replaced:
 		m.config.Journal.Change(func(r *Record) { r.Verifying, r.Damage = nil, nil })
 	}

@@ -3,14 +3,42 @@ package integrity
 import (
 	"context"
 	"errors"
+	"slices"
+	"time"
 
 	"github.com/quorate/quorate/internal/transport"
 )
 
-var verifyMethod = method[struct{}, []string]{methodVerify, func(m *Monitor, ctx context.Context, _ transport.NodeID, _ struct{}) ([]string, error) {
-	found, err := m.verifyNow(ctx)
+var verifyMethod = method[time.Duration, []string]{methodVerify, (*Monitor).verifyNow}
+
+// verifyNow verifies all files at full speed. It returns the damage that this node has, or has had since the verification
+// began on another member, some time ago.
+func (m *Monitor) verifyNow(ctx context.Context, _ transport.NodeID, elapsed time.Duration) (found []string, err error) {
+	began := m.now().Add(-elapsed)
+	select {
+	case m.onDemand <- struct{}{}:
+		defer func() { <-m.onDemand }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	v := verification{monitor: m}
+	err = v.run(ctx)
+	record := m.Status()
+	if record.Damage != nil {
+		v.found = append(v.found, record.Damage.Cause)
+	}
+	for _, repair := range record.Repairs {
+		if repair.Damage.Found.After(began) {
+			v.found = append(v.found, repair.Damage.Cause)
+		}
+	}
+	if len(v.found) > 0 {
+		err = nil // an unusable state cannot be verified
+	}
+	slices.Sort(v.found)
+	found = slices.Compact(v.found)
 	return found[:min(len(found), repairsKept)], err
-}}
+}
 
 // Verification is the result of Verify.
 type Verification struct {
@@ -22,21 +50,21 @@ type Verification struct {
 	Incomplete error
 }
 
-// Verify makes all members verify their files, and then compares their contents, without pauses.
+// Verify compares the contents of all members, and then makes them verify their files, without pauses.
 func (m *Monitor) Verify(ctx context.Context) (v Verification, err error) {
 	done := make(chan struct{})
 	accepted := m.isStarted() && m.start(func() {
 		defer close(done)
 		ctx, cancel := m.whileRunning(ctx)
 		defer cancel()
-		members := m.parts.Group.Members()
-		v.Found, v.Errors = verifyMethod.askAll(ctx, m, members, struct{}{})
+		members, began := m.parts.Group.Members(), time.Now()
 		if len(members) > 1 {
 			var c Comparison
 			if c, v.Incomplete = m.compareAll(ctx, Comparison{Period: Period{Began: m.now()}}, false); v.Incomplete == nil {
 				v.Comparison = &c
 			}
 		}
+		v.Found, v.Errors = verifyMethod.askAll(ctx, m, members, time.Since(began))
 	})
 	if !accepted {
 		return Verification{}, errNotRunning

@@ -34,22 +34,6 @@ func (m *Monitor) verifyIfDue(running time.Duration) {
 	}
 }
 
-// verifyNow verifies all files at full speed, and returns the damage that this node has or has had meanwhile.
-func (m *Monitor) verifyNow(ctx context.Context) (found []string, err error) {
-	select {
-	case m.onDemand <- struct{}{}:
-		defer func() { <-m.onDemand }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-	v := verification{monitor: m}
-	err = v.run(ctx)
-	if damage := m.Status().Damage; damage != nil && !slices.Contains(v.found, damage.Cause) {
-		v.found = append(v.found, damage.Cause)
-	}
-	return v.found, err
-}
-
 // verification is one pass over the files of this node.
 type verification struct {
 	monitor *Monitor

@@ -85,9 +85,10 @@ type Damage struct {
 	SoundAt time.Time `json:"sound_at,omitzero"`
 	// Next says what the node does about it, or what an operator must do.
 	Next string `json:"next,omitempty"`
-	// Generation is that of the damaged state, and Key where a comparison has to look if the damage is Suspected.
-	Generation uint64 `json:"generation,omitempty"`
-	Key        []byte `json:"key,omitempty"`
+	// Generation is that of the damaged state, and Keys where a comparison has to look if the damage is Suspected. There
+	// are none if it has to look everywhere.
+	Generation uint64   `json:"generation,omitempty"`
+	Keys       [][]byte `json:"keys,omitempty"`
 }
 
 // Repair describes a repair.
@@ -137,7 +138,7 @@ func shorten(text string) string {
 
 // AddRepair records a repair.
 func (r *Record) AddRepair(repair Repair) {
-	repair.Damage.Next, repair.Damage.Key = "", nil
+	repair.Damage.Next, repair.Damage.Keys = "", nil
 	r.Repairs = appendNewest(r.Repairs, repair, repairsKept)
 	r.RepairCount++
 	if repair.Method == Refilled || repair.Method == Rejoined {

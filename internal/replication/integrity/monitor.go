@@ -14,6 +14,7 @@
 //	witness.go     answers those questions
 //	verdict.go     decides who differs, without I/O
 //	damage.go      what this node knows of its own damage
+//	doubt.go       a mismatch, or the report of another member, until a comparison has decided
 //	repair.go      refills the state, or stops the node
 //	journal.go     what outlasts a restart
 //
@@ -65,7 +66,7 @@ type Parts struct {
 	Stop func(error)
 }
 
-// Monitor watches the data of one node. Only Serve, Wake, Tolerate, AsideFolder and Status may be called before Start.
+// Monitor watches the data of one node. Restore is called when its state is open, and Start when it has joined its group.
 type Monitor struct {
 	config Config
 	log    *slog.Logger
@@ -85,6 +86,9 @@ type Monitor struct {
 	closed  bool
 	known   knownDamage
 	refills refillState
+	// loggedDifference identifies the difference that was logged last, at loggedAt.
+	loggedDifference string
+	loggedAt         time.Time
 }
 
 // New returns a monitor that does not run yet. It ends with ctx.
@@ -123,6 +127,13 @@ func (m *Monitor) Wait() {
 	m.mu.Unlock()
 	m.tasks.Wait()
 	m.witness.close()
+}
+
+// SaveProgress lets the next start continue the work in progress exactly where it has stopped. It is called after Wait.
+func (m *Monitor) SaveProgress() {
+	if record := m.config.Journal.Record(); m.isStarted() && (record.Verifying != nil || record.Comparing != nil) {
+		m.config.Journal.update(0, func(*Record) {})
+	}
 }
 
 // Wake makes the monitor look at the state and the log. It returns immediately.

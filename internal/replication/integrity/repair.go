@@ -2,6 +2,7 @@ package integrity
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -45,22 +46,25 @@ func (e *StopError) Unwrap() error { return e.Damage }
 
 // refillState is what AsideFolder needs and has decided for the current store.
 type refillState struct {
-	// expendable is true if the other members had a sound majority at the last look.
-	expendable bool
-	folder     string
+	// expendable is true if a majority of the voters, without this node, had equal contents at the last look. contested is
+	// true if this node has differed from another member while there was no majority.
+	expendable, contested bool
+	folder                string
+	// compareAt is the earliest time for the next thorough comparison.
+	compareAt time.Time
 	// deleted is true if the state was deleted to make room.
 	deleted bool
 }
 
-// AsideFolder is raftgroup.SnapshotOptions.AsideFolder. A state that was only suspect is not kept.
+// AsideFolder is raftgroup.SnapshotOptions.AsideFolder. A state that was suspect and never contested is not kept.
 func (m *Monitor) AsideFolder() string {
 	m.mu.Lock()
 	refills, damaged := m.refills, m.known.state != nil
 	m.mu.Unlock()
-	if !damaged || refills.deleted {
+	if !damaged && !refills.contested || refills.deleted {
 		return ""
 	}
-	folder := m.config.AsideFolder(!refills.expendable)
+	folder := m.config.AsideFolder(!refills.expendable || refills.contested)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.refills.folder = folder
@@ -90,26 +94,66 @@ func (m *Monitor) repair(known knownDamage) bool {
 		return false
 	}
 	sound, stateBytes := m.findSound(members)
-	expendable := hasSoundMajority(votersOf(members), sound)
-	m.mu.Lock()
-	m.refills.expendable = expendable
-	m.mu.Unlock()
-
-	refusal := m.config.Journal.Record().Refusal(m.config.NoRepair, m.now())
 	switch {
-	case refusal != "" && expendable && (unusable != nil || !m.config.NoRepair):
-		m.parts.Stop(&StopError{Damage: known.store.Damage(), Refusal: refusal})
-	case refusal != "":
-		m.setNext(kind, refusal+"; the node continues to vote")
 	case len(sound) == 0:
 		m.setNext(kind, "no sound member answers that runs this release: start or upgrade the other members, and keep this data directory; "+
 			"if all copies are damaged, restore a backup")
-	case group.Leader().ID == "":
-		m.setNext(kind, "the node refills its state once the cluster has a leader")
+		return false
+	case group.Leader().ID == "" || group.IsLeader():
+		m.setNext(kind, "the node waits until another member leads")
+		return false
+	}
+	refusal := m.config.Journal.Record().Refusal(m.config.NoRepair, m.now())
+	if refusal != "" && (!hasSoundMajority(votersOf(members), sound) || m.config.NoRepair && unusable == nil) {
+		m.setNext(kind, refusal+"; the node continues to vote")
+		return false
+	}
+
+	// A member may have damage that it does not know, and a copy of its state would give that damage a second vote.
+	c, err := m.compareThoroughly()
+	agreeing := intersection(sound, c.Agreeing)
+	expendable := err == nil && hasSoundMajority(votersOf(members), agreeing)
+	m.mu.Lock()
+	m.refills.expendable = expendable
+	m.mu.Unlock()
+	for _, d := range c.Differences {
+		sound = slices.DeleteFunc(sound, func(id transport.NodeID) bool { return slices.Contains(d.Odd, id) })
+	}
+	switch {
+	case err == errResting || m.ctx.Err() != nil:
+	case c.isContested() || len(sound) == 0:
+		m.setNext(kind, "the other members differ too, so nothing is replaced: keep all data directories, and compare the table that the status names")
+	case refusal != "" && expendable:
+		m.parts.Stop(&StopError{Damage: known.store.Damage(), Refusal: refusal})
+	case refusal != "":
+		m.setNext(kind, refusal+"; the node continues to vote")
+	case expendable:
+		return m.refill(known, anyOf(members, agreeing), stateBytes, true)
 	default:
-		return m.refill(known, m.chooseSource(members, sound, known.trusted), stateBytes, expendable)
+		return m.refill(known, anyOf(members, sound), stateBytes, false)
 	}
 	return false
+}
+
+// thoroughRest is how many times as long as a thorough comparison took the next one waits.
+const thoroughRest = 10
+
+var errResting = errors.New("the members were compared a moment ago")
+
+// compareThoroughly compares all contents without pauses, unless this node has just done so.
+func (m *Monitor) compareThoroughly() (Comparison, error) {
+	began := time.Now()
+	m.mu.Lock()
+	resting := began.Before(m.refills.compareAt)
+	m.mu.Unlock()
+	if resting {
+		return Comparison{}, errResting
+	}
+	c, err := m.compareAll(m.ctx, Comparison{Period: Period{Began: m.now()}}, false)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.refills.compareAt = time.Now().Add(thoroughRest * c.worked)
+	return c, err
 }
 
 // findSound returns the other members that know no damage of their own, and the size of the smallest of their states.
@@ -128,14 +172,10 @@ func (m *Monitor) findSound(members []raftgroup.Member) (sound []transport.NodeI
 	return sound, stateBytes
 }
 
-// chooseSource picks one of the sound members, if possible from the majority that has outvoted this node. The choice is
-// random, so that a member which cannot send does not block the repair.
-func (m *Monitor) chooseSource(members []raftgroup.Member, sound, trusted []transport.NodeID) transport.Member {
-	if both := intersection(sound, trusted); len(both) > 0 {
-		sound = both
-	}
-	slices.Sort(sound)
-	return only(members, []transport.NodeID{sound[rand.N(len(sound))]})[0].Member
+// anyOf picks one of some members at random, so that a member which cannot send does not block the repair.
+func anyOf(members []raftgroup.Member, ids []transport.NodeID) transport.Member {
+	candidates := only(members, ids)
+	return candidates[rand.N(len(candidates))].Member
 }
 
 func (m *Monitor) refill(known knownDamage, source transport.Member, stateBytes int64, expendable bool) bool {
@@ -145,7 +185,7 @@ func (m *Monitor) refill(known knownDamage, source transport.Member, stateBytes 
 	}
 	m.setNext(kind, "the node refills its state from "+m.parts.Name(source.ID))
 	var err error
-	if !m.config.MakeRoom(stateBytes) && expendable {
+	if !m.config.MakeRoom(stateBytes) && expendable && !m.isContested() {
 		m.mu.Lock()
 		m.refills.deleted = true
 		m.mu.Unlock()
@@ -160,4 +200,10 @@ func (m *Monitor) refill(known knownDamage, source transport.Member, stateBytes 
 	}
 	m.observeState()
 	return err == nil
+}
+
+func (m *Monitor) isContested() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.refills.contested
 }

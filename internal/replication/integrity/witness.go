@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate/internal/statemachine"
@@ -82,6 +83,14 @@ type witness struct {
 	mu     sync.Mutex
 	closed bool
 	open   map[recordingKey]recording
+	// unreadable is the last slice with a damaged block; may be nil. Pebble takes up to a second to diagnose such a block,
+	// at each read.
+	unreadable atomic.Pointer[unreadableSlice]
+}
+
+type unreadableSlice struct {
+	store *storage.Store
+	slice slice
 }
 
 type recordingKey struct {
@@ -96,7 +105,7 @@ type recording struct {
 
 // prepare begins a recording, which ends by itself if the second round does not come.
 func (m *Monitor) prepare(_ context.Context, from transport.NodeID, token uint64) (index uint64, err error) {
-	if err := m.parts.Machine.Store().Damage(); errors.Is(err, storage.ErrDamaged) {
+	if err := m.parts.Machine.Store().Unusable(); err != nil {
 		return 0, err
 	}
 	w, key := &m.witness, recordingKey{from, token}
@@ -150,6 +159,11 @@ func (m *Monitor) digest(ctx context.Context, from transport.NodeID, request dig
 		return digest{}, errors.New("the request has come too late")
 	}
 	defer r.Close()
+	store := m.parts.Machine.Store()
+	if known, damage := m.witness.unreadable.Load(), store.Damage(); known != nil && damage != nil && known.store == store &&
+		bytes.Equal(known.slice.From, request.Slice.From) && known.slice.Bytes <= request.Slice.Bytes {
+		return digest{}, damage
+	}
 	ctx, cancel := context.WithTimeout(ctx, digestTimeouts*m.parts.ElectionTimeout/2)
 	defer cancel()
 	view, err := r.At(ctx, request.Index)
@@ -158,8 +172,11 @@ func (m *Monitor) digest(ctx context.Context, from transport.NodeID, request dig
 	}
 	began := time.Now()
 	d, err := view.Digest(request.Slice.From, min(request.Slice.Bytes, sliceBytesMax))
-	if err != nil {
+	if errors.Is(err, storage.ErrDamaged) {
+		m.witness.unreadable.Store(&unreadableSlice{store, request.Slice})
 		m.Wake()
+	}
+	if err != nil {
 		return digest{}, err
 	}
 	meta := view.Meta()
@@ -169,7 +186,7 @@ func (m *Monitor) digest(ctx context.Context, from transport.NodeID, request dig
 func (m *Monitor) takeReport(_ context.Context, _ transport.NodeID, r report) (struct{}, error) {
 	if r.Differs != nil {
 		// Rows may have been added since, and the slice must still reach the same record.
-		m.addHint(slice{r.Differs.From, 2 * min(r.Differs.Bytes, sliceBytesMax)})
+		m.addHint(hint{slice: slice{r.Differs.From, 2 * min(r.Differs.Bytes, sliceBytesMax)}})
 	}
 	if result := r.Result; result != nil && len(result.Differences) <= differencesMax {
 		result.Ended = m.now()
