@@ -31,6 +31,11 @@ func replaced(leader transport.NodeID, reason Reason, ago ...time.Duration) circ
 	}
 }
 
+// damaged sets the conditions of the leader and of the two voters.
+func damaged(own, a, b condition) circumstance {
+	return func(s *situation) { s.condition, s.voters[0].condition, s.voters[1].condition = own, a, b }
+}
+
 func TestDecide(t *testing.T) {
 	type all = []circumstance
 	preferB := func(s *situation) { s.voters[1].priority = 5 }
@@ -49,6 +54,14 @@ func TestDecide(t *testing.T) {
 		"an operation outranks a migration":     {all{migration, unknown}, "unknown-operation [b]"},
 		"a migration outranks priority":         {all{preferB, migration}, "migration [a]"},
 		"a failed attempt lets lower ones pass": {all{slowDisk, unknown, func(s *situation) { s.retryAt[ReasonSlowDisk] = s.now.Add(1) }}, "unknown-operation [b]"},
+
+		"damage outranks health":              {all{damaged(distrusted, sound, sound), slowDisk}, "damaged [a b]"},
+		"equal damage changes nothing":        {all{damaged(distrusted, distrusted, unusable)}, ""},
+		"the least damaged voter comes first": {all{damaged(unusable, distrusted, sound)}, "damaged [b a]"},
+		"a damaged voter is no successor":     {all{damaged(sound, distrusted, sound), slowDisk}, "slow-disk [b]"},
+		"unless the leader shuts down":        {all{damaged(sound, distrusted, sound), claimed(ReasonShutdown)}, "shutdown [b a]"},
+		"a leader that can serve cools down":  {all{damaged(distrusted, sound, sound), replaced("a", ReasonDamaged, 1)}, ""},
+		"a leader that cannot serve does not": {all{damaged(unusable, sound, unusable), replaced("b", ReasonDamaged, 1)}, "damaged [a]"},
 
 		"priority orders successors":         {all{preferB, claimed(ReasonShutdown)}, "shutdown [b a]"},
 		"an unhealthy voter comes last":      {all{unhealthyA, claimed(ReasonShutdown)}, "shutdown [b a]"},

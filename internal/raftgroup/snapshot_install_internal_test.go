@@ -24,7 +24,7 @@ func TestSnapshotStore_Install(t *testing.T) {
 	if rest, err := io.ReadAll(body); meta.Index != 48 || len(rest) > 0 || err != nil {
 		t.Errorf("the staged snapshot is %+v with %d bytes (%v)", meta, len(rest), err)
 	}
-	index, term, err := s.installStaged()
+	index, term, err := s.installStaged(nil)
 	if index != 48 || term != 1 || err != nil {
 		t.Errorf("installStaged is %d, %d (%v)", index, term, err)
 	}
@@ -32,7 +32,7 @@ func TestSnapshotStore_Install(t *testing.T) {
 	if s.machine.Meta() != from.machine.Meta() {
 		t.Errorf("%+v became %+v", from.machine.Meta(), s.machine.Meta())
 	}
-	if _, _, err := s.installStaged(); err == nil {
+	if _, _, err := s.installStaged(nil); err == nil {
 		t.Error("it was installed twice")
 	}
 }
@@ -44,7 +44,7 @@ func TestSnapshotStore_Install_OlderThanTheState(t *testing.T) {
 	mustSucceed(t, s.receive(from))
 	// Entries that are queued for the state machine are applied before raft restores the snapshot.
 	s.apply(11, 30)
-	index, _, err := s.installStaged()
+	index, _, err := s.installStaged(nil)
 	if index != 20 || err != nil {
 		t.Errorf("installStaged is %d (%v)", index, err)
 	}
@@ -59,7 +59,7 @@ func TestSnapshotStore_Install_OlderThanTheNewest(t *testing.T) {
 	s := newTestStore(t, vfs.NewMem()).apply(1, 10)
 	mustSucceed(t, s.receive(from))
 	s.apply(11, 30).snapshot(30)
-	if _, _, err := s.installStaged(); !errors.Is(err, errStale) {
+	if _, _, err := s.installStaged(nil); !errors.Is(err, errStale) {
 		t.Errorf("installStaged: %v", err)
 	}
 	s.mustHave(30, 30, "state-1")
@@ -71,7 +71,7 @@ func TestSnapshotStore_DiscardStaged(t *testing.T) {
 	mustSucceed(t, s.receive(from), s.discardStaged())
 	s.mustHave(0, 10, "state-1")
 	mustSucceed(t, s.receive(from))
-	_, _, err := s.installStaged()
+	_, _, err := s.installStaged(nil)
 	mustSucceed(t, err)
 	s.mustHave(20, 20, "state-2")
 }
@@ -94,7 +94,7 @@ func TestSnapshotStore_Install_FailedWrite(t *testing.T) {
 		mustSucceed(t, s.receive(from))
 		noting.Store(true)
 		left.Store(int64(fail))
-		_, _, err := s.installStaged()
+		_, _, err := s.installStaged(nil)
 		noting.Store(false)
 		if err == nil {
 			if fail < 4 {

@@ -195,7 +195,7 @@ func TestSnapshotSink_Close_AfterAnotherWasInstalled(t *testing.T) {
 			s := newTestStore(t, disk).apply(1, 10)
 			own := s.begin(10)
 			mustSucceed(t, s.receive(from))
-			_, _, err := s.installStaged()
+			_, _, err := s.installStaged(nil)
 			mustSucceed(t, err)
 			if end == "close" {
 				if err := own.Close(); !errors.Is(err, errStale) {
@@ -276,7 +276,7 @@ func TestSnapshotReader_AfterTheStateWasReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustSucceed(t, s.receive(from))
-	_, _, err = s.installStaged()
+	_, _, err = s.installStaged(nil)
 	mustSucceed(t, err)
 	if _, err := source.Read(make([]byte, 8)); !errors.Is(err, errReplaced) {
 		t.Errorf("Read: %v", err)
@@ -297,7 +297,7 @@ func TestSnapshotStore_Crash(t *testing.T) {
 		}
 		came := c.during(func() {
 			mustSucceed(t, s.receive(from))
-			_, _, err := s.installStaged()
+			_, _, err := s.installStaged(nil)
 			mustSucceed(t, err)
 		})
 		for i, disk := range came {

@@ -290,3 +290,24 @@ func FuzzMerge(f *testing.F) {
 		must(t, s.Err())
 	})
 }
+
+// A patch that does not fit changes the value that the state has, or leaves a value that is too short.
+func TestMergeTolerating(t *testing.T) {
+	s, right := mustOpenMem(t), value(seeded(1), 2000)
+	flipped := bytes.Clone(right)
+	flipped[1000] ^= 1
+	mustPut(t, s, 1, "long", string(right), "short", "x")
+	patch := entry.Diff(nil, flipped, append(flipped[:2000:2000], 'a'))
+	var asked []string
+	must(t, s.MergeTolerating(encoded(
+		entry.Write{Key: []byte("dlong"), Patch: patch}, entry.Write{Key: []byte("dshort"), Patch: patch},
+		entry.Write{Key: []byte("dwhole"), Value: []byte("y")},
+	), storage.Meta{Index: 2, Revision: 2}, func(key []byte) bool {
+		asked = append(asked, string(key))
+		return s.Meta().Index == 1 // nothing is visible yet
+	}))
+	mustEqual(t, s, model{"dlong": string(right) + "a", "dshort": "x", "dwhole": "y"})
+	if len(asked) != 2 {
+		t.Errorf("the patches that did not fit are %q", asked)
+	}
+}

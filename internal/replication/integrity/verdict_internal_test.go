@@ -1,0 +1,66 @@
+package integrity
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/quorate/quorate/internal/transport"
+)
+
+func TestJudge(t *testing.T) {
+	kinds := map[rune]digest{
+		'x': {First: []byte("dkv\x00a"), Next: []byte("dkv\x00m"), Hash: 1},
+		'y': {First: []byte("dkv\x00a"), Next: []byte("dkv\x00k"), Hash: 2},
+		'z': {First: []byte("dlater\x00a"), Next: []byte("dlater\x01"), Hash: 3}, // it lacks the table
+		'r': {First: []byte("dkv\x00a"), Next: []byte("dkv\x00m"), Hash: 1, Revision: 1},
+		'e': {},
+	}
+	// The members are a, b, c and so on. A dash is silent, and those after the bar have no vote.
+	for members, want := range map[string]string{
+		"xxx":    `[a b c] [] "" m`,
+		"xx-":    `[a b] [] "" m`,
+		"x--":    `[] [] "" m`,
+		"yxx":    `[b c] [a] "kv" m`,
+		"xy-":    `[] [] "kv" k`,
+		"xyz":    `[] [] "kv" k`,
+		"xy":     `[] [] "kv" k`,
+		"zxx":    `[b c] [a] "kv" m`,
+		"xxe":    `[a b] [c] "kv" m`,
+		"eex":    `[a b] [c] "kv" end`,
+		"xrx":    `[a c] [b] "(revision)" m`,
+		"xxy--":  `[] [] "kv" k`,
+		"xxyyx":  `[a b e] [c d] "kv" m`,
+		"xy-|yy": `[] [] "kv" k`,
+		"xx-|yx": `[a b e] [d] "kv" m`,
+	} {
+		var voters []transport.NodeID
+		digests := make(map[transport.NodeID]digest)
+		votes, _, _ := strings.Cut(members, "|")
+		for i, kind := range strings.ReplaceAll(members, "|", "") {
+			id := transport.NodeID(rune('a' + i))
+			if i < len(votes) {
+				voters = append(voters, id)
+			}
+			if kind != '-' {
+				digests[id] = kinds[kind]
+			}
+		}
+		v, next := judge(voters, digests), "end"
+		if v.next != nil {
+			next = string(v.next[len(v.next)-1:])
+		}
+		if got := fmt.Sprintf("%v %v %q %s", v.agreeing, v.odd, v.table, next); got != want || v.differs != (v.table != "") {
+			t.Errorf("%s: %s, want %s", members, got, want)
+		}
+	}
+}
+
+// A faulty member must not make a comparison repeat a slice forever.
+func TestDigest_Follows(t *testing.T) {
+	for d, want := range map[[2]string]bool{{"db", "dc"}: true, {"da", "dc"}: false, {"db", "db"}: false, {"db", ""}: false} {
+		if got := (digest{First: []byte(d[0]), Next: []byte(d[1])}).follows([]byte("db")); got != want {
+			t.Errorf("%q: %v", d, got)
+		}
+	}
+}
