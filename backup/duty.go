@@ -69,11 +69,17 @@ func (d *duty) step(ctx context.Context) {
 	} else {
 		d.cancelJob()
 	}
+	damage := backupRefusal(r.status.Integrity)
+	if damage != nil {
+		d.cancelJob()
+		d.report(backingUp, damage)
+	}
 	if !r.confirmed {
 		return
 	}
+	d.own.record.noteDamage(r.status, r.now)
 	// A first backup makes the cluster a current history, so the record must already say what it replaces.
-	if recorded := d.writeRecord(ctx, r); admitted && (recorded || d.own.established) {
+	if recorded := d.writeRecord(ctx, r); admitted && damage == nil && (recorded || d.own.established) {
 		d.startJob(ctx, r, refused == nil && recorded)
 	}
 }

@@ -50,7 +50,7 @@ func (d *duty) startJob(ctx context.Context, r round, sole bool) {
 	}
 	age := r.now.Sub(newest.name.made)
 	changed := d.isOutdated(newest, r)
-	if due := d.needsBase() || changed && (age < 0 || age >= d.schedule.Every); !due {
+	if due := d.needsBase() || d.own.record.distrusts(newest, r.now) || changed && (age < 0 || age >= d.schedule.Every); !due {
 		d.report(backingUp, nil) // another member may have made it
 	} else if d.mayBackUp.due() {
 		name := backupName{d.service, r.status.AppliedIndex, r.now}

@@ -49,6 +49,10 @@ type record struct {
 	Found map[string]mark `json:"found,omitempty"`
 	// Replaces has the histories that the cluster has taken over from, as they ended.
 	Replaces map[string]mark `json:"replaces,omitempty"`
+	// Holds has the damage for which retention keeps older files, by the id of the member.
+	Holds map[string]hold `json:"holds,omitempty"`
+	// BackupDue is when wrong contents of a member have last become known. A backup from before must not stay the newest.
+	BackupDue time.Time `json:"backup_due,omitzero"`
 }
 
 // checkpoint says that no write after the log entry Index was acknowledged before Time.

@@ -9,8 +9,8 @@ import (
 // started again while production is down.
 const refusalKept = 30 * 24 * time.Hour
 
-// expired returns the names of the files that no moment from cutoff on needs, in the order in which to delete them.
-// own must be the only current history, and its newest backup must have been read back.
+// expired returns the names of the files that no moment from cutoff on needs and no hold keeps, in the order in which to
+// delete them. own must be the only current history, and its newest backup must have been read back.
 func (c *catalog) expired(own *history, cutoff time.Time) (names []string) {
 	for _, h := range c.histories {
 		if h != own && c.endedBefore(h, cutoff) {
@@ -28,7 +28,8 @@ func (c *catalog) expired(own *history, cutoff time.Time) (names []string) {
 			}
 		}
 	}
-	return names
+	held := own.heldFiles()
+	return slices.DeleteFunc(names, func(name string) bool { return held[name] })
 }
 
 // baseAt returns the position of the newest backup from before a time, or -1. All later moments are restored from

@@ -44,7 +44,8 @@ type Schedule struct {
 	// of sessions are no data. Default 1 hour.
 	Every time.Duration
 	// Keep is the retention period for point-in-time restore. Default 7 days. However short it is, the newest backup
-	// and the log after it stay.
+	// and the log after it stay. So do the last backup from before damage to the state of a member and the log after it,
+	// until 7 days after the repair.
 	Keep time.Duration
 	// Replaces lists the ids, or id prefixes of at least 8 digits, of clusters from which this cluster takes over
 	// the location once they have stopped. Their files are deleted as they leave the window of Keep. A cluster
@@ -55,7 +56,8 @@ type Schedule struct {
 }
 
 // Scheduler makes the backups of a node's cluster, and archives its log. One member is on duty at a time: the leader
-// if it has a Scheduler, and otherwise the member with the lowest id that has one.
+// if it has a Scheduler, and otherwise the member with the lowest id that has one. A member whose state is damaged makes
+// no backups: it gives up leadership, and leaves the duty to a sound member.
 type Scheduler struct {
 	schedule Schedule // with its defaults
 	reporter
@@ -198,6 +200,9 @@ func isOnDuty(status node.Status, standsIn bool) bool {
 	return knowsMembers(status) && !slices.ContainsFunc(status.Members, func(m node.Member) bool {
 		if m.ID == status.Leader {
 			return m.Backups || !m.Reached && !standsIn
+		}
+		if damaged := m.Integrity.Damage.ConcernsState(); m.ID != status.ID && damaged != status.Integrity.Damage.ConcernsState() {
+			return m.Backups && m.Reached && !damaged
 		}
 		return m.Backups && m.Reached && m.ID < status.ID
 	})
