@@ -7,14 +7,19 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/node"
 )
 
-// NewCollector returns a collector of the metrics of a node.
-func NewCollector(config Config) prometheus.Collector { return collector{config} }
+// NewCollector returns a collector of the metrics of a node. Use the same collector for all scrapes, because it measures
+// for how long the node has been waiting for a verification.
+func NewCollector(config Config) prometheus.Collector { return collector{config, new(checkWaits)} }
 
-type collector struct{ Config }
+type collector struct {
+	Config
+	waits *checkWaits
+}
 
 // Describe implements prometheus.Collector. It describes nothing, which leaves the checks to each scrape: a metric
 // and its description are one line here.
@@ -30,6 +35,8 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	s.members(status)
 	s.calls(counts)
 	s.storage(counts)
+	s.damage(status)
+	s.checks(status, platform.Of(c.Node).Now(), c.Node.VerifyOverdueAfter(), c.waits)
 	s.jobs(status.Jobs, counts.JobFailures)
 	s.gauge("indexes_not_ready", "Table indexes that are pending, being filled or being deleted.", float64(len(status.Indexes)))
 	s.gauge("migrations_unfinished", "Tables with a pending or running migration.", float64(len(status.Migrations)))
@@ -120,8 +127,8 @@ func (s scrape) members(status node.Status) {
 
 // backups adds the metrics of the cluster's backups, as the node with a name sees them.
 func (s scrape) backups(b node.BackupStatus, name string) {
-	s.gauge("backup_last_success_timestamp_seconds", "When the newest regular backup was up to date; 0 if there is none.", float64(max(b.Last.Unix(), 0)))
-	s.gauge("backup_log_archived_timestamp_seconds", "Time up to which the archived log has all writes; 0 if none is known.", float64(max(b.Archived.Unix(), 0)))
+	s.gauge("backup_last_success_timestamp_seconds", "When the newest regular backup was up to date; 0 if there is none.", timestamp(b.Last))
+	s.gauge("backup_log_archived_timestamp_seconds", "Time up to which the archived log has all writes; 0 if none is known.", timestamp(b.Archived))
 	s.gauge("backup_has_member", "1 if a member that answers this node makes the backups.", oneIf(b.Member != ""))
 	s.gauge("backup_failing", "1 if the status of the backups has an error.", oneIf(b.Error != ""))
 	s.gauge("backup_refused", "1 if another cluster owns or shares the backup location.", oneIf(b.Refused))

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -20,6 +21,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/test/memdisk"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
@@ -134,7 +136,8 @@ func TestPrometheus_EachAlertFires(t *testing.T) {
 		p.await(strings.NewReplacer("$job", "quorate", "$__rate_interval", "1m").Replace(query.Expr), func() {})
 	}
 
-	provoked := []string{"NoNodeServes"} // by alerts_test.yaml: a leader that cannot serve soon gives up its office
+	// By alerts_test.yaml: a leader that cannot serve soon gives up its office, and a member that differs is soon repaired.
+	provoked := []string{"NoNodeServes", "MembersDiffer"}
 	provoke := func(alert string, fault func()) {
 		t.Helper()
 		p.await(`ALERTS{alertname="`+alert+`", alertstate="firing"}`, fault)
@@ -176,6 +179,18 @@ func TestPrometheus_EachAlertFires(t *testing.T) {
 		}
 	})
 	provoke("LeaderChanges", func() { _, _ = n1.MakeLeader(t.Context(), "n2"), n1.MakeLeader(t.Context(), "n1") })
+	verify := func() {
+		impatient, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		_, _ = n1.Verify(impatient)
+	}
+	memdisk.Overwrite(t, n2.disk, "data", "node.json")
+	provoke("DataRepaired", verify)
+	for _, alert := range []string{"VerificationOverdue", "ComparisonOverdue"} {
+		provoke(alert, func() { n1.clockOffset.Add(int64(2 * time.Hour)) })
+	}
+	n1.clockOffset.Store(0)
+	testkit.WaitFor(t, "a backup, which flushes the state to its files", func() error { return n1.Backup(t.Context(), io.Discard) })
 	n3.stop()
 	for _, alert := range []string{"NodeDown", "MemberUnreached", "NothingMayFail"} {
 		provoke(alert, func() {})
@@ -184,6 +199,8 @@ func TestPrometheus_EachAlertFires(t *testing.T) {
 	n2.stop()
 	provoke("NoMajority", func() {})
 	provoke("NoLeader", func() {})
+	memdisk.Overwrite(t, n1.disk, "data", "state-*", "*.sst")
+	provoke("DataDamaged", verify)
 	startMachine(t, n1.network, "alone", nil, onlyN2BacksUp).serve(t, targets[2])
 	provoke("TwoClusters", func() {})
 	provoke("NodeNotReady", func() {})

@@ -8,11 +8,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/ports"
 	"github.com/quorate/quorate/internal/raftgroup"
+	"github.com/quorate/quorate/metrics"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/web"
@@ -29,6 +32,8 @@ type instance struct {
 	dashboard *web.Dashboard
 	http      *httpapi.Server
 	resp      *respapi.Server
+	// collector serves Config.Metrics. It remembers earlier scrapes.
+	collector prometheus.Collector
 	// handler is the handler of http with its check of the header Host, for Server.ServeHTTP.
 	handler http.Handler
 	// mounted is the requests in Server.ServeHTTP.
@@ -105,6 +110,7 @@ func (s *Server) start(listeners ports.Listeners) (*instance, error) {
 	in.users = auth.New(n, s.logins())
 	in.resp = s.newRESP(in, config.RESP)
 	in.http = s.newHTTP(in)
+	in.collector = metrics.NewCollector(s.metricsOf(in))
 	in.handler = in.http.CheckHost(in.http.Handler())
 	s.current = in
 	s.announce()

@@ -89,6 +89,6 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	in := s.current
 	s.mu.Unlock()
 	if in != nil {
-		metrics.NewCollector(s.metricsOf(in)).Collect(out)
+		in.collector.Collect(out)
 	}
 }

@@ -50,7 +50,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} does not respond. If it has stopped itself, for example because its state diverged, the last line of its log says why.'
+          summary: '{{ $labels.instance }} does not respond. If it has stopped itself, for example because its data is damaged and was not repaired, the last line of its log says why.'
 
       - alert: TwoClusters
         expr: count by (job) (count by (job, cluster_id) (quorate_build_info{cluster_id!=""})) > 1
@@ -109,6 +109,44 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The clocks of {{ $labels.instance }} and {{ $labels.member }} differ by {{ $value | humanizeDuration }}.
+
+      - alert: DataDamaged
+        # Damage that is repaired sooner causes only DataRepaired.
+        expr: quorate_integrity_damage > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} has damage of the kind {{ $labels.kind }} that is not repaired yet. `quorate status` shows the next step.'
+
+      - alert: MembersDiffer
+        expr: max by (job) (quorate_integrity_differing_tables) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The members have different contents in {{ $value }} tables. `quorate status` names the tables and the members.
+
+      - alert: DataRepaired
+        expr: time() - (quorate_integrity_repaired_timestamp_seconds > 0) < 86400
+        for: 0s
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has repaired damaged data within the last day. Check its disk and its memory; `quorate status` shows the cause.'
+
+      - alert: VerificationOverdue
+        # The limit grows with the size of the data and with --verify-interval.
+        expr: quorate_integrity_wait_seconds{check="verification"} > ignoring (check) quorate_integrity_wait_limit_seconds
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has not finished verifying its files for {{ $value | humanizeDuration }}. Its log or `quorate verify` says why.'
+
+      - alert: ComparisonOverdue
+        # Only a leader waits for a comparison, and only if another member can take part.
+        expr: quorate_integrity_wait_seconds{check="comparison"} > ignoring (check) quorate_integrity_wait_limit_seconds
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The contents of the members have not been compared for {{ $value | humanizeDuration }}. `quorate verify` says why.
 
       - alert: BackupOld
         # A member that takes over needs a moment to find the newest backup.

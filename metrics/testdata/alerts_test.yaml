@@ -64,3 +64,26 @@ tests:
       - expr: count by (alertname, kind) (ALERTS{alertname="JobFailing", alertstate="firing"})
         eval_time: 5m
         exp_samples: [{labels: '{alertname="JobFailing", kind="trigger"}', value: 1}]
+
+  - name: members keep differing in one cluster, and are repaired within a minute in another
+    interval: 30s
+    input_series:
+      - {series: 'quorate_integrity_differing_tables{job="quorate-a", instance="a1"}', values: 1x10}
+      - {series: 'quorate_integrity_differing_tables{job="quorate-a", instance="a2"}', values: 0x10}
+      - {series: 'quorate_integrity_differing_tables{job="quorate-b", instance="b1"}', values: 0x8 1 1}
+      - {series: 'quorate_integrity_damage{job="quorate-b", instance="b1", kind="contents"}', values: 0x8 1 1}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertname=~"MembersDiffer|Data.*", alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="MembersDiffer", job="quorate-a"}', value: 1}]
+
+  - name: a repair is reported for a day, and a node that was never repaired is not
+    interval: 1m
+    input_series:
+      - {series: 'quorate_integrity_repaired_timestamp_seconds{job="quorate", instance="n1"}', values: 60x1500}
+      - {series: 'quorate_integrity_repaired_timestamp_seconds{job="quorate", instance="n2"}', values: 0x1500}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="DataRepaired"})
+        eval_time: 23h
+        exp_samples: [{labels: '{instance="n1"}', value: 1}]
+      - {expr: 'ALERTS{alertname="DataRepaired"}', eval_time: 25h, exp_samples: []}
