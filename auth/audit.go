@@ -77,6 +77,8 @@ func checkAdmin(ctx context.Context, users *acl.List) error {
 	login := acl.OriginOf(ctx).Login
 	switch user := users.LoggedIn(login); {
 	case login == "":
+	case users.IsZero():
+		return errNoState
 	case user == nil:
 		return internal.ErrRevoked
 	case !user.IsAdmin():

@@ -95,8 +95,21 @@ func (u *Users) Refresh(ctx context.Context) error {
 // Exists reports whether the state of this node has a user.
 func (u *Users) Exists(name string) bool { return u.list().Named(name) != nil }
 
-// InUse reports whether there is a secret, a password or any user other than a default user that
+var errNoState = quorate.Errorf(quorate.CodeUnavailable, "this node cannot check logins, because it cannot read its state: use another node")
+
+// Available returns an error with quorate.CodeUnavailable while the node cannot read its users, as when its state is
+// damaged and not refilled yet. Only root can log in then. A server sends this error instead of asking for a login, so
+// that the client tries another node.
+func (u *Users) Available() error {
+	if u.list().IsZero() {
+		return errNoState
+	}
+	return nil
+}
+
+// InUse reports whether there is a secret, a password or any known user other than a default user that
 // needs no login.
 func (u *Users) InUse() bool {
-	return u.config.Secret != nil || u.config.Password != "" || !u.list().OnlyAnonymous()
+	users := u.list()
+	return u.config.Secret != nil || u.config.Password != "" || !users.IsZero() && !users.OnlyAnonymous()
 }

@@ -35,7 +35,11 @@ func (u *Users) Rights(s Session) *acl.User {
 	if s.rootPassword != "" && !u.config.Secret.IsRootPassword(s.rootPassword) {
 		return nil
 	}
-	return u.list().LoggedIn(s.origin.Login)
+	users := u.list()
+	if s.rootPassword != "" && users.IsZero() {
+		users = acl.Load(nil) // root is the same in every state, and must be able to read the status
+	}
+	return users.LoggedIn(s.origin.Login)
 }
 
 // Anonymous returns the session of a client at an address that has not sent a password, and false if a
@@ -70,6 +74,10 @@ func (u *Users) Login(ctx context.Context, address, name, password string) (Sess
 		return s, nil
 	}
 	users := u.list()
+	if users.IsZero() {
+		u.delayFailure(ctx) // it may have been a guess at the password of root
+		return Session{}, errNoState
+	}
 	login, err := u.find(ctx, users, address, name, password)
 	if err == errWrongPassword {
 		u.delayFailure(ctx)

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"strings"
@@ -41,10 +42,11 @@ func (s *Server) login(r *http.Request) (context.Context, error) {
 		ours = s.users.Refresh(refreshing) == nil && s.users.InUse()
 	}
 	if !ours {
+		unavailable := s.users.Available() // first: the users may arrive at any moment
 		if session, ok := s.users.Anonymous(address); ok {
 			return session.Context(ctx), nil
 		}
-		return nil, errNoLogin
+		return nil, cmp.Or[error](unavailable, s.users.Available(), errNoLogin)
 	}
 	name, password, ok := r.BasicAuth()
 	if scheme, token, _ := strings.Cut(header, " "); strings.EqualFold(scheme, "Bearer") {

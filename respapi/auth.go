@@ -1,6 +1,7 @@
 package respapi
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -70,8 +71,26 @@ func (c *conn) authenticate(user, password []byte) error {
 func (c *conn) setSession(session auth.Session, authenticated bool) {
 	c.info.session.Store(&session)
 	c.authenticated = authenticated
+	c.usersUnavailable = nil
 	c.reader.trusted.Store(authenticated)
 	c.reader.reader.SetLimits(c.limits())
+}
+
+// setAnonymous makes the client one that has sent no password.
+func (c *conn) setAnonymous() {
+	users := c.server.config.Users
+	unavailable := users.Available() // first: the users may arrive at any moment
+	c.setSession(users.Anonymous(c.address))
+	if !c.authenticated {
+		c.usersUnavailable = cmp.Or(unavailable, users.Available())
+	}
+}
+
+// retryAnonymous decides again about a client that has connected while the node could not read its users.
+func (c *conn) retryAnonymous() {
+	if c.usersUnavailable != nil {
+		c.setAnonymous()
+	}
 }
 
 // rights returns the user of a client in the state of this node, nil if it has no valid login. Any
@@ -102,6 +121,7 @@ func (c *conn) endRevoked() bool {
 		return false
 	}
 	c.setSession(auth.Session{}, false)
+	c.usersUnavailable = c.server.config.Users.Available()
 	return true
 }
 

@@ -41,6 +41,8 @@ type conn struct {
 
 	// authenticated is true if the client has logged in, or need not.
 	authenticated bool
+	// usersUnavailable is set if the client is not authenticated, and the node could not read its users at the last look.
+	usersUnavailable error
 	// database is the selected one, or noDatabase.
 	database  int
 	dialect   dialect
@@ -83,7 +85,7 @@ func newConn(s *Server, id uint64, nc, wire net.Conn) *conn {
 	c.reader.reader = resp.NewReader(&c.reader, c.limits())
 	c.info.init(id, nc)
 	c.port = share.Port(c.info.remote)
-	c.setSession(s.config.Users.Anonymous(c.address))
+	c.setAnonymous()
 	return c
 }
 
@@ -195,6 +197,7 @@ func (c *conn) dispatchAll(calls []resp.Call) {
 	c.work = c.server.turns.Work()
 	c.work.Add(words)
 	defer c.work.Pause() // before the replies are written, which waits for the client
+	c.retryAnonymous()
 	revoked := c.endRevoked()
 	c.away.outage = nil
 	for _, call := range calls {
@@ -282,6 +285,9 @@ func errorf(format string, args ...any) *Error {
 
 // reject answers a call that is not executed.
 func (c *conn) reject(cmd *command, err error) {
+	if own, ok := errors.AsType[*Error](err); ok && own.Prefix == prefixLogin && c.usersUnavailable != nil {
+		err = c.usersUnavailable
+	}
 	if cmd != nil {
 		cmd.stats.rejected.Add(1)
 	}

@@ -114,6 +114,9 @@ func (c *conn) helloOptions(options [][]byte) error {
 			return errorf("Syntax error in HELLO option '%s'", cstring(options[0], unknownBytesMax))
 		}
 	}
+	if c.usersUnavailable != nil {
+		return c.usersUnavailable
+	}
 	if !c.authenticated {
 		return &Error{Prefix: "NOAUTH", Text: "HELLO must be called with the client already authenticated, otherwise the " +
 			"HELLO AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time"}
@@ -159,7 +162,7 @@ func reset(c *conn, _ [][]byte) {
 	c.replyMode = replyMode{skip: c.replyMode.skip} // CLIENT REPLY SKIP before RESET still applies to it
 	c.info.setVersion(c.out.version)
 	c.info.setName("")
-	c.setSession(c.server.config.Users.Anonymous(c.address))
+	c.setAnonymous()
 	c.replySimple("RESET")
 }
 

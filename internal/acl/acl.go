@@ -174,6 +174,9 @@ func (l *List) LoggedIn(login Login) *User {
 	return l.byLogin[login]
 }
 
+// IsZero reports whether l is the zero List, which stands for a state that cannot be read.
+func (l *List) IsZero() bool { return l.byName == nil }
+
 // Named returns the user with a name, or nil.
 func (l *List) Named(name string) *User { return l.byName[name] }
 
