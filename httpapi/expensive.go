@@ -9,12 +9,14 @@ import (
 	"github.com/quorate/quorate/internal/crosssite"
 )
 
-// Limits of the GET requests that read much. A node makes one backup at a time, and paces watches, by itself.
+// Limits of the requests that read much. A node makes one backup at a time, and paces watches, by itself.
 const (
 	// hashesMax bounds the content hashes in progress. Each reads the whole state, and occupies a core.
 	hashesMax = 2
 	// pagesMax bounds the pages of tables that are being read.
 	pagesMax = 8
+	// verificationsMax bounds the verifications in progress. Each makes all members read their whole state twice.
+	verificationsMax = 2
 )
 
 // slots limits how many requests of one kind run at a time. Its capacity is the limit.

@@ -23,6 +23,7 @@
 //	POST /v1/members/make-leader {"member":"n2"}  transfers leadership
 //	GET  /v1/upgrade/status                  the level of the cluster; see node.Upgrade
 //	POST /v1/upgrade/finish                  raises the level, and returns the same status
+//	POST /v1/integrity/verify                verifies the data of all members; see node.Verification
 //	GET  /v1/backup                          a backup of the whole state; see node.VerifyBackup
 //	GET  /v1/tables                          the names of the tables
 //	GET  /v1/tables/{name}?from=…            a page of rows; pass next as from for the next page
@@ -82,6 +83,9 @@ type Config struct {
 	// /v1/upgrade/finish. The routes exist if both are set.
 	UpgradeStatus func(context.Context) any
 	FinishUpgrade func(context.Context) error
+	// Verify returns the response of POST /v1/integrity/verify, which requires +@admin and has no time limit. Without it,
+	// the route does not exist.
+	Verify func(context.Context) (any, error)
 	// Backup writes a backup of the state for GET /v1/backup. Without it, the route does not exist.
 	Backup func(ctx context.Context, w io.Writer) error
 	// View reads the rows for GET /v1/tables/{name}, as Node.View does. These routes require +@admin. Without it,
@@ -139,8 +143,8 @@ type Server struct {
 	memory, places *share.Pool
 	// upkeepMemory replaces memory in the requests for upkeep.
 	upkeepMemory *share.Pool
-	// hashes and pages limit the content hashes and the pages of tables that are read at a time.
-	hashes, pages slots
+	// hashes, pages and verifications limit the content hashes, the pages of tables and the verifications in progress.
+	hashes, pages, verifications slots
 }
 
 // New returns a Server. Call Serve, or mount its Handler on a server of your own.
@@ -167,9 +171,10 @@ func New(config Config) *Server {
 		memory:  share.NewPool(share.Memory()),
 		places:  share.NewPool(int64(share.Connections())),
 
-		upkeepMemory: share.NewPool(share.UpkeepMemory()),
-		hashes:       make(slots, hashesMax),
-		pages:        make(slots, pagesMax),
+		upkeepMemory:  share.NewPool(share.UpkeepMemory()),
+		hashes:        make(slots, hashesMax),
+		verifications: make(slots, verificationsMax),
+		pages:         make(slots, pagesMax),
 	}
 	if s.users = config.Users; s.users == nil {
 		s.users = auth.New(config.Executor, auth.Config{Log: config.Log})

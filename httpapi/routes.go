@@ -47,6 +47,9 @@ func (s *Server) newMux() (mux *http.ServeMux, sentence string) {
 		list("GET "+upgradeStatusPath, s.upgradeStatus)
 		list("POST "+upgradeFinishPath, s.finishUpgrade)
 	}
+	if s.config.Verify != nil {
+		list("POST "+verifyPath, s.verify)
+	}
 	if s.config.Backup != nil {
 		list("GET "+backupPath, s.sameOrigin(s.backup))
 	}

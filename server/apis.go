@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/metrics"
+	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/respapi"
 )
 
@@ -22,6 +23,7 @@ func (s *Server) newHTTP(in *instance) *httpapi.Server {
 		MakeLeader:    n.MakeLeader,
 		UpgradeStatus: func(ctx context.Context) any { return n.Status(ctx).Upgrade() },
 		FinishUpgrade: n.FinishUpgrade,
+		Verify:        func(ctx context.Context) (any, error) { return verify(ctx, n) },
 		ContentHash:   n.ContentHash,
 		Backup:        n.Backup,
 		View:          n.View,
@@ -35,6 +37,19 @@ func (s *Server) newHTTP(in *instance) *httpapi.Server {
 		Hosts:         s.config.hosts(),
 		Log:           s.config.Log,
 	})
+}
+
+// verify returns the result of Node.Verify with the text of its Err, so that a script needs to look at one field only.
+func verify(ctx context.Context, n *node.Node) (any, error) {
+	found, err := n.Verify(ctx)
+	result := struct {
+		node.Verification
+		Problem string `json:"problem,omitempty"`
+	}{Verification: found}
+	if problem := found.Err(); problem != nil {
+		result.Problem = problem.Error()
+	}
+	return result, err
 }
 
 // newRESP returns the server of the Redis protocol, which clients reach at an address.
