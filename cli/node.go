@@ -167,6 +167,7 @@ func (s *serverFlags) run(ctx context.Context) (err error) {
 		s.listening(addrs)
 		background.Go(func() { notifySystemd(ctx, n, log.Logger) })
 	}
+	config.OnRestart = notifyRestart
 	srv, err := server.New(s.program.service, config)
 	if err != nil {
 		return s.failure(err)

@@ -47,6 +47,14 @@ func notifySystemd(process context.Context, n *node.Node, log *slog.Logger) {
 	_ = notify(socket, "STOPPING=1\nSTATUS=") // systemd sees the end of the process anyway
 }
 
+// notifyRestart tells systemd why no node runs at the moment. It also sends READY, because a damaged node may wait for
+// members that are started only after this one.
+func notifyRestart(cause error) {
+	if socket := os.Getenv("NOTIFY_SOCKET"); socket != "" {
+		_ = notify(socket, "READY=1\nSTATUS=not ready: "+escape(cause.Error())) // the log has the cause too
+	}
+}
+
 // statusLine returns the summary of the cluster, or what the node waits for.
 func statusLine(ctx context.Context, n *node.Node) string {
 	waiting, cancel := context.WithTimeout(ctx, notifyInterval/4)

@@ -76,6 +76,9 @@ type Config struct {
 	// "resp" and the name of each listener. The node may have no leader yet. The server waits for OnStart to return
 	// before it answers requests, and before Server.Node returns.
 	OnStart func(n *node.Node, addrs map[string]string)
+	// OnRestart is called with an error that wraps node.ErrRestart, before the server starts the node again. A node with a
+	// damaged log does not start until the other members have a sound majority; it then causes a call every few seconds.
+	OnRestart func(cause error)
 }
 
 // check returns an error for settings that neither the node nor the scheduler checks.

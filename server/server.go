@@ -126,8 +126,12 @@ func (s *Server) Run(ctx context.Context) (err error) {
 	}
 	defer unregister()
 	for ctx.Err() == nil {
-		if err := s.runNode(ctx); !errors.Is(err, node.ErrRestart) {
+		err := s.runNode(ctx)
+		if !errors.Is(err, node.ErrRestart) {
 			return err
+		}
+		if s.config.OnRestart != nil && ctx.Err() == nil {
+			s.config.OnRestart(err)
 		}
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -15,15 +16,15 @@ import (
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
-// A node has started when its ports are open, even if its cluster cannot form yet.
-func TestServe_NotifiesSystemd(t *testing.T) {
-	socket := "@" + rand.Text() // an abstract name, because a path may be too long
+// listenAsSystemd returns a socket for NOTIFY_SOCKET, and a function that waits for its next message.
+func listenAsSystemd(t *testing.T) (socket string, next func() string) {
+	socket = "@" + rand.Text() // an abstract name, because a path may be too long
 	systemd, err := net.ListenPacket("unixgram", socket)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer systemd.Close()
-	next := func() string {
+	t.Cleanup(func() { _ = systemd.Close() })
+	return socket, func() string {
 		t.Helper()
 		message := make([]byte, 4096)
 		_ = systemd.SetDeadline(time.Now().Add(testkit.Timeout)) // fails only if it is closed
@@ -33,6 +34,11 @@ func TestServe_NotifiesSystemd(t *testing.T) {
 		}
 		return string(message[:n])
 	}
+}
+
+// A node has started when its ports are open, even if its cluster cannot form yet.
+func TestServe_NotifiesSystemd(t *testing.T) {
+	socket, next := listenAsSystemd(t)
 	await := func(prefix, text string) {
 		t.Helper()
 		for message := ""; !strings.HasPrefix(message, prefix) || !strings.Contains(message, text); t.Log(message) {
@@ -60,5 +66,33 @@ func TestServe_NotifiesSystemd(t *testing.T) {
 	await("STOPPING=1", "")
 	if err := node.Wait(); err != nil {
 		t.Error(err)
+	}
+}
+
+// A damaged node that waits for a majority must not block the start of the other members, and reacts to signals.
+func TestServe_DamagedNodeWaits(t *testing.T) {
+	testkit.Long(t)
+	socket, next := listenAsSystemd(t)
+	dir, peer := t.TempDir(), testkit.FreeAddr(t)
+	if err := os.WriteFile(filepath.Join(dir, "node.json"), []byte("\xa5\xa5\xa5"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	node := exec.CommandContext(t.Context(), "quorate", "serve", "--data-dir", dir, "--http", testkit.FreeAddr(t), "--peer", peer, "--join", peer+","+testkit.FreeAddr(t))
+	var log testkit.Buffer
+	node.Env, node.Stderr = append(os.Environ(), "NOTIFY_SOCKET="+socket), &log
+	testkit.KillWithTest(node)
+	if err := node.Start(); err != nil {
+		t.Fatal(err)
+	}
+	for _, signal := range []syscall.Signal{syscall.SIGHUP, syscall.SIGTERM} {
+		if message := next(); !strings.HasPrefix(message, "READY=1\nSTATUS=not ready") || !strings.Contains(message, "sound majority") {
+			t.Fatalf("the message is %q", message)
+		}
+		if err := node.Process.Signal(signal); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := node.Wait(); err != nil || !strings.Contains(log.String(), "the process was asked to stop") {
+		t.Errorf("%v, after the log\n%s", err, &log)
 	}
 }
