@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"slices"
@@ -172,14 +171,7 @@ func (r *clientFlags) requestBackup(ctx context.Context, m node.Member) (io.Read
 		return nil, failed("%v", err)
 	}
 	request.Header.Set(level.Header, strconv.Itoa(level.Max))
-	if user, password := r.login(); user+password != "" {
-		request.SetBasicAuth(user, password)
-	}
-	client := http.Client{Transport: &http.Transport{
-		DialContext:     (&net.Dialer{Timeout: r.timeout}).DialContext,
-		TLSClientConfig: r.tls, TLSHandshakeTimeout: r.timeout, ResponseHeaderTimeout: r.timeout, DisableKeepAlives: true,
-	}}
-	response, err := client.Do(request)
+	response, err := r.sendHTTP(request, r.timeout)
 	if err != nil {
 		return nil, unavailable(false, "%s did not send a backup: %v", m.Name, err)
 	}

@@ -53,7 +53,7 @@ func TestReleased_List(t *testing.T) {
 	// These types have fields that the answers of a healthy node leave out.
 	for name, v := range map[string]any{
 		"status": node.Status{}, "backup": node.BackupInfo{}, "recover": node.Recovery{}, "members": memberList{},
-		"bench": loadgen.Report{}, "top": monitor.View{}, "error": problem{},
+		"bench": loadgen.Report{}, "top": monitor.View{}, "verify": node.Verification{}, "error": problem{},
 		"upgrade": node.Upgrade{}, "backup list": backup.History{}, "import left_out": omission{}, "lineage": node.Ancestor{},
 	} {
 		l.typeFields("json "+name+" ", reflect.TypeOf(v))
@@ -302,7 +302,7 @@ var routeRequests = []string{
 	`POST /get {"key":"a"} Sec-Fetch-Site:cross-site`,
 	`GET /v1/operations`, `GET /v1/status`, `GET /v1/status?content_hash=true`, `GET /v1/members`,
 	`POST /v1/members/remove {"member":"nobody"}`, `POST /v1/members/make-leader {"member":"nobody"}`,
-	`GET /v1/upgrade/status`, `POST /v1/upgrade/finish`,
+	`GET /v1/upgrade/status`, `POST /v1/upgrade/finish`, `POST /v1/integrity/verify`,
 	`GET /v1/backup`, `GET /v1/tables`, `GET /v1/tables/kv`, `GET /v1/tables/kv?from=`,
 	`POST /v1/acl {"args":["WHOAMI"]}`, `POST /v1/ACL {"args":["WHOAMI"]}`,
 	`GET /watch?follow=false`, `GET /v1/watch?follow=false&prefix=a`, `GET /v1/WATCH?follow=false&after=2`,

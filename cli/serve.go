@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"math"
 	"net"
 	"net/netip"
 	"strings"
@@ -39,6 +40,7 @@ func (p *program) serveCommand() *cobra.Command { return p.serveWith((*serverFla
 func (p *program) serveWith(run func(*serverFlags, context.Context) error) *cobra.Command {
 	s := serverFlags{program: p}
 	var until moment
+	verifyRate := byteSize(2 << 20)
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Run a node of a cluster",
@@ -59,10 +61,14 @@ With --restore, a new cluster starts from the state in a backup. The flag has no
 once the cluster exists, so you can leave it set. If it names the same location as
 --backup-to and there are no backups yet, the cluster starts empty.
 
+A node with damaged data repairs itself from the other members. If it cannot start
+without them, it retries until they have a sound majority.
+
 The node logs to standard error, or to --log-file. SIGHUP reopens that file and
 reloads --resp-password-file. Exit code 9 means that a restart will not help: the
-node was removed from its cluster, or its data directory is damaged, outdated, a copy,
-or belongs to another service or cluster. The last line of the log says what to do.`,
+node was removed from its cluster, or its data directory is outdated, a copy, damaged
+and not repaired, or belongs to another service or cluster. The last line of the log
+says what to do.`,
 		Example: "  " + p.name + " serve --data-dir /var/lib/" + p.dirName() + " --http 10.0.0.1:7300 --resp 10.0.0.1:7301" + p.shell.nextLine() +
 			"      --peer 10.0.0.1:7302 --join " + p.shell.quote("10.0.0.1:7302,10.0.0.2:7302,10.0.0.3:7302") + p.shell.nextLine() +
 			"      --secret-file cluster.secret",
@@ -72,6 +78,16 @@ or belongs to another service or cluster. The last line of the log says what to 
 			if s.config.ReplaceAfter == 0 {
 				s.config.ReplaceAfter = -1
 			}
+			if s.config.VerifyInterval < 0 {
+				return usage("--verify-interval is %v: must not be negative", s.config.VerifyInterval)
+			}
+			if s.config.VerifyInterval == 0 {
+				s.config.VerifyInterval = -1
+			}
+			if verifyRate == 0 {
+				return usage("--verify-rate is 0: must be positive; --verify-interval 0 switches verification off")
+			}
+			s.config.VerifyBytesPerSecond = int64(min(verifyRate, math.MaxInt64))
 			if s.restore == "" && until.History != "" {
 				return usage("--restore-history needs --restore")
 			}
@@ -114,6 +130,9 @@ or belongs to another service or cluster. The last line of the log says what to 
 	flags.DurationVar(&s.config.ElectionTimeout, "election-timeout", time.Second, "time without a leader before an election")
 	flags.IntVar(&s.config.LeaderPriority, "leader-priority", 0, "leadership priority; the healthy voter with the highest priority becomes the leader")
 	flags.DurationVar(&s.config.CallTimeout, "call-timeout", time.Second, "time limit for running one operation")
+	flags.DurationVar(&s.config.VerifyInterval, "verify-interval", 2*time.Minute, "pause between background verifications of the data; 0 for none")
+	flags.Var(&verifyRate, "verify-rate", "bytes per second that background verification may read, such as 2MiB")
+	flags.BoolVar(&s.config.NoRepair, "no-repair", false, "do not replace damaged data with a copy from the other members")
 	addConfigFlag(flags)
 	s.backups.addTo(cmd)
 	s.logs.addTo(cmd, "info")

@@ -80,6 +80,9 @@ func (r *clientFlags) readStatus(ctx context.Context, timeout time.Duration) (an
 // majorityPause is how long status waits before it reports that there is no majority.
 const majorityPause = time.Second
 
+// repairsShown is for how long a repair has a line in the status. The JSON has older repairs too.
+const repairsShown = 7 * 24 * time.Hour
+
 func (p *program) printStatus(w io.Writer, s node.Status) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	leader := "none"
@@ -113,6 +116,11 @@ func (p *program) printStatus(w io.Writer, s node.Status) error {
 	if s.Backups != nil {
 		fmt.Fprintf(w, "backups  %s\n", escape(monitor.DescribeBackups(s.Backups)))
 	}
+	if checks := monitor.DescribeChecks(s); checks != "" {
+		fmt.Fprintf(w, "data     %s\n", checks)
+	}
+	printLabeled(w, "damage", monitor.DescribeDamage(s))
+	printLabeled(w, "repair", monitor.DescribeRepairs(s, time.Now().Add(-repairsShown)))
 	for _, x := range s.Indexes {
 		fmt.Fprintf(w, "index    %s of table %s is not ready: %s, %d done\n", x.Name, x.Table, x.Phase, x.Done)
 	}
@@ -122,7 +130,7 @@ func (p *program) printStatus(w io.Writer, s node.Status) error {
 			fmt.Fprintf(w, "         %s\n", escape(m.Error))
 		}
 	}
-	printJobs(w, monitor.DescribeJobs(s.Jobs))
+	printLabeled(w, "job", monitor.DescribeJobs(s.Jobs))
 	fmt.Fprintln(w)
 	fmt.Fprintln(table, "ID\tPEER\tROLE\tVOTER\tTERM\tAPPLIED\tLAG\tHASH")
 	for _, m := range s.Members {
@@ -139,9 +147,10 @@ func (p *program) printStatus(w io.Writer, s node.Status) error {
 	return printReasons(w, s)
 }
 
-func printJobs(w io.Writer, lines []string) {
+// printLabeled prints each line after a label.
+func printLabeled(w io.Writer, label string, lines []string) {
 	for _, line := range lines {
-		fmt.Fprintf(w, "job      %s\n", escape(line))
+		fmt.Fprintf(w, "%-8s %s\n", label, escape(line))
 	}
 }
 

@@ -94,8 +94,12 @@ func printScreen(out io.Writer, view monitor.View, format string, clears bool) e
 		if view.Backups != "" {
 			fmt.Fprintf(&screen, "backups  %s\n\n", escape(view.Backups))
 		}
+		if len(view.Damage) > 0 {
+			printLabeled(&screen, "damage", view.Damage)
+			fmt.Fprintln(&screen)
+		}
 		if len(view.Jobs) > 0 {
-			printJobs(&screen, view.Jobs)
+			printLabeled(&screen, "job", view.Jobs)
 			fmt.Fprintln(&screen)
 		}
 	}

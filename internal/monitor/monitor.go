@@ -54,6 +54,8 @@ type View struct {
 	Health  string `json:"health"`
 	// Backups is the result of DescribeBackups.
 	Backups string `json:"backups,omitempty"`
+	// Damage is the result of DescribeDamage.
+	Damage []string `json:"damage,omitempty"`
 	// Jobs is the result of DescribeJobs for Status.Jobs.
 	Jobs []string `json:"jobs,omitempty"`
 	// Status has no members: they are in Members, by name.
@@ -72,7 +74,8 @@ type Monitor struct {
 	sampledAt     time.Time
 	rates         map[string]float32 // by member id
 	// backups is the status of the backups in the newest status with a leader.
-	backups *node.BackupStatus
+	backups   *node.BackupStatus
+	integrity integrityEvents
 }
 
 // Observe adds the status of a moment, and returns the cluster as it is then.
@@ -89,6 +92,7 @@ func (m *Monitor) Observe(now time.Time, status node.Status) View {
 		}
 		m.backups = status.Backups
 	}
+	m.note(m.integrity.observe(now, status)...)
 	if now.Sub(m.sampledAt) >= sampleMin {
 		m.sample(now, status)
 	}
@@ -102,6 +106,7 @@ func (m *Monitor) Observe(now time.Time, status node.Status) View {
 	slices.SortFunc(m.view.Members, func(a, b Member) int { return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID)) })
 	m.view.Backups, m.view.Status = DescribeBackups(status.Backups), status
 	m.view.Status.Members = nil
+	m.view.Damage = DescribeDamage(status)
 	m.view.Jobs = DescribeJobs(status.Jobs)
 	return m.view
 }
@@ -163,7 +168,7 @@ func health(s node.Status) string {
 	switch {
 	case s.Tolerance() < 0 || leaderOf(s).ID == "" || !slices.ContainsFunc(s.Members, Serves):
 		return "down"
-	case slices.ContainsFunc(s.Members, func(m node.Member) bool { return !Serves(m) || s.RoleOf(m) == "learner" }):
+	case slices.ContainsFunc(s.Members, func(m node.Member) bool { return !Serves(m) || s.RoleOf(m) == "learner" }), len(DescribeDamage(s)) > 0:
 		return "degraded"
 	}
 	return "ok"

@@ -12,8 +12,8 @@ const samplesMax = 900;
 // silenceMax is after how many milliseconds without a message the node counts as gone. It sends one a second.
 const silenceMax = 5000;
 
-const [summary, advice, backups, jobs, login, logout, where, container] =
-  ['summary', 'advice', 'backups', 'jobs', 'login', 'logout', 'where', 'page'].map((id) => document.getElementById(id));
+const [summary, advice, damage, backups, jobs, login, logout, where, container] =
+  ['summary', 'advice', 'damage', 'backups', 'jobs', 'login', 'logout', 'where', 'page'].map((id) => document.getElementById(id));
 
 // state is the last message, with all samples. page has an element, and may have the functions update and close.
 let state, catalog, page;
@@ -47,6 +47,8 @@ async function receive(message) {
   write(where, state.demo ? 'demo' : `${service} · seen from ${name}`);
   advice.hidden = !recover;
   if (recover && !advice.textContent.endsWith(recover)) fill(advice, 'Restart the lost members. If they are permanently lost: ', h('code', {}, recover));
+  damage.hidden = !state.damage;
+  write(damage, (state.damage ?? []).map((line) => `Damage: ${line}`).join('\n'));
   backups.hidden = !state.backups;
   backups.className = state.status.backups?.error ? 'problem' : 'muted';
   write(backups, `Backups: ${state.backups}`);
@@ -68,7 +70,7 @@ async function askForLogin(error) {
   showSummary('This cluster requires a login', '');
   write(login.querySelector('.error'), loggedIn() ? error.message : '');
   login.hidden = false;
-  container.hidden = backups.hidden = jobs.hidden = true;
+  container.hidden = damage.hidden = backups.hidden = jobs.hidden = true;
   login.elements.user.focus();
   await next(login, 'submit');
   logIn(login.elements.user.value, login.elements.password.value);

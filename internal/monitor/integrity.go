@@ -1,0 +1,120 @@
+package monitor
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorate/quorate/node"
+)
+
+// The texts of this file contain names of tables and causes as the members have sent them. Whoever shows them escapes them.
+
+// DescribeChecks says in one line when the node has last verified its files, and when the members were last compared. It
+// returns "" if neither has happened, as on a new node or in release v0.3.0.
+func DescribeChecks(s node.Status) string {
+	var facts []string
+	if verified := s.Integrity.Verified; !verified.IsZero() {
+		facts = append(facts, "files verified at "+inUTC(verified))
+	}
+	switch last := s.LastComparison(); {
+	case last == nil:
+	case len(last.Differences) == 0:
+		facts = append(facts, fmt.Sprintf("%d members equal at %s", len(last.Members), inUTC(last.Ended)))
+	default:
+		facts = append(facts, "members differed at "+inUTC(last.Ended))
+	}
+	return strings.Join(facts, ", ")
+}
+
+// DescribeDamage returns a line for each member with damage that is not repaired, and for each table that differs.
+func DescribeDamage(s node.Status) (lines []string) {
+	for _, m := range byName(s) {
+		if d := m.Integrity.Damage; d != nil {
+			line := fmt.Sprintf("%s since %s (%s): %s", m.Name, inUTC(d.Found), d.Kind, d.Cause)
+			if d.Next != "" {
+				line += "; next: " + d.Next
+			}
+			lines = append(lines, line)
+		}
+	}
+	for _, d := range s.Differences() {
+		lines = append(lines, d.String())
+	}
+	return lines
+}
+
+// DescribeRepairs returns a line for each repair after a time.
+func DescribeRepairs(s node.Status, after time.Time) (lines []string) {
+	for _, m := range byName(s) {
+		for _, r := range m.Integrity.Repairs {
+			if r.At.After(after) {
+				lines = append(lines, fmt.Sprintf("%s at %s %s", m.Name, inUTC(r.At), describeRepair(r)))
+			}
+		}
+	}
+	return lines
+}
+
+func describeRepair(r node.Repair) string {
+	text := fmt.Sprintf("(%s): %s", r.Method, r.Damage.Cause)
+	if r.Folder != "" {
+		text += "; the damaged copy is in " + r.Folder
+	}
+	return text
+}
+
+// byName returns the members in the order of their names. It includes a node that is joining, and is no member yet.
+func byName(s node.Status) []node.Member {
+	members := slices.Clone(s.Members)
+	if _, isMember := find(s, s.ID); !isMember {
+		members = append(members, node.Member{ID: s.ID, Name: s.Name, Reached: true, Integrity: s.Integrity})
+	}
+	slices.SortStableFunc(members, func(a, b node.Member) int { return cmp.Compare(a.Name, b.Name) })
+	return members
+}
+
+func inUTC(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+
+// integrityEvents remembers what was reported, so that a member which is silent for a moment repeats no event.
+type integrityEvents struct {
+	// began is the time of the first status. Earlier repairs are no events.
+	began time.Time
+	// found and repaired have the times of the last reported damage and repair, by the name of the member, because a
+	// repair may change its id.
+	found, repaired map[string]time.Time
+	differences     []string
+}
+
+// observe returns the events in a status.
+func (e *integrityEvents) observe(now time.Time, s node.Status) (events []Event) {
+	if e.found == nil {
+		e.began = now
+		e.found = make(map[string]time.Time)
+		e.repaired = make(map[string]time.Time)
+	}
+	add := func(level Level, text string) { events = append(events, Event{now.UnixMilli(), level, text}) }
+	for _, m := range byName(s) {
+		for _, r := range m.Integrity.Repairs {
+			if r.At.After(e.began) && r.At.After(e.repaired[m.Name]) {
+				e.repaired[m.Name] = r.At
+				add(Good, m.Name+" was repaired "+describeRepair(r))
+			}
+		}
+		if d := m.Integrity.Damage; d != nil && !d.Found.Equal(e.found[m.Name]) {
+			e.found[m.Name] = d.Found
+			add(Bad, fmt.Sprintf("%s has found damage (%s): %s", m.Name, d.Kind, d.Cause))
+		}
+	}
+	var differences []string
+	for _, d := range s.Differences() {
+		differences = append(differences, d.String())
+		if !slices.Contains(e.differences, d.String()) {
+			add(Bad, "The members differ: "+d.String())
+		}
+	}
+	e.differences = differences
+	return events
+}
