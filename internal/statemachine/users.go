@@ -66,6 +66,8 @@ func (a Actor) authorize(at *engine.ApplyContext, users *acl.List) (*acl.User, e
 	}
 	user := users.LoggedIn(a.Login)
 	switch {
+	case users.IsZero():
+		return nil, quorate.Errorf(quorate.CodeUnavailable, "this node cannot read its users")
 	case user == nil:
 		return nil, internal.ErrRevoked
 	case user.Unrestricted:

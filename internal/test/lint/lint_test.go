@@ -156,7 +156,7 @@ import _ "github.com/quorate/quorate"
 package store
 import _ "github.com/quorate/quorate/node"
 `},
-		want: "internal/storage of layer 4 imports node of layer 8",
+		want: "internal/storage of layer 4 imports node of layer 9",
 	},
 	{
 		name: "the command line reads the log",
