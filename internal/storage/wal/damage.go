@@ -13,7 +13,7 @@ import (
 //  2. The owner of the log takes a snapshot that covers DamagedIndex, and calls TruncateDamaged.
 //  3. The segment pool removes the file. Damage returns nil again.
 //
-// Until the last step, Open refuses the log as it does for any other damage.
+// Until the last step, Open treats the damage like any other: it refuses the log, or salvages it (salvage.go).
 
 // damagedInUse returns the error for damage that a running log has found.
 func damagedInUse(path string, offset int64, what string) error {

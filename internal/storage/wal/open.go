@@ -14,7 +14,8 @@ import (
 // Open opens the log in o.Dir, or creates one if the directory is empty.
 //
 // It cuts off a batch that a crash has torn: it was never acknowledged. It returns ErrCorrupt if
-// acknowledged data is damaged or missing.
+// acknowledged data is damaged or missing, unless that provably costs no entry after o.Covered. The
+// log then begins after the damage, and Damage reports it until TruncateDamaged has removed it.
 func Open(o Options) (*Log, error) {
 	o, err := o.withDefaults()
 	if err != nil {
@@ -64,7 +65,11 @@ func (l *Log) open() error {
 	if l.segments.spares, err = l.dir.trimSpares(found, l.options.SegmentBytes); err != nil {
 		return err
 	}
-	if err := l.segments.openAll(found.segments); err != nil {
+	p, err := l.replay(found.segments)
+	if errors.Is(err, ErrCorrupt) && l.options.Covered > 0 {
+		p, err = l.salvage(found.segments, err)
+	}
+	if err != nil {
 		return err
 	}
 	if !l.votes.block.hasSegments {
@@ -75,7 +80,7 @@ func (l *Log) open() error {
 			return err
 		}
 	}
-	return l.replay()
+	return l.beginSession(p)
 }
 
 // dirFiles are the files in the directory of a log.
@@ -209,13 +214,18 @@ func (s *segment) readHeader(group uint64) error {
 	return nil
 }
 
-// replay replays the stream and begins a session at its end.
-func (l *Log) replay() error {
-	oldest := l.segments.live[0]
-	p := replay{index: &l.index, complete: oldest.sequence == 1, anchor: oldest}
-	if err := p.run(l.segments.live); err != nil {
-		return err
+// replay opens the segments and replays their stream into the index.
+func (l *Log) replay(sequences []uint64) (*replay, error) {
+	if err := l.segments.openAll(sequences); err != nil {
+		return nil, err
 	}
+	oldest := l.segments.live[0]
+	p := &replay{index: &l.index, complete: oldest.sequence == 1, anchor: oldest}
+	return p, p.run(l.segments.live)
+}
+
+// beginSession begins a session at the end of a replayed stream.
+func (l *Log) beginSession(p *replay) error {
 	tail := l.segments.live[p.tail]
 	for _, s := range l.segments.live[p.tail:] {
 		s.sealed.Store(false) // the next batch overwrites the mark
@@ -238,11 +248,21 @@ func (l *Log) replay() error {
 	}
 
 	go l.segments.run()
+	if err := l.adoptSkipped(p.skipped); err != nil {
+		l.segments.stop()
+		return err
+	}
 	// The open record takes the number and the position of the torn batch. All later batches have
 	// higher numbers, so what is left of the torn one can never become part of the stream again.
 	if err := l.writeMarker(record{kind: recordOpen}); err != nil {
 		l.segments.stop()
 		return err
+	}
+	if damage := l.Damage(); damage != nil && l.options.OnDamage != nil {
+		l.options.OnDamage(damage)
+	}
+	if !p.complete {
+		return nil // no record says yet that the entries before the damage are removed
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

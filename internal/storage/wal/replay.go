@@ -27,6 +27,9 @@ type replay struct {
 	// else the oldest one. The log can be replayed from there, with the segments of the entries
 	// that are still in the index.
 	anchor *segment
+	// end is the index at which the log ends according to the last entry or truncation, 0 if there was
+	// none. It is known even if index is empty and not complete.
+	end uint64
 	// last is the number of the last batch that was applied.
 	last uint64
 	// tail is the position in the chain of the segment that has last, from start to offset. Without a
@@ -38,6 +41,8 @@ type replay struct {
 	gapOffset int64
 	// torn is what is left of that batch.
 	torn tornTail
+	// skipped maps each segment whose damage was skipped to that damage. If it is nil, damage is an error.
+	skipped map[*segment]error
 
 	// batch holds the records of the batch that is being read.
 	batch []recordAt
@@ -69,6 +74,9 @@ func (p *replay) run(chain []*segment) error {
 			p.last = firstBatch(data, s.seed, s.sequence == 1)
 		}
 		end, err := p.replaySegment(i, s, data)
+		if err == nil && p.skipped != nil {
+			end, err = p.skipDamage(chain[:i+1], data, end)
+		}
 		if err != nil {
 			return err
 		}
@@ -85,7 +93,7 @@ func (p *replay) run(chain []*segment) error {
 	if p.tail+2 < len(chain) {
 		return damaged(p.gapPath, p.gapOffset, "a batch is missing here, although two more segments follow")
 	}
-	if !p.complete {
+	if !p.complete && p.skipped == nil {
 		return damaged(chain[0].path, 0, "older segments are missing, and no record says that they were removed")
 	}
 	return nil
@@ -128,8 +136,12 @@ func firstBatch(data []byte, seed uint32, beginning bool) uint64 {
 // replaySegment applies the batches at the start of the segment, the i-th of the chain, and returns
 // the offset at which the next one is missing.
 func (p *replay) replaySegment(i int, s *segment, data []byte) (int64, error) {
+	return p.replayFrom(i, s, data, headerBytes)
+}
+
+// replayFrom is replaySegment for the batches from an offset on.
+func (p *replay) replayFrom(i int, s *segment, data []byte, offset int64) (int64, error) {
 	p.batch = p.batch[:0]
-	offset := int64(headerBytes)
 	for {
 		r, _, ok := parseRecordAndPayload(data[offset:], s.seed)
 		if !ok || !p.isNext(r) {
@@ -230,13 +242,16 @@ func (p *replay) apply(s *segment, r recordAt) error {
 	switch r.kind {
 	case recordEntry:
 		sound = p.index.add(r.index, r.term, r.entryKind, entryPos{s, uint32(r.offset), uint32(r.size())})
+		p.end = r.index
 	case recordTruncateBack:
+		p.end = r.index
 		sound = !p.complete || (first == r.term && last > r.index)
 		p.index.truncateBack(r.index)
 		if r.index < r.term {
 			p.complete, p.anchor = true, s // nothing was left
 		}
 	case recordTruncateFront:
+		p.end = r.term
 		sound = !p.complete || (last == r.term && first < r.index)
 		// Either nothing was left, or exactly the entries in the index.
 		left := r.term < r.index || (last == r.term && first != 0 && first <= r.index)

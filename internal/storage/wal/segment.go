@@ -15,7 +15,8 @@ import (
 type segment struct {
 	sequence uint64
 	path     string
-	file     vfs.File
+	// file is nil for a segment that Open has dropped as a whole. Such a segment has damage and no entries.
+	file vfs.File
 	// seed is the seed of the checksums of its records.
 	seed uint32
 	// limit is the offset at which its batches end, unless one record is larger than a segment.
@@ -25,7 +26,7 @@ type segment struct {
 	// readers counts the current reads; segmentPool.mu guards it. While there are any, the file is not
 	// closed, renamed or removed.
 	readers int
-	// damage is the first damage that the running log has found in it; segmentPool.mu guards it.
+	// damage is the first damage that was found in it; segmentPool.mu guards it.
 	damage error
 	// durable is the offset at which its durable batches end. The bytes before it never change.
 	durable atomic.Int64
@@ -35,6 +36,9 @@ type segment struct {
 
 // close closes the file.
 func (s *segment) close() error {
+	if s.file == nil {
+		return nil
+	}
 	if err := s.file.Close(); err != nil {
 		return fmt.Errorf("close %s: %w", s.path, err)
 	}

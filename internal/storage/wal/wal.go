@@ -11,7 +11,7 @@
 //     is durable, so a crash can damage only the last one. AppendAsync acknowledges nothing;
 //     WaitDurable does.
 //   - A torn tail is not damage in the middle. The first was never acknowledged and is cut off; the
-//     second makes Open fail.
+//     second makes Open fail, unless the owner's snapshot covers all that is lost (salvage.go).
 //   - A failed write or sync stops the log permanently. The kernel may drop the pages of a failed
 //     sync and report success for the next one, so nothing is retried.
 //   - Readers never wait for a write or a sync.
@@ -86,8 +86,12 @@ type Options struct {
 	// Syncs gets the duration of each sync of entries. It may be nil.
 	Syncs *stats.Durations
 	// OnDamage is called once for each segment in which the running log finds damage, on the
-	// goroutine that has found it. It must not block. It may be nil.
+	// goroutine that has found it, and once by an Open that accepts damage. It must not block. It may
+	// be nil.
 	OnDamage func(error)
+	// Covered and CoveredTerm are the index and the term of the last entry in a durable snapshot of
+	// the owner. Open accepts damage that costs no later entry. If Covered is 0, it accepts none.
+	Covered, CoveredTerm uint64
 }
 
 // withDefaults sets the defaults and checks the options.

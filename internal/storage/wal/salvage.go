@@ -1,0 +1,194 @@
+package wal
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/quorate/quorate/internal/level"
+)
+
+// Open salvages a damaged log if the owner's snapshot covers all that is lost. It forgets everything up to the last
+// damage, because a lost record may have truncated it, and replays only the intact suffix of the stream. An entry that
+// is left after that is in the true log, and no entry follows the last one. The suffix must prove that nothing else is
+// needed (replay.losesOnlyCovered); otherwise Open refuses the log.
+//
+// Open records nothing about the damage, so after a crash the next Open finds it again. The log continues like a running
+// log that has found the damage, and the owner removes the files with TruncateDamaged (damage.go).
+//
+// One loss remains unnoticed. A running log does not seal a segment that it leaves because of damage. If all later files
+// vanish before that segment is removed, the stream appears to end in it.
+
+// salvage replays the intact suffix of a stream that replay has refused. It returns refusal if that is not enough.
+func (l *Log) salvage(sequences []uint64, refusal error) (*replay, error) {
+	pool := l.segments
+	switch err := pool.openNewest(sequences); {
+	case errors.Is(err, level.ErrNewer): // other damage has been found, so this may be damage too
+		return nil, refusal
+	case err != nil:
+		return nil, err
+	case len(pool.live) == 0:
+		return nil, refusal
+	}
+	oldest := pool.live[0]
+	l.index = index{}
+	p := &replay{index: &l.index, complete: oldest.sequence == 1, anchor: oldest, skipped: map[*segment]error{}}
+	if err := p.run(pool.live); err != nil && !errors.Is(err, ErrCorrupt) {
+		return nil, err
+	} else if err != nil || !p.losesOnlyCovered(l.options.Covered, l.options.CoveredTerm) {
+		return nil, refusal
+	}
+
+	dropped := slices.Clone(sequences[:len(sequences)-len(pool.live)])
+	lost := oldest.sequence - 1
+	if lost > 0 && !slices.Contains(dropped, lost) && (len(dropped) > 0 || len(p.skipped) == 0) {
+		dropped = append(dropped, lost) // it stands for the missing files until they are not needed any more
+	}
+	damage := damagedInUse(l.dir.path(lost, segmentSuffix), 0, "the file is missing, is cut short or has a damaged header")
+	for _, sequence := range slices.Backward(dropped) {
+		s := &segment{sequence: sequence, path: l.dir.path(sequence, segmentSuffix)}
+		s.durable.Store(headerBytes)
+		pool.live = slices.Insert(pool.live, 0, s)
+		p.skipped[s] = damage
+		p.tail++
+	}
+	return p, nil
+}
+
+// openNewest replaces the open segments by those after the last one that is missing or cannot be opened because of
+// damage.
+func (p *segmentPool) openNewest(sequences []uint64) (err error) {
+	for _, s := range p.live {
+		err = errors.Join(err, s.close())
+	}
+	p.live = nil
+	if err != nil {
+		return err
+	}
+	for _, sequence := range slices.Backward(sequences) {
+		if len(p.live) > 0 && sequence+1 != p.live[0].sequence {
+			return nil
+		}
+		s, err := p.dir.openSegment(sequence, p.options.Group)
+		if errors.Is(err, ErrCorrupt) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		p.live = slices.Insert(p.live, 0, s)
+	}
+	return nil
+}
+
+// losesOnlyCovered reports whether the replayed suffix gives the end of the log, and all its entries after a snapshot.
+func (p *replay) losesOnlyCovered(covered, term uint64) bool {
+	switch first := p.index.firstIndex(); {
+	case p.torn.bytes > 0:
+		return false // on a disk with other damage, the last batch may well have been acknowledged
+	case p.complete:
+		return first <= covered+1
+	case p.index.empty():
+		return p.end != 0 && p.end <= covered
+	case first == covered+1:
+		// The lost entries may conflict with a snapshot from another node, and the owner cannot check that any more.
+		// They do not if the leader that made the last entry of the snapshot made the next one too.
+		return p.index.runs[p.index.runsUpTo(first)-1].term == term
+	default:
+		return first <= covered
+	}
+}
+
+// skipDamage continues the replay after each damage in the last segment of chain, where the next batch is missing at
+// end. It returns the offset at which the replay ends in that segment.
+func (p *replay) skipDamage(chain []*segment, data []byte, end int64) (_ int64, err error) {
+	s := chain[len(chain)-1]
+	// boundary is the newest offset at which a batch is known to begin.
+	boundary := int64(headerBytes)
+	for offset, used := end, usedBytes(data); offset < used; {
+		r, ok := parseRecord(data[offset:], s.seed)
+		if !ok || r.batch <= p.last {
+			offset += alignment
+			continue
+		}
+		after, intact := s.restOfBatch(data, offset, r.batch)
+		resumes := intact && (offset == boundary || s.isFollowed(data, after, r.batch))
+		if resumes || r.batch > p.last+1 {
+			p.forget(chain, end, offset, r.batch)
+		}
+		switch {
+		case resumes:
+			if end, err = p.replayFrom(len(chain)-1, s, data, offset); err != nil {
+				return 0, err
+			}
+			offset = end
+		case after > offset:
+			offset = after
+		default: // only the payload of r is damaged
+			offset += r.size()
+			if r.final {
+				boundary = offset
+			}
+		}
+	}
+	return end, nil
+}
+
+// restOfBatch returns the offset after the intact records of a batch that begin at offset, and reports whether they
+// include its final record.
+func (s *segment) restOfBatch(data []byte, offset int64, batch uint64) (after int64, intact bool) {
+	for {
+		r, _, ok := parseRecordAndPayload(data[offset:], s.seed)
+		if !ok || r.batch != batch {
+			return offset, false
+		}
+		offset += r.size()
+		if r.final {
+			return offset, true
+		}
+	}
+}
+
+// isFollowed reports whether the stream continues directly after a batch that ends at end. That distinguishes the last
+// records of a damaged batch from those of a torn one, which stay in the file after another batch has taken its number.
+func (s *segment) isFollowed(data []byte, end int64, batch uint64) bool {
+	next, ok := parseRecord(data[end:], s.seed)
+	return ok && next.batch == batch+1 || s.continues(data, end)
+}
+
+// forget discards what was replayed, because damage lies before a record of a batch. The record is at offset in the last
+// segment of chain, where the replay has stopped at end.
+func (p *replay) forget(chain []*segment, end, offset int64, batch uint64) {
+	note := func(s *segment, offset int64) {
+		if p.skipped[s] == nil {
+			p.skipped[s] = damagedInUse(s.path, offset, "a record is not what was written")
+		}
+	}
+	i := len(chain) - 1
+	for _, s := range chain[p.tail:i] {
+		if !s.sealed.Load() {
+			note(s, s.durable.Load())
+		}
+	}
+	// The repair must remove everything before the record.
+	if offset > headerBytes || i == 0 {
+		note(chain[i], end)
+	} else {
+		note(chain[i-1], chain[i-1].durable.Load())
+	}
+	*p.index = index{}
+	p.complete, p.end, p.last = false, 0, batch-1
+}
+
+// adoptSkipped marks the segments in which Open has skipped damage. If the stream ends in one of them, it is sealed
+// first, so that the next Open notices if the following segment is missing.
+func (l *Log) adoptSkipped(skipped map[*segment]error) error {
+	if skipped[l.stream.segment] != nil {
+		if err := l.rotate(recordBytes); err != nil {
+			return err
+		}
+	}
+	for s, damage := range skipped {
+		l.segments.markDamaged(s, damage)
+	}
+	return nil
+}
