@@ -11,7 +11,7 @@ import (
 // A damaged log is repaired by a snapshot and a truncation past the damage, regardless of retention, trailing entries
 // and holds. A member that needs the removed entries then gets a snapshot. Only an entry that is needed before it was
 // applied stops the group: by the state machine (fsm.go), by raft (logStore.getDamaged), or by a follower of this node
-// (stopIfUnapplied).
+// (stopIfUnapplied). Damage that the log has accepted when it was opened (wal.Options.Covered) is repaired in the same way.
 
 // repairLog removes the entries of damaged segments as far as they are applied. It does not wait until all of them
 // are: the rest may commit only with a follower that needs the damaged entry, and so must get a snapshot first.

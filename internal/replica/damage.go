@@ -3,9 +3,11 @@ package replica
 import (
 	"errors"
 
+	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/replication/integrity"
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/storage/wal"
 )
 
 // Integrity returns the monitor of a replica with Config.Integrity.
@@ -24,6 +26,21 @@ func (r *Replica) stateFailed(err error) {
 		return
 	}
 	r.config.Failed(err)
+}
+
+// openLog opens the log. A replica that can repair it accepts damage that its newest snapshot covers. That removes no
+// entry from the disk yet: the repair begins after OpenSnapshots has checked the state against the snapshot.
+func (r *Replica) openLog(o wal.Options) (*wal.Log, error) {
+	log, damage := wal.Open(o)
+	if r.integrity == nil || !errors.Is(damage, wal.ErrCorrupt) {
+		return log, damage
+	}
+	var err error
+	o.Covered, o.CoveredTerm, err = raftgroup.NewestSnapshot(o.FS, r.config.Dir, o.Group)
+	if err != nil || o.Covered == 0 {
+		return nil, damage
+	}
+	return wal.Open(o)
 }
 
 func (r *Replica) noteLogDamage(err error) {

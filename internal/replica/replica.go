@@ -34,7 +34,7 @@
 //	transfer.go        leadership transfer
 //	logtime.go         log time, agreed on with the other members
 //	space*.go          free space on the disks of all members
-//	damage.go          what package integrity hears of damage
+//	damage.go          what package integrity hears of damage, and opening a damaged log
 //	stats.go, slow.go  counts of calls, and the log of slow ones
 //
 // Goroutines: those of packages leaderjob and integrity; one each for shapes, rehearsals, log time, its note, the members, free space, and the age of the
@@ -178,7 +178,7 @@ func (r *Replica) Open() (err error) {
 	r.config.Platform = r.config.Platform.FitDisk(r.config.Dir)
 	c := r.config
 	disk := r.stall.Watch(c.Platform.FS)
-	r.wal, err = wal.Open(wal.Options{
+	r.wal, err = r.openLog(wal.Options{
 		FS: disk, Dir: disk.PathJoin(c.Dir, LogDir), Group: c.Group, SegmentBytes: c.Platform.SegmentBytes, Log: c.Log,
 		Syncs: &r.counters.Syncs, OnDamage: r.noteLogDamage,
 	})
