@@ -68,7 +68,7 @@ func digestTable(records *mergingIter, size int) (d Digest) {
 	return d
 }
 
-// noteScanError handles the error of a scan that only copies or checks the state. No call depends on the damaged block, so
+// noteScanError handles the error of a read that only copies, checks or measures the state. No call depends on the damaged block, so
 // the store is only distrusted.
 func (s *Store) noteScanError(err error) error {
 	if err = markDamage(err); !errors.Is(err, ErrDamaged) {

@@ -85,7 +85,7 @@ func (s *Store) measureTables() (obsoleteByTable, error) {
 func (s *Store) readProperties(known obsoleteByTable, first, last []byte) error {
 	levels, err := s.db.SSTables(pebble.WithProperties(), pebble.WithKeyRangeFilter(first, successor(last)))
 	if err != nil {
-		return err
+		return s.noteScanError(err)
 	}
 	now := s.current.Load()
 	sequence := now.pebble.sequence

@@ -218,7 +218,7 @@ func TestStore_Failed_TellsDamageFromOtherErrors(t *testing.T) {
 		"scan": func(_ *testing.T, s *storage.Store) {
 			v := s.View()
 			defer v.Release()
-			_, _ = v.ContentHash()
+			scanned(v.Scan(nil, nil))
 		},
 		"compaction": func(t *testing.T, s *storage.Store) { _ = s.Reclaim(t.Context()) },
 	}
@@ -241,7 +241,9 @@ func TestStore_Failed_TellsDamageFromOtherErrors(t *testing.T) {
 					synctest.Wait()
 					armed.Store(true)
 					run(t, s)
-					err = <-failed
+					if err = s.Damage(); err == nil || use != "compaction" { // Reclaim first reads properties, which no call needs
+						err = <-failed
+					}
 					armed.Store(false)
 					if errors.Is(err, storage.ErrDamaged) != (fault != "read error") {
 						t.Errorf("the store failed with %v", err)
