@@ -122,7 +122,7 @@ func TestUnreadableState_WithASecret(t *testing.T) {
 		expect(t, damaged, asRoot("GET", "/metrics", ""), 200, `quorate_integrity_damage{kind="state-file"} 1`)
 		for _, r := range []*http.Request{
 			asRoot("POST", "/inc", `{"key":"hits"}`), asRoot("POST", "/get?stale=1h", `{"key":"hits"}`),
-			request("GET", "/v1/status", ""), withLogin(request("GET", "/v1/status", ""), "root", "wrong"),
+			asRoot("GET", "/v1/WATCH?follow=false", ""), request("GET", "/v1/status", ""), withLogin(request("GET", "/v1/status", ""), "root", "wrong"),
 		} {
 			expect(t, damaged, r, 503, `"code":"unavailable"`)
 		}

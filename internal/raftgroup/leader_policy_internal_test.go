@@ -115,10 +115,16 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// Two members each have a lasting reason to hand over to the other.
+// Two members each have a lasting reason to hand over to the other. A damaged member gets leadership back for none of them.
 func TestDecide_NoTwoReasonsMakeLeadershipCircle(t *testing.T) {
-	for first := ReasonPriority; first < ReasonOperator; first++ {
-		for second := max(first, ReasonMigration); second < ReasonOperator; second++ {
+	for first := ReasonPriority; first < ReasonDamaged; first++ {
+		s := calm()
+		s.claims, s.voters[0].priority = []claim{{reason: first}}, 1
+		damaged(sound, distrusted, distrusted)(&s)
+		if decided, due := decide(s); due {
+			t.Errorf("a damaged member leads because %s", decided.reason)
+		}
+		for second := max(first, ReasonMigration); second < ReasonDamaged; second++ {
 			s, changes := calm(), 0
 			reasons, ids := []Reason{first, second}, []transport.NodeID{"x", "y"}
 			for range 3600 {

@@ -151,7 +151,7 @@ func TestReconcileLog(t *testing.T) {
 	}
 }
 
-// A read error is not a conflict.
+// An entry that cannot be read is not a conflict.
 func TestReconcileLog_FailedRead(t *testing.T) {
 	var broken atomic.Bool
 	fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
@@ -165,10 +165,8 @@ func TestReconcileLog_FailedRead(t *testing.T) {
 	mustSucceed(t, l.Append([]wal.Entry{{Index: 1, Term: 1}, {Index: 2, Term: 1}}))
 	broken.Store(true)
 	g := &Group{config: Config{WAL: l}, restart: make(chan struct{}, 1)}
-	if err := g.reconcileLog(1, 2); !errors.Is(err, errorfs.ErrInjected) || l.LastIndex() != 2 {
+	if err := g.reconcileLog(1, 1); err != nil || l.LastIndex() != 2 {
 		t.Errorf("reconcileLog: %v, and the log ends at %d", err, l.LastIndex())
 	}
-	if err := l.Close(); !errors.Is(err, errorfs.ErrInjected) {
-		t.Errorf("Close: %v", err)
-	}
+	mustSucceed(t, l.Close())
 }

@@ -28,7 +28,7 @@ func (m *Monitor) verifyNow(ctx context.Context, _ transport.NodeID, elapsed tim
 		v.found = append(v.found, record.Damage.Cause)
 	}
 	for _, repair := range record.Repairs {
-		if repair.Damage.Found.After(began) {
+		if !repair.Damage.Found.Before(began) {
 			v.found = append(v.found, repair.Damage.Cause)
 		}
 	}

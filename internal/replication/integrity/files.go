@@ -29,7 +29,7 @@ func (m *Monitor) verifyIfDue(running time.Duration) {
 	if record.Verifying != nil {
 		v.progress = *record.Verifying
 	}
-	if err := v.run(m.ctx); err != nil && m.ctx.Err() == nil {
+	if err := v.run(m.ctx); err != nil && err != errUnusable && m.ctx.Err() == nil {
 		m.log.Warn("cannot verify the files of this node; retrying", "error", err)
 	}
 }
@@ -119,6 +119,8 @@ func (v *verification) verifyLog(ctx context.Context) error {
 	return err
 }
 
+var errUnusable = errors.New("the state is unusable")
+
 func (v *verification) verifyTables(ctx context.Context) error {
 	m := v.monitor
 	store, whole := m.parts.Machine.Store(), v.progress.Table == 0
@@ -127,13 +129,15 @@ func (v *verification) verifyTables(ctx context.Context) error {
 		v.advance()
 	})
 	switch {
+	case store != m.parts.Machine.Store():
+		v.progress.Table = 0 // the files of the new state have other numbers
+		return v.verifyTables(ctx)
+	case store.Unusable() != nil:
+		return errUnusable
 	case errors.Is(err, storage.ErrDamaged):
 		v.found = append(v.found, shorten(err.Error()))
 		store.Distrust(err)
 		m.Wake()
-	case store != m.parts.Machine.Store():
-		v.progress.Table = 0 // the files of the new state have other numbers
-		return v.verifyTables(ctx)
 	case err != nil:
 		return err
 	case whole:
