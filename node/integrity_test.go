@@ -462,3 +462,53 @@ func TestIntegrity_ContestedCopy_IsKept(t *testing.T) {
 		}
 	})
 }
+
+// The regular comparison has found no majority before the third member returns.
+func TestIntegrity_CopyContestedInTheBackground_IsKept(t *testing.T) {
+	inFilledCluster(t, 3, nil, func(c *cluster) {
+		c.flip(0, "101")
+		c.makeLeader(0)
+		c.stop(2)
+		for range 150 {
+			c.inc(0, "filler")
+		}
+		time.Sleep(3 * verifyInterval)
+		c.stop(1)
+		c.start(1)
+		c.makeLeader(0)
+		c.start(2)
+		if repair := c.repaired(1, 1); !strings.HasPrefix(repair.Folder, "kept-") {
+			t.Errorf("the repair is %+v", repair)
+		}
+	})
+}
+
+func TestIntegrity_FilesThatVanish(t *testing.T) {
+	t.Run("the manifest of a running node", func(t *testing.T) {
+		inFilledCluster(t, 3, nil, func(c *cluster) {
+			if err := c.disks[2].Remove(c.fileIn(2, c.folders(2, "state-")[0], "MANIFEST")); err != nil {
+				t.Fatal(err)
+			}
+			if repair := c.repaired(2, 1); repair.Method != "refilled" {
+				t.Errorf("the repair is %+v", repair)
+			}
+		})
+	})
+	t.Run("the end of a closed log", func(t *testing.T) {
+		inFilledCluster(t, 3, nil, func(c *cluster) {
+			c.inc(0, "marker")
+			c.converged()
+			c.stop(2)
+			for _, name := range must(c.disks[2].List("data/wal")) {
+				text := readFile(t, c.disks[2], "data/wal/"+name)
+				if at := strings.Index(text, "marker"); at >= 0 {
+					writeFile(t, c.disks[2], "data/wal/"+name, text[:at]+strings.Repeat("\x00", len(text)-at))
+				}
+			}
+			c.start(2)
+			if repair := c.repaired(2, 1); repair.Method != "rejoined" {
+				t.Errorf("the repair is %+v", repair)
+			}
+		})
+	})
+}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/storage/wal"
 	"github.com/quorate/quorate/internal/watermark"
 )
 
@@ -57,15 +58,22 @@ func (o *overwriteGuard) recover() error {
 	index, _ := o.config.Snapshots.last()
 	flushed := o.config.Snapshots.flushedIndex()
 	state, last := o.config.Machine.Meta().Index, o.config.WAL.LastIndex()
-	if state > max(flushed, last) {
-		return fmt.Errorf("the state reflects the log up to entry %d, but the log ends at %d: the log is older than the state; "+
-			"put back the newest copy of the whole data directory", state, last)
+	if err := o.config.Snapshots.CheckLogEnd(state, last); err != nil {
+		return err
 	}
 	if state > flushed {
 		index = max(index, state)
 	}
 	o.recovered = max(index, min(o.config.KnownCommit, last))
 	return nil
+}
+
+// CheckLogEnd returns a wal.ErrCorrupt if a state reflects entries that a log with a last index has lost.
+func (s *SnapshotStore) CheckLogEnd(state, last uint64) error {
+	if state <= max(s.flushedIndex(), last) {
+		return nil
+	}
+	return fmt.Errorf("%w: the state reflects the log up to entry %d, but the log ends at %d: the log is older than the state", wal.ErrCorrupt, state, last)
 }
 
 // appliedIndex returns the index up to which the state has taken entries from this log.

@@ -127,7 +127,7 @@ func (m *Monitor) observeState() {
 		m.log.Warn("a snapshot has replaced the suspect state of this node without a verdict; the old state is kept", "file", folder)
 		fallthrough
 	case replaced:
-		m.config.Journal.Change(func(r *Record) { r.Verifying, r.Damage = nil, nil })
+		m.config.Journal.Change(func(r *Record) { r.Verifying, r.Damage, r.Contested = nil, nil, false })
 	}
 	if err := store.Damage(); !described && errors.Is(err, storage.ErrDamaged) && !errors.Is(err, raftgroup.ErrSuperseded) {
 		m.noteStateDamage(m.newDamage(StateFile, err.Error()))

@@ -2,13 +2,13 @@ package integrity
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/transport"
 )
 
 const (
@@ -58,24 +58,35 @@ func (d Damage) withKey(key []byte) Damage {
 	return d
 }
 
+// addHint adds a hint, unless one waits for its first comparison.
 func (m *Monitor) addHint(h hint) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.known.hint = cmp.Or(m.known.hint, &h)
+	if m.known.hint == nil || m.known.hint.attempts > 0 {
+		m.known.hint = &h
+	}
 	m.Wake()
 }
 
 // followHint compares the slice of the hint, and reports whether that has ended the hint.
 func (m *Monitor) followHint(known knownDamage) bool {
-	result := m.examine(known.store, known.hint.slice)
-	ended := slices.Contains(result.odd, m.parts.Self) || result.settled || known.hint.attempts == hintAttemptsMax
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.known.hint = nil
-	if !ended {
-		m.known.hint = &hint{known.hint.slice, known.hint.attempts + 1}
+	current := &hint{known.hint.slice, known.hint.attempts + 1}
+	m.replaceHint(known.hint, current)
+	result := m.examine(known.store, current.slice)
+	ended := slices.Contains(result.odd, m.parts.Self) || result.settled || current.attempts == hintAttemptsMax
+	if ended {
+		m.replaceHint(current, nil)
 	}
 	return ended
+}
+
+// replaceHint replaces a hint, unless a newer one has.
+func (m *Monitor) replaceHint(old, next *hint) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.known.hint == old {
+		m.known.hint = next
+	}
 }
 
 // examine compares a slice, and condemns the store if a majority has other contents.
@@ -84,10 +95,8 @@ func (m *Monitor) examine(store *storage.Store, s slice) sliceResult {
 	if store != m.parts.Machine.Store() {
 		return sliceResult{}
 	}
-	if result.differs && len(result.agreeing) == 0 {
-		m.mu.Lock()
-		m.refills.contested = true
-		m.mu.Unlock()
+	if result.differs && len(result.agreeing) == 0 && !m.config.Journal.Record().Contested {
+		m.config.Journal.update(0, func(r *Record) { r.Contested = true })
 	}
 	if slices.Contains(result.odd, m.parts.Self) {
 		damage := m.newDamage(Contents, fmt.Sprintf("the contents of this node differ from those of %s in table %s, at entry %d",
@@ -102,6 +111,11 @@ func (m *Monitor) examine(store *storage.Store, s slice) sliceResult {
 // resolveSuspicion compares the values that did not fit, and reports whether that has decided anything.
 func (m *Monitor) resolveSuspicion(known knownDamage) bool {
 	m.saveDamage()
+	if slices.Equal(votersOf(m.parts.Group.Members()), []transport.NodeID{m.parts.Self}) {
+		m.setNext(Suspected, "no other voter can confirm the contents: restore a backup into an empty data directory; "+
+			"or correct the table, stop the node, and rename integrity.json")
+		return false
+	}
 	if !m.agreesWithMajority(known) {
 		if known.store.Unusable() != nil {
 			return true
@@ -112,7 +126,7 @@ func (m *Monitor) resolveSuspicion(known knownDamage) bool {
 	m.mu.Lock()
 	cleared := m.known.mismatches == known.mismatches
 	if cleared {
-		m.known.suspicion, m.refills.contested = nil, false
+		m.known.suspicion = nil
 		known.store.Suspect(nil)
 	}
 	m.mu.Unlock()

@@ -44,6 +44,8 @@ type verification struct {
 	// smallFilesAt is when the small files were last verified.
 	smallFilesAt time.Time
 	found        []string
+	// distrusted is true if this pass has found damage to the state.
+	distrusted bool
 }
 
 func (v *verification) run(ctx context.Context) error {
@@ -51,9 +53,7 @@ func (v *verification) run(ctx context.Context) error {
 	if v.progress.Began.IsZero() {
 		v.progress.Began = m.now()
 	}
-	if err := v.verifySmallFiles(); err != nil {
-		return err
-	}
+	smallErr := v.verifySmallFiles() // it must not hide damage in the other files
 	if err := v.verifyLog(ctx); err != nil {
 		return err
 	}
@@ -64,12 +64,14 @@ func (v *verification) run(ctx context.Context) error {
 		if v.resumable {
 			r.Verifying = nil
 		}
-		r.Verified.Ended = m.now()
-		if len(v.found) == 0 {
+		if smallErr == nil {
+			r.Verified.Ended = m.now()
+		}
+		if smallErr == nil && len(v.found) == 0 {
 			r.Verified.Began = v.progress.Began
 		}
 	})
-	return nil
+	return smallErr
 }
 
 // verifySmallFiles verifies the files whose content the node has in memory, and writes the damaged ones again.
@@ -87,7 +89,10 @@ func (v *verification) verifySmallFiles() error {
 	note("snapshot", m.parts.Snapshots.VerifyNote)
 	if store := m.parts.Machine.Store(); store.Err() == nil {
 		names, failure := store.VerifyMetadata()
-		if rewritten = append(rewritten, names...); store.Err() == nil {
+		rewritten = append(rewritten, names...)
+		if errors.Is(failure, storage.ErrDamaged) && store.Err() == nil {
+			v.distrust(store, failure)
+		} else if store.Err() == nil {
 			err = errors.Join(err, failure)
 		}
 	}
@@ -135,15 +140,19 @@ func (v *verification) verifyTables(ctx context.Context) error {
 	case store.Unusable() != nil:
 		return errUnusable
 	case errors.Is(err, storage.ErrDamaged):
-		v.found = append(v.found, shorten(err.Error()))
-		store.Distrust(err)
-		m.Wake()
+		v.distrust(store, err)
 	case err != nil:
 		return err
-	case whole:
+	case whole && !v.distrusted:
 		m.forgetFileDamage(store, v.progress.Began)
 	}
 	return nil
+}
+
+func (v *verification) distrust(store *storage.Store, damage error) {
+	v.found, v.distrusted = append(v.found, shorten(damage.Error())), true
+	store.Distrust(damage)
+	v.monitor.Wake()
 }
 
 // advance is called after each file. A pass over a large state takes hours, and the small files need not wait for its end.

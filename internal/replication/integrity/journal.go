@@ -57,6 +57,9 @@ type Record struct {
 	Compared  *Comparison `json:"compared,omitempty"`
 	Comparing *Comparison `json:"comparing,omitempty"`
 	Agreed    Period      `json:"agreed,omitzero"`
+	// Contested is true if this node has differed from another member while no majority agreed, until it agrees with one.
+	// Its state may be the only right one, even if it is outvoted later.
+	Contested bool `json:"contested,omitempty"`
 	// Damage is nil if none is known.
 	Damage *Damage `json:"damage,omitempty"`
 	// Repairs has the newest repairsKept repairs, the newest last, and RepairCount counts all of them. Replacements has
@@ -86,9 +89,9 @@ type Damage struct {
 	// Next says what the node does about it, or what an operator must do.
 	Next string `json:"next,omitempty"`
 	// Generation is that of the damaged state, and Keys where a comparison has to look if the damage is Suspected. There
-	// are none if it has to look everywhere.
+	// are none if it has to look everywhere, as after a restart.
 	Generation uint64   `json:"generation,omitempty"`
-	Keys       [][]byte `json:"keys,omitempty"`
+	Keys       [][]byte `json:"-"`
 }
 
 // Repair describes a repair.
@@ -114,7 +117,7 @@ const (
 	// repairsKept and textBytesMax keep the status of a member within 24 KiB, also if JSON escapes each byte.
 	repairsKept  = 8
 	textBytesMax = 400
-	// JournalBytesMax bounds the journal: that, and a few keys of 4 KiB.
+	// JournalBytesMax bounds the journal: that, and a key of 4 KiB.
 	JournalBytesMax = 128 << 10
 	// progressInterval is how often the progress of long work is saved.
 	progressInterval = 30 * time.Second
@@ -143,7 +146,7 @@ func (r *Record) AddRepair(repair Repair) {
 	r.RepairCount++
 	if repair.Method == Refilled || repair.Method == Rejoined {
 		r.Replacements = appendNewest(r.Replacements, repair.At, repairsMax)
-		r.Damage, r.Verifying = nil, nil
+		r.Damage, r.Verifying, r.Contested = nil, nil, false
 	}
 }
 

@@ -54,7 +54,6 @@ func TestRecord_IsBounded(t *testing.T) {
 	}
 	key := bytes.Repeat([]byte{0xff}, quorate.KeyBytesMax+16)
 	r.Comparing = &integrity.Comparison{Next: key}
-	r.Damage = &integrity.Damage{Keys: [][]byte{key, key, key, key, key, key, key, key}}
 	if text, _ := json.Marshal(r); len(text) > integrity.JournalBytesMax*3/4 {
 		t.Errorf("the record takes %d bytes", len(text))
 	}

@@ -46,10 +46,11 @@ func (e *StopError) Unwrap() error { return e.Damage }
 
 // refillState is what AsideFolder needs and has decided for the current store.
 type refillState struct {
-	// expendable is true if a majority of the voters, without this node, had equal contents at the last look. contested is
-	// true if this node has differed from another member while there was no majority.
-	expendable, contested bool
-	folder                string
+	// expendable is true if a majority of the voters, without this node, had equal contents at the last look.
+	expendable bool
+	folder     string
+	// incomplete counts the thorough comparisons that have shown no sound majority.
+	incomplete int
 	// compareAt is the earliest time for the next thorough comparison.
 	compareAt time.Time
 	// deleted is true if the state was deleted to make room.
@@ -61,10 +62,11 @@ func (m *Monitor) AsideFolder() string {
 	m.mu.Lock()
 	refills, damaged := m.refills, m.known.state != nil
 	m.mu.Unlock()
-	if !damaged && !refills.contested || refills.deleted {
+	contested := m.config.Journal.Record().Contested
+	if !damaged && !contested || refills.deleted {
 		return ""
 	}
-	folder := m.config.AsideFolder(!refills.expendable || refills.contested)
+	folder := m.config.AsideFolder(!refills.expendable || contested)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.refills.folder = folder
@@ -115,6 +117,10 @@ func (m *Monitor) repair(known knownDamage) bool {
 	expendable := err == nil && hasSoundMajority(votersOf(members), agreeing)
 	m.mu.Lock()
 	m.refills.expendable = expendable
+	if err != errResting && !expendable {
+		m.refills.incomplete++
+	}
+	patient := m.refills.incomplete < incompleteMax && hasSoundMajority(votersOf(members), sound)
 	m.mu.Unlock()
 	for _, d := range c.Differences {
 		sound = slices.DeleteFunc(sound, func(id transport.NodeID) bool { return slices.Contains(d.Odd, id) })
@@ -129,14 +135,21 @@ func (m *Monitor) repair(known knownDamage) bool {
 		m.setNext(kind, refusal+"; the node continues to vote")
 	case expendable:
 		return m.refill(known, anyOf(members, agreeing), stateBytes, true)
+	case patient:
+		m.setNext(kind, "the node waits until the other members have compared their contents")
 	default:
 		return m.refill(known, anyOf(members, sound), stateBytes, false)
 	}
 	return false
 }
 
-// thoroughRest is how many times as long as a thorough comparison took the next one waits.
-const thoroughRest = 10
+const (
+	// thoroughRest is how many times as long as a thorough comparison took the next one waits.
+	thoroughRest = 10
+	// incompleteMax is how often a repair tries to get a majority that answers to compare its contents. One of them may
+	// stay behind for long.
+	incompleteMax = 5
+)
 
 var errResting = errors.New("the members were compared a moment ago")
 
@@ -185,7 +198,7 @@ func (m *Monitor) refill(known knownDamage, source transport.Member, stateBytes 
 	}
 	m.setNext(kind, "the node refills its state from "+m.parts.Name(source.ID))
 	var err error
-	if !m.config.MakeRoom(stateBytes) && expendable && !m.isContested() {
+	if !m.config.MakeRoom(stateBytes) && expendable && !m.config.Journal.Record().Contested {
 		m.mu.Lock()
 		m.refills.deleted = true
 		m.mu.Unlock()
@@ -200,10 +213,4 @@ func (m *Monitor) refill(known knownDamage, source transport.Member, stateBytes 
 	}
 	m.observeState()
 	return err == nil
-}
-
-func (m *Monitor) isContested() bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.refills.contested
 }

@@ -193,7 +193,9 @@ func (m *Monitor) takeReport(_ context.Context, _ transport.NodeID, r report) (s
 		m.config.Journal.update(0, func(record *Record) {
 			record.Compared, record.Comparing = result, nil
 			if slices.Contains(result.Agreeing, m.parts.Self) {
-				record.Agreed = result.Period
+				record.Agreed, record.Contested = result.Period, false
+			} else if result.isContested() && slices.Contains(result.Members, m.parts.Self) {
+				record.Contested = true
 			}
 		})
 	}
