@@ -41,6 +41,8 @@ type settings struct {
 	own bool
 	// program is that of a release, which the nodes run at first.
 	program string
+	// env is the environment of the program.
+	env []string
 	// release is nodeConfig.Release at first. It requires own.
 	release string
 	// resp opens the Redis port of each node.
@@ -67,7 +69,7 @@ func newCluster(t testing.TB, s settings) *cluster {
 	}
 	for i := range clusterSize {
 		c.nodes = append(c.nodes, &process{
-			index: i, own: s.own, program: s.program, log: filepath.Join(c.dir, fmt.Sprintf("node%d.log", i)),
+			index: i, own: s.own, program: s.program, env: s.env, log: filepath.Join(c.dir, fmt.Sprintf("node%d.log", i)),
 			config: nodeConfig{
 				Dir: filepath.Join(c.dir, fmt.Sprintf("node%d", i)), HTTP: testkit.FreeAddr(t),
 				Peer: peers[i], Join: peers, Release: s.release, ElectionTimeout: cmp.Or(s.election, electionTimeout),
@@ -190,6 +192,8 @@ type status struct {
 	ContentIndex  uint64                 `json:"content_index"`
 	Level         int                    `json:"level"`
 	Migrations    []node.MigrationStatus `json:"migrations"`
+	Members       []node.Member          `json:"members"`
+	Integrity     node.Integrity         `json:"integrity"`
 }
 
 // status returns the status of a node. parameters may ask for its content hash.

@@ -1,5 +1,5 @@
-// Package chaos runs real processes on loopback, kills, pauses and disconnects them, and checks the
-// replies that clients receive.
+// Package chaos runs real processes on loopback, kills, pauses and disconnects them, damages their
+// files, and checks the replies that clients receive.
 //
 // It contains only tests, and sees a node as its clients do, over HTTP. Most tests run the program
 // as a user would. Tests that cut connections between nodes run the test binary itself as the

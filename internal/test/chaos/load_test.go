@@ -21,7 +21,8 @@ type load struct {
 	figures *figures
 	keys    *keys
 	ids     *idBudget
-	name    string // of the round, as part of keys and ids
+	name    string        // of the round, as part of keys and ids
+	pause   time.Duration // of each client after each operation
 	clients sync.WaitGroup
 	made    atomic.Int64 // numbers the values and ids
 	stopped atomic.Bool
@@ -52,10 +53,14 @@ type sample struct {
 
 func startLoad(on *cluster, name string, seed uint64, h *history, f *figures, ids *idBudget) *load {
 	l := &load{on: on, name: name, history: h, figures: f, ids: ids, keys: newKeys(name)}
+	l.start(seed)
+	return l
+}
+
+func (l *load) start(seed uint64) {
 	for i := range loadClients {
 		l.clients.Go(func() { l.run(i, rand.New(rand.NewPCG(seed, uint64(i)))) })
 	}
-	return l
 }
 
 // finish waits for the calls in progress and ends the load.
@@ -78,6 +83,7 @@ func (l *load) run(i int, random *rand.Rand) {
 		l.history.note(o)
 		l.figures.note(o)
 		l.keys.saw(key, o)
+		time.Sleep(l.pause)
 		if !o.Outcome.answered() {
 			time.Sleep(10 * time.Millisecond) // a node that is down refuses at once
 		}
