@@ -1,0 +1,67 @@
+//go:build long
+
+package chaos
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/quorate/quorate/internal/test/testkit"
+)
+
+// Release v0.3.0 takes no part in comparisons. Its members cause no alarm, and it opens a directory that was refilled.
+func TestUpgrade_IntegrityBesideAnOlderRelease(t *testing.T) {
+	old := testkit.ReleaseNamed(t, "v0.3.0").Program(t)
+	c := newCluster(t, settings{program: old, env: verifyOften, resp: true, snapshot: 64})
+	c.putColdValues()
+	load := c.startIncrements()
+
+	load.install(0, binary)
+	c.waitVerified(0)
+	c.mustHaveNoAlarm(0)
+
+	load.install(1, binary)
+	c.waitVerified(0, 1)
+	began := time.Now()
+	for i := range 2 {
+		c.waitStatus(i, "agrees with the other upgraded member", func(s status) bool { return s.Integrity.SoundAt.After(began) })
+		c.mustHaveNoAlarm(i)
+	}
+
+	load.install(2, binary)
+	c.waitAgreed()
+	c.damageRunning(0, "refilled", tableFile)
+	for _, pattern := range []string{"damaged-*", "integrity.json"} {
+		if len(c.paths(0, pattern)) != 1 {
+			t.Fatalf("the refilled node has no %s", pattern)
+		}
+	}
+	load.install(0, old)
+	load.stop()
+	c.waitConverged()
+	c.mustHaveNoAlarm(1)
+	c.mustHaveNoAlarm(2)
+	if got, want := c.mustRun(old, "get", "hits"), fmt.Sprintln(load.calls.Load()); got != want {
+		t.Errorf("the counter is %s after %s calls", got, want)
+	}
+}
+
+// alarm matches the lines of a node's log about its own damage, a difference or a failed verification.
+var alarm = regexp.MustCompile(`level=(WARN|ERROR) msg="[^"]*(this node is damaged|damage was|members differ|cannot verify).*`)
+
+// mustHaveNoAlarm checks the status and the log of a node.
+func (c *cluster) mustHaveNoAlarm(i int) {
+	c.t.Helper()
+	found := c.currentStatus(i).Integrity
+	if found.Damage != nil || found.RepairCount > 0 || found.Comparison != nil && len(found.Comparison.Differences) > 0 {
+		c.t.Errorf("node %d reports %+v, the damage %+v and the comparison %+v", i, found, found.Damage, found.Comparison)
+	}
+	log, err := os.ReadFile(c.nodes[i].log)
+	c.must(err)
+	if line := alarm.Find(log); line != nil {
+		c.t.Errorf("node %d has logged %s", i, line)
+	}
+}
