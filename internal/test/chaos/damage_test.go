@@ -72,7 +72,6 @@ func (d *damageRun) interruptRefill() {
 			d.stop(i)
 			state := d.paths(i, "state-*")[0]
 			d.overwrite(i, tableFile)
-			d.start(i)
 			interrupted = d.killDuringRefill(i, state)
 			d.start(i)
 			if interrupted {

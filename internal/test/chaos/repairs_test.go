@@ -109,9 +109,12 @@ func (c *cluster) waitVerified(nodes ...int) {
 	}
 }
 
-// killDuringRefill kills a node once it receives a new state. It reports whether the node had not installed that state yet.
+// killDuringRefill starts a node with a damaged state, and kills it once it receives a new one. It reports whether the node
+// had not set the damaged state aside yet, which is the first step of the installation.
 func (c *cluster) killDuringRefill(i int, damagedState string) bool {
 	c.t.Helper()
+	aside := c.paths(i, "damaged-*")
+	c.start(i)
 	isNew := func(path string) bool { return !strings.HasPrefix(path, damagedState) }
 	for deadline := time.Now().Add(testkit.Timeout); !slices.ContainsFunc(c.paths(i, "state-*/*"), isNew); time.Sleep(100 * time.Microsecond) {
 		if time.Now().After(deadline) {
@@ -119,5 +122,5 @@ func (c *cluster) killDuringRefill(i int, damagedState string) bool {
 		}
 	}
 	c.kill(i)
-	return len(c.paths(i, "state-*")) == 2
+	return slices.Equal(c.paths(i, "damaged-*"), aside)
 }
