@@ -1,4 +1,4 @@
-// Command strain finds the limits of Quorate: many keys, memory, snapshots, restarts, overload,
+// Command strain finds the limits of Quorate: many keys, memory, snapshots, restarts, verification, overload,
 // waiters and leases. It runs three nodes on this machine, which sync every write to disk before they answer.
 //
 //	go -C bench run ./strain            takes about 50 minutes

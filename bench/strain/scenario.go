@@ -23,6 +23,8 @@ type size struct {
 	hold time.Duration
 	// keysFew and keysMany are compared. The others are the number of keys in one scenario.
 	keysFew, keysMany, keysMemory, keysSnapshots, keysRestart int
+	// verifiedMegabytes has the sizes of the state in the verification scenario, in rising order.
+	verifiedMegabytes []int
 	// callers are the numbers of callers to try, in rising order. Ten times the last one must fit the
 	// share of one address: about 6,500 connections with 20,000 file descriptors.
 	callers []int
@@ -40,6 +42,8 @@ func full() size {
 		keysRestart: 1 << 20, // of 1 KiB: 1 GiB
 		callers:     []int{64, 128, 256, 600},
 		waiters:     10_000, pushes: 300, sessions: 10_000, ttl: 10 * time.Second,
+
+		verifiedMegabytes: []int{200, 2000},
 	}
 }
 
@@ -50,6 +54,8 @@ func quick() size {
 		keysRestart: 1 << 17, // 128 MiB
 		callers:     []int{64, 256, 600},
 		waiters:     10_000, pushes: 100, sessions: 10_000, ttl: 10 * time.Second,
+
+		verifiedMegabytes: []int{20, 200},
 	}
 }
 
@@ -76,6 +82,7 @@ func scenarios() []scenario {
 		{"restart", "A cluster is filled with values of 1 KiB that do not compress. Before each restart, another twentieth is written, so that there is something " +
 			"to recover. A follower is stopped by SIGTERM, later by SIGKILL, and started again. The time is from the start of the program to its first " +
 			"linearizable GET with the right value. Finally, all nodes are killed and started, and the time is until the first write.", strainRestart},
+		{"verification", verificationHow, strainVerification},
 		{"shares", "A client makes one call at a time, while 50 connections of `redis-benchmark` send long ones without a pause: to the same node, to another cluster on " +
 			"this machine, and both to one redis-server. The ratio of the first two is what the greedy clients take from the other one within Quorate, and not " +
 			"on the machine.", strainShares},

@@ -192,6 +192,27 @@ func TestRun_WaitersAndLeases(t *testing.T) {
 	}
 }
 
+// TestRun_Verification compares no value: it only shows that the scenario runs.
+func TestRun_Verification(t *testing.T) {
+	testkit.Long(t)
+	w := config{
+		Options: program.Options{Out: t.TempDir(), Dir: t.TempDir(), Only: regexp.MustCompile("^verification$")},
+		size:    size{rounds: 1, duration: 400 * time.Millisecond, keysFew: 100, verifiedMegabytes: []int{10}},
+	}
+	if err := run(t.Context(), w); err != nil {
+		t.Fatal(err)
+	}
+	page, err := os.ReadFile(filepath.Join(w.Out, "strain.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"| 10 MB, idle: CPU of verification for each node |", "| 10 MB, writes, with verification: peak memory |"} {
+		if !strings.Contains(string(page), want) {
+			t.Errorf("the report does not contain %q:\n%s", want, page)
+		}
+	}
+}
+
 func TestExclusion(t *testing.T) {
 	var correct, overlapping, stale exclusion
 	correct.enter(1)
