@@ -1,98 +1,161 @@
 package sim_test
 
 import (
-	"bytes"
-	"errors"
+	"context"
+	"fmt"
+	"io"
+	"slices"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/node"
 )
 
-// repairMax is how long damage may stay on a node of a sound cluster.
-const repairMax = 10 * time.Minute
-
-// remainingDamage is damage that the simulator has done, and that is still there.
+// remainingDamage is what is left of the damage of a run, some time after the last fault.
 type remainingDamage struct {
-	// Values and Files list the machines with a wrong value, and with a damaged file.
-	Values, Files []int
-	Age           time.Duration
-	// Stopped is the error of a node that has stopped because of the damage, instead of repairing it.
-	Stopped error
+	Left         []string
+	After, Limit time.Duration
 }
 
 var damageCheck = newCheck(check[remainingDamage]{
 	name: "repair", promise: 11, rule: "damage to a minority is found and repaired",
-	holds: func(e remainingDamage) bool {
-		return e.Stopped == nil && (e.Age < repairMax || len(e.Values)+len(e.Files) == 0)
-	},
-	sound: remainingDamage{Age: repairMax}, broken: remainingDamage{Values: []int{1}, Age: repairMax},
+	holds: func(e remainingDamage) bool { return len(e.Left) == 0 || e.After <= e.Limit },
+	sound: remainingDamage{After: 2, Limit: 1}, broken: remainingDamage{Left: []string{"a flipped bit"}, After: 2, Limit: 1},
 })
 
-// awaitRepair waits until the damage of a run is gone. If it stays, the simulator removes it, so that the run continues.
-func (w *simulation) awaitRepair() {
-	all := stateOf[injuries](w)
-	since := time.Duration(max(all.value.Load(), all.file.Load()))
-	if since == 0 {
-		return
-	}
-	w.resting.Store(true)
-	defer w.resting.Store(false)
-	for ; w.ctx.Err() == nil; w.sleep(repairMax / 20) {
-		left := w.findDamage()
-		left.Age = w.now() - since
-		if len(left.Values)+len(left.Files) == 0 {
-			break
-		}
-		if !damageCheck.on(w, left) {
-			p := all.machine.Load()
-			p.restartWith(func() { p.mendFile(p.image) })
-			w.mustUpdate("delete the damaged row", func(tx *quorate.Tx) error {
-				archiveRows.Delete(tx, flippedRow)
-				return nil
-			})
-			break
-		}
-	}
-	w.checkRecovery()
+// finalArchive is the archive of a node after all repairs.
+type finalArchive struct {
+	Node int
+	archiveFaults
+	// Spread means that the wrong rows may have been those of a majority; see injuries.
+	Spread bool
 }
 
-func (w *simulation) findDamage() (left remainingDamage) {
+var archiveCheck = newCheck(check[finalArchive]{
+	name: "right-contents", promise: 11, rule: "a repair ends with the right rows, and loses no acknowledged write",
+	holds:  func(e finalArchive) bool { return len(e.Appends) == 0 && (len(e.Rows) == 0 || e.Spread) },
+	broken: finalArchive{archiveFaults: archiveFaults{Rows: []int{flippedRow}}},
+})
+
+// damagedSource is a backup that was requested from a node which knew of its damage before and afterwards.
+type damagedSource struct {
+	Node  int
+	Cause string
+	Made  bool
+}
+
+var sourceCheck = newCheck(check[damagedSource]{
+	name: "damaged-source", promise: 11, rule: "a node that knows of damage to its state makes no backup",
+	holds: func(e damagedSource) bool { return !e.Made }, broken: damagedSource{Made: true},
+})
+
+// stateDamage returns the damage to its state that the node reports, or nil.
+func (l *process) stateDamage() *node.Damage {
+	if d := l.node.Integrity().Damage; d != nil && slices.Contains([]string{"suspected", "contents", "state-file"}, d.Kind) {
+		return d
+	}
+	return nil
+}
+
+// watchInterval is shorter than most refills.
+const watchInterval = 20 * time.Millisecond
+
+// watchInjury follows an injury until it is repaired.
+func (w *simulation) watchInjury(i *injury) {
+	p := i.machine
+	for ; w.ctx.Err() == nil && !w.closing.Load(); w.sleep(watchInterval) {
+		l := p.running()
+		if l == nil && p.isOut() || l != nil && !i.isOnDisk() && l.node.Integrity().Damage == nil {
+			w.logEvent("repaired after %v: %v", w.now()-i.at, i)
+			i.repaired.Store(true)
+			return
+		}
+		if l != nil && (i.isContents() || i.part == partState) {
+			w.checkSource(l, i)
+		}
+	}
+}
+
+// checkSource requests a backup if a node knows of damage to its state.
+func (w *simulation) checkSource(l *process, i *injury) {
+	before := l.stateDamage()
+	if before == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(w.ctx, time.Second)
+	defer cancel()
+	err := l.node.Backup(ctx, io.Discard)
+	if after := l.stateDamage(); after != nil && after.Found.Equal(before.Found) && i.isOnDisk() {
+		sourceCheck.on(w, damagedSource{l.machine.index, before.Cause, err == nil})
+	}
+}
+
+// awaitRepair waits until the damage of a run is gone, and checks the result. The faults have ended.
+func (w *simulation) awaitRepair() {
+	if !w.hasInjury(func(*injury) bool { return true }) {
+		return
+	}
+	// The log and the state each hold the work at most once, besides the rows of the archive.
+	limit := w.plan.Verification.detectionMax(2*w.entryBytes.Load()+1<<20) + recoverMax + w.slack()
+	w.resting.Store(true)
+	for began := w.now(); w.ctx.Err() == nil; w.sleep(time.Second) {
+		if left := w.findDamage(); len(left) == 0 || !damageCheck.on(w, remainingDamage{left, w.now() - began, limit}) {
+			break
+		}
+	}
+	w.resting.Store(false)
+	w.checkRecovery()
 	for _, p := range w.survivors() {
+		var faults archiveFaults
+		w.insist("read the archive", func() (err error) {
+			faults, err = p.readArchive()
+			return err
+		})
+		archiveCheck.on(w, finalArchive{p.index, faults, w.hasSpread()})
+	}
+}
+
+// findDamage describes the injuries that are not repaired, and the nodes that are not healthy or have other rows.
+func (w *simulation) findDamage() (left []string) {
+	for _, i := range w.findInjuries((*injury).isOpen) {
+		left = append(left, i.String())
+	}
+	var first archiveFaults
+	for n, p := range w.survivors() {
 		l := p.running()
 		if l == nil {
+			left = append(left, fmt.Sprintf("n%d is down", p.index))
 			continue
 		}
-		if len(findInTables(l.disk.mem, flipped(archiveRow(rottenRow)))) > 0 {
-			left.Files = append(left.Files, p.index)
+		if s := l.status(); s.NotReady != "" || s.Integrity.Damage != nil {
+			left = append(left, fmt.Sprintf("n%d is not healthy: %q, %+v", p.index, s.NotReady, s.Integrity.Damage))
 		}
-		_ = l.node.View(w.ctx, func(view *quorate.View) error { // checkRecovery notices a node that does not serve
-			if row, _ := archiveRows.Get(view, flippedRow); bytes.Equal(row, flipped(archiveRow(flippedRow))) {
-				left.Values = append(left.Values, p.index)
-			}
-			return nil
-		})
+		if !w.hasSpread() { // otherwise no injury tells where the wrong rows are
+			continue
+		}
+		faults, err := p.readArchive()
+		if n == 0 {
+			first = faults
+		}
+		if err != nil || !slices.Equal(faults.Rows, first.Rows) {
+			left = append(left, fmt.Sprintf("n%d has the wrong rows %v (%v), and another node %v", p.index, faults.Rows, err, first.Rows))
+		}
 	}
 	return left
 }
 
-// mendFile undoes the damage to a file.
-func (p *machine) mendFile(disk vfs.FS) {
-	if _, err := flipInTables(disk, flipped(archiveRow(rottenRow))); err != nil {
-		p.sim.fail("simulator", "mend a file of n%d: %v", p.index, err)
+// readArchive compares the archive in the state of a node with what the clients have stored.
+func (p *machine) readArchive() (faults archiveFaults, err error) {
+	state, l := stateOf[archive](p.sim), p.running()
+	if l == nil {
+		return faults, fmt.Errorf("n%d is down", p.index)
 	}
-}
-
-// metDamage reports whether a node has stopped because of a file that the simulator has damaged. It mends the file.
-func (l *process) metDamage(err error) bool {
-	p := l.machine
-	if all := stateOf[injuries](p.sim); !errors.Is(err, storage.ErrDamaged) || all.machine.Load() != p || all.file.Load() == 0 {
-		return false
+	if !state.stored {
+		return faults, nil
 	}
-	damageCheck.on(p.sim, remainingDamage{Files: []int{p.index}, Stopped: err})
-	p.mendFile(l.disk.mem)
-	time.Sleep(failedCloseTime)
-	return true
+	err = l.node.View(p.sim.ctx, func(view *quorate.View) error {
+		faults = state.compare(view)
+		return nil
+	})
+	return faults, err
 }

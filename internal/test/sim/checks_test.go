@@ -51,11 +51,7 @@ func (w *simulation) newestBefore(at time.Duration) uint64 {
 }
 
 // currentJournal returns the journal of the machine.
-func (p *machine) currentJournal() *journal {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.state.journal
-}
+func (p *machine) currentJournal() *journal { return p.currentState().journal }
 
 // sampleInterval is how often the status of all nodes is checked.
 const sampleInterval = 20 * time.Millisecond
@@ -103,6 +99,7 @@ func (w *simulation) sampleNodes(quit context.Context) {
 
 // sample checks the status of one node.
 func (w *simulation) sample(p *machine, l *process, s node.Status) {
+	w.checkAlarms(l, s.Integrity)
 	if w.restored.Load() {
 		return
 	}

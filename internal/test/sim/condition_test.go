@@ -27,6 +27,8 @@ type condition struct {
 	// able holds the voters that can commit, however slowly. full and stalled hold the running nodes whose disk is
 	// nearly full, and whose disk hangs or fails.
 	able, full, stalled machineSet
+	// damaged holds the machines with an injury that is not repaired yet. They are able, but not healthy.
+	damaged machineSet
 	// reaches holds, for each machine, itself and those with which it has a link that works both ways.
 	reaches [machinesMax]machineSet
 	// slowest is the most that a fault adds to one sync and one round trip.
@@ -44,6 +46,7 @@ func (w *simulation) condition() (c condition) {
 	if w.restored.Load() {
 		c.majority = (len(w.survivors()) + 1) / 2
 	}
+	c.damaged = w.damagedMachines()
 	for i, p := range w.machines {
 		l := p.running()
 		if l == nil {
@@ -67,7 +70,7 @@ func (w *simulation) condition() (c condition) {
 			if !c.stalled.has(i) && syncTime <= syncTimeMax && lag < w.plan.ElectionTimeout/4 {
 				c.able |= 1 << i
 			}
-			if !diskAils && lag == 0 {
+			if !diskAils && lag == 0 && !c.damaged.has(i) {
 				c.healthy |= 1 << i
 			}
 		}

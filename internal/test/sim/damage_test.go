@@ -48,9 +48,19 @@ func (c damagedConn) Write(frames []byte) (int, error) {
 		frames = slices.Clone(frames)
 		d.apply(frames)
 	}
+	if beginsSnapshot(frames) {
+		c.sim.machines[c.from].noteSnapshot()
+	}
 	n, err := c.Conn.Write(frames)
 	c.sim.machines[c.from].peerBytes.Add(int64(n))
 	return n, err
+}
+
+// beginsSnapshot reports whether a write begins with the header of a snapshot, for raft or for a refill.
+func beginsSnapshot(frames []byte) bool {
+	const header, methodSnapshot, methodState, formCall = 18, 7, 49, 1
+	return len(frames) >= header && int(binary.LittleEndian.Uint32(frames)) <= len(frames) &&
+		(frames[16] == methodSnapshot || frames[16] == methodState) && frames[17] == formCall
 }
 
 // apply damages the last entry of each append among some frames, as drawn in internal/transport and

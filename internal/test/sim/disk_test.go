@@ -39,7 +39,8 @@ type disk struct {
 	// hardware belongs to the machine. hasSize means that the disk tells its free space.
 	hardware *hardware
 	hasSize  bool
-	logReads atomic.Int64 // bytes
+	// logReads counts the bytes that were read from the log, except by its verification.
+	logReads atomic.Int64
 	// waiting counts the syncs that take long now.
 	waiting atomic.Int32
 
@@ -184,7 +185,7 @@ func (d *disk) GetDiskUsage(path string) (vfs.DiskUsage, error) {
 func (d *disk) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
 	f, err := d.FS.Open(name, options...)
 	if err != nil || !strings.HasSuffix(name, ".sst") {
-		return d.wrap(name, f, err)
+		return f, err // the log opens a file for reading only to scan or verify it
 	}
 	return tableFile{f, d}, nil
 }

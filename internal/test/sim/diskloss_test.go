@@ -27,7 +27,7 @@ func (w *simulation) destroyDisk(k kind, p *machine, dice *rand.Rand) {
 	lost := false
 	p.exclusive(func() {
 		l := p.running()
-		if l == nil || !w.mayLose(l.id) {
+		if l == nil || !w.mayLose(l.id) || p.mayRejoin() {
 			return
 		}
 		p.crash(l, 0)
@@ -84,13 +84,13 @@ func (p *machine) replaceDisk() {
 }
 
 // startDamaged starts a node on a disk whose log is missing or damaged, as an operator might who does
-// not know. It must be refused.
+// not know. Its repair is switched off, so it must be refused.
 func (p *machine) startDamaged(image *vfs.MemFS, why string) {
 	var id struct{ Removed bool }
 	if readJSON(image, dataDir+"/node.json", &id) && id.Removed {
 		return // it sets that log aside and joins anew
 	}
-	if n, h, err := p.startGhost(image, nil); err == nil {
+	if n, h, err := p.startGhost(image, func(c *node.Config) { c.NoRepair = true }); err == nil {
 		p.sim.fail("refuse", "n%d starts on a disk that lost durable data (%s)", p.index, why)
 		n.Close(canceled())
 		h.PowerOff()
@@ -190,20 +190,6 @@ func recordPositions(fs vfs.FS) (spots []recordPosition, err error) {
 		}
 	}
 	return spots, nil
-}
-
-func flipBit(fs vfs.FS, path string, at int64, bit int) error {
-	file, err := fs.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return err
-	}
-	b := make([]byte, 1)
-	_, err = file.ReadAt(b, at)
-	b[0] ^= 1 << bit
-	if err == nil {
-		_, err = file.WriteAt(b, at)
-	}
-	return errors.Join(err, file.Sync(), file.Close())
 }
 
 func readAll(fs vfs.FS, path string) ([]byte, error) {

@@ -2,168 +2,186 @@ package sim_test
 
 import (
 	"bytes"
-	"encoding/binary"
-	"errors"
-	"log/slog"
-	"math/rand/v2"
+	"context"
+	"io"
+	"path"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-
-	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/storage"
 )
 
-// archiveRows holds rows that are written once and that no workload reads.
-var archiveRows = quorate.NewTable[int, []byte]("archive")
+// These faults flip one bit of a file, while its node runs or during a restart.
 
-const archiveCount, archiveRowBytes = 12, 4 << 10
-
-// randomBytes returns bytes that depend only on a number, and cannot be compressed.
-func randomBytes(number, size int) []byte {
-	var key [32]byte
-	binary.LittleEndian.PutUint64(key[:], uint64(number))
-	data := make([]byte, size)
-	rand.NewChaCha8(key).Read(data)
-	return data
-}
-
-// archiveRow returns the right content of a row of archiveRows.
-func archiveRow(key int) []byte { return randomBytes(-1-key, archiveRowBytes) }
-
-func storeArchive(a *actor) {
-	for key := range archiveCount {
-		a.mustUpdate("store the archive", func(tx *quorate.Tx) error {
-			archiveRows.Put(tx, key, archiveRow(key))
-			return nil
-		})
-	}
-}
-
-// injuries is the damage of a run. All of it is on one machine, which is a minority.
-type injuries struct {
-	machine atomic.Pointer[machine]
-	// value and file are when a value and a file were damaged; 0 if none was.
-	value, file atomic.Int64
-}
-
-// The rows that are damaged. They lie in different blocks of a file.
-const flippedRow, rottenRow = 2, 8
-
-// One bit of a value changes before it reaches the disk, so all checksums are valid.
 var _ = register(feature{
-	name: "damaged-value", class: classFault, nodesMin: 3, parts: []quorate.Part{archiveRows}, prepare: storeArchive,
+	name: "damaged-file", class: classFault, nodesMin: 3, needs: "verification", prepare: storeArchive,
 	inject: func(a *actor, _ fault, target *machine) {
-		a.injure(target, &stateOf[injuries](a.simulation).value, flipValue)
+		if l := target.running(); l != nil { // a backup makes the node write its tables
+			ctx, cancel := context.WithTimeout(a.quit, time.Second)
+			defer cancel()
+			_ = l.node.Backup(ctx, io.Discard)
+		}
+		a.flipIn(target, partState, pick(a.random, a.inColdRow, a.inTable, a.inTable, a.inNewest("MANIFEST-"), a.inNewest("OPTIONS-")))
 	},
 })
 
-// One bit of a file changes that nothing reads.
 var _ = register(feature{
-	name: "damaged-file", class: classFault, nodesMin: 3, prepare: storeArchive,
+	name: "damaged-log", class: classFault, nodesMin: 3, needs: "verification",
+	inject: func(a *actor, _ fault, target *machine) { a.flipIn(target, partPromises, a.inLog) },
+})
+
+var _ = register(feature{
+	name: "damaged-small-file", class: classFault, nodesMin: 3, needs: "verification",
 	inject: func(a *actor, _ fault, target *machine) {
-		a.injure(target, &stateOf[injuries](a.simulation).file, func(disk vfs.FS) (bool, error) { return flipInTables(disk, archiveRow(rottenRow)) })
+		switch choice := a.random.IntN(5); {
+		case choice == 0 && !a.plan.has("founder"): // a founder has no other list of the members
+			a.flipIn(target, partMembers, inMembers)
+		case choice == 1:
+			a.flipIn(target, partPromises, a.inIdentity)
+		case choice == 2:
+			a.flipIn(target, partPromises, a.inFile(dataDir+"/snapshot"))
+		default:
+			a.flipIn(target, partPromises, a.inFile(logDir+"/vote"))
+		}
 	},
 })
 
-// failedCloseTime is enough for a store that has met damage to release its lock, which it does in the background.
-const failedCloseTime = 100 * time.Millisecond
+// bytePicker chooses a byte on a disk. It returns an empty path if there is none.
+type bytePicker func(disk vfs.FS) (path string, at int64)
 
-// injure damages the state of a node during a restart, unless that kind of damage has been done.
-func (a *actor) injure(target *machine, when *atomic.Int64, damage func(vfs.FS) (bool, error)) {
-	injured := &stateOf[injuries](a.simulation).machine
-	injured.CompareAndSwap(nil, target)
-	p := injured.Load()
-	p.restartWith(func() {
-		if when.Load() != 0 {
-			return
+func (a *actor) flipIn(target *machine, part dataPart, choose bytePicker) {
+	a.injure(target, a.random.IntN(2) == 0, func(p *machine, disk vfs.FS) (*injury, error) {
+		path, at := choose(disk)
+		// A second bit could hide the first one from flippedBit.isIn.
+		if path == "" || slices.ContainsFunc(p.openInjuries(part), func(i *injury) bool { return i.flip.path == path }) {
+			return nil, nil
 		}
-		done, err := damage(p.image)
-		time.Sleep(failedCloseTime)
-		a.logEvent("%s on n%d: %v, %v", a.feature.name, p.index, done, err)
-		if done { // the error may be due to earlier damage
-			p.hardware.damaged.Store(true)
-			a.activate()
-			when.Store(int64(a.now()))
-		}
+		flip, err := damageFile(disk, path, at, a.random.IntN(8))
+		return &injury{part: part, flip: flip}, err
 	})
 }
 
-// stateFolders returns the folders of a data directory that hold a state.
-func stateFolders(disk vfs.FS) (folders []string) {
-	names, _ := disk.List(dataDir) // an empty disk has none
-	for _, name := range names {
-		if strings.HasPrefix(name, "state-") {
-			folders = append(folders, dataDir+"/"+name)
-		}
-	}
-	return folders
+// inFile chooses any byte of a file.
+func (a *actor) inFile(path string) bytePicker {
+	return func(disk vfs.FS) (string, int64) { return a.beforeEnd(disk, path, 0) }
 }
 
-// tableFiles returns the paths of Pebble's tables.
-func tableFiles(disk vfs.FS) (paths []string) {
-	for _, folder := range stateFolders(disk) {
-		names, _ := disk.List(folder) // a running node may have just deleted it
-		for _, name := range names {
-			if strings.HasSuffix(name, ".sst") {
-				paths = append(paths, folder+"/"+name)
-			}
+// beforeEnd chooses a byte of a file, except its last ones.
+func (a *actor) beforeEnd(disk vfs.FS, path string, except int64) (string, int64) {
+	info, err := disk.Stat(path)
+	if err != nil || info.Size() <= except {
+		return "", 0
+	}
+	return path, a.random.Int64N(info.Size() - except)
+}
+
+// inColdRow chooses a byte that only a verification, a comparison, a compaction or a snapshot reads.
+func (a *actor) inColdRow(disk vfs.FS) (string, int64) {
+	for _, path := range slices.Backward(tableFiles(disk)) {
+		if at := findRow(disk, path, rottenRow); at >= 0 {
+			return path, at
+		}
+	}
+	return "", 0
+}
+
+// footerBytesMax bounds the footer of a table, whose padding nothing reads.
+const footerBytesMax = 64
+
+func (a *actor) inTable(disk vfs.FS) (string, int64) {
+	tables := tableFiles(disk)
+	if len(tables) == 0 {
+		return "", 0
+	}
+	return a.beforeEnd(disk, pick(a.random, tables...), footerBytesMax)
+}
+
+// inNewest chooses a byte of the newest of Pebble's files with a prefix.
+func (a *actor) inNewest(prefix string) bytePicker {
+	return func(disk vfs.FS) (string, int64) {
+		folders := stateFolders(disk)
+		if len(folders) == 0 {
+			return "", 0
+		}
+		return a.beforeEnd(disk, newestFile(disk, folders[0], prefix), 0)
+	}
+}
+
+// inLog chooses a byte of any record, or of a recent one. Damage to the last batch of a log that was not closed looks like
+// a torn write (package wal), and a power failure may still remove the batch that is last now.
+func (a *actor) inLog(disk vfs.FS) (string, int64) {
+	spots, err := recordPositions(disk)
+	if err != nil || len(spots) == 0 {
+		return "", 0
+	}
+	last := spots[len(spots)-1].batch
+	spots = slices.DeleteFunc(spots, func(s recordPosition) bool { return s.batch+2 > last })
+	if len(spots) == 0 {
+		return "", 0
+	}
+	s := pick(a.random, pick(a.random, spots...), spots[len(spots)-1])
+	return s.path, s.offset + a.random.Int64N(s.bytes)
+}
+
+// inIdentity chooses a byte of node.json after its version. A file with a higher version belongs to a newer release.
+func (a *actor) inIdentity(disk vfs.FS) (string, int64) {
+	const path = dataDir + "/node.json"
+	data, _ := readAll(disk, path)
+	from := bytes.IndexByte(data, ',')
+	if from < 0 {
+		return "", 0
+	}
+	return path, int64(from + a.random.IntN(len(data)-from))
+}
+
+// inMembers chooses the first byte of members.json. The file has no checksum, so a start notices only a wrong syntax.
+func inMembers(disk vfs.FS) (string, int64) {
+	const path = dataDir + "/members.json"
+	if data, _ := readAll(disk, path); len(data) == 0 {
+		return "", 0
+	}
+	return path, 0
+}
+
+// stateFolders returns the folders of a data directory that hold a state.
+func stateFolders(disk vfs.FS) []string { return filesWith(disk, dataDir, "state-") }
+
+// filesWith returns the sorted paths of the files in a folder whose name has a prefix.
+func filesWith(disk vfs.FS, folder, prefix string) (paths []string) {
+	names, _ := disk.List(folder) // a running node may have just deleted it
+	for _, name := range slices.Sorted(slices.Values(names)) {
+		if strings.HasPrefix(name, prefix) {
+			paths = append(paths, folder+"/"+name)
 		}
 	}
 	return paths
 }
 
-// flipped returns a copy of a row with the damage that these faults do.
-func flipped(row []byte) []byte {
-	row = slices.Clone(row)
-	row[len(row)/2] ^= 1
-	return row
+// newestFile returns the last result of filesWith, or "".
+func newestFile(disk vfs.FS, folder, prefix string) string {
+	paths := filesWith(disk, folder, prefix)
+	if len(paths) == 0 {
+		return ""
+	}
+	return paths[len(paths)-1]
 }
 
-// findInTables returns the position of the middle of a row in each table that has the row.
-func findInTables(disk vfs.FS, row []byte) map[string]int64 {
-	found := make(map[string]int64)
-	for _, path := range tableFiles(disk) {
-		data, _ := readAll(disk, path) // a running node may have just deleted it
-		if at := bytes.Index(data, row[len(row)/2:][:32]); at >= 0 {
-			found[path] = int64(at)
-		}
-	}
-	return found
+// isSuperseded reports whether a file is an earlier manifest, which Pebble keeps and never reads.
+func isSuperseded(disk vfs.FS, file string) bool {
+	return strings.HasPrefix(path.Base(file), "MANIFEST-") && file != newestFile(disk, path.Dir(file), "MANIFEST-")
 }
 
-// flipInTables flips a bit of a row in the files, and reports whether any file has the row.
-func flipInTables(disk vfs.FS, row []byte) (done bool, err error) {
-	found := findInTables(disk, row)
-	for path, at := range found {
-		err = errors.Join(err, flipBit(disk, path, at, 0))
+// tableFiles returns the paths of Pebble's tables.
+func tableFiles(disk vfs.FS) (paths []string) {
+	for _, folder := range stateFolders(disk) {
+		paths = append(paths, filesWith(disk, folder, "")...)
 	}
-	return len(found) > 0, err
+	return slices.DeleteFunc(paths, func(path string) bool { return !strings.HasSuffix(path, ".sst") })
 }
 
-// flipValue rewrites a row through the store of a stopped node.
-func flipValue(disk vfs.FS) (done bool, err error) {
-	folders, row := stateFolders(disk), archiveRow(flippedRow)
-	if len(folders) != 1 {
-		return false, nil
-	}
-	store, err := storage.Open(storage.Options{FS: disk, Dir: folders[0], Log: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		return false, err
-	}
-	view := store.View()
-	batch := view.Begin()
-	for key, value := range view.Scan([]byte("archive\x00"), []byte("archive\x01")) {
-		if done = bytes.Contains(value, row); done {
-			batch.Set(storage.Data, key, bytes.Replace(value, row, flipped(row), 1))
-			break
-		}
-	}
-	batch.Accept()
-	batch.Commit(store.Meta())
-	view.Release()
-	return done, errors.Join(store.Flush(), store.Close())
+// findRow returns the position of the middle of a row of archiveRows in a table, or -1.
+func findRow(disk vfs.FS, path string, key int) int64 {
+	data, _ := readAll(disk, path) // a running node may have just deleted it
+	return int64(bytes.Index(data, archiveRow(key)[archiveRowBytes/2:][:32]))
 }

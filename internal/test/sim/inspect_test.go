@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"os"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -16,7 +15,7 @@ import (
 // inspect checks the disk on which a node is about to start: everything durable must be there. It
 // works on a copy.
 func (p *machine) inspect(image *vfs.MemFS) {
-	copied := image.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(0, 0))})
+	copied := p.asWritten(copyOf(image))
 	found, err := readLog(copied, p.sim.plan.SegmentBytes)
 	if err != nil {
 		p.sim.fail("restart", "the log on the disk of n%d cannot be opened: %v", p.index, err)

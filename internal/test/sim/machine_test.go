@@ -46,7 +46,7 @@ type machine struct {
 	// address is that of the node. It changes only while startStop is held, and is also guarded by
 	// simulation.mu.
 	address string
-	// image is the disk for the next start.
+	// image is the disk of the running node, and the disk for the next start.
 	image *vfs.MemFS
 	// starts counts the nodes that ran here.
 	starts int
@@ -101,6 +101,20 @@ func (p *machine) running() *process {
 	return p.process
 }
 
+// currentDisk returns the disk of the machine.
+func (p *machine) currentDisk() *vfs.MemFS {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.image
+}
+
+// currentState returns what the node of the machine has stored durably.
+func (p *machine) currentState() *diskState {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.state
+}
+
 // isOut reports whether no node may run here now.
 func (p *machine) isOut() bool {
 	p.mu.Lock()
@@ -127,12 +141,11 @@ func (p *machine) start() {
 	}
 	p.starts++
 	mem, lives := p.image, p.starts
-	before := identityOn(p)
-	if before == "" {
-		p.state = newDiskState(p.index)
-	}
-	state := p.state
 	p.mu.Unlock()
+	before, mayRejoin := identityOn(p), p.mayRejoin()
+	if before == "" {
+		p.forgetState()
+	}
 	d := newDisk(mem, source(w.plan.Seed, fmt.Sprintf("disk %d/%d", p.index, lives)))
 	d.hardware, d.hasSize = &p.hardware, slices.Contains(w.plan.Kinds, fullDisk) || w.plan.Product != nil
 	l := &process{machine: p, service: p.program(), began: w.now(), levelMax: p.levelMax(), disk: d, host: w.net.Host(host(p.index))}
@@ -149,7 +162,9 @@ func (p *machine) start() {
 	d.onBadWrite = func(err error) { w.fail("log", "n%d writes to its log %v", p.index, err) }
 	if err := l.launch(); err != nil {
 		l.host.PowerOff()
-		if l.remedy(err) {
+		if l.restartsToRejoin(err) { // the other members have no sound majority now
+			w.background.Go(p.startLater)
+		} else if l.remedy(err) {
 			p.start()
 		} else if !d.faulted.Load() {
 			w.fail("restart", "n%d does not start on its own disk: %v", p.index, err)
@@ -157,6 +172,13 @@ func (p *machine) start() {
 		return
 	}
 	l.id = l.status().ID
+	if mayRejoin && before != "" && before != l.id {
+		w.logEvent("n%d gives up the id %s", p.index, before)
+		p.loseDisk(before)
+		p.forgetState()
+		before = ""
+	}
+	state := p.currentState()
 	w.mu.Lock()
 	other := w.disks[l.id]
 	w.disks[l.id] = state
@@ -172,9 +194,22 @@ func (p *machine) start() {
 	w.background.Go(func() { p.awaitStop(l) })
 }
 
-// remedy reports whether an error of the node is due to its release or to damage. It does what an operator would do.
+// startLater starts a node after the pause of a service manager.
+func (p *machine) startLater() {
+	p.sim.sleep(repair)
+	p.exclusive(p.start)
+}
+
+// forgetState begins the record of a node with a new id.
+func (p *machine) forgetState() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.state = newDiskState(p.index)
+}
+
+// remedy reports whether an error of the node is due to its release or to a damaged log. It does what an operator would do.
 func (l *process) remedy(err error) bool {
-	return l.machine.isTooOld(err) || l.hasWrongRelease(err) || l.metDamage(err)
+	return l.machine.isTooOld(err) || l.hasWrongRelease(err) || l.restartsToRejoin(err)
 }
 
 // program returns the release of the service that runs here.
@@ -292,7 +327,7 @@ func (p *machine) synced(d *disk, m walRecord) {
 		m.logEntry = w.meet(p, m.logEntry)
 	}
 	removed, covered := p.currentJournal().apply(m, func() uint64 {
-		covered, err := snapshotIndex(d.mem.CrashClone(vfs.CrashCloneCfg{}))
+		covered, err := snapshotIndex(p.asWritten(d.mem.CrashClone(vfs.CrashCloneCfg{})))
 		if err != nil {
 			w.fail("durability", "the snapshot on the disk of n%d cannot be read: %v", p.index, err)
 		}

@@ -101,7 +101,7 @@ func (w *simulation) removeMember(f fault, p *machine, dice *rand.Rand) {
 		return
 	}
 	c, _ := w.newestConfiguration()
-	if !c.has(l.id) || slices.Equal(c.voters, []string{l.id}) {
+	if !c.has(l.id) || slices.Equal(c.voters, []string{l.id}) || !w.mayShrink(c) {
 		return
 	}
 	// If the disk was lost, an earlier node of the machine may be a member until this one replaces it.

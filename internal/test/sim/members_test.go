@@ -130,7 +130,7 @@ func (w *simulation) holders(r logEntry, ids []string) (count int) {
 func (w *simulation) snapshotCovers(id string, index uint64) bool {
 	for _, p := range w.machines {
 		if l := p.running(); l != nil && l.id == id {
-			covered, err := snapshotIndex(l.disk.mem.CrashClone(vfs.CrashCloneCfg{}))
+			covered, err := snapshotIndex(p.asWritten(l.disk.mem.CrashClone(vfs.CrashCloneCfg{})))
 			return err == nil && covered >= index
 		}
 	}
@@ -359,20 +359,20 @@ func (w *simulation) lockMembers() bool {
 func (w *simulation) unlockMembers() { <-w.changing }
 
 // mayLose reports whether the cluster survives the loss of a node's disk: all that was acknowledged
-// must be on the disks of a majority, also if the node is just getting its vote.
+// must be on the disks of a majority, also if the node is just getting its vote. A damaged disk counts as lost.
 func (w *simulation) mayLose(id string) bool {
 	c, changing := w.newestConfiguration()
-	if c.index == 0 || changing {
+	if c.index == 0 || changing || w.hasSpread() {
 		return false
 	}
-	voters, intact := len(c.voters), 0
+	voters, intact, damaged := len(c.voters), 0, w.damagedMachines()
 	if !slices.Contains(c.voters, id) {
 		voters++
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, voter := range c.voters {
-		if state := w.disks[voter]; state != nil && !state.lost && voter != id {
+		if state := w.disks[voter]; state != nil && !state.lost && !damaged.has(state.machine) && voter != id {
 			intact++
 		}
 	}
@@ -390,7 +390,11 @@ func identityOn(p *machine) string {
 		Node    string
 		Removed bool
 	}
-	if !readJSON(p.image, dataDir+"/node.json", &file) || file.Removed {
+	disk := p.currentDisk()
+	if p.mayRejoin() {
+		disk = p.asWritten(copyOf(disk))
+	}
+	if !readJSON(disk, dataDir+"/node.json", &file) || file.Removed {
 		return ""
 	}
 	return file.Node

@@ -30,7 +30,7 @@ func (w *simulation) rollBack(p *machine) {
 	id := ""
 	p.exclusive(func() {
 		l := p.running()
-		if l == nil || !w.mayLose(l.id) {
+		if l == nil || !w.mayLose(l.id) || w.damagedMachines().has(p.index) {
 			return
 		}
 		id = l.id
@@ -94,15 +94,7 @@ func (w *simulation) startSeenByAll(p *machine, id string) bool {
 }
 
 // durableDisk returns what would be on the disk of a machine after a power failure.
-func (p *machine) durableDisk() *vfs.MemFS {
-	p.mu.Lock()
-	disk := p.image
-	if p.process != nil {
-		disk = p.process.disk.mem
-	}
-	p.mu.Unlock()
-	return disk.CrashClone(vfs.CrashCloneCfg{})
-}
+func (p *machine) durableDisk() *vfs.MemFS { return p.currentDisk().CrashClone(vfs.CrashCloneCfg{}) }
 
 // start is one start of a node, as recorded in data directories.
 type start struct {

@@ -35,13 +35,14 @@ type plan struct {
 	// CallTimeout is the time after which a leader abandons a command.
 	CallTimeout time.Duration
 	// Window is how many entries a leader has in flight at most; 0 if it measures that.
-	Window      int
-	Load        load
-	Links       links
-	Clocks      []clockPlan
-	Kinds       []kind
-	MemberKinds []kind
-	Faults      []fault
+	Window       int
+	Verification verificationPlan
+	Load         load
+	Links        links
+	Clocks       []clockPlan
+	Kinds        []kind
+	MemberKinds  []kind
+	Faults       []fault
 	// Upgrades lists the nodes that begin with the older release of the service.
 	Upgrades []upgrade
 	// Levels means that all machines begin with a release that supports only the first level.
@@ -231,12 +232,14 @@ func newPlan(seed uint64) plan {
 	p.Links = newLinks(source(seed, "links"), p.ElectionTimeout)
 	p.Clocks = newClocks(source(seed, "clocks"), p.Nodes)
 	p.Window = newWindow(source(seed, "window"))
+	p.Verification = newCoreVerification(source(seed, "verification"))
 	p.Queue, p.Locks = true, newLockPlan(source(seed, "locks"))
 	if seed%ailingOneIn == ailingOneIn-1 {
 		return newAilingPlan(source(seed, "ailing"), p, seed/ailingOneIn)
 	}
 	if r := source(seed, "nights"); r.IntN(idleOneIn) == 0 {
 		p.Queue, p.Locks = false, nil
+		p.Verification = verificationPlan{} // the default, because the plan lasts for hours
 		return newIdlePlan(r, p)
 	}
 	members := source(seed, "members")

@@ -111,7 +111,8 @@ func (c *coverage) summary(branches map[string]string) string {
 // simulatedFolders lists the folders whose branches product plans should reach.
 var simulatedFolders = []string{
 	"auth", "backup", "client", "httpapi", "node", "respapi", "server", "internal/admission", "internal/feed", "internal/raftgroup",
-	"internal/replica", "internal/replication/leaderjob", "internal/statemachine", "internal/storage", "internal/storage/wal", "internal/transport",
+	"internal/replica", "internal/replication/integrity", "internal/replication/leaderjob", "internal/statemachine", "internal/storage",
+	"internal/storage/wal", "internal/transport",
 }
 
 // logCall matches a log statement with a constant message.

@@ -96,5 +96,5 @@ func (w *simulation) isFaultless(c condition) bool {
 		}
 		all |= 1 << p.index
 	}
-	return c.majority > 0 && c.able.len() >= 2*c.majority-1 && c.slowest == 0 && c.stalled == 0 && c.isConnected(all)
+	return c.majority > 0 && c.able.len() >= 2*c.majority-1 && c.slowest == 0 && c.stalled|c.damaged == 0 && c.isConnected(all)
 }

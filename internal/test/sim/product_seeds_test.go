@@ -14,6 +14,7 @@ import (
 
 var (
 	onlyFlag      = flag.String("only", "", "run product plans with exactly these features, separated by commas, or "+noFeatures)
+	withFlag      = flag.String("with", "", "add these features to those that each product plan draws, separated by commas")
 	withoutFlag   = flag.String("without", "", "leave these faults out of product plans, separated by commas")
 	shrinkFlag    = flag.Int("shrink", 40, "number of runs in which a failed product plan is made smaller")
 	failOnFlag    = flag.String("fail-on", "", "treat the known failure of this name as a failure")
@@ -34,6 +35,10 @@ func TestProduct(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	added, err := parseSelection(*withFlag, "")
+	if err != nil {
+		t.Fatal(err)
+	}
 	count := testkit.Size(productSeedsSmall, productSeedsFull)
 	if testkit.Racing() {
 		count = 1
@@ -42,6 +47,9 @@ func TestProduct(t *testing.T) {
 	queue.drain(t, func(t *testing.T, seed uint64) {
 		s := flagged
 		s.Seed = seed
+		if added.Only != nil {
+			s.Only = slices.Concat(newProductPlan(s).Product.Features, added.Only)
+		}
 		dir := filepath.Join(*failuresFlag, fmt.Sprint("product-", seed))
 		r := runSelection(t, s, dir)
 		total.add(seed, r)

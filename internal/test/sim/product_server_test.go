@@ -2,6 +2,7 @@ package sim_test
 
 import (
 	"context"
+	"errors"
 	"net"
 	"time"
 
@@ -33,6 +34,9 @@ func (l *process) launch() (err error) {
 	return l.serve(config)
 }
 
+// errRestartWanted ends a server that would start its node again. It is no node.ErrRestart, at which the server retries.
+var errRestartWanted = errors.New("the server restarts its node")
+
 // serve runs a server until stopServer is called.
 func (l *process) serve(config server.Config) error {
 	ctx, cancel := context.WithCancel(context.Background())
@@ -44,7 +48,7 @@ func (l *process) serve(config server.Config) error {
 	started, opened := make(chan *node.Node, 1), make(map[string]bool)
 	platform.Of(&config.Node).ListenForClients = func(_, addr string) (net.Listener, error) {
 		if opened[addr] { // after node.ErrRestart; the machine starts a new process instead
-			return nil, net.ErrClosed
+			return nil, errRestartWanted
 		}
 		opened[addr] = true
 		return l.host.Listen(addr)
@@ -62,10 +66,13 @@ func (l *process) serve(config server.Config) error {
 		err = server.Run(ctx, l.service, config)
 		close(started)
 	}()
-	if l.node = <-started; l.node == nil {
-		return err
+	if l.node = <-started; l.node != nil {
+		return nil
 	}
-	return nil
+	if errors.Is(err, errRestartWanted) {
+		return node.ErrRestart
+	}
+	return err
 }
 
 // close closes the node. A server drains first, unless ctx has ended.

@@ -53,6 +53,7 @@ func runPlanWith(t *testing.T, p plan, started func(*simulation)) (r result) {
 	w.checkBases()
 	w.checkEffects()
 	w.checkVotes()
+	w.checkLoggedAlarms()
 	w.checkMembership()
 	if two := findTimeGoingBack(w.moments); two != nil {
 		w.fail("time", "log time goes back: %+v", two)

@@ -269,6 +269,7 @@ func (w *simulation) config(p *machine, d *disk, h *memnet.Host) node.Config {
 		Dir: dataDir, Peer: p.address, Join: join, Alone: alone, Log: p.log(),
 		ElectionTimeout: w.plan.ElectionTimeout, ReplaceAfter: w.plan.ReplaceAfter,
 		SnapshotEntries: w.plan.SnapshotEntries, TrailingEntries: max(1, w.plan.TrailingEntries), CallTimeout: w.plan.CallTimeout,
+		VerifyInterval: w.plan.Verification.Interval, VerifyBytesPerSecond: w.plan.Verification.BytesPerSecond,
 	}
 	if w.plan.SnapshotEntries == 0 {
 		config.TrailingEntries = 0 // both have their defaults

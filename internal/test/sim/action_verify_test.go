@@ -1,0 +1,62 @@
+package sim_test
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/quorate/quorate/node"
+)
+
+// The operator verifies the cluster through any node, again and again.
+var _ = register(feature{
+	name: "verify", class: classAction,
+	inject: func(a *actor, f fault, target *machine) {
+		for end, again := a.now()+f.For, true; again; again = a.think(2*time.Second) && a.now() < end {
+			if l := target.running(); l != nil {
+				a.verifyThrough(l)
+			}
+		}
+	},
+})
+
+// verifyThrough calls Node.Verify, and checks that it blames only damaged machines.
+func (a *actor) verifyThrough(l *process) {
+	ctx, cancel := context.WithTimeout(a.quit, time.Minute)
+	defer cancel()
+	v, err := l.node.Verify(ctx)
+	if err != nil {
+		return
+	}
+	a.activate()
+	a.checkComparison(l, v.Comparison)
+	for _, m := range v.Members {
+		a.mu.Lock()
+		disk := a.disks[m.ID]
+		a.mu.Unlock()
+		for _, found := range m.Found {
+			// The text does not tell a suspicion from damage.
+			alarmCheck.on(a.simulation, alarm{disk.machine, "Verify finds: " + found, a.machines[disk.machine].mayHaveDamage() || a.maySuspect()})
+		}
+	}
+}
+
+// Every run ends with a verification, when all damage has been repaired.
+var _ = register(feature{
+	name: "verified", class: classChecker,
+	verify: func(a *actor) {
+		a.insist("verify the cluster", func() error {
+			return a.onNode(func(n *node.Node) error {
+				v, err := n.Verify(a.ctx)
+				if err != nil {
+					return err
+				}
+				hasFound := func(m node.VerifiedMember) bool { return len(m.Found) > 0 }
+				if slices.ContainsFunc(v.Members, hasFound) || v.Comparison != nil && len(v.Comparison.Differences) > 0 {
+					alarmCheck.on(a.simulation, alarm{Node: -1, Report: "the last Verify finds: " + v.Err().Error()})
+				}
+				return v.Err()
+			})
+		})
+	},
+})

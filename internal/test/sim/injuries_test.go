@@ -1,0 +1,225 @@
+package sim_test
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/quorate/quorate/node"
+)
+
+// An injury is damage that the simulator has done to the disk of a node. Injuries and lost disks share one budget: at any
+// time, they affect a minority of the voters.
+
+// dataPart is a part of a data directory.
+type dataPart string
+
+const (
+	partContents dataPart = "contents"   // a row is wrong, and all checksums are valid
+	partState    dataPart = "state"      // a file of Pebble
+	partPromises dataPart = "promises"   // the log, the vote, the snapshot note or node.json, without which a node must not start
+	partMembers  dataPart = "membership" // members.json
+)
+
+// injury is one piece of damage. Only repaired changes after it was recorded.
+type injury struct {
+	part dataPart
+	// flip is the damage to a file. For partContents, it is nil, and change has made the state in folder wrong.
+	flip   *flippedBit
+	folder string
+	change *rowChange
+
+	machine *machine
+	disk    *diskState
+	at      time.Duration
+	// repaired is set once the damage is gone from the disk, and the node knows no damage.
+	repaired atomic.Bool
+}
+
+// injuries is the damage of a run.
+type injuries struct {
+	// spread is set when a node has sent its wrong contents in a snapshot before it could know of them. They may then be
+	// those of a majority, so the nodes only have to end equal.
+	spread atomic.Bool
+
+	// mu guards all.
+	mu  sync.Mutex
+	all []*injury
+}
+
+// findInjuries returns the injuries that match, oldest first.
+func (w *simulation) findInjuries(matches func(*injury) bool) (found []*injury) {
+	state := stateOf[injuries](w)
+	state.mu.Lock()
+	defer state.mu.Unlock()
+	for _, i := range state.all {
+		if matches(i) {
+			found = append(found, i)
+		}
+	}
+	return found
+}
+
+func (w *simulation) hasInjury(matches func(*injury) bool) bool {
+	return len(w.findInjuries(matches)) > 0
+}
+
+func (i *injury) isOpen() bool     { return !i.repaired.Load() }
+func (i *injury) isContents() bool { return i.part == partContents }
+
+// hasSpread reports whether wrong contents may be on any machine.
+func (w *simulation) hasSpread() bool { return stateOf[injuries](w).spread.Load() }
+
+// mayHaveDamage reports whether the simulator has ever damaged the data of a machine.
+func (p *machine) mayHaveDamage() bool {
+	return p.sim.hasSpread() || p.sim.hasInjury(func(i *injury) bool { return i.machine == p })
+}
+
+// damagedMachines returns the machines with an injury that is not repaired yet.
+func (w *simulation) damagedMachines() (set machineSet) {
+	for _, i := range w.findInjuries((*injury).isOpen) {
+		set |= 1 << i.machine.index
+	}
+	return set
+}
+
+// openInjuries returns the injuries to the current disk of a machine that are not repaired yet, in any of some parts.
+func (p *machine) openInjuries(parts ...dataPart) []*injury {
+	disk := p.currentState()
+	return p.sim.findInjuries(func(i *injury) bool { return i.disk == disk && i.isOpen() && slices.Contains(parts, i.part) })
+}
+
+// mayRejoin reports whether damage may force the node of a machine to give up its id.
+func (p *machine) mayRejoin() bool { return len(p.openInjuries(partPromises)) > 0 }
+
+// restartsToRejoin reports whether an error of the node asks for the restart that repairs its damaged log.
+func (l *process) restartsToRejoin(err error) bool {
+	return errors.Is(err, node.ErrRestart) && l.machine.mayRejoin()
+}
+
+// asWritten removes the injuries from a copy of the machine's disk, so that the checks of the log see what the node has written.
+func (p *machine) asWritten(copied *vfs.MemFS) *vfs.MemFS {
+	for _, i := range slices.Backward(p.openInjuries(partPromises)) {
+		if err := i.flip.undo(copied); err != nil {
+			p.sim.fail("simulator", "undo a flipped bit in a copy of the disk of n%d: %v", p.index, err)
+		}
+	}
+	return copied
+}
+
+// impairedMembers counts the members of a configuration that are lost, about to be removed, or on one of some machines.
+func (w *simulation) impairedMembers(c configuration, machines machineSet) (count int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, id := range slices.Concat(c.voters, c.learners) {
+		if disk := w.disks[id]; disk == nil || disk.lost || w.requested[id] || machines.has(disk.machine) {
+			count++
+		}
+	}
+	return count
+}
+
+// injuriesMax is the most injuries to one machine. A node stops if it needs a fifth repair within a day.
+const injuriesMax = 4
+
+// mayInjure reports whether the damaged members remain a minority with a machine. Learners count, because they may get a vote.
+func (w *simulation) mayInjure(p *machine) bool {
+	c, changing := w.newestConfiguration()
+	earlier := w.findInjuries(func(i *injury) bool { return i.machine == p })
+	return !changing && !w.hasSpread() && !p.isOut() && len(earlier) < injuriesMax && w.nodesIn(c, p) == 1 &&
+		w.impairedMembers(c, w.damagedMachines()|1<<p.index) <= (len(c.voters)-1)/2
+}
+
+// mayShrink reports whether the damaged members remain a minority if any member is removed.
+func (w *simulation) mayShrink(c configuration) bool {
+	damaged := w.damagedMachines()
+	return !w.hasSpread() && (damaged == 0 || w.impairedMembers(c, damaged) <= (len(c.voters)+len(c.learners)-2)/2)
+}
+
+// injure calls damage with the disk of a machine, while its node runs or during a restart. If the budget does not allow
+// the target, it takes a machine that is damaged already. damage returns nil if the disk has nothing that it can damage.
+func (a *actor) injure(target *machine, running bool, damage func(*machine, vfs.FS) (*injury, error)) (done *injury) {
+	if !a.lockMembers() {
+		return nil
+	}
+	defer a.unlockMembers()
+	for _, i := range a.findInjuries((*injury).isOpen) {
+		if !a.mayInjure(target) {
+			target = i.machine
+		}
+	}
+	if !a.mayInjure(target) {
+		return nil
+	}
+	inflict := func() {
+		if !target.hasJoined() {
+			return
+		}
+		var err error
+		if done, err = damage(target, target.currentDisk()); err != nil {
+			a.fail("simulator", "%s on n%d: %v", a.feature.name, target.index, err)
+		} else if done != nil {
+			a.recordInjury(target, done)
+		}
+	}
+	if running {
+		target.exclusive(inflict)
+	} else {
+		target.restartWith(inflict)
+	}
+	return done
+}
+
+// hasJoined reports whether the disk of a machine belongs to a member. A node in no cluster has nothing to repair, and
+// a removed node sets its data aside.
+func (p *machine) hasJoined() bool {
+	var file struct{ Cluster string }
+	c, _ := p.sim.newestConfiguration()
+	return c.has(identityOn(p)) && readJSON(p.asWritten(copyOf(p.currentDisk())), dataDir+"/node.json", &file) && file.Cluster != ""
+}
+
+func (a *actor) recordInjury(p *machine, i *injury) {
+	i.machine, i.disk, i.at = p, p.currentState(), a.now()
+	p.hardware.damaged.Store(true)
+	state := stateOf[injuries](a.simulation)
+	state.mu.Lock()
+	state.all = append(state.all, i)
+	state.mu.Unlock()
+	a.activate()
+	a.logEvent("%s: %v, running %v", a.feature.name, i, p.running() != nil)
+	a.background.Go(func() { a.watchInjury(i) })
+}
+
+func (i *injury) String() string {
+	if i.isContents() {
+		return host(i.machine.index) + " has " + i.change.name + " in " + i.folder
+	}
+	return host(i.machine.index) + " has " + i.flip.String()
+}
+
+// isOnDisk reports whether the damage is in a file that the node uses.
+func (i *injury) isOnDisk() bool {
+	p := i.machine
+	switch {
+	case p.currentState() != i.disk:
+		return false
+	case i.isContents():
+		return !p.sim.hasSpread() && slices.Contains(stateFolders(p.currentDisk()), i.folder)
+	}
+	return i.flip.isIn(p.currentDisk()) && !isSuperseded(p.currentDisk(), i.flip.path)
+}
+
+// noteSnapshot is called when the node of a machine begins to send its state.
+func (p *machine) noteSnapshot() {
+	if !slices.ContainsFunc(p.openInjuries(partContents), (*injury).isOnDisk) {
+		return
+	}
+	if l := p.running(); l == nil || l.stateDamage() == nil {
+		p.sim.logEvent("n%d sends wrong contents of which it does not know", p.index)
+		stateOf[injuries](p.sim).spread.Store(true)
+	}
+}
