@@ -1,7 +1,6 @@
 package sim_test
 
 import (
-	"cmp"
 	"fmt"
 	"io/fs"
 	"os"
@@ -14,10 +13,8 @@ import (
 	"time"
 )
 
-// coverage collects what the product plans of a run have tried and found.
+// coverage collects what the product plans of a run have tried.
 type coverage struct {
-	began time.Time
-
 	// mu guards the fields below.
 	mu            sync.Mutex
 	runs, stopped int
@@ -25,18 +22,13 @@ type coverage struct {
 	// pairs has the features that were active in the same seed, and logged the messages of the product.
 	pairs  map[[2]string]bool
 	logged map[string]bool
-	// first says when each known failure was first found, and counts in how many seeds.
-	first  map[string]string
-	counts map[string]int
 }
 
 func newCoverage() *coverage {
-	return &coverage{
-		began: time.Now(), pairs: make(map[[2]string]bool), logged: make(map[string]bool), first: make(map[string]string), counts: make(map[string]int),
-	}
+	return &coverage{pairs: make(map[[2]string]bool), logged: make(map[string]bool)}
 }
 
-func (c *coverage) add(seed uint64, r report) {
+func (c *coverage) add(r report) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.runs++
@@ -53,10 +45,6 @@ func (c *coverage) add(seed uint64, r report) {
 	}
 	for _, message := range r.Logged {
 		c.logged[message] = true
-	}
-	for name := range r.Known {
-		c.counts[name]++
-		c.first[name] = cmp.Or(c.first[name], fmt.Sprintf("first after %v, in seed %d", time.Since(c.began).Round(time.Second), seed))
 	}
 }
 
@@ -88,13 +76,6 @@ func (c *coverage) summary(branches map[string]string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "figures: %d seeds (%d ended early), %.1f cluster-hours, %.0f cluster-hours per CPU hour\n",
 		c.runs, c.stopped, c.virtual.Hours(), c.virtual.Hours()/c.cpu.Hours())
-	listed := make(map[string]bool)
-	for _, k := range knownFailures {
-		if !listed[k.name] {
-			fmt.Fprintf(&b, "known failure %s: %d seeds, %s\n", k.name, c.counts[k.name], cmp.Or(c.first[k.name], "not found"))
-		}
-		listed[k.name] = true
-	}
 	untried, count := c.untriedPairs(), len(drawableFeatures())
 	fmt.Fprintf(&b, "%d of %d pairs of features were never active together: %s\n", len(untried), count*(count-1)/2, strings.Join(untried, " "))
 	var unreached []string

@@ -28,9 +28,6 @@ type selection struct {
 // command returns the command that runs the plan.
 func (s selection) command() string {
 	line := fmt.Sprintf("go test ./internal/test/sim -run '^TestProduct$' -count=1 -seed=%d -seeds=1", s.Seed)
-	if *failOnFlag != "" {
-		line += " -fail-on=" + *failOnFlag
-	}
 	if s.Only != nil {
 		line += " -only=" + cmp.Or(strings.Join(s.Only, ","), noFeatures)
 	}

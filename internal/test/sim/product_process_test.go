@@ -27,10 +27,8 @@ const reportPrefix = "report: "
 
 // report is the result of one product plan.
 type report struct {
-	// Check and Message describe the first finding that is not known. They are empty if there is none.
+	// Check and Message describe the first finding. They are empty if there is none.
 	Check, Message string
-	// Known has the first message of each known failure, by name.
-	Known map[string]string
 	// Stopped means that the run has ended early, before the checks of its history.
 	Stopped bool
 	// Active lists the features that had an effect, and Logged the messages that the product has logged.
@@ -41,7 +39,7 @@ type report struct {
 // runSelection runs a plan in a new process. A failure, or the only seed of a run, leaves its files in dir.
 func runSelection(t *testing.T, s selection, dir string) (r report) {
 	encoded, _ := json.Marshal(s) // it has only numbers and strings
-	command := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestProduct$", "-failures="+dir, "-fail-on="+*failOnFlag, fmt.Sprint("-seeds=", seeds.Count()))
+	command := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestProduct$", "-failures="+dir, fmt.Sprint("-seeds=", seeds.Count()))
 	command.Env = append(os.Environ(), selectionVariable+"="+string(encoded), "GOMAXPROCS=1", "GOGC=200")
 	output, err := command.CombinedOutput()
 	_, line, _ := bytes.Cut(output, []byte(reportPrefix))
@@ -106,10 +104,7 @@ func awaitResult(w *simulation, ended <-chan result) result {
 }
 
 func (w *simulation) summarize() report {
-	r := report{Known: make(map[string]string), Stopped: w.stopped.Load(), Active: w.activeFeatures(), Virtual: time.Duration(w.reached.Load())}
-	for name, message := range w.knownFindings.Range {
-		r.Known[name.(string)] = message.(string)
-	}
+	r := report{Stopped: w.stopped.Load(), Active: w.activeFeatures(), Virtual: time.Duration(w.reached.Load())}
 	for message := range w.logged.Range {
 		r.Logged = append(r.Logged, message.(string))
 	}

@@ -17,7 +17,6 @@ var (
 	withFlag      = flag.String("with", "", "add these features to those that each product plan draws, separated by commas")
 	withoutFlag   = flag.String("without", "", "leave these faults out of product plans, separated by commas")
 	shrinkFlag    = flag.Int("shrink", 40, "number of runs in which a failed product plan is made smaller")
-	failOnFlag    = flag.String("fail-on", "", "treat the known failure of this name as a failure")
 	keepGoingFlag = flag.Bool("keep-going", false, "continue after a failed product plan")
 )
 
@@ -31,7 +30,7 @@ func TestProduct(t *testing.T) {
 	if encoded := os.Getenv(selectionVariable); encoded != "" {
 		runInThisProcess(t, encoded)
 	}
-	flagged, err := parseSelection(*onlyFlag, *withoutFlag, *failOnFlag)
+	flagged, err := parseSelection(*onlyFlag, *withoutFlag)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,10 +51,7 @@ func TestProduct(t *testing.T) {
 		}
 		dir := filepath.Join(*failuresFlag, fmt.Sprint("product-", seed))
 		r := runSelection(t, s, dir)
-		total.add(seed, r)
-		for _, name := range sortedKeys(r.Known) {
-			t.Logf("known failure %s: %s", name, r.Known[name])
-		}
+		total.add(r)
 		if r.Check == "" {
 			return
 		}
@@ -95,7 +91,7 @@ func explain(t *testing.T, s selection, failed report, dir string) {
 }
 
 // parseSelection checks the values of the flags, and returns their selection without a seed.
-func parseSelection(only, without, failOn string) (s selection, err error) {
+func parseSelection(only, without string) (s selection, err error) {
 	switch only {
 	case "":
 	case noFeatures:
@@ -118,9 +114,6 @@ func parseSelection(only, without, failOn string) (s selection, err error) {
 		if !slices.Contains(drawableFeatures(), name) {
 			return s, fmt.Errorf("there is no feature %q; the features are %s", name, strings.Join(drawableFeatures(), ", "))
 		}
-	}
-	if failOn != "" && !slices.ContainsFunc(knownFailures, func(k knownFailure) bool { return k.name == failOn }) {
-		return s, fmt.Errorf("there is no known failure %q; see product_known_test.go", failOn)
 	}
 	return s, nil
 }

@@ -1,7 +1,6 @@
 package sim_test
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -29,26 +28,10 @@ func TestChecks_AcceptSoundAndRefuseBrokenInput(t *testing.T) {
 	}
 }
 
-func TestKnownFailures_TolerateOnlyTheirCause(t *testing.T) {
-	type evidence struct{ Cause string }
-	defer func(before []knownFailure) { knownFailures = before }(knownFailures)
-	known("mild", runContinues, func(_ *simulation, e evidence) bool { return e.Cause == "mild" })
-	known("grave", endsRun, func(_ *simulation, e evidence) bool { return e.Cause == "grave" })
-	c := check[evidence]{name: "example", holds: func(evidence) bool { return false }}
-	for cause, want := range map[string]string{"mild": "[mild], , false", "grave": "[grave], , true", "other": "[], example, true"} {
-		w := newSimulation(t, newProductPlan(selection{Seed: 1}))
-		c.on(w, evidence{cause})
-		r := w.summarize()
-		if got := fmt.Sprintf("%v, %s, %v", sortedKeys(r.Known), r.Check, w.stopped.Load()); got != want {
-			t.Errorf("with cause %s, the known failures, the failed check and the end of the run are %s, want %s", cause, got, want)
-		}
-	}
-}
-
 func TestProductPlans_DrawEveryPair(t *testing.T) {
 	drawn := newCoverage()
 	for seed := range uint64(allPairsSeeds / 2) {
-		drawn.add(seed, report{Active: newProductPlan(selection{Seed: seed}).Product.Features})
+		drawn.add(report{Active: newProductPlan(selection{Seed: seed}).Product.Features})
 	}
 	if untried := drawn.untriedPairs(); len(untried) > 0 {
 		t.Errorf("these pairs are never drawn: %s", untried)
@@ -69,7 +52,7 @@ func TestShrink_KeepsWhatTheFailureNeeds(t *testing.T) {
 			return slices.Contains(p.Faults, whole.Faults[at]) && settingOf[bandwidths](p, "bandwidth") == settingOf[bandwidths](whole, "bandwidth")
 		})
 		flags := regexp.MustCompile(` -only=(\S+) -without=(\S+)$`).FindStringSubmatch(smallest.command())
-		again, err := parseSelection(flags[1], flags[2], "")
+		again, err := parseSelection(flags[1], flags[2])
 		again.Seed = seed
 		if p := newProductPlan(again); err != nil || flags[1] != "bandwidth,restarts" || !slices.Equal(p.Faults, whole.Faults[at:at+1]) {
 			t.Errorf("%s runs this plan (%v):\n%s", smallest.command(), err, p.describe())
@@ -81,17 +64,17 @@ func TestShrink_KeepsWhatTheFailureNeeds(t *testing.T) {
 }
 
 func TestParseSelection_RefusesUnknownNames(t *testing.T) {
-	for _, flags := range [][3]string{{"lock", "", ""}, {"locks,", "", ""}, {"", "crashes", ""}, {"", "crush.0", ""}, {"", "", "nothing"}} {
-		if _, err := parseSelection(flags[0], flags[1], flags[2]); err == nil {
-			t.Errorf("-only, -without and -fail-on accept %q", flags)
+	for _, flags := range [][2]string{{"lock", ""}, {"locks,", ""}, {"", "crashes"}, {"", "crush.0"}} {
+		if _, err := parseSelection(flags[0], flags[1]); err == nil {
+			t.Errorf("-only and -without accept %q", flags)
 		}
 	}
 }
 
 func TestCoverage_ReportsWhatWasNotTried(t *testing.T) {
 	c, all, branches := newCoverage(), drawableFeatures(), loggedMessages(t)
-	c.add(1, report{Active: all[1:], Virtual: 3 * time.Hour, CPU: time.Hour})
-	c.add(2, report{Active: slices.Concat(all[:1], all[2:]), Logged: slices.DeleteFunc(sortedKeys(branches), func(m string) bool { return m == "stopping" })})
+	c.add(report{Active: all[1:], Virtual: 3 * time.Hour, CPU: time.Hour})
+	c.add(report{Active: slices.Concat(all[:1], all[2:]), Logged: slices.DeleteFunc(sortedKeys(branches), func(m string) bool { return m == "stopping" })})
 	summary := c.summary(branches)
 	for _, want := range []string{" 3 cluster-hours per CPU hour", "together: " + all[0] + "+" + all[1] + "\n1 of ", "server/instance.go: stopping"} {
 		if !strings.Contains(summary, want) {

@@ -52,8 +52,8 @@ type simulation struct {
 	recovered, resting atomic.Bool
 	// restored is set when a restore has replaced the cluster. The checks of the log ignore the new cluster.
 	restored atomic.Bool
-	// states holds the values of stateOf, knownFindings a message for each known failure, and logged the product's messages.
-	states, knownFindings, logged sync.Map
+	// states holds the values of stateOf, and logged the product's messages.
+	states, logged sync.Map
 	// entryBytes is the size of entries, and probeWritten when a probe last wrote.
 	entryBytes, probeWritten atomic.Int64
 	// period is the time since the faults last changed.
@@ -171,22 +171,11 @@ const findingsMax = 20
 // stacksBytesMax bounds the goroutine dump of a failed run.
 const stacksBytesMax = 8 << 20
 
-// fail records a failed check and ends the run.
+// fail records a failed check and ends the run. A product plan keeps only its first finding, which causes the later ones.
 func (w *simulation) fail(check, format string, args ...any) {
-	v := finding{check, fmt.Sprintf(format, args...), w.now()}
-	w.record(v, v)
-}
-
-// record ends the run with a finding, unless its evidence has the signature of a known failure.
-func (w *simulation) record(v finding, evidence any) {
-	if !w.tolerate(v, evidence) {
-		w.addFinding(v)
-		w.stop()
+	if w.plan.Product == nil || !w.stopped.Load() {
+		w.addFinding(finding{check, fmt.Sprintf(format, args...), w.now()})
 	}
-}
-
-// stop ends the run early.
-func (w *simulation) stop() {
 	w.stopped.Store(true)
 	w.cancel()
 }
