@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"os"
@@ -42,7 +43,7 @@ func (l *Log) newestEntry() (s *segment, offset int64, ok bool) {
 }
 
 // missingAt reports whether the file at path lacks the record of s, or its header, at offset. If s
-// is nil any file is right.
+// is nil any file is right. If the open file of s has the same wrong bytes, it is in its place and is damaged.
 func (l *Log) missingAt(path string, offset int64, s *segment) bool {
 	file, err := l.options.FS.Open(path, vfs.RandomReadsOption)
 	if err != nil {
@@ -52,6 +53,7 @@ func (l *Log) missingAt(path string, offset int64, s *segment) bool {
 	if s == nil {
 		return false
 	}
+	durable := s.durable.Load() // before the read, because later bytes may not be written yet
 	piece := make([]byte, headerBytes)
 	if offset > 0 {
 		piece = make([]byte, recordBytes)
@@ -59,10 +61,25 @@ func (l *Log) missingAt(path string, offset int64, s *segment) bool {
 	if err := readFull(file, piece, offset); err != nil {
 		return errors.Is(err, io.ErrUnexpectedEOF) // any other error is one of the disk, which the next write reports
 	}
+	if s.isOwnHeader(piece, offset) {
+		return false
+	}
+	own := make([]byte, len(piece))
+	if readFull(s.file, own, offset) != nil || !bytes.Equal(own, piece) {
+		return true
+	}
+	if offset < durable {
+		l.noteDamage(s, damagedInUse(path, offset, "a header is not what was written"))
+	}
+	return false
+}
+
+// isOwnHeader reports whether bytes are a valid header of the segment, or of one of its records if offset is positive.
+func (s *segment) isOwnHeader(piece []byte, offset int64) bool {
 	if offset > 0 {
 		_, ok := parseRecord(piece, s.seed)
-		return !ok
+		return ok
 	}
 	_, seed, err := parseSegmentHeader(piece)
-	return err != nil || seed != s.seed
+	return err == nil && seed == s.seed
 }

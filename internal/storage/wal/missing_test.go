@@ -1,6 +1,8 @@
 package wal_test
 
 import (
+	"bytes"
+	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -70,6 +72,41 @@ func TestLog_Missing(t *testing.T) {
 					t.Errorf("Missing = %q, want %q", got, tt.want)
 				}
 			})
+		})
+	}
+}
+
+// A wrong byte in a header that Missing reads is damage, which the owner of the log repairs.
+func TestLog_Missing_TakesAWrongByteForDamage(t *testing.T) {
+	for name, fromEntry := range map[string]bool{"segment header": false, "header of the newest entry": true} {
+		t.Run(name, func(t *testing.T) {
+			fs, data := vfs.NewMem(), []byte("the newest entry")
+			log, err := wal.Open(wal.Options{FS: fs, Dir: "log", Group: 1, SegmentBytes: 4 << 10})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer log.Close()
+			if err := log.Append([]wal.Entry{{Index: 1, Term: 1, Data: data}}); err != nil {
+				t.Fatal(err)
+			}
+			file, err := fs.OpenReadWrite("log/0000000000000001.wal", vfs.WriteCategoryUnspecified)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer file.Close()
+			stored, at := make([]byte, 1<<10), 20
+			if _, err := file.ReadAt(stored, 0); err != nil {
+				t.Fatal(err)
+			}
+			if fromEntry {
+				at = bytes.Index(stored, data) - 20
+			}
+			if _, err := file.WriteAt([]byte{^stored[at]}, int64(at)); err != nil {
+				t.Fatal(err)
+			}
+			if got, damage := log.Missing(), log.Damage(); got != "" || !errors.Is(damage, wal.ErrCorrupt) {
+				t.Errorf("Missing = %q and Damage = %v, want only damage", got, damage)
+			}
 		})
 	}
 }
