@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -33,6 +34,15 @@ func (s *Store) Unusable() error {
 		return err
 	}
 	return nil
+}
+
+// failInBackground fails the store with an error of Pebble's own work. Pebble repeats that work without a pause, and a
+// damaged store stays until another member can replace it. So the store closes itself, once Open has finished with it.
+func (s *Store) failInBackground(err error) {
+	s.fail.set(fmt.Errorf("write state %s: %w", s.dir, err))
+	if s.Unusable() != nil && s.current.Load() != nil {
+		_ = s.Close() // a store that has failed closes in the background
+	}
 }
 
 // Damage returns why the store is unusable, distrusted or suspect, or nil. Only a suspicion is no ErrDamaged.

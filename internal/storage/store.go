@@ -340,7 +340,7 @@ func pebbleOptions(o Options, s *Store) *pebble.Options {
 		FormatMajorVersion:          PebbleFormat,
 		Logger:                      logger{o.Log, fail},
 		EventListener: &pebble.EventListener{
-			BackgroundError: func(err error) { fail.set(fmt.Errorf("write state %s: %w", o.Dir, err)) },
+			BackgroundError: s.failInBackground,
 			// The reader that found the damage gets an error too, and fails the store if it needs the data.
 			DataCorruption: func(info pebble.DataCorruptionInfo) { s.Distrust(corruptionError(info)) },
 		},
