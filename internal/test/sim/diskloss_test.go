@@ -38,7 +38,7 @@ func (w *simulation) destroyDisk(k kind, p *machine, dice *rand.Rand) {
 				w.fail("simulator", "remove the log of n%d: %v", p.index, err)
 			}
 		case corrupt:
-			where, err := flipLogBit(damaged, dice)
+			where, err := flipLogBit(damaged, p.currentJournal(), dice)
 			if err != nil {
 				w.fail("simulator", "flip a bit of n%d: %v", p.index, err)
 			}
@@ -141,18 +141,31 @@ type recordPosition struct {
 	path          string
 	offset, bytes int64
 	batch         uint64
+	// entry is that of the record; zero for another kind of record.
+	entry position
 }
 
-// flipLogBit flips a bit of a log on a disk. It chooses a record that is followed by another batch,
-// because damage to the last batch looks like a torn tail. It returns the position, or "" if there
-// is no such record.
-func flipLogBit(fs vfs.FS, dice *rand.Rand) (string, error) {
-	spots, err := recordPositions(fs)
-	if err != nil || len(spots) == 0 {
+// flipLogBit flips a bit of a log on a disk. It chooses the record of an entry that the node needs, because no snapshot
+// covers it. Another batch follows it, because damage to the last batch looks like a torn tail. It returns the
+// position, or "" if there is no such record.
+func flipLogBit(fs vfs.FS, j *journal, dice *rand.Rand) (string, error) {
+	all, err := recordPositions(fs)
+	if err != nil || len(all) == 0 {
 		return "", err
 	}
-	last := spots[len(spots)-1].batch
-	spots = slices.DeleteFunc(spots, func(s recordPosition) bool { return s.batch == last })
+	covered, err := snapshotIndex(fs)
+	if err != nil {
+		return "", err
+	}
+	newest := make(map[position]recordPosition) // an entry may have been truncated and stored again
+	for _, s := range all {
+		newest[s.entry] = s
+	}
+	last := all[len(all)-1].batch
+	spots := slices.DeleteFunc(all, func(s recordPosition) bool {
+		held, found, _ := j.at(s.entry.index)
+		return s.batch == last || s.entry.index <= covered || !found || held.term != s.entry.term || newest[s.entry] != s
+	})
 	if len(spots) == 0 {
 		return "", nil
 	}
@@ -185,7 +198,11 @@ func recordPositions(fs vfs.FS) (spots []recordPosition, err error) {
 			if n := len(spots); n > 0 && batch != spots[n-1].batch && batch != spots[n-1].batch+1 {
 				break // from an earlier use of the file
 			}
-			spots = append(spots, recordPosition{path, int64(offset), int64(size), batch})
+			spot := recordPosition{path: path, offset: int64(offset), bytes: int64(size), batch: batch}
+			if b[16] == recordEntry {
+				spot.entry = position{binary.LittleEndian.Uint64(b[32:]), binary.LittleEndian.Uint64(b[40:])}
+			}
+			spots = append(spots, spot)
 			offset += size
 		}
 	}

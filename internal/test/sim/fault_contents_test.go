@@ -2,6 +2,7 @@ package sim_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"log/slog"
 	"slices"
@@ -77,20 +78,14 @@ func (a *actor) damageContents(f fault, target *machine, change *rowChange) {
 	}
 }
 
-// makeLeader transfers leadership a few times, until a machine has it.
+// makeLeader moves leadership to a machine once its node has caught up, unless other faults prevent that.
 func (a *actor) makeLeader(p *machine) {
-	for range 2 * len(a.machines) {
-		if !a.wait(a.plan.ElectionTimeout / 2) {
-			return
-		}
-		leader := a.leader()
-		if leader == p.index {
-			return
-		}
-		if l := a.machines[max(leader, 0)].running(); l != nil {
-			a.disturb(0)
-			l.transferLeadership()
-		}
+	a.wait(a.plan.ElectionTimeout)
+	if l := p.running(); l != nil {
+		ctx, cancel := context.WithTimeout(a.quit, 3*time.Second)
+		defer cancel()
+		a.disturb(0)
+		a.logEvent("n%d is made the leader: %v", p.index, l.node.MakeLeader(ctx, l.id))
 	}
 }
 
