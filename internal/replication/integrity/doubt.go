@@ -2,6 +2,7 @@ package integrity
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -116,10 +117,11 @@ func (m *Monitor) resolveSuspicion(known knownDamage) bool {
 			"or correct the table, stop the node, and rename integrity.json")
 		return false
 	}
-	if !m.agreesWithMajority(known) {
-		if known.store.Unusable() != nil {
-			return true
-		}
+	agrees := m.agreesWithMajority(known)
+	if known.store.Unusable() != nil {
+		return true
+	}
+	if !agrees && !m.hasLastCopy() {
 		m.setNext(Suspected, "no majority of the voters has answered with equal contents, so nothing is replaced: start the members that are down")
 		return false
 	}
@@ -130,11 +132,38 @@ func (m *Monitor) resolveSuspicion(known knownDamage) bool {
 		known.store.Suspect(nil)
 	}
 	m.mu.Unlock()
-	if cleared {
+	switch {
+	case !cleared:
+		return false
+	case agrees:
 		m.log.Warn("a log entry did not fit the state, but this node has the contents of the majority", "reason", known.suspicion.Cause)
-		m.saveDamage()
+	default:
+		m.log.Warn("a log entry did not fit the state, but all other members are damaged or need a snapshot, so this copy counts", "reason", known.suspicion.Cause)
 	}
-	return cleared
+	m.saveDamage()
+	return true
+}
+
+// hasLastCopy reports whether another member knows that it is damaged, and each of the rest is damaged too or lacks entries
+// that only a snapshot can replace. No comparison can find a majority then until this node has sent its state, which a
+// suspect node does not do.
+func (m *Monitor) hasLastCopy() bool {
+	ctx, cancel := context.WithTimeout(m.ctx, prepareTimeouts*m.parts.ElectionTimeout)
+	defer cancel()
+	members, first := m.parts.Group.Members(), m.parts.WAL.FirstIndex()
+	conditions, _ := conditionMethod.askAll(ctx, m, members, struct{}{})
+	anyDamaged := false
+	for _, member := range members {
+		c, answered := conditions[member.ID]
+		if member.ID == m.parts.Self {
+			continue
+		}
+		if !answered || !c.Damaged && c.Index+1 >= first {
+			return false
+		}
+		anyDamaged = anyDamaged || c.Damaged
+	}
+	return anyDamaged
 }
 
 // agreesWithMajority reports whether a majority has the contents of this node wherever it is suspect.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/raftgroup"
+	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/transport"
 )
 
@@ -77,11 +78,15 @@ func (m *Monitor) AsideFolder() string {
 type condition struct {
 	Sound      bool  `json:"sound"`
 	StateBytes int64 `json:"state_bytes"`
+	// Damaged is true for known damage, and false for a suspicion. Index is the last entry in the state.
+	Damaged bool   `json:"damaged,omitempty"`
+	Index   uint64 `json:"index"`
 }
 
 var conditionMethod = method[struct{}, condition]{methodCondition, func(m *Monitor, _ context.Context, _ transport.NodeID, _ struct{}) (condition, error) {
 	machine := m.parts.Machine
-	return condition{Sound: machine.Store().Damage() == nil && machine.Meta().Index > 0, StateBytes: machine.DiskBytes()}, nil
+	damage, index := machine.Store().Damage(), machine.Meta().Index
+	return condition{Sound: damage == nil && index > 0, StateBytes: machine.DiskBytes(), Damaged: errors.Is(damage, storage.ErrDamaged), Index: index}, nil
 }}
 
 // repair makes one attempt to replace the damaged state, and reports whether it has.
