@@ -88,6 +88,9 @@ func (r *Replica) Close() error {
 			errs = append(errs, r.machine.Flush())
 		}
 		errs = append(errs, r.machine.Close())
+		if store := r.machine.Store(); store.Unusable() != nil {
+			store.Release() // a restart in this process needs its lock
+		}
 	}
 	if r.wal != nil {
 		err := r.wal.Close()
