@@ -312,6 +312,9 @@ func (p *machine) closeNode(wait time.Duration) {
 	if err != nil && !l.disk.faulted.Load() && !(isRemoved(err) && p.sim.wasRemoved(l.id)) && !l.remedy(err) {
 		p.sim.fail("stop", "n%d closes with %v", p.index, err)
 	}
+	if p.hardware.damaged.Load() { // a store that has failed to open releases its lock in the background
+		time.Sleep(time.Millisecond)
+	}
 	if l.disk.faulted.Load() {
 		p.inspect(l.disk.mem)
 	}
