@@ -43,6 +43,16 @@ func (r *Replica) openLog(o wal.Options) (*wal.Log, error) {
 	return wal.Open(o)
 }
 
+// unlessRepairable returns an error of the state during Close, unless it is damage. The log has all that the state has not
+// stored, and the monitor decides about the damage after the next start.
+func (r *Replica) unlessRepairable(err error) error {
+	if r.integrity == nil || !errors.Is(err, storage.ErrDamaged) {
+		return err
+	}
+	r.config.Log.Error("the state of this node is damaged", "error", err)
+	return nil
+}
+
 func (r *Replica) noteLogDamage(err error) {
 	if r.integrity != nil {
 		r.integrity.NoteLogDamage(err)

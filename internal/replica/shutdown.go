@@ -85,9 +85,9 @@ func (r *Replica) Close() error {
 	var errs []error
 	if r.machine != nil {
 		if !r.aborted.Load() && r.machine.Store().Unusable() == nil {
-			errs = append(errs, r.machine.Flush())
+			errs = append(errs, r.unlessRepairable(r.machine.Flush()))
 		}
-		errs = append(errs, r.machine.Close())
+		errs = append(errs, r.unlessRepairable(r.machine.Close()))
 		if store := r.machine.Store(); store.Unusable() != nil {
 			store.Release() // a restart in this process needs its lock
 		}
