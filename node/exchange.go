@@ -132,6 +132,7 @@ func (e *exchange) serve(_ context.Context, _ transport.Member, body []byte, rep
 		return
 	}
 	e.learn(info)
+	e.noteUnstartable(info)
 	reply(json.Marshal(e.info().replyTo(info)))
 }
 

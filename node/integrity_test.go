@@ -109,25 +109,33 @@ func TestIntegrity_PatchThatDoesNotFit(t *testing.T) {
 
 // The only sound and current copy is suspect because of the damaged leader's patch, and the third member needs a snapshot.
 func TestIntegrity_SuspectLastCopy_IsTheSource(t *testing.T) {
-	inFilledCluster(t, 3, onDemandOnly, func(c *cluster) {
-		c.flip(0, "101")
-		c.ready()
-		c.makeLeader(0)
-		c.stop(2)
-		if _, err := quorate.Do(c.t.Context(), c.nodes[0], kv.Append{Key: "doc", Value: values.Bytes("a")}); err != nil {
-			t.Fatal(err)
-		}
-		for range 200 { // the logs are truncated
-			c.inc(0, "filler")
-		}
-		time.Sleep(time.Second)
-		c.stop(0)
-		c.overwrite(0, c.fileIn(0, c.folders(0, "state-")[0], "MANIFEST"), 20)
-		c.start(0)
-		c.start(2)
-		c.repaired(0, 1)
-		c.mustBeSound(document + "a")
-	})
+	for _, file := range []string{"manifest", "vote"} {
+		inFilledCluster(t, 3, onDemandOnly, func(c *cluster) {
+			c.flip(0, "101")
+			c.ready()
+			c.makeLeader(0)
+			c.stop(2)
+			if _, err := quorate.Do(c.t.Context(), c.nodes[0], kv.Append{Key: "doc", Value: values.Bytes("a")}); err != nil {
+				t.Fatal(err)
+			}
+			for range 200 { // the logs are truncated
+				c.inc(0, "filler")
+			}
+			time.Sleep(time.Second)
+			c.stop(0)
+			damagedFiles[file].damage(c, 0)
+			c.start(2)
+			ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
+			defer cancel()
+			var err error
+			if c.nodes[0], err = node.Open(ctx, c.service, c.config(0)); err != nil {
+				t.Fatalf("%s: %v", file, err)
+			}
+			c.repaired(0, 1)
+			c.voters(3, 0)
+			c.mustBeSound(document + "a")
+		})
+	}
 }
 
 func TestIntegrity_Verify_NamesTheDamage(t *testing.T) {

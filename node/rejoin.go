@@ -96,7 +96,7 @@ func (c Config) awaitSoundMajority(addrs []string, service string, own identity)
 	})
 	port.Start()
 	defer port.Close()
-	body, _ := json.Marshal(memberInfo{profile: stranger, Service: service, LevelMax: c.platform.LevelMax}) // it has only texts
+	body, _ := json.Marshal(memberInfo{profile: stranger, Service: service, LevelMax: c.platform.LevelMax, Damaged: true}) // it has only texts
 	ctx, cancel := context.WithTimeout(context.Background(), majorityWait)
 	defer cancel()
 	for {
@@ -161,6 +161,15 @@ func hasSoundMajority(infos []memberInfo, service string, own identity) bool {
 		})
 		return len(sound) > len(voters)/2
 	})
+}
+
+// noteUnstartable takes the question of awaitSoundMajority, which shows that the data of a member is damaged.
+func (e *exchange) noteUnstartable(info memberInfo) {
+	for _, m := range e.replica.Members() {
+		if info.Cluster == "" && info.Damaged && m.Addr == info.Peer {
+			e.replica.Integrity().NoteUnstartable(m.ID)
+		}
+	}
 }
 
 // continueRejoin sets the damaged data aside if planRejoin has decided so. It can be called again after a crash.

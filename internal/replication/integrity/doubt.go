@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/quorate/quorate/internal/statemachine"
 	"github.com/quorate/quorate/internal/storage"
@@ -158,12 +159,32 @@ func (m *Monitor) hasLastCopy() bool {
 		if member.ID == m.parts.Self {
 			continue
 		}
+		if !answered {
+			c.Damaged = m.isUnstartable(member.ID)
+			answered = c.Damaged
+		}
 		if !answered || !c.Damaged && c.Index+1 >= first {
 			return false
 		}
 		anyDamaged = anyDamaged || c.Damaged
 	}
 	return anyDamaged
+}
+
+// unstartableTime is for how long NoteUnstartable counts. Such a node asks several times a second.
+const unstartableTime = 10 * time.Second
+
+// NoteUnstartable is called when a member says that it cannot start, because its data is damaged.
+func (m *Monitor) NoteUnstartable(member transport.NodeID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.unstartable[member] = time.Now()
+}
+
+func (m *Monitor) isUnstartable(member transport.NodeID) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return time.Since(m.unstartable[member]) < unstartableTime
 }
 
 // agreesWithMajority reports whether a majority has the contents of this node wherever it is suspect.

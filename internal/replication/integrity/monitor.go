@@ -86,6 +86,8 @@ type Monitor struct {
 	closed  bool
 	known   knownDamage
 	refills refillState
+	// unstartable has the time of the last NoteUnstartable for each member.
+	unstartable map[transport.NodeID]time.Time
 	// loggedDifference identifies the difference that was logged last, at loggedAt.
 	loggedDifference string
 	loggedAt         time.Time
@@ -94,7 +96,7 @@ type Monitor struct {
 // New returns a monitor that does not run yet. It ends with ctx.
 func New(ctx context.Context, config Config, now func() time.Time, log *slog.Logger) *Monitor {
 	return &Monitor{
-		config: config, log: log, now: now, ctx: ctx,
+		config: config, log: log, now: now, ctx: ctx, unstartable: make(map[transport.NodeID]time.Time),
 		started: make(chan struct{}), woken: make(chan struct{}, 1), onDemand: make(chan struct{}, 1),
 	}
 }
