@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"log/slog"
+	"os"
 	"testing"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/platform"
+	"github.com/quorate/quorate/internal/replication/integrity"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/internal/transport"
 	"github.com/quorate/quorate/kv"
@@ -25,7 +27,8 @@ func startAlone(t *testing.T) (r *Replica, stop func()) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	r = New(ctx, Config{
-		Group: 1, Service: kv.Service, Dir: "data", Log: slog.New(slog.DiscardHandler), Failed: func(err error) { t.Error(err) },
+		Integrity: &integrity.Config{Journal: integrity.OpenJournal(nil, os.ErrNotExist, func([]byte) error { return nil }, nil), Interval: -1},
+		Group:     1, Service: kv.Service, Dir: "data", Log: slog.New(slog.DiscardHandler), Failed: func(err error) { t.Error(err) },
 		Platform:        platform.Platform{FS: fs, SegmentBytes: 1 << 20}.WithDefaults(),
 		ElectionTimeout: time.Second, SnapshotEntries: 8192, TrailingEntries: 4096, CallTimeout: time.Second,
 		SaveTimeNote: func(logtime.Note) error { return nil },
