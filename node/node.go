@@ -169,6 +169,9 @@ func (n *Node) open() error {
 	if err := n.replica.Open(); err != nil {
 		return err
 	}
+	if err := n.checkLogEnd(); err != nil {
+		return err
+	}
 	if err := n.replica.CheckShapes(true); err != nil {
 		return err
 	}

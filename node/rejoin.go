@@ -24,6 +24,21 @@ import (
 // majorityWait is how long Start looks for that majority: enough for an election.
 const majorityWait = 3 * time.Second
 
+// checkLogEnd finds a log whose whole end was destroyed, which looks like a shorter one. While a history begins, after a
+// restore, a recovery or a migration, a crash may leave the state ahead of a sound log.
+func (n *Node) checkLogEnd() error {
+	id := n.dir.identity()
+	if id.Cluster == "" || id.Starts.Count == 0 || id.Migration != nil {
+		return nil
+	}
+	if len(id.InitialMembers) > 0 && id.Since > 1 {
+		if begun, err := n.replica.HasBegun(id.Since); !begun || err != nil {
+			return err
+		}
+	}
+	return n.replica.CheckLogEnd()
+}
+
 // knownAddrs returns the peer addresses of the other members, as far as the files of a damaged directory still tell.
 func (c Config) knownAddrs() []string {
 	d := &directory{fs: c.platform.FS, path: c.Dir, levelMax: c.platform.LevelMax}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/quorate/quorate/internal/storage/wal"
 	"github.com/quorate/quorate/internal/watermark"
 )
 
@@ -59,7 +58,7 @@ func (o *overwriteGuard) recover() error {
 	flushed := o.config.Snapshots.flushedIndex()
 	state, last := o.config.Machine.Meta().Index, o.config.WAL.LastIndex()
 	if err := o.config.Snapshots.CheckLogEnd(state, last); err != nil {
-		return err
+		return fmt.Errorf("%w; put back the newest copy of the whole data directory", err)
 	}
 	if state > flushed {
 		index = max(index, state)
@@ -68,12 +67,12 @@ func (o *overwriteGuard) recover() error {
 	return nil
 }
 
-// CheckLogEnd returns a wal.ErrCorrupt if a state reflects entries that a log with a last index has lost.
+// CheckLogEnd returns an error if a state reflects entries that a log with a last index has lost.
 func (s *SnapshotStore) CheckLogEnd(state, last uint64) error {
 	if state <= max(s.flushedIndex(), last) {
 		return nil
 	}
-	return fmt.Errorf("%w: the state reflects the log up to entry %d, but the log ends at %d: the log is older than the state", wal.ErrCorrupt, state, last)
+	return fmt.Errorf("the state reflects the log up to entry %d, but the log ends at %d: the log is older than the state", state, last)
 }
 
 // appliedIndex returns the index up to which the state has taken entries from this log.

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/replication/integrity"
@@ -18,6 +19,14 @@ func (r *Replica) Damage() error { return r.machine.Store().Damage() }
 
 // Unusable returns the damage because of which the state merges no entries, or nil.
 func (r *Replica) Unusable() error { return r.machine.Store().Unusable() }
+
+// CheckLogEnd returns a wal.ErrCorrupt if the state reflects entries that the log has lost. It is called before Start.
+func (r *Replica) CheckLogEnd() error {
+	if err := r.snapshots.CheckLogEnd(r.machine.Meta().Index, r.wal.LastIndex()); err != nil {
+		return fmt.Errorf("%w: %w", wal.ErrCorrupt, err)
+	}
+	return nil
+}
 
 // stateFailed stops the replica after an error of the disk. The monitor decides about a damaged state.
 func (r *Replica) stateFailed(err error) {

@@ -200,9 +200,6 @@ func (r *Replica) Open() (err error) {
 		Tolerate: r.tolerate,
 	})
 	if r.integrity != nil {
-		if err := r.snapshots.CheckLogEnd(r.machine.Meta().Index, r.wal.LastIndex()); err != nil {
-			return err
-		}
 		r.integrity.Restore(r.machine.Store(), r.snapshots.Generation())
 	}
 	return r.machine.RecordLevel(r.machine.Meta())
