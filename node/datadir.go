@@ -356,7 +356,7 @@ func (d *directory) replace(name string, data []byte) error {
 	if err != nil {
 		return err
 	}
-	_, err = file.Write(data)
+	_, err = file.Write(bytes.Clone(data)) // a vfs.File may modify its argument
 	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
 	}

@@ -188,7 +188,8 @@ func (m *Monitor) takeReport(_ context.Context, _ transport.NodeID, r report) (s
 		// Rows may have been added since, and the slice must still reach the same record.
 		m.addHint(hint{slice: slice{r.Differs.From, 2 * min(r.Differs.Bytes, sliceBytesMax)}})
 	}
-	if result := r.Result; result != nil && len(result.Differences) <= differencesMax {
+	if r.Result != nil && len(r.Result.Differences) <= differencesMax {
+		result := new(*r.Result) // this node may be sending the same report
 		result.Ended = m.now()
 		m.config.Journal.update(0, func(record *Record) {
 			record.Compared, record.Comparing = result, nil
