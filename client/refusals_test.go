@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -110,18 +111,20 @@ func TestRefusal_OtherMembersAreAsked(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
 				r := startReleases(t, beforePiles, beforePiles, withPiles)
-				_, err := quorate.Do(t.Context(), r.nodes[2], pile.Push{Pile: "p", Items: []string{"1", "2", "3", "4"}})
+				const later = 5
+				_, err := quorate.Do(t.Context(), r.nodes[2], pile.Push{Pile: "p", Items: strings.Fields(strings.Repeat("item ", later+2))})
 				r.must(err)
 				c, frames := r.startingAt(withPiles, 0)
-				for range 2 { // each old node refuses once
+				r.must(call(t.Context(), c))
+				frames.Store(0)
+				for range later {
 					r.must(call(t.Context(), c))
 				}
-				frames.Store(0)
-				r.must(call(t.Context(), c))
 				direct, least := r.startingAt(withPiles, 2)
 				r.must(call(t.Context(), direct))
-				if frames.Load() != least.Load() {
-					t.Errorf("a later call took %d frames, want %d", frames.Load(), least.Load())
+				// The second old node refuses once, whenever the client first prefers it.
+				if want := later * least.Load(); frames.Load() > want+1 {
+					t.Errorf("%d later calls took %d frames, want %d", later, frames.Load(), want)
 				}
 			})
 		})
