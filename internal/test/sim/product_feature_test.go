@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/lease"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/server"
 )
@@ -147,6 +148,10 @@ func settle[R any](a *actor, command quorate.Command[R]) (R, error) {
 	for uncertain := quorate.OutcomeUnknown(err); uncertain && err != nil && a.ctx.Err() == nil; {
 		a.sleep(retryPause)
 		result, err = quorate.Do(a.ctx, a.program().client, command, once)
+		if errors.Is(err, lease.ErrEnded) && !quorate.OutcomeUnknown(err) { // the command's own answer, which each retry gets
+			a.logEvent("a command of unknown outcome was refused: %v", err)
+			break
+		}
 	}
 	return result, err
 }
