@@ -1,10 +1,9 @@
 package storage
 
 import (
+	"errors"
 	"math"
 	"sync"
-
-	"github.com/cockroachdb/pebble/v2"
 )
 
 // A deletion is a small write, so it gives Pebble no reason to compact the large value below it: an idle node would keep
@@ -62,10 +61,13 @@ func (d *deletedSample) add(key []byte, hash uint32) {
 }
 
 // estimate returns how many bytes of Pebble the deletions make obsolete. Pebble must not have them yet.
-func (d *deletedSample) estimate(db *pebble.DB) (bytes int64) {
+func (d *deletedSample) estimate(s *Store) (bytes int64) {
 	for _, key := range d.unknown() {
+		if errors.Is(s.Damage(), ErrDamaged) {
+			break // each read of a damaged block is slow, and no estimate is worth that
+		}
 		size := 0
-		if value, closer, err := db.Get([]byte(key)); err == nil { // Pebble's listener reports damage
+		if value, closer, err := s.db.Get([]byte(key)); err == nil { // Pebble's listener reports damage
 			size = len(key) + len(value)
 			_ = closer.Close()
 		}
@@ -123,5 +125,5 @@ func (s *Store) unflushedDeletions() int64 {
 	if current.immutable() != nil {
 		return 0 // Pebble lacks some of what was deleted
 	}
-	return current.mutable().deleted.estimate(s.db)
+	return current.mutable().deleted.estimate(s)
 }

@@ -79,7 +79,7 @@ func (s *Store) rotateMemtable() {
 
 // flushMemtable writes an immutable memtable to Pebble.
 func (s *Store) flushMemtable(m *flushable) error {
-	s.newlyDeletedBytes.Add(m.deleted.estimate(s.db))
+	s.newlyDeletedBytes.Add(m.deleted.estimate(s))
 	batch, err := s.pebbleBatch(m)
 	if err == nil {
 		err = batch.Commit(pebble.NoSync)

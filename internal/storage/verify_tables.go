@@ -3,6 +3,7 @@ package storage
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -146,15 +147,25 @@ func checkBlocks(file *reread.Reader) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := table.ValidateBlockChecksums(); err != nil {
-		return err
+	blocks := []block.Handle{
+		layout.TopIndex, layout.RangeDel, layout.RangeKey, layout.ValueIndex, layout.Properties, layout.MetaIndex, layout.BlobReferenceIndex,
 	}
-	// ValidateBlockChecksums omits the value blocks, which hold the older values of keys.
-	return checkRawBlocks(file, append(layout.ValueBlock, layout.ValueIndex))
+	blocks = slices.Concat(blocks, layout.Index, layout.ValueBlock)
+	for _, data := range layout.Data {
+		blocks = append(blocks, data.Handle)
+	}
+	for _, filter := range layout.Filter {
+		blocks = append(blocks, filter.Handle)
+	}
+	slices.SortFunc(blocks, func(a, b block.Handle) int { return cmp.Compare(a.Offset, b.Offset) })
+	return checkRawBlocks(file, blocks)
 }
 
-// checkRawBlocks checks the checksums of blocks without decoding them.
+// checkRawBlocks checks the checksums of blocks without decoding them. Pebble's own check omits the value blocks, and
+// searches a damaged block for a flipped bit, which takes half a minute if it holds a large value.
 func checkRawBlocks(file *reread.Reader, blocks []block.Handle) error {
+	var sums block.Checksummer
+	sums.Init(block.ChecksumTypeCRC32c)
 	var buffer []byte
 	for _, handle := range blocks {
 		if handle.Length == 0 {
@@ -165,8 +176,9 @@ func checkRawBlocks(file *reread.Reader, blocks []block.Handle) error {
 		if _, err := file.ReadAt(buffer, int64(handle.Offset)); err != nil {
 			return err
 		}
-		if err := block.ValidateChecksum(block.ChecksumTypeCRC32c, buffer, handle); err != nil {
-			return err
+		data, trailer := buffer[:handle.Length], buffer[handle.Length:]
+		if sums.Checksum(data, trailer[0]) != binary.LittleEndian.Uint32(trailer[1:]) {
+			return fmt.Errorf("the checksum of the block of %d bytes at offset %d does not match", handle.Length, handle.Offset)
 		}
 	}
 	return nil

@@ -83,9 +83,10 @@ type witness struct {
 	mu     sync.Mutex
 	closed bool
 	open   map[recordingKey]recording
-	// unreadable is the last slice with a damaged block; may be nil. Pebble takes up to a second to diagnose such a block,
-	// at each read.
-	unreadable atomic.Pointer[unreadableSlice]
+	// unreadable is the last slice with a damaged block; may be nil. Pebble takes up to half a minute to diagnose such a
+	// block, at each read. So a damaged state is read for one slice at a time, while readingDamaged is set.
+	unreadable     atomic.Pointer[unreadableSlice]
+	readingDamaged atomic.Bool
 }
 
 type unreadableSlice struct {
@@ -169,6 +170,12 @@ func (m *Monitor) digest(ctx context.Context, from transport.NodeID, request dig
 	view, err := r.At(ctx, request.Index)
 	if err != nil {
 		return digest{}, err
+	}
+	if damage := store.Damage(); errors.Is(damage, storage.ErrDamaged) {
+		if !m.witness.readingDamaged.CompareAndSwap(false, true) {
+			return digest{}, damage
+		}
+		defer m.witness.readingDamaged.Store(false)
 	}
 	began := time.Now()
 	d, err := view.Digest(request.Slice.From, min(request.Slice.Bytes, sliceBytesMax))
