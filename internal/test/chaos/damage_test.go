@@ -36,13 +36,13 @@ func TestDamage_StoppedNode(t *testing.T) {
 	t.Parallel()
 	d := newDamageRun(t)
 	for _, tt := range []struct {
-		kind   func() fileKind
-		method string
+		kind    func() fileKind
+		methods []string
 	}{
-		{func() fileKind { return tableFile }, "refilled"},
-		{func() fileKind { return manifestFile }, "refilled"},
-		{d.markLog, "rejoined"},
-		{func() fileKind { return identityFile }, "rejoined"},
+		{func() fileKind { return tableFile }, []string{"refilled"}},
+		{func() fileKind { return manifestFile }, []string{"refilled"}},
+		{d.markLog, []string{"rejoined", "truncated"}}, // a snapshot may cover the damaged entry
+		{func() fileKind { return identityFile }, []string{"rejoined"}},
 	} {
 		kind := tt.kind()
 		d.step(kind.pattern, d.leastRepairedFollower(), 0, func(i int) {
@@ -50,9 +50,10 @@ func TestDamage_StoppedNode(t *testing.T) {
 			d.stop(i)
 			d.overwrite(i, kind)
 			d.start(i)
-			d.waitRepair(i, began, tt.method)
-			if now := d.currentStatus(i).ID; (now != id) != (tt.method == "rejoined") {
-				t.Errorf("the node was %s, and its id has gone from %s to %s", tt.method, id, now)
+			method := d.waitRepair(i, began, tt.methods...)
+			t.Logf("the node was %s", method)
+			if now := d.currentStatus(i).ID; (now != id) != (method == "rejoined") {
+				t.Errorf("the node was %s, and its id has gone from %s to %s", method, id, now)
 			}
 		})
 	}

@@ -45,13 +45,15 @@ func (s status) repairsSince(began time.Time) []node.Repair {
 	return slices.DeleteFunc(slices.Clone(s.Integrity.Repairs), func(r node.Repair) bool { return r.At.Before(began) })
 }
 
-// waitRepair waits until a node has made a repair after a time, which must have a method.
-func (c *cluster) waitRepair(i int, began time.Time, method string) {
+// waitRepair waits until a node has made a repair after a time, which must have one of some methods, and returns that.
+func (c *cluster) waitRepair(i int, began time.Time, methods ...string) string {
 	c.t.Helper()
 	s := c.waitStatus(i, "is repaired", func(s status) bool { return len(s.repairsSince(began)) > 0 })
-	if repairs := s.repairsSince(began); len(repairs) != 1 || repairs[0].Method != method {
-		c.t.Fatalf("node %d has made the repairs %+v, want one with the method %s", i, repairs, method)
+	repairs := s.repairsSince(began)
+	if len(repairs) != 1 || !slices.Contains(methods, repairs[0].Method) {
+		c.t.Fatalf("node %d has made the repairs %+v, want one with a method of %v", i, repairs, methods)
 	}
+	return repairs[0].Method
 }
 
 // damageRunning overwrites files of a running node, and waits until the node has repaired each with a method. A file
