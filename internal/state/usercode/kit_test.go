@@ -160,6 +160,9 @@ func withCluster(t *testing.T, size int, limit time.Duration, test func(*testing
 		c.client = c.dial(addrs...)
 		_, err := quorate.Do(t.Context(), c.client, add{Key: "first"})
 		c.must(err)
+		for _, n := range c.nodes { // so that a stale query on any node has a row to hang on
+			c.must(n.View(t.Context(), func(*quorate.View) error { return nil }))
+		}
 		test(t, c)
 	})
 }
