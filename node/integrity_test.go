@@ -83,6 +83,26 @@ func TestIntegrity_WrongContents_AreReplaced(t *testing.T) {
 	}
 }
 
+func TestIntegrity_NoRoomForTwoStates_DeletesTheDamagedOne(t *testing.T) {
+	inSpaceCluster(t, func(t *testing.T, c *spaceCluster, leader, follower, _ int) {
+		c.grow(leader, 8*mib)
+		c.putValue("doc", []byte(document))
+		c.converged()
+		c.flip(follower, "101")
+		c.ready()
+		c.disk(follower).leave(12 * mib) // 4 MiB besides the reserve
+		if found, err := c.nodes[leader].Verify(t.Context()); err != nil || found.Err() == nil {
+			t.Fatalf("Verify has found nothing (%v)", err)
+		}
+		if repair := c.repaired(follower, 1); repair.Method != "refilled" || repair.Folder != "" || c.folders(follower, "damaged-") != nil {
+			t.Errorf("the repair is %+v, and has kept %v", repair, c.folders(follower, "damaged-"))
+		}
+		c.stop(follower)
+		c.start(follower)
+		c.mustBeSound(document)
+	})
+}
+
 // The patch of a damaged leader is committed, and does not fit the sound nodes.
 func TestIntegrity_PatchThatDoesNotFit(t *testing.T) {
 	for role, i := range roles {
