@@ -122,7 +122,7 @@ func (l logger) Fatalf(format string, args ...any) {
 	runtime.Goexit()
 }
 
-// guardedFS is the file system under Pebble. It changes three things:
+// guardedFS is the file system under Pebble. It changes four things:
 //
 //   - A directory that cannot be synced fails the store. Pebble panics in that case, on a goroutine
 //     of its own.
@@ -132,6 +132,7 @@ func (l logger) Fatalf(format string, args ...any) {
 //     failure could leave a state without manifest or marker, and Pebble would take it for a new,
 //     empty one.
 //   - Compactions are throttled; see throttle.go.
+//   - A large block of a table is checked when it is read; see checked_table.go.
 type guardedFS struct {
 	vfs.FS
 	fail *failure

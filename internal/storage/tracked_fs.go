@@ -12,6 +12,7 @@ import (
 const (
 	manifestPrefix = "MANIFEST-"
 	optionsPrefix  = "OPTIONS-"
+	tableSuffix    = ".sst"
 	// draftSuffix ends the name under which Pebble writes its options. Pebble removes such files when it opens.
 	draftSuffix = ".dbtmp"
 )

@@ -3,7 +3,6 @@ package storage
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -86,7 +85,7 @@ func (s *Store) liveTables() ([]tableFile, error) {
 }
 
 func (s *Store) tablePath(table tableFile) string {
-	return s.fs.PathJoin(s.dir, fmt.Sprintf("%06d.sst", table.number))
+	return s.fs.PathJoin(s.dir, fmt.Sprintf("%06d%s", table.number, tableSuffix))
 }
 
 // verifyTable returns what is wrong with a table, or the error that has kept it from finding out.
@@ -161,11 +160,8 @@ func checkBlocks(file *reread.Reader) (err error) {
 	return checkRawBlocks(file, blocks)
 }
 
-// checkRawBlocks checks the checksums of blocks without decoding them. Pebble's own check omits the value blocks, and
-// searches a damaged block for a flipped bit, which takes half a minute if it holds a large value.
+// checkRawBlocks checks the checksums of blocks without decoding them. Pebble's own check omits the value blocks.
 func checkRawBlocks(file *reread.Reader, blocks []block.Handle) error {
-	var sums block.Checksummer
-	sums.Init(block.ChecksumTypeCRC32c)
 	var buffer []byte
 	for _, handle := range blocks {
 		if handle.Length == 0 {
@@ -176,9 +172,8 @@ func checkRawBlocks(file *reread.Reader, blocks []block.Handle) error {
 		if _, err := file.ReadAt(buffer, int64(handle.Offset)); err != nil {
 			return err
 		}
-		data, trailer := buffer[:handle.Length], buffer[handle.Length:]
-		if sums.Checksum(data, trailer[0]) != binary.LittleEndian.Uint32(trailer[1:]) {
-			return fmt.Errorf("the checksum of the block of %d bytes at offset %d does not match", handle.Length, handle.Offset)
+		if err := checkBlock(buffer, int64(handle.Offset)); err != nil {
+			return err
 		}
 	}
 	return nil

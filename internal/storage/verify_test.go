@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -252,6 +253,30 @@ func TestStore_Failed_TellsDamageFromOtherErrors(t *testing.T) {
 			})
 		}
 	}
+}
+
+// Pebble would search the block for a flipped bit first, for half a minute, and then give another message.
+func TestStore_DamagedLargeValue_IsRefusedBeforePebbleSeesIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem, large := vfs.NewMem(), make([]byte, 1<<20)
+		_, _ = rand.NewChaCha8([32]byte{}).Read(large)
+		s := mustOpen(t, mem)
+		mustPut(t, s, 1, "large", string(large))
+		must(t, s.Flush())
+		mustClose(t, s)
+		path, content := newestFile(t, mem, ".sst")
+		mustFlip(t, mem, path, len(content)/2, 1)
+
+		s = mustOpen(t, mem)
+		defer mustClose(t, s)
+		v := s.View()
+		defer v.Release()
+		v.Get([]byte("large"))
+		mustNameDamage(t, "get", s.Damage(), path)
+		if err := s.Damage(); !strings.Contains(fmt.Sprint(err), "does not match") {
+			t.Errorf("Pebble has checked the block: %v", err)
+		}
+	})
 }
 
 // faultyTables is a disk on which each read of a table has a fault, once it is armed.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate/internal/statemachine"
@@ -83,15 +82,6 @@ type witness struct {
 	mu     sync.Mutex
 	closed bool
 	open   map[recordingKey]recording
-	// unreadable is the last slice with a damaged block; may be nil. Pebble takes up to half a minute to diagnose such a
-	// block, at each read. So a damaged state is read for one slice at a time, while readingDamaged is set.
-	unreadable     atomic.Pointer[unreadableSlice]
-	readingDamaged atomic.Bool
-}
-
-type unreadableSlice struct {
-	store *storage.Store
-	slice slice
 }
 
 type recordingKey struct {
@@ -160,27 +150,15 @@ func (m *Monitor) digest(ctx context.Context, from transport.NodeID, request dig
 		return digest{}, errors.New("the request has come too late")
 	}
 	defer r.Close()
-	store := m.parts.Machine.Store()
-	if known, damage := m.witness.unreadable.Load(), store.Damage(); known != nil && damage != nil && known.store == store &&
-		bytes.Equal(known.slice.From, request.Slice.From) && known.slice.Bytes <= request.Slice.Bytes {
-		return digest{}, damage
-	}
 	ctx, cancel := context.WithTimeout(ctx, digestTimeouts*m.parts.ElectionTimeout/2)
 	defer cancel()
 	view, err := r.At(ctx, request.Index)
 	if err != nil {
 		return digest{}, err
 	}
-	if damage := store.Damage(); errors.Is(damage, storage.ErrDamaged) {
-		if !m.witness.readingDamaged.CompareAndSwap(false, true) {
-			return digest{}, damage
-		}
-		defer m.witness.readingDamaged.Store(false)
-	}
-	began := time.Now()
+	began, known := time.Now(), errors.Is(m.parts.Machine.Store().Damage(), storage.ErrDamaged)
 	d, err := view.Digest(request.Slice.From, min(request.Slice.Bytes, sliceBytesMax))
-	if errors.Is(err, storage.ErrDamaged) {
-		m.witness.unreadable.Store(&unreadableSlice{store, request.Slice})
+	if errors.Is(err, storage.ErrDamaged) && !known {
 		m.Wake()
 	}
 	if err != nil {
