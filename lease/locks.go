@@ -206,11 +206,16 @@ func (r Release) Apply(tx *quorate.Tx) (bool, error) {
 	if !exists || c.Released {
 		return false, nil
 	}
-	if c.Token != 0 && s.Owner.isForcedBy(&tx.View) {
+	releaseOnRequest(tx, s.Owner, key, c)
+	return true, nil
+}
+
+// releaseOnRequest releases a claim for the caller, and audits that if it takes a lock from another user.
+func releaseOnRequest(tx *quorate.Tx, holder owner, key claimKey, c claim) {
+	if c.Token != 0 && holder.isForcedBy(&tx.View) {
 		audit(tx, eventForced, "release %s", describeHold(key, c))
 	}
 	release(tx, key, c)
-	return true, nil
 }
 
 // release deletes a claim and passes its place on, or leaves both to a placeholder if its HoldMin has not passed.

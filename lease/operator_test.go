@@ -132,6 +132,32 @@ func auditTrail(t *testing.T, users *auth.Users) (lines []string) {
 	return lines
 }
 
+// Another user's Reconcile is a forced release, and does not tell the owner of a break.
+func TestReconcile_ByAnotherUser(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *quoratetest.Cluster) {
+		db, ops := c.Leader().Node(), auth.As(t.Context(), "ops")
+		users := auth.New(db, auth.Config{})
+		if _, err := users.Command(t.Context(), "SETUSER", "ops", "on", "nopass", "~*", "+@write"); err != nil {
+			t.Fatal(err)
+		}
+		id := mustDo(t, db, lease.Open{})
+		for i, name := range []string{"own", "taken", "broken"} {
+			mustDo(t, db, lease.Acquire{Name: name, Session: id, Claim: uint64(i + 1), Reconciled: true})
+		}
+		mustDo(t, db, lease.Reconcile{Session: id, Through: 1})
+		mustDo(t, db, lease.Break{Name: "broken"})
+		if _, err := quorate.Do(ops, db, lease.Reconcile{Session: id, Through: 2}); err != nil {
+			t.Fatal(err)
+		}
+		if got := auditTrail(t, users); len(got) != 3 || !strings.HasPrefix(got[2], `ops: release lock "taken"`) {
+			t.Errorf("the trail is %q", got)
+		}
+		if _, err := quorate.Do(t.Context(), db, lease.Renew{Session: id}); !errors.Is(err, lease.ErrEnded) {
+			t.Errorf("the owner has renewed after a break: %v", err)
+		}
+	})
+}
+
 func TestAudit(t *testing.T) {
 	inCluster(t, func(t *testing.T, c *quoratetest.Cluster) {
 		db := c.Leader().Node()

@@ -43,12 +43,12 @@ func (r Reconcile) Apply(tx *quorate.Tx) (lost []uint64, err error) {
 	// A settled session needs no scan of its claims. A caller that has exchanged a hold since has another Token.
 	onlyHolds := s.Parts == len(r.Held) && s.Parts == len(r.Claims) && s.Token == r.Token
 	if !s.Settled || !onlyHolds {
-		lost = r.missingIn(r.releaseUnlisted(tx))
+		lost = r.missingIn(r.releaseUnlisted(tx, s.Owner))
 		before := s.Parts
 		s, _ = sessions.Get(tx, r.Session)
 		s.Settled = onlyHolds && len(lost) == 0 && s.Parts == before
 	}
-	s.Broken = false
+	s.Broken = s.Broken && s.Owner.isForcedBy(&tx.View)
 	extend(tx, r.Session, s)
 	return lost, nil
 }
@@ -66,7 +66,7 @@ func (r Reconcile) missingIn(granted []uint64) (lost []uint64) {
 
 // releaseUnlisted releases the claims that the caller no longer has, and returns the tokens of the other claims. Beyond
 // partsPerRun, it leaves claims to the next call.
-func (r Reconcile) releaseUnlisted(tx *quorate.Tx) (tokens []uint64) {
+func (r Reconcile) releaseUnlisted(tx *quorate.Tx, holder owner) (tokens []uint64) {
 	listed := slices.Sorted(slices.Values(r.Claims))
 	var unlisted []claimKey
 	for key, c := range claims.Range(tx, quorate.PrefixFields(claimKey{Session: r.Session}, 1)) {
@@ -79,7 +79,7 @@ func (r Reconcile) releaseUnlisted(tx *quorate.Tx) (tokens []uint64) {
 	for _, key := range unlisted {
 		internal.CheckOperation(&tx.View, "LEASE.RELEASE", true)
 		c, _ := claims.Get(tx, key) // the release of an earlier claim may have granted it
-		release(tx, key, c)
+		releaseOnRequest(tx, holder, key, c)
 	}
 	return tokens
 }

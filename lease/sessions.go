@@ -23,7 +23,7 @@ type session struct {
 	Owner owner `json:"-" quorate:"store"`
 	// Settled means that its parts have not changed since a Reconcile found that they are exactly the caller's holds.
 	Settled bool `json:"-" quorate:"store"`
-	// Broken is set from a Break of one of its locks until the next Reconcile.
+	// Broken is set from a Break of one of its locks until its owner's next Reconcile.
 	Broken bool `json:"-" quorate:"store"`
 }
 
