@@ -109,9 +109,8 @@ func (w *simulation) sample(p *machine, l *process, s node.Status) {
 	w.mu.Lock()
 	led, known := w.leaders[s.Term]
 	if !known && s.Role == node.Leader {
-		w.leaderChanges.Add(1)
 		w.leaders[s.Term] = s.ID
-		w.timeUnknown = w.timeUnknown || w.plan.Members || l.began > w.led
+		w.noteLeaderChange()
 	}
 	if s.Role == node.Leader {
 		w.noteLeading(s)

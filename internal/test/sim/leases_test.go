@@ -149,6 +149,18 @@ func (w *simulation) lateness() time.Duration {
 	return time.Duration(w.leaderChanges.Load())*w.plan.changeMax() + time.Duration(w.outageTime.Load()) + time.Duration(w.suspendedTime.Load())
 }
 
+// noteLeaderChange counts a new leader. The caller holds mu.
+func (w *simulation) noteLeaderChange() {
+	w.leaderChanges.Add(1)
+	w.timeUnknown = w.mayLoseTime()
+}
+
+// mayLoseTime reports whether a new leader may not know the age of the newest entry, because the nodes that received it
+// in time have restarted or left. The new leader need not be one of them. The caller holds mu.
+func (w *simulation) mayLoseTime() bool {
+	return w.timeUnknown || w.plan.Members || time.Duration(w.lastStart.Load()) > w.led
+}
+
 // noteLeading ends an outage if a leader commits, or has nothing to commit. The caller holds mu.
 func (w *simulation) noteLeading(s node.Status) {
 	if s.CommitIndex < s.LastIndex && s.CommitIndex <= w.ledIndex {
@@ -163,15 +175,9 @@ func (w *simulation) noteLeading(s node.Status) {
 // uncountedOutage returns what noteLeading may add to outageTime next. A new leader can answer calls before the next
 // sample, and no sample sees a leader that is shutting down.
 func (w *simulation) uncountedOutage() time.Duration {
-	var started time.Duration
-	for _, p := range w.machines {
-		if l := p.running(); l != nil {
-			started = max(started, l.began)
-		}
-	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.timeUnknown || w.plan.Members || started > w.led {
+	if w.mayLoseTime() {
 		return w.now() - w.led
 	}
 	return 0

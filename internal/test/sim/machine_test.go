@@ -149,6 +149,7 @@ func (p *machine) start() {
 	d := newDisk(mem, source(w.plan.Seed, fmt.Sprintf("disk %d/%d", p.index, lives)))
 	d.hardware, d.hasSize = &p.hardware, slices.Contains(w.plan.Kinds, fullDisk) || w.plan.Product != nil
 	l := &process{machine: p, service: p.program(), began: w.now(), levelMax: p.levelMax(), disk: d, host: w.net.Host(host(p.index))}
+	w.lastStart.Store(int64(l.began))
 	d.onSync = func(m walRecord) {
 		if !l.ended.Load() && !w.restored.Load() {
 			p.synced(d, m)

@@ -16,6 +16,7 @@ import (
 	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/storage/wal"
+	"github.com/quorate/quorate/node"
 )
 
 // Tests of the simulator's parts. Planted bugs test the whole.
@@ -274,6 +275,24 @@ func TestFindTimeGoingBack(t *testing.T) {
 	} {
 		if two := findTimeGoingBack(c.all); (two == nil) != c.fine {
 			t.Errorf("%s: %+v", c.name, two)
+		}
+	}
+}
+
+// An outage excuses a late key only if a node has restarted in it and the leader has changed.
+func TestSimulation_Lateness_AfterAnOutage(t *testing.T) {
+	for _, c := range []struct{ restart, change, excused bool }{{true, true, true}, {false, true, false}, {true, false, false}} {
+		w := newSimulation(t, plan{})
+		w.began, w.led = time.Now().Add(-time.Hour), time.Minute
+		if c.restart {
+			w.lastStart.Store(int64(2 * time.Minute))
+		}
+		if c.change {
+			w.noteLeaderChange()
+		}
+		w.noteLeading(node.Status{})
+		if late := w.lateness() + w.uncountedOutage(); (late > time.Minute) != c.excused {
+			t.Errorf("%+v: a key may be late by %v", c, late)
 		}
 	}
 }

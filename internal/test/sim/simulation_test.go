@@ -83,6 +83,8 @@ type simulation struct {
 	// were down, and leaderChanges the number of changes of leader. They determine how late a key
 	// may expire.
 	suspendedTime, outageTime, leaderChanges atomic.Int64
+	// lastStart is when a node was last started.
+	lastStart atomic.Int64
 	// hangEnd is when the disk that began to hang last answers again; 0 if none has hung.
 	hangEnd atomic.Int64
 	// servingSince is when the cluster served again after an idle period, or had a healthy majority again in an
@@ -91,8 +93,7 @@ type simulation struct {
 	// leaders is the leader of each term, revisions the revision after each log entry, and hashes
 	// the hash of the state at each revision.
 	leaders map[uint64]string
-	// timeUnknown is true if a node has become the leader that has restarted since led. It may be the only node that
-	// received the newest entry in time, so that no node knows the age of that entry.
+	// timeUnknown is true if the leader has changed since led, and mayLoseTime was true then.
 	timeUnknown bool
 	// led is when a leader was last seen serving, and ledIndex was its commit index.
 	ledIndex  uint64
