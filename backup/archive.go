@@ -15,7 +15,7 @@ import (
 
 // The member on duty copies the committed log beside the backups, so that a cluster can be restored as it was before
 // any entry. It continues where the location ends, with entries from other members if its own log is too short. If no
-// member has them any more, there is a gap, and a new backup is due immediately.
+// member that answers has them, there is a gap, and a new backup is due immediately. A member that returns may still fill it.
 
 func (d *duty) archiveIfDue(ctx context.Context, r round) {
 	if r.confirmed && !d.segment.due() && r.status.AppliedIndex >= d.nextEntry() {
@@ -52,7 +52,6 @@ func (d *duty) archive(ctx context.Context, r round) error {
 	}
 	if name.first <= name.last {
 		if name.first > next && !knowsMembers(r.status) {
-			// A gap is never filled later.
 			return fmt.Errorf("this node lacks log entry %d, and does not know yet which members have it", next)
 		}
 		if err := d.storeSegment(ctx, name); err != nil {
@@ -60,13 +59,32 @@ func (d *duty) archive(ctx context.Context, r round) error {
 		}
 		d.own.add(name, 0)
 		if name.first > next && d.own.established {
-			d.log.Warn("the archived log has a gap, because no member has the entries any more", "index", next, "count", name.first-next)
+			d.log.Warn("the archived log has a gap, because no member that answers has the entries", "index", next, "count", name.first-next)
 		}
 	}
 	if r.confirmed && r.status.AppliedIndex <= d.own.lastIndex() {
 		d.addCheckpoint(checkpoint{r.status.AppliedIndex, r.now})
 	}
 	return nil
+}
+
+// fillGaps stores the entries that are missing between two segments, as far as a member has them.
+func (d *duty) fillGaps(ctx context.Context, status node.Status) {
+	if len(d.own.backups) == 0 {
+		return
+	}
+	next := max(d.own.backups[0].Index+1, firstAvailable(status))
+	for _, stored := range slices.Clone(d.own.segments) {
+		if gap := (segment{d.service, next, stored.first - 1, d.cluster}); gap.first <= gap.last && gap.last <= status.AppliedIndex {
+			if err := d.storeSegment(ctx, gap); err != nil {
+				d.log.Warn("a gap in the archived log could not be filled", "index", gap.first, "error", err)
+				return
+			}
+			d.own.add(gap, 0)
+			d.log.Info("a gap in the archived log was filled", "index", gap.first, "count", stored.first-gap.first)
+		}
+		next = max(next, stored.last+1)
+	}
 }
 
 // addCheckpoint replaces the newest checkpoint, unless the archived log has a gap after that.

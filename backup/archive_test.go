@@ -37,3 +37,43 @@ func TestArchive_NoGapBecauseOfASlowMember(t *testing.T) {
 		}
 	})
 }
+
+// The founder crashes with entries that no other member has, since they have joined with a snapshot. One other member
+// has no majority, and two have.
+func TestArchive_MemberThatReturnsFillsTheGap(t *testing.T) {
+	testkit.Long(t)
+	for _, others := range []int{1, 2} {
+		inSite(t, func(s *site) {
+			c := s.newCluster(1, hourly)
+			c.start(c.members...)
+			founder := c.leader()
+			for founder.status().FirstIndex <= 1 {
+				c.version(1)
+				time.Sleep(backup.LogRetention / 20)
+			}
+			founder.store.setFault(fails)
+			inGap, _ := c.version(2)
+			for founder.status().SnapshotIndex < inGap.Index {
+				c.version(3)
+			}
+			for range others {
+				c.start(c.add())
+			}
+			c.awaitVoters()
+			c.version(4)
+			afterGap, _ := c.version(5)
+			time.Sleep(time.Second)
+			c.crash(founder)
+			time.Sleep(30 * time.Second)
+			s.expectError(afterGap, "are missing")
+
+			c.start(founder)
+			time.Sleep(20 * time.Second)
+			s.expectVersion(inGap, 1)
+			s.expectVersion(afterGap, 4)
+			if windows := s.histories()[0].Windows; len(windows) != 1 {
+				t.Errorf("the windows are %+v", windows)
+			}
+		})
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"math"
 	"slices"
+	"sort"
 	"sync"
 
 	"github.com/quorate/quorate/node"
@@ -126,7 +127,8 @@ func (c *catalog) find(cluster string) *history {
 }
 
 func (h *history) add(s segment, size int64) {
-	h.segments = append(h.segments, s)
+	at := sort.Search(len(h.segments), func(i int) bool { return h.segments[i].first > s.first })
+	h.segments = slices.Insert(h.segments, at, s)
 	h.archived = max(h.archived, s.last)
 	h.bytes += size
 }

@@ -66,6 +66,7 @@ func (d *duty) step(ctx context.Context) {
 	admitted := d.own.record.State == Current
 	if admitted {
 		d.archiveIfDue(ctx, r)
+		d.fillGaps(ctx, r.status)
 	} else {
 		d.cancelJob()
 	}

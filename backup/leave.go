@@ -155,8 +155,10 @@ func (d *duty) archiveRest(ctx context.Context, r round) bool {
 	err := d.archive(ctx, r)
 	if err != nil {
 		d.log.Error("the rest of the log could not be archived", "error", err)
+		return false
 	}
-	return err == nil
+	d.fillGaps(ctx, r.status)
+	return true
 }
 
 // conclude makes the state of a cluster that stops restorable, and records the stop.
