@@ -194,7 +194,7 @@ func (s *Store) reclaim(ctx context.Context, all bool) error {
 	return err
 }
 
-// compact rewrites the keys from start to end.
+// compact rewrites the keys from start to end. Pebble retries for as long as the disk has no space, so Close ends it.
 func (s *Store) compact(ctx context.Context, start, end []byte) error {
 	if err := s.acquire(); err != nil {
 		return err
@@ -204,6 +204,9 @@ func (s *Store) compact(ctx context.Context, start, end []byte) error {
 		if err := s.markReclaimable(start, end); err != nil {
 			return err
 		}
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(s.closing, cancel)()
 		return s.db.Compact(ctx, start, end, false)
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -109,6 +110,35 @@ func TestStore_Reclaim(t *testing.T) {
 }
 
 // tableBytes returns the size of the files of a state.
+// A node that installs a snapshot closes its old store, and neither votes nor follows until that has returned.
+func TestStore_Close_EndsAReclaimThatHasNoSpace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := vfs.NewMem()
+		s := mustOpen(t, fs)
+		for index := range uint64(2) {
+			mustPut(t, s, index+1, "a", string(noise(mib)), "b", string(noise(mib)))
+			must(t, s.Flush())
+		}
+		fs.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: 96 * mib, AvailBytes: mib})
+		reclaimed, closed := make(chan error, 1), make(chan error, 1)
+		go func() { reclaimed <- s.ReclaimAll(t.Context()) }()
+		time.Sleep(time.Second)
+		if len(reclaimed) > 0 {
+			t.Fatalf("the reclaim does not wait for space: %v", <-reclaimed)
+		}
+		go func() { closed <- s.Close() }()
+		time.Sleep(3 * time.Second)
+		if len(closed) == 0 {
+			t.Error("Close waits for space")
+			fs.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: 96 * mib, AvailBytes: 90 * mib})
+		}
+		must(t, <-closed)
+		if <-reclaimed == nil {
+			t.Error("the reclaim reports success")
+		}
+	})
+}
+
 func tableBytes(t *testing.T, fs vfs.FS) (size int64) {
 	t.Helper()
 	names, err := fs.List(dir)

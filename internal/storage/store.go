@@ -20,6 +20,7 @@ package storage
 
 import (
 	"cmp"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -219,6 +220,9 @@ type Store struct {
 	// closeMu guards users: none is added once the store has failed or is being closed.
 	closeMu sync.RWMutex
 	closed  atomic.Bool
+	// closing ends when Close is called.
+	closing    context.Context
+	beginClose context.CancelFunc
 	// released is closed once Pebble is.
 	released chan struct{}
 	// distrust and suspicion are the arguments of Distrust and Suspect.
@@ -245,6 +249,7 @@ func Open(o Options) (*Store, error) {
 	s := &Store{fs: o.FS, dir: o.Dir, fail: newFailure(o.Failed), seed: memtable.NewSeed(), writeMu: make(chanMutex, 1), memtableBytes: cmp.Or(o.MemtableBytes, memtableBytes)}
 	s.tracked = newTrackedFS(o.FS)
 	s.reclaimed.writes.Store(-1) // nothing is known of those before
+	s.closing, s.beginClose = context.WithCancel(context.Background())
 	s.released = make(chan struct{})
 	err := s.openPebble(func() (*pebble.DB, error) {
 		s.cache = pebble.NewCache(cacheBytes)
@@ -434,6 +439,7 @@ func (s *Store) Close() error {
 	wasClosed := s.closed.Swap(true)
 	failed := s.fail.get()
 	s.closeMu.Unlock()
+	s.beginClose()
 	closeAll := func() error {
 		defer close(s.released)
 		s.users.Wait()
