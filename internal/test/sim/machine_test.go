@@ -76,6 +76,9 @@ type process struct {
 	// ended is set when the node no longer counts: later actions, such as closing after a power
 	// failure, are ignored.
 	ended atomic.Bool
+	// probed ends with the faults or with the power. A call on a hung disk would outlast the process.
+	probed    context.Context
+	endProbes context.CancelFunc
 	// closing is set during an orderly shutdown: the last replies count.
 	closing atomic.Bool
 	// removed is set when the data directory was removed.
@@ -149,6 +152,7 @@ func (p *machine) start() {
 	d := newDisk(mem, source(w.plan.Seed, fmt.Sprintf("disk %d/%d", p.index, lives)))
 	d.hardware, d.hasSize = &p.hardware, slices.Contains(w.plan.Kinds, fullDisk) || w.plan.Product != nil
 	l := &process{machine: p, service: p.program(), began: w.now(), levelMax: p.levelMax(), disk: d, host: w.net.Host(host(p.index))}
+	l.probed, l.endProbes = context.WithCancel(w.faultsDone)
 	w.lastStart.Store(int64(l.began))
 	d.onSync = func(m walRecord) {
 		if !l.ended.Load() && !w.restored.Load() {
@@ -280,6 +284,7 @@ func (p *machine) crash(l *process, percent int) {
 	w.logEvent("n%d loses power; %d %% of the unsynced data survives", p.index, percent)
 	// From here on its replies are dropped, so that nothing is acknowledged that the image lacks.
 	l.ended.Store(true)
+	l.endProbes()
 	w.setStopped(l.id, true)
 	l.host.PowerOff()
 	image := l.disk.mem.CrashClone(vfs.CrashCloneCfg{

@@ -57,7 +57,7 @@ func (w *simulation) probe(l *process, which int, random *rand.Rand) {
 	l.probing[which].Store(int64(w.now()))
 	defer l.probing[which].Store(0)
 	for w.faultsDone.Err() == nil && l.machine.running() == l {
-		ctx, cancel := context.WithTimeout(w.faultsDone, timeout)
+		ctx, cancel := context.WithTimeout(l.probed, timeout)
 		row := max(w.coldRowsLeft.Add(-1)+1, 0)
 		var err error
 		writes := probeNames[which] == "write"
