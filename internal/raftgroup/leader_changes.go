@@ -12,7 +12,7 @@ import (
 
 // A leader tells all members why it hands over. Releases up to v0.3.0 refuse the notice, and send none.
 //
-//	notice  u8 1 | term u64 | uvarint len, name of the reason
+//	notice  u8 1 | term u64 | uvarint len, name of the reason | uvarint count
 
 // leaderChanges records the changes of leader that this node observes. The zero value is ready.
 type leaderChanges struct {
@@ -30,8 +30,10 @@ type leaderChanges struct {
 
 // handoverNotice announces the end of a term. It expires, because the handover may fail.
 type handoverNotice struct {
-	term    uint64
-	reason  Reason
+	term   uint64
+	reason Reason
+	// count is the number of handovers in a row for the reason, with this one. A member that was away has missed some.
+	count   int
 	expires time.Time
 }
 
@@ -57,17 +59,20 @@ func (c *leaderChanges) observe(leader transport.NodeID, term uint64, timeout ti
 	}
 	if c.leader != "" && c.leader != leader {
 		c.history = c.history.after(c.leader, reason, ended, timeout)
+		if past := &c.history.handovers[reason]; reason != reasonLost && !reason.requested() {
+			past.count = max(past.count, c.notice.count)
+		}
 	}
 	c.leader, c.term = leader, term
 	return c.cause
 }
 
 // expect records that the leader of a term hands over.
-func (c *leaderChanges) expect(leader transport.NodeID, term uint64, reason Reason, timeout time.Duration) {
+func (c *leaderChanges) expect(leader transport.NodeID, term uint64, reason Reason, count int, timeout time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if leader == c.leader && term == c.term {
-		c.notice = handoverNotice{term, reason, time.Now().Add(voteTimeouts * timeout)}
+		c.notice = handoverNotice{term, reason, count, time.Now().Add(voteTimeouts * timeout)}
 	}
 }
 
@@ -89,8 +94,9 @@ func (g *Group) observeLeader(i *instance) string {
 // announceHandover sends the notice, and waits for no answer. It reaches the successor before TimeoutNow, because both use
 // one connection.
 func (g *Group) announceHandover(term uint64, reason Reason) {
-	g.changes.expect(g.config.Self, term, reason, g.config.ElectionTimeout)
-	body := encode(32).u64(term).bytes([]byte(reasonTexts[reason].name)).body
+	count := g.changes.past().after(g.config.Self, reason, time.Now(), g.config.ElectionTimeout).handovers[reason].count
+	g.changes.expect(g.config.Self, term, reason, count, g.config.ElectionTimeout)
+	body := encode(32).u64(term).bytes([]byte(reasonTexts[reason].name)).uvarint(uint64(count)).body
 	for _, server := range g.servers() {
 		if member := g.config.member(server.ID); member.ID != g.config.Self {
 			_ = g.config.RPC.transport.Send(member, transport.Control, methodHandover, body, func([]byte, error) {})
@@ -100,9 +106,9 @@ func (g *Group) announceHandover(term uint64, reason Reason) {
 
 func (r *RPC) handleHandover(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
 	d := decode(body)
-	term, reason := d.u64(), reasonNamed(string(d.bytes()))
+	term, reason, count := d.u64(), reasonNamed(string(d.bytes())), min(d.uvarint(), math.MaxInt16)
 	if g := r.group.Load(); g != nil && d.end() == nil {
-		g.changes.expect(from.ID, term, reason, g.config.ElectionTimeout)
+		g.changes.expect(from.ID, term, reason, int(count), g.config.ElectionTimeout)
 	}
 	reply(nil, d.end())
 }

@@ -1,0 +1,21 @@
+package raftgroup
+
+import (
+	"testing"
+	"time"
+)
+
+// The member has missed two handovers for the reason, and leads after the third.
+func TestLeaderChanges_ContinueTheCountOfThePredecessor(t *testing.T) {
+	var changes leaderChanges
+	changes.observe("a", 5, time.Second)
+	changes.expect("a", 5, ReasonUnknownOperation, 3, time.Second)
+	changes.observe("self", 6, time.Second)
+	for waited, want := range map[time.Duration]bool{7 * time.Second: true, 9 * time.Second: false} {
+		history := changes.past()
+		s := situation{now: history.handovers[ReasonUnknownOperation].at.Add(waited), timeout: time.Second, history: history}
+		if got := s.coolsDown(ReasonUnknownOperation); got != want {
+			t.Errorf("after %v the reason cools down: %v, want %v", waited, got, want)
+		}
+	}
+}
