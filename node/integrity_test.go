@@ -7,10 +7,12 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
@@ -156,6 +158,26 @@ func TestIntegrity_SuspectLastCopy_IsTheSource(t *testing.T) {
 			c.mustBeSound(document + "a")
 		})
 	}
+}
+
+func TestIntegrity_Verify_AfterTheClockWasSetBack(t *testing.T) {
+	var ahead atomic.Int64
+	ahead.Store(int64(time.Hour))
+	change := func(i int, config *node.Config) {
+		if onDemandOnly(i, config); i == 2 {
+			platform.Of(config).Now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+		}
+	}
+	inFilledCluster(t, 3, change, func(c *cluster) {
+		c.flip(2, "101")
+		c.ready()
+		if found, err := c.nodes[0].Verify(c.t.Context()); err != nil || found.Err() == nil {
+			t.Fatalf("Verify has found nothing (%v)", err)
+		}
+		c.repaired(2, 1)
+		ahead.Store(0)
+		c.mustBeSound(document)
+	})
 }
 
 func TestIntegrity_Verify_NamesTheDamage(t *testing.T) {

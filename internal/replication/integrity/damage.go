@@ -218,6 +218,9 @@ func (m *Monitor) observeLog() {
 }
 
 func (m *Monitor) noteRepair(repair Repair) {
+	m.mu.Lock()
+	m.repaired = appendNewest(m.repaired, Repair{Damage: repair.Damage, At: time.Now()}, repairsKept)
+	m.mu.Unlock()
 	repair.At = m.now()
 	log := m.log
 	if repair.Folder != "" {

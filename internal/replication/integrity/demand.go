@@ -14,7 +14,7 @@ var verifyMethod = method[time.Duration, []string]{methodVerify, (*Monitor).veri
 // verifyNow verifies all files at full speed. It returns the damage that this node has, or has had since the verification
 // began on another member, some time ago.
 func (m *Monitor) verifyNow(ctx context.Context, _ transport.NodeID, elapsed time.Duration) (found []string, err error) {
-	began := m.now().Add(-elapsed)
+	began := time.Now().Add(-elapsed)
 	select {
 	case m.onDemand <- struct{}{}:
 		defer func() { <-m.onDemand }()
@@ -23,15 +23,16 @@ func (m *Monitor) verifyNow(ctx context.Context, _ transport.NodeID, elapsed tim
 	}
 	v := verification{monitor: m}
 	err = v.run(ctx)
-	record := m.Status()
-	if record.Damage != nil {
-		v.found = append(v.found, record.Damage.Cause)
+	m.mu.Lock()
+	if damage := m.known.current(); damage != nil {
+		v.found = append(v.found, damage.Cause)
 	}
-	for _, repair := range record.Repairs {
-		if !repair.Damage.Found.Before(began) {
+	for _, repair := range m.repaired {
+		if repair.At.After(began) {
 			v.found = append(v.found, repair.Damage.Cause)
 		}
 	}
+	m.mu.Unlock()
 	if len(v.found) > 0 {
 		err = nil // an unusable state cannot be verified
 	}

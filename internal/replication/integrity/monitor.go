@@ -86,6 +86,8 @@ type Monitor struct {
 	closed  bool
 	known   knownDamage
 	refills refillState
+	// repaired has the newest repairs of this process. Unlike in the journal, their times are from the monotonic clock.
+	repaired []Repair
 	// unstartable has the time of the last NoteUnstartable for each member.
 	unstartable map[transport.NodeID]time.Time
 	// loggedDifference identifies the difference that was logged last, at loggedAt.
