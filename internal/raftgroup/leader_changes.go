@@ -94,7 +94,10 @@ func (g *Group) observeLeader(i *instance) string {
 // announceHandover sends the notice, and waits for no answer. It reaches the successor before TimeoutNow, because both use
 // one connection.
 func (g *Group) announceHandover(term uint64, reason Reason) {
-	count := g.changes.past().after(g.config.Self, reason, time.Now(), g.config.ElectionTimeout).handovers[reason].count
+	g.placement.mu.Lock()
+	newerUsed := g.placement.newerUsed
+	g.placement.mu.Unlock()
+	count := g.changes.past().nextCount(reason, newerUsed, time.Now(), g.config.ElectionTimeout)
 	g.changes.expect(g.config.Self, term, reason, count, g.config.ElectionTimeout)
 	body := encode(32).u64(term).bytes([]byte(reasonTexts[reason].name)).uvarint(uint64(count)).body
 	for _, server := range g.servers() {

@@ -19,3 +19,14 @@ func TestLeaderChanges_ContinueTheCountOfThePredecessor(t *testing.T) {
 		}
 	}
 }
+
+func TestLeaderHistory_NextCount_OfAPostponedMigration(t *testing.T) {
+	var history leaderHistory
+	began := time.Now()
+	history.handovers[ReasonMigration] = streak{3, began}
+	for newerUsed, want := range map[time.Duration]int{0: 1, 50 * time.Second: 4} {
+		if got := history.nextCount(ReasonMigration, began.Add(newerUsed), began.Add(time.Minute), time.Second); got != want {
+			t.Errorf("with a newer operation after %v, the count is %d, want %d", newerUsed, got, want)
+		}
+	}
+}

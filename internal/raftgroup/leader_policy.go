@@ -198,9 +198,19 @@ func (s streak) coolsDown(now time.Time, timeout time.Duration) bool {
 	return s.count > 0 && now.Sub(s.at) < backoff.Schedule{Min: memberCooldownMin * timeout, Max: cooldownMax * timeout}.After(s.count)
 }
 
+// nextCount returns the count of a reason after one more handover. Calls of newer operations prolong the cooldown of
+// ReasonMigration, and that time does not show that the last handover has helped.
+func (h leaderHistory) nextCount(reason Reason, newerUsed, now time.Time, timeout time.Duration) int {
+	past := h.handovers[reason]
+	if reason == ReasonMigration {
+		past.at = slices.MaxFunc([]time.Time{past.at, newerUsed, h.handovers[ReasonUnknownOperation].at}, time.Time.Compare)
+	}
+	return past.extended(now, reason.cooldown(past.count, timeout)+helpedTimeouts*timeout).count
+}
+
 // after returns the history after a leader was replaced.
 func (h leaderHistory) after(leader transport.NodeID, reason Reason, now time.Time, timeout time.Duration) leaderHistory {
-	switch past := h.handovers[reason]; {
+	switch {
 	case reason.requested():
 		// An operator has changed something, so the counts restart. A cooldown that still runs continues: the request may be
 		// repeated because that reason has undone it.
@@ -210,7 +220,7 @@ func (h leaderHistory) after(leader transport.NodeID, reason Reason, now time.Ti
 			}
 		}
 	case reason != reasonLost:
-		h.handovers[reason] = past.extended(now, reason.cooldown(past.count, timeout)+helpedTimeouts*timeout)
+		h.handovers[reason] = streak{h.nextCount(reason, time.Time{}, now, timeout), now}
 		h.lastHandover = reason
 	}
 	if reason == ReasonPriority {
