@@ -362,7 +362,11 @@ func TestMove_ThatSkipsAMigrateOfTheSameType_IsLogged(t *testing.T) {
 		c := startPurses(t, 1, 3, nil)
 		defer c.close()
 		later := quorate.Migrate(euroTable("wallets"), func(_ int64, old euroPurse) euroPurse { return old })
-		c.replace(0, quorate.Define("purses", quorate.Move(euroTable("purses"), later, func(id int64, old euroPurse) (int64, euroPurse) { return id, old }, nil)))
+		c.stop(0)
+		c.service = quorate.Define("purses", quorate.Move(euroTable("purses"), later, func(id int64, old euroPurse) (int64, euroPurse) { return id, old }, nil))
+		c.start(0)
+		time.Sleep(10 * time.Second) // the rows are moved before Ready is called
+		c.ready()
 		c.mustLog("skip the quorate.Migrate from version 1")
 	})
 }

@@ -36,6 +36,8 @@ type migrator struct {
 	self      transport.NodeID
 	log       *slog.Logger
 	rehearser *rehearser
+	// reportShapes is Replica.ReportShapes.
+	reportShapes func()
 }
 
 // jobs is a leaderjob.Source with a job for each table whose migration has begun, and one for all that wait.
@@ -112,6 +114,7 @@ func (m migrator) begin(ctx context.Context) (leaderjob.Result, error) {
 		failure.Term = term
 		return result, cmp.Or(m.publish(ctx, term, &failure), failure.Err())
 	}
+	m.reportShapes() // a small table may be moved before anyone waits for this node to be ready
 	if err := m.commit(ctx, m.machine.BeginMigrations(term)); err != nil {
 		return result, err
 	}

@@ -284,7 +284,7 @@ func (r *Replica) Start(members Members) error {
 	})
 	r.background.Go(func() { r.guardShapes(r.closing, router.reader) })
 	r.background.Go(func() {
-		r.runJobs(router, migrator{router.proposer, r.config.Service, r.port, members.Self, r.config.Log, r.startRehearser(router.jobs)}.jobs)
+		r.runJobs(router, migrator{router.proposer, r.config.Service, r.port, members.Self, r.config.Log, r.startRehearser(router.jobs), r.ReportShapes}.jobs)
 	})
 	r.background.Go(func() { r.clock.synchronize(r.closing, group) })
 	r.background.Go(func() { r.clock.keepNote(r.closing) })
