@@ -177,30 +177,43 @@ func TestRefusal_IsForgottenWithAnUpgrade(t *testing.T) {
 }
 
 func TestRefusal_WaitersOutlastTheOnlyNewMember(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		r := startReleases(t, beforePiles, beforePiles, withPiles)
-		c, _ := r.startingAt(withPiles, 0)
-		ended := make(chan error, 2)
-		go func() {
-			_, err := quorate.Do(t.Context(), c, pile.Take{Pile: "p"}, quorate.Wait(time.Minute))
-			ended <- err
-		}()
-		go func() {
-			for changes, err := range greetings.Watch(t.Context(), c, 0, quorate.From("last")) {
-				if len(changes.Rows) > 0 || err != nil && quorate.CodeOf(err) != quorate.CodeUnavailable {
+	stops := map[string]func(*releases){
+		"its last replies arrive": func(r *releases) { r.stop(2) },
+		"its last replies are lost": func(r *releases) {
+			r.net.BlockDials("c", hostOf(2), true)
+			r.net.Break("c", hostOf(2))
+			r.stop(2)
+			r.net.BlockDials("c", hostOf(2), false)
+		},
+	}
+	for name, stop := range stops {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				r := startReleases(t, beforePiles, beforePiles, withPiles)
+				c, _ := r.startingAt(withPiles, 0)
+				ended := make(chan error, 2)
+				go func() {
+					_, err := quorate.Do(t.Context(), c, pile.Take{Pile: "p"}, quorate.Wait(time.Minute))
 					ended <- err
-					return
-				}
-			}
-		}()
-		time.Sleep(5 * time.Second)
-		r.stop(2)
-		time.Sleep(10 * time.Second)
-		r.start(2, withPiles)
-		time.Sleep(time.Second)
-		_, err := quorate.Do(t.Context(), c, pile.Push{Pile: "p", Items: []string{"1"}})
-		r.must(err)
-		_, err = quorate.Do(t.Context(), c, greetWith{"last", new("bye")})
-		r.must(errors.Join(err, <-ended, <-ended))
-	})
+				}()
+				go func() {
+					for changes, err := range greetings.Watch(t.Context(), c, 0, quorate.From("last")) {
+						if len(changes.Rows) > 0 || err != nil && quorate.CodeOf(err) != quorate.CodeUnavailable {
+							ended <- err
+							return
+						}
+					}
+				}()
+				time.Sleep(5 * time.Second)
+				stop(r)
+				time.Sleep(10 * time.Second)
+				r.start(2, withPiles)
+				time.Sleep(time.Second)
+				_, err := quorate.Do(t.Context(), c, pile.Push{Pile: "p", Items: []string{"1"}})
+				r.must(err)
+				_, err = quorate.Do(t.Context(), c, greetWith{"last", new("bye")})
+				r.must(errors.Join(err, <-ended, <-ended))
+			})
+		})
+	}
 }

@@ -50,8 +50,8 @@ func AnswerLookup(refusal error, reply quorate.Reply) quorate.Reply {
 	return quorate.Reply{Err: Unverified(refusal, reply.Err)}
 }
 
-// Uncertain returns the error of a refused call that may be the retry of an applied one. Another attempt
-// through this node does not help.
+// Uncertain returns the error of a refused call that may be the retry of an applied one. It keeps the code, the
+// field and the causes of the refusal.
 func Uncertain(refusal error) error {
 	e := quorate.Errorf(quorate.CodeOf(refusal), earlierUnknown+"%w", refusal)
 	if own, ok := errors.AsType[*quorate.Error](refusal); ok {

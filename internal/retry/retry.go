@@ -142,7 +142,7 @@ func (a *Attempts) correct(replies []quorate.Reply) {
 		case internal.OutcomeUnknown(r.Err):
 			a.past[i].unknown = a.past[i].unknown || a.policy.writes(&a.pending[i])
 		case a.past[i].unknown && !Decided(r):
-			replies[i].Err = &quorate.Error{Code: quorate.CodeOf(r.Err), OutcomeUnknown: true, Message: earlierUnknown + r.Err.Error()}
+			replies[i].Err = Uncertain(r.Err)
 		}
 	}
 }

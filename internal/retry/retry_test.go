@@ -1,6 +1,7 @@
 package retry_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -91,6 +92,19 @@ func TestAttempts_Record_StopsAfterAnEarlierUnknownOutcome(t *testing.T) {
 	}
 	if replies := attempts.Replies(); len(replies) != 3 || quorate.OutcomeUnknown(replies[2].Err) {
 		t.Errorf("replies %v, want the third call not applied", replies)
+	}
+}
+
+func TestAttempts_Record_KeepsTheLastErrorAfterAnUnknownOutcome(t *testing.T) {
+	cause := errors.New("the cause")
+	refusal := quorate.Errorf(quorate.CodeInvalid, "%w, in other words", cause)
+	refusal.Field = "key"
+	attempts := client.Start([]quorate.Call{{Name: "INC", ID: "id"}})
+	attempts.Record([]quorate.Reply{reply(quorate.CodeUnavailable, true, 0)})
+	attempts.Record([]quorate.Reply{{Err: refusal}})
+	got := attempts.Replies()[0].Err.(*quorate.Error)
+	if !got.OutcomeUnknown || got.Code != refusal.Code || got.Field != refusal.Field || !errors.Is(got, cause) {
+		t.Errorf("the reply is %#v", got)
 	}
 }
 
