@@ -40,6 +40,10 @@ type Comparison struct {
 	Next        []byte             `json:"next,omitempty"`
 	// worked is how long the slowest members have worked for it, as far as this node has asked them.
 	worked time.Duration
+	// among has the members that this node asks; nil for all. Each slice would wait for a member that is behind.
+	among []transport.NodeID
+	// support is, for each member, the number of members with its digest, summed over the slices that differ.
+	support map[transport.NodeID]int
 }
 
 // Difference is a table in which members differ.
@@ -74,6 +78,9 @@ func (c Comparison) after(result sliceResult) Comparison {
 	isKnown := func(d Difference) bool { return d.Table == result.table && slices.Equal(d.Odd, result.odd) }
 	if result.differs && len(c.Differences) < differencesMax && !slices.ContainsFunc(c.Differences, isKnown) {
 		c.Differences = append(slices.Clip(c.Differences), Difference{result.table, result.odd})
+	}
+	if result.differs {
+		c.support = addSupport(c.support, result.digests)
 	}
 	return c
 }
@@ -115,12 +122,12 @@ func (m *Monitor) compareAll(ctx context.Context, c Comparison, regular bool) (C
 		if regular {
 			request.Progress = new(c)
 		}
-		result := m.compareSlice(ctx, request)
+		result := m.compareSlice(ctx, request, c.among)
 		for range sliceRetries { // one missed slice would leave a member out of the whole result
 			if len(result.digests) >= max(2, len(c.Members)) || !backoff.Sleep(ctx, m.parts.ElectionTimeout/4) {
 				break
 			}
-			result = m.compareSlice(ctx, request)
+			result = m.compareSlice(ctx, request, c.among)
 		}
 		if len(result.digests) < 2 {
 			return c, errors.Join(ctx.Err(), errNoWitness)
@@ -146,13 +153,17 @@ func (m *Monitor) compareAll(ctx context.Context, c Comparison, regular bool) (C
 	return c, nil
 }
 
-// compareSlice compares one slice on all members that answer, and tells those that differ.
-func (m *Monitor) compareSlice(ctx context.Context, request digestRequest) sliceResult {
+// compareSlice compares one slice on the members that answer, and tells those that differ. among is Comparison.among.
+func (m *Monitor) compareSlice(ctx context.Context, request digestRequest, among []transport.NodeID) sliceResult {
 	members, timeout := m.parts.Group.Members(), m.parts.ElectionTimeout
+	asked := members
+	if among != nil {
+		asked = only(members, among)
+	}
 	request.Token = rand.Uint64()
 	preparing, cancel := context.WithTimeout(ctx, prepareTimeouts*timeout)
 	defer cancel()
-	indexes, _ := prepareMethod.askAll(preparing, m, members, request.Token)
+	indexes, _ := prepareMethod.askAll(preparing, m, asked, request.Token)
 	for _, index := range indexes {
 		request.Index = max(request.Index, index)
 	}

@@ -91,7 +91,7 @@ func (m *Monitor) replaceHint(old, next *hint) {
 
 // examine compares a slice, and condemns the store if a majority has other contents.
 func (m *Monitor) examine(store *storage.Store, s slice) sliceResult {
-	result := m.compareSlice(m.ctx, digestRequest{Slice: s})
+	result := m.compareSlice(m.ctx, digestRequest{Slice: s}, nil)
 	if store != m.parts.Machine.Store() {
 		return sliceResult{}
 	}
@@ -120,7 +120,7 @@ func (m *Monitor) resolveSuspicion(known knownDamage) bool {
 	if known.store.Unusable() != nil {
 		return true
 	}
-	if !agrees && !m.hasLastCopy() {
+	if !agrees && !m.winsStandoff() {
 		m.setNext(Suspected, "no majority of the voters has answered with equal contents, so nothing is replaced: start the members that are down")
 		return false
 	}
@@ -137,7 +137,7 @@ func (m *Monitor) resolveSuspicion(known knownDamage) bool {
 	case agrees:
 		m.log.Warn("a log entry did not fit the state, but this node has the contents of the majority", "reason", known.suspicion.Cause)
 	default:
-		m.log.Warn("a log entry did not fit the state, but all other members are damaged or need a snapshot, so this copy counts", "reason", known.suspicion.Cause)
+		m.log.Warn("a log entry did not fit the state, but all other voters are suspect too, are damaged or need a snapshot, so this copy counts", "reason", known.suspicion.Cause)
 	}
 	m.saveDamage()
 	return true

@@ -15,6 +15,7 @@
 //	verdict.go     decides who differs, without I/O
 //	damage.go      what this node knows of its own damage
 //	doubt.go       a mismatch, or the report of another member, until a comparison has decided
+//	standoff.go    chooses a copy if no comparison can decide
 //	repair.go      refills the state, or stops the node
 //	journal.go     what outlasts a restart
 //

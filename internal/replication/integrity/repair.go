@@ -52,8 +52,8 @@ type refillState struct {
 	folder     string
 	// incomplete counts the thorough comparisons that have shown no sound majority.
 	incomplete int
-	// compareAt is the earliest time for the next thorough comparison.
-	compareAt time.Time
+	// compareAt is the earliest time for the next thorough comparison of all members, and standoffAt of the suspects.
+	compareAt, standoffAt time.Time
 	// deleted is true if the state was deleted to make room.
 	deleted bool
 }
@@ -81,12 +81,17 @@ type condition struct {
 	// Damaged is true for known damage, and false for a suspicion. Index is the last entry in the state.
 	Damaged bool   `json:"damaged,omitempty"`
 	Index   uint64 `json:"index"`
+	// FirstEntry is the oldest entry in the log.
+	FirstEntry uint64 `json:"first_entry"`
 }
 
 var conditionMethod = method[struct{}, condition]{methodCondition, func(m *Monitor, _ context.Context, _ transport.NodeID, _ struct{}) (condition, error) {
 	machine := m.parts.Machine
 	damage, index := machine.Store().Damage(), machine.Meta().Index
-	return condition{Sound: damage == nil && index > 0, StateBytes: machine.DiskBytes(), Damaged: errors.Is(damage, storage.ErrDamaged), Index: index}, nil
+	return condition{
+		Sound: damage == nil && index > 0, Damaged: errors.Is(damage, storage.ErrDamaged),
+		StateBytes: machine.DiskBytes(), Index: index, FirstEntry: m.parts.WAL.FirstIndex(),
+	}, nil
 }}
 
 // repair makes one attempt to replace the damaged state, and reports whether it has.
@@ -160,17 +165,22 @@ var errResting = errors.New("the members were compared a moment ago")
 
 // compareThoroughly compares all contents without pauses, unless this node has just done so.
 func (m *Monitor) compareThoroughly() (Comparison, error) {
-	began := time.Now()
+	return m.compareRested(Comparison{Period: Period{Began: m.now()}}, &m.refills.compareAt)
+}
+
+// compareRested makes a comparison without pauses, unless it is earlier than a time, which it then advances. m.mu guards
+// that time.
+func (m *Monitor) compareRested(c Comparison, earliest *time.Time) (Comparison, error) {
 	m.mu.Lock()
-	resting := began.Before(m.refills.compareAt)
+	resting := time.Now().Before(*earliest)
 	m.mu.Unlock()
 	if resting {
 		return Comparison{}, errResting
 	}
-	c, err := m.compareAll(m.ctx, Comparison{Period: Period{Began: m.now()}}, false)
+	c, err := m.compareAll(m.ctx, c, false)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.refills.compareAt = time.Now().Add(thoroughRest * c.worked)
+	*earliest = time.Now().Add(thoroughRest * c.worked)
 	return c, err
 }
 

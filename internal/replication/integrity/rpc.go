@@ -103,6 +103,13 @@ func (q method[Request, Reply]) askAll(ctx context.Context, m *Monitor, members 
 	return replies, errs
 }
 
+func idsOf(members []raftgroup.Member) (ids []transport.NodeID) {
+	for _, member := range members {
+		ids = append(ids, member.ID)
+	}
+	return ids
+}
+
 func votersOf(members []raftgroup.Member) (voters []transport.NodeID) {
 	for _, member := range members {
 		if member.Voter {

@@ -1,36 +1,107 @@
 package integrity
 
 import (
+	"cmp"
 	"context"
+	"maps"
+	"slices"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/raftgroup"
 	"github.com/quorate/quorate/internal/transport"
 )
 
-// hasLastCopy reports whether another member knows that it is damaged, and each of the rest is damaged too or lacks entries
-// that only a snapshot can replace. No comparison can find a majority then until this node has sent its state, which a
-// suspect node does not do.
-func (m *Monitor) hasLastCopy() bool {
-	ctx, cancel := context.WithTimeout(m.ctx, prepareTimeouts*m.parts.ElectionTimeout)
-	defer cancel()
-	members, first := m.parts.Group.Members(), m.parts.WAL.FirstIndex()
-	conditions, _ := conditionMethod.askAll(ctx, m, members, struct{}{})
-	anyDamaged := false
+// A suspect node sends no snapshot until a majority has confirmed its contents. In a standoff that never happens: each
+// voter with a current state is suspect, and the other members cannot compare until they have received a state. One
+// suspicion must then end without a majority. The copies that it outvotes later are contested, so they are kept.
+
+// standoff describes the members in such a situation.
+type standoff struct {
+	// suspects has the members with a current state, including this node.
+	suspects []raftgroup.Member
+	// behind has the index of each member that needs a snapshot from the leader.
+	behind map[transport.NodeID]uint64
+	// leader is "" if there is none.
+	leader transport.NodeID
+}
+
+// findStandoff reports whether the conditions of the members are a standoff. A silent member may still decide.
+func findStandoff(members []raftgroup.Member, conditions map[transport.NodeID]condition, self, leader transport.NodeID) (standoff, bool) {
+	s := standoff{behind: make(map[transport.NodeID]uint64), leader: leader}
+	sender := conditions[cmp.Or(leader, self)]
+	newest := max(sender.Index, conditions[self].Index)
+	damaged := false
 	for _, member := range members {
-		c, answered := conditions[member.ID]
-		if member.ID == m.parts.Self {
-			continue
+		switch c, answered := conditions[member.ID]; {
+		case !answered:
+			return standoff{}, false
+		case c.Damaged:
+			damaged = true
+		case c.Index < min(sender.FirstEntry, newest): // raft also needs the entry before those that it sends
+			s.behind[member.ID] = c.Index
+		case !c.Sound:
+			s.suspects = append(s.suspects, member)
+		case member.Voter: // it takes over, and sends its state
+			return standoff{}, false
 		}
-		if !answered {
-			c.Damaged = m.isUnstartable(member.ID)
-			answered = c.Damaged
-		}
-		if !answered || !c.Damaged && c.Index+1 >= first {
+	}
+	return s, slices.Contains(idsOf(s.suspects), self) && (damaged || len(s.behind) > 0)
+}
+
+// source returns the suspect whose copy counts: the one that agrees with the most others, or else the leader, from whose
+// copy the clients are served. Only a voter can lead and send snapshots. support is Comparison.support.
+func (s standoff) source(support map[transport.NodeID]int) transport.NodeID {
+	candidates := votersOf(s.suspects)
+	if len(candidates) == 0 {
+		candidates = idsOf(s.suspects)
+	}
+	best := slices.MaxFunc(candidates, func(a, b transport.NodeID) int { return cmp.Or(support[a]-support[b], cmp.Compare(b, a)) })
+	if slices.Contains(candidates, s.leader) && support[s.leader] == support[best] {
+		return s.leader
+	}
+	return best
+}
+
+// winsStandoff reports whether the members are in a standoff in which the copy of this node counts.
+func (m *Monitor) winsStandoff() bool {
+	before, found := m.observeStandoff()
+	if !found {
+		return false
+	}
+	suspects := idsOf(before.suspects)
+	c := Comparison{Period: Period{Began: m.now()}, among: suspects}
+	if len(suspects) > 1 {
+		var err error
+		if c, err = m.compareRested(c, &m.refills.standoffAt); err != nil || len(c.Members) < len(suspects) {
 			return false
 		}
-		anyDamaged = anyDamaged || c.Damaged
 	}
-	return anyDamaged
+	isOutvoted := slices.ContainsFunc(c.Differences, func(d Difference) bool { return slices.Contains(d.Odd, m.parts.Self) })
+	if isOutvoted || c.isContested() && len(before.behind) == 0 { // a damaged member takes no contested copy
+		return false
+	}
+	// A member that only seems to need a snapshot, as while it replays its log, advances meanwhile.
+	if !backoff.Sleep(m.ctx, m.parts.ElectionTimeout) {
+		return false
+	}
+	after, found := m.observeStandoff()
+	unchanged := found && slices.Equal(idsOf(after.suspects), suspects) && maps.Equal(after.behind, before.behind)
+	return unchanged && after.source(c.support) == m.parts.Self
+}
+
+// observeStandoff asks all members for their conditions.
+func (m *Monitor) observeStandoff() (standoff, bool) {
+	ctx, cancel := context.WithTimeout(m.ctx, prepareTimeouts*m.parts.ElectionTimeout)
+	defer cancel()
+	members := m.parts.Group.Members()
+	conditions, errs := conditionMethod.askAll(ctx, m, members, struct{}{})
+	for id := range errs {
+		if m.isUnstartable(id) {
+			conditions[id] = condition{Damaged: true}
+		}
+	}
+	return findStandoff(members, conditions, m.parts.Self, m.parts.Group.Leader().ID)
 }
 
 // unstartableTime is for how long NoteUnstartable counts. Such a node asks several times a second.

@@ -54,6 +54,20 @@ func judge(voters []transport.NodeID, digests map[transport.NodeID]digest) (v ve
 	return v
 }
 
+// addSupport returns Comparison.support after one more slice.
+func addSupport(before map[transport.NodeID]int, digests map[transport.NodeID]digest) map[transport.NodeID]int {
+	support := make(map[transport.NodeID]int)
+	for id, own := range digests {
+		support[id] = before[id]
+		for _, other := range digests {
+			if own.equal(other) {
+				support[id]++
+			}
+		}
+	}
+	return support
+}
+
 // earlier returns the smaller of two keys, of which nil is the greatest.
 func earlier(a, b []byte) []byte {
 	if a == nil || b != nil && bytes.Compare(b, a) < 0 {
