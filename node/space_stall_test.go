@@ -2,7 +2,11 @@ package node_test
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
+	"hash/crc32"
+	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -13,6 +17,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
+	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/values"
 )
 
@@ -23,11 +28,46 @@ type stallCluster struct {
 	first, roomy, full int
 	// hooks has for each node a function that is called before each operation on its log, or nil.
 	hooks []atomic.Pointer[func(errorfs.OpKind)]
+	// corrupts is nil, or reports whether the next append to an address is corrupted.
+	corrupts atomic.Pointer[func(addr string) bool]
+}
+
+// corruptingConn flips a bit in the entries of an append, under a valid checksum of its frame.
+type corruptingConn struct {
+	net.Conn
+	cluster *stallCluster
+}
+
+func (c corruptingConn) Write(frames []byte) (int, error) {
+	const methodAppend, emptyAppendBytes = 1, frameHeadBytes + 42
+	corrupts := c.cluster.corrupts.Load()
+	frames = slices.Clone(frames)
+	for rest := frames; corrupts != nil && len(rest) >= frameHeadBytes; {
+		size := 8 + int(binary.LittleEndian.Uint32(rest))
+		if size > len(rest) {
+			break // a handshake
+		}
+		if size > emptyAppendBytes && rest[16] == methodAppend && (*corrupts)(c.RemoteAddr().String()) {
+			rest[size-1] ^= 1
+			binary.LittleEndian.PutUint32(rest[4:], crc32.Checksum(rest[8:size], crc32.MakeTable(crc32.Castagnoli)))
+		}
+		rest = rest[size:]
+	}
+	return c.Conn.Write(frames)
 }
 
 func inStallCluster(t *testing.T, voters int, f func(t *testing.T, c *stallCluster)) {
 	inBubble(t, func(t *testing.T) {
 		c := &stallCluster{spaceCluster: &spaceCluster{cluster: newCluster(t, voters)}, hooks: make([]atomic.Pointer[func(errorfs.OpKind)], voters)}
+		c.change = func(i int, config *node.Config) {
+			config.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+				conn, err := c.net.Host(host(i)).Dial(ctx, addr)
+				if err != nil {
+					return nil, err
+				}
+				return corruptingConn{conn, c}, nil
+			}
+		}
 		for i := range voters {
 			disk := newSizedDisk()
 			disk.FS = errorfs.Wrap(disk.FS, errorfs.InjectorFunc(func(op errorfs.Op) error {
@@ -69,6 +109,7 @@ func (c *stallCluster) repair() {
 	for i := range c.hooks {
 		c.hooks[i].Store(nil)
 	}
+	c.corrupts.Store(nil)
 	c.net.LimitWrites(host(c.first), host(c.roomy), 0)
 	time.Sleep(15 * time.Second)
 }
@@ -109,6 +150,26 @@ func TestSpace_StalledMember(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A member that accepts an append now and then advances, but no call can wait for it.
+func TestSpace_MemberThatRejectsMostAppends(t *testing.T) {
+	testkit.Long(t)
+	inStallCluster(t, 3, func(t *testing.T, c *stallCluster) {
+		var appends atomic.Int64
+		c.corrupts.Store(new(func(to string) bool { return to == addr(c.roomy) && appends.Add(1)%24 != 0 }))
+		for range 30 {
+			if _, err := quorate.Do(t.Context(), c.nodes[c.first], kv.Delete{Key: "hits"}); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Second)
+		}
+		if appends.Load() < 48 {
+			t.Errorf("the member got only %d appends", appends.Load())
+		}
+		c.repair()
+		c.mustStay(true, 5*time.Second)
+	})
 }
 
 func TestSpace_SlowMemberIsNotStalled(t *testing.T) {

@@ -28,7 +28,7 @@ type storeHistory struct {
 	// stored is the member's last entry, and advanced is when it last stored an entry, received bytes, or owed nothing.
 	stored   uint64
 	advanced time.Time
-	// goal is the commit index when the member was last silent or overdue. It is stalled until it has that entry.
+	// goal is the commit index when the member was last silent, overdue or rejecting. It is stalled until it has that entry.
 	goal uint64
 }
 
@@ -61,12 +61,13 @@ func (h *storeHistory) observe(g *Group, f follower, owes bool) bool {
 	if !owes || f.stored != h.stored {
 		h.stored, h.advanced = f.stored, time.Now()
 	}
-	if progress := g.config.lastProgress(raft.ServerID(f.ID)); progress.After(h.advanced) && !f.rejects {
+	if progress := g.config.lastProgress(raft.ServerID(f.ID)); progress.After(h.advanced) {
 		h.advanced = progress
 	}
 	// One heartbeat that times out changes nothing.
 	silent := min(time.Since(f.heartbeat), time.Since(h.began)) > g.config.ElectionTimeout*3/2+2*f.roundTrip
-	if silent || time.Since(h.advanced) > storeTimeouts*g.config.ElectionTimeout {
+	// A member that rejects an append gets no more time: each one that it accepted in between would renew that time.
+	if silent || owes && f.rejects || time.Since(h.advanced) > storeTimeouts*g.config.ElectionTimeout {
 		h.goal = g.Committed()
 		return true
 	}
