@@ -76,7 +76,7 @@ func decide(s situation) (decided claim, due bool) {
 		if len(candidates) == 0 || !s.isFeasible(c.reason, candidates) {
 			continue
 		}
-		slices.SortStableFunc(candidates, func(a, b voterState) int { return s.prefer(b, a) })
+		slices.SortStableFunc(candidates, func(a, b voterState) int { return s.prefer(c.reason, b, a) })
 		decided.reason = c.reason
 		for _, v := range candidates {
 			decided.to = append(decided.to, v.id)
@@ -130,11 +130,24 @@ func (s situation) suits(c claim, v voterState) bool {
 		return true
 	case c.reason == ReasonPriority:
 		// Members that became healthy together say so up to a check-in apart. The first must not win for that.
-		return v.priority > s.priority && v.healthyFor >= (settledTimeouts-1)*s.timeout && !record.losses.coolsDown(s.now, s.timeout)
+		return v.priority > s.priority && v.healthyFor >= (settledTimeouts-1)*s.timeout && !s.priorityCoolsDown(record)
 	}
 	// Calls wait for these reasons, so a member that comes and goes is passed over only until it has settled.
 	unsettled := record.outages.count > 1 && record.outages.coolsDown(s.now, s.timeout) && v.healthyFor < settledTimeouts*s.timeout
 	return !unsettled && !record.degradations.coolsDown(s.now, s.timeout)
+}
+
+// priorityCoolsDown reports whether the priority of a former leader does not count yet. Members that were replaced because
+// of their release wait for each other, or each would take its own turn at being replaced again.
+func (s situation) priorityCoolsDown(record memberRecord) bool {
+	if record.lastLoss == ReasonUnknownOperation || record.lastLoss == ReasonMigration {
+		for _, other := range s.history.members {
+			if other.lastLoss == record.lastLoss && other.losses.coolsDown(s.now, s.timeout) {
+				return true
+			}
+		}
+	}
+	return record.losses.coolsDown(s.now, s.timeout)
 }
 
 // isFeasible reports whether the cluster as a whole allows a handover to some candidates.
@@ -152,14 +165,14 @@ func (s situation) isFeasible(reason Reason, candidates []voterState) bool {
 }
 
 // prefer is above 0 if a is the better successor.
-func (s situation) prefer(a, b voterState) int {
+func (s situation) prefer(reason Reason, a, b voterState) int {
 	merit := func(v voterState) int {
-		switch {
+		switch record := s.history.members[v.id]; {
 		case !v.healthy:
 			return 0
-		case v.slow:
+		case v.slow, reason == ReasonUnknownOperation && record.lastLoss == reason: // it may still have that release
 			return 1
-		case s.history.members[v.id].losses.coolsDown(s.now, s.timeout):
+		case record.losses.coolsDown(s.now, s.timeout):
 			return 2
 		}
 		return 3
@@ -177,7 +190,10 @@ type leaderHistory struct {
 
 // memberRecord counts how often a member has lost leadership: for any reason, because it was slow, and because it
 // failed or had no space.
-type memberRecord struct{ losses, degradations, outages streak }
+type memberRecord struct {
+	losses, degradations, outages streak
+	lastLoss                      Reason
+}
 
 // streak is a number of events that followed each other closely, and the time of the last one.
 type streak struct {
@@ -234,7 +250,7 @@ func (h leaderHistory) after(leader transport.NodeID, reason Reason, now time.Ti
 		}
 	}
 	record, known := members[leader]
-	record.losses = record.losses.extended(now, memory)
+	record.losses, record.lastLoss = record.losses.extended(now, memory), reason
 	if reason == ReasonShutdown && !known {
 		record.losses.count = 0 // a single restart is no fault
 	}

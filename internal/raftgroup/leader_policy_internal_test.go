@@ -84,6 +84,13 @@ func TestDecide(t *testing.T) {
 		"priority after repeated restarts": {all{preferB, replaced("b", ReasonShutdown, 30, 11)}, ""},
 		"old losses are forgotten":         {all{preferB, replaced("b", reasonLost, 5000, 4000, 30)}, "priority [b]"},
 
+		"the older release cools down as one": {all{preferB, replaced("b", ReasonUnknownOperation, 40), replaced("a", ReasonUnknownOperation, 29)}, ""},
+		"for as long as its last member":      {all{preferB, replaced("b", ReasonUnknownOperation, 40), replaced("a", ReasonUnknownOperation, 30)}, "priority [b]"},
+		"so does the newer release":           {all{preferB, replaced("b", ReasonMigration, 40), replaced("a", ReasonMigration, 29)}, ""},
+		"another release does not wait":       {all{preferB, replaced("b", ReasonMigration, 40), replaced("a", ReasonUnknownOperation, 1)}, "priority [b]"},
+		"the older release is the last guess": {all{preferB, replaced("b", ReasonUnknownOperation, 40), claimed(ReasonUnknownOperation)}, "unknown-operation [a b]"},
+		"failures do not cool down as one":    {all{preferB, replaced("b", reasonLost, 40), replaced("a", reasonLost, 1)}, "priority [b]"},
+
 		"the successor fails alike":           {all{slowDisk, replaced("a", ReasonSlowDisk, 3)}, ""},
 		"and so did other leaders":            {all{slowDisk, replaced("a", ReasonSlowDisk, 27), replaced("b", ReasonSlowDisk, 23, 15)}, ""},
 		"the earlier handovers have helped":   {all{slowDisk, replaced("a", ReasonSlowDisk, 300, 200, 4)}, "slow-disk [b a]"},
