@@ -23,13 +23,14 @@ var electionsCheck = newCheck(check[electionSeries]{
 	name: "election-count", promise: 7, rule: "a change of leader that did not help makes the next one wait longer",
 	// A few elections follow the fault. After that, leadership may go and return once each time that the wait doubles.
 	holds: func(e electionSeries) bool {
-		firstWait := 30 * time.Second
+		firstWait := 30 * e.ElectionTimeout
 		if e.Waiting >= len(e.Leaders)-1 { // calls need both releases, so docs/HEALTH.md gives a wait below their deadline
 			firstWait = max(2*e.ElectionTimeout, time.Second)
 		}
 		return float64(len(e.Leaders)) <= 4+2*math.Log2(1+e.During.Seconds()/firstWait.Seconds())
 	},
-	sound: electionSeries{Leaders: make([]int, 10), During: 10 * time.Minute}, broken: electionSeries{Leaders: make([]int, 10), During: time.Minute},
+	sound:  electionSeries{Leaders: make([]int, 10), During: 10 * time.Minute, ElectionTimeout: time.Second},
+	broken: electionSeries{Leaders: make([]int, 10), During: time.Minute, ElectionTimeout: time.Second},
 })
 
 var _ = register(feature{name: "election-count", class: classChecker, observe: func(w *simulation) func(*observation) {
