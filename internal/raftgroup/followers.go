@@ -29,9 +29,10 @@ type follower struct {
 	// that append invalid, so that sending it again is no progress.
 	failedTerm uint64
 	rejects    bool
-	// checkedIn is when the member last checked in, and report what it said.
-	checkedIn time.Time
-	report    checkIn
+	// checkedIn is when the member last checked in, and report what it said. answered is when it last said that the
+	// answers arrive.
+	checkedIn, answered time.Time
+	report              checkIn
 	// healthySince is when the member began to check in as healthy without a gap, if it is healthy.
 	healthySince time.Time
 }
@@ -109,6 +110,9 @@ func (f follower) linkDelay(led, timeout time.Duration, congested bool) time.Dur
 	silent := min(time.Since(f.checkedIn), led)
 	if congested && silent <= contactTimeouts*timeout {
 		return 0
+	}
+	if !congested { // a connection that has lost an answer still carries requests
+		silent = min(time.Since(f.answered), led)
 	}
 	// raft pauses for up to a fifth of the timeout between two heartbeats (replication.go: heartbeat).
 	delay := max(f.roundTrip, min(time.Since(f.heartbeat)-f.roundTrip, led)-timeout/5)

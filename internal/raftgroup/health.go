@@ -18,7 +18,8 @@ import (
 // Heartbeats show only that the leader reaches a follower. Calls also need the other direction, a leader that
 // commits, and a state that keeps up. So each follower checks in with its leader:
 //
-//	check-in  u8 1 | priority u64, as two's complement | flags u8 (1 healthy, 2 its state is distrusted, 4 unusable)
+//	check-in  u8 1 | priority u64, as two's complement | flags u8 (1 healthy, 2 its state is distrusted, 4 unusable,
+//	          8 its previous check-in got no answer)
 //	answer    u8 1 | commit index u64 | flags u8 (1 serves)
 
 const (
@@ -137,6 +138,13 @@ func (c *contact) note(leader transport.NodeID, serves bool, err error) {
 	}
 }
 
+// isUnanswered reports whether the last check-in was with a leader, and has failed.
+func (c *contact) isUnanswered(leader transport.NodeID) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.leader == leader && c.failure != nil
+}
+
 // compare takes the commit index of a leader that serves, and the index that the state reflects.
 func (c *contact) compare(commit, applied uint64, timeout time.Duration) {
 	c.mu.Lock()
@@ -185,6 +193,8 @@ type checkIn struct {
 	priority  int64
 	healthy   bool
 	condition condition
+	// unanswered is true if the answer to its previous check-in has not arrived in time.
+	unanswered bool
 }
 
 // checkIn checks in once. It does not wait for the answer after changed is closed.
@@ -192,7 +202,7 @@ func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan st
 	ctx, cancel := context.WithTimeout(g.ctx, g.config.ElectionTimeout)
 	defer cancel()
 	own := g.condition()
-	request := encode(9).u64(uint64(g.reportedPriority())).flags(healthy, own == distrusted, own == unusable)
+	request := encode(9).u64(uint64(g.reportedPriority())).flags(healthy, own == distrusted, own == unusable, g.contact.isUnanswered(leader.ID))
 	answer, err := g.config.RPC.transport.CallUntil(ctx, changed, leader, transport.Control, methodCheckIn, request.body)
 	var commit uint64
 	var serves bool
@@ -215,7 +225,7 @@ func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan st
 func (r *RPC) handleCheckIn(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
 	d := decode(body)
 	priority, flags := d.u64(), d.u8()
-	report := checkIn{priority: int64(priority), healthy: flag(flags, 0)}
+	report := checkIn{priority: int64(priority), healthy: flag(flags, 0), unanswered: flag(flags, 3)}
 	if flag(flags, 2) {
 		report.condition = unusable
 	} else if flag(flags, 1) {
@@ -242,5 +252,8 @@ func (g *Group) noteCheckIn(from transport.NodeID, report checkIn) {
 			f.healthySince = time.Now()
 		}
 		f.checkedIn, f.report = time.Now(), report
+		if !report.unanswered {
+			f.answered = f.checkedIn
+		}
 	})
 }
