@@ -24,10 +24,7 @@ const usualSyncMax = 20 * time.Millisecond
 
 var _ = register(feature{
 	name: "unequal-disks", class: classSetting,
-	draw: func(p *plan, r *rand.Rand) any {
-		if p.has("large-values") {
-			p.SegmentBytes = 1 << 20 // a new segment takes several syncs, and no real node needs one for each entry
-		}
+	draw: func(_ *plan, r *rand.Rand) any {
 		var all syncTimes
 		for i := range all {
 			all[i] = usualSyncMax / pick[time.Duration](r, 1, 2, 2, 4)

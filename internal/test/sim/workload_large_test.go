@@ -82,6 +82,9 @@ var _ = register(feature{
 	name: "large-values", class: classWorkload,
 	parts: []quorate.Part{largeRows, quorate.Write[storeLarge]("SIM.LARGE", ""), quorate.Write[deleteLarge]("SIM.FREE", ""), quorate.Read[readLarge]("SIM.FETCH", "")},
 	draw: func(p *plan, r *rand.Rand) any {
+		if p.has("unequal-disks") || p.has("slow-disks") {
+			p.SegmentBytes = 1 << 20 // a new segment takes several syncs, and no real node needs one for each entry
+		}
 		total := int(min(pick[int64](r, 4<<20, 16<<20, 40<<20), 30*p.slowestRate()))
 		size := pick(r, 64<<10, 250<<10, 900<<10)
 		each := min(pick(r, 1, 1, 4, 12), total/size)
