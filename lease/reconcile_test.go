@@ -57,6 +57,23 @@ func (l *link) Execute(ctx context.Context, calls []quorate.Call) []quorate.Repl
 	return l.to.Load().Execute(ctx, calls)
 }
 
+// The next renewal would drop the claim too, but the lock would be unused until then.
+func TestSession_WithdrawsAClaimBeforeItsNextRenewal(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *quoratetest.Cluster) {
+		hold, waiter := mustAcquire(t, keep(t, c), kinds["lock"]), keep(t, c)
+		ctx, cancel := context.WithTimeout(t.Context(), renewalInterval/10)
+		defer cancel()
+		if _, err := waiter.Lock(ctx, "lock"); err != context.DeadlineExceeded {
+			t.Fatalf("the wait has ended with %v", err)
+		}
+		time.Sleep(renewalInterval / 10)
+		mustRelease(t, hold)
+		if got := holders(t, c, "lock"); len(got) > 0 {
+			t.Errorf("the lock has passed to %+v", got)
+		}
+	})
+}
+
 func TestSession_LearnsOfAForcedRelease(t *testing.T) {
 	for kind, claim := range kinds {
 		for _, how := range []string{"break", "release"} {
