@@ -156,3 +156,30 @@ func TestNode_AllDisksHang_GoOnAfterwards(t *testing.T) {
 		})
 	}
 }
+
+// A follower catches up with one append that fills many segments, and each of them takes several syncs.
+func TestNode_LongAppend_IsNoHangingDisk(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startCluster(t, 3)
+		defer c.close()
+		c.voters(3, 0)
+		c.stop(2)
+		for i := range 30 {
+			c.putValue(fmt.Sprint("key", i), make([]byte, 100<<10))
+		}
+		c.disks[2] = errorfs.Wrap(c.disks[2], errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind == errorfs.OpFileSyncData && strings.HasSuffix(op.Path, ".wal") {
+				time.Sleep(200 * time.Millisecond)
+			}
+			return nil
+		}))
+		c.start(2)
+		c.await("the follower catches up", func() bool {
+			err := c.nodes[2].Health()
+			if strings.Contains(fmt.Sprint(err), "disk is not responding") {
+				t.Fatal(err)
+			}
+			return err == nil
+		})
+	})
+}

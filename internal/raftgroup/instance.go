@@ -64,7 +64,7 @@ func (g *Group) newRaft(t *roomTransport) (r *raft.Raft, err error) {
 		log: g.config.WAL, running: &g.running, snapshot: g.config.Snapshots.last,
 		checkTruncate: g.guard.checkTruncate, limitTruncate: func(to uint64, logBytes int64) uint64 { return t.holds.limit(limitToOld(&g.config, to), logBytes) },
 		async: func() bool { return g.IsLeader() && len(g.OtherVoters()) > 0 }, appended: g.config.Appended,
-		appending: &g.Stall.io, hidden: &t.hidden, isApplied: g.isAppliedByRaft, fail: g.fail,
+		appending: &g.Stall.appending, hidden: &t.hidden, isApplied: g.isAppliedByRaft, fail: g.fail,
 	}
 	return raft.NewRaft(raftConfig(&g.config), fsm{g}, logs, g.stable, g.config.Snapshots, t)
 }

@@ -54,7 +54,7 @@ func (m *leaderMonitor) run() {
 			// A goroutine that yields waits for a processor as long as one that returns from a system call.
 			runtime.Gosched()
 			explained := schedulings * time.Since(due)
-			g.Stall.look(g.config.tolerated(), explained, g.config.Log)
+			g.Stall.look(g.config.tolerated(), explained, g.config.WAL.LastIndex(), g.config.Log)
 			m.check(explained)
 		case <-g.ctx.Done():
 			return

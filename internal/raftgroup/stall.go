@@ -33,10 +33,12 @@ var errStalled = quorate.Errorf(quorate.CodeUnavailable, "the node's disk is not
 
 // Stall knows how long the node waits for its disk, and whether the disk hangs. The zero value says that it does not.
 type Stall struct {
-	// io is the appends to the log and all reads. merging is the changes of the state, which are also slow on a
-	// healthy disk while compactions lag.
-	io, merging waits
-	stalled     atomic.Bool
+	// appending is the appends to the log, and io its other syncs and all reads. merging is the changes of the state, which
+	// are also slow on a healthy disk while compactions lag.
+	appending, io, merging waits
+	stalled                atomic.Bool
+	// lastEntry is the end of the log at the last look. Only look uses it.
+	lastEntry uint64
 
 	// mu guards the fields below.
 	mu sync.Mutex
@@ -57,10 +59,13 @@ func (s *Stall) Err() error {
 
 // look brings the Stall up to date. It is called at each interval, by one goroutine. The part of a wait that
 // a lack of processor time explains is not held against the disk.
-func (s *Stall) look(interval, explained time.Duration, log *slog.Logger) {
-	io := time.Duration(s.io.look()) * interval
+func (s *Stall) look(interval, explained time.Duration, lastEntry uint64, log *slog.Logger) {
+	if lastEntry != s.lastEntry { // an append that fills several segments advances with each
+		s.lastEntry, s.appending.looks = lastEntry, 0
+	}
+	io := time.Duration(max(s.appending.look(), s.io.look())) * interval
 	merge := time.Duration(s.merging.look()) * interval
-	ended := time.Duration(s.io.longest.Swap(0))
+	ended := time.Duration(max(s.appending.longest.Swap(0), s.io.longest.Swap(0)))
 
 	s.mu.Lock()
 	s.delays[s.next] = max(io, ended) - explained
@@ -100,7 +105,7 @@ func (s *Stall) lasting(least time.Duration) time.Duration {
 func (s *Stall) worst() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return max(slices.Max(s.delays[:]), s.merge, time.Duration(s.io.longest.Load()))
+	return max(slices.Max(s.delays[:]), s.merge, time.Duration(max(s.appending.longest.Load(), s.io.longest.Load())))
 }
 
 // waits follows operations that may run concurrently, without a lock or an allocation. Each is counted in one of two
