@@ -34,7 +34,9 @@ var _ = register(feature{name: "catch-up", class: classChecker, observe: func(w 
 			if !o.mustCatchUp(l) || s.LastIndex != last.index || o.term != last.term || o.changed == o.now {
 				*last = followerProgress{o.now, o.term, s.LastIndex, received}
 			}
-			limit := serveMax + 20*o.slowest + w.plan.transferTime(stateOf[largeValues](w).offered.Load())
+			// One append or snapshot may also consist of small values, but has no more bytes than the whole log.
+			receiving := time.Duration(min(received-last.received, w.entryBytes.Load())) * time.Second / time.Duration(w.plan.slowestRate())
+			limit := serveMax + 20*o.slowest + max(receiving, w.plan.transferTime(stateOf[largeValues](w).offered.Load()))
 			catchUpCheck.on(w, stuckFollower{i, o.now - last.at, limit, mebibytes(received - last.received)})
 		}
 	}
