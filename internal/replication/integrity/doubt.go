@@ -121,7 +121,8 @@ func (m *Monitor) resolveSuspicion(known knownDamage) bool {
 		return true
 	}
 	if !agrees && !m.winsStandoff() {
-		m.setNext(Suspected, "no majority of the voters has answered with equal contents, so nothing is replaced: start the members that are down")
+		m.setNext(Suspected, "no majority of the voters has answered with equal contents, so nothing is replaced: start the members that are down; "+
+			"if all run, compare the table on each node")
 		return false
 	}
 	m.mu.Lock()

@@ -52,7 +52,7 @@ type refillState struct {
 	folder     string
 	// incomplete counts the thorough comparisons that have shown no sound majority.
 	incomplete int
-	// compareAt is the earliest time for the next thorough comparison of all members, and standoffAt of the suspects.
+	// compareAt is the earliest time for the next thorough comparison of all members, and standoffAt in a standoff.
 	compareAt, standoffAt time.Time
 	// deleted is true if the state was deleted to make room.
 	deleted bool
@@ -78,7 +78,7 @@ func (m *Monitor) AsideFolder() string {
 type condition struct {
 	Sound      bool  `json:"sound"`
 	StateBytes int64 `json:"state_bytes"`
-	// Damaged is true for known damage, and false for a suspicion. Index is the last entry in the state.
+	// Damaged is true for known damage, and false for a suspicion. Index is the last committed entry in the state or the log.
 	Damaged bool   `json:"damaged,omitempty"`
 	Index   uint64 `json:"index"`
 	// FirstEntry is the oldest entry in the log.
@@ -90,7 +90,7 @@ var conditionMethod = method[struct{}, condition]{methodCondition, func(m *Monit
 	damage, index := machine.Store().Damage(), machine.Meta().Index
 	return condition{
 		Sound: damage == nil && index > 0, Damaged: errors.Is(damage, storage.ErrDamaged),
-		StateBytes: machine.DiskBytes(), Index: index, FirstEntry: m.parts.WAL.FirstIndex(),
+		StateBytes: machine.DiskBytes(), Index: max(index, m.parts.Group.Committed()), FirstEntry: m.parts.WAL.FirstIndex(),
 	}, nil
 }}
 

@@ -18,8 +18,8 @@ import (
 
 // standoff describes the members in such a situation.
 type standoff struct {
-	// suspects has the members with a current state, including this node.
-	suspects []raftgroup.Member
+	// current has the members that can compare: the suspects, including this node, and sound members without a vote.
+	current []raftgroup.Member
 	// behind has the index of each member that needs a snapshot from the leader.
 	behind map[transport.NodeID]uint64
 	// leader is "" if there is none.
@@ -40,21 +40,21 @@ func findStandoff(members []raftgroup.Member, conditions map[transport.NodeID]co
 			damaged = true
 		case c.Index < min(sender.FirstEntry, newest): // raft also needs the entry before those that it sends
 			s.behind[member.ID] = c.Index
-		case !c.Sound:
-			s.suspects = append(s.suspects, member)
-		case member.Voter: // it takes over, and sends its state
+		case c.Sound && member.Voter: // it takes over, and sends its state
 			return standoff{}, false
+		default:
+			s.current = append(s.current, member)
 		}
 	}
-	return s, slices.Contains(idsOf(s.suspects), self) && (damaged || len(s.behind) > 0)
+	return s, slices.Contains(idsOf(s.current), self) && (damaged || len(s.behind) > 0)
 }
 
-// source returns the suspect whose copy counts: the one that agrees with the most others, or else the leader, from whose
+// source returns the member whose copy counts: the one that agrees with the most others, or else the leader, from whose
 // copy the clients are served. Only a voter can lead and send snapshots. support is Comparison.support.
 func (s standoff) source(support map[transport.NodeID]int) transport.NodeID {
-	candidates := votersOf(s.suspects)
+	candidates := votersOf(s.current)
 	if len(candidates) == 0 {
-		candidates = idsOf(s.suspects)
+		candidates = idsOf(s.current)
 	}
 	best := slices.MaxFunc(candidates, func(a, b transport.NodeID) int { return cmp.Or(support[a]-support[b], cmp.Compare(b, a)) })
 	if slices.Contains(candidates, s.leader) && support[s.leader] == support[best] {
@@ -69,11 +69,11 @@ func (m *Monitor) winsStandoff() bool {
 	if !found {
 		return false
 	}
-	suspects := idsOf(before.suspects)
-	c := Comparison{Period: Period{Began: m.now()}, among: suspects}
-	if len(suspects) > 1 {
+	current := idsOf(before.current)
+	c := Comparison{Period: Period{Began: m.now()}, among: current}
+	if len(current) > 1 {
 		var err error
-		if c, err = m.compareRested(c, &m.refills.standoffAt); err != nil || len(c.Members) < len(suspects) {
+		if c, err = m.compareRested(c, &m.refills.standoffAt); err != nil || len(c.Members) < len(current) {
 			return false
 		}
 	}
@@ -81,12 +81,12 @@ func (m *Monitor) winsStandoff() bool {
 	if isOutvoted || c.isContested() && len(before.behind) == 0 { // a damaged member takes no contested copy
 		return false
 	}
-	// A member that only seems to need a snapshot, as while it replays its log, advances meanwhile.
+	// A member that only seems to need a snapshot, as after its restart, advances meanwhile.
 	if !backoff.Sleep(m.ctx, m.parts.ElectionTimeout) {
 		return false
 	}
 	after, found := m.observeStandoff()
-	unchanged := found && slices.Equal(idsOf(after.suspects), suspects) && maps.Equal(after.behind, before.behind)
+	unchanged := found && after.leader == before.leader && slices.Equal(idsOf(after.current), current) && maps.Equal(after.behind, before.behind)
 	return unchanged && after.source(c.support) == m.parts.Self
 }
 

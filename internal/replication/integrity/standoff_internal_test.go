@@ -10,9 +10,9 @@ import (
 
 func TestStandoff_Source(t *testing.T) {
 	kinds := map[rune]condition{
-		'x': {Index: 90, FirstEntry: 70}, // suspect
-		'y': {Index: 90, FirstEntry: 70}, // suspect, with other contents
-		's': {Index: 90, FirstEntry: 70, Sound: true},
+		'x': {Index: 90, FirstEntry: 70},              // suspect
+		'y': {Index: 90, FirstEntry: 70},              // suspect, with other contents
+		's': {Index: 90, FirstEntry: 70, Sound: true}, // with the contents of y
 		'l': {Index: 70, FirstEntry: 50, Sound: true}, // it lags, but the log reaches it
 		'b': {Index: 69, FirstEntry: 50, Sound: true},
 		'e': {}, // empty
@@ -25,11 +25,12 @@ func TestStandoff_Source(t *testing.T) {
 	}{
 		{"xyb", "a", "a"}, {"xyb", "b", "b"}, {"xyb", "", "a"}, {"xy|e", "b", "b"},
 		{"xyybb", "a", "b"}, {"xyybb", "c", "c"}, {"xxdbb", "c", "a"},
-		{"xdb", "", "a"}, {"xdb", "b", "a"}, {"xdd", "a", "a"}, {"xyb|s", "b", "b"}, {"xdb|yy", "", "a"},
+		{"xdb", "", "a"}, {"xdb", "b", "a"}, {"xdd", "a", "a"},
+		{"xyb|s", "a", "b"}, {"xdb|yy", "", "a"}, {"|xydd", "", "a"}, {"|xsdd", "", "a"},
 		{"xy-", "a", ""}, {"xyl", "a", ""}, {"xsb", "a", ""}, {"xsb", "b", ""}, {"xy", "a", ""}, {"xyyb-", "b", ""}, {"exy", "b", ""},
 	} {
 		var members []raftgroup.Member
-		conditions, digests := make(map[transport.NodeID]condition), make(map[transport.NodeID]digest)
+		conditions, hashes := make(map[transport.NodeID]condition), make(map[transport.NodeID]uint64)
 		votes, _, _ := strings.Cut(test.members, "|")
 		for i, kind := range strings.ReplaceAll(test.members, "|", "") {
 			id := transport.NodeID(rune('a' + i))
@@ -37,12 +38,14 @@ func TestStandoff_Source(t *testing.T) {
 			if kind != '-' {
 				conditions[id] = kinds[kind]
 			}
-			if kind == 'x' || kind == 'y' {
-				digests[id] = digest{Hash: uint64(kind)}
-			}
+			hashes[id] = map[rune]uint64{'x': 1, 'y': 2, 's': 2}[kind]
 		}
 		var got transport.NodeID
 		if s, found := findStandoff(members, conditions, "a", test.leader); found {
+			digests := make(map[transport.NodeID]digest)
+			for _, id := range idsOf(s.current) {
+				digests[id] = digest{Hash: hashes[id]}
+			}
 			got = s.source(addSupport(nil, digests))
 		}
 		if got != test.want {
