@@ -141,8 +141,7 @@ func (s *supervisor) supervise(stop context.Context, hold Hold, command launch, 
 					err = ErrInterrupted
 				}
 			case r.Signal != 0:
-				// The delay lets the same signal, if this process has received it too, be sent first.
-				time.AfterFunc(echoWindow, func() { send(s.requests, signalEvent{r.Signal, answered}) })
+				s.answer(r.Signal)
 			case r.Errno != 0:
 				err = &os.PathError{Op: "fork/exec", Path: string(command.Path), Err: r.Errno}
 			default:
@@ -150,6 +149,15 @@ func (s *supervisor) supervise(stop context.Context, hold Hold, command launch, 
 			}
 		}
 	}
+}
+
+// answer answers a signal of the relay after a delay, in which the same signal is sent first if this process has received
+// it too. The delay has two parts, because a single timer could run out while this process is stopped.
+func (s *supervisor) answer(sig syscall.Signal) {
+	time.AfterFunc(echoWindow/2, func() {
+		time.Sleep(echoWindow / 2)
+		send(s.requests, signalEvent{sig, answered})
+	})
 }
 
 // mayDieOfInterrupt reports whether SIGINT can kill this process. The first process of a container is immune.
