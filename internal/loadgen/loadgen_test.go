@@ -160,13 +160,13 @@ func TestLoad_Run_Calls(t *testing.T) {
 			inBubble(t, func(t *testing.T, n *network) {
 				state := inmem.New(kv.Service)
 				got := n.mustRun(loadgen.Config{
-					Proto: proto, Addrs: []string{n.serve(proto, state)}, Rate: 1000, Duration: 300 * time.Millisecond, Clients: 64, KeySpace: 5,
+					Proto: proto, Addrs: []string{n.serve(proto, state)}, Rate: 1000, Duration: 900 * time.Millisecond, Clients: 64, KeySpace: 5,
 					Calls: []string{
 						"INC 'a counter {n}' 2", "INC 'a counter {n}' 2", "inc {n}", `PUT "list {n}" {n}`, "MGET a {n} nothing",
 						`TXN '{"then":[{"inc":{"key":"txn {n}","value":{n}}}]}'`,
 					},
 				})
-				checkCalls(t, got, 300)
+				checkCalls(t, got, 900) // so that chance misses none of the 25 pairs of a call and a key
 				if want := "INC 'a counter {n}' 2=2,inc {n}=1,"; !strings.HasPrefix(got.Mix, want) {
 					t.Errorf("the mix is %s, want %s…", got.Mix, want)
 				}
