@@ -3,6 +3,7 @@ package job
 import (
 	"encoding/json"
 	"io"
+	"os"
 	"time"
 )
 
@@ -35,4 +36,11 @@ func sendDeadline(pipe io.Writer, hold Hold) (renewed <-chan struct{}) {
 		send(pipe, now+time.Until(deadline))
 	}
 	return renewed
+}
+
+// closeAll closes files, which may be nil or closed already.
+func closeAll(files ...*os.File) {
+	for _, file := range files {
+		_ = file.Close()
+	}
 }

@@ -188,13 +188,6 @@ func (s *supervisor) extend(hold Hold) (renewed <-chan struct{}) {
 // wakeGuard continues a stopped guard. If it was stopped just as it left the process group, nobody else would.
 func (s *supervisor) wakeGuard() { _ = s.guard.Process.Signal(syscall.SIGCONT) }
 
-// closeAll closes files, which may be nil or closed already.
-func closeAll(files ...*os.File) {
-	for _, file := range files {
-		_ = file.Close()
-	}
-}
-
 // exitCode returns the exit code of a process as a shell reports it.
 func exitCode(status syscall.WaitStatus) int {
 	if status.Signaled() {
