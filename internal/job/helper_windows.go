@@ -1,9 +1,8 @@
 package job
 
 import (
+	"encoding/json"
 	"os"
-	"os/exec"
-	"strconv"
 	"sync"
 	"syscall"
 	"time"
@@ -12,7 +11,7 @@ import (
 )
 
 const (
-	// guardName is the first word of the guard's command line. The second is the handle of the job object.
+	// guardName is the guard's command line. On stdin it gets the handle of the job object, and then the deadlines.
 	guardName = "job:guard"
 	// exitExpired is the exit code of a guard whose deadline has passed.
 	exitExpired = 4
@@ -21,12 +20,16 @@ const (
 // init turns the process into a guard if it was started as one. That must happen before main, which belongs to the user
 // of package cli and may have side effects.
 func init() {
-	if len(os.Args) != 2 || os.Args[0] != guardName {
+	if len(os.Args) != 1 || os.Args[0] != guardName {
 		return
 	}
-	job, _ := strconv.ParseUint(os.Args[1], 10, 64)
-	code := awaitDeadline(receive[time.Duration](os.Stdin))
-	_ = windows.TerminateJobObject(windows.Handle(job), 1) // nobody is left to tell
+	var job windows.Handle
+	messages := json.NewDecoder(os.Stdin)
+	if messages.Decode(&job) != nil {
+		syscall.Exit(1)
+	}
+	code := awaitDeadline(decodeAll[time.Duration](messages))
+	_ = windows.TerminateJobObject(job, 1) // nobody is left to tell
 	syscall.Exit(code)
 }
 
@@ -50,21 +53,24 @@ func startGuard(job windows.Handle, hold Hold) (stop func() (expired bool), err 
 	if err != nil {
 		return nil, err
 	}
-	if err := windows.SetHandleInformation(job, windows.HANDLE_FLAG_INHERIT, windows.HANDLE_FLAG_INHERIT); err != nil {
-		return nil, err
-	}
-	guard := &exec.Cmd{Path: path, Args: []string{guardName, strconv.FormatUint(uint64(job), 10)}}
-	guard.SysProcAttr = &syscall.SysProcAttr{
-		CreationFlags:              windows.DETACHED_PROCESS, // out of reach of the console's events
-		AdditionalInheritedHandles: []syscall.Handle{syscall.Handle(job)},
-	}
-	deadlines, err := guard.StdinPipe()
+	stdin, deadlines, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
-	if err := guard.Start(); err != nil {
+	defer stdin.Close()
+	// A detached process is out of reach of the console's events.
+	guard, err := createProcess(processSpec{path: path, args: []string{guardName}, streams: [3]*os.File{stdin}, flags: windows.DETACHED_PROCESS})
+	if err != nil {
+		closeAll(deadlines)
 		return nil, err
 	}
+	var theirs windows.Handle
+	if err := windows.DuplicateHandle(windows.CurrentProcess(), job, guard.handle, &theirs, 0, false, windows.DUPLICATE_SAME_ACCESS); err != nil {
+		closeAll(deadlines)
+		guard.close()
+		return nil, err
+	}
+	send(deadlines, theirs)
 	renewed, stopped := sendDeadline(deadlines, hold), make(chan struct{})
 	var sending sync.WaitGroup
 	sending.Go(func() {
@@ -81,8 +87,9 @@ func startGuard(job windows.Handle, hold Hold) (stop func() (expired bool), err 
 	return func() bool {
 		close(stopped)
 		sending.Wait()
-		_ = guard.Wait() // its state says how it has ended
-		return guard.ProcessState.ExitCode() == exitExpired
+		defer guard.close()
+		code, err := guard.wait()
+		return err == nil && code == exitExpired
 	}, nil
 }
 

@@ -4,7 +4,7 @@
 // process dies. Acquiring and renewing the lock is left to the caller. docs/LEASES.md lists what escapes on each system.
 //
 // On Windows a job is a job object, which a guard terminates at the deadline if the caller is suspended. The guard is
-// another process of the same program. On Unix there are two such helpers:
+// another process of the same program, and dies with the caller. On Unix there are two such helpers:
 //
 //	caller               renews the lock
 //	└─ guard             in its own session; kills the job at the deadline, or when the caller or the relay dies
@@ -21,7 +21,6 @@ import (
 	"errors"
 	"io"
 	"os"
-	"os/exec"
 	"os/signal"
 	"time"
 )
@@ -74,10 +73,4 @@ func (c Command) Run(stop context.Context, hold Hold) (int, error) {
 		return 0, ErrLost
 	}
 	return code, err
-}
-
-// attach gives a process the environment and the streams of the command.
-func (c Command) attach(cmd *exec.Cmd) {
-	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Env, c.Stdin, c.Stdout, c.Stderr
-	cmd.WaitDelay = time.Second // a process outside the job may have been handed a pipe
 }

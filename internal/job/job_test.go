@@ -2,11 +2,16 @@ package job_test
 
 import (
 	"errors"
+	"fmt"
+	"io"
 	"os"
 	"os/exec"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/quorate/quorate/internal/job"
+	"github.com/quorate/quorate/internal/test/testkit"
 )
 
 // tangle is a job with every kind of descendant.
@@ -66,6 +71,46 @@ func TestRun_CallerKilled_KillsAll(t *testing.T) {
 	must(t, err)
 	must(t, caller.Kill())
 	s.mustEnd(tangle...)
+}
+
+// A process that was only half started would never exit, and whoever reads the output of the job would wait forever.
+func TestRun_CallerKilledWhileStarting_LeavesNothing(t *testing.T) {
+	for delay := time.Millisecond / 2; delay < 500*time.Millisecond; delay += delay / 2 {
+		t.Run(delay.String(), func(t *testing.T) {
+			s := newStage(t)
+			cmd := s.command(self(roleLock, roleWorker)...)
+			findLeftovers := s.startWatched(cmd)
+			s.actor(roleLock)
+			time.Sleep(delay)
+			must(t, cmd.Process.Kill())
+			testkit.WaitFor(t, "all processes have exited", findLeftovers)
+		})
+	}
+}
+
+func TestRun_PassesArgumentsEnvironmentAndStreams(t *testing.T) {
+	t.Parallel()
+	args := []string{"", "two words", `"quoted" \`, "größe 🔒"}
+	run := func(stdin io.Reader, stdout, stderr io.Writer) {
+		t.Helper()
+		env := append(os.Environ(), echoVariable+"=replaced", echoVariable+"=a=ü", "GORACE=atexit_sleep_ms=0")
+		c := job.Command{Args: self(args...), Env: env, Stdin: stdin, Stdout: stdout, Stderr: stderr}
+		if code, err := c.Run(t.Context(), newHold(time.Hour)); code != exitEchoed || err != nil {
+			t.Fatalf("exit code %d, %v", code, err)
+		}
+	}
+	input, report := strings.Repeat("more than a pipe holds\n", 10_000), fmt.Sprintf("a=ü %q", args)
+
+	var stdout, stderr, both strings.Builder
+	run(strings.NewReader(input), &stdout, &stderr)
+	if stdout.String() != input || stderr.String() != report {
+		t.Errorf("stdout has %d of %d bytes, and stderr is %q", stdout.Len(), len(input), stderr.String())
+	}
+	run(strings.NewReader(input), &both, &both)
+	if both.String() != input+report {
+		t.Error("one writer for both streams has not received them in order")
+	}
+	run(nil, nil, nil)
 }
 
 func TestRun_CannotStart(t *testing.T) {

@@ -31,6 +31,21 @@ func attributesOf(name string) *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setsid: strings.HasPrefix(name, roleDetached), Setpgid: strings.HasPrefix(name, roleGrouped)}
 }
 
+// startWatched starts a process, and returns a function that fails while a process has its output.
+func (s *stage) startWatched(cmd *exec.Cmd) (findLeftovers func() error) {
+	output, theirs, err := os.Pipe()
+	must(s.t, err)
+	s.t.Cleanup(func() { _ = output.Close() })
+	cmd.Stdout = theirs
+	s.start(cmd)
+	must(s.t, theirs.Close())
+	return func() error {
+		must(s.t, output.SetReadDeadline(time.Now().Add(time.Second)))
+		_, err := io.Copy(io.Discard, output)
+		return err
+	}
+}
+
 func (a *actor) signal(sig syscall.Signal) { must(a.t, syscall.Kill(a.pid, sig)) }
 
 func (a *actor) signalGroup(sig syscall.Signal) { must(a.t, syscall.Kill(-a.pid, sig)) }

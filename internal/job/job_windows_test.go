@@ -1,9 +1,14 @@
 package job_test
 
 import (
+	"errors"
+	"fmt"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
+	"unsafe"
 
 	"golang.org/x/sys/windows"
 )
@@ -20,4 +25,31 @@ func attributesOf(name string) *syscall.SysProcAttr {
 		return &syscall.SysProcAttr{CreationFlags: windows.CREATE_NEW_PROCESS_GROUP}
 	}
 	return nil
+}
+
+// startWatched starts a process, and returns a function that fails while it or a child exists. A pipe would not tell:
+// Wine leaks the handles for a child if its parent is killed before that child has a thread.
+func (s *stage) startWatched(cmd *exec.Cmd) (findLeftovers func() error) {
+	s.start(cmd)
+	pid := uint32(cmd.Process.Pid)
+	pinned, err := os.FindProcess(cmd.Process.Pid) // so that its id is not reused
+	must(s.t, err)
+	s.t.Cleanup(func() { _ = pinned.Release() })
+	return func() error {
+		snapshot, err := windows.CreateToolhelp32Snapshot(windows.TH32CS_SNAPPROCESS, 0)
+		if err != nil {
+			return err
+		}
+		defer windows.CloseHandle(snapshot)
+		entry := windows.ProcessEntry32{Size: uint32(unsafe.Sizeof(windows.ProcessEntry32{}))}
+		for err = windows.Process32First(snapshot, &entry); err == nil; err = windows.Process32Next(snapshot, &entry) {
+			if (entry.ProcessID == pid || entry.ParentProcessID == pid) && windows.UTF16ToString(entry.ExeFile[:]) == filepath.Base(cmd.Path) {
+				return fmt.Errorf("process %d is left", entry.ProcessID)
+			}
+		}
+		if errors.Is(err, windows.ERROR_NO_MORE_FILES) {
+			return nil
+		}
+		return err
+	}
 }

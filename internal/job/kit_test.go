@@ -32,11 +32,22 @@ const (
 
 	addrVariable = "JOB_TEST_ADDR"
 	exitLost     = 4
+
+	// echoVariable makes the test binary copy its input, and then report this variable and its arguments.
+	echoVariable = "JOB_TEST_ECHO"
+	exitEchoed   = 5
 )
 
 func TestMain(m *testing.M) {
 	if addr := os.Getenv(addrVariable); addr != "" {
 		os.Exit(play(addr, os.Args[1], os.Args[2:]))
+	}
+	if value := os.Getenv(echoVariable); value != "" {
+		if _, err := io.Copy(os.Stdout, os.Stdin); err != nil {
+			panic(err)
+		}
+		fmt.Fprintf(os.Stderr, "%s %q", value, os.Args[1:])
+		os.Exit(exitEchoed)
 	}
 	for _, sig := range []os.Signal{os.Interrupt, hangup} {
 		if signal.Ignored(sig) { // as under nohup; the actors would inherit that

@@ -7,6 +7,9 @@ import (
 	"time"
 )
 
+// pipeDelay is how long the streams of a job may stay open after it has ended: a process outside it may have been handed a pipe.
+const pipeDelay = time.Second
+
 // send writes a message. An error means that the receiver has exited, which the sender learns from its own pipe.
 func send(pipe io.Writer, message any) { _ = json.NewEncoder(pipe).Encode(message) }
 

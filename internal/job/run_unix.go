@@ -94,7 +94,8 @@ func (c Command) startSupervisor() (*supervisor, error) {
 	theirs := []*os.File{readers[0], readers[1], writers[2]}
 	defer closeAll(theirs...)
 	if err == nil {
-		c.attach(s.guard)
+		s.guard.Env, s.guard.Stdin, s.guard.Stdout, s.guard.Stderr = c.Env, c.Stdin, c.Stdout, c.Stderr
+		s.guard.WaitDelay = pipeDelay
 		err = startHelper(s.guard, rand.Text(), theirs...)
 	}
 	if err != nil {

@@ -22,22 +22,21 @@ func (c Command) run(_ context.Context, hold Hold) (int, error) {
 	if c.ForwardSignals {
 		signal.Notify(make(chan os.Signal, 1), os.Interrupt, syscall.SIGTERM)
 	}
-	job, err := newJobObject()
+	path, err := exec.LookPath(c.Args[0])
 	if err != nil {
-		return 0, fmt.Errorf("create a job object: %w", err)
-	}
-	defer windows.CloseHandle(job)
-	cmd := exec.Command(c.Args[0], c.Args[1:]...)
-	c.attach(cmd)
-	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: windows.CREATE_SUSPENDED} // until it is in the job
-	if err := cmd.Start(); err != nil {
 		return 0, err
 	}
-	if err = runInJob(hold, job, uint32(cmd.Process.Pid)); err != nil {
-		_ = cmd.Process.Kill() // it may have exited
+	var streams streams
+	defer streams.close()
+	if err := streams.open(c); err != nil {
+		return 0, err
 	}
-	_ = cmd.Wait() // its state says how it has ended
-	return cmd.ProcessState.ExitCode(), err
+	command, err := createProcess(processSpec{path: path, args: c.Args, env: c.Env, streams: streams.files, flags: windows.CREATE_SUSPENDED})
+	if err != nil {
+		return 0, err
+	}
+	defer command.close()
+	return runGuarded(hold, command)
 }
 
 // newJobObject returns a job object whose processes are killed when its last handle is closed.
@@ -55,19 +54,11 @@ func newJobObject() (windows.Handle, error) {
 	return job, nil
 }
 
-// runInJob resumes a suspended process in a job, and waits until the job is empty. The end of the hold kills the job.
-func runInJob(hold Hold, job windows.Handle, pid uint32) (err error) {
-	process, err := windows.OpenProcess(windows.PROCESS_SET_QUOTA|windows.PROCESS_TERMINATE|windows.SYNCHRONIZE, false, pid)
+// runGuarded resumes a suspended command once it has a guard, and waits until its job is empty. The end of the hold kills the job.
+func runGuarded(hold Hold, command *process) (code int, err error) {
+	stopGuard, err := startGuard(command.job, hold)
 	if err != nil {
-		return fmt.Errorf("open its process: %w", err)
-	}
-	defer windows.CloseHandle(process)
-	if err := windows.AssignProcessToJobObject(job, process); err != nil {
-		return fmt.Errorf("add it to a job object: %w", err)
-	}
-	stopGuard, err := startGuard(job, hold)
-	if err != nil {
-		return fmt.Errorf("start the guard: %v", err) // unwrapped: it is not the command that is missing
+		return 0, fmt.Errorf("start the guard: %v", err) // unwrapped: it is not the command that is missing
 	}
 	defer func() {
 		if expired := stopGuard(); expired {
@@ -76,52 +67,27 @@ func runInJob(hold Hold, job windows.Handle, pid uint32) (err error) {
 	}()
 	held := hold.Context()
 	if held.Err() != nil {
-		return ErrLost
+		return 0, ErrLost
 	}
-	if err := resume(pid); err != nil {
-		return fmt.Errorf("resume it: %w", err)
+	if _, err := windows.ResumeThread(command.thread); err != nil {
+		return 0, fmt.Errorf("resume it: %w", err)
 	}
 	exited := make(chan struct{})
 	go func() {
 		defer close(exited)
-		_, _ = windows.WaitForSingleObject(process, windows.INFINITE) // after an error, the loop below waits
+		code, err = command.wait()
 	}()
 	select {
 	case <-exited:
 	case <-held.Done():
 	}
-	for ; hasProcesses(job); time.Sleep(pollInterval) {
+	for ; hasProcesses(command.job); time.Sleep(pollInterval) {
 		if held.Err() != nil {
-			_ = windows.TerminateJobObject(job, 1) // it is repeated until the job is empty
+			_ = windows.TerminateJobObject(command.job, 1) // it is repeated until the job is empty
 		}
 	}
 	<-exited
-	return nil
-}
-
-// resume resumes the thread of a new process. os/exec does not keep its handle.
-func resume(pid uint32) error {
-	snapshot, err := windows.CreateToolhelp32Snapshot(windows.TH32CS_SNAPTHREAD, 0)
-	if err != nil {
-		return err
-	}
-	defer windows.CloseHandle(snapshot)
-	entry := windows.ThreadEntry32{Size: uint32(unsafe.Sizeof(windows.ThreadEntry32{}))}
-	for err = windows.Thread32First(snapshot, &entry); err == nil; err = windows.Thread32Next(snapshot, &entry) {
-		if entry.OwnerProcessID != pid {
-			continue
-		}
-		thread, err := windows.OpenThread(windows.THREAD_SUSPEND_RESUME, false, entry.ThreadID)
-		if err != nil {
-			return err
-		}
-		suspensions, err := windows.ResumeThread(thread)
-		_ = windows.CloseHandle(thread)
-		if err != nil || suspensions > 0 { // otherwise another program, such as a virus scanner, has added this thread
-			return err
-		}
-	}
-	return err
+	return code, err
 }
 
 // hasProcesses reports whether a process of the job runs. If the query fails, closing the job kills what is left.

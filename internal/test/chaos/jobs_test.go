@@ -132,6 +132,8 @@ func (j *jobContest) contend(ctx context.Context, random *rand.Rand) {
 		}
 		return
 	}
+	// Wine keeps the pipe open if lock is killed while it creates a process.
+	defer context.AfterFunc(ctx, func() { _ = output.Close() })()
 	if !bufio.NewScanner(output).Scan() {
 		chosen = nil
 		time.Sleep(200 * time.Millisecond) // the cluster is down
