@@ -118,7 +118,9 @@ func (w *simulation) awaitRepair() {
 // findDamage describes the injuries that are not repaired, and the nodes that are not healthy or have other rows.
 func (w *simulation) findDamage() (left []string) {
 	for _, i := range w.findInjuries((*injury).isOpen) {
-		left = append(left, i.String())
+		if !i.isRolledBack() {
+			left = append(left, i.String())
+		}
 	}
 	var first archiveFaults
 	for n, p := range w.survivors() {

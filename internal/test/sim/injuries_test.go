@@ -3,6 +3,7 @@ package sim_test
 import (
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -211,6 +212,19 @@ func (i *injury) isOnDisk() bool {
 		return !p.sim.hasSpread() && slices.Contains(stateFolders(p.currentDisk()), i.folder)
 	}
 	return i.flip.isIn(p.currentDisk()) && !isSuperseded(p.currentDisk(), i.flip.path)
+}
+
+// isRolledBack reports whether later damage has undone wrong contents. Pebble takes a damaged end of its manifest for
+// an unfinished write and opens an earlier state, to which the node applies its log again.
+func (i *injury) isRolledBack() bool {
+	inManifest := func(later *injury) bool {
+		return later.disk == i.disk && later.at >= i.at && later.part == partState && strings.Contains(later.flip.path, "MANIFEST-")
+	}
+	if !i.isContents() || !i.machine.sim.hasInjury(inManifest) {
+		return false
+	}
+	faults, err := i.machine.readArchive()
+	return err == nil && len(faults.Rows) == 0
 }
 
 // noteSnapshot is called when the node of a machine begins to send its state.
