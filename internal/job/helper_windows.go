@@ -2,6 +2,7 @@ package job
 
 import (
 	"encoding/json"
+	"errors"
 	"os"
 	"sync"
 	"syscall"
@@ -65,7 +66,8 @@ func startGuard(job windows.Handle, hold Hold) (stop func() (expired bool), err 
 		return nil, err
 	}
 	var theirs windows.Handle
-	if err := windows.DuplicateHandle(windows.CurrentProcess(), job, guard.handle, &theirs, 0, false, windows.DUPLICATE_SAME_ACCESS); err != nil {
+	err = windows.DuplicateHandle(windows.CurrentProcess(), job, guard.handle, &theirs, 0, false, windows.DUPLICATE_SAME_ACCESS)
+	if err := errors.Join(err, guard.resume()); err != nil {
 		closeAll(deadlines)
 		guard.close()
 		return nil, err

@@ -8,9 +8,13 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"testing"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/windows"
+
+	"github.com/quorate/quorate/internal/job"
 )
 
 const hangup = syscall.SIGHUP
@@ -51,5 +55,13 @@ func (s *stage) startWatched(cmd *exec.Cmd) (findLeftovers func() error) {
 			return nil
 		}
 		return err
+	}
+}
+
+func TestRun_CannotCreateTheProcess_ReadsNoInput(t *testing.T) {
+	input := strings.NewReader("input")
+	_, err := job.Command{Args: self("\x00"), Stdin: input}.Run(t.Context(), newHold(time.Hour))
+	if !errors.Is(err, syscall.EINVAL) || input.Len() != len("input") {
+		t.Errorf("%d bytes are left, and the error is %v", input.Len(), err)
 	}
 }

@@ -31,11 +31,12 @@ func (c Command) run(_ context.Context, hold Hold) (int, error) {
 	if err := streams.open(c); err != nil {
 		return 0, err
 	}
-	command, err := createProcess(processSpec{path: path, args: c.Args, env: c.Env, streams: streams.files, flags: windows.CREATE_SUSPENDED})
+	command, err := createProcess(processSpec{path: path, args: c.Args, env: c.Env, streams: streams.files})
 	if err != nil {
 		return 0, err
 	}
 	defer command.close()
+	streams.startCopying()
 	return runGuarded(hold, command)
 }
 
@@ -69,7 +70,7 @@ func runGuarded(hold Hold, command *process) (code int, err error) {
 	if held.Err() != nil {
 		return 0, ErrLost
 	}
-	if _, err := windows.ResumeThread(command.thread); err != nil {
+	if err := command.resume(); err != nil {
 		return 0, fmt.Errorf("resume it: %w", err)
 	}
 	exited := make(chan struct{})

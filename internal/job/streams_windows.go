@@ -13,6 +13,7 @@ type streams struct {
 	files [3]*os.File
 	// theirs is the files that were opened for the command, and ours the other ends of the pipes among them.
 	theirs, ours []*os.File
+	copies       []func()
 	copying      sync.WaitGroup
 }
 
@@ -50,7 +51,7 @@ func (s *streams) fileOf(stream any, input bool) (*os.File, error) {
 		ours, theirs = theirs, ours
 	}
 	s.ours, s.theirs = append(s.ours, ours), append(s.theirs, theirs)
-	s.copying.Go(func() {
+	s.copies = append(s.copies, func() {
 		defer ours.Close()
 		if input {
 			_, _ = io.Copy(ours, stream.(io.Reader))
@@ -61,9 +62,17 @@ func (s *streams) fileOf(stream any, input bool) (*os.File, error) {
 	return theirs, nil
 }
 
+// startCopying is called once the command exists, so that a failed start reads no input.
+func (s *streams) startCopying() {
+	for _, run := range s.copies {
+		s.copying.Go(run)
+	}
+}
+
 // close waits until the output has been copied.
 func (s *streams) close() {
 	closeAll(s.theirs...)
 	defer time.AfterFunc(pipeDelay, func() { closeAll(s.ours...) }).Stop()
 	s.copying.Wait()
+	closeAll(s.ours...)
 }
