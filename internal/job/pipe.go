@@ -13,9 +13,6 @@ const pipeDelay = time.Second
 // send writes a message. An error means that the receiver has exited, which the sender learns from its own pipe.
 func send(pipe io.Writer, message any) { _ = json.NewEncoder(pipe).Encode(message) }
 
-// receive returns the messages of a pipe. The channel is closed at the end of the pipe.
-func receive[T any](pipe io.Reader) <-chan T { return decodeAll[T](json.NewDecoder(pipe)) }
-
 func decodeAll[T any](decoder *json.Decoder) <-chan T {
 	messages := make(chan T)
 	go func() {

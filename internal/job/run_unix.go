@@ -5,8 +5,10 @@ package job
 import (
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -196,3 +198,6 @@ func exitCode(status syscall.WaitStatus) int {
 	}
 	return status.ExitStatus()
 }
+
+// receive returns the messages of a pipe. The channel is closed at the end of the pipe.
+func receive[T any](pipe io.Reader) <-chan T { return decodeAll[T](json.NewDecoder(pipe)) }
