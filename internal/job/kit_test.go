@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -266,12 +267,31 @@ func (s *stage) actor(name string) *actor {
 		_, err = fmt.Sscan(line, &a.name, &a.pid)
 		must(s.t, err)
 		s.actors[a.name] = a
+		if runtime.GOOS == "windows" {
+			a.disconnectAtExit()
+		}
 	}
 	return s.actors[name]
 }
 
+// disconnectAtExit makes up for Wine, whose server may keep the socket of a killed process open.
+func (a *actor) disconnectAtExit() {
+	process, err := os.FindProcess(a.pid)
+	if err != nil {
+		return // it has exited by itself
+	}
+	go func() {
+		if _, err := process.Wait(); err == nil {
+			time.Sleep(time.Second) // for its last lines
+			_ = a.conn.Close()
+		}
+	}()
+}
+
 func (a *actor) read() (string, error) {
-	must(a.t, a.conn.SetReadDeadline(time.Now().Add(testkit.Timeout)))
+	if err := a.conn.SetReadDeadline(time.Now().Add(testkit.Timeout)); err != nil {
+		return "", err
+	}
 	line, err := a.lines.ReadString('\n')
 	return strings.TrimSpace(line), err
 }
