@@ -242,13 +242,14 @@ func (m *membership) next(seats []seat) change {
 }
 
 // reservedFrom returns how many standbys must not replace a voter, because they succeed other voters. Those are removed
-// once their successors vote, so one standby would replace two voters.
+// once their successors vote, so one standby would replace two voters. A predecessor that still seems to answer counts too: its
+// successor can catch up within one election timeout.
 func reservedFrom(voter seat, seats []seat) (count int) {
 	if voter.replaced {
 		return 0
 	}
 	for _, s := range seats {
-		if s.voter && s.replaced && !s.succeeded && !s.answers {
+		if s.voter && s.replaced && !s.succeeded {
 			count++
 		}
 	}

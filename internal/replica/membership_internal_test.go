@@ -73,6 +73,7 @@ func TestMembership_Next(t *testing.T) {
 		{"a silent voter and a standby, never", "av bv cv- ds", never, change{}},
 		{"a successor replaces its own predecessor", "av bv cv dv- ev-r fs", time.Second, change{remove: "e"}},
 		{"a successor waits for its own predecessor", "av bv cv dv- ev?r fs", time.Second, change{}},
+		{"also if that has only just failed", "av bv cv dv- evr fs", time.Second, change{}},
 		{"a successor and a standby", "av bv cv dv- ev?r fs gs", time.Second, change{remove: "d"}},
 		{"the second half of a replacement", "av bv ds", never, change{promote: "d"}},
 		{"a standby that cannot serve replaces no voter", "av bv cv- ds~", time.Second, change{}},
