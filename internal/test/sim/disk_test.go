@@ -51,6 +51,8 @@ type disk struct {
 	random *rand.Rand
 	// hangs counts the faults that make syncs hang.
 	hangs int
+	// hangBegan and hangEnded bound the last period with such faults.
+	hangBegan, hangEnded time.Time
 	// hanging is closed when syncs go on; nil if they never hung.
 	hanging chan struct{}
 	// awaitReads waits while reads of tables hang; nil if they do not.
@@ -83,13 +85,26 @@ func (d *disk) hang() (resume func()) {
 	defer d.mu.Unlock()
 	hanging := make(chan struct{})
 	d.hanging = hanging
-	d.hangs++
+	if d.hangs++; d.hangs == 1 {
+		d.hangBegan = time.Now()
+	}
 	return func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		d.hangs--
+		d.hangEnded = time.Now()
 		close(hanging)
 	}
+}
+
+// recentHang returns how long ago the disk began to hang, or 0 if it has not hung within some time.
+func (d *disk) recentHang(within time.Duration) time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.hangs == 0 && time.Since(d.hangEnded) > within {
+		return 0
+	}
+	return time.Since(d.hangBegan)
 }
 
 // isStalled reports whether syncs hang or fail.

@@ -283,7 +283,6 @@ func (w *simulation) slowDownDisk(f fault, p *machine, dice *rand.Rand) {
 	w.stats.countFault(f.Kind)
 	slow := between(dice, time.Millisecond, 2*w.plan.ElectionTimeout)
 	if dice.IntN(4) == 0 {
-		w.hangEnd.Store(int64(w.now() + hangTimeouts*w.plan.ElectionTimeout))
 		w.afterFault(hangTimeouts*w.plan.ElectionTimeout, l.disk.hang())
 		return
 	}

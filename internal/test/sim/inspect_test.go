@@ -13,8 +13,8 @@ import (
 )
 
 // inspect checks the disk on which a node is about to start: everything durable must be there. It
-// works on a copy.
-func (p *machine) inspect(image *vfs.MemFS) {
+// works on a copy of the image, which the last run has written through d.
+func (p *machine) inspect(d *disk, image *vfs.MemFS) {
 	copied := p.asWritten(copyOf(image))
 	found, err := readLog(copied, p.sim.plan.SegmentBytes)
 	if err != nil {
@@ -22,7 +22,7 @@ func (p *machine) inspect(image *vfs.MemFS) {
 		return
 	}
 	for i, r := range found {
-		found[i] = p.sim.meet(p, r)
+		found[i] = p.sim.meet(p, d, r)
 	}
 	covered, err := snapshotIndex(copied)
 	if err != nil {

@@ -295,7 +295,7 @@ func (p *machine) crash(l *process, percent int) {
 	p.mu.Unlock()
 	w.background.Go(func() { l.close(canceled()) })
 	if !w.restored.Load() {
-		p.inspect(image)
+		p.inspect(l.disk, image)
 	}
 }
 
@@ -322,7 +322,7 @@ func (p *machine) closeNode(wait time.Duration) {
 		time.Sleep(time.Millisecond)
 	}
 	if l.disk.faulted.Load() {
-		p.inspect(l.disk.mem)
+		p.inspect(l.disk, l.disk.mem)
 	}
 	p.mu.Lock()
 	p.image = l.disk.mem
@@ -333,7 +333,7 @@ func (p *machine) closeNode(wait time.Duration) {
 func (p *machine) synced(d *disk, m walRecord) {
 	w := p.sim
 	if m.kind == recordEntry {
-		m.logEntry = w.meet(p, m.logEntry)
+		m.logEntry = w.meet(p, d, m.logEntry)
 	}
 	removed, covered := p.currentJournal().apply(m, func() uint64 {
 		covered, err := snapshotIndex(p.asWritten(d.mem.CrashClone(vfs.CrashCloneCfg{})))
@@ -354,7 +354,7 @@ func (p *machine) synced(d *disk, m walRecord) {
 
 // meet compares an entry with the first one that was seen with its index and term. It returns that,
 // so that all share its bytes.
-func (w *simulation) meet(p *machine, r logEntry) logEntry {
+func (w *simulation) meet(p *machine, d *disk, r logEntry) logEntry {
 	w.mu.Lock()
 	was, known := w.entries[position{r.index, r.term}]
 	if !known {
@@ -369,7 +369,7 @@ func (w *simulation) meet(p *machine, r logEntry) logEntry {
 	}
 	w.mu.Unlock()
 	if !known && r.kind == configurationKind {
-		w.meetConfiguration(p.currentJournal(), r)
+		w.meetConfiguration(d, p.currentJournal(), r)
 	}
 	if known && !was.same(r) {
 		w.fail("log", "n%d has %v, and another node %v", p.index, r, was)

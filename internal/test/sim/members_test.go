@@ -159,7 +159,7 @@ func (w *simulation) newestConfiguration() (newest configuration, changing bool)
 // meetConfiguration checks a configuration when the first disk has stored it. A majority must have
 // stored the one before it. A new voter must have stored the one with which it joined. If a voter was
 // removed, a majority of the others must run.
-func (w *simulation) meetConfiguration(j *journal, r logEntry) {
+func (w *simulation) meetConfiguration(d *disk, j *journal, r logEntry) {
 	c, err := readConfiguration(r)
 	if err != nil {
 		w.fail("members", "%v", err)
@@ -193,17 +193,15 @@ func (w *simulation) meetConfiguration(j *journal, r logEntry) {
 			w.fail("members", "%s gets a vote at %d, and has not stored entry %d, with which it joined", id, c.index, all[joined].index)
 		}
 	}
-	if down := w.down(c.voters); len(c.voters) < len(before.voters) && down >= (len(c.voters)+1)/2 {
+	if down := w.down(c.voters, d); len(c.voters) < len(before.voters) && down >= (len(c.voters)+1)/2 {
 		w.fail("members", "a voter is removed at %d, although %d of the %d others do not run", c.index, down, len(c.voters))
 	}
 }
 
-// down counts the nodes that stopped so long ago that the leader knows it.
-func (w *simulation) down(ids []string) (count int) {
+// down counts the nodes that stopped so long ago that the leader, which has a given disk, knows it.
+func (w *simulation) down(ids []string, leader *disk) (count int) {
 	known := 2 * w.plan.ElectionTimeout
-	if end := time.Duration(w.hangEnd.Load()); end > 0 && w.now() < end+known {
-		known += hangTimeouts * w.plan.ElectionTimeout // it may have decided before its disk began to hang
-	}
+	known += leader.recentHang(known) // it may have decided before its disk began to hang
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, id := range ids {

@@ -85,8 +85,6 @@ type simulation struct {
 	suspendedTime, outageTime, leaderChanges atomic.Int64
 	// lastStart is when a node was last started.
 	lastStart atomic.Int64
-	// hangEnd is when the disk that began to hang last answers again; 0 if none has hung.
-	hangEnd atomic.Int64
 	// servingSince is when the cluster served again after an idle period, or had a healthy majority again in an
 	// ailing plan. Keys that expired before exist until the next commit.
 	servingSince atomic.Int64
