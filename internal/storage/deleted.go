@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"maps"
 	"math"
 	"sync"
 )
@@ -11,8 +12,11 @@ import (
 // The tombstones of the sample carry the estimate into the tables, where obsolete.go finds it.
 
 const (
-	// sampledMax is how many deleted keys of one memtable are looked up in Pebble at a time.
-	sampledMax = 256
+	// One estimate looks up at most sampledMax keys in Pebble, and stops after it has read sampledBytesMax.
+	sampledMax      = 1024
+	sampledBytesMax = 64 << 20
+	// sizeUnit is the least size that is remembered for a key, which bounds the memory for small values.
+	sizeUnit = 4 << 10
 	// Deleted data is worth a Reclaim from wasteBytesMin on, if it is one in wasteShare bytes of the tables. So
 	// Reclaim rewrites at most wasteShare bytes for each one that was deleted.
 	wasteBytesMin = 4 << 20
@@ -22,18 +26,24 @@ const (
 	roomBytesMin = 512 << 10
 )
 
-// deletedSample has the deleted keys of a memtable whose hash ends with a number of zero bits.
+// deletedSample estimates what the deletions of one memtable make obsolete. Each estimate draws a new sample from the
+// deletions since the previous one. One sample of the whole memtable would miss a few large values among the small
+// deletions of hours.
 type deletedSample struct {
-	mu   sync.Mutex // guards the fields below
-	bits uint
-	keys map[string]*sampledKey
+	// estimating is held during an estimate, so that a flush waits for the sizes that another estimate is reading.
+	estimating chanMutex
+
+	mu sync.Mutex // guards the fields below
+	// recent has the keys, deleted since the last estimate, whose hash ends with a number of zero bits. Its values are the hashes.
+	recent map[string]uint32
+	bits   uint
+	// sizes has the bytes for which each sampled key stands, and total is their sum.
+	sizes map[string]int64
+	total int64
 }
 
-type sampledKey struct {
-	hash uint32
-	// bytes is the size of what Pebble has under the key, once known is true.
-	bytes int64
-	known bool
+func newDeletedSample() deletedSample {
+	return deletedSample{estimating: make(chanMutex, 1), recent: make(map[string]uint32), sizes: make(map[string]int64)}
 }
 
 func (d *deletedSample) selects(hash uint32) bool { return hash&(1<<d.bits-1) == 0 }
@@ -42,74 +52,79 @@ func (d *deletedSample) selects(hash uint32) bool { return hash&(1<<d.bits-1) ==
 func (d *deletedSample) add(key []byte, hash uint32) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !d.selects(hash) || d.keys[string(key)] != nil {
+	if !d.selects(hash) {
 		return
 	}
-	if d.keys == nil {
-		d.keys = make(map[string]*sampledKey)
+	if _, noted := d.recent[string(key)]; !noted { // an assignment would copy the key in any case
+		d.recent[string(key)] = hash
 	}
-	d.keys[string(key)] = &sampledKey{hash: hash}
-	if len(d.keys) <= sampledMax {
-		return
-	}
-	d.bits++
-	for key, sampled := range d.keys {
-		if !d.selects(sampled.hash) {
-			delete(d.keys, key)
-		}
+	if len(d.recent) > sampledMax {
+		d.bits++
+		maps.DeleteFunc(d.recent, func(_ string, hash uint32) bool { return !d.selects(hash) })
 	}
 }
 
 // estimate returns how many bytes of Pebble the deletions make obsolete. Pebble must not have them yet.
-func (d *deletedSample) estimate(s *Store) (bytes int64) {
-	for _, key := range d.unknown() {
-		if errors.Is(s.Damage(), ErrDamaged) {
-			break // each read of a damaged block is slow, and no estimate is worth that
+func (d *deletedSample) estimate(s *Store) int64 {
+	d.estimating.lock()
+	defer d.estimating.unlock()
+	sample, deletions := d.takeRecent()
+	found, read := make(map[string]int64, len(sample)), int64(0)
+	for key := range sample { // in random order
+		if read >= sampledBytesMax || errors.Is(s.Damage(), ErrDamaged) { // each read of a damaged block is slow
+			break
 		}
-		size := 0
-		if value, closer, err := s.db.Get([]byte(key)); err == nil { // Pebble's listener reports damage
-			size = len(key) + len(value)
-			_ = closer.Close()
-		}
-		d.learn(key, size)
+		found[key] = s.storedBytes(key)
+		read += found[key]
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, sampled := range d.keys {
-		bytes += sampled.bytes
+	for key, size := range found {
+		if size = roundSize(size*deletions/int64(len(found)), sample[key]); size > 0 {
+			d.sizes[key] = size
+			d.total += size
+		}
 	}
-	return bytes << d.bits
+	return d.total
 }
 
-// valueBytes returns the size that the tombstone of a key declares, after estimate: 0 unless the key is in the sample,
+// takeRecent begins a new sample. It returns the keys of the old one that have no size yet, and for how many deletions they stand.
+func (d *deletedSample) takeRecent() (sample map[string]uint32, deletions int64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	sample = d.recent
+	maps.DeleteFunc(sample, func(key string, _ uint32) bool { return d.sizes[key] > 0 })
+	deletions = int64(len(sample)) << d.bits
+	d.recent, d.bits = make(map[string]uint32), 0
+	return sample, deletions
+}
+
+// roundSize turns a size below sizeUnit into 0 or sizeUnit, so that the sum over many keys stays right. The high bits of
+// the hash decide, so a key that is deleted again gets the same result.
+func roundSize(size int64, hash uint32) int64 {
+	if size <= int64(hash)*sizeUnit>>32 {
+		return 0
+	}
+	return max(size, sizeUnit)
+}
+
+// valueBytes returns the size that the tombstone of a key declares, after estimate: 0 unless the key is in a sample,
 // where it also stands for the keys that were left out. Pebble uses the size only for statistics, and adds the key.
 func (d *deletedSample) valueBytes(key []byte) uint32 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	sampled := d.keys[string(key)]
-	if sampled == nil || sampled.bytes == 0 {
-		return 0
-	}
-	return uint32(min(sampled.bytes<<d.bits-int64(len(key)), math.MaxInt32))
+	return uint32(min(max(d.sizes[string(key)]-int64(len(key)), 0), math.MaxInt32))
 }
 
-func (d *deletedSample) unknown() (keys []string) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for key, sampled := range d.keys {
-		if !sampled.known {
-			keys = append(keys, key)
-		}
+// storedBytes returns the size of what Pebble has under a key.
+func (s *Store) storedBytes(key string) int64 {
+	value, closer, err := s.db.Get([]byte(key))
+	if err != nil {
+		return 0 // Pebble's listener reports damage
 	}
-	return keys
-}
-
-func (d *deletedSample) learn(key string, bytes int) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if sampled := d.keys[key]; sampled != nil && !sampled.known {
-		sampled.bytes, sampled.known = int64(bytes), true
-	}
+	defer closer.Close()
+	return int64(len(key) + len(value))
 }
 
 // wastedBytes estimates how much ReclaimAll would free. The caller has acquired the store.

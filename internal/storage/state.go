@@ -77,7 +77,7 @@ func (f *flushable) countBytes(space Space, size int64) {
 }
 
 func newFlushable(seed memtable.Seed) *flushable {
-	return &flushable{Table: memtable.New(seed), flushed: make(chan struct{})}
+	return &flushable{Table: memtable.New(seed), flushed: make(chan struct{}), deleted: newDeletedSample()}
 }
 
 // mutable returns the memtable that commits write to.
