@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math"
 	"sync"
+	"time"
 )
 
 // A deletion is a small write, so it gives Pebble no reason to compact the large value below it: an idle node would keep
@@ -12,9 +13,11 @@ import (
 // The tombstones of the sample carry the estimate into the tables, where obsolete.go finds it.
 
 const (
-	// One estimate looks up at most sampledMax keys in Pebble, and stops after it has read sampledBytesMax.
-	sampledMax      = 1024
-	sampledBytesMax = 64 << 20
+	// One estimate looks up at most sampledMax keys in Pebble. From sampledMin keys on it ends after samplingTime, because
+	// the leader waits for each member's headroom.
+	sampledMax   = 1024
+	sampledMin   = 64
+	samplingTime = 50 * time.Millisecond
 	// sizeUnit is the least size that is remembered for a key, which bounds the memory for small values.
 	sizeUnit = 4 << 10
 	// Deleted data is worth a Reclaim from wasteBytesMin on, if it is one in wasteShare bytes of the tables. So
@@ -28,7 +31,8 @@ const (
 
 // deletedSample estimates what the deletions of one memtable make obsolete. Each estimate draws a new sample from the
 // deletions since the previous one. One sample of the whole memtable would miss a few large values among the small
-// deletions of hours.
+// deletions of hours. A key that was left out of a sample can count again at its next deletion, which only brings a
+// Reclaim forward.
 type deletedSample struct {
 	// estimating is held during an estimate, so that a flush waits for the sizes that another estimate is reading.
 	estimating chanMutex
@@ -69,13 +73,13 @@ func (d *deletedSample) estimate(s *Store) int64 {
 	d.estimating.lock()
 	defer d.estimating.unlock()
 	sample, deletions := d.takeRecent()
-	found, read := make(map[string]int64, len(sample)), int64(0)
+	found, began := make(map[string]int64, len(sample)), time.Now()
 	for key := range sample { // in random order
-		if read >= sampledBytesMax || errors.Is(s.Damage(), ErrDamaged) { // each read of a damaged block is slow
+		late := len(found) >= sampledMin && time.Since(began) > samplingTime
+		if late || errors.Is(s.Damage(), ErrDamaged) { // each read of a damaged block is slow
 			break
 		}
 		found[key] = s.storedBytes(key)
-		read += found[key]
 	}
 
 	d.mu.Lock()
@@ -101,7 +105,7 @@ func (d *deletedSample) takeRecent() (sample map[string]uint32, deletions int64)
 }
 
 // roundSize turns a size below sizeUnit into 0 or sizeUnit, so that the sum over many keys stays right. The high bits of
-// the hash decide, so a key that is deleted again gets the same result.
+// the hash decide, so the same key and size always give the same result.
 func roundSize(size int64, hash uint32) int64 {
 	if size <= int64(hash)*sizeUnit>>32 {
 		return 0
