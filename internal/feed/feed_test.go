@@ -174,6 +174,7 @@ func TestWatch_NodeCannotServe(t *testing.T) {
 			return nil
 		}, time.Second)
 		time.AfterFunc(12*time.Second, func() { n.write(put("a", "1")) })
+		defer synctest.Wait() // the watcher may see the write before that has returned
 		var got []string
 		for c, err := range table.Watch(t.Context(), n, 0) {
 			got = append(got, fmt.Sprint(time.Since(began).Round(time.Second), " ", len(c.Rows), " ", err))
