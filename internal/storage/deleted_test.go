@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/test/testkit"
 )
 
 func TestStore_Headroom_Wasteful(t *testing.T) {
@@ -58,6 +59,7 @@ func TestStore_Headroom_Wasteful(t *testing.T) {
 
 // A node asks for its headroom each second, and sessions delete small keys all the time.
 func TestStore_Reclaim_LargeValuesAmongSmallDeletions(t *testing.T) {
+	testkit.Sequential(t)
 	synctest.Test(t, func(t *testing.T) { // in real time, a busy machine would shorten the samples
 		for _, restart := range []bool{false, true} {
 			a := newAlbum(t, roomyDisk, []byte("small"))
@@ -89,6 +91,7 @@ func TestStore_Reclaim_LargeValuesAmongSmallDeletions(t *testing.T) {
 
 // The deletions are half and twice what is worth a compaction, and each of the first is repeated.
 func TestStore_Headroom_EstimatesSmallValues(t *testing.T) {
+	testkit.Sequential(t)
 	synctest.Test(t, func(t *testing.T) { // in real time, a busy machine would shorten the samples
 		const count, size = 16_000, 512
 		for _, step := range []int{500, count / 4} {
@@ -112,6 +115,7 @@ func TestStore_Headroom_EstimatesSmallValues(t *testing.T) {
 }
 
 func TestStore_Headroom_SlowDisk_AnswersFromASmallerSample(t *testing.T) {
+	testkit.Sequential(t)
 	synctest.Test(t, func(t *testing.T) {
 		const count = 1000
 		a := newAlbum(t, roomyDisk, []byte("small"))
