@@ -3,8 +3,8 @@ package quorate
 import (
 	"slices"
 
-	"github.com/quorate/quorate/internal/args"
-	"github.com/quorate/quorate/internal/shape"
+	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/types/shape"
 )
 
 // Arguments are encoded by position, so a call from another release is executed only if the shapes of both

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/args"
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/level"
+	"github.com/quorate/quorate/internal/types/args"
 )
 
 // A service that includes package kv has each operation once for each database. Such a copy sets

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorate/quorate/internal/args"
+	"github.com/quorate/quorate/internal/types/args"
 )
 
 // This file has the names of release v0.1.0 that later releases replaced. They stay, so that its

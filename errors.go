@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/quorate/quorate/internal/args"
-	"github.com/quorate/quorate/internal/gotype"
+	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/types/gotype"
 )
 
 // Code identifies a kind of error. Services define codes of their own.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/args"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/types/args"
 )
 
 // This file has the unexported parts of deprecated.go, and of the hooks that

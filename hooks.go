@@ -1,8 +1,8 @@
 package quorate
 
 import (
-	"github.com/quorate/quorate/internal/args"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/types/args"
 )
 
 // The packages that run services need unexported parts of this one. They cannot be exported, and

@@ -9,8 +9,8 @@ import (
 	"reflect"
 	"runtime/debug"
 
-	"github.com/quorate/quorate/internal/codec"
-	"github.com/quorate/quorate/internal/index"
+	"github.com/quorate/quorate/internal/types/codec"
+	"github.com/quorate/quorate/internal/types/index"
 )
 
 // Index finds the rows of a table by another key, of type I. Each write to the table updates it.

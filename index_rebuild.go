@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorate/quorate/internal/index"
+	"github.com/quorate/quorate/internal/types/index"
 )
 
 // Ready reports whether the index is filled, so that a lookup neither scans the table nor waits for the fill. An

@@ -15,8 +15,8 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/index"
 	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/internal/types/index"
 	"github.com/quorate/quorate/quoratetest"
 )
 

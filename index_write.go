@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/quorate/quorate/internal/index"
-	"github.com/quorate/quorate/internal/logtime"
+	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/types/index"
 )
 
 // indexedRow is what the indexes of a table have of one row. Each write to a row is between Tx.beforeWrite and

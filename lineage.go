@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/quorate/quorate/internal/schema"
+	"github.com/quorate/quorate/internal/types/schema"
 )
 
 // lineage is a table of a service with all the declarations that lead to it. Their functions are composed, so a row

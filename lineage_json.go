@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/schema"
+	"github.com/quorate/quorate/internal/types/schema"
 )
 
 // linksTable is the table under which exported rows have the links of package schema, with the old end as stored_key and

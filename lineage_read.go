@@ -5,7 +5,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/quorate/quorate/internal/schema"
+	"github.com/quorate/quorate/internal/types/schema"
 )
 
 // lineageOf returns the lineage to which a table belongs, or nil if the table has no declarations.

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/quorate/quorate/internal/index"
-	"github.com/quorate/quorate/internal/schema"
+	"github.com/quorate/quorate/internal/types/index"
+	"github.com/quorate/quorate/internal/types/schema"
 )
 
 // After a failed rehearsal, no node of the older release is left to write the waiting tables. This release then deletes

@@ -3,8 +3,8 @@ package quorate
 import (
 	"bytes"
 
-	"github.com/quorate/quorate/internal/codec"
-	"github.com/quorate/quorate/internal/schema"
+	"github.com/quorate/quorate/internal/types/codec"
+	"github.com/quorate/quorate/internal/types/schema"
 )
 
 // admitWrite ends the transaction if a write to a row has to wait for a migration. If the row is still in an old table,

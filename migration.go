@@ -6,8 +6,8 @@ import (
 	"reflect"
 	"runtime/debug"
 
-	"github.com/quorate/quorate/internal/codec"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/types/codec"
 )
 
 // Migrate returns the next version of a table, whose rows have the type V. List only the returned table in

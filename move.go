@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/quorate/quorate/internal/codec"
-	"github.com/quorate/quorate/internal/shape"
+	"github.com/quorate/quorate/internal/types/codec"
+	"github.com/quorate/quorate/internal/types/shape"
 )
 
 // move is a declaration that retires a table. Its rows go to another table, or are deleted.

@@ -6,8 +6,8 @@ import (
 	"reflect"
 	"strings"
 
-	"github.com/quorate/quorate/internal/args"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/values"
 )
 

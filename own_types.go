@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"reflect"
 
-	"github.com/quorate/quorate/internal/args"
-	"github.com/quorate/quorate/internal/gotype"
+	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/values"
 )
 

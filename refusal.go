@@ -4,8 +4,8 @@ import (
 	"reflect"
 	"strings"
 
-	"github.com/quorate/quorate/internal/args"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/types/args"
 )
 
 // A command with an id that is refused may be the retry of one that was applied: under an earlier

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/index"
+	"github.com/quorate/quorate/internal/types/index"
 )
 
 // rehearse implements engine.Hooks.Rehearse.

@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/quorate/quorate/internal/args"
+	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/values"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/retry"
+	"github.com/quorate/quorate/internal/calls/retry"
 )
 
 func TestRetryable_AgreesWithTheClient(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/quorate/quorate/internal/schema"
+	"github.com/quorate/quorate/internal/types/schema"
 )
 
 // RowRef refers to a row of any table. It can be stored in keys and rows, so that code which does not know the

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/quorate/quorate/internal/args"
+	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/session"
-	"github.com/quorate/quorate/internal/shape"
+	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/types/shape"
 )
 
 // Service is a set of tables and operations. It is immutable.

@@ -4,8 +4,8 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/quorate/quorate/internal/args"
-	"github.com/quorate/quorate/internal/shape"
+	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/types/shape"
 )
 
 // shape returns the shapes of a table and of the versions that it can convert.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/codec"
-	"github.com/quorate/quorate/internal/schema"
+	"github.com/quorate/quorate/internal/types/codec"
+	"github.com/quorate/quorate/internal/types/schema"
 )
 
 // Table is a set of rows of type V, sorted by keys of type K.

@@ -11,14 +11,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorate/quorate/internal/args"
-	"github.com/quorate/quorate/internal/codec"
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/gotype"
-	"github.com/quorate/quorate/internal/jsonwire"
-	"github.com/quorate/quorate/internal/level"
-	"github.com/quorate/quorate/internal/notation"
-	"github.com/quorate/quorate/internal/schema"
+	"github.com/quorate/quorate/internal/text/notation"
+	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/types/codec"
+	"github.com/quorate/quorate/internal/types/gotype"
+	"github.com/quorate/quorate/internal/types/jsonwire"
+	"github.com/quorate/quorate/internal/types/schema"
 	"github.com/quorate/quorate/values"
 )
 

@@ -15,9 +15,9 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/inmem"
-	"github.com/quorate/quorate/internal/logtime"
+	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/internal/test/seeds"
 )

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/logtime"
 )
 
 // Reader is a *View or a *Tx.

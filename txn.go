@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quorate/quorate/internal/args"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/index"
+	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/types/index"
 )
 
 const txnDoc = "Run several calls as one transaction. If all conditions in if hold, the calls in then run, otherwise those in else. " +

@@ -5,7 +5,7 @@ import (
 	"reflect"
 
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/gotype"
+	"github.com/quorate/quorate/internal/types/gotype"
 )
 
 // modulePath is the import path of this package.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/backoff"
-	"github.com/quorate/quorate/internal/codec"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/shape"
+	"github.com/quorate/quorate/internal/types/codec"
+	"github.com/quorate/quorate/internal/types/shape"
 )
 
 // Changes holds the writes of one or more whole transactions to a table, or one page of a full

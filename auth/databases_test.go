@@ -9,7 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
-	"github.com/quorate/quorate/internal/dump"
+	"github.com/quorate/quorate/internal/ops/dump"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/quoratetest"
 )

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/quorate/quorate/internal/atomicfile"
+	"github.com/quorate/quorate/internal/sys/atomicfile"
 )
 
 // Dir returns the Store in a directory, which is created when the first file is stored.

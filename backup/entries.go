@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorate/quorate/internal/entry"
-	"github.com/quorate/quorate/internal/index"
-	"github.com/quorate/quorate/internal/schema"
+	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/types/index"
+	"github.com/quorate/quorate/internal/types/schema"
 )
 
 // Entry is an entry of the archived log that changed rows, or finished an upgrade. A Point with its Index or

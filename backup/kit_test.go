@@ -20,7 +20,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/backup"
-	"github.com/quorate/quorate/internal/platform"
+	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"

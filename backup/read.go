@@ -10,9 +10,9 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/quorate/quorate/internal/entry"
-	"github.com/quorate/quorate/internal/level"
-	"github.com/quorate/quorate/internal/statemachine"
+	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/state/statemachine"
 )
 
 // damageError is an error in the contents of a file that the store delivered without fault.

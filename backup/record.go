@@ -9,7 +9,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/quorate/quorate/internal/level"
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/node"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/calls/entry"
 )
 
 // Reader is a backup and the archived log after it, as node.Restore reads them. It must be closed.

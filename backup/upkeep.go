@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/storage"
 )
 

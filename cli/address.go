@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/quorate/quorate/internal/ports"
+	"github.com/quorate/quorate/internal/sys/ports"
 )
 
 // The default addresses of dev and of clients.

@@ -14,9 +14,9 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/gotype"
-	"github.com/quorate/quorate/internal/notation"
-	"github.com/quorate/quorate/internal/textfile"
+	"github.com/quorate/quorate/internal/text/notation"
+	"github.com/quorate/quorate/internal/text/textfile"
+	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/values"
 )
 

@@ -15,9 +15,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/quorate/quorate/internal/atomicfile"
-	"github.com/quorate/quorate/internal/level"
-	"github.com/quorate/quorate/internal/platform"
+	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/sys/atomicfile"
+	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/node"
 )
 

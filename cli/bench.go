@@ -16,7 +16,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/loadgen"
+	"github.com/quorate/quorate/internal/ops/loadgen"
 	"github.com/quorate/quorate/respapi"
 )
 

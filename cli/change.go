@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/resp"
-	"github.com/quorate/quorate/internal/retry"
 )
 
 // changeTimeoutMax is the longest time that a node spends on a change of the cluster.

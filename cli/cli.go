@@ -33,7 +33,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/job"
+	"github.com/quorate/quorate/internal/sys/job"
 	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/server"
 )

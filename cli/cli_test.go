@@ -11,9 +11,9 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/cli"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/args"
-	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
 )

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/backoff"
-	"github.com/quorate/quorate/internal/crosssite"
+	"github.com/quorate/quorate/internal/sys/crosssite"
 )
 
 // profilesMax bounds the requests for profiles that are served at a time. Some profiles stop all goroutines.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/quorate/quorate/internal/demo"
-	"github.com/quorate/quorate/internal/ports"
+	"github.com/quorate/quorate/internal/ops/demo"
+	"github.com/quorate/quorate/internal/sys/ports"
 	"github.com/quorate/quorate/kv"
 )
 

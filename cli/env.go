@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/quorate/quorate/internal/notation"
+	"github.com/quorate/quorate/internal/text/notation"
 )
 
 // bindEnvironment gives each flag of a command and its subcommands an environment variable, except

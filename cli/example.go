@@ -8,8 +8,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/gotype"
-	"github.com/quorate/quorate/internal/jsonwire"
+	"github.com/quorate/quorate/internal/types/gotype"
+	"github.com/quorate/quorate/internal/types/jsonwire"
 	"github.com/quorate/quorate/values"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/retry"
+	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/values"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/quorate/quorate/internal/atomicfile"
-	"github.com/quorate/quorate/internal/dump"
+	"github.com/quorate/quorate/internal/ops/dump"
+	"github.com/quorate/quorate/internal/sys/atomicfile"
 )
 
 func (p *program) exportCommand() *cobra.Command {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/notation"
+	"github.com/quorate/quorate/internal/text/notation"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
 )

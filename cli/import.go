@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/quorate/quorate/internal/dump"
-	"github.com/quorate/quorate/internal/progress"
+	"github.com/quorate/quorate/internal/ops/dump"
+	"github.com/quorate/quorate/internal/text/progress"
 )
 
 func (p *program) importCommand() *cobra.Command {

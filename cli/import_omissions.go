@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/dump"
-	"github.com/quorate/quorate/internal/progress"
+	"github.com/quorate/quorate/internal/ops/dump"
+	"github.com/quorate/quorate/internal/text/progress"
 	"github.com/quorate/quorate/values"
 )
 

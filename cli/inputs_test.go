@@ -8,7 +8,7 @@ import (
 
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/cli"
-	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	kvredis "github.com/quorate/quorate/kv/redis"

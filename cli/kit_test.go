@@ -17,7 +17,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/cli"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/quorate/quorate/internal/notation"
+	"github.com/quorate/quorate/internal/text/notation"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
 )

@@ -8,7 +8,7 @@ import (
 	"os/exec"
 	"strconv"
 
-	"github.com/quorate/quorate/internal/job"
+	"github.com/quorate/quorate/internal/sys/job"
 	"github.com/quorate/quorate/lease"
 )
 

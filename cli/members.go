@@ -15,8 +15,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/backoff"
-	"github.com/quorate/quorate/internal/level"
-	"github.com/quorate/quorate/internal/monitor"
+	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/node"
 )
 

@@ -13,7 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/invariant"
+	"github.com/quorate/quorate/internal/base/invariant"
 	"github.com/quorate/quorate/values"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/inmem"
 )
 
 // Route has arguments with marshaling methods, and returns them.

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/quorate/quorate/internal/resp"
-	"github.com/quorate/quorate/internal/textfile"
+	"github.com/quorate/quorate/internal/text/textfile"
 )
 
 // readPassword returns the password in the file that a flag names, empty if there is none.

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate/internal/base/backoff"
-	"github.com/quorate/quorate/internal/monitor"
+	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/node"
 )
 

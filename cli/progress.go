@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/quorate/quorate/internal/progress"
+	"github.com/quorate/quorate/internal/text/progress"
 )
 
 // showProgress returns a meter on standard error. It is nil if that is no terminal, or has errors as JSON.

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/quorate/quorate/internal/notation"
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/text/notation"
 	"github.com/quorate/quorate/node"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/client"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/retry"
-	numbering "github.com/quorate/quorate/internal/session"
+	numbering "github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/kv"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/quorate/quorate/internal/platform"
+	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/pki"
 )
 

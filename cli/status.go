@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/quorate/quorate/internal/monitor"
+	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/node"
 )

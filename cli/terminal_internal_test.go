@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/monitor"
+	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/values"

@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/quorate/quorate/internal/monitor"
-	"github.com/quorate/quorate/internal/notation"
+	"github.com/quorate/quorate/internal/ops/monitor"
+	"github.com/quorate/quorate/internal/text/notation"
 )
 
 const (

@@ -9,11 +9,11 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/entry"
 	"github.com/quorate/quorate/internal/resp"
-	"github.com/quorate/quorate/internal/retry"
-	"github.com/quorate/quorate/internal/state/usercode"
 )
 
 // history is the result of earlier attempts at the same calls.

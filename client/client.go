@@ -56,9 +56,9 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/deadline"
-	"github.com/quorate/quorate/internal/retry"
-	"github.com/quorate/quorate/internal/session"
+	"github.com/quorate/quorate/internal/base/deadline"
+	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/calls/retry"
 )
 
 // Client runs calls on the nodes of a cluster. It must be closed.

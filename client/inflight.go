@@ -5,8 +5,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/entry"
-	"github.com/quorate/quorate/internal/invariant"
+	"github.com/quorate/quorate/internal/base/invariant"
+	"github.com/quorate/quorate/internal/calls/entry"
 )
 
 // callsWaitingMax and bytesWaitingMax bound the calls in flight in one client. More are refused. One

@@ -15,10 +15,10 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/client"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/entry"
-	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/resp"
-	"github.com/quorate/quorate/internal/session"
+	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/kv"
 )

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/rawconn"
 	"github.com/quorate/quorate/internal/resp"
-	"github.com/quorate/quorate/internal/shape"
+	"github.com/quorate/quorate/internal/sys/rawconn"
+	"github.com/quorate/quorate/internal/types/shape"
 )
 
 const (

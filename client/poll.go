@@ -11,7 +11,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/retry"
+	"github.com/quorate/quorate/internal/calls/retry"
 )
 
 // A blocked call that gets no connection of its own polls over the shared one. Otherwise a lock could pass to a claim

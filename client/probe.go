@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/retry"
+	"github.com/quorate/quorate/internal/calls/retry"
 )
 
 // Code of the user may run until its time limit, or end the process of its node. In both cases the client gets no answer, and

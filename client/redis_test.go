@@ -9,7 +9,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/client"
-	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"

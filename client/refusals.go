@@ -9,9 +9,9 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/args"
+	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/retry"
+	"github.com/quorate/quorate/internal/types/args"
 )
 
 // During a rolling upgrade, a node may refuse a call that a node of another release serves. So the client connects

@@ -18,9 +18,9 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/client"
-	"github.com/quorate/quorate/internal/platform"
-	"github.com/quorate/quorate/internal/shape"
+	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/memnet"
+	"github.com/quorate/quorate/internal/types/shape"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/respapi"
 )

@@ -8,8 +8,8 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/backoff"
-	"github.com/quorate/quorate/internal/entry"
-	"github.com/quorate/quorate/internal/retry"
+	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/calls/retry"
 )
 
 // retryPauses separates attempts and dials. The pauses are jittered, because many callers lose a node together.

@@ -10,7 +10,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/client"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/session"
+	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/session"
+	"github.com/quorate/quorate/internal/base/session"
 )
 
 // identify gives an id to each call that has none. The caller passes the range to endCalls when the

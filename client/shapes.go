@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate/internal/resp"
-	"github.com/quorate/quorate/internal/shape"
+	"github.com/quorate/quorate/internal/types/shape"
 )
 
 // Arguments are sent by position. So each connection begins with the shapes of the client's service, and the

@@ -8,8 +8,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/share"
-	"github.com/quorate/quorate/internal/tlsconn"
+	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/sys/tlsconn"
 )
 
 const aclPath = "/v1/acl"

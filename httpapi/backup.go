@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/level"
+	"github.com/quorate/quorate/internal/base/level"
 )
 
 const backupPath = "/v1/backup"

@@ -15,8 +15,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/httpapi"
-	"github.com/quorate/quorate/internal/inmem"
-	"github.com/quorate/quorate/internal/level"
+	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 )

@@ -8,8 +8,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/share"
-	"github.com/quorate/quorate/internal/textfile"
+	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/text/textfile"
 )
 
 // bodyBytesMax bounds a body.

@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/session"
+	"github.com/quorate/quorate/internal/base/session"
 )
 
 // idHeader has the id of a call.

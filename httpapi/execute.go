@@ -13,11 +13,11 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/args"
+	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/notation"
-	"github.com/quorate/quorate/internal/share"
 	"github.com/quorate/quorate/internal/stats"
+	"github.com/quorate/quorate/internal/text/notation"
+	"github.com/quorate/quorate/internal/types/args"
 )
 
 // Limits of one request.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/crosssite"
+	"github.com/quorate/quorate/internal/sys/crosssite"
 )
 
 // Limits of the requests that read much. A node makes one backup at a time, and paces watches, by itself.

@@ -59,8 +59,8 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/share"
-	"github.com/quorate/quorate/internal/state/usercode"
+	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/calls/usercode"
 )
 
 // Config configures a Server. Executor is required.

@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/textfile"
+	"github.com/quorate/quorate/internal/text/textfile"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/args"
+	"github.com/quorate/quorate/internal/types/args"
 )
 
 const openAPIPath = "/v1/openapi.json"

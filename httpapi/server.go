@@ -14,9 +14,9 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/rawconn"
-	"github.com/quorate/quorate/internal/share"
-	"github.com/quorate/quorate/internal/tlsconn"
+	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/sys/rawconn"
+	"github.com/quorate/quorate/internal/sys/tlsconn"
 )
 
 // Limits of connections.

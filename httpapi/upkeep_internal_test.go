@@ -12,8 +12,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/inmem"
-	"github.com/quorate/quorate/internal/share"
+	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/lease"
 )

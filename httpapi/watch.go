@@ -15,8 +15,8 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/share"
 )
 
 // ServeWatch answers a request with the rows and changes of a table, as the built-in route of a watch does, until

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/args"
-	"github.com/quorate/quorate/internal/gotype"
-	"github.com/quorate/quorate/internal/invariant"
+	"github.com/quorate/quorate/internal/base/invariant"
+	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/values"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/level"
 )
 
 // Functions that engine.Hooks describes.

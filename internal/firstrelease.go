@@ -2,8 +2,8 @@ package internal
 
 import (
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/args"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/types/args"
 )
 
 // This file is for the packages that read the data and serve the programs of release v0.1.0.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/args"
+	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/values"
 )
 

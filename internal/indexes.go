@@ -2,7 +2,7 @@ package internal
 
 import (
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/index"
+	"github.com/quorate/quorate/internal/types/index"
 )
 
 // Functions for indexes that engine.Hooks describes.

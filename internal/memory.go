@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/share"
+	"github.com/quorate/quorate/internal/base/share"
 )
 
 // Errors of calls whose arguments or reply do not fit engine.Raw.Memory.

@@ -2,8 +2,8 @@ package internal
 
 import (
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/args"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/types/args"
 )
 
 // Recallable reports whether a call that is refused may be the retry of a command with a cached reply.

@@ -2,7 +2,7 @@ package internal
 
 import (
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/shape"
+	"github.com/quorate/quorate/internal/types/shape"
 )
 
 // Functions for shapes and migrations that engine.Hooks describes.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/collection"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/redis/collection"
 )
 
 // Delete deletes a key and returns whether it existed.

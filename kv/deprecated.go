@@ -1,6 +1,6 @@
 package kv
 
-import "github.com/quorate/quorate/internal/glob"
+import "github.com/quorate/quorate/internal/text/glob"
 
 // This file has the names of release v0.1.0 that later releases replaced. They stay, so that its
 // programs compile. An Executor never calls these methods Check, not even for a struct that embeds

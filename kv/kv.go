@@ -51,7 +51,7 @@ package kv
 
 import (
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/collection"
+	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/values"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"

@@ -11,9 +11,9 @@ import (
 	"strconv"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/collection"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/jsonwire"
+	"github.com/quorate/quorate/internal/redis/collection"
+	"github.com/quorate/quorate/internal/types/jsonwire"
 	"github.com/quorate/quorate/values"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/collection"
+	"github.com/quorate/quorate/internal/redis/collection"
 )
 
 // Rename moves the value and the expiry of a key to another key, whose value it replaces, and

@@ -6,7 +6,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/glob"
+	"github.com/quorate/quorate/internal/text/glob"
 )
 
 // Scan returns a page of keys in the order of their bytes. While More is true, the caller requests

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/glob"
-	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/internal/text/glob"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/notation"
+	"github.com/quorate/quorate/internal/text/notation"
 )
 
 // checkUnit refuses an expiry that is obviously not in milliseconds. In seconds it would delete the key, and in a

@@ -7,8 +7,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/stats"
+	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/node"
 )
 

@@ -17,7 +17,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/httpapi"
-	"github.com/quorate/quorate/internal/platform"
+	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/metrics"

@@ -8,9 +8,9 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/entry"
-	"github.com/quorate/quorate/internal/logtime"
-	"github.com/quorate/quorate/internal/session"
+	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/storage"
 )
 

@@ -1,6 +1,6 @@
 package migrate
 
-import "github.com/quorate/quorate/internal/platform"
+import "github.com/quorate/quorate/internal/sys/platform"
 
 // On returns the configuration for another platform.
 func (c Config) On(p platform.Platform) Config {

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/platform"
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/sys/platform"
 )
 
 // identity is what a migration needs of node.json. The file is of release v0.1.0, of a later release, or the marker

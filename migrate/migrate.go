@@ -19,8 +19,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/sys/platform"
 	_ "github.com/quorate/quorate/node" // sets platform.CompleteMigrated
 )
 

@@ -8,11 +8,11 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/args"
+	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/entry"
-	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/types/args"
 )
 
 // An old log entry has calls, which every node ran. Its numbers are little-endian:

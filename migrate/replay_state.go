@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/storage"
 )
 

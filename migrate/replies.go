@@ -6,11 +6,11 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/quorate/quorate/internal/session"
+	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/storage"
 )
 
-// The cached replies and sessions of the new state have the formats of cluster level 1 (internal/statemachine). They
+// The cached replies and sessions of the new state have the formats of cluster level 1 (internal/state/statemachine). They
 // differ from the old ones in four ways:
 //
 //   - An old error has one more text after its message, the address of the leader.
@@ -18,7 +18,7 @@ import (
 //   - The record of a session has version 2, and such an age.
 //   - An old session has a key for each reply. These stay during the replay, and then become replies under their ids.
 //
-// Fingerprints stay as they are: see internal/statemachine/firstrelease.go.
+// Fingerprints stay as they are: see internal/state/statemachine/firstrelease.go.
 
 const (
 	replyVersion, sessionVersion = 1, 2

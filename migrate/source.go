@@ -14,7 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/quorate/quorate/internal/logtime"
+	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/storage/wal"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/storage"
 )
 

@@ -11,10 +11,10 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/index"
-	"github.com/quorate/quorate/internal/level"
-	"github.com/quorate/quorate/internal/schema"
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/types/index"
+	"github.com/quorate/quorate/internal/types/schema"
 )
 
 // The backup command verifies what it receives, and may be older than the node. A state of level 2 that uses no

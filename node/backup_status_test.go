@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorate/quorate/internal/platform"
+	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/node"
 )
 

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/backoff"
-	"github.com/quorate/quorate/internal/progress"
-	"github.com/quorate/quorate/internal/replica"
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/replication/replica"
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/text/progress"
 )
 
 // A node with an empty data directory joins a cluster or forms one, whichever is right. It asks the

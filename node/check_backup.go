@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/replica"
+	"github.com/quorate/quorate/internal/replication/replica"
 )
 
 // CheckBackup returns an error unless a release of a service can run on the data in a backup, or on rows from ExportRows.

@@ -14,8 +14,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/quorate/quorate/internal/platform"
-	"github.com/quorate/quorate/internal/statemachine"
+	"github.com/quorate/quorate/internal/state/statemachine"
+	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/pki"
 )
 

@@ -21,7 +21,7 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// The sizes of the handshake and of a frame, see internal/transport/hello.go and frame.go.
+// The sizes of the handshake and of a frame, see internal/replication/transport/hello.go and frame.go.
 const (
 	helloBytes, helloReplyBytes = 192, 176
 	frameHeadBytes              = 18

@@ -1,6 +1,6 @@
 package node
 
-import "github.com/quorate/quorate/internal/raftgroup"
+import "github.com/quorate/quorate/internal/replication/raftgroup"
 
 // OtherLeader returns the peer address of the leader, or "" if there is none or this node leads. Packages httpapi
 // and respapi add it to errors, for clients of release v0.1.0.

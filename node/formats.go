@@ -1,15 +1,15 @@
 package node
 
 import (
-	"github.com/quorate/quorate/internal/codec"
-	"github.com/quorate/quorate/internal/entry"
-	"github.com/quorate/quorate/internal/level"
-	"github.com/quorate/quorate/internal/logtime"
-	"github.com/quorate/quorate/internal/raftgroup"
-	"github.com/quorate/quorate/internal/statemachine"
+	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/storage/wal"
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/types/codec"
 )
 
 // Formats returns the newest version of each format that this program stores and sends, by name, and

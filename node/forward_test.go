@@ -11,7 +11,7 @@ import (
 )
 
 // These tests cover the outcomes of calls that a follower forwards. Errors of raft itself are
-// covered in internal/raftgroup; broken connections, lost replies and a paused leader in
+// covered in internal/replication/raftgroup; broken connections, lost replies and a paused leader in
 // once_test.go.
 
 func TestForward_NotSent_IsNotApplied(t *testing.T) {

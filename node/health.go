@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 // whyWaiting says why the node has not started to take part in a cluster.

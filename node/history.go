@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorate/quorate/internal/replica"
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/replication/replica"
+	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 // A restore or a recovery begins a new history, whose revisions and terms continue from the wall clock

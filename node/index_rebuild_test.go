@@ -12,7 +12,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/index"
+	"github.com/quorate/quorate/internal/types/index"
 	"github.com/quorate/quorate/node"
 )
 

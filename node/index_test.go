@@ -16,9 +16,9 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/args"
-	"github.com/quorate/quorate/internal/index"
 	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/types/index"
 	"github.com/quorate/quorate/node"
 )
 

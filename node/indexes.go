@@ -1,6 +1,6 @@
 package node
 
-import "github.com/quorate/quorate/internal/replica"
+import "github.com/quorate/quorate/internal/replication/replica"
 
 // IndexStatus describes a quorate.Index that is not ready.
 type IndexStatus struct {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/replication/integrity"
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 // Integrity is what a node knows about the soundness of its data. See docs/INTEGRITY.md.

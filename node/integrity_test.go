@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/platform"
 	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/values"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/quorate/quorate/internal/replica"
+	"github.com/quorate/quorate/internal/replication/replica"
 )
 
 // JobStatus describes a background job of the leader that has work or is failing.

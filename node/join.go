@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/raftgroup"
-	"github.com/quorate/quorate/internal/replica"
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/replica"
+	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 // admission is the reply to a node that is a member now, or that can never be.

@@ -3,7 +3,7 @@ package node
 import (
 	"fmt"
 
-	"github.com/quorate/quorate/internal/level"
+	"github.com/quorate/quorate/internal/base/level"
 )
 
 // No node of an older release takes part in a cluster of a higher level:

@@ -17,8 +17,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/level"
-	"github.com/quorate/quorate/internal/platform"
+	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
 )

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorate/quorate/internal/raftgroup"
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 // A single member with a bug must not stop others, fill their memory, or hide where a member is.

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorate/quorate/internal/replica"
+	"github.com/quorate/quorate/internal/replication/replica"
+	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/test/testkit"
-	"github.com/quorate/quorate/internal/transport"
 	"github.com/quorate/quorate/node"
 )
 

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/entry"
-	"github.com/quorate/quorate/internal/raftgroup"
-	"github.com/quorate/quorate/internal/replica"
-	"github.com/quorate/quorate/internal/retry"
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/replica"
+	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 const (

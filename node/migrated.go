@@ -6,10 +6,10 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/quorate/quorate/internal/level"
-	"github.com/quorate/quorate/internal/platform"
-	"github.com/quorate/quorate/internal/replica"
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/replication/replica"
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/sys/platform"
 )
 
 func init() {

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/test/testkit"
-	"github.com/quorate/quorate/internal/transport"
 )
 
 // Members hear of each other at random, and late. At most one wins, with a log that is at least as new as those of a

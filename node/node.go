@@ -8,7 +8,7 @@
 //	hits, err := quorate.Do(ctx, n, kv.Inc{Key: "hits"})
 //
 // A Node owns the data directory, the connections to the other nodes, and the bootstrap of the
-// cluster. Replication itself is implemented in internal/replica. A background error, such as a
+// cluster. Replication itself is implemented in internal/replication/replica. A background error, such as a
 // disk failure, stops the node: calls then fail with that error, and the program must watch Done and
 // stop serving. Package server does that for you.
 //
@@ -28,9 +28,9 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/replica"
-	"github.com/quorate/quorate/internal/statemachine"
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/replication/replica"
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/state/statemachine"
 )
 
 // group is the id of the only raft group of a cluster.

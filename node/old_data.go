@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/storage"
-	"github.com/quorate/quorate/internal/transport"
 )
 
 // A node that joins again after its removal keeps its old data in removed-ID, for a person who wants to look at it.

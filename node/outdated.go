@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorate/quorate/internal/raftgroup"
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 // A disk with older data (a virtual machine that was reset to a snapshot, a directory restored from

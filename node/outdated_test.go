@@ -12,8 +12,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/test/testkit"
-	"github.com/quorate/quorate/internal/transport"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 // Raft names members by their ids. Where a member can be reached is in its profile, which it tells

@@ -8,8 +8,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/quorate/quorate/internal/raftgroup"
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 // A member of release v0.2.0 passes profiles on without Backups and Addrs.

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/platform"
-	"github.com/quorate/quorate/internal/replica"
-	"github.com/quorate/quorate/internal/retry"
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/replication/replica"
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/sys/platform"
 )
 
 // Recovery describes the surviving part of a cluster that has lost its majority.

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/backoff"
-	"github.com/quorate/quorate/internal/replica"
 	"github.com/quorate/quorate/internal/replication/integrity"
+	"github.com/quorate/quorate/internal/replication/replica"
+	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/storage/wal"
-	"github.com/quorate/quorate/internal/transport"
 )
 
 // A node that finds its log, its vote or its identity damaged when it starts does not know what it has promised. It must

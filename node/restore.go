@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/level"
-	"github.com/quorate/quorate/internal/raftgroup"
-	"github.com/quorate/quorate/internal/replica"
+	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/replica"
 	"github.com/quorate/quorate/internal/storage"
-	"github.com/quorate/quorate/internal/textfile"
+	"github.com/quorate/quorate/internal/text/textfile"
 )
 
 // A restored cluster is a new one, with an id of its own: the cluster of the backup may still run, and

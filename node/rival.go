@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/ports"
+	"github.com/quorate/quorate/internal/sys/ports"
 )
 
 // A rival is another cluster of the same service that has a member at the address of this node. Clients of the rival

@@ -12,11 +12,11 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/jsonwire"
-	"github.com/quorate/quorate/internal/raftgroup"
-	"github.com/quorate/quorate/internal/replica"
-	"github.com/quorate/quorate/internal/textfile"
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/replica"
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/text/textfile"
+	"github.com/quorate/quorate/internal/types/jsonwire"
 )
 
 // ExportRows writes all rows in a backup to w, each as a line of JSON, in the order of the tables and their keys:

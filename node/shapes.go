@@ -1,8 +1,8 @@
 package node
 
 import (
-	"github.com/quorate/quorate/internal/replica"
-	"github.com/quorate/quorate/internal/statemachine"
+	"github.com/quorate/quorate/internal/replication/replica"
+	"github.com/quorate/quorate/internal/state/statemachine"
 )
 
 // ErrShape is wrapped by the error of a node whose release would misread the data of its cluster: a type has changed

@@ -10,8 +10,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/schema"
 	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/internal/types/schema"
 	"github.com/quorate/quorate/node"
 )
 

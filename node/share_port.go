@@ -4,7 +4,7 @@ import (
 	"io"
 	"net"
 
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 // SharePort lets one port serve the other nodes and a protocol of your own, in which the client sends first. listen is for

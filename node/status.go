@@ -11,10 +11,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorate/quorate/internal/level"
-	"github.com/quorate/quorate/internal/raftgroup"
-	"github.com/quorate/quorate/internal/replica"
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/replica"
+	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 // Role is the role of a node in its cluster.

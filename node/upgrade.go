@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/entry"
-	"github.com/quorate/quorate/internal/level"
-	"github.com/quorate/quorate/internal/replica"
-	"github.com/quorate/quorate/internal/retry"
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/replication/replica"
+	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 // Upgrade describes the progress of a cluster's upgrade. GET /v1/upgrade/status returns it as JSON.

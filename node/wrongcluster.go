@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 // Two clusters can know the same address: a member loses its disk and is started as a cluster of

@@ -8,7 +8,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/quorate/quorate/internal/textfile"
+	"github.com/quorate/quorate/internal/text/textfile"
 )
 
 // Files is a certificate and its key from a PKI of your own, in PEM files.

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/textfile"
+	"github.com/quorate/quorate/internal/text/textfile"
 )
 
 // A secret is one line. Its checksum refuses typos, and secrets that a person has made up:

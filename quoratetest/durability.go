@@ -6,7 +6,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/storage/wal"
 	"github.com/quorate/quorate/node"
 )

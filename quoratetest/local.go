@@ -10,12 +10,12 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/feed"
-	"github.com/quorate/quorate/internal/level"
-	"github.com/quorate/quorate/internal/logtime"
-	"github.com/quorate/quorate/internal/state/usercode"
-	"github.com/quorate/quorate/internal/statemachine"
+	"github.com/quorate/quorate/internal/state/feed"
+	"github.com/quorate/quorate/internal/state/statemachine"
 )
 
 // Local is a quorate.DB in memory, with a clock that the test sets. It is safe for concurrent use.

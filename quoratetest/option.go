@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/notation"
+	"github.com/quorate/quorate/internal/text/notation"
 )
 
 // Option configures CheckLinearizable.

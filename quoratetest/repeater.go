@@ -6,8 +6,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/logtime"
 )
 
 // runsEach is how often a call runs on the same state. Four runs over a map of two keys agree once

@@ -16,7 +16,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/shape"
+	"github.com/quorate/quorate/internal/types/shape"
 	"github.com/quorate/quorate/lease"
 )
 

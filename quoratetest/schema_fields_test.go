@@ -12,7 +12,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/inmem"
 )
 
 type (

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quorate/quorate/internal/shape"
-	"github.com/quorate/quorate/internal/textfile"
+	"github.com/quorate/quorate/internal/text/textfile"
+	"github.com/quorate/quorate/internal/types/shape"
 )
 
 // schemaFormat is the version of the file of CheckSchema. Format 1, of release v0.3.0, lacks shape.TypeSource and

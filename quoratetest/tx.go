@@ -9,10 +9,10 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/index"
-	"github.com/quorate/quorate/internal/logtime"
 	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/types/index"
 )
 
 // startTime is the initial time of day. It is that of a testing/synctest bubble, so that a test can

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quorate/quorate/internal/glob"
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/text/glob"
 )
 
 // commandCommands returns COMMAND.

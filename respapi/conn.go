@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/resp"
-	"github.com/quorate/quorate/internal/shape"
-	"github.com/quorate/quorate/internal/share"
-	"github.com/quorate/quorate/internal/tlsconn"
+	"github.com/quorate/quorate/internal/sys/tlsconn"
+	"github.com/quorate/quorate/internal/types/shape"
 )
 
 // conn is one connection. Its goroutine owns all fields that are not marked as shared.

@@ -3,8 +3,8 @@ package respapi
 import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/entry"
-	"github.com/quorate/quorate/internal/retry"
+	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/calls/retry"
 )
 
 // dialect is the form of the calls and replies of QUORATE EXECUTE on a connection. The greeting of a client decides

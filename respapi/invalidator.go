@@ -7,7 +7,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/backoff"
-	"github.com/quorate/quorate/internal/watermark"
+	"github.com/quorate/quorate/internal/base/watermark"
 )
 
 // Changes describes how consecutive transactions changed the keys. See Table.Changes.

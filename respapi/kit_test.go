@@ -17,8 +17,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/inmem"
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/values"

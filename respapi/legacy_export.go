@@ -5,7 +5,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/shape"
+	"github.com/quorate/quorate/internal/types/shape"
 	"github.com/quorate/quorate/values"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 

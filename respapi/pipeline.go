@@ -9,11 +9,11 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/invariant"
+	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/invariant"
 	"github.com/quorate/quorate/internal/resp"
-	"github.com/quorate/quorate/internal/retry"
-	"github.com/quorate/quorate/internal/state/usercode"
 )
 
 // batchSizeMin and batchSizeMax bound the calls that run as one Execute. A client with small

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/resp"
-	"github.com/quorate/quorate/internal/share"
 )
 
 // pubsub holds the subscriptions of a server's clients, and queues messages for their subscribers. The poller

@@ -9,9 +9,9 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/entry"
-	"github.com/quorate/quorate/internal/session"
 )
 
 // frame is one QUORATE EXECUTE.

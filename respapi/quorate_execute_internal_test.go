@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/values"
 )
 

@@ -4,8 +4,8 @@ import (
 	"sync"
 
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/shape"
-	"github.com/quorate/quorate/internal/share"
+	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/types/shape"
 )
 
 // quorateShapes answers QUORATE SHAPES <digest> [<shapes>], by which a client names the shapes of the calls

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/respapi"
 )

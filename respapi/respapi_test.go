@@ -17,10 +17,10 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/resp"
-	"github.com/quorate/quorate/internal/session"
-	"github.com/quorate/quorate/internal/share"
+	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/respapi"
 )

@@ -13,13 +13,13 @@ import (
 
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/backoff"
-	"github.com/quorate/quorate/internal/deadline"
-	"github.com/quorate/quorate/internal/rawconn"
+	"github.com/quorate/quorate/internal/base/deadline"
+	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/resp"
-	"github.com/quorate/quorate/internal/share"
-	"github.com/quorate/quorate/internal/state/usercode"
 	"github.com/quorate/quorate/internal/stats"
-	"github.com/quorate/quorate/internal/tlsconn"
+	"github.com/quorate/quorate/internal/sys/rawconn"
+	"github.com/quorate/quorate/internal/sys/tlsconn"
 )
 
 // Server serves one service over the Redis protocol.

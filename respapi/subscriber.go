@@ -6,9 +6,9 @@ import (
 	"sync"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/glob"
+	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/resp"
-	"github.com/quorate/quorate/internal/share"
+	"github.com/quorate/quorate/internal/text/glob"
 )
 
 // subscription is a name to which a client has subscribed.

@@ -9,8 +9,8 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/resp"
-	"github.com/quorate/quorate/internal/share"
 )
 
 // tracker is the state of a client with CLIENT TRACKING ON.

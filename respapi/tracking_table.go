@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/quorate/quorate/internal/share"
+	"github.com/quorate/quorate/internal/base/share"
 )
 
 // trackingTable knows which clients may have cached a key, and queues invalidations for them.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/client"
-	"github.com/quorate/quorate/internal/platform"
+	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/memdisk"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/server"

@@ -11,7 +11,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/ports"
+	"github.com/quorate/quorate/internal/sys/ports"
 )
 
 // startWaitMax is how long a request waits for the node to start, like a call without a deadline.

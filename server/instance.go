@@ -12,9 +12,9 @@ import (
 
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/httpapi"
-	"github.com/quorate/quorate/internal/platform"
-	"github.com/quorate/quorate/internal/ports"
-	"github.com/quorate/quorate/internal/raftgroup"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/sys/platform"
+	"github.com/quorate/quorate/internal/sys/ports"
 	"github.com/quorate/quorate/metrics"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/respapi"

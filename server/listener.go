@@ -8,8 +8,8 @@ import (
 	"maps"
 	"net"
 
-	"github.com/quorate/quorate/internal/ports"
-	"github.com/quorate/quorate/internal/tlsconn"
+	"github.com/quorate/quorate/internal/sys/ports"
+	"github.com/quorate/quorate/internal/sys/tlsconn"
 	"github.com/quorate/quorate/node"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate/auth"
-	"github.com/quorate/quorate/internal/platform"
-	"github.com/quorate/quorate/internal/ports"
+	"github.com/quorate/quorate/internal/sys/platform"
+	"github.com/quorate/quorate/internal/sys/ports"
 )
 
 // secure chooses the TLS of all ports, and refuses ports that other machines could use without a login.

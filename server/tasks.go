@@ -8,7 +8,7 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/quorate/quorate/internal/ports"
+	"github.com/quorate/quorate/internal/sys/ports"
 	"github.com/quorate/quorate/node"
 )
 

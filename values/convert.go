@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/quorate/quorate/internal/gotype"
-	"github.com/quorate/quorate/internal/jsonwire"
+	"github.com/quorate/quorate/internal/types/gotype"
+	"github.com/quorate/quorate/internal/types/jsonwire"
 )
 
 // Of converts a Go value whose type CheckType accepts. A time becomes an RFC 3339 string in UTC, and a

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/quorate/quorate/internal/jsonwire"
+	"github.com/quorate/quorate/internal/types/jsonwire"
 )
 
 // MarshalJSON returns the canonical JSON of the value. Bytes are a string if they are valid UTF-8

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"reflect"
 
-	"github.com/quorate/quorate/internal/gotype"
+	"github.com/quorate/quorate/internal/types/gotype"
 )
 
 // Registration is the result of Register and RegisterJSON. It allows them to be called in a variable declaration.

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/quorate/quorate/internal/gotype"
-	"github.com/quorate/quorate/internal/jsonwire"
+	"github.com/quorate/quorate/internal/types/gotype"
+	"github.com/quorate/quorate/internal/types/jsonwire"
 )
 
 // A Go value has two forms. Of returns the exact one, which nodes cache and send to each other and to Go clients: an

@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/quorate/quorate/internal/gotype"
+	"github.com/quorate/quorate/internal/types/gotype"
 )
 
 var (

@@ -21,8 +21,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/quorate/quorate/internal/monitor"
-	"github.com/quorate/quorate/internal/share"
+	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/node"
 )
 

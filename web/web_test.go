@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/quorate/quorate/internal/monitor"
+	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/web"
 )

@@ -10,7 +10,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/quorate/quorate/internal/textfile"
+	"github.com/quorate/quorate/internal/text/textfile"
 )
 
 // sharedFiles are the sections of ~/.aws/config and ~/.aws/credentials, by their names in the first: "profile NAME"

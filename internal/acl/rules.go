@@ -9,7 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/quorate/quorate/internal/notation"
+	"github.com/quorate/quorate/internal/text/notation"
 )
 
 const (

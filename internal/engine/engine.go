@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/index"
-	"github.com/quorate/quorate/internal/logtime"
-	"github.com/quorate/quorate/internal/shape"
-	"github.com/quorate/quorate/internal/share"
+	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/types/index"
+	"github.com/quorate/quorate/internal/types/shape"
 )
 
 // ErrAbandoned is the panic value of a state that is used after its command ran for too long, or

@@ -5,8 +5,8 @@ import (
 	"iter"
 
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/args"
-	"github.com/quorate/quorate/internal/shape"
+	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/types/shape"
 )
 
 // Quorate is the *Hooks of package quorate, which sets them when it is initialized. Package

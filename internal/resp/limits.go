@@ -3,7 +3,7 @@ package resp
 import (
 	"math"
 
-	"github.com/quorate/quorate/internal/share"
+	"github.com/quorate/quorate/internal/base/share"
 )
 
 // Limits of Redis for all clients.

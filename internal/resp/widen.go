@@ -3,7 +3,7 @@ package resp
 import (
 	"time"
 
-	"github.com/quorate/quorate/internal/share"
+	"github.com/quorate/quorate/internal/base/share"
 )
 
 // The calls of one read are answered before the next read. Where a commit is slow, chunkBytesMax would therefore be

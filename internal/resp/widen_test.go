@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/resp"
-	"github.com/quorate/quorate/internal/share"
 )
 
 // A pipeline of 2 MiB takes few reads if each is answered slowly, as long as memory is plentiful.

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/quorate/quorate/internal/base/invariant"
+	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/entry"
-	"github.com/quorate/quorate/internal/invariant"
-	"github.com/quorate/quorate/internal/logtime"
 )
 
 // Batch is a transaction on a view: it sees its own writes, and no later commits of others. Commit

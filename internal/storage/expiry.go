@@ -3,9 +3,9 @@ package storage
 import (
 	"encoding/binary"
 
-	"github.com/quorate/quorate/internal/entry"
-	"github.com/quorate/quorate/internal/invariant"
-	"github.com/quorate/quorate/internal/logtime"
+	"github.com/quorate/quorate/internal/base/invariant"
+	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/calls/entry"
 )
 
 // A key of the Data space that expires has two more keys. The first tells when it expires, the

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/quorate/quorate/internal/logtime"
+	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/test/seeds"
 )

@@ -3,7 +3,7 @@ package storage
 import (
 	"fmt"
 
-	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/calls/entry"
 )
 
 // Merge applies the write set of a log entry to the state, together with m. The current state must

@@ -12,8 +12,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/entry"
-	"github.com/quorate/quorate/internal/logtime"
+	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"

@@ -1,7 +1,7 @@
 package storage
 
 import (
-	"github.com/quorate/quorate/internal/schema"
+	"github.com/quorate/quorate/internal/types/schema"
 )
 
 // ShapesStamp identifies the record of shapes in a state: states with equal stamps have the same record, and end

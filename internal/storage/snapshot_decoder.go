@@ -12,8 +12,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/quorate/quorate/internal/invariant"
-	"github.com/quorate/quorate/internal/level"
+	"github.com/quorate/quorate/internal/base/invariant"
+	"github.com/quorate/quorate/internal/base/level"
 )
 
 // decoder decodes a snapshot. It does not trust the sender. Memory for the compressed bytes of a

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"io"
 
-	"github.com/quorate/quorate/internal/level"
+	"github.com/quorate/quorate/internal/base/level"
 )
 
 // Relabel returns a snapshot with another cluster level in its header, and everything after the header unchanged.

@@ -17,7 +17,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/logtime"
+	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"

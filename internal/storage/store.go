@@ -15,7 +15,7 @@
 // Damage that a call or a compaction meets fails the store with ErrDamaged (damage.go). VerifyTables finds it
 // earlier, and VerifyMetadata repairs the files that Pebble reads only when it opens.
 //
-// Commands, sessions and log entries are the business of internal/statemachine.
+// Commands, sessions and log entries are the business of internal/state/statemachine.
 package storage
 
 import (
@@ -34,11 +34,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/invariant"
+	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/invariant"
-	"github.com/quorate/quorate/internal/level"
-	"github.com/quorate/quorate/internal/logtime"
-	"github.com/quorate/quorate/internal/share"
 	"github.com/quorate/quorate/internal/storage/memtable"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strconv"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/collection"
-	"github.com/quorate/quorate/internal/glob"
+	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/text/glob"
 	"github.com/quorate/quorate/values"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/collection"
+	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"

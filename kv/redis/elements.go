@@ -5,8 +5,8 @@ import (
 	"unsafe"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/codec"
-	"github.com/quorate/quorate/internal/collection"
+	"github.com/quorate/quorate/internal/redis/collection"
+	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
 )

@@ -8,9 +8,9 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/codec"
-	"github.com/quorate/quorate/internal/collection"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/redis/collection"
+	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/respapi"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/notation"
+	"github.com/quorate/quorate/internal/text/notation"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/respapi"
 )

@@ -17,8 +17,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/collection"
-	"github.com/quorate/quorate/internal/platform"
+	"github.com/quorate/quorate/internal/redis/collection"
+	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/kv/redis"

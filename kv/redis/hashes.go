@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/collection"
+	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
 )

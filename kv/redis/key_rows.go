@@ -4,8 +4,8 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/codec"
-	"github.com/quorate/quorate/internal/collection"
+	"github.com/quorate/quorate/internal/redis/collection"
+	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
 )

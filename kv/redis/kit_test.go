@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/inmem"
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv/redis"
 	"github.com/quorate/quorate/respapi"

@@ -21,7 +21,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/invariant"
+	"github.com/quorate/quorate/internal/base/invariant"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/respapi"

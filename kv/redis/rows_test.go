@@ -8,9 +8,9 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/inmem"
-	"github.com/quorate/quorate/internal/level"
+	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv/redis"

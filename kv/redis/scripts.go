@@ -9,7 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/lua"
+	"github.com/quorate/quorate/internal/redis/lua"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/respapi"

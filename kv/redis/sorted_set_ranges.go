@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/collection"
+	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/values"
 )
 

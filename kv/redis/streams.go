@@ -7,8 +7,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
-	"github.com/quorate/quorate/internal/collection"
-	"github.com/quorate/quorate/internal/level"
+	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/values"
 )
 

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/backoff"
-	"github.com/quorate/quorate/internal/raftgroup"
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 // The state is compared in slices, each at its own index. So no view stays open for long, the work can be paced, and any

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 var verifyMethod = method[time.Duration, []string]{methodVerify, (*Monitor).verifyNow}

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/quorate/quorate/internal/statemachine"
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
-	"github.com/quorate/quorate/internal/transport"
 )
 
 const (

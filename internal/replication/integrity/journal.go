@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 // The journal is a Record as JSON, inside an object with its CRC-32:

@@ -29,10 +29,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorate/quorate/internal/raftgroup"
-	"github.com/quorate/quorate/internal/statemachine"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage/wal"
-	"github.com/quorate/quorate/internal/transport"
 )
 
 // Config is what the owner of the data directory decides.

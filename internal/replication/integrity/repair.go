@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorate/quorate/internal/raftgroup"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/storage"
-	"github.com/quorate/quorate/internal/transport"
 )
 
 // A node that has needed another member for repairsMax repairs within repairsPeriod is not repaired again: its machine

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/quorate/quorate/internal/raftgroup"
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 // The methods of this package. Requests and replies are JSON. An older release refuses them, and counts as silent.

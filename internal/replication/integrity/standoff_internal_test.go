@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quorate/quorate/internal/raftgroup"
-	"github.com/quorate/quorate/internal/transport"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 func TestStandoff_Source(t *testing.T) {

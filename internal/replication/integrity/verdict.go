@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/storage"
-	"github.com/quorate/quorate/internal/transport"
 )
 
 // positionName stands for the table if members differ in their revision, or in their hash of all entries.

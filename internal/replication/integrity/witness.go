@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorate/quorate/internal/statemachine"
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
-	"github.com/quorate/quorate/internal/transport"
 )
 
 // One slice is compared in two rounds, so that all members look at one index although writes continue:

@@ -7,7 +7,7 @@ import (
 	"hash/crc32"
 	"slices"
 
-	"github.com/quorate/quorate/internal/level"
+	"github.com/quorate/quorate/internal/base/level"
 )
 
 // # Segment

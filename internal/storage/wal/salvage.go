@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/quorate/quorate/internal/level"
+	"github.com/quorate/quorate/internal/base/level"
 )
 
 // Open salvages a damaged log if the owner's snapshot covers all that is lost. It forgets everything up to the last

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/httpapi"
-	"github.com/quorate/quorate/internal/platform"
+	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/kv/redis"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/respapi"

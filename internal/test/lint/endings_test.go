@@ -16,7 +16,7 @@ func (f file) selected(expr *ast.SelectorExpr) (imported, name string) {
 	return f.imports[qualifier.Name], expr.Sel.Name
 }
 
-// onlySetsHooks reports whether each statement assigns to a variable of internal/engine or internal/platform.
+// onlySetsHooks reports whether each statement assigns to a variable of internal/engine or internal/sys/platform.
 func (f file) onlySetsHooks(body *ast.BlockStmt) bool {
 	for _, statement := range body.List {
 		assignment, ok := statement.(*ast.AssignStmt)
@@ -28,7 +28,7 @@ func (f file) onlySetsHooks(body *ast.BlockStmt) bool {
 			return false
 		}
 		imported, _ := f.selected(target)
-		if imported != module+"/internal/engine" && imported != module+"/internal/platform" {
+		if imported != module+"/internal/engine" && imported != module+"/internal/sys/platform" {
 			return false
 		}
 	}
@@ -36,7 +36,7 @@ func (f file) onlySetsHooks(body *ast.BlockStmt) bool {
 }
 
 // helperEntry begins the only files that may take over a process before main: one that their package has started as a helper.
-const helperEntry = "internal/job/helper_"
+const helperEntry = "internal/sys/job/helper_"
 
 // checkEndings finds code that ends the process where a library must not, and
 // code that runs before main.
@@ -51,7 +51,7 @@ func checkEndings(files []file) (broken []string) {
 			switch n := node.(type) {
 			case *ast.FuncDecl:
 				if n.Recv == nil && n.Name.Name == "init" && !f.onlySetsHooks(n.Body) {
-					broken = append(broken, f.at(n)+": an init function may only set the hooks of internal/engine and internal/platform")
+					broken = append(broken, f.at(n)+": an init function may only set the hooks of internal/engine and internal/sys/platform")
 				}
 			case *ast.SelectorExpr:
 				imported, name := f.selected(n)

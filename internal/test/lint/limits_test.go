@@ -31,15 +31,15 @@ var limitUnits = map[string]int64{
 // unlistedLimits is the constants in errors that the page needs no row for.
 var unlistedLimits = []string{
 	// Other names of limits that it has.
-	"internal.ArgsMax", "internal/jsonwire.CountMax",
+	"internal.ArgsMax", "internal/types/jsonwire.CountMax",
 	// Only a damaged file or a faulty program exceeds these.
-	"client.nameBytesMax", "internal/entry.BytesMax", "internal/entry.CallsMax", "internal/level.Max",
-	"internal/raftgroup.RevisionMax", "internal/raftgroup.TermMax", "node.knownMax", "node.lineageMax",
+	"client.nameBytesMax", "internal/calls/entry.BytesMax", "internal/calls/entry.CallsMax", "internal/base/level.Max",
+	"internal/replication/raftgroup.RevisionMax", "internal/replication/raftgroup.TermMax", "node.knownMax", "node.lineageMax",
 }
 
 // withoutLimitsForUsers is the folders whose limits are between nodes, or of tests and measurements.
 var withoutLimitsForUsers = []string{
-	"examples", "internal/loadgen", "internal/raftgroup", "internal/storage", "internal/test", "internal/transport", "migrate", "quoratetest",
+	"examples", "internal/ops/loadgen", "internal/replication/raftgroup", "internal/storage", "internal/test", "internal/replication/transport", "migrate", "quoratetest",
 }
 
 func TestLimits_AreThoseOfTheManual(t *testing.T) {

@@ -91,7 +91,7 @@ func TestNode_LinksNoServers(t *testing.T) {
 		t.Fatalf("go list -deps ./node: %v", err)
 	}
 	deps := strings.Fields(string(out))
-	if !slices.Contains(deps, module+"/internal/raftgroup") {
+	if !slices.Contains(deps, module+"/internal/replication/raftgroup") {
 		t.Fatal("go list -deps ./node does not name what a node is made of: the test looks at the wrong thing")
 	}
 	for _, dep := range deps {
@@ -162,9 +162,9 @@ import _ "github.com/quorate/quorate/node"
 		name: "the command line reads the log",
 		files: map[string]string{"cli/a.go": `// Package cli is one.
 package cli
-import _ "github.com/quorate/quorate/internal/entry"
+import _ "github.com/quorate/quorate/internal/calls/entry"
 `},
-		want: "cli imports github.com/quorate/quorate/internal/entry",
+		want: "cli imports github.com/quorate/quorate/internal/calls/entry",
 	},
 	{
 		name: "an import sideways",
@@ -178,9 +178,9 @@ import "github.com/quorate/quorate/kv"
 		name: "an import sideways from a folder below a package",
 		files: map[string]string{"internal/storage/wal/a.go": `// Package wal is one.
 package wal
-import "github.com/quorate/quorate/internal/transport"
+import "github.com/quorate/quorate/internal/replication/transport"
 `},
-		want: "internal/storage/wal of layer 3 imports internal/transport of layer 3",
+		want: "internal/storage/wal of layer 3 imports internal/replication/transport of layer 3",
 	},
 	{
 		name: "a package and a folder below it know each other",
@@ -193,15 +193,15 @@ import _ "github.com/quorate/quorate/internal/storage"
 		name: "the root imports a package",
 		files: map[string]string{"a.go": `// Package quorate is one.
 package quorate
-import _ "github.com/quorate/quorate/internal/watermark"
+import _ "github.com/quorate/quorate/internal/base/watermark"
 `},
-		want: ". of layer 0 imports internal/watermark of layer 0",
+		want: ". of layer 0 imports internal/base/watermark of layer 0",
 	},
 	{
 		name: "a test looks up",
 		files: map[string]string{
 			"kv/a.go":      "// Package kv is one.\npackage kv\n",
-			"kv/a_test.go": "package kv_test\nimport _ \"github.com/quorate/quorate/internal/statemachine\"\n",
+			"kv/a_test.go": "package kv_test\nimport _ \"github.com/quorate/quorate/internal/state/statemachine\"\n",
 		},
 	},
 	{
@@ -226,7 +226,7 @@ import _ "github.com/quorate/quorate/internal/watermark"
 			"node/a.go":      "// Package node is one.\npackage node\n",
 			"node/a_test.go": "package node\nimport \"github.com/hashicorp/raft\"\n",
 		},
-		want: "only internal/raftgroup may import github.com/hashicorp/raft",
+		want: "only internal/replication/raftgroup may import github.com/hashicorp/raft",
 	},
 	{
 		name: "cobra outside cli",
@@ -238,7 +238,7 @@ import "github.com/spf13/cobra"
 	},
 	{
 		name: "pebble outside its packages",
-		files: map[string]string{"internal/statemachine/a.go": `// Package machine is one.
+		files: map[string]string{"internal/state/statemachine/a.go": `// Package machine is one.
 package machine
 import "github.com/cockroachdb/pebble/v2"
 `},
@@ -247,8 +247,8 @@ import "github.com/cockroachdb/pebble/v2"
 	{
 		name: "pebble in a test of any package",
 		files: map[string]string{
-			"internal/statemachine/a.go":      "// Package machine is one.\npackage machine\n",
-			"internal/statemachine/a_test.go": "package machine\nimport \"github.com/cockroachdb/pebble/v2/vfs\"\n",
+			"internal/state/statemachine/a.go":      "// Package machine is one.\npackage machine\n",
+			"internal/state/statemachine/a_test.go": "package machine\nimport \"github.com/cockroachdb/pebble/v2/vfs\"\n",
 		},
 	},
 	{
@@ -272,7 +272,7 @@ func init() { http.DefaultClient = nil }
 		name: "an init function may set a hook",
 		files: map[string]string{"node/a.go": `// Package node is one.
 package node
-import "github.com/quorate/quorate/internal/platform"
+import "github.com/quorate/quorate/internal/sys/platform"
 func init() { platform.Of = nil }
 `},
 	},

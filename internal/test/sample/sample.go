@@ -1,5 +1,5 @@
-// Package sample has the keys, rows and calls that the tests of package quorate, internal/args and
-// internal/codec share. The golden file of tables holds keys and rows of these types, so their fields never change.
+// Package sample has the keys, rows and calls that the tests of package quorate, internal/types/args and
+// internal/types/codec share. The golden file of tables holds keys and rows of these types, so their fields never change.
 package sample
 
 import (
@@ -8,7 +8,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/inmem"
+	"github.com/quorate/quorate/internal/test/inmem"
 )
 
 // OnState returns a transaction on an in-memory state, without a service.

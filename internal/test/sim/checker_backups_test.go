@@ -16,7 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate/backup"
-	"github.com/quorate/quorate/internal/platform"
+	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/node"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/index"
+	"github.com/quorate/quorate/internal/types/index"
 )
 
 // indexLookup compares the index of the ledger with its table, on one snapshot.

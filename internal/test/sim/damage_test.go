@@ -63,8 +63,8 @@ func beginsSnapshot(frames []byte) bool {
 		(frames[16] == methodSnapshot || frames[16] == methodState) && frames[17] == formCall
 }
 
-// apply damages the last entry of each append among some frames, as drawn in internal/transport and
-// internal/raftgroup. It ignores other bytes, such as a handshake.
+// apply damages the last entry of each append among some frames, as drawn in internal/replication/transport and
+// internal/replication/raftgroup. It ignores other bytes, such as a handshake.
 func (d *damage) apply(frames []byte) {
 	const prefix, header, emptyAppend, methodAppend, formCall = 8, 18, 1 + 5*8 + 1, 1, 1
 	castagnoli := crc32.MakeTable(crc32.Castagnoli)

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/quorate/quorate/internal/statemachine"
+	"github.com/quorate/quorate/internal/state/statemachine"
 )
 
 // The faults of core plans, in groups that a product plan draws together.

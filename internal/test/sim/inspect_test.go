@@ -58,7 +58,7 @@ func readLog(fs vfs.FS, segmentBytes int64) (found []logEntry, err error) {
 }
 
 // snapshotIndex returns the index of the snapshot on a disk, or 0. The file is drawn in
-// internal/raftgroup.
+// internal/replication/raftgroup.
 func snapshotIndex(fs vfs.FS) (uint64, error) {
 	file, err := fs.Open(dataDir + "/snapshot")
 	if errors.Is(err, os.ErrNotExist) {

@@ -91,9 +91,9 @@ func (c *coverage) summary(branches map[string]string) string {
 
 // simulatedFolders lists the folders whose branches product plans should reach.
 var simulatedFolders = []string{
-	"auth", "backup", "client", "httpapi", "node", "respapi", "server", "internal/admission", "internal/feed", "internal/raftgroup",
-	"internal/replica", "internal/replication/integrity", "internal/replication/leaderjob", "internal/statemachine", "internal/storage",
-	"internal/storage/wal", "internal/transport",
+	"auth", "backup", "client", "httpapi", "node", "respapi", "server", "internal/state/admission", "internal/state/feed", "internal/replication/raftgroup",
+	"internal/replication/replica", "internal/replication/integrity", "internal/replication/leaderjob", "internal/state/statemachine", "internal/storage",
+	"internal/storage/wal", "internal/replication/transport",
 }
 
 // logCall matches a log statement with a constant message.

@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/quorate/quorate/internal/platform"
+	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/kv/redis"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/server"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/entry"
+	"github.com/quorate/quorate/internal/calls/entry"
 )
 
 // recordReply records the reply to one attempt.

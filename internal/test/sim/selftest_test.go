@@ -13,8 +13,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/entry"
-	"github.com/quorate/quorate/internal/logtime"
+	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/storage/wal"
 	"github.com/quorate/quorate/node"
 )

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/entry"
-	"github.com/quorate/quorate/internal/statemachine"
+	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 )

@@ -19,7 +19,7 @@ import (
 	"github.com/quorate/quorate/cli"
 	"github.com/quorate/quorate/examples/guide/queue"
 	"github.com/quorate/quorate/examples/guide/queue/office"
-	"github.com/quorate/quorate/internal/platform"
+	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/quoratetest"

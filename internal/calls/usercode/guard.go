@@ -1,0 +1,106 @@
+// Package usercode guards the functions that users supply: operations, Update and View, triggers, index and migration
+// functions, Validate and codecs.
+//
+// It keeps one rule: a mistake in such a function harms only its own call, and the log says where it is. Go cannot stop a
+// goroutine, so a function that exceeds its time limit is abandoned: it loses its access to the state, and counts as a
+// runaway until it returns.
+//
+// Package quorate ends the Tx or View of a call, and package statemachine rolls back its writes.
+package usercode
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime/debug"
+	"sync/atomic"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/stats"
+	"github.com/quorate/quorate/internal/types/gotype"
+)
+
+// Guard watches the user code of one node. It is safe for concurrent use.
+type Guard struct {
+	log   *slog.Logger
+	limit time.Duration
+	// cluster returns the id of the node's cluster. It is nil without a node.
+	cluster func() string
+
+	panics, timeouts, lateUses atomic.Uint64
+	runaways                   runaways
+	stacks, lateLines          rateLimit
+	idle                       idleSupervisors
+}
+
+// New returns a guard with the time limit of a call. cluster may be nil.
+func New(log *slog.Logger, limit time.Duration, cluster func() string) *Guard {
+	return &Guard{log: log, limit: limit, cluster: cluster}
+}
+
+// Close ends the goroutines of the guard, each as soon as it is idle.
+func (g *Guard) Close() { g.idle.close() }
+
+// Of returns the guard of the node behind an Executor, or nil.
+func Of(on quorate.Executor) *Guard {
+	g, _ := internal.FindGuard(on).(*Guard)
+	return g
+}
+
+// Counts returns the mistakes so far.
+func (g *Guard) Counts() stats.Mistakes {
+	return stats.Mistakes{Panics: g.panics.Load(), Timeouts: g.timeouts.Load(), LateUses: g.lateUses.Load(), Runaways: g.runaways.total.Load()}
+}
+
+// InfoOf returns what the log says about a call.
+func InfoOf(call *quorate.Call) engine.CallInfo {
+	return engine.CallInfo{Operation: call.Name, Caller: call.Caller, Address: internal.Raw(call).Address, ID: string(call.ID)}
+}
+
+func (g *Guard) logOf(call engine.CallInfo) *slog.Logger {
+	return g.log.With("operation", call.Operation, "user", call.Caller, "client", call.Address, "call_id", call.ID)
+}
+
+// Failed logs and counts the error of a call if it comes from a panic.
+func (g *Guard) Failed(call engine.CallInfo, err error) {
+	cause := errors.Unwrap(err)
+	if p, ok := errors.AsType[*gotype.Panic](err); ok {
+		cause = fmt.Errorf("%v\n%s", p.Value, p.Stack)
+	} else if quorate.CodeOf(err) != quorate.CodePanicked {
+		return
+	}
+	g.panics.Add(1)
+	g.logOf(call).Error("operation panicked", "panic", cause)
+}
+
+// Panicked returns the error of a function that is panicking with p, or exiting its goroutine if p is nil. Its cause has
+// the stack, so it must be called from a deferred function.
+func Panicked(operation string, p any) error {
+	err := quorate.Errorf(quorate.CodePanicked, "operation %s panicked", operation)
+	if p == nil {
+		p = "runtime.Goexit"
+		err = quorate.Errorf(quorate.CodePanicked, "operation %s exited its goroutine", operation)
+	}
+	return internal.WithCause(err, fmt.Errorf("%v\n%s", p, debug.Stack()))
+}
+
+// LateUse logs and counts that the current goroutine uses the handle of a call that has ended.
+func (g *Guard) LateUse(call engine.CallInfo) {
+	g.lateUses.Add(1)
+	if g.lateLines.allow(call.Operation) {
+		g.logOf(call).Error("a Tx, View or iterator was used after its call has ended; the use has no effect", "stack", string(debug.Stack()))
+	}
+}
+
+// TimedOut logs and counts that a call has exceeded a time limit.
+func (g *Guard) TimedOut(call engine.CallInfo, limit time.Duration, stack string) {
+	g.timeouts.Add(1)
+	g.logOf(call).Error("call abandoned after its timeout", "limit", limit, "stack", stack)
+}
+
+func tooSlow(operation string, limit time.Duration) error {
+	return quorate.Errorf(quorate.CodeTooSlow, "operation %s took longer than %v; none of its writes were applied", operation, limit)
+}

@@ -1,0 +1,150 @@
+package monitor_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorate/quorate/internal/ops/monitor"
+	"github.com/quorate/quorate/node"
+)
+
+// cluster returns the status of members, which are written as a name and a letter: leader, voter, learner (c, for
+// catching up), lost (x), or a voter that cannot serve (a, for ailing).
+func cluster(term uint64, members ...string) (s node.Status) {
+	for _, text := range members {
+		name, state := text[:2], text[2]
+		m := node.Member{ID: name, Name: name, Voter: state != 'c', Reached: state != 'x', Term: term}
+		if state == 'l' {
+			m.Role, s.Leader = node.Leader, name
+		}
+		if state == 'a' {
+			m.NotReady = "its disk is full"
+		}
+		s.Members = append(s.Members, m)
+	}
+	return s
+}
+
+func TestMonitor_Events(t *testing.T) {
+	var m monitor.Monitor
+	seen := 0
+	for i, step := range []struct {
+		status node.Status
+		health string
+		events []string
+	}{
+		{cluster(1, "n1l", "n2v", "n3v"), "ok", []string{"Started monitoring: 3 of 3 voters answer, n1 leads, 1 more may fail"}},
+		{cluster(1, "n1l", "n2v", "n3v"), "ok", nil},
+		{cluster(1, "n1x", "n2v", "n3v"), "down", []string{"n1 does not answer"}},
+		{cluster(2, "n1x", "n2l", "n3v"), "degraded", []string{"n2 leads in term 2"}},
+		{cluster(2, "n1x", "n2v", "n3x"), "down", []string{"n3 does not answer", "There is no majority: calls wait or fail"}},
+		{cluster(3, "n1x", "n2l", "n3v"), "degraded", []string{"n3 answers again", "A majority answers again", "n2 leads in term 3"}},
+		{cluster(3, "n1x", "n2l", "n3v", "n4c"), "degraded", []string{"n4 joined as member n4"}},
+		{cluster(3, "n2l", "n3v", "n4v"), "ok", []string{"n4 has caught up and votes", "Member n1 (n1) was removed"}},
+		{cluster(3, "n2l", "n3a", "n4v"), "degraded", []string{"n3 cannot serve: its disk is full"}},
+		{cluster(3, "n2l", "n3v", "n4v"), "ok", []string{"n3 can serve"}},
+		{cluster(4, "n2a", "n3a", "n4l"), "degraded", []string{"n4 leads in term 4"}},
+	} {
+		view := m.Observe(time.Unix(int64(i), 0), step.status)
+		var texts []string
+		for _, e := range view.Events[seen:] {
+			texts = append(texts, e.Text)
+		}
+		if seen = len(view.Events); view.Health != step.health || !slices.Equal(texts, step.events) {
+			t.Errorf("step %d: %s with %q, want %s with %q", i, view.Health, texts, step.health, step.events)
+		}
+	}
+}
+
+func TestMonitor_AnotherCluster(t *testing.T) {
+	var m monitor.Monitor
+	status := cluster(1, "n1l")
+	status.Cluster = "old"
+	m.Observe(time.Unix(0, 0), status)
+	status.Cluster = "new"
+	if events := m.Observe(time.Unix(1, 0), status).Events; len(events) != 2 || !strings.HasPrefix(events[1].Text, "Cluster new has replaced cluster old") {
+		t.Errorf("the events are %v", events)
+	}
+}
+
+func TestMonitor_Backups(t *testing.T) {
+	var m monitor.Monitor
+	seen := len(m.Observe(time.Unix(0, 0), cluster(1, "n1l")).Events)
+	at := time.Date(2026, 12, 21, 14, 0, 3, 0, time.UTC)
+	for i, step := range []struct {
+		backups     *node.BackupStatus
+		line, event string
+	}{
+		{&node.BackupStatus{Member: "n1"}, "made by n1, none yet", ""},
+		{&node.BackupStatus{Member: "n1", Error: "a\nb"}, "made by n1, none yet; a; b", "Backups have a problem: a; b"},
+		{&node.BackupStatus{Member: "n1", Error: "c"}, "made by n1, none yet; c", ""},
+		{&node.BackupStatus{Member: "n1", Error: "d", Refused: true}, "made by n1, none yet; refused: d", "Backups have a problem: refused: d"},
+		{
+			&node.BackupStatus{Member: "n1", Last: at, Archived: at.Add(time.Minute)},
+			"made by n1, up to date at 2026-12-21T14:00:03Z, log archived up to 2026-12-21T14:01:03Z", "Backups work again",
+		},
+		{&node.BackupStatus{Error: "nobody"}, "none known; nobody", "Backups have a problem: nobody"},
+		{nil, "", "No member has a backup schedule any more"},
+		{nil, "", ""},
+	} {
+		status := cluster(1, "n1l")
+		status.Backups = step.backups
+		view := m.Observe(time.Unix(int64(i), 0), status)
+		var event string
+		for _, e := range view.Events[seen:] {
+			event += e.Text
+		}
+		seen = len(view.Events)
+		if view.Backups != step.line || event != step.event {
+			t.Errorf("step %d: %q with the event %q, want %q with %q", i, view.Backups, event, step.line, step.event)
+		}
+	}
+}
+
+func TestMonitor_Backups_ElectionIsNoEvent(t *testing.T) {
+	var m monitor.Monitor
+	status := cluster(1, "n1v")
+	status.Backups = &node.BackupStatus{Error: "no member makes backups"}
+	m.Observe(time.Unix(0, 0), cluster(1, "n1v"))
+	m.Observe(time.Unix(1, 0), status)
+	status = cluster(2, "n1l")
+	status.Backups = &node.BackupStatus{Member: "n1"}
+	if events := m.Observe(time.Unix(2, 0), status).Events; len(events) != 2 || events[1].Text != "n1 leads in term 2" {
+		t.Errorf("the events are %v", events)
+	}
+}
+
+// A member that restarts or was away must cause no spike.
+func TestMonitor_Samples(t *testing.T) {
+	var m monitor.Monitor
+	var view monitor.View
+	for i, writes := range [][2]uint64{{100, 500}, {120, 540}, {140, 3}, {160, 0}, {180, 900}, {200, 920}} {
+		s := cluster(1, "n1l", "n2v")
+		for j, count := range writes {
+			if count > 0 {
+				s.Members[j].Calls = node.Calls{Writes: count, Durations: []uint64{0, count}}
+			}
+		}
+		view = m.Observe(time.Unix(int64(2*i), 0), s)
+	}
+	var rates []float32
+	for _, s := range view.Samples {
+		rates = append(rates, s.Writes)
+	}
+	if want := []float32{30, 10, 10, 10, 20}; !slices.Equal(rates, want) || view.Samples[0].P50 != 0.075 || view.Members[1].Rate != 10 {
+		t.Errorf("the view is %+v, want the rates %v", view, want)
+	}
+}
+
+func TestMonitor_KeepsOnlyTheNewest(t *testing.T) {
+	var m monitor.Monitor
+	var view monitor.View
+	for i := range uint64(2000) {
+		view = m.Observe(time.Unix(int64(i), 0), cluster(i+1, "n1l"))
+	}
+	if len(view.Samples) != monitor.SamplesMax || len(view.Events) != monitor.EventsMax || view.Events[monitor.EventsMax-1].Text != "n1 leads in term 2000" {
+		t.Errorf("there are %d samples and the events %v", len(view.Samples), view.Events)
+	}
+}

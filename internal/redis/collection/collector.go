@@ -1,0 +1,184 @@
+package collection
+
+import (
+	"bytes"
+	"encoding/binary"
+	"iter"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/types/codec"
+	"github.com/quorate/quorate/values"
+)
+
+// A note says that a collection may be garbage. It is a row of Table:
+//
+//	2^63+1 number   when a step last ended at this note, in nanoseconds since 1970; 0 at first
+//
+// No collection has that number. Release v0.2.0 takes the notes for a collection without an owner, and deletes them.
+const notes = 1<<63 + 1
+
+const (
+	// stepPause is the time between two steps of the trigger, so that an entry has at most one.
+	stepPause = 5 * time.Millisecond
+	// noteRows is the work for a note besides its rows, in rows.
+	noteRows = 2
+	// auditedMax is how many collections one Audit looks at: some 5 ms.
+	auditedMax = 256
+)
+
+// Collector returns the part of a service that deletes garbage. holdsValues reports whether a key of the state is that
+// of a row with two Values, of which the second one is what stored returns.
+func Collector(holdsValues func(stateKey []byte) bool, stored func(quorate.Reader) Stored) quorate.Part {
+	c := &collector{holdsValues, stored}
+	return internal.Collecting(quorate.Trigger(internal.CollectorTrigger, c.free), c)
+}
+
+// collector implements internal.Collector.
+type collector struct {
+	holdsValues func(stateKey []byte) bool
+	stored      func(quorate.Reader) Stored
+}
+
+// Concerns implements internal.Collector.
+func (c *collector) Concerns(key []byte) bool { return c.holdsValues(key) || ownedBy(key) != 0 }
+
+// ownedBy returns the collection whose owner is under a key of the state, 0 for any other key.
+func ownedBy(key []byte) uint64 {
+	rest, ok := bytes.CutPrefix(key, []byte(tablePrefix))
+	if !ok || len(rest) != 16 || binary.BigEndian.Uint64(rest[8:]) != ownerNode {
+		return 0
+	}
+	return binary.BigEndian.Uint64(rest)
+}
+
+// Note implements internal.Collector. A collection is garbage if a key had it before the entry, or got it during the
+// entry, and no written key has it now.
+func (c *collector) Note(state engine.State, changes iter.Seq[engine.KeyChange]) (written [][]byte) {
+	if !hasRows(state, 0, notes) {
+		return nil // so a service without collections reads no old values
+	}
+	var ended map[uint64]bool
+	mark := func(number uint64, held bool) {
+		if _, known := ended[number]; number == 0 || known && !held {
+			return
+		}
+		if ended == nil {
+			ended = make(map[uint64]bool)
+		}
+		ended[number] = !held
+	}
+	for change := range changes {
+		if number := ownedBy(change.Key); number != 0 {
+			mark(number, false)
+			continue
+		}
+		mark(numberInRow(change.Old), false)
+		mark(numberInRow(change.New), true)
+	}
+	for _, number := range slices.Sorted(maps.Keys(ended)) {
+		if !ended[number] || !hasRows(state, number, number+1) {
+			continue
+		}
+		key := stateKey(notes, number)
+		if _, noted := state.Get(key); !noted {
+			state.Replace(key, codec.AppendElements([]byte{codec.RowVersion}, values.Int(0)))
+			written = append(written, key)
+		}
+	}
+	return written
+}
+
+// hasRows reports whether a collection has a number from one up to, but not including, another one.
+func hasRows(state engine.ReadState, from, to uint64) bool {
+	for range state.Scan(stateKey(from, 0), stateKey(to, 0)) {
+		return true
+	}
+	return false
+}
+
+// IsStream implements internal.Collector.
+func (*collector) IsStream(row []byte) bool {
+	typ, _ := headInRow(row)
+	return typ.Text() == Stream
+}
+
+// numberInRow is numberOf for the stored row of a key, which may be nil.
+func numberInRow(row []byte) uint64 {
+	_, number := headInRow(row)
+	return number.Uint()
+}
+
+// headInRow returns the type and number of the Large in the stored row of a key, or zero values for any other row.
+// It does not decode the roots.
+func headInRow(row []byte) (typ, number quorate.Value) {
+	if len(row) < 2 || row[0] != codec.RowVersion {
+		return typ, number
+	}
+	value := row[min(1+codec.ElementBytes(row[1:]), len(row)):]
+	if len(value) == 0 || values.Kind(value[0]) != values.KindList {
+		return typ, number
+	}
+	_, roots, rest := codec.CutHead(value)
+	if roots < 2 || values.Kind(rest[0]) != values.KindList {
+		return typ, number
+	}
+	_, _, rest = codec.CutHead(rest)
+	typ, rest = codec.CutElement(rest)
+	number, _ = codec.CutElement(rest)
+	return typ, number
+}
+
+// Audit implements internal.Collector.
+func (c *collector) Audit(view *quorate.View, from uint64) (note func(*quorate.Tx) error, position uint64) {
+	var garbage []uint64
+	for range auditedMax {
+		number, owner := next(view, from)
+		if number == 0 {
+			from = 0
+			break
+		}
+		if !owner.holds(c.stored(view), number) {
+			garbage = append(garbage, number)
+		}
+		from = number + 1
+	}
+	if garbage == nil {
+		return nil, from
+	}
+	return func(tx *quorate.Tx) error {
+		for _, number := range garbage {
+			Table.Put(tx, rowKey{notes, number}, values.Int(0))
+		}
+		return nil
+	}, from
+}
+
+// free is the trigger. It deletes rows of the noted collections, for one step. It trusts no note: only the key that owns
+// a collection decides whether that is garbage.
+func (c *collector) free(tx *quorate.Tx) error {
+	left := newBudget()
+	for key, note := range Table.Range(tx, quorate.PrefixFields(rowKey{Collection: notes}, 1)) {
+		last := time.Unix(0, note.Int())
+		if since := tx.Now().Sub(last); 0 <= since && since < stepPause && left == newBudget() {
+			return quorate.BlockedUntil(last.Add(stepPause), nil)
+		}
+		if left.spent() || !c.freeOne(tx, key.Node, &left) {
+			Table.Put(tx, key, values.Int(tx.Now().UnixNano()))
+			return nil
+		}
+		Table.Delete(tx, key)
+		left.rows -= noteRows
+	}
+	return nil
+}
+
+// freeOne deletes the rows of a collection unless it is live, and reports whether its note is done.
+func (c *collector) freeOne(tx *quorate.Tx, number uint64, left *budget) (done bool) {
+	row, _ := Table.Get(tx, rowKey{number, ownerNode})
+	return number >= notes || ownerIn(row).holds(c.stored(tx), number) || clean(tx, number, left)
+}

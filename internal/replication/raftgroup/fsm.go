@@ -1,0 +1,139 @@
+package raftgroup
+
+import (
+	"errors"
+	"io"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/quorate/quorate/internal/state/statemachine"
+)
+
+// fsm implements raft.BatchingFSM on the state machine.
+type fsm struct{ group *Group }
+
+// applyResult is what ApplyBatch returns for a command.
+type applyResult struct {
+	outcome statemachine.Outcome
+	err     error
+}
+
+// ApplyBatch implements raft.BatchingFSM. Its entries are commands and configurations: raft takes a
+// snapshot only once the newest configuration was applied (snapshot.go: takeSnapshot).
+func (f fsm) ApplyBatch(logs []*raft.Log) []any {
+	results := make([]any, len(logs))
+	for done := 0; done < len(logs); {
+		entries, count, err := loadCommands(f.group.config.WAL, logs[done:])
+		if err != nil {
+			f.group.fail(err) // so merge refuses the entries
+		}
+		f.apply(logs[done:done+count], entries, results[done:])
+		done += count
+	}
+	return results
+}
+
+// apply applies some entries, given the commands among them, and sets their results.
+func (f fsm) apply(logs []*raft.Log, entries []statemachine.Entry, results []any) {
+	f.group.merging.lock()
+	outcomes, err := f.merge(entries)
+	if err == nil || isStateDamage(err) {
+		f.group.applied.Advance(logs[len(logs)-1].Index)
+	}
+	f.group.merging.unlock()
+	for i, log := range logs {
+		switch {
+		case log.Type == raft.LogConfiguration:
+			f.group.Configurations.setCommitted(log.Index, raft.DecodeConfiguration(log.Data).Servers)
+		case log.Type != raft.LogCommand:
+		case err != nil:
+			results[i] = applyResult{err: err}
+		default:
+			results[i] = applyResult{outcome: outcomes[0]}
+			outcomes = outcomes[1:]
+		}
+	}
+}
+
+// merge merges entries once they are durable here. It refuses them if the node is stopping or the state is unusable: after
+// an entry that could not be merged, no other may be.
+func (f fsm) merge(entries []statemachine.Entry) ([]statemachine.Outcome, error) {
+	if len(entries) == 0 {
+		return nil, nil
+	}
+	if err := f.group.Err(); err != nil {
+		return nil, err
+	}
+	if err := f.waitDurable(entries[len(entries)-1].Index); err != nil {
+		f.group.fail(err)
+		return nil, err
+	}
+	defer f.group.Stall.merging.begin().end()
+	machine := f.group.config.Machine
+	if err := machine.Store().Unusable(); err != nil {
+		return nil, err
+	}
+	outcomes, err := machine.Merge(entries)
+	if err != nil && !isStateDamage(err) {
+		f.group.fail(err)
+	}
+	return outcomes, err
+}
+
+// waitDurable waits for the disk of a leader whose followers have stored an entry already.
+func (f fsm) waitDurable(index uint64) error {
+	defer f.group.Stall.io.begin().end()
+	return f.group.config.WAL.WaitDurable(index)
+}
+
+// Apply implements raft.FSM.
+func (f fsm) Apply(log *raft.Log) any { return f.ApplyBatch([]*raft.Log{log})[0] }
+
+// Snapshot implements raft.FSM. It only notes the applied index; Persist flushes the state while
+// further entries are applied.
+func (f fsm) Snapshot() (raft.FSMSnapshot, error) {
+	if err := f.group.Err(); err != nil {
+		return nil, err
+	}
+	return snapshot{f.group.config.Snapshots, f.group.config.Machine.Meta().Index}, nil
+}
+
+// Restore implements raft.FSM. It installs the snapshot that was received from another node.
+func (f fsm) Restore(source io.ReadCloser) error {
+	f.group.merging.lock()
+	defer f.group.merging.unlock()
+	index, term, err := f.group.config.Snapshots.installStaged(f.group.catchUp)
+	if errors.Is(err, errStale) || isStateDamage(err) {
+		return err // nothing was changed
+	}
+	if err == nil {
+		f.group.Configurations.setCommitted(f.group.config.Snapshots.configuration())
+		err = f.group.reconcileLog(index, term)
+	}
+	if err != nil {
+		f.group.fail(err)
+		return err
+	}
+	f.group.installed.Store(index)
+	f.group.config.Counters.Snapshots.Received.Add(1)
+	return source.Close()
+}
+
+// snapshot implements raft.FSMSnapshot for a snapshot of this node.
+type snapshot struct {
+	store   *SnapshotStore
+	applied uint64 // applied index of the state when the snapshot began
+}
+
+// Persist implements raft.FSMSnapshot. raft truncates the log only after Persist and the sink's
+// Close have succeeded.
+func (s snapshot) Persist(to raft.SnapshotSink) error {
+	if err := s.store.flush(); err != nil {
+		return err
+	}
+	to.(*snapshotSink).meta.flushed = s.applied
+	return nil
+}
+
+// Release implements raft.FSMSnapshot.
+func (s snapshot) Release() {}

@@ -1,0 +1,248 @@
+// Package raftgroup wraps hashicorp/raft: a Group is this node's membership in one raft group. No
+// other package imports hashicorp/raft.
+//
+// It keeps these rules:
+//
+//   - An entry is answered once a majority has it on disk and it was applied here. Every error
+//     says whether the entry may still be applied.
+//   - This node serves reads as the leader only in a term whose no-op entry it has applied, and
+//     only after a majority has confirmed that term (package readindex).
+//   - A node whose disk fails stops. While its disk hangs, it takes no part.
+//   - A node whose state is damaged still votes and stores the log (damage.go).
+//   - One owner decides when a leader hands over, and to whom (placement.go).
+//   - Work that advances is not restarted, however slow it is.
+//
+// It does not know what an entry means, does not batch, and does not retry.
+//
+// hashicorp/raft v1.7.3 is used unmodified. Where it would break a rule, code in this package
+// prevents that from outside. Comments on such code name the file and the function of
+// hashicorp/raft, as in (raft.go: persistVote).
+//
+// A group runs raft's own goroutines; supervise, noOpLoop, snapshotLoop, succession, keepContact,
+// leaderMonitor and placement; one goroutine for each RPC that was not answered yet, one for each pipeline to a
+// follower, and one while raft receives a commit index early (AdvanceCommit).
+package raftgroup
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/quorate/quorate/internal/base/watermark"
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/state/statemachine"
+	"github.com/quorate/quorate/internal/stats"
+	"github.com/quorate/quorate/internal/storage/wal"
+)
+
+// Config configures a group. The caller closes WAL, Machine and the transport of RPC after the
+// group.
+type Config struct {
+	Self      transport.NodeID
+	RPC       *RPC
+	WAL       *wal.Log
+	Snapshots *SnapshotStore
+	Machine   *statemachine.Machine
+	Log       *slog.Logger
+	// InitialMembers are the members of a new cluster, including this node, in the same order on
+	// all of them. They are ignored if the node has an entry or a snapshot.
+	InitialMembers []transport.NodeID
+	// Locate returns the address of a member, "" if it is unknown. It is called for each RPC,
+	// because a member may move.
+	Locate func(transport.NodeID) string
+	// SetStoredIndex is called when a member, which may be this node, has the committed log up to
+	// an index on its disk. It is called for each append and must not block. May be nil.
+	SetStoredIndex func(member transport.NodeID, index uint64)
+	// KnownCommit is a commit index that this node knew before it was restarted. The state alone
+	// may not show it, if it was not flushed.
+	KnownCommit uint64
+	// Removed is called with the members that a committed configuration no longer has. It must not
+	// block. May be nil.
+	Removed func([]transport.NodeID)
+	// ElectionTimeout is how long a follower waits for its leader.
+	ElectionTimeout time.Duration
+	// Priority makes leadership move to this node from one with a lower priority.
+	Priority int
+	// Stall watches the file system of WAL and Snapshots. May be nil: then a read that hangs is not noticed.
+	Stall *Stall
+	// Room limits what this node stores as a follower. May be nil.
+	Room *Room
+	// SnapshotEntries is the number of entries after which a snapshot is taken, TrailingEntries how
+	// many of them stay in the log.
+	SnapshotEntries, TrailingEntries uint64
+	// LogRetention is how long entries stay in the log at least, whatever their number, up to the size that
+	// RetainedBytesMax returns. That is required unless LogRetention is 0.
+	LogRetention     time.Duration
+	RetainedBytesMax func() int64
+	// LogBytes is the size of the log at which a snapshot is taken, regardless of the number of
+	// entries, unless members hold the log (logHolds). Default: 128 MiB.
+	LogBytes int64
+	// LogBytesThatFit, if not nil, replaces LogBytes while its result is smaller. It must not block.
+	LogBytesThatFit func() int64
+	// HeldBytesMax returns the size that the log may reach while members hold it. If it is nil, there is no limit.
+	HeldBytesMax func() int64
+	// PrepareTerm is called in each term that this node leads, after the no-op entry of the term
+	// was applied. The node serves as the leader once it has returned nil. Its context ends when
+	// the node no longer leads the term. May be nil.
+	PrepareTerm func(ctx context.Context, term uint64, otherVoters []transport.Member) error
+	// Appended is called before the entries from first to last are appended to the log, in order.
+	// It must not block. May be nil.
+	Appended func(first, last uint64)
+	// Counters counts snapshots, changes of the leader and restarts of raft. May be nil.
+	Counters *stats.Counters
+	// Failed is called once if the group has to stop.
+	Failed func(error)
+}
+
+// tolerated returns the longest delay that does not count as slow: a quarter of the election timeout.
+func (c *Config) tolerated() time.Duration { return c.ElectionTimeout / looksPerTimeout }
+
+// Group is this node's part in one raft group.
+type Group struct {
+	config    Config
+	stable    *stableStore
+	guard     *overwriteGuard
+	monitor   *leaderMonitor
+	placement *placement
+	changes   leaderChanges
+	contact   contact
+
+	// probing is held while the disk is probed. It guards probed, which is when that last ended.
+	probing chanMutex
+	probed  time.Time
+
+	// merging is held while entries are merged or the state is replaced, and receiving while a snapshot is received and
+	// installed. refill is nil unless this node has asked for one.
+	merging, receiving chanMutex
+	refill             atomic.Pointer[refill]
+
+	// current is the running raft instance; nil while it is being replaced.
+	current atomic.Pointer[instance]
+	// running is set while raft's goroutines use the log and the stable store.
+	running atomic.Bool
+	// noOpTerm is the last term that this node led and was ready to serve in. noOpIndex is the
+	// index of its no-op entry; all entries before it are applied.
+	noOpTerm, noOpIndex atomic.Uint64
+	// applied is the index of the last entry that was applied. raft passes only commands and
+	// configurations to the state machine.
+	applied watermark.Mark
+	// installed is the index of the newest snapshot from another node. The log agrees with it.
+	installed atomic.Uint64
+	// logEnd caches the last LogEnd that was read from the log.
+	logEnd atomic.Value
+	// Term is the newest term that this node has heard of.
+	Term watermark.Mark
+	// Configurations is what this node knows of the members, and changes them.
+	Configurations Configurations
+	// Stall knows whether the disk of this node hangs.
+	Stall *Stall
+	// Aside is set while this node should neither serve nor lead.
+	Aside Aside
+
+	ctx      context.Context // ends with Close
+	cancel   context.CancelFunc
+	tasks    sync.WaitGroup
+	restart  chan struct{} // raft must be restarted
+	observed chan struct{} // raft's state or leader may have changed
+
+	// mu guards the fields below.
+	mu      sync.Mutex
+	changed chan struct{} // closed and replaced when role, term or leader change
+	err     error
+}
+
+// Start joins the group.
+func Start(config Config) (*Group, error) {
+	if config.SetStoredIndex == nil {
+		config.SetStoredIndex = func(transport.NodeID, uint64) {}
+	}
+	if config.Removed == nil {
+		config.Removed = func([]transport.NodeID) {}
+	}
+	config.Counters = cmp.Or(config.Counters, new(stats.Counters))
+	config.LogBytes = cmp.Or(config.LogBytes, logBytesDefault)
+	ctx, cancel := context.WithCancel(context.Background())
+	g := &Group{
+		config: config, ctx: ctx, cancel: cancel, Stall: cmp.Or(config.Stall, new(Stall)),
+		restart: make(chan struct{}, 1), observed: make(chan struct{}, 1), changed: make(chan struct{}),
+	}
+	g.Configurations.group, g.Configurations.contacts = g, make(map[transport.NodeID]time.Time)
+	g.stable = newStableStore(config.WAL, &g.running)
+	g.guard = &overwriteGuard{config: &g.config, stable: g.stable, applied: &g.applied, fail: g.fail}
+	config.Snapshots.machine = config.Machine
+	g.monitor, g.placement, g.probing = &leaderMonitor{group: g}, newPlacement(g), make(chanMutex, 1)
+	g.merging, g.receiving = make(chanMutex, 1), make(chanMutex, 1)
+	config.RPC.stable.Store(g.stable)
+	config.RPC.group.Store(g)
+	s := &succession{group: g, woken: make(chan struct{}, 1)}
+	config.RPC.succession.Store(s)
+	err := bootstrap(&g.config, g.stable)
+	if err == nil {
+		err = g.guard.recover()
+	}
+	if err == nil {
+		err = mergeCommitted(&g.config, g.guard.recovered)
+	}
+	if err == nil || isStateDamage(err) {
+		err = g.startRaft()
+	}
+	if err != nil {
+		cancel()
+		return nil, err
+	}
+	g.tasks.Go(g.supervise)
+	g.tasks.Go(s.run)
+	g.tasks.Go(g.noOpLoop)
+	g.tasks.Go(g.snapshotLoop)
+	g.tasks.Go(g.keepContact)
+	g.tasks.Go(g.monitor.run)
+	g.tasks.Go(g.placement.run)
+	return g, nil
+}
+
+// Close leaves the group. Propose must not be called any more.
+func (g *Group) Close() {
+	g.cancel()
+	g.tasks.Wait()
+	if i := g.current.Swap(nil); i != nil {
+		g.stopRaft(i)
+	}
+	g.notifyChanged()
+}
+
+// Err returns why the group has to stop, or nil.
+func (g *Group) Err() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.err
+}
+
+// fail stops the node.
+func (g *Group) fail(err error) {
+	g.mu.Lock()
+	first := g.err == nil
+	if first {
+		g.err = err
+	}
+	g.mu.Unlock()
+	if first {
+		g.config.Failed(err)
+	}
+}
+
+// Changed returns a channel that is closed at the next change of role, term or leader.
+func (g *Group) Changed() <-chan struct{} {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.changed
+}
+
+func (g *Group) notifyChanged() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	close(g.changed)
+	g.changed = make(chan struct{})
+}

@@ -1,0 +1,259 @@
+package raftgroup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+// Heartbeats show only that the leader reaches a follower. Calls also need the other direction, a leader that
+// commits, and a state that keeps up. So each follower checks in with its leader:
+//
+//	check-in  u8 1 | priority u64, as two's complement | flags u8 (1 healthy, 2 its state is distrusted, 4 unusable,
+//	          8 its previous check-in got no answer)
+//	answer    u8 1 | commit index u64 | flags u8 (1 serves)
+
+const (
+	// checkInsPerTimeout is how often a healthy follower checks in within an election timeout.
+	checkInsPerTimeout = 2
+	// contactTimeouts is for how many election timeouts a check-in counts. One that is lost changes nothing.
+	contactTimeouts = 2
+)
+
+// The reasons why a node cannot serve.
+var (
+	// ErrNoLeader is the error of a node that knows no leader.
+	ErrNoLeader      = errors.New("there is no leader")
+	errNotCaughtUp   = errors.New("the state of the node has not caught up")
+	errLeaderWaits   = errors.New("the leader is not committing")
+	errNotCommitting = errors.New("this node leads, but its log entries are not being committed")
+)
+
+// Health returns nil if a call through this node would succeed, as far as the group is concerned.
+func (g *Group) Health() error {
+	if err := g.unfit(); err != nil {
+		return err
+	}
+	if g.IsLeader() {
+		return g.leaderHealth()
+	}
+	leader := g.Leader()
+	if leader.ID == "" {
+		return ErrNoLeader
+	}
+	return g.contact.health(leader, g.config.ElectionTimeout)
+}
+
+// unfit returns why this node should neither serve nor lead, whatever the others do.
+func (g *Group) unfit() error {
+	if err := g.Stall.Err(); err != nil {
+		return err
+	}
+	return cmp.Or(g.CheckState(), g.Aside.Err())
+}
+
+// leaderHealth returns nil if this node leads and commits.
+func (g *Group) leaderHealth() error {
+	if _, err := g.LeaderTerm(); err != nil {
+		return err
+	}
+	if g.placement.yielding.Load() {
+		return errYielding
+	}
+	if g.monitor.waitingChecks.Load() >= stallTimeouts*looksPerTimeout {
+		return errNotCommitting
+	}
+	return g.Stall.Err()
+}
+
+// Aside is a reason for which a node stands aside: it is not healthy, is not chosen as a successor, and hands over
+// if it leads and a majority can commit without it. The zero value has none.
+type Aside struct{ reason atomic.Pointer[error] }
+
+// Set sets the reason, or clears it if it is nil.
+func (a *Aside) Set(reason error) { a.reason.Store(&reason) }
+
+// Err returns the reason, or nil.
+func (a *Aside) Err() error {
+	if reason := a.reason.Load(); reason != nil {
+		return *reason
+	}
+	return nil
+}
+
+// contact is what a follower has learned from its check-ins.
+type contact struct {
+	// mu guards the fields below.
+	mu sync.Mutex
+	// leader is the last one that was asked. It last answered at answered, which is zero if it has not, and said
+	// whether it serves. failure is the error of the last check-in.
+	leader   transport.NodeID
+	answered time.Time
+	serves   bool
+	failure  error
+	// goal is a commit index that a leader named at goalSet; 0 before the first.
+	goal    uint64
+	goalSet time.Time
+	// keepsUp is true from when the state reaches a goal within an election timeout until it misses one by stallTimeouts.
+	keepsUp bool
+}
+
+// health returns why a follower of a leader cannot serve, or nil.
+func (c *contact) health(leader transport.Member, timeout time.Duration) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	silent := c.leader != leader.ID || time.Since(c.answered) > contactTimeouts*timeout
+	switch {
+	case silent && c.leader == leader.ID && c.failure != nil:
+		return fmt.Errorf("this node hears from the leader, but cannot reach it at %s: %w", leader.Addr, c.failure)
+	case silent:
+		return fmt.Errorf("the leader at %s has not answered this node yet", leader.Addr)
+	case !c.serves:
+		return errLeaderWaits
+	case !c.keepsUp:
+		return errNotCaughtUp
+	}
+	return nil
+}
+
+// note takes the result of a check-in.
+func (c *contact) note(leader transport.NodeID, serves bool, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.leader != leader {
+		c.leader, c.answered = leader, time.Time{}
+	}
+	c.failure = err
+	if err == nil {
+		c.answered, c.serves = time.Now(), serves
+	}
+}
+
+// isUnanswered reports whether the last check-in was with a leader, and has failed.
+func (c *contact) isUnanswered(leader transport.NodeID) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.leader == leader && c.failure != nil
+}
+
+// compare takes the commit index of a leader that serves, and the index that the state reflects.
+func (c *contact) compare(commit, applied uint64, timeout time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	waited := time.Since(c.goalSet)
+	switch {
+	case applied >= commit:
+		c.keepsUp = true
+	case applied >= c.goal:
+		c.keepsUp = c.goal > 0 && (waited <= timeout || c.keepsUp && waited <= stallTimeouts*timeout)
+	default:
+		c.keepsUp = c.keepsUp && waited <= stallTimeouts*timeout
+		return
+	}
+	c.goal, c.goalSet = commit, time.Now()
+}
+
+// keepContact checks in with each leader until the group closes. A node that cannot serve tries again sooner.
+func (g *Group) keepContact() {
+	pauses := backoff.Schedule{Min: g.config.ElectionTimeout / 100, Max: g.config.ElectionTimeout / checkInsPerTimeout}
+	for failures := 1; ; failures++ {
+		changed := g.Changed()
+		healthy := g.Health() == nil
+		if leader := g.Leader(); leader.ID != "" && leader.ID != g.config.Self {
+			g.checkIn(leader, healthy, changed)
+		}
+		pause := pauses.After(failures)
+		switch {
+		case healthy:
+			pause = pauses.Max
+		case g.Health() == nil:
+			pause = pauses.Min // the leader does not know yet
+		}
+		select {
+		case <-time.After(pause):
+		case <-changed:
+			failures = 0
+		case <-g.ctx.Done():
+			return
+		}
+	}
+}
+
+// checkIn is what a follower tells its leader.
+type checkIn struct {
+	priority  int64
+	healthy   bool
+	condition condition
+	// unanswered is true if the answer to its previous check-in has not arrived in time.
+	unanswered bool
+}
+
+// checkIn checks in once. It does not wait for the answer after changed is closed.
+func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan struct{}) {
+	ctx, cancel := context.WithTimeout(g.ctx, g.config.ElectionTimeout)
+	defer cancel()
+	own := g.condition()
+	request := encode(9).u64(uint64(g.reportedPriority())).flags(healthy, own == distrusted, own == unusable, g.contact.isUnanswered(leader.ID))
+	answer, err := g.config.RPC.transport.CallUntil(ctx, changed, leader, transport.Control, methodCheckIn, request.body)
+	var commit uint64
+	var serves bool
+	if _, refused := errors.AsType[*transport.RemoteError](err); refused {
+		// Release v0.2.0 does not know the method. Its appends tell the commit index.
+		commit, serves, err = g.Committed(), true, nil
+	} else if err == nil {
+		d := decode(answer)
+		commit, serves = d.u64(), flag(d.u8(), 0)
+		err = d.end()
+	}
+	if err == nil && serves && commit > 0 {
+		g.contact.compare(commit, g.appliedOrCovered(), g.config.ElectionTimeout)
+	}
+	// Last, or a node that returns after an absence would be healthy for a moment with its old state.
+	g.contact.note(leader.ID, serves, err)
+}
+
+// handleCheckIn answers a follower. It returns no error, which the follower would take for that of an older release.
+func (r *RPC) handleCheckIn(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
+	d := decode(body)
+	priority, flags := d.u64(), d.u8()
+	report := checkIn{priority: int64(priority), healthy: flag(flags, 0), unanswered: flag(flags, 3)}
+	if flag(flags, 2) {
+		report.condition = unusable
+	} else if flag(flags, 1) {
+		report.condition = distrusted
+	}
+	var commit uint64
+	serves := false
+	if g := r.group.Load(); g != nil && d.end() == nil {
+		g.noteCheckIn(from.ID, report)
+		// A leader that stands aside still commits the calls of the others.
+		serves = g.leaderHealth() == nil
+		commit = g.Committed()
+	}
+	reply(encode(9).u64(commit).flags(serves).body, nil)
+}
+
+func (g *Group) noteCheckIn(from transport.NodeID, report checkIn) {
+	i := g.current.Load()
+	if i == nil || i.raft.State() != raft.Leader || !isVoter(g.servers(), from) {
+		return
+	}
+	i.transport.followers.update(from, func(f *follower) {
+		if !f.healthy(g.config.ElectionTimeout) {
+			f.healthySince = time.Now()
+		}
+		f.checkedIn, f.report = time.Now(), report
+		if !report.unanswered {
+			f.answered = f.checkedIn
+		}
+	})
+}

@@ -1,0 +1,163 @@
+package raftgroup
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+// calm returns the situation of a leader with two healthy voters, a and b. The election timeout is a second.
+func calm() situation {
+	return situation{now: time.Unix(1e9, 0), timeout: time.Second, voters: []voterState{
+		{id: "a", healthy: true, healthyFor: time.Minute}, {id: "b", healthy: true, healthyFor: time.Minute},
+	}}
+}
+
+type circumstance func(*situation)
+
+func claimed(reason Reason, to ...transport.NodeID) circumstance {
+	return func(s *situation) { s.claims = append(s.claims, claim{reason, to}) }
+}
+
+// replaced says that a leader was replaced at some times, given in seconds before now.
+func replaced(leader transport.NodeID, reason Reason, ago ...time.Duration) circumstance {
+	return func(s *situation) {
+		for _, seconds := range ago {
+			s.history = s.history.after(leader, reason, s.now.Add(-seconds*time.Second), s.timeout)
+		}
+	}
+}
+
+// damaged sets the conditions of the leader and of the two voters.
+func damaged(own, a, b condition) circumstance {
+	return func(s *situation) { s.condition, s.voters[0].condition, s.voters[1].condition = own, a, b }
+}
+
+func TestDecide(t *testing.T) {
+	type all = []circumstance
+	preferB := func(s *situation) { s.voters[1].priority = 5 }
+	unhealthyA := func(s *situation) { s.voters[0].healthy, s.voters[0].healthyFor = false, 0 }
+	failingA := func(s *situation) { s.voters[0].failing = true }
+	newerUsed := func(ago time.Duration) circumstance { return func(s *situation) { s.newerUsed = s.now.Add(-ago) } }
+	slowDisk, migration, unknown := claimed(ReasonSlowDisk), claimed(ReasonMigration, "a"), claimed(ReasonUnknownOperation, "b")
+	for name, c := range map[string]struct {
+		given all
+		want  string
+	}{
+		"no reason":                             {nil, ""},
+		"the operator outranks health":          {all{slowDisk, claimed(ReasonOperator, "b")}, "operator [b]"},
+		"health outranks space":                 {all{claimed(ReasonDiskSpace), slowDisk}, "slow-disk [a b]"},
+		"space outranks releases":               {all{unknown, claimed(ReasonDiskSpace)}, "disk-space [a b]"},
+		"an operation outranks a migration":     {all{migration, unknown}, "unknown-operation [b]"},
+		"a migration outranks priority":         {all{preferB, migration}, "migration [a]"},
+		"a failed attempt lets lower ones pass": {all{slowDisk, unknown, func(s *situation) { s.retryAt[ReasonSlowDisk] = s.now.Add(1) }}, "unknown-operation [b]"},
+
+		"damage outranks health":              {all{damaged(distrusted, sound, sound), slowDisk}, "damaged [a b]"},
+		"equal damage changes nothing":        {all{damaged(distrusted, distrusted, unusable)}, ""},
+		"the least damaged voter comes first": {all{damaged(unusable, distrusted, sound)}, "damaged [b a]"},
+		"a damaged voter is no successor":     {all{damaged(sound, distrusted, sound), slowDisk}, "slow-disk [b]"},
+		"unless the leader shuts down":        {all{damaged(sound, distrusted, sound), claimed(ReasonShutdown)}, "shutdown [b a]"},
+		"a leader that can serve cools down":  {all{damaged(distrusted, sound, sound), replaced("a", ReasonDamaged, 1)}, ""},
+		"a leader that cannot serve does not": {all{damaged(unusable, sound, unusable), replaced("b", ReasonDamaged, 1)}, "damaged [a]"},
+
+		"priority orders successors":         {all{preferB, claimed(ReasonShutdown)}, "shutdown [b a]"},
+		"an unhealthy voter comes last":      {all{unhealthyA, claimed(ReasonShutdown)}, "shutdown [b a]"},
+		"a slow voter comes last":            {all{preferB, func(s *situation) { s.voters[1].slow = true }, claimed(ReasonShutdown)}, "shutdown [a b]"},
+		"a failing voter is no successor":    {all{failingA, claimed(ReasonOperator, "a")}, ""},
+		"unless the leader may be the cause": {all{failingA, claimed(ReasonNotCommitting)}, "not-committing [a b]"},
+		"also on request":                    {all{failingA, claimed(ReasonNotCommitting), claimed(ReasonOperator, "a")}, "operator [a]"},
+		"priority cancels no snapshot":       {all{preferB, func(s *situation) { s.snapshotting = true }}, ""},
+		"a learner is no successor":          {all{claimed(ReasonUnknownOperation, "learner")}, ""},
+		"two voters need the slow leader":    {all{slowDisk, func(s *situation) { s.voters = s.voters[:1] }}, ""},
+		"a full leader needs a majority":     {all{unhealthyA, claimed(ReasonDiskSpace)}, ""},
+
+		"priority":                         {all{preferB}, "priority [b]"},
+		"priority of an unsettled voter":   {all{preferB, func(s *situation) { s.voters[1].healthyFor = 9 * time.Second }}, ""},
+		"priority after a loss":            {all{preferB, replaced("b", reasonLost, 29)}, ""},
+		"priority after the cooldown":      {all{preferB, replaced("b", reasonLost, 30)}, "priority [b]"},
+		"priority after three losses":      {all{preferB, replaced("b", reasonLost, 300, 200, 119)}, ""},
+		"priority after the operator":      {all{preferB, replaced("b", ReasonOperator, 29)}, ""},
+		"priority after one restart":       {all{preferB, replaced("b", ReasonShutdown, 11)}, "priority [b]"},
+		"priority after repeated restarts": {all{preferB, replaced("b", ReasonShutdown, 30, 11)}, ""},
+		"old losses are forgotten":         {all{preferB, replaced("b", reasonLost, 5000, 4000, 30)}, "priority [b]"},
+
+		"the older release cools down as one": {all{preferB, replaced("b", ReasonUnknownOperation, 40), replaced("a", ReasonUnknownOperation, 29)}, ""},
+		"for as long as its last member":      {all{preferB, replaced("b", ReasonUnknownOperation, 40), replaced("a", ReasonUnknownOperation, 30)}, "priority [b]"},
+		"so does the newer release":           {all{preferB, replaced("b", ReasonMigration, 40), replaced("a", ReasonMigration, 29)}, ""},
+		"another release does not wait":       {all{preferB, replaced("b", ReasonMigration, 40), replaced("a", ReasonUnknownOperation, 1)}, "priority [b]"},
+		"the older release is the last guess": {all{preferB, replaced("b", ReasonUnknownOperation, 40), claimed(ReasonUnknownOperation)}, "unknown-operation [a b]"},
+		"failures do not cool down as one":    {all{preferB, replaced("b", reasonLost, 40), replaced("a", reasonLost, 1)}, "priority [b]"},
+
+		"the successor fails alike":           {all{slowDisk, replaced("a", ReasonSlowDisk, 3)}, ""},
+		"and so did other leaders":            {all{slowDisk, replaced("a", ReasonSlowDisk, 27), replaced("b", ReasonSlowDisk, 23, 15)}, ""},
+		"the earlier handovers have helped":   {all{slowDisk, replaced("a", ReasonSlowDisk, 300, 200, 4)}, "slow-disk [b a]"},
+		"another fault does not wait":         {all{slowDisk, replaced("a", ReasonNotCommitting, 1)}, "slow-disk [b a]"},
+		"a request does not wait":             {all{claimed(ReasonOperator, "a"), replaced("a", ReasonOperator, 0)}, "operator [a]"},
+		"a migration does not undo health":    {all{migration, replaced("a", ReasonSlowDisk, 20)}, ""},
+		"a migration forgives one crash":      {all{migration, unhealthyA, replaced("a", reasonLost, 5)}, "migration [a]"},
+		"but not repeated outages":            {all{migration, unhealthyA, replaced("a", ReasonDiskSpace, 20), replaced("a", reasonLost, 15)}, ""},
+		"until the member has settled":        {all{migration, replaced("a", reasonLost, 20, 15)}, "migration [a]"},
+		"a migration follows the operator":    {all{migration, replaced("c", ReasonMigration, 2), replaced("a", ReasonOperator, 0)}, "migration [a]"},
+		"but lets a repeated request pass":    {all{migration, replaced("c", ReasonMigration, 1), replaced("a", ReasonOperator, 0)}, ""},
+		"a migration waits for a new command": {all{migration, newerUsed(time.Second)}, ""},
+		"also before its first call":          {all{migration, replaced("a", ReasonUnknownOperation, 1)}, ""},
+		"but not once it is unused":           {all{migration, newerUsed(2 * time.Second)}, "migration [a]"},
+		"a new command waits for no migration": {
+			all{unknown, replaced("a", ReasonUnknownOperation, 9, 6, 3), replaced("b", ReasonMigration, 0)}, "unknown-operation [b]"},
+	} {
+		s := calm()
+		for _, apply := range c.given {
+			apply(&s)
+		}
+		got := ""
+		if decided, due := decide(s); due {
+			got = fmt.Sprint(reasonTexts[decided.reason].name, " ", decided.to)
+		}
+		if got != c.want {
+			t.Errorf("%s: decided %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+// Two members each have a lasting reason to hand over to the other. A damaged member gets leadership back for none of them.
+func TestDecide_NoTwoReasonsMakeLeadershipCircle(t *testing.T) {
+	for first := ReasonPriority; first < ReasonDamaged; first++ {
+		s := calm()
+		s.claims, s.voters[0].priority = []claim{{reason: first}}, 1
+		damaged(sound, distrusted, distrusted)(&s)
+		if decided, due := decide(s); due {
+			t.Errorf("a damaged member leads because %s", decided.reason)
+		}
+		for second := max(first, ReasonMigration); second < ReasonDamaged; second++ {
+			s, changes := calm(), 0
+			reasons, ids := []Reason{first, second}, []transport.NodeID{"x", "y"}
+			for range 3600 {
+				s.now = s.now.Add(time.Second)
+				s.claims, s.voters[0].id, s.voters[0].priority = []claim{{reason: reasons[0]}}, ids[1], 0
+				if reasons[0] == ReasonPriority {
+					s.voters[0].priority = 1
+				}
+				if decided, due := decide(s); due {
+					s.history = s.history.after(ids[0], decided.reason, s.now, s.timeout)
+					slices.Reverse(reasons)
+					slices.Reverse(ids)
+					changes++
+				}
+			}
+			if changes < 2 || changes > 26 { // there and back for nine doublings, and then each 16 minutes
+				t.Errorf("%s against %s: %d changes in an hour", reasonTexts[first].name, reasonTexts[second].name, changes)
+			}
+		}
+	}
+}
+
+func TestReason_NamesAreDistinct(t *testing.T) {
+	for reason := range reasonCount {
+		if got := reasonNamed(reasonTexts[reason].name); got != reason || reason.String() == "" {
+			t.Errorf("reason %d (%q) is read as %d", reason, reason, got)
+		}
+	}
+}

@@ -1,0 +1,68 @@
+package raftgroup_test
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/storage/wal"
+)
+
+// The log of a quiet cluster shrinks once its retention has passed. A member that was away still catches up.
+func TestGroup_QuietLogShrinks(t *testing.T) {
+	const logBytes = 64 << 10
+	inClusterOf(t, 3, func(_ int, config *raftgroup.Config, _ *wal.Options) {
+		config.SnapshotEntries, config.TrailingEntries, config.LogBytes, config.LogRetention = 1e6, 1e6, logBytes, 30*time.Second
+		config.RetainedBytesMax = func() int64 { return 1 << 30 }
+	}, func(t *testing.T, c *cluster) {
+		lead := c.leader()
+		away, log := (lead+1)%3, c.nodes[lead].log
+		c.stop(away)
+		var sum int64
+		for log.Bytes() < logBytes*3/4 {
+			sum = c.mustAdd(lead, 10)
+		}
+		time.Sleep(22 * time.Second)
+		if n := log.Bytes(); n < logBytes*3/4 {
+			t.Errorf("within its retention the log has shrunk to %d bytes", n)
+		}
+		time.Sleep(30 * time.Second)
+		if n := log.Bytes(); n > logBytes/4 {
+			t.Errorf("the log has %d bytes", n)
+		}
+		c.start(away)
+		c.converge(sum)
+	})
+}
+
+// To learn the age of an entry, the node reads all of it, which may be megabytes.
+func TestGroup_QuietLogIsNotReadAgain(t *testing.T) {
+	const logBytes = 64 << 10
+	var reads atomic.Int64
+	inClusterOf(t, 1, func(_ int, config *raftgroup.Config, options *wal.Options) {
+		config.LogBytes, config.LogRetention = logBytes, time.Hour
+		config.RetainedBytesMax = func() int64 { return 1 << 30 }
+		options.CacheBytes = 1
+		options.FS = errorfs.Wrap(options.FS, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind == errorfs.OpFileReadAt {
+				reads.Add(1)
+			}
+			return nil
+		}))
+	}, func(t *testing.T, c *cluster) {
+		for c.nodes[0].log.Bytes() < logBytes*3/4 {
+			c.mustAdd(0, 10)
+		}
+		reads.Store(0)
+		time.Sleep(30 * time.Second)
+		first := reads.Swap(0)
+		time.Sleep(time.Minute)
+		const byRaft = 6 // it reads the oldest entry every 10 s, for a metric (log.go: emitLogStoreMetrics)
+		if first <= byRaft || reads.Load() > byRaft {
+			t.Errorf("the log was read %d times at first, and %d times in the next minute", first, reads.Load())
+		}
+	})
+}

@@ -1,0 +1,59 @@
+package raftgroup
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/quorate/quorate/internal/base/watermark"
+	"github.com/quorate/quorate/internal/storage/wal"
+)
+
+// Entries that only a state received from another node reflects may be overwritten in the log,
+// others may not. A state that is newer than both log and snapshot does not belong to this log.
+func TestOverwriteGuard_Recover(t *testing.T) {
+	for _, tt := range []struct {
+		name            string
+		state, snapshot uint64
+		from, last      uint64 // the log
+		received        bool   // the state was received with the snapshot
+		confirmed       uint64 // Config.KnownCommit
+		want            uint64
+		refused         bool
+	}{
+		{name: "nothing", want: 0},
+		{name: "no snapshot", state: 10, from: 1, last: 12, want: 10},
+		{name: "entries after the snapshot", state: 10, snapshot: 8, from: 7, last: 12, want: 10},
+		{name: "no entry after the snapshot", state: 8, snapshot: 8, want: 8},
+		{name: "a state from another node", state: 10, snapshot: 8, received: true, from: 7, last: 12, want: 8},
+		{name: "a state that was not flushed", state: 3, from: 1, last: 12, confirmed: 9, want: 9},
+		{name: "an older log", state: 10, from: 1, last: 9, refused: true},
+		{name: "an older log after a snapshot", state: 10, snapshot: 8, from: 7, last: 9, refused: true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			fs := vfs.NewMem()
+			s := newTestStore(t, fs)
+			if tt.snapshot > 0 && !tt.received {
+				s.apply(1, tt.snapshot).snapshot(tt.snapshot)
+			}
+			s.apply(s.machine.Meta().Index+1, tt.state)
+			if tt.received {
+				mustSucceed(t, s.save(&snapshotMeta{index: tt.snapshot, term: 1, flushed: tt.state, generation: 1}))
+			}
+			log := mustWAL(t, fs)
+			for i := tt.from; i <= tt.last && i > 0; i++ {
+				mustSucceed(t, log.Append([]wal.Entry{{Index: i, Term: 1}}))
+			}
+			config := &Config{Snapshots: s.SnapshotStore, Machine: s.machine, WAL: log, KnownCommit: tt.confirmed}
+			guard := &overwriteGuard{config: config, applied: new(watermark.Mark)}
+			err := guard.recover()
+			if tt.refused != (err != nil) || tt.refused && !strings.Contains(err.Error(), "the log is older than the state") {
+				t.Errorf("recover = %v", err)
+			}
+			if got := guard.reflected(); err == nil && got != tt.want {
+				t.Errorf("the state reflects the log up to %d, want %d", got, tt.want)
+			}
+		})
+	}
+}

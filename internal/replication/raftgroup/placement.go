@@ -1,0 +1,253 @@
+package raftgroup
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+// placement owns the question of who leads. Features give it reasons, and never transfer leadership themselves:
+//
+//	the reasons     ranked                                                   leader_reason.go
+//	the monitor     finds that this node is degraded                         leader_monitor.go
+//	the history     what earlier handovers have achieved                     leader_changes.go
+//	the decision    a function of all that, without I/O                      leader_policy.go
+//	the handover    probes the candidates, and tells one to campaign         handover.go, probe.go
+//
+// Safety depends on none of this: votes alone decide who leads.
+type placement struct {
+	group *Group
+	// woken receives a value when a reason may have appeared.
+	woken    chan struct{}
+	requests chan transferRequest
+	// requesting counts the callers that wait to send to requests. A handover of a lower rank gives way to them.
+	requesting atomic.Int32
+	// yielding is true while this node takes no entries, because it hands over. proposals counts the unanswered ones.
+	yielding  atomic.Bool
+	proposals atomic.Int32
+
+	// Only the goroutine of run uses these. term is that of the last step. failures has the attempts that did not replace
+	// this node, also if it had to be elected again.
+	term     uint64
+	failures [reasonCount]streak
+	retryAt  [reasonCount]time.Time
+
+	// mu guards the fields below.
+	mu sync.Mutex
+	// suggested has the time of each recent call of Suggest.
+	suggested map[suggestion]time.Time
+	newerUsed time.Time
+}
+
+// suggestion is the arguments of Suggest, and the term in which it was called.
+type suggestion struct {
+	term   uint64
+	reason Reason
+	to     transport.NodeID
+}
+
+// transferRequest is a claim whose caller waits until done is closed.
+type transferRequest struct {
+	claim
+	done chan struct{}
+}
+
+const (
+	// transferTimeout bounds how long TransferLeadership waits.
+	transferTimeout = 2 * time.Second
+	// suggestionTime is for how long a suggestion counts. Calls that wait for it are retried far more often.
+	suggestionTime = time.Second
+)
+
+func newPlacement(g *Group) *placement {
+	return &placement{group: g, woken: make(chan struct{}, 1), requests: make(chan transferRequest), suggested: make(map[suggestion]time.Time)}
+}
+
+// Suggest gives a reason why a member should lead instead of this node, or any voter if to names none. It returns immediately.
+// The caller repeats it for as long as the reason lasts.
+func (g *Group) Suggest(reason Reason, to transport.NodeID) {
+	term, err := g.LeaderTerm()
+	if err != nil {
+		return
+	}
+	if !isVoter(g.servers(), to) {
+		to = "" // a voter may have the same release as that standby
+	}
+	p := g.placement
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	key := suggestion{term, reason, to}
+	if _, known := p.suggested[key]; !known {
+		p.wake()
+	}
+	p.suggested[key] = time.Now()
+}
+
+// NoteNewerOperation records a call of an operation that an earlier leader did not know. That outranks ReasonMigration.
+func (g *Group) NoteNewerOperation() {
+	g.placement.mu.Lock()
+	defer g.placement.mu.Unlock()
+	g.placement.newerUsed = time.Now()
+}
+
+type shutdownKey struct{}
+
+// ForShutdown returns a context with which TransferLeadership gives ReasonShutdown instead of ReasonOperator.
+func ForShutdown(ctx context.Context) context.Context {
+	return context.WithValue(ctx, shutdownKey{}, true)
+}
+
+// TransferLeadership hands over to a voter if this node leads: to the best one, unless to names one. It returns when
+// another node leads, the attempt has failed, ctx ends, or after transferTimeout. The attempt may continue then.
+func (g *Group) TransferLeadership(ctx context.Context, to transport.NodeID) {
+	if !g.IsLeader() {
+		return
+	}
+	request := transferRequest{claim{reason: ReasonOperator}, make(chan struct{})}
+	if ctx.Value(shutdownKey{}) != nil {
+		request.reason = ReasonShutdown
+	}
+	if slices.Contains(g.Voters(), string(to)) {
+		request.to = []transport.NodeID{to}
+	}
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
+	defer cancel()
+	if g.placement.submit(ctx, request) {
+		select {
+		case <-request.done:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// submit passes a request to run, and reports whether it could.
+func (p *placement) submit(ctx context.Context, request transferRequest) bool {
+	select {
+	case p.requests <- request:
+		return true // also if ctx has ended
+	default:
+	}
+	p.requesting.Add(1)
+	defer p.requesting.Add(-1)
+	select {
+	case p.requests <- request:
+		return true
+	case <-ctx.Done():
+	case <-p.group.ctx.Done():
+	}
+	return false
+}
+
+func (p *placement) wake() {
+	select {
+	case p.woken <- struct{}{}:
+	default:
+	}
+}
+
+// run hands over whenever that is due, until the group closes.
+func (p *placement) run() {
+	for {
+		select {
+		case <-p.woken:
+			p.step()
+		case request := <-p.requests:
+			p.step(request.claim)
+			close(request.done)
+		case <-p.group.ctx.Done():
+			return
+		}
+	}
+}
+
+// step makes one decision, and carries it out.
+func (p *placement) step(requested ...claim) {
+	g := p.group
+	i := g.current.Load()
+	if i == nil || i.raft.State() != raft.Leader {
+		return
+	}
+	p.term = i.raft.CurrentTerm()
+	g.observeLeader(i)
+	decided, due := decide(p.situation(i, requested))
+	if !due {
+		return
+	}
+	campaigned := newHandover(g, i, p.term, decided).run()
+	if leader := g.Leader().ID; leader != "" && leader != g.config.Self {
+		clear(p.failures[:])
+		clear(p.retryAt[:])
+		return
+	}
+	p.postpone(decided.reason, campaigned)
+}
+
+// postpone sets the time of the next attempt after one that has failed. The more it has cost, the longer the pauses get.
+func (p *placement) postpone(reason Reason, campaigned bool) {
+	timeout := p.group.config.ElectionTimeout
+	pauses := backoff.Schedule{Min: timeout, Max: settledTimeouts * timeout}
+	switch {
+	case reason == ReasonLowBandwidth: // the probe takes bandwidth
+		pauses = backoff.Schedule{Min: memberCooldownMin * timeout, Max: cooldownMax * timeout}
+	case campaigned:
+		pauses.Max = cooldownMax * timeout
+	case reason.degraded() || reason == ReasonDamaged: // the attempt has delayed no call, and the next one is urgent
+		p.retryAt[reason] = time.Now().Add(timeout)
+		return
+	}
+	failures := &p.failures[reason]
+	*failures = failures.extended(time.Now(), pauses.After(failures.count)+helpedTimeouts*timeout)
+	p.retryAt[reason] = time.Now().Add(pauses.After(failures.count))
+}
+
+// situation collects the input of a decision.
+func (p *placement) situation(i *instance, claims []claim) situation {
+	g := p.group
+	s := situation{
+		now: time.Now(), timeout: g.config.ElectionTimeout, priority: int64(g.config.Priority), condition: g.condition(),
+		claims: claims, retryAt: p.retryAt, history: g.changes.past(),
+	}
+	for _, f := range i.transport.followers.of(g.OtherVoters()) {
+		s.voters = append(s.voters, f.state(p.term, &g.config))
+	}
+	s.snapshotting = slices.ContainsFunc(g.servers(), func(m raft.Server) bool { return i.transport.holds.receiving(m.ID) })
+	if d := g.monitor.degradation.Load(); d != nil {
+		s.claims = append(s.claims, claim{reason: d.reason})
+	}
+	if g.monitor.saturation.rate.Load() > 0 {
+		s.claims = append(s.claims, claim{reason: ReasonLowBandwidth})
+	}
+	if g.Aside.Err() != nil {
+		s.claims = append(s.claims, claim{reason: ReasonDiskSpace})
+	}
+	p.addSuggestions(&s)
+	return s
+}
+
+// addSuggestions adds one claim for each suggested reason, and forgets the suggestions that no longer count.
+func (p *placement) addSuggestions(s *situation) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s.newerUsed = p.newerUsed
+	members := make(map[Reason][]transport.NodeID)
+	for key, at := range p.suggested {
+		if key.term < p.term || s.now.Sub(at) > suggestionTime {
+			delete(p.suggested, key)
+		} else {
+			members[key.reason] = append(members[key.reason], key.to)
+		}
+	}
+	for reason, to := range members {
+		if slices.Contains(to, "") {
+			to = nil
+		}
+		s.claims = append(s.claims, claim{reason, to})
+	}
+}

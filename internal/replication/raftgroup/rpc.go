@@ -1,0 +1,132 @@
+package raftgroup
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+// The methods of this package. Their numbers never change, and package replica has the other numbers
+// up to 127.
+const (
+	methodAppend     transport.Method = 1
+	methodHeartbeat  transport.Method = 2
+	methodVote       transport.Method = 3
+	methodPreVote    transport.Method = 4
+	methodTimeoutNow transport.Method = 5
+	methodConfirm    transport.Method = 6
+	methodSnapshot   transport.Method = 7
+	methodSucceed    transport.Method = 8
+	methodCompare    transport.Method = 9
+	methodProbe      transport.Method = 26
+	methodCheckIn    transport.Method = 27
+	methodRoom       transport.Method = 32
+	methodHandover   transport.Method = 45
+	methodBandwidth  transport.Method = 46
+	methodDiscard    transport.Method = 47
+	methodSendState  transport.Method = 48
+	methodState      transport.Method = 49
+)
+
+// errNotRunning answers RPCs that arrive before raft runs or after it has stopped.
+var errNotRunning = errors.New("raft is not running on this node")
+
+// RPC serves the RPCs of raft. It is created before the transport starts, and passes each RPC to
+// the raft instance that runs.
+type RPC struct {
+	transport *transport.Transport
+	// raft belongs to the running raft instance; nil if there is none.
+	raft atomic.Pointer[raftTransport]
+	// stable has the current term, for methodConfirm; nil until the group starts.
+	stable atomic.Pointer[stableStore]
+	// group and succession are nil until the group starts.
+	group      atomic.Pointer[Group]
+	succession atomic.Pointer[succession]
+}
+
+// NewRPC registers the methods of raft on a transport that has not started.
+func NewRPC(t *transport.Transport) *RPC {
+	r := &RPC{transport: t}
+	t.Handle(transport.Log, methodAppend, r.handle(r.handleAppend))
+	t.Handle(transport.Control, methodHeartbeat, r.handle((*raftTransport).handleHeartbeat))
+	t.Handle(transport.Control, methodVote, r.handle((*raftTransport).handleVote))
+	t.Handle(transport.Control, methodPreVote, r.handle((*raftTransport).handlePreVote))
+	t.Handle(transport.Control, methodTimeoutNow, r.handle((*raftTransport).handleTimeoutNow))
+	t.Handle(transport.Control, methodConfirm, r.handleConfirm)
+	t.Handle(transport.Control, methodSucceed, r.handleSucceed)
+	t.Handle(transport.Control, methodCompare, r.handle((*raftTransport).handleCompare))
+	t.Handle(transport.Control, methodProbe, r.handleProbe)
+	t.Handle(transport.Control, methodCheckIn, r.handleCheckIn)
+	t.Handle(transport.Control, methodRoom, r.handle((*raftTransport).handleRoom))
+	t.Handle(transport.Control, methodHandover, r.handleHandover)
+	t.Handle(transport.Control, methodBandwidth, r.handle(r.handleBandwidth))
+	t.Handle(transport.Calls, methodSendState, r.handle(r.handleSendState))
+	t.HandleStream(methodState, r.handleState)
+	t.HandleStream(methodDiscard, handleDiscard)
+	t.HandleStream(methodSnapshot, r.handleSnapshot)
+	return r
+}
+
+func (r *RPC) handleAppend(t *raftTransport, in *incoming) error {
+	if s := r.succession.Load(); s != nil {
+		s.noteAppend(in.ctx)
+	}
+	if err := t.config.Room.admitAppend(in.body, t.lastIndex()); err != nil {
+		return err
+	}
+	return t.handleAppend(in)
+}
+
+// handle passes RPCs to a method of the running raftTransport.
+func (r *RPC) handle(method func(*raftTransport, *incoming) error) transport.Handler {
+	return func(ctx context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
+		t := r.raft.Load()
+		if t == nil {
+			reply(nil, errNotRunning)
+			return
+		}
+		if err := t.stall.Err(); err != nil {
+			reply(nil, err)
+			return
+		}
+		if err := method(t, &incoming{ctx: ctx, header: headerOf(from), body: body, reply: reply}); err != nil {
+			t.noteRefusal(headerOf(from), err)
+			reply(nil, err)
+		}
+	}
+}
+
+// handleConfirm answers with the durable term of this node. raft makes a term durable before it
+// grants a vote or accepts an entry in it (raft.go: requestVote, appendEntries). So a leader that
+// gets no later term from a majority was, when it asked, the only one that could acknowledge
+// anything.
+func (r *RPC) handleConfirm(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
+	stable := r.stable.Load()
+	if stable == nil {
+		reply(nil, errNotRunning)
+		return
+	}
+	reply(encodeTerm(stable.term.Load()), nil)
+}
+
+func (r *RPC) handleSnapshot(ctx context.Context, from transport.Member, header []byte, body io.Reader) ([]byte, error) {
+	t := r.raft.Load()
+	if t == nil {
+		return nil, errNotRunning
+	}
+	answer, err := t.config.Room.receiveSnapshot(&t.config.Snapshots.dir, body, func(body io.Reader) ([]byte, error) {
+		return r.group.Load().receiveFromRaft(func() ([]byte, error) { return t.handleSnapshot(ctx, headerOf(from), header, body) })
+	})
+	t.noteRefusal(headerOf(from), err)
+	return answer, err
+}
+
+// headerOf names the sender of an RPC to raft: the member that the handshake has identified.
+func headerOf(from transport.Member) raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(from.ID), Addr: []byte(addressOf(from.ID))}
+}

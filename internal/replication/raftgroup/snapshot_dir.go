@@ -1,0 +1,143 @@
+package raftgroup
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/storage"
+)
+
+// SnapshotOptions configures a SnapshotStore.
+type SnapshotOptions struct {
+	FS    vfs.FS
+	Dir   string // holds the file "snapshot" and the directories of the state
+	Group uint64
+	Log   *slog.Logger
+	// Failed is called if the disk fails.
+	Failed func(error)
+	// MemtableBytes is that of storage.Options.
+	MemtableBytes int
+	// AcceptDamaged opens a state that is too damaged to open as an unusable store, which another member can refill.
+	AcceptDamaged bool
+	// AsideFolder returns the name under which a damaged state stays in Dir when it is replaced. If it is nil or
+	// returns "", the state is deleted.
+	AsideFolder func() string
+}
+
+// snapshotDir is the directory of a SnapshotStore.
+type snapshotDir struct{ SnapshotOptions }
+
+func (d snapshotDir) path(name string) string { return d.FS.PathJoin(d.Dir, name) }
+
+// statePrefix is the prefix of the directories of the state. Their generation follows.
+const statePrefix = "state-"
+
+func (d snapshotDir) statePath(generation uint64) string {
+	return d.path(statePrefix + strconv.FormatUint(generation, 10))
+}
+
+func (d snapshotDir) stateOptions(generation uint64) storage.Options {
+	return storage.Options{FS: d.FS, Dir: d.statePath(generation), Log: d.Log, Failed: d.Failed, MemtableBytes: d.MemtableBytes}
+}
+
+// NewestSnapshot returns index and term of the newest snapshot in a directory, 0 before the first, without opening the
+// state. The snapshot is durable when it returns.
+func NewestSnapshot(fs vfs.FS, dir string, group uint64) (index, term uint64, err error) {
+	d := snapshotDir{SnapshotOptions{FS: fs, Dir: dir, Group: group}}
+	m, err := d.readMeta()
+	if err != nil || m.index == 0 {
+		return 0, 0, err
+	}
+	// The metadata may have been renamed without a successful sync.
+	if err := d.sync(); err != nil {
+		return 0, 0, err
+	}
+	return m.index, m.term, nil
+}
+
+// readMeta reads the metadata of the newest snapshot. Its index is 0 if there is none.
+func (d snapshotDir) readMeta() (*snapshotMeta, error) {
+	file, err := d.FS.Open(d.path(metaFile))
+	if errors.Is(err, os.ErrNotExist) {
+		return &snapshotMeta{generation: 1}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	data, err := io.ReadAll(io.LimitReader(file, metaBytesMax))
+	if err = errors.Join(err, file.Close()); err != nil {
+		return nil, err
+	}
+	m, err := decodeMeta(data, d.Group)
+	if errors.Is(err, level.ErrNewer) {
+		return nil, err
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", storage.ErrDamaged, err)
+	}
+	return m, nil
+}
+
+// writeMeta replaces the metadata atomically: it writes and syncs a new file, renames it over the
+// old one, and syncs the directory.
+func (d snapshotDir) writeMeta(m *snapshotMeta) error {
+	temporary := d.path(metaFile + ".new")
+	file, err := d.FS.Create(temporary, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	_, err = file.Write(m.append(nil, d.Group))
+	err = errors.Join(err, file.Sync(), file.Close())
+	if err != nil {
+		return err
+	}
+	if err := d.FS.Rename(temporary, d.path(metaFile)); err != nil {
+		return err
+	}
+	return d.sync()
+}
+
+// sync makes the names in the directory durable.
+func (d snapshotDir) sync() error {
+	dir, err := d.FS.OpenDir(d.Dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
+
+// removeOldStates removes the states of all other generations: those that were replaced, and those
+// that were being received when the node stopped.
+func (d snapshotDir) removeOldStates(generation uint64) error {
+	names, err := d.FS.List(d.Dir)
+	if err != nil {
+		return err
+	}
+	current := statePrefix + strconv.FormatUint(generation, 10)
+	for _, name := range names {
+		if !strings.HasPrefix(name, statePrefix) || name == current {
+			continue
+		}
+		if err := d.FS.RemoveAll(d.path(name)); err != nil {
+			return fmt.Errorf("remove an old state: %w", err)
+		}
+	}
+	return nil
+}
+
+// removeState removes a state if it exists.
+func (d snapshotDir) removeState(generation uint64) error {
+	err := d.FS.RemoveAll(d.statePath(generation))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,201 @@
+package raftgroup
+
+import (
+	"encoding/binary"
+	"errors"
+	"hash/fnv"
+	"math"
+	"sort"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+const (
+	// logBytesDefault is the default of Config.LogBytes. A restart reads four times as much in a
+	// second.
+	logBytesDefault = 128 << 20
+	// snapshotInterval is how often snapshotLoop checks whether a snapshot is due.
+	snapshotInterval = 500 * time.Millisecond
+)
+
+// snapshotLoop takes snapshots, so that the log does not grow forever, and repairs a damaged log.
+func (g *Group) snapshotLoop() {
+	ticker := time.NewTicker(snapshotInterval)
+	defer ticker.Stop()
+	var quiet quietLog
+	for {
+		select {
+		case <-g.ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		i := g.current.Load()
+		if i == nil || g.Err() != nil || !g.maySnapshot() {
+			continue
+		}
+		if g.config.WAL.Damage() != nil {
+			g.repairLog(i)
+		}
+		asked := i.room.snapshotGoal.Swap(0) > g.config.Snapshots.SnapshotIndex()
+		logBytes := g.config.LogBytes
+		if g.config.LogBytesThatFit != nil {
+			logBytes = min(logBytes, g.config.LogBytesThatFit())
+		}
+		keptBytes := logBytes / 2
+		if quiet.shouldShrink(&g.config) {
+			keptBytes = logBytes / quietKeptShare
+		} else if !asked && !g.snapshotDue(i.raft.AppliedIndex(), logBytes) {
+			continue
+		}
+		g.countSnapshot(g.takeSnapshot(i, keptBytes))
+	}
+}
+
+// countSnapshot counts the result of takeSnapshot, and logs a failure.
+func (g *Group) countSnapshot(err error) {
+	if err == nil {
+		g.config.Counters.Snapshots.Taken.Add(1)
+	} else if !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+		g.config.Counters.Snapshots.Failed.Add(1)
+		g.config.Log.Warn("cannot take a snapshot", "error", err)
+	}
+}
+
+// snapshotDue reports whether enough entries were applied since the newest snapshot. Entries that
+// are not committed do not count: a snapshot does not remove them.
+func (g *Group) snapshotDue(applied uint64, logBytes int64) bool {
+	newest := g.config.Snapshots.SnapshotIndex()
+	since := applied - min(applied, newest)
+	delay := snapshotDelay(g.config.Self, newest, g.config.SnapshotEntries/4)
+	return since >= g.config.SnapshotEntries+delay ||
+		since > 0 && g.config.WAL.Bytes() > logBytes && g.config.WAL.BytesAfter(newest) > logBytes/2
+}
+
+// snapshotDelay returns after how many additional entries, at most delayMax, a node takes the
+// snapshot that follows the newest. All nodes apply the same entries. Without a delay they would
+// flush at the same moment, and a majority would be slow.
+func snapshotDelay(self transport.NodeID, newest, delayMax uint64) uint64 {
+	h := fnv.New64a()
+	_ = binary.Write(h, binary.LittleEndian, newest) // a hash never fails
+	_, _ = h.Write([]byte(self))
+	return h.Sum64() % (delayMax + 1)
+}
+
+const (
+	// A log is quiet if it grows by less than one in quietGrowthShare bytes of Config.LogBytes during quietTime. It
+	// then keeps one in quietKeptShare bytes, once it can lose twice as much: 1, 8 and 16 MiB by default.
+	quietTime        = 10 * time.Second
+	quietGrowthShare = 128
+	quietKeptShare   = 16
+)
+
+// quietLog finds the moment to truncate a log that would not reach its next snapshot for a long time. It may hold a
+// gigabyte of data that was deleted long ago.
+type quietLog struct {
+	// checked is the time of the last check, and last the end of the log then.
+	checked time.Time
+	last    uint64
+	// old was the newest entry past its retention at the last attempt.
+	old uint64
+	// times caches the times of entries by index, because to read a time means to read the whole entry. The time of an
+	// entry that was replaced can only cause an early attempt.
+	times map[uint64]int64
+}
+
+// quietTimesMax bounds quietLog.times. One search reads at most 64 entries.
+const quietTimesMax = 1024
+
+// timeOf is entryTime with the cache.
+func (q *quietLog) timeOf(config *Config, index uint64) int64 {
+	if q.times == nil || len(q.times) >= quietTimesMax {
+		q.times = make(map[uint64]int64)
+	}
+	if _, cached := q.times[index]; !cached {
+		q.times[index] = entryTime(config, index)
+	}
+	return q.times[index]
+}
+
+// shouldShrink reports whether the log is quiet, and has more bytes past their retention than the state has. A member
+// that needs them is then better served by a snapshot.
+func (q *quietLog) shouldShrink(config *Config) bool {
+	if time.Since(q.checked) < quietTime {
+		return false
+	}
+	log, before := config.WAL, q.last
+	q.checked, q.last = time.Now(), log.LastIndex()
+	least := max(2*config.LogBytes/quietKeptShare, config.Machine.DiskBytes())
+	if q.old == q.last || log.Bytes() < least || log.BytesAfter(before) > config.LogBytes/quietGrowthShare {
+		return false
+	}
+	old := searchOld(config, q.last, q.timeOf)
+	if old == q.old || log.Bytes()-log.BytesAfter(old) < least {
+		return false
+	}
+	q.old = old
+	return true
+}
+
+// takeSnapshot takes a snapshot, after which raft truncates the log to about keptBytes at most.
+func (g *Group) takeSnapshot(i *instance, keptBytes int64) error {
+	if err := i.setTrailingEntries(trailingEntries(&g.config, keptBytes)); err != nil {
+		return err
+	}
+	taken := i.raft.Snapshot()
+	done := make(chan error, 1)
+	go func() { done <- i.await(taken) }()
+	select {
+	case err := <-done:
+		return err
+	case <-g.ctx.Done():
+		return raft.ErrRaftShutdown
+	}
+}
+
+// trailingEntries returns how many entries stay in the log after a snapshot: as configured, but no
+// more than fit keptBytes.
+func trailingEntries(config *Config, keptBytes int64) uint64 {
+	log := config.WAL
+	count := log.LastIndex() - min(log.LastIndex(), log.FirstIndex()) + 1
+	entryBytes := max(1, uint64(log.Bytes())/count)
+	count = min(config.TrailingEntries, uint64(keptBytes)/entryBytes)
+	for count > 1 && log.BytesAfter(log.LastIndex()-min(count, log.LastIndex())) > 2*keptBytes { // the newest entries are the large ones
+		count /= 2
+	}
+	return count
+}
+
+// limitToOld returns up to which entry, at most to, all are older than Config.LogRetention. Those that do
+// not fit Config.RetainedBytesMax count as old.
+func limitToOld(config *Config, to uint64) uint64 { return searchOld(config, to, entryTime) }
+
+// unreadableTime is the time of an entry that cannot be read. Such an entry never counts as old.
+const unreadableTime = math.MaxInt64
+
+// entryTime returns the time of an entry, in nanoseconds since 1970.
+func entryTime(config *Config, index uint64) int64 {
+	e, err := config.WAL.Entry(index)
+	if err != nil {
+		return unreadableTime
+	}
+	return e.Time
+}
+
+// searchOld is limitToOld with a function for the times of entries.
+func searchOld(config *Config, to uint64, timeOf func(*Config, uint64) int64) uint64 {
+	log := config.WAL
+	first := log.FirstIndex()
+	if config.LogRetention <= 0 || to < first {
+		return to
+	}
+	since, most := time.Now().Add(-config.LogRetention).UnixNano(), config.RetainedBytesMax()
+	old := sort.Search(int(to-first+1), func(i int) bool {
+		index := first + uint64(i)
+		at := timeOf(config, index)
+		return at == unreadableTime || at >= since && log.BytesAfter(index-1) <= most
+	})
+	return first + uint64(old) - 1
+}

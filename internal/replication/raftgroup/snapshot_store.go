@@ -1,0 +1,248 @@
+package raftgroup
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"sync"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/quorate/quorate/internal/state/statemachine"
+	"github.com/quorate/quorate/internal/storage"
+)
+
+// SnapshotStore implements raft.SnapshotStore. It holds the state of a node on disk and the
+// metadata of its newest snapshot.
+type SnapshotStore struct {
+	dir     snapshotDir
+	store   *storage.Store // as opened by OpenSnapshots
+	machine *statemachine.Machine
+	// disk is held while the state is flushed or replaced, while metadata is written, and while a
+	// reader is opened.
+	disk chanMutex
+
+	// mu guards the fields below. It is not held during I/O.
+	mu sync.Mutex
+	// newest has index 0 before the first snapshot. The index never decreases.
+	newest *snapshotMeta
+	// staged is a snapshot that was received from another node and is not installed yet; may be
+	// nil.
+	staged *snapshotSink
+	// readers are the snapshots that are being sent to other nodes.
+	readers map[*snapshotReader]struct{}
+}
+
+// chanMutex is a mutex that may be held during I/O. It is a channel because testing/synctest does
+// not advance time while a goroutine waits for a sync.Mutex.
+type chanMutex chan struct{}
+
+func (m chanMutex) lock()   { m <- struct{}{} }
+func (m chanMutex) unlock() { <-m }
+
+func (m chanMutex) tryLock() bool {
+	select {
+	case m <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+// OpenSnapshots opens the state that the newest snapshot names, or a new one.
+func OpenSnapshots(o SnapshotOptions) (*SnapshotStore, error) {
+	s := &SnapshotStore{dir: snapshotDir{o}, disk: make(chanMutex, 1), readers: make(map[*snapshotReader]struct{})}
+	var err error
+	if s.newest, err = s.dir.readMeta(); err != nil {
+		return nil, fmt.Errorf("read %s: %w", s.dir.path(metaFile), err)
+	}
+	// The metadata may have been renamed without a successful sync. Nothing that the previous metadata needs may
+	// be removed until the new one is durable.
+	if s.newest.index > 0 || s.newest.generation > 1 {
+		if err := s.dir.sync(); err != nil {
+			return nil, fmt.Errorf("sync %s: %w", o.Dir, err)
+		}
+	}
+	if err := s.dir.removeOldStates(s.newest.generation); err != nil {
+		return nil, err
+	}
+	options := s.dir.stateOptions(s.newest.generation)
+	s.store, err = openStore(options, s.newest.flushed)
+	if errors.Is(err, storage.ErrDamaged) && o.AcceptDamaged {
+		s.store, err = storage.Placeholder(options, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// openStore opens a state that was flushed at an index.
+func openStore(o storage.Options, flushed uint64) (*storage.Store, error) {
+	store, err := storage.Open(o)
+	if err != nil {
+		return nil, err
+	}
+	if index := store.Meta().Index; index < flushed {
+		return nil, errors.Join(fmt.Errorf("%w: it reflects the log up to entry %d, but its snapshot was taken at %d: files are missing",
+			storage.ErrDamaged, index, flushed), store.Close())
+	}
+	return store, nil
+}
+
+// Store returns the state as it was opened, for the state machine.
+func (s *SnapshotStore) Store() *storage.Store { return s.store }
+
+// Missing returns the path of the state's directory if it no longer exists, and "" if it does or if
+// the disk fails.
+func (s *SnapshotStore) Missing() string {
+	current := func() string {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return s.dir.statePath(s.newest.generation)
+	}
+	path := current()
+	_, err := s.dir.FS.Stat(path)
+	// The state may have been set aside or replaced meanwhile.
+	if errors.Is(err, os.ErrNotExist) && s.machine.Store().Unusable() == nil && path == current() {
+		return path
+	}
+	return ""
+}
+
+// last returns index and term of the newest snapshot, 0 before the first.
+func (s *SnapshotStore) last() (index, term uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.newest.index, s.newest.term
+}
+
+// configuration returns the index and the members of the configuration in the newest snapshot, 0
+// before the first.
+func (s *SnapshotStore) configuration() (index uint64, servers []raft.Server) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.newest.index == 0 {
+		return 0, nil
+	}
+	return s.newest.configurationIndex, raft.DecodeConfiguration(s.newest.configuration).Servers
+}
+
+// SnapshotIndex returns the index of the newest snapshot, 0 before the first.
+func (s *SnapshotStore) SnapshotIndex() uint64 {
+	index, _ := s.last()
+	return index
+}
+
+// flushedIndex returns the index that the state had applied at the newest snapshot, 0 before the
+// first.
+func (s *SnapshotStore) flushedIndex() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.newest.flushed
+}
+
+// save makes a snapshot the newest, durably. If that fails the node stops, because it is not known
+// which metadata is on disk. The caller holds disk.
+func (s *SnapshotStore) save(m *snapshotMeta) error {
+	if err := s.dir.writeMeta(m); err != nil {
+		err = fmt.Errorf("save a snapshot: %w", err)
+		s.dir.Failed(err)
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.newest = m
+	return nil
+}
+
+// flush makes the current state durable.
+func (s *SnapshotStore) flush() error {
+	s.disk.lock()
+	defer s.disk.unlock()
+	return s.machine.Flush()
+}
+
+// errStale rejects a snapshot that is older than the newest one.
+var errStale = errors.New("there is a newer snapshot")
+
+// Create implements raft.SnapshotStore, for a snapshot of this node and for one from another node.
+func (s *SnapshotStore) Create(_ raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
+	configurationIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if index < s.newest.index {
+		return nil, errStale
+	}
+	return &snapshotSink{store: s, generation: s.newest.generation, meta: snapshotMeta{
+		index: index, term: term,
+		configuration: raft.EncodeConfiguration(configuration), configurationIndex: configurationIndex,
+	}}, nil
+}
+
+// stale reports whether a newer snapshot was saved since a sink was created. raft takes any
+// snapshot that completes for its newest one (snapshot.go: takeSnapshot), and an older one would
+// leave a gap before the log.
+func (s *SnapshotStore) stale(sink *snapshotSink) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return sink.generation != s.newest.generation || sink.meta.index < s.newest.index
+}
+
+// There are at most two snapshots, with these ids.
+const (
+	newestID = "newest"
+	stagedID = "staged"
+)
+
+// List implements raft.SnapshotStore.
+func (s *SnapshotStore) List() ([]*raft.SnapshotMeta, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.newest.index == 0 {
+		return nil, nil
+	}
+	return []*raft.SnapshotMeta{s.newest.raftMeta(newestID)}, nil
+}
+
+// Open implements raft.SnapshotStore. The reader of the newest snapshot returns the current state,
+// which reflects at least the snapshot; the node that receives it skips the entries that it
+// reflects already. The reader of the staged snapshot is empty, because that is a state on disk
+// already.
+func (s *SnapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	s.disk.lock()
+	defer s.disk.unlock()
+	s.mu.Lock()
+	newest, staged := s.newest, s.staged
+	s.mu.Unlock()
+	switch {
+	case id == stagedID && staged != nil:
+		return staged.meta.raftMeta(stagedID), io.NopCloser(bytes.NewReader(nil)), nil
+	case id == stagedID || newest.index == 0:
+		return nil, nil, errors.New("there is no snapshot")
+	}
+	reader, err := s.newReader()
+	return newest.raftMeta(newestID), reader, err
+}
+
+// openState returns the current state as a snapshot.
+func (s *SnapshotStore) openState() (io.ReadCloser, error) {
+	s.disk.lock()
+	defer s.disk.unlock()
+	return s.newReader()
+}
+
+// newReader is openState for a caller that holds disk.
+func (s *SnapshotStore) newReader() (io.ReadCloser, error) {
+	stream, err := s.machine.View().Snapshot(s.dir.Group)
+	if err != nil {
+		return nil, err
+	}
+	reader := &snapshotReader{store: s, busy: make(chanMutex, 1), stream: stream}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.readers[reader] = struct{}{}
+	return reader, nil
+}

@@ -1,0 +1,162 @@
+package replica
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/calls/usercode"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/replication/batch"
+	"github.com/quorate/quorate/internal/state/admission"
+	"github.com/quorate/quorate/internal/stats"
+)
+
+const (
+	// defaultTimeout bounds a request to other members whose context has no deadline.
+	defaultTimeout = engine.ReplyWaitMin
+	// callTimeMax bounds how long a call is retried. Replies are cached for an hour, and nothing
+	// may be sent again after that.
+	callTimeMax = 30 * time.Minute
+	// chunkBytesMax bounds the calls of one attempt. It fits a frame between nodes.
+	chunkBytesMax = 4 << 20
+	// leadersLostMax is how many leaders may be lost while they have a call without an id. The call
+	// may be the reason, and must not end one leader after the other.
+	leadersLostMax = 2
+)
+
+// retryPauses separates the attempts at a call. A change of leader ends a pause early.
+var retryPauses = backoff.Schedule{Min: 10 * time.Millisecond, Max: 200 * time.Millisecond}
+
+// Execute implements quorate.Executor; see node.Node.Execute.
+func (r *Replica) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
+	calls = internal.ResolveCalls(r.config.Service, calls)
+	return internal.WithOldFields(internal.WithTypes(r.config.Service, calls, r.execute(ctx, calls)))
+}
+
+func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []quorate.Reply) {
+	if internal.IsWatch(r.config.Service, calls) {
+		return r.executeWatch(ctx, calls)
+	}
+	if anyWrites(r.config.Service, calls) && r.machine.Guard().Reenters() {
+		return refuse(len(calls), usercode.ErrReentry)
+	}
+	if internal.Waits(calls) {
+		return r.executeWaiting(ctx, calls)
+	}
+	began, api := time.Now(), stats.SourceOf(ctx).API
+	defer func() { r.counters.calls(api, calls, replies, began) }()
+	if !r.calls.add() {
+		return refuse(len(calls), closed())
+	}
+	defer r.calls.remove()
+	calls, valid, invalid := r.admit(ctx, calls) // first: a context with a shared deadline may have another origin
+	ctx, cancel := r.withDeadline(ctx)
+	defer cancel()
+	replies, final := r.router.Load().executeHere(ctx, valid)
+	if !final {
+		valid, numbers := r.identify(&r.sessions, valid)
+		defer r.endCalls(&r.sessions, numbers)
+		replies = r.executeWithRetry(ctx, valid)
+	}
+	return internal.Interrupted(ctx, r.recall(ctx, calls, invalid.Merge(replies)))
+}
+
+// admit returns calls with what their context says about them, and separates the valid ones as check does.
+func (r *Replica) admit(ctx context.Context, calls []quorate.Call) (all, valid []quorate.Call, invalid retry.Refused) {
+	calls = withOrigin(ctx, calls)
+	calls = r.withShapeRefusals(calls)
+	calls = withFence(r.config.Service, calls, r.fenceOf(ctx))
+	users := r.machine.Users()
+	validated := r.machine.Guard().Validate(r.config.Service, calls)
+	valid, invalid = check(r.config.Service, validated, func(call *quorate.Call) error { return r.rates.AdmitCall(users, call) })
+	return calls, valid, invalid
+}
+
+// withDeadline gives a context without a deadline one, and limits all others to callTimeMax.
+func (r *Replica) withDeadline(ctx context.Context) (context.Context, func()) {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return r.deadlines.Within(ctx, engine.ReplyWait(r.config.CallTimeout))
+	}
+	if time.Until(deadline) > callTimeMax {
+		return context.WithTimeout(ctx, callTimeMax)
+	}
+	return ctx, func() {}
+}
+
+// executeWithRetry executes calls in their order, with as many attempts as it takes until each call has
+// a final reply or ctx ends.
+func (r *Replica) executeWithRetry(ctx context.Context, calls []quorate.Call) []quorate.Reply {
+	attempts, leadersLost := r.policy.Start(calls), 0
+	var crashes retry.Crashes
+	for len(attempts.Pending()) > 0 {
+		changed, pending := r.changed(), attempts.Pending()
+		replies := r.attempt(ctx, pending[:chunk(pending)], changed)
+		crashes.Note(r.config.Service, pending, replies)
+		if slices.ContainsFunc(replies, leaderLost) {
+			leadersLost++
+		}
+		if attempts.Record(replies) && (leadersLost == leadersLostMax || leftToClient(&pending[len(replies)-1], replies[len(replies)-1]) ||
+			r.isFencedOff(internal.Raw(&pending[0]).Fence) || !r.pause(ctx, changed, retryPauses.After(attempts.Count()))) {
+			attempts.GiveUp()
+		}
+	}
+	return attempts.Replies()
+}
+
+// leftToClient reports whether the Go client, and not this node, must retry a refused call. To reclaim space may take
+// minutes, and meanwhile the call would block its connection, which also carries upkeep. Only the frames of that client
+// have a budget.
+func leftToClient(call *quorate.Call, reply quorate.Reply) bool {
+	return internal.Raw(call).Budget != nil && admission.IsReclaiming(reply.Err)
+}
+
+// attempt makes one attempt at calls.
+func (r *Replica) attempt(ctx context.Context, calls []quorate.Call, changed <-chan struct{}) []quorate.Reply {
+	if router := r.router.Load(); router != nil {
+		return router.route(ctx, calls, changed)
+	}
+	return refuse(len(calls), r.forming())
+}
+
+// chunk returns how many of the first calls fit one attempt.
+func chunk(calls []quorate.Call) int {
+	size := 0
+	for i := range calls {
+		if size += entry.CallSize(&calls[i]); i > 0 && size > chunkBytesMax || i == entry.CallsMax {
+			return i
+		}
+	}
+	return len(calls)
+}
+
+// The calls of one chunk must fit one batch.
+const _ = uint(chunkBytesMax - batch.BytesMax)
+
+// pause waits before calls are retried. It returns false if there is no time left, or no node.
+func (r *Replica) pause(ctx context.Context, changed <-chan struct{}, wait time.Duration) bool {
+	timer := time.NewTimer(wait)
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+	case <-r.retries.Done():
+	case <-changed:
+	case <-timer.C:
+	}
+	// While this node closes, the next leader answers the calls in flight.
+	return ctx.Err() == nil && r.retries.Err() == nil && (r.closing.Err() == nil || r.router.Load() != nil)
+}
+
+// changed is closed when there may be another leader. It is nil until Start.
+func (r *Replica) changed() <-chan struct{} {
+	if router := r.router.Load(); router != nil {
+		return router.group.Changed()
+	}
+	return nil
+}

@@ -1,0 +1,279 @@
+package replica
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/stats"
+	"github.com/quorate/quorate/internal/types/shape"
+)
+
+// Forwarded calls are a uvarint of the milliseconds until their deadline, their term (uvarint) and
+// the tag of the first (u64), both 0 if any leader may execute them, then entry.AppendCalls, and the
+// trace id if there is one. The reply is entry.AppendReplies. That is methodExecute, and forward_shapes.go has
+// the form that names their shapes.
+
+const (
+	// forwardedBytesMax bounds the replies to forwarded calls, below what a frame carries.
+	forwardedBytesMax = 24 << 20
+	// droppedBytesMax is more than the error takes that replaces a reply which does not fit: a
+	// code, a sentence and an index.
+	droppedBytesMax = 128
+)
+
+// Even if no reply fits, their errors do.
+const _ = uint(forwardedBytesMax - entry.CallsMax*droppedBytesMax)
+
+// forward sends calls to the leader, or the first of them. They are not waited for once there may be another
+// leader: this one may be paused. If they may not be repeated, the log then has their replies.
+func (r *router) forward(ctx context.Context, leader transport.Member, calls []quorate.Call, changed <-chan struct{}) (replies []quorate.Reply) {
+	for i := range calls {
+		// The leader may return this much, and the message to the client must then hold it.
+		if budget := internal.Raw(&calls[i]).Budget; budget != nil && budget.Left() < forwardedBytesMax {
+			return refuse(len(calls), budget.Full)
+		}
+	}
+	defer func() {
+		for i := range replies {
+			r.counters.Forwarded[outcomeOf(replies[i].Err, true)].Add(1)
+		}
+	}()
+	if r.repeatable(calls) {
+		return r.send(ctx, leader, calls, sentCalls{later: changed})
+	}
+	sent := r.track(calls)
+	replies = r.send(ctx, leader, calls, sent)
+	if slices.ContainsFunc(replies, retry.Lost) {
+		r.findLost(ctx, sent, replies)
+	}
+	return replies
+}
+
+// repeatable reports whether all calls may be sent again after their replies were lost.
+func (r *router) repeatable(calls []quorate.Call) bool {
+	for i := range calls {
+		if !r.policy.Repeatable(&calls[i]) {
+			return false
+		}
+	}
+	return true
+}
+
+// requestBytesUsual holds a request with a small call.
+const requestBytesUsual = 192
+
+// send sends the first calls that have the same shapes to the leader, and returns its replies.
+func (r *router) send(ctx context.Context, leader transport.Member, calls []quorate.Call, sent sentCalls) []quorate.Reply {
+	calls, shapes := r.shapes.leading(calls)
+	current := leaderTerm{leader.ID, r.group.Term.Index()}
+	older := r.shapes.isOlder(current)
+	left, err := appendTimeLeft(ctx)
+	if older && err == nil {
+		calls, err = r.readableByOlder(calls, shapes)
+	}
+	if err != nil {
+		return refuse(len(calls), err)
+	}
+	method, body := methodExecute, make([]byte, 0, requestBytesUsual)
+	if !older {
+		method, body = methodExecuteShaped, appendShapesHeader(body, shapes)
+	}
+	body = binary.LittleEndian.AppendUint64(binary.AppendUvarint(append(body, left...), sent.term), sent.tag)
+	body = append(entry.AppendCalls(body, calls), stats.SourceOf(ctx).Trace...)
+	began := time.Now()
+	answer, err := callLeader(ctx, r.port, leader, transport.Calls, method, body, sent.later)
+	if err == nil && len(answer) == 0 && !older {
+		answer, err = callLeader(ctx, r.port, leader, transport.Calls, method, withShapes(body, shapes), sent.later)
+	}
+	if err != nil && transport.IsNotServed(err, transport.Calls, methodExecuteShaped) {
+		r.shapes.older.Store(new(current))
+		return r.send(ctx, leader, calls, sent)
+	}
+	return r.readReplies(calls, answer, r.withSuspect(ctx, leader, began, err))
+}
+
+// readReplies returns the replies to forwarded calls from the results of callLeader.
+func (r *router) readReplies(calls []quorate.Call, answer []byte, err error) []quorate.Reply {
+	if err != nil {
+		failure := r.unanswered(calls, !errors.Is(err, transport.ErrUnsent), err)
+		if lost, ok := err.(lostRequest); ok {
+			failure = internal.WithCause(failure, lost.leader)
+		}
+		return refuse(len(calls), failure)
+	}
+	replies, err := entry.ReadReplies(answer)
+	if err == nil && len(replies) != len(calls) {
+		err = fmt.Errorf("received %d replies to %d calls", len(replies), len(calls))
+	}
+	if err != nil {
+		return refuse(len(calls), r.unanswered(calls, true, err))
+	}
+	for i := range replies {
+		if budget := internal.Raw(&calls[i]).Budget; budget != nil {
+			budget.Take(replies[i].Value.Size())
+		}
+		if call := &calls[i]; internal.HoldReply(call, &replies[i]) {
+			continue
+		} else if replies[i].Err = internal.ErrNoMemory; writes(r.service, call) {
+			replies[i].Err = internal.ErrReplyLost
+		}
+		replies[i] = quorate.Reply{Err: replies[i].Err}
+	}
+	return replies
+}
+
+// unanswered returns the error of calls that were forwarded and not answered.
+func (r *router) unanswered(calls []quorate.Call, sent bool, err error) error {
+	if sent && anyWrites(r.service, calls) {
+		return retry.Unknown(err.Error())
+	}
+	return quorate.Errorf(quorate.CodeUnavailable, "the leader did not answer: %v", err)
+}
+
+// appendTimeLeft returns the beginning of a request to the leader: the milliseconds until the
+// deadline of ctx, which has one.
+func appendTimeLeft(ctx context.Context) ([]byte, error) {
+	deadline, _ := ctx.Deadline()
+	left := time.Until(deadline)
+	if left <= 0 || ctx.Err() != nil {
+		return nil, quorate.Errorf(quorate.CodeUnavailable, "the deadline passed before the call could be forwarded to the leader")
+	}
+	return binary.AppendUvarint(nil, uint64(max(left.Milliseconds(), 1))), nil
+}
+
+// readTimeLeft reads what appendTimeLeft wrote.
+func readTimeLeft(body []byte) (left time.Duration, rest []byte, err error) {
+	ms, size := binary.Uvarint(body)
+	if size <= 0 {
+		return 0, nil, errors.New("truncated request")
+	}
+	return time.Duration(min(ms, uint64(callTimeMax.Milliseconds()))) * time.Millisecond, body[size:], nil
+}
+
+var errLeaderChanged = errors.New("the leader changed during the request")
+
+// callLeader calls a method of the leader and waits for the reply, until ctx ends or changed is
+// closed.
+func callLeader(ctx context.Context, port *transport.Transport, leader transport.Member, class transport.Class,
+	method transport.Method, body []byte, changed <-chan struct{}) ([]byte, error) {
+	answer, err := port.CallUntil(ctx, changed, leader, class, method, body)
+	if errors.Is(err, transport.ErrStopped) && !errors.Is(err, transport.ErrUnsent) {
+		err = errLeaderChanged
+	}
+	return answer, err
+}
+
+// serveExecute serves the calls of a node that tells no shapes.
+func (r *Replica) serveExecute(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
+	r.serveCalls(from, shape.Untold, body, reply)
+}
+
+// serveCalls executes calls that another node forwarded, if this node leads. It does not forward
+// them again.
+func (r *Replica) serveCalls(from transport.Member, shapes *shape.Calls, body []byte, reply func([]byte, error)) {
+	if !r.calls.run(func(ctx context.Context) { reply(r.executeForwarded(ctx, from, shapes, body), nil) }) {
+		calls, _, _, _ := readForwarded(body)
+		reply(entry.AppendReplies(nil, refuse(max(len(calls), 1), closed())), nil)
+	}
+}
+
+func readForwarded(body []byte) (calls []quorate.Call, left time.Duration, trace string, err error) {
+	left, body, err = readTimeLeft(body)
+	if err != nil {
+		return nil, 0, "", err
+	}
+	term, size := binary.Uvarint(body)
+	if size <= 0 || len(body) < size+8 {
+		return nil, 0, "", errors.New("truncated request")
+	}
+	tag := binary.LittleEndian.Uint64(body[size:])
+	calls, rest, err := entry.ReadCalls(body[size+8:])
+	if err == nil && len(rest) > 0 && len(rest) != stats.TraceBytes {
+		err = fmt.Errorf("%d trailing bytes after the last call", len(rest))
+	}
+	for i := range calls {
+		raw := internal.Raw(&calls[i])
+		raw.Term, raw.Tag = term, tag+uint64(i)
+	}
+	return calls, left, string(rest), err
+}
+
+// executeForwarded executes calls as the leader and returns the encoded replies. The caller may
+// give up meanwhile, but its calls are in the log.
+func (r *Replica) executeForwarded(ctx context.Context, from transport.Member, shapes *shape.Calls, body []byte) []byte {
+	began := time.Now()
+	calls, left, trace, err := readForwarded(body)
+	if err != nil {
+		return entry.AppendReplies(nil, refuse(1, quorate.Errorf(quorate.CodeInternal, "read calls: %v", err)))
+	}
+	if trace != "" {
+		ctx = stats.WithSource(ctx, stats.Source{API: stats.Peer, Trace: trace})
+	}
+	ctx, cancel := context.WithTimeout(ctx, left)
+	defer cancel()
+	replies := r.answerForwarded(ctx, from, shapes, calls, (*router).routeForwarded)
+	r.counters.calls(stats.Peer, calls, replies, began)
+	return appendForwarded(replies, anyWrites(r.config.Service, calls))
+}
+
+// errMessageFull makes a node of any release forward the remaining calls again.
+var errMessageFull = quorate.Errorf(quorate.CodeUnavailable, "earlier replies have filled the message from the leader; try again")
+
+// answerForwarded checks the calls of another node, and passes the valid ones to route.
+func (r *Replica) answerForwarded(ctx context.Context, from transport.Member, shapes *shape.Calls, calls []quorate.Call,
+	route func(*router, context.Context, []quorate.Call) []quorate.Reply) []quorate.Reply {
+	router := r.router.Load()
+	if router == nil {
+		return refuse(len(calls), notLeader())
+	}
+	budget := new(engine.ReplyBudget)
+	budget.Init(forwardedBytesMax, len(calls), errMessageFull)
+	for i := range calls {
+		raw := internal.Raw(&calls[i])
+		raw.Shapes = shapes
+		raw.Budget = budget
+		if op, ok := internal.Lookup(r.config.Service, &calls[i]); ok {
+			internal.Bind(op, &calls[i]) // admission classifies a call by its operation
+		}
+		raw.Refusal = r.machine.CheckCall(&calls[i])
+	}
+	// The other node checked them, perhaps with another release of the service.
+	supported, older := router.supported(calls)
+	if older != nil {
+		// Last, so that the sender learns from the reply which operation is new before it leads.
+		defer router.group.Suggest(raftgroup.ReasonUnknownOperation, from.ID)
+	}
+	valid, invalid := check(r.config.Service, r.machine.Guard().Validate(r.config.Service, calls[:supported]), nil)
+	replies := invalid.Merge(route(router, ctx, valid))
+	return r.recall(ctx, calls, append(replies, refuse(len(calls)-supported, older)...))
+}
+
+// appendForwarded encodes replies. From the first reply on that does not fit, they are replaced by
+// an error. That happens to queries: the results of commands have a budget.
+func appendForwarded(replies []quorate.Reply, writes bool) []byte {
+	body := entry.AppendReplies(nil, replies)
+	if len(body) <= forwardedBytesMax {
+		return body
+	}
+	size, fit := 0, 0
+	for size += len(entry.AppendReply(nil, replies[0])); size+droppedBytesMax*(len(replies)-fit) <= forwardedBytesMax; fit++ {
+		size += len(entry.AppendReply(nil, replies[fit+1]))
+	}
+	dropped := quorate.Errorf(quorate.CodeTooLarge, "the reply is too large to be sent through another node")
+	dropped.OutcomeUnknown = writes
+	for i := fit; i < len(replies); i++ {
+		replies[i] = quorate.Reply{Revision: replies[i].Revision, Err: dropped}
+	}
+	return entry.AppendReplies(nil, replies)
+}

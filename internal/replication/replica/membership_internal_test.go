@@ -1,0 +1,123 @@
+package replica
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+// seatsOf reads members from a line: each is a letter for its id, and then
+//
+//	v  votes
+//	l  is a learner that has not caught up
+//	s  is a learner that has
+//	-  has not answered for a minute
+//	?  has not answered yet
+//	~  answers, but cannot serve
+//	r  another member has taken its place
+//	R  the same, and that one votes
+//
+// The first one is the leader.
+func seatsOf(line string) (seats []seat) {
+	for _, text := range strings.Fields(line) {
+		s := seat{id: transport.NodeID(text[:1]), answers: true}
+		for _, c := range text[1:] {
+			switch c {
+			case 'v':
+				s.voter, s.caughtUp = true, true
+			case 's':
+				s.caughtUp = true
+			case '-':
+				s.silent, s.answers = time.Minute, false
+			case '?':
+				s.answers = false
+			case '~':
+				s.notReady = "it is catching up"
+			case 'r':
+				s.replaced = true
+			case 'R':
+				s.replaced, s.succeeded = true, true
+			}
+		}
+		seats = append(seats, s)
+	}
+	return seats
+}
+
+func TestMembership_Next(t *testing.T) {
+	never := -time.Second
+	for _, tt := range []struct {
+		name, members string
+		replaceAfter  time.Duration
+		want          change
+	}{
+		{"alone", "av", never, change{}},
+		{"a learner", "av bl", never, change{}},
+		{"a second voter", "av bs", never, change{promote: "b"}},
+		{"a third voter", "av bv cs ds", never, change{promote: "c"}},
+		{"a fourth member stands by", "av bv cv ds", never, change{}},
+		{"a fifth member is catching up", "av bv cv ds el", never, change{}},
+		{"two more voters: the first", "av bv cv ds es", never, change{promote: "d"}},
+		{"two more voters: the second", "av bv cv dv es", never, change{promote: "e"}},
+		{"a silent standby is not promoted", "av bv cv ds es-", never, change{}},
+		{"a learner that does not answer", "av bs-", never, change{}},
+		{"two more voters, but a voter is away", "av bv cv? ds es", never, change{}},
+		{"nine voters are enough", "av bv cv dv ev fv gv hv iv js ks", never, change{}},
+
+		{"a silent voter without a standby", "av bv cv-", time.Second, change{}},
+		{"a silent voter, and a learner that is catching up", "av bv cv- dl", time.Second, change{}},
+		{"a silent voter and a standby", "av bv cv- ds", time.Second, change{remove: "c"}},
+		{"a silent voter and a standby, too early", "av bv cv- ds", time.Hour, change{}},
+		{"a silent voter and a standby, never", "av bv cv- ds", never, change{}},
+		{"a successor replaces its own predecessor", "av bv cv dv- ev-r fs", time.Second, change{remove: "e"}},
+		{"a successor waits for its own predecessor", "av bv cv dv- ev?r fs", time.Second, change{}},
+		{"also if that has only just failed", "av bv cv dv- evr fs", time.Second, change{}},
+		{"a successor and a standby", "av bv cv dv- ev?r fs gs", time.Second, change{remove: "d"}},
+		{"the second half of a replacement", "av bv ds", never, change{promote: "d"}},
+		{"a standby that cannot serve replaces no voter", "av bv cv- ds~", time.Second, change{}},
+		{"a member that cannot serve gets no vote", "av bv cs~ ds", never, change{promote: "d"}},
+		{"the majority would need a voter that cannot serve", "av bv~ cv- ds", time.Second, change{}},
+		{"no majority would be left", "av bv- cv- dv- ev es", time.Second, change{}},
+
+		{"a new leader has not heard from the others", "av bv? cv- ds", time.Second, change{}},
+		{"the second of two waits until the first is replaced", "av bv cv dv- es", time.Second, change{promote: "e"}},
+
+		{"another node took the place of a voter", "av bv cv-r ds", never, change{remove: "c"}},
+		{"and votes already", "av bv cv dv ev-R", never, change{remove: "e"}},
+		{"and is catching up", "av bv cv-r dl", never, change{}},
+		{"a voter that answers keeps its place", "av bv cvr ds", never, change{}},
+		{"another node took the place of a learner", "av bv cv dl-r el", never, change{remove: "d"}},
+		{"a silent learner stays", "av bv cv dl-", time.Second, change{}},
+	} {
+		m := &membership{timeout: time.Second, config: Members{ReplaceAfter: tt.replaceAfter}}
+		if got := m.next(seatsOf(tt.members)); got != tt.want {
+			t.Errorf("%s: %s: got %+v, want %+v", tt.name, tt.members, got, tt.want)
+		}
+	}
+}
+
+func TestGoal_Next(t *testing.T) {
+	const timeout = time.Second
+	began := time.Unix(1000, 0)
+	g := goal{}.next(0, 100, began, timeout)
+	if g.met || g.index != 100 {
+		t.Errorf("the first goal is %+v", g)
+	}
+	if g = g.next(99, 150, began.Add(timeout/2), timeout); g.met || g.index != 100 {
+		t.Errorf("a learner that lacks an entry: %+v", g)
+	}
+	if late := g.next(100, 200, began.Add(2*timeout), timeout); late.met || late.index != 200 {
+		t.Errorf("a learner that was late: %+v", late)
+	}
+	if g = g.next(100, 200, began.Add(timeout), timeout); !g.met || g.index != 200 {
+		t.Errorf("a learner that was in time: %+v", g)
+	}
+	if g = g.next(150, 300, began.Add(timeout+timeout/2), timeout); !g.met {
+		t.Errorf("a learner that has time left for the next goal: %+v", g)
+	}
+	if g = g.next(150, 300, began.Add(3*timeout), timeout); g.met {
+		t.Errorf("a learner that fell behind: %+v", g)
+	}
+}

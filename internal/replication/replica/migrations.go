@@ -1,0 +1,194 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/replication/leaderjob"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/state/statemachine"
+	"github.com/quorate/quorate/internal/types/schema"
+)
+
+const (
+	// migrationLevel is the cluster level from which a migration can begin. Release v0.2.0 would ignore it.
+	migrationLevel = 2
+	// askVotersInterval is how often the voters are asked whether a migration can begin.
+	askVotersInterval = 100 * time.Millisecond
+	// askVotersTimeout is how long a voter has to answer. One that does not counts as stopped.
+	askVotersTimeout = time.Second
+)
+
+// migrator begins migrations and makes their steps while this node leads.
+type migrator struct {
+	*proposer
+	service   *quorate.Service
+	port      *transport.Transport
+	self      transport.NodeID
+	log       *slog.Logger
+	rehearser *rehearser
+	// reportShapes is Replica.ReportShapes.
+	reportShapes func()
+}
+
+// jobs is a leaderjob.Source with a job for each table whose migration has begun, and one for all that wait.
+func (m migrator) jobs() (jobs []leaderjob.Job, changed <-chan struct{}) {
+	changed = m.machine.ShapesChanged()
+	for _, task := range declaredTasks(m.machine) {
+		if task.Phase == schema.Waiting {
+			jobs = append(jobs, leaderjob.Job{ID: rehearsalJob, Step: m.begin, Urgent: true})
+			continue
+		}
+		jobs = append(jobs, leaderjob.Job{
+			ID:   leaderjob.ID{Kind: leaderjob.Migration, Name: task.Table},
+			Step: func(ctx context.Context) (leaderjob.Result, error) { return m.advance(ctx, task.Table) },
+		})
+	}
+	return jobs, changed
+}
+
+// declaredTasks returns the unfinished migrations that this release can advance.
+func declaredTasks(machine *statemachine.Machine) []schema.Task {
+	if len(machine.ShapeConflicts()) > 0 {
+		return nil // the node is about to stop
+	}
+	return slices.DeleteFunc(machine.Migrations(), func(task schema.Task) bool {
+		_, declared := machine.Release().Tables[task.Table]
+		return !declared
+	})
+}
+
+// advance makes one step of the migration of a table.
+func (m migrator) advance(ctx context.Context, table string) (leaderjob.Result, error) {
+	tasks := declaredTasks(m.machine)
+	at := slices.IndexFunc(tasks, func(task schema.Task) bool { return task.Table == table && task.Phase != schema.Waiting })
+	if at < 0 {
+		return leaderjob.Result{Finished: true}, nil
+	}
+	log := m.log.With("table", table)
+	result := leaderjob.Result{Progress: leaderjob.Progress{Phase: string(tasks[at].Phase), Done: tasks[at].Done}}
+	return result, m.step(ctx, table, log)
+}
+
+func (m migrator) step(ctx context.Context, table string, log *slog.Logger) error {
+	step := new(statemachine.MigrationStep)
+	if err := m.commit(ctx, step.Call(m.service, table)); err != nil {
+		return err
+	}
+	logDuplicates(log, step.Duplicates)
+	if step.Finished {
+		log.Info("migration has finished", "count", step.Done)
+	}
+	return nil
+}
+
+// begin begins the waiting migrations if the voters and the rehearsal allow it. While this node leads, no row is stored in
+// their tables, so the result of the rehearsal holds for the rest of its term.
+func (m migrator) begin(ctx context.Context) (leaderjob.Result, error) {
+	result := leaderjob.Result{Progress: leaderjob.Progress{Phase: string(schema.Waiting)}, Wait: askVotersInterval, Wake: m.machine.ShapesChanged()}
+	term, err := m.group.LeaderTerm()
+	tasks := waitingTasks(m.machine)
+	if err != nil || len(tasks) == 0 {
+		return leaderjob.Result{Finished: true}, err
+	}
+	if !m.mayBegin(ctx) {
+		return result, m.publish(ctx, term, nil)
+	}
+	asked := time.Now()
+	failure, err := m.rehearser.result(ctx, tasks)
+	switch {
+	case err != nil:
+		return leaderjob.Result{}, err
+	case time.Since(asked) > askVotersInterval && !m.mayBegin(ctx): // a node was rolled back meanwhile
+		return result, nil
+	case failure.Err() != nil:
+		failure.Term = term
+		return result, cmp.Or(m.publish(ctx, term, &failure), failure.Err())
+	}
+	m.reportShapes() // a small table may be moved before anyone waits for this node to be ready
+	if err := m.commit(ctx, m.machine.BeginMigrations(term)); err != nil {
+		return result, err
+	}
+	for _, task := range tasks {
+		m.log.Info("migration has begun; a release without it can no longer run", "table", task.Table)
+	}
+	return result, nil
+}
+
+// publish stores the failure of a rehearsal, which allows repairs. nil withdraws it, and leaves the writes to the older release.
+func (m migrator) publish(ctx context.Context, term uint64, failure *schema.Failure) error {
+	if failure.Equal(m.machine.FailedRehearsal()) {
+		return nil
+	}
+	return m.commit(ctx, m.machine.StoreFailure(term, failure))
+}
+
+func (m migrator) commit(ctx context.Context, call quorate.Call) error {
+	return m.batch.Do(ctx, []quorate.Call{call})[0].Err
+}
+
+// mayBegin reports whether the waiting migrations can begin without stopping a voter that answers.
+func (m migrator) mayBegin(ctx context.Context) bool {
+	records, _ := json.Marshal(schema.Begun(m.machine.RecordedSchema(), m.machine.Release())) // shapes always have a form in JSON
+	return m.askVoters(ctx, records) && m.machine.Meta().Level() >= migrationLevel
+}
+
+// askVoters reports whether a majority of the voters can run with some records, and none answers that it cannot. Such a
+// voter is suggested as the leader if a call needs the older release.
+func (m migrator) askVoters(ctx context.Context, records []byte) bool {
+	ctx, cancel := context.WithTimeout(ctx, askVotersTimeout)
+	defer cancel()
+	wanted := sync.OnceValue(m.machine.OlderReleaseWanted)
+	var asking sync.WaitGroup
+	var able, older atomic.Int32
+	voters := slices.DeleteFunc(m.group.Members(), func(member raftgroup.Member) bool { return !member.Voter })
+	for _, member := range voters {
+		asking.Go(func() {
+			var err error
+			if member.ID != m.self {
+				_, err = m.port.Call(ctx, member.Member, transport.Calls, methodCanRun, records)
+			}
+			if _, refused := errors.AsType[*transport.RemoteError](err); refused { // v0.2.0 refuses the method
+				older.Add(1)
+				if wanted() {
+					m.group.Suggest(raftgroup.ReasonMigration, member.ID)
+				}
+			} else if err == nil {
+				able.Add(1)
+			}
+		})
+	}
+	asking.Wait()
+	return older.Load() == 0 && int(able.Load()) > len(voters)/2
+}
+
+// serveCanRun replies with an error if this release conflicts with the records in the request, which are JSON.
+func (r *Replica) serveCanRun(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+	records, err := decodeSchema(body)
+	if err == nil {
+		err = statemachine.ShapeError(records.Conflicts(r.machine.Release()))
+	}
+	reply(nil, err)
+}
+
+// Migrations returns the migrations that are unfinished in the state of this node, and why their rehearsal has failed.
+func (r *Replica) Migrations() ([]schema.Task, *schema.Failure) {
+	if !r.calls.add() {
+		return nil, nil
+	}
+	defer r.calls.remove()
+	tasks := r.machine.Migrations()
+	if len(tasks) == 0 {
+		return nil, nil
+	}
+	return tasks, r.machine.FailedRehearsal()
+}

@@ -1,0 +1,72 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/test/memnet"
+)
+
+// A leader of release v0.2.0 serves only methodReadIndex. It is offered the other method once in each term.
+func TestReader_RequestReadIndex_FromEachRelease(t *testing.T) {
+	for _, c := range []struct {
+		served []transport.Method
+		want   []string
+	}{
+		{[]transport.Method{methodReadIndex}, []string{"13 []", "13 []", "13 []"}},
+		{[]transport.Method{methodReadIndex, methodReadIndexInTerm}, []string{"29 [7]", "29 [7]", "29 [172 2]"}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			network, cluster := memnet.New(), transport.NewClusterID()
+			leader, follower := transport.Member{ID: "0000000000000001", Addr: "a:1"}, transport.Member{ID: "0000000000000002", Addr: "b:1"}
+			listener, err := network.Listen(leader.Addr)
+			if err != nil {
+				t.Fatal(err)
+			}
+			server := transport.New(transport.Config{
+				Listener: listener, Dial: network.Host("a").Dial, Group: 1,
+				Self: func() (transport.ClusterID, transport.Member) { return cluster, leader },
+			})
+			for _, method := range c.served {
+				server.Handle(transport.Control, method, func(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+					reply(fmt.Appendf(nil, "%d %d", method, body), nil)
+				})
+			}
+			server.Start()
+			defer server.Close()
+			r := &reader{port: transport.New(transport.Config{
+				Dial: network.Host("b").Dial, Group: 1,
+				Self: func() (transport.ClusterID, transport.Member) { return cluster, follower },
+			})}
+			defer r.port.Close()
+			var got []string
+			for _, term := range []uint64{7, 7, 300} {
+				body, err := r.requestReadIndex(t.Context(), leader, term, nil)
+				if err != nil {
+					t.Fatal(err)
+				}
+				got = append(got, string(body))
+			}
+			if !slices.Equal(got, c.want) {
+				t.Errorf("the leader got %q, want %q", got, c.want)
+			}
+			if older := r.older.Load(); (older != nil && *older == leaderTerm{leader.ID, 300}) != (len(c.served) == 1) {
+				t.Errorf("the older leader is %v", older)
+			}
+		})
+	}
+}
+
+func TestReplica_ServeReadIndexInTerm_RefusesOtherBodies(t *testing.T) {
+	for _, body := range [][]byte{nil, {0x80}, {7, 0}} {
+		var refusal error
+		new(Replica).serveReadIndexInTerm(t.Context(), transport.Member{}, body, func(_ []byte, err error) { refusal = err })
+		if refusal == nil {
+			t.Errorf("the request %v was not refused", body)
+		}
+	}
+}

@@ -1,0 +1,181 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/replication/leaderjob"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/state/feed"
+	"github.com/quorate/quorate/internal/state/statemachine"
+	"github.com/quorate/quorate/internal/types/index"
+	"github.com/quorate/quorate/internal/types/schema"
+)
+
+// router makes one attempt at calls: from the state of this node, in the log if it leads, or by
+// forwarding them to the leader. It exists once the node is in a cluster.
+type router struct {
+	service   *quorate.Service
+	policy    *retry.Policy
+	port      *transport.Transport
+	group     *raftgroup.Group
+	reader    *reader
+	proposer  *proposer
+	jobs      *leaderjob.Runner
+	feed      *feed.Feed
+	transfers *transferReasons
+	members   *membership
+	counters  counters
+	shapes    *forwardedShapes
+	// tags numbers forwarded calls. It begins anywhere, so that calls of other nodes have other
+	// numbers.
+	tags atomic.Uint64
+}
+
+// route executes queries on the state of this node, and all other calls on the leader.
+// Changed is closed when there may be another leader.
+func (r *router) route(ctx context.Context, calls []quorate.Call, changed <-chan struct{}) []quorate.Reply {
+	if anyWrites(r.service, calls) {
+		if err := r.group.Stall.Err(); err != nil {
+			return refuse(len(calls), err)
+		}
+		if r.group.IsLeader() {
+			return r.proposer.execute(ctx, calls)
+		}
+		if internal.Raw(&calls[0]).Fence != 0 {
+			return refuse(len(calls), statemachine.ErrDeposed)
+		}
+		leader := r.group.Leader()
+		if leader.ID == "" {
+			return refuse(len(calls), r.noLeader())
+		}
+		replies := r.forward(ctx, leader, calls, changed)
+		r.transfers.noteForwarded(calls, replies)
+		return replies
+	}
+	replies, err := r.reader.read(ctx, calls)
+	if errors.Is(err, errBehind) || err == raftgroup.ErrDamaged || slices.ContainsFunc(replies, needsOtherRelease) {
+		if leader := r.group.Leader(); leader.ID != "" && !r.group.IsLeader() {
+			return blockFailedPolls(calls, r.forward(ctx, leader, calls, changed))
+		}
+	}
+	if err != nil {
+		return refuse(len(calls), err)
+	}
+	return replies
+}
+
+// blockFailedPolls treats each forwarded poll that has failed as blocked, because the leader's reply does not tell.
+func blockFailedPolls(calls []quorate.Call, replies []quorate.Reply) []quorate.Reply {
+	for i, reply := range replies {
+		if internal.Raw(&calls[i]).Polls && reply.Err != nil && retry.Decided(reply) {
+			replies[i].Err = quorate.Blocked(reply.Err)
+		}
+	}
+	return replies
+}
+
+// needsOtherRelease reports whether the leader's release may answer a query that this release cannot.
+func needsOtherRelease(reply quorate.Reply) bool {
+	return needsOlderRelease(reply) || index.UnknownToLeader(reply.Err)
+}
+
+// needsOlderRelease reports whether a query waits for a migration that has not begun. The leader either runs the
+// older release, or transfers its leadership to that.
+func needsOlderRelease(reply quorate.Reply) bool {
+	return reply.Err != nil && schema.NotBegun(reply.Err)
+}
+
+// executeHere executes a single command that is to take effect once without giving it an id, if this node leads: it
+// learns the outcome from its own state. If the reply is not final, the command was surely not applied. r may be nil.
+func (r *router) executeHere(ctx context.Context, calls []quorate.Call) (replies []quorate.Reply, final bool) {
+	if r == nil || len(calls) != 1 || !internal.Raw(&calls[0]).Once || calls[0].ID != "" || !writes(r.service, &calls[0]) ||
+		!r.group.IsLeader() || r.group.Stall.Err() != nil {
+		return nil, false
+	}
+	replies = r.proposer.execute(ctx, calls)
+	reply := replies[0]
+	return replies, quorate.CodeOf(reply.Err) != quorate.CodeUnavailable || reply.Revision != 0 || internal.OutcomeUnknown(reply.Err)
+}
+
+// routeForwarded executes calls that another node forwarded, if this node leads. Queries without a
+// command among them are executed on the state once this node is confirmed as the leader; with one,
+// all of them are executed in their order.
+func (r *router) routeForwarded(ctx context.Context, calls []quorate.Call) []quorate.Reply {
+	switch {
+	case !r.group.IsLeader():
+		return refuse(len(calls), notLeader())
+	case anyWrites(r.service, calls):
+		return r.proposer.execute(ctx, calls)
+	}
+	return r.reader.readOnLeader(ctx, calls)
+}
+
+// supported returns how many of the first calls that another node forwarded this release of the
+// service supports, and the error of the call after them. The other node has checked the calls:
+// what this node does not know is newer, and not wrong. So they are to be retried, and soon on the
+// node that supports them: it gets the leadership.
+func (r *router) supported(calls []quorate.Call) (int, error) {
+	for i := range calls {
+		op, ok := internal.Lookup(r.service, &calls[i])
+		if raw := internal.Raw(&calls[i]); raw.Refusal != nil || ok && !internal.Signature(op).Newer(raw.Args) {
+			continue
+		}
+		return i, quorate.Errorf(quorate.CodeUnavailable, olderLeaderText+", which does not know this form of %.64q yet", internal.QualifiedName(&calls[i]))
+	}
+	return len(calls), nil
+}
+
+func anyWrites(service *quorate.Service, calls []quorate.Call) bool {
+	for i := range calls {
+		if writes(service, &calls[i]) {
+			return true
+		}
+	}
+	return false
+}
+
+// writes returns true for a command. It takes a pointer, because a copy of a call would be
+// allocated.
+func writes(service *quorate.Service, call *quorate.Call) bool {
+	op, ok := internal.Lookup(service, call)
+	return ok && op.Writes()
+}
+
+// refuse returns n replies with one error.
+func refuse(n int, err error) []quorate.Reply {
+	replies := make([]quorate.Reply, n)
+	for i := range replies {
+		replies[i].Err = err
+	}
+	return replies
+}
+
+func closed() *quorate.Error { return quorate.Errorf(quorate.CodeUnavailable, "the node is closing") }
+
+// forming returns the error of a replica that has not been started.
+func (r *Replica) forming() *quorate.Error {
+	return quorate.Errorf(quorate.CodeUnavailable, "%s", r.config.Waiting())
+}
+
+// noLeader returns an error that names the members that do not answer, or the leader that this node does not hear.
+func (r *router) noLeader() *quorate.Error {
+	if leader := r.members.config.Unheard(); leader != "" {
+		return quorate.Errorf(quorate.CodeUnavailable, "the leader %s does not reach this node: check the network and --advertise", leader)
+	}
+	missing := r.members.config.Missing()
+	if missing == "" {
+		missing = "an election is under way"
+	}
+	return quorate.Errorf(quorate.CodeUnavailable, "there is no leader: %s", missing)
+}
+
+func notLeader() *quorate.Error {
+	return quorate.Errorf(quorate.CodeUnavailable, "the node that the call was forwarded to is not the leader")
+}

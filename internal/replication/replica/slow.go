@@ -1,0 +1,76 @@
+package replica
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/replication/batch"
+	"github.com/quorate/quorate/internal/stats"
+)
+
+const (
+	// slowMin is how long calls take that are logged.
+	slowMin = 100 * time.Millisecond
+	// slowInterval is the least time between two lines.
+	slowInterval = 500 * time.Millisecond
+)
+
+// slowLog logs slow calls, with what took the time. The zero value of its fields is ready, except log.
+type slowLog struct {
+	log *slog.Logger
+
+	// mu guards the fields below.
+	mu   sync.Mutex
+	next time.Time // when the next line may be written
+	more int       // slow calls since the last line
+}
+
+// phases is how long the calls of one log entry were executed and replicated.
+type phases struct {
+	executing, replicating time.Duration
+}
+
+// commands notes that commands took effect, or failed, after a time on the leader. The timing is that of their entry.
+func (s *slowLog) commands(ctx context.Context, calls []quorate.Call, total time.Duration, timing batch.Timing) {
+	if total < slowMin || len(calls) == 0 {
+		return
+	}
+	var p phases
+	switch {
+	case !timing.Submitted.IsZero():
+		p = phases{executing: timing.Submitted.Sub(timing.Began), replicating: time.Since(timing.Submitted)}
+	case !timing.Began.IsZero():
+		p.executing = time.Since(timing.Began)
+	}
+	s.write(ctx, calls, total, p)
+}
+
+// queries notes that queries were executed.
+func (s *slowLog) queries(ctx context.Context, calls []quorate.Call, total, executing time.Duration) {
+	if total >= slowMin && len(calls) > 0 {
+		s.write(ctx, calls, total, phases{executing: executing})
+	}
+}
+
+func (s *slowLog) write(ctx context.Context, calls []quorate.Call, total time.Duration, p phases) {
+	s.mu.Lock()
+	now := time.Now()
+	if now.Before(s.next) {
+		s.more++
+		s.mu.Unlock()
+		return
+	}
+	more := s.more
+	s.next, s.more = now.Add(slowInterval), 0
+	s.mu.Unlock()
+	ms := func(d time.Duration) int64 { return max(d, 0).Milliseconds() }
+	log := s.log
+	if trace := stats.SourceOf(ctx).Trace; trace != "" {
+		log = log.With("trace", trace)
+	}
+	log.Warn("a call was slow", "operation", calls[0].Name, "calls", len(calls), "ms", ms(total),
+		"waiting_ms", ms(total-p.executing-p.replicating), "executing_ms", ms(p.executing), "replicating_ms", ms(p.replicating), "more_slow_calls", more)
+}

@@ -1,0 +1,361 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/state/admission"
+	"github.com/quorate/quorate/internal/state/statemachine"
+	"github.com/quorate/quorate/internal/storage"
+)
+
+// A member whose disk is full stops, and disks of equal size are full at the same time. So each node watches its
+// own disk, and the leader asks the members for theirs (space_survey.go). It decides how much the state may grow, and
+// which members stand aside (space_plan.go). When a majority has no room left, the leader executes only what frees
+// space, upkeep, and a few small writes.
+
+const (
+	// spaceInterval is how often the free space is looked at, and spaceIntervalFull while a disk is
+	// full. While much is written that is more often, but not more than every spaceIntervalMin.
+	spaceInterval     = time.Second
+	spaceIntervalFull = 200 * time.Millisecond
+	spaceIntervalMin  = 10 * time.Millisecond
+	// reclaimPause is how long Reclaim rests unless much was deleted, relative to how long it
+	// took. reclaimAllPause is the same for ReclaimAll, which also rests for at least spaceInterval.
+	reclaimPause    = 4
+	reclaimAllPause = 20
+	// wasteRest is the least rest after deleted data was reclaimed on a disk with room, or on a full disk.
+	wasteRest = 5 * time.Second
+	// fullRestMax is the longest rest on a full disk, where a compaction may have spent hours waiting for space.
+	fullRestMax = time.Minute
+	// spaceStep is the least that may be written between two checks, and the headroom that a full
+	// disk must get before all calls are accepted again.
+	spaceStep = 1 << 20
+	// shortBacklogBytes is how much a member that is needed catches up without any free space. The current file of the
+	// log is allocated, so that usually fits; otherwise the node stops, and nothing was committed without it anyway.
+	shortBacklogBytes = 256 << 10
+	// snapshotKeepMax bounds what a snapshot must leave of the disk: twice what Pebble buffers while it is received.
+	snapshotKeepMax = 32 << 20
+)
+
+// space watches the free space.
+type space struct {
+	machine *statemachine.Machine
+	// group is set before run.
+	group *raftgroup.Group
+	room  raftgroup.Room
+	self  transport.Member
+	log   *slog.Logger
+	// segmentBytes is the size of the next file of the log, and deleteOldData is Config.DeleteOldData.
+	segmentBytes  int64
+	deleteOldData func() (bool, error)
+	// survey belongs to run, except for its field patient.
+	survey survey
+	// stalled belongs to run.
+	stalled raftgroup.StalledMembers
+
+	// own is the newest headroom on this node; nil before run has measured it.
+	own atomic.Pointer[storage.Headroom]
+	// terms is what a leader, which may be this node, has last decided about this node.
+	terms atomic.Pointer[spaceTerms]
+	// oldData names old data that could not be deleted, for errors; "" if there is none.
+	oldData atomic.Pointer[string]
+	// plan is the newest plan of this node as the leader; nil if it does not lead.
+	plan atomic.Pointer[spacePlan]
+	// unwatched is set if the file system does not know its size.
+	unwatched atomic.Bool
+	// unchecked is how many more bytes may be written before the free space is looked at again.
+	unchecked atomic.Int64
+	woken     chan struct{}
+	// full is whether there was no headroom at the last check, announced what was last logged of that, and aside
+	// whether this node stands aside. Only run uses them.
+	full, announced, aside bool
+	// stateBefore is the size of the state before this node became needed. Only run uses it.
+	stateBefore int64
+	// reclaiming has an element while Reclaim runs. It guards restUntil.
+	reclaiming chan struct{}
+	restUntil  time.Time
+	// wasteRestUntil is restUntil for a disk with room. It is separate because a compaction on a full disk may have spent
+	// hours waiting for space.
+	wasteRestUntil time.Time
+	// fullRestUntil is restUntil for a full disk, on which upkeep never stops writing. It is separate so that the first
+	// Reclaim there begins immediately.
+	fullRestUntil time.Time
+	tasks         sync.WaitGroup
+}
+
+// newSpace takes a first look at the disk, so that the node stores no more than fits from its start on.
+func newSpace(config *Config, machine *statemachine.Machine, port *transport.Transport, self transport.Member) *space {
+	s := &space{
+		machine: machine, self: self, log: config.Log, segmentBytes: config.Platform.SegmentBytes, deleteOldData: config.DeleteOldData,
+		survey: survey{port: port, memory: reportTimeouts * config.ElectionTimeout, patience: config.ElectionTimeout},
+		woken:  make(chan struct{}, 1), reclaiming: make(chan struct{}, 1),
+	}
+	s.room.Changed = s.wake
+	s.terms.Store(new(spaceTerms))
+	s.oldData.Store(new(string))
+	if own, err := machine.DiskHeadroom(); err == nil {
+		s.stateBefore = own.State
+		s.room.Set(s.allowance(own))
+	}
+	return s
+}
+
+// noteWritten is called with the size of each entry before it is proposed.
+func (s *space) noteWritten(bytes int) {
+	if bytes > 0 && s.unchecked.Add(-int64(bytes)) < 0 {
+		s.wake()
+	}
+}
+
+// wake makes run look at the free space now.
+func (s *space) wake() {
+	select {
+	case s.woken <- struct{}{}:
+	default:
+	}
+}
+
+// hasRoom reports whether this node, the leader, knows that a member has room for the state.
+func (s *space) hasRoom(id transport.NodeID) bool {
+	if s.unwatched.Load() {
+		return true
+	}
+	if plan := s.plan.Load(); plan != nil {
+		if roomy, known := plan.roomy[id]; known {
+			return roomy
+		}
+	}
+	s.survey.patient.Store(true)
+	s.wake()
+	return false
+}
+
+// run looks at the free space until ctx ends.
+func (s *space) run(ctx context.Context) {
+	defer s.tasks.Wait()
+	s.survey.roundTrip = s.group.RoundTrip
+	for {
+		changed, written := s.group.Changed(), s.machine.Gate().Written()
+		switch headroom, err := s.measure(); {
+		case errors.Is(err, errors.ErrUnsupported):
+			s.unwatched.Store(true)
+			return
+		case err != nil:
+			s.log.Debug("cannot determine free disk space", "error", err)
+		default:
+			s.update(ctx, headroom, written)
+		}
+		if !backoff.Sleep(ctx, spaceIntervalMin) {
+			return
+		}
+		interval := spaceInterval
+		if plan := s.plan.Load(); s.full || plan != nil && plan.shortage {
+			interval = spaceIntervalFull
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.woken:
+		case <-changed:
+		case <-time.After(interval):
+		}
+	}
+}
+
+// measure returns the headroom on this node. If that is short, it first deletes the old data.
+func (s *space) measure() (storage.Headroom, error) {
+	own, err := s.machine.DiskHeadroom()
+	if err != nil || s.deleteOldData == nil || own.Total > own.Reserve/2 && !s.aside {
+		return own, err
+	}
+	deleted, err := s.deleteOldData()
+	note := ""
+	if err != nil {
+		note = fmt.Sprintf(" (%v)", err)
+	}
+	s.oldData.Store(&note)
+	if !deleted {
+		return own, nil
+	}
+	return s.machine.DiskHeadroom()
+}
+
+// update decides how much the state may grow and what this node stores, given the headroom on this node and the
+// bytes that were written before it was measured.
+func (s *space) update(ctx context.Context, own storage.Headroom, written int64) {
+	switch {
+	case own.Tight && s.full:
+		s.reclaim(ctx, own.Reclaiming, s.machine.Reclaim, &s.fullRestUntil, reclaimPause, wasteRest)
+	case own.Tight:
+		s.reclaim(ctx, own.Reclaiming, s.machine.Reclaim, &s.restUntil, reclaimPause, 0)
+	case own.Wasteful:
+		s.reclaim(ctx, false, s.machine.ReclaimAll, &s.wasteRestUntil, reclaimPause, wasteRest)
+	}
+	s.own.Store(&own)
+	limit := memberSpace{Member: s.self, spaceReport: s.report(own)}
+	leads, next := s.group.IsLeader(), int64(unlimitedSpace)
+	if leads {
+		plan := s.lead(ctx, limit, written)
+		limit, next = plan.limit, plan.nextCheck
+		if plan.shortage && own.Garbage {
+			// A member returns once a snapshot fits, and the size of a snapshot is known only without deleted data.
+			s.reclaim(ctx, false, s.machine.ReclaimAll, &s.restUntil, reclaimAllPause, spaceInterval)
+		}
+	} else {
+		s.plan.Store(nil)
+		s.survey.forget()
+	}
+	if !s.terms.Load().Needed {
+		s.stateBefore = own.State
+	}
+	allowance := s.allowance(own)
+	s.standAside(s.room.Set(allowance))
+	headroom := admission.Headroom{
+		Total: limit.Total, Replies: own.Replies, Sessions: own.Sessions, Reserve: limit.Reserve, Reclaiming: limit.Reclaiming,
+		Member: limit.String() + limit.OldData, Since: written,
+	}
+	if allowance.Aside && (!leads || allowance.Disk < headroom.Total) {
+		// This node leads only until it has handed over. What it cannot store meanwhile is retried.
+		headroom.Total, headroom.Reclaiming, headroom.Member = allowance.Disk, true, s.self.String()+*s.oldData.Load()
+	}
+	s.setHeadroom(headroom, next, leads && !allowance.Aside)
+}
+
+// lead asks the members for their space, and makes a plan.
+func (s *space) lead(ctx context.Context, self memberSpace, written int64) *spacePlan {
+	before := s.plan.Load()
+	members := s.group.Members()
+	others := s.survey.ask(ctx, s.self.ID, members, before, written)
+	s.markStalled(others)
+	plan := planSpace(self, members, others)
+	s.plan.Store(plan)
+	if own, ok := plan.terms[s.self.ID]; ok {
+		s.terms.Store(&own)
+	}
+	if plan.differs(before) {
+		s.wake() // the members learn their terms with the next question
+	}
+	return plan
+}
+
+// markStalled sets the field stalled of the other members.
+func (s *space) markStalled(others []memberSpace) {
+	aside := make(map[transport.NodeID]bool)
+	for _, m := range others {
+		aside[m.ID] = m.Aside
+	}
+	stalled := s.stalled.Find(s.group, aside)
+	for i, m := range others {
+		others[i].stalled = stalled[m.ID]
+	}
+}
+
+// report returns what this node tells the leader.
+func (s *space) report(own storage.Headroom) spaceReport {
+	return spaceReport{
+		Total: own.Total, Reserve: own.Reserve, State: own.State, Reclaiming: own.Reclaiming,
+		Aside: s.group.Aside.Err() != nil, OldData: *s.oldData.Load(),
+	}
+}
+
+// allowance returns what this node can store under its terms.
+func (s *space) allowance(own storage.Headroom) raftgroup.Allowance {
+	terms, step := s.terms.Load(), resumeStep(own.Reserve)
+	a := raftgroup.Allowance{
+		Aside: terms.Aside, Share: own.Total - terms.Floor, Step: step,
+		Disk:    (own.Free - s.segmentBytes) / 2, // an entry is written to the log and to the state
+		Keep:    min(own.Reserve/2, snapshotKeepMax),
+		Shrinks: terms.State > 0 && terms.State < own.State-step && (terms.Needed || own.With(terms.State) > terms.Resume),
+	}
+	if terms.Needed {
+		a.Share = unlimitedSpace
+		a.Disk = max(a.Disk, shortBacklogBytes-max(0, own.State-s.stateBefore))
+	}
+	if terms.State > 0 {
+		a.Keep = min(a.Keep, terms.State+spaceStep)
+	}
+	a.Spare = own.Free - terms.State - a.Keep
+	return a
+}
+
+// standAside begins or ends the time in which this node stands aside.
+func (s *space) standAside(aside bool) {
+	var reason error
+	if aside {
+		reason = fmt.Errorf("the disk of this node is nearly full%s, so the node stands aside until it has room", *s.oldData.Load())
+	}
+	s.group.Aside.Set(reason)
+	switch {
+	case aside && !s.aside:
+		s.log.Warn("this node has stopped storing log entries: free some space on its disk, or delete keys through another node", "error", reason)
+		s.wake() // there may be old data to delete
+	case s.aside && !aside:
+		s.log.Info("the disk has free space again; this node is catching up")
+	}
+	s.aside = aside
+}
+
+// setHeadroom tells the gate how much the state may grow. The free space is looked at again before next bytes are
+// written. If announce is set, a change is logged.
+func (s *space) setHeadroom(headroom admission.Headroom, next int64, announce bool) {
+	if s.full && headroom.Total < spaceStep {
+		headroom.Total = min(headroom.Total, 0) // do not accept one call and refuse the next
+	}
+	s.machine.Gate().SetHeadroom(headroom)
+	next = min(next, headroom.Total)
+	for _, part := range [...]int64{headroom.Replies, headroom.Sessions} {
+		if part > 0 {
+			next = min(next, part)
+		}
+	}
+	if next > 0 {
+		next = max(next/2, spaceStep)
+	} // else look again after each deletion
+	s.unchecked.Store(next)
+	s.full = headroom.Total <= 0
+	switch {
+	case !announce || s.full == s.announced:
+		return
+	case s.full:
+		s.log.Warn("a disk is nearly full: calls that need space are refused until keys are deleted or the disk gets more space", "member", headroom.Member)
+	default:
+		s.log.Info("the disk has free space again; all calls are accepted")
+	}
+	s.announced = s.full
+}
+
+// reclaim frees the space of deleted data in the background, unless that is under way. Afterwards it rests for pause
+// times as long as it took and at least for rest, unless the next time is urgent.
+func (s *space) reclaim(ctx context.Context, urgent bool, reclaim func(context.Context) error, restUntil *time.Time, pause int, rest time.Duration) {
+	select {
+	case s.reclaiming <- struct{}{}:
+	default:
+		return
+	}
+	began := time.Now()
+	if !urgent && began.Before(*restUntil) {
+		<-s.reclaiming
+		return
+	}
+	full := s.full
+	s.tasks.Go(func() {
+		defer func() { <-s.reclaiming }()
+		if err := reclaim(ctx); err != nil {
+			s.log.Debug("cannot reclaim the space of deleted data", "error", err)
+		}
+		rest = max(time.Duration(pause)*time.Since(began), rest)
+		if full {
+			rest = min(rest, fullRestMax)
+		}
+		*restUntil = time.Now().Add(rest)
+	})
+}

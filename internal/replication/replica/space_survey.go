@@ -1,0 +1,187 @@
+package replica
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+// spacePatience is how long the leader waits for the report of a member, beyond two round trips.
+const spacePatience = 250 * time.Millisecond
+
+// reportTimeouts is for how many election timeouts a report counts. A slow disk or a busy link can delay several
+// reports in a row. A voter that is down counts as stalled sooner.
+const reportTimeouts = 5
+
+// spaceTerms is what the leader has decided about a member. It is the request of methodSpace, as JSON; null leaves
+// the terms as they are. Before it gets any, a node catches up only while it has headroom.
+type spaceTerms struct {
+	// Aside is true if the member is to store no entries, and Needed if there is no majority without it.
+	Aside  bool `json:"aside,omitempty"`
+	Needed bool `json:"needed,omitempty"`
+	// Floor is the headroom below which the member stands aside, and Resume the one above which it returns.
+	Floor  int64 `json:"floor"`
+	Resume int64 `json:"resume"`
+	// State is the size of the leader's state; 0 if it is unknown.
+	State int64 `json:"state"`
+}
+
+// spaceReport is the reply to methodSpace, as JSON. The first four fields are as in storage.Headroom.
+type spaceReport struct {
+	Total      int64 `json:"total"`
+	Reserve    int64 `json:"reserve"`
+	State      int64 `json:"state"`
+	Reclaiming bool  `json:"reclaiming,omitempty"`
+	// Aside is true while the member stands aside.
+	Aside bool `json:"aside,omitempty"`
+	// OldData follows the name of the member in errors.
+	OldData string `json:"old_data,omitempty"`
+}
+
+// headroomBytes is the length of the reply to methodHeadroom, which release v0.2.0 has instead of methodSpace:
+// Total as i64, little-endian, a byte that is 1 if Reclaiming is set, and Reserve as i64.
+const headroomBytes = 8 + 1 + 8
+
+// survey asks the other members for their space while this node leads.
+type survey struct {
+	port *transport.Transport
+	// roundTrip is Group.RoundTrip.
+	roundTrip func(transport.Member) time.Duration
+	// memory is for how long a report counts. One late answer must not make a member needed that stands aside.
+	memory time.Duration
+	// patience is the longest wait for a distant member. patient is set if the next question is to wait so long for the
+	// learners: one of them is due for promotion, and may be slow to answer.
+	patient  atomic.Bool
+	patience time.Duration
+	// answers has the last answer of each member within memory.
+	answers map[transport.NodeID]spaceAnswer
+}
+
+// spaceAnswer is a report, when it arrived, and Gate.Written before it was asked for.
+type spaceAnswer struct {
+	memberSpace
+	at      time.Time
+	written int64
+}
+
+func (s *survey) forget() { s.answers = nil }
+
+// ask tells the other members their terms in a plan, which may be nil, and returns those that answer.
+func (s *survey) ask(ctx context.Context, self transport.NodeID, members []raftgroup.Member, plan *spacePlan, written int64) (others []memberSpace) {
+	patient := s.patient.Swap(false)
+	answers := make([]spaceAnswer, len(members))
+	var asking sync.WaitGroup
+	for i, m := range members {
+		if m.ID == self {
+			continue
+		}
+		answers[i] = s.answers[m.ID]
+		patience := max(spacePatience, min(spacePatience+2*s.roundTrip(m.Member), s.patience))
+		if patient && !m.Voter {
+			patience = max(patience, s.patience)
+		}
+		asking.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, patience)
+			defer cancel()
+			if report, err := s.askOne(ctx, m.Member, plan); err == nil {
+				answers[i] = spaceAnswer{report, time.Now(), written}
+			}
+		})
+	}
+	asking.Wait()
+	s.answers = make(map[transport.NodeID]spaceAnswer)
+	for _, a := range answers {
+		if time.Since(a.at) <= max(s.memory, 2*spacePatience) {
+			s.answers[a.ID] = a
+			if !a.Aside {
+				a.Total -= written - a.written
+			}
+			others = append(others, a.memberSpace)
+		}
+	}
+	return others
+}
+
+func (s *survey) askOne(ctx context.Context, member transport.Member, plan *spacePlan) (memberSpace, error) {
+	var terms *spaceTerms
+	if plan != nil {
+		if t, known := plan.terms[member.ID]; known {
+			terms = &t
+		}
+	}
+	m := memberSpace{Member: member}
+	request, err := json.Marshal(terms)
+	if err != nil {
+		return m, err
+	}
+	answer, err := s.port.Call(ctx, member, transport.Control, methodSpace, request)
+	if err == nil {
+		err = json.Unmarshal(answer, &m.spaceReport)
+	}
+	if !transport.IsNotServed(err, transport.Control, methodSpace) {
+		return m, err
+	}
+	answer, err = s.port.Call(ctx, member, transport.Control, methodHeadroom, nil)
+	if err != nil || len(answer) != headroomBytes {
+		return m, errors.Join(errors.New("no headroom in the reply"), err)
+	}
+	m.old, m.Total, m.Reclaiming, m.Reserve = true, int64(binary.LittleEndian.Uint64(answer)), answer[8] == 1, int64(binary.LittleEndian.Uint64(answer[9:]))
+	m.State = unlimitedSpace // it is not known, and taken to be no smaller than the leader's
+	return m, nil
+}
+
+// serveSpace takes the terms of this node, and replies with its report.
+func (r *Replica) serveSpace(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+	var terms *spaceTerms
+	if err := json.Unmarshal(body, &terms); err != nil {
+		reply(nil, err)
+		return
+	}
+	r.reportSpace(terms, reply, func(report spaceReport) ([]byte, error) { return json.Marshal(report) })
+}
+
+// serveHeadroom answers a leader of release v0.2.0. That leader waits for each voter, so none stands aside.
+func (r *Replica) serveHeadroom(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
+	r.reportSpace(&spaceTerms{Needed: true}, reply, func(report spaceReport) ([]byte, error) {
+		answer := append(binary.LittleEndian.AppendUint64(nil, uint64(report.Total)), 0)
+		if report.Reclaiming {
+			answer[8] = 1
+		}
+		return binary.LittleEndian.AppendUint64(answer, uint64(report.Reserve)), nil
+	})
+}
+
+// reportSpace takes terms, which may be nil, and replies with the encoded report. This node then looks at its disk too.
+func (r *Replica) reportSpace(terms *spaceTerms, reply func([]byte, error), encode func(spaceReport) ([]byte, error)) {
+	router := r.router.Load()
+	if router == nil {
+		reply(nil, r.forming())
+		return
+	}
+	s := router.proposer.space
+	if terms != nil && !s.group.IsLeader() {
+		s.terms.Store(terms)
+	}
+	accepted := r.calls.run(func(context.Context) {
+		s.wake()
+		own, err := r.machine.DiskHeadroom()
+		switch {
+		case errors.Is(err, errors.ErrUnsupported):
+			reply(encode(spaceReport{Total: unlimitedSpace, Reserve: unlimitedSpace}))
+		case err != nil:
+			reply(nil, err)
+		default:
+			reply(encode(s.report(own)))
+		}
+	})
+	if !accepted {
+		reply(nil, closed())
+	}
+}

@@ -1,0 +1,164 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/readindex"
+)
+
+// refreshMax bounds how long a stale read waits for the leader if the state is older than the read
+// tolerates. It is more than a round trip between continents.
+const refreshMax = 300 * time.Millisecond
+
+// staleMax returns the age that all of the calls tolerate.
+func staleMax(calls []quorate.Call) time.Duration {
+	least := calls[0].StaleMax
+	for _, call := range calls {
+		least = min(least, call.StaleMax)
+	}
+	return time.Duration(least)
+}
+
+// readStale executes queries on the state as it is, if it is not older than they tolerate. Only
+// otherwise it asks the leader.
+func (r *reader) readStale(ctx context.Context, calls []quorate.Call, tolerated time.Duration) ([]quorate.Reply, error) {
+	if err := r.group.CheckState(); err != nil {
+		return nil, err
+	}
+	began := time.Now()
+	refreshErr := r.refreshOlder(ctx, tolerated)
+	// Before the read: while it runs, a newer state may be confirmed, which the read has not seen.
+	complete := r.completeAt()
+	replies := r.answer(ctx, calls, began)
+	if err := r.group.CheckState(); err != nil {
+		return nil, err
+	}
+	// After the read: this node may have been paused meanwhile.
+	age := since(complete)
+	if complete.IsZero() || age > tolerated {
+		return nil, tooStale(age, !complete.IsZero(), tolerated, refreshErr)
+	}
+	for i := range replies {
+		replies[i].Age = age
+	}
+	return replies, nil
+}
+
+// completeAt returns a time before which nothing was acknowledged that the state lacks; zero if none is known.
+// As long as no leader has answered since the start, it is when the newest entry in the state was written, by
+// the wall clocks.
+func (r *reader) completeAt() time.Time {
+	if asked := r.age.confirmedAt(); !asked.IsZero() {
+		return asked
+	}
+	state := r.machine.Meta()
+	if state.Index == raftgroup.ProvisionalIndex {
+		return time.Time{} // it may have writes that were never committed
+	}
+	newest := state.Clock
+	if written := newest.Time.Date(newest.Offset); newest.Time != 0 && !written.After(time.Now()) {
+		return written
+	}
+	return time.Time{}
+}
+
+// refreshOlder is refresh if the state of this node may be older than an age.
+func (r *reader) refreshOlder(ctx context.Context, age time.Duration) error {
+	if r.age.isAtMost(age) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, refreshMax)
+	defer cancel()
+	return r.refresh(ctx)
+}
+
+const (
+	// confirmAge is how old the state may become until the leader is asked although nobody reads.
+	confirmAge = 5 * time.Second
+	// confirmInterval is how often the age is looked at.
+	confirmInterval = time.Second
+)
+
+// keepConfirmed keeps the age of the state known until ctx ends, so that stale reads go on, also on a node
+// that has served none, when the majority is lost.
+func (r *reader) keepConfirmed(ctx context.Context) {
+	ticker := time.NewTicker(confirmInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+			if !r.age.isAtMost(confirmAge) {
+				_ = r.refresh(ctx) // it is tried again
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// refreshFor is refresh for a read that tolerates an age; 0 for none.
+func (r *reader) refreshFor(ctx context.Context, tolerated time.Duration) error {
+	if tolerated <= 0 || r.group.CheckState() != nil {
+		return r.refresh(ctx)
+	}
+	err := r.refreshOlder(ctx, tolerated)
+	if complete := r.completeAt(); complete.IsZero() || since(complete) > tolerated {
+		return tooStale(since(complete), !complete.IsZero(), tolerated, err)
+	}
+	return nil
+}
+
+// since returns how long a moment has passed. On most systems time.Since does not count the time that
+// a machine slept, and the wall clock does; but that may have been set. The larger is the safe one.
+func since(moment time.Time) time.Duration {
+	now := time.Now()
+	return max(now.Sub(moment), now.Round(0).Sub(moment.Round(0)))
+}
+
+func tooStale(age time.Duration, known bool, tolerated time.Duration, why error) error {
+	text := "the staleness of this replica is unknown"
+	if known {
+		text = fmt.Sprintf("this replica may be %v old, more than the %v allowed", age.Round(time.Millisecond), tolerated)
+	}
+	if why != nil {
+		text += ": " + why.Error()
+	}
+	return quorate.Errorf(quorate.CodeTooStale, "%s", text)
+}
+
+// stateAge bounds the age of the state. It uses the clock of this node alone, and of that only the
+// time that passes.
+type stateAge struct {
+	// mu guards asked.
+	mu sync.Mutex
+	// asked is when the newest round began whose index the state reflects. The state
+	// reflects everything that was acknowledged before.
+	asked time.Time
+}
+
+// confirm notes a round whose index the state reflects.
+func (a *stateAge) confirm(round readindex.Confirmed) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if round.Asked.After(a.asked) {
+		a.asked = round.Asked
+	}
+}
+
+// isAtMost reports whether the state is known to be no older than an age.
+func (a *stateAge) isAtMost(age time.Duration) bool {
+	asked := a.confirmedAt()
+	return !asked.IsZero() && since(asked) <= age
+}
+
+// confirmedAt returns when the newest of those rounds began; zero if there was none.
+func (a *stateAge) confirmedAt() time.Time {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.asked
+}

@@ -1,0 +1,70 @@
+package replica
+
+import (
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/state/statemachine"
+)
+
+// stuckMax is the number of abandoned calls still running with which a node should not lead: each of them uses up a
+// processor.
+const stuckMax = 2
+
+// olderLeaderText begins the error of a leader that does not know an operation, in every release since v0.2.0.
+const olderLeaderText = "the leader runs an older release of the service"
+
+// transferReasons tells the group what the calls of the service say about who should lead. The group decides.
+type transferReasons struct {
+	group   *raftgroup.Group
+	machine *statemachine.Machine
+
+	// stuck is the number of abandoned calls at the last suggestion, which was made in stuckTerm. Only the goroutine that
+	// awaits entries uses them.
+	stuck     int
+	stuckTerm uint64
+
+	// newer has the names of the operations of this release that a leader did not know. anyNewer is true if there is one.
+	newer    sync.Map
+	anyNewer atomic.Bool
+}
+
+// checkAbandoned suggests another leader if abandoned calls are still running here. Those with which this node was
+// elected again are no reason: every node may have some.
+func (t *transferReasons) checkAbandoned() {
+	stuck, term := t.machine.Abandoned(), t.group.DurableTerm()
+	if stuck >= stuckMax && (stuck > t.stuck || term == t.stuckTerm) {
+		t.stuck, t.stuckTerm = stuck, term
+		t.group.Suggest(raftgroup.ReasonAbandonedCalls, "")
+	}
+}
+
+// noteForwarded learns from the replies of a leader which operations it does not know. It refuses all calls from the
+// first such call on.
+func (t *transferReasons) noteForwarded(calls []quorate.Call, replies []quorate.Reply) {
+	for i, reply := range replies {
+		if reply.Err != nil && quorate.CodeOf(reply.Err) == quorate.CodeUnavailable && strings.Contains(reply.Err.Error(), olderLeaderText) {
+			t.newer.Store(internal.QualifiedName(&calls[i]), true)
+			t.anyNewer.Store(true)
+			t.group.NoteNewerOperation()
+			return
+		}
+	}
+}
+
+// noteExecuted tells the group if this leader has served an operation that an earlier leader did not know.
+func (t *transferReasons) noteExecuted(calls []quorate.Call, replies []quorate.Reply) {
+	if !t.anyNewer.Load() {
+		return
+	}
+	for i, reply := range replies {
+		if _, newer := t.newer.Load(internal.QualifiedName(&calls[i])); newer && !needsOlderRelease(reply) {
+			t.group.NoteNewerOperation()
+			return
+		}
+	}
+}

@@ -1,0 +1,53 @@
+package replica
+
+import (
+	"context"
+	"time"
+
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/replication/leaderjob"
+	"github.com/quorate/quorate/internal/state/statemachine"
+	"github.com/quorate/quorate/internal/types/index"
+)
+
+// wakeJobs is a leaderjob.Source. Its one job proposes an entry whenever a waiter or trigger needs one: at a time that
+// it has named, or if an entry has left it ready. While nothing is due, nothing is put into the log.
+func (p *proposer) wakeJobs() ([]leaderjob.Job, <-chan struct{}) {
+	room := p.machine.Room()
+	needsFirstEntry := p.machine.TriggersHaveWork(p.clock.Reading().Time)
+	step := func(ctx context.Context) (leaderjob.Result, error) {
+		due := room.Due()
+		switch left := due.Sub(p.clock.Reading().Time); {
+		case needsFirstEntry:
+		case due == 0:
+			return leaderjob.Result{Wake: room.Sooner()}, nil
+		case left > 0:
+			return leaderjob.Result{Wait: min(left, expiryCheckMax), Wake: room.Sooner()}, nil
+		}
+		if err := p.batch.ProposeTime(ctx); err != nil {
+			return leaderjob.Result{Wait: expiryRetry}, err // without Sooner, which the refused entry has signalled too
+		}
+		needsFirstEntry = false
+		return leaderjob.Result{}, nil
+	}
+	return []leaderjob.Job{{ID: leaderjob.ID{Kind: leaderjob.Trigger}, Step: step, Urgent: true}}, nil
+}
+
+// triggerRan implements statemachine.Config.OnTrigger. It reports the run as the step of a job.
+func (r *Replica) triggerRan(run statemachine.TriggerRun) (pauseMin, pauseMax time.Duration) {
+	router := r.router.Load()
+	progress, pause := r.backlogs.Add(leaderjob.Run{
+		Name: run.Name, Took: run.Took, Again: run.Again, WithCalls: run.WithCalls,
+		CommitTime: time.Duration(router.proposer.commitTime.Load()),
+	})
+	id := leaderjob.ID{Kind: leaderjob.Trigger, Name: run.Name}
+	if index.Awaited(run.Err) { // the index or migration has a job of its own
+		router.jobs.Report(id, leaderjob.Progress{Phase: "waiting"}, nil)
+	} else {
+		router.jobs.Report(id, progress, run.Err)
+	}
+	if run.Name == internal.SessionTrigger || run.Name == internal.CollectorTrigger {
+		return 0, 0
+	}
+	return pause.Min, pause.Max
+}

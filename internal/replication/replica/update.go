@@ -1,0 +1,329 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/calls/usercode"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/state/statemachine"
+	"github.com/quorate/quorate/internal/stats"
+	"github.com/quorate/quorate/internal/types/index"
+)
+
+// Update executes fn as one atomic transaction; see node.Node.Update.
+func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (err error) {
+	began, api := time.Now(), stats.SourceOf(ctx).API
+	defer func() { r.counters.function(api, stats.Update, began, err) }()
+	if !r.calls.add() {
+		return closed()
+	}
+	defer r.calls.remove()
+	if r.machine.Guard().Reenters() {
+		return usercode.ErrReentry
+	}
+	if once := engine.AcceptOnce(ctx); once != nil {
+		return r.updateOnce(ctx, once, fn)
+	}
+	actor, err := r.admitFunction(ctx) // first: a context with a shared deadline may name another one
+	if err != nil {
+		return err
+	}
+	fence := r.fenceOf(ctx)
+	ctx, cancel := r.withDeadline(ctx)
+	defer cancel()
+	for attempts := 1; ; attempts++ {
+		changed := r.changed()
+		wait := retryPauses.After(attempts)
+		u := update{replica: r, fn: fn, actor: actor, fence: fence}
+		u.run(ctx)
+		switch {
+		case u.reply.Err == nil:
+			return nil
+		case quorate.CodeOf(u.reply.Err) == statemachine.CodeConflict:
+			// Two that take turns at the same rows should not stay in step.
+			changed = nil
+			wait = retryPauses.Jittered(attempts)
+			u.reply.Err = quorate.Errorf(quorate.CodeConflict, keptChanging)
+		case retry.Unserved(u.reply):
+			// Also where fn failed: what it saw may never have been the state.
+		case u.failed != nil && !retry.Lost(u.reply):
+			return u.failed
+		default:
+			return internal.WithOutcome(internal.Interrupted(ctx, []quorate.Reply{u.reply})[0].Err)
+		}
+		if r.isFencedOff(fence) || !r.pause(ctx, changed, wait) {
+			return internal.WithCause(u.reply.Err, internal.ContextError(ctx))
+		}
+	}
+}
+
+// keptChanging is the message of a transaction that had conflicts until its deadline.
+const keptChanging = "other transactions kept changing what this one reads; use a command for rows with many concurrent writers"
+
+// update is one run of a function, under an id of its own unless once is set.
+type update struct {
+	replica *Replica
+	router  *router
+	fn      func(*quorate.Tx) error
+	actor   statemachine.Actor
+	fence   uint64 // as in engine.Raw
+	id      quorate.CallID
+	// ackedBelow is the number below which all calls of the session have their replies.
+	ackedBelow uint64
+	// failed is the error of fn.
+	failed error
+	reply  quorate.Reply
+
+	// once is true if the caller has chosen the id; see update_once.go. Only then began and result are set: when fn is
+	// called, and to its result.
+	once   bool
+	began  bool
+	result quorate.Value
+}
+
+func (u *update) run(ctx context.Context) {
+	r := u.replica
+	if u.router = r.router.Load(); u.router == nil {
+		u.reply.Err = r.forming()
+		return
+	}
+	numbers := r.sessions.Begin(1)
+	defer r.endCalls(&r.sessions, numbers)
+	u.id = quorate.CallID(numbers.ID(0))
+	u.ackedBelow = numbers.AckedBelow
+	u.runHere(ctx)
+	// If the reply was lost, the log decides: it has the reply under the id of this run if the run was
+	// committed, and otherwise refuses that id from now on.
+	for attempts := 1; retry.Lost(u.reply); attempts++ {
+		if !r.pause(ctx, r.changed(), retryPauses.After(attempts)) {
+			return
+		}
+		// The question itself is never too large.
+		if decided := u.commit(ctx, nil); retry.Decided(decided) || decided.Revision > 0 && quorate.CodeOf(decided.Err) == quorate.CodeTooLarge {
+			u.reply = decided
+		}
+	}
+}
+
+// runHere runs the function in the way that the role of this node requires.
+func (u *update) runHere(ctx context.Context) {
+	switch {
+	case u.router.group.IsLeader():
+		u.runOnLeader(ctx)
+	case u.fence != 0:
+		u.reply.Err = statemachine.ErrDeposed
+	default:
+		u.runOnFollower(ctx)
+	}
+}
+
+// errNotRun is the error of a function whose caller gave up before the function could run.
+var errNotRun = quorate.Errorf(quorate.CodeUnavailable, "the deadline passed before the function could run")
+
+// runOnLeader runs the function on this node, which leads: on the goroutine of the caller, in its turn
+// among the commands of a batch.
+func (u *update) runOnLeader(ctx context.Context) {
+	turn, ended, gone := make(chan *quorate.Tx), make(chan error, 1), make(chan struct{})
+	defer close(gone)
+	call := internal.FunctionWithResult(u.replica.config.Service, func(tx *quorate.Tx) (quorate.Value, error) {
+		select {
+		case turn <- tx:
+			err := <-ended
+			return u.result, err
+		case <-gone:
+			return quorate.Value{}, errNotRun
+		}
+	})
+	call.ID, call.Caller, internal.Raw(&call).AckedBelow = u.id, u.actor.Caller, u.ackedBelow
+	internal.Raw(&call).Login, internal.Raw(&call).Fence = u.actor.Login, u.fence
+	answered := make(chan quorate.Reply, 1)
+	u.replica.calls.goroutines.Go(func() { answered <- u.router.proposer.execute(ctx, []quorate.Call{call})[0] })
+	ran := false
+	for {
+		select {
+		case tx := <-turn:
+			ran = true
+			statemachine.JoinCommand(ctx, tx, func() { u.failed = runInTurn(tx, u.fn, ended) })
+		case u.reply = <-answered:
+			// Under the id of a caller, the reply may also say that an earlier one cannot be read.
+			if !ran && internal.OutcomeUnknown(u.reply.Err) && (!u.once || retry.Lost(u.reply)) {
+				u.reply.Err = errNotRun
+			}
+			return
+		}
+	}
+}
+
+// runInTurn runs a function and sends its error to ended. A panic continues in the caller, unless it
+// says that the function took too long.
+func runInTurn(tx *quorate.Tx, fn func(*quorate.Tx) error, ended chan<- error) (err error) {
+	returned := false
+	defer func() {
+		p := recover()
+		if !returned {
+			err = usercode.Panicked("Update", p)
+		}
+		ended <- err
+		if p == engine.ErrAbandoned {
+			err = nil // the reply says it
+		} else if p != nil {
+			panic(p)
+		}
+	}()
+	err = internal.RunTx(tx, fn)
+	returned = true
+	return err
+}
+
+// runOnFollower runs the function on the state of this node, and lets the leader commit the
+// transaction.
+func (u *update) runOnFollower(ctx context.Context) {
+	if err := u.router.reader.refresh(ctx); err != nil {
+		u.reply.Err = asUnavailable(err)
+		return
+	}
+	if u.once && u.recall() {
+		return
+	}
+	machine := u.replica.machine
+	if machine.Meta().Clock.Time == 0 {
+		// The time of day is known from the first time stamp on. The leader stamps this conflict, and the next run has it.
+		u.reply = u.commit(ctx, nil)
+		return
+	}
+	view := machine.View()
+	defer view.Release()
+	transaction, err := machine.RunTransaction(view, u.replica.clock.Reading().Time, u.actor, u.fn)
+	switch {
+	case u.router.group.CheckState() != nil:
+		u.reply.Err = raftgroup.ErrDamaged
+	case err != nil && view.Err() != nil:
+		u.reply.Err = quorate.Errorf(quorate.CodeUnavailable, "the state was closed while the function ran")
+	case index.Awaited(err):
+		u.reply.Err = err
+	case u.once:
+		view.Release()
+		u.reply = u.commitAnswer(ctx, transaction, err)
+	case err != nil:
+		u.failed, u.reply = err, quorate.Reply{Revision: view.Meta().Revision, Err: err}
+	case transaction == nil:
+		u.reply = quorate.Reply{Revision: view.Meta().Revision}
+	case len(transaction) > transactionBytesMax:
+		u.reply.Err = quorate.Errorf(quorate.CodeTooLarge, "a transaction of %d bytes, with the keys that it saw, is over the limit of %d", len(transaction), transactionBytesMax)
+	default:
+		view.Release()
+		u.reply = u.commit(ctx, transaction)
+	}
+}
+
+const (
+	// transactionBytesMax bounds a transaction on its way to the leader, below what a frame carries.
+	transactionBytesMax = quorate.TxBytesMax + 4<<20
+	// transactionsBytesMax bounds the transactions of other nodes that wait on a leader. The
+	// batcher does not know their size.
+	transactionsBytesMax = 64 << 20
+)
+
+// commit sends a transaction to the leader; if it is nil, it asks for the outcome of the run.
+func (u *update) commit(ctx context.Context, transaction []byte) quorate.Reply {
+	// The id, the caller and the session: everything by which the log knows the run.
+	identity := internal.Wire{ID: u.id, Caller: u.actor.Caller, Login: u.actor.Login, AckedBelow: u.ackedBelow}.Call()
+	method := methodUpdate
+	if u.once {
+		method = methodUpdateOnce
+	}
+	group := u.router.group
+	if group.IsLeader() {
+		return u.router.commit(ctx, method, identity, transaction)
+	}
+	changed, leader := group.Changed(), group.Leader() // in this order, or a change in between is missed
+	if leader.ID == "" {
+		return quorate.Reply{Err: u.router.noLeader()}
+	}
+	body, err := appendTimeLeft(ctx)
+	if err != nil {
+		return quorate.Reply{Err: err}
+	}
+	body = append(entry.AppendCalls(body, []quorate.Call{identity}), transaction...)
+	answer, err := callLeader(ctx, u.router.port, leader, transport.Calls, method, body, changed)
+	if err == nil {
+		var reply quorate.Reply
+		if reply, err = entry.ReadReply(answer); err == nil {
+			return reply
+		}
+	}
+	if transport.IsNotServed(err, transport.Calls, methodUpdateOnce) {
+		return quorate.Reply{Err: quorate.Errorf(quorate.CodeUnavailable, "the leader runs an older release, which has no UpdateOnce: upgrade it, or transfer leadership")}
+	}
+	if errors.Is(err, transport.ErrUnsent) {
+		return quorate.Reply{Err: quorate.Errorf(quorate.CodeUnavailable, "the leader did not answer: %v", err)}
+	}
+	return quorate.Reply{Err: &quorate.Error{Code: quorate.CodeUnavailable, OutcomeUnknown: true,
+		Message: "it is not known whether the transaction was committed: " + err.Error()}}
+}
+
+// commit commits a transaction in the form of methodUpdate or methodUpdateOnce on this node, which must lead.
+func (r *router) commit(ctx context.Context, method transport.Method, identity quorate.Call, transaction []byte) quorate.Reply {
+	call := internal.FunctionWithResult(r.service, func(tx *quorate.Tx) (quorate.Value, error) {
+		if method == methodUpdateOnce {
+			return commitRun(tx, transaction)
+		}
+		return quorate.Value{}, statemachine.CommitTransaction(tx, transaction)
+	})
+	call.ID, call.Caller, internal.Raw(&call).AckedBelow = identity.ID, identity.Caller, internal.Raw(&identity).AckedBelow
+	internal.Raw(&call).Login = internal.Raw(&identity).Login
+	return r.proposer.execute(ctx, []quorate.Call{call})[0]
+}
+
+// serveUpdate serves methodUpdate.
+func (r *Replica) serveUpdate(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+	r.commitFor(methodUpdate, body, reply)
+}
+
+// serveUpdateOnce serves methodUpdateOnce.
+func (r *Replica) serveUpdateOnce(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+	r.commitFor(methodUpdateOnce, body, reply)
+}
+
+// commitFor commits the transaction of another node, if this one leads.
+func (r *Replica) commitFor(method transport.Method, body []byte, reply func([]byte, error)) {
+	left, body, err := readTimeLeft(body)
+	if err != nil {
+		reply(nil, err)
+		return
+	}
+	identity, transaction, err := entry.ReadCalls(body)
+	if err == nil && len(identity) != 1 {
+		err = fmt.Errorf("%d calls instead of one", len(identity))
+	}
+	if err != nil {
+		reply(nil, fmt.Errorf("read the identity of a transaction: %w", err))
+		return
+	}
+	accepted := r.calls.run(func(ctx context.Context) {
+		size := int64(len(transaction))
+		waiting := r.transactionBytes.Add(size)
+		defer r.transactionBytes.Add(-size)
+		ctx, cancel := context.WithTimeout(ctx, left)
+		defer cancel()
+		answer := quorate.Reply{Err: notLeader()}
+		if size > 0 && waiting > transactionsBytesMax {
+			answer.Err = quorate.Errorf(quorate.CodeOverloaded, "%d bytes of transactions are waiting on the leader already; try later", waiting-size)
+		} else if router := r.router.Load(); router != nil && router.group.IsLeader() {
+			answer = router.commit(ctx, method, identity[0], transaction)
+		}
+		reply(entry.AppendReply(nil, answer), nil)
+	})
+	if !accepted {
+		reply(entry.AppendReply(nil, quorate.Reply{Err: closed()}), nil)
+	}
+}

@@ -1,0 +1,147 @@
+package replica
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/state/statemachine"
+)
+
+// All runs of a function in quorate.UpdateOnce have the id of the caller, and the leader caches the first answer as
+// for a command. So a follower also sends the leader a run that has failed or has written nothing, and a conflict
+// is not cached. The request of methodUpdateOnce is that of methodUpdate, with this in place of the transaction:
+//
+//	┌─────────────────┬───────────────────┬──────────────────────────┐
+//	│ uvarint: length │ answer of the run │ transaction              │
+//	│ of the answer   │ entry.AppendReply │ empty if it has no write │
+//	└─────────────────┴───────────────────┴──────────────────────────┘
+//
+// If all of it is missing, the leader answers as after a conflict.
+
+// updateOnce is Update under the id of the caller.
+func (r *Replica) updateOnce(ctx context.Context, once *engine.Once, fn func(tx *quorate.Tx) error) error {
+	actor, refusal := r.admitFunction(ctx) // first: a context with a shared deadline may name another one
+	first := update{replica: r, actor: actor, fence: r.fenceOf(ctx), id: quorate.CallID(once.ID), once: true}
+	ctx, cancel := r.withDeadline(ctx)
+	defer cancel()
+	calls := []quorate.Call{first.lookupCall()}
+	replies := []quorate.Reply{{Err: refusal}}
+	if refusal == nil {
+		var policy retry.Policy
+		attempts := policy.Start(calls)
+		for len(attempts.Pending()) > 0 {
+			changed := r.changed()
+			u := first
+			u.runOnce(ctx, once, fn)
+			// The pause is random, because two that take turns at the same rows should not stay in step.
+			if attempts.Record([]quorate.Reply{u.reply}) && (r.isFencedOff(u.fence) || !r.pause(ctx, changed, retryPauses.Jittered(attempts.Count()))) {
+				attempts.GiveUp()
+			}
+		}
+		replies = attempts.Replies()
+	}
+	reply := internal.Interrupted(ctx, r.recall(ctx, calls, replies))[0]
+	if reply.Err != nil {
+		return internal.WithOutcome(reply.Err)
+	}
+	once.Result = reply.Value
+	return nil
+}
+
+// lookupCall returns a call with which the cached reply of the function can be found. It cannot be executed.
+func (u *update) lookupCall() quorate.Call {
+	call := internal.Function(u.replica.config.Service, nil)
+	call.ID, call.Caller, internal.Raw(&call).Login = u.id, u.actor.Caller, u.actor.Login
+	return call
+}
+
+// runOnce is run under the id of the caller. A lost reply needs no question: the next run gets the cached one.
+func (u *update) runOnce(ctx context.Context, once *engine.Once, fn func(tx *quorate.Tx) error) {
+	u.fn = func(tx *quorate.Tx) error {
+		u.began = true
+		err := fn(tx)
+		u.result = once.Produced
+		return err
+	}
+	u.router = u.replica.router.Load()
+	if u.router == nil {
+		u.reply.Err = u.replica.forming()
+		return
+	}
+	u.runHere(ctx)
+}
+
+// recall sets the reply if the state of this node has one under the id, and reports whether it has.
+func (u *update) recall() bool {
+	call := u.lookupCall()
+	found, _ := u.replica.machine.Recall(&call, &u.reply) // a closed state also fails the run
+	return found
+}
+
+// commitAnswer sends the leader what a run on a follower has come to: its transaction and result, or its error.
+func (u *update) commitAnswer(ctx context.Context, transaction []byte, failed error) quorate.Reply {
+	answer := quorate.Reply{Value: u.result}
+	if failed != nil {
+		answer = quorate.Reply{Err: internal.ReplicableError(failed)}
+	}
+	if failed != nil && (!u.began || quorate.CodeOf(failed) == quorate.CodeTooSlow) {
+		return answer // this node has refused the function, which may succeed later
+	}
+	if err := entry.Check(answer); err != nil {
+		return quorate.Reply{Err: quorate.Errorf(quorate.CodeFailed, "the result of the function cannot be encoded: %v", err)}
+	}
+	encoded := entry.AppendReply(nil, answer)
+	if size := len(encoded) + len(transaction); size > transactionBytesMax {
+		return quorate.Reply{Err: quorate.Errorf(quorate.CodeTooLarge,
+			"a transaction of %d bytes, with its result and the keys that it saw, is over the limit of %d", size, transactionBytesMax)}
+	}
+	run := append(binary.AppendUvarint(nil, uint64(len(encoded))), encoded...)
+	return u.commit(ctx, append(run, transaction...))
+}
+
+// commitRun commits on the leader what commitAnswer has sent, and returns the answer of the run.
+func commitRun(tx *quorate.Tx, run []byte) (quorate.Value, error) {
+	if len(run) == 0 {
+		return quorate.Value{}, errRunAgain
+	}
+	answer, transaction, err := readRun(run)
+	if err != nil {
+		return quorate.Value{}, fmt.Errorf("read the answer of a transaction: %w", err)
+	}
+	if len(transaction) == 0 {
+		return answer.Value, answer.Err
+	}
+	err = statemachine.CommitTransaction(tx, transaction)
+	if quorate.CodeOf(err) == statemachine.CodeConflict {
+		return quorate.Value{}, errRunAgain
+	}
+	return answer.Value, err
+}
+
+func readRun(run []byte) (answer quorate.Reply, transaction []byte, err error) {
+	length, size := binary.Uvarint(run)
+	if size <= 0 || length > uint64(len(run)-size) {
+		return answer, nil, errors.New("it is truncated")
+	}
+	end := size + int(length)
+	answer, err = entry.ReadReply(run[size:end])
+	return answer, run[end:], err
+}
+
+// errRunAgain is the reply to a run whose reads are out of date.
+var errRunAgain = quorate.Errorf(quorate.CodeUnavailable, "%w", outdatedRun{})
+
+// outdatedRun is the cause of errRunAgain.
+type outdatedRun struct{}
+
+func (outdatedRun) Error() string { return keptChanging }
+
+// Awaited tells the state machine not to cache the reply, so that the id stays free: see index.Awaited.
+func (outdatedRun) Awaited() {}

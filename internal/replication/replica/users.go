@@ -1,0 +1,41 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/state/statemachine"
+)
+
+// Users returns the users in the state of a replica.
+func (r *Replica) Users() *acl.List { return r.machine.Users() }
+
+// withOrigin gives the origin in ctx to the calls that have none.
+func withOrigin(ctx context.Context, calls []quorate.Call) []quorate.Call {
+	origin, cloned := acl.OriginOf(ctx), false
+	for i := 0; i < len(calls) && origin.Login != ""; i++ {
+		if internal.Raw(&calls[i]).Login != "" {
+			continue
+		}
+		if !cloned {
+			calls, cloned = slices.Clone(calls), true // the caller may use its slice for other users
+		}
+		internal.SetOrigin(&calls[i], origin)
+	}
+	return calls
+}
+
+// admitFunction returns for whom a function runs, and counts it as a call of that user.
+func (r *Replica) admitFunction(ctx context.Context) (statemachine.Actor, error) {
+	login := acl.OriginOf(ctx).Login
+	actor := statemachine.Actor{Caller: cmp.Or(quorate.CallerOf(ctx), login.Caller()), Origin: acl.OriginOf(ctx)}
+	if len(actor.Caller) > engine.CallerBytesMax {
+		return actor, quorate.Errorf(quorate.CodeInvalid, "a caller of %d bytes is over the limit of %d", len(actor.Caller), engine.CallerBytesMax)
+	}
+	return actor, r.rates.Admit(r.machine.Users(), login)
+}

@@ -1,0 +1,189 @@
+package replica
+
+import (
+	"context"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/state/statemachine"
+	"github.com/quorate/quorate/internal/stats"
+)
+
+// A call that may wait joins the room of the leader (package waiting), directly or through wait_forward.go. The node
+// of its caller retries it on each new leader, under one id and with the time that it has waited. The last run of a
+// command is remembered under that id, so an attempt that was left behind cannot take effect afterwards.
+
+const (
+	// withdrawTimeMax is how long a caller who leaves waits to learn whether its call was being committed.
+	withdrawTimeMax = time.Second
+	// holdsPerTimeout is the part of an election timeout for which a new leader lets waiters join before any runs.
+	// Otherwise the quickest to return would be served first.
+	holdsPerTimeout = 4
+)
+
+// A wait must end while its call may still be retried.
+const _ = uint64(callTimeMax - quorate.WaitMax - time.Minute)
+
+var errWithdrawn = quorate.Errorf(quorate.CodeUnavailable, "the wait was interrupted")
+
+// executeWaiting is execute for one call that may wait.
+func (r *Replica) executeWaiting(ctx context.Context, calls []quorate.Call) (replies []quorate.Reply) {
+	defer func() { r.counters.waited(ctx, stats.SourceOf(ctx).API, &calls[0], replies[0]) }()
+	if !r.calls.add() {
+		return refuse(1, closed())
+	}
+	defer r.calls.remove()
+	calls, valid, invalid := r.admit(ctx, calls)
+	if len(valid) == 1 {
+		replies = r.waitWithRetry(ctx, valid[0])
+	}
+	recalling, cancel := r.withDeadline(ctx)
+	defer cancel()
+	return internal.Interrupted(ctx, r.recall(recalling, calls, invalid.Merge(replies)))
+}
+
+// waitWithRetry lets a valid call wait on one leader after the other.
+func (r *Replica) waitWithRetry(ctx context.Context, call quorate.Call) []quorate.Reply {
+	began, wait := time.Now(), *internal.Raw(&call).Wait
+	timeout := callTimeMax
+	if _, ok := ctx.Deadline(); !ok {
+		timeout = wait.Max + engine.ReplyWait(r.config.CallTimeout)
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	defer context.AfterFunc(r.closing, cancel)()
+
+	calls := []quorate.Call{call}
+	if writes(r.config.Service, &call) {
+		internal.Raw(&calls[0]).Once = true
+		identified, numbers := r.identify(&r.waitSessions, calls)
+		defer r.endCalls(&r.waitSessions, numbers)
+		calls = identified
+	} else if replies := r.readBeforeWaiting(ctx, calls); replies[0].Err == nil || isMistake(replies[0].Err) {
+		return replies
+	} else {
+		calls[0].ID, internal.Raw(&calls[0]).AckedBelow = "", 0 // a query has no answer to remember
+	}
+
+	var crashes retry.Crashes
+	var failingSince time.Time
+	attempts := r.policy.Start(calls)
+	for {
+		changed, tried := r.changed(), time.Now()
+		replies := []quorate.Reply{r.attemptWaiting(ctx, calls[0], wait.Since(ctx, began), changed)}
+		crashes.Note(r.config.Service, calls, replies)
+		if !attempts.Record(replies) {
+			return attempts.Replies()
+		}
+		if failingSince.IsZero() || time.Since(tried) > wait.Patience {
+			failingSince = time.Now()
+		}
+		impatient := wait.Patience > 0 && time.Since(failingSince) >= wait.Patience
+		if impatient || r.isFencedOff(internal.Raw(&call).Fence) || !r.pause(ctx, changed, retryPauses.After(attempts.Count())) {
+			attempts.GiveUp()
+			return attempts.Replies()
+		}
+	}
+}
+
+// isMistake reports whether a query has hung or panicked. It must not run again on the leader, where it would block all writes.
+func isMistake(err error) bool {
+	code := quorate.CodeOf(err)
+	return code == quorate.CodeTooSlow || code == quorate.CodePanicked
+}
+
+// readBeforeWaiting tries a query once as any other. If it is not blocked, it needs no log entry.
+func (r *Replica) readBeforeWaiting(ctx context.Context, calls []quorate.Call) []quorate.Reply {
+	ctx, cancel := context.WithTimeout(ctx, r.config.ElectionTimeout)
+	defer cancel()
+	return r.attempt(ctx, calls, r.changed())
+}
+
+// attemptWaiting lets a call wait on the current leader, until there may be another one.
+func (r *Replica) attemptWaiting(ctx context.Context, call quorate.Call, wait engine.Wait, changed <-chan struct{}) quorate.Reply {
+	router := r.router.Load()
+	if router == nil {
+		return quorate.Reply{Err: r.forming()}
+	}
+	leader := router.group.Leader()
+	switch err := router.group.Stall.Err(); {
+	case err != nil:
+		return quorate.Reply{Err: err}
+	case router.group.IsLeader():
+		return r.waitHere(ctx, router.proposer, call, wait, nil)
+	case internal.Raw(&call).Fence != 0:
+		return quorate.Reply{Err: statemachine.ErrDeposed}
+	case leader.ID == "":
+		return quorate.Reply{Err: router.noLeader()}
+	}
+	return r.forwardWaiting(ctx, router, leader, call, wait, changed)
+}
+
+// waitHere lets a call wait in the room of this node while it leads. unreachable may be nil: otherwise it returns why
+// the caller must be taken to be gone.
+func (r *Replica) waitHere(ctx context.Context, p *proposer, call quorate.Call, wait engine.Wait, unreachable func() error) quorate.Reply {
+	gone := func() error {
+		switch {
+		case ctx.Err() != nil && r.closing.Err() != nil:
+			return closed()
+		case ctx.Err() != nil:
+			return errWithdrawn
+		case unreachable != nil:
+			return unreachable()
+		}
+		return nil
+	}
+	over := time.NewTimer(wait.Max)
+	defer over.Stop()
+	joined := time.Now()
+	p.group.AwaitTerm(ctx)
+	changed := p.group.Changed()
+	term, err := p.group.LeaderTerm()
+	if err != nil {
+		return quorate.Reply{Err: err}
+	}
+	// A TTL counts from when its call was sent, so the call may not run in an entry that was stamped before.
+	from := max(r.clock.Reading().Time, logtime.Time(r.waitersFrom.Load()))
+	room := r.machine.Room()
+	w, err := room.Join(call, wait.Waited+time.Since(joined), from, gone)
+	if err != nil {
+		return quorate.Reply{Err: err}
+	}
+	for err = p.batch.ProposeTime(ctx); err == nil; {
+		select {
+		case reply := <-w.Reply():
+			return reply
+		case <-over.C:
+			room.EndWait(w)
+			err = p.batch.ProposeTime(ctx)
+		case <-changed:
+			changed = p.group.Changed()
+			if now, _ := p.group.LeaderTerm(); now != term {
+				err = notLeader()
+			}
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+	}
+	if ctx.Err() != nil {
+		err = gone()
+	}
+	room.Withdraw(w, quorate.Errorf(quorate.CodeUnavailable, "%s", retry.Reason(err)))
+	select {
+	case reply := <-w.Reply():
+		return reply
+	case <-time.After(withdrawTimeMax):
+		return quorate.Reply{Err: retry.Unknown("the wait ended while the call was being replicated")}
+	}
+}
+
+// holdWaiters is called when this node opens a term with so many other voters.
+func (r *Replica) holdWaiters(others int) {
+	if others > 0 {
+		r.waitersFrom.Store(int64(r.clock.Reading().Time.Add(r.config.ElectionTimeout / holdsPerTimeout)))
+	}
+}

@@ -1,0 +1,173 @@
+package replica
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/stats"
+)
+
+// A request of methodWait has one call, and is answered when that has its reply. Numbers are little-endian:
+//
+//	┌────────────────────────┬─────┬───────────────┬────────────────┬───────────────────┐
+//	│ shapes, as for         │ tag │ wait left, ns │ waited, ns     │ entry.AppendCalls │
+//	│ methodExecuteShaped    │ u64 │ u64           │ u64            │                   │
+//	└────────────────────────┴─────┴───────────────┴────────────────┴───────────────────┘
+//
+// Its reply is that of methodExecuteShaped. A request of methodWithdraw is the tag, and its reply is empty: the
+// leader answers the waiting call instead. The end of the connection withdraws all its calls.
+
+const (
+	waitHeaderBytes = 3 * 8
+	// withdrawInterval is how often a withdrawal is repeated: it may overtake its call.
+	withdrawInterval = 100 * time.Millisecond
+)
+
+// forwardWaiting lets a call wait on another node, until changed is closed. When ctx ends it withdraws the call.
+func (r *Replica) forwardWaiting(ctx context.Context, router *router, leader transport.Member, call quorate.Call, wait engine.Wait, changed <-chan struct{}) quorate.Reply {
+	if ctx.Err() != nil {
+		return quorate.Reply{Err: errWithdrawn}
+	}
+	calls, shapes := router.shapes.leading([]quorate.Call{call})
+	tag := binary.LittleEndian.AppendUint64(nil, router.tags.Add(1)-1)
+	body := append(appendShapesHeader(nil, shapes), tag...)
+	body = binary.LittleEndian.AppendUint64(body, uint64(wait.Max))
+	body = binary.LittleEndian.AppendUint64(body, uint64(wait.Waited))
+	body = entry.AppendCalls(body, calls)
+
+	// The request outlives ctx, since only its reply tells whether the withdrawal came in time.
+	calling, hangUp := context.WithCancel(context.WithoutCancel(ctx))
+	defer hangUp()
+	withdrawn := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() {
+		defer close(withdrawn)
+		defer hangUp()
+		withdrawing, cancel := context.WithTimeout(calling, withdrawTimeMax)
+		defer cancel()
+		for again := true; again; again = backoff.Sleep(withdrawing, withdrawInterval) {
+			_, _ = r.port.Call(withdrawing, leader, transport.Calls, methodWithdraw, tag) // the reply to the call decides
+		}
+	})
+	began := time.Now()
+	answer, err := callLeader(calling, r.port, leader, transport.Calls, methodWait, body, changed)
+	if err == nil && len(answer) == 0 {
+		answer, err = callLeader(calling, r.port, leader, transport.Calls, methodWait, withShapes(body, shapes), changed)
+	}
+	hangUp()
+	if !stop() {
+		<-withdrawn
+	}
+	if err != nil && transport.IsNotServed(err, transport.Calls, methodWait) {
+		return router.askOlderToHandOver(ctx, leader, call.Name, changed)
+	}
+	reply := router.readReplies(calls, answer, router.withSuspect(ctx, leader, began, err))[0]
+	if err != nil && !errors.Is(err, transport.ErrUnsent) {
+		r.calls.run(func(ctx context.Context) { // that node may still lead
+			ctx, cancel := context.WithTimeout(ctx, withdrawTimeMax)
+			defer cancel()
+			_, _ = r.port.Call(ctx, leader, transport.Calls, methodWithdraw, tag) // a broken connection withdraws it too
+		})
+	}
+	return reply
+}
+
+// askOlderToHandOver answers a call that cannot wait on a leader of release v0.2.0. That leader transfers its
+// leadership to a node which forwards an unknown operation, and no operation has a space in its name.
+func (r *router) askOlderToHandOver(ctx context.Context, leader transport.Member, name string, changed <-chan struct{}) quorate.Reply {
+	r.send(ctx, leader, []quorate.Call{{Name: "WAIT " + name}}, sentCalls{later: changed})
+	return quorate.Reply{Err: quorate.Errorf(quorate.CodeUnavailable, "the leader runs an older release, on which calls cannot wait")}
+}
+
+// forwardedWait identifies a call of another node.
+type forwardedWait struct {
+	from transport.NodeID
+	tag  uint64
+}
+
+// serveWait lets the call of another node wait, if this one leads. ctx ends with the connection.
+func (r *Replica) serveWait(ctx context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
+	shapes, body, err := r.shapes.read(body)
+	if errors.Is(err, errShapesMissing) {
+		reply(nil, nil)
+		return
+	}
+	if err != nil {
+		reply(nil, err)
+		return
+	}
+	tag, wait, calls, err := readWait(body)
+	if err != nil {
+		reply(nil, fmt.Errorf("read a waiting call: %w", err))
+		return
+	}
+	id := forwardedWait{from.ID, tag}
+	ctx, cancel := context.WithTimeout(ctx, callTimeMax)
+	r.forwardedWaits.Store(id, cancel) // before the connection delivers a withdrawal
+	answer := func(replies []quorate.Reply) {
+		r.forwardedWaits.Delete(id)
+		cancel()
+		reply(appendForwarded(replies, anyWrites(r.config.Service, calls)), nil)
+	}
+	accepted := r.calls.run(func(context.Context) {
+		defer context.AfterFunc(r.closing, cancel)()
+		replies := r.answerForwarded(ctx, from, shapes, calls, func(router *router, ctx context.Context, valid []quorate.Call) []quorate.Reply {
+			if len(valid) == 0 {
+				return nil
+			}
+			return []quorate.Reply{r.waitHere(ctx, router.proposer, valid[0], wait, r.silenceOf(router, from.ID))}
+		})
+		r.counters.waited(ctx, stats.Peer, &calls[0], replies[0])
+		answer(replies)
+	})
+	if !accepted {
+		answer(refuse(1, closed()))
+	}
+}
+
+// readWait reads a request of methodWait after its shapes.
+func readWait(body []byte) (tag uint64, wait engine.Wait, calls []quorate.Call, err error) {
+	if len(body) < waitHeaderBytes {
+		return 0, wait, nil, errors.New("it is truncated")
+	}
+	duration := func(at int) time.Duration {
+		return time.Duration(min(binary.LittleEndian.Uint64(body[at:]), uint64(callTimeMax)))
+	}
+	calls, rest, err := entry.ReadCalls(body[waitHeaderBytes:])
+	if err == nil && (len(calls) != 1 || len(rest) > 0) {
+		err = fmt.Errorf("%d calls and %d more bytes instead of one call", len(calls), len(rest))
+	}
+	return binary.LittleEndian.Uint64(body), engine.Wait{Max: duration(8), Waited: duration(16)}, calls, err
+}
+
+// silenceOf returns a function that fails once a member has answered no heartbeat for an election timeout. A connection
+// to a node that is frozen or cut off stays open far longer, and its callers must take nothing meanwhile.
+func (r *Replica) silenceOf(router *router, member transport.NodeID) func() error {
+	arrived := time.Now()
+	return func() error {
+		heard := router.group.Configurations.LastContact(member)
+		if min(time.Since(heard), time.Since(arrived)) <= r.config.ElectionTimeout {
+			return nil
+		}
+		return quorate.Errorf(quorate.CodeUnavailable, "the leader has lost contact with the node on which the call waits")
+	}
+}
+
+// serveWithdraw ends the wait of a call from serveWait, if it has not ended.
+func (r *Replica) serveWithdraw(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
+	if len(body) != 8 {
+		reply(nil, errors.New("malformed withdrawal: want a tag"))
+		return
+	}
+	if cancel, ok := r.forwardedWaits.Load(forwardedWait{from.ID, binary.LittleEndian.Uint64(body)}); ok {
+		cancel.(context.CancelFunc)()
+	}
+	reply(nil, nil)
+}

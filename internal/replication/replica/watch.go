@@ -1,0 +1,81 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/state/feed"
+	"github.com/quorate/quorate/internal/state/statemachine"
+	"github.com/quorate/quorate/internal/storage/wal"
+)
+
+// newFeed returns the feed of a replica that has joined its group.
+func (r *Replica) newFeed(group *raftgroup.Group) *feed.Feed {
+	f := feed.New(r.machine, committedLog{r.wal, group}, func(ctx context.Context, age time.Duration) error {
+		if age > 0 && group.CheckState() == nil && r.router.Load().reader.age.isAtMost(age) {
+			return nil
+		}
+		return r.awaitFresh(ctx, 0)
+	})
+	f.RequireHealth(r.Ready, r.config.ElectionTimeout)
+	return f
+}
+
+// executeWatch answers one step of a watch from the log and the state of this node; a step is never forwarded.
+// It is not counted as a call: most of its time it waits for a change.
+func (r *Replica) executeWatch(ctx context.Context, calls []quorate.Call) []quorate.Reply {
+	if !r.calls.add() {
+		return refuse(1, closed())
+	}
+	defer r.calls.remove()
+	calls = withOrigin(ctx, calls)
+	valid, invalid := check(r.config.Service, calls, func(call *quorate.Call) error { return r.rates.Admit(r.machine.Users(), internal.Raw(call).Login) })
+	if len(valid) == 0 {
+		return invalid.Merge(nil)
+	}
+	router := r.router.Load()
+	if router == nil {
+		return refuse(1, r.forming())
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(r.closing, cancel)()
+	return []quorate.Reply{router.feed.Execute(ctx, &valid[0])}
+}
+
+// retainedShare is the part of the disk that the log may fill for watches, one in so many bytes of those that the
+// state has left. So the log gives way as the disk fills.
+const retainedShare = 10
+
+// retainedBytesMax returns how much of the log may be kept for Config.LogRetention.
+func (r *Replica) retainedBytesMax() int64 {
+	c := &r.config
+	most := min(c.LogBytesMax, int64(share.LogFiles())*c.Platform.SegmentBytes)
+	if disk, err := c.Platform.FS.GetDiskUsage(c.Dir); err == nil && disk.TotalBytes > 0 {
+		most = min(most, int64(disk.AvailBytes/retainedShare)+r.wal.Bytes()/retainedShare)
+	}
+	return most
+}
+
+// committedLog implements feed.Log.
+type committedLog struct {
+	wal   *wal.Log
+	group *raftgroup.Group
+}
+
+// FirstIndex implements feed.Log.
+func (l committedLog) FirstIndex() uint64 { return l.wal.FirstIndex() }
+
+// Entry implements feed.Log.
+func (l committedLog) Entry(ctx context.Context, index uint64) (statemachine.Entry, error) {
+	e, err := l.group.CommittedEntry(ctx, index)
+	if errors.Is(err, wal.ErrNotFound) || errors.Is(err, wal.ErrCorrupt) {
+		err = feed.ErrGone
+	}
+	return e, err
+}

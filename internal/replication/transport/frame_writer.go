@@ -1,0 +1,300 @@
+package transport
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/quorate/quorate/internal/base/invariant"
+)
+
+const (
+	// queueBytesMax bounds the bytes that wait to be written on one connection. It fits two of the
+	// largest frames, which take 0.5 s at 1 Gbit/s.
+	queueBytesMax = 64 << 20
+
+	// writeBytesMax is the size of the largest write. Each write may take DeadAfter, so 13 KiB/s keep
+	// a connection alive even if the other side reports no progress (progress.go).
+	writeBytesMax = 128 << 10
+
+	// spareBytesMax is the largest buffer that a connection keeps for its next batch.
+	spareBytesMax = 1 << 20
+)
+
+var (
+	// errFull is returned when queueBytesMax is reached.
+	errFull = fmt.Errorf("busy: %d MiB are waiting to be written", queueBytesMax>>20)
+	// errSilent closes a connection whose other side sends nothing.
+	errSilent = errors.New("the other side is silent")
+)
+
+// frameWriter writes the frames of one connection and notes when bytes last arrived. Both ends of
+// every connection have one.
+//
+//	callers   append their frame to queued, with a short lock, and wake ...
+//	writer    ... one goroutine, which takes all of queued and writes it
+//
+// So a busy writer sends the frames of many callers with one system call, a frame on an idle
+// connection is sent at once, and no lock is held during I/O.
+type frameWriter struct {
+	counters *counters
+	// timeout bounds one write; zero is unlimited.
+	timeout time.Duration
+	// conn is set before the writer starts.
+	conn net.Conn
+
+	// wake tells the writer that frames wait; drained tells one waiting stream that some were
+	// written; closed is closed by close.
+	wake, drained, closed chan struct{}
+
+	// lastRead is when the last bytes arrived, as the time since started.
+	lastRead atomic.Int64
+	started  time.Time
+	// progress is when a slow frame last advanced.
+	progress moment
+
+	// mu guards the fields below.
+	mu sync.Mutex
+	// queued holds whole frames in the order in which they will be sent. Invariant: len(queued) +
+	// writing <= queueBytesMax.
+	queued []byte
+	// writing counts the bytes that the writer has taken and not yet written.
+	writing int
+	// spare is the memory of the last batch.
+	spare []byte
+	// cause is why the connection was closed; nil before.
+	cause error
+}
+
+func newFrameWriter(counters *counters, patience time.Duration) *frameWriter {
+	return &frameWriter{
+		counters: counters,
+		timeout:  patience,
+		wake:     make(chan struct{}, 1),
+		drained:  make(chan struct{}, 1),
+		closed:   make(chan struct{}),
+		started:  time.Now(),
+	}
+}
+
+// append queues a frame. After an error, the frame is not queued.
+func (w *frameWriter) append(f frame) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.cause != nil {
+		return w.cause
+	}
+	if len(w.queued)+w.writing+frameHeaderBytes+len(f.body) > queueBytesMax {
+		return errFull
+	}
+	w.queued = appendFrame(w.queued, f)
+	w.counters.framesOut.Add(1)
+	signal(w.wake)
+	return nil
+}
+
+// ping queues a ping. If the queue is full, its frames show as well that this side is alive.
+func (w *frameWriter) ping() error {
+	if err := w.append(frame{form: formPing}); err != nil && !errors.Is(err, errFull) {
+		return err
+	}
+	return nil
+}
+
+// signal wakes the goroutine that waits on ch, now or the next time it waits.
+func signal(ch chan struct{}) {
+	select {
+	case ch <- struct{}{}:
+	default:
+	}
+}
+
+// write is the writer goroutine. It calls tick periodically. It ends with the connection, or with
+// the first error of a write or of tick.
+func (w *frameWriter) write(every time.Duration, tick func() error) {
+	ticker := time.NewTicker(every)
+	defer ticker.Stop()
+	for {
+		var err error
+		select {
+		case <-w.wake:
+			err = w.flush()
+		case <-ticker.C:
+			err = tick()
+		case <-w.closed:
+			return
+		}
+		if err != nil {
+			w.close(err)
+			return
+		}
+	}
+}
+
+// flush writes until the queue is empty.
+func (w *frameWriter) flush() error {
+	for batch := w.nextBatch(); len(batch) > 0; batch = w.nextBatch() {
+		if err := w.writeBatch(batch); err != nil {
+			return fmt.Errorf("write: %w", err)
+		}
+		w.releaseBatch(batch)
+	}
+	return nil
+}
+
+// writeBatch writes a batch in pieces.
+func (w *frameWriter) writeBatch(batch []byte) error {
+	began := time.Now()
+	for piece := range slices.Chunk(batch, writeBytesMax) {
+		w.extendWriteDeadline()
+		n, err := w.conn.Write(piece)
+		w.counters.bytesOut.Add(uint64(n))
+		if err != nil {
+			return err
+		}
+		if n == writeBytesMax && time.Since(began) >= progressInterval {
+			// The buffers were full, so they accepted this piece because earlier bytes have arrived.
+			w.markRead()
+			w.markProgress()
+		}
+	}
+	return nil
+}
+
+// extendWriteDeadline gives the current or next write the full timeout.
+func (w *frameWriter) extendWriteDeadline() {
+	if w.timeout > 0 {
+		w.conn.SetWriteDeadline(time.Now().Add(w.timeout))
+	}
+}
+
+// nextBatch hands all waiting frames to the writer.
+func (w *frameWriter) nextBatch() []byte {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	batch := w.queued
+	w.queued, w.spare = w.spare, nil
+	w.writing = len(batch)
+	if len(batch) == 0 {
+		w.spare = batch
+	}
+	return batch
+}
+
+// releaseBatch keeps the memory of a batch for the next one.
+func (w *frameWriter) releaseBatch(batch []byte) {
+	w.mu.Lock()
+	w.writing = 0
+	if cap(batch) <= spareBytesMax {
+		w.spare = batch[:0]
+	}
+	w.mu.Unlock()
+	signal(w.drained)
+}
+
+// backlog returns the number of bytes not yet written.
+func (w *frameWriter) backlog() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.queued) + w.writing
+}
+
+// waitBacklog waits until at most limit bytes are not yet written, or the connection is closed.
+// Only one goroutine may wait.
+func (w *frameWriter) waitBacklog(limit int) error {
+	for w.backlog() > limit {
+		select {
+		case <-w.drained:
+		case <-w.closed:
+			return w.closeCause()
+		}
+	}
+	return nil
+}
+
+// close closes the connection. The first cause is kept.
+func (w *frameWriter) close(cause error) {
+	invariant.Must(cause != nil, "a connection ends with a cause")
+	w.mu.Lock()
+	first := w.cause == nil
+	if first {
+		w.cause = cause
+		w.queued, w.spare = nil, nil
+		close(w.closed)
+	}
+	w.mu.Unlock()
+	if first && w.conn != nil {
+		w.conn.Close()
+	}
+}
+
+// closeCause returns why the connection was closed, or nil.
+func (w *frameWriter) closeCause() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.cause
+}
+
+// markRead notes that bytes arrived.
+func (w *frameWriter) markRead() { w.lastRead.Store(int64(time.Since(w.started))) }
+
+// silentFor returns how long nothing has arrived.
+func (w *frameWriter) silentFor() time.Duration {
+	return time.Since(w.started) - time.Duration(w.lastRead.Load())
+}
+
+// frames returns a reader of the connection's frames. If timeout is above zero, a read that gets no
+// byte for so long fails with errSilent. The progress of slow frames is reported in frames of the form report.
+func (w *frameWriter) frames(patience time.Duration, class Class, report form) *frameReader {
+	monitor := &readMonitor{writer: w, timeout: patience, report: report}
+	monitor.frames = newFrameReader(monitor, class.bodyBytesMax())
+	return monitor.frames
+}
+
+// readMonitor reads a connection and notes when bytes arrive.
+type readMonitor struct {
+	writer  *frameWriter
+	frames  *frameReader
+	timeout time.Duration
+	report  form
+	// waited is the time spent waiting for the rest of a body, since the last report or the last wait for a header.
+	waited time.Duration
+}
+
+func (e *readMonitor) Read(p []byte) (int, error) {
+	began := time.Now()
+	if e.timeout > 0 {
+		e.writer.conn.SetReadDeadline(began.Add(e.timeout))
+	}
+	n, err := e.writer.conn.Read(p)
+	if n > 0 {
+		e.writer.markRead()
+		e.writer.counters.bytesIn.Add(uint64(n))
+		e.noteWait(began)
+	}
+	var timeout net.Error
+	if errors.As(err, &timeout) && timeout.Timeout() {
+		err = errSilent
+	}
+	return n, err
+}
+
+// noteWait reports progress once in each progressInterval that a body takes to arrive.
+func (e *readMonitor) noteWait(began time.Time) {
+	if !e.frames.inBody {
+		e.waited = 0
+		return
+	}
+	e.waited += time.Since(began)
+	if e.waited >= progressInterval {
+		e.waited = 0
+		e.writer.reportProgress(e.report)
+	}
+}
+
+var _ io.Reader = (*readMonitor)(nil)

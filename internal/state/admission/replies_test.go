@@ -1,0 +1,53 @@
+package admission_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/state/admission"
+)
+
+// One connection takes the whole share of its address. Others there still get ids, but cannot use up what other
+// addresses need, however many connections they open.
+func TestAdmitReply_AddressAtItsShare(t *testing.T) {
+	const limit = 40_000
+	l := newLeader(admission.Config{ReplyWindow: time.Hour, RepliesMax: limit})
+	var cached admission.Cached
+	ids := 0
+	accepted := func(address string, count int, port func() uint16) (n int) {
+		call := from(address)
+		e := l.begin(call)
+		for range count {
+			ids++
+			internal.Raw(&call).Port = port()
+			if err := e.AdmitReply(&call, cached); err == nil {
+				e.ChargeReply(&call, 1)
+				cached.Replies++
+				n++
+			} else if !isOverloaded(err) {
+				t.Fatal(err)
+			}
+		}
+		return n
+	}
+	first, second, changing := func() uint16 { return 1 }, func() uint16 { return 2 }, func() uint16 { return uint16(ids) }
+	for accepted("a", 100, first) > 0 {
+	}
+	if cached.Replies != limit*3/4 {
+		t.Fatalf("one connection got %d of %d ids", cached.Replies, limit)
+	}
+	if got := accepted("a", 3, second); got != 3 {
+		t.Errorf("another connection of the address got %d of 3 ids", got)
+	}
+	if got, most := accepted("a", 100, changing), limit/4/500; got > most {
+		t.Errorf("new connections of the address got %d ids within a minute, want up to %d", got, most)
+	}
+	for range 50 {
+		l.pass(30 * time.Second)
+		accepted("a", 50, changing)
+	}
+	if got := accepted("b", limit/8, first); got != limit/8 {
+		t.Errorf("another address got %d of %d ids", got, limit/8)
+	}
+}

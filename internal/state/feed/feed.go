@@ -1,0 +1,209 @@
+// Package feed answers the steps of watches: it reads the changes of a table from the log, and all its rows
+// from a snapshot of the state.
+//
+// The rules it keeps: a page has whole entries, only those that were merged, and in their order. A watcher
+// that is not in a step costs nothing, since the page tells it where to go on. Merging does not know of
+// watchers, and they share what was decoded:
+//
+//	log.go      finds a revision in the log, and decodes the entries after it into blocks
+//	cursor.go   collects the changes for one step, and completes values that were logged as patches
+//	waiters.go  one goroutine passes new blocks to the steps that wait
+//	pacer.go    slows many watchers down, so that writers keep their speed
+//	listing.go  pages of all rows
+//	guard.go    ends the steps that wait on a node that cannot serve
+package feed
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/state/statemachine"
+	"github.com/quorate/quorate/values"
+)
+
+// Log is the log of a node.
+type Log interface {
+	// FirstIndex returns the index of the oldest entry; 0 if there is none.
+	FirstIndex() uint64
+	// Entry returns an entry that the state reflects. Its Data is nil unless it is for the state machine. The
+	// error is ErrGone if the log does not have it.
+	Entry(ctx context.Context, index uint64) (statemachine.Entry, error)
+}
+
+// ErrGone says that changes cannot be read from the log. The watcher gets all rows instead.
+var ErrGone = errors.New("the log does not have the changes")
+
+// Feed serves the watches of one node.
+type Feed struct {
+	machine *statemachine.Machine
+	fresh   func(ctx context.Context, age time.Duration) error
+	// Eager steps have waiters and blocks of their own, so that no other watcher delays them.
+	paced, eager *waiters
+	listings     *listings
+	pacer        *pacer
+	guard        *guard
+}
+
+// New returns the feed of a state and its log. Fresh waits until the state is no older than an age; 0 for one
+// that reflects all acknowledged writes.
+func New(machine *statemachine.Machine, log Log, fresh func(ctx context.Context, age time.Duration) error) *Feed {
+	p := &pacer{machine: machine}
+	return &Feed{
+		machine: machine, fresh: fresh, pacer: p, listings: newListings(machine),
+		guard: newGuard(func() error { return nil }, freshMax),
+		paced: newWaiters(machine, newBlocks(machine, log), p.rest),
+		eager: newWaiters(machine, newBlocks(machine, log), func(int) time.Duration { return restMin }),
+	}
+}
+
+// RequireHealth makes steps that wait for a change fail while health has been returning errors for two election
+// timeouts, and 2 s at least. Health must not block. Call RequireHealth before the first step.
+func (f *Feed) RequireHealth(health func() error, electionTimeout time.Duration) {
+	f.guard = newGuard(health, max(2*electionTimeout, freshMax))
+}
+
+// Close releases the snapshots and ends the goroutine. Steps fail from then on.
+func (f *Feed) Close() {
+	f.paced.close()
+	f.eager.close()
+	f.listings.close()
+	f.guard.close()
+}
+
+// Waiting returns the number of steps that wait for a change.
+func (f *Feed) Waiting() int { return f.paced.count() + f.eager.count() }
+
+const (
+	// ageMax is how old the state may be when an eager step begins to wait: clients keep caches by these steps.
+	ageMax = 2 * time.Second
+	// freshMax bounds the wait for a fresh state, unless the node can serve. It covers an election.
+	freshMax = 2 * time.Second
+	// readMax is how long a step that does not wait reads the log.
+	readMax = time.Second
+)
+
+// Execute answers a call of a watch, which has been checked.
+func (f *Feed) Execute(ctx context.Context, call *quorate.Call) quorate.Reply {
+	page, err := f.page(ctx, call)
+	if err != nil {
+		if _, ok := errors.AsType[*quorate.Error](err); !ok {
+			err = quorate.Errorf(quorate.CodeUnavailable, "the watch was interrupted: %v", err)
+		}
+		return quorate.Reply{Err: err}
+	}
+	reply := quorate.Reply{Revision: page.Revision}
+	if reply.Value, reply.Err = values.Of(page); !internal.HoldReply(call, &reply) {
+		return quorate.Reply{Err: internal.ErrNoMemory}
+	}
+	return reply
+}
+
+func (f *Feed) page(ctx context.Context, call *quorate.Call) (page engine.Page, err error) {
+	step, keys, err := f.machine.ReadStep(call)
+	if err != nil {
+		return page, err
+	}
+	step.Eager = step.Eager && internal.Raw(call).Address == "" // it is for the servers of this process
+	turns := internal.Raw(call).Turns
+	switch {
+	case len(step.From) > 0:
+		page, err = f.listings.next(step.After, step.From, keys, turns)
+	case step.After > 0:
+		page, err = f.changes(ctx, &step, keys)
+	default:
+		err = ErrGone
+	}
+	if errors.Is(err, ErrGone) {
+		if err = f.refresh(ctx, &step, 0); err == nil {
+			page, err = f.listings.first(ctx, keys, turns)
+		}
+	}
+	if err != nil {
+		return page, err
+	}
+	// The page may have been written after the user lost a right.
+	if _, now, err := f.machine.ReadStep(call); err != nil || slices.Equal(now, keys) {
+		return page, err
+	}
+	return page, quorate.Errorf(quorate.CodeUnavailable, "the rights of the user have changed")
+}
+
+// refresh waits until the state is no older than an age.
+func (f *Feed) refresh(ctx context.Context, step *engine.Step, age time.Duration) error {
+	limit := f.guard.grace
+	if step.Eager {
+		limit = freshMax
+	} else if f.guard.health() == nil {
+		limit = max(limit, engine.StepWaitMax) // its links may be slow
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return f.fresh(ctx, age)
+}
+
+// changes returns the next changes of some keys.
+func (f *Feed) changes(ctx context.Context, step *engine.Step, keys acl.Ranges) (engine.Page, error) {
+	var err error
+	if step.Wait <= 0 || step.After > f.machine.Meta().Revision {
+		err = f.refresh(ctx, step, 0)
+	} else if step.Eager {
+		err = f.refresh(ctx, step, ageMax)
+	}
+	if err != nil {
+		return engine.Page{}, err
+	}
+	present := f.machine.Meta().Revision
+	if step.After > present {
+		return engine.Page{}, ErrGone // it is a revision of another cluster
+	}
+	waiting, cancel := context.WithTimeout(ctx, min(max(step.Wait, readMax), engine.StepWaitMax))
+	defer cancel()
+	serving := context.Background()
+	if step.Wait > 0 && !step.Eager {
+		serving = f.guard.enter()
+		defer f.guard.leave()
+		defer context.AfterFunc(serving, cancel)()
+	}
+	var unpaid int64
+	earliest := time.Now()
+	if step.Unpaid > 0 {
+		f.pacer.active.Add(1)
+		defer f.pacer.active.Add(-1)
+		unpaid = f.pacer.pay(waiting, step.Unpaid)
+		earliest = earliest.Add(f.pacer.linger())
+	}
+	c, waiters := newCursor(step.After, keys, step.Eager), f.paced
+	if step.Eager {
+		waiters = f.eager
+	} else if f.pacer.limitsRows() {
+		c.rowsMax = pacedRowsMax
+	}
+	switch {
+	case unpaid > 0:
+	case step.Wait <= 0:
+		err = c.readUpTo(waiting, waiters.blocks, present)
+	default:
+		err = waiters.follow(waiting, c, earliest)
+	}
+	if serving.Err() != nil {
+		return engine.Page{}, context.Cause(serving)
+	}
+	if err == nil || errors.Is(err, waiting.Err()) {
+		err = c.resolve(ctx, waiters.blocks)
+	}
+	if err != nil {
+		return engine.Page{}, err
+	}
+	page := engine.Page{Revision: c.revision, Current: c.revision >= present, Changes: c.encode(), Unpaid: unpaid}
+	if cost := len(c.rows) + c.decoded; cost > 0 && !step.Eager {
+		page.Unpaid = int64(cost)
+		f.pacer.notePage()
+	}
+	return page, ctx.Err()
+}

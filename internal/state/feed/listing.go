@@ -1,0 +1,203 @@
+package feed
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/state/statemachine"
+	"github.com/quorate/quorate/internal/storage"
+)
+
+const (
+	// listingBytesMax is the size at which a page of rows ends.
+	listingBytesMax = 256 << 10
+	// flushInterval is the least time between two snapshots for listings, each of which is a flush.
+	flushInterval = time.Second
+	// A snapshot is released when no page was read for snapshotIdleMax, and after snapshotAgeMax, because
+	// the space of deleted keys is not freed meanwhile. So there are at most 600.
+	snapshotIdleMax = time.Minute
+	snapshotAgeMax  = 10 * time.Minute
+)
+
+// listings reads all rows of one moment, in pages. Rows that fit one page need no snapshot. Others are read from
+// what is on disk, so a slow watcher keeps no memtable in memory.
+type listings struct {
+	machine *statemachine.Machine
+	turns   share.Turns
+	// flushing is held while a snapshot is taken. It guards flushed.
+	flushing chan struct{}
+	flushed  time.Time
+
+	// mu guards the fields below, and the snapshots.
+	mu        sync.Mutex
+	snapshots map[uint64]*snapshot // by revision; nil after close
+	newest    uint64
+}
+
+// snapshot is a state that watchers read.
+type snapshot struct {
+	view    *storage.View
+	taken   time.Time
+	timer   *time.Timer
+	readers int // that use the view at this moment
+}
+
+func newListings(machine *statemachine.Machine) *listings {
+	return &listings{machine: machine, turns: share.NewTurns(), flushing: make(chan struct{}, 1), snapshots: make(map[uint64]*snapshot)}
+}
+
+// first returns the first page of the rows of the current state, or of a later one.
+func (l *listings) first(ctx context.Context, keys acl.Ranges, turns share.Turns) (engine.Page, error) {
+	view := l.machine.View()
+	page, err := l.list(view, nil, keys, turns)
+	view.Release()
+	if err == nil && len(page.Next) > 0 {
+		var revision uint64
+		if revision, err = l.take(ctx, page.Revision); err == nil {
+			page, err = l.next(revision, nil, keys, turns)
+		}
+	}
+	page.Reset = true
+	return page, err
+}
+
+// next returns the rows of a revision from a key on. The error is ErrGone if this node does not have that state.
+func (l *listings) next(revision uint64, from []byte, keys acl.Ranges, turns share.Turns) (engine.Page, error) {
+	l.mu.Lock()
+	s := l.snapshots[revision]
+	if s != nil {
+		s.readers++
+	}
+	l.mu.Unlock()
+	if s == nil {
+		return engine.Page{}, ErrGone
+	}
+	defer l.finish(s)
+	page, err := l.list(s.view, from, keys, turns)
+	if err != nil {
+		return page, ErrGone // a snapshot from another node has replaced the state
+	}
+	return page, nil
+}
+
+// finish notes that a page has been read.
+func (l *listings) finish(s *snapshot) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s.readers--; l.snapshots[s.view.Meta().Revision] == s {
+		s.timer.Reset(min(snapshotIdleMax, snapshotAgeMax-time.Since(s.taken)))
+	} else if s.readers == 0 {
+		s.view.Release()
+	}
+}
+
+// take returns the revision of a snapshot that is not before another revision, which the state has reached.
+func (l *listings) take(ctx context.Context, atLeast uint64) (uint64, error) {
+	select {
+	case l.flushing <- struct{}{}:
+		defer func() { <-l.flushing }()
+	case <-ctx.Done():
+		return 0, ctx.Err()
+	}
+	if revision, ok := l.reuse(atLeast); ok {
+		return revision, nil
+	}
+	if !backoff.Sleep(ctx, flushInterval-time.Since(l.flushed)) {
+		return 0, ctx.Err()
+	}
+	view, err := l.machine.FlushedView()
+	if err != nil {
+		return 0, err
+	}
+	l.flushed = time.Now()
+	return view.Meta().Revision, l.keep(view)
+}
+
+// reuse returns the newest snapshot if it is not before a revision, and has most of its time left.
+func (l *listings) reuse(atLeast uint64) (revision uint64, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.snapshots[l.newest]
+	return l.newest, s != nil && l.newest >= atLeast && time.Since(s.taken) < snapshotIdleMax && s.view.Err() == nil
+}
+
+// keep makes a view the newest snapshot.
+func (l *listings) keep(view *storage.View) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.snapshots == nil {
+		view.Release()
+		return errors.New("the node is closing")
+	}
+	l.newest = view.Meta().Revision
+	if same := l.snapshots[l.newest]; same != nil {
+		l.drop(same)
+	}
+	s := &snapshot{view: view, taken: time.Now()}
+	s.timer = time.AfterFunc(snapshotIdleMax, func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.drop(s)
+	})
+	l.snapshots[l.newest] = s
+	return nil
+}
+
+// drop forgets a snapshot. The caller holds mu.
+func (l *listings) drop(s *snapshot) {
+	if revision := s.view.Meta().Revision; l.snapshots[revision] == s {
+		delete(l.snapshots, revision)
+	}
+	if s.timer.Stop(); s.readers == 0 {
+		s.view.Release()
+	}
+}
+
+func (l *listings) close() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, s := range l.snapshots {
+		l.drop(s)
+	}
+	l.snapshots = nil
+}
+
+// list returns a page of the rows of a view that have not expired, from a key on.
+func (l *listings) list(view *storage.View, from []byte, keys acl.Ranges, turns share.Turns) (engine.Page, error) {
+	if turns == (share.Turns{}) {
+		turns = l.turns
+	}
+	work := turns.Work()
+	defer work.Pause()
+	meta := view.Meta()
+	page := engine.Page{Revision: meta.Revision}
+	anyExpired := meta.NextExpiry != 0 && meta.NextExpiry <= meta.Clock.Time
+	size := 0
+	for _, r := range keys {
+		start := max(r.Start, string(from))
+		if start >= r.End {
+			continue
+		}
+		for key, value := range view.Scan([]byte(start), []byte(r.End)) {
+			if size >= listingBytesMax {
+				page.Next = key
+				return page, view.Err()
+			}
+			work.Add(1)
+			if size += len(key) + len(value); anyExpired {
+				if end := view.Expiry(key); end != 0 && end <= meta.Clock.Time {
+					continue
+				}
+			}
+			page.Changes = engine.AppendChange(page.Changes, engine.Change{Key: key, Value: value})
+		}
+	}
+	page.Current = true
+	return page, view.Err()
+}

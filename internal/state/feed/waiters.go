@@ -1,0 +1,190 @@
+package feed
+
+import (
+	"context"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/state/statemachine"
+)
+
+// idleRoundsMax is after how many blocks without a waiter the goroutine ends. A single watcher is no waiter
+// between its steps.
+const idleRoundsMax = 8
+
+// waiters holds the steps that have read all of the log. Its goroutine runs while there are any. A waiter
+// is not woken by changes of other keys.
+type waiters struct {
+	machine *statemachine.Machine
+	blocks  *blocks
+	// rest returns how long the goroutine rests when it has passed on all entries to some waiters.
+	rest    func(waiters int) time.Duration
+	ctx     context.Context // ends with close
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+
+	// mu guards the fields below, and the cursors of the waiters.
+	mu  sync.Mutex
+	all map[*waiter]struct{}
+	// head is the revision up to which blocks were passed on; 0 while the goroutine does not run.
+	// Invariant: no waiter is before it.
+	head uint64
+}
+
+// waiter is a step that waits.
+type waiter struct {
+	cursor *cursor
+	// news is closed once the cursor has news, and removed when it gets no more blocks.
+	news, removed chan struct{}
+	notified      bool // news is closed
+}
+
+func newWaiters(machine *statemachine.Machine, blocks *blocks, rest func(int) time.Duration) *waiters {
+	ws := &waiters{machine: machine, blocks: blocks, rest: rest, all: make(map[*waiter]struct{})}
+	ws.ctx, ws.cancel = context.WithCancel(context.Background())
+	return ws
+}
+
+func (ws *waiters) close() {
+	ws.mu.Lock()
+	ws.cancel()
+	ws.mu.Unlock()
+	ws.running.Wait()
+}
+
+func (ws *waiters) count() int {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	return len(ws.all)
+}
+
+// follow adds blocks to a cursor until it is full, until it has news and a time has passed, or until ctx
+// ends.
+func (ws *waiters) follow(ctx context.Context, c *cursor, earliest time.Time) error {
+	for !c.isFull() && ctx.Err() == nil {
+		w, head, err := ws.add(c)
+		switch {
+		case err != nil:
+			return err
+		case w != nil && ws.wait(ctx, w, earliest):
+			return nil
+		case w == nil:
+			// Not further: the goroutine reads that for all.
+			if err := c.readUpTo(ctx, ws.blocks, head); err != nil || c.hasNews() && !time.Now().Before(earliest) {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// add makes a cursor a waiter. If it has to read the log up to a revision first, add returns that instead.
+func (ws *waiters) add(c *cursor) (w *waiter, head uint64, err error) {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	if err := ws.ctx.Err(); err != nil {
+		return nil, 0, err
+	}
+	if ws.head == 0 {
+		present := ws.machine.Meta().Revision
+		ws.head = present
+		ws.running.Go(func() { ws.run(present) })
+	}
+	if c.revision < ws.head {
+		return nil, ws.head, nil
+	}
+	w = &waiter{cursor: c, news: make(chan struct{}), removed: make(chan struct{})}
+	ws.all[w] = struct{}{}
+	w.notify()
+	return w, 0, nil
+}
+
+func (w *waiter) notify() {
+	if !w.notified && w.cursor.hasNews() {
+		w.notified = true
+		close(w.news)
+	}
+}
+
+// wait waits until a waiter has news and a time has passed, or until ctx ends. It returns false if the waiter
+// was removed before.
+func (ws *waiters) wait(ctx context.Context, w *waiter, earliest time.Time) bool {
+	defer func() {
+		ws.mu.Lock()
+		defer ws.mu.Unlock()
+		delete(ws.all, w)
+	}()
+	var lingered <-chan time.Time
+	for news := w.news; ; {
+		select {
+		case <-news:
+			if news, lingered = nil, time.After(time.Until(earliest)); !time.Now().Before(earliest) {
+				return true
+			}
+		case <-lingered:
+			return true
+		case <-ctx.Done():
+			return true
+		case <-w.removed:
+			return false
+		}
+	}
+}
+
+// run passes on the entries after a revision as they are merged, until there are no waiters.
+func (ws *waiters) run(head uint64) {
+	defer ws.stop()
+	for idle := 0; idle < idleRoundsMax; {
+		state := ws.machine.Meta()
+		if state.Revision <= head {
+			if ws.machine.Applied().Wait(ws.ctx, state.Index+1) != nil {
+				return
+			}
+			continue
+		}
+		b, _, err := ws.blocks.after(ws.ctx, head)
+		if err != nil {
+			return // each waiter reads on by itself, and gets the error
+		}
+		head, idle = b.end.Revision, idle+1
+		count := ws.pass(b)
+		if count > 0 {
+			idle = 0
+		}
+		if head >= state.Revision {
+			backoff.Sleep(ws.ctx, ws.rest(count))
+		}
+	}
+}
+
+// pass adds a block to the cursors of all waiters, and returns how many there were.
+func (ws *waiters) pass(b *block) int {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	ws.head = b.end.Revision
+	count := len(ws.all)
+	for w := range ws.all {
+		w.cursor.add(b, math.MaxUint64)
+		if w.notify(); w.cursor.isFull() {
+			ws.remove(w)
+		}
+	}
+	return count
+}
+
+// stop removes all waiters when the goroutine ends.
+func (ws *waiters) stop() {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	ws.head = 0
+	for w := range ws.all {
+		ws.remove(w)
+	}
+}
+
+func (ws *waiters) remove(w *waiter) {
+	delete(ws.all, w)
+	close(w.removed)
+}

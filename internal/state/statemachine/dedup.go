@@ -1,0 +1,247 @@
+package statemachine
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/base/invariant"
+	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/state/admission"
+	"github.com/quorate/quorate/internal/storage"
+)
+
+// A cached reply, under the call id in the Replies space:
+//
+//	┌──────────────┬─────────────┬────────────────────┐
+//	│ version u8=1 │ fingerprint │ reply              │
+//	│              │ 16 bytes    │ entry.AppendReply  │
+//	└──────────────┴─────────────┴────────────────────┘
+//
+// The fingerprint is the first half of the SHA-256 of the call without its id. The RepliesByAge space
+// has the id under log time and revision, both big-endian, so the oldest reply comes first.
+
+const (
+	// ReplyVersion is the version of the format above.
+	ReplyVersion     = 1
+	fingerprintBytes = 16
+	replyHeaderBytes = 1 + fingerprintBytes
+	ageBytes         = 8 + 8
+	// evictMin is how many replies an entry without calls evicts at most. An entry with calls
+	// evicts three more keys for each of them, so eviction is faster than growth, and an hour of replies
+	// that expire at once does not delay the entries after it.
+	evictMin = session.DropMin
+	// evictBytesMax bounds the writes of one entry for eviction.
+	evictBytesMax = 1 << 20
+)
+
+// executeOnce answers a call that carries an id. The first time it runs the call; each retry gets
+// the first reply. This includes queries that share a slice with commands: run again, they would
+// see later commands.
+func (r *runner) executeOnce(call *quorate.Call) quorate.Reply {
+	name, number, ok := session.ParseID(session.Unquote(string(call.ID)))
+	if ok && internal.Raw(call).AckedBelow > 0 {
+		before := r.sessionUnits
+		reply := r.executeInSession(call, name, number)
+		r.admission.ChargeReply(call, r.sessionUnits-before)
+		return reply
+	}
+	if ok {
+		// The record has the version of the pages, in which the reply may be.
+		if _, err := r.loadSession(name); err != nil {
+			return quorate.Reply{Err: r.unreadable(err)}
+		}
+	}
+	fp := r.fingerprint(call)
+	if known, ok := r.lookup(call.ID, name, number); ok {
+		return r.cachedReply(call, known, fp)
+	}
+	reply, record := r.executeFirst(call, fp)
+	if record != nil {
+		id := r.storedID(call.ID)
+		r.batch.Set(storage.Replies, []byte(id), record)
+		r.batch.Set(storage.RepliesByAge, r.ageKey(), r.copyToBatch([]byte(id)))
+		r.meta.CachedReplies++
+		r.admission.ChargeReply(call, admission.ReplyUnits(record))
+	}
+	r.batch.Accept()
+	return reply
+}
+
+// unquotedLevel is the first cluster level at which an id is the same with and without quotes.
+const unquotedLevel = 2
+
+// storedID returns the id under which a new reply is cached. The leader decides it, so no retry falls between two levels.
+func (r *runner) storedID(id quorate.CallID) quorate.CallID {
+	if r.base.Level() < unquotedLevel {
+		return id
+	}
+	return quorate.CallID(session.Unquote(string(id)))
+}
+
+// lookup returns the cached reply of a call id, which may also be the id of a call in a session. An
+// id is the same whether or not the call acknowledges earlier ones.
+func (r *runner) lookup(id quorate.CallID, name string, number uint64) (record []byte, ok bool) {
+	if r.meta.CachedReplies > 0 {
+		if record, ok = r.batch.Get(storage.Replies, []byte(id)); ok {
+			return record, true
+		}
+		if stored := r.storedID(id); stored != id {
+			record, ok = r.batch.Get(storage.Replies, []byte(stored))
+		}
+		if ok {
+			return record, true
+		}
+	}
+	if name != "" && r.meta.Sessions > 0 {
+		return r.pagesOf(name).reply(number)
+	}
+	return nil, false
+}
+
+// executeFirst runs a call with an id for the first time. The record is the reply to cache; it is
+// nil if the call was refused and left no trace.
+func (r *runner) executeFirst(call *quorate.Call, fp fingerprint) (reply quorate.Reply, record []byte) {
+	if err := r.admission.AdmitReply(call, r.cached()); err != nil {
+		return r.refuse(err), nil
+	}
+	inSession := internal.Raw(call).AckedBelow > 0
+	if reply = r.invoke(call); r.refused {
+		return reply, nil
+	}
+	record = r.encodeReply(fp, reply)
+	if len(record) <= quorate.RowBytesMax {
+		return reply, record
+	}
+	op, _ := internal.Lookup(r.machine.service, call)
+	switch {
+	case !op.Writes():
+		// It changed nothing, so it may be answered. A retry gets an error: it must not run again
+		// and see later commands.
+		return reply, r.encodeReply(fp, r.refuse(quorate.Errorf(quorate.CodeTooLarge,
+			"the reply was too large to keep; send the query again under another id")))
+	case inSession && reply.Err != nil:
+		return reply, r.encodeReply(fp, r.refuse(quorate.Errorf(quorate.CodeOf(reply.Err),
+			"the call failed, and its error message was too large to keep")))
+	case inSession:
+		// The caller did not choose the id in order to get the reply again, so only a call whose
+		// reply is lost goes without.
+		return reply, r.encodeReply(fp, r.refuse(&quorate.Error{Code: quorate.CodeTooLarge, OutcomeUnknown: true,
+			Message: "the call took effect, but its reply was lost and was too large to keep"}))
+	}
+	r.batch.Rollback()
+	return r.refuse(quorate.Errorf(quorate.CodeTooLarge,
+		"a reply of %d bytes is too large to keep for a call with an id", len(record))), nil
+}
+
+// copyToBatch copies data into memory that the batch may keep.
+func (r *runner) copyToBatch(data []byte) []byte {
+	return append(internal.Alloc(&r.memory, len(data)), data...)
+}
+
+// bufBytesMax is the size up to which scratch.buf is reused.
+const bufBytesMax = 64 << 10
+
+// encodeReply returns the record of a reply.
+func (r *runner) encodeReply(fp fingerprint, reply quorate.Reply) []byte {
+	if cap(r.buf) > bufBytesMax {
+		r.buf = nil
+	}
+	r.buf = append(append(r.buf[:0], ReplyVersion), fp[:]...)
+	r.buf = entry.AppendReply(r.buf, reply)
+	return r.copyToBatch(r.buf)
+}
+
+// cachedReply decodes a record, if it belongs to a call with this fingerprint.
+func (r *runner) cachedReply(call *quorate.Call, known []byte, fp fingerprint) quorate.Reply {
+	if len(known) < replyHeaderBytes || known[0] != ReplyVersion {
+		return quorate.Reply{Err: r.unreadable(entry.ErrNewer)}
+	}
+	reply, err := entry.ReadReply(known[replyHeaderBytes:])
+	if first := fingerprint(known[1:replyHeaderBytes]); first != fp && !r.matchesOlderRelease(call, first, reply.Revision) {
+		return r.refuse(quorate.Errorf(quorate.CodeIDReused, "this call id belongs to another call"))
+	}
+	if err != nil {
+		return quorate.Reply{Err: r.unreadable(err)}
+	}
+	if err := reserveReply(call, &reply); err != nil {
+		return quorate.Reply{Err: &quorate.Error{Code: quorate.CodeOf(err), OutcomeUnknown: true, Message: err.Error()}}
+	}
+	if !internal.HoldReply(call, &reply) {
+		return quorate.Reply{Err: internal.ErrReplyLost}
+	}
+	return reply
+}
+
+// unreadable answers a call that took effect, but whose record this release cannot decode.
+func (r *runner) unreadable(err error) *quorate.Error {
+	return &quorate.Error{Code: quorate.CodeInternal, OutcomeUnknown: true, Message: fmt.Sprintf("the call was answered before, but its reply cannot be decoded: %v", err)}
+}
+
+// evictReplies deletes replies that are older than the window, but no more than count.
+func (r *runner) evictReplies(count int) {
+	past := r.meta.Clock.Time.Add(-r.machine.limits.Window)
+	if r.meta.CachedReplies+r.meta.Sessions == 0 || past <= 0 || r.oldest != nil && ageTime(r.oldest) >= past {
+		return
+	}
+	// Start at the oldest one: deleted keys are before it, and Pebble would have to skip those
+	// until a compaction removes them.
+	most := r.batch.Bytes() + evictBytesMax
+	for age, id := range r.batch.Scan(storage.RepliesByAge, r.oldest, nil).All() {
+		if r.oldest = age; count == 0 || ageTime(age) >= past || r.batch.Bytes() > most {
+			break
+		}
+		if len(age) > ageBytes {
+			if count = r.evictSession(age, string(id), count, most); count == 0 {
+				break
+			}
+			continue
+		}
+		invariant.Must(r.meta.CachedReplies > 0, "cached replies are counted")
+		r.batch.Delete(storage.RepliesByAge, age)
+		r.batch.Delete(storage.Replies, id)
+		r.meta.CachedReplies--
+		count--
+	}
+	// The age of a session is ahead of log time, so a call that comes now will be before it.
+	if r.oldest != nil && ageTime(r.oldest) > r.meta.Clock.Time {
+		r.oldest = bytes.Clone(r.ageKey())
+	}
+	r.batch.Accept()
+}
+
+// ageTime returns the log time in a key of the RepliesByAge space.
+func ageTime(age []byte) logtime.Time { return logtime.Time(binary.BigEndian.Uint64(age)) }
+
+// ageKey returns the key of the running call in the RepliesByAge space. It is valid until the next
+// key is encoded.
+func (r *runner) ageKey() []byte { return r.ageKeyAt(r.meta.Clock.Time) }
+
+func (r *runner) ageKeyAt(t logtime.Time) []byte {
+	r.key = binary.BigEndian.AppendUint64(r.key[:0], uint64(t))
+	r.key = binary.BigEndian.AppendUint64(r.key, r.revision())
+	return r.key
+}
+
+// fingerprint identifies the content of a call.
+type fingerprint [fingerprintBytes]byte
+
+// fingerprintWith returns the fingerprint of a call with the given arguments.
+func (r *runner) fingerprintWith(call *quorate.Call, list [][]byte) fingerprint {
+	if cap(r.buf) > bufBytesMax {
+		r.buf = nil
+	}
+	r.callBuf[0] = quorate.Call{Name: call.Name, Caller: call.Caller}
+	raw := internal.Raw(&r.callBuf[0])
+	raw.Args, raw.Database = list, internal.Raw(call).Database
+	// With the user, so that no other one gets the reply; without its password, which may change.
+	r.buf = append(entry.AppendCalls(r.buf[:0], r.callBuf[:]), internal.Raw(call).Login.Caller()...)
+	r.callBuf[0] = quorate.Call{}
+	sum := sha256.Sum256(r.buf)
+	return fingerprint(sum[:fingerprintBytes])
+}

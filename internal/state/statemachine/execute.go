@@ -1,0 +1,185 @@
+package statemachine
+
+import (
+	"context"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/calls/usercode"
+	"github.com/quorate/quorate/internal/storage"
+)
+
+// Execution is a batch of executed calls. None of its effects is visible yet.
+type Execution struct {
+	// Entry is the log entry with their effects.
+	Entry []byte
+	// Replies answers the first calls. The others were not executed, because the entry was full or
+	// the calls before them took long. It is empty if the entry is for waiters, which the last one had no room for.
+	Replies []quorate.Reply
+	// Bytes is about how much the state grows by the entry, at most.
+	Bytes int
+
+	served []servedWaiter
+	batch  *storage.Batch
+	keys   []byte // that were written, for recentWrites
+	oldest []byte // as in Machine
+	// growth is as in runner.
+	growth map[string]int64
+	// base describes the state on which the entry was executed. time and receipt are those of the entry.
+	base    storage.Meta
+	time    logtime.Time
+	receipt uint64
+	// writes is the result of batch.Share. Only ExecuteAfter uses it.
+	writes storage.Unmerged
+
+	// outcome is set before done is closed.
+	outcome Outcome
+	done    chan struct{}
+}
+
+// Wait returns the outcome of the entry. It works even if raft cannot tell, because this node was
+// deposed: the outcome is known as soon as the revision advances, at the latest with the no-op
+// entry of the next leader. If another entry did that, no node will ever merge this one. Wait
+// returns Unknown if a snapshot from another node hides the outcome of an entry without a receipt, or when
+// ctx ends.
+func (x *Execution) Wait(ctx context.Context) Outcome {
+	select {
+	case <-x.done:
+		return x.outcome
+	case <-ctx.Done():
+		return Unknown
+	}
+}
+
+func (x *Execution) resolve(outcome Outcome) {
+	x.outcome = outcome
+	close(x.done)
+}
+
+const (
+	// slowAfter is the duration after which a call is logged as slow.
+	slowAfter = 100 * time.Millisecond
+	// entryChecks is after how many checks by the guard an entry ends. The calls that wait should not wait for all of
+	// a slow batch.
+	entryChecks = 10
+)
+
+// Execute runs calls one after the other on the current state, which does not change. Only a leader
+// whose term is open may execute, and only once its earlier entries are decided or refused. Until then
+// it needs ExecuteAfter.
+//
+// A call that takes longer than Config.Timeout is abandoned: its reply is quorate.CodeTooSlow, its
+// writes are rolled back, and the next use of its Tx ends it. The calls before and after it are not
+// affected.
+func (m *Machine) Execute(stamp logtime.Stamp, calls []quorate.Call) (*Execution, error) {
+	m.flights.forget()
+	view := m.View()
+	defer view.Release()
+	from := start{meta: view.Meta()}
+	if oldest := m.oldest.Load(); oldest != nil {
+		from.oldest = *oldest
+	}
+	return m.execute(view, from, stamp, calls)
+}
+
+func (m *Machine) execute(view *storage.View, from start, stamp logtime.Stamp, calls []quorate.Call) (*Execution, error) {
+	if err := m.shapesOf(view).refusal(); err != nil {
+		return nil, err
+	}
+	if m.waitersPassedOver {
+		calls = nil // callers who fill each entry must not starve the waiters
+	}
+	r := m.newRunner(view, from, stamp, calls)
+	r.beginWaiters()
+	defer m.room.End()
+	if len(calls) > 0 {
+		r.run(r.executeAll)
+	}
+	r.wakeWaiters()
+	if err := view.Err(); err != nil {
+		closed := quorate.Errorf(quorate.CodeUnavailable, "the state was closed during the call: %v", err)
+		m.executed = position{}
+		m.answerWaiters(r.served, closed)
+		return nil, closed
+	}
+	x := r.finish()
+	m.executed = position{stamp.Term, from.meta.Revision + r.count()}
+	m.flights.add(x)
+	r.admission.End(x.Bytes)
+	return x, nil
+}
+
+// run runs calls in a goroutine of their own, so that one can be abandoned.
+func (r *runner) run(execute func()) {
+	r.slow = slowCall{}
+	err := r.machine.guard.Supervise(&r.guard.Run, func() { usercode.AsCommand(execute) }, r.observe)
+	r.chargeSlow()
+	if err == nil {
+		return
+	}
+	if quorate.CodeOf(err) == quorate.CodeTooSlow {
+		r.admission.ChargeRunaway(r.slow.call)
+	}
+	r.scratch = new(scratch) // the call may still use the old one
+	r.rollBackAbandoned(err)
+}
+
+// slowCall is what the last check has found running, and for how long.
+type slowCall struct {
+	call    *quorate.Call
+	elapsed time.Duration
+	checks  int
+}
+
+// observe implements usercode.Observer.
+func (r *runner) observe(call *quorate.Call, elapsed time.Duration) {
+	if elapsed == 0 {
+		r.chargeSlow()
+	}
+	if r.slow.elapsed < slowAfter && elapsed >= slowAfter {
+		r.machine.log.Warn("slow call blocks others", "operation", call.Name)
+	}
+	r.slow = slowCall{call, elapsed, r.slow.checks + 1}
+	r.stop.Store(r.slow.checks >= entryChecks)
+}
+
+// chargeSlow counts the time of a call that was found running more than once.
+func (r *runner) chargeSlow() {
+	if r.slow.elapsed > 0 {
+		r.admission.ChargeSlow(r.slow.call, r.slow.elapsed)
+	}
+}
+
+// rollBackAbandoned rolls back the running call and answers it with err.
+func (r *runner) rollBackAbandoned(err error) {
+	r.batch.Rollback()
+	// Without a revision: the reply is not kept, whatever id the call has.
+	if r.waiter != nil {
+		r.answerWaiter(quorate.Reply{Err: err})
+		return
+	}
+	r.answer(quorate.Reply{Err: err})
+}
+
+// count returns by how much the entry raises the revision.
+func (r *runner) count() uint64 { return uint64(max(1, len(r.replies))) }
+
+// finish encodes the log entry.
+func (r *runner) finish() *Execution {
+	r.machine.scratch = r.scratch
+	clock, endings := r.meta.Clock, r.batch.ExpiryStats()
+	h := entry.Header{
+		Term: r.stamp.Term, Base: r.base.Revision, Chain: r.base.Chain, Count: r.count(),
+		Time: clock.Time, Offset: clock.Offset,
+		CachedReplies: r.meta.CachedReplies, Sessions: r.meta.Sessions, ExpiringKeys: endings.ExpiringKeys, NextExpiry: endings.NextExpiry,
+		Forwarded: r.forwarded, Users: r.guard.wroteUsers, Level: r.raisedLevel(),
+	}
+	data := make([]byte, 0, entry.HeaderBytesMax+len(r.forwarded)+r.batch.Room())
+	return &Execution{
+		Entry: r.batch.Append(h.Append(data)), Replies: r.replies[:r.taken], served: r.served, Bytes: r.batch.Bytes(),
+		batch: r.batch, keys: r.batch.AppendKeys(nil), oldest: r.oldest, growth: r.growth,
+		base: r.base, time: h.Time, receipt: r.receipt, done: make(chan struct{}),
+	}
+}

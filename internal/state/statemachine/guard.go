@@ -1,0 +1,161 @@
+package statemachine
+
+import (
+	"bytes"
+	"context"
+	"iter"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/calls/usercode"
+	"github.com/quorate/quorate/internal/storage"
+)
+
+// guard is the state that the commands of one entry see. Once the running command is abandoned, its next access
+// panics, and the batch belongs to the supervisor.
+type guard struct {
+	recentWrites *recentWrites // the machine's
+	flying       []*Execution  // as in start
+
+	// The lock of Run guards the fields below while a call is running.
+	usercode.Run
+	batch storage.DataState
+	// wroteUsers is set by a write to users or the audit trail. No further call joins that entry.
+	wroteUsers bool
+}
+
+// JoinCommand is usercode.Run.Join for the command that has a transaction.
+func JoinCommand(ctx context.Context, tx *quorate.Tx, work func()) {
+	state, _ := internal.StateOf(tx)
+	state.(*guard).Join(ctx, work)
+}
+
+// Get implements engine.State.
+func (g *guard) Get(key []byte) ([]byte, bool) {
+	g.Lock()
+	defer g.Unlock()
+	value, found := g.batch.Get(key)
+	mustBeOpen(g.batch)
+	return value, found
+}
+
+// Expiry implements engine.State.
+func (g *guard) Expiry(key []byte) logtime.Time {
+	g.Lock()
+	defer g.Unlock()
+	if g.batch.ExpiryStats().NextExpiry == 0 {
+		return 0 // nothing in the state expires
+	}
+	end := g.batch.Expiry(key)
+	mustBeOpen(g.batch)
+	return end
+}
+
+func (g *guard) noteWrite(key []byte) {
+	g.wroteUsers = g.wroteUsers || bytes.HasPrefix(key, []byte(acl.Prefix))
+}
+
+// Set implements engine.State.
+func (g *guard) Set(key, value []byte) {
+	g.Lock()
+	defer g.Unlock()
+	g.noteWrite(key)
+	g.batch.Set(key, value)
+}
+
+// Replace implements engine.State.
+func (g *guard) Replace(key, value []byte) {
+	g.Lock()
+	defer g.Unlock()
+	g.noteWrite(key)
+	g.batch.Replace(key, value)
+}
+
+// ReplaceFrozen implements engine.FrozenWriter.
+func (g *guard) ReplaceFrozen(key, value []byte) {
+	g.Lock()
+	defer g.Unlock()
+	g.noteWrite(key)
+	g.batch.SetFrozen(storage.Data, key, value)
+}
+
+// SetExpiry implements engine.State.
+func (g *guard) SetExpiry(key []byte, end logtime.Time) {
+	g.Lock()
+	defer g.Unlock()
+	g.batch.SetExpiry(key, end)
+}
+
+// Delete implements engine.State.
+func (g *guard) Delete(key []byte) {
+	g.Lock()
+	defer g.Unlock()
+	g.noteWrite(key)
+	g.batch.Delete(key)
+}
+
+// Savepoint implements engine.State.
+func (g *guard) Savepoint() (restore func()) {
+	g.Lock()
+	defer g.Unlock()
+	undo := g.batch.Savepoint()
+	return func() {
+		g.Lock()
+		defer g.Unlock()
+		undo()
+	}
+}
+
+// Squasher is storage.Batch.Squasher.
+func (g *guard) Squasher() (squash func() int) {
+	g.Lock()
+	defer g.Unlock()
+	inner := g.batch.Squasher()
+	return func() int {
+		g.Lock()
+		defer g.Unlock()
+		return inner()
+	}
+}
+
+// Scan implements engine.State.
+func (g *guard) Scan(start, end []byte) iter.Seq2[[]byte, []byte] {
+	return g.scan((*storage.Batch).Scan, start, end)
+}
+
+// ScanBackward implements engine.State.
+func (g *guard) ScanBackward(start, end []byte) iter.Seq2[[]byte, []byte] {
+	return g.scan((*storage.Batch).ScanBackward, start, end)
+}
+
+// batchScan is a method of a batch that begins a scan.
+type batchScan func(b *storage.Batch, space storage.Space, start, end []byte) *storage.Scan
+
+// scan yields the keys of a scan, each in one step of the command.
+func (g *guard) scan(begin batchScan, start, end []byte) iter.Seq2[[]byte, []byte] {
+	return func(yield func([]byte, []byte) bool) {
+		scan := g.begin(begin, start, end)
+		defer scan.Close() // also when yield panics
+		for {
+			if key, value, ok := g.next(scan); !ok || !yield(key, value) {
+				return
+			}
+		}
+	}
+}
+
+func (g *guard) begin(begin batchScan, start, end []byte) *storage.Scan {
+	g.Lock()
+	defer g.Unlock()
+	return begin(g.batch.Batch, storage.Data, start, end)
+}
+
+func (g *guard) next(scan *storage.Scan) (key, value []byte, ok bool) {
+	g.Lock()
+	defer g.Unlock()
+	key, value, ok = scan.Next()
+	mustBeOpen(g.batch)
+	return key, value, ok
+}

@@ -1,0 +1,52 @@
+package statemachine
+
+import (
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/types/index"
+)
+
+// scanBudgets limits the table scans that replace indexes which are not ready.
+type scanBudgets struct{ commands, queries, views index.ScanBudget }
+
+// newScanBudgets returns the budgets for a time limit of calls. A command holds up all other writes, and the fill. A query,
+// or a transaction on a follower, must have time left for its own work. A View is not retried.
+func newScanBudgets(timeout time.Duration) *scanBudgets {
+	return &scanBudgets{
+		commands: index.ScanBudget{TimeMax: min(timeout, TimeoutDefault) / 10, Share: 4},
+		queries:  index.ScanBudget{TimeMax: timeout / 2},
+		views:    index.ScanBudget{TimeMax: 5 * time.Second},
+	}
+}
+
+// IndexTasks returns the work on indexes that remains in the current state. If that is not reconciled, the next
+// entry that this node executes changes it.
+func (m *Machine) IndexTasks() (tasks []index.Task, reconciled bool) {
+	view := m.View()
+	defer view.Release()
+	return index.Tasks(view), index.Reconciled(view, m.knownIndexes(view, m.shapesOf(view).recorded)) && !m.ShapesOverdue()
+}
+
+// IndexStep is one step of the task of an index. Its results are valid if its call has succeeded.
+type IndexStep struct {
+	// Task is the task after the step, and More whether it has further steps.
+	index.Task
+	More bool
+	// Duplicates names pairs of rows with the same key in a unique index.
+	Duplicates []string
+}
+
+// Call returns the call that makes the step. It is executed like a command, with the same limits on time and space.
+func (s *IndexStep) Call(service *quorate.Service, id index.ID) quorate.Call {
+	return internal.Function(service, func(tx *quorate.Tx) error {
+		state, _ := internal.StateOf(tx)
+		s.Task, s.More = index.Step(state, id, func(rowKey, row []byte) {
+			if rows := internal.FillIndex(tx, id.Name, rowKey, row); rows != "" {
+				s.Duplicates = append(s.Duplicates, rows)
+			}
+		})
+		return nil
+	})
+}

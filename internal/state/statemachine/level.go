@@ -1,0 +1,55 @@
+package statemachine
+
+import (
+	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/storage"
+)
+
+// LevelRecord is where a node records the level of its cluster, so that an older release refuses to
+// start on its data. The recorded level is never below the level of the state.
+type LevelRecord interface {
+	// Level returns a level that the cluster has reached, or with which it was formed.
+	Level() int
+	// RaiseLevel records a level durably, unless it is recorded already.
+	RaiseLevel(level int) error
+}
+
+// levelProposal is a level to which the entries of one term raise the cluster.
+type levelProposal struct {
+	term  uint64
+	level int
+}
+
+// ProposeLevel makes the entries that this node executes in a term raise the level of the cluster,
+// until withdraw is called.
+func (m *Machine) ProposeLevel(term uint64, to int) (withdraw func()) {
+	m.proposedLevel.Store(&levelProposal{term, to})
+	return func() { m.proposedLevel.Store(nil) }
+}
+
+// raisedLevel returns Header.Level for the entry of a runner.
+func (r *runner) raisedLevel() int {
+	if p := r.machine.proposedLevel.Load(); p != nil && p.term == r.stamp.Term && p.level > r.base.Level() {
+		return p.level
+	}
+	return 0
+}
+
+// NoOp returns the first entry of a term that this node leads. The first such entry of a new cluster
+// brings the state to the level with which the cluster was formed.
+func (m *Machine) NoOp(term uint64) []byte {
+	h := entry.Header{NoOp: true, Term: term}
+	if m.levelRecord != nil && m.levelRecord.Level() > m.Meta().Level() {
+		h.Level = m.levelRecord.Level()
+	}
+	return h.Append(nil)
+}
+
+// RecordLevel records the level of a state. It is called before that state is stored as the state of this node.
+func (m *Machine) RecordLevel(state storage.Meta) error {
+	if m.levelRecord == nil || state.Level() == level.First {
+		return nil
+	}
+	return m.levelRecord.RaiseLevel(state.Level())
+}

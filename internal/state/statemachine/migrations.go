@@ -1,0 +1,74 @@
+package statemachine
+
+import (
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/types/schema"
+)
+
+// Migrations returns the migrations that are unfinished in the current state.
+func (m *Machine) Migrations() []schema.Task {
+	view := m.View()
+	defer view.Release()
+	return schema.Tasks(view, m.shapesOf(view).recorded, m.release)
+}
+
+// OlderReleaseWanted reports whether a call has waited for the beginning of a migration since the last time.
+func (m *Machine) OlderReleaseWanted() bool { return m.olderReleaseWanted.Swap(false) }
+
+// BeginMigrations returns the call that begins the waiting migrations, which were rehearsed in a term. A leader of
+// another term may have stored other rows.
+func (m *Machine) BeginMigrations(term uint64) quorate.Call {
+	return m.inTerm(term, func(state engine.State) error { return schema.Begin(state, m.release) })
+}
+
+// StoreFailure returns the call that stores the failure of a rehearsal, or deletes it if failure is nil.
+func (m *Machine) StoreFailure(term uint64, failure *schema.Failure) quorate.Call {
+	return m.inTerm(term, func(state engine.State) error {
+		recorded, err := schema.Load(state)
+		if err == nil && len(schema.Begun(recorded, m.release).Tables) > 0 { // or a repair has begun the migrations meanwhile
+			schema.StoreFailure(state, failure)
+		}
+		return err
+	})
+}
+
+func (m *Machine) inTerm(term uint64, fn func(engine.State) error) quorate.Call {
+	call := internal.Function(m.service, func(tx *quorate.Tx) error {
+		state, _ := internal.StateOf(tx)
+		return fn(state)
+	})
+	internal.Raw(&call).Fence = term
+	return call
+}
+
+// FailedRehearsal returns the failure that the current leader has stored, or nil.
+func (m *Machine) FailedRehearsal() *schema.Failure {
+	view := m.View()
+	defer view.Release()
+	return schema.LoadFailure(view, view.Meta().Term)
+}
+
+// MigrationStep is one step of the migration of a table. Its results are valid if its call has succeeded.
+type MigrationStep struct {
+	Done     uint64
+	Finished bool
+	// Duplicates names pairs of rows with the same key in a unique index.
+	Duplicates []string
+}
+
+// Call returns the call that makes the step. It is executed like a command, with the same limits on time and space.
+func (s *MigrationStep) Call(service *quorate.Service, table string) quorate.Call {
+	return internal.Function(service, func(tx *quorate.Tx) (err error) {
+		state, _ := internal.StateOf(tx)
+		s.Done, s.Finished, err = schema.Step(state, table, func(rowKey, row []byte) int {
+			written, rows := internal.MigrateRow(tx, table, rowKey, row)
+			if rows != "" {
+				s.Duplicates = append(s.Duplicates, rows)
+			}
+			return written
+		})
+		return err
+	})
+}

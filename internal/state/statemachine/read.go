@@ -1,0 +1,395 @@
+package statemachine
+
+import (
+	"cmp"
+	"errors"
+	"iter"
+	"runtime/debug"
+	"slices"
+	"time"
+	"unsafe"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/calls/usercode"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/types/schema"
+)
+
+// repliesBytesMax bounds the replies to the calls of one entry, or to one slice of queries, which
+// are in memory until all are answered. It fits 64 queries of the largest values, with some to
+// spare; the last reply may exceed it.
+const repliesBytesMax = 80 << 20
+
+// Read answers queries, all on the same current state. The caller has made sure that it is recent
+// enough. Clock is log time now, as far as the node knows. View.Now returns it, but no key is
+// hidden because of it.
+func (m *Machine) Read(calls []quorate.Call, clock logtime.Time) []quorate.Reply {
+	for {
+		s := m.state()
+		view := s.View()
+		replies := m.read(view, calls, clock)
+		err := view.Err()
+		view.Release()
+		switch {
+		case err == nil:
+			return replies
+		case s == m.state():
+			return failAll(len(calls), err)
+		}
+		// A snapshot from another node has replaced the state. Try again on that.
+	}
+}
+
+func (m *Machine) read(state *storage.View, calls []quorate.Call, clock logtime.Time) []quorate.Reply {
+	if err := m.shapesOf(state).refusal(); err != nil {
+		return slices.Repeat([]quorate.Reply{{Err: err}}, len(calls))
+	}
+	turns, words := m.turns, len(calls)
+	if len(calls) > 0 && internal.Raw(&calls[0]).Turns != (share.Turns{}) {
+		turns = internal.Raw(&calls[0]).Turns
+	}
+	q := &queries{
+		machine: m, calls: calls, replies: make([]quorate.Reply, 0, len(calls)), at: ContextOf(state, clock), users: m.usersOf(state),
+		state: limitedView{View: state, timeout: m.timeout, work: turns.Work()},
+	}
+	for i := range calls {
+		words += len(internal.Raw(&calls[i]).Args)
+	}
+	q.at.Scans = &m.scans.queries
+	q.state.work.Add(words)
+	q.answerAll()
+	if len(q.replies) < len(calls) {
+		q.supervise()
+	}
+	return q.replies
+}
+
+// queries answers one slice of queries. The queries of this module cannot block, and run on the goroutine of their
+// caller. From the first query of a user on, all are supervised.
+type queries struct {
+	machine *Machine
+	calls   []quorate.Call
+	// replies answers the first calls, and has repliesBytes.
+	replies      []quorate.Reply
+	repliesBytes int
+	at           engine.ApplyContext
+	users        *acl.List
+	state        limitedView
+	// handles and handle are as in runner. handle is nil at first.
+	handles handles[quorate.View]
+	handle  *quorate.View
+}
+
+// supervise answers the remaining queries on another goroutine.
+func (q *queries) supervise() {
+	q.state.run = new(usercode.Run)
+	if err := q.machine.guard.Supervise(q.state.run, q.answerAll, nil); err != nil {
+		q.state.releaseRows()
+		q.replies = append(q.replies, quorate.Reply{Revision: q.at.Revision, Err: err})
+		q.refuseRest(q.overloaded())
+	}
+}
+
+// answerAll answers queries until none is left, or the next one needs supervision.
+func (q *queries) answerAll() {
+	defer q.state.work.Pause()
+	q.state.work.Resume()
+	for len(q.replies) < len(q.calls) {
+		call := &q.calls[len(q.replies)]
+		op, ok := internal.Lookup(q.machine.service, call)
+		switch {
+		case !q.state.nextQuery() || q.repliesBytes >= repliesBytesMax:
+			q.refuseRest(q.overloaded())
+		case !ok || op.Writes():
+			err := quorate.Errorf(quorate.CodeUnknownOperation, "service %s has no query %.64q", q.machine.service.Name(), call.Name)
+			q.replies = append(q.replies, quorate.Reply{Err: err})
+		case q.state.run == nil && internal.UserCode(op) != 0:
+			return
+		default:
+			q.answer(op, call)
+		}
+	}
+}
+
+func (q *queries) overloaded() error {
+	return quorate.Errorf(quorate.CodeOverloaded, "the queries before this one took more than %v or %d bytes; try again", q.machine.timeout, repliesBytesMax)
+}
+
+func (q *queries) refuseRest(err error) {
+	for len(q.replies) < len(q.calls) {
+		q.replies = append(q.replies, quorate.Reply{Err: err})
+	}
+}
+
+// answer answers the next query, and refuses the remaining ones if they must not run.
+func (q *queries) answer(op *quorate.Operation, call *quorate.Call) {
+	m := q.machine
+	if err := cmp.Or(m.CheckCall(call), m.guard.Admit(op, call)); err != nil {
+		q.replies = append(q.replies, quorate.Reply{Err: err})
+		return
+	}
+	if _, err := actorOf(call).authorize(&q.at, q.users); err != nil {
+		q.replies = append(q.replies, quorate.Reply{Revision: q.at.Revision, Err: err})
+		return
+	}
+	value, err := q.runQuery(op, call)
+	if q.state.overdue != nil {
+		m.guard.TimedOut(usercode.InfoOf(call), m.timeout, string(q.state.overdue))
+		q.state.overdue = nil
+	}
+	reply := m.newReply(call, q.at.Revision, value, err)
+	q.repliesBytes += replyBytes(&reply)
+	switch {
+	case q.state.releaseRows() || !internal.HoldReply(call, &reply):
+		q.refuseRest(internal.ErrNoMemory)
+	case reply.Err != nil && schema.NotBegun(reply.Err):
+		// The older release will answer the query. It can be retried only together with the next ones.
+		q.refuseRest(reply.Err)
+	default:
+		q.replies = append(q.replies, reply)
+	}
+}
+
+// runQuery runs a query with a new handle. It does not return if the call is abandoned.
+func (q *queries) runQuery(op *quorate.Operation, call *quorate.Call) (quorate.Value, error) {
+	view, args := q.handles.next(op, len(q.calls)-len(q.replies)), internal.Raw(call).Args
+	q.at.Guard, q.at.Operation, q.at.ID = q.machine.guard, call.Name, string(call.ID)
+	q.state.memory = internal.Raw(call).Memory
+	internal.OpenView(view, cmp.Or(q.handle, view), q.machine.service, &q.state, &q.at)
+	q.handle = view
+	run := q.state.run
+	if run == nil {
+		return internal.Read(op, view, args)
+	}
+	run.Enter(call)
+	value, err := internal.Read(op, view, args)
+	run.Leave()
+	return value, err
+}
+
+// RunView calls fn with the current state, for at most the given time.
+func (m *Machine) RunView(clock logtime.Time, actor Actor, most time.Duration, fn func(*quorate.View) error) error {
+	state := m.View()
+	defer state.Release()
+	if err := m.shapesOf(state).refusal(); err != nil {
+		return err
+	}
+	at := ContextOf(state, clock)
+	at.Scans = &m.scans.views
+	if _, err := actor.authorize(&at, m.usersOf(state)); err != nil {
+		return err
+	}
+	return m.runView(&limitedView{View: state, timeout: most}, at, fn)
+}
+
+func (m *Machine) runView(state *limitedView, at engine.ApplyContext, fn func(*quorate.View) error) error {
+	at.Guard, at.Operation = m.guard, "View"
+	view := internal.NewView(m.service, state, at)
+	err := m.runFunction(state, at.CallInfo(), view, fn, func() error {
+		return internal.RunView(view, func() error {
+			internal.CheckOperation(view, string(acl.Read), false)
+			return fn(view)
+		})
+	})
+	if state.Err() != nil {
+		return quorate.Errorf(quorate.CodeUnavailable, "the snapshot was closed during the read: %v", state.Err())
+	}
+	return err
+}
+
+// runFunction calls work, which runs the function fn of a user with a handle, on this goroutine. It ends the handle. At the
+// time limit it releases the state.
+func (m *Machine) runFunction(state *limitedView, call engine.CallInfo, handle *quorate.View, fn any, work func() error) error {
+	inline := &usercode.Inline{Call: call, Limit: state.timeout, Function: fn, Release: state.Release}
+	state.run = &inline.Run
+	var returned, failed error
+	tooSlow := m.guard.RunInline(inline, func() {
+		defer func() { failed = internal.EndView(handle) }()
+		returned = work()
+	})
+	m.guard.Failed(call, failed)
+	return cmp.Or(tooSlow, returned, failed)
+}
+
+// ContextOf returns the context of a query on a state. Clock is log time now.
+func ContextOf(state *storage.View, clock logtime.Time) engine.ApplyContext {
+	meta := state.Meta()
+	return engine.ApplyContext{
+		Revision: meta.Revision, Time: meta.Clock.Time, Offset: meta.Clock.Offset, NextExpiry: meta.NextExpiry, Level: meta.Level(), Clock: clock,
+		Term: meta.Term,
+	}
+}
+
+// failAll answers queries after the state could not be read.
+func failAll(count int, err error) []quorate.Reply {
+	replies := make([]quorate.Reply, count)
+	code := quorate.CodeInternal
+	if errors.Is(err, storage.ErrDamaged) {
+		code = quorate.CodeUnavailable // another node can answer
+	}
+	for i := range replies {
+		replies[i].Err = quorate.Errorf(code, "read state: %v", err)
+	}
+	return replies
+}
+
+// limitedView is the state that queries see. They block no one else. After the timeout, the next access
+// to the state ends the query.
+type limitedView struct {
+	*storage.View
+	timeout time.Duration
+	steps   int
+	// run is nil unless the query can be abandoned. The View is then released, and run guards the memory below.
+	run *usercode.Run
+	// overdue is the stack of the access that has found the time to be over; nil if none has.
+	overdue []byte
+	// started is when the time of the current query was first checked; spent is how long the
+	// queries before it took.
+	started time.Time
+	spent   time.Duration
+	// work is for all queries. Its turns do not count for the timeout while they are waited for.
+	work share.Work
+
+	// memory is that of the current query, and rows that of the large rows it has read, of rowsBytes in
+	// all. The query may be building its result of them. noMemory is set if they did not fit.
+	memory, rows *share.Account
+	rowsBytes    int
+	noMemory     bool
+}
+
+// rowsBytesMax bounds the memory that a query needs while it runs. No result of package kv is larger, and
+// a query may also read more rows than it returns.
+const rowsBytesMax = quorate.TxBytesMax
+
+// holdRow takes memory for a large row, and ends the query if there is none.
+func (l *limitedView) holdRow(row []byte) {
+	if l.run != nil {
+		l.run.Lock()
+		defer l.run.Unlock()
+	}
+	if l.rowsBytes += len(row); l.rowsBytes > rowsBytesMax {
+		return
+	}
+	if l.rows == nil {
+		l.rows = l.memory.Sibling()
+	}
+	if l.noMemory = !l.rows.GrowText(unsafe.String(unsafe.SliceData(row), len(row))); l.noMemory {
+		panic(engine.ErrAbandoned)
+	}
+}
+
+// releaseRows returns the memory of the rows after a query, and whether there was too little.
+func (l *limitedView) releaseRows() (noMemory bool) {
+	if l.rows != nil {
+		l.rows.Close()
+	}
+	noMemory = l.noMemory
+	l.rows, l.rowsBytes, l.noMemory = nil, 0, false
+	return noMemory
+}
+
+// nextQuery begins a query. It returns false if the ones before it took longer than one may.
+func (l *limitedView) nextQuery() bool {
+	if !l.started.IsZero() {
+		l.spent += time.Since(l.started)
+		l.started = time.Time{}
+	}
+	return l.spent <= l.timeout
+}
+
+// stepsPerCheck is how many accesses to the state pass between two looks at the clock.
+const stepsPerCheck = 64
+
+// valueUnit is how many bytes of a value are decoded with one unit of share.Work. The elements of a
+// collection are one value.
+const valueUnit = 128
+
+// step counts an access to the state that returned a value.
+func (l *limitedView) step(value []byte) {
+	if l.run != nil {
+		l.run.Queued.Store(true)
+		defer l.run.Queued.Store(false)
+	}
+	l.mustRun()
+	l.waited(l.work.Add(1 + len(value)/valueUnit))
+	if l.steps++; l.steps%stepsPerCheck != 0 {
+		return
+	}
+	now := time.Now()
+	switch {
+	case l.started.IsZero():
+		l.started = now
+	case now.Sub(l.started) > l.timeout:
+		l.overdue = debug.Stack()
+		panic(engine.ErrAbandoned)
+	}
+	l.waited(l.work.Yield(now))
+}
+
+// waited notes that the query has waited for a turn.
+func (l *limitedView) waited(d time.Duration) {
+	if d > 0 && !l.started.IsZero() {
+		l.started = l.started.Add(d)
+	}
+}
+
+// mustBeOpen ends a read of a closed state, which would look empty.
+func mustBeOpen(state interface{ Err() error }) {
+	if state.Err() != nil {
+		panic(engine.ErrAbandoned)
+	}
+}
+
+// mustRun follows each read. It ends a query whose state is closed or released.
+func (l *limitedView) mustRun() {
+	mustBeOpen(l.View)
+	if l.run.Abandoned() {
+		panic(engine.ErrAbandoned)
+	}
+}
+
+// Get implements engine.ReadState.
+func (l *limitedView) Get(key []byte) ([]byte, bool) {
+	value, found := l.View.Get(key)
+	l.step(value)
+	if l.memory != nil && len(value) >= share.TextBytesMin {
+		l.holdRow(value)
+	}
+	return value, found
+}
+
+// Expiry implements engine.ReadState.
+func (l *limitedView) Expiry(key []byte) logtime.Time {
+	end := l.View.Expiry(key)
+	l.mustRun()
+	return end
+}
+
+// Scan implements engine.ReadState.
+func (l *limitedView) Scan(start, end []byte) iter.Seq2[[]byte, []byte] {
+	return func(yield func([]byte, []byte) bool) {
+		l.View.Scan(start, end)(l.counting(yield))
+		l.mustRun()
+	}
+}
+
+// ScanBackward implements engine.ReadState.
+func (l *limitedView) ScanBackward(start, end []byte) iter.Seq2[[]byte, []byte] {
+	return func(yield func([]byte, []byte) bool) {
+		l.View.ScanBackward(start, end)(l.counting(yield))
+		l.mustRun()
+	}
+}
+
+// counting returns yield with one step of the query for each key.
+func (l *limitedView) counting(yield func([]byte, []byte) bool) func([]byte, []byte) bool {
+	return func(key, value []byte) bool {
+		l.step(value)
+		return yield(key, value)
+	}
+}

@@ -1,0 +1,42 @@
+package statemachine
+
+import (
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/calls/retry"
+)
+
+// Recall replaces the reply to a refused call by the one that the current state has cached for it, and reports
+// whether there is one. It executes nothing and writes nothing, so it works on every node. The call must be
+// internal.Recallable.
+//
+// If the id belongs to another call or user, the refusal stays. But a call whose arguments are guessed may be that
+// other one, so its outcome becomes unknown.
+func (m *Machine) Recall(call *quorate.Call, reply *quorate.Reply) (found bool, err error) {
+	view := m.View()
+	defer view.Release()
+	r := runner{scratch: new(scratch), machine: m, base: view.Meta(), meta: view.Meta(), batch: view.BeginRead()}
+	name, number, _ := session.ParseID(session.Unquote(string(call.ID)))
+	if name != "" {
+		// The record has the version of the pages, in which the reply may be.
+		if _, err := r.loadSession(name); err != nil {
+			*reply = quorate.Reply{Err: r.unreadable(err)}
+			return true, nil
+		}
+	}
+	record, ok := r.lookup(call.ID, name, number)
+	if !ok {
+		return false, view.Err()
+	}
+	cached := r.cachedReply(call, record, r.fingerprint(call))
+	switch reused := cached.Revision == r.revision(); {
+	case !reused:
+		*reply = cached
+	case internal.Raw(call).Guessed:
+		reply.Err = retry.Uncertain(reply.Err)
+	default:
+		return false, nil
+	}
+	return true, nil
+}

@@ -1,0 +1,213 @@
+package statemachine
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/types/index"
+	"github.com/quorate/quorate/internal/types/schema"
+	"github.com/quorate/quorate/internal/types/shape"
+)
+
+// ErrShape is wrapped by the error of a release that would misread a state.
+var ErrShape = errors.New("this release would misread the data of the cluster")
+
+// shapes is the record in a state, compared with this release. It is immutable.
+type shapes struct {
+	stamp    storage.ShapesStamp
+	recorded *shape.Schema
+	// calls is the operations of the record.
+	calls *shape.Calls
+	// conflicts is why this release must not use the state.
+	conflicts []error
+	// uncovered is schema.Uncovered.
+	uncovered map[string][]byte
+	// pending is schema.Pending; empty if there are conflicts.
+	pending []string
+	// decisive is schema.Decisive. It is nil except during some rollouts.
+	decisive map[string]bool
+}
+
+// fitsRows reports whether the conflicts still hold for the rows of a state with the same stamp.
+func (s *shapes) fitsRows(view *storage.View) bool {
+	for table, filled := range s.decisive {
+		if schema.HasRows(view, table) != filled {
+			return false
+		}
+	}
+	return true
+}
+
+// shapesOf returns the shapes of a view. Nearly always they are those of the view before it.
+func (m *Machine) shapesOf(view *storage.View) *shapes {
+	stamp := view.ShapesStamp()
+	if known := m.shapes.Load(); known != nil && known.stamp == stamp && (known.decisive == nil || known.fitsRows(view)) {
+		return known
+	}
+	recorded, err := schema.Load(view)
+	s := &shapes{stamp: stamp, recorded: recorded, conflicts: schema.Conflicts(view, recorded, m.release)}
+	s.decisive = schema.Decisive(view, recorded, m.release)
+	s.calls = shape.NewCalls(&shape.Schema{Operations: recorded.Operations})
+	if view.Err() != nil { // a closed state looks empty, and its readers fail
+		return s
+	}
+	if err != nil {
+		s.conflicts = []error{err}
+	}
+	if len(s.conflicts) == 0 {
+		s.uncovered = schema.Uncovered(recorded, m.release)
+		s.pending = schema.Pending(view, recorded, m.release)
+	}
+	m.shapes.Store(s)
+	return s
+}
+
+func (m *Machine) currentShapes() *shapes {
+	if known := m.shapes.Load(); known != nil && known.stamp == m.state().ShapesStamp() && known.decisive == nil {
+		return known
+	}
+	view := m.View()
+	defer view.Release()
+	return m.shapesOf(view)
+}
+
+// refusal returns the error of each call on a state that this release would misread, or nil. Another node can answer it.
+func (s *shapes) refusal() error {
+	if len(s.conflicts) == 0 {
+		return nil
+	}
+	return quorate.Errorf(quorate.CodeUnavailable, "%v", ShapeError(s.conflicts))
+}
+
+// ShapeError returns an ErrShape that lists conflicts, or nil if there are none.
+func ShapeError(conflicts []error) error {
+	if len(conflicts) == 0 {
+		return nil
+	}
+	err := fmt.Errorf("%w: %w", ErrShape, conflicts[0])
+	for _, conflict := range conflicts[1:] {
+		err = fmt.Errorf("%w; %w", err, conflict)
+	}
+	return err
+}
+
+// RecordedSchema returns the shapes that the current state has recorded.
+func (m *Machine) RecordedSchema() *shape.Schema { return m.currentShapes().recorded }
+
+// Contents returns which recorded tables have rows in the current state.
+func (m *Machine) Contents() shape.Contents {
+	view := m.View()
+	defer view.Release()
+	return schema.ContentsOf(view, m.shapesOf(view).recorded)
+}
+
+// Release returns the shapes that the service declares.
+func (m *Machine) Release() *shape.Schema { return m.release }
+
+// ShapeConflicts returns why this release must not use the current state.
+func (m *Machine) ShapeConflicts() []error { return m.currentShapes().conflicts }
+
+// ShapesChanged returns a channel that is closed when the record may have changed.
+func (m *Machine) ShapesChanged() <-chan struct{} { return m.shapesChanged.receive() }
+
+// RecordShapes makes the machine record the shapes of its service from now on. A state that no cluster
+// keeps needs no record.
+func (m *Machine) RecordShapes() { m.recordsShapes.Store(true) }
+
+// ShapesOverdue reports whether the state has rows whose record the next entry of this node would change. It is
+// a part of each check of health, and reads nothing once all tables are recorded.
+func (m *Machine) ShapesOverdue() bool {
+	if !m.recordsShapes.Load() || len(m.currentShapes().pending) == 0 {
+		return false
+	}
+	view := m.View()
+	defer view.Release()
+	return view.Err() == nil && schema.Overdue(view, m.shapesOf(view).pending)
+}
+
+// ShapeWarnings returns what this release has left out of the current state, or has changed in it, without a conflict.
+func (m *Machine) ShapeWarnings() []error {
+	view := m.View()
+	defer view.Release()
+	warnings := m.shapesOf(view).recorded.ChangedOperations(m.release)
+	for name := range schema.StoredTables(view) {
+		if _, declared := m.release.Tables[name]; !declared && internal.ListsTables(m.service) {
+			warnings = append(warnings, shape.LeftOut(name))
+		}
+		for _, hop := range append(m.release.Path(name), name) {
+			if doubt := m.release.Tables[hop].Doubt; doubt != nil {
+				warnings = append(warnings, doubt)
+			}
+		}
+	}
+	return warnings
+}
+
+// reconcile writes down the shapes of this release and the indexes that it maintains, in the first entry of a term,
+// and after each change of the record. An entry may be lost while the term goes on, so only a state that needs no
+// change ends that.
+func (r *runner) reconcile(s *shapes) {
+	m := r.machine
+	if m.reconciled == s.stamp {
+		return
+	}
+	state := storage.DataState{Batch: r.batch}
+	changed := m.recordsShapes.Load() && schema.Reconcile(state, s.recorded, m.release)
+	if schema.LoadFailure(state, r.stamp.Term) == nil {
+		changed = schema.StoreFailure(state, nil) || changed
+	}
+	if !index.Reconcile(state, m.knownIndexes(state, s.recorded)) && !changed {
+		m.reconciled = s.stamp
+	}
+	r.batch.Accept()
+}
+
+// knownIndexes returns the indexes that stay valid while this node leads.
+func (m *Machine) knownIndexes(state index.Reader, recorded *shape.Schema) []index.ID {
+	known := internal.Indexes(m.service)
+	for _, id := range index.Ready(state) {
+		if schema.Holds(recorded, m.release, id.Table) {
+			known = append(known, id)
+		}
+	}
+	return known
+}
+
+// recordWritten adds the shapes of the tables that a transaction of a follower has written to its writes, where the
+// record lacks a part of them. The leader may run an older release, which would never record them.
+func (m *Machine) recordWritten(s *shapes, r *recorder) {
+	if !m.recordsShapes.Load() {
+		return
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.tables)) {
+		value := s.uncovered[name]
+		if value == nil {
+			continue
+		}
+		// A transaction that has begun the migrations has recorded the table itself.
+		if _, version := schema.StageOf(r, schema.TableKey(name)); version == s.recorded.Tables[name].Version {
+			r.Set(schema.TableKey(name), value)
+		}
+	}
+}
+
+// watchRefusal returns why a table cannot be watched in the current state, or nil.
+func (m *Machine) watchRefusal(table string) error {
+	s := m.currentShapes()
+	if err := s.refusal(); err != nil || !m.recordsShapes.Load() {
+		return err
+	}
+	for name, own := range m.release.Tables {
+		stored, known := s.recorded.Tables[name]
+		_, arrived := s.recorded.Tables[table]
+		if own.Retired && m.release.Destination(name) == table && !stored.Gone && (known || !arrived) {
+			return quorate.Errorf(quorate.CodeUnavailable, "%v", schema.NotReady{Table: table, Begun: stored.Retired})
+		}
+	}
+	return nil
+}

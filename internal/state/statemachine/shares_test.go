@@ -1,0 +1,125 @@
+package statemachine_test
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/state/admission"
+	"github.com/quorate/quorate/internal/state/statemachine"
+	"github.com/quorate/quorate/kv"
+)
+
+// sleepy returns a call from an address that takes some time on the leader.
+func sleepy(address string, took time.Duration) quorate.Call {
+	call := function(func(tx *quorate.Tx) error {
+		time.Sleep(took)
+		rows.Put(tx, address, "slept")
+		return nil
+	})
+	internal.Raw(&call).Address = address
+	return call
+}
+
+// applySlow applies a call, and lets the time that it takes pass in the log.
+func (r *replica) applySlow(t *testing.T, call quorate.Call) error {
+	t.Helper()
+	began := time.Now()
+	reply := r.apply(t, call)[0]
+	r.pass(time.Since(began) + time.Millisecond)
+	return reply.Err
+}
+
+// A client whose slow calls block others is refused until it has taken less than its share.
+func TestMachine_SlowCallsOfOneClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newImpatientReplica(t)
+		for range 100 {
+			if err := r.applySlow(t, sleepy("greedy", 100*time.Millisecond)); err != nil {
+				t.Fatalf("a client alone: %v", err)
+			}
+		}
+		if err := r.applySlow(t, sleepy("polite", 0)); err != nil {
+			t.Fatal(err)
+		}
+		err := r.applySlow(t, sleepy("greedy", 100*time.Millisecond))
+		if quorate.CodeOf(err) != quorate.CodeOverloaded || quorate.OutcomeUnknown(err) {
+			t.Errorf("the slow client beside another one: %v", err)
+		}
+		if err := r.applySlow(t, sleepy("polite", 20*time.Millisecond)); err != nil {
+			t.Errorf("the other client: %v", err)
+		}
+		fast := callOf("PUT", "key", "value")
+		internal.Raw(&fast).Address = "greedy"
+		if err := r.applySlow(t, fast); err != nil {
+			t.Errorf("another operation of the slow client: %v", err)
+		}
+		if err := r.applySlow(t, sleepy("", 20*time.Millisecond)); err != nil {
+			t.Errorf("a call of this process: %v", err)
+		}
+		accepted := 0
+		for range 1000 {
+			if r.applySlow(t, sleepy("greedy", 50*time.Millisecond)) == nil {
+				accepted++
+			}
+			r.pass(50 * time.Millisecond)
+			if err := r.applySlow(t, sleepy("polite", 0)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if accepted < 50 || accepted > 200 {
+			t.Errorf("in a minute %d of 1000 slow calls were accepted", accepted)
+		}
+		r.mustAgree(t)
+	})
+}
+
+// A call that has run into its time limit is not run again while others write, whether it has returned that
+// error or was abandoned.
+func TestMachine_RunawayCall_IsNotRepeated(t *testing.T) {
+	returning := function(func(*quorate.Tx) error { return quorate.Errorf(quorate.CodeTooSlow, "it does not end") })
+	internal.Raw(&returning).Address = "greedy"
+	for name, call := range map[string]quorate.Call{"returned": returning, "abandoned": sleepy("greedy", time.Minute)} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newImpatientReplica(t)
+			defer time.Sleep(time.Minute) // until the abandoned call has ended
+			for _, want := range []quorate.Code{quorate.CodeTooSlow, quorate.CodeOverloaded} {
+				must(t, r.applySlow(t, sleepy("polite", 0)))
+				if got := quorate.CodeOf(r.applySlow(t, call)); got != want {
+					t.Errorf("%s: got %q, want %q", name, got, want)
+				}
+				r.pass(50 * time.Second)
+			}
+		})
+	}
+}
+
+// fromPort returns a call with an id that comes from a port of an address.
+func fromPort(address string, port uint16, id string, call quorate.Call) quorate.Call {
+	call.ID, internal.Raw(&call).Address, internal.Raw(&call).Port = quorate.CallID(id), address, port
+	return call
+}
+
+// A few large replies that a session never acknowledges count as much as many small ones.
+func TestSessions_LargeRepliesHaveAShare(t *testing.T) {
+	r := newReplica(t, kv.Service, statemachine.DefaultLimits)
+	const size = 100_000
+	must(t, r.apply(t, callOf("PUT", "large", strings.Repeat("x", size)))[0].Err)
+	get := func(address string, number, ackedBelow uint64) error {
+		// What the disk has left for sessions.
+		room := admission.Headroom{Total: 1 << 30, Sessions: (20 - int64(r.machine.Meta().Sessions)) * size}
+		r.machine.Gate().SetHeadroom(room)
+		call := fromPort(address, 1, session.ID(address, number), callOf("GET", "large"))
+		internal.Raw(&call).AckedBelow = ackedBelow
+		return r.apply(t, call)[0].Err
+	}
+	for number := uint64(1); get("greedy", number, 1) == nil; number++ {
+	}
+	if err := get("polite", 1, 1); err != nil {
+		t.Errorf("another address: %v", err)
+	}
+}

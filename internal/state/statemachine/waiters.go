@@ -1,0 +1,319 @@
+package statemachine
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/calls/usercode"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/state/waiting"
+	"github.com/quorate/quorate/internal/storage"
+)
+
+// Waiters are no calls of a batch. After those, an entry runs the waiters that are new or that its writes have woken,
+// so a waiter is served in the commit that unblocks it. docs/decisions/watch.md has the reasons.
+
+const (
+	// wakeDelayMin is how long a waiter sleeps that names a time which has passed.
+	wakeDelayMin = 10 * time.Millisecond
+	// triggerRetry is how long a trigger sleeps after an error, and slowTriggerRetry after it has blocked all calls
+	// until its time limit.
+	triggerRetry     = time.Second
+	slowTriggerRetry = time.Minute
+	// offsetGainMax is how far the time of day may be set forward before waiters run again: they sleep by log time.
+	offsetGainMax = 100 * time.Millisecond
+)
+
+// Room returns the waiters of the machine. They run only in executions, which the caller must bring about: see Room.Due.
+func (m *Machine) Room() *waiting.Room { return m.room }
+
+// DropTriggers is for a machine that only builds a state, before its first execution: a trigger must not act on a part of the rows.
+func (m *Machine) DropTriggers() { m.room, m.collectors = waiting.NewRoom(nil), nil }
+
+// position is the state that an execution leaves.
+type position struct{ term, revision uint64 }
+
+// waiterRun is one run of a waiter.
+type waiterRun struct {
+	*waiting.Waiter
+	// last is true if the waiter cannot be blocked.
+	last  bool
+	state *accessRecorder
+	// began is set only for a trigger.
+	began time.Time
+	// blocked is set if the operation has returned quorate.Blocked, and readCaller if it has asked for its caller.
+	blocked    *engine.Blocked
+	readCaller bool
+}
+
+// servedWaiter is a waiter whose reply holds if its entry is merged.
+type servedWaiter struct {
+	*waiting.Waiter
+	reply quorate.Reply
+}
+
+// beginWaiters tells the room of the entry, and whether the last runs of its waiters still hold.
+func (r *runner) beginWaiters() {
+	m, clock := r.machine, r.meta.Clock
+	continues := m.executed == position{r.stamp.Term, r.base.Revision} && time.Duration(clock.Offset-m.waitersOffset) <= offsetGainMax
+	if !continues || clock.Offset < m.waitersOffset {
+		m.waitersOffset = clock.Offset
+	}
+	m.room.Begin(clock.Time, continues)
+}
+
+// wakeWaiters wakes the waiters that the calls of the entry concern, and runs those that are ready while it has room.
+func (r *runner) wakeWaiters() {
+	room := r.machine.room
+	r.taken = len(r.replies)
+	room.Wake(r.batch.WrittenKeys)
+	r.noteGarbage()
+	room.WakeTwins(r.calls[:r.taken]...)
+	ready, fit := room.HasReady(), r.fitsWaiter()
+	r.machine.waitersPassedOver = ready && !fit && r.taken > 0
+	if ready && fit {
+		r.stop.Store(false) // they have as much time as the calls
+		before := r.batch.Bytes()
+		r.run(r.executeWaiters)
+		if r.batch.Bytes() > before {
+			r.noteGarbage()
+		}
+	}
+}
+
+// fitsWaiter reports whether the entry can take another run. After a change of users, that needs the new rights.
+func (r *runner) fitsWaiter() bool {
+	return !r.guard.Abandoned() && !r.guard.wroteUsers && !r.isFull() && len(r.replies) < entry.CallsMax
+}
+
+// executeWaiters runs waiters until none is ready or the entry is full.
+func (r *runner) executeWaiters() {
+	for !r.stop.Load() && r.fitsWaiter() {
+		w, last := r.machine.room.Next()
+		if w == nil {
+			return
+		}
+		r.waiter = &waiterRun{Waiter: w, last: last, state: &accessRecorder{State: r.guard}}
+		if w.IsTrigger {
+			r.waiter.began = time.Now()
+		}
+		r.admission.Join(&w.Call, r.users, r.stamp.Term)
+		reply := r.execute(&w.Call)
+		r.answerWaiter(reply)
+	}
+}
+
+// noteBlocked reports whether the running call is a waiter that its operation has blocked.
+func (r *runner) noteBlocked(view *quorate.View, err error) bool {
+	run := r.waiter
+	if run == nil || run.last {
+		return false
+	}
+	run.blocked, _ = errors.AsType[*engine.Blocked](err)
+	run.readCaller = internal.ReadCaller(view)
+	return run.blocked != nil
+}
+
+// answerWaiter ends the run of a waiter.
+func (r *runner) answerWaiter(reply quorate.Reply) {
+	room, run := r.machine.room, r.waiter
+	wrote := reply.Err == nil && len(run.state.written) > 0
+	// Even a blocked call needs a revision: it may have renewed its session, whose age has one.
+	if wrote || !run.IsTrigger {
+		r.replies = append(r.replies, quorate.Reply{})
+	}
+	switch {
+	case run.blocked != nil:
+		room.Block(run.Waiter, waiting.Run{Reads: run.state.ranges(), ReadCaller: run.readCaller, WakeAt: r.logTimeOf(run.blocked.Until)})
+	case run.IsTrigger && reply.Err == nil:
+		room.Block(run.Waiter, waiting.Run{Reads: run.state.ranges()})
+	case run.IsTrigger:
+		room.Block(run.Waiter, waiting.Run{WakeAt: r.meta.Clock.Time.Add(triggerRetryAfter(reply.Err))})
+	default:
+		r.served = append(r.served, servedWaiter{run.Waiter, reply})
+		r.repliesBytes += replyBytes(&reply)
+		room.WakeTwins(run.Call)
+	}
+	if wrote {
+		room.Wake(slices.Values(run.state.written))
+	}
+	if run.IsTrigger && r.machine.onTrigger != nil {
+		r.reportTrigger(run, reply.Err)
+	}
+}
+
+// TriggerRun describes one run of a trigger. Its entry is not committed yet.
+type TriggerRun struct {
+	Name string
+	Took time.Duration
+	// Err is nil if the run has succeeded or was blocked.
+	Err error
+	// Again is true if the run has changed what it read, and WithCalls if its entry has calls.
+	Again, WithCalls bool
+}
+
+// reportTrigger passes a run to Config.OnTrigger, and pauses the trigger as that demands.
+func (r *runner) reportTrigger(run *waiterRun, err error) {
+	if run.blocked != nil {
+		err = nil
+	}
+	room, now := r.machine.room, r.meta.Clock.Time
+	pauseMin, pauseMax := r.machine.onTrigger(TriggerRun{
+		Name: strings.TrimPrefix(run.Call.Name, "trigger "), Took: time.Since(run.began), Err: err,
+		Again: room.IsReady(run.Waiter), WithCalls: r.taken > 0,
+	})
+	if pauseMax > 0 {
+		room.Pause(run.Waiter, now.Add(pauseMin), now.Add(pauseMax))
+	}
+}
+
+// logTimeOf returns the log time at which View.Now will reach a time; 0 for the zero time.
+func (r *runner) logTimeOf(until time.Time) logtime.Time {
+	if until.IsZero() {
+		return 0
+	}
+	clock := r.meta.Clock
+	left := until.Sub(clock.Time.Date(clock.Offset))
+	if left <= 0 {
+		left = wakeDelayMin
+	}
+	return clock.Time.Add(left)
+}
+
+// triggerRetryAfter returns how long a trigger sleeps after an error.
+func triggerRetryAfter(err error) time.Duration {
+	if quorate.CodeOf(err) == quorate.CodeTooSlow {
+		return slowTriggerRetry
+	}
+	return triggerRetry
+}
+
+// AnswerWaiters gives the waiters that an execution has served their replies, or the error of its entry. It must be
+// called once the outcome of the entry is known, or cannot be known.
+func (m *Machine) AnswerWaiters(x *Execution, err error) { m.answerWaiters(x.served, err) }
+
+func (m *Machine) answerWaiters(served []servedWaiter, err error) {
+	for _, one := range served {
+		// An abandoned call must not be retried: it would hold up the next leader too.
+		if abandoned := quorate.CodeOf(one.reply.Err) == quorate.CodeTooSlow; err != nil && !abandoned {
+			one.reply = quorate.Reply{Err: err}
+		}
+		m.room.Answer(one.Waiter, one.reply)
+	}
+}
+
+// TriggersHaveWork reports whether a trigger would write, fail or name a time on the current state. If none would,
+// a new leader needs no entry for them: they run in its first one, and nothing changes until then.
+//
+// A trigger that does not return within the time limit has work: an entry can abandon it.
+func (m *Machine) TriggersHaveWork(clock logtime.Time) bool {
+	view := m.View()
+	defer view.Release()
+	return slices.ContainsFunc(internal.Triggers(m.service), func(call quorate.Call) bool {
+		return m.shapesOf(view).refusal() != nil || m.hasWork(view, clock, &call)
+	})
+}
+
+// hasWork tries a trigger under the guard of a command, and discards its writes.
+func (m *Machine) hasWork(view *storage.View, clock logtime.Time, call *quorate.Call) bool {
+	op, _ := internal.Lookup(m.service, call)
+	state, at := m.beginRecording(view, clock, call.Name)
+	run := new(usercode.Run)
+	state.limit.run = run
+	var err error
+	try := func() {
+		run.BlockWrites()
+		run.Enter(call)
+		_, err = internal.Apply(op, internal.NewTx(m.service, state, at), nil)
+		run.Leave()
+	}
+	if m.guard.Supervise(run, func() { usercode.AsCommand(try) }, nil) != nil {
+		return true
+	}
+	if blocked, ok := errors.AsType[*engine.Blocked](err); ok {
+		return !blocked.Until.IsZero()
+	}
+	return err != nil || len(state.tables) > 0 || view.Err() != nil
+}
+
+// accessRecorder is a state that records the keys which one run of a waiter reads and writes.
+type accessRecorder struct {
+	engine.State
+	read    []*keyRange
+	written [][]byte
+}
+
+// ranges returns what was read, without overlaps.
+func (a *accessRecorder) ranges() (ranges []waiting.Range) {
+	all := make([]keyRange, len(a.read))
+	for i, one := range a.read {
+		all[i] = *one
+	}
+	for _, one := range mergeRanges(all) {
+		both := string(one.start) + string(one.end) // adjacent, because each write compares its keys with both
+		keys := waiting.Range{Start: both[:len(one.start)], End: both[len(one.start):]}
+		if keys.End == "" {
+			keys.End = strings.Repeat("\xff", 2*quorate.KeyBytesMax)
+		}
+		ranges = append(ranges, keys)
+	}
+	return ranges
+}
+
+func (a *accessRecorder) recordKey(key []byte) {
+	end := keyAfter(key)
+	a.read = append(a.read, &keyRange{end[:len(key)], end})
+}
+
+// Get implements engine.State.
+func (a *accessRecorder) Get(key []byte) ([]byte, bool) {
+	a.recordKey(key)
+	return a.State.Get(key)
+}
+
+// Expiry implements engine.State.
+func (a *accessRecorder) Expiry(key []byte) logtime.Time {
+	a.recordKey(key)
+	return a.State.Expiry(key)
+}
+
+// Scan implements engine.State.
+func (a *accessRecorder) Scan(start, end []byte) keyValues {
+	return recordedScan(&a.read, start, end, false, a.State.Scan)
+}
+
+// ScanBackward implements engine.State.
+func (a *accessRecorder) ScanBackward(start, end []byte) keyValues {
+	return recordedScan(&a.read, start, end, true, a.State.ScanBackward)
+}
+
+// Set implements engine.State.
+func (a *accessRecorder) Set(key, value []byte) {
+	a.written = append(a.written, bytes.Clone(key))
+	a.State.Set(key, value)
+}
+
+// Replace implements engine.State.
+func (a *accessRecorder) Replace(key, value []byte) {
+	a.written = append(a.written, bytes.Clone(key))
+	a.State.Replace(key, value)
+}
+
+// SetExpiry implements engine.State.
+func (a *accessRecorder) SetExpiry(key []byte, end logtime.Time) {
+	a.written = append(a.written, bytes.Clone(key))
+	a.State.SetExpiry(key, end)
+}
+
+// Delete implements engine.State.
+func (a *accessRecorder) Delete(key []byte) {
+	a.written = append(a.written, bytes.Clone(key))
+	a.State.Delete(key)
+}

@@ -1,0 +1,36 @@
+package atomicfile_test
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/quorate/quorate/internal/sys/atomicfile"
+)
+
+// A file that cannot be completed does not replace the one that is there.
+func TestWrite(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "state.qbk")
+	write := func(text string, err error) error {
+		return atomicfile.Write(name, func(w io.Writer) error {
+			_, failed := io.WriteString(w, text)
+			return errors.Join(failed, err)
+		})
+	}
+	if err := write("old", nil); err != nil {
+		t.Fatal(err)
+	}
+	if err := write("new", errors.New("the node stops")); err == nil || !strings.Contains(err.Error(), "the node stops") {
+		t.Error(err)
+	}
+	content, err := os.ReadFile(name)
+	if string(content) != "old" || err != nil {
+		t.Errorf("the file has %q (%v)", content, err)
+	}
+	if files, _ := filepath.Glob(name + "*"); len(files) != 1 {
+		t.Errorf("there are %q", files)
+	}
+}

@@ -1,0 +1,144 @@
+// Package platform holds what a node uses of its machine: file system and clocks. Tests replace them by
+// simulated ones. Users of the library do not need that, so it is not in node.Config. The package also has the
+// default of node.Config.Listen.
+package platform
+
+import (
+	"cmp"
+	"math"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/sys/boottime"
+)
+
+// Platform is what a node uses of its machine. The zero value is the real machine.
+type Platform struct {
+	// FS holds the data directory. Default: the file system of the machine.
+	FS vfs.FS
+	// Now is the wall clock. It may be wrong and may be set. Default: time.Now.
+	Now func() time.Time
+	// SinceBoot is a clock that starts at any moment and is never set. It should include the time
+	// that the machine sleeps. Default: package boottime, which does so on Linux, macOS and
+	// Windows.
+	SinceBoot func() time.Duration
+	// ListenForClients opens the ports of package server. Default: net.Listen.
+	ListenForClients func(network, addr string) (net.Listener, error)
+	// SegmentBytes is the size of a segment of the raft log. Default: 16 MiB, less on a small disk.
+	SegmentBytes int64
+	// LogBytes is the size of the raft log at which a snapshot is taken. Default: 128 MiB, less on a
+	// small disk.
+	LogBytes int64
+	// MemtableBytes is the size at which the memtable of the state is flushed. Default: 32 MiB,
+	// less on a small disk.
+	MemtableBytes int
+	// Merged is called after each log entry with the revision and the log time since 1970, also
+	// when the log is replayed after a restart. Default: nothing.
+	Merged func(revision uint64, now time.Time)
+	// Window is how many entries a leader may have in flight, and Spacing the time between two of them. Default: by
+	// the measured round trip and sync time.
+	Window  int
+	Spacing time.Duration
+	// Followed is called for each entry that is executed while another one is in flight. Default: nothing.
+	Followed func()
+	// LevelMax is the highest cluster level that the node supports. A lower one stands for an older
+	// release. Default: level.Max.
+	LevelMax int
+}
+
+// WithDefaults sets the defaults.
+func (p Platform) WithDefaults() Platform {
+	if p.FS == nil {
+		p.FS = privateFS{systemFS()}
+	}
+	if p.Now == nil {
+		p.Now = time.Now
+	}
+	if p.SinceBoot == nil {
+		p.SinceBoot = boottime.New()
+	}
+	p.LevelMax = cmp.Or(p.LevelMax, level.Max)
+	return p
+}
+
+// FitDisk sets the sizes that have no value yet, so that the log and the memtables take no more than
+// a part of the disk with the given directory.
+func (p Platform) FitDisk(dir string) Platform {
+	disk := int64(math.MaxInt64)
+	if usage, err := p.FS.GetDiskUsage(dir); err == nil && usage.TotalBytes > 0 {
+		disk = int64(min(usage.TotalBytes, math.MaxInt64))
+	}
+	p.SegmentBytes = cmp.Or(p.SegmentBytes, max(min(16<<20, disk/64), 64<<10))
+	p.LogBytes = cmp.Or(p.LogBytes, min(128<<20, disk/8))
+	p.MemtableBytes = cmp.Or(p.MemtableBytes, int(min(32<<20, disk/32)))
+	return p
+}
+
+// Listen listens on an address. If the host name of this machine resolves to a loopback address, it
+// listens on all interfaces.
+func Listen(addr string) (net.Listener, error) {
+	l, err := net.Listen("tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	host, port, _ := net.SplitHostPort(addr) // Listen has checked it
+	if !hidesMachine(host, l.Addr().(*net.TCPAddr).IP) {
+		return l, nil
+	}
+	if err := l.Close(); err != nil {
+		return nil, err
+	}
+	return net.Listen("tcp", ":"+port)
+}
+
+// ForLoopback returns a function whose listeners close the connections of other machines. If listen is nil, it
+// is Listen.
+func ForLoopback(listen func(addr string) (net.Listener, error)) func(addr string) (net.Listener, error) {
+	if listen == nil {
+		listen = Listen
+	}
+	return func(addr string) (net.Listener, error) {
+		l, err := listen(addr)
+		if err != nil {
+			return nil, err
+		}
+		return loopbackListener{l}, nil
+	}
+}
+
+type loopbackListener struct{ net.Listener }
+
+// Accept implements net.Listener.
+func (l loopbackListener) Accept() (net.Conn, error) {
+	for {
+		conn, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		// Only a connection over TCP can come from another machine.
+		if remote, isTCP := conn.RemoteAddr().(*net.TCPAddr); !isTCP || remote.IP.IsLoopback() {
+			return conn, nil
+		}
+		conn.Close()
+	}
+}
+
+// hidesMachine reports whether a host name is meant for other machines, but resolves to a loopback
+// address here. Debian maps the name of a machine to 127.0.1.1.
+func hidesMachine(host string, resolved net.IP) bool {
+	return resolved.IsLoopback() && net.ParseIP(host) == nil && host != "localhost" && !strings.HasSuffix(host, ".localhost")
+}
+
+// Of returns the platform of a *node.Config, for reading and writing, or of a *node.Node, for reading. Package node
+// sets it when it is initialized.
+var Of func(config any) *Platform
+
+// With returns a copy of a node.Config with a platform.
+func With[Config any](config Config, p Platform) Config {
+	*Of(&config) = p
+	return config
+}

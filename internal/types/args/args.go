@@ -1,0 +1,409 @@
+// Package args converts the arguments of operations between Go structs, JSON, text and the bytes
+// that a call carries.
+//
+// It refuses what it does not understand, with an *Error that names the argument. It does not know
+// which operations a service has, and never runs one.
+package args
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/quorate/quorate/internal/types/codec"
+	"github.com/quorate/quorate/internal/types/gotype"
+	"github.com/quorate/quorate/internal/types/jsonwire"
+	"github.com/quorate/quorate/values"
+)
+
+// The arguments of a call are the fields of its struct, by position, as bytes that are the same
+// from the socket to Apply:
+//
+//	string, []byte   the bytes themselves
+//	integers         decimal digits
+//	bool             1 or 0
+//	floats           as strconv formats them with the fewest digits
+//	Duration         its nanoseconds, as an integer
+//	Value            an integer as its digits, a string as its bytes; a string
+//	                 that would read as an integer, or that begins with a zero
+//	                 byte, has one zero byte in front
+//	all others       as in a row: see package codec
+//
+// Marshaling methods change the JSON and the text of an argument, and never these bytes.
+//
+// A pointer is an optional argument, and so is a field with a default. Fields are only ever
+// appended: a call of an older release has fewer arguments and still means the same. An appended
+// field is a pointer, list or map, or has a default: any other would refuse older calls. It is not
+// sent while it is zero, so that an older release accepts the call too.
+
+// CountMax bounds the arguments of one call, and the elements inside one argument.
+const CountMax = jsonwire.CountMax
+
+// Codec converts the arguments of one operation.
+type Codec interface {
+	// Usage lists the arguments, for error messages and help texts.
+	Usage() string
+	// FromJSON returns the arguments in a JSON object whose fields are those of the operation.
+	FromJSON(operation string, body []byte) ([][]byte, error)
+	// FromText returns the arguments that a person typed, by position; nil is one that was
+	// left out. Where an argument may be an integer or a string, text that reads as an
+	// integer is one.
+	FromText(operation string, text [][]byte) ([][]byte, error)
+	// Newer reports whether there are arguments that only a newer release knows.
+	Newer(args [][]byte) bool
+	// Arguments describes the arguments in order. TXN has none of this form.
+	Arguments() []Argument
+	// Schema returns the JSON Schema of the objects that FromJSON accepts.
+	Schema() Schema
+}
+
+// Argument describes one argument of an operation.
+type Argument struct {
+	Name     string       // in JSON
+	Type     reflect.Type // of the value, or of each element of a List
+	Optional bool
+	List     bool         // it takes all remaining arguments
+	Default  values.Value // of kind None if there is none
+	Doc      string       // from the tag doc
+	Unit     string       // from the tag unit: "ms" for a duration in milliseconds
+}
+
+// Signature is the arguments and the result of an operation.
+type Signature struct {
+	Codec
+	// Result describes the result as nodes send it. Schemas describes it as the APIs show it.
+	Result Schema
+	// OwnResult is the Go type of the result if these two differ, and otherwise nil.
+	OwnResult reflect.Type
+}
+
+// NewSignature returns the signature of an operation whose result has a Go type and the schema of ResultSchema.
+func NewSignature(c Codec, result reflect.Type, schema Schema) Signature {
+	s := Signature{Codec: c, Result: schema}
+	if !gotype.ShownAsStored(result) {
+		s.OwnResult = result
+	}
+	return s
+}
+
+// Typed returns a result with the note by which the APIs show it: see values.Value.As.
+func (s *Signature) Typed(result values.Value) values.Value {
+	if s.OwnResult == nil {
+		return result
+	}
+	result, _ = s.Result.WithOwnNames(result)
+	return result.As(s.OwnResult)
+}
+
+// Schemas returns the JSON Schemas, of the edition 2020-12, of the arguments in JSON and of the
+// result. A type of an argument that has its own UnmarshalJSON describes itself with a method
+// JSONSchema() string.
+func (s *Signature) Schemas() (arguments, result json.RawMessage) {
+	return s.Schema().JSON(), s.shownResult().JSON()
+}
+
+// shownResult returns the schema of the result as the APIs show it.
+func (s *Signature) shownResult() Schema {
+	if s.OwnResult != nil {
+		return resultSchema(s.OwnResult, true)
+	}
+	return s.Result
+}
+
+// StructCodec converts the fields of one struct type to arguments and back.
+type StructCodec struct {
+	fields []field
+	// shown is the positions of the fields that JSON and text can set: all but the hidden ones.
+	shown []int
+	// ownJSON is the type of the struct if it has methods that show it and read it back, and otherwise nil.
+	ownJSON reflect.Type
+	// defaulted is the number of fields up to the last one with a default. They are set even if
+	// a call has fewer arguments.
+	defaulted int
+}
+
+// field is one argument of an operation.
+type field struct {
+	name       string       // in JSON
+	index      []int        // in the struct
+	typ        reflect.Type // of the value, without the pointer
+	codec      typeCodec
+	doc, unit  string // tags of the field
+	optional   bool
+	hidden     bool   // only Go callers can set it
+	collection bool   // a slice or map; an empty slice and a nil map are left out
+	defaultArg []byte // replaces a missing or zero argument; nil for none
+	// isZero reports whether the default applies to a value.
+	isZero func(reflect.Value) bool
+	// applyDefaults sets defaults inside the field, and checkKinds checks the Values inside it;
+	// nil if there is nothing to do.
+	applyDefaults, checkKinds visitor
+	// element is the codec of the elements of the last field, if that is a slice: in text it
+	// takes all remaining arguments.
+	element *typeCodec
+}
+
+// structCodecs caches the codec of each type. All goroutines compute the same one.
+var structCodecs sync.Map // reflect.Type to *StructCodec
+
+// CodecOf returns the codec of a struct type. The error says what to write instead.
+func CodecOf(t reflect.Type) (*StructCodec, error) {
+	if cached, ok := structCodecs.Load(t); ok {
+		return cached.(*StructCodec), nil
+	}
+	if err := values.CheckType(t); err != nil {
+		return nil, err
+	}
+	if gotype.Of(t).Adapter != nil {
+		return nil, fmt.Errorf("%s is not stored by its fields: define a struct with a field of that type", t)
+	}
+	c := new(StructCodec)
+	if gotype.Of(t).Readable() {
+		c.ownJSON = t
+	}
+	for _, f := range jsonwire.StoredFields(t) {
+		converted, err := fieldOf(f)
+		if err != nil {
+			return nil, fmt.Errorf("field %s: %w", f.Name, err)
+		}
+		if c.fields = append(c.fields, converted); converted.defaultArg != nil {
+			c.defaulted = len(c.fields)
+		}
+		if !f.Hidden {
+			c.shown = append(c.shown, len(c.fields)-1)
+		}
+	}
+	if last := c.lastShown(); last != nil && last.collection && last.typ.Kind() == reflect.Slice {
+		element, err := typeCodecOf(last.typ.Elem())
+		if err != nil {
+			return nil, err
+		}
+		last.element = &element
+	}
+	structCodecs.Store(t, c)
+	return c, nil
+}
+
+// lastShown returns the last field that text can set, or nil.
+func (c *StructCodec) lastShown() *field {
+	if len(c.shown) == 0 {
+		return nil
+	}
+	return &c.fields[c.shown[len(c.shown)-1]]
+}
+
+func fieldOf(from jsonwire.Field) (field, error) {
+	f := field{
+		name: from.JSON, index: from.Index, typ: from.Type, doc: strings.TrimSpace(from.Tag.Get("doc")), unit: from.Tag.Get("unit"),
+		applyDefaults: applyDefaults.visitor(from.Type), checkKinds: checkKinds.visitor(from.Type),
+		hidden: from.Hidden, isZero: reflect.Value.IsZero,
+	}
+	if from.Type.Kind() == reflect.Pointer {
+		f.optional, f.typ = true, from.Type.Elem()
+	}
+	f.optional = f.optional || f.hidden || isEmptyStruct(from.Type)
+	if class := gotype.StructureOf(from.Type); class == gotype.Map || class == gotype.Slice {
+		f.collection, f.optional = gotype.Of(from.Type).Adapter == nil, true
+	}
+	if k := from.Type.Kind(); k == reflect.Map || k == reflect.Struct || k == reflect.Array {
+		stored := codec.ValueOf(from.Type) // the maps inside a decoded value are empty, and not nil
+		f.isZero = func(v reflect.Value) bool { return stored.IsZero(gotype.Addressable(v)) }
+	}
+	var err error
+	if f.codec, err = typeCodecOf(f.typ); err != nil {
+		return field{}, err
+	}
+	text, ok := from.Tag.Lookup("default")
+	if !ok {
+		return f, nil
+	}
+	if _, err := strconv.ParseInt(text, 10, 64); err == nil && gotype.ClassOf(f.typ) == gotype.Duration {
+		text += "ns" // as in release v0.1.0
+	}
+	if f.defaultArg, err = f.codec.fromDefault([]byte(text)); err != nil {
+		return field{}, fmt.Errorf("its default %w", err)
+	}
+	if from.Type.Kind() == reflect.Bool && string(f.defaultArg) == "1" {
+		return field{}, errors.New("with default:\"true\" it could never be false: make it a *bool")
+	}
+	f.optional = true
+	return f, nil
+}
+
+// FromStruct returns the arguments of a command or query. Missing ones are nil, and left out at the
+// end.
+func (c *StructCodec) FromStruct(operation reflect.Value) (_ [][]byte, err error) {
+	defer gotype.Recover(&err)
+	args := make([][]byte, 0, 8) // on the stack: most of the optional ones are left out
+	for i := range c.fields {
+		f := &c.fields[i]
+		arg, err := f.format(operation.FieldByIndex(f.index))
+		if err != nil {
+			return nil, argumentError(f.name, err)
+		}
+		args = append(args, arg)
+	}
+	return append([][]byte{}, trim(args)...), nil
+}
+
+// format returns the argument for a value of the field, or nil if it is missing.
+func (f *field) format(from reflect.Value) ([]byte, error) {
+	if (f.defaultArg != nil || f.hidden) && f.isZero(from) {
+		return nil, nil
+	}
+	if k := from.Kind(); (k == reflect.Pointer || k == reflect.Map) && from.IsNil() {
+		return nil, nil
+	}
+	if f.checkKinds != nil {
+		if err := f.checkKinds(from); err != nil {
+			return nil, err
+		}
+	}
+	return f.omitEmpty(f.codec.format(reflect.Indirect(from))), nil
+}
+
+// omitEmpty returns the argument of the field, or nil for an empty slice. An empty map is sent: the operation
+// can assign to it, and can tell it from one that was left out.
+func (f *field) omitEmpty(arg []byte) []byte {
+	if f.collection && f.typ.Kind() == reflect.Slice && string(arg) == emptyCollection {
+		return nil
+	}
+	return arg
+}
+
+// emptyCollection is the argument of an empty slice or map.
+const emptyCollection = "\x00"
+
+// trim drops missing arguments at the end.
+func trim(args [][]byte) [][]byte {
+	for len(args) > 0 && args[len(args)-1] == nil {
+		args = args[:len(args)-1]
+	}
+	return args
+}
+
+// checkCount checks that no required argument is missing, and that there are not too many.
+func (c *StructCodec) checkCount(operation string, args [][]byte) error {
+	if len(args) > len(c.fields) {
+		return errorf("", "%s takes %s", operation, c.Usage())
+	}
+	for i := range c.fields {
+		if f := &c.fields[i]; !f.optional && (i >= len(args) || args[i] == nil) {
+			return errorf(f.name, "argument %s is missing: %s takes %s", f.name, operation, c.Usage())
+		}
+	}
+	return nil
+}
+
+// Newer implements Codec.
+func (c *StructCodec) Newer(args [][]byte) bool {
+	for i := range min(len(args), len(c.fields)) {
+		if newer := c.fields[i].codec.newer; newer != nil && args[i] != nil && newer(args[i]) {
+			return true
+		}
+	}
+	return len(args) > len(c.fields)
+}
+
+// FromText implements Codec.
+func (c *StructCodec) FromText(operation string, text [][]byte) ([][]byte, error) {
+	if last := c.lastShown(); len(text) > len(c.shown) && (last == nil || last.element == nil) {
+		return nil, errorf("", "%s takes %s", operation, c.Usage())
+	}
+	given := c.shown[:min(len(text), len(c.shown))]
+	args := make([][]byte, len(given)+len(c.fields)-len(c.shown))
+	for i, position := range given {
+		f := &c.fields[position]
+		var err error
+		switch {
+		case f.element != nil:
+			args[position], err = f.listFromText(text[i:])
+		case text[i] != nil:
+			args[position], err = f.codec.fromText(text[i])
+		}
+		if err != nil {
+			return nil, argumentError(f.name, err)
+		}
+	}
+	return trim(args), nil
+}
+
+// listFromText returns the argument of a list from the text of its elements. It ignores nil ones.
+func (f *field) listFromText(text [][]byte) ([]byte, error) {
+	text = slices.DeleteFunc(slices.Clone(text), func(element []byte) bool { return element == nil })
+	if len(text) == 0 {
+		return nil, nil
+	}
+	if whole := reflect.New(f.typ).Elem(); len(text) == 1 && f.codec.methods != nil && f.codec.methods.ReadText(whole, text[0]) == nil {
+		return f.codec.tryFormat(whole) // as a result shows it
+	}
+	list := reflect.MakeSlice(f.typ, len(text), len(text))
+	for i := range text {
+		if err := f.element.setFromText(list.Index(i), text[i]); err != nil {
+			return nil, atPath(fmt.Sprintf("[%d]", i), err)
+		}
+	}
+	return f.codec.tryFormat(list)
+}
+
+// Usage implements Codec.
+func (c *StructCodec) Usage() string {
+	var words []string
+	for _, position := range c.shown {
+		f := &c.fields[position]
+		word := f.name + " (" + f.word()
+		if f.optional && f.element == nil {
+			word += ", optional"
+		}
+		words = append(words, word+")")
+	}
+	if len(words) == 0 {
+		return "no fields"
+	}
+	return strings.Join(words, ", ")
+}
+
+// word names the type of the field in messages.
+func (f *field) word() string {
+	if f.element != nil {
+		return f.element.word + ", list"
+	}
+	return f.codec.word
+}
+
+// Arguments implements Codec.
+func (c *StructCodec) Arguments() []Argument {
+	list := make([]Argument, len(c.shown))
+	for i, position := range c.shown {
+		f := &c.fields[position]
+		list[i] = Argument{
+			Name: f.name, Type: f.typ, Optional: f.optional, List: f.element != nil,
+			Default: f.defaultValue(), Doc: f.doc, Unit: f.unit,
+		}
+		if f.element != nil {
+			list[i].Type = f.typ.Elem()
+		}
+	}
+	return list
+}
+
+// defaultValue returns the default of the field; of kind None if there is none.
+func (f *field) defaultValue() values.Value {
+	if f.defaultArg == nil {
+		return values.Value{}
+	}
+	v := reflect.New(f.typ).Elem()
+	if err := f.codec.parse(refTo(v), f.defaultArg, nil); err != nil {
+		return values.Value{} // cannot happen: the codec has formatted it
+	}
+	value, err := values.Show(v.Interface())
+	if err != nil {
+		return values.Value{} // its marshaler has failed
+	}
+	return value
+}

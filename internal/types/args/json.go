@@ -1,0 +1,291 @@
+package args
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/quorate/quorate/internal/types/gotype"
+	"github.com/quorate/quorate/internal/types/jsonwire"
+)
+
+// FromJSON implements Codec.
+func (c *StructCodec) FromJSON(operation string, body []byte) ([][]byte, error) {
+	given, err := splitObject(body)
+	if err != nil {
+		return nil, err
+	}
+	switch own, ok, err := c.readOwnJSON(reflect.Value{}, body, given); {
+	case err != nil:
+		return nil, err
+	case ok:
+		return c.FromStruct(own)
+	}
+	args := make([][]byte, len(c.fields))
+	for _, i := range c.shown {
+		f := &c.fields[i]
+		raw, ok := given[f.name]
+		delete(given, f.name)
+		if !ok || f.isMissing(raw) {
+			if !f.optional {
+				return nil, errorf(f.name, "field %q is missing: %s takes %s", f.name, operation, c.Usage())
+			}
+			continue
+		}
+		if args[i], err = f.codec.fromJSON(raw); err != nil {
+			return nil, fieldError(atPath(f.name, err))
+		}
+		args[i] = f.omitEmpty(args[i])
+	}
+	if len(given) > 0 {
+		name := slices.Min(slices.Collect(maps.Keys(given)))
+		return nil, errorf(name, "field %.64q is not known: %s takes %s", name, operation, c.Usage())
+	}
+	return trim(args), nil
+}
+
+// isMissing reports whether the JSON of the field is the same as leaving it out. For a type whose zero value is shown as
+// null, null is that value.
+func (f *field) isMissing(raw json.RawMessage) bool {
+	return string(raw) == "null" && (f.optional || f.codec.methods == nil || !f.codec.methods.Nullable())
+}
+
+// ReadJSON sets the fields of a command or query from a JSON object, and then its defaults. A field
+// that is set already, as from the path of a request, must have the same value in the object: the
+// request may have been authorized by it.
+func (c *StructCodec) ReadJSON(operation reflect.Value, body []byte) error {
+	given, err := splitObject(body)
+	if err != nil {
+		return err
+	}
+	own, ok, err := c.readOwnJSON(operation, body, given)
+	switch {
+	case err != nil:
+		return err
+	case ok:
+		err = c.adopt(operation, own)
+	default:
+		err = new(jsonDecoder).decodeFields(c, operation, given)
+	}
+	if inner, ok := errors.AsType[*pathError](err); ok {
+		return fieldError(inner)
+	}
+	if visitor := applyDefaults.visitor(operation.Type()); err == nil && visitor != nil {
+		err = visitor(operation)
+	}
+	return err
+}
+
+// ReadStored sets the fields of a struct from those of a JSON object, as those of a row: missing ones are zero, also
+// if they have a default. plainFirst is for JSON that was written without marshaling methods.
+func (c *StructCodec) ReadStored(v reflect.Value, given map[string]json.RawMessage, plainFirst bool) error {
+	err := (&jsonDecoder{stored: true, plainFirst: plainFirst}).decodeFields(c, v, given)
+	if inner, ok := errors.AsType[*pathError](err); ok {
+		return fieldError(inner)
+	}
+	return err
+}
+
+// splitObject returns the fields of a JSON object, which are parts of body.
+func splitObject(body []byte) (map[string]json.RawMessage, error) {
+	fields, err := jsonwire.Object(body)
+	if duplicate, ok := errors.AsType[*jsonwire.DuplicateFieldError](err); ok {
+		return nil, errorf(duplicate.Name, "%v", err)
+	}
+	if errors.Is(err, jsonwire.ErrCount) {
+		return nil, errorf("", "the body %v", err)
+	}
+	if err != nil {
+		return nil, errorf("", "%v", err)
+	}
+	return fields, nil
+}
+
+// jsonDecoder sets Go values from JSON. It refuses what it does not understand.
+type jsonDecoder struct {
+	elements int  // those of all lists and maps, up to CountMax
+	stored   bool // no field is required
+	// plainFirst prefers the plain form of a type with methods: see methods.go.
+	plainFirst bool
+}
+
+func (d *jsonDecoder) decode(v reflect.Value, raw json.RawMessage) error {
+	switch t := v.Type(); {
+	case gotype.Of(t).Readable():
+		return d.decodeByMethods(v, raw)
+	case isNamedBytes(t) && raw[0] == '[':
+		return d.decodeList(v, raw)
+	}
+	return d.decodePlain(v, raw)
+}
+
+// decodePlain is decode without the methods that read back what the type of v shows.
+func (d *jsonDecoder) decodePlain(v reflect.Value, raw json.RawMessage) error {
+	t := v.Type()
+	own := gotype.Of(t)
+	if adapter := own.Adapter; adapter != nil {
+		stored := reflect.New(adapter.Stored).Elem()
+		if err := d.decode(stored, raw); err != nil {
+			return err
+		}
+		return adapter.From(stored, v)
+	}
+	if own.Class.IsScalar() {
+		c, err := typeCodecOf(t)
+		if err != nil {
+			return err
+		}
+		arg, err := c.plainJSON(raw)
+		if err != nil {
+			return err
+		}
+		return c.parse(refTo(v), arg, nil)
+	}
+	switch own.Class {
+	case gotype.Pointer:
+		if string(raw) == "null" {
+			return nil
+		}
+		v.Set(reflect.New(t.Elem()))
+		return d.decode(v.Elem(), raw)
+	case gotype.Slice, gotype.Array, gotype.ByteArray:
+		return d.decodeList(v, raw)
+	}
+	if string(raw) == "null" && isEmptyStruct(t) {
+		return nil
+	}
+	given, err := splitNestedObject(raw)
+	if err != nil {
+		return err
+	}
+	if own.Class == gotype.Map {
+		return d.decodeMap(v, given)
+	}
+	c, err := CodecOf(t)
+	if err != nil {
+		return err
+	}
+	return d.decodeFields(c, v, given)
+}
+
+// isEmptyStruct reports whether a type is a struct without fields. Such a result is null in JSON,
+// so an argument may be null too.
+func isEmptyStruct(t reflect.Type) bool { return t.Kind() == reflect.Struct && t.NumField() == 0 }
+
+func splitNestedObject(raw json.RawMessage) (map[string]json.RawMessage, error) {
+	if len(raw) == 0 || raw[0] != '{' {
+		return nil, fmt.Errorf("is %s, not an object", jsonwire.Describe(raw))
+	}
+	given, err := jsonwire.Object(raw)
+	if duplicate, ok := errors.AsType[*jsonwire.DuplicateFieldError](err); ok {
+		return nil, atPath(duplicate.Name, errDuplicate)
+	}
+	if errors.Is(err, jsonwire.ErrCount) {
+		return nil, err
+	}
+	if err != nil {
+		return nil, fmt.Errorf("is not understood: %w", err)
+	}
+	return given, nil
+}
+
+var (
+	errDuplicate     = errors.New("is given twice")
+	errOtherThanPath = errors.New("differs from the value in the request path")
+)
+
+// count refuses more elements than an argument may have.
+func (d *jsonDecoder) count(more int) error {
+	if d.elements += more; d.elements > CountMax {
+		return jsonwire.ErrCount
+	}
+	return nil
+}
+
+func (d *jsonDecoder) decodeList(v reflect.Value, raw json.RawMessage) error {
+	list, err := jsonwire.List(raw)
+	if err != nil {
+		return err
+	}
+	if v.Kind() == reflect.Array {
+		if v.Len() != len(list) {
+			return fmt.Errorf("has %d elements, not %d", len(list), v.Len())
+		}
+	} else {
+		if err := d.count(len(list)); err != nil {
+			return err
+		}
+		v.Set(reflect.MakeSlice(v.Type(), len(list), len(list)))
+	}
+	for i, element := range list {
+		if err := d.decode(v.Index(i), element); err != nil {
+			return atPath(fmt.Sprintf("[%d]", i), err)
+		}
+	}
+	return nil
+}
+
+func (d *jsonDecoder) decodeMap(v reflect.Value, given map[string]json.RawMessage) error {
+	if err := d.count(len(given)); err != nil {
+		return err
+	}
+	v.Set(reflect.MakeMapWithSize(v.Type(), len(given)))
+	for _, name := range slices.Sorted(maps.Keys(given)) {
+		key, element := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
+		if err := d.setKey(key, jsonwire.KeyOfName(name)); err != nil {
+			return fmt.Errorf("has the key %.40q, which is not a valid %s", name, key.Type())
+		}
+		if v.MapIndex(key).IsValid() { // such as 1 and 01
+			return atPath(name, errDuplicate)
+		}
+		if err := d.decode(element, given[name]); err != nil {
+			return atPath(name, err)
+		}
+		v.SetMapIndex(key, element)
+	}
+	return nil
+}
+
+// decodeFields sets the fields of a struct, of which some may be set already: see ReadJSON.
+func (d *jsonDecoder) decodeFields(c *StructCodec, v reflect.Value, given map[string]json.RawMessage) error {
+	for _, i := range c.shown {
+		f := &c.fields[i]
+		to := v.FieldByIndex(f.index)
+		value, ok := given[f.name]
+		delete(given, f.name)
+		switch {
+		case ok && !f.isMissing(value):
+			if err := d.decodeField(to, value); err != nil {
+				return atPath(f.name, err)
+			}
+		case !f.optional && !d.stored && to.IsZero():
+			return atPath(f.name, fmt.Errorf("is missing: the object takes %s", c.Usage()))
+		}
+	}
+	if len(given) > 0 {
+		name := slices.Min(slices.Collect(maps.Keys(given)))
+		err := fmt.Errorf("is not known: the object takes %s", c.Usage())
+		if d.stored {
+			err = fmt.Errorf("%w; if the field was renamed, tag it `json:%.64q`, or rename it in the file", err, name)
+		}
+		return atPath(name, err)
+	}
+	return nil
+}
+
+func (d *jsonDecoder) decodeField(to reflect.Value, raw json.RawMessage) error {
+	if to.IsZero() {
+		return d.decode(to, raw)
+	}
+	given := reflect.New(to.Type()).Elem()
+	if err := d.decode(given, raw); err != nil {
+		return err
+	}
+	if !reflect.DeepEqual(given.Interface(), to.Interface()) {
+		return errOtherThanPath
+	}
+	return nil
+}

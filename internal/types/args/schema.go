@@ -1,0 +1,308 @@
+package args
+
+import (
+	"encoding/json"
+	"math"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/quorate/quorate/internal/types/gotype"
+	"github.com/quorate/quorate/internal/types/jsonwire"
+)
+
+// Schema is a JSON Schema, or an object in one, as alternating names and values. They keep their
+// order. The empty one accepts any value.
+type Schema []any
+
+// JSON returns the schema as JSON.
+func (s Schema) JSON() []byte { return appendSchema(nil, s) }
+
+// appendSchema appends a schema, or a value in one, as JSON.
+func appendSchema(dst []byte, v any) []byte {
+	switch v := v.(type) {
+	case Schema:
+		dst = append(dst, '{')
+		for i := 0; i+1 < len(v); i += 2 {
+			if _, hidden := v[i].(hint); hidden {
+				continue
+			}
+			if i > 0 {
+				dst = append(dst, ',')
+			}
+			dst = appendSchema(append(appendSchema(dst, v[i]), ':'), v[i+1])
+		}
+		return append(dst, '}')
+	case []any:
+		return appendSchemas(dst, v)
+	case []string:
+		return appendSchemas(dst, v)
+	case json.RawMessage:
+		return append(dst, v...)
+	case bool:
+		return strconv.AppendBool(dst, v)
+	case int:
+		return strconv.AppendInt(dst, int64(v), 10)
+	case string:
+		if quoted, err := jsonwire.AppendQuoted(dst, strings.ToValidUTF8(v, "\uFFFD")); err == nil {
+			return quoted
+		}
+	}
+	return append(dst, "null"...) // no schema has other values
+}
+
+func appendSchemas[E any](dst []byte, list []E) []byte {
+	dst = append(dst, '[')
+	for i, element := range list {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = appendSchema(dst, element)
+	}
+	return append(dst, ']')
+}
+
+// anyOf accepts what one of several schemas accepts.
+func anyOf(of ...any) Schema { return Schema{"anyOf", of} }
+
+// orNull accepts null too.
+func orNull(s Schema) Schema {
+	switch {
+	case len(s) == 0: // it accepts anything
+		return s
+	case s[0] == "anyOf":
+		either := slices.Clone(s)
+		either[1] = append(slices.Clone(s[1].([]any)), Schema{"type", "null"})
+		return either
+	case s[0] == "type":
+		typed := slices.Clone(s)
+		if one, ok := s[1].(string); ok { // else it accepts null already
+			typed[1] = []string{one, "null"}
+		}
+		return typed
+	}
+	return anyOf(s, Schema{"type", "null"})
+}
+
+// base64Pattern matches padded base64 whose unused bits are zero.
+const base64Pattern = "^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}[AEIMQUYcgkosw048]=|[A-Za-z0-9+/][AQgw]==)?$"
+
+// stringSchema accepts a Go string: a string, or base64 if it is not UTF-8.
+func stringSchema() Schema { return anyOf(Schema{"type", "string"}, base64Schema()) }
+
+// bytesSchema is stringSchema for a byte slice, for which base64 is not rare.
+func bytesSchema() Schema {
+	return append(stringSchema(), plainForm, stringSchema(), sharedName, "Bytes")
+}
+
+func base64Schema() Schema {
+	return Schema{
+		"type", "object",
+		"properties", Schema{"base64", Schema{"type", "string", "contentEncoding", "base64", "pattern", base64Pattern}},
+		"required", []string{"base64"},
+		"additionalProperties", false,
+	}
+}
+
+// valueSchema accepts a Value as an argument.
+func valueSchema() Schema {
+	integer := numberSchema(reflect.TypeFor[int64]())
+	plain := anyOf(integer.hint(plainForm), Schema{"type", "string"}, base64Schema())
+	return append(anyOf(integer, Schema{"type", "string"}, base64Schema()), plainForm, plain, sharedName, "Value")
+}
+
+// durationPattern matches what time.ParseDuration accepts, except that it does not check the range.
+const durationPattern = `^[+-]?(?:0|(?:(?:[0-9]+(?:\.[0-9]*)?|\.[0-9]+)(?:ns|us|µs|μs|ms|s|m|h))+)$`
+
+func durationSchema() Schema { return Schema{"type", "string", "pattern", durationPattern} }
+
+// numberSchema accepts the numbers that fit a type.
+func numberSchema(t reflect.Type) Schema {
+	switch bits := t.Bits(); gotype.ClassOf(t) {
+	case gotype.Float:
+		most := math.MaxFloat64
+		if bits == 32 {
+			most = math.MaxFloat32
+		}
+		text := strconv.FormatFloat(most, 'g', -1, bits)
+		return append(bounded("number", "-"+text, text), plainForm, Schema{"type", "number", "format", "double"})
+	case gotype.Uint:
+		return integerSchema(bits+1, "0", strconv.FormatUint(math.MaxUint64>>(64-bits), 10))
+	default:
+		most := int64(math.MaxInt64) >> (64 - bits)
+		return integerSchema(bits, strconv.FormatInt(-most-1, 10), strconv.FormatInt(most, 10))
+	}
+}
+
+// integerSchema accepts a range that takes so many bits with a sign. The plain form of a large one has no bounds, which
+// generators would round.
+func integerSchema(bits int, least, most string) Schema {
+	plain := append(bounded("integer", least, most), "format", "int32")
+	switch {
+	case bits > 64:
+		plain = Schema{"type", "integer", "format", "uint64", "minimum", 0}
+	case bits == 64:
+		plain = Schema{"type", "integer", "format", "int64"}
+	case bits > 32:
+		plain[len(plain)-1] = "int64"
+	}
+	return append(bounded("integer", least, most), plainForm, plain)
+}
+
+func bounded(word, least, most string) Schema {
+	return Schema{"type", word, "minimum", json.RawMessage(least), "maximum", json.RawMessage(most)}
+}
+
+// customSchema returns the schema of a type with its own UnmarshalJSON: that of its method
+// JSONSchema, or one that accepts anything.
+func customSchema(t reflect.Type) Schema {
+	custom, ok := reflect.New(t).Interface().(interface{ JSONSchema() string })
+	if !ok || !json.Valid([]byte(custom.JSONSchema())) {
+		return Schema{}
+	}
+	return anyOf(json.RawMessage(custom.JSONSchema()))
+}
+
+// methodsSchema returns the schema of what the marshaler of a type writes.
+func methodsSchema(t reflect.Type, m *gotype.Methods) Schema {
+	if custom := customSchema(t); len(custom) > 0 || !m.IsText() {
+		return custom
+	}
+	return Schema{"type", "string"}
+}
+
+// Schema implements Codec.
+func (c *StructCodec) Schema() Schema {
+	properties, required := Schema{}, []string{}
+	for _, i := range c.shown {
+		f := &c.fields[i]
+		properties = append(properties, f.name, f.schema())
+		if !f.optional {
+			required = append(required, f.name)
+		}
+	}
+	object := Schema{"type", "object", "properties", properties}
+	if len(required) > 0 {
+		object = append(object, "required", required)
+	}
+	return append(object, "additionalProperties", false)
+}
+
+// schema returns the schema of a field. An optional field may be null, which is the same as leaving
+// it out.
+func (f *field) schema() (s Schema) {
+	if f.doc != "" {
+		s = Schema{"description", f.doc}
+	}
+	switch {
+	case f.optional:
+		s = append(s, orNull(f.codec.schema)...)
+	case len(f.codec.schema) == 0 && f.isMissing([]byte("null")):
+		s = append(s, "not", Schema{"type", "null"}) // it would count as missing
+	default:
+		s = append(s, f.codec.schema...)
+	}
+	if f.defaultArg != nil {
+		if text, err := f.defaultValue().AppendJSON(nil); err == nil {
+			s = append(s, "default", json.RawMessage(text))
+		}
+	}
+	return s
+}
+
+// ResultSchema returns the schema of a result of a Go type, as values.Of converts it.
+func ResultSchema(t reflect.Type) Schema { return resultSchema(t, false) }
+
+// resultSchema is ResultSchema, or the same for values.Show.
+func resultSchema(t reflect.Type, shown bool) Schema {
+	own := gotype.Of(t)
+	switch {
+	case shown && own.Methods != nil && own.Methods.IsText() && own.Class.IsInteger() && own.Methods.Zero() == nil:
+		return anyOf(methodsSchema(t, own.Methods), numberSchema(t)) // a constant without a name is shown as its number
+	case shown && own.Methods != nil:
+		return methodsSchema(t, own.Methods)
+	}
+	switch own.Class {
+	case gotype.Adapted:
+		return resultSchema(own.Adapter.Stored, shown)
+	case gotype.Value:
+		return Schema{}
+	case gotype.Duration:
+		return durationSchema()
+	case gotype.Time:
+		return Schema{"type", "string", "format", "date-time"}
+	case gotype.Bool:
+		return Schema{"type", "boolean"}
+	case gotype.String:
+		return stringSchema()
+	case gotype.Float:
+		// JSON has no numbers for these.
+		return anyOf(Schema{"type", "number", plainForm, Schema{"type", "number", "format", "double"}}, Schema{"enum", []string{"NaN", "+Inf", "-Inf"}})
+	case gotype.Pointer:
+		return orNull(resultSchema(t.Elem(), shown))
+	case gotype.Slice, gotype.Bytes:
+		if own.Class == gotype.Bytes && !(shown && isNamedBytes(t)) {
+			return bytesSchema()
+		}
+		return Schema{"type", "array", "items", resultSchema(t.Elem(), shown)}
+	case gotype.Array, gotype.ByteArray:
+		return Schema{"type", "array", "items", resultSchema(t.Elem(), shown), "minItems", t.Len(), "maxItems", t.Len()}
+	case gotype.Map:
+		return Schema{"type", "object", "additionalProperties", resultSchema(t.Elem(), shown)}
+	case gotype.Struct:
+		return structSchema(t, shown)
+	}
+	return numberSchema(t)
+}
+
+// structSchema returns the schema of a struct as a result, which always has all of its fields.
+func structSchema(t reflect.Type, shown bool) Schema {
+	if t.NumField() == 0 {
+		return Schema{"type", "null"}
+	}
+	properties, required := Schema{}, []string{}
+	for _, f := range jsonwire.Fields(t) {
+		if shown && gotype.HidingPath(t, f) != nil {
+			return Schema{"type", "object"} // a marshaler chooses the fields
+		}
+		var s Schema
+		if doc := strings.TrimSpace(f.Tag.Get("doc")); doc != "" {
+			s = Schema{"description", doc}
+		}
+		properties = append(properties, f.JSON, append(s, resultSchema(f.Type, shown)...))
+		required = append(required, f.JSON)
+	}
+	return Schema{"type", "object", "properties", properties, "required", required, "additionalProperties", false, typeName, t.Name()}
+}
+
+// nestedSchema returns the schema of an argument whose type has no plainCodec.
+func nestedSchema(t reflect.Type) (Schema, error) {
+	if adapter := gotype.Of(t).Adapter; adapter != nil {
+		stored, err := typeCodecOf(adapter.Stored)
+		return stored.schema, err
+	}
+	if t.Kind() == reflect.Struct {
+		c, err := CodecOf(t)
+		if err != nil {
+			return nil, err
+		}
+		if isEmptyStruct(t) {
+			return orNull(c.Schema()), nil
+		}
+		return append(c.Schema(), typeName, t.Name()), nil
+	}
+	element, err := typeCodecOf(t.Elem())
+	if err != nil {
+		return nil, err
+	}
+	switch gotype.ClassOf(t) {
+	case gotype.Pointer:
+		return orNull(element.schema), nil
+	case gotype.Map:
+		return Schema{"type", "object", "additionalProperties", element.schema}, nil
+	case gotype.Array, gotype.ByteArray:
+		return Schema{"type", "array", "items", element.schema, "minItems", t.Len(), "maxItems", t.Len()}, nil
+	}
+	return Schema{"type", "array", "items", element.schema, "maxItems", CountMax}, nil
+}

@@ -1,0 +1,165 @@
+// Package gotype decides how a Go type is stored and how it is shown. The two are independent.
+//
+// A type is stored by its structure whenever that is possible, whatever methods it has, so adding a
+// method never changes stored bytes. Any other type needs an Adapter, which is registered or made of its
+// marshaling methods. A type is shown in JSON and as text by its Methods, if it has any.
+//
+// The package encodes nothing itself: packages values, codec and args do, each by the Class of a type.
+package gotype
+
+import (
+	"reflect"
+	"slices"
+	"sync"
+
+	"github.com/quorate/quorate/internal/types/jsonwire"
+)
+
+// Type is what is special about a Go type itself, apart from the types inside it. It is immutable.
+type Type struct {
+	// Class is Adapted exactly if there is an Adapter.
+	Class Class
+	// Adapter is nil if the type is stored by its structure.
+	Adapter *Adapter
+	// Methods is nil if the type is shown as it is stored.
+	Methods *Methods
+	// Shown and Hidden are the stored fields of a struct. The hidden ones are tagged quorate:"store".
+	Shown, Hidden []jsonwire.Field
+}
+
+// types caches the results of Of. A type in it can no longer be registered.
+var types sync.Map // reflect.Type to *Type
+
+// Of returns what is special about a type.
+func Of(t reflect.Type) *Type {
+	if known, ok := types.Load(t); ok {
+		return known.(*Type)
+	}
+	known, _ := types.LoadOrStore(t, describe(t))
+	return known.(*Type)
+}
+
+func describe(t reflect.Type) *Type {
+	own := &Type{Class: StructureOf(t)}
+	if t.Kind() == reflect.Pointer || t.Kind() == reflect.Interface || t == timeType || own.Class == Value {
+		return own
+	}
+	r := claimRegistration(t)
+	codings := codingsOf(t, r.json)
+	own.Adapter = r.adapter
+	if own.Adapter == nil {
+		own.Adapter = codings.adapter(t)
+	}
+	own.Methods = codings.methods(t)
+	if own.Adapter != nil {
+		own.Class = Adapted
+	} else if own.Class == Struct {
+		own.Shown = jsonwire.Fields(t)
+		own.Hidden = slices.DeleteFunc(slices.Clone(jsonwire.StoredFields(t)), func(f jsonwire.Field) bool { return !f.Hidden })
+	}
+	return own
+}
+
+// Readable reports whether the type has methods that show it and that read it back.
+func (t *Type) Readable() bool { return t.Methods != nil && t.Methods.readable() }
+
+// HidingPath returns the index of the embedded struct from which a field of t is promoted, if that struct has a
+// marshaler, which may hide the field. Otherwise it returns nil.
+func HidingPath(t reflect.Type, f jsonwire.Field) []int {
+	for n := 1; n < len(f.Index); n++ {
+		if Of(t.FieldByIndex(f.Index[:n]).Type).Methods != nil {
+			return f.Index[:n]
+		}
+	}
+	return nil
+}
+
+// ShownAsStored reports whether neither a type nor any type inside it has methods or hidden fields.
+func ShownAsStored(t reflect.Type) bool {
+	if known, ok := shownAsStored.Load(t); ok {
+		return known.(bool)
+	}
+	same := !reaches(t, storedParts, make(map[reflect.Type]bool), func(t reflect.Type) bool {
+		own := Of(t)
+		return own.Methods != nil || len(own.Hidden) > 0
+	})
+	shownAsStored.Store(t, same)
+	return same
+}
+
+// shownAsStored caches the results of ShownAsStored.
+var shownAsStored sync.Map // reflect.Type to bool
+
+// reaches reports whether t, or a type that is a part of it at any depth, is wanted.
+func reaches(t reflect.Type, parts func(reflect.Type) []reflect.Type, seen map[reflect.Type]bool, wanted func(reflect.Type) bool) bool {
+	if seen[t] {
+		return false
+	}
+	seen[t] = true
+	return wanted(t) || slices.ContainsFunc(parts(t), func(part reflect.Type) bool { return reaches(part, parts, seen, wanted) })
+}
+
+// storedParts returns the types that are stored for a value of a type.
+func storedParts(t reflect.Type) []reflect.Type {
+	if a := Of(t).Adapter; a != nil {
+		return []reflect.Type{a.Stored}
+	}
+	return structuralParts(t)
+}
+
+// structuralParts is storedParts without regard to adapters.
+func structuralParts(t reflect.Type) (parts []reflect.Type) {
+	switch StructureOf(t) {
+	case Map:
+		return []reflect.Type{t.Key(), t.Elem()}
+	case Pointer, Slice, Array, Bytes, ByteArray:
+		return []reflect.Type{t.Elem()}
+	case Struct:
+		for f := range t.Fields() {
+			if jsonwire.Stored(f) {
+				parts = append(parts, f.Type)
+			}
+		}
+	}
+	return parts
+}
+
+// containsItself reports whether a type is recursive.
+func containsItself(t reflect.Type) bool {
+	seen := make(map[reflect.Type]bool)
+	return slices.ContainsFunc(structuralParts(t), func(part reflect.Type) bool {
+		return reaches(part, structuralParts, seen, func(inner reflect.Type) bool { return inner == t })
+	})
+}
+
+// LostFields returns the paths of the exported fields in a type that are tagged json:"-" and have no tag
+// that says whether to store them. They are not stored. Check accepts the type.
+func LostFields(t reflect.Type) (paths []string) {
+	if Of(t).Class != Struct {
+		for _, part := range storedParts(t) {
+			paths = append(paths, LostFields(part)...)
+		}
+		return paths
+	}
+	for f := range t.Fields() {
+		switch {
+		case jsonwire.Stored(f):
+			for _, inner := range LostFields(f.Type) {
+				paths = append(paths, f.Name+"."+inner)
+			}
+		case f.IsExported() && f.Tag.Get("quorate") != "-":
+			paths = append(paths, f.Name)
+		}
+	}
+	return paths
+}
+
+// Addressable returns v, or an addressable copy.
+func Addressable(v reflect.Value) reflect.Value {
+	if v.CanAddr() {
+		return v
+	}
+	addr := reflect.New(v.Type()).Elem()
+	addr.Set(v)
+	return addr
+}
