@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
@@ -23,19 +23,19 @@ func (nowhere) Set(_, _ []byte) {}
 func TestService_Call_Allocations(t *testing.T) {
 	service := quorate.Define("few", puts, quorate.Write[Put]("PUT", ""), quorate.Read[Look]("LOOK", ""))
 	args := [][]byte{[]byte("a key of some length"), []byte("a value"), []byte("12345678")}
-	put := internal.Wire{Name: "PUT", Args: args}.Call()
+	put := bridge.Wire{Name: "PUT", Args: args}.Call()
 	putting, looking := sample.MustOperation(t, service, "PUT"), sample.MustOperation(t, service, "LOOK")
 	var tx quorate.Tx
 	for name, run := range map[string]func() error{
-		"check": func() error { _, err := internal.Check(service, put); return err },
+		"check": func() error { _, err := bridge.Check(service, put); return err },
 		"apply": func() error {
-			internal.ResetTx(&tx, service, nowhere{}, engine.ApplyContext{Revision: 1})
-			_, err := internal.Apply(putting, &tx, args)
+			bridge.ResetTx(&tx, service, nowhere{}, engine.ApplyContext{Revision: 1})
+			_, err := bridge.Apply(putting, &tx, args)
 			return err
 		},
 		"read": func() error {
-			internal.ResetView(&tx.View, service, nowhere{}, engine.ApplyContext{Revision: 1})
-			_, err := internal.Read(looking, &tx.View, args[:1])
+			bridge.ResetView(&tx.View, service, nowhere{}, engine.ApplyContext{Revision: 1})
+			_, err := bridge.Read(looking, &tx.View, args[:1])
 			return err
 		},
 	} {

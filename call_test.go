@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/values"
@@ -79,11 +79,11 @@ func TestCall_Args(t *testing.T) {
 			t.Errorf("got %+v, want %+v", got, c.want)
 		}
 	}
-	sent := internal.Wire{Name: "PLUS", Args: [][]byte{[]byte("k")}}.Call()
+	sent := bridge.Wire{Name: "PLUS", Args: [][]byte{[]byte("k")}}.Call()
 	if got := sent.Args(); got != nil {
 		t.Errorf("an encoded call has the arguments %+v", got)
 	}
-	internal.Bind(sample.MustOperation(t, small, "PLUS"), &sent)
+	bridge.Bind(sample.MustOperation(t, small, "PLUS"), &sent)
 	if got, want := sent.Args(), (Add{Key: "k", By: 1}); got != want {
 		t.Errorf("after binding it has the arguments %+v, want %+v", got, want)
 	}
@@ -143,7 +143,7 @@ func TestOption_ChangesOneCall(t *testing.T) {
 		if got.ID != c.want.ID || got.Caller != c.want.Caller || got.StaleMax != c.want.StaleMax {
 			t.Errorf("got %+v, want %+v", got, c.want)
 		}
-		if !internal.Raw(&got).Once {
+		if !bridge.Raw(&got).Once {
 			t.Error("the executor is not asked for an id")
 		}
 	}
@@ -168,7 +168,7 @@ func TestOutcomeUnknown(t *testing.T) {
 			t.Errorf("%v: %q, unknown %v", c.err, quorate.CodeOf(c.err), quorate.OutcomeUnknown(c.err))
 		}
 	}
-	if internal.Outcome(false) != "not_applied" || internal.Outcome(true) != "unknown" {
+	if bridge.Outcome(false) != "not_applied" || bridge.Outcome(true) != "unknown" {
 		t.Error("an outcome has another word")
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/kv"
@@ -137,7 +137,7 @@ func rawKeys(view *quorate.View, start, end []byte) string {
 
 func TestRawKeys(t *testing.T) {
 	state := make(inmem.State)
-	tx := internal.NewTx(firstRelease, state, engine.ApplyContext{Time: 1})
+	tx := bridge.NewTx(firstRelease, state, engine.ApplyContext{Time: 1})
 	soon, later := tx.Now().Add(time.Second), tx.Now().Add(time.Hour)
 	hits.Add(tx, "k", 1)
 	for _, key := range []string{"a", "b", "c", "d", "e", "f", "hits\x00k"} {
@@ -156,10 +156,10 @@ func TestRawKeys(t *testing.T) {
 	if all, part := rawKeys(&tx.View, nil, nil), rawKeys(&tx.View, []byte("b"), []byte("d")); all != "a=2 b=2 c=1 d=1 hits\x00k=1" || part != "b=2 c=1" {
 		t.Errorf("all keys are %q, and a part %q", all, part)
 	}
-	if state[internal.RawPrefix+"a"].Value != "2" {
+	if state[bridge.RawPrefix+"a"].Value != "2" {
 		t.Errorf("the state is %v", state)
 	}
-	view := internal.NewView(firstRelease, state, engine.ApplyContext{Time: 1 + 1e9, NextExpiry: 1})
+	view := bridge.NewView(firstRelease, state, engine.ApplyContext{Time: 1 + 1e9, NextExpiry: 1})
 	if _, found := view.Get([]byte("b")); found || rawKeys(view, nil, nil) != "a=2 c=1 d=1" || rawKeys(view, nil, []byte{}) != "" {
 		t.Errorf("a second later the keys are %q", rawKeys(view, nil, nil))
 	}
@@ -182,8 +182,8 @@ func TestRawKeys_LimitsAndRights(t *testing.T) {
 		{1, &acl.User{Readable: one, Writable: all}, quorate.CodeForbidden, ""},
 	} {
 		code := func(fn func(*quorate.Tx)) quorate.Code {
-			tx := internal.NewTx(firstRelease, make(inmem.State), engine.ApplyContext{User: c.user})
-			return quorate.CodeOf(internal.RunView(&tx.View, func() error { fn(tx); return nil }))
+			tx := bridge.NewTx(firstRelease, make(inmem.State), engine.ApplyContext{User: c.user})
+			return quorate.CodeOf(bridge.RunView(&tx.View, func() error { fn(tx); return nil }))
 		}
 		key := make([]byte, c.keyBytes)
 		got := []quorate.Code{
@@ -201,7 +201,7 @@ func TestReplayed(t *testing.T) {
 	old := rand.New(rand.NewPCG(99, 7)) // as in tx.go of v0.1.0
 	want := fmt.Sprint(0, 1500*time.Nanosecond, 7, old.Uint64(), old.Uint64())
 	for _, wire := range []quorate.Call{wireCall("E 0"), wireCall("TXN all 0 1 E 1 0")} {
-		call, err := internal.Replayed(firstRelease, wire, 7, 99)
+		call, err := bridge.Replayed(firstRelease, wire, 7, 99)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -225,7 +225,7 @@ func wireCall(line string) quorate.Call {
 			list[i] = []byte(word)
 		}
 	}
-	return internal.NewCall(words[0], list)
+	return bridge.NewCall(words[0], list)
 }
 
 func TestArgsOfFirstRelease(t *testing.T) {
@@ -237,9 +237,9 @@ func TestArgsOfFirstRelease(t *testing.T) {
 		{"MGET", "invalid"}, {"TXN all 0 1 NONE 0", "unknown_operation"}, {"TXN all", "invalid"},
 	} {
 		call := wireCall(c[0])
-		op, _ := internal.Lookup(kv.Service, &call)
+		op, _ := bridge.Lookup(kv.Service, &call)
 		var reply quorate.Reply
-		if internal.Raw(&call).Args, reply.Err = internal.ArgsOfFirstRelease(op, internal.Raw(&call).Args); reply.Err == nil {
+		if bridge.Raw(&call).Args, reply.Err = bridge.ArgsOfFirstRelease(op, bridge.Raw(&call).Args); reply.Err == nil {
 			reply = on.Execute(t.Context(), []quorate.Call{call})[0]
 		}
 		if got := reply.Value.String() + string(quorate.CodeOf(reply.Err)); got != c[1] {
@@ -256,7 +256,7 @@ func TestTx_Call(t *testing.T) {
 	}{{Nest{4, false}, "", "0= 1= 2= 3= 4="}, {Nest{2, true}, "", "1= 2="}, {Nest{5, false}, quorate.Invalid, ""}} {
 		on := inmem.New(firstRelease)
 		_, err := quorate.Do(t.Context(), on, c.nest)
-		if keys := rawKeys(internal.NewView(firstRelease, on.Data, engine.ApplyContext{}), nil, nil); quorate.CodeOf(err) != c.code || keys != c.keys {
+		if keys := rawKeys(bridge.NewView(firstRelease, on.Data, engine.ApplyContext{}), nil, nil); quorate.CodeOf(err) != c.code || keys != c.keys {
 			t.Errorf("%+v: %v, keys %q", c.nest, err, keys)
 		}
 	}
@@ -280,7 +280,7 @@ func TestDeprecatedTxn(t *testing.T) {
 
 func TestError_Outcome(t *testing.T) {
 	shared := &quorate.Error{Code: quorate.Unavailable, Message: "lost", OutcomeUnknown: true}
-	reply := internal.WithOldFields([]quorate.Reply{{Revision: 5, Err: shared}})[0]
+	reply := bridge.WithOldFields([]quorate.Reply{{Revision: 5, Err: shared}})[0]
 	filled := *reply.Err.(*quorate.Error)
 	if reply.Index != 5 || filled.Outcome != quorate.Unknown || shared.Outcome != quorate.NotApplied || !errors.Is(reply.Err, shared) {
 		t.Errorf("%+v with %#v", reply, filled)
@@ -299,8 +299,8 @@ func TestDefine_WithoutTables_UsesAny(t *testing.T) {
 	if _, err := quorate.Do(t.Context(), on, Count{"k"}); err != nil || len(on.Data) != 1 {
 		t.Errorf("%v, state %v", err, on.Data)
 	}
-	view := internal.NewView(firstRelease, on.Data, engine.ApplyContext{})
-	if size := internal.StoredBytes(view, acl.Ranges{{Start: "hits\x00", End: "hits\x01"}}); size == 0 {
+	view := bridge.NewView(firstRelease, on.Data, engine.ApplyContext{})
+	if size := bridge.StoredBytes(view, acl.Ranges{{Start: "hits\x00", End: "hits\x01"}}); size == 0 {
 		t.Error("its rows do not count toward the limit of a user")
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/quorate/quorate/internal/engine"
 )
 
-// extension is a part that one package of the library lists in a service, and another looks up: see internal.Extend.
+// extension is a part that one package of the library lists in a service, and another looks up: see bridge.Extend.
 type extension struct{ engine.Extension }
 
 func (e *extension) addTo(s *Service) error {

@@ -7,7 +7,7 @@ import (
 
 // The packages that run services need unexported parts of this one. They cannot be exported, and
 // an internal package that this one imports cannot import it to reach them. So this package hands
-// functions to internal/engine, and package internal gives them to the rest of the module.
+// functions to internal/engine, and package bridge gives them to the rest of the module.
 func init() {
 	engine.Quorate = &engine.Hooks[Service, Operation, Call, Reply, Value, Tx, View, Executor]{
 		Raw:       func(c *Call) *engine.Raw { return &c.raw },

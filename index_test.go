@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/internal/types/index"
 	"github.com/quorate/quorate/quoratetest"
@@ -164,7 +164,7 @@ func expireManyRows(t *testing.T) {
 		})
 	}
 	mustUpdate(t, db, func(tx *quorate.Tx) {
-		state, _ := internal.StateOf(tx)
+		state, _ := bridge.StateOf(tx)
 		prefix := index.ID{Table: "residents", Name: "city"}.Entries()
 		if left := keysIn(state.Scan([]byte(prefix), []byte(prefix+"\xff"))); len(left) != 7 {
 			t.Errorf("%d entries are stored, want 7", len(left))
@@ -332,11 +332,11 @@ func testIndexRights(t *testing.T, unready ...string) {
 	})
 	as := func(user *acl.User, fn func(*quorate.Tx)) error {
 		return db.Update(t.Context(), func(tx *quorate.Tx) error {
-			state, _ := internal.StateOf(tx)
+			state, _ := bridge.StateOf(tx)
 			for _, name := range unready {
 				state.Delete(index.ID{Table: "residents", Name: name}.ReadyKey())
 			}
-			internal.WithRights(&tx.View, user, func() { fn(tx) })
+			bridge.WithRights(&tx.View, user, func() { fn(tx) })
 			return nil
 		})
 	}
@@ -367,10 +367,10 @@ func testIndexRights(t *testing.T, unready ...string) {
 func TestIndex_StoredBytes(t *testing.T) {
 	tx := quoratetest.NewTx(t, registry)
 	residents.Put(tx, "ann", resident{City: strings.Repeat("x", 1000)})
-	if size := internal.StoredBytes(&tx.View, acl.Ranges{{Start: "residents\x00", End: "residents\x01"}}); size < 2000 {
+	if size := bridge.StoredBytes(&tx.View, acl.Ranges{{Start: "residents\x00", End: "residents\x01"}}); size < 2000 {
 		t.Errorf("a row of 1000 bytes and its entry have %d bytes", size)
 	}
-	if size := internal.StoredBytes(&tx.View, acl.Ranges{{Start: "scores\x00", End: "scores\x01"}}); size != 0 {
+	if size := bridge.StoredBytes(&tx.View, acl.Ranges{{Start: "scores\x00", End: "scores\x01"}}); size != 0 {
 		t.Errorf("another table has %d bytes", size)
 	}
 }

@@ -17,7 +17,7 @@ type Operation struct {
 	doc       string
 	writes    bool
 	container bool         // needs no right, since the operations in it do
-	upkeep    bool         // see internal.Upkeep
+	upkeep    bool         // see bridge.Upkeep
 	database  int          // not 0 in a copy that Operation.in has made
 	kind      reflect.Type // the struct whose fields are the arguments
 	result    reflect.Type

@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
@@ -216,7 +216,7 @@ func TestTable_Range_ReadsOnlyWhatIsUsed(t *testing.T) {
 	state := inmem.State{"t\x00c": {Value: "damaged"}}
 	table.Put(sample.OnState(state), "a", 1)
 	table.Put(sample.OnState(state), "b", 2)
-	view := internal.NewView(nil, state, engine.ApplyContext{})
+	view := bridge.NewView(nil, state, engine.ApplyContext{})
 	sum := 0
 	for _, n := range table.Range(view) {
 		if sum += n; sum == 3 {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
@@ -71,12 +71,12 @@ func TestService_Operations(t *testing.T) {
 		t.Errorf("%s has %d operations", small.Name(), len(small.Operations()))
 	}
 	plus := sample.MustOperation(t, small, "PLUS")
-	if plus.Name() != "PLUS" || !plus.Writes() || internal.Signature(plus).Usage() != "key (string), by (integer, optional)" {
-		t.Errorf("%s %v %q", plus.Name(), plus.Writes(), internal.Signature(plus).Usage())
+	if plus.Name() != "PLUS" || !plus.Writes() || bridge.Signature(plus).Usage() != "key (string), by (integer, optional)" {
+		t.Errorf("%s %v %q", plus.Name(), plus.Writes(), bridge.Signature(plus).Usage())
 	}
 	sum := sample.MustOperation(t, small, "SUM")
-	if sum.Writes() || internal.Signature(sum).Usage() != "of (integer, list)" {
-		t.Errorf("SUM %v %q", sum.Writes(), internal.Signature(sum).Usage())
+	if sum.Writes() || bridge.Signature(sum).Usage() != "of (integer, list)" {
+		t.Errorf("SUM %v %q", sum.Writes(), bridge.Signature(sum).Usage())
 	}
 }
 
@@ -85,8 +85,8 @@ func TestService_Check(t *testing.T) {
 		call.ID = quorate.CallID(id)
 		return call
 	}
-	left := internal.Wire{Name: "PLUS", Args: [][]byte{[]byte("k"), nil}}.Call()
-	leftFirst := internal.Wire{Name: "PLUS", Args: [][]byte{nil, []byte("1")}}.Call()
+	left := bridge.Wire{Name: "PLUS", Args: [][]byte{[]byte("k"), nil}}.Call()
+	leftFirst := bridge.Wire{Name: "PLUS", Args: [][]byte{nil, []byte("1")}}.Call()
 	for _, c := range []struct {
 		call quorate.Call
 		code quorate.Code
@@ -110,17 +110,17 @@ func TestService_Check(t *testing.T) {
 		{with(sample.Wire("PLUS", "k"), strings.Repeat("i", quorate.CallIDBytesMax+1)), quorate.CodeInvalid, "a call id of 97 bytes is over the limit of 96"},
 		{sample.Wire("PLUS", strings.Repeat("k", quorate.ArgsBytesMax), "1"),
 			quorate.CodeTooLarge, "arguments of 1048577 bytes are over the limit of 1048576"},
-		{sample.Wire("SUM", "\x80\x80\x04"+strings.Repeat("\x00", internal.ArgsMax)), "", ""},
-		{sample.Wire("SUM", "\x81\x80\x04"+strings.Repeat("\x00", internal.ArgsMax+1)), quorate.CodeInvalid, "argument of has more than 65536 elements"},
+		{sample.Wire("SUM", "\x80\x80\x04"+strings.Repeat("\x00", bridge.ArgsMax)), "", ""},
+		{sample.Wire("SUM", "\x81\x80\x04"+strings.Repeat("\x00", bridge.ArgsMax+1)), quorate.CodeInvalid, "argument of has more than 65536 elements"},
 		{sample.Wire("PLUS", "forbidden"), quorate.CodeInvalid, "this key is forbidden"},
 		{sample.Wire("PLUS", "huge"), quorate.CodeTooLarge, "this key is huge"},
 		{sample.Wire("PLUS", "broken"), quorate.CodePanicked, "operation PLUS panicked"},
 		{sample.Wire("POINTED", ""), quorate.CodeInvalid, "the key is empty"},
 		{sample.Wire("CHECKED", "k"), quorate.CodeInvalid, "never"},
 	} {
-		_, err := internal.Check(small, c.call)
+		_, err := bridge.Check(small, c.call)
 		if quorate.CodeOf(err) != c.code || err != nil && err.Error() != c.want || quorate.OutcomeUnknown(err) {
-			t.Errorf("%.20s %.40q: %q %v, want %q %s", c.call.Name, internal.Raw(&c.call).Args, quorate.CodeOf(err), err, c.code, c.want)
+			t.Errorf("%.20s %.40q: %q %v, want %q %s", c.call.Name, bridge.Raw(&c.call).Args, quorate.CodeOf(err), err, c.code, c.want)
 		}
 	}
 }
@@ -129,14 +129,14 @@ func TestService_Check(t *testing.T) {
 func TestOperation_OtherVersions(t *testing.T) {
 	plus := sample.MustOperation(t, small, "PLUS")
 	older, newer := [][]byte{[]byte("k")}, [][]byte{[]byte("k"), []byte("2"), []byte("3")}
-	value, err := internal.Apply(plus, internal.NewTx(nil, inmem.State{}, engine.ApplyContext{}), older)
-	if err != nil || value.Int() != 1 || internal.Signature(plus).Newer(older) {
-		t.Errorf("a call with fewer arguments: %v %v, newer %v", value, err, internal.Signature(plus).Newer(older))
+	value, err := bridge.Apply(plus, bridge.NewTx(nil, inmem.State{}, engine.ApplyContext{}), older)
+	if err != nil || value.Int() != 1 || bridge.Signature(plus).Newer(older) {
+		t.Errorf("a call with fewer arguments: %v %v, newer %v", value, err, bridge.Signature(plus).Newer(older))
 	}
 	if got := sample.MustCall(t, small, Add{Key: "k"}); !sample.SameArgs(got, older) {
 		t.Errorf("a call that leaves out By has the arguments %q, which an older release without By refuses", got)
 	}
-	if !internal.Signature(plus).Newer(newer) {
+	if !bridge.Signature(plus).Newer(newer) {
 		t.Error("a call with more arguments is not newer")
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/values"
@@ -56,7 +56,7 @@ func TestTable_Allocations(t *testing.T) {
 	} {
 		// View.Alloc returns slices of larger blocks, each of which is enough for many keys.
 		if got := testing.AllocsPerRun(1000, func() {
-			internal.ResetTx(&tx, nil, c.state, engine.ApplyContext{Revision: 1})
+			bridge.ResetTx(&tx, nil, c.state, engine.ApplyContext{Revision: 1})
 			if !c.run() {
 				t.Errorf("%s: unexpected result", c.name)
 			}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
@@ -55,7 +55,7 @@ func BenchmarkTables(b *testing.B) {
 			state := engine.State(constant{value: []byte(c.value)})
 			b.ReportAllocs()
 			for b.Loop() {
-				internal.ResetTx(&tx, nil, state, engine.ApplyContext{Revision: 1})
+				bridge.ResetTx(&tx, nil, state, engine.ApplyContext{Revision: 1})
 				if !c.run() {
 					b.Fatal("unexpected result")
 				}

@@ -14,8 +14,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
@@ -25,7 +25,7 @@ import (
 // mustOverflow adds a number that does not fit.
 func mustOverflow(t *testing.T, tx *quorate.Tx, counters quorate.Counters[string], by int64, want string) {
 	t.Helper()
-	err := internal.RunTx(tx, func(tx *quorate.Tx) error { counters.Add(tx, "k", by); return nil })
+	err := bridge.RunTx(tx, func(tx *quorate.Tx) error { counters.Add(tx, "k", by); return nil })
 	if quorate.CodeOf(err) != quorate.CodeOverflow || fmt.Sprint(err) != want {
 		t.Errorf("adding %d: %v, want %s", by, err, want)
 	}
@@ -67,7 +67,7 @@ func TestCounters_Add_KeepsTheExpiry(t *testing.T) {
 		t.Errorf("it is %d and expires at %v, want 7 and %v", n, counters.Expiry(tx, key), expiry)
 	}
 	end := logtime.Time(expiry.UnixNano())
-	later := internal.NewTx(nil, state, engine.ApplyContext{Time: end, NextExpiry: end})
+	later := bridge.NewTx(nil, state, engine.ApplyContext{Time: end, NextExpiry: end})
 	if n := counters.Add(later, key, 2); n != 2 || !counters.Expiry(later, key).IsZero() {
 		t.Errorf("after it expired it is %d and expires at %v", n, counters.Expiry(later, key))
 	}
@@ -152,7 +152,7 @@ func TestTable_Expiry(t *testing.T) {
 	table.Replace(tx, "copy", 6)
 	table.Replace(tx, "stays", 7)
 	at := func(now time.Time) *quorate.View {
-		return internal.NewView(nil, state, engine.ApplyContext{Time: logtime.Time(now.UnixNano()), NextExpiry: logtime.Time(expiry.UnixNano())})
+		return bridge.NewView(nil, state, engine.ApplyContext{Time: logtime.Time(now.UnixNano()), NextExpiry: logtime.Time(expiry.UnixNano())})
 	}
 	for key, want := range map[string]time.Time{"stays": {}, "stays too": {}, "soon": expiry, "copy": expiry, "none": {}} {
 		if got := table.Expiry(tx, key); !got.Equal(want) {
@@ -204,7 +204,7 @@ func TestTable_PutWithExpiry(t *testing.T) {
 		at   time.Time
 		want []string
 	}{{end.Add(-1), []string{"kept", "soon"}}, {end, []string{"kept"}}} {
-		view := internal.NewView(nil, state, engine.ApplyContext{Time: logtime.Time(c.at.UnixNano()), NextExpiry: logtime.Time(end.UnixNano())})
+		view := bridge.NewView(nil, state, engine.ApplyContext{Time: logtime.Time(c.at.UnixNano()), NextExpiry: logtime.Time(end.UnixNano())})
 		if got := sample.KeysOf(table, view); !slices.Equal(got, c.want) {
 			t.Errorf("at %v: %v, want %v", c.at, got, c.want)
 		}

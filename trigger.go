@@ -23,7 +23,7 @@ func Trigger(name string, fn func(tx *Tx) error) Part { return &trigger{name: na
 type trigger struct {
 	name   string
 	fn     func(*Tx) error
-	upkeep bool // see internal.Upkeep
+	upkeep bool // see bridge.Upkeep
 }
 
 func (t *trigger) addTo(s *Service) error {

@@ -13,7 +13,7 @@ import (
 	"unsafe"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
@@ -197,7 +197,7 @@ func TestTx_Panic(t *testing.T) {
 
 func TestTx_RevisionAndTime(t *testing.T) {
 	at := engine.ApplyContext{Revision: 9, Time: 5e9}
-	tx, view := internal.NewTx(nil, inmem.State{}, at), internal.NewView(nil, inmem.State{}, at)
+	tx, view := bridge.NewTx(nil, inmem.State{}, at), bridge.NewView(nil, inmem.State{}, at)
 	if tx.Revision() != 9 || view.Revision() != 9 || !tx.Now().Equal(time.Unix(5, 0)) || !view.Now().Equal(time.Unix(5, 0)) {
 		t.Errorf("revision %d and %d, time %v and %v", tx.Revision(), view.Revision(), tx.Now(), view.Now())
 	}
@@ -250,7 +250,7 @@ func TestTx_Savepoint(t *testing.T) {
 // Writes that were rolled back do not count towards the limit of a command.
 func TestTx_Savepoint_FreesItsBytes(t *testing.T) {
 	testkit.Long(t)
-	err := internal.RunTx(sample.OnState(inmem.State{}), func(tx *quorate.Tx) error {
+	err := bridge.RunTx(sample.OnState(inmem.State{}), func(tx *quorate.Tx) error {
 		for range 3 {
 			_ = tx.Savepoint(func() error { _, err := scripts["all that a command may"](tx); return cmp.Or(err, errForeign) })
 		}
@@ -269,10 +269,10 @@ func TestView_Alloc(t *testing.T) {
 	sizes := []int{0, 1, 3, 20, 255, 256, 257, 2048, 5000}
 	for i := range 2000 {
 		if i%100 == 0 {
-			internal.ResetView(&view, nil, inmem.State{}, engine.ApplyContext{})
+			bridge.ResetView(&view, nil, inmem.State{}, engine.ApplyContext{})
 		}
 		size := sizes[i%len(sizes)]
-		slice := internal.Alloc(&view, size)
+		slice := bridge.Alloc(&view, size)
 		if len(slice) != 0 || cap(slice) != size {
 			t.Fatalf("a slice for %d bytes has length %d and capacity %d", size, len(slice), cap(slice))
 		}
@@ -296,14 +296,14 @@ func TestView_Alloc(t *testing.T) {
 func TestTx_Reset(t *testing.T) {
 	at := engine.ApplyContext{Revision: 5}
 	var tx quorate.Tx
-	internal.ResetTx(&tx, scripted, inmem.State{}, engine.ApplyContext{Revision: 4})
+	bridge.ResetTx(&tx, scripted, inmem.State{}, engine.ApplyContext{Revision: 4})
 	op := sample.MustOperation(t, scripted, "SCRIPT")
-	if _, err := internal.Apply(op, &tx, [][]byte{[]byte("goes on after a limit")}); err == nil {
+	if _, err := bridge.Apply(op, &tx, [][]byte{[]byte("goes on after a limit")}); err == nil {
 		t.Fatal("a key that is too large was stored")
 	}
 	state := inmem.State{}
-	internal.ResetTx(&tx, scripted, state, at)
-	if _, err := internal.Apply(op, &tx, [][]byte{[]byte("all that a command may")}); err != nil || tx.Revision() != at.Revision {
+	bridge.ResetTx(&tx, scripted, state, at)
+	if _, err := bridge.Apply(op, &tx, [][]byte{[]byte("all that a command may")}); err != nil || tx.Revision() != at.Revision {
 		t.Errorf("after a reset, at %d: %v", tx.Revision(), err)
 	}
 	if len(state) != 16 {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
@@ -67,7 +67,7 @@ func tooLarge() quorate.Call { return note(strings.Repeat("k", quorate.KeyBytesM
 // content returns the rows of the table notes on one line.
 func content(on *inmem.Executor) string {
 	var all []string
-	for key, value := range noted.Range(internal.NewView(nil, on.Data, engine.ApplyContext{})) {
+	for key, value := range noted.Range(bridge.NewView(nil, on.Data, engine.ApplyContext{})) {
 		all = append(all, fmt.Sprintf("%s=%s", key, value))
 	}
 	return strings.Join(all, " ")
@@ -76,35 +76,35 @@ func content(on *inmem.Executor) string {
 // inTxn returns calls as the steps of a transaction.
 func inTxn(calls ...quorate.Call) (list []args.Call) {
 	for _, call := range calls {
-		list = append(list, internal.InTxn(call))
+		list = append(list, bridge.InTxn(call))
 	}
 	return list
 }
 
 // execute runs a transaction.
-func execute(t *testing.T, on *inmem.Executor, txn internal.Txn) (internal.TxnResult, error) {
+func execute(t *testing.T, on *inmem.Executor, txn bridge.Txn) (bridge.TxnResult, error) {
 	t.Helper()
-	call, err := internal.TxnCall(txn)
+	call, err := bridge.TxnCall(txn)
 	if err != nil {
 		t.Fatal(err)
 	}
 	reply := on.Execute(t.Context(), []quorate.Call{call})[0]
 	if reply.Err != nil {
-		return internal.TxnResult{}, reply.Err
+		return bridge.TxnResult{}, reply.Err
 	}
-	return internal.ReadTxn(reply.Value)
+	return bridge.ReadTxn(reply.Value)
 }
 
 func TestTxn_AllOrNothing(t *testing.T) {
 	on := inmem.New(notes)
-	result, err := execute(t, on, internal.Txn{Then: inTxn(note("a", "1"), find("a"), note("b", "2"))})
+	result, err := execute(t, on, bridge.Txn{Then: inTxn(note("a", "1"), find("a"), note("b", "2"))})
 	if err != nil || !result.Held || len(result.Results) != 3 || result.Results[1].Value.Text() != "1" || content(on) != "a=1 b=2" {
 		t.Errorf("%+v, %v; the state is %s", result, err, content(on))
 	}
 	for code, want := range map[string]string{
 		"conflict": "conflict: then[1] NOTE: as it was told", "panic": "panicked: then[1] NOTE: operation NOTE panicked", "": "failed: then[1] NOTE: ",
 	} {
-		_, err := execute(t, on, internal.Txn{Then: inTxn(note("a", "9"), failing("c", code), note("b", "9"))})
+		_, err := execute(t, on, bridge.Txn{Then: inTxn(note("a", "9"), failing("c", code), note("b", "9"))})
 		if got := fmt.Sprintf("%s: %v", quorate.CodeOf(err), err); !strings.HasPrefix(got, want) || quorate.OutcomeUnknown(err) || content(on) != "a=1 b=2" {
 			t.Errorf("%q: %s; the state is %s", code, got, content(on))
 		}
@@ -113,7 +113,7 @@ func TestTxn_AllOrNothing(t *testing.T) {
 
 func TestTxn_Each(t *testing.T) {
 	on := inmem.New(notes)
-	result, err := execute(t, on, internal.Txn{Each: true, Then: inTxn(note("a", "1"), failing("a", "conflict"), find("nowhere"), failing("b", "panic"), note("c", "3"))})
+	result, err := execute(t, on, bridge.Txn{Each: true, Then: inTxn(note("a", "1"), failing("a", "conflict"), find("nowhere"), failing("b", "panic"), note("c", "3"))})
 	if err != nil || content(on) != "a=1 c=3" || len(result.Results) != 5 {
 		t.Fatalf("%+v, %v; the state is %s", result, err, content(on))
 	}
@@ -129,29 +129,29 @@ func TestTxn_Each(t *testing.T) {
 }
 
 func TestTxn_Conditions(t *testing.T) {
-	is := func(key, value string) internal.Condition {
-		return internal.Condition{Call: internal.InTxn(find(key)), Equals: values.Bytes(value)}
+	is := func(key, value string) bridge.Condition {
+		return bridge.Condition{Call: bridge.InTxn(find(key)), Equals: values.Bytes(value)}
 	}
-	missing := internal.Condition{Call: internal.InTxn(find("x")), Fails: string(quorate.CodeNotFound)}
+	missing := bridge.Condition{Call: bridge.InTxn(find("x")), Fails: string(quorate.CodeNotFound)}
 	kinds, _ := Kinds{}.Read(nil)
 	for _, c := range []struct {
 		name       string
-		conditions []internal.Condition
+		conditions []bridge.Condition
 		held       bool
 	}{
 		{"none", nil, true},
-		{"one that holds", []internal.Condition{is("a", "1")}, true},
-		{"one that does not", []internal.Condition{is("a", "2")}, false},
-		{"an integer is no string", []internal.Condition{{Call: internal.InTxn(find("a")), Equals: values.Int(1)}}, false},
-		{"of two one does not", []internal.Condition{is("a", "1"), is("b", "1")}, false},
-		{"what is missing equals nothing", []internal.Condition{is("x", "")}, false},
-		{"missing", []internal.Condition{missing}, true},
-		{"not missing", []internal.Condition{{Call: internal.InTxn(find("a")), Fails: string(quorate.CodeNotFound)}}, false},
-		{"values of each kind", []internal.Condition{{Call: internal.InTxn(sample.Wire("KINDS")), Equals: kinds}}, true},
+		{"one that holds", []bridge.Condition{is("a", "1")}, true},
+		{"one that does not", []bridge.Condition{is("a", "2")}, false},
+		{"an integer is no string", []bridge.Condition{{Call: bridge.InTxn(find("a")), Equals: values.Int(1)}}, false},
+		{"of two one does not", []bridge.Condition{is("a", "1"), is("b", "1")}, false},
+		{"what is missing equals nothing", []bridge.Condition{is("x", "")}, false},
+		{"missing", []bridge.Condition{missing}, true},
+		{"not missing", []bridge.Condition{{Call: bridge.InTxn(find("a")), Fails: string(quorate.CodeNotFound)}}, false},
+		{"values of each kind", []bridge.Condition{{Call: bridge.InTxn(sample.Wire("KINDS")), Equals: kinds}}, true},
 	} {
 		on := inmem.New(notes)
 		quorate.Do(t.Context(), on, Note{Key: "a", Value: "1"})
-		result, err := execute(t, on, internal.Txn{If: c.conditions, Then: inTxn(note("r", "then")), Else: inTxn(note("r", "else"), find("a"))})
+		result, err := execute(t, on, bridge.Txn{If: c.conditions, Then: inTxn(note("r", "then")), Else: inTxn(note("r", "else"), find("a"))})
 		want, count := "a=1 r=then", 1
 		if !c.held {
 			want, count = "a=1 r=else", 2
@@ -166,11 +166,11 @@ func TestTxn_JSON(t *testing.T) {
 	op := sample.MustOperation(t, notes, "TXN")
 	on := inmem.New(notes)
 	run := func(body string) string {
-		args, err := internal.ArgsFromJSON(op, []byte(body))
+		args, err := bridge.ArgsFromJSON(op, []byte(body))
 		if err != nil {
 			return fmt.Sprintf("%s: %v", quorate.CodeOf(err), err)
 		}
-		reply := on.Execute(t.Context(), []quorate.Call{internal.Wire{Name: "TXN", Args: args}.Call()})[0]
+		reply := on.Execute(t.Context(), []quorate.Call{bridge.Wire{Name: "TXN", Args: args}.Call()})[0]
 		if reply.Err != nil {
 			return fmt.Sprintf("%s: %v", quorate.CodeOf(reply.Err), reply.Err)
 		}
@@ -200,7 +200,7 @@ func TestTxn_JSON(t *testing.T) {
 		{`{"then":[{"find":{"key":"a"},"note":{}}]}`, `invalid: then[0]: 2 fields name an operation, not 1`},
 		{`{"then":{}}`, `invalid: field "then" is an object, not a list`},
 		{`{"each":1}`, `invalid: field "each" is the number 1, not true or false`},
-		{`{"so":1}`, `invalid: field "so" is not known: TXN takes ` + internal.Signature(op).Usage()},
+		{`{"so":1}`, `invalid: field "so" is not known: TXN takes ` + bridge.Signature(op).Usage()},
 	} {
 		if got := run(c.body); got != c.want {
 			t.Errorf("%s\n got %s\nwant %s", c.body, got, c.want)
@@ -212,7 +212,7 @@ func TestTxn_JSON(t *testing.T) {
 	if got := run(nested); !strings.HasSuffix(got, "transactions cannot be nested") || len(got) > 100 {
 		t.Errorf("%d nested transactions return %.200s", deep, got)
 	}
-	if text, err := internal.ArgsFromText(op, [][]byte{[]byte(`{"then":[{"find":{"key":"a"}}]}`)}); err != nil || len(text) != 6 {
+	if text, err := bridge.ArgsFromText(op, [][]byte{[]byte(`{"then":[{"find":{"key":"a"}}]}`)}); err != nil || len(text) != 6 {
 		t.Errorf("from text: %q, %v", text, err)
 	}
 }
@@ -232,13 +232,13 @@ func FuzzTxnArgs(f *testing.F) {
 		for _, word := range strings.Fields(text) {
 			args = append(args, []byte(word))
 		}
-		call := internal.Wire{Name: "TXN", Args: args}.Call()
-		_, err := internal.Check(notes, call)
+		call := bridge.Wire{Name: "TXN", Args: args}.Call()
+		_, err := bridge.Check(notes, call)
 		reply := inmem.New(notes).Execute(t.Context(), []quorate.Call{call})[0]
 		if err != nil && reply.Err == nil || quorate.CodeOf(reply.Err) == quorate.CodePanicked && !strings.Contains(text, "panic") {
 			t.Fatalf("%q: checked %v, answered %v", text, err, reply.Err)
 		}
-		if err == nil && internal.Signature(op).Newer(args) {
+		if err == nil && bridge.Signature(op).Newer(args) {
 			t.Fatalf("%q was accepted, but is from a newer program", text)
 		}
 	})
@@ -254,7 +254,7 @@ func TestTxn_UnknownOperations(t *testing.T) {
 		for _, word := range strings.Fields(text) {
 			args = append(args, []byte(word))
 		}
-		if got := internal.Signature(op).Newer(args); got != want {
+		if got := bridge.Signature(op).Newer(args); got != want {
 			t.Errorf("%q: newer %v", text, got)
 		}
 	}
@@ -276,8 +276,8 @@ func TestSessionIDs(t *testing.T) {
 		ok      bool
 	}{{"s#5", 0, true}, {"s#5", 1, true}, {"s#5", 5, true}, {"s#5", 6, false}, {"s", 1, false}, {"", 1, false}, {"s", 0, true}} {
 		call := note("a", "1")
-		call.ID, internal.Raw(&call).AckedBelow = c.id, c.settled
-		if _, err := internal.Check(notes, call); (err == nil) != c.ok {
+		call.ID, bridge.Raw(&call).AckedBelow = c.id, c.settled
+		if _, err := bridge.Check(notes, call); (err == nil) != c.ok {
 			t.Errorf("%q that settles %d: %v", c.id, c.settled, err)
 		}
 	}
@@ -285,7 +285,7 @@ func TestSessionIDs(t *testing.T) {
 
 func TestTxn_InnerErrors(t *testing.T) {
 	on := inmem.New(notes)
-	result, err := execute(t, on, internal.Txn{Each: true, Then: inTxn(note("a", "1"), tooLarge(), note("c", "3"))})
+	result, err := execute(t, on, bridge.Txn{Each: true, Then: inTxn(note("a", "1"), tooLarge(), note("c", "3"))})
 	if err != nil || content(on) != "a=1 c=3" || quorate.CodeOf(result.Results[1].Err) != quorate.CodeTooLarge {
 		t.Errorf("%+v, %v; the state is %s", result, err, content(on))
 	}

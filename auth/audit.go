@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 )
 
@@ -55,13 +55,13 @@ func appendEvent(state engine.State, event Event) error {
 func (u *Users) events(ctx context.Context) (events []Event, err error) {
 	events = []Event{}
 	err = u.node.View(asProcess(ctx), func(view *quorate.View) error {
-		for _, text := range internal.ReadStateOf(view).Scan(auditKey(0), auditKey(math.MaxUint64)) {
+		for _, text := range bridge.ReadStateOf(view).Scan(auditKey(0), auditKey(math.MaxUint64)) {
 			events = append(events, Event{})
 			if err := json.Unmarshal(text, &events[len(events)-1]); err != nil {
 				return fmt.Errorf("read the audit trail: %w", err)
 			}
 		}
-		for _, source := range internal.Extensions[internal.AuditSource](u.node.Service()) {
+		for _, source := range bridge.Extensions[bridge.AuditSource](u.node.Service()) {
 			for _, event := range source(view) {
 				events = append(events, Event(event))
 			}
@@ -80,7 +80,7 @@ func checkAdmin(ctx context.Context, users *acl.List) error {
 	case users.IsZero():
 		return errNoState
 	case user == nil:
-		return internal.ErrRevoked
+		return bridge.ErrRevoked
 	case !user.IsAdmin():
 		return quorate.Errorf(quorate.CodeForbidden, "user %s has no permissions for this: it needs +@admin", user.Name)
 	}
@@ -122,7 +122,7 @@ func (u *Users) LogAction(ctx context.Context, action string) {
 func (u *Users) change(ctx context.Context, fn func(engine.State, *acl.List) (action string, err error)) error {
 	origin, action := acl.OriginOf(ctx), ""
 	err := u.node.Update(asProcess(ctx), func(tx *quorate.Tx) (err error) {
-		state, _ := internal.StateOf(tx)
+		state, _ := bridge.StateOf(tx)
 		users := acl.Load(state)
 		if err := checkAdmin(ctx, users); err != nil {
 			return err

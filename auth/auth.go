@@ -19,8 +19,8 @@ import (
 	"sync/atomic"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/pki"
 )
 
@@ -57,7 +57,7 @@ type Users struct {
 // see [quorate.Executor]. Any other Executor has only the users default and root.
 func New(on quorate.Executor, config Config) *Users {
 	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
-	member := internal.FindMember(on)
+	member := bridge.FindMember(on)
 	u := &Users{config: config, node: member.DB, list: member.ACL, verifier: newVerifier()}
 	u.password.Store(&config.Password)
 	return u

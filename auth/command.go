@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/values"
 )
@@ -201,12 +201,12 @@ func (u *Users) DryRun(ctx context.Context, name string, call quorate.Call) (str
 	if user == nil {
 		return "", invalid("User '%.64s' not found", name)
 	}
-	if _, err := internal.Check(u.node.Service(), call); err != nil {
+	if _, err := bridge.Check(u.node.Service(), call); err != nil {
 		return "", err
 	}
 	var failed error
 	err := u.node.Update(quorate.WithCaller(asProcess(ctx), acl.Login(name).Caller()), func(tx *quorate.Tx) error {
-		internal.WithRights(&tx.View, user, func() { _, failed = internal.CallInTx(tx, call) })
+		bridge.WithRights(&tx.View, user, func() { _, failed = bridge.CallInTx(tx, call) })
 		return errDryRun
 	})
 	switch {
@@ -219,7 +219,7 @@ func (u *Users) DryRun(ctx context.Context, name string, call quorate.Call) (str
 }
 
 func (u *Users) dryRunText(ctx context.Context, name, operation string, words []string) (string, error) {
-	op, ok := internal.Lookup(u.node.Service(), &quorate.Call{Name: strings.ToUpper(operation)})
+	op, ok := bridge.Lookup(u.node.Service(), &quorate.Call{Name: strings.ToUpper(operation)})
 	if !ok {
 		return "", invalid("there is no operation %.64q", operation)
 	}
@@ -227,9 +227,9 @@ func (u *Users) dryRunText(ctx context.Context, name, operation string, words []
 	for _, word := range words {
 		text = append(text, []byte(word))
 	}
-	args, err := internal.ArgsFromText(op, text)
+	args, err := bridge.ArgsFromText(op, text)
 	if err != nil {
 		return "", err
 	}
-	return u.DryRun(ctx, name, internal.NewCall(op.Name(), args))
+	return u.DryRun(ctx, name, bridge.NewCall(op.Name(), args))
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/quoratetest"
@@ -72,12 +72,12 @@ func paths(s *server, sample string) map[string]func(*user) string {
 		all["script"] = func(u *user) string { return u.redis(script) }
 		all["script in MULTI"] = func(u *user) string { return u.redis("MULTI;" + script + ";EXEC") }
 	}
-	op, _ := internal.Lookup(service, &call)
+	op, _ := bridge.Lookup(service, &call)
 	if i < 0 {
-		internal.Raw(&call).Args, err = internal.ArgsFromText(op, args)
+		bridge.Raw(&call).Args, err = bridge.ArgsFromText(op, args)
 		s.must(err)
 	}
-	internal.Bind(op, &call)
+	bridge.Bind(op, &call)
 	fields, err := values.Of(call.Args())
 	s.must(err)
 	body, err := fields.AppendJSON(nil)
@@ -88,7 +88,7 @@ func paths(s *server, sample string) map[string]func(*user) string {
 	}
 	all["client with a forged login"] = func(u *user) string {
 		forged := call
-		internal.Raw(&forged).Login = "root"
+		bridge.Raw(&forged).Login = "root"
 		return fmt.Sprint(u.client.Execute(u.Context(), []quorate.Call{forged}))
 	}
 	all["in process"] = func(u *user) string {

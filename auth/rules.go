@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // Names of Redis that are no operations. A rule may allow the first kind, which changes nothing.
@@ -26,7 +26,7 @@ func (u *Users) resolve(rule string, hashes []string) ([]string, error) {
 	if rule == "" {
 		return nil, nil
 	}
-	if _, ok := acl.LockPattern(rule); ok && !slices.Contains(internal.Tables(u.node.Service()), acl.LockTable) {
+	if _, ok := acl.LockPattern(rule); ok && !slices.Contains(bridge.Tables(u.node.Service()), acl.LockTable) {
 		return nil, invalid("the service has no locks: it does not include package lease")
 	}
 	switch sign, name := rule[:1], rule[1:]; sign {
@@ -43,9 +43,9 @@ func (u *Users) resolve(rule string, hashes []string) ([]string, error) {
 		if rules := u.tableRules(access, pattern); len(rules) > 0 {
 			return rules, nil
 		}
-		if table, ok := acl.TableOf(pattern); ok && !internal.HasTable(u.node.Service(), table) {
+		if table, ok := acl.TableOf(pattern); ok && !bridge.HasTable(u.node.Service(), table) {
 			return nil, invalid("the service has no such table")
-		} else if !ok && pattern != "*" && !internal.HasTable(u.node.Service(), acl.KeyTable) {
+		} else if !ok && pattern != "*" && !bridge.HasTable(u.node.Service(), acl.KeyTable) {
 			return nil, invalid("the service has tables instead of keys: write ~table(NAME)")
 		}
 	}
@@ -59,7 +59,7 @@ func (u *Users) tableRules(access, pattern string) (rules []string) {
 	if !isTable || !isPrefix {
 		return nil
 	}
-	for _, table := range internal.Tables(u.node.Service()) {
+	for _, table := range bridge.Tables(u.node.Service()) {
 		if strings.HasPrefix(table, prefix) {
 			rules = append(rules, access+"~table("+table+")")
 		}
@@ -71,7 +71,7 @@ func (u *Users) resolveOperation(sign, name string) (rules []string, err error) 
 	if slices.Contains(baseCategories, name) {
 		return []string{sign + name}, nil
 	}
-	op, ok := internal.Lookup(u.node.Service(), &quorate.Call{Name: strings.ToUpper(name)})
+	op, ok := bridge.Lookup(u.node.Service(), &quorate.Call{Name: strings.ToUpper(name)})
 	// Release v0.2.0 has no alias move, so its programs may mean an operation of their own.
 	if operations, isAlias := u.config.Aliases[name]; isAlias && (name != "move" || !ok) {
 		for _, operation := range operations {
@@ -81,7 +81,7 @@ func (u *Users) resolveOperation(sign, name string) (rules []string, err error) 
 	}
 	command, _, _ := strings.Cut(name, "|")
 	switch free := slices.Contains(strings.Fields(alwaysAllowed), command); {
-	case ok && !*internal.Container(op):
+	case ok && !*bridge.Container(op):
 		return []string{sign + name}, nil
 	case free && sign == "+":
 		return nil, nil
@@ -100,7 +100,7 @@ var baseCategories = []string{string(acl.All), string(acl.Read), string(acl.Writ
 func (u *Users) categories() map[string][]string {
 	all := map[string][]string{"read": nil, "write": nil, "admin": nil}
 	for _, op := range u.node.Service().Operations() {
-		if category := string(acl.CategoryOf(op.Writes()))[1:]; !*internal.Container(&op) {
+		if category := string(acl.CategoryOf(op.Writes()))[1:]; !*bridge.Container(&op) {
 			all[category] = append(all[category], strings.ToLower(op.Name()))
 		}
 	}

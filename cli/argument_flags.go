@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/text/notation"
 	"github.com/quorate/quorate/internal/text/textfile"
 	"github.com/quorate/quorate/internal/types/gotype"
@@ -36,7 +36,7 @@ type argumentFlags struct {
 
 // argumentFlag is the flag of one argument.
 type argumentFlag struct {
-	argument internal.Argument
+	argument bridge.Argument
 	name     string
 	texts    []string // as typed
 	// convert, if not nil, returns the usual form of another spelling, such as that of the first release.
@@ -60,7 +60,7 @@ func newArgumentFlags(cmd *cobra.Command, op *quorate.Operation, in io.Reader) *
 	nodes.staleFlag(&others)
 	g := &argumentFlags{cmd: cmd, op: op, in: in}
 	flags := cmd.Flags()
-	for _, argument := range internal.Signature(op).Arguments() {
+	for _, argument := range bridge.Signature(op).Arguments() {
 		f := &argumentFlag{argument: argument, name: nameOf(argument.Name)}
 		for f.name == "" || f.name == "help" || others.Flags().Lookup(f.name) != nil || flags.Lookup(f.name) != nil {
 			f.name = strings.TrimSuffix("arg-"+f.name, "-")
@@ -76,7 +76,7 @@ func newArgumentFlags(cmd *cobra.Command, op *quorate.Operation, in io.Reader) *
 }
 
 // isTransaction reports whether the operation takes one JSON object.
-func (g *argumentFlags) isTransaction() bool { return internal.Signature(g.op).Arguments() == nil }
+func (g *argumentFlags) isTransaction() bool { return bridge.Signature(g.op).Arguments() == nil }
 
 // flag returns the flag of an argument, nil if there is none.
 func (g *argumentFlags) flag(argument string) *argumentFlag {
@@ -285,7 +285,7 @@ func asText(content string, err error) (string, error) {
 func (g *argumentFlags) inputBytesMax() int {
 	isJSON := func(f *argumentFlag) bool { return typeWord(f.argument.Type) == "json" }
 	if g.isTransaction() || slices.ContainsFunc(g.flags, isJSON) {
-		return internal.JSONBytesMax
+		return bridge.JSONBytesMax
 	}
 	return valueBytesMax
 }
@@ -310,13 +310,13 @@ func (g *argumentFlags) readInput() (string, error) {
 // args returns the arguments of the call.
 func (g *argumentFlags) args() (args [][]byte, err error) {
 	if g.isTransaction() {
-		args, err = internal.ArgsFromJSON(g.op, []byte(g.object))
+		args, err = bridge.ArgsFromJSON(g.op, []byte(g.object))
 	} else {
 		var text [][]byte
 		if text, err = g.text(); err != nil {
 			return nil, err
 		}
-		args, err = internal.ArgsFromText(g.op, text)
+		args, err = bridge.ArgsFromText(g.op, text)
 	}
 	if err != nil {
 		return nil, invalidArguments(err)

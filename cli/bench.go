@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/ops/loadgen"
 	"github.com/quorate/quorate/respapi"
 )
@@ -118,7 +118,7 @@ are printed first).`,
 func (p *program) exampleLoad() string {
 	op := p.exampleOperation()
 	words := exampleOf(op)
-	for i, a := range internal.Signature(op).Arguments()[:len(words)] {
+	for i, a := range bridge.Signature(op).Arguments()[:len(words)] {
 		if a.Type.Kind() == reflect.String {
 			words[i] += "-" + loadgen.Placeholder
 			break

@@ -32,7 +32,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/sys/job"
 	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/server"
@@ -176,7 +176,7 @@ serve uses 9 when a restart would not help: see serve --help.`,
 	root.AddCommand(p.devCommand(), p.serveCommand(), p.restoreCommand(), p.recoverCommand(), p.statusCommand(), p.membersCommand(), p.backupCommand(), p.benchCommand(), p.versionCommand())
 	root.AddCommand(p.secretCommand(), p.caCommand(), p.usersCommand(), p.auditCommand(), p.topCommand())
 	root.AddCommand(p.configCommand(), p.healthCommand(), p.manCommand(), p.serviceCommand())
-	if len(internal.Watches(p.service)) > 0 {
+	if len(bridge.Watches(p.service)) > 0 {
 		root.AddCommand(p.watchCommand())
 	}
 	builtIn, kvCommands := root.Commands(), p.kvCommands()

@@ -10,7 +10,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/cli"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/internal/types/args"
@@ -21,7 +21,7 @@ import (
 func TestOperation_ArgumentsOfKV(t *testing.T) {
 	testkit.Sequential(t)
 	text, number := values.Bytes[string], values.Int
-	deletion := internal.Txn{Then: []args.Call{{Name: "DELETE", Args: [][]byte{[]byte("a")}}}}
+	deletion := bridge.Txn{Then: []args.Call{{Name: "DELETE", Args: [][]byte{[]byte("a")}}}}
 
 	for _, c := range []struct {
 		in   string
@@ -327,7 +327,7 @@ func TestPut_LargestValue(t *testing.T) {
 			t.Fatalf("%q: exit %d: %s", text, got.exit, got.log)
 		}
 		if got := node.last(t); !sameCall(t, kv.Service, got, kv.Put{Key: "k", Value: values.Bytes(value)}) {
-			t.Errorf("a value of %q arrives as one of %d bytes", text, len(internal.Raw(&got).Args[1]))
+			t.Errorf("a value of %q arrives as one of %d bytes", text, len(bridge.Raw(&got).Args[1]))
 		}
 	}
 }

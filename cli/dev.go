@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/sys/ports"
 	"github.com/quorate/quorate/node"
 )
@@ -67,11 +67,11 @@ func (p *program) firstCall() (command, path string) {
 		return p.commandOf["INC"] + " hits", p.shell.call("INC -d", `{"key":"hits"}`)
 	}
 	op := p.exampleOperation()
-	if internal.Signature(op).Arguments() == nil {
+	if bridge.Signature(op).Arguments() == nil {
 		return "status", "status"
 	}
 	words := exampleOf(op)
-	return p.shell.call(commandName(op.Name()), words...), p.shell.call(op.Name()+" -d", string(internal.JSONFromText(op, words)))
+	return p.shell.call(commandName(op.Name()), words...), p.shell.call(op.Name()+" -d", string(bridge.JSONFromText(op, words)))
 }
 
 // dirName returns the name of the service for file names. It does not depend on the file name of the program.

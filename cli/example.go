@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/internal/types/jsonwire"
 	"github.com/quorate/quorate/values"
@@ -18,7 +18,7 @@ func (p *program) exampleOperation() *quorate.Operation {
 	operations := p.service.Operations()
 	for i := range operations {
 		op := &operations[i]
-		if internal.Signature(op).Arguments() != nil && !slices.ContainsFunc(exampleOf(op), isJSON) {
+		if bridge.Signature(op).Arguments() != nil && !slices.ContainsFunc(exampleOf(op), isJSON) {
 			return op
 		}
 	}
@@ -29,7 +29,7 @@ func (p *program) exampleOperation() *quorate.Operation {
 func (p *program) example(op *quorate.Operation, given *argumentFlags, command string) string {
 	if given.isTransaction() {
 		call := p.exampleOperation()
-		body := internal.JSONFromText(call, exampleOf(call))
+		body := bridge.JSONFromText(call, exampleOf(call))
 		return "  " + p.shell.call(command, `{"then":[{"`+strings.ToLower(call.Name())+`":`+string(body)+"}]}")
 	}
 	words := exampleOf(op)
@@ -48,7 +48,7 @@ func (p *program) example(op *quorate.Operation, given *argumentFlags, command s
 // exampleOf returns arguments that an operation takes: the required ones, a string being the name
 // of its field.
 func exampleOf(op *quorate.Operation) (words []string) {
-	arguments := internal.Signature(op).Arguments()
+	arguments := bridge.Signature(op).Arguments()
 	last := -1
 	for i, a := range arguments {
 		if !a.Optional && !a.List {
@@ -101,7 +101,7 @@ func exampleWord(name string, t reflect.Type) string {
 }
 
 func exampleJSON(name string, t reflect.Type) string {
-	return string(internal.AppendTextJSON(nil, t, exampleWord(name, t)))
+	return string(bridge.AppendTextJSON(nil, t, exampleWord(name, t)))
 }
 
 // exampleObject returns a struct with the fields that are required.

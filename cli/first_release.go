@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/text/notation"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
@@ -74,7 +74,7 @@ func (p *program) addExec(root *cobra.Command) {
 			case !op.Writes() && nodes.id != "":
 				return usage("%s is a query: only a command has an --id", op.Name())
 			}
-			args, err := internal.ArgsFromText(op, execText(op, words[1:]))
+			args, err := bridge.ArgsFromText(op, execText(op, words[1:]))
 			if err != nil {
 				return invalidArguments(err)
 			}
@@ -89,7 +89,7 @@ func (p *program) addExec(root *cobra.Command) {
 
 // execText returns the words of exec as arguments. There a time.Duration is a number of nanoseconds.
 func execText(op *quorate.Operation, words []string) (text [][]byte) {
-	arguments := internal.Signature(op).Arguments()
+	arguments := bridge.Signature(op).Arguments()
 	for i, word := range words {
 		if len(arguments) > 0 && typeWord(arguments[min(i, len(arguments)-1)].Type) == "duration" && isInteger(word) {
 			word += "ns"
@@ -126,8 +126,8 @@ func (p *program) callOnce(cmd *cobra.Command, nodes *clientFlags, op *quorate.O
 	if err != nil {
 		return err
 	}
-	call := internal.Wire{Name: op.Name(), Args: args}.Call()
-	reply.Value = internal.FirstReleaseResult(p.service, &call, reply.Value)
+	call := bridge.Wire{Name: op.Name(), Args: args}.Call()
+	reply.Value = bridge.FirstReleaseResult(p.service, &call, reply.Value)
 	if _, ok := rows(reply.Value); ok && nodes.output.value != outputJSON {
 		reply.Value = values.Bytes(content(reply.Value))
 	}
@@ -185,7 +185,7 @@ func (p *program) acceptOldForms(given *argumentFlags, nodes *clientFlags) {
 
 // fits reports whether an operation accepts the fields of a JSON object, and needs no others.
 func fits(op *quorate.Operation, object string) bool {
-	_, err := internal.ArgsFromJSON(op, []byte(object))
+	_, err := bridge.ArgsFromJSON(op, []byte(object))
 	return err == nil
 }
 
@@ -482,7 +482,7 @@ func (c *oldCommand) callWith(op *quorate.Operation, fields ...quorate.Value) er
 			}
 		}
 	}
-	args, err := internal.ArgsFromJSON(op, jsonOf(values.Map(fields...)))
+	args, err := bridge.ArgsFromJSON(op, jsonOf(values.Map(fields...)))
 	if err != nil {
 		return invalidArguments(err)
 	}

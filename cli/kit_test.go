@@ -16,7 +16,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/cli"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -346,8 +346,8 @@ func (c *counter) ids() (ids []quorate.CallID) {
 // sameCall compares a call that arrived with the command, query or transaction that it should be.
 func sameCall(t *testing.T, service *quorate.Service, sent quorate.Call, want any) bool {
 	t.Helper()
-	txn, ok := want.(internal.Txn)
-	wanted, err := internal.TxnCall(txn)
+	txn, ok := want.(bridge.Txn)
+	wanted, err := bridge.TxnCall(txn)
 	if !ok {
 		wanted, err = service.Call(want)
 	}
@@ -360,10 +360,10 @@ func sameCall(t *testing.T, service *quorate.Service, sent quorate.Call, want an
 // argsOf returns the arguments of a call with their defaults: as its command or query, or as the
 // bytes of a transaction.
 func argsOf(service *quorate.Service, call quorate.Call) any {
-	if op, ok := internal.Lookup(service, &call); ok {
-		internal.Bind(op, &call)
+	if op, ok := bridge.Lookup(service, &call); ok {
+		bridge.Bind(op, &call)
 	}
-	return cmp.Or[any](call.Args(), internal.Raw(&call).Args)
+	return cmp.Or[any](call.Args(), bridge.Raw(&call).Args)
 }
 
 func mustWrite(t *testing.T, name, content string) string {

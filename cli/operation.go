@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // shadowedPrefix begins the name of an operation's command if another command has its own name.
@@ -110,8 +110,8 @@ func (p *program) call(cmd *cobra.Command, nodes *clientFlags, given *argumentFl
 // call calls an operation. Invalid arguments need no node to be refused, unless the user gave an id: the call may
 // be a retry.
 func (l *session) call(op *quorate.Operation, args [][]byte) (quorate.Reply, error) {
-	call := internal.Wire{Name: op.Name(), Args: args}.Call()
-	if _, err := internal.Check(l.flags.service, call); err != nil {
+	call := bridge.Wire{Name: op.Name(), Args: args}.Call()
+	if _, err := bridge.Check(l.flags.service, call); err != nil {
 		e, ok := errors.AsType[*quorate.Error](err)
 		if !ok {
 			return quorate.Reply{}, usage("%v", err)
@@ -119,7 +119,7 @@ func (l *session) call(op *quorate.Operation, args [][]byte) (quorate.Reply, err
 		if l.flags.id == "" {
 			return quorate.Reply{}, callFailure(e, op.Writes())
 		}
-		internal.Raw(&call).Refusal = e
+		bridge.Raw(&call).Refusal = e
 	}
 	return l.run(call, op.Writes())
 }
@@ -136,9 +136,9 @@ func (l *session) recall(given *argumentFlags, unreadable error) (quorate.Reply,
 		}
 	}
 	call := quorate.Call{Name: given.op.Name()}
-	internal.RefuseGuessed(&call, guess, quorate.Errorf(quorate.CodeInvalid, "%v", unreadable))
+	bridge.RefuseGuessed(&call, guess, quorate.Errorf(quorate.CodeInvalid, "%v", unreadable))
 	reply, err := l.run(call, true)
-	if internal.NeverApplied(reply) {
+	if bridge.NeverApplied(reply) {
 		return reply, unreadable
 	}
 	return reply, err

@@ -21,7 +21,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/backup"
 	"github.com/quorate/quorate/httpapi"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/ops/loadgen"
 	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/internal/resp"
@@ -201,14 +201,14 @@ func statusWithID(err *quorate.Error) int {
 func (l *surface) operations() {
 	for _, op := range programService.Operations() {
 		name, required := "operation "+op.Name()+": ", 0
-		for i, a := range internal.Signature(&op).Arguments() {
+		for i, a := range bridge.Signature(&op).Arguments() {
 			l.add("%sargument %d %s %s list=%t optional=%t default=%q unit=%q", name, i+1, a.Name, typeWord(a.Type), a.List, a.Optional, content(a.Default), a.Unit)
 			if !a.Optional {
 				required++
 			}
 		}
 		l.add("%swrites=%t, requires %d arguments", name, op.Writes(), required)
-		arguments, result := internal.Signature(&op).Schemas()
+		arguments, result := bridge.Signature(&op).Schemas()
 		var takes, gives schema
 		if err := json.Unmarshal(arguments, &takes); err != nil {
 			l.t.Fatal(err)
@@ -216,7 +216,7 @@ func (l *surface) operations() {
 		if err := json.Unmarshal(result, &gives); err != nil {
 			l.t.Fatal(err)
 		}
-		if internal.Signature(&op).Arguments() == nil {
+		if bridge.Signature(&op).Arguments() == nil {
 			for field := range takes.Properties {
 				l.add("%sfield %s", name, field)
 			}

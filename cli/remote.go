@@ -13,8 +13,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/client"
-	"github.com/quorate/quorate/internal"
 	numbering "github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/kv"
 )
@@ -66,7 +66,7 @@ func (r *clientFlags) waitFlag(cmd *cobra.Command) {
 
 // databaseFlag adds the flag that selects a database, if the service has several.
 func (r *clientFlags) databaseFlag(cmd *cobra.Command, usage string) {
-	if internal.DatabasesOf(r.service) > 1 {
+	if bridge.DatabasesOf(r.service) > 1 {
 		addYieldingFlag(cmd, (*databaseNumber)(&r.database), "db", usage)
 	}
 }
@@ -188,7 +188,7 @@ func (l *session) run(call quorate.Call, writes bool) (quorate.Reply, error) {
 			// An id in a session of its own (130 random bits) does not count among those that callers
 			// choose, of which another client may have used up all.
 			call.ID = quorate.CallID(numbering.ID(rand.Text(), 1))
-			internal.Raw(&call).AckedBelow = 1
+			bridge.Raw(&call).AckedBelow = 1
 		}
 	} else {
 		call.StaleMax = time.Duration(l.flags.stale)
@@ -200,7 +200,7 @@ func (l *session) run(call quorate.Call, writes bool) (quorate.Reply, error) {
 	defer cancel()
 	reply := l.client.Execute(ctx, []quorate.Call{call})[0]
 	if reply.Err == nil {
-		reply.Value, reply.Err = internal.Shown(reply.Value)
+		reply.Value, reply.Err = bridge.Shown(reply.Value)
 	}
 	if reply.Err == nil {
 		return reply, nil
@@ -246,4 +246,4 @@ func isTemporary(code quorate.Code) bool {
 }
 
 // mayHaveBeenApplied reports whether f is the failure of a write of unknown outcome.
-func (f *failure) mayHaveBeenApplied() bool { return f.Outcome == internal.Outcome(true) }
+func (f *failure) mayHaveBeenApplied() bool { return f.Outcome == bridge.Outcome(true) }

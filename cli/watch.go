@@ -11,18 +11,18 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 )
 
 // watchCommand returns the command for the tables that the service publishes, of which there is at least one.
 func (p *program) watchCommand() *cobra.Command {
 	nodes := p.newClientFlags()
-	watches := internal.Watches(p.service)
+	watches := bridge.Watches(p.service)
 	var tables []string
 	for i := range watches {
-		tables = append(tables, internal.WatchedTable(&watches[i]))
+		tables = append(tables, bridge.WatchedTable(&watches[i]))
 	}
 	var watch engine.JSONWatch
 	cmd := &cobra.Command{
@@ -53,7 +53,7 @@ Tables: ` + strings.Join(tables, ", "),
 			if len(args) == 0 || !slices.Contains(tables, args[0]) {
 				return usage("name one of the tables that can be watched: %s", strings.Join(tables, ", "))
 			}
-			op, ok := internal.OperationIn(p.service, watches[slices.Index(tables, args[0])].Name(), nodes.database)
+			op, ok := bridge.OperationIn(p.service, watches[slices.Index(tables, args[0])].Name(), nodes.database)
 			if !ok {
 				return usage("--db is only for the table %s", acl.KeyTable)
 			}
@@ -87,7 +87,7 @@ func (p *program) printWatch(cmd *cobra.Command, nodes *clientFlags, watch engin
 	lastErr := error(quorate.Errorf(quorate.CodeUnavailable, "timed out waiting for a node to serve the watch"))
 	for begun := false; ; {
 		var written error
-		err := internal.WatchJSON(s.ctx, s.client, watch, func(changes engine.JSONChanges) bool {
+		err := bridge.WatchJSON(s.ctx, s.client, watch, func(changes engine.JSONChanges) bool {
 			late.Stop()
 			printChanges(out, nodes.output.value, &changes, begun || watch.After > 0)
 			begun, watch.After, written = true, changes.Revision, out.Flush()

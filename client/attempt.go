@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/calls/usercode"
@@ -47,14 +47,14 @@ func (h *history) mayRepeatIn(c *cluster) bool {
 
 // mayWrite reports whether a call is neither a query nor the lookup of an answer.
 func (c *Client) mayWrite(call quorate.Call) bool {
-	operation, known := internal.Lookup(c.service, &call)
+	operation, known := bridge.Lookup(c.service, &call)
 	return c.policy.Writes(&call) && (!known || operation.Writes())
 }
 
 // runsUserCode reports whether any call may run code of the user.
 func (c *Client) runsUserCode(calls []quorate.Call) bool {
 	for i := range calls {
-		if internal.RunsUserCode(c.service, &calls[i]) {
+		if bridge.RunsUserCode(c.service, &calls[i]) {
 			return true
 		}
 	}
@@ -176,7 +176,7 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 	a.timeout = max(attemptTimeout(left, h.attempts), transferTimeout(left, len(a.body)))
 	a.spare = left - a.timeout
 	var replies []quorate.Reply
-	if wait := internal.Raw(&calls[0]).StepWait; wait > 0 && len(calls) == 1 {
+	if wait := bridge.Raw(&calls[0]).StepWait; wait > 0 && len(calls) == 1 {
 		a.timeout = wait + waitingMargin
 		replies, err = c.runStep(ctx, h, a)
 	} else if a.wait = h.waitLeft(ctx, calls); a.wait != nil {
@@ -184,7 +184,7 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 	} else {
 		a.login = cn.login
 		a.userCode = c.runsUserCode(calls)
-		a.upkeep = internal.AllUpkeep(c.service, calls)
+		a.upkeep = bridge.AllUpkeep(c.service, calls)
 		replies, err = cn.run(ctx, a)
 	}
 	addr := h.node.addr
@@ -194,7 +194,7 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 	if err != nil {
 		failure := h.failure(fmt.Errorf("%s: %w", addr, err))
 		if h.node != nil && !errors.Is(err, errUnsent) {
-			failure = internal.WithCause(failure, c.unanswered(ctx, h.node, h.cluster, a.started, err))
+			failure = bridge.WithCause(failure, c.unanswered(ctx, h.node, h.cluster, a.started, err))
 		}
 		return refuse(len(calls), failure)
 	}

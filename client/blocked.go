@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/resp"
 )
@@ -25,7 +25,7 @@ func (h *history) waitLeft(ctx context.Context, calls []quorate.Call) *engine.Wa
 	if h.waitingSince.IsZero() {
 		return nil
 	}
-	left := internal.Raw(&calls[0]).Wait.Since(ctx, h.waitingSince)
+	left := bridge.Raw(&calls[0]).Wait.Since(ctx, h.waitingSince)
 	if left.Max < time.Millisecond {
 		return nil
 	}

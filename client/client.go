@@ -55,9 +55,9 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/deadline"
 	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
 )
 
@@ -123,7 +123,7 @@ func Open(service *quorate.Service, config Config) (*Client, error) {
 	c.reserve.turn = make(chan struct{}, 1)
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	c.policy.Nodes = len(config.Addrs)
-	c.policy.Writes = func(call *quorate.Call) bool { return internal.Raw(call).Refusal == nil } // a lookup only reads
+	c.policy.Writes = func(call *quorate.Call) bool { return bridge.Raw(call).Refusal == nil } // a lookup only reads
 	for _, addr := range config.Addrs {
 		c.nodes = append(c.nodes, &node{addr: addr})
 	}

@@ -13,8 +13,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/client"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
@@ -95,8 +95,8 @@ func TestClient_Execute_NumbersCallsInASession(t *testing.T) {
 			if !ok || name != first || len(name) < 20 || number != uint64(i)+1 {
 				t.Errorf("call %d has id %q", i, f.calls[0].ID)
 			}
-			if want := uint64(i) + 1; i > 0 && internal.Raw(&f.calls[0]).AckedBelow != want {
-				t.Errorf("call %d acks the calls below %d, want %d", i, internal.Raw(&f.calls[0]).AckedBelow, want)
+			if want := uint64(i) + 1; i > 0 && bridge.Raw(&f.calls[0]).AckedBelow != want {
+				t.Errorf("call %d acks the calls below %d, want %d", i, bridge.Raw(&f.calls[0]).AckedBelow, want)
 			}
 		}
 	})
@@ -110,7 +110,7 @@ func TestClient_Execute_DoesNotAckUnansweredCalls(t *testing.T) {
 			switch {
 			case n == 0:
 				return swallow
-			case string(internal.Raw(&f.calls[0]).Args[0]) == "slow":
+			case string(bridge.Raw(&f.calls[0]).Args[0]) == "slow":
 				// Swallowing it again would block the others again, depending on the random pauses.
 				return refuseFrame
 			}
@@ -129,8 +129,8 @@ func TestClient_Execute_DoesNotAckUnansweredCalls(t *testing.T) {
 			}
 		}
 		for _, f := range w.nodes[0].seen() {
-			if internal.Raw(&f.calls[0]).AckedBelow > 1 {
-				t.Errorf("%q acks the calls below %d, and call 1 has no answer", f.calls[0].ID, internal.Raw(&f.calls[0]).AckedBelow)
+			if bridge.Raw(&f.calls[0]).AckedBelow > 1 {
+				t.Errorf("%q acks the calls below %d, and call 1 has no answer", f.calls[0].ID, bridge.Raw(&f.calls[0]).AckedBelow)
 			}
 		}
 		cancel()
@@ -139,8 +139,8 @@ func TestClient_Execute_DoesNotAckUnansweredCalls(t *testing.T) {
 			t.Fatal(err)
 		}
 		seen := w.nodes[0].seen()
-		if last := seen[len(seen)-1].calls[0]; internal.Raw(&last).AckedBelow != 7 {
-			t.Errorf("%q acks the calls below %d, want 7", last.ID, internal.Raw(&last).AckedBelow)
+		if last := seen[len(seen)-1].calls[0]; bridge.Raw(&last).AckedBelow != 7 {
+			t.Errorf("%q acks the calls below %d, want 7", last.ID, bridge.Raw(&last).AckedBelow)
 		}
 	})
 }
@@ -157,8 +157,8 @@ func TestClient_Execute_KeepsCallIDs(t *testing.T) {
 			}
 		}
 		for _, f := range w.nodes[0].seen() {
-			if call := f.calls[0]; call.ID != "mine" || internal.Raw(&call).AckedBelow != 0 {
-				t.Errorf("the call arrived with id %q and acks the calls below %d", call.ID, internal.Raw(&call).AckedBelow)
+			if call := f.calls[0]; call.ID != "mine" || bridge.Raw(&call).AckedBelow != 0 {
+				t.Errorf("the call arrived with id %q and acks the calls below %d", call.ID, bridge.Raw(&call).AckedBelow)
 			}
 		}
 	})
@@ -238,8 +238,8 @@ func TestClient_Execute_RefusesOnlyOversizedCalls(t *testing.T) {
 		}{
 			{quorate.Call{Name: strings.Repeat("N", 300)}, quorate.CodeUnknownOperation},
 			{quorate.Call{Name: "INC", ID: quorate.CallID(strings.Repeat("i", quorate.CallIDBytesMax+1))}, quorate.CodeInvalid},
-			{internal.Wire{Name: "INC", Args: make([][]byte, internal.ArgsMax+1)}.Call(), quorate.CodeTooLarge},
-			{internal.Wire{Name: "INC", Args: [][]byte{make([]byte, quorate.ArgsBytesMax+1)}}.Call(), quorate.CodeTooLarge},
+			{bridge.Wire{Name: "INC", Args: make([][]byte, bridge.ArgsMax+1)}.Call(), quorate.CodeTooLarge},
+			{bridge.Wire{Name: "INC", Args: [][]byte{make([]byte, quorate.ArgsBytesMax+1)}}.Call(), quorate.CodeTooLarge},
 			{quorate.Call{Name: "NOTHING"}, quorate.CodeUnknownOperation},
 			{quorate.Call{Name: "INC"}, quorate.CodeInvalid},
 		} {

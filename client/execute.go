@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/engine"
 )
@@ -29,31 +29,31 @@ const (
 // The nodes look operations up by name. A query's error may also report an unknown outcome, which
 // is meaningless for a query.
 func (c *Client) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
-	calls = internal.ResolveCalls(c.service, calls)
+	calls = bridge.ResolveCalls(c.service, calls)
 	valid := make([]quorate.Call, 0, len(calls)) // copies, which get ids
 	var invalid retry.Refused
 	for i := range calls {
-		refusal := internal.Raw(&calls[i]).Refusal
+		refusal := bridge.Raw(&calls[i]).Refusal
 		if refusal == nil { // the node takes each call to have the shapes of this client
-			refusal = internal.CheckShapes(c.service, &calls[i])
+			refusal = bridge.CheckShapes(c.service, &calls[i])
 		}
 		switch err := checkCall(&calls[i]); {
 		case refusal == nil && err == nil:
 			valid = append(valid, calls[i])
-		case err == nil && internal.Recallable(c.service, &calls[i]):
+		case err == nil && bridge.Recallable(c.service, &calls[i]):
 			valid = append(valid, retry.Lookup(calls[i]))
-			internal.Raw(&valid[len(valid)-1]).Refusal = refusal
+			bridge.Raw(&valid[len(valid)-1]).Refusal = refusal
 		default:
 			invalid.Add(i, cmp.Or(refusal, err))
 		}
 	}
 	replies := c.execute(ctx, valid)
 	for i := range valid {
-		if refusal := internal.Raw(&valid[i]).Refusal; refusal != nil {
+		if refusal := bridge.Raw(&valid[i]).Refusal; refusal != nil {
 			replies[i] = retry.AnswerLookup(refusal, replies[i])
 		}
 	}
-	return internal.WithOldFields(internal.WithTypes(c.service, calls, invalid.Merge(replies)))
+	return bridge.WithOldFields(bridge.WithTypes(c.service, calls, invalid.Merge(replies)))
 }
 
 // execute executes valid calls, which it changes.
@@ -67,12 +67,12 @@ func (c *Client) execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 	}
 	defer counted.remove(len(calls), bytes)
 	sessions := &c.sessions
-	if internal.Waits(calls) {
+	if bridge.Waits(calls) {
 		sessions = &c.waitSessions
 	}
 	numbers := c.identify(sessions, calls)
 	defer c.endCalls(sessions, numbers)
-	ctx, cancel := c.bounded(ctx, internal.Raw(&calls[0]))
+	ctx, cancel := c.bounded(ctx, bridge.Raw(&calls[0]))
 	defer cancel()
 	return c.retry(ctx, calls)
 }
@@ -103,8 +103,8 @@ func checkCall(call *quorate.Call) error {
 		return quorate.Errorf(quorate.CodeInvalid, "a call id of %d bytes is over the limit of %d", len(call.ID), quorate.CallIDBytesMax)
 	case len(call.Caller) > engine.CallerBytesMax:
 		return quorate.Errorf(quorate.CodeInvalid, "a caller of %d bytes is over the limit of %d", len(call.Caller), engine.CallerBytesMax)
-	case len(internal.Raw(call).Args) > internal.ArgsMax:
-		return quorate.Errorf(quorate.CodeTooLarge, "%d arguments are over the limit of %d", len(internal.Raw(call).Args), internal.ArgsMax)
+	case len(bridge.Raw(call).Args) > bridge.ArgsMax:
+		return quorate.Errorf(quorate.CodeTooLarge, "%d arguments are over the limit of %d", len(bridge.Raw(call).Args), bridge.ArgsMax)
 	case size > quorate.ArgsBytesMax:
 		return quorate.Errorf(quorate.CodeTooLarge, "arguments of %d bytes are over the limit of %d", size, quorate.ArgsBytesMax)
 	}
@@ -112,7 +112,7 @@ func checkCall(call *quorate.Call) error {
 }
 
 func argsBytes(call *quorate.Call) (size int) {
-	for _, arg := range internal.Raw(call).Args {
+	for _, arg := range bridge.Raw(call).Args {
 		size += len(arg)
 	}
 	return size

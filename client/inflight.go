@@ -4,8 +4,8 @@ import (
 	"sync"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/invariant"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 )
 
@@ -23,11 +23,11 @@ const upkeepShare = 16
 // admit counts calls as in flight, or refuses all of them. The caller passes their number and size to remove.
 func (c *Client) admit(calls []quorate.Call) (counted *inflight, bytes int, err error) {
 	counted = &c.inflight
-	if bytes, err = counted.add(calls, 1); err == nil || !internal.AllUpkeep(c.service, calls) {
+	if bytes, err = counted.add(calls, 1); err == nil || !bridge.AllUpkeep(c.service, calls) {
 		return counted, bytes, err
 	}
 	counted = &c.upkeep
-	if internal.Waits(calls) {
+	if bridge.Waits(calls) {
 		counted = &c.waitingUpkeep
 	}
 	bytes, err = counted.add(calls, upkeepShare)

@@ -14,8 +14,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/client"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/test/inmem"
@@ -392,13 +392,13 @@ func (o *replyCache) run(ctx context.Context, call quorate.Call) quorate.Reply {
 		return quorate.Reply{Revision: 1, Err: &quorate.Error{Code: quorate.CodeIDReused, OutcomeUnknown: true, Message: "settled"}}
 	}
 	if ok {
-		o.settled[name] = max(o.settled[name], internal.Raw(&call).AckedBelow)
+		o.settled[name] = max(o.settled[name], bridge.Raw(&call).AckedBelow)
 	}
 	if reply, ok := o.known[call.ID]; ok {
 		return reply
 	}
 	id := call.ID
-	call.ID, internal.Raw(&call).AckedBelow = "", 0
+	call.ID, bridge.Raw(&call).AckedBelow = "", 0
 	reply := o.Executor.Execute(ctx, []quorate.Call{call})[0]
 	if id != "" {
 		o.known[id] = reply

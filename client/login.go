@@ -2,7 +2,7 @@ package client
 
 import (
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // credentials is what a connection logs in with.
@@ -29,5 +29,5 @@ func (c *Client) retryReplacedLogin(used credentials, replies []quorate.Reply) {
 
 // isRevoked compares the message too, because an operation may return the same code.
 func isRevoked(err error) bool {
-	return err != nil && quorate.CodeOf(err) == quorate.CodeUnauthenticated && !quorate.OutcomeUnknown(err) && err.Error() == internal.ErrRevoked.Error()
+	return err != nil && quorate.CodeOf(err) == quorate.CodeUnauthenticated && !quorate.OutcomeUnknown(err) && err.Error() == bridge.ErrRevoked.Error()
 }

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/sys/rawconn"
 	"github.com/quorate/quorate/internal/types/shape"
@@ -137,7 +137,7 @@ func (c *Client) connectWith(ctx context.Context, n *node, preface string) (*gre
 		wire = tls.Client(wire, tlsFor(c.config.TLS, n.addr))
 	}
 	login := c.credentials()
-	made, err := handshake(wire, preface, resp.AppendAuth(nil, login.user, login.password), internal.Shapes(c.service))
+	made, err := handshake(wire, preface, resp.AppendAuth(nil, login.user, login.password), bridge.Shapes(c.service))
 	if err == nil && !stop() {
 		err = context.Cause(ctx)
 	}

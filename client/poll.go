@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
 )
 
@@ -87,7 +87,7 @@ func (c *Client) poll(ctx context.Context, cn *conn, call *quorate.Call, h *hist
 
 	a.polls, a.login, a.timeout = true, cn.login, attemptTimeout(time.Until(deadline), 0)
 	a.userCode = c.runsUserCode([]quorate.Call{*call})
-	a.upkeep = internal.IsUpkeep(c.service, call)
+	a.upkeep = bridge.IsUpkeep(c.service, call)
 	replies, err = cn.run(polling, a)
 	if refused, ok := errors.AsType[frameRefusal](err); ok && strings.HasPrefix(string(refused), "ERR unknown ") && !writes {
 		replies, err = pollOlder(polling, cn, a)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/args"
@@ -39,7 +39,7 @@ const (
 
 // refusalIn returns the refusal in a reply, if a node of another release may answer differently.
 func (c *Client) refusalIn(call *quorate.Call, reply quorate.Reply) refusal {
-	if reply.Err == nil || reply.Revision != 0 || internal.Raw(call).Refusal != nil {
+	if reply.Err == nil || reply.Revision != 0 || bridge.Raw(call).Refusal != nil {
 		return noRefusal
 	}
 	code := quorate.CodeOf(reply.Err)
@@ -56,10 +56,10 @@ func (c *Client) refusalIn(call *quorate.Call, reply quorate.Reply) refusal {
 
 // isValid reports whether the release of this program accepts a call.
 func (c *Client) isValid(call *quorate.Call) bool {
-	if c.service == nil || internal.Raw(call).Checked {
-		return internal.Raw(call).Checked
+	if c.service == nil || bridge.Raw(call).Checked {
+		return bridge.Raw(call).Checked
 	}
-	_, err := internal.Check(c.service, *call)
+	_, err := bridge.Check(c.service, *call)
 	return err == nil
 }
 
@@ -77,7 +77,7 @@ func (c *Client) noteRefusals(n *node, calls []quorate.Call, replies []quorate.R
 		if n.refusals == nil || len(n.refusals) >= refusalsMax {
 			n.refusals = make(map[string]refusal)
 		}
-		n.refusals[internal.QualifiedName(&calls[i])] = refused
+		n.refusals[bridge.QualifiedName(&calls[i])] = refused
 		c.mu.Unlock()
 	}
 	return before
@@ -107,7 +107,7 @@ func (c *Client) reroute(ctx context.Context, calls []quorate.Call, replies []qu
 		switch {
 		case found, h.waited && unreached != "":
 			again := quorate.Errorf(quorate.CodeUnavailable, "another member may accept the call: %s", retry.Reason(err))
-			again.OutcomeUnknown = internal.OutcomeUnknown(err)
+			again.OutcomeUnknown = bridge.OutcomeUnknown(err)
 			replies[i].Err = again
 		case unreached != "":
 			replies[i].Err = withUnreached(err, unreached)
@@ -120,11 +120,11 @@ func (c *Client) reroute(ctx context.Context, calls []quorate.Call, replies []qu
 func withUnreached(err error, addr string) error {
 	refused, ok := errors.AsType[*quorate.Error](err)
 	if !ok || refused.Code != quorate.CodeUnknownOperation {
-		return internal.WithCause(err, engine.ErrMemberUnreached)
+		return bridge.WithCause(err, engine.ErrMemberUnreached)
 	}
 	noted := *refused
 	noted.Message += "; the member at " + addr + " could not be asked"
-	return internal.WithCause(&noted, engine.ErrMemberUnreached)
+	return bridge.WithCause(&noted, engine.ErrMemberUnreached)
 }
 
 // awaitOtherMember reports whether a connected node may accept calls. If there is none, it returns the address of a
@@ -205,7 +205,7 @@ func (h *history) refusalOf(n *node, calls []quorate.Call) (strongest refusal) {
 		return refusedOperation
 	}
 	for i := 0; i < len(calls) && len(n.refusals) > 0; i++ {
-		strongest = max(strongest, n.refusals[internal.QualifiedName(&calls[i])])
+		strongest = max(strongest, n.refusals[bridge.QualifiedName(&calls[i])])
 	}
 	return strongest
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/resp"
 )
 
@@ -36,7 +36,7 @@ func (c *Client) pickFor(ctx context.Context, calls []quorate.Call, h *history) 
 			return c.avoidRefusal(cn, calls, h), nil
 		}
 	}
-	upkeep := internal.AllUpkeep(c.service, calls)
+	upkeep := bridge.AllUpkeep(c.service, calls)
 	cn, err := c.pick(ctx, h.node, upkeep)
 	if err == errNoRoom || err == nil && upkeep && c.isBackingOff(cn.node) {
 		if full := c.fullNode(h.node, true); full != nil {

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
 )
@@ -39,7 +39,7 @@ func (c *Client) retry(ctx context.Context, calls []quorate.Call) []quorate.Repl
 	var h history
 	var own *waiter
 	polls := 0 // attempts that found the call blocked
-	if internal.Waits(calls) {
+	if bridge.Waits(calls) {
 		h.waitingSince = time.Now()
 		own = c.waiters.add()
 		defer c.waiters.remove(own)
@@ -51,7 +51,7 @@ func (c *Client) retry(ctx context.Context, calls []quorate.Call) []quorate.Repl
 		h.crashes.Note(c.service, pending, replies)
 		blocked := h.polled != notPolled && retry.Unserved(replies[0])
 		again := attempts.Record(replies)
-		if again && !slices.Contains(h.unknownIn, h.cluster) && slices.ContainsFunc(replies, func(r quorate.Reply) bool { return internal.OutcomeUnknown(r.Err) }) {
+		if again && !slices.Contains(h.unknownIn, h.cluster) && slices.ContainsFunc(replies, func(r quorate.Reply) bool { return bridge.OutcomeUnknown(r.Err) }) {
 			h.unknownIn = append(h.unknownIn, h.cluster)
 		}
 		if !again {
@@ -84,7 +84,7 @@ func (c *Client) interrupted(ctx context.Context, replies []quorate.Reply, rejec
 		ctx, cancel = context.WithTimeout(ctx, 0) // a context that has ended keeps its error
 		defer cancel()
 	}
-	return internal.Interrupted(ctx, replies)
+	return bridge.Interrupted(ctx, replies)
 }
 
 // attemptTimeout returns how long an attempt may take, by the time left and the attempts before it.

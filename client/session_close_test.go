@@ -9,8 +9,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/client"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 )
@@ -28,7 +28,7 @@ func mustRun(t *testing.T, c *client.Client) {
 	t.Helper()
 	calls := make([]quorate.Call, sliceCalls)
 	for i := range calls {
-		calls[i] = internal.Wire{Name: "INC", Args: [][]byte{[]byte("fast"), []byte("1")}}.Call()
+		calls[i] = bridge.Wire{Name: "INC", Args: [][]byte{[]byte("fast"), []byte("1")}}.Call()
 	}
 	for i, r := range c.Execute(t.Context(), calls) {
 		if r.Err != nil {
@@ -75,7 +75,7 @@ func (s *slowly) fault(_ int, f frame) fault {
 	switch {
 	case isClose(f):
 		return s.close
-	case s.slow[string(internal.Raw(&f.calls[0]).Args[0])]:
+	case s.slow[string(bridge.Raw(&f.calls[0]).Args[0])]:
 		return refuseFrame
 	}
 	return serve

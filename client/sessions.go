@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // identify gives an id to each call that has none. The caller passes the range to endCalls when the
@@ -24,7 +24,7 @@ func (c *Client) identify(sessions *session.Tracker, calls []quorate.Call) sessi
 			continue
 		}
 		calls[i].ID = quorate.CallID(numbers.ID(assigned))
-		internal.Raw(&calls[i]).AckedBelow = numbers.AckedBelow
+		bridge.Raw(&calls[i]).AckedBelow = numbers.AckedBelow
 		assigned++
 	}
 	return numbers
@@ -45,6 +45,6 @@ func (c *Client) endCalls(sessions *session.Tracker, numbers session.Range) {
 // closeSessions closes retired sessions. A failure is harmless and not reported.
 func (c *Client) closeSessions(sessions *session.Tracker) {
 	sessions.CloseRetired(c.ctx, func(ctx context.Context, id string, ackedBelow uint64) error {
-		return c.retry(ctx, []quorate.Call{internal.AckCall(id, ackedBelow)})[0].Err
+		return c.retry(ctx, []quorate.Call{bridge.AckCall(id, ackedBelow)})[0].Err
 	})
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // Releases of a bank. Each call answers with what it has understood.
@@ -158,9 +158,9 @@ func TestShapes_Client_AgainstOneNode(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var txn internal.Txn
-		txn.Else = append(txn.Else, internal.InTxn(inner))
-		call, err := internal.TxnCall(txn)
+		var txn bridge.Txn
+		txn.Else = append(txn.Else, bridge.InTxn(inner))
+		call, err := bridge.TxnCall(txn)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -227,7 +227,7 @@ func TestShapes_Follower_AgainstTheLeader(t *testing.T) {
 		r.restart(2, shuffledBank)
 		r.lead(2)
 		mustRefuseTransfer(t, r.nodes[0], "field Route")
-		byName := internal.Wire{Name: "TRANSFER", Args: [][]byte{[]byte("ann"), []byte("bob")}}.Call()
+		byName := bridge.Wire{Name: "TRANSFER", Args: [][]byte{[]byte("ann"), []byte("bob")}}.Call()
 		if reply := r.nodes[0].Execute(t.Context(), []quorate.Call{byName})[0]; reply.Err != nil {
 			t.Errorf("a call by name: %v", reply.Err)
 		}
@@ -340,7 +340,7 @@ func TestShapes_Large_AreSentOnRequest(t *testing.T) {
 	type long struct{ FirstOfManyFields, SecondOfManyFields, ThirdOfManyFields string }
 	type longer struct{ A, B, C, D, E, F long }
 	service := quorate.Define("bank", swappedBank, quorate.Read[wide[longer]]("WIDE", ""))
-	if size := len(internal.Shapes(service).Encoded()); size <= 16<<10 {
+	if size := len(bridge.Shapes(service).Encoded()); size <= 16<<10 {
 		t.Fatalf("the shapes have only %d bytes", size)
 	}
 	inBubble(t, func(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/text/notation"
@@ -54,14 +54,14 @@ func splitName(segment string) (name string, database int) {
 // lookup finds a command or query by its name in any case.
 func (s *Server) lookup(name string) (*quorate.Operation, bool) {
 	name, database := splitName(name)
-	op, ok := internal.OperationIn(s.config.Service, name, database)
-	return op, ok && internal.WatchedTable(op) == ""
+	op, ok := bridge.OperationIn(s.config.Service, name, database)
+	return op, ok && bridge.WatchedTable(op) == ""
 }
 
 // execute serves one request for an operation.
 func (s *Server) execute(w http.ResponseWriter, r *http.Request, op *quorate.Operation, database int) {
 	pool := s.memory
-	if r.ContentLength >= 0 && r.ContentLength <= internal.UpkeepBytesMax && internal.IsUpkeepName(s.config.Service, op.Name()) {
+	if r.ContentLength >= 0 && r.ContentLength <= bridge.UpkeepBytesMax && bridge.IsUpkeepName(s.config.Service, op.Name()) {
 		pool = s.upkeepMemory
 	}
 	memory := pool.Account(share.Host(r.RemoteAddr))
@@ -75,7 +75,7 @@ func (s *Server) execute(w http.ResponseWriter, r *http.Request, op *quorate.Ope
 		if call.ID != "" {
 			f = f.repeatable()
 		}
-		f.leader = internal.FirstReleaseLeader(s.member, reply)
+		f.leader = bridge.FirstReleaseLeader(s.member, reply)
 		sendFailure(w, f)
 		return
 	}
@@ -93,7 +93,7 @@ func (s *Server) recallUnknown(w http.ResponseWriter, r *http.Request) bool {
 	defer memory.Close()
 	_, reply, err := s.run(w, r, strings.ToUpper(name), nil, memory)
 	switch {
-	case err != nil || internal.NeverApplied(reply):
+	case err != nil || bridge.NeverApplied(reply):
 		return false
 	case reply.Err != nil:
 		sendFailure(w, failureOf(s.config.Log, reply.Err).repeatable())
@@ -105,10 +105,10 @@ func (s *Server) recallUnknown(w http.ResponseWriter, r *http.Request) bool {
 
 // run runs the call of a request. op is nil if the service has no operation with the name.
 func (s *Server) run(w http.ResponseWriter, r *http.Request, name string, op *quorate.Operation, memory *share.Account) (call quorate.Call, reply quorate.Reply, err error) {
-	call.Name, internal.Raw(&call).Database = engine.SplitName(name)
+	call.Name, bridge.Raw(&call).Database = engine.SplitName(name)
 	call.Caller = quorate.CallerOf(r.Context())
-	internal.SetOrigin(&call, acl.OriginOf(r.Context()))
-	internal.Bind(op, &call)
+	bridge.SetOrigin(&call, acl.OriginOf(r.Context()))
+	bridge.Bind(op, &call)
 	timeout, err := s.readSettings(r, op, &call)
 	if err != nil {
 		return call, reply, err
@@ -120,11 +120,11 @@ func (s *Server) run(w http.ResponseWriter, r *http.Request, name string, op *qu
 	ctx, cancel := context.WithTimeout(stats.WithSource(r.Context(), stats.Source{API: stats.HTTP, Trace: readTrace(r.Header)}), wait+timeout)
 	defer cancel()
 	// A call that is refused may be a retry, which the Executor answers.
-	if err := s.readArgs(r, op, &call, memory); err != nil && internal.Raw(&call).Refusal == nil {
+	if err := s.readArgs(r, op, &call, memory); err != nil && bridge.Raw(&call).Refusal == nil {
 		return call, reply, err
 	}
 	if wait > 0 {
-		internal.Raw(&call).Wait = &engine.Wait{Max: wait, Patience: timeout}
+		bridge.Raw(&call).Wait = &engine.Wait{Max: wait, Patience: timeout}
 		outlast(w, wait)
 		defer context.AfterFunc(s.closing, cancel)() // Shutdown does not wait for a change
 	}
@@ -142,13 +142,13 @@ func (s *Server) run(w http.ResponseWriter, r *http.Request, name string, op *qu
 // readArgs sets the arguments of a call to those in the body. After an error, it sets the refusal of a call that
 // may be a retry.
 func (s *Server) readArgs(r *http.Request, op *quorate.Operation, call *quorate.Call, memory *share.Account) (err error) {
-	raw := internal.Raw(call)
+	raw := bridge.Raw(call)
 	raw.Memory, raw.Port = memory, share.Port(r.RemoteAddr)
 	buffer := s.buffer()
 	defer s.release(buffer)
 	body, err := readBody(buffer, r, memory)
-	if err == internal.ErrNoMemory && call.ID != "" {
-		internal.RefuseGuessed(call, args.NoGuess(), internal.ErrNoMemory)
+	if err == bridge.ErrNoMemory && call.ID != "" {
+		bridge.RefuseGuessed(call, args.NoGuess(), bridge.ErrNoMemory)
 	}
 	if err != nil {
 		return err
@@ -159,9 +159,9 @@ func (s *Server) readArgs(r *http.Request, op *quorate.Operation, call *quorate.
 		raw.Args, err = s.guard.ArgsFromJSON(op, call, body)
 	}
 	if quorate.CodeOf(err) == quorate.CodeTooSlow && call.ID != "" { // a guess would run the same unmarshaler
-		internal.RefuseGuessed(call, args.NoGuess(), err)
+		bridge.RefuseGuessed(call, args.NoGuess(), err)
 	} else if err != nil && call.ID != "" {
-		internal.RefuseJSON(call, op, body, err)
+		bridge.RefuseJSON(call, op, body, err)
 	}
 	return err
 }

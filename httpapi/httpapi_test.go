@@ -19,7 +19,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/httpapi"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
@@ -204,8 +204,8 @@ func TestHandler_HeadersAndParameters(t *testing.T) {
 			if got.Name != c.want.Name || got.ID != c.want.ID || got.StaleMax != c.want.StaleMax || left != c.left {
 				t.Errorf("%+v: the call is %+v with %v left", c, got, left)
 			}
-			if len(internal.Raw(&got).Args) != 1 || string(internal.Raw(&got).Args[0]) != "7" {
-				t.Errorf("%s: arguments %q", c.path, internal.Raw(&got).Args)
+			if len(bridge.Raw(&got).Args) != 1 || string(bridge.Raw(&got).Args[0]) != "7" {
+				t.Errorf("%s: arguments %q", c.path, bridge.Raw(&got).Args)
 			}
 		})
 	}

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/types/args"
 )
 
@@ -64,7 +64,7 @@ const apiDescription = "Every node of the cluster accepts every operation. To ap
 	idHeader + ", and repeat it with the same key on the next node after status 503 or a broken connection."
 
 func describeOperation(op *quorate.Operation, id string, schemas *args.Components) object {
-	signature := internal.Signature(op)
+	signature := bridge.Signature(op)
 	arguments := schemas.Arguments(op.Name(), signature)
 	fields := object{
 		"value", schemas.Result(signature),
@@ -148,7 +148,7 @@ func errorSchema() object {
 			"error", text("The message."),
 			"code", text("A code of Quorate, such as conflict, or of the service."),
 			"field", text("The invalid field of the body, such as then[0].inc.key."),
-			"outcome", append(text("Whether the command may have taken effect."), "enum", []string{internal.Outcome(false), internal.Outcome(true)}),
+			"outcome", append(text("Whether the command may have taken effect."), "enum", []string{bridge.Outcome(false), bridge.Outcome(true)}),
 			"value", object{"description", "Details from the operation, such as the current value for the code conflict."},
 		},
 		"required", []string{"error", "code"},

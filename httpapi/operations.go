@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 const operationsPath = "/v1/operations"
@@ -61,11 +61,11 @@ func newCatalog(service *quorate.Service) []byte {
 	for i := range operations {
 		op := &operations[i]
 		d := operationInfo{Name: op.Name(), Doc: op.Doc(), Writes: op.Writes(), Method: http.MethodPost, Path: pathOf(op)}
-		d.Arguments, d.Result = internal.Signature(op).Schemas()
+		d.Arguments, d.Result = bridge.Signature(op).Schemas()
 		list.Operations = append(list.Operations, d)
 	}
-	for _, op := range internal.Watches(service) {
-		list.Watches = append(list.Watches, watchInfo{Name: op.Name(), Doc: op.Doc(), Table: internal.WatchedTable(&op), Path: watchPath(&op)})
+	for _, op := range bridge.Watches(service) {
+		list.Watches = append(list.Watches, watchInfo{Name: op.Name(), Doc: op.Doc(), Table: bridge.WatchedTable(&op), Path: watchPath(&op)})
 	}
 	var body bytes.Buffer
 	encoder := json.NewEncoder(&body)

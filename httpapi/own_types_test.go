@@ -25,7 +25,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/httpapi"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/inmem"
@@ -181,9 +181,9 @@ func TestOwnTypes_ExportAndImport(t *testing.T) {
 	)
 	for line, want := range map[string]string{plain: own, own: own, whole: strings.Replace(own, "12.34", "12.00", 1), hidden: hidden} {
 		state := inmem.New(leaseService).Data
-		tx := internal.NewTx(leaseService, state, engine.ApplyContext{})
+		tx := bridge.NewTx(leaseService, state, engine.ApplyContext{})
 		var got string
-		err := errors.Join(internal.ImportRow(tx, []byte(line)), internal.ExportRows(&tx.View, func(line []byte) error {
+		err := errors.Join(bridge.ImportRow(tx, []byte(line)), bridge.ExportRows(&tx.View, func(line []byte) error {
 			got += string(line)
 			return nil
 		}))

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // newMux returns the routes of the server, and a sentence that lists them for callers who ask for another route.
@@ -28,7 +28,7 @@ func (s *Server) newMux() (mux *http.ServeMux, sentence string) {
 		listed = append(listed, pattern)
 	}
 	list("GET "+operationsPath, s.operations)
-	for _, op := range internal.Watches(s.config.Service) {
+	for _, op := range bridge.Watches(s.config.Service) {
 		listed = append(listed, "GET "+watchPath(&op)) // addWatches adds it after the routes that take precedence
 	}
 	if s.config.Status != nil {

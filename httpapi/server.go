@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/sys/rawconn"
 	"github.com/quorate/quorate/internal/sys/tlsconn"
 )
@@ -164,7 +164,7 @@ func (s *Server) admitOverflow(w http.ResponseWriter, r *http.Request) (release 
 		if release, ok := over.overflow.Keep(over.Conn, share.Caller(over)); ok {
 			r.Header = r.Header.Clone()
 			r.Header.Del(waitHeader) // a waiter must not occupy the place of renewals
-			r.Body = http.MaxBytesReader(w, r.Body, internal.UpkeepBytesMax)
+			r.Body = http.MaxBytesReader(w, r.Body, bridge.UpkeepBytesMax)
 			return release, true
 		}
 	}
@@ -175,5 +175,5 @@ func (s *Server) admitOverflow(w http.ResponseWriter, r *http.Request) (release 
 // isUpkeep reports whether a request calls an operation that is upkeep.
 func (s *Server) isUpkeep(r *http.Request) bool {
 	name, _ := splitName(strings.TrimPrefix(strings.TrimPrefix(r.URL.Path, "/v1/"), "/"))
-	return r.Method == http.MethodPost && r.ContentLength <= internal.UpkeepBytesMax && internal.IsUpkeepName(s.config.Service, name)
+	return r.Method == http.MethodPost && r.ContentLength <= bridge.UpkeepBytesMax && bridge.IsUpkeepName(s.config.Service, name)
 }

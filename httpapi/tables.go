@@ -7,8 +7,8 @@ import (
 	"net/http"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/stats"
 )
 
@@ -31,7 +31,7 @@ type rowPage struct {
 func (s *Server) tables(w http.ResponseWriter, _ *http.Request) {
 	sendJSON(w, struct {
 		Tables []string `json:"tables"`
-	}{internal.Tables(s.config.Service)})
+	}{bridge.Tables(s.config.Service)})
 }
 
 // rows serves GET /v1/tables/{name}. It is for administrators: a service may show its callers less than its rows.
@@ -68,7 +68,7 @@ func (s *Server) readRows(r *http.Request, memory *share.Account) (page rowPage,
 			return err
 		}
 		size, fits := 0, true
-		err := internal.TableRows(view, r.PathValue("name"), from, func(key, line []byte) bool {
+		err := bridge.TableRows(view, r.PathValue("name"), from, func(key, line []byte) bool {
 			if len(page.Rows) == pageRowsMax || size > pageBytesMax {
 				page.Next = base64.RawURLEncoding.EncodeToString(key)
 				return false
@@ -78,7 +78,7 @@ func (s *Server) readRows(r *http.Request, memory *share.Account) (page rowPage,
 			return fits
 		})
 		if !fits {
-			return internal.ErrNoMemory
+			return bridge.ErrNoMemory
 		}
 		return err
 	})

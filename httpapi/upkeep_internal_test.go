@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/lease"
@@ -26,7 +26,7 @@ func TestServer_ConnectionsUsedUp_UpkeepIsServed(t *testing.T) {
 			t.Fatal(err)
 		}
 		s := New(Config{Service: lease.Service, Executor: inmem.Func(func(_ context.Context, calls []quorate.Call) []quorate.Reply {
-			if internal.Waits(calls) {
+			if bridge.Waits(calls) {
 				t.Error("a call waits on a connection over the limit")
 			}
 			return []quorate.Reply{{Revision: 1, Err: lease.ErrEnded}}
@@ -42,7 +42,7 @@ func TestServer_ConnectionsUsedUp_UpkeepIsServed(t *testing.T) {
 				{"/v1/LEASE.RELEASE", `{"name":"a","session":1}`, "session_ended"},
 				{"/lease.await", `{"name":"a","session":1}`, "session_ended"},
 				{"/lease.open", `{}`, "too many connections"},
-				{"/lease.renew", `{"session":1}` + strings.Repeat(" ", internal.UpkeepBytesMax), "too many connections"},
+				{"/lease.renew", `{"session":1}` + strings.Repeat(" ", bridge.UpkeepBytesMax), "too many connections"},
 			} {
 				request, _ := http.NewRequest(http.MethodPost, "http://127.0.0.1:7300"+c.path, strings.NewReader(c.body))
 				request.Header.Set(waitHeader, "1m")

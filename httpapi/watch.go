@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 )
 
@@ -38,9 +38,9 @@ func ServeWatch[K, V any](w http.ResponseWriter, r *http.Request, on quorate.Exe
 
 // addWatches adds the routes of the tables that the service publishes. Other routes keep their paths.
 func (s *Server) addWatches(mux *http.ServeMux) {
-	for _, published := range internal.Watches(s.config.Service) {
-		for database := range internal.DatabasesOf(s.config.Service) {
-			op, ok := internal.OperationIn(s.config.Service, published.Name(), database)
+	for _, published := range bridge.Watches(s.config.Service) {
+		for database := range bridge.DatabasesOf(s.config.Service) {
+			op, ok := bridge.OperationIn(s.config.Service, published.Name(), database)
 			if !ok {
 				continue
 			}
@@ -48,7 +48,7 @@ func (s *Server) addWatches(mux *http.ServeMux) {
 			if database == 0 {
 				s.addWatch(mux, op, "")
 			}
-			if database != 0 || internal.WatchedTable(op) == acl.KeyTable {
+			if database != 0 || bridge.WatchedTable(op) == acl.KeyTable {
 				s.addWatch(mux, op, suffix)
 			}
 		}
@@ -92,11 +92,11 @@ func (s *watchStream) serve(on quorate.Executor, watch engine.JSONWatch) {
 	// The server would end the request at its deadline for reading. One of the user's own may have none.
 	_ = http.NewResponseController(s.w).SetReadDeadline(time.Time{})
 	var refused error
-	err := internal.WatchJSON(r.Context(), withOrigin{on, acl.OriginOf(r.Context())}, watch, func(changes engine.JSONChanges) bool {
+	err := bridge.WatchJSON(r.Context(), withOrigin{on, acl.OriginOf(r.Context())}, watch, func(changes engine.JSONChanges) bool {
 		text := s.appendChanges(nil, &changes)
 		held := pageCopies * len(text)
 		if !s.memory.Grow(held) {
-			refused = internal.ErrNoMemory
+			refused = bridge.ErrNoMemory
 			return false
 		}
 		defer s.memory.Shrink(held)
@@ -122,7 +122,7 @@ type withOrigin struct {
 // Execute implements quorate.Executor.
 func (o withOrigin) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	for i := range calls {
-		internal.SetOrigin(&calls[i], o.origin)
+		bridge.SetOrigin(&calls[i], o.origin)
 	}
 	return o.Executor.Execute(ctx, calls)
 }

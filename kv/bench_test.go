@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/kv"
@@ -18,14 +18,14 @@ var benchCalls = []struct {
 	name string
 	call quorate.Call
 }{
-	{"PUT", internal.Wire{Name: "PUT", Args: [][]byte{[]byte("counter/000042"), []byte("value")}}.Call()},
-	{"PUT_100", internal.Wire{Name: "PUT", Args: [][]byte{[]byte("counter/000042"), []byte(strings.Repeat("v", 100))}}.Call()},
-	{"PUT_TTL", internal.Wire{Name: "PUT", Args: [][]byte{[]byte("counter/000042"), []byte("value"), []byte("60000")}}.Call()},
-	{"INC", internal.Wire{Name: "INC", Args: [][]byte{[]byte("counter/000042"), []byte("1")}}.Call()},
-	{"INCR", internal.Wire{Name: "INC", Args: [][]byte{[]byte("counter/000042"), []byte("1"), []byte("1")}}.Call()},
+	{"PUT", bridge.Wire{Name: "PUT", Args: [][]byte{[]byte("counter/000042"), []byte("value")}}.Call()},
+	{"PUT_100", bridge.Wire{Name: "PUT", Args: [][]byte{[]byte("counter/000042"), []byte(strings.Repeat("v", 100))}}.Call()},
+	{"PUT_TTL", bridge.Wire{Name: "PUT", Args: [][]byte{[]byte("counter/000042"), []byte("value"), []byte("60000")}}.Call()},
+	{"INC", bridge.Wire{Name: "INC", Args: [][]byte{[]byte("counter/000042"), []byte("1")}}.Call()},
+	{"INCR", bridge.Wire{Name: "INC", Args: [][]byte{[]byte("counter/000042"), []byte("1"), []byte("1")}}.Call()},
 	{"MPUT", mustMake(kv.MPut{Pairs: []quorate.Value{values.Bytes("a"), values.Int(1), values.Bytes("b"), values.Bytes("two")}})},
-	{"GET", internal.Wire{Name: "GET", Args: [][]byte{[]byte("counter/000042")}}.Call()},
-	{"DELETE", internal.Wire{Name: "DELETE", Args: [][]byte{[]byte("counter/000042")}}.Call()},
+	{"GET", bridge.Wire{Name: "GET", Args: [][]byte{[]byte("counter/000042")}}.Call()},
+	{"DELETE", bridge.Wire{Name: "DELETE", Args: [][]byte{[]byte("counter/000042")}}.Call()},
 }
 
 // mustMake returns a call as a node receives it from another one, before it is checked.
@@ -34,7 +34,7 @@ func mustMake(operation any) quorate.Call {
 	if err != nil {
 		panic(err)
 	}
-	return internal.Wire{Name: call.Name, Args: internal.Raw(&call).Args}.Call()
+	return bridge.Wire{Name: call.Name, Args: bridge.Raw(&call).Args}.Call()
 }
 
 // BenchmarkCheck checks calls before they go to the log.
@@ -43,7 +43,7 @@ func BenchmarkCheck(b *testing.B) {
 		b.Run(c.name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if _, err := internal.Check(kv.Service, c.call); err != nil {
+				if _, err := bridge.Check(kv.Service, c.call); err != nil {
 					b.Fatal(err)
 				}
 			}
@@ -56,7 +56,7 @@ func BenchmarkCheck(b *testing.B) {
 func BenchmarkOperations(b *testing.B) {
 	for _, c := range benchCalls {
 		b.Run(c.name, func(b *testing.B) {
-			op, ok := internal.Lookup(kv.Service, &c.call)
+			op, ok := bridge.Lookup(kv.Service, &c.call)
 			if !ok {
 				b.Fatal("there is no such operation")
 			}
@@ -66,7 +66,7 @@ func BenchmarkOperations(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				at.Revision++
-				if err := run(op, &tx, state, at, internal.Raw(&c.call).Args); err != nil {
+				if err := run(op, &tx, state, at, bridge.Raw(&c.call).Args); err != nil {
 					b.Fatal(err)
 				}
 			}
@@ -77,11 +77,11 @@ func BenchmarkOperations(b *testing.B) {
 // run runs an operation in the memory of a previous one.
 func run(op *quorate.Operation, tx *quorate.Tx, state engine.State, at engine.ApplyContext, args [][]byte) (err error) {
 	if op.Writes() {
-		internal.ResetTx(tx, kv.Service, state, at)
-		_, err = internal.Apply(op, tx, args)
+		bridge.ResetTx(tx, kv.Service, state, at)
+		_, err = bridge.Apply(op, tx, args)
 	} else {
-		internal.ResetView(&tx.View, kv.Service, state, at)
-		_, err = internal.Read(op, &tx.View, args)
+		bridge.ResetView(&tx.View, kv.Service, state, at)
+		_, err = bridge.Read(op, &tx.View, args)
 	}
 	return err
 }
@@ -96,7 +96,7 @@ type oneKey struct {
 func newOneKey(t testing.TB) *oneKey {
 	t.Helper()
 	state := &oneKey{State: make(inmem.State)}
-	if _, err := (kv.Put{Key: "k", Value: values.Int(7)}).Apply(internal.NewTx(kv.Service, state, engine.ApplyContext{Revision: 1})); err != nil {
+	if _, err := (kv.Put{Key: "k", Value: values.Int(7)}).Apply(bridge.NewTx(kv.Service, state, engine.ApplyContext{Revision: 1})); err != nil {
 		t.Fatal(err)
 	}
 	return state

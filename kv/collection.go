@@ -2,8 +2,8 @@ package kv
 
 import (
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/values"
 )
@@ -47,9 +47,9 @@ func shown(from quorate.Reader, value quorate.Value) quorate.Value {
 	if typ == "" {
 		return value
 	}
-	view := internal.ViewOf(from)
-	internal.BeginSpan(view)
-	defer internal.EndSpan(view)
+	view := bridge.ViewOf(from)
+	bridge.BeginSpan(view)
+	defer bridge.EndSpan(view)
 	large := collection.Open(from, value)
 	slice := large.Slice
 	if typ == collection.Stream {

@@ -2,8 +2,8 @@ package kv
 
 import (
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // Databases is the number of databases. They are numbered from 0, and each has its own keys.
@@ -12,7 +12,7 @@ const Databases = acl.Databases
 // InDatabase runs a call in a database; the default is 0. In an operation of another package, it selects the database
 // for the kv operations that the operation applies. The other databases need cluster level 2.
 func InDatabase(database int) quorate.Option {
-	return func(call *quorate.Call) { internal.Raw(call).Database = database }
+	return func(call *quorate.Call) { bridge.Raw(call).Database = database }
 }
 
 // tables has the table of each database.
@@ -20,7 +20,7 @@ var tables = func() (all [Databases]quorate.Table[Key, record]) {
 	for database := range all {
 		all[database] = quorate.NewTable[Key, record](acl.KeyTableOf(database))
 		if database != 0 {
-			internal.MarkDatabase(all[database])
+			bridge.MarkDatabase(all[database])
 		}
 	}
 	return all
@@ -37,7 +37,7 @@ func allTables() quorate.Part {
 
 // records returns the table of the database in which an operation runs.
 func records(from quorate.Reader) quorate.Table[Key, record] {
-	return tables[internal.DatabaseOf(from)]
+	return tables[bridge.DatabaseOf(from)]
 }
 
 // checkDatabase returns an error if an option names no database.
@@ -51,10 +51,10 @@ func checkDatabase(database *int64) error {
 // targetOf returns the database that an option names, or the current one without the option.
 func targetOf(tx *quorate.Tx, database *int64) (int, error) {
 	if database == nil {
-		return internal.DatabaseOf(tx), nil
+		return bridge.DatabaseOf(tx), nil
 	}
 	if err := checkDatabase(database); err != nil {
 		return 0, err
 	}
-	return int(*database), internal.CheckDatabase(&tx.View, int(*database))
+	return int(*database), bridge.CheckDatabase(&tx.View, int(*database))
 }

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/redis/collection"
 )
@@ -109,7 +109,7 @@ func (f Flush) Apply(tx *quorate.Tx) (Flushed, error) {
 		began = time.Now()
 	)
 	// A replay must delete the keys that release v0.1.0 did. That had no limit on time, and counted their prefix.
-	state, _ := internal.StateOf(tx)
+	state, _ := bridge.StateOf(tx)
 	_, replays := state.(engine.ReplayState)
 	for key := range records(tx).Keys(tx, from.bounds()...) {
 		if done.Deleted == flushKeysMax || bytes >= flushBytesMax || !replays && done.Deleted > 0 && time.Since(began) > flushTimeMax {

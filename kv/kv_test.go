@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/kv"
@@ -26,15 +26,15 @@ var (
 // mustCall is the reply to an operation with a JSON body.
 func mustCall(t testing.TB, on quorate.Executor, name, body string) quorate.Reply {
 	t.Helper()
-	op, ok := internal.Lookup(kv.Service, &quorate.Call{Name: name})
+	op, ok := bridge.Lookup(kv.Service, &quorate.Call{Name: name})
 	if !ok {
 		t.Fatalf("there is no operation %s", name)
 	}
-	args, err := internal.ArgsFromJSON(op, []byte(body))
+	args, err := bridge.ArgsFromJSON(op, []byte(body))
 	if err != nil {
 		return quorate.Reply{Err: err}
 	}
-	return on.Execute(t.Context(), []quorate.Call{internal.Wire{Name: name, Args: args}.Call()})[0]
+	return on.Execute(t.Context(), []quorate.Call{bridge.Wire{Name: name, Args: args}.Call()})[0]
 }
 
 // show formats a reply on one line.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/redis/collection"
 )
 
@@ -25,8 +25,8 @@ func (r Rename) Validate() error {
 
 // Apply implements quorate.Command.
 func (r Rename) Apply(tx *quorate.Tx) (renamed bool, err error) {
-	internal.BeginSpan(&tx.View)
-	defer internal.EndSpan(&tx.View)
+	bridge.BeginSpan(&tx.View)
+	defer bridge.EndSpan(&tx.View)
 	target, err := targetOf(tx, r.ToDB)
 	if err != nil {
 		return false, err
@@ -35,11 +35,11 @@ func (r Rename) Apply(tx *quorate.Tx) (renamed bool, err error) {
 	if !found {
 		return false, notFound(r.Key)
 	}
-	if r.Key == r.To && target == internal.DatabaseOf(tx) {
+	if r.Key == r.To && target == bridge.DatabaseOf(tx) {
 		return !isSet(r.NX), nil
 	}
 	expiry := records(tx).Expiry(tx, r.Key)
-	internal.InDatabase(&tx.View, target, func() {
+	bridge.InDatabase(&tx.View, target, func() {
 		replaced, taken := read(tx, r.To)
 		if taken && isSet(r.NX) {
 			return
@@ -77,13 +77,13 @@ var errCopyToItself = quorate.Errorf(quorate.CodeInvalid, "cannot copy a key to 
 
 // Apply implements quorate.Command.
 func (c Copy) Apply(tx *quorate.Tx) (copied bool, err error) {
-	internal.BeginSpan(&tx.View)
-	defer internal.EndSpan(&tx.View)
+	bridge.BeginSpan(&tx.View)
+	defer bridge.EndSpan(&tx.View)
 	target, err := targetOf(tx, c.ToDB)
 	if err != nil {
 		return false, err
 	}
-	if c.ToDB != nil && c.Key == c.To && target == internal.DatabaseOf(tx) {
+	if c.ToDB != nil && c.Key == c.To && target == bridge.DatabaseOf(tx) {
 		return false, errCopyToItself
 	}
 	value, found := read(tx, c.Key)
@@ -91,7 +91,7 @@ func (c Copy) Apply(tx *quorate.Tx) (copied bool, err error) {
 		return false, nil
 	}
 	expiry := records(tx).Expiry(tx, c.Key)
-	internal.InDatabase(&tx.View, target, func() {
+	bridge.InDatabase(&tx.View, target, func() {
 		replaced, taken := read(tx, c.To)
 		if taken && !isSet(c.Replace) {
 			return

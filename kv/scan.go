@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/text/glob"
 )
 
@@ -67,10 +67,10 @@ func (s Scan) Validate() error {
 
 // Read implements quorate.Query.
 func (s Scan) Read(view *quorate.View) (Page, error) {
-	internal.BeginSpan(view)
-	defer internal.EndSpan(view)
+	bridge.BeginSpan(view)
+	defer bridge.EndSpan(view)
 	if s.Values {
-		internal.CheckOperation(view, "GET", false)
+		bridge.CheckOperation(view, "GET", false)
 	}
 	if s.Limit == 0 {
 		s.Limit = scanLimitDefault

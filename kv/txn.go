@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/values"
 )
 
@@ -51,7 +51,7 @@ func (t Txn) Do(ctx context.Context, on quorate.Executor, options ...quorate.Opt
 	if len(replies) != 1 {
 		return TxnResult{}, &quorate.Error{Code: quorate.CodeInternal, OutcomeUnknown: true, Message: "the executor did not answer"}
 	}
-	if revision := internal.Raw(&call).Revision; revision != nil {
+	if revision := bridge.Raw(&call).Revision; revision != nil {
 		*revision = replies[0].Revision
 	}
 	return readTxnResult(replies[0])
@@ -118,7 +118,7 @@ func named(s *quorate.Service, list string, operations []any, id quorate.CallID)
 		if err != nil && (id == "" || call.Name == "") {
 			return nil, fmt.Errorf("%s[%d]: %w", list, i, err)
 		}
-		if internal.Raw(&call).Guessed {
+		if bridge.Raw(&call).Guessed {
 			return nil, errGuessed
 		}
 		args, err := values.Of(operation)

@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/internal/types/jsonwire"
 	"github.com/quorate/quorate/values"
@@ -21,8 +21,8 @@ import (
 func (t Txn) hasOwnTypes(s *quorate.Service) bool {
 	return slices.ContainsFunc(t.Then, hasOwnArguments) || slices.ContainsFunc(t.Else, hasOwnArguments) || slices.ContainsFunc(t.If, func(c Condition) bool {
 		call, _ := s.Call(c.Query) // an error is reported later
-		op, known := internal.Lookup(s, &call)
-		return hasOwnArguments(c.Query) || known && internal.Signature(op).OwnResult != nil
+		op, known := bridge.Lookup(s, &call)
+		return hasOwnArguments(c.Query) || known && bridge.Signature(op).OwnResult != nil
 	})
 }
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -156,7 +156,7 @@ func TestTxn_TakesEffectOnce(t *testing.T) {
 	on := inmem.New(kv.Service)
 	doTxn(t, on, kv.Txn{})
 	doTxn(t, on, kv.Txn{}, quorate.Once("mine"))
-	if calls := on.Calls; calls[0].ID != "" || !internal.Raw(&calls[0]).Once || calls[1].ID != "mine" {
+	if calls := on.Calls; calls[0].ID != "" || !bridge.Raw(&calls[0]).Once || calls[1].ID != "mine" {
 		t.Errorf("the calls are %+v", calls)
 	}
 }
@@ -186,7 +186,7 @@ func TestTxn_UnknownTypeWithTheNameOfAnOperation_DoesNotRun(t *testing.T) {
 			t.Errorf("%+v: got %v", txn, err)
 		}
 		// Otherwise the retry of a transaction that another release has applied would get not_applied.
-		if !internal.Raw(&on.Calls[len(on.Calls)-1]).Guessed {
+		if !bridge.Raw(&on.Calls[len(on.Calls)-1]).Guessed {
 			t.Errorf("%+v: the call does not count as guessed", txn)
 		}
 	}

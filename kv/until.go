@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/text/notation"
 )
 
@@ -22,7 +22,7 @@ func checkUnit(tx *quorate.Tx, until int64) error {
 	default:
 		return nil
 	}
-	if _, at := internal.StateOf(tx); at.Replay {
+	if _, at := bridge.StateOf(tx); at.Replay {
 		return nil
 	}
 	err := quorate.Errorf(quorate.CodeInvalid, "until %d looks like %s since 1970: it must be in milliseconds", until, unit)

@@ -5,13 +5,13 @@ import (
 	"iter"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/values"
 )
 
 // watch publishes the keys. A user needs GET too: in the rules of Redis, +watch allows no reading.
-var watch = internal.ShowAs(quorate.Watch(tables[0], "WATCH", "Follow the keys and their changes."), watched, "GET")
+var watch = bridge.ShowAs(quorate.Watch(tables[0], "WATCH", "Follow the keys and their changes."), watched, "GET")
 
 // Watch yields the changes of the keys of database 0 after a revision, as quorate.Table.Watch does. The values
 // are as Get returns them, except that a hash, list, set or sorted set with more than 64 elements or 8 KiB is

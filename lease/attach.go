@@ -2,7 +2,7 @@ package lease
 
 import (
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // attachmentKey is a row under its session.
@@ -25,8 +25,8 @@ var (
 //
 // The key stays attached if the row is replaced or deleted. Call Detach in a command that deletes the row.
 func Attach[K, V any](tx *quorate.Tx, id ID, table quorate.Table[K, V], key K) error {
-	internal.BeginSpan(&tx.View)
-	defer internal.EndSpan(&tx.View)
+	bridge.BeginSpan(&tx.View)
+	defer bridge.EndSpan(&tx.View)
 	row := table.Ref(tx, key)
 	if len(row) > refBytesMax {
 		return quorate.Errorf(quorate.CodeTooLarge, "a key of %d bytes with the name of its table is too long to be attached; the limit is %d", len(row), refBytesMax)
@@ -48,8 +48,8 @@ const refBytesMax = NameBytesMax + 65
 
 // Detach undoes Attach, and leaves the row as it is.
 func Detach[K, V any](tx *quorate.Tx, table quorate.Table[K, V], key K) {
-	internal.BeginSpan(&tx.View)
-	defer internal.EndSpan(&tx.View)
+	bridge.BeginSpan(&tx.View)
+	defer bridge.EndSpan(&tx.View)
 	detach(tx, table.Ref(tx, key))
 }
 

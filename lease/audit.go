@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 )
 
@@ -28,15 +28,15 @@ type eventKey struct {
 
 // eventRow is a row of events.
 type eventRow struct {
-	Event internal.AuditEvent `json:"-" quorate:"store"`
+	Event bridge.AuditEvent `json:"-" quorate:"store"`
 }
 
 // events is this package's part of the audit trail.
 var events = quorate.NewTable[eventKey, eventRow]("lease.events")
 
-var auditSource = internal.Extend(engine.Extension{Name: "lease.events", Value: internal.AuditSource(readEvents)})
+var auditSource = bridge.Extend(engine.Extension{Name: "lease.events", Value: bridge.AuditSource(readEvents)})
 
-func readEvents(view *quorate.View) (all []internal.AuditEvent) {
+func readEvents(view *quorate.View) (all []bridge.AuditEvent) {
 	for _, row := range events.Range(view) {
 		all = append(all, row.Event)
 	}
@@ -45,8 +45,8 @@ func readEvents(view *quorate.View) (all []internal.AuditEvent) {
 
 // audit adds an event and drops the oldest one. It needs no right: rules from before this table do not cover it.
 func audit(tx *quorate.Tx, kind eventKind, format string, args ...any) {
-	event := internal.NewAuditEvent(tx, fmt.Sprintf(format, args...))
-	internal.WithRights(&tx.View, nil, func() {
+	event := bridge.NewAuditEvent(tx, fmt.Sprintf(format, args...))
+	bridge.WithRights(&tx.View, nil, func() {
 		key := eventKey{Kind: kind, Number: 1}
 		for newest := range events.Backward(tx, quorate.PrefixFields(key, 1)) {
 			key.Number = newest.Number + 1

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 )
 
@@ -15,8 +15,8 @@ type Close struct {
 
 // Apply implements quorate.Command.
 func (c Close) Apply(tx *quorate.Tx) (bool, error) {
-	internal.BeginSpan(&tx.View)
-	defer internal.EndSpan(&tx.View)
+	bridge.BeginSpan(&tx.View)
+	defer bridge.EndSpan(&tx.View)
 	s, err := ownSession(&tx.View, c.Session)
 	if err == ErrEnded {
 		return false, nil
@@ -48,7 +48,7 @@ func OnEnd(name string, fn func(tx *quorate.Tx, ending Ending) error) quorate.Pa
 	if name == "" || fn == nil {
 		panic("lease.OnEnd needs a name and a function")
 	}
-	return internal.Extend(engine.Extension{Name: fmt.Sprintf("lease.OnEnd(%q)", name), Value: endFunc{name, fn}, RunsIn: "LEASE.CLOSE"})
+	return bridge.Extend(engine.Extension{Name: fmt.Sprintf("lease.OnEnd(%q)", name), Value: endFunc{name, fn}, RunsIn: "LEASE.CLOSE"})
 }
 
 // endFunc is the arguments of OnEnd.
@@ -58,12 +58,12 @@ type endFunc struct {
 }
 
 func endFuncsOf(tx *quorate.Tx) []endFunc {
-	return internal.Extensions[endFunc](internal.ServiceOf(&tx.View))
+	return bridge.Extensions[endFunc](bridge.ServiceOf(&tx.View))
 }
 
 func runEndFuncs(tx *quorate.Tx, ending Ending) (err error) {
 	for _, f := range endFuncsOf(tx) {
-		internal.WithRights(&tx.View, nil, func() { err = f.run(tx, ending) })
+		bridge.WithRights(&tx.View, nil, func() { err = f.run(tx, ending) })
 		if err != nil {
 			return fmt.Errorf("%s failed at the end of session %d: %w", f.name, ending.Session, err)
 		}

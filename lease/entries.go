@@ -2,7 +2,7 @@ package lease
 
 import (
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // Entries is a table of attached rows for callers without a service of their own, such as a registry of addresses.
@@ -29,8 +29,8 @@ func (p Put) Validate() error { return checkSizes(p.Key, p.Value) }
 
 // Apply implements quorate.Command.
 func (p Put) Apply(tx *quorate.Tx) (bool, error) {
-	internal.BeginSpan(&tx.View)
-	defer internal.EndSpan(&tx.View)
+	bridge.BeginSpan(&tx.View)
+	defer bridge.EndSpan(&tx.View)
 	_, replaced := Entries.Get(tx, p.Key)
 	Entries.Overwrite(tx, p.Key, Entry(p))
 	return replaced, Attach(tx, p.Session, Entries, p.Key)
@@ -46,8 +46,8 @@ func (d Delete) Validate() error { return checkSizes(d.Key, "") }
 
 // Apply implements quorate.Command.
 func (d Delete) Apply(tx *quorate.Tx) (bool, error) {
-	internal.BeginSpan(&tx.View)
-	defer internal.EndSpan(&tx.View)
+	bridge.BeginSpan(&tx.View)
+	defer bridge.EndSpan(&tx.View)
 	_, existed := Entries.Get(tx, d.Key)
 	Entries.Delete(tx, d.Key)
 	Detach(tx, Entries, d.Key)

@@ -30,7 +30,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // Limits. They ensure that the attached rows of a session can be deleted in one transaction.
@@ -54,23 +54,23 @@ var (
 // Service is the part to list in Define. All its tables and operations begin with "lease.".
 var Service = quorate.Define("lease",
 	numbers, clock, currentTick, sessions, deadlines, attachments, owners, locks, claims, queue, withdrawn, Entries, events, auditSource,
-	internal.Upkeep(quorate.Trigger(internal.SessionTrigger, expire)),
-	internal.Upkeep(quorate.Trigger("lease.on_end", expireWithFuncs)),
-	internal.Upkeep(quorate.Trigger("lease.expire_overdue", expireOverdue)),
+	bridge.Upkeep(quorate.Trigger(bridge.SessionTrigger, expire)),
+	bridge.Upkeep(quorate.Trigger("lease.on_end", expireWithFuncs)),
+	bridge.Upkeep(quorate.Trigger("lease.expire_overdue", expireOverdue)),
 	quorate.Write[Open]("LEASE.OPEN", "Open a session and return its id. It expires unless it is renewed within its TTL."),
-	internal.Upkeep(quorate.Write[Renew]("LEASE.RENEW", "Renew a session and return its TTL.")),
-	internal.Upkeep(quorate.Write[Close]("LEASE.CLOSE", "End a session, releasing its locks and deleting its entries.")),
+	bridge.Upkeep(quorate.Write[Renew]("LEASE.RENEW", "Renew a session and return its TTL.")),
+	bridge.Upkeep(quorate.Write[Close]("LEASE.CLOSE", "End a session, releasing its locks and deleting its entries.")),
 	quorate.Write[Acquire]("LEASE.ACQUIRE", "Claim a lock or a slot in a semaphore. Return the fencing token, or 0 if the claim is queued."),
-	internal.Upkeep(quorate.Read[Await]("LEASE.AWAIT", "Return the fencing token of a claim. The call is blocked while the claim is queued.")),
-	internal.Upkeep(quorate.Write[Release]("LEASE.RELEASE", "Release a lock, or leave its queue.")),
+	bridge.Upkeep(quorate.Read[Await]("LEASE.AWAIT", "Return the fencing token of a claim. The call is blocked while the claim is queued.")),
+	bridge.Upkeep(quorate.Write[Release]("LEASE.RELEASE", "Release a lock, or leave its queue.")),
 	quorate.Read[Holders]("LEASE.HOLDERS", "Return the holders of a lock. With a version, the call is blocked until the holders change."),
 	quorate.Write[Put]("LEASE.PUT", "Store an entry that is deleted when a session ends."),
 	quorate.Write[Delete]("LEASE.DELETE", "Delete an entry."),
 	quorate.Read[List]("LEASE.LIST", "Return one page of the entries with a prefix."),
-	internal.Upkeep(reconcileOperation()),
+	bridge.Upkeep(reconcileOperation()),
 	quorate.Read[Remaining]("LEASE.REMAINING", "Return the TTL of a session, and the time until it expires."),
 	quorate.Read[Locks]("LEASE.LOCKS", "Return one page of the holders and queued claims of the locks with a prefix."),
-	internal.Upkeep(quorate.Write[Break]("LEASE.BREAK", "Take a lock away from its holders, and return them. They learn of it with their next renewal.")),
+	bridge.Upkeep(quorate.Write[Break]("LEASE.BREAK", "Take a lock away from its holders, and return them. They learn of it with their next renewal.")),
 	quorate.Watch(Entries, "LEASE.WATCH", "Follow the entries."),
 )
 

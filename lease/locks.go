@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // A lock and an election are a semaphore with the limit 1. The queue is in the state, and the command that frees a
@@ -93,8 +93,8 @@ func (a Acquire) Validate() error {
 
 // Apply implements quorate.Command.
 func (a Acquire) Apply(tx *quorate.Tx) (uint64, error) {
-	internal.BeginSpan(&tx.View)
-	defer internal.EndSpan(&tx.View)
+	bridge.BeginSpan(&tx.View)
+	defer bridge.EndSpan(&tx.View)
 	if err := checkLock(&tx.View, a.Name); err != nil {
 		return 0, err
 	}
@@ -186,8 +186,8 @@ func (r Release) Validate() error { return checkSizes(r.Name, "") }
 
 // Apply implements quorate.Command.
 func (r Release) Apply(tx *quorate.Tx) (bool, error) {
-	internal.BeginSpan(&tx.View)
-	defer internal.EndSpan(&tx.View)
+	bridge.BeginSpan(&tx.View)
+	defer bridge.EndSpan(&tx.View)
 	key := claimKey{r.Session, r.Name, r.Claim}
 	s, lives := sessions.Get(tx, r.Session)
 	c, exists := claims.Get(tx, key)

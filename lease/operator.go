@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // State says what a claim does.
@@ -72,7 +72,7 @@ func (l Locks) Read(view *quorate.View) (page ClaimPage, err error) {
 	if err != nil {
 		return page, err
 	}
-	user, read := internal.UserOf(view), 0
+	user, read := bridge.UserOf(view), 0
 	for place, key := range queue.Range(view, quorate.From(queueKey{Name: l.Prefix}), quorate.After(after)) {
 		if !strings.HasPrefix(place.Name, l.Prefix) {
 			break
@@ -119,9 +119,9 @@ func (b Break) Validate() error { return checkSizes(b.Name, "") }
 
 // Apply implements quorate.Command.
 func (b Break) Apply(tx *quorate.Tx) (broken []Claim, err error) {
-	internal.BeginSpan(&tx.View)
-	defer internal.EndSpan(&tx.View)
-	internal.CheckOperation(&tx.View, "LEASE.RELEASE", true)
+	bridge.BeginSpan(&tx.View)
+	defer bridge.EndSpan(&tx.View)
+	bridge.CheckOperation(&tx.View, "LEASE.RELEASE", true)
 	if err := checkLock(&tx.View, b.Name); err != nil {
 		return nil, err
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // Reconcile renews a session like Renew, and compares what the caller has with what the cluster has. It returns the
@@ -24,15 +24,15 @@ type Reconcile struct {
 // reconcileOperation needs the right for LEASE.RENEW instead of its own, so that the rules of existing users apply to it.
 func reconcileOperation() quorate.Operation {
 	op := quorate.Write[Reconcile]("LEASE.RECONCILE", "Renew a session, release the claims that the caller no longer has, and return the tokens that it has lost.")
-	*internal.Container(&op) = true
+	*bridge.Container(&op) = true
 	return op
 }
 
 // Apply implements quorate.Command.
 func (r Reconcile) Apply(tx *quorate.Tx) (lost []uint64, err error) {
-	internal.BeginSpan(&tx.View)
-	defer internal.EndSpan(&tx.View)
-	internal.CheckOperation(&tx.View, "LEASE.RENEW", true)
+	bridge.BeginSpan(&tx.View)
+	defer bridge.EndSpan(&tx.View)
+	bridge.CheckOperation(&tx.View, "LEASE.RENEW", true)
 	s, err := ownSession(&tx.View, r.Session)
 	if err != nil {
 		return nil, err
@@ -77,7 +77,7 @@ func (r Reconcile) releaseUnlisted(tx *quorate.Tx, holder owner) (tokens []uint6
 		}
 	}
 	for _, key := range unlisted {
-		internal.CheckOperation(&tx.View, "LEASE.RELEASE", true)
+		bridge.CheckOperation(&tx.View, "LEASE.RELEASE", true)
 		c, _ := claims.Get(tx, key) // the release of an earlier claim may have granted it
 		releaseOnRequest(tx, holder, key, c)
 	}

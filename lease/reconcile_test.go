@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/lease"
@@ -264,7 +264,7 @@ func TestSession_WithMembersOfAnOlderRelease(t *testing.T) {
 					switch {
 					case call.Name == "LEASE.RECONCILE":
 						return refusal(ctx)
-					case call.Name == "LEASE.ACQUIRE" && len(internal.Raw(call).Args) > 6:
+					case call.Name == "LEASE.ACQUIRE" && len(bridge.Raw(call).Args) > 6:
 						return quorate.Errorf(quorate.CodeInvalid, "too many arguments")
 					}
 					return nil
@@ -290,7 +290,7 @@ func TestSession_OutlastsTheRestartOfTheOnlyUpgradedMember(t *testing.T) {
 			refusal := quorate.Errorf(quorate.CodeUnknownOperation, "no such operation")
 			switch {
 			case down.Load():
-				return internal.WithCause(refusal, engine.ErrMemberUnreached)
+				return bridge.WithCause(refusal, engine.ErrMemberUnreached)
 			case rolledBack.Load():
 				return refusal
 			}

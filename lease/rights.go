@@ -2,8 +2,8 @@ package lease
 
 import (
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // A user with a rule lock= may use only the locks that those rules name, and only its own sessions. For other users,
@@ -11,7 +11,7 @@ import (
 
 // checkLock refuses a lock that the user may not use.
 func checkLock(view *quorate.View, name string) error {
-	if user := internal.UserOf(view); !user.MayUseLock(name) {
+	if user := bridge.UserOf(view); !user.MayUseLock(name) {
 		return quorate.Errorf(quorate.CodeForbidden, "user %s has no permissions to use the lock %.64q", user.Name, name)
 	}
 	return nil
@@ -31,7 +31,7 @@ func callerAsOwner(view *quorate.View) owner {
 	if name := view.Caller(); name != "" {
 		return owner(name)
 	}
-	if internal.OriginOf(view).Login == "" {
+	if bridge.OriginOf(view).Login == "" {
 		return ownerProcess
 	}
 	return ownerDefault
@@ -55,7 +55,7 @@ func (o owner) isForcedBy(view *quorate.View) bool {
 
 // checkOwner refuses a session that the user may not use.
 func checkOwner(view *quorate.View, id ID, o owner) error {
-	if user := internal.UserOf(view); user.HasLockRules() && o != callerAsOwner(view) {
+	if user := bridge.UserOf(view); user.HasLockRules() && o != callerAsOwner(view) {
 		return quorate.Errorf(quorate.CodeForbidden, "user %s has no permissions to use session %d, because it is not that session's owner", user.Name, id)
 	}
 	return nil

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // ID identifies a session. No id is used twice.
@@ -63,8 +63,8 @@ func (o Open) Validate() error {
 
 // Apply implements quorate.Command.
 func (o Open) Apply(tx *quorate.Tx) (ID, error) {
-	internal.BeginSpan(&tx.View)
-	defer internal.EndSpan(&tx.View)
+	bridge.BeginSpan(&tx.View)
+	defer bridge.EndSpan(&tx.View)
 	return addSession(tx, session{TTL: o.TTL, Deadline: deadlineAfter(tx, o.TTL), Owner: callerAsOwner(&tx.View)}), nil
 }
 
@@ -77,8 +77,8 @@ type Renew struct {
 
 // Apply implements quorate.Command.
 func (r Renew) Apply(tx *quorate.Tx) (time.Duration, error) {
-	internal.BeginSpan(&tx.View)
-	defer internal.EndSpan(&tx.View)
+	bridge.BeginSpan(&tx.View)
+	defer bridge.EndSpan(&tx.View)
 	s, err := ownSession(&tx.View, r.Session)
 	if err != nil {
 		return 0, err

@@ -16,7 +16,7 @@ import (
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/client"
 	"github.com/quorate/quorate/httpapi"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/memnet"
@@ -143,13 +143,13 @@ func (s stuck) Execute(ctx context.Context, calls []quorate.Call) []quorate.Repl
 	for i := range calls {
 		if calls[i].Name == "LEASE.LIST" {
 			for _, step := range []int{64 << 10, 1 << 10, 1} {
-				for internal.Raw(&calls[i]).Memory.Grow(step) {
+				for bridge.Raw(&calls[i]).Memory.Grow(step) {
 				}
 			}
 			<-ctx.Done()
 		}
-		if !internal.HoldReply(&calls[i], &replies[i]) {
-			replies[i].Err = internal.ErrNoMemory
+		if !bridge.HoldReply(&calls[i], &replies[i]) {
+			replies[i].Err = bridge.ErrNoMemory
 		}
 	}
 	return replies

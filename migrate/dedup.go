@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -30,7 +30,7 @@ const (
 
 // once replays a call with an id, whose arguments have their old form.
 func (r *replayer) once(call *quorate.Call) error {
-	id, acked := []byte(call.ID), internal.Raw(call).AckedBelow
+	id, acked := []byte(call.ID), bridge.Raw(call).AckedBelow
 	name, number, numbered := session.ParseID(string(id))
 	record, known := r.batch.Get(storage.Replies, id)
 	if !known && numbered {
@@ -75,7 +75,7 @@ func (r *replayer) first(call *quorate.Call) ([]byte, error) {
 	if err != nil || result.refused {
 		return nil, err
 	}
-	sum := sha256.Sum256(entry.AppendCalls(nil, []quorate.Call{internal.NewCall(call.Name, internal.Raw(call).Args)}))
+	sum := sha256.Sum256(entry.AppendCalls(nil, []quorate.Call{bridge.NewCall(call.Name, bridge.Raw(call).Args)}))
 	head := append([]byte{replyVersion}, sum[:fingerprintBytes]...)
 	record := entry.AppendReply(slices.Clone(head), result.Reply)
 	switch {

@@ -17,7 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/migrate"
@@ -175,7 +175,7 @@ func (a archive) expectAnswers(t *testing.T, n *node.Node) {
 		check(t, json.Unmarshal(text, &l))
 		call, err := n.Service().ParseCall(l.Name, l.Args)
 		check(t, err)
-		call.ID, internal.Raw(&call).AckedBelow = l.ID, l.Acked
+		call.ID, bridge.Raw(&call).AckedBelow = l.ID, l.Acked
 		lines, calls = append(lines, l), append(calls, call)
 	}
 	for i, reply := range n.Execute(t.Context(), calls) {

@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/storage"
@@ -72,7 +72,7 @@ func (r *replayer) replay(at time.Duration, texts ...string) error {
 	var calls []quorate.Call
 	for _, text := range texts {
 		words := strings.Fields(text)
-		wire := internal.Wire{ID: quorate.CallID(strings.Trim(words[0], "-")), Name: words[1]}
+		wire := bridge.Wire{ID: quorate.CallID(strings.Trim(words[0], "-")), Name: words[1]}
 		if strings.Contains(words[0], "#") {
 			wire.AckedBelow = 1
 		}
@@ -96,7 +96,7 @@ func (r *replayer) expect(t *testing.T, length int64, at time.Duration, calls ..
 	if err := r.replay(at, calls...); err != nil {
 		t.Fatal(err)
 	}
-	got, err := kv.Length{Key: "k"}.Read(internal.NewView(kv.Service, r.view, engine.ApplyContext{Time: r.meta.Clock.Time}))
+	got, err := kv.Length{Key: "k"}.Read(bridge.NewView(kv.Service, r.view, engine.ApplyContext{Time: r.meta.Clock.Time}))
 	if got != length || err != nil {
 		t.Errorf("entry %d: the length is %d, %v; want %d", r.index, got, err, length)
 	}
@@ -182,7 +182,7 @@ func TestRowConverter_RawKeysThatLookLikeRows(t *testing.T) {
 	written := make(map[string]bool)
 	for key, value := range keys {
 		rows, err := c.convert([]byte(key), []byte(value))
-		if err != nil || string(rows[len(rows)-1].key) != internal.RawPrefix+key || string(rows[len(rows)-1].value) != value {
+		if err != nil || string(rows[len(rows)-1].key) != bridge.RawPrefix+key || string(rows[len(rows)-1].value) != value {
 			t.Fatalf("%q becomes %q, %v", key, rows, err)
 		}
 		if written[string(rows[0].key)] {

@@ -7,8 +7,8 @@ import (
 	"fmt"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/storage"
@@ -119,11 +119,11 @@ func (r *replayer) run(old *quorate.Call) (result, error) {
 	}
 	at := engine.ApplyContext{Revision: revisionOf(r.index, r.position), Time: r.meta.Clock.Time, NextExpiry: r.batch.ExpiryStats().NextExpiry, Replay: true}
 	r.state.revision = at.Revision
-	internal.ResetTx(&r.tx, r.service, &r.state, at)
+	bridge.ResetTx(&r.tx, r.service, &r.state, at)
 	if res.writes {
-		res.Value, res.Err = internal.Apply(op, &r.tx, internal.Raw(&call).Args)
+		res.Value, res.Err = bridge.Apply(op, &r.tx, bridge.Raw(&call).Args)
 	} else {
-		res.Value, res.Err = internal.Read(op, &r.tx.View, internal.Raw(&call).Args)
+		res.Value, res.Err = bridge.Read(op, &r.tx.View, bridge.Raw(&call).Args)
 	}
 	if r.state.err != nil {
 		return res, r.state.err
@@ -146,34 +146,34 @@ func (r *replayer) run(old *quorate.Call) (result, error) {
 
 // prepare returns an old call in today's form, and the operation that replays it.
 func (r *replayer) prepare(old *quorate.Call) (*quorate.Operation, quorate.Call, error) {
-	call := internal.NewCall(old.Name, nil)
-	op, ok := internal.Lookup(r.service, &call)
+	call := bridge.NewCall(old.Name, nil)
+	op, ok := bridge.Lookup(r.service, &call)
 	if !ok {
 		return nil, call, fmt.Errorf("service %s has no such operation", r.service.Name())
 	}
-	list, err := internal.ArgsOfFirstRelease(op, internal.Raw(old).Args)
+	list, err := bridge.ArgsOfFirstRelease(op, bridge.Raw(old).Args)
 	if err != nil {
 		return nil, call, err
 	}
-	internal.Raw(&call).Args = list
+	bridge.Raw(&call).Args = list
 	if err := r.checkArgs(op, call); err != nil {
 		return nil, call, err
 	}
-	if call, err = internal.Replayed(r.service, call, r.index, r.seed+uint64(r.position)); err != nil {
+	if call, err = bridge.Replayed(r.service, call, r.index, r.seed+uint64(r.position)); err != nil {
 		return nil, call, err
 	}
-	op, _ = internal.Lookup(r.service, &call)
+	op, _ = bridge.Lookup(r.service, &call)
 	return op, call, nil
 }
 
 // checkArgs returns an error if today's operation would refuse arguments while it runs. It does not validate a call:
 // that was done before the call entered the log. But a transaction validates its calls again.
 func (r *replayer) checkArgs(op *quorate.Operation, call quorate.Call) error {
-	list := internal.Raw(&call).Args
+	list := bridge.Raw(&call).Args
 	if op.Name() != args.TxnName {
-		internal.Bind(op, &call)
-		if internal.Signature(op).Newer(list) || call.Args() == nil {
-			return fmt.Errorf("its arguments are not %s", internal.Signature(op).Usage())
+		bridge.Bind(op, &call)
+		if bridge.Signature(op).Newer(list) || call.Args() == nil {
+			return fmt.Errorf("its arguments are not %s", bridge.Signature(op).Usage())
 		}
 		return nil
 	}
@@ -183,7 +183,7 @@ func (r *replayer) checkArgs(op *quorate.Operation, call quorate.Call) error {
 		calls = append(calls, condition.Call)
 	}
 	for i := 0; err == nil && i < len(calls); i++ {
-		_, err = internal.Check(r.service, internal.NewCall(calls[i].Name, calls[i].Args))
+		_, err = bridge.Check(r.service, bridge.NewCall(calls[i].Name, calls[i].Args))
 	}
 	return err
 }

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // In release v0.1.0 all keys of a service shared one space:
@@ -20,7 +20,7 @@ import (
 //	ff name 00 key          a row                         name 00 key, with the same row
 //	fe name 00 key          a counter, encoded as a row   the same
 //	"kv" 00 key             head, revision, payload       the same key, with a row of package kv
-//	any other               any                           a raw key, after internal.RawPrefix
+//	any other               any                           a raw key, after bridge.RawPrefix
 //
 // A raw key could have any bytes, so the value and the tables of the service also decide what a key is.
 
@@ -51,11 +51,11 @@ func newRowConverter(service *quorate.Service, renamed map[string]string) *rowCo
 // convert returns the rows of the new state for an old key. They share no memory with the arguments.
 func (c *rowConverter) convert(key, value []byte) ([]row, error) {
 	record, isKV := kvRow(key, value)
-	if isKV && internal.HasTable(c.service, "kv") {
+	if isKV && bridge.HasTable(c.service, "kv") {
 		return []row{{bytes.Clone(key), record}}, nil
 	}
 	value = bytes.Clone(value)
-	raw := row{append([]byte(internal.RawPrefix), key...), value}
+	raw := row{append([]byte(bridge.RawPrefix), key...), value}
 	if isKV {
 		// An operation may call those of package kv, or the key only looks like theirs. Both must find it.
 		return []row{{bytes.Clone(key), record}, raw}, nil
@@ -68,7 +68,7 @@ func (c *rowConverter) convert(key, value []byte) ([]row, error) {
 	if counters {
 		name = cmp.Or(c.renamed[name], name)
 	}
-	known := internal.HasTable(c.service, name)
+	known := bridge.HasTable(c.service, name)
 	if !known && (!utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) || isNumber(name, rest)) {
 		return []row{raw}, nil
 	}

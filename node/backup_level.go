@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/types/index"
 	"github.com/quorate/quorate/internal/types/schema"
@@ -58,12 +58,12 @@ func findLevel2(ctx context.Context, service *quorate.Service, state *storage.Vi
 			return fmt.Sprintf("the migrated table %q", name), nil
 		}
 	}
-	for database := 1; database < internal.DatabasesOf(service); database++ {
+	for database := 1; database < bridge.DatabasesOf(service); database++ {
 		if !(index.ID{Table: acl.KeyTableOf(database)}).TableIsEmpty(state) {
 			return fmt.Sprintf("keys in database %d", database), nil
 		}
 	}
-	for _, collector := range internal.Collectors(service) {
+	for _, collector := range bridge.Collectors(service) {
 		if found, err := hasStream(ctx, collector, state); found || err != nil {
 			return "a stream", err
 		}
@@ -73,7 +73,7 @@ func findLevel2(ctx context.Context, service *quorate.Service, state *storage.Vi
 
 // hasStream reports whether a key of database 0 holds a stream. Streams have no index, so it may read all keys. It
 // pauses as the backup does.
-func hasStream(ctx context.Context, collector internal.Collector, state *storage.View) (bool, error) {
+func hasStream(ctx context.Context, collector bridge.Collector, state *storage.View) (bool, error) {
 	began := time.Now()
 	for _, row := range state.Scan([]byte(acl.KeyTable+"\x00"), []byte(acl.KeyTable+"\x01")) {
 		if ctx.Err() != nil {

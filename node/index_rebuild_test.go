@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/types/index"
 	"github.com/quorate/quorate/node"
 )
@@ -26,7 +26,7 @@ type phonebook struct {
 var phonebooks sync.Map
 
 func phonebookOf(view *quorate.View) *phonebook {
-	p, _ := phonebooks.Load(internal.ServiceOf(view))
+	p, _ := phonebooks.Load(bridge.ServiceOf(view))
 	return p.(*phonebook)
 }
 
@@ -173,7 +173,7 @@ func lookUpAtRandom(t *testing.T, n *node.Node, seed uint64, ready bool) string 
 	}
 	var answers []string
 	err := n.Update(t.Context(), func(tx *quorate.Tx) error {
-		if state, _ := internal.StateOf(tx); !ready {
+		if state, _ := bridge.StateOf(tx); !ready {
 			state.Delete(index.ID{Table: "citizens", Name: "city"}.ReadyKey())
 			state.Delete(index.ID{Table: "citizens", Name: "email"}.ReadyKey())
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/index"
@@ -236,7 +236,7 @@ func (c censusCluster) audit(i int) error {
 func (c censusCluster) indexKeys(i int) (count int) {
 	c.t.Helper()
 	c.must(c.nodes[i].View(c.t.Context(), func(view *quorate.View) error {
-		for range internal.ReadStateOf(view).Scan([]byte(index.Prefix), []byte(index.Prefix+"\xff")) {
+		for range bridge.ReadStateOf(view).Scan([]byte(index.Prefix), []byte(index.Prefix+"\xff")) {
 			count++
 		}
 		return nil
@@ -354,7 +354,7 @@ func TestIndex_NotReady_CallsWait(t *testing.T) {
 		count, err := emailRelease.Call(Population{"city0"})
 		c.must(err)
 		inTxn := func(txn args.Txn) func(*node.Node) error {
-			call, err := internal.TxnCall(txn)
+			call, err := bridge.TxnCall(txn)
 			c.must(err)
 			call.ID = quorate.CallID(fmt.Sprint(txn.Each))
 			return func(n *node.Node) error { return n.Execute(t.Context(), []quorate.Call{call})[0].Err }
@@ -364,8 +364,8 @@ func TestIndex_NotReady_CallsWait(t *testing.T) {
 			func(n *node.Node) error {
 				return n.Update(t.Context(), func(tx *quorate.Tx) error { _, err := Population{"city0"}.Read(&tx.View); return err })
 			},
-			inTxn(args.Txn{Each: true, Then: []args.Call{internal.InTxn(count)}}),
-			inTxn(args.Txn{If: []args.Condition{{Call: internal.InTxn(count), Fails: "not_found"}}}),
+			inTxn(args.Txn{Each: true, Then: []args.Call{bridge.InTxn(count)}}),
+			inTxn(args.Txn{If: []args.Condition{{Call: bridge.InTxn(count), Fails: "not_found"}}}),
 		}
 		for _, call := range calls {
 			c.mustFail(call(c.nodes[c.leader()]), quorate.CodeUnavailable, "index city is being filled")

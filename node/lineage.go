@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // Ancestor is a cluster from which a new cluster was restored or recovered. The new cluster has its own id, so
@@ -33,13 +33,13 @@ const lineageMax = 16
 func (n *Node) Lineage() []Ancestor { return slices.Clone(n.dir.identity().Lineage) }
 
 // descentFunc has an unexported name, so that a Node can embed it.
-type descentFunc = internal.DescentFunc
+type descentFunc = bridge.DescentFunc
 
 // currentDescent returns what package respapi tells clients, so that they follow a restored cluster.
-func (n *Node) currentDescent() internal.Descent {
+func (n *Node) currentDescent() bridge.Descent {
 	id := n.dir.identity()
 	// Indexes and revisions of a history begin at the same number, and a node that has just joined has no state.
-	d := internal.Descent{Revision: max(n.replica.Status().State.Revision, id.Since)}
+	d := bridge.Descent{Revision: max(n.replica.Status().State.Revision, id.Since)}
 	for _, a := range id.Lineage {
 		d.Ancestors = append(d.Ancestors, a.Cluster)
 		if a.Rows {

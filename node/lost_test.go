@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
@@ -138,7 +138,7 @@ func TestForward_CallThatEndsItsLeader_IsNotSentToAThird(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		internal.Raw(&call).Once = false
+		bridge.Raw(&call).Once = false
 		executing.Store(0)
 		var calling sync.WaitGroup
 		calling.Go(func() {

@@ -26,8 +26,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/replication/replica"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -137,7 +137,7 @@ func start(service *quorate.Service, config Config) (*Node, error) {
 		}
 	}
 	config.Log = config.Log.With("node", string(dir.identity().Node))
-	for _, warning := range internal.HiddenFields(service) {
+	for _, warning := range bridge.HiddenFields(service) {
 		config.Log.Warn("a field is not stored", "error", warning)
 	}
 	n := &Node{service: service, config: config, dir: dir, wrongCluster: newWrongCluster(config, dir), opened: make(chan struct{}), done: make(chan struct{})}
@@ -385,7 +385,7 @@ func (n *Node) Service() *quorate.Service { return n.service }
 // takes at most about 5 s if ctx has no deadline, and at most 30 minutes if it has one.
 func (n *Node) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	if err := n.exchange.rival.Load(); err != nil {
-		return internal.WithOldFields(slices.Repeat([]quorate.Reply{{Err: err}}, len(calls)))
+		return bridge.WithOldFields(slices.Repeat([]quorate.Reply{{Err: err}}, len(calls)))
 	}
 	replies := n.replica.Execute(ctx, calls)
 	for i := range replies {

@@ -15,7 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
@@ -121,7 +121,7 @@ func TestExecute_AppliesCallsInOrder(t *testing.T) {
 			key := kv.Key(fmt.Sprintf("key%d", i))
 			calls := mustCalls(t, kv.Get{Key: key}, kv.Put{Key: key, Value: values.Int(5)}, kv.Get{Key: key},
 				kv.Put{Key: "key", Value: values.Int(1)}, kv.Inc{Key: key, By: new(int64(2))}, kv.Get{Key: key}, kv.Delete{Key: key}, kv.Get{Key: key})
-			calls[3] = internal.Wire{Name: "PUT", Args: [][]byte{{}, []byte("1")}}.Call() // without a key
+			calls[3] = bridge.Wire{Name: "PUT", Args: [][]byte{{}, []byte("1")}}.Call() // without a key
 			replies := c.nodes[i].Execute(t.Context(), calls)
 			got := make([]string, len(replies))
 			for p, r := range replies {

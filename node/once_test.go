@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
@@ -29,7 +29,7 @@ func unrepeated(t *testing.T, operations ...any) []quorate.Call {
 	t.Helper()
 	calls := mustCalls(t, operations...)
 	for i := range calls {
-		internal.Raw(&calls[i]).Once = false
+		bridge.Raw(&calls[i]).Once = false
 	}
 	return calls
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
@@ -86,7 +86,7 @@ func TestExecute_CommandNeverReturns(t *testing.T) {
 			calls.Go(func() {
 				// No call ID: a call with one is retried if the leader changes meanwhile.
 				call := mustCallsOf(t, c.service, stray{Look: look})[0]
-				internal.Raw(&call).Once = false
+				bridge.Raw(&call).Once = false
 				err := c.nodes[c.follower()].Execute(t.Context(), []quorate.Call{call})[0].Err
 				if quorate.CodeOf(err) != quorate.CodeTooSlow || quorate.OutcomeUnknown(err) {
 					t.Errorf("err = %v, want too_slow", err)

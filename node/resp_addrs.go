@@ -3,11 +3,11 @@ package node
 import (
 	"slices"
 
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // The servers find these methods at run time.
-var _ internal.Member = (*Node)(nil)
+var _ bridge.Member = (*Node)(nil)
 
 // RESPAddrs returns Config.RESP of all members that have it, voters first; none until the node knows
 // them. Package respapi reports them to clients, which must learn of a new member before the last member

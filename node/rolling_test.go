@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/node"
 )
@@ -43,13 +43,13 @@ func (r *rolling) until(random *rand.Rand, call quorate.Call) (reply quorate.Rep
 			// A node with the older program refuses operations and arguments that it does not know.
 			unready := []quorate.Code{quorate.CodeUnavailable, quorate.CodeUnknownOperation, quorate.CodeInvalid}
 			if !slices.Contains(unready, quorate.CodeOf(reply.Err)) {
-				r.c.t.Errorf("%s %q returned %v", call.Name, internal.Raw(&call).Args, reply.Err)
+				r.c.t.Errorf("%s %q returned %v", call.Name, bridge.Raw(&call).Args, reply.Err)
 				return reply
 			}
 		}
 		time.Sleep(time.Duration(1+random.IntN(20)) * time.Millisecond)
 	}
-	r.c.t.Errorf("%s %q got no reply within a minute: %v", call.Name, internal.Raw(&call).Args, reply.Err)
+	r.c.t.Errorf("%s %q got no reply within a minute: %v", call.Name, bridge.Raw(&call).Args, reply.Err)
 	return reply
 }
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/replica"
@@ -47,7 +47,7 @@ func ExportRows(service *quorate.Service, config Config, backup io.Reader, w io.
 			if err := header.Encode(rowsHeader{headerRevision(info.Revision), lineage, usersOf(view)}); err != nil {
 				return err
 			}
-			return internal.ExportRows(view, func(line []byte) error {
+			return bridge.ExportRows(view, func(line []byte) error {
 				_, err := out.Write(line)
 				return err
 			})
@@ -142,7 +142,7 @@ func loadRows(r *replica.Replica, from io.Reader) (loaded loadedRows, err error)
 			if line == nil || err != nil {
 				return false, err
 			}
-			switch err := internal.ImportRow(tx, line); {
+			switch err := bridge.ImportRow(tx, line); {
 			case err == nil:
 				loaded.count++
 			case errors.Is(err, engine.ErrExpired):

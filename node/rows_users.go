@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // userRules is the users in exported rows. It has the rules of each name, as ACL LIST shows them:
@@ -20,7 +20,7 @@ type userRules map[string]string
 // usersOf returns the users of a state with their stored rules, also those that this release does not know.
 func usersOf(view *quorate.View) userRules {
 	users, prefix := make(userRules), acl.Key("")
-	for key, rules := range internal.ReadStateOf(view).Scan(prefix, acl.Key("\xff")) {
+	for key, rules := range bridge.ReadStateOf(view).Scan(prefix, acl.Key("\xff")) {
 		users[string(key[len(prefix):])] = string(rules)
 	}
 	return users
@@ -55,7 +55,7 @@ func checkUser(name string, rules []string) error {
 
 // store adds the users to a state.
 func (u userRules) store(tx *quorate.Tx) {
-	state, _ := internal.StateOf(tx)
+	state, _ := bridge.StateOf(tx)
 	for _, name := range slices.Sorted(maps.Keys(u)) {
 		state.Set(acl.Key(name), []byte(strings.Join(strings.Fields(u[name]), " ")))
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/internal/types/schema"
 	"github.com/quorate/quorate/node"
@@ -193,7 +193,7 @@ func TestDrop_DeletesTheTableForGood(t *testing.T) {
 		c.awaitMigrated(0)
 		c.mustShow(0, "[]")
 		c.must(c.nodes[0].View(t.Context(), func(view *quorate.View) error {
-			for name := range schema.StoredTables(internal.ReadStateOf(view)) {
+			for name := range schema.StoredTables(bridge.ReadStateOf(view)) {
 				t.Errorf("table %s has rows", name)
 			}
 			return nil

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // shelf holds the counters of both versions.
@@ -67,7 +67,7 @@ func shopCall(line string) quorate.Call {
 	words := strings.Fields(line)
 	call := quorate.Call{Name: words[0]}
 	for _, word := range words[1:] {
-		internal.Raw(&call).Args = append(internal.Raw(&call).Args, []byte(word))
+		bridge.Raw(&call).Args = append(bridge.Raw(&call).Args, []byte(word))
 	}
 	return call
 }

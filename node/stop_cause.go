@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 var errClosing = quorate.Errorf(quorate.CodeUnavailable, "the node is closing")
@@ -27,5 +27,5 @@ func (n *Node) withStopCause(err error) error {
 	} else {
 		explained.Message += "; " + n.stopped().Error()
 	}
-	return internal.WithCause(&explained, errors.Join(err, cause))
+	return bridge.WithCause(&explained, errors.Join(err, cause))
 }

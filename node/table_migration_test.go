@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -238,7 +238,7 @@ func TestMigration_LateUpdateOfTheOldRelease(t *testing.T) {
 		old, runs := c.nodes[2], 0
 		// This connects the old node to the leader, so that its next transaction is sent in spite of the cut.
 		c.must(old.Update(t.Context(), func(tx *quorate.Tx) error {
-			state, _ := internal.StateOf(tx)
+			state, _ := bridge.StateOf(tx)
 			state.Delete([]byte("no table\x00key"))
 			return nil
 		}))

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
@@ -105,7 +105,7 @@ func TestSpace_WhileReclaiming_TheClientRetries(t *testing.T) {
 			}
 			frame := new(engine.ReplyBudget)
 			frame.Init(48*mib, 1, nil)
-			internal.Raw(&call).Budget = frame
+			bridge.Raw(&call).Budget = frame
 			began := time.Now()
 			reply := c.nodes[through].Execute(t.Context(), []quorate.Call{call})[0]
 			if took := time.Since(began); quorate.CodeOf(reply.Err) != quorate.CodeUnavailable || took > 500*time.Millisecond {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // answerChecker compares the answers of a cluster with each other. Each names a revision of the
@@ -123,10 +123,10 @@ func isResult(reply quorate.Reply) bool {
 	case quorate.CodeIDReused, quorate.CodeOverloaded, quorate.CodeTooLarge:
 		return false
 	}
-	return reply.Revision > 0 && !internal.OutcomeUnknown(reply.Err)
+	return reply.Revision > 0 && !bridge.OutcomeUnknown(reply.Err)
 }
 
 // describe returns the name of a call and the beginning of each argument.
 func describe(call quorate.Call) string {
-	return fmt.Sprintf("%s %.40q", call.Name, internal.Raw(&call).Args)
+	return fmt.Sprintf("%s %.40q", call.Name, bridge.Raw(&call).Args)
 }

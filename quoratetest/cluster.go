@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/node"
 )
@@ -194,12 +194,12 @@ func (c *Cluster) check(n *Node, service *quorate.Service, calls []quorate.Call,
 		c.t.Errorf("%s gave %d replies to %d calls", n.Name(), len(replies), len(calls))
 		return
 	}
-	if internal.IsWatch(service, calls) {
+	if bridge.IsWatch(service, calls) {
 		return // a page may be of an earlier revision than other answers
 	}
 	stale := !anyWrites(service, calls) && !slices.ContainsFunc(calls, func(call quorate.Call) bool { return call.StaleMax == 0 })
 	for i, call := range calls {
-		op, ok := internal.Lookup(service, &call)
+		op, ok := bridge.Lookup(service, &call)
 		if !ok {
 			continue
 		}

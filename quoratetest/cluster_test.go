@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/quoratetest"
 )
@@ -27,11 +27,11 @@ func mustCall(t testing.TB, operation any) quorate.Call {
 // mustTxn returns a transaction of commands and queries.
 func mustTxn(t testing.TB, operations ...any) quorate.Call {
 	t.Helper()
-	var txn internal.Txn
+	var txn bridge.Txn
 	for _, operation := range operations {
-		txn.Then = append(txn.Then, internal.InTxn(mustCall(t, operation)))
+		txn.Then = append(txn.Then, bridge.InTxn(mustCall(t, operation)))
 	}
-	call, err := internal.TxnCall(txn)
+	call, err := bridge.TxnCall(txn)
 	if err != nil {
 		t.Fatal(err)
 	}

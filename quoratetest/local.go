@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/state/feed"
@@ -56,22 +56,22 @@ func NewLocal(t testing.TB, service *quorate.Service) *Local {
 
 // Execute implements quorate.Executor.
 func (c *Local) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
-	calls = internal.ResolveCalls(c.service, calls)
+	calls = bridge.ResolveCalls(c.service, calls)
 	replies := make([]quorate.Reply, len(calls))
 	write := anyWrites(c.service, calls)
 	if write && c.machine.Guard().Reenters() {
 		return slices.Repeat([]quorate.Reply{{Err: usercode.ErrReentry}}, len(calls))
 	}
 	for i, call := range c.machine.Guard().Validate(c.service, calls) {
-		op, err := internal.Check(c.service, call)
+		op, err := bridge.Check(c.service, call)
 		switch {
 		case err != nil:
 			replies[i] = c.recall(&call, err)
 		case ctx.Err() != nil:
 			replies[i].Err = contextErr(ctx)
-		case internal.IsWatch(c.service, calls):
+		case bridge.IsWatch(c.service, calls):
 			replies[i] = c.feed.Execute(ctx, &call)
-		case internal.Waits(calls):
+		case bridge.Waits(calls):
 			call.Name = op.Name()
 			replies[i] = c.wait(ctx, call)
 		case write:
@@ -81,13 +81,13 @@ func (c *Local) Execute(ctx context.Context, calls []quorate.Call) []quorate.Rep
 			replies[i] = c.machine.Read([]quorate.Call{call}, 0)[0]
 		}
 	}
-	return internal.WithOldFields(internal.WithTypes(c.service, calls, replies))
+	return bridge.WithOldFields(bridge.WithTypes(c.service, calls, replies))
 }
 
 // recall returns the cached reply of a refused call, or else its error.
 func (c *Local) recall(call *quorate.Call, refusal error) quorate.Reply {
 	reply := quorate.Reply{Err: refusal}
-	if !internal.Recallable(c.service, call) {
+	if !bridge.Recallable(c.service, call) {
 		return reply
 	}
 	c.lock <- struct{}{} // an earlier attempt may be running
@@ -102,7 +102,7 @@ func (c *Local) recall(call *quorate.Call, refusal error) quorate.Reply {
 // it.
 func anyWrites(service *quorate.Service, calls []quorate.Call) bool {
 	for _, call := range calls {
-		if op, ok := internal.Lookup(service, &call); ok && op.Writes() {
+		if op, ok := bridge.Lookup(service, &call); ok && op.Writes() {
 			return true
 		}
 	}
@@ -112,7 +112,7 @@ func anyWrites(service *quorate.Service, calls []quorate.Call) bool {
 // wait answers a call that may wait.
 func (c *Local) wait(ctx context.Context, call quorate.Call) quorate.Reply {
 	room := c.machine.Room()
-	over := time.NewTimer(internal.Raw(&call).Wait.Since(ctx, time.Now()).Max)
+	over := time.NewTimer(bridge.Raw(&call).Wait.Since(ctx, time.Now()).Max)
 	defer over.Stop()
 	canceled := func() error {
 		if ctx.Err() == nil {
@@ -180,8 +180,8 @@ func (c *Local) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error
 		return c.updateOnce(ctx, once, fn)
 	}
 	failed := make(chan error, 1) // buffered: fn may return after its call timed out
-	call := internal.Function(c.service, func(tx *quorate.Tx) error {
-		err := internal.RunTx(tx, fn)
+	call := bridge.Function(c.service, func(tx *quorate.Tx) error {
+		err := bridge.RunTx(tx, fn)
 		failed <- err
 		return err
 	})
@@ -197,8 +197,8 @@ func (c *Local) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error
 
 // updateOnce is Update for quorate.UpdateOnce.
 func (c *Local) updateOnce(ctx context.Context, once *engine.Once, fn func(tx *quorate.Tx) error) error {
-	call := internal.FunctionWithResult(c.service, func(tx *quorate.Tx) (quorate.Value, error) {
-		err := internal.RunTx(tx, fn)
+	call := bridge.FunctionWithResult(c.service, func(tx *quorate.Tx) (quorate.Value, error) {
+		err := bridge.RunTx(tx, fn)
 		return once.Produced, err
 	})
 	call.ID, call.Caller = quorate.CallID(once.ID), quorate.CallerOf(ctx)
@@ -209,7 +209,7 @@ func (c *Local) updateOnce(ctx context.Context, once *engine.Once, fn func(tx *q
 
 // contextErr returns the error of a call whose context had ended before.
 func contextErr(ctx context.Context) error {
-	return internal.WithCause(quorate.Errorf(quorate.CodeUnavailable, "not tried: %v", ctx.Err()), internal.ContextError(ctx))
+	return bridge.WithCause(quorate.Errorf(quorate.CodeUnavailable, "not tried: %v", ctx.Err()), bridge.ContextError(ctx))
 }
 
 // View implements quorate.DB.
@@ -228,7 +228,7 @@ var _ quorate.DB = (*Local)(nil)
 func (c *Local) Advance(d time.Duration) {
 	now := func() logtime.Time { return c.machine.Meta().Clock.Time }
 	end := now().Add(max(d, 0))
-	for hasTriggers := len(internal.Triggers(c.service)) > 0; hasTriggers && !c.t.Failed(); {
+	for hasTriggers := len(bridge.Triggers(c.service)) > 0; hasTriggers && !c.t.Failed(); {
 		stop := min(cmp.Or(c.machine.NextExpiry(), end), cmp.Or(c.machine.Room().Due(), end))
 		if stop >= end {
 			break

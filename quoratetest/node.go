@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/node"
@@ -83,15 +83,15 @@ func (n *Node) exclusive(do func()) {
 // Execute implements quorate.Executor.
 func (n *Node) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	c := n.cluster
-	calls = internal.ResolveCalls(n.Service(), calls)
+	calls = bridge.ResolveCalls(n.Service(), calls)
 	l, err := n.serving(ctx)
 	if err != nil {
-		return internal.Interrupted(ctx, refused(calls, false, "%v", err))
+		return bridge.Interrupted(ctx, refused(calls, false, "%v", err))
 	}
 	when := c.answers.begin()
 	replies := l.node.Execute(ctx, calls)
 	if err := n.unheard(ctx, l); err != nil {
-		return internal.Interrupted(ctx, refused(calls, c.unknown(l, calls), "%v", err))
+		return bridge.Interrupted(ctx, refused(calls, c.unknown(l, calls), "%v", err))
 	}
 	c.check(n, l.service, calls, replies, when)
 	return replies
@@ -121,7 +121,7 @@ func (n *Node) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error 
 	if silent := n.unheard(ctx, l); silent != nil {
 		lost := quorate.Errorf(quorate.CodeUnavailable, "%w", silent)
 		lost.OutcomeUnknown = true
-		return internal.WithOutcome(lost)
+		return bridge.WithOutcome(lost)
 	}
 	return err
 }
@@ -156,7 +156,7 @@ func refused(calls []quorate.Call, unknown bool, format string, args ...any) []q
 	for i := range replies {
 		replies[i].Err = &quorate.Error{Code: quorate.CodeUnavailable, OutcomeUnknown: unknown, Message: fmt.Sprintf(format, args...)}
 	}
-	return internal.WithOldFields(replies)
+	return bridge.WithOldFields(replies)
 }
 
 // start starts the node unless it runs, with the newest release if its own is outdated. n.lock must

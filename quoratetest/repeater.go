@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 )
 
@@ -27,7 +27,7 @@ type repeater struct {
 
 func newRepeater(t testing.TB, service *quorate.Service, seed uint64) *repeater {
 	t.Helper()
-	state, at := internal.StateOf(NewTx(t, service))
+	state, at := bridge.StateOf(NewTx(t, service))
 	return &repeater{State: state, service: service, at: at, seed: seed}
 }
 
@@ -35,7 +35,7 @@ func newRepeater(t testing.TB, service *quorate.Service, seed uint64) *repeater 
 // first run sets it. The state keeps the writes of the last run, unless the call failed.
 func (r *repeater) repeat(call quorate.Call, runs int, want *[]string) error {
 	r.at.Revision++
-	call, err := internal.Replayed(r.service, call, r.at.Revision, r.seed)
+	call, err := bridge.Replayed(r.service, call, r.at.Revision, r.seed)
 	if err != nil {
 		return err
 	}
@@ -59,13 +59,13 @@ func (r *repeater) repeat(call quorate.Call, runs int, want *[]string) error {
 
 func (r *repeater) run(call *quorate.Call) (failed bool) {
 	r.effects = nil
-	op, _ := internal.Lookup(r.service, call)
+	op, _ := bridge.Lookup(r.service, call)
 	var value quorate.Value
 	var err error
 	if op.Writes() {
-		value, err = internal.Apply(op, internal.NewTx(r.service, r, r.at), internal.Raw(call).Args)
+		value, err = bridge.Apply(op, bridge.NewTx(r.service, r, r.at), bridge.Raw(call).Args)
 	} else {
-		value, err = internal.Read(op, internal.NewView(r.service, r, r.at), internal.Raw(call).Args)
+		value, err = bridge.Read(op, bridge.NewView(r.service, r, r.at), bridge.Raw(call).Args)
 	}
 	if err != nil {
 		r.record("failed with %s: %v", quorate.CodeOf(err), err)

@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/types/shape"
 	"github.com/quorate/quorate/lease"
 )
@@ -49,8 +49,8 @@ func CheckSchema(t testing.TB, service *quorate.Service, path string) {
 		t.Errorf("%s is %q: set it to update, or unset it", schemaVariable, mode)
 		return
 	}
-	own := schemaFile{Format: schemaFormat, Service: service.Name(), Schema: *internal.Schema(service).WithSource()}
-	problems := slices.Clone(internal.HiddenFields(service))
+	own := schemaFile{Format: schemaFormat, Service: service.Name(), Schema: *bridge.Schema(service).WithSource()}
+	problems := slices.Clone(bridge.HiddenFields(service))
 	if len(own.Tables) == 0 {
 		problems = append(problems, "it lists no tables, so their types are unknown: list them in quorate.Define")
 	}
@@ -93,7 +93,7 @@ func (f schemaFile) compare(service *quorate.Service, path string) (outdated str
 	if f.Service != service.Name() {
 		return "", fmt.Errorf("%s is the schema of the service %q, whose data no other service can open: restore that name, or give each service its own file", path, f.Service)
 	}
-	declared, hasSource := internal.Schema(service), f.Format > 1
+	declared, hasSource := bridge.Schema(service), f.Format > 1
 	own := declared.WithSource()
 	release := schemaFile{Schema: *declared}
 	if hasSource {
@@ -129,7 +129,7 @@ func (f *schemaFile) adoptLease(release schemaFile) {
 		return
 	}
 	f.Tables, f.Operations = maps.Clone(f.Tables), maps.Clone(f.Operations)
-	parts := internal.Schema(lease.Service)
+	parts := bridge.Schema(lease.Service)
 	for name := range parts.Tables {
 		f.Tables[name] = release.Tables[name]
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/internal/test/wallets"
 	"github.com/quorate/quorate/quoratetest"
@@ -102,7 +102,7 @@ func TestCheckSchema_FirstFormat_StillRefusesChanges(t *testing.T) {
 // wrote the file.
 func TestShapes_AreAsReleased(t *testing.T) {
 	newSchema(t, kinds)
-	got, err := json.Marshal(internal.Schema(kinds))
+	got, err := json.Marshal(bridge.Schema(kinds))
 	if want := (schemaAt{t, "testdata/kinds-shapes.json"}).content(); err != nil || string(got) != strings.TrimSpace(want) {
 		t.Errorf("got %s, %v\nwant %s", got, err, want)
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/types/index"
@@ -35,8 +35,8 @@ func NewTx(t testing.TB, service *quorate.Service) *quorate.Tx {
 		mustClose(t, s.Close())
 	})
 	state := storage.DataState{Batch: view.Begin()}
-	index.Reconcile(state, internal.Indexes(service))
-	return internal.NewTx(service, state, engine.ApplyContext{Revision: 1, Time: 1, Offset: offset})
+	index.Reconcile(state, bridge.Indexes(service))
+	return bridge.NewTx(service, state, engine.ApplyContext{Revision: 1, Time: 1, Offset: offset})
 }
 
 func openStore(t testing.TB) *storage.Store {

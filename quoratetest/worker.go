@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 const (
@@ -51,7 +51,7 @@ func (c *worker) callOnce() {
 	made := c.trial.generator(c.random)
 	release := c.trial.releaseOf(made)
 	call := generatedCall(c.recorder, release, made)
-	op, _ := internal.Lookup(release, &call)
+	op, _ := bridge.Lookup(release, &call)
 	o := &operation{
 		caller: c.number, call: made, text: describe(call),
 		part: c.trial.model.part(made), writes: op.Writes(),
@@ -73,7 +73,7 @@ func (c *worker) callOnce() {
 		case isResult(reply):
 			c.history.finish(o, reply, true)
 			return
-		case internal.OutcomeUnknown(reply.Err):
+		case bridge.OutcomeUnknown(reply.Err):
 			unknown = true
 		case !unknown:
 			// No attempt was applied.
@@ -99,7 +99,7 @@ func generatedCall(t testing.TB, service *quorate.Service, operation any) quorat
 		t.Fatalf("the generator returned %#v: %v", operation, err)
 	}
 	// Some calls must stay without an id, so that their outcome may stay unknown.
-	internal.Raw(&call).Once = false
+	bridge.Raw(&call).Once = false
 	return call
 }
 

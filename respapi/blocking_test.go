@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/respapi"
 )
@@ -31,7 +31,7 @@ func TestBlocked_ClosedConnectionTakesNothing(t *testing.T) {
 		},
 		"while the pop waits for a leader": func(a *ailing, _, other *talker) {
 			a.fail("fails", "fails")
-			a.Executor.Execute(context.Background(), []quorate.Call{internal.NewCall("PUT", [][]byte{[]byte("job"), []byte("1")})})
+			a.Executor.Execute(context.Background(), []quorate.Call{bridge.NewCall("PUT", [][]byte{[]byte("job"), []byte("1")})})
 			time.Sleep(time.Second)
 		},
 	} {

@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // noDatabase is the database of a connection after SELECT has refused a number. Some clients ignore the error, and
@@ -55,12 +55,12 @@ func (c *conn) checkLevel() error {
 		return nil
 	}
 	probe := func(call quorate.Call) error { return c.execute([]quorate.Call{call})[0].Err }
-	err := probe(internal.DatabaseProbe(localStaleMax))
-	if internal.LacksDatabases(err) { // this node may be behind
-		err = probe(internal.DatabaseProbe(0))
+	err := probe(bridge.DatabaseProbe(localStaleMax))
+	if bridge.LacksDatabases(err) { // this node may be behind
+		err = probe(bridge.DatabaseProbe(0))
 	}
-	if internal.LacksDatabases(err) {
-		return internal.ErrDatabaseLevel
+	if bridge.LacksDatabases(err) {
+		return bridge.ErrDatabaseLevel
 	}
 	if err == nil || quorate.CodeOf(err) == quorate.CodeForbidden {
 		c.server.hasLevel.Store(true)
@@ -94,6 +94,6 @@ func keyInDatabase(database int, key []byte) []byte { return append([]byte{byte(
 // watchCall returns the query of Table.Watch for a result of keyInDatabase.
 func (s *Server) watchCall(name string) quorate.Call {
 	call := s.config.Table.Watch([]byte(name[1:]))
-	internal.Raw(&call).Database = int(name[0])
+	bridge.Raw(&call).Database = int(name[0])
 	return call
 }

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/memnet"
@@ -92,8 +92,8 @@ func (firstLevel) Service() *quorate.Service { return redis.Service }
 func (f firstLevel) Execute(_ context.Context, calls []quorate.Call) []quorate.Reply {
 	replies := make([]quorate.Reply, len(calls))
 	for i, call := range calls {
-		tx := internal.NewTx(redis.Service, f.state, engine.ApplyContext{Revision: 1, Level: level.First})
-		replies[i].Value, replies[i].Err = internal.CallInTx(tx, call)
+		tx := bridge.NewTx(redis.Service, f.state, engine.ApplyContext{Revision: 1, Level: level.First})
+		replies[i].Value, replies[i].Err = bridge.CallInTx(tx, call)
 	}
 	return replies
 }

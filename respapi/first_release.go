@@ -2,7 +2,7 @@ package respapi
 
 import (
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
 )
@@ -45,13 +45,13 @@ func (c *conn) translateFrame(f *frame) {
 	f.old = new(oldFrame)
 	valid := f.calls[:0]
 	for i, call := range f.calls {
-		if op, ok := internal.Lookup(c.server.config.Service, &call); ok {
-			args, err := internal.ArgsOfFirstRelease(op, internal.Raw(&call).Args)
+		if op, ok := bridge.Lookup(c.server.config.Service, &call); ok {
+			args, err := bridge.ArgsOfFirstRelease(op, bridge.Raw(&call).Args)
 			if err != nil {
 				f.old.invalid.Add(i, err)
 				continue
 			}
-			internal.Raw(&call).Args = args
+			bridge.Raw(&call).Args = args
 		}
 		valid = append(valid, call)
 	}
@@ -61,7 +61,7 @@ func (c *conn) translateFrame(f *frame) {
 // translateResults gives an old frame a reply for each call that the client sent, with its result in the old form.
 func (s *Server) translateResults(f *frame) {
 	for i := range f.replies {
-		f.replies[i].Value = internal.FirstReleaseResult(s.config.Service, &f.calls[i], f.replies[i].Value)
+		f.replies[i].Value = bridge.FirstReleaseResult(s.config.Service, &f.calls[i], f.replies[i].Value)
 	}
 	f.replies = f.old.invalid.Merge(f.replies)
 }
@@ -70,6 +70,6 @@ func (s *Server) translateResults(f *frame) {
 // clients accept beyond frameReplyBytesMax: each has less than 256 bytes.
 func (s *Server) appendOldReplies(dst []byte, f *frame) []byte {
 	return entry.AppendFirstReleaseReplies(dst, f.replies, func(reply quorate.Reply) string {
-		return internal.FirstReleaseLeader(s.member.Member, reply)
+		return bridge.FirstReleaseLeader(s.member.Member, reply)
 	})
 }

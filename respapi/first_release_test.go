@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -151,7 +151,7 @@ func TestFirstRelease_ErrorsOfNode(t *testing.T) {
 // Only a frame without calls, before QUORATE CLUSTER and all other frames, is the greeting of v0.1.0.
 func TestFirstRelease_LaterClientsGetTheCurrentForm(t *testing.T) {
 	_, address := mustServe(t, respapi.Config{Executor: failing})
-	stale := frameOf(internal.Wire{Name: "too_stale"}.Call())
+	stale := frameOf(bridge.Wire{Name: "too_stale"}.Call())
 	for i, before := range [][][]byte{nil, {callBytes("QUORATE", "CLUSTER"), frameOf()}, {stale, frameOf()}} {
 		c := mustDial(t, address)
 		for _, command := range before {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/respapi"
@@ -43,8 +43,8 @@ func FuzzConnection(f *testing.F) {
 			}
 		}
 	}
-	inc := internal.Wire{Name: "INC", Args: args("n"), ID: "i"}.Call()
-	f.Add(append(frameOf(inc), frameOf(internal.Wire{Name: "TAKE", Args: args("n")}.Call(), inc)...), uint16(9), false)
+	inc := bridge.Wire{Name: "INC", Args: args("n"), ID: "i"}.Call()
+	f.Add(append(frameOf(inc), frameOf(bridge.Wire{Name: "TAKE", Args: args("n")}.Call(), inc)...), uint16(9), false)
 	f.Add([]byte("ONCE a STALE 5 GET a\r\nMULTI\r\nSET a 1\r\nINCR a\r\nboom\r\nONCE b EXEC\r\n"), uint16(9), false)
 
 	var log testkit.Buffer

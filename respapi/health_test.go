@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -67,7 +67,7 @@ func (a *ailing) Execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 // config has the command AWAIT <key> <seconds>, which waits for a note and deletes it.
 func (a *ailing) config(t *testing.T) respapi.Config {
 	table := mustTable(t)
-	table.Messages = func([]byte) quorate.Call { return internal.NewCall("FORMS", [][]byte{[]byte("none")}) }
+	table.Messages = func([]byte) quorate.Call { return bridge.NewCall("FORMS", [][]byte{[]byte("none")}) }
 	table.Commands = append(table.Commands, respapi.Command{
 		Name: "AWAIT",
 		Call: func(args [][]byte) (quorate.Call, error) { return notes.Call(drop{Keys: []string{string(args[0])}}) },

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -146,10 +146,10 @@ func mustTable(t testing.TB) respapi.Table {
 	}
 	text := func(args [][]byte, reply quorate.Reply) resp.Value { return respapi.Answer(reply) }
 	call := func(name string) func(args [][]byte) (quorate.Call, error) {
-		return func(args [][]byte) (quorate.Call, error) { return internal.NewCall(name, args), nil }
+		return func(args [][]byte) (quorate.Call, error) { return bridge.NewCall(name, args), nil }
 	}
 	return respapi.Table{
-		Watch: func(key []byte) quorate.Call { return internal.Wire{Name: "SEEN", Args: [][]byte{key}}.Call() },
+		Watch: func(key []byte) quorate.Call { return bridge.Wire{Name: "SEEN", Args: [][]byte{key}}.Call() },
 		Keys: func(ctx context.Context, on quorate.Executor) (int64, int64, error) {
 			return 5, 2, nil
 		},
@@ -162,7 +162,7 @@ func mustTable(t testing.TB) respapi.Table {
 					if len(args) != 2 {
 						return quorate.Call{}, &respapi.Error{Prefix: "ERR", Text: "syntax error"}
 					}
-					return internal.NewCall("PUT", args), nil
+					return bridge.NewCall("PUT", args), nil
 				},
 				Reply: func(_ [][]byte, reply quorate.Reply) resp.Value {
 					if reply.Err != nil {
@@ -187,7 +187,7 @@ func mustTable(t testing.TB) respapi.Table {
 				Run: func(ctx context.Context, on quorate.Executor, args [][]byte) resp.Value {
 					list := make([]resp.Value, len(args))
 					for i, key := range args {
-						list[i] = respapi.Answer(on.Execute(ctx, []quorate.Call{internal.Wire{Name: "TAKE", Args: [][]byte{key}}.Call()})[0])
+						list[i] = respapi.Answer(on.Execute(ctx, []quorate.Call{bridge.Wire{Name: "TAKE", Args: [][]byte{key}}.Call()})[0])
 					}
 					return resp.ArrayValue(list...)
 				},

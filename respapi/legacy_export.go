@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/types/shape"
 	"github.com/quorate/quorate/values"
 )
@@ -13,7 +13,7 @@ import (
 // That command declares no shapes, and reads each key with a GET and a TTL in one frame. A GET alone is answered.
 func (f *frame) refuseLegacyStreams() {
 	for i := 0; i+1 < len(f.calls); i++ {
-		get := internal.Raw(&f.calls[i])
+		get := bridge.Raw(&f.calls[i])
 		if get.Shapes != shape.Untold || f.old != nil {
 			return
 		}

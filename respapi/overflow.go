@@ -6,8 +6,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/resp"
 )
 
@@ -87,7 +87,7 @@ func (s *Server) serveUpkeep(over overflowConn, wire net.Conn) bool {
 // isUpkeep reports whether a frame is all upkeep, and does not wait.
 func (s *Server) isUpkeep(f *frame) bool {
 	for i := range f.calls {
-		if !internal.IsUpkeep(s.config.Service, &f.calls[i]) {
+		if !bridge.IsUpkeep(s.config.Service, &f.calls[i]) {
 			return false
 		}
 	}

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/invariant"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/engine"
@@ -102,7 +102,7 @@ func (c *conn) addCall(cmd *command, args [][]byte, with callOptions) {
 	if c.server.prepare(one); one.refused == nil {
 		one.refused = one.with(with)
 		if with.wait > 0 {
-			internal.Raw(&one.call).Wait = &engine.Wait{Max: with.wait, Patience: c.server.config.Timeout}
+			bridge.Raw(&one.call).Wait = &engine.Wait{Max: with.wait, Patience: c.server.config.Timeout}
 		}
 	} else if with.id != "" && !asksForScript(one.refused) {
 		one.recall(with.id)
@@ -120,7 +120,7 @@ func (s *Server) prepare(one *pendingCall) {
 	if op := one.cmd.operation; op != nil {
 		call.Name = op.Name()
 		one.guard = s.guard
-		internal.Raw(call).Args, one.refused = s.guard.ArgsFromText(op, call, one.args)
+		bridge.Raw(call).Args, one.refused = s.guard.ArgsFromText(op, call, one.args)
 	} else {
 		var err error
 		if table := one.cmd.table; table.CallIn != nil {
@@ -133,10 +133,10 @@ func (s *Server) prepare(one *pendingCall) {
 		}
 	}
 	if one.database != 0 {
-		internal.Raw(call).Database = one.database
+		bridge.Raw(call).Database = one.database
 	}
-	if op, ok := internal.Lookup(s.config.Service, call); ok {
-		internal.Bind(op, call) // saves another lookup by name
+	if op, ok := bridge.Lookup(s.config.Service, call); ok {
+		bridge.Bind(op, call) // saves another lookup by name
 		one.writes = op.Writes()
 	}
 }
@@ -172,7 +172,7 @@ func (one *pendingCall) answer(reply quorate.Reply) resp.Value {
 	if one.refused != nil {
 		return ErrorReply(one.refused)
 	}
-	if one.recalled != nil && internal.NeverApplied(reply) {
+	if one.recalled != nil && bridge.NeverApplied(reply) {
 		return ErrorReply(one.recalled)
 	}
 	if op := one.cmd.operation; op != nil && reply.Err == nil {
@@ -182,7 +182,7 @@ func (one *pendingCall) answer(reply quorate.Reply) resp.Value {
 		reply.Err = notApplied(reply.Err)
 	}
 	// A Table expects only the arguments that it has accepted.
-	if one.cmd.operation != nil || one.cmd.table.Reply == nil || internal.Raw(&one.call).Guessed {
+	if one.cmd.operation != nil || one.cmd.table.Reply == nil || bridge.Raw(&one.call).Guessed {
 		return Answer(reply)
 	}
 	return one.cmd.table.Reply(one.args, reply)
@@ -226,7 +226,7 @@ func (c *conn) runCalls() {
 		one := &p.calls[i]
 		var reply quorate.Reply
 		if one.refused == nil {
-			if next > 0 && replies[next].Err == internal.ErrNoMemory && !p.writes() {
+			if next > 0 && replies[next].Err == bridge.ErrNoMemory && !p.writes() {
 				// The replies before it had taken the memory, and are sent. Reads can be repeated.
 				c.replies.Clear()
 				replies, calls, next = c.execute(calls[next:]), calls[next:], 0
@@ -260,7 +260,7 @@ func (c *conn) execute(calls []quorate.Call) []quorate.Reply {
 	if len(calls) == 0 {
 		return nil
 	}
-	if internal.Waits(calls) {
+	if bridge.Waits(calls) {
 		return c.executeWaiting(calls, false)
 	}
 	s := c.server
@@ -287,13 +287,13 @@ func (c *conn) executeUntil(ctx context.Context, calls []quorate.Call) []quorate
 	origin := acl.OriginOf(ctx)
 	for i := range calls {
 		retry.ReceiveLookup(&calls[i])
-		internal.SetOrigin(&calls[i], origin)
-		if op, ok := internal.Lookup(s.config.Service, &calls[i]); ok { // a wrapper may use Call.Args
-			internal.Bind(op, &calls[i])
+		bridge.SetOrigin(&calls[i], origin)
+		if op, ok := bridge.Lookup(s.config.Service, &calls[i]); ok { // a wrapper may use Call.Args
+			bridge.Bind(op, &calls[i])
 		}
-		raw := internal.Raw(&calls[i])
+		raw := bridge.Raw(&calls[i])
 		raw.Memory, raw.Turns, raw.Port = c.replies, s.turns, c.port
-		if internal.IsUpkeep(nil, &calls[i]) {
+		if bridge.IsUpkeep(nil, &calls[i]) {
 			raw.Memory = nil // the reply is small, and other replies may have taken all memory
 		}
 	}
@@ -324,7 +324,7 @@ func (c *conn) runTableCommand(cmd *command, args [][]byte) {
 	before := c.server.invalidator.passed.Index() // it reads no older state
 	var reply resp.Value
 	c.out.whileExecuting(func() {
-		reply = cmd.table.Run(ctx, internal.OnDatabase(c.server.config.Executor, c.database), args[1:])
+		reply = cmd.table.Run(ctx, bridge.OnDatabase(c.server.config.Executor, c.database), args[1:])
 	})
 	c.catchUpWithLeader()
 	c.reply(reply)

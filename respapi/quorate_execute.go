@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/engine"
 )
@@ -119,7 +119,7 @@ func (c *conn) addFrame(f *frame) {
 	}
 	c.translateFrame(f)
 	for i := range f.calls {
-		internal.Raw(&f.calls[i]).Shapes = c.shapes
+		bridge.Raw(&f.calls[i]).Shapes = c.shapes
 	}
 	f.muted = c.replyMode.muted()
 	if len(c.pipeline.calls) > 0 || !c.pipeline.frames.fits(f) {
@@ -155,21 +155,21 @@ func (s *Server) readFrame(args [][]byte) *frame {
 	}
 	f.budget.Init(frameReplyBytesMax, len(f.calls), errFrameFull)
 	for i := range f.calls {
-		internal.Raw(&f.calls[i]).Budget = &f.budget
+		bridge.Raw(&f.calls[i]).Budget = &f.budget
 		if isNodeSession(&f.calls[i]) {
 			f.calls, f.refused = nil, errorf("only nodes may use a session whose name begins with %s", session.NodePrefix)
 			return f
 		}
 	}
 	f.classify(s.config.Service)
-	f.upkeep = internal.AllUpkeep(s.config.Service, f.calls)
+	f.upkeep = bridge.AllUpkeep(s.config.Service, f.calls)
 	return f
 }
 
 // isNodeSession reports whether a call claims to be of the session of a node. Their cached replies
 // have a limit of their own, which clients must not use up.
 func isNodeSession(call *quorate.Call) bool {
-	return strings.HasPrefix(string(call.ID), session.NodePrefix) && internal.Raw(call).AckedBelow > 0
+	return strings.HasPrefix(string(call.ID), session.NodePrefix) && bridge.Raw(call).AckedBelow > 0
 }
 
 // classify sets writes and age from the operations of the calls. An unknown operation has no effect, but with an
@@ -178,7 +178,7 @@ func (f *frame) classify(service *quorate.Service) {
 	reads := false
 	for i := range f.calls {
 		call := &f.calls[i]
-		op, ok := internal.Lookup(service, call)
+		op, ok := bridge.Lookup(service, call)
 		switch {
 		case !ok && call.ID == "":
 		case !ok || op.Writes():
@@ -255,7 +255,7 @@ func (c *conn) executeFrames(frames []*frame) {
 		calls = append(calls, f.calls...)
 	}
 	base := c.server.base
-	if internal.IsWatch(c.server.config.Service, calls) {
+	if bridge.IsWatch(c.server.config.Service, calls) {
 		base = c.server.drained // Shutdown does not wait for a change
 	}
 	ctx, cancel := context.WithTimeout(base, timeout)
@@ -313,7 +313,7 @@ func (c *conn) replyFrame(f *frame) int {
 // calls may have taken effect. Replies as small as that error are kept, such as that a call was not
 // applied. Without memory no others are.
 func (f *frame) body(body []byte, memory bool) []byte {
-	lost, left := *internal.ErrNoMemory, 0
+	lost, left := *bridge.ErrNoMemory, 0
 	if memory {
 		if body = entry.AppendReplies(body, f.replies); len(body) <= frameReplyBytesMax {
 			return body

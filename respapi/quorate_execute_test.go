@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/test/inmem"
@@ -35,8 +35,8 @@ func TestQuorateExecute_RunsTogetherRepliesInOrder(t *testing.T) {
 	on := inmem.New(notes)
 	_, address := mustServe(t, respapi.Config{Executor: on})
 	c := mustDial(t, address)
-	get := internal.Wire{Name: "TAKE", Args: args("n")}.Call()
-	inc := internal.Wire{Name: "INC", Args: args("n"), ID: "i"}.Call()
+	get := bridge.Wire{Name: "TAKE", Args: args("n")}.Call()
+	inc := bridge.Wire{Name: "INC", Args: args("n"), ID: "i"}.Call()
 	var packet []byte
 	for _, frame := range [][]byte{
 		frameOf(inc, inc), frameOf(), frameOf(inc, get), callBytes("QUORATE", "EXECUTE", "1", "\xff"), frameOf(inc), callBytes("PING"), frameOf(get),
@@ -75,7 +75,7 @@ func TestQuorateExecute_Invalid(t *testing.T) {
 	on := inmem.New(notes)
 	_, address := mustServe(t, respapi.Config{Executor: on})
 	c := mustDial(t, address)
-	good := string(entry.AppendCalls(nil, []quorate.Call{internal.Wire{Name: "INC", Args: args("n")}.Call()}))
+	good := string(entry.AppendCalls(nil, []quorate.Call{bridge.Wire{Name: "INC", Args: args("n")}.Call()}))
 	for _, tt := range []struct{ timeout, calls, want string }{
 		{"0", good, "-ERR the timeout must be a number of milliseconds from 1 to 60000"},
 		{"60001", good, "-ERR the timeout must be a number of milliseconds from 1 to 60000"},
@@ -99,7 +99,7 @@ func TestQuorateExecute_LargestCall(t *testing.T) {
 	_, address := mustServe(t, respapi.Config{})
 	c := mustDial(t, address)
 	value := strings.Repeat("v", quorate.ArgsBytesMax-1)
-	if _, err := c.Write(frameOf(internal.Wire{Name: "PUT", Args: args("k", value)}.Call())); err != nil {
+	if _, err := c.Write(frameOf(bridge.Wire{Name: "PUT", Args: args("k", value)}.Call())); err != nil {
 		t.Fatal(err)
 	}
 	replies, err := entry.ReadReplies([]byte(c.read().Text()))
@@ -133,14 +133,14 @@ func (c *talker) readFrame() []quorate.Reply {
 
 // aged returns a query that tolerates an age.
 func aged(age time.Duration) quorate.Call {
-	return internal.Wire{Name: "TAKE", Args: args("n"), StaleMax: age}.Call()
+	return bridge.Wire{Name: "TAKE", Args: args("n"), StaleMax: age}.Call()
 }
 
 func TestQuorateExecute_StaleBesideExactRead(t *testing.T) {
 	on := leaderless()
 	_, address := mustServe(t, respapi.Config{Executor: on})
 	c := mustDial(t, address)
-	inc := internal.Wire{Name: "INC", Args: args("n")}.Call()
+	inc := bridge.Wire{Name: "INC", Args: args("n")}.Call()
 	unknown := quorate.Call{Name: "WHAT"}
 	frames := []struct {
 		calls []quorate.Call
@@ -179,7 +179,7 @@ func TestQuorateExecute_AgeIsTheLeastOfItsReads(t *testing.T) {
 	on := &asked{on: inmem.New(notes)}
 	_, address := mustServe(t, respapi.Config{Executor: on})
 	c := mustDial(t, address)
-	inc := internal.Wire{Name: "INC", Args: args("n")}.Call()
+	inc := bridge.Wire{Name: "INC", Args: args("n")}.Call()
 	var packet []byte
 	for _, calls := range [][]quorate.Call{
 		{aged(time.Second), aged(time.Minute)}, {aged(time.Second)}, // the least
@@ -241,7 +241,7 @@ func TestQuorateExecute_BatchSize_LargeReplies(t *testing.T) {
 		least, most int
 	}{{"large", 1, 64}, {"small", 256, 16 << 10}, {"large", 1, 64}} {
 		on.slices = nil
-		frame := frameOf(slices.Repeat([]quorate.Call{internal.Wire{Name: "TAKE", Args: args(tt.key)}.Call()}, 8)...)
+		frame := frameOf(slices.Repeat([]quorate.Call{bridge.Wire{Name: "TAKE", Args: args(tt.key)}.Call()}, 8)...)
 		for range 2 {
 			if _, err := c.Write(bytes.Repeat(frame, 256)); err != nil {
 				t.Fatal(err)
@@ -270,7 +270,7 @@ func TestQuorateExecute_BatchSize_LargeFrame(t *testing.T) {
 	_, address := mustServe(t, respapi.Config{Executor: on})
 	c := mustDial(t, address)
 	of := func(calls int) []byte {
-		return frameOf(slices.Repeat([]quorate.Call{internal.Wire{Name: "TAKE", Args: args("small")}.Call()}, calls)...)
+		return frameOf(slices.Repeat([]quorate.Call{bridge.Wire{Name: "TAKE", Args: args("small")}.Call()}, calls)...)
 	}
 	for _, packet := range [][]byte{
 		slices.Concat(of(1), of(100), of(1)), // at first a portion is 64 calls
@@ -304,9 +304,9 @@ func TestQuorateExecute_BoundsReply(t *testing.T) {
 		fits    int
 		outcome bool
 	}{
-		{"what fits", internal.Wire{Name: "TAKE", Args: args("n")}.Call(), 47, 47, false},
-		{"queries", internal.Wire{Name: "TAKE", Args: args("n")}.Call(), 80, 47, false},
-		{"commands", internal.Wire{Name: "INC", Args: args("n")}.Call(), 80, 47, true},
+		{"what fits", bridge.Wire{Name: "TAKE", Args: args("n")}.Call(), 47, 47, false},
+		{"queries", bridge.Wire{Name: "TAKE", Args: args("n")}.Call(), 80, 47, false},
+		{"commands", bridge.Wire{Name: "INC", Args: args("n")}.Call(), 80, 47, true},
 	} {
 		on := inmem.Func(func(_ context.Context, calls []quorate.Call) []quorate.Reply {
 			replies := make([]quorate.Reply, len(calls))

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 )
 
@@ -28,9 +28,9 @@ func addPollFrame(c *conn, args [][]byte) {
 	f, wait := c.server.readWaitingFrame(args)
 	f.polls = true
 	if f.waits() {
-		internal.Raw(&f.calls[0]).Wait = wait
+		bridge.Raw(&f.calls[0]).Wait = wait
 	} else if len(f.calls) > 0 {
-		internal.Raw(&f.calls[0]).Polls = true
+		bridge.Raw(&f.calls[0]).Polls = true
 	}
 	c.addFrame(f)
 }

@@ -3,8 +3,8 @@ package respapi
 import (
 	"sync"
 
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/types/shape"
 )
 
@@ -16,7 +16,7 @@ func quorateShapes(c *conn, args [][]byte) {
 		return
 	}
 	digest := string(args[2])
-	told := internal.Shapes(c.server.config.Service)
+	told := bridge.Shapes(c.server.config.Service)
 	if digest != told.Digest() {
 		told = c.server.shapes.use(digest)
 	}
@@ -73,7 +73,7 @@ func (s *clientShapes) use(digest string) *shape.Calls {
 // add decodes shapes, which must be released. It takes over memory.
 func (s *clientShapes) add(digest string, encoded []byte, memory *share.Account) (*shape.Calls, error) {
 	if !memory.Grow(decodedShapesFactor * len(encoded)) {
-		return nil, internal.ErrNoMemory
+		return nil, bridge.ErrNoMemory
 	}
 	calls, err := shape.DecodeCalls(digest, encoded)
 	if err != nil {

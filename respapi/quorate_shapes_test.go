@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/respapi"
@@ -34,7 +34,7 @@ func TestQuorateShapes_AreKnownWhileAConnectionUsesThem(t *testing.T) {
 	_, address := mustServe(t, respapi.Config{Executor: inmem.New(notes)})
 	first, second := mustDial(t, address), mustDial(t, address)
 	const other = `{"operations":{"OTHER":{"arguments":{"kind":"struct"}}}}`
-	own, byDigest := "QUORATE SHAPES "+internal.Shapes(notes).Digest(), "QUORATE SHAPES "+digestOf(other)
+	own, byDigest := "QUORATE SHAPES "+bridge.Shapes(notes).Digest(), "QUORATE SHAPES "+digestOf(other)
 	first.mustAnswer(own, "+OK")
 	first.mustAnswer(byDigest, "+MISSING")
 	first.call("QUORATE", "SHAPES", digestOf(other), other)

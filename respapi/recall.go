@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/resp"
 )
 
@@ -34,18 +34,18 @@ func asksForScript(err error) bool {
 // and as arguments.
 func guessCall(name string, text [][]byte, err error) quorate.Call {
 	call := quorate.Call{Name: strings.ToUpper(name)}
-	internal.RefuseGuessed(&call, text, asRefusal(err))
+	bridge.RefuseGuessed(&call, text, asRefusal(err))
 	return call
 }
 
 // recall makes a refused command a call that asks for its cached reply.
 func (one *pendingCall) recall(id quorate.CallID) {
 	// A Table passes on the results of Service.Call, which include the call if only Validate refuses it.
-	if one.call.Name == "" || one.cmd.operation != nil && internal.Raw(&one.call).Args == nil {
+	if one.call.Name == "" || one.cmd.operation != nil && bridge.Raw(&one.call).Args == nil {
 		one.call = guessCall(one.cmd.name, one.args, one.refused)
-		internal.Raw(&one.call).Database = one.database
+		bridge.Raw(&one.call).Database = one.database
 	}
-	one.call.ID, internal.Raw(&one.call).Refusal = id, asRefusal(one.refused)
+	one.call.ID, bridge.Raw(&one.call).Refusal = id, asRefusal(one.refused)
 	one.writes, one.recalled, one.refused = true, one.refused, nil
 }
 
@@ -56,7 +56,7 @@ func (c *conn) recall(call quorate.Call, id quorate.CallID) (quorate.Reply, bool
 	}
 	call.ID = id
 	reply := c.execute([]quorate.Call{call})[0]
-	return reply, !internal.NeverApplied(reply)
+	return reply, !bridge.NeverApplied(reply)
 }
 
 // recallUnknown returns the reply to a command after ONCE that this server lacks, or has with other arguments. It
@@ -69,7 +69,7 @@ func (c *conn) recallUnknown(id quorate.CallID, args [][]byte, err error) (resp.
 		return resp.Value{}, false
 	}
 	call := guessCall(string(args[0]), args[1:], err)
-	internal.Raw(&call).Database = c.database
+	bridge.Raw(&call).Database = c.database
 	reply, found := c.recall(call, id)
 	return Answer(reply), found
 }
@@ -81,7 +81,7 @@ func (c *conn) recallTransaction(ones []pendingCall, id quorate.CallID) (quorate
 	if first < 0 {
 		return quorate.Reply{}, false
 	}
-	all, txn := slices.Clone(ones), internal.Txn{Each: true}
+	all, txn := slices.Clone(ones), bridge.Txn{Each: true}
 	for i := range all {
 		one := &all[i]
 		if one.refused != nil {
@@ -89,11 +89,11 @@ func (c *conn) recallTransaction(ones []pendingCall, id quorate.CallID) (quorate
 			one.recalled = nil
 		}
 		if one.cmd != nil {
-			txn.Then = append(txn.Then, internal.InTxn(one.call))
+			txn.Then = append(txn.Then, bridge.InTxn(one.call))
 		}
 	}
-	call, _ := internal.TxnCall(txn) // only a condition can fail
-	internal.RefuseGuessed(&call, internal.Raw(&call).Args, asRefusal(ones[first].refused))
+	call, _ := bridge.TxnCall(txn) // only a condition can fail
+	bridge.RefuseGuessed(&call, bridge.Raw(&call).Args, asRefusal(ones[first].refused))
 	reply, found := c.recall(call, id)
 	if found {
 		copy(ones, all)

@@ -55,8 +55,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // Config configures a Server. Executor is required.
@@ -141,7 +141,7 @@ const (
 	frameBytesMax = 2 << 20
 )
 
-const _ = uint(frameBytesMax - quorate.ArgsBytesMax - internal.ArgsMax*8) // the largest call fits
+const _ = uint(frameBytesMax - quorate.ArgsBytesMax - bridge.ArgsMax*8) // the largest call fits
 
 // withDefaults fills in the defaults.
 func (config Config) withDefaults() Config {
@@ -153,7 +153,7 @@ func (config Config) withDefaults() Config {
 	}
 	config.MaxClients = min(config.MaxClients, share.Connections())
 	if config.Timeout <= 0 {
-		config.Timeout = internal.FindMember(config.Executor).ReplyWait
+		config.Timeout = bridge.FindMember(config.Executor).ReplyWait
 	}
 	if config.Voters == nil {
 		config.Voters = func() int { return 1 }

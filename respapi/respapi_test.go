@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -167,7 +167,7 @@ func TestPipeline_SharesTurnsWithReads(t *testing.T) {
 	on := &asked{on: inmem.New(notes)}
 	_, address := mustServe(t, respapi.Config{Executor: on})
 	mustDial(t, address).do("GET a")
-	if internal.Raw(&on.slices[0][0]).Turns == (share.Turns{}) {
+	if bridge.Raw(&on.slices[0][0]).Turns == (share.Turns{}) {
 		t.Error("a call has no turns")
 	}
 }
@@ -308,7 +308,7 @@ func TestServer_ExecutorSeesArguments(t *testing.T) {
 	c := mustDial(t, address)
 	c.mustAnswer("SET a 1", "+OK")
 	c.mustAnswer("PUT a 1", "$1 1")
-	if _, err := c.Write(frameOf(internal.Wire{Name: "PUT", Args: args("a", "1")}.Call())); err != nil {
+	if _, err := c.Write(frameOf(bridge.Wire{Name: "PUT", Args: args("a", "1")}.Call())); err != nil {
 		t.Fatal(err)
 	}
 	c.readFrame()
@@ -333,7 +333,7 @@ func TestQuorateExecute_RefusesSessionOfNode(t *testing.T) {
 	on := &asked{on: inmem.New(notes)}
 	_, address := mustServe(t, respapi.Config{Executor: on})
 	c := mustDial(t, address)
-	call := internal.Wire{Name: "PUT", Args: args("a", "1"), ID: session.NodePrefix + "x#1", AckedBelow: 1}.Call()
+	call := bridge.Wire{Name: "PUT", Args: args("a", "1"), ID: session.NodePrefix + "x#1", AckedBelow: 1}.Call()
 	if _, err := c.Write(frameOf(call)); err != nil {
 		t.Fatal(err)
 	}

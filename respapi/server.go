@@ -11,10 +11,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/base/deadline"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/stats"
@@ -25,7 +25,7 @@ import (
 // Server serves one service over the Redis protocol.
 type Server struct {
 	config   Config
-	member   internal.FoundMember
+	member   bridge.FoundMember
 	guard    *usercode.Guard // nil without a node
 	commands map[string]*command
 	// databases is how many the service has. hasLevel is set once the cluster is known to allow them all.
@@ -89,7 +89,7 @@ func New(config Config) *Server {
 	s := &Server{
 		config:      config,
 		guard:       usercode.Of(config.Executor),
-		member:      internal.FindMember(config.Executor),
+		member:      bridge.FindMember(config.Executor),
 		runID:       newRunID(),
 		started:     time.Now(),
 		places:      share.NewPool(int64(config.MaxClients)),
@@ -103,7 +103,7 @@ func New(config Config) *Server {
 		buffers:     sync.Pool{New: func() any { return new(outputBuffer) }},
 	}
 	s.poller = &poller{server: s}
-	s.databases = internal.DatabasesOf(s.config.Service)
+	s.databases = bridge.DatabasesOf(s.config.Service)
 	s.invalidator = newInvalidator(s)
 	s.commands = newCommands(config)
 	s.countReceivers()

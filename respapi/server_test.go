@@ -13,7 +13,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/respapi"
@@ -140,7 +140,7 @@ func TestServer_PanicClosesOneConnection(t *testing.T) {
 	_, address := mustServe(t, respapi.Config{
 		Log: logTo(&log),
 		Executor: inmem.Func(func(ctx context.Context, calls []quorate.Call) []quorate.Reply {
-			if len(internal.Raw(&calls[0]).Args) > 0 && string(internal.Raw(&calls[0]).Args[0]) == "panic" {
+			if len(bridge.Raw(&calls[0]).Args) > 0 && string(bridge.Raw(&calls[0]).Args[0]) == "panic" {
 				panic("of the executor")
 			}
 			return on.Execute(ctx, calls)
@@ -149,8 +149,8 @@ func TestServer_PanicClosesOneConnection(t *testing.T) {
 	other := mustDial(t, address)
 	for _, packet := range []string{
 		"SET a 1\r\nPING\r\nSET panic 1\r\nSET a 2\r\n", "MULTI\r\nSET a 1\r\nPING\r\nMULTI\r\n",
-		string(frameOf(internal.Wire{Name: "INC", Args: args("panic")}.Call())) + string(frameOf(internal.Wire{Name: "TAKE", Args: args("a")}.Call())),
-		string(frameOf(internal.Wire{Name: "TAKE", Args: args("panic")}.Call())) + string(frameOf(internal.Wire{Name: "INC", Args: args("a")}.Call())),
+		string(frameOf(bridge.Wire{Name: "INC", Args: args("panic")}.Call())) + string(frameOf(bridge.Wire{Name: "TAKE", Args: args("a")}.Call())),
+		string(frameOf(bridge.Wire{Name: "TAKE", Args: args("panic")}.Call())) + string(frameOf(bridge.Wire{Name: "INC", Args: args("a")}.Call())),
 	} {
 		exchange(t, address, packet)
 		other.mustAnswer("PING", "+PONG")

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -188,7 +188,7 @@ func TestTimeout_Call(t *testing.T) {
 		}
 		c.mustAnswer("GET a", "-TRYAGAIN the time is up")
 		begin = time.Now()
-		c.call("QUORATE", "EXECUTE", "700", string(entry.AppendCalls(nil, []quorate.Call{internal.Wire{Name: "INC", Args: args("a")}.Call()})))
+		c.call("QUORATE", "EXECUTE", "700", string(entry.AppendCalls(nil, []quorate.Call{bridge.Wire{Name: "INC", Args: args("a")}.Call()})))
 		c.read()
 		if after := time.Since(begin); after != 700*time.Millisecond {
 			t.Errorf("a frame is answered after %v, want 700ms", after)

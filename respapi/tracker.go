@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/resp"
 )
 
@@ -143,7 +143,7 @@ func (t *tracker) replied(one *pendingCall, revision uint64, writes bool) {
 func (t *tracker) executeNoLoop(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	service := t.conn.server.config.Service
 	writes := func(call quorate.Call) bool {
-		op, ok := internal.Lookup(service, &call)
+		op, ok := bridge.Lookup(service, &call)
 		return ok && op.Writes()
 	}
 	if !slices.ContainsFunc(calls, writes) {

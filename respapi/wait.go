@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 )
 
@@ -24,7 +24,7 @@ func readWait(text []byte) (time.Duration, error) {
 // executeWaiting runs one call that waits while its operation is blocked. The wait ends with the connection, when the
 // server shuts down or sends its clients away, and with endsOnInput also when the client sends anything.
 func (c *conn) executeWaiting(calls []quorate.Call, endsOnInput bool) []quorate.Reply {
-	wait := internal.Raw(&calls[0]).Wait
+	wait := bridge.Raw(&calls[0]).Wait
 	ctx, cancel := context.WithTimeout(c.server.health.calls(), wait.Max+wait.Patience)
 	defer cancel()
 	input := c.reader.watch()
@@ -53,7 +53,7 @@ func (c *conn) executeWaiting(calls []quorate.Call, endsOnInput bool) []quorate.
 func executeWaitingFrame(c *conn, args [][]byte) {
 	f, wait := c.server.readWaitingFrame(args)
 	if f.refused == nil {
-		raw := internal.Raw(&f.calls[0])
+		raw := bridge.Raw(&f.calls[0])
 		raw.Shapes, raw.Wait = c.shapes, wait
 		f.replies = c.executeWaiting(f.calls, true)
 	}

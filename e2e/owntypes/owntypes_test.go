@@ -22,7 +22,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/client"
 	"github.com/quorate/quorate/httpapi"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -138,12 +138,12 @@ func TestLibraryTypes_ReadAndSentBack_AreUnchanged(t *testing.T) {
 	unchanged("the Redis protocol")
 
 	var lines [][]byte
-	must(0, internal.ExportRows(internal.NewView(service, db.Data, engine.ApplyContext{}), func(line []byte) error {
+	must(0, bridge.ExportRows(bridge.NewView(service, db.Data, engine.ApplyContext{}), func(line []byte) error {
 		lines = append(lines, slices.Clone(line))
 		return nil
 	}))
 	db.Data = inmem.New(service).Data
-	must(0, internal.ImportRow(internal.NewTx(service, db.Data, engine.ApplyContext{}), lines[0]))
+	must(0, bridge.ImportRow(bridge.NewTx(service, db.Data, engine.ApplyContext{}), lines[0]))
 	unchanged("export and import")
 	if strings.Contains(string(lines[0]), "stored_") {
 		t.Errorf("the export is not readable: %s", lines[0])

@@ -11,7 +11,7 @@ import (
 	"github.com/quorate/quorate/examples/guide/queue"
 	migrated "github.com/quorate/quorate/examples/guide/v2/queue"
 	"github.com/quorate/quorate/examples/internal/doctest"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // The service of section 1 is in a package main, which cannot be imported. This is a copy.
@@ -58,7 +58,7 @@ func TestGuide_Transcripts(t *testing.T) {
 
 func TestGuide_EachReleaseMayFollowTheLast(t *testing.T) {
 	for i, r := range releases[1:] {
-		for _, err := range internal.Schema(releases[i].service).Changes(internal.Schema(r.service)) {
+		for _, err := range bridge.Schema(releases[i].service).Changes(bridge.Schema(r.service)) {
 			t.Errorf("%s: %v", r.file, err)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // Quorate is the *Hooks of package quorate, which sets them when it is initialized. Package
-// internal gives them their type.
+// bridge gives them their type.
 var Quorate any
 
 // Hooks are unexported functions of package quorate. Its type parameters are types of that package,
@@ -91,7 +91,7 @@ type Hooks[Service, Operation, Call, Reply, Value, Tx, View, Executor any] struc
 	WatchJSON func(ctx context.Context, on Executor, watch JSONWatch, yield func(JSONChanges) bool) error
 	// WatchDatabases yields the changes of all databases after a revision. The table is ListedTable of database 0.
 	WatchDatabases func(ctx context.Context, table any, on Executor, after uint64) iter.Seq2[Page, error]
-	// ShowAs is internal.ShowAs without its type.
+	// ShowAs is bridge.ShowAs without its type.
 	ShowAs func(watch *Operation, show any, needs string)
 
 	// OpenTx and OpenView make a zero handle the handle of a call. It shares the memory of a previous handle, which is zero
@@ -132,7 +132,7 @@ type Hooks[Service, Operation, Call, Reply, Value, Tx, View, Executor any] struc
 	// HasTable reports whether a service lists a table. One that lists none has each table that the process has
 	// made and no service lists.
 	HasTable func(*Service, string) bool
-	// Indirect is internal.Indirect without its types.
+	// Indirect is bridge.Indirect without its types.
 	Indirect func(table, owned any)
 	// StoredBytes returns the size of the rows in ranges of the state.
 	StoredBytes func(*View, acl.Ranges) int64
@@ -174,17 +174,17 @@ type Hooks[Service, Operation, Call, Reply, Value, Tx, View, Executor any] struc
 
 	// Triggers returns a call for each trigger of a service. They can only be executed in this process.
 	Triggers func(*Service) []Call
-	// Extend and Extensions are those of package internal without their types.
+	// Extend and Extensions are those of package bridge without their types.
 	Extend     func(Extension) (part any)
 	Extensions func(*Service) []any
 
-	// MarkUpkeep is internal.Upkeep without its types. IsUpkeep reports whether the operation of a call has that mark.
-	// IsUpkeepName is internal.IsUpkeepName.
+	// MarkUpkeep is bridge.Upkeep without its types. IsUpkeep reports whether the operation of a call has that mark.
+	// IsUpkeepName is bridge.IsUpkeepName.
 	MarkUpkeep   func(part any) any
 	IsUpkeep     func(*Service, *Call) bool
 	IsUpkeepName func(*Service, string) bool
 
-	// Replayed is internal.Replayed.
+	// Replayed is bridge.Replayed.
 	Replayed func(s *Service, call Call, index, seed uint64) (Call, error)
 	// ResolveCalls returns calls in which those from quorate.NewCall have the names of their operations, and
 	// deprecated fields have moved to their successors. A call that would wait among others gets a Refusal. It does not

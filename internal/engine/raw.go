@@ -6,7 +6,7 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 )
 
-// RawPrefix begins the state key of each raw key. Package internal describes them.
+// RawPrefix begins the state key of each raw key. Package bridge describes them.
 const RawPrefix = "\x00raw\x00"
 
 // RawPrefixBytes is the length of RawPrefix, as an untyped constant.

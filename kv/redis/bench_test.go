@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/test/inmem"
@@ -137,7 +137,7 @@ func (d *direct) do(args ...string) {
 	for i, arg := range args {
 		list[i] = []byte(arg)
 	}
-	internal.ResetTx(&d.tx, redis.Service, d.state, engine.ApplyContext{Revision: 1})
+	bridge.ResetTx(&d.tx, redis.Service, d.state, engine.ApplyContext{Revision: 1})
 	if _, err := (redis.Write{Args: list}).Apply(&d.tx); err != nil {
 		d.b.Fatal(err)
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/respapi"
@@ -28,8 +28,8 @@ func (w Write) Validate() error { return checkCollectionCommand(w.Args, false) }
 // Apply implements quorate.Command.
 func (w Write) Apply(tx *quorate.Tx) (quorate.Value, error) {
 	if cmd, _ := commandNamed(w.Args[0]); cmd.write != nil {
-		internal.BeginSpan(&tx.View)
-		defer internal.EndSpan(&tx.View)
+		bridge.BeginSpan(&tx.View)
+		defer bridge.EndSpan(&tx.View)
 		checkRight(&tx.View, w.Args[0], true)
 		return checkResult(cmd.write(tx, w.Args[1:]))
 	}
@@ -46,8 +46,8 @@ func (r Read) Validate() error { return checkCollectionCommand(r.Args, true) }
 
 // Read implements quorate.Query.
 func (r Read) Read(view *quorate.View) (quorate.Value, error) {
-	internal.BeginSpan(view)
-	defer internal.EndSpan(view)
+	bridge.BeginSpan(view)
+	defer bridge.EndSpan(view)
 	checkRight(view, r.Args[0], false)
 	cmd, _ := commandNamed(r.Args[0])
 	return checkResult(cmd.read(view, r.Args[1:]))

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/respapi"
 )
@@ -79,11 +79,11 @@ func selectInScript(tx *quorate.Tx, args [][]byte) respapi.Value {
 	}
 	database, err := parseDatabase(args[0])
 	if err == nil {
-		err = internal.CheckDatabase(&tx.View, database)
+		err = bridge.CheckDatabase(&tx.View, database)
 	}
 	if err != nil {
 		return respapi.ErrorReply(err)
 	}
-	internal.SelectDatabase(&tx.View, database)
+	bridge.SelectDatabase(&tx.View, database)
 	return ok()
 }

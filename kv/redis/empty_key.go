@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/values"
@@ -62,7 +62,7 @@ func acceptEmptyKey(cmd *respapi.Command) {
 
 // hasEmptyKey reports whether the first argument of a call is empty.
 func hasEmptyKey(call quorate.Call) bool {
-	args := internal.Raw(&call).Args
+	args := bridge.Raw(&call).Args
 	return len(args) == 0 || isEmpty(args[0])
 }
 

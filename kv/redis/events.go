@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/internal/types/codec"
@@ -18,7 +18,7 @@ import (
 // changes is respapi.Table.Changes. Replies to clients with a cache wait for it, so it is not paced.
 func changes(ctx context.Context, on quorate.Executor, after uint64) iter.Seq2[respapi.Changes, error] {
 	return func(yield func(respapi.Changes, error) bool) {
-		for page, err := range internal.WatchDatabases(engine.WithoutPacing(ctx), keyTables[0], on, after) {
+		for page, err := range bridge.WatchDatabases(engine.WithoutPacing(ctx), keyTables[0], on, after) {
 			if !yield(respapi.Changes{Revision: page.Revision, Reset: page.Reset, Keys: eventsOf(page.Changes)}, err) {
 				return
 			}
@@ -56,7 +56,7 @@ var eventClasses = map[string]string{
 }
 
 // settings holds what CONFIG SET has set, by name. Its operations check the rights.
-var settings = internal.Indirect(quorate.NewTable[string, string]("settings"), func(*quorate.View, acl.Ranges) []quorate.Bound[string] { return nil })
+var settings = bridge.Indirect(quorate.NewTable[string, string]("settings"), func(*quorate.View, acl.Ranges) []quorate.Bound[string] { return nil })
 
 const eventsSetting = "notify-keyspace-events"
 
@@ -79,7 +79,7 @@ func (s SetEvents) Validate() error {
 
 // Apply implements quorate.Command.
 func (s SetEvents) Apply(tx *quorate.Tx) (string, error) {
-	if user := internal.UserOf(&tx.View); user != nil && !user.IsAdmin() {
+	if user := bridge.UserOf(&tx.View); user != nil && !user.IsAdmin() {
 		return "", quorate.Errorf(quorate.CodeForbidden, "user %s has no permissions to change settings: that needs +@admin", user.Name)
 	}
 	classes := "" // in the order and form of Redis
@@ -107,7 +107,7 @@ func (GetEvents) Read(view *quorate.View) (string, error) {
 // events is respapi.Table.Events.
 func events(classes *string) quorate.Call {
 	if classes == nil {
-		return internal.NewCall("GETEVENTS", nil)
+		return bridge.NewCall("GETEVENTS", nil)
 	}
-	return internal.NewCall("SETEVENTS", [][]byte{append([]byte{}, *classes...)})
+	return bridge.NewCall("SETEVENTS", [][]byte{append([]byte{}, *classes...)})
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -138,7 +138,7 @@ func (g *garbageRun) step() {
 	case 1:
 		delete(g.live, key)
 		g.update(func(tx *quorate.Tx) (err error) {
-			internal.InDatabase(&tx.View, key.database, func() {
+			bridge.InDatabase(&tx.View, key.database, func() {
 				_, err = kv.Put{Key: kv.Key(key.name), Value: values.Int(1)}.Apply(tx)
 			})
 			return err
@@ -171,7 +171,7 @@ func (g *garbageRun) orphans() (count int, revision uint64) {
 	err := g.cluster.View(g.t.Context(), func(view *quorate.View) error {
 		var live []uint64
 		for _, key := range garbageKeys {
-			internal.InDatabase(view, key.database, func() {
+			bridge.InDatabase(view, key.database, func() {
 				if value := kv.Load(view, kv.Key(key.name)); collection.TypeOf(value) != "" {
 					live = append(live, value.List()[0].List()[1].Uint())
 				}

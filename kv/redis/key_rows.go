@@ -2,8 +2,8 @@ package redis
 
 import (
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/kv"
@@ -14,14 +14,14 @@ import (
 // the key. Commands on large collections use them encoded, and so need no Value of the roots.
 var keyTables = func() (all [kv.Databases]any) {
 	for database := range all {
-		all[database] = internal.ListedTable(kv.Service, acl.KeyTableOf(database))
+		all[database] = bridge.ListedTable(kv.Service, acl.KeyTableOf(database))
 	}
 	return all
 }()
 
 // loadEncoded is kv.Load without decoding the value. It returns nil if the key does not exist.
 func loadEncoded(from quorate.Reader, key []byte) []byte {
-	row, found := internal.GetEncoded(keyTables[internal.DatabaseOf(from)], from, key)
+	row, found := bridge.GetEncoded(keyTables[bridge.DatabaseOf(from)], from, key)
 	if !found {
 		return nil
 	}
@@ -44,5 +44,5 @@ func valueInRow(row []byte) []byte {
 // storeLarge is kv.Store for a large collection.
 func storeLarge(tx *quorate.Tx, key []byte, large *collection.Large) {
 	revision := codec.AppendElements(append(make([]byte, 0, 16), codec.RowVersion), values.Uint(tx.Revision()))
-	internal.ReplaceEncoded(keyTables[internal.DatabaseOf(tx)], tx, key, large.Write(tx, string(key), revision))
+	bridge.ReplaceEncoded(keyTables[bridge.DatabaseOf(tx)], tx, key, large.Write(tx, string(key), revision))
 }

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/values"
 )
@@ -16,7 +16,7 @@ import (
 // to its clients. So a client that gets a message sees everything that was written before it.
 //
 // The rights for a message are those for its channel, and it belongs to no key.
-var messages = internal.Indirect(quorate.NewTable[string, message]("messages"), func(*quorate.View, acl.Ranges) []quorate.Bound[string] { return nil })
+var messages = bridge.Indirect(quorate.NewTable[string, message]("messages"), func(*quorate.View, acl.Ranges) []quorate.Bound[string] { return nil })
 
 // message is a text that was sent to a channel.
 type message struct {
@@ -43,7 +43,7 @@ func (p Publish) Validate() error {
 
 // Apply implements quorate.Command.
 func (p Publish) Apply(tx *quorate.Tx) (int64, error) {
-	if user := internal.UserOf(&tx.View); user != nil && !user.MayUseChannel(p.Channel) {
+	if user := bridge.UserOf(&tx.View); user != nil && !user.MayUseChannel(p.Channel) {
 		return 0, quorate.Errorf(quorate.CodeForbidden, "user %s has no permissions to access the channel %.64q", user.Name, p.Channel)
 	}
 	first := string(respapi.Position(tx.Revision(), 0))
@@ -70,7 +70,7 @@ func (m Messages) Read(view *quorate.View) (quorate.Value, error) {
 	var list []quorate.Value
 	size := 0
 	for position, sent := range messages.Range(view, quorate.After(string(m.After))) {
-		if user := internal.UserOf(view); user != nil && !user.MayUseChannel(sent.Channel) {
+		if user := bridge.UserOf(view); user != nil && !user.MayUseChannel(sent.Channel) {
 			continue
 		}
 		list = append(list, values.List(values.Bytes(position), values.Bytes(sent.Channel), values.Bytes(sent.Text), values.Bool(sent.Sharded)))
@@ -83,7 +83,7 @@ func (m Messages) Read(view *quorate.View) (quorate.Value, error) {
 
 // messagesAfter returns the query for Table.Messages.
 func messagesAfter(position []byte) quorate.Call {
-	return internal.NewCall("MESSAGES", [][]byte{position})
+	return bridge.NewCall("MESSAGES", [][]byte{position})
 }
 
 // messageCommands returns the commands that send messages. The server adds those that receive them.

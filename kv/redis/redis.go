@@ -20,8 +20,8 @@ import (
 	"strconv"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/invariant"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/respapi"
@@ -60,7 +60,7 @@ func Table() respapi.Table {
 
 // watch returns a query whose result changes with each write to the key.
 func watch(key []byte) quorate.Call {
-	return internal.NewCall("VERSION", [][]byte{key})
+	return bridge.NewCall("VERSION", [][]byte{key})
 }
 
 // call returns the call of an operation. Arguments that are left out are nil.
@@ -68,7 +68,7 @@ func call(name string, args ...[]byte) (quorate.Call, error) {
 	for len(args) > 0 && args[len(args)-1] == nil {
 		args = args[:len(args)-1]
 	}
-	return internal.NewCall(name, args), nil
+	return bridge.NewCall(name, args), nil
 }
 
 // operation returns the Call of a command whose arguments are those of an operation.
@@ -78,10 +78,10 @@ func operation(name string) func(args [][]byte) (quorate.Call, error) {
 
 // list returns the Call of a command whose last arguments are the elements of a list.
 func list(name string) func(args [][]byte) (quorate.Call, error) {
-	op, known := internal.Lookup(Service, &quorate.Call{Name: name})
+	op, known := bridge.Lookup(Service, &quorate.Call{Name: name})
 	invariant.Must(known, "%s is an operation", name)
 	return func(args [][]byte) (quorate.Call, error) {
-		made, err := internal.ArgsFromText(op, args)
+		made, err := bridge.ArgsFromText(op, args)
 		if err != nil {
 			return quorate.Call{}, err
 		}

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/respapi"
 )
 
@@ -52,18 +52,18 @@ func aliases(commands []respapi.Command) map[string][]string {
 
 // container marks an operation that checks rights itself, as with checkRight, and needs no right of its own.
 func container(op quorate.Operation) quorate.Operation {
-	*internal.Container(&op) = true
+	*bridge.Container(&op) = true
 	return op
 }
 
 // checkRight ends the transaction unless its user may run a command on collections or on all keys.
 func checkRight(view *quorate.View, command []byte, writes bool) {
-	if internal.UserOf(view) == nil {
+	if bridge.UserOf(view) == nil {
 		return
 	}
 	name := strings.ToLower(word(command))
 	if operations := operationsOf[name]; operations != nil {
 		name = operations[0]
 	}
-	internal.CheckOperation(view, name, writes)
+	bridge.CheckOperation(view, name, writes)
 }

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/seeds"
@@ -18,7 +18,7 @@ import (
 
 func rowsAt(t *testing.T, state inmem.State, clusterLevel int) (rows string) {
 	t.Helper()
-	err := internal.ExportRows(internal.NewView(redis.Service, state, engine.ApplyContext{Level: clusterLevel}), func(line []byte) error {
+	err := bridge.ExportRows(bridge.NewView(redis.Service, state, engine.ApplyContext{Level: clusterLevel}), func(line []byte) error {
 		rows += string(line)
 		return nil
 	})
@@ -31,7 +31,7 @@ func rowsAt(t *testing.T, state inmem.State, clusterLevel int) (rows string) {
 func stateOfRows(rows string) (inmem.State, error) {
 	state := make(inmem.State)
 	for line := range strings.Lines(rows) {
-		if err := internal.ImportRow(internal.NewTx(redis.Service, state, engine.ApplyContext{}), []byte(line)); err != nil {
+		if err := bridge.ImportRow(bridge.NewTx(redis.Service, state, engine.ApplyContext{}), []byte(line)); err != nil {
 			return nil, err
 		}
 	}

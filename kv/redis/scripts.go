@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/redis/lua"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/kv"
@@ -56,8 +56,8 @@ func compileError(err error) *respapi.Error {
 
 // Apply implements quorate.Command.
 func (e Eval) Apply(tx *quorate.Tx) (quorate.Value, error) {
-	internal.BeginSpan(&tx.View)
-	defer internal.EndSpan(&tx.View)
+	bridge.BeginSpan(&tx.View)
+	defer bridge.EndSpan(&tx.View)
 	script, err := lua.Compile(e.Script)
 	if err != nil {
 		return quorate.Value{}, err
@@ -67,8 +67,8 @@ func (e Eval) Apply(tx *quorate.Tx) (quorate.Value, error) {
 		return quorate.Value{}, quorate.Errorf(quorate.CodeInvalid, "Can not execute a script with write flag using *_ro command.")
 	}
 	readOnly = readOnly || !script.Writes
-	_, at := internal.StateOf(tx)
-	defer internal.SelectDatabase(&tx.View, at.Database) // the script may select another one
+	_, at := bridge.StateOf(tx)
+	defer bridge.SelectDatabase(&tx.View, at.Database) // the script may select another one
 	result, err := script.On(at.Log, at.TimeMax).Run(e.Keys, e.Args, func(args [][]byte) respapi.Value { return callInScript(tx, args, readOnly) })
 	switch {
 	case errors.Is(err, lua.ErrTime):
@@ -118,14 +118,14 @@ func callInScript(tx *quorate.Tx, args [][]byte, readOnly bool) respapi.Value {
 	if cmd.Block != nil && cmd.Block(args[1:]) != nil {
 		return respapi.ErrorReply(newError(cstring(args[0]) + " command is not allowed with BLOCK option from scripts"))
 	}
-	call, err := callOf(cmd, internal.DatabaseOf(tx), args[1:])
+	call, err := callOf(cmd, bridge.DatabaseOf(tx), args[1:])
 	if err != nil {
 		return respapi.ErrorReply(err)
 	}
-	if op, ok := internal.Lookup(Service, &call); readOnly && ok && op.Writes() {
+	if op, ok := bridge.Lookup(Service, &call); readOnly && ok && op.Writes() {
 		return respapi.ErrorReply(newError("Write commands are not allowed from read-only scripts."))
 	}
-	value, err := internal.CallInTx(tx, call)
+	value, err := bridge.CallInTx(tx, call)
 	return cmd.Reply(args[1:], quorate.Reply{Value: value, Err: err})
 }
 

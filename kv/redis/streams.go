@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/values"
 )
@@ -41,7 +41,7 @@ func loadStream(from quorate.Reader, key []byte) (s *collection.Large, exists bo
 
 // checkStreamLevel refuses a new stream in a cluster that may go back to a release without streams.
 func checkStreamLevel(tx *quorate.Tx) error {
-	if _, at := internal.StateOf(tx); at.Level == level.First {
+	if _, at := bridge.StateOf(tx); at.Level == level.First {
 		return errStreamLevel()
 	}
 	return nil

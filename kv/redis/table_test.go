@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -108,11 +108,11 @@ func TestTable_ValuesOfOtherAPIs(t *testing.T) {
 // Arguments encoded here equal those that Go code would encode.
 func TestTable_EncodesArgumentsLikeGo(t *testing.T) {
 	on := newOurs(t)
-	put, _ := internal.Lookup(kv.Service, &quorate.Call{Name: "PUT"})
+	put, _ := bridge.Lookup(kv.Service, &quorate.Call{Name: "PUT"})
 	for _, text := range []string{"", "7", "07", "\x00", "\x007", "x"} {
 		_ = on.do("SET", "k", text)
-		want, err := internal.ArgsFromText(put, [][]byte{[]byte("k"), []byte(text)})
-		if got := internal.Raw(&on.on.Calls[len(on.on.Calls)-1]).Args; err != nil || len(got) != 2 || string(got[1]) != string(want[1]) {
+		want, err := bridge.ArgsFromText(put, [][]byte{[]byte("k"), []byte(text)})
+		if got := bridge.Raw(&on.on.Calls[len(on.on.Calls)-1]).Args; err != nil || len(got) != 2 || string(got[1]) != string(want[1]) {
 			t.Errorf("text %q is the argument %q, want %q (%v)", text, got, want, err)
 		}
 	}

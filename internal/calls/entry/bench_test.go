@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 )
 
@@ -62,7 +62,7 @@ func BenchmarkCalls(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			calls := make([]quorate.Call, n)
 			for i := range calls {
-				calls[i] = internal.Wire{Name: "INC", Args: [][]byte{[]byte("counter/0123456789"), []byte("1")}}.Call()
+				calls[i] = bridge.Wire{Name: "INC", Args: [][]byte{[]byte("counter/0123456789"), []byte("1")}}.Call()
 			}
 			var data []byte
 			b.ReportAllocs()

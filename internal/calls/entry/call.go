@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/invariant"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 )
 
@@ -62,7 +62,7 @@ var errTruncated = errors.New("the data is truncated")
 
 // CallSize returns a close upper bound of the encoded size of a call.
 func CallSize(c *quorate.Call) int {
-	raw := internal.Raw(c)
+	raw := bridge.Raw(c)
 	n := 1 + 1 + len(c.Name) + 1 + len(c.ID) + 1 + len(c.Caller) + 1 + len(raw.Address) + 1 + len(raw.Login) + 3*binary.MaxVarintLen64
 	if raw.Database != 0 {
 		n += engine.NameSuffixMax
@@ -94,7 +94,7 @@ func AppendCalls(dst []byte, calls []quorate.Call) []byte {
 	before := new(engine.Raw)
 	for i := range calls {
 		dst = appendCall(dst, &calls[i], before)
-		before = internal.Raw(&calls[i])
+		before = bridge.Raw(&calls[i])
 	}
 	return dst
 }
@@ -102,7 +102,7 @@ func AppendCalls(dst []byte, calls []quorate.Call) []byte {
 // appendCall appends a call that comes after another one.
 func appendCall(dst []byte, c *quorate.Call, before *engine.Raw) []byte {
 	// A length that does not fit its byte would make everything after it unreadable.
-	raw := internal.Raw(c)
+	raw := bridge.Raw(c)
 	name := engine.QualifiedName(c.Name, raw.Database)
 	invariant.Must(max(len(name), len(c.ID), len(c.Caller), len(raw.Address), len(raw.Login)) <= nameBytesMax, "the lengths of all names fit one byte")
 	var flags byte
@@ -262,7 +262,7 @@ func (r *reader) call(c *quorate.Call, before string) string {
 		before = string(name)
 	}
 	c.ID, c.Caller, c.StaleMax = quorate.CallID(id), caller, time.Duration(age)
-	raw := internal.Raw(c)
+	raw := bridge.Raw(c)
 	c.Name, raw.Database = engine.SplitName(before)
 	raw.Address, raw.Port, raw.Login, raw.AckedBelow, raw.Args = r.address, uint16(port), acl.Login(r.login), settled, args
 	return before

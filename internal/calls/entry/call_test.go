@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/seeds"
@@ -20,14 +20,14 @@ import (
 
 func goldenCalls() []quorate.Call {
 	return []quorate.Call{
-		internal.Wire{Name: "A", Args: [][]byte{}}.Call(),
-		internal.Wire{Name: "GET", ID: "id-1", Args: [][]byte{{}, nil, {0xff}}}.Call(),
-		internal.Wire{Name: "GET", StaleMax: time.Second, Args: [][]byte{bytes.Repeat([]byte("x"), 130)}}.Call(),
-		internal.Wire{Name: "B", ID: "z", StaleMax: 1, Args: [][]byte{}}.Call(),
-		internal.Wire{Name: "INC", ID: "s#300", AckedBelow: 299, Args: [][]byte{[]byte("k")}}.Call(),
-		internal.Wire{Name: "C", Caller: "eve", Args: [][]byte{}}.Call(),
-		internal.Wire{Name: "B", ID: "s#1", Caller: "e", Address: "::1", StaleMax: 1, AckedBelow: 1, Args: [][]byte{}}.Call(),
-		internal.Wire{Name: "C", Address: "::1", Args: [][]byte{}}.Call(),
+		bridge.Wire{Name: "A", Args: [][]byte{}}.Call(),
+		bridge.Wire{Name: "GET", ID: "id-1", Args: [][]byte{{}, nil, {0xff}}}.Call(),
+		bridge.Wire{Name: "GET", StaleMax: time.Second, Args: [][]byte{bytes.Repeat([]byte("x"), 130)}}.Call(),
+		bridge.Wire{Name: "B", ID: "z", StaleMax: 1, Args: [][]byte{}}.Call(),
+		bridge.Wire{Name: "INC", ID: "s#300", AckedBelow: 299, Args: [][]byte{[]byte("k")}}.Call(),
+		bridge.Wire{Name: "C", Caller: "eve", Args: [][]byte{}}.Call(),
+		bridge.Wire{Name: "B", ID: "s#1", Caller: "e", Address: "::1", StaleMax: 1, AckedBelow: 1, Args: [][]byte{}}.Call(),
+		bridge.Wire{Name: "C", Address: "::1", Args: [][]byte{}}.Call(),
 	}
 }
 
@@ -44,7 +44,7 @@ func TestCalls_GoldenFile(t *testing.T) {
 func arbitraryCall() *rapid.Generator[quorate.Call] {
 	return rapid.Custom(func(t *rapid.T) quorate.Call {
 		arg := rapid.OneOf(rapid.Just([]byte(nil)), rapid.SliceOfN(rapid.Byte(), 0, 300))
-		return internal.Wire{
+		return bridge.Wire{
 			Name:       rapid.StringN(0, 64, 255).Draw(t, "name"),
 			ID:         quorate.CallID(rapid.OneOf(rapid.Just(""), rapid.StringN(1, quorate.CallIDBytesMax, quorate.CallIDBytesMax)).Draw(t, "id")),
 			Caller:     rapid.OneOf(rapid.Just(""), rapid.StringN(1, engine.CallerBytesMax, engine.CallerBytesMax)).Draw(t, "caller"),
@@ -77,7 +77,7 @@ func TestCalls_RoundTrip(t *testing.T) {
 
 func mustBeSameCall(t fataler, got, want quorate.Call) {
 	t.Helper()
-	has, wants := internal.Raw(&got), internal.Raw(&want)
+	has, wants := bridge.Raw(&got), bridge.Raw(&want)
 	same := got.Name == want.Name && got.ID == want.ID && got.Caller == want.Caller && has.Address == wants.Address && got.StaleMax == want.StaleMax &&
 		has.AckedBelow == wants.AckedBelow && len(has.Args) == len(wants.Args)
 	for i := 0; same && i < len(wants.Args); i++ {
@@ -89,7 +89,7 @@ func mustBeSameCall(t fataler, got, want quorate.Call) {
 }
 
 func TestCalls_Largest(t *testing.T) {
-	want := internal.Wire{
+	want := bridge.Wire{
 		Name: strings.Repeat("N", 255), ID: quorate.CallID(strings.Repeat("i", 255)), Caller: strings.Repeat("c", 255), Address: strings.Repeat("a", 255), StaleMax: math.MaxInt64, AckedBelow: math.MaxUint64,
 		Args: [][]byte{bytes.Repeat([]byte{7}, quorate.ArgsBytesMax), nil, {}},
 	}.Call()

@@ -8,7 +8,7 @@ import (
 	"unsafe"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/values"
@@ -31,7 +31,7 @@ func decodeWrites(data []byte) (held int) {
 func decodeCalls(data []byte) (held int) {
 	calls, _, _ := entry.ReadCalls(data)
 	for i := range calls {
-		args := internal.Raw(&calls[i]).Args
+		args := bridge.Raw(&calls[i]).Args
 		held += int(unsafe.Sizeof(calls[i])) + len(args)*int(unsafe.Sizeof(args))
 	}
 	return held

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
@@ -160,16 +160,16 @@ func (p *reference) calls() (calls []quorate.Call) {
 		} else if n := p.byte(); n > 0 {
 			login = string(p.take(n))
 		}
-		internal.Raw(&c).Address, internal.Raw(&c).Login = address, acl.Login(login)
+		bridge.Raw(&c).Address, bridge.Raw(&c).Login = address, acl.Login(login)
 		if flags&2 != 0 {
 			c.StaleMax = time.Duration(p.uvarint())
 		}
 		if flags&4 != 0 {
-			internal.Raw(&c).AckedBelow = p.uvarint()
+			bridge.Raw(&c).AckedBelow = p.uvarint()
 		}
 		if flags&64 != 0 {
 			port := p.uvarint()
-			internal.Raw(&c).Port, p.ok = uint16(port), p.ok && port < 1<<16
+			bridge.Raw(&c).Port, p.ok = uint16(port), p.ok && port < 1<<16
 		}
 		p.ok = p.ok && flags&128 == 0 && c.StaleMax >= 0
 		for left := p.uvarint(); left > 0 && p.ok; left-- {
@@ -177,7 +177,7 @@ func (p *reference) calls() (calls []quorate.Call) {
 			if size := p.uvarint(); size > 0 {
 				arg = p.take(size - 1)
 			}
-			internal.Raw(&c).Args = append(internal.Raw(&c).Args, arg)
+			bridge.Raw(&c).Args = append(bridge.Raw(&c).Args, arg)
 		}
 		calls = append(calls, c)
 	}

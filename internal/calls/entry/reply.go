@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/values"
 )
 
@@ -159,7 +159,7 @@ func (r *reader) reply() quorate.Reply {
 	case replyError:
 		if e := r.error(); !r.dryRun {
 			reply.Err = &e
-			e.Message, *internal.Wraps(&e) = splitWraps(e.Message)
+			e.Message, *bridge.Wraps(&e) = splitWraps(e.Message)
 		}
 	default:
 		r.fail(fmt.Errorf("reply of kind %d: %w", kind, ErrNewer))
@@ -174,7 +174,7 @@ func appendError(dst []byte, err error) []byte {
 		e = &quorate.Error{Code: quorate.CodeInternal, Message: err.Error(), OutcomeUnknown: true}
 	}
 	dst = appendText(dst, string(e.Code))
-	dst = appendText(dst, joinWraps(e.Message, *internal.Wraps(e)))
+	dst = appendText(dst, joinWraps(e.Message, *bridge.Wraps(e)))
 	outcome := byte(notApplied)
 	if quorate.OutcomeUnknown(e) {
 		outcome = outcomeUnknown

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // No guard survives a stack overflow or os.Exit, and retries would carry such a call to every member. The first crash looks like
@@ -64,17 +64,17 @@ func (c *Crashes) Note(s *quorate.Service, calls []quorate.Call, replies []quora
 		return
 	}
 	lost, ok := errors.AsType[*Unanswered](last.Err)
-	runsUserCode := func(call quorate.Call) bool { return internal.RunsUserCode(s, &call) }
+	runsUserCode := func(call quorate.Call) bool { return bridge.RunsUserCode(s, &call) }
 	if !ok || !slices.ContainsFunc(calls[:len(replies)], runsUserCode) {
 		return
 	}
-	c.add(lost, internal.Waits(calls))
+	c.add(lost, bridge.Waits(calls))
 	down := c.down()
 	for i := range replies {
 		if len(down) >= crashesMax && runsUserCode(calls[i]) {
 			err := quorate.Errorf(quorate.CodePanicked, "nodes have stopped %d times while they had this call of %.64s, so it is not sent again: "+
 				"look for a stack overflow or an exit in the output of %s", len(down), calls[i].Name, distinct(down))
-			err.OutcomeUnknown = internal.OutcomeUnknown(replies[i].Err)
+			err.OutcomeUnknown = bridge.OutcomeUnknown(replies[i].Err)
 			replies[i].Err = err
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // A client sends a call that it has refused itself as a lookup, which a node answers from its cached replies
@@ -21,7 +21,7 @@ var errNotCached = quorate.Errorf("not_cached", "its client refuses the call")
 
 // Lookup returns a refused call as a client sends it.
 func Lookup(call quorate.Call) quorate.Call {
-	if internal.Raw(&call).Guessed {
+	if bridge.Raw(&call).Guessed {
 		call.Name = guessedPrefix + call.Name
 	} else {
 		call.Name = lookupPrefix + call.Name
@@ -31,7 +31,7 @@ func Lookup(call quorate.Call) quorate.Call {
 
 // ReceiveLookup makes a lookup from a client a refused call again. It leaves other calls as they are.
 func ReceiveLookup(call *quorate.Call) {
-	if raw := internal.Raw(call); strings.HasPrefix(call.Name, lookupPrefix) && raw.Refusal == nil {
+	if raw := bridge.Raw(call); strings.HasPrefix(call.Name, lookupPrefix) && raw.Refusal == nil {
 		raw.Refusal, raw.Guessed = errNotCached, strings.HasPrefix(call.Name, guessedPrefix)
 		call.Name = strings.TrimLeft(call.Name, lookupPrefix)
 	}
@@ -42,7 +42,7 @@ func AnswerLookup(refusal error, reply quorate.Reply) quorate.Reply {
 	switch code := quorate.CodeOf(reply.Err); {
 	case reply.Err == nil || reply.Revision != 0:
 		return reply
-	case code == errNotCached.Code && !internal.OutcomeUnknown(reply.Err):
+	case code == errNotCached.Code && !bridge.OutcomeUnknown(reply.Err):
 		return quorate.Reply{Err: refusal}
 	case code == errNotCached.Code, code == quorate.CodeUnknownOperation:
 		return quorate.Reply{Err: Uncertain(refusal)}
@@ -65,5 +65,5 @@ func Uncertain(refusal error) error {
 func Unverified(refusal, why error) error {
 	e := quorate.Errorf(quorate.CodeUnavailable, unknown+"its id could not be looked up (%s), and the call is now refused: %w", Reason(why), refusal)
 	e.OutcomeUnknown = true
-	return internal.WithCause(e, why)
+	return bridge.WithCause(e, why)
 }

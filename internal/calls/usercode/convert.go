@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 )
 
@@ -12,7 +12,7 @@ import (
 
 // covers reports whether an operation, which may be nil, has user code in some places.
 func (g *Guard) covers(op *quorate.Operation, places engine.UserCode) bool {
-	return g != nil && op != nil && internal.UserCode(op)&places != 0
+	return g != nil && op != nil && bridge.UserCode(op)&places != 0
 }
 
 // Validate checks the calls whose check runs user code, and returns the calls with those marked as checked or refused. It
@@ -30,10 +30,10 @@ func (g *Guard) Validate(s *quorate.Service, calls []quorate.Call) []quorate.Cal
 
 // unchecked returns the operation of a call that Validate has to check, or nil.
 func (g *Guard) unchecked(s *quorate.Service, call *quorate.Call) *quorate.Operation {
-	if raw := internal.Raw(call); raw.Checked || raw.Refusal != nil {
+	if raw := bridge.Raw(call); raw.Checked || raw.Refusal != nil {
 		return nil
 	}
-	if op, _ := internal.Lookup(s, call); g.covers(op, engine.InCheck) {
+	if op, _ := bridge.Lookup(s, call); g.covers(op, engine.InCheck) {
 		return op
 	}
 	return nil
@@ -48,7 +48,7 @@ func (g *Guard) validate(s *quorate.Service, calls []quorate.Call) {
 			}
 		}, nil)
 		if err != nil {
-			internal.Raw(&calls[0]).Refusal = err
+			bridge.Raw(&calls[0]).Refusal = err
 		}
 	}
 }
@@ -62,34 +62,34 @@ func (g *Guard) check(run *Run, s *quorate.Service, call *quorate.Call) {
 	if err == nil {
 		own := *call
 		run.Enter(call)
-		_, err = internal.Check(s, own)
+		_, err = bridge.Check(s, own)
 		run.Leave()
 	}
 	if err != nil {
 		g.Failed(InfoOf(call), err)
-		internal.Raw(call).Refusal = err
+		bridge.Raw(call).Refusal = err
 		return
 	}
-	internal.Bind(op, call)
-	internal.Raw(call).Checked = true
+	bridge.Bind(op, call)
+	bridge.Raw(call).Checked = true
 }
 
-// ArgsFromJSON is internal.ArgsFromJSON for a call.
+// ArgsFromJSON is bridge.ArgsFromJSON for a call.
 func (g *Guard) ArgsFromJSON(op *quorate.Operation, call *quorate.Call, body []byte) ([][]byte, error) {
 	if !g.covers(op, engine.InArguments) {
-		return internal.ArgsFromJSON(op, body)
+		return bridge.ArgsFromJSON(op, body)
 	}
 	return g.parse(op, *call, [][]byte{body}, func(op *quorate.Operation, input [][]byte) ([][]byte, error) {
-		return internal.ArgsFromJSON(op, input[0])
+		return bridge.ArgsFromJSON(op, input[0])
 	})
 }
 
-// ArgsFromText is internal.ArgsFromText for a call.
+// ArgsFromText is bridge.ArgsFromText for a call.
 func (g *Guard) ArgsFromText(op *quorate.Operation, call *quorate.Call, text [][]byte) ([][]byte, error) {
 	if !g.covers(op, engine.InArguments) {
-		return internal.ArgsFromText(op, text)
+		return bridge.ArgsFromText(op, text)
 	}
-	return g.parse(op, *call, text, internal.ArgsFromText)
+	return g.parse(op, *call, text, bridge.ArgsFromText)
 }
 
 func (g *Guard) parse(op *quorate.Operation, call quorate.Call, input [][]byte, parse func(*quorate.Operation, [][]byte) ([][]byte, error)) ([][]byte, error) {
@@ -97,23 +97,23 @@ func (g *Guard) parse(op *quorate.Operation, call quorate.Call, input [][]byte, 
 	for i := range input {
 		own[i] = slices.Clone(input[i])
 	}
-	internal.Raw(&call).Args = own
+	bridge.Raw(&call).Args = own
 	if err := g.Admit(op, &call); err != nil {
 		return nil, err
 	}
 	return convert(g, call, func() ([][]byte, error) { return parse(op, own) })
 }
 
-// Shown is internal.Shown for the result of a call. The operation may be nil.
+// Shown is bridge.Shown for the result of a call. The operation may be nil.
 func (g *Guard) Shown(op *quorate.Operation, call *quorate.Call, result quorate.Value) (quorate.Value, error) {
 	if !g.covers(op, engine.InResult) {
-		return internal.Shown(result)
+		return bridge.Shown(result)
 	}
 	shown, err := convert(g, *call, result.Shown)
 	if quorate.CodeOf(err) == quorate.CodeTooSlow {
 		return shown, &quorate.Error{Code: quorate.CodeTooSlow, OutcomeUnknown: op.Writes(), Message: "the call succeeded, but a marshaler of its result took too long"}
 	}
-	return shown, internal.NotShown(err)
+	return shown, bridge.NotShown(err)
 }
 
 // convert supervises a single function.

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/types/gotype"
@@ -46,7 +46,7 @@ func (g *Guard) Close() { g.idle.close() }
 
 // Of returns the guard of the node behind an Executor, or nil.
 func Of(on quorate.Executor) *Guard {
-	g, _ := internal.FindGuard(on).(*Guard)
+	g, _ := bridge.FindGuard(on).(*Guard)
 	return g
 }
 
@@ -57,7 +57,7 @@ func (g *Guard) Counts() stats.Mistakes {
 
 // InfoOf returns what the log says about a call.
 func InfoOf(call *quorate.Call) engine.CallInfo {
-	return engine.CallInfo{Operation: call.Name, Caller: call.Caller, Address: internal.Raw(call).Address, ID: string(call.ID)}
+	return engine.CallInfo{Operation: call.Name, Caller: call.Caller, Address: bridge.Raw(call).Address, ID: string(call.ID)}
 }
 
 func (g *Guard) logOf(call engine.CallInfo) *slog.Logger {
@@ -84,7 +84,7 @@ func Panicked(operation string, p any) error {
 		p = "runtime.Goexit"
 		err = quorate.Errorf(quorate.CodePanicked, "operation %s exited its goroutine", operation)
 	}
-	return internal.WithCause(err, fmt.Errorf("%v\n%s", p, debug.Stack()))
+	return bridge.WithCause(err, fmt.Errorf("%v\n%s", p, debug.Stack()))
 }
 
 // LateUse logs and counts that the current goroutine uses the handle of a call that has ended.

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/kv/redis"
 	"github.com/quorate/quorate/quoratetest"
@@ -64,8 +64,8 @@ func TestTx_EndsInsideASpan_CommitsNoHalf(t *testing.T) {
 		c.apply = func(tx *quorate.Tx) error {
 			half := make(chan struct{})
 			go func() {
-				internal.BeginSpan(&tx.View)
-				defer internal.EndSpan(&tx.View)
+				bridge.BeginSpan(&tx.View)
+				defer bridge.EndSpan(&tx.View)
 				counts.Add(tx, "half", 1)
 				close(half)
 				c.hang()

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/args"
 )
@@ -41,10 +41,10 @@ var argumentsSeed = maphash.MakeSeed()
 // keysOf returns the classes of a call. The narrowest is first.
 func keysOf(call *quorate.Call) (keys []runawayKey) {
 	var hash uint64
-	for _, arg := range internal.Raw(call).Args {
+	for _, arg := range bridge.Raw(call).Args {
 		hash = 31*hash + maphash.Bytes(argumentsSeed, arg)
 	}
-	if internal.Raw(call).AckedBelow > 0 { // a client or node resends it by itself
+	if bridge.Raw(call).AckedBelow > 0 { // a client or node resends it by itself
 		keys = append(keys, runawayKey{call.Name, hash, call.ID, 1})
 	}
 	if call.Name == args.TxnName { // it stands for all operations
@@ -72,7 +72,7 @@ func (r *runaways) add(keys []runawayKey, n int64) {
 func (g *Guard) Admit(op *quorate.Operation, call *quorate.Call) error {
 	r := &g.runaways
 	// Functions have no arguments by which to tell them apart.
-	if r.total.Load() == 0 || internal.UserCode(op) == 0 || internal.Signature(op).Codec == nil {
+	if r.total.Load() == 0 || bridge.UserCode(op) == 0 || bridge.Signature(op).Codec == nil {
 		return nil
 	}
 	keys := keysOf(call)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
@@ -33,12 +33,12 @@ func (c Cluster) Export(ctx context.Context, to io.Writer, staleMax time.Duratio
 	}
 	var forbidden error
 	allowed := false
-	for e.database = range internal.DatabasesOf(c.Executor.Service()) {
+	for e.database = range bridge.DatabasesOf(c.Executor.Service()) {
 		begun, err := e.exportDatabase()
 		switch {
 		case err == nil:
 			allowed = true
-		case !begun && e.database > 0 && internal.LacksDatabases(err):
+		case !begun && e.database > 0 && bridge.LacksDatabases(err):
 		case !begun && quorate.CodeOf(err) == quorate.CodeForbidden:
 			forbidden = cmp.Or(forbidden, err)
 		default:

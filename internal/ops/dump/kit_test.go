@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/ops/dump"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -37,7 +37,7 @@ func (s *store) Execute(ctx context.Context, calls []quorate.Call) []quorate.Rep
 	replies := make([]quorate.Reply, len(calls))
 	for i, call := range calls {
 		if s.before != nil {
-			replies[i].Err = s.before(fmt.Sprintf("%s %.200s", call.Name, internal.Raw(&call).Args))
+			replies[i].Err = s.before(fmt.Sprintf("%s %.200s", call.Name, bridge.Raw(&call).Args))
 		}
 		if replies[i].Err == nil {
 			replies[i] = s.Executor.Execute(ctx, calls[i:i+1])[0]

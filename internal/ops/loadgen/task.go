@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // task is a call that is made many times, with another number each time.
@@ -23,7 +23,7 @@ type task struct {
 
 // newTask returns the task of calling an operation, or why it refuses the arguments.
 func (l *Load) newTask(name string, arguments ...string) (*task, error) {
-	op, ok := internal.Lookup(l.Service, &quorate.Call{Name: name})
+	op, ok := bridge.Lookup(l.Service, &quorate.Call{Name: name})
 	if !ok {
 		var names []string
 		for _, op := range l.Service.Operations() {
@@ -39,16 +39,16 @@ func (l *Load) newTask(name string, arguments ...string) (*task, error) {
 	for _, n := range []uint64{0, 1, 10} {
 		call, err := t.call(n)
 		if err == nil {
-			_, err = internal.Check(l.Service, call)
+			_, err = bridge.Check(l.Service, call)
 		}
 		if err != nil {
 			return nil, err
 		}
-		same, err := internal.ArgsFromJSON(op, t.body.append(nil, n))
+		same, err := bridge.ArgsFromJSON(op, t.body.append(nil, n))
 		if err != nil {
 			return nil, err
 		}
-		if !slices.EqualFunc(internal.Raw(&call).Args, same, bytes.Equal) {
+		if !slices.EqualFunc(bridge.Raw(&call).Args, same, bytes.Equal) {
 			return nil, fmt.Errorf("JSON cannot express these arguments with a number for %s", Placeholder)
 		}
 	}
@@ -61,8 +61,8 @@ func (t *task) call(n uint64) (quorate.Call, error) {
 	for i, p := range t.arguments {
 		text[i] = p.append([]byte{}, n) // nil would be a missing argument
 	}
-	args, err := internal.ArgsFromText(t.operation, text)
-	return internal.Wire{Name: t.operation.Name(), Args: args}.Call(), err
+	args, err := bridge.ArgsFromText(t.operation, text)
+	return bridge.Wire{Name: t.operation.Name(), Args: args}.Call(), err
 }
 
 // pattern is a text with a number in some places: the parts around them.
@@ -99,7 +99,7 @@ func newBody(op *quorate.Operation, arguments []string) pattern {
 	for i, a := range arguments {
 		text[i] = strings.ReplaceAll(a, Placeholder, digits)
 	}
-	return bytes.Split(internal.JSONFromText(op, text), []byte(digits))
+	return bytes.Split(bridge.JSONFromText(op, text), []byte(digits))
 }
 
 // splitWords splits a line at white space outside of quotes.

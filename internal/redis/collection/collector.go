@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/values"
@@ -35,16 +35,16 @@ const (
 // of a row with two Values, of which the second one is what stored returns.
 func Collector(holdsValues func(stateKey []byte) bool, stored func(quorate.Reader) Stored) quorate.Part {
 	c := &collector{holdsValues, stored}
-	return internal.Collecting(quorate.Trigger(internal.CollectorTrigger, c.free), c)
+	return bridge.Collecting(quorate.Trigger(bridge.CollectorTrigger, c.free), c)
 }
 
-// collector implements internal.Collector.
+// collector implements bridge.Collector.
 type collector struct {
 	holdsValues func(stateKey []byte) bool
 	stored      func(quorate.Reader) Stored
 }
 
-// Concerns implements internal.Collector.
+// Concerns implements bridge.Collector.
 func (c *collector) Concerns(key []byte) bool { return c.holdsValues(key) || ownedBy(key) != 0 }
 
 // ownedBy returns the collection whose owner is under a key of the state, 0 for any other key.
@@ -56,7 +56,7 @@ func ownedBy(key []byte) uint64 {
 	return binary.BigEndian.Uint64(rest)
 }
 
-// Note implements internal.Collector. A collection is garbage if a key had it before the entry, or got it during the
+// Note implements bridge.Collector. A collection is garbage if a key had it before the entry, or got it during the
 // entry, and no written key has it now.
 func (c *collector) Note(state engine.State, changes iter.Seq[engine.KeyChange]) (written [][]byte) {
 	if !hasRows(state, 0, notes) {
@@ -101,7 +101,7 @@ func hasRows(state engine.ReadState, from, to uint64) bool {
 	return false
 }
 
-// IsStream implements internal.Collector.
+// IsStream implements bridge.Collector.
 func (*collector) IsStream(row []byte) bool {
 	typ, _ := headInRow(row)
 	return typ.Text() == Stream
@@ -133,7 +133,7 @@ func headInRow(row []byte) (typ, number quorate.Value) {
 	return typ, number
 }
 
-// Audit implements internal.Collector.
+// Audit implements bridge.Collector.
 func (c *collector) Audit(view *quorate.View, from uint64) (note func(*quorate.Tx) error, position uint64) {
 	var garbage []uint64
 	for range auditedMax {

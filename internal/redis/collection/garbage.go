@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/values"
 )
 
@@ -36,7 +36,7 @@ func (l *Large) Clean(tx *quorate.Tx) {
 
 // clean deletes rows of a collection, its owner first, and reports whether none is left.
 func clean(tx *quorate.Tx, number uint64, left *budget) (done bool) {
-	for key, row := range internal.ScanState(&tx.View, stateKey(number, 0), stateKey(number+1, 0)) {
+	for key, row := range bridge.ScanState(&tx.View, stateKey(number, 0), stateKey(number+1, 0)) {
 		if left.spent() {
 			return false
 		}
@@ -95,7 +95,7 @@ func next(from quorate.Reader, number uint64) (found uint64, by owner) {
 // setOwner names the key that holds a collection, in the database of the transaction.
 func setOwner(tx *quorate.Tx, number uint64, key string) {
 	row := values.Bytes(key)
-	if database := internal.DatabaseOf(tx); database != 0 {
+	if database := bridge.DatabaseOf(tx); database != 0 {
 		row = values.List(row, values.Uint(uint64(database)))
 	}
 	Table.Put(tx, rowKey{number, ownerNode}, row)

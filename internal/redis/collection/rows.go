@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/invariant"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/types/codec"
 )
 
@@ -29,7 +29,7 @@ func stateKey(number, node uint64) []byte {
 // Under returns Table for the service that has the keys of the collections. The rights for a collection are
 // those for its key, which each command reads and each change writes. Garbage belongs to no key.
 func Under(stored func(quorate.Reader) Stored) quorate.Part {
-	return internal.Indirect(Table, func(view *quorate.View, keys acl.Ranges) (owned []quorate.Bound[rowKey]) {
+	return bridge.Indirect(Table, func(view *quorate.View, keys acl.Ranges) (owned []quorate.Bound[rowKey]) {
 		for number, owner := next(view, 0); number != 0; number, owner = next(view, number+1) {
 			if keys.Contain(acl.StateKey(owner.database, owner.key)) && owner.holds(stored(view), number) {
 				owned = append(owned, quorate.PrefixFields(rowKey{Collection: number}, 1))
@@ -147,7 +147,7 @@ func (r *rows) read(number uint64) *node {
 
 // load returns a node as the state has it.
 func (r *rows) load(number uint64) *node {
-	row, _ := internal.GetEncoded(Table, r.from, r.encodedKey(number))
+	row, _ := bridge.GetEncoded(Table, r.from, r.encodedKey(number))
 	n := r.newNode(0)
 	n.row, n.hasIndex = row, false
 	if ok := len(row) > 0 && row[0] == codec.RowVersion && n.open(row[1:]) && len(n.items) > 0; !ok {
@@ -189,7 +189,7 @@ func (r *rows) write(tx *quorate.Tx, key string) {
 		case u.node == nil:
 			Table.Delete(tx, rowKey{r.collection, u.number})
 		case u.node.changed:
-			internal.ReplaceEncoded(Table, tx, r.encodedKey(u.number), u.node.row)
+			bridge.ReplaceEncoded(Table, tx, r.encodedKey(u.number), u.node.row)
 			u.node.changed = false
 		}
 	}

@@ -19,9 +19,9 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/invariant"
 	"github.com/quorate/quorate/internal/base/watermark"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/replication/linger"
@@ -481,7 +481,7 @@ func (b *Batcher) claimBatch(batch []*proposal, buffer []quorate.Call) (claimed 
 			claimed = append(claimed, p)
 			calls = append(calls, p.calls...)
 			for i := range p.calls {
-				internal.Raw(&calls[len(calls)-len(p.calls)+i]).Follows = i > 0
+				bridge.Raw(&calls[len(calls)-len(p.calls)+i]).Follows = i > 0
 			}
 		}
 	}
@@ -493,14 +493,14 @@ func (b *Batcher) claimBatch(batch []*proposal, buffer []quorate.Call) (claimed 
 func copyArgs(calls []quorate.Call) {
 	count, size := 0, 0
 	for i := range calls {
-		count += len(internal.Raw(&calls[i]).Args)
-		for _, arg := range internal.Raw(&calls[i]).Args {
+		count += len(bridge.Raw(&calls[i]).Args)
+		for _, arg := range bridge.Raw(&calls[i]).Args {
 			size += len(arg)
 		}
 	}
 	args, data := make([][]byte, count), make([]byte, 0, size)
 	for i := range calls {
-		raw := internal.Raw(&calls[i])
+		raw := bridge.Raw(&calls[i])
 		copied := args[:len(raw.Args):len(raw.Args)]
 		args = args[len(copied):]
 		for k, arg := range raw.Args {

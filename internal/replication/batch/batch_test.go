@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/replication/batch"
 	"github.com/quorate/quorate/internal/test/seeds"
@@ -43,7 +43,7 @@ func (l *raftLog) replicate(calls []quorate.Call) ([]quorate.Reply, error) {
 	}
 	texts, size := make([]string, len(calls)), 0
 	for i, c := range calls {
-		texts[i] = string(internal.Raw(&c).Args[0])
+		texts[i] = string(bridge.Raw(&c).Args[0])
 		size += entry.CallSize(&c)
 	}
 	l.mu.Lock()
@@ -54,7 +54,7 @@ func (l *raftLog) replicate(calls []quorate.Call) ([]quorate.Reply, error) {
 	if l.gate != nil {
 		err := <-l.gate
 		for i, c := range calls {
-			texts[i] = string(internal.Raw(&c).Args[0]) // the caller must not have changed it
+			texts[i] = string(bridge.Raw(&c).Args[0]) // the caller must not have changed it
 		}
 		if err != nil {
 			return refused(calls, err)
@@ -80,13 +80,13 @@ func (l *raftLog) seen() [][]string {
 }
 
 func call(text string) quorate.Call {
-	return internal.Wire{Name: "SAY", Args: [][]byte{[]byte(text)}}.Call()
+	return bridge.Wire{Name: "SAY", Args: [][]byte{[]byte(text)}}.Call()
 }
 
 // large is a call that takes about size bytes.
 func large(text string, size int) quorate.Call {
 	c := call(text)
-	internal.Raw(&c).Args = append(internal.Raw(&c).Args, filler[:size])
+	bridge.Raw(&c).Args = append(bridge.Raw(&c).Args, filler[:size])
 	return c
 }
 
@@ -139,7 +139,7 @@ func mustFail(t testing.TB, replies []quorate.Reply, code quorate.Code, unknown 
 	for i, r := range replies {
 		e, ok := errors.AsType[*quorate.Error](r.Err)
 		if !ok || e.Code != code || e.OutcomeUnknown != unknown {
-			t.Fatalf("answer %d is %+v, want %s and %s", i, r.Err, code, internal.Outcome(unknown))
+			t.Fatalf("answer %d is %+v, want %s and %s", i, r.Err, code, bridge.Outcome(unknown))
 		}
 	}
 }
@@ -308,7 +308,7 @@ func TestBatcher_Do_KeepsOrderAcrossEntries(t *testing.T) {
 
 func TestBatcher_Do_DoesNotTryCallsAfterAFailedEntry(t *testing.T) {
 	for _, unknown := range []bool{false, true} {
-		t.Run(internal.Outcome(unknown), func(t *testing.T) {
+		t.Run(bridge.Outcome(unknown), func(t *testing.T) {
 			inBubble(t, func(t *testing.T, l *raftLog, b *batch.Batcher) {
 				answered := start(t.Context(), b,
 					large("a", 200<<10), large("b", 200<<10), large("c", 200<<10))
@@ -373,7 +373,7 @@ func TestBatcher_Do_DoesNotReadCallsAfterItReturned(t *testing.T) {
 			sent := slices.Repeat([]quorate.Call{call("a")}, 100)
 			for round := range 200 {
 				for i := range sent {
-					internal.Raw(&sent[i]).Args[0][0] = 'a'
+					bridge.Raw(&sent[i]).Args[0][0] = 'a'
 				}
 				ctx, cancel := context.WithCancel(t.Context())
 				go cancel()
@@ -383,7 +383,7 @@ func TestBatcher_Do_DoesNotReadCallsAfterItReturned(t *testing.T) {
 					}
 				}
 				for i := range sent {
-					internal.Raw(&sent[i]).Args[0][0] = 'b'
+					bridge.Raw(&sent[i]).Args[0][0] = 'b'
 				}
 			}
 		})
@@ -450,7 +450,7 @@ func TestBatcher_Do_CopiesTheCallsItExecutes(t *testing.T) {
 		answered := start(ctx, b, sent...)
 		cancel()
 		mustFail(t, <-answered, quorate.CodeUnavailable, true)
-		internal.Raw(&sent[0]).Args[0][0] = 'b'
+		bridge.Raw(&sent[0]).Args[0][0] = 'b'
 		close(l.gate)
 		b.Close()
 		if got := fmt.Sprint(l.seen()); got != "[[a]]" {
@@ -480,7 +480,7 @@ func TestBatcher_Do_DeadlineBetweenTwoEntries(t *testing.T) {
 func from(address string, calls ...quorate.Call) []quorate.Call {
 	calls = slices.Clone(calls)
 	for i := range calls {
-		internal.Raw(&calls[i]).Address = address
+		bridge.Raw(&calls[i]).Address = address
 	}
 	return calls
 }
@@ -642,7 +642,7 @@ func oneRound(t *testing.T, b *batch.Batcher, rng *rand.Rand, name string) (abse
 		return nil
 	}
 	for i, r := range replies {
-		text := string(internal.Raw(&sent[i]).Args[0])
+		text := string(bridge.Raw(&sent[i]).Args[0])
 		switch {
 		case r.Err == nil:
 			if got := r.Value.Text(); got != text {
@@ -694,7 +694,7 @@ func BenchmarkDo(b *testing.B) {
 			answers := make([]quorate.Reply, entry.CallsMax)
 			batcher := newBatcher(func(calls []quorate.Call) ([]quorate.Reply, error) { return answers[:len(calls)], nil })
 			defer batcher.Close()
-			one := []quorate.Call{internal.Wire{Name: "INC", Args: [][]byte{[]byte("hits"), {2}}}.Call()}
+			one := []quorate.Call{bridge.Wire{Name: "INC", Args: [][]byte{[]byte("hits"), {2}}}.Call()}
 			b.ReportAllocs()
 			b.ResetTimer()
 			var left atomic.Int64

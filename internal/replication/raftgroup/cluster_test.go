@@ -19,8 +19,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -416,7 +416,7 @@ func total(t testing.TB, m *statemachine.Machine) int64 {
 	t.Helper()
 	view := m.View()
 	defer view.Release()
-	sum, _ := sums.Get(internal.NewView(service, view, engine.ApplyContext{}), "sum")
+	sum, _ := sums.Get(bridge.NewView(service, view, engine.ApplyContext{}), "sum")
 	return sum
 }
 
@@ -424,7 +424,7 @@ func total(t testing.TB, m *statemachine.Machine) int64 {
 func mustBeUnavailable(t testing.TB, err error, unknown bool) {
 	t.Helper()
 	if e, ok := errors.AsType[*quorate.Error](err); !ok || e.Code != quorate.CodeUnavailable || e.OutcomeUnknown != unknown {
-		t.Errorf("the answer is %v, want unavailable and %s", err, internal.Outcome(unknown))
+		t.Errorf("the answer is %v, want unavailable and %s", err, bridge.Outcome(unknown))
 	}
 }
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -49,10 +49,10 @@ func (r *Replica) Load(revision, term uint64, next func(tx *quorate.Tx) (more bo
 	}
 	err := merge(1, statemachine.NoOpAfterGap(term, revision))
 	more := true
-	load := internal.Function(r.config.Service, func(tx *quorate.Tx) (err error) {
+	load := bridge.Function(r.config.Service, func(tx *quorate.Tx) (err error) {
 		more, err = next(tx)
 		if !more {
-			state, _ := internal.StateOf(tx)
+			state, _ := bridge.StateOf(tx)
 			schema.RecordImported(state, r.machine.Release())
 		}
 		return err

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
 )
 
@@ -15,7 +15,7 @@ func check(service *quorate.Service, calls []quorate.Call, admit func(*quorate.C
 	valid = calls
 	same := true
 	for i := range calls {
-		op, err := internal.Check(service, calls[i])
+		op, err := bridge.Check(service, calls[i])
 		if err == nil && admit != nil {
 			err = admit(&calls[i])
 		}
@@ -42,13 +42,13 @@ func (r *Replica) withShapeRefusals(calls []quorate.Call) []quorate.Call {
 	cloned := false
 	for i := range calls {
 		err := r.machine.CheckCall(&calls[i])
-		if err == nil || internal.Raw(&calls[i]).Refusal != nil {
+		if err == nil || bridge.Raw(&calls[i]).Refusal != nil {
 			continue
 		}
 		if !cloned {
 			calls, cloned = slices.Clone(calls), true
 		}
-		internal.Raw(&calls[i]).Refusal = err
+		bridge.Raw(&calls[i]).Refusal = err
 	}
 	return calls
 }

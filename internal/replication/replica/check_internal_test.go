@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
 )
@@ -13,7 +13,7 @@ import (
 func TestCheck_ValidCalls_AreNotCopied(t *testing.T) {
 	calls := make([]quorate.Call, 64)
 	for i := range calls {
-		calls[i] = internal.Wire{Name: "GET", Args: [][]byte{[]byte("key")}}.Call()
+		calls[i] = bridge.Wire{Name: "GET", Args: [][]byte{[]byte("key")}}.Call()
 	}
 	sound, refused := check(kv.Service, calls, nil)
 	if len(sound) != len(calls) || &sound[0] != &calls[0] || refused != nil {
@@ -32,9 +32,9 @@ func TestCheck_Merge_KeepsTheOrder(t *testing.T) {
 		}
 		calls := make([]quorate.Call, length)
 		for i := range calls {
-			calls[i] = internal.Wire{Name: "GET", Args: [][]byte{[]byte(fmt.Sprint(i))}}.Call()
+			calls[i] = bridge.Wire{Name: "GET", Args: [][]byte{[]byte(fmt.Sprint(i))}}.Call()
 			if i == length/2 {
-				internal.Raw(&typed).Args = internal.Raw(&calls[i]).Args
+				bridge.Raw(&typed).Args = bridge.Raw(&calls[i]).Args
 				calls[i] = typed
 			}
 			if wrong>>i&1 != 0 {
@@ -48,7 +48,7 @@ func TestCheck_Merge_KeepsTheOrder(t *testing.T) {
 			if call.Name != "GET" {
 				t.Errorf("wrong %b: a valid call has the name %s", wrong, call.Name)
 			}
-			replies[i].Value = values.Bytes(string(internal.Raw(&call).Args[0]))
+			replies[i].Value = values.Bytes(string(bridge.Raw(&call).Args[0]))
 		}
 		all := refused.Merge(replies)
 		if len(all) != length || fmt.Sprint(calls) != before {

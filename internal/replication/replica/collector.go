@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/replication/leaderjob"
 )
 
@@ -26,7 +26,7 @@ func (p *proposer) auditJobs() (jobs []leaderjob.Job, _ <-chan struct{}) {
 // audit is the audit of one collector in one term.
 type audit struct {
 	*proposer
-	collector internal.Collector
+	collector bridge.Collector
 	// from is the position after so many steps.
 	from, steps uint64
 }

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/calls/usercode"
@@ -35,18 +35,18 @@ var retryPauses = backoff.Schedule{Min: 10 * time.Millisecond, Max: 200 * time.M
 
 // Execute implements quorate.Executor; see node.Node.Execute.
 func (r *Replica) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
-	calls = internal.ResolveCalls(r.config.Service, calls)
-	return internal.WithOldFields(internal.WithTypes(r.config.Service, calls, r.execute(ctx, calls)))
+	calls = bridge.ResolveCalls(r.config.Service, calls)
+	return bridge.WithOldFields(bridge.WithTypes(r.config.Service, calls, r.execute(ctx, calls)))
 }
 
 func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []quorate.Reply) {
-	if internal.IsWatch(r.config.Service, calls) {
+	if bridge.IsWatch(r.config.Service, calls) {
 		return r.executeWatch(ctx, calls)
 	}
 	if anyWrites(r.config.Service, calls) && r.machine.Guard().Reenters() {
 		return refuse(len(calls), usercode.ErrReentry)
 	}
-	if internal.Waits(calls) {
+	if bridge.Waits(calls) {
 		return r.executeWaiting(ctx, calls)
 	}
 	began, api := time.Now(), stats.SourceOf(ctx).API
@@ -64,7 +64,7 @@ func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []
 		defer r.endCalls(&r.sessions, numbers)
 		replies = r.executeWithRetry(ctx, valid)
 	}
-	return internal.Interrupted(ctx, r.recall(ctx, calls, invalid.Merge(replies)))
+	return bridge.Interrupted(ctx, r.recall(ctx, calls, invalid.Merge(replies)))
 }
 
 // admit returns calls with what their context says about them, and separates the valid ones as check does.
@@ -103,7 +103,7 @@ func (r *Replica) executeWithRetry(ctx context.Context, calls []quorate.Call) []
 			leadersLost++
 		}
 		if attempts.Record(replies) && (leadersLost == leadersLostMax || leftToClient(&pending[len(replies)-1], replies[len(replies)-1]) ||
-			r.isFencedOff(internal.Raw(&pending[0]).Fence) || !r.pause(ctx, changed, retryPauses.After(attempts.Count()))) {
+			r.isFencedOff(bridge.Raw(&pending[0]).Fence) || !r.pause(ctx, changed, retryPauses.After(attempts.Count()))) {
 			attempts.GiveUp()
 		}
 	}
@@ -114,7 +114,7 @@ func (r *Replica) executeWithRetry(ctx context.Context, calls []quorate.Call) []
 // minutes, and meanwhile the call would block its connection, which also carries upkeep. Only the frames of that client
 // have a budget.
 func leftToClient(call *quorate.Call, reply quorate.Reply) bool {
-	return internal.Raw(call).Budget != nil && admission.IsReclaiming(reply.Err)
+	return bridge.Raw(call).Budget != nil && admission.IsReclaiming(reply.Err)
 }
 
 // attempt makes one attempt at calls.

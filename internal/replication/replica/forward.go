@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/engine"
@@ -40,7 +40,7 @@ const _ = uint(forwardedBytesMax - entry.CallsMax*droppedBytesMax)
 func (r *router) forward(ctx context.Context, leader transport.Member, calls []quorate.Call, changed <-chan struct{}) (replies []quorate.Reply) {
 	for i := range calls {
 		// The leader may return this much, and the message to the client must then hold it.
-		if budget := internal.Raw(&calls[i]).Budget; budget != nil && budget.Left() < forwardedBytesMax {
+		if budget := bridge.Raw(&calls[i]).Budget; budget != nil && budget.Left() < forwardedBytesMax {
 			return refuse(len(calls), budget.Full)
 		}
 	}
@@ -108,7 +108,7 @@ func (r *router) readReplies(calls []quorate.Call, answer []byte, err error) []q
 	if err != nil {
 		failure := r.unanswered(calls, !errors.Is(err, transport.ErrUnsent), err)
 		if lost, ok := err.(lostRequest); ok {
-			failure = internal.WithCause(failure, lost.leader)
+			failure = bridge.WithCause(failure, lost.leader)
 		}
 		return refuse(len(calls), failure)
 	}
@@ -120,13 +120,13 @@ func (r *router) readReplies(calls []quorate.Call, answer []byte, err error) []q
 		return refuse(len(calls), r.unanswered(calls, true, err))
 	}
 	for i := range replies {
-		if budget := internal.Raw(&calls[i]).Budget; budget != nil {
+		if budget := bridge.Raw(&calls[i]).Budget; budget != nil {
 			budget.Take(replies[i].Value.Size())
 		}
-		if call := &calls[i]; internal.HoldReply(call, &replies[i]) {
+		if call := &calls[i]; bridge.HoldReply(call, &replies[i]) {
 			continue
-		} else if replies[i].Err = internal.ErrNoMemory; writes(r.service, call) {
-			replies[i].Err = internal.ErrReplyLost
+		} else if replies[i].Err = bridge.ErrNoMemory; writes(r.service, call) {
+			replies[i].Err = bridge.ErrReplyLost
 		}
 		replies[i] = quorate.Reply{Err: replies[i].Err}
 	}
@@ -203,7 +203,7 @@ func readForwarded(body []byte) (calls []quorate.Call, left time.Duration, trace
 		err = fmt.Errorf("%d trailing bytes after the last call", len(rest))
 	}
 	for i := range calls {
-		raw := internal.Raw(&calls[i])
+		raw := bridge.Raw(&calls[i])
 		raw.Term, raw.Tag = term, tag+uint64(i)
 	}
 	return calls, left, string(rest), err
@@ -240,11 +240,11 @@ func (r *Replica) answerForwarded(ctx context.Context, from transport.Member, sh
 	budget := new(engine.ReplyBudget)
 	budget.Init(forwardedBytesMax, len(calls), errMessageFull)
 	for i := range calls {
-		raw := internal.Raw(&calls[i])
+		raw := bridge.Raw(&calls[i])
 		raw.Shapes = shapes
 		raw.Budget = budget
-		if op, ok := internal.Lookup(r.config.Service, &calls[i]); ok {
-			internal.Bind(op, &calls[i]) // admission classifies a call by its operation
+		if op, ok := bridge.Lookup(r.config.Service, &calls[i]); ok {
+			bridge.Bind(op, &calls[i]) // admission classifies a call by its operation
 		}
 		raw.Refusal = r.machine.CheckCall(&calls[i])
 	}

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/types/shape"
 )
@@ -50,11 +50,11 @@ type forwardedShapes struct {
 func newForwardedShapes(service *quorate.Service) *forwardedShapes {
 	var decoded []string // the APIs decode these results, to call their marshaling methods
 	for _, op := range service.Operations() {
-		if internal.Signature(&op).OwnResult != nil {
+		if bridge.Signature(&op).OwnResult != nil {
 			decoded = append(decoded, op.Name())
 		}
 	}
-	typed := internal.Shapes(service)
+	typed := bridge.Shapes(service)
 	return &forwardedShapes{typed: typed, byName: typed.WithoutResults(decoded...), others: make(map[string]*shape.Calls)}
 }
 
@@ -72,9 +72,9 @@ func (f *forwardedShapes) isOlder(leader leaderTerm) bool {
 
 // leading returns the first calls that have the same shapes, and these.
 func (f *forwardedShapes) leading(calls []quorate.Call) ([]quorate.Call, *shape.Calls) {
-	sent, own := internal.Raw(&calls[0]).Shapes, f.byName
+	sent, own := bridge.Raw(&calls[0]).Shapes, f.byName
 	for i := range calls {
-		raw := internal.Raw(&calls[i])
+		raw := bridge.Raw(&calls[i])
 		if raw.Shapes != sent {
 			calls = calls[:i]
 			break
@@ -153,7 +153,7 @@ func (r *Replica) serveExecuteShaped(_ context.Context, from transport.Member, b
 func (r *router) readableByOlder(calls []quorate.Call, sent *shape.Calls) ([]quorate.Call, error) {
 	recorded := r.proposer.machine.RecordedCalls()
 	for i := range calls {
-		err := internal.ShapeConflict(&calls[i], sent, shape.Untold, recorded)
+		err := bridge.ShapeConflict(&calls[i], sent, shape.Untold, recorded)
 		if err != nil && i == 0 {
 			return calls[:1], err
 		}

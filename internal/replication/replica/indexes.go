@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/replication/leaderjob"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/types/index"
@@ -94,5 +94,5 @@ func (r *Replica) UnreadyIndexes() []index.Task {
 			r.termWithoutTasks.Store(term)
 		}
 	}
-	return index.Unready(view, tasks, internal.Indexes(r.config.Service))
+	return index.Unready(view, tasks, bridge.Indexes(r.config.Service))
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
@@ -95,7 +95,7 @@ func (r *Replica) ConfirmTerm(ctx context.Context, term uint64) error {
 			return nil
 		}
 		if err != nil && !r.pause(ctx, changed, retryPauses.After(attempts)) {
-			return internal.WithCause(asUnavailable(err), internal.ContextError(ctx))
+			return bridge.WithCause(asUnavailable(err), bridge.ContextError(ctx))
 		}
 	}
 	return quorate.Errorf(quorate.CodeUnavailable, "this node does not lead in term %d", term)
@@ -125,7 +125,7 @@ func withFence(service *quorate.Service, calls []quorate.Call, fence uint64) []q
 	}
 	calls = slices.Clone(calls) // the caller may use its slice with another context
 	for i := range calls {
-		internal.Raw(&calls[i]).Fence = fence
+		bridge.Raw(&calls[i]).Fence = fence
 	}
 	return calls
 }

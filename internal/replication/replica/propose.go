@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/replication/batch"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -169,7 +169,7 @@ func (p *proposer) Await() ([]quorate.Reply, error) {
 		case quorate.CodeOf(r.Err) == quorate.CodeTooSlow && r.Revision == 0:
 			// It was abandoned, and must not be retried: it would hold up the next leader too.
 			replies[i] = r
-		case internal.OutcomeUnknown(err):
+		case bridge.OutcomeUnknown(err):
 			replies[i].Err = &unresolved{err, executed, r}
 		default:
 			replies[i].Err = err

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/admission"
@@ -38,7 +38,7 @@ func (r *Replica) recall(ctx context.Context, calls []quorate.Call, replies []qu
 	var open []int // the calls whose replies the state may still lack
 	for i := range replies {
 		call, reply := &calls[i], &replies[i]
-		if reply.Err == nil || reply.Revision != 0 || !internal.Recallable(r.config.Service, call) {
+		if reply.Err == nil || reply.Revision != 0 || !bridge.Recallable(r.config.Service, call) {
 			continue
 		}
 		// An error shows again in the second lookup.
@@ -50,7 +50,7 @@ func (r *Replica) recall(ctx context.Context, calls []quorate.Call, replies []qu
 		return replies
 	}
 	await := r.awaitSettled
-	if r.lookups.rates.Admit(r.machine.Users(), internal.Raw(&calls[open[0]]).Login) != nil {
+	if r.lookups.rates.Admit(r.machine.Users(), bridge.Raw(&calls[open[0]]).Login) != nil {
 		await = r.awaitSharedRound
 	}
 	unsettled := await(ctx)
@@ -71,11 +71,11 @@ func needsProof(call *quorate.Call, err error) bool {
 	case quorate.CodeTooSlow:
 		return false // the leader has looked up the id before it ran the call
 	case quorate.CodeOverloaded:
-		if internal.Raw(call).AckedBelow > 0 {
+		if bridge.Raw(call).AckedBelow > 0 {
 			return false // the owner of a session knows all attempts, and makes another one
 		}
 	}
-	return !internal.OutcomeUnknown(err)
+	return !bridge.OutcomeUnknown(err)
 }
 
 // awaitSettled waits until the state of this node reflects the calls that the leader has at this moment. An

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/replication/leaderjob"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
@@ -48,7 +48,7 @@ func (r *router) route(ctx context.Context, calls []quorate.Call, changed <-chan
 		if r.group.IsLeader() {
 			return r.proposer.execute(ctx, calls)
 		}
-		if internal.Raw(&calls[0]).Fence != 0 {
+		if bridge.Raw(&calls[0]).Fence != 0 {
 			return refuse(len(calls), statemachine.ErrDeposed)
 		}
 		leader := r.group.Leader()
@@ -74,7 +74,7 @@ func (r *router) route(ctx context.Context, calls []quorate.Call, changed <-chan
 // blockFailedPolls treats each forwarded poll that has failed as blocked, because the leader's reply does not tell.
 func blockFailedPolls(calls []quorate.Call, replies []quorate.Reply) []quorate.Reply {
 	for i, reply := range replies {
-		if internal.Raw(&calls[i]).Polls && reply.Err != nil && retry.Decided(reply) {
+		if bridge.Raw(&calls[i]).Polls && reply.Err != nil && retry.Decided(reply) {
 			replies[i].Err = quorate.Blocked(reply.Err)
 		}
 	}
@@ -95,13 +95,13 @@ func needsOlderRelease(reply quorate.Reply) bool {
 // executeHere executes a single command that is to take effect once without giving it an id, if this node leads: it
 // learns the outcome from its own state. If the reply is not final, the command was surely not applied. r may be nil.
 func (r *router) executeHere(ctx context.Context, calls []quorate.Call) (replies []quorate.Reply, final bool) {
-	if r == nil || len(calls) != 1 || !internal.Raw(&calls[0]).Once || calls[0].ID != "" || !writes(r.service, &calls[0]) ||
+	if r == nil || len(calls) != 1 || !bridge.Raw(&calls[0]).Once || calls[0].ID != "" || !writes(r.service, &calls[0]) ||
 		!r.group.IsLeader() || r.group.Stall.Err() != nil {
 		return nil, false
 	}
 	replies = r.proposer.execute(ctx, calls)
 	reply := replies[0]
-	return replies, quorate.CodeOf(reply.Err) != quorate.CodeUnavailable || reply.Revision != 0 || internal.OutcomeUnknown(reply.Err)
+	return replies, quorate.CodeOf(reply.Err) != quorate.CodeUnavailable || reply.Revision != 0 || bridge.OutcomeUnknown(reply.Err)
 }
 
 // routeForwarded executes calls that another node forwarded, if this node leads. Queries without a
@@ -123,11 +123,11 @@ func (r *router) routeForwarded(ctx context.Context, calls []quorate.Call) []quo
 // node that supports them: it gets the leadership.
 func (r *router) supported(calls []quorate.Call) (int, error) {
 	for i := range calls {
-		op, ok := internal.Lookup(r.service, &calls[i])
-		if raw := internal.Raw(&calls[i]); raw.Refusal != nil || ok && !internal.Signature(op).Newer(raw.Args) {
+		op, ok := bridge.Lookup(r.service, &calls[i])
+		if raw := bridge.Raw(&calls[i]); raw.Refusal != nil || ok && !bridge.Signature(op).Newer(raw.Args) {
 			continue
 		}
-		return i, quorate.Errorf(quorate.CodeUnavailable, olderLeaderText+", which does not know this form of %.64q yet", internal.QualifiedName(&calls[i]))
+		return i, quorate.Errorf(quorate.CodeUnavailable, olderLeaderText+", which does not know this form of %.64q yet", bridge.QualifiedName(&calls[i]))
 	}
 	return len(calls), nil
 }
@@ -144,7 +144,7 @@ func anyWrites(service *quorate.Service, calls []quorate.Call) bool {
 // writes returns true for a command. It takes a pointer, because a copy of a call would be
 // allocated.
 func writes(service *quorate.Service, call *quorate.Call) bool {
-	op, ok := internal.Lookup(service, call)
+	op, ok := bridge.Lookup(service, call)
 	return ok && op.Writes()
 }
 

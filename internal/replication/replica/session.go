@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // identify gives an id to each command without one that is to take effect once, so that it can be
@@ -15,8 +15,8 @@ import (
 // have their replies.
 func (r *Replica) identify(sessions *session.Tracker, calls []quorate.Call) (identified []quorate.Call, numbers session.Range) {
 	service := r.config.Service
-	retried := func(c *quorate.Call) bool { return (c.ID != "" || internal.Raw(c).Once) && writes(service, c) }
-	anonymous := func(c *quorate.Call) bool { return c.ID == "" && (internal.Raw(c).Once || !writes(service, c)) }
+	retried := func(c *quorate.Call) bool { return (c.ID != "" || bridge.Raw(c).Once) && writes(service, c) }
+	anonymous := func(c *quorate.Call) bool { return c.ID == "" && (bridge.Raw(c).Once || !writes(service, c)) }
 	last := len(calls) - 1 // the last command that may be retried
 	for last >= 0 && !retried(&calls[last]) {
 		last--
@@ -37,7 +37,7 @@ func (r *Replica) identify(sessions *session.Tracker, calls []quorate.Call) (ide
 			continue
 		}
 		calls[i].ID = quorate.CallID(numbers.ID(assigned))
-		internal.Raw(&calls[i]).AckedBelow = numbers.AckedBelow
+		bridge.Raw(&calls[i]).AckedBelow = numbers.AckedBelow
 		assigned++
 	}
 	return calls, numbers
@@ -53,7 +53,7 @@ func (r *Replica) endCalls(sessions *session.Tracker, numbers session.Range) {
 // closeSessions closes retired sessions. A failure is harmless.
 func (r *Replica) closeSessions(ctx context.Context, sessions *session.Tracker) {
 	sessions.CloseRetired(ctx, func(ctx context.Context, id string, ackedBelow uint64) error {
-		err := r.executeWithRetry(ctx, []quorate.Call{internal.AckCall(id, ackedBelow)})[0].Err
+		err := r.executeWithRetry(ctx, []quorate.Call{bridge.AckCall(id, ackedBelow)})[0].Err
 		if err != nil {
 			r.config.Log.Debug("the cached replies of a session could not be deleted", "error", err)
 		}

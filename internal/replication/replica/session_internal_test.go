@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 )
@@ -25,7 +25,7 @@ func TestSession_AfterASlowCall_LeavesNoCachedReplies(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		internal.Raw(&call).Once = true // as quorate.Do sets it
+		bridge.Raw(&call).Once = true // as quorate.Do sets it
 		calls := slices.Repeat([]quorate.Call{call}, 1<<10)
 		for range 3 {
 			slow := r.sessions.Begin(1)

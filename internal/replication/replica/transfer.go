@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
@@ -48,7 +48,7 @@ func (t *transferReasons) checkAbandoned() {
 func (t *transferReasons) noteForwarded(calls []quorate.Call, replies []quorate.Reply) {
 	for i, reply := range replies {
 		if reply.Err != nil && quorate.CodeOf(reply.Err) == quorate.CodeUnavailable && strings.Contains(reply.Err.Error(), olderLeaderText) {
-			t.newer.Store(internal.QualifiedName(&calls[i]), true)
+			t.newer.Store(bridge.QualifiedName(&calls[i]), true)
 			t.anyNewer.Store(true)
 			t.group.NoteNewerOperation()
 			return
@@ -62,7 +62,7 @@ func (t *transferReasons) noteExecuted(calls []quorate.Call, replies []quorate.R
 		return
 	}
 	for i, reply := range replies {
-		if _, newer := t.newer.Load(internal.QualifiedName(&calls[i])); newer && !needsOlderRelease(reply) {
+		if _, newer := t.newer.Load(bridge.QualifiedName(&calls[i])); newer && !needsOlderRelease(reply) {
 			t.group.NoteNewerOperation()
 			return
 		}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/replication/leaderjob"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/types/index"
@@ -46,7 +46,7 @@ func (r *Replica) triggerRan(run statemachine.TriggerRun) (pauseMin, pauseMax ti
 	} else {
 		router.jobs.Report(id, progress, run.Err)
 	}
-	if run.Name == internal.SessionTrigger || run.Name == internal.CollectorTrigger {
+	if run.Name == bridge.SessionTrigger || run.Name == bridge.CollectorTrigger {
 		return 0, 0
 	}
 	return pause.Min, pause.Max

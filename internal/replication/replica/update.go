@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/calls/usercode"
@@ -58,10 +58,10 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 		case u.failed != nil && !retry.Lost(u.reply):
 			return u.failed
 		default:
-			return internal.WithOutcome(internal.Interrupted(ctx, []quorate.Reply{u.reply})[0].Err)
+			return bridge.WithOutcome(bridge.Interrupted(ctx, []quorate.Reply{u.reply})[0].Err)
 		}
 		if r.isFencedOff(fence) || !r.pause(ctx, changed, wait) {
-			return internal.WithCause(u.reply.Err, internal.ContextError(ctx))
+			return bridge.WithCause(u.reply.Err, bridge.ContextError(ctx))
 		}
 	}
 }
@@ -134,7 +134,7 @@ var errNotRun = quorate.Errorf(quorate.CodeUnavailable, "the deadline passed bef
 func (u *update) runOnLeader(ctx context.Context) {
 	turn, ended, gone := make(chan *quorate.Tx), make(chan error, 1), make(chan struct{})
 	defer close(gone)
-	call := internal.FunctionWithResult(u.replica.config.Service, func(tx *quorate.Tx) (quorate.Value, error) {
+	call := bridge.FunctionWithResult(u.replica.config.Service, func(tx *quorate.Tx) (quorate.Value, error) {
 		select {
 		case turn <- tx:
 			err := <-ended
@@ -143,8 +143,8 @@ func (u *update) runOnLeader(ctx context.Context) {
 			return quorate.Value{}, errNotRun
 		}
 	})
-	call.ID, call.Caller, internal.Raw(&call).AckedBelow = u.id, u.actor.Caller, u.ackedBelow
-	internal.Raw(&call).Login, internal.Raw(&call).Fence = u.actor.Login, u.fence
+	call.ID, call.Caller, bridge.Raw(&call).AckedBelow = u.id, u.actor.Caller, u.ackedBelow
+	bridge.Raw(&call).Login, bridge.Raw(&call).Fence = u.actor.Login, u.fence
 	answered := make(chan quorate.Reply, 1)
 	u.replica.calls.goroutines.Go(func() { answered <- u.router.proposer.execute(ctx, []quorate.Call{call})[0] })
 	ran := false
@@ -155,7 +155,7 @@ func (u *update) runOnLeader(ctx context.Context) {
 			statemachine.JoinCommand(ctx, tx, func() { u.failed = runInTurn(tx, u.fn, ended) })
 		case u.reply = <-answered:
 			// Under the id of a caller, the reply may also say that an earlier one cannot be read.
-			if !ran && internal.OutcomeUnknown(u.reply.Err) && (!u.once || retry.Lost(u.reply)) {
+			if !ran && bridge.OutcomeUnknown(u.reply.Err) && (!u.once || retry.Lost(u.reply)) {
 				u.reply.Err = errNotRun
 			}
 			return
@@ -179,7 +179,7 @@ func runInTurn(tx *quorate.Tx, fn func(*quorate.Tx) error, ended chan<- error) (
 			panic(p)
 		}
 	}()
-	err = internal.RunTx(tx, fn)
+	err = bridge.RunTx(tx, fn)
 	returned = true
 	return err
 }
@@ -236,7 +236,7 @@ const (
 // commit sends a transaction to the leader; if it is nil, it asks for the outcome of the run.
 func (u *update) commit(ctx context.Context, transaction []byte) quorate.Reply {
 	// The id, the caller and the session: everything by which the log knows the run.
-	identity := internal.Wire{ID: u.id, Caller: u.actor.Caller, Login: u.actor.Login, AckedBelow: u.ackedBelow}.Call()
+	identity := bridge.Wire{ID: u.id, Caller: u.actor.Caller, Login: u.actor.Login, AckedBelow: u.ackedBelow}.Call()
 	method := methodUpdate
 	if u.once {
 		method = methodUpdateOnce
@@ -273,14 +273,14 @@ func (u *update) commit(ctx context.Context, transaction []byte) quorate.Reply {
 
 // commit commits a transaction in the form of methodUpdate or methodUpdateOnce on this node, which must lead.
 func (r *router) commit(ctx context.Context, method transport.Method, identity quorate.Call, transaction []byte) quorate.Reply {
-	call := internal.FunctionWithResult(r.service, func(tx *quorate.Tx) (quorate.Value, error) {
+	call := bridge.FunctionWithResult(r.service, func(tx *quorate.Tx) (quorate.Value, error) {
 		if method == methodUpdateOnce {
 			return commitRun(tx, transaction)
 		}
 		return quorate.Value{}, statemachine.CommitTransaction(tx, transaction)
 	})
-	call.ID, call.Caller, internal.Raw(&call).AckedBelow = identity.ID, identity.Caller, internal.Raw(&identity).AckedBelow
-	internal.Raw(&call).Login = internal.Raw(&identity).Login
+	call.ID, call.Caller, bridge.Raw(&call).AckedBelow = identity.ID, identity.Caller, bridge.Raw(&identity).AckedBelow
+	bridge.Raw(&call).Login = bridge.Raw(&identity).Login
 	return r.proposer.execute(ctx, []quorate.Call{call})[0]
 }
 

@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/engine"
@@ -47,9 +47,9 @@ func (r *Replica) updateOnce(ctx context.Context, once *engine.Once, fn func(tx 
 		}
 		replies = attempts.Replies()
 	}
-	reply := internal.Interrupted(ctx, r.recall(ctx, calls, replies))[0]
+	reply := bridge.Interrupted(ctx, r.recall(ctx, calls, replies))[0]
 	if reply.Err != nil {
-		return internal.WithOutcome(reply.Err)
+		return bridge.WithOutcome(reply.Err)
 	}
 	once.Result = reply.Value
 	return nil
@@ -57,8 +57,8 @@ func (r *Replica) updateOnce(ctx context.Context, once *engine.Once, fn func(tx 
 
 // lookupCall returns a call with which the cached reply of the function can be found. It cannot be executed.
 func (u *update) lookupCall() quorate.Call {
-	call := internal.Function(u.replica.config.Service, nil)
-	call.ID, call.Caller, internal.Raw(&call).Login = u.id, u.actor.Caller, u.actor.Login
+	call := bridge.Function(u.replica.config.Service, nil)
+	call.ID, call.Caller, bridge.Raw(&call).Login = u.id, u.actor.Caller, u.actor.Login
 	return call
 }
 
@@ -89,7 +89,7 @@ func (u *update) recall() bool {
 func (u *update) commitAnswer(ctx context.Context, transaction []byte, failed error) quorate.Reply {
 	answer := quorate.Reply{Value: u.result}
 	if failed != nil {
-		answer = quorate.Reply{Err: internal.ReplicableError(failed)}
+		answer = quorate.Reply{Err: bridge.ReplicableError(failed)}
 	}
 	if failed != nil && (!u.began || quorate.CodeOf(failed) == quorate.CodeTooSlow) {
 		return answer // this node has refused the function, which may succeed later

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
@@ -19,13 +19,13 @@ func (r *Replica) Users() *acl.List { return r.machine.Users() }
 func withOrigin(ctx context.Context, calls []quorate.Call) []quorate.Call {
 	origin, cloned := acl.OriginOf(ctx), false
 	for i := 0; i < len(calls) && origin.Login != ""; i++ {
-		if internal.Raw(&calls[i]).Login != "" {
+		if bridge.Raw(&calls[i]).Login != "" {
 			continue
 		}
 		if !cloned {
 			calls, cloned = slices.Clone(calls), true // the caller may use its slice for other users
 		}
-		internal.SetOrigin(&calls[i], origin)
+		bridge.SetOrigin(&calls[i], origin)
 	}
 	return calls
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/stats"
 )
 
@@ -31,7 +31,7 @@ func (r *Replica) View(ctx context.Context, fn func(view *quorate.View) error, o
 	waiting, cancel := r.withDeadline(ctx)
 	defer cancel()
 	if err := r.awaitFresh(waiting, call.StaleMax); err != nil {
-		return internal.WithCause(err, internal.ContextError(waiting))
+		return bridge.WithCause(err, bridge.ContextError(waiting))
 	}
 	actor.Caller = call.Caller
 	return r.machine.RunView(r.clock.Reading().Time, actor, viewMax, fn)

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -43,12 +43,12 @@ func (r *Replica) executeWaiting(ctx context.Context, calls []quorate.Call) (rep
 	}
 	recalling, cancel := r.withDeadline(ctx)
 	defer cancel()
-	return internal.Interrupted(ctx, r.recall(recalling, calls, invalid.Merge(replies)))
+	return bridge.Interrupted(ctx, r.recall(recalling, calls, invalid.Merge(replies)))
 }
 
 // waitWithRetry lets a valid call wait on one leader after the other.
 func (r *Replica) waitWithRetry(ctx context.Context, call quorate.Call) []quorate.Reply {
-	began, wait := time.Now(), *internal.Raw(&call).Wait
+	began, wait := time.Now(), *bridge.Raw(&call).Wait
 	timeout := callTimeMax
 	if _, ok := ctx.Deadline(); !ok {
 		timeout = wait.Max + engine.ReplyWait(r.config.CallTimeout)
@@ -59,14 +59,14 @@ func (r *Replica) waitWithRetry(ctx context.Context, call quorate.Call) []quorat
 
 	calls := []quorate.Call{call}
 	if writes(r.config.Service, &call) {
-		internal.Raw(&calls[0]).Once = true
+		bridge.Raw(&calls[0]).Once = true
 		identified, numbers := r.identify(&r.waitSessions, calls)
 		defer r.endCalls(&r.waitSessions, numbers)
 		calls = identified
 	} else if replies := r.readBeforeWaiting(ctx, calls); replies[0].Err == nil || isMistake(replies[0].Err) {
 		return replies
 	} else {
-		calls[0].ID, internal.Raw(&calls[0]).AckedBelow = "", 0 // a query has no answer to remember
+		calls[0].ID, bridge.Raw(&calls[0]).AckedBelow = "", 0 // a query has no answer to remember
 	}
 
 	var crashes retry.Crashes
@@ -83,7 +83,7 @@ func (r *Replica) waitWithRetry(ctx context.Context, call quorate.Call) []quorat
 			failingSince = time.Now()
 		}
 		impatient := wait.Patience > 0 && time.Since(failingSince) >= wait.Patience
-		if impatient || r.isFencedOff(internal.Raw(&call).Fence) || !r.pause(ctx, changed, retryPauses.After(attempts.Count())) {
+		if impatient || r.isFencedOff(bridge.Raw(&call).Fence) || !r.pause(ctx, changed, retryPauses.After(attempts.Count())) {
 			attempts.GiveUp()
 			return attempts.Replies()
 		}
@@ -115,7 +115,7 @@ func (r *Replica) attemptWaiting(ctx context.Context, call quorate.Call, wait en
 		return quorate.Reply{Err: err}
 	case router.group.IsLeader():
 		return r.waitHere(ctx, router.proposer, call, wait, nil)
-	case internal.Raw(&call).Fence != 0:
+	case bridge.Raw(&call).Fence != 0:
 		return quorate.Reply{Err: statemachine.ErrDeposed}
 	case leader.ID == "":
 		return quorate.Reply{Err: router.noLeader()}

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/state/feed"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -34,7 +34,7 @@ func (r *Replica) executeWatch(ctx context.Context, calls []quorate.Call) []quor
 	}
 	defer r.calls.remove()
 	calls = withOrigin(ctx, calls)
-	valid, invalid := check(r.config.Service, calls, func(call *quorate.Call) error { return r.rates.Admit(r.machine.Users(), internal.Raw(call).Login) })
+	valid, invalid := check(r.config.Service, calls, func(call *quorate.Call) error { return r.rates.Admit(r.machine.Users(), bridge.Raw(call).Login) })
 	if len(valid) == 0 {
 		return invalid.Merge(nil)
 	}

@@ -10,7 +10,7 @@
 // # All limits on callers
 //
 // The table also has the limits that other packages enforce. A caller is the user who has logged in, or else the
-// client's address (internal.CallerOf). A fair share is at most three times as much as is still free
+// client's address (bridge.CallerOf). A fair share is at most three times as much as is still free
 // (share.Fair), so whoever holds most is refused first. The code of an error is overloaded unless the table says
 // otherwise. Limits on the size and duration of a single call are the same for everybody, and not listed.
 //
@@ -62,7 +62,7 @@
 //
 // # Upkeep
 //
-// Upkeep keeps or gives back what a caller already has: it renews, releases or ends a session or a lock (internal.Upkeep).
+// Upkeep keeps or gives back what a caller already has: it renews, releases or ends a session or a lock (bridge.Upkeep).
 // It has an allowance in each limit that could refuse it. Beyond the allowance, it is ordinary load. The sizes are in upkeep.go.
 //
 //	resource           allowance

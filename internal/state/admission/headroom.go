@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // Headroom is how many bytes the state may grow on all members, as the member with the least free
@@ -69,7 +69,7 @@ func IsReclaiming(err error) bool {
 // allowance does not end when other programs take the reserve.
 func (e *Entry) hasSpaceForUpkeep(call *quorate.Call, wrote int, writes Writes) bool {
 	switch reserve := e.headroom.Reserve; {
-	case internal.IsTrigger(call):
+	case bridge.IsTrigger(call):
 		return true // it ends only sessions that were admitted
 	case writes.RowsGrowth() <= rewriteBytesMax:
 		return e.gate.upkeepCalls.takeUpkeep(call, reserve/upkeepReserveBytes) // only the log grows, until it is truncated
@@ -80,7 +80,7 @@ func (e *Entry) hasSpaceForUpkeep(call *quorate.Call, wrote int, writes Writes) 
 
 // hasLastSpace counts an ordinary call on a full disk, and reports whether it may write so many bytes.
 func (e *Entry) hasLastSpace(call *quorate.Call, wrote int) bool {
-	caller, reserve := internal.CallerOf(call), e.headroom.Reserve
+	caller, reserve := bridge.CallerOf(call), e.headroom.Reserve
 	return caller != "" && e.headroom.Total > -reserve/overdraftShare && e.gate.lastSpace.take(caller, int64(wrote), reserve/lastSpaceShare, e.now)
 }
 

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/state/admission"
 )
 
@@ -35,7 +35,7 @@ func (l *leader) begin(call quorate.Call) admission.Entry {
 func (l *leader) write(call quorate.Call, bytes int) error {
 	e := l.begin(call)
 	size := max(bytes, 1)
-	if err := e.Charge(&call, l.users.LoggedIn(internal.Raw(&call).Login), growth(bytes), 0, size); err != nil {
+	if err := e.Charge(&call, l.users.LoggedIn(bridge.Raw(&call).Login), growth(bytes), 0, size); err != nil {
 		return err
 	}
 	e.End(size)
@@ -51,7 +51,7 @@ func (g growth) RowsGrowth() int64 { return int64(g) }
 // from returns a call that comes from an address.
 func from(address string) quorate.Call {
 	call := quorate.Call{Name: "PUT"}
-	internal.Raw(&call).Address = address
+	bridge.Raw(&call).Address = address
 	return call
 }
 

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // The rule bytes= of a user bounds the size of the rows that the user may write. The leader measures that
@@ -56,7 +56,7 @@ func (all *quotas) begin(calls []quorate.Call, users *acl.List, term uint64) {
 	}
 	var last acl.Login
 	for i := range calls {
-		login := internal.Raw(&calls[i]).Login
+		login := bridge.Raw(&calls[i]).Login
 		if login == last {
 			continue
 		}

@@ -5,8 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/state/admission"
 )
 
@@ -20,7 +20,7 @@ func TestCharge_Quota_FollowsMeasurements(t *testing.T) {
 		}})
 		l.users = acl.Load(storedUsers{"ann": "on bytes=1000"})
 		call := from("")
-		internal.Raw(&call).Login = "ann"
+		bridge.Raw(&call).Login = "ann"
 		write := func(what string, bytes int, admitted bool) {
 			t.Helper()
 			if err := l.write(call, bytes); admitted && err != nil || !admitted && !isOverloaded(err) {

@@ -2,8 +2,8 @@ package admission
 
 import (
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // Rates limits the calls per second of each user through this node, with a token bucket that holds the
@@ -14,11 +14,11 @@ type Rates struct {
 
 // AdmitCall is Admit for a call, which may be upkeep.
 func (r *Rates) AdmitCall(users *acl.List, call *quorate.Call) error {
-	user := limitedUser(users, internal.Raw(call).Login)
+	user := limitedUser(users, bridge.Raw(call).Login)
 	if user == nil || isUpkeep(call) && r.upkeep.takeUpkeep(call, user.Rate) {
 		return nil
 	}
-	if internal.Raw(call).Polls && isUpkeep(call) {
+	if bridge.Raw(call).Polls && isUpkeep(call) {
 		return quorate.Blocked(nil) // the client polls again, and leaves the rate to the user's other calls
 	}
 	return r.admit(user)

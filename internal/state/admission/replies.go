@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 const (
@@ -33,7 +33,7 @@ type Cached struct {
 func ReplyUnits(record []byte) int64 { return 1 + int64(len(record)/replyBytesUsual) }
 
 // inSession reports whether the reply to a call is cached in a session.
-func inSession(call *quorate.Call) bool { return internal.Raw(call).AckedBelow > 0 }
+func inSession(call *quorate.Call) bool { return bridge.Raw(call).AckedBelow > 0 }
 
 // AdmitReply returns an error if HasRoomForReply reports false.
 func (e *Entry) AdmitReply(call *quorate.Call, cached Cached) error {
@@ -91,7 +91,7 @@ func (e *Entry) hasOrdinaryRoom(call *quorate.Call, cached Cached) bool {
 
 // ChargeReply counts the ReplyUnits that a call has added to the cached replies, less those that it has freed.
 func (e *Entry) ChargeReply(call *quorate.Call, units int64) {
-	s, caller := e.gate.sharesOf(call), internal.CallerOf(call)
+	s, caller := e.gate.sharesOf(call), bridge.CallerOf(call)
 	s.add(caller, units, e.now)
 	if e.gate.beyond == call && units > 0 {
 		s.extra.add(caller, units, e.now)
@@ -143,7 +143,7 @@ func (s *replyShares) setWindow(window time.Duration) {
 // allows reports whether a call may have its reply cached when there is room for so many, and whether that
 // reply is beyond the share of its caller.
 func (s *replyShares) allows(call *quorate.Call, free int64, now logtime.Time) (allowed, beyond bool) {
-	caller := internal.CallerOf(call)
+	caller := bridge.CallerOf(call)
 	if caller == "" || free <= 0 {
 		return free > 0, false
 	}
@@ -151,7 +151,7 @@ func (s *replyShares) allows(call *quorate.Call, free int64, now logtime.Time) (
 	if held < free {
 		return true, false
 	}
-	raw := internal.Raw(call)
+	raw := bridge.Raw(call)
 	connection := caller + "\x00" + raw.Address + ":" + strconv.Itoa(int(raw.Port))
 	s.asked.add(connection, 1, now)
 	if share.Fair(held+1, free-1) {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/state/admission"
 )
 
@@ -20,7 +20,7 @@ func TestAdmitReply_AddressAtItsShare(t *testing.T) {
 		e := l.begin(call)
 		for range count {
 			ids++
-			internal.Raw(&call).Port = port()
+			bridge.Raw(&call).Port = port()
 			if err := e.AdmitReply(&call, cached); err == nil {
 				e.ChargeReply(&call, 1)
 				cached.Replies++

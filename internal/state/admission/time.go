@@ -8,8 +8,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 const (
@@ -38,12 +38,12 @@ type timeShares struct {
 }
 
 // operation returns the name under which an operation of a caller is counted.
-func operation(call *quorate.Call) string { return internal.CallerOf(call) + "\x00" + call.Name }
+func operation(call *quorate.Call) string { return bridge.CallerOf(call) + "\x00" + call.Name }
 
 // repetition returns the name under which calls with the same first argument, such as a script, are counted.
 func repetition(call *quorate.Call) string {
 	var first uint64
-	if args := internal.Raw(call).Args; len(args) > 0 {
+	if args := bridge.Raw(call).Args; len(args) > 0 {
 		first = xxhash.Sum64(args[0])
 	}
 	return operation(call) + "\x00" + strconv.FormatUint(first, 16)
@@ -55,7 +55,7 @@ func (s *timeShares) begin(calls []quorate.Call, now logtime.Time) bool {
 		return false
 	}
 	for _, call := range []*quorate.Call{&calls[0], &calls[len(calls)-1]} {
-		caller := internal.CallerOf(call)
+		caller := bridge.CallerOf(call)
 		if caller == "" || caller == s.caller {
 			continue
 		}
@@ -71,7 +71,7 @@ func (s *timeShares) begin(calls []quorate.Call, now logtime.Time) bool {
 // ChargeSlow counts the time for which a slow call has blocked others. It may be called while another call of
 // the entry runs.
 func (e *Entry) ChargeSlow(call *quorate.Call, took time.Duration) {
-	if caller := internal.CallerOf(call); caller != "" {
+	if caller := bridge.CallerOf(call); caller != "" {
 		s := &e.gate.time
 		s.slow.Store(int64(e.now))
 		s.add(caller, int64(took), e.now)
@@ -84,7 +84,7 @@ func (e *Entry) ChargeSlow(call *quorate.Call, took time.Duration) {
 
 // ChargeRunaway counts a call that has run into its time limit.
 func (e *Entry) ChargeRunaway(call *quorate.Call) {
-	if internal.CallerOf(call) != "" {
+	if bridge.CallerOf(call) != "" {
 		s := &e.gate.time
 		s.ranAway = e.now
 		s.runaways.add(operation(call), 1, e.now)
@@ -94,7 +94,7 @@ func (e *Entry) ChargeRunaway(call *quorate.Call) {
 
 // refusal returns why a caller may not make a call now, or nil.
 func (s *timeShares) refusal(call *quorate.Call, now logtime.Time) error {
-	caller := internal.CallerOf(call)
+	caller := bridge.CallerOf(call)
 	if caller == "" {
 		return nil
 	}

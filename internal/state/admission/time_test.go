@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/state/admission"
 )
 
@@ -28,7 +28,7 @@ func TestAdmit_RunawayCall_IsNotRepeated(t *testing.T) {
 		l.pass(step.after)
 		l.begin(from("polite"))
 		call := from("greedy")
-		internal.Raw(&call).Args = [][]byte{[]byte(step.script)}
+		bridge.Raw(&call).Args = [][]byte{[]byte(step.script)}
 		e := l.begin(call)
 		err := e.Admit(&call)
 		if step.admitted && err != nil || !step.admitted && !isOverloaded(err) {

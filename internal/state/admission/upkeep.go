@@ -8,7 +8,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // This file has the sizes of the allowances for upkeep, and the parts that several limits share. Upkeep beyond an
@@ -35,10 +35,10 @@ const (
 )
 
 // isUpkeep reports whether a call is upkeep. Its operation must be bound.
-func isUpkeep(call *quorate.Call) bool { return internal.IsUpkeep(nil, call) }
+func isUpkeep(call *quorate.Call) bool { return bridge.IsUpkeep(nil, call) }
 
 // upkeepOf returns the name under which the upkeep of a caller has a share. It is not empty even for the process itself.
-func upkeepOf(call *quorate.Call) string { return internal.CallerOf(call) + "\x00upkeep" }
+func upkeepOf(call *quorate.Call) string { return bridge.CallerOf(call) + "\x00upkeep" }
 
 // QueuedAs returns whose share of a queue some calls of one caller take. If all are upkeep, they have a separate share and
 // separate turns, so they do not wait for the caller's backlog.
@@ -46,10 +46,10 @@ func QueuedAs(calls []quorate.Call) string {
 	switch {
 	case len(calls) == 0:
 		return ""
-	case internal.AllUpkeep(nil, calls):
+	case bridge.AllUpkeep(nil, calls):
 		return upkeepOf(&calls[0])
 	}
-	return internal.CallerOf(&calls[0])
+	return bridge.CallerOf(&calls[0])
 }
 
 // takeUpkeep counts a call of upkeep, and reports whether it is within its allowance. The rate of its operation is
@@ -57,13 +57,13 @@ func QueuedAs(calls []quorate.Call) string {
 func (b *buckets) takeUpkeep(call *quorate.Call, rate int64) bool {
 	var hash xxhash.Digest
 	hash.Reset()
-	for _, arg := range internal.Raw(call).Args {
+	for _, arg := range bridge.Raw(call).Args {
 		var length [binary.MaxVarintLen64]byte
 		_, _ = hash.Write(binary.AppendUvarint(length[:0], uint64(len(arg)))) // a hash never fails
 		_, _ = hash.Write(arg)
 	}
 	name, repeats := operation(call), int64(upkeepRepeats)
-	if internal.Raw(call).Polls {
+	if bridge.Raw(call).Polls {
 		repeats = upkeepPolls
 	}
 	return b.take(bucket{name, max(rate, upkeepRate)}, bucket{name + "\x00" + strconv.FormatUint(hash.Sum64(), 16), repeats})

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/state/admission"
 	"github.com/quorate/quorate/lease"
 )
@@ -19,7 +19,7 @@ func by(t *testing.T, user acl.Login, operation any) quorate.Call {
 	if err != nil {
 		t.Fatal(err)
 	}
-	internal.Raw(&call).Login = user
+	bridge.Raw(&call).Login = user
 	return call
 }
 
@@ -52,7 +52,7 @@ func (r rewrite) RowsGrowth() int64 { return int64(r) }
 // charge charges an entry of 200 bytes whose command grows the rows by so many.
 func (l *leader) charge(call quorate.Call, growth int64) error {
 	e := l.begin(call)
-	return e.Charge(&call, l.users.LoggedIn(internal.Raw(&call).Login), rewrite(growth), 0, 200)
+	return e.Charge(&call, l.users.LoggedIn(bridge.Raw(&call).Login), rewrite(growth), 0, 200)
 }
 
 func TestUpkeep_Rate(t *testing.T) {
@@ -86,7 +86,7 @@ func TestUpkeep_FullDisk(t *testing.T) {
 				mustAdmit(t, "one renewal in a loop", 10, 10, func(int) error { return l.charge(by(t, "ann", renewal(0)), 0) })
 				mustAdmit(t, "other sessions", 990, 990, func(i int) error { return l.charge(by(t, "ann", renewal(1+i)), 1) })
 				mustAdmit(t, "the process itself", 1000, 1000, func(i int) error { return l.charge(by(t, "", renewal(i)), 0) })
-				for _, trigger := range internal.Triggers(lease.Service) {
+				for _, trigger := range bridge.Triggers(lease.Service) {
 					mustAdmit(t, trigger.Name, 20_000, 20_000, func(int) error { return l.charge(trigger, 100) })
 				}
 				time.Sleep(time.Second)
@@ -132,7 +132,7 @@ func TestUpkeep_CachedReplies(t *testing.T) {
 		}
 		cache := func(user acl.Login, operation any, ackedBelow uint64) error {
 			call := by(t, user, operation)
-			internal.Raw(&call).AckedBelow = ackedBelow
+			bridge.Raw(&call).AckedBelow = ackedBelow
 			e := l.begin(call)
 			err := e.AdmitReply(&call, full)
 			if err == nil {
@@ -145,7 +145,7 @@ func TestUpkeep_CachedReplies(t *testing.T) {
 		mustAdmit(t, what+", another caller", 100, 250, func(i int) error { return cache("bob", renewal(i), 0) })
 		mustAdmit(t, what+", a client that acknowledges", 20_000, 20_000, func(i int) error {
 			ordinary := by(t, "ann", lease.Open{TTL: time.Second})
-			internal.Raw(&ordinary).AckedBelow = 1
+			bridge.Raw(&ordinary).AckedBelow = 1
 			e := l.begin(ordinary)
 			e.ChargeReply(&ordinary, -1)
 			return cache("ann", renewal(i), 1)
@@ -156,7 +156,7 @@ func TestUpkeep_CachedReplies(t *testing.T) {
 func TestUpkeep_SlowCalls(t *testing.T) {
 	l := newLeader(admission.Config{})
 	script, renew, closing := from(""), by(t, "ann", renewal(1)), by(t, "ann", lease.Close{Session: 1})
-	internal.Raw(&script).Login = "ann"
+	bridge.Raw(&script).Login = "ann"
 	e := l.begin(from("other"))
 	e.ChargeSlow(&script, 5*time.Second)
 	e.ChargeSlow(&renew, 2*time.Second) // the process was paused

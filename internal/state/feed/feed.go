@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/values"
@@ -98,8 +98,8 @@ func (f *Feed) Execute(ctx context.Context, call *quorate.Call) quorate.Reply {
 		return quorate.Reply{Err: err}
 	}
 	reply := quorate.Reply{Revision: page.Revision}
-	if reply.Value, reply.Err = values.Of(page); !internal.HoldReply(call, &reply) {
-		return quorate.Reply{Err: internal.ErrNoMemory}
+	if reply.Value, reply.Err = values.Of(page); !bridge.HoldReply(call, &reply) {
+		return quorate.Reply{Err: bridge.ErrNoMemory}
 	}
 	return reply
 }
@@ -109,8 +109,8 @@ func (f *Feed) page(ctx context.Context, call *quorate.Call) (page engine.Page, 
 	if err != nil {
 		return page, err
 	}
-	step.Eager = step.Eager && internal.Raw(call).Address == "" // it is for the servers of this process
-	turns := internal.Raw(call).Turns
+	step.Eager = step.Eager && bridge.Raw(call).Address == "" // it is for the servers of this process
+	turns := bridge.Raw(call).Turns
 	switch {
 	case len(step.From) > 0:
 		page, err = f.listings.next(step.After, step.From, keys, turns)

@@ -11,8 +11,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/state/feed"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
@@ -78,7 +78,7 @@ func (n *node) elect() {
 func (n *node) execute(functions ...func(tx *quorate.Tx)) []byte {
 	var calls []quorate.Call
 	for _, fn := range functions {
-		calls = append(calls, internal.Function(service, func(tx *quorate.Tx) error { fn(tx); return nil }))
+		calls = append(calls, bridge.Function(service, func(tx *quorate.Tx) error { fn(tx); return nil }))
 	}
 	x, err := n.machine.Execute(logtime.Stamp{Time: n.now, Term: n.term}, calls)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/kv"
 )
@@ -22,9 +22,9 @@ func TestMachine_Execute_Allocations(t *testing.T) {
 		pointers int
 	}{
 		"puts":                  {benchPut, 0},
-		"increments of one key": {func(int) quorate.Call { return internal.Wire{Name: "INC", Args: [][]byte{benchKey(1)}}.Call() }, 1},
+		"increments of one key": {func(int) quorate.Call { return bridge.Wire{Name: "INC", Args: [][]byte{benchKey(1)}}.Call() }, 1},
 		"increments with ids": {func(i int) quorate.Call {
-			return internal.Wire{Name: "INC", ID: quorate.CallID(benchKey(i)), Args: [][]byte{benchKey(1)}}.Call()
+			return bridge.Wire{Name: "INC", ID: quorate.CallID(benchKey(i)), Args: [][]byte{benchKey(1)}}.Call()
 		}, 1},
 	} {
 		l := newBenchLeader(t, statemachine.DefaultLimits)

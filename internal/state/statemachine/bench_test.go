@@ -9,9 +9,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/kv"
@@ -78,8 +78,8 @@ func BenchmarkApply(b *testing.B) {
 		call func(i int) quorate.Call
 	}{
 		{"put", benchPut},
-		{"inc", func(i int) quorate.Call { return internal.Wire{Name: "INC", Args: [][]byte{benchKey(i)}}.Call() }},
-		{"hot", func(int) quorate.Call { return internal.Wire{Name: "INC", Args: [][]byte{benchKey(1)}}.Call() }},
+		{"inc", func(i int) quorate.Call { return bridge.Wire{Name: "INC", Args: [][]byte{benchKey(i)}}.Call() }},
+		{"hot", func(int) quorate.Call { return bridge.Wire{Name: "INC", Args: [][]byte{benchKey(1)}}.Call() }},
 	} {
 		for _, n := range []int{1, callsEach, 1000} {
 			b.Run(fmt.Sprintf("%s/%d", w.name, n), func(b *testing.B) {
@@ -95,7 +95,7 @@ func BenchmarkApply(b *testing.B) {
 }
 
 func benchPut(i int) quorate.Call {
-	return internal.Wire{Name: "PUT", Args: [][]byte{benchKey(i), []byte("value")}}.Call()
+	return bridge.Wire{Name: "PUT", Args: [][]byte{benchKey(i), []byte("value")}}.Call()
 }
 
 // BenchmarkMerge merges entries of 64 puts as a follower does.
@@ -125,9 +125,9 @@ func BenchmarkDedup(b *testing.B) {
 				b.StopTimer()
 				for i := range calls {
 					n := (l.index+1)*callsEach + uint64(i)
-					calls[i] = internal.Wire{Name: "INC", Args: [][]byte{benchKey(int(n) * 7919 % 100_000)}}.Call()
+					calls[i] = bridge.Wire{Name: "INC", Args: [][]byte{benchKey(int(n) * 7919 % 100_000)}}.Call()
 					if numbered {
-						calls[i].ID, internal.Raw(&calls[i]).AckedBelow = quorate.CallID(session.ID("0123456789abcdef", n)), n-callsEach+1
+						calls[i].ID, bridge.Raw(&calls[i]).AckedBelow = quorate.CallID(session.ID("0123456789abcdef", n)), n-callsEach+1
 					} else {
 						calls[i].ID = quorate.CallID(fmt.Sprintf("%032d", n))
 					}
@@ -149,7 +149,7 @@ func BenchmarkRead(b *testing.B) {
 	must(b, l.Flush())
 	for _, n := range []int{1, callsEach} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			batches := benchCalls(n, func(i int) quorate.Call { return internal.Wire{Name: "GET", Args: [][]byte{benchKey(i)}}.Call() })
+			batches := benchCalls(n, func(i int) quorate.Call { return bridge.Wire{Name: "GET", Args: [][]byte{benchKey(i)}}.Call() })
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
 				if replies := l.Read(batches[i%len(batches)], 0); replies[n-1].Err != nil {

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
@@ -72,7 +72,7 @@ func TestMachine_Execute_RepliesAreBounded(t *testing.T) {
 	}
 	txn := r.apply(t, callOf("TXN", args...))[0]
 	must(t, txn.Err)
-	result, err := internal.ReadTxn(txn.Value)
+	result, err := bridge.ReadTxn(txn.Value)
 	must(t, err)
 	mustEnd(t, result.Results, quorate.CodeTooLarge, 17)
 	args[0] = "all"
@@ -93,7 +93,7 @@ func TestSessions_AckBelow_IsBounded(t *testing.T) {
 	}
 	far := callOf("INC", "n")
 	for step := 1; ; step++ {
-		far.ID, internal.Raw(&far).AckedBelow = quorate.CallID(session.ID(name, uint64(apart*(answers+step)))), uint64(apart*(answers+step))
+		far.ID, bridge.Raw(&far).AckedBelow = quorate.CallID(session.ID(name, uint64(apart*(answers+step)))), uint64(apart*(answers+step))
 		before := r.machine.Meta().Sessions
 		replies := r.apply(t, far, callOf("INC", "other"))
 		if err := errors.Join(replies[0].Err, replies[1].Err); err != nil {
@@ -112,7 +112,7 @@ func TestSessions_AckBelow_IsBounded(t *testing.T) {
 		}
 	}
 	late := callOf("INC", "n")
-	late.ID, internal.Raw(&late).AckedBelow = quorate.CallID(session.ID(name, 7)), 1
+	late.ID, bridge.Raw(&late).AckedBelow = quorate.CallID(session.ID(name, 7)), 1
 	if reply := r.apply(t, late)[0]; quorate.CodeOf(reply.Err) != quorate.CodeIDReused || !quorate.OutcomeUnknown(reply.Err) {
 		t.Errorf("an acknowledged call runs again: %v", reply.Err)
 	}
@@ -126,7 +126,7 @@ const apart = 16
 func inSession(name string, first, count int) []quorate.Call {
 	calls := repeated(count, callOf("INC", "n"))
 	for i := range calls {
-		calls[i].ID, internal.Raw(&calls[i]).AckedBelow = quorate.CallID(session.ID(name, uint64(apart*(first+i)))), 1
+		calls[i].ID, bridge.Raw(&calls[i]).AckedBelow = quorate.CallID(session.ID(name, uint64(apart*(first+i)))), 1
 	}
 	return calls
 }
@@ -198,7 +198,7 @@ func TestDedup_LargeReplyOfACommand(t *testing.T) {
 	if reply := r.apply(t, withID("chosen", large))[0]; quorate.CodeOf(reply.Err) != quorate.CodeTooLarge || quorate.OutcomeUnknown(reply.Err) {
 		t.Errorf("under an id of its own: %v", reply.Err)
 	}
-	large.ID, internal.Raw(&large).AckedBelow = quorate.CallID(session.ID("s", 1)), 1
+	large.ID, bridge.Raw(&large).AckedBelow = quorate.CallID(session.ID("s", 1)), 1
 	if reply := r.apply(t, large)[0]; reply.Err != nil {
 		t.Errorf("in a session: %v", reply.Err)
 	}
@@ -221,7 +221,7 @@ func (largeError) Apply(*quorate.Tx) (int64, error) {
 func TestDedup_LargeErrorOfACommand(t *testing.T) {
 	r := newReplica(t, quorate.Define("talk", quorate.Write[largeError]("TALK", "")), statemachine.DefaultLimits)
 	call := callOf("TALK")
-	call.ID, internal.Raw(&call).AckedBelow = quorate.CallID(session.ID("s", 1)), 1
+	call.ID, bridge.Raw(&call).AckedBelow = quorate.CallID(session.ID("s", 1)), 1
 	for range 2 {
 		if reply := r.apply(t, call)[0]; quorate.CodeOf(reply.Err) != "sold_out" || quorate.OutcomeUnknown(reply.Err) {
 			t.Errorf("it ends with %.200v", reply.Err)
@@ -248,7 +248,7 @@ func TestSessions_ClientsDoNotCrowdOutNodes(t *testing.T) {
 // from returns calls that a client at an address sent. It names another user in each.
 func from(address string, calls ...quorate.Call) []quorate.Call {
 	for i := range calls {
-		internal.Raw(&calls[i]).Address, calls[i].Caller = address, "user of "+string(calls[i].ID)
+		bridge.Raw(&calls[i]).Address, calls[i].Caller = address, "user of "+string(calls[i].ID)
 	}
 	return calls
 }

@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/shape"
 )
@@ -17,20 +17,20 @@ func (m *Machine) RecordedCalls() *shape.Calls { return m.currentShapes().calls 
 
 // CheckCall returns why this release would misread a call from another process, or nil.
 func (m *Machine) CheckCall(call *quorate.Call) error {
-	sent := internal.Raw(call).Shapes
+	sent := bridge.Raw(call).Shapes
 	if sent == nil {
 		return nil
 	}
-	own := internal.Shapes(m.service)
+	own := bridge.Shapes(m.service)
 	if sent == own {
 		return nil
 	}
-	return internal.ShapeConflict(call, sent, m.RecordedCalls(), own)
+	return bridge.ShapeConflict(call, sent, m.RecordedCalls(), own)
 }
 
 // checkWatcher returns why the sender of a step would misread the changes of a table, or nil.
 func (m *Machine) checkWatcher(call *quorate.Call, table string, step *engine.Step) error {
-	sent := internal.Raw(call).Shapes
+	sent := bridge.Raw(call).Shapes
 	if sent == nil {
 		return nil
 	}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/kv/redis"
 )
@@ -118,10 +118,10 @@ func (l *collectionsLeader) call(b *testing.B, operation string, words []string,
 		}
 		args[i] = []byte(word)
 	}
-	op, _ := internal.Lookup(redis.Service, &quorate.Call{Name: operation})
-	encoded, err := internal.ArgsFromText(op, args)
+	op, _ := bridge.Lookup(redis.Service, &quorate.Call{Name: operation})
+	encoded, err := bridge.ArgsFromText(op, args)
 	must(b, err)
-	return internal.Wire{Name: operation, Args: encoded}.Call()
+	return bridge.Wire{Name: operation, Args: encoded}.Call()
 }
 
 func processorTime(b *testing.B) time.Duration {

@@ -7,10 +7,10 @@ import (
 	"fmt"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/invariant"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/state/admission"
 	"github.com/quorate/quorate/internal/storage"
@@ -45,7 +45,7 @@ const (
 // see later commands.
 func (r *runner) executeOnce(call *quorate.Call) quorate.Reply {
 	name, number, ok := session.ParseID(session.Unquote(string(call.ID)))
-	if ok && internal.Raw(call).AckedBelow > 0 {
+	if ok && bridge.Raw(call).AckedBelow > 0 {
 		before := r.sessionUnits
 		reply := r.executeInSession(call, name, number)
 		r.admission.ChargeReply(call, r.sessionUnits-before)
@@ -110,7 +110,7 @@ func (r *runner) executeFirst(call *quorate.Call, fp fingerprint) (reply quorate
 	if err := r.admission.AdmitReply(call, r.cached()); err != nil {
 		return r.refuse(err), nil
 	}
-	inSession := internal.Raw(call).AckedBelow > 0
+	inSession := bridge.Raw(call).AckedBelow > 0
 	if reply = r.invoke(call); r.refused {
 		return reply, nil
 	}
@@ -118,7 +118,7 @@ func (r *runner) executeFirst(call *quorate.Call, fp fingerprint) (reply quorate
 	if len(record) <= quorate.RowBytesMax {
 		return reply, record
 	}
-	op, _ := internal.Lookup(r.machine.service, call)
+	op, _ := bridge.Lookup(r.machine.service, call)
 	switch {
 	case !op.Writes():
 		// It changed nothing, so it may be answered. A retry gets an error: it must not run again
@@ -141,7 +141,7 @@ func (r *runner) executeFirst(call *quorate.Call, fp fingerprint) (reply quorate
 
 // copyToBatch copies data into memory that the batch may keep.
 func (r *runner) copyToBatch(data []byte) []byte {
-	return append(internal.Alloc(&r.memory, len(data)), data...)
+	return append(bridge.Alloc(&r.memory, len(data)), data...)
 }
 
 // bufBytesMax is the size up to which scratch.buf is reused.
@@ -172,8 +172,8 @@ func (r *runner) cachedReply(call *quorate.Call, known []byte, fp fingerprint) q
 	if err := reserveReply(call, &reply); err != nil {
 		return quorate.Reply{Err: &quorate.Error{Code: quorate.CodeOf(err), OutcomeUnknown: true, Message: err.Error()}}
 	}
-	if !internal.HoldReply(call, &reply) {
-		return quorate.Reply{Err: internal.ErrReplyLost}
+	if !bridge.HoldReply(call, &reply) {
+		return quorate.Reply{Err: bridge.ErrReplyLost}
 	}
 	return reply
 }
@@ -237,10 +237,10 @@ func (r *runner) fingerprintWith(call *quorate.Call, list [][]byte) fingerprint 
 		r.buf = nil
 	}
 	r.callBuf[0] = quorate.Call{Name: call.Name, Caller: call.Caller}
-	raw := internal.Raw(&r.callBuf[0])
-	raw.Args, raw.Database = list, internal.Raw(call).Database
+	raw := bridge.Raw(&r.callBuf[0])
+	raw.Args, raw.Database = list, bridge.Raw(call).Database
 	// With the user, so that no other one gets the reply; without its password, which may change.
-	r.buf = append(entry.AppendCalls(r.buf[:0], r.callBuf[:]), internal.Raw(call).Login.Caller()...)
+	r.buf = append(entry.AppendCalls(r.buf[:0], r.callBuf[:]), bridge.Raw(call).Login.Caller()...)
 	r.callBuf[0] = quorate.Call{}
 	sum := sha256.Sum256(r.buf)
 	return fingerprint(sum[:fingerprintBytes])

@@ -2,7 +2,7 @@ package statemachine
 
 import (
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/types/args"
 )
 
@@ -12,13 +12,13 @@ const migratedBelow = 1 << 40
 // fingerprint returns the fingerprint of a call. It is that of release v0.2.0, whose nodes and clients leave out an empty
 // map: a retry may come through one of them.
 func (r *runner) fingerprint(call *quorate.Call) fingerprint {
-	list := internal.Raw(call).Args
+	list := bridge.Raw(call).Args
 	if !args.MayHaveEmptyMaps(list) {
 		return r.fingerprintWith(call, list)
 	}
 	var codec args.Codec
-	if op, ok := internal.Lookup(r.machine.service, call); ok {
-		codec = internal.Signature(op).Codec
+	if op, ok := bridge.Lookup(r.machine.service, call); ok {
+		codec = bridge.Signature(op).Codec
 	}
 	if shorter, err := args.WithoutEmptyMaps(codec, list); err == nil {
 		list = shorter
@@ -29,19 +29,19 @@ func (r *runner) fingerprint(call *quorate.Call) fingerprint {
 // matchesOlderRelease reports whether another release can have given a call this fingerprint. That release may have
 // known that an argument is not a map.
 func (r *runner) matchesOlderRelease(call *quorate.Call, known fingerprint, revision uint64) bool {
-	return r.fingerprintWith(call, internal.Raw(call).Args) == known || r.matchesFirstRelease(call, known, revision)
+	return r.fingerprintWith(call, bridge.Raw(call).Args) == known || r.matchesFirstRelease(call, known, revision)
 }
 
 // matchesFirstRelease reports whether release v0.1.0 can have given a call this fingerprint. A migrated state has
 // such fingerprints for one window, and they cannot be converted: they hash the old form of the arguments.
 func (r *runner) matchesFirstRelease(call *quorate.Call, known fingerprint, revision uint64) bool {
-	op, ok := internal.Lookup(r.machine.service, call)
+	op, ok := bridge.Lookup(r.machine.service, call)
 	// Different calls of today can have the same old form, so it must not match a reply of today.
 	if !ok || revision >= migratedBelow || r.base.Revision < migratedBelow {
 		return false
 	}
 	for _, omitted := range []args.Omitted{args.LeftOut, args.AsZero, args.AsDefault} {
-		list, err := args.ToFirstRelease(internal.Signature(op).Codec, internal.Raw(call).Args, omitted)
+		list, err := args.ToFirstRelease(bridge.Signature(op).Codec, bridge.Raw(call).Args, omitted)
 		if err == nil && r.fingerprintWith(call, list) == known {
 			return true
 		}

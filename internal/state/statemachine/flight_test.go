@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/state/admission"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -39,7 +39,7 @@ func (r *replica) follow(t *testing.T, previous *statemachine.Execution, calls .
 
 func setKey(key, value string) quorate.Call {
 	return function(func(tx *quorate.Tx) error {
-		state, _ := internal.StateOf(tx)
+		state, _ := bridge.StateOf(tx)
 		state.Set([]byte(key), []byte(value))
 		return nil
 	})
@@ -143,7 +143,7 @@ func TestMachine_ExecuteAfter_MustWait(t *testing.T) {
 // Of three entries in flight, the first few are merged. Their leader learns that from the log or from a snapshot.
 func TestExecution_Wait_SeveralInFlight(t *testing.T) {
 	inc := callOf("INC", "n")
-	internal.Raw(&inc).Once = true
+	bridge.Raw(&inc).Once = true
 	for _, bySnapshot := range []bool{false, true} {
 		for merged := range 3 {
 			synctest.Test(t, func(t *testing.T) {
@@ -201,7 +201,7 @@ func TestQuota_CountsEntriesInFlight(t *testing.T) {
 		r.apply(t, setKey(string(acl.Key("ann")), "on ~* +@all bytes=1000"))
 		put := func(key string, size int) quorate.Call {
 			call := callOf("PUT", key, strings.Repeat("x", size))
-			internal.SetOrigin(&call, acl.Origin{Login: "ann"})
+			bridge.SetOrigin(&call, acl.Origin{Login: "ann"})
 			return call
 		}
 		x := r.execute(t, put("a", 600))

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -12,7 +12,7 @@ import (
 
 // forwarded returns the call as another node forwarded it to the leader of a term.
 func forwarded(term, tag uint64, call quorate.Call) quorate.Call {
-	internal.Raw(&call).Term, internal.Raw(&call).Tag = term, tag
+	bridge.Raw(&call).Term, bridge.Raw(&call).Tag = term, tag
 	return call
 }
 

@@ -6,9 +6,9 @@ import (
 	"iter"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -28,7 +28,7 @@ type guard struct {
 
 // JoinCommand is usercode.Run.Join for the command that has a transaction.
 func JoinCommand(ctx context.Context, tx *quorate.Tx, work func()) {
-	state, _ := internal.StateOf(tx)
+	state, _ := bridge.StateOf(tx)
 	state.(*guard).Join(ctx, work)
 }
 

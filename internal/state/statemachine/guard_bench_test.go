@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
 
@@ -29,7 +29,7 @@ func BenchmarkUserCode(b *testing.B) {
 		for _, n := range []int{1, callsEach} {
 			b.Run(fmt.Sprintf("%s/%d", name, n), func(b *testing.B) {
 				l := newBenchLeaderOf(b, service, statemachine.DefaultLimits)
-				batches := benchCalls(n, func(i int) quorate.Call { return internal.Wire{Name: name, Args: [][]byte{benchKey(i)}}.Call() })
+				batches := benchCalls(n, func(i int) quorate.Call { return bridge.Wire{Name: name, Args: [][]byte{benchKey(i)}}.Call() })
 				b.ReportAllocs()
 				for i := 0; b.Loop(); i++ {
 					if calls := batches[i%len(batches)]; name == "TAKE" {

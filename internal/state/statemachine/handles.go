@@ -2,7 +2,7 @@ package statemachine
 
 import (
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // handlesMax is how many handles are allocated together: about 20 KiB, which a kept handle keeps in memory.
@@ -17,7 +17,7 @@ type handles[T any] struct {
 
 // next returns a zero handle for an operation. So many calls are expected, including this one.
 func (h *handles[T]) next(op *quorate.Operation, calls int) *T {
-	if internal.UserCode(op) == 0 {
+	if bridge.UserCode(op) == 0 {
 		return h.reuse()
 	}
 	if len(h.unused) == 0 {

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/types/index"
 )
 
@@ -40,10 +40,10 @@ type IndexStep struct {
 
 // Call returns the call that makes the step. It is executed like a command, with the same limits on time and space.
 func (s *IndexStep) Call(service *quorate.Service, id index.ID) quorate.Call {
-	return internal.Function(service, func(tx *quorate.Tx) error {
-		state, _ := internal.StateOf(tx)
+	return bridge.Function(service, func(tx *quorate.Tx) error {
+		state, _ := bridge.StateOf(tx)
 		s.Task, s.More = index.Step(state, id, func(rowKey, row []byte) {
-			if rows := internal.FillIndex(tx, id.Name, rowKey, row); rows != "" {
+			if rows := bridge.FillIndex(tx, id.Name, rowKey, row); rows != "" {
 				s.Duplicates = append(s.Duplicates, rows)
 			}
 		})

@@ -10,8 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
@@ -200,7 +200,7 @@ func (r *replica) data(key string) string {
 
 // unfiltered returns a view that also shows expired keys that are not deleted yet.
 func unfiltered(view *storage.View) *quorate.View {
-	return internal.NewView(nil, view, engine.ApplyContext{})
+	return bridge.NewView(nil, view, engine.ApplyContext{})
 }
 
 func must(t testing.TB, err error) {
@@ -213,14 +213,14 @@ func must(t testing.TB, err error) {
 func callOf(name string, args ...string) quorate.Call {
 	call := quorate.Call{Name: name}
 	for _, arg := range args {
-		internal.Raw(&call).Args = append(internal.Raw(&call).Args, []byte(arg))
+		bridge.Raw(&call).Args = append(bridge.Raw(&call).Args, []byte(arg))
 	}
 	return call
 }
 
 // function returns the call of a function.
 func function(fn func(*quorate.Tx) error) quorate.Call {
-	return internal.Function(service, fn)
+	return bridge.Function(service, fn)
 }
 
 // withID returns the call with an id.

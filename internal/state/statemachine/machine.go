@@ -24,13 +24,13 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/invariant"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/base/watermark"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/state/admission"
 	"github.com/quorate/quorate/internal/state/waiting"
@@ -41,7 +41,7 @@ import (
 // Machine is a service and its state. One goroutine may execute, one may merge, and any number may
 // read.
 type Machine struct {
-	collectors []internal.Collector
+	collectors []bridge.Collector
 	service    *quorate.Service
 	limits     Limits
 	log        *slog.Logger
@@ -161,12 +161,12 @@ func New(c Config) *Machine {
 		timeout: cmp.Or(c.Timeout, TimeoutDefault), onMerge: c.OnMerge, tolerate: c.Tolerate, turns: share.NewTurns(),
 	}
 	m.guard = usercode.New(c.Log, m.timeout, c.Cluster)
-	m.release = internal.Schema(c.Service)
+	m.release = bridge.Schema(c.Service)
 	m.receiptSession = session.NodePrefix + rand.Text()
 	m.gate = admission.NewGate(admission.Config{ReplyWindow: c.Limits.Window, RepliesMax: c.Limits.CachedRepliesMax, Measure: m.measureRows})
 	var triggers []quorate.Call
 	if c.Triggers {
-		triggers, m.collectors = internal.Triggers(c.Service), internal.Collectors(c.Service)
+		triggers, m.collectors = bridge.Triggers(c.Service), bridge.Collectors(c.Service)
 	}
 	m.room = waiting.NewRoom(triggers)
 	m.onTrigger = c.OnTrigger

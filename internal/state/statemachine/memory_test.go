@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/kv"
 )
@@ -19,7 +19,7 @@ func TestMachine_Execute_WithoutMemory(t *testing.T) {
 	pool := share.NewPool(1 << 20)
 	memory := pool.Account("caller")
 	with := func(call quorate.Call) quorate.Call {
-		internal.Raw(&call).Memory = memory
+		bridge.Raw(&call).Memory = memory
 		return call
 	}
 	take := with(withID("once", callOf("TXN", "all", "0", "2", "GET", "1", "large", "INC", "1", "n")))
@@ -58,12 +58,12 @@ func TestMachine_Read_WithoutMemory(t *testing.T) {
 	for _, key := range []string{"a", "b", "c", "d"} {
 		must(t, r.apply(t, callOf("PUT", key, strings.Repeat("x", 300<<10)))[0].Err)
 		call := callOf("GET", key)
-		internal.Raw(&call).Memory = memory
+		bridge.Raw(&call).Memory = memory
 		calls = append(calls, call)
 	}
 	calls = append(calls, callOf("GET", "missing"))
 	for i, reply := range r.machine.Read(calls, 0) {
-		if refused := reply.Err == error(internal.ErrNoMemory); refused != (i >= 2) {
+		if refused := reply.Err == error(bridge.ErrNoMemory); refused != (i >= 2) {
 			t.Errorf("reply %d: %v", i, reply.Err)
 		}
 	}
@@ -81,12 +81,12 @@ func TestMachine_Read_LargeRowsWithoutMemory(t *testing.T) {
 		want error
 	}{
 		{[]kv.Key{"a", "b"}, nil},
-		{[]kv.Key{"a", "b", "c"}, internal.ErrNoMemory},
+		{[]kv.Key{"a", "b", "c"}, bridge.ErrNoMemory},
 		{[]kv.Key{"a", "a", "a", "a", "a"}, nil}, // the same memory
 	} {
 		call, err := kv.Service.Call(kv.Exists{Keys: tt.keys})
 		must(t, err)
-		internal.Raw(&call).Memory = pool.Account("caller")
+		bridge.Raw(&call).Memory = pool.Account("caller")
 		if reply := r.machine.Read([]quorate.Call{call}, 0)[0]; reply.Err != tt.want {
 			t.Errorf("EXISTS %s: %v, want %v", tt.keys, reply.Err, tt.want)
 		}

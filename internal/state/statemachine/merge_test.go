@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -119,7 +119,7 @@ func TestExecution_Wait(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			r := newPair(t, service, statemachine.DefaultLimits)
 			call := callOf("INC", "n")
-			internal.Raw(&call).Once = false
+			bridge.Raw(&call).Once = false
 			x := r.execute(t, call)
 			c.happens(r, x)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -199,7 +199,7 @@ func TestMachine_Merge_StoresTheProposedBytes(t *testing.T) {
 	large := strings.Repeat("large ", 1000)
 	write := func(fn func(state engine.State)) quorate.Call {
 		return function(func(tx *quorate.Tx) error {
-			state, _ := internal.StateOf(tx) // it keeps the slices, whereas a table copies them
+			state, _ := bridge.StateOf(tx) // it keeps the slices, whereas a table copies them
 			fn(state)
 			return nil
 		})
@@ -230,7 +230,7 @@ func TestMachine_Merge_StoresTheProposedBytes(t *testing.T) {
 // With a receipt, a deposed leader learns the outcome of its entry even from a snapshot.
 func TestExecution_Wait_WithAReceipt(t *testing.T) {
 	inc := callOf("INC", "n")
-	internal.Raw(&inc).Once = true
+	bridge.Raw(&inc).Once = true
 	for name, c := range map[string]struct {
 		// happens is what the other node does before it sends its snapshot.
 		happens func(other *replica, x *statemachine.Execution)

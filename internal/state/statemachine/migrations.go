@@ -2,7 +2,7 @@ package statemachine
 
 import (
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/schema"
 )
@@ -35,11 +35,11 @@ func (m *Machine) StoreFailure(term uint64, failure *schema.Failure) quorate.Cal
 }
 
 func (m *Machine) inTerm(term uint64, fn func(engine.State) error) quorate.Call {
-	call := internal.Function(m.service, func(tx *quorate.Tx) error {
-		state, _ := internal.StateOf(tx)
+	call := bridge.Function(m.service, func(tx *quorate.Tx) error {
+		state, _ := bridge.StateOf(tx)
 		return fn(state)
 	})
-	internal.Raw(&call).Fence = term
+	bridge.Raw(&call).Fence = term
 	return call
 }
 
@@ -60,10 +60,10 @@ type MigrationStep struct {
 
 // Call returns the call that makes the step. It is executed like a command, with the same limits on time and space.
 func (s *MigrationStep) Call(service *quorate.Service, table string) quorate.Call {
-	return internal.Function(service, func(tx *quorate.Tx) (err error) {
-		state, _ := internal.StateOf(tx)
+	return bridge.Function(service, func(tx *quorate.Tx) (err error) {
+		state, _ := bridge.StateOf(tx)
 		s.Done, s.Finished, err = schema.Step(state, table, func(rowKey, row []byte) int {
-			written, rows := internal.MigrateRow(tx, table, rowKey, row)
+			written, rows := bridge.MigrateRow(tx, table, rowKey, row)
 			if rows != "" {
 				s.Duplicates = append(s.Duplicates, rows)
 			}

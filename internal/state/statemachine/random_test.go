@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -107,20 +107,20 @@ func randomCall(t *testing.T, service *quorate.Service, rng *rand.Rand, form str
 	}
 	call := quorate.Call{Name: words[0]}
 	if call.Name != "TXN" { // whose text is JSON, and not its arguments
-		op, _ := internal.Lookup(service, &call)
+		op, _ := bridge.Lookup(service, &call)
 		var err error
-		args, err = internal.ArgsFromText(op, args)
+		args, err = bridge.ArgsFromText(op, args)
 		must(t, err)
 	}
-	internal.Raw(&call).Args = args
+	bridge.Raw(&call).Args = args
 	switch rng.IntN(3) {
 	case 0:
 		call.ID = quorate.CallID(fmt.Sprint(rng.IntN(200)))
 	case 1:
 		number := 1 + rng.Uint64N(300)
-		call.ID, internal.Raw(&call).AckedBelow = quorate.CallID(session.ID(fmt.Sprint("s", rng.IntN(2)), number)), 1
+		call.ID, bridge.Raw(&call).AckedBelow = quorate.CallID(session.ID(fmt.Sprint("s", rng.IntN(2)), number)), 1
 		if rng.IntN(20) == 0 {
-			internal.Raw(&call).AckedBelow += rng.Uint64N(number)
+			bridge.Raw(&call).AckedBelow += rng.Uint64N(number)
 		}
 	}
 	return call

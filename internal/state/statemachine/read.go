@@ -10,10 +10,10 @@ import (
 	"unsafe"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/storage"
@@ -50,15 +50,15 @@ func (m *Machine) read(state *storage.View, calls []quorate.Call, clock logtime.
 		return slices.Repeat([]quorate.Reply{{Err: err}}, len(calls))
 	}
 	turns, words := m.turns, len(calls)
-	if len(calls) > 0 && internal.Raw(&calls[0]).Turns != (share.Turns{}) {
-		turns = internal.Raw(&calls[0]).Turns
+	if len(calls) > 0 && bridge.Raw(&calls[0]).Turns != (share.Turns{}) {
+		turns = bridge.Raw(&calls[0]).Turns
 	}
 	q := &queries{
 		machine: m, calls: calls, replies: make([]quorate.Reply, 0, len(calls)), at: ContextOf(state, clock), users: m.usersOf(state),
 		state: limitedView{View: state, timeout: m.timeout, work: turns.Work()},
 	}
 	for i := range calls {
-		words += len(internal.Raw(&calls[i]).Args)
+		words += len(bridge.Raw(&calls[i]).Args)
 	}
 	q.at.Scans = &m.scans.queries
 	q.state.work.Add(words)
@@ -101,14 +101,14 @@ func (q *queries) answerAll() {
 	q.state.work.Resume()
 	for len(q.replies) < len(q.calls) {
 		call := &q.calls[len(q.replies)]
-		op, ok := internal.Lookup(q.machine.service, call)
+		op, ok := bridge.Lookup(q.machine.service, call)
 		switch {
 		case !q.state.nextQuery() || q.repliesBytes >= repliesBytesMax:
 			q.refuseRest(q.overloaded())
 		case !ok || op.Writes():
 			err := quorate.Errorf(quorate.CodeUnknownOperation, "service %s has no query %.64q", q.machine.service.Name(), call.Name)
 			q.replies = append(q.replies, quorate.Reply{Err: err})
-		case q.state.run == nil && internal.UserCode(op) != 0:
+		case q.state.run == nil && bridge.UserCode(op) != 0:
 			return
 		default:
 			q.answer(op, call)
@@ -145,8 +145,8 @@ func (q *queries) answer(op *quorate.Operation, call *quorate.Call) {
 	reply := m.newReply(call, q.at.Revision, value, err)
 	q.repliesBytes += replyBytes(&reply)
 	switch {
-	case q.state.releaseRows() || !internal.HoldReply(call, &reply):
-		q.refuseRest(internal.ErrNoMemory)
+	case q.state.releaseRows() || !bridge.HoldReply(call, &reply):
+		q.refuseRest(bridge.ErrNoMemory)
 	case reply.Err != nil && schema.NotBegun(reply.Err):
 		// The older release will answer the query. It can be retried only together with the next ones.
 		q.refuseRest(reply.Err)
@@ -157,17 +157,17 @@ func (q *queries) answer(op *quorate.Operation, call *quorate.Call) {
 
 // runQuery runs a query with a new handle. It does not return if the call is abandoned.
 func (q *queries) runQuery(op *quorate.Operation, call *quorate.Call) (quorate.Value, error) {
-	view, args := q.handles.next(op, len(q.calls)-len(q.replies)), internal.Raw(call).Args
+	view, args := q.handles.next(op, len(q.calls)-len(q.replies)), bridge.Raw(call).Args
 	q.at.Guard, q.at.Operation, q.at.ID = q.machine.guard, call.Name, string(call.ID)
-	q.state.memory = internal.Raw(call).Memory
-	internal.OpenView(view, cmp.Or(q.handle, view), q.machine.service, &q.state, &q.at)
+	q.state.memory = bridge.Raw(call).Memory
+	bridge.OpenView(view, cmp.Or(q.handle, view), q.machine.service, &q.state, &q.at)
 	q.handle = view
 	run := q.state.run
 	if run == nil {
-		return internal.Read(op, view, args)
+		return bridge.Read(op, view, args)
 	}
 	run.Enter(call)
-	value, err := internal.Read(op, view, args)
+	value, err := bridge.Read(op, view, args)
 	run.Leave()
 	return value, err
 }
@@ -189,10 +189,10 @@ func (m *Machine) RunView(clock logtime.Time, actor Actor, most time.Duration, f
 
 func (m *Machine) runView(state *limitedView, at engine.ApplyContext, fn func(*quorate.View) error) error {
 	at.Guard, at.Operation = m.guard, "View"
-	view := internal.NewView(m.service, state, at)
+	view := bridge.NewView(m.service, state, at)
 	err := m.runFunction(state, at.CallInfo(), view, fn, func() error {
-		return internal.RunView(view, func() error {
-			internal.CheckOperation(view, string(acl.Read), false)
+		return bridge.RunView(view, func() error {
+			bridge.CheckOperation(view, string(acl.Read), false)
 			return fn(view)
 		})
 	})
@@ -209,7 +209,7 @@ func (m *Machine) runFunction(state *limitedView, call engine.CallInfo, handle *
 	state.run = &inline.Run
 	var returned, failed error
 	tooSlow := m.guard.RunInline(inline, func() {
-		defer func() { failed = internal.EndView(handle) }()
+		defer func() { failed = bridge.EndView(handle) }()
 		returned = work()
 	})
 	m.guard.Failed(call, failed)

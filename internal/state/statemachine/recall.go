@@ -2,14 +2,14 @@ package statemachine
 
 import (
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
 )
 
 // Recall replaces the reply to a refused call by the one that the current state has cached for it, and reports
 // whether there is one. It executes nothing and writes nothing, so it works on every node. The call must be
-// internal.Recallable.
+// bridge.Recallable.
 //
 // If the id belongs to another call or user, the refusal stays. But a call whose arguments are guessed may be that
 // other one, so its outcome becomes unknown.
@@ -33,7 +33,7 @@ func (m *Machine) Recall(call *quorate.Call, reply *quorate.Reply) (found bool, 
 	switch reused := cached.Revision == r.revision(); {
 	case !reused:
 		*reply = cached
-	case internal.Raw(call).Guessed:
+	case bridge.Raw(call).Guessed:
 		reply.Err = retry.Uncertain(reply.Err)
 	default:
 		return false, nil

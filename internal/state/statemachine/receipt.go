@@ -3,7 +3,7 @@ package statemachine
 import (
 	"encoding/binary"
 
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -18,7 +18,7 @@ import (
 func (r *runner) writeReceipt() {
 	needed := false
 	for i := 0; i < len(r.calls) && !needed; i++ {
-		needed = internal.Raw(&r.calls[i]).Once && r.calls[i].ID == ""
+		needed = bridge.Raw(&r.calls[i]).Once && r.calls[i].ID == ""
 	}
 	if !needed {
 		return

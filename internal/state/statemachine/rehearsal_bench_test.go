@@ -12,8 +12,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -65,7 +65,7 @@ func machineBeforeMove(b *testing.B, rows int64) *statemachine.Machine {
 	const batch = 10_000
 	filler := statemachine.New(config)
 	for i := range rows / batch {
-		x, err := filler.Execute(logtime.Stamp{Time: 1, Term: 1}, []quorate.Call{internal.Function(config.Service, func(tx *quorate.Tx) error {
+		x, err := filler.Execute(logtime.Stamp{Time: 1, Term: 1}, []quorate.Call{bridge.Function(config.Service, func(tx *quorate.Tx) error {
 			for id := i * batch; id < (i+1)*batch; id++ {
 				old.Put(tx, id, id)
 			}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -57,9 +57,9 @@ func (s *rehearsalStep) run(view *quorate.View) {
 	defer s.running.Store(false)
 	began := time.Now()
 	s.keys, s.next = 0, nil // a query is repeated if a snapshot replaces its state
-	for key, value := range s.source(internal.ReadStateOf(view)) {
+	for key, value := range s.source(bridge.ReadStateOf(view)) {
 		if value != nil {
-			s.err = internal.Rehearse(view, key, value, s)
+			s.err = bridge.Rehearse(view, key, value, s)
 		}
 		s.keys++
 		if s.err != nil || s.keys == rehearsalKeysMax || time.Since(began) >= rehearsalTimeMax {

@@ -6,10 +6,10 @@ import (
 	"sync/atomic"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/engine"
@@ -124,7 +124,7 @@ func (r *runner) executeAll() {
 		reply := r.execute(&r.calls[i])
 		r.answer(reply)
 		r.repliesBytes += replyBytes(&reply)
-		if reply.Err != nil && i+1 < len(r.calls) && internal.Raw(&r.calls[i+1]).Follows && schema.NotBegun(reply.Err) {
+		if reply.Err != nil && i+1 < len(r.calls) && bridge.Raw(&r.calls[i+1]).Follows && schema.NotBegun(reply.Err) {
 			return // the call can be retried only if the next ones of its caller are not executed
 		}
 		if r.guard.wroteUsers {
@@ -143,7 +143,7 @@ func (r *runner) isFull() bool {
 
 // answer adds the reply to the next call.
 func (r *runner) answer(reply quorate.Reply) {
-	if raw := internal.Raw(&r.calls[len(r.replies)]); raw.Term != 0 {
+	if raw := bridge.Raw(&r.calls[len(r.replies)]); raw.Term != 0 {
 		r.forwarded = entry.AppendForwarded(r.forwarded, r.lastTag, raw.Tag, reply)
 		r.lastTag = raw.Tag
 	}
@@ -158,14 +158,14 @@ var ErrDeposed = quorate.Errorf(quorate.CodeUnavailable, "the term in which RunO
 
 // execute answers one call.
 func (r *runner) execute(call *quorate.Call) quorate.Reply {
-	if term := internal.Raw(call).Term; term != 0 && term != r.stamp.Term {
+	if term := bridge.Raw(call).Term; term != 0 && term != r.stamp.Term {
 		// The node that forwarded the call may have retried it under another leader.
 		return quorate.Reply{Err: quorate.Errorf(quorate.CodeUnavailable, "the leader changed before the call was executed")}
 	}
-	if fence := internal.Raw(call).Fence; fence != 0 && fence != r.stamp.Term {
+	if fence := bridge.Raw(call).Fence; fence != 0 && fence != r.stamp.Term {
 		return quorate.Reply{Err: ErrDeposed}
 	}
-	if budget := internal.Raw(call).Budget; budget != nil && budget.Left() < 0 {
+	if budget := bridge.Raw(call).Budget; budget != nil && budget.Left() < 0 {
 		return quorate.Reply{Err: budget.Full}
 	}
 	if call.ID != "" {
@@ -181,7 +181,7 @@ func (r *runner) execute(call *quorate.Call) quorate.Reply {
 // invoke runs the operation of a call. If it fails, the batch keeps nothing of it.
 func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 	r.refused = false
-	op, ok := internal.Lookup(r.machine.service, call)
+	op, ok := bridge.Lookup(r.machine.service, call)
 	if !ok {
 		return r.refuse(quorate.Errorf(quorate.CodeUnknownOperation, "service %s has no operation %.64q", r.machine.service.Name(), call.Name))
 	}
@@ -205,7 +205,7 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 	at.Term = r.stamp.Term
 	user, err := actorOf(call).authorize(at, r.users)
 	// A caller may retry its id with a valid login. A node retries with the same login, until the log has decided.
-	if errors.Is(err, internal.ErrRevoked) && call.ID != "" && !strings.HasPrefix(string(call.ID), session.NodePrefix) {
+	if errors.Is(err, bridge.ErrRevoked) && call.ID != "" && !strings.HasPrefix(string(call.ID), session.NodePrefix) {
 		r.refused = true
 		return quorate.Reply{Err: err}
 	}
@@ -234,8 +234,8 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 	if err := reserveReply(call, &reply); err != nil {
 		reply, r.refused = quorate.Reply{Err: err}, true
 	}
-	if !internal.HoldReply(call, &reply) {
-		reply, r.refused = quorate.Reply{Err: internal.ErrNoMemory}, true
+	if !bridge.HoldReply(call, &reply) {
+		reply, r.refused = quorate.Reply{Err: bridge.ErrNoMemory}, true
 	}
 	if reply.Err != nil {
 		r.batch.Rollback()
@@ -249,21 +249,21 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 
 // runOperation runs an operation with a new handle. It does not return if the call is abandoned.
 func (r *runner) runOperation(op *quorate.Operation, call *quorate.Call) (value quorate.Value, err error) {
-	state, args := engine.State(r.guard), internal.Raw(call).Args
+	state, args := engine.State(r.guard), bridge.Raw(call).Args
 	if r.waiter != nil {
 		state = r.waiter.state
 	}
 	tx := r.handles.next(op, len(r.calls)-len(r.replies))
-	internal.OpenTx(tx, r.handle, r.machine.service, state, &r.at)
+	bridge.OpenTx(tx, r.handle, r.machine.service, state, &r.at)
 	r.handle = &tx.View
-	if internal.UserCode(op) != 0 {
+	if bridge.UserCode(op) != 0 {
 		r.guard.BlockWrites()
 	}
 	r.guard.Enter(call)
 	if op.Writes() {
-		value, err = internal.Apply(op, tx, args)
+		value, err = bridge.Apply(op, tx, args)
 	} else {
-		value, err = internal.Read(op, &tx.View, args)
+		value, err = bridge.Read(op, &tx.View, args)
 	}
 	r.guard.Leave()
 	return value, err
@@ -289,7 +289,7 @@ func replyBytes(reply *quorate.Reply) int {
 
 // reserveReply returns why a reply could not be delivered, or nil.
 func reserveReply(call *quorate.Call, reply *quorate.Reply) error {
-	budget := internal.Raw(call).Budget
+	budget := bridge.Raw(call).Budget
 	if budget == nil {
 		return nil
 	}

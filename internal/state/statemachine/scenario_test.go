@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
@@ -227,7 +227,7 @@ func mustParse(t *testing.T, lines []string) []quorate.Call {
 			calls[i].ID, words = quorate.CallID(id), words[1:]
 		}
 		if acked, ok := strings.CutPrefix(words[0], "acked="); ok {
-			internal.Raw(&calls[i]).AckedBelow, words = mustNumber(t, acked), words[1:]
+			bridge.Raw(&calls[i]).AckedBelow, words = mustNumber(t, acked), words[1:]
 		}
 		calls[i].Name = words[0]
 		for _, word := range words[1:] {
@@ -235,7 +235,7 @@ func mustParse(t *testing.T, lines []string) []quorate.Call {
 			if word != "-" {
 				arg = []byte(word)
 			}
-			internal.Raw(&calls[i]).Args = append(internal.Raw(&calls[i]).Args, arg)
+			bridge.Raw(&calls[i]).Args = append(bridge.Raw(&calls[i]).Args, arg)
 		}
 	}
 	return calls
@@ -247,7 +247,7 @@ func answers(replies []quorate.Reply, revision uint64) string {
 	for i, reply := range replies {
 		switch e, ok := errors.AsType[*quorate.Error](reply.Err); {
 		case ok:
-			fmt.Fprintf(&out, "%s, %s: %s", e.Code, internal.Outcome(e.OutcomeUnknown), shorten(e.Message))
+			fmt.Fprintf(&out, "%s, %s: %s", e.Code, bridge.Outcome(e.OutcomeUnknown), shorten(e.Message))
 			if e.Value.Kind() != values.KindNone {
 				fmt.Fprintf(&out, " [%s]", e.Value)
 			}

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
@@ -20,7 +20,7 @@ func (r *replica) applyInSession(t *testing.T, tracker *session.Tracker, n int) 
 	calls := make([]quorate.Call, n)
 	for i := range calls {
 		calls[i] = withID(numbers.ID(i), callOf("INC", "n"))
-		internal.Raw(&calls[i]).AckedBelow = numbers.AckedBelow
+		bridge.Raw(&calls[i]).AckedBelow = numbers.AckedBelow
 	}
 	r.pass(80 * time.Millisecond)
 	for i, reply := range r.apply(t, calls...) {
@@ -38,7 +38,7 @@ func (r *replica) endAndClose(t *testing.T, tracker *session.Tracker, last sessi
 		t.Fatal("the session is not closed")
 	}
 	tracker.CloseRetired(t.Context(), func(_ context.Context, id string, ackedBelow uint64) error {
-		must(t, r.apply(t, internal.AckCall(id, ackedBelow))[0].Err)
+		must(t, r.apply(t, bridge.AckCall(id, ackedBelow))[0].Err)
 		return nil
 	})
 }

@@ -5,8 +5,8 @@ import (
 	"iter"
 	"math"
 
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/invariant"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/state/admission"
 	"github.com/quorate/quorate/internal/storage"
@@ -101,7 +101,7 @@ func (p pages) keep(number uint64, record []byte) {
 	}
 	key := p.key(n)
 	before, found := p.batch.Get(storage.Sessions, key)
-	page := append(internal.Alloc(&p.scratch.memory, len(before)+2+len(record)), before...)
+	page := append(bridge.Alloc(&p.scratch.memory, len(before)+2+len(record)), before...)
 	page = append(append(page, slot, byte(len(record))), record...)
 	if !found {
 		p.add(key, page)

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/test/seeds"
@@ -20,7 +20,7 @@ import (
 // putInSession returns a call of the session "s" that is answered with a text of a length.
 func putInSession(number, ackedBelow uint64, length int) quorate.Call {
 	call := withID(session.ID("s", number), callOf("PUT", "key", fmt.Sprint(number, "x", strings.Repeat("x", length))))
-	internal.Raw(&call).AckedBelow = ackedBelow
+	bridge.Raw(&call).AckedBelow = ackedBelow
 	return call
 }
 
@@ -103,7 +103,7 @@ func TestSessions_Close_DropsLongReplies(t *testing.T) {
 			calls = append(calls, putInSession(number, 1, 100))
 		}
 		r.apply(t, calls...)
-		r.apply(t, repeated(int(next-1)/session.DropMin+1, internal.AckCall(session.ID("s", next), next))...)
+		r.apply(t, repeated(int(next-1)/session.DropMin+1, bridge.AckCall(session.ID("s", next), next))...)
 		if keys := r.machine.Meta().Sessions; keys != 2 {
 			t.Errorf("%d keys are left of %d calls, want the session and one page", keys, next-1)
 		}

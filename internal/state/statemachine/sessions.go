@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -64,7 +64,7 @@ func (r *runner) executeInSession(call *quorate.Call, name string, number uint64
 	known, again := r.lookup(call.ID, name, number)
 	if again || s.age != nil || r.admission.HasRoomForReply(call, r.cached()) {
 		// Also if the call is refused, since this frees space. But a new session would take some.
-		r.ackBelow(s, internal.Raw(call).AckedBelow)
+		r.ackBelow(s, bridge.Raw(call).AckedBelow)
 	}
 	if again {
 		return r.cachedReply(call, known, fp)

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/state/admission"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/kv"
@@ -21,7 +21,7 @@ func sleepy(address string, took time.Duration) quorate.Call {
 		rows.Put(tx, address, "slept")
 		return nil
 	})
-	internal.Raw(&call).Address = address
+	bridge.Raw(&call).Address = address
 	return call
 }
 
@@ -54,7 +54,7 @@ func TestMachine_SlowCallsOfOneClient(t *testing.T) {
 			t.Errorf("the other client: %v", err)
 		}
 		fast := callOf("PUT", "key", "value")
-		internal.Raw(&fast).Address = "greedy"
+		bridge.Raw(&fast).Address = "greedy"
 		if err := r.applySlow(t, fast); err != nil {
 			t.Errorf("another operation of the slow client: %v", err)
 		}
@@ -82,7 +82,7 @@ func TestMachine_SlowCallsOfOneClient(t *testing.T) {
 // error or was abandoned.
 func TestMachine_RunawayCall_IsNotRepeated(t *testing.T) {
 	returning := function(func(*quorate.Tx) error { return quorate.Errorf(quorate.CodeTooSlow, "it does not end") })
-	internal.Raw(&returning).Address = "greedy"
+	bridge.Raw(&returning).Address = "greedy"
 	for name, call := range map[string]quorate.Call{"returned": returning, "abandoned": sleepy("greedy", time.Minute)} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newImpatientReplica(t)
@@ -100,7 +100,7 @@ func TestMachine_RunawayCall_IsNotRepeated(t *testing.T) {
 
 // fromPort returns a call with an id that comes from a port of an address.
 func fromPort(address string, port uint16, id string, call quorate.Call) quorate.Call {
-	call.ID, internal.Raw(&call).Address, internal.Raw(&call).Port = quorate.CallID(id), address, port
+	call.ID, bridge.Raw(&call).Address, bridge.Raw(&call).Port = quorate.CallID(id), address, port
 	return call
 }
 
@@ -114,7 +114,7 @@ func TestSessions_LargeRepliesHaveAShare(t *testing.T) {
 		room := admission.Headroom{Total: 1 << 30, Sessions: (20 - int64(r.machine.Meta().Sessions)) * size}
 		r.machine.Gate().SetHeadroom(room)
 		call := fromPort(address, 1, session.ID(address, number), callOf("GET", "large"))
-		internal.Raw(&call).AckedBelow = ackedBelow
+		bridge.Raw(&call).AckedBelow = ackedBelow
 		return r.apply(t, call)[0].Err
 	}
 	for number := uint64(1); get("greedy", number, 1) == nil; number++ {

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/storage"
@@ -49,8 +49,8 @@ func (m *Machine) RunTransaction(view *storage.View, clock logtime.Time, actor A
 	if user != nil {
 		r.recordKey(acl.Key(user.Name)) // fn runs again if the rights change before the commit
 	}
-	tx := internal.NewTx(m.service, r, at)
-	if err := m.runFunction(&r.limit, at.CallInfo(), &tx.View, fn, func() error { return internal.RunTx(tx, fn) }); err != nil {
+	tx := bridge.NewTx(m.service, r, at)
+	if err := m.runFunction(&r.limit, at.CallInfo(), &tx.View, fn, func() error { return bridge.RunTx(tx, fn) }); err != nil {
 		return nil, cmp.Or(view.Err(), err)
 	}
 	if len(r.tables) == 0 {
@@ -217,7 +217,7 @@ func CommitTransaction(tx *quorate.Tx, transaction []byte) error {
 	if len(transaction) == 0 {
 		return quorate.Errorf(CodeConflict, "the transaction was not committed")
 	}
-	state, at := internal.StateOf(tx)
+	state, at := bridge.StateOf(tx)
 	r := txDecoder{data: transaction}
 	revision, then := r.uvarint(), logtime.Time(r.uvarint())
 	keys := make(map[string]struct{})
@@ -243,7 +243,7 @@ func CommitTransaction(tx *quorate.Tx, transaction []byte) error {
 		return quorate.Errorf(CodeConflict, "data read by the transaction has changed")
 	}
 	// Keys that expire keep their full TTL.
-	return internal.ReplayIndexed(tx, func(admit func([]byte) bool) error { return replay(state, r.data, at.Time.Sub(then), admit) })
+	return bridge.ReplayIndexed(tx, func(admit func([]byte) bool) error { return replay(state, r.data, at.Time.Sub(then), admit) })
 }
 
 // replay makes the writes of a transaction to the keys that are admitted. Those to the expiry queue follow from

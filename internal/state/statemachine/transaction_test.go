@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/test/seeds"
@@ -64,7 +64,7 @@ func TestCommitTransaction_Conflicts(t *testing.T) {
 		return func(tx *quorate.Tx) {
 			bounds := [2][]byte{[]byte(rowsPrefix + start), []byte(rowsPrefix + end)}
 			count := 0
-			state, _ := internal.StateOf(tx)
+			state, _ := bridge.StateOf(tx)
 			for range state.Scan(bounds[0], bounds[1]) {
 				if count++; count == most {
 					break
@@ -149,7 +149,7 @@ func TestCommitTransaction_ConflictsWithAScan(t *testing.T) {
 		low, high, most, backward := key(), key(), rng.IntN(6), rng.IntN(2) == 0
 		where := fmt.Sprintf("scan %d of %s to %s, at most %d keys, backward: %v", i, low, high, most, backward)
 		transaction := r.followers[0].attemptNow(t, func(tx *quorate.Tx) {
-			state, _ := internal.StateOf(tx)
+			state, _ := bridge.StateOf(tx)
 			scan := state.Scan
 			if backward {
 				scan = state.ScanBackward
@@ -169,7 +169,7 @@ func TestCommitTransaction_ConflictsWithAScan(t *testing.T) {
 		})
 		written := key()
 		r.apply(t, function(func(tx *quorate.Tx) error {
-			state, _ := internal.StateOf(tx)
+			state, _ := bridge.StateOf(tx)
 			if rng.IntN(2) == 0 {
 				state.Delete([]byte(written))
 			} else {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
 
@@ -25,7 +25,7 @@ func TestMachine_Read_PipelineTakesTurn(t *testing.T) {
 				others[i].Add(1 << 20)
 			}
 			call := callOf("GET", "a")
-			internal.Raw(&call).Turns = turns
+			bridge.Raw(&call).Turns = turns
 			var ended atomic.Bool
 			go func() {
 				m.Read(slices.Repeat([]quorate.Call{call}, count), 0)

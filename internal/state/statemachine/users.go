@@ -2,8 +2,8 @@ package statemachine
 
 import (
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -36,13 +36,13 @@ func (m *Machine) ReadStep(call *quorate.Call) (engine.Step, acl.Ranges, error) 
 	if _, err := actorOf(call).authorize(&at, m.Users()); err != nil {
 		return engine.Step{}, nil, err
 	}
-	op, _ := internal.Lookup(m.service, call)
-	if err := m.watchRefusal(internal.WatchedTable(op)); err != nil {
+	op, _ := bridge.Lookup(m.service, call)
+	if err := m.watchRefusal(bridge.WatchedTable(op)); err != nil {
 		return engine.Step{}, nil, err
 	}
-	step, keys, err := internal.ReadStep(op, internal.NewView(m.service, nil, at), internal.Raw(call).Args)
+	step, keys, err := bridge.ReadStep(op, bridge.NewView(m.service, nil, at), bridge.Raw(call).Args)
 	if err == nil {
-		err = m.checkWatcher(call, internal.WatchedTable(op), &step)
+		err = m.checkWatcher(call, bridge.WatchedTable(op), &step)
 	}
 	return step, keys, err
 }
@@ -54,7 +54,7 @@ type Actor struct {
 }
 
 func actorOf(call *quorate.Call) Actor {
-	raw := internal.Raw(call)
+	raw := bridge.Raw(call)
 	return Actor{call.Caller, acl.Origin{Login: raw.Login, Address: raw.Address}}
 }
 
@@ -69,7 +69,7 @@ func (a Actor) authorize(at *engine.ApplyContext, users *acl.List) (*acl.User, e
 	case users.IsZero():
 		return nil, quorate.Errorf(quorate.CodeUnavailable, "this node cannot read its users")
 	case user == nil:
-		return nil, internal.ErrRevoked
+		return nil, bridge.ErrRevoked
 	case user.Unrestricted:
 		return user, nil
 	case a.Caller != a.Login.Caller() && !user.IsAdmin():

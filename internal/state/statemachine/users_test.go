@@ -4,9 +4,9 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/state/admission"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -17,14 +17,14 @@ import (
 func TestUsers_ChangeHoldsFromTheNextCall(t *testing.T) {
 	r := newPair(t, kv.Service, statemachine.DefaultLimits)
 	set := func(rules string) quorate.Call {
-		return internal.Function(kv.Service, func(tx *quorate.Tx) error {
-			state, _ := internal.StateOf(tx)
+		return bridge.Function(kv.Service, func(tx *quorate.Tx) error {
+			state, _ := bridge.StateOf(tx)
 			state.Set(acl.Key("ann"), []byte(rules))
 			return nil
 		})
 	}
 	inc := callOf("INC", "a")
-	internal.SetOrigin(&inc, acl.Origin{Login: "ann"})
+	bridge.SetOrigin(&inc, acl.Origin{Login: "ann"})
 	r.apply(t, set("on ~* +@all"))
 	replies := r.apply(t, withID("first", inc), set("off"), inc, withID("first", inc), set("on ~* +@all of-a-newer-release"), inc)
 	for i, want := range []quorate.Code{"", "", quorate.CodeUnauthenticated, "", "", quorate.CodeUnauthenticated} {

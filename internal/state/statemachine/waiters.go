@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/engine"
@@ -117,7 +117,7 @@ func (r *runner) noteBlocked(view *quorate.View, err error) bool {
 		return false
 	}
 	run.blocked, _ = errors.AsType[*engine.Blocked](err)
-	run.readCaller = internal.ReadCaller(view)
+	run.readCaller = bridge.ReadCaller(view)
 	return run.blocked != nil
 }
 
@@ -216,14 +216,14 @@ func (m *Machine) answerWaiters(served []servedWaiter, err error) {
 func (m *Machine) TriggersHaveWork(clock logtime.Time) bool {
 	view := m.View()
 	defer view.Release()
-	return slices.ContainsFunc(internal.Triggers(m.service), func(call quorate.Call) bool {
+	return slices.ContainsFunc(bridge.Triggers(m.service), func(call quorate.Call) bool {
 		return m.shapesOf(view).refusal() != nil || m.hasWork(view, clock, &call)
 	})
 }
 
 // hasWork tries a trigger under the guard of a command, and discards its writes.
 func (m *Machine) hasWork(view *storage.View, clock logtime.Time, call *quorate.Call) bool {
-	op, _ := internal.Lookup(m.service, call)
+	op, _ := bridge.Lookup(m.service, call)
 	state, at := m.beginRecording(view, clock, call.Name)
 	run := new(usercode.Run)
 	state.limit.run = run
@@ -231,7 +231,7 @@ func (m *Machine) hasWork(view *storage.View, clock logtime.Time, call *quorate.
 	try := func() {
 		run.BlockWrites()
 		run.Enter(call)
-		_, err = internal.Apply(op, internal.NewTx(m.service, state, at), nil)
+		_, err = bridge.Apply(op, bridge.NewTx(m.service, state, at), nil)
 		run.Leave()
 	}
 	if m.guard.Supervise(run, func() { usercode.AsCommand(try) }, nil) != nil {

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/state/waiting"
 	"github.com/quorate/quorate/internal/test/sample/pile"
@@ -86,7 +86,7 @@ func TestWaiters_AnswerUnderTheirIDWakesThem(t *testing.T) {
 // Callers who fill each entry neither starve the waiters nor change their order.
 func TestWaiters_RunAfterAFullEntry(t *testing.T) {
 	r := newPair(t, piles, statemachine.DefaultLimits)
-	fill := internal.Function(piles, func(tx *quorate.Tx) error {
+	fill := bridge.Function(piles, func(tx *quorate.Tx) error {
 		for i := range 5 {
 			rows.Put(tx, fmt.Sprint(tx.Revision(), i), strings.Repeat("x", 1<<20))
 		}
@@ -110,15 +110,15 @@ func TestWaiters_RunAfterAFullEntry(t *testing.T) {
 func TestWaiters_ChangeOfUsersHoldsFromTheNextOne(t *testing.T) {
 	r := newPair(t, piles, statemachine.DefaultLimits)
 	set := func(rules string) quorate.Call {
-		return internal.Function(piles, func(tx *quorate.Tx) error {
-			state, _ := internal.StateOf(tx)
+		return bridge.Function(piles, func(tx *quorate.Tx) error {
+			state, _ := bridge.StateOf(tx)
 			state.Set(acl.Key("ann"), []byte(rules))
 			return nil
 		})
 	}
 	r.apply(t, set("on ~* +@all"), pushCall(t, "1"))
 	take := pileCall(t, pile.Take{Pile: "p"})
-	internal.SetOrigin(&take, acl.Origin{Login: "ann"})
+	bridge.SetOrigin(&take, acl.Origin{Login: "ann"})
 	r.join(t, set("off"))
 	revoked := r.join(t, take)
 	r.runEntry(t)

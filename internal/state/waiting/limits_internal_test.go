@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 var errLeft = errors.New("the caller has left")
@@ -52,7 +52,7 @@ func TestRoom_Limits(t *testing.T) {
 			var all []*Waiter
 			for caller := range 10 {
 				call := quorate.Call{Name: "TAKE", Caller: fmt.Sprint(caller)}
-				internal.Raw(&call).Args = [][]byte{make([]byte, c.argBytes)}
+				bridge.Raw(&call).Args = [][]byte{make([]byte, c.argBytes)}
 				w, err := r.Join(call, 0, 0, present)
 				for ; err == nil && len(all) <= c.most; w, err = r.Join(call, 0, 0, present) {
 					all = append(all, w)

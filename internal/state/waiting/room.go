@@ -17,9 +17,9 @@ import (
 	"sync"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 const (
@@ -300,7 +300,7 @@ func (r *Room) Block(w *Waiter, run Run) {
 		r.byID[id] = append(r.byID[id], w)
 	}
 	r.forgetReads(l)
-	l.payer, l.charged = internal.CallerOf(&w.Call), excess
+	l.payer, l.charged = bridge.CallerOf(&w.Call), excess
 	for _, read := range run.Reads {
 		l.reads = append(l.reads, r.index.add(read, l))
 	}
@@ -316,7 +316,7 @@ func (r *Room) keepsWaiting(w *Waiter, excess int64) bool {
 		r.answer(w, quorate.Reply{Err: w.withdrawn})
 	case w.over:
 		r.arrive(w)
-	case excess > 0 && !r.memory.Take(internal.CallerOf(&w.Call), excess):
+	case excess > 0 && !r.memory.Take(bridge.CallerOf(&w.Call), excess):
 		r.answer(w, quorate.Reply{Err: r.overloaded()})
 	default:
 		return true

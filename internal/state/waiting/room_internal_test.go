@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/seeds"
 )
 
@@ -92,7 +92,7 @@ func (m *model) changeTakers(t *testing.T, r *Room, random *rand.Rand, number in
 			w.notBefore = m.now/10*10 + 15
 		}
 		call := quorate.Call{Name: "TAKE", ID: quorate.CallID(fmt.Sprint(number))}
-		internal.Raw(&call).Args = [][]byte{fmt.Append(nil, w.from, w.to, w.notBefore)}
+		bridge.Raw(&call).Args = [][]byte{fmt.Append(nil, w.from, w.to, w.notBefore)}
 		var err error
 		w.Waiter, err = r.Join(call, w.waited, 0, func() error { return map[bool]error{true: errLeft}[w.gone] })
 		if err != nil {

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 )
 
@@ -53,7 +53,7 @@ const (
 // Join adds a call that has waited for some time elsewhere. It runs first in an entry whose log time is at least
 // from. Before each run, gone returns why the call must have no effect, or nil; it must not block.
 func (r *Room) Join(call quorate.Call, waited time.Duration, from logtime.Time, gone func() error) (*Waiter, error) {
-	raw := internal.Raw(&call)
+	raw := bridge.Raw(&call)
 	raw.Args = slices.Clone(raw.Args) // the caller may leave during a run, and reuse its memory
 	for i := range raw.Args {
 		raw.Args[i] = slices.Clone(raw.Args[i])
@@ -63,7 +63,7 @@ func (r *Room) Join(call quorate.Call, waited time.Duration, from logtime.Time, 
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.memory.Take(internal.CallerOf(&w.Call), w.charged()) {
+	if !r.memory.Take(bridge.CallerOf(&w.Call), w.charged()) {
 		return nil, r.overloaded()
 	}
 	r.joined++
@@ -84,9 +84,9 @@ func digestOf(call *quorate.Call) (digest [sha256.Size]byte) {
 		hash.Write(binary.AppendUvarint(nil, length))
 		hash.Write(part)
 	}
-	write([]byte(internal.QualifiedName(call)))
-	write([]byte(internal.Raw(call).Login))
-	for _, arg := range internal.Raw(call).Args {
+	write([]byte(bridge.QualifiedName(call)))
+	write([]byte(bridge.Raw(call).Login))
+	for _, arg := range bridge.Raw(call).Args {
 		write(arg)
 	}
 	hash.Sum(digest[:0])
@@ -166,7 +166,7 @@ func (r *Room) Answer(w *Waiter, reply quorate.Reply) {
 func (r *Room) answer(w *Waiter, reply quorate.Reply) {
 	w.state = answered
 	r.count--
-	r.memory.Return(internal.CallerOf(&w.Call), w.charged())
+	r.memory.Return(bridge.CallerOf(&w.Call), w.charged())
 	w.reply <- reply
 }
 

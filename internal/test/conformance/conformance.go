@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/kv"
 )
 
@@ -102,8 +102,8 @@ func testReplies(t *testing.T, on Target) {
 func testErrors(t *testing.T, on Target) {
 	replies := execute(t, on,
 		mustCall(t, kv.Inc{Key: "n"}),
-		internal.Wire{Name: "NOPE"}.Call(),
-		internal.Wire{Name: "INC"}.Call(),
+		bridge.Wire{Name: "NOPE"}.Call(),
+		bridge.Wire{Name: "INC"}.Call(),
 		mustCall(t, kv.Get{Key: "missing"}),
 		mustCall(t, kv.Inc{Key: "n"}),
 		mustCall(t, kv.Inc{Key: "n", By: new(int64(1<<63 - 1))}),

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/index"
 )
@@ -41,7 +41,7 @@ type Executor struct {
 // New returns an executor with an empty state.
 func New(service *quorate.Service) *Executor {
 	e := &Executor{service: service, Data: make(State), Now: time.Unix(1_000_000, 0)}
-	index.Reconcile(e.Data, internal.Indexes(service))
+	index.Reconcile(e.Data, bridge.Indexes(service))
 	e.written = sync.NewCond(&e.mu)
 	return e
 }
@@ -58,7 +58,7 @@ func (e *Executor) Execute(_ context.Context, calls []quorate.Call) []quorate.Re
 	for i, call := range calls {
 		replies[i] = e.run(call)
 	}
-	return internal.WithTypes(e.service, calls, replies)
+	return bridge.WithTypes(e.service, calls, replies)
 }
 
 // AwaitRevision waits until the state has reached a revision, and returns the one that it has.
@@ -73,20 +73,20 @@ func (e *Executor) AwaitRevision(ctx context.Context, revision uint64) (uint64, 
 }
 
 func (e *Executor) run(call quorate.Call) quorate.Reply {
-	op, err := internal.Check(e.service, call)
+	op, err := bridge.Check(e.service, call)
 	if err != nil {
 		return quorate.Reply{Err: err}
 	}
 	at := engine.ApplyContext{Revision: e.Index, Time: logtime.Time(e.Now.UnixNano()), NextExpiry: e.Data.nextExpiry(), Caller: call.Caller}
 	if !op.Writes() {
-		value, err := internal.Read(op, internal.NewView(e.service, e.Data, at), internal.Raw(&call).Args)
+		value, err := bridge.Read(op, bridge.NewView(e.service, e.Data, at), bridge.Raw(&call).Args)
 		return held(&call, quorate.Reply{Value: value, Revision: e.Index, Err: err})
 	}
 	e.Index++
 	defer e.written.Broadcast()
 	at.Revision++
 	after := maps.Clone(e.Data)
-	value, err := internal.Apply(op, internal.NewTx(e.service, after, at), internal.Raw(&call).Args)
+	value, err := bridge.Apply(op, bridge.NewTx(e.service, after, at), bridge.Raw(&call).Args)
 	reply := held(&call, quorate.Reply{Value: value, Revision: e.Index, Err: err})
 	if reply.Err == nil {
 		e.Data = after
@@ -96,8 +96,8 @@ func (e *Executor) run(call quorate.Call) quorate.Reply {
 
 // held returns the reply, or an error if there is no memory for it.
 func held(call *quorate.Call, reply quorate.Reply) quorate.Reply {
-	if !internal.HoldReply(call, &reply) {
-		return quorate.Reply{Err: internal.ErrNoMemory}
+	if !bridge.HoldReply(call, &reply) {
+		return quorate.Reply{Err: bridge.ErrNoMemory}
 	}
 	return reply
 }

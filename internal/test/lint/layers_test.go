@@ -49,7 +49,7 @@ var layers = map[string]int{
 	"internal/text/glob":          0,
 	"internal/test/testkit":       0,
 
-	"internal":              1,
+	"internal/bridge":       1,
 	"internal/redis/lua":    1,
 	"internal/sys/platform": 1,
 	"internal/test/seeds":   1,
@@ -127,7 +127,7 @@ var layers = map[string]int{
 }
 
 // packageOf returns the listed package that a folder belongs to: the folder itself or
-// the nearest one above it, but for package internal, which holds unrelated ones.
+// the nearest one above it, but for package bridge, which holds unrelated ones.
 func packageOf(folder string) (string, bool) {
 	for pkg := folder; pkg != "."; pkg = path.Dir(pkg) {
 		if _, ok := layers[pkg]; ok && (pkg == folder || pkg != "internal") {

@@ -6,13 +6,13 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // MustOperation finds an operation by name.
 func MustOperation(t testing.TB, service *quorate.Service, name string) *quorate.Operation {
 	t.Helper()
-	op, ok := internal.Lookup(service, &quorate.Call{Name: name})
+	op, ok := bridge.Lookup(service, &quorate.Call{Name: name})
 	if !ok {
 		t.Fatalf("there is no operation %s", name)
 	}
@@ -26,7 +26,7 @@ func MustCall(t testing.TB, service *quorate.Service, operation any) [][]byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return internal.Raw(&call).Args
+	return bridge.Raw(&call).Args
 }
 
 // SameArgs compares arguments. An omitted one differs from an empty one.
@@ -36,7 +36,7 @@ func SameArgs(a, b [][]byte) bool {
 
 // Wire returns an encoded call.
 func Wire(name string, args ...string) quorate.Call {
-	w := internal.Wire{Name: name}
+	w := bridge.Wire{Name: name}
 	for _, arg := range args {
 		w.Args = append(w.Args, []byte(arg))
 	}

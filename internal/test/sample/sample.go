@@ -6,14 +6,14 @@ import (
 	"fmt"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/inmem"
 )
 
 // OnState returns a transaction on an in-memory state, without a service.
 func OnState(state inmem.State) *quorate.Tx {
-	return internal.NewTx(nil, state, engine.ApplyContext{Revision: 1, Time: 1000e9})
+	return bridge.NewTx(nil, state, engine.ApplyContext{Revision: 1, Time: 1000e9})
 }
 
 // Stored returns the bytes that a table writes for one row.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // keyring holds the keys that clients use. Each is replaced after a while, because porcupine needs
@@ -334,7 +334,7 @@ func (c *client) repeatOld(node int) {
 	c.begin(forged)
 	c.attempt(node, []*operation{forged})
 	if forged.Outcome == answered {
-		c.sim.fail("answers", "id %s was accepted for %q although it belongs to %q", o.ID, internal.Raw(&forged.call).Args, internal.Raw(&o.call).Args)
+		c.sim.fail("answers", "id %s was accepted for %q although it belongs to %q", o.ID, bridge.Raw(&forged.call).Args, bridge.Raw(&o.call).Args)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 
 // The faults of core plans, in groups that a product plan draws together.
 var _ = []*feature{
-	register(feature{name: "partitions", class: classFault, nodesMin: 2, kinds: []kind{isolate, isolate, oneWay, split, partial, bridge, ring}}),
+	register(feature{name: "partitions", class: classFault, nodesMin: 2, kinds: []kind{isolate, isolate, oneWay, split, partial, bridged, ring}}),
 	register(feature{name: "broken-links", class: classFault, nodesMin: 2, kinds: []kind{reset, firewall, largeLost, refusedEntry}}),
 	register(feature{name: "latency", class: classFault, nodesMin: 2, kinds: []kind{slowLink, ailingLinks, allLinksSlow}}),
 	register(feature{name: "crashes", class: classFault, kinds: []kind{crash, crash, kill, kill, outage, failDisk}}),

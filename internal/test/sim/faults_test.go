@@ -54,7 +54,7 @@ func (w *simulation) leader() int {
 // inject starts one fault.
 func (w *simulation) inject(f fault, p *machine, dice *rand.Rand) {
 	switch f.Kind {
-	case isolate, oneWay, split, partial, bridge, ring:
+	case isolate, oneWay, split, partial, bridged, ring:
 		w.cutFor(f, w.cutLinks(f.Kind, p.index, dice))
 	case reset:
 		w.stats.countFault(f.Kind)
@@ -263,7 +263,7 @@ func (w *simulation) isCut(k kind, a, b, target, other, side int, outwards bool,
 		return a == target && b == other || a == other && b == target
 	case split:
 		return side>>a&1 != side>>b&1
-	case bridge:
+	case bridged:
 		// The first machine in the order sees both halves.
 		x, y := order[a], order[b]
 		return x != 0 && y != 0 && (x <= n/2) != (y <= n/2)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
 )
@@ -134,7 +134,7 @@ func (h *history) write(to io.Writer) error {
 // callOf makes the call of an operation.
 func callOf(o *operation) quorate.Call {
 	call := mustCall(commandOf(o), quorate.Once(o.ID), quorate.Stale(o.Stale))
-	internal.Raw(&call).Once = o.Once
+	bridge.Raw(&call).Once = o.Once
 	return call
 }
 

@@ -118,7 +118,7 @@ const (
 	oneWay         kind = "one-way"        // one node cannot send, or cannot receive
 	split          kind = "split"          // two sides
 	partial        kind = "partial"        // two nodes are cut off from each other
-	bridge         kind = "bridge"         // two halves are connected by one node only
+	bridged        kind = "bridge"         // two halves are connected by one node only
 	ring           kind = "ring"           // each node is connected to its neighbours only
 	reset          kind = "reset"          // connections break
 	slowLink       kind = "slow-link"      // everything takes longer
@@ -162,7 +162,7 @@ const (
 
 // kinds lists all kinds. After the last five the node has lost its disk: it joins as a new member.
 var kinds = []kind{
-	isolate, oneWay, split, partial, bridge, ring, reset, slowLink,
+	isolate, oneWay, split, partial, bridged, ring, reset, slowLink,
 	crash, outage, kill, restart, transferLeader, staleProposal, hanging, slowDisk, failDisk, setClock, suspend,
 	join, remove, move, standby,
 	newRelease, oldRelease, finish,
@@ -328,7 +328,7 @@ func newKinds(r *rand.Rand, p plan) []kind {
 			continue
 		case k.losesDisk():
 			chance = 3
-		case k == bridge, k == ring:
+		case k == bridged, k == ring:
 			chance = 1 // because few clusters are large enough
 		}
 		if strike := r.IntN(chance) == 0; strike && !calm && k.fits(p) {
@@ -343,7 +343,7 @@ func (k kind) fits(p plan) bool {
 	switch nodes := p.machines(); {
 	case slices.Contains([]kind{crash, outage, kill, restart, hanging, slowDisk, failDisk, suspend}, k):
 		return true
-	case k == bridge, k == ring:
+	case k == bridged, k == ring:
 		return nodes > 3
 	case k.losesDisk():
 		// A voter that is replaced because it is away, and the loss of another disk, would be two

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/kv/redis"
 )
 
@@ -71,7 +71,7 @@ var releaseOfService sync.Map
 
 // releaseOf returns the release that runs an operation.
 func releaseOf(view *quorate.View) *release {
-	r, _ := releaseOfService.Load(internal.ServiceOf(view))
+	r, _ := releaseOfService.Load(bridge.ServiceOf(view))
 	return r.(*release)
 }
 

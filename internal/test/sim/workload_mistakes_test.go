@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/node"
 )
 
@@ -60,7 +60,7 @@ func (q badQuery) Read(view *quorate.View) (bool, error) {
 		go maps.Collect(rows)
 		return false, errRefused
 	case mistakeBlockInScan:
-		next, stop := iter.Pull2(internal.ScanState(view, nil, nil))
+		next, stop := iter.Pull2(bridge.ScanState(view, nil, nil))
 		defer stop()
 		next()
 	}
@@ -79,7 +79,7 @@ func (strayCommand) Apply(tx *quorate.Tx) (bool, error) {
 // reenter calls Do inside a transaction of the leader.
 func reenter(ctx context.Context, n *node.Node) error {
 	return n.Update(ctx, func(tx *quorate.Tx) error {
-		if _, at := internal.StateOf(tx); at.Optimistic { // on a follower, the function blocks no write
+		if _, at := bridge.StateOf(tx); at.Optimistic { // on a follower, the function blocks no write
 			return errRefused
 		}
 		_, err := quorate.Do(ctx, n, strayCommand{})

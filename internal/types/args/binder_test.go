@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
@@ -85,7 +85,7 @@ func referenceAll(args [][]byte) (a All, ok bool) {
 func referenceList(arg []byte) (list []quorate.Value, ok bool) {
 	rest := bytes.NewReader(arg)
 	count, err := binary.ReadUvarint(rest)
-	if err != nil || count > internal.ArgsMax {
+	if err != nil || count > bridge.ArgsMax {
 		return nil, false
 	}
 	for range count {
@@ -167,17 +167,17 @@ func FuzzBinder(f *testing.F) {
 		}
 		state := inmem.State{}
 		want, ok := referenceAll(args)
-		op, err := internal.Check(service, internal.Wire{Name: "ALL", Args: args}.Call())
+		op, err := bridge.Check(service, bridge.Wire{Name: "ALL", Args: args}.Call())
 		if ok != (err == nil) {
 			t.Fatalf("%q: %v, want accepted: %v", args, err, ok)
 		}
 		if err != nil {
 			return
 		}
-		if _, err := internal.Apply(op, internal.NewTx(nil, state, engine.ApplyContext{}), args); err != nil {
+		if _, err := bridge.Apply(op, bridge.NewTx(nil, state, engine.ApplyContext{}), args); err != nil {
 			t.Fatalf("%q: %v", args, err)
 		}
-		if got, _ := seen.Get(internal.NewView(nil, state, engine.ApplyContext{}), "all"); got != printed(want) {
+		if got, _ := seen.Get(bridge.NewView(nil, state, engine.ApplyContext{}), "all"); got != printed(want) {
 			t.Fatalf("%q makes\n%s, want\n%s", args, got, printed(want))
 		}
 	})
@@ -210,11 +210,11 @@ func TestBinder_ArgumentsAreNotReused(t *testing.T) {
 		for j := range text {
 			text[j] = strconv.AppendInt(text[j][:0], int64(i+j), 10)
 		}
-		args, err := internal.ArgsFromText(op, text)
+		args, err := bridge.ArgsFromText(op, text)
 		if err != nil {
 			t.Fatal(err)
 		}
-		value, err := internal.Apply(op, internal.NewTx(nil, inmem.State{}, engine.ApplyContext{}), args)
+		value, err := bridge.Apply(op, bridge.NewTx(nil, inmem.State{}, engine.ApplyContext{}), args)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -266,11 +266,11 @@ func TestBinder_PointerReceivers(t *testing.T) {
 		key := strconv.Itoa(i)
 		for _, name := range []string{"ITSELF", "CHECKED"} {
 			call := sample.Wire(name, key)
-			op, err := internal.Check(service, call)
+			op, err := bridge.Check(service, call)
 			if err != nil {
 				t.Fatal(err)
 			}
-			value, err := internal.Apply(op, internal.NewTx(nil, inmem.State{}, engine.ApplyContext{}), internal.Raw(&call).Args)
+			value, err := bridge.Apply(op, bridge.NewTx(nil, inmem.State{}, engine.ApplyContext{}), bridge.Raw(&call).Args)
 			if err != nil || value.Text() != key {
 				t.Fatalf("%s of %s returned %v, %v", name, key, value, err)
 			}
@@ -311,7 +311,7 @@ func TestBinder_Concurrent(t *testing.T) {
 				if i%3 == 0 {
 					key = "forbidden"
 				}
-				_, err := internal.Check(service, sample.Wire("GUARDED", key))
+				_, err := bridge.Check(service, sample.Wire("GUARDED", key))
 				if (key == "forbidden") != (err != nil) {
 					t.Errorf("%s: %v", key, err)
 				}

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/values"
@@ -47,25 +47,25 @@ func TestOperation_Signature(t *testing.T) {
 		t.Errorf("the doc is %q", op.Doc())
 	}
 	text, number, value := reflect.TypeFor[string](), reflect.TypeFor[int64](), reflect.TypeFor[quorate.Value]()
-	want := []internal.Argument{
+	want := []bridge.Argument{
 		{Name: "queue", Type: text, Doc: "which queue"},
 		{Name: "count", Type: number, Optional: true, Default: values.Int(2), Doc: "how many"},
 		{Name: "why", Type: text, Optional: true},
 		{Name: "tags", Type: value, Optional: true, List: true},
 	}
-	if got := internal.Signature(op).Arguments(); !reflect.DeepEqual(got, want) {
+	if got := bridge.Signature(op).Arguments(); !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}
 	txn := sample.MustOperation(t, takes, "TXN")
-	if internal.Signature(txn).Arguments() != nil || !strings.HasPrefix(txn.Doc(), "Run several calls as one transaction. If all ") {
-		t.Errorf("TXN has arguments %+v and the doc %q", internal.Signature(txn).Arguments(), txn.Doc())
+	if bridge.Signature(txn).Arguments() != nil || !strings.HasPrefix(txn.Doc(), "Run several calls as one transaction. If all ") {
+		t.Errorf("TXN has arguments %+v and the doc %q", bridge.Signature(txn).Arguments(), txn.Doc())
 	}
 }
 
 func TestOperation_Defaults(t *testing.T) {
 	op := sample.MustOperation(t, quorate.Define("presets", quorate.Write[presets]("PRESETS", "")), "PRESETS")
 	var got []string
-	for _, a := range internal.Signature(op).Arguments() {
+	for _, a := range bridge.Signature(op).Arguments() {
 		got = append(got, fmt.Sprintf("%s %s", a.Default.Kind(), a.Default))
 	}
 	want := "[bool true unsigned integer 3 float 0.5 string 7 integer 7 string x none ]"
@@ -113,7 +113,7 @@ func TestArgs_Default_EachType(t *testing.T) {
 
 // The API tests check that the schemas match the accepted requests. This test pins their text.
 func TestOperation_Schema_FieldOrder(t *testing.T) {
-	arguments, result := internal.Signature(sample.MustOperation(t, takes, "TAKE")).Schemas()
+	arguments, result := bridge.Signature(sample.MustOperation(t, takes, "TAKE")).Schemas()
 	const (
 		base64 = `{"type":"object","properties":{"base64":{"type":"string","contentEncoding":"base64","pattern":"^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}[AEIMQUYcgkosw048]=|[A-Za-z0-9+/][AQgw]==)?$"}},"required":["base64"],"additionalProperties":false}`
 		number = `"minimum":-9223372036854775808,"maximum":9223372036854775807`
@@ -123,7 +123,7 @@ func TestOperation_Schema_FieldOrder(t *testing.T) {
 		`"count":{"description":"how many","type":["integer","null"],` + number + `,"default":2},` +
 		`"why":{"anyOf":[{"type":"string"},` + base64 + `,{"type":"null"}]},` +
 		`"tags":{"type":["array","null"],"items":{"anyOf":[{"type":"integer",` + number + `},{"type":"string"},` + base64 + `]},"maxItems":` +
-		fmt.Sprint(internal.ArgsMax) + `}` +
+		fmt.Sprint(bridge.ArgsMax) + `}` +
 		`},"required":["queue"],"additionalProperties":false}`
 	if string(arguments) != want {
 		t.Errorf("got  %s\nwant %s", arguments, want)
@@ -133,7 +133,7 @@ func TestOperation_Schema_FieldOrder(t *testing.T) {
 	}
 	for _, service := range []*quorate.Service{takes, all} {
 		for _, op := range service.Operations() {
-			arguments, result := internal.Signature(&op).Schemas()
+			arguments, result := bridge.Signature(&op).Schemas()
 			if !json.Valid(arguments) || !json.Valid(result) {
 				t.Errorf("%s: no JSON:\n%s\n%s", op.Name(), arguments, result)
 			}
@@ -149,9 +149,9 @@ func TestError_Field(t *testing.T) {
 		return on.Execute(t.Context(), []quorate.Call{sample.Wire("TAKE", args...)})[0].Err
 	}
 	fromJSON := func(op *quorate.Operation, body string) error {
-		args, err := internal.ArgsFromJSON(op, []byte(body))
+		args, err := bridge.ArgsFromJSON(op, []byte(body))
 		if err == nil {
-			_, err = internal.Check(takes, internal.Wire{Name: op.Name(), Args: args}.Call())
+			_, err = bridge.Check(takes, bridge.Wire{Name: op.Name(), Args: args}.Call())
 		}
 		return err
 	}
@@ -160,7 +160,7 @@ func TestError_Field(t *testing.T) {
 		for _, word := range text {
 			words = append(words, []byte(word))
 		}
-		_, err := internal.ArgsFromText(op, words)
+		_, err := bridge.ArgsFromText(op, words)
 		return err
 	}
 	for want, errs := range map[string][]error{
@@ -195,11 +195,11 @@ func TestError_Field(t *testing.T) {
 
 func TestArgs_FromText_Nil(t *testing.T) {
 	op := sample.MustOperation(t, takes, "TAKE")
-	args, err := internal.ArgsFromText(op, [][]byte{[]byte("a"), nil, {}, nil})
+	args, err := bridge.ArgsFromText(op, [][]byte{[]byte("a"), nil, {}, nil})
 	if want := [][]byte{[]byte("a"), nil, {}}; err != nil || !sample.SameArgs(args, want) {
 		t.Errorf("%q: %v, want %q", args, err, want)
 	}
-	if args, err = internal.ArgsFromText(op, [][]byte{nil, nil}); err != nil || len(args) != 0 {
+	if args, err = bridge.ArgsFromText(op, [][]byte{nil, nil}); err != nil || len(args) != 0 {
 		t.Errorf("%q: %v", args, err)
 	}
 }

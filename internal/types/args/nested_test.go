@@ -13,7 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/internal/test/seeds"
@@ -146,7 +146,7 @@ func TestArgs_Nested(t *testing.T) {
 	}
 	op := sample.MustOperation(t, nested, "ENQUEUE")
 	var words [][]byte
-	for _, a := range internal.Signature(op).Arguments() {
+	for _, a := range bridge.Signature(op).Arguments() {
 		switch raw := fields[a.Name]; {
 		case a.Name == "tags":
 			words = append(words, []byte("x"), []byte(""))
@@ -156,12 +156,12 @@ func TestArgs_Nested(t *testing.T) {
 			words = append(words, raw)
 		}
 	}
-	args, err := internal.ArgsFromText(op, words)
+	args, err := bridge.ArgsFromText(op, words)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, call := range map[string]quorate.Call{
-		"Go": fromGo, "a pointer": fromPointer, "JSON": fromJSON, "text": internal.Wire{Name: "ENQUEUE", Args: args}.Call(),
+		"Go": fromGo, "a pointer": fromPointer, "JSON": fromJSON, "text": bridge.Wire{Name: "ENQUEUE", Args: args}.Call(),
 	} {
 		reply := inmem.New(nested).Execute(t.Context(), []quorate.Call{call})[0]
 		if reply.Err != nil {
@@ -169,7 +169,7 @@ func TestArgs_Nested(t *testing.T) {
 			continue
 		}
 		mustEqualAsJSON(t, "from "+name, reply.Value, taken)
-		internal.Bind(op, &call)
+		bridge.Bind(op, &call)
 		if got := call.Args(); !reflect.DeepEqual(got, taken) {
 			t.Errorf("from %s Apply gets\n%+v, want\n%+v", name, got, taken)
 		}
@@ -198,7 +198,7 @@ func TestArgs_Nested_NewerRelease(t *testing.T) {
 	older := quorate.Define("s", quorate.Write[carry[sample.RowPart]]("CARRY", ""))
 	for more, want := range map[int]string{0: "<nil>", 1: "argument value cannot be read: it has fields that only a newer release knows"} {
 		call := sample.Wire("CARRY", string(sample.MustCall(t, newer, carry[newerPart]{newerPart{"a", 1, more}})[0]))
-		if _, err := internal.Check(older, call); fmt.Sprint(err) != want {
+		if _, err := bridge.Check(older, call); fmt.Sprint(err) != want {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}
@@ -231,8 +231,8 @@ func TestArgs_Nested_ErrorsNameTheField(t *testing.T) {
 		{"pair", `[]`, "pair", "has 0 elements, not 2"},
 		{"code", `[0,1,256]`, "code[2]", "is the number 256, which does not fit an unsigned integer of 8 bits"},
 		{"grid", `[[],["a",1]]`, "grid[1][1]", "is the number 1, not a string"},
-		{"grid", `[` + strings.Repeat(`[],`, internal.ArgsMax) + `[]]`, "grid", "has more than 65536 elements"},
-		{"grid", `[["a"` + strings.Repeat(`,""`, internal.ArgsMax-1) + `]]`, "grid[0]", "has more than 65536 elements"},
+		{"grid", `[` + strings.Repeat(`[],`, bridge.ArgsMax) + `[]]`, "grid", "has more than 65536 elements"},
+		{"grid", `[["a"` + strings.Repeat(`,""`, bridge.ArgsMax-1) + `]]`, "grid[0]", "has more than 65536 elements"},
 	} {
 		fields := map[string]json.RawMessage{
 			"by": []byte(`""`), "deadline": []byte(`"0001-01-01T00:00:00Z"`), "code": []byte(`[0,0,0]`),
@@ -246,13 +246,13 @@ func TestArgs_Nested_ErrorsNameTheField(t *testing.T) {
 		_, err = nested.ParseCall("ENQUEUE", body)
 		mustBe(t, err, c.field, fmt.Sprintf("field %q %s", c.field, c.want))
 
-		words := make([][]byte, len(internal.Signature(op).Arguments()))
-		for i, a := range internal.Signature(op).Arguments() {
+		words := make([][]byte, len(bridge.Signature(op).Arguments()))
+		for i, a := range bridge.Signature(op).Arguments() {
 			if a.Name == c.name {
 				words[i] = []byte(c.value)
 			}
 		}
-		_, err = internal.ArgsFromText(op, words)
+		_, err = bridge.ArgsFromText(op, words)
 		mustBe(t, err, c.field, "argument "+c.field+" "+c.want)
 	}
 }
@@ -272,9 +272,9 @@ func TestArgs_Nested_Limits(t *testing.T) {
 		operation Enqueue
 		want      string
 	}{
-		{Enqueue{Counts: make([]*int, internal.ArgsMax)}, ""},
-		{Enqueue{Counts: make([]*int, internal.ArgsMax+1)}, "argument counts has more than 65536 elements"},
-		{Enqueue{Grid: [][]string{make([]string, internal.ArgsMax)}}, "argument grid has more than 65536 elements"},
+		{Enqueue{Counts: make([]*int, bridge.ArgsMax)}, ""},
+		{Enqueue{Counts: make([]*int, bridge.ArgsMax+1)}, "argument counts has more than 65536 elements"},
+		{Enqueue{Grid: [][]string{make([]string, bridge.ArgsMax)}}, "argument grid has more than 65536 elements"},
 	} {
 		if _, err := nested.Call(c.operation); fmt.Sprint(err) != c.want && (err != nil || c.want != "") {
 			t.Errorf("got %v, want %q", err, c.want)
@@ -353,7 +353,7 @@ func mustCarry[T any](t testing.TB, list ...T) {
 	op := sample.MustOperation(t, service, "CARRY")
 	run := func(call quorate.Call) (back T) {
 		t.Helper()
-		value, err := internal.Apply(op, sample.OnState(inmem.State{}), internal.Raw(&call).Args)
+		value, err := bridge.Apply(op, sample.OnState(inmem.State{}), bridge.Raw(&call).Args)
 		if err == nil {
 			err = value.Into(&back)
 		}

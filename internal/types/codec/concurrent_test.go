@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
@@ -24,7 +24,7 @@ func TestTable_Get_Concurrent(t *testing.T) {
 	var all sync.WaitGroup
 	for range 8 {
 		all.Go(func() {
-			view := internal.NewView(nil, state, engine.ApplyContext{})
+			view := bridge.NewView(nil, state, engine.ApplyContext{})
 			for range 20 {
 				for key, row := range table.Range(view) {
 					again, _ := table.Get(view, key)

@@ -15,7 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
@@ -71,7 +71,7 @@ func TestKey_OrderOfBytes(t *testing.T) {
 		}
 		state := inmem.State{}
 		table.Put(sample.OnState(state), a, true)
-		keys := sample.KeysOf(table, internal.NewView(nil, state, engine.ApplyContext{}))
+		keys := sample.KeysOf(table, bridge.NewView(nil, state, engine.ApplyContext{}))
 		if len(keys) != 1 || compareWide(keys[0], a) != 0 {
 			t.Fatalf("%+v is encoded as %x, which decodes to %+v", a, placeA, keys)
 		}
@@ -146,7 +146,7 @@ func mustRefuseKeys[K any](t *testing.T, keys ...string) {
 	t.Helper()
 	table := quorate.NewTable[K, bool]("t")
 	for _, key := range keys {
-		view := internal.NewView(nil, inmem.State{"t\x00" + key: {Value: "\x01"}}, engine.ApplyContext{})
+		view := bridge.NewView(nil, inmem.State{"t\x00" + key: {Value: "\x01"}}, engine.ApplyContext{})
 		got, refusal := sample.Panicking(func() []K { return sample.KeysOf(table, view) })
 		want := fmt.Sprintf("quorate: key %q of table t is not a %s: it is damaged, or the table had a different key type", key, reflect.TypeFor[K]())
 		if refusal != want {
@@ -184,7 +184,7 @@ func FuzzKeys(f *testing.F) {
 func mustReadOrRefuse[K any](t *testing.T, table quorate.Table[K, bool], key []byte) {
 	t.Helper()
 	place := "w\x00" + string(key)
-	view := internal.NewView(nil, inmem.State{place: {Value: "\x01"}}, engine.ApplyContext{})
+	view := bridge.NewView(nil, inmem.State{place: {Value: "\x01"}}, engine.ApplyContext{})
 	keys, refusal := sample.Panicking(func() []K { return sample.KeysOf(table, view) })
 	if refusal != "" {
 		if !strings.HasPrefix(refusal, "quorate: key ") || !strings.HasSuffix(refusal, "it is damaged, or the table had a different key type") {

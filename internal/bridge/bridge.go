@@ -1,8 +1,8 @@
-// Package internal gives the packages that run services access to unexported parts of package
+// Package bridge gives the packages that run services access to unexported parts of package
 // quorate: encoded calls, operations and transactions. Users of the library need none of it.
 //
 // Its variables are functions of package quorate. They never change.
-package internal
+package bridge
 
 import (
 	"errors"

@@ -1,4 +1,4 @@
-package internal
+package bridge
 
 import (
 	"github.com/quorate/quorate"
