@@ -120,6 +120,7 @@ var layers = map[string]int{
 	"internal/test/redisdiff": 15,
 	"examples/platform":       16,
 	"examples/expiry":         16,
+	"internal/test/api":       15,
 	"internal/test/sim":       15,
 	"internal/test/chaos":     15,
 	"internal/test/mutation":  15,

@@ -1,4 +1,4 @@
-package quorate_test
+package api_test
 
 import (
 	"slices"
@@ -129,9 +129,9 @@ func TestDefine_ConflictingServices(t *testing.T) {
 	for want, parts := range map[string][]quorate.Part{
 		`two tables are called "mails", and would share their rows: rename one, or use one variable for both`: {
 			mail, quorate.Define("other", quorate.NewTable[string, string]("mails"))},
-		`two operations are called SEND: quorate_test.Send and quorate_test.Add; rename one`: {
+		`two operations are called SEND: api_test.Send and api_test.Add; rename one`: {
 			mail, quorate.Define("other", quorate.Write[Add]("SEND", ""))},
-		`quorate_test.Send is operation SEND and operation POST: define a separate type for one of them`: {
+		`api_test.Send is operation SEND and operation POST: define a separate type for one of them`: {
 			mail, quorate.Define("other", quorate.Write[Send]("POST", ""))},
 	} {
 		if _, got := sample.Panicking(func() bool { quorate.Define("s", parts...); return true }); got != `quorate: define service "s": `+want {

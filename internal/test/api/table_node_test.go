@@ -1,4 +1,4 @@
-package quorate_test
+package api_test
 
 import (
 	"fmt"

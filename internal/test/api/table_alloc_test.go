@@ -2,7 +2,7 @@
 
 // With the race detector, sync.Pool drops some of its items on purpose.
 
-package quorate_test
+package api_test
 
 import (
 	"testing"

@@ -1,4 +1,4 @@
-package quorate_test
+package api_test
 
 import (
 	"errors"
@@ -24,7 +24,7 @@ const ownCode = "your own"
 // declaredCodes returns the exported codes in the source of the package, and ownCode.
 func declaredCodes(t *testing.T) []string {
 	t.Helper()
-	files, err := filepath.Glob("*.go")
+	files, err := filepath.Glob("../../../*.go")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +46,7 @@ func declaredCodes(t *testing.T) []string {
 // documentedCodes returns the other cells of each row in the table of docs/ERRORS.md, by code.
 func documentedCodes(t *testing.T) map[string][]string {
 	t.Helper()
-	page, err := os.ReadFile("docs/ERRORS.md")
+	page, err := os.ReadFile("../../../docs/ERRORS.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package quorate_test
+package api_test
 
 import (
 	"math/big"
@@ -62,33 +62,33 @@ func TestDefine_Mistakes(t *testing.T) {
 		{`define service "s": operation "` + strings.Repeat("A", 65) + `": ` + letters, write(quorate.Write[Add](strings.Repeat("A", 65), ""))},
 		{`define service "s": operation "..": a name of dots alone cannot be in the path of a URL: add a letter`, write(quorate.Write[Add]("..", ""))},
 		{`define service "s": operation "add": write "ADD", in upper case; callers may use either`, write(quorate.Write[Add]("add", ""))},
-		{`define service "s": two operations are called X: quorate_test.Add and quorate_test.Sum; rename one`,
+		{`define service "s": two operations are called X: api_test.Add and api_test.Sum; rename one`,
 			define(quorate.Write[Add]("X", ""), quorate.Read[Sum]("X", ""))},
 		{`define service "s": operation X is listed twice: remove one`, define(quorate.Write[Add]("X", ""), quorate.Write[Add]("X", ""))},
-		{`define service "s": quorate_test.Add is operation X and operation Y: define a separate type for one of them`,
+		{`define service "s": api_test.Add is operation X and operation Y: define a separate type for one of them`,
 			define(quorate.Write[Add]("X", ""), quorate.Write[Add]("Y", ""))},
 		{`define service "s": two tables are called "added", and would share their rows: rename one, or use one variable for both`,
 			define(added, quorate.NewTable[string, string]("added"))},
 		{`define service "s": a table is the zero Table: create it with quorate.NewTable`, define(quorate.Table[string, int]{})},
 		{`define service "s": a table is the zero Table: create it with quorate.NewTable`, define(quorate.Counters[string]{})},
 
-		{`define service "s": operation X: quorate_test.notAStruct is not a struct: define a struct whose fields are the arguments`,
+		{`define service "s": operation X: api_test.notAStruct is not a struct: define a struct whose fields are the arguments`,
 			write(quorate.Write[notAStruct]("X", ""))},
-		{`define service "s": operation X: field Arg: quorate_test.unexported has no exported fields: ` +
+		{`define service "s": operation X: field Arg: api_test.unexported has no exported fields: ` +
 			`export the fields to store, or use another type, such as a string` + sample.OrAdapt, write(quorate.Write[command[unexported, int]]("X", ""))},
 		{`define service "s": operation X: field Arg: big.Float has no exported fields: ` +
 			`export the fields to store, or use another type, such as a string` + sample.OrAdapt, write(quorate.Write[command[big.Float, int]]("X", ""))},
-		{`define service "s": operation X: field Arg: field note of quorate_test.mixed is not exported and would be lost: ` +
+		{`define service "s": operation X: field Arg: field note of api_test.mixed is not exported and would be lost: ` +
 			"begin its name with a capital letter, or tag it `json:\"-\"`" + sample.OrAdapt, write(quorate.Write[command[mixed, int]]("X", ""))},
-		{`define service "s": operation X: field Arg: quorate_test.embedded embeds a pointer: embed quorate_test.base itself`,
+		{`define service "s": operation X: field Arg: api_test.embedded embeds a pointer: embed api_test.base itself`,
 			write(quorate.Write[command[embedded, int]]("X", ""))},
-		{`define service "s": operation X: field Arg: field Children: quorate_test.tree contains itself: ` +
+		{`define service "s": operation X: field Arg: field Children: api_test.tree contains itself: ` +
 			`store the inner values as rows of a table, and only their keys here`, write(quorate.Write[command[tree, int]]("X", ""))},
-		{`define service "s": operation X: field Arg: map[quorate_test.base]int has keys of type quorate_test.base: ` +
+		{`define service "s": operation X: field Arg: map[api_test.base]int has keys of type api_test.base: ` +
 			`use a slice of structs, or a map whose keys are strings or integers, or have MarshalText and UnmarshalText`, write(quorate.Write[command[map[base]int, int]]("X", ""))},
-		{`define service "s": operation X: field Arg: two fields of quorate_test.sameJSON are "b" in JSON: rename one, or tag it ` + "`json:\"another\"`",
+		{`define service "s": operation X: field Arg: two fields of api_test.sameJSON are "b" in JSON: rename one, or tag it ` + "`json:\"another\"`",
 			write(quorate.Write[command[sameJSON, int]]("X", ""))},
-		{`define service "s": operation X: field Arg: two fields of quorate_test.sameEmbedded are "id" in JSON: rename one, or tag it ` + "`json:\"another\"`",
+		{`define service "s": operation X: field Arg: two fields of api_test.sameEmbedded are "id" in JSON: rename one, or tag it ` + "`json:\"another\"`",
 			write(quorate.Write[command[sameEmbedded, int]]("X", ""))},
 		{`define service "s": operation X: field Arg: field N: its default is "one", not an integer`, write(quorate.Write[command[badDefault, int]]("X", ""))},
 		{`define service "s": operation X: field Arg: field Notify: with default:"true" it could never be false: make it a *bool`,
@@ -106,7 +106,7 @@ func TestDefine_Mistakes(t *testing.T) {
 
 		{`table "t": key: a float64 cannot be a key: use a string, []byte, an integer, a bool, a time or a struct of these`,
 			func() { quorate.NewTable[float64, int]("t") }},
-		{`table "t": key: a pointer cannot be a key: use quorate_test.base`, func() { quorate.NewTable[*base, int]("t") }},
+		{`table "t": key: a pointer cannot be a key: use api_test.base`, func() { quorate.NewTable[*base, int]("t") }},
 		{`table "": a name must have 1 to 64 bytes`, func() { quorate.NewTable[string, int]("") }},
 	} {
 		if _, got := sample.Panicking(func() bool { c.run(); return true }); got != "quorate: "+c.want {
@@ -128,15 +128,15 @@ func TestDo_Mistakes(t *testing.T) {
 		want string
 		run  func() error
 	}{
-		{`service counting has no operation of type quorate_test.Add: add quorate.Write[quorate_test.Add](…) or quorate.Read[quorate_test.Add](…) to its Define`,
+		{`service counting has no operation of type api_test.Add: add quorate.Write[api_test.Add](…) or quorate.Read[api_test.Add](…) to its Define`,
 			func() error { _, err := quorate.Do(t.Context(), counting, Add{Key: "k"}); return err }},
-		{`service counting has no operation of type *quorate_test.Sum: add quorate.Write[*quorate_test.Sum](…) or quorate.Read[*quorate_test.Sum](…) to its Define`,
+		{`service counting has no operation of type *api_test.Sum: add quorate.Write[*api_test.Sum](…) or quorate.Read[*api_test.Sum](…) to its Define`,
 			func() error { _, err := quorate.Ask(t.Context(), counting, &Sum{}); return err }},
 		{`table "hits" is not part of service "counting": list it in quorate.Define("counting", …)`,
 			func() error { _, err := quorate.Do(t.Context(), counting, Count{"k"}); return err }},
 		{`table "hits" was made twice with quorate.NewTable, and service "another" lists the other one: use one variable`,
 			func() error { _, err := quorate.Do(t.Context(), another, Count{"k"}); return err }},
-		{"a command or query is a struct or a pointer to one, not a *quorate_test.Pointed that is <nil>",
+		{"a command or query is a struct or a pointer to one, not a *api_test.Pointed that is <nil>",
 			func() error { _, err := quorate.Do(t.Context(), counting, (*Pointed)(nil)); return err }},
 	} {
 		if err := c.run(); err == nil || err.Error() != c.want || quorate.OutcomeUnknown(err) {

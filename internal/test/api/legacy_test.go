@@ -1,6 +1,6 @@
 //lint:file-ignore SA1019 these tests are about the deprecated names
 
-package quorate_test
+package api_test
 
 import (
 	"errors"

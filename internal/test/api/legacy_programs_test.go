@@ -1,4 +1,4 @@
-package quorate_test
+package api_test
 
 import (
 	"os"
@@ -44,7 +44,7 @@ func TestFirstRelease_Examples(t *testing.T) {
 		write(example+"/main.go", released(example+"/main.go"))
 		write(example+"/main_test.go", fixes.Replace(released(example+"/main_test.go")))
 	}
-	here, err := os.Getwd()
+	here, err := filepath.Abs("../../..")
 	if err != nil {
 		t.Fatal(err)
 	}
