@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/quorate/quorate/internal/ops/demo"
+	"github.com/quorate/quorate/internal/demo"
 	"github.com/quorate/quorate/internal/sys/ports"
 	"github.com/quorate/quorate/kv"
 )

@@ -111,7 +111,7 @@ var layers = map[string]int{
 
 	"server": 12,
 
-	"internal/ops/demo": 13,
+	"internal/demo": 13,
 
 	"cli": 14,
 
@@ -219,7 +219,7 @@ var alone = []struct {
 	{path: "github.com/spf13", packages: []string{"cli", "cmd/quorate"}},
 	{
 		path:     "github.com/cockroachdb/pebble",
-		packages: []string{"internal/storage/wal", "internal/storage/reread", "internal/storage/resync", "internal/storage", "internal/replication/raftgroup", "internal/sys/platform", "internal/test/memdisk", "internal/ops/demo", "node", "migrate", "quoratetest"},
+		packages: []string{"internal/storage/wal", "internal/storage/reread", "internal/storage/resync", "internal/storage", "internal/replication/raftgroup", "internal/sys/platform", "internal/test/memdisk", "internal/demo", "node", "migrate", "quoratetest"},
 		tests:    true,
 	},
 	{path: "github.com/anishathalye/porcupine", packages: []string{"quoratetest"}, tests: true},
