@@ -45,8 +45,7 @@ func checkEndings(files []file) (broken []string) {
 		if f.test || strings.HasPrefix(f.path, helperEntry) {
 			continue
 		}
-		pkg, _ := packageOf(f.folder)
-		mayEnd := pkg == "cli" || pkg == "cmd/quorate"
+		mayEnd := f.folder == "cli" || f.folder == "cmd/quorate"
 		ast.Inspect(f.syntax, func(node ast.Node) bool {
 			switch n := node.(type) {
 			case *ast.FuncDecl:

@@ -25,6 +25,7 @@ var rules = []struct {
 	{"every folder is in a layer", checkPlaced},
 	{"packages import lower layers only", checkLayers},
 	{"the command line does not read the state", checkCommandLine},
+	{"services and APIs work without a node", checkExecutorOnly},
 	{"each technology has its packages", checkAlone},
 	{"libraries do not end the process", checkEndings},
 	{"exported names have comments", checkComments},
@@ -156,7 +157,7 @@ import _ "github.com/quorate/quorate"
 package store
 import _ "github.com/quorate/quorate/node"
 `},
-		want: "internal/storage of layer 4 imports node of layer 9",
+		want: "internal/storage imports node, which is not in a lower layer",
 	},
 	{
 		name: "the command line reads the log",
@@ -172,15 +173,15 @@ import _ "github.com/quorate/quorate/internal/calls/entry"
 package httpapi
 import "github.com/quorate/quorate/kv"
 `},
-		want: "httpapi of layer 3 imports kv of layer 3",
+		want: "httpapi imports kv, which is not in a lower layer",
 	},
 	{
-		name: "an import sideways from a folder below a package",
+		name: "an import of a higher group from a folder in a group",
 		files: map[string]string{"internal/storage/wal/a.go": `// Package wal is one.
 package wal
 import "github.com/quorate/quorate/internal/replication/transport"
 `},
-		want: "internal/storage/wal of layer 3 imports internal/replication/transport of layer 3",
+		want: "internal/storage imports internal/replication, which is not in a lower layer",
 	},
 	{
 		name: "a package and a folder below it know each other",
@@ -190,12 +191,12 @@ import _ "github.com/quorate/quorate/internal/storage"
 `},
 	},
 	{
-		name: "the root imports a package",
+		name: "the root imports the bridge",
 		files: map[string]string{"a.go": `// Package quorate is one.
 package quorate
-import _ "github.com/quorate/quorate/internal/base/watermark"
+import _ "github.com/quorate/quorate/internal/bridge"
 `},
-		want: ". of layer 0 imports internal/base/watermark of layer 0",
+		want: ". imports internal/bridge, which is not in a lower layer",
 	},
 	{
 		name: "a test looks up",
@@ -203,6 +204,16 @@ import _ "github.com/quorate/quorate/internal/base/watermark"
 			"kv/a.go":      "// Package kv is one.\npackage kv\n",
 			"kv/a_test.go": "package kv_test\nimport _ \"github.com/quorate/quorate/internal/state/statemachine\"\n",
 		},
+	},
+	{
+		name:  "a loose file",
+		files: map[string]string{"internal/a.go": "// Package internal is one.\npackage internal\n"},
+		want:  "internal: the folder is in no layer",
+	},
+	{
+		name:  "an API imports a part of the node",
+		files: map[string]string{"httpapi/a.go": "// Package httpapi is one.\npackage httpapi\nimport _ \"github.com/quorate/quorate/internal/state/feed\"\n"},
+		want:  "httpapi imports internal/state/feed, but must work without a node",
 	},
 	{
 		name:  "a folder in no layer",
