@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/backoff"
-	"github.com/quorate/quorate/internal/replication/replica"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/text/progress"
 )
@@ -191,7 +190,7 @@ func (b *bootstrap) join(ctx context.Context, in memberInfo) (done bool, err err
 	if err != nil {
 		return false, err
 	}
-	answer, err := b.port.Call(ctx, leader, transport.Probe, replica.MethodJoin, body)
+	answer, err := b.port.Call(ctx, leader, transport.Probe, transport.MethodJoin, body)
 	var admitted admission
 	if err == nil {
 		err = json.Unmarshal(answer, &admitted)

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/replication/raftgroup"
-	"github.com/quorate/quorate/internal/replication/replica"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/text/notation"
 )
@@ -139,7 +138,7 @@ func (e *exchange) handshake(ctx context.Context) (left bool) {
 	for i, m := range others {
 		if m.Addr != "" {
 			calls.Go(func() {
-				_, err := e.port.Call(asked, m.Member, transport.Control, replica.MethodPing, nil)
+				_, err := e.port.Call(asked, m.Member, transport.Control, transport.MethodPing, nil)
 				errs[i] = err
 				e.knocker.note(m.Member, err)
 				if refused, ok := errors.AsType[*transport.RefusedError](err); ok && refused.Reason == transport.WrongCluster {

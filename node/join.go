@@ -9,7 +9,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
-	"github.com/quorate/quorate/internal/replication/replica"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -118,7 +117,7 @@ func (e *exchange) checkNew(info memberInfo) error {
 func (e *exchange) checkReachable(ctx context.Context, info memberInfo) error {
 	body, err := json.Marshal(e.info())
 	if err == nil {
-		_, err = e.port.Call(ctx, transport.Member{ID: info.Node, Addr: info.Peer}, transport.Probe, replica.MethodMemberInfo, body)
+		_, err = e.port.Call(ctx, transport.Member{ID: info.Node, Addr: info.Peer}, transport.Probe, transport.MethodMemberInfo, body)
 	}
 	if err != nil {
 		return fmt.Errorf("the leader cannot reach this node at %s (%w): name an address with --advertise at which the others reach it", info.Peer, cause(err))

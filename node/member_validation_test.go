@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorate/quorate/internal/replication/replica"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/node"
@@ -27,7 +26,7 @@ func (l *liar) say(from string, info map[string]any) error {
 	if err != nil {
 		l.Fatal(err)
 	}
-	_, err = l.port.Call(l.Context(), transport.Member{Addr: addr(0)}, transport.Probe, replica.MethodMemberInfo, body)
+	_, err = l.port.Call(l.Context(), transport.Member{Addr: addr(0)}, transport.Probe, transport.MethodMemberInfo, body)
 	return err
 }
 

@@ -13,7 +13,6 @@ import (
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
-	"github.com/quorate/quorate/internal/replication/replica"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -179,7 +178,7 @@ func (e *exchange) askLeader(ctx context.Context, change memberChange) error {
 	if leader.ID == "" {
 		return quorate.Errorf(quorate.CodeUnavailable, "cannot change the members: there is no leader")
 	}
-	err := e.forward(ctx, leader, replica.MethodChangeMembers, change)
+	err := e.forward(ctx, leader, transport.MethodChangeMembers, change)
 	// A leader of v0.2.0 calls each error of raft not_applied, also if the change is in its log.
 	if err != nil && strings.HasPrefix(err.Error(), "the members could not be changed: ") {
 		return retry.Unknown(err.Error())

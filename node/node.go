@@ -200,14 +200,14 @@ func (n *Node) open() error {
 	n.presence = newPresence(n.config, n.exchange.describe)
 	n.exchange.presence = n.presence
 	n.exchange.knocker = &knocker{exchange: n.exchange}
-	n.port.Handle(transport.Probe, replica.MethodMemberInfo, n.exchange.serve)
-	n.port.Handle(transport.Probe, replica.MethodJoin, n.exchange.serveJoin)
-	n.port.Handle(transport.Control, replica.MethodStatus, n.serveStatus)
-	n.port.Handle(transport.Control, replica.MethodPing, func(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
+	n.port.Handle(transport.Probe, transport.MethodMemberInfo, n.exchange.serve)
+	n.port.Handle(transport.Probe, transport.MethodJoin, n.exchange.serveJoin)
+	n.port.Handle(transport.Control, transport.MethodStatus, n.serveStatus)
+	n.port.Handle(transport.Control, transport.MethodPing, func(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
 		reply(nil, n.replica.Status().Stalled)
 	})
-	n.port.Handle(transport.Calls, replica.MethodChangeMembers, n.exchange.serveChange)
-	n.port.Handle(transport.Calls, replica.MethodRaiseLevel, n.serveRaiseLevel)
+	n.port.Handle(transport.Calls, transport.MethodChangeMembers, n.exchange.serveChange)
+	n.port.Handle(transport.Calls, transport.MethodRaiseLevel, n.serveRaiseLevel)
 	n.replica.Serve(n.port)
 	n.port.Start()
 	return nil

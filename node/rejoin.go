@@ -12,7 +12,6 @@ import (
 
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/replication/integrity"
-	"github.com/quorate/quorate/internal/replication/replica"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/storage/wal"
 )
@@ -150,7 +149,7 @@ func askForInfos(ctx context.Context, port *transport.Transport, addrs []string,
 }
 
 func askForInfo(ctx context.Context, port *transport.Transport, to transport.Member, body []byte) (info memberInfo, err error) {
-	answer, err := port.Call(ctx, to, transport.Probe, replica.MethodMemberInfo, body)
+	answer, err := port.Call(ctx, to, transport.Probe, transport.MethodMemberInfo, body)
 	if err == nil {
 		err = json.Unmarshal(answer, &info)
 	}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
-	"github.com/quorate/quorate/internal/replication/replica"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -308,7 +307,7 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) statusReply {
 		status, err = n.ownReply()
 	} else {
 		var answer []byte
-		if answer, err = n.port.Call(ctx, to, transport.Control, replica.MethodStatus, nil); err == nil {
+		if answer, err = n.port.Call(ctx, to, transport.Control, transport.MethodStatus, nil); err == nil {
 			err = json.Unmarshal(answer, &status)
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
-	"github.com/quorate/quorate/internal/replication/replica"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -151,7 +150,7 @@ func (n *Node) requestLevel(ctx context.Context, status Status, to int) error {
 	ctx, cancel := context.WithTimeout(ctx, raiseTimeout+answerMargin)
 	defer cancel()
 	leader := transport.Member{ID: transport.NodeID(status.Leader), Addr: status.LeaderPeer}
-	return n.exchange.forward(ctx, leader, replica.MethodRaiseLevel, request)
+	return n.exchange.forward(ctx, leader, transport.MethodRaiseLevel, request)
 }
 
 // raiseTimeout bounds one attempt of the leader to raise the level. The members do not change meanwhile.

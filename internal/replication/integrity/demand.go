@@ -9,7 +9,7 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
-var verifyMethod = method[time.Duration, []string]{methodVerify, (*Monitor).verifyNow}
+var verifyMethod = method[time.Duration, []string]{transport.MethodVerify, (*Monitor).verifyNow}
 
 // verifyNow verifies all files at full speed. It returns the damage that this node has, or has had since the verification
 // began on another member, some time ago.
@@ -79,5 +79,5 @@ func (m *Monitor) Verify(ctx context.Context) (v Verification, err error) {
 
 // IsOlderRelease reports whether an error in Verification.Errors is from a release that cannot verify its files.
 func IsOlderRelease(err error) bool {
-	return transport.IsNotServed(err, transport.Control, methodVerify)
+	return transport.IsNotServed(err, transport.Control, transport.MethodVerify)
 }

@@ -85,7 +85,7 @@ type condition struct {
 	FirstEntry uint64 `json:"first_entry"`
 }
 
-var conditionMethod = method[struct{}, condition]{methodCondition, func(m *Monitor, _ context.Context, _ transport.NodeID, _ struct{}) (condition, error) {
+var conditionMethod = method[struct{}, condition]{transport.MethodCondition, func(m *Monitor, _ context.Context, _ transport.NodeID, _ struct{}) (condition, error) {
 	machine := m.parts.Machine
 	damage, index := machine.Store().Damage(), machine.Meta().Index
 	return condition{

@@ -10,15 +10,6 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
-// The methods of this package. Requests and replies are JSON. An older release refuses them, and counts as silent.
-const (
-	methodPrepare   transport.Method = 50
-	methodDigest    transport.Method = 51
-	methodReport    transport.Method = 52
-	methodCondition transport.Method = 53
-	methodVerify    transport.Method = 54
-)
-
 var errNotRunning = errors.New("the node is starting or closing")
 
 // method is a question that one member asks another one, or itself.

@@ -21,9 +21,9 @@ import (
 // Afterwards the asking member reports to those that differ, and at the end of a whole comparison to all.
 
 var (
-	prepareMethod = method[uint64, uint64]{methodPrepare, (*Monitor).prepare}
-	digestMethod  = method[digestRequest, digest]{methodDigest, (*Monitor).digest}
-	reportMethod  = method[report, struct{}]{methodReport, (*Monitor).takeReport}
+	prepareMethod = method[uint64, uint64]{transport.MethodPrepare, (*Monitor).prepare}
+	digestMethod  = method[digestRequest, digest]{transport.MethodDigest, (*Monitor).digest}
+	reportMethod  = method[report, struct{}]{transport.MethodReport, (*Monitor).takeReport}
 )
 
 const (

@@ -100,7 +100,7 @@ func (h *handover) probeBandwidth(ctx context.Context) {
 	}
 	for _, id := range candidates {
 		call, cancel := context.WithTimeout(ctx, probeTimeouts*g.config.ElectionTimeout)
-		_, err := h.instance.transport.call(call, raft.ServerID(id), transport.Control, methodBandwidth, encode(8).u64(bytes).body)
+		_, err := h.instance.transport.call(call, raft.ServerID(id), transport.Control, transport.MethodBandwidth, encode(8).u64(bytes).body)
 		cancel()
 		if err == nil {
 			h.to = []transport.NodeID{id}
@@ -132,7 +132,7 @@ func (g *Group) sendToMajority(ctx context.Context, leader transport.NodeID, byt
 	for _, m := range slices.DeleteFunc(others, func(m transport.Member) bool { return m.ID == leader }) {
 		sending.Go(func() {
 			// Random bytes, because a tunnel may compress.
-			if _, err := g.config.RPC.transport.Stream(ctx, m, methodDiscard, nil, io.LimitReader(rand.Reader, bytes/needed)); err == nil {
+			if _, err := g.config.RPC.transport.Stream(ctx, m, transport.MethodDiscard, nil, io.LimitReader(rand.Reader, bytes/needed)); err == nil {
 				received.Add(1)
 			}
 		})

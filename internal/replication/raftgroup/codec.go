@@ -328,7 +328,7 @@ func decodeSnapshot(body []byte, header raft.RPCHeader) (*raft.InstallSnapshotRe
 	return req, d.end()
 }
 
-// logPosition is what a node answers to methodCompare.
+// logPosition is what a node answers to MethodCompare.
 type logPosition struct {
 	term, last uint64
 	// entryTerm is the term of the entry that was asked for; 0 if it is unknown.

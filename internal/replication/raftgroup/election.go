@@ -154,7 +154,7 @@ func (t *raftTransport) dispatchVote(in *incoming, command any, done func(respon
 // which a voter that has just started takes no part.
 func (t *raftTransport) askForVote(id raft.ServerID, term uint64, body []byte) ([]byte, error) {
 	for began, timeout := time.Now(), t.config.ElectionTimeout; ; {
-		answer, err := t.callVoter(id, methodVote, body)
+		answer, err := t.callVoter(id, transport.MethodVote, body)
 		if err == nil || time.Since(began) > voteTimeouts*timeout || !backoff.Sleep(t.ctx, timeout/2) || !t.campaigns(term) {
 			return answer, err
 		}
@@ -170,9 +170,9 @@ func (t *raftTransport) campaigns(term uint64) bool {
 func (t *raftTransport) callVoter(id raft.ServerID, method transport.Method, body []byte) ([]byte, error) {
 	began, timeout, term := time.Now(), t.config.ElectionTimeout, t.stable.term.Load()
 	ctx, stop := t.while(timeout/2, func(call context.Context) bool {
-		_, err := t.callControl(id, methodConfirm, encodeTerm(0))
+		_, err := t.callControl(id, transport.MethodConfirm, encodeTerm(0))
 		waits := err == nil && call.Err() == nil && t.stable.term.Load() == term && time.Since(began) < voteTimeouts*timeout
-		if waits && method == methodVote { // a pre-vote stores nothing, so the next round loses no work
+		if waits && method == transport.MethodVote { // a pre-vote stores nothing, so the next round loses no work
 			t.election.restartTimer()
 		}
 		return waits

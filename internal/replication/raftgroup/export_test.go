@@ -30,7 +30,7 @@ func (g *Group) SetLastSnapshot(index, term uint64) {
 
 // AskForVote sends a RequestVote to a node.
 func AskForVote(ctx context.Context, t *transport.Transport, to transport.Member, term, lastIndex, lastTerm uint64, transfer bool) (granted bool, err error) {
-	answer, err := t.Call(ctx, to, transport.Control, methodVote, encodeVote(term, lastIndex, lastTerm, transfer))
+	answer, err := t.Call(ctx, to, transport.Control, transport.MethodVote, encodeVote(term, lastIndex, lastTerm, transfer))
 	if err != nil {
 		return false, err
 	}
@@ -40,7 +40,7 @@ func AskForVote(ctx context.Context, t *transport.Transport, to transport.Member
 
 // AskForPreVote sends a RequestPreVote to a node.
 func AskForPreVote(ctx context.Context, t *transport.Transport, to transport.Member, term, lastIndex, lastTerm uint64) (granted bool, err error) {
-	answer, err := t.Call(ctx, to, transport.Control, methodPreVote, encodeVote(term, lastIndex, lastTerm, false))
+	answer, err := t.Call(ctx, to, transport.Control, transport.MethodPreVote, encodeVote(term, lastIndex, lastTerm, false))
 	if err != nil {
 		return false, err
 	}
@@ -50,7 +50,7 @@ func AskForPreVote(ctx context.Context, t *transport.Transport, to transport.Mem
 
 // TimeoutNow sends a TimeoutNow to a node, which then campaigns.
 func TimeoutNow(ctx context.Context, t *transport.Transport, to transport.Member) error {
-	_, err := t.Call(ctx, to, transport.Control, methodTimeoutNow, encode(0).body)
+	_, err := t.Call(ctx, to, transport.Control, transport.MethodTimeoutNow, encode(0).body)
 	return err
 }
 
@@ -67,13 +67,13 @@ func StallSnapshot(ctx context.Context, t *transport.Transport, to transport.Mem
 		SnapshotVersion: 1, Configuration: raft.EncodeConfiguration(raft.Configuration{Servers: servers})})
 	body, end := io.Pipe()
 	defer context.AfterFunc(ctx, func() { end.CloseWithError(ctx.Err()) })()
-	_, err := t.Stream(ctx, to, methodSnapshot, header, body)
+	_, err := t.Stream(ctx, to, transport.MethodSnapshot, header, body)
 	return err
 }
 
 // Append sends an AppendEntries to a node, from a leader whose log ends at last; 0: unknown.
 func Append(ctx context.Context, t *transport.Transport, to transport.Member, req *raft.AppendEntriesRequest, last uint64) (success bool, err error) {
-	answer, err := t.Call(ctx, to, transport.Log, methodAppend, encodeAppend(req, last))
+	answer, err := t.Call(ctx, to, transport.Log, transport.MethodAppend, encodeAppend(req, last))
 	if err != nil {
 		return false, err
 	}

@@ -203,7 +203,7 @@ func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan st
 	defer cancel()
 	own := g.condition()
 	request := encode(9).u64(uint64(g.reportedPriority())).flags(healthy, own == distrusted, own == unusable, g.contact.isUnanswered(leader.ID))
-	answer, err := g.config.RPC.transport.CallUntil(ctx, changed, leader, transport.Control, methodCheckIn, request.body)
+	answer, err := g.config.RPC.transport.CallUntil(ctx, changed, leader, transport.Control, transport.MethodCheckIn, request.body)
 	var commit uint64
 	var serves bool
 	if _, refused := errors.AsType[*transport.RemoteError](err); refused {

@@ -84,7 +84,7 @@ func (g *Group) Confirm(ctx context.Context, voter string, term uint64) error {
 	if !slices.ContainsFunc(g.servers(), func(s raft.Server) bool { return string(s.ID) == voter }) {
 		return fmt.Errorf("node %s is no longer a member", voter)
 	}
-	answer, err := g.config.RPC.transport.Call(ctx, g.config.member(raft.ServerID(voter)), transport.Control, methodConfirm, encodeTerm(term))
+	answer, err := g.config.RPC.transport.Call(ctx, g.config.member(raft.ServerID(voter)), transport.Control, transport.MethodConfirm, encodeTerm(term))
 	if err != nil {
 		return err
 	}

@@ -102,7 +102,7 @@ func (g *Group) announceHandover(term uint64, reason Reason) {
 	body := encode(32).u64(term).bytes([]byte(reasonTexts[reason].name)).uvarint(uint64(count)).body
 	for _, server := range g.servers() {
 		if member := g.config.member(server.ID); member.ID != g.config.Self {
-			_ = g.config.RPC.transport.Send(member, transport.Control, methodHandover, body, func([]byte, error) {})
+			_ = g.config.RPC.transport.Send(member, transport.Control, transport.MethodHandover, body, func([]byte, error) {})
 		}
 	}
 }

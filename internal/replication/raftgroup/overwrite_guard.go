@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate/internal/base/watermark"
+	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 // overwriteGuard stops the node before a leader overwrites entries that the state reflects.
@@ -109,7 +110,7 @@ func (o *overwriteGuard) suspect(leader raft.ServerID, index uint64) error {
 
 // leaderLacks reports whether a leader confirms that it does not have an entry.
 func (o *overwriteGuard) leaderLacks(t *raftTransport, leader raft.ServerID, index uint64) bool {
-	answer, err := t.callControl(leader, methodCompare, encode(8).u64(index).body)
+	answer, err := t.callControl(leader, transport.MethodCompare, encode(8).u64(index).body)
 	if err != nil {
 		return false
 	}

@@ -74,7 +74,7 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 	case <-p.ctx.Done():
 		return nil, raft.ErrPipelineShutdown
 	}
-	err := p.transport.config.RPC.transport.Send(p.to, transport.Log, methodAppend, body, func(body []byte, err error) {
+	err := p.transport.config.RPC.transport.Send(p.to, transport.Log, transport.MethodAppend, body, func(body []byte, err error) {
 		if err == nil {
 			err = p.transport.readAppendResponse(body, f.resp)
 		}

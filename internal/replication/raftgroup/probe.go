@@ -44,7 +44,7 @@ func (g *Group) askAll(ctx context.Context, i *instance, members []transport.Mem
 	request := encode(9).u64(t.index).flags(t.asCandidate, t.withSender).body
 	for _, member := range members {
 		started := i.transport.start(func() {
-			answer, err := g.config.RPC.transport.Call(ctx, member, transport.Control, methodProbe, request)
+			answer, err := g.config.RPC.transport.Call(ctx, member, transport.Control, transport.MethodProbe, request)
 			d := decode(answer)
 			took := time.Duration(d.u64())
 			if err == nil {

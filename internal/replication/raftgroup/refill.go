@@ -53,7 +53,7 @@ func (g *Group) Refill(ctx context.Context, source transport.Member) error {
 	var asking sync.WaitGroup
 	asking.Go(func() {
 		request := encode(16).u64(r.token).u64(position)
-		if _, err := g.config.RPC.transport.Call(ctx, source, transport.Calls, methodSendState, request.body); err != nil {
+		if _, err := g.config.RPC.transport.Call(ctx, source, transport.Calls, transport.MethodSendState, request.body); err != nil {
 			sent.CloseWithError(err)
 		}
 	})
@@ -194,7 +194,7 @@ func (g *Group) sendState(ctx context.Context, to transport.Member, token, posit
 	if err != nil {
 		return err
 	}
-	_, err = g.config.RPC.transport.Stream(ctx, to, methodState, encode(8).u64(token).body, state)
+	_, err = g.config.RPC.transport.Stream(ctx, to, transport.MethodState, encode(8).u64(token).body, state)
 	if err == nil {
 		g.config.Counters.Snapshots.Sent.Add(1)
 	}

@@ -37,7 +37,7 @@ func (t *raftTransport) sendAppend(id raft.ServerID, req *raft.AppendEntriesRequ
 	began, timeout := time.Now(), t.config.ElectionTimeout
 	pauses := backoff.Schedule{Min: timeout / 100, Max: timeout / 2}
 	for failures := 1; ; failures++ {
-		answer, err := t.call(ctx, id, transport.Log, methodAppend, encodeAppend(req, t.lastIndex()))
+		answer, err := t.call(ctx, id, transport.Log, transport.MethodAppend, encodeAppend(req, t.lastIndex()))
 		if err == nil {
 			return answer, nil
 		}

@@ -43,7 +43,7 @@ func (t *roomTransport) awaitRoom(id raft.ServerID, term, index uint64) (snapsho
 	t.holds.release(id)
 	goal := uint64(0)
 	for t.pause(id, term, t.config.ElectionTimeout/roomPollsPerTimeout) {
-		answer, err := t.callControl(id, methodRoom, nil)
+		answer, err := t.callControl(id, transport.MethodRoom, nil)
 		if err != nil {
 			return false
 		}

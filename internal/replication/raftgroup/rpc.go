@@ -11,28 +11,6 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
-// The methods of this package. Their numbers never change, and package replica has the other numbers
-// up to 127.
-const (
-	methodAppend     transport.Method = 1
-	methodHeartbeat  transport.Method = 2
-	methodVote       transport.Method = 3
-	methodPreVote    transport.Method = 4
-	methodTimeoutNow transport.Method = 5
-	methodConfirm    transport.Method = 6
-	methodSnapshot   transport.Method = 7
-	methodSucceed    transport.Method = 8
-	methodCompare    transport.Method = 9
-	methodProbe      transport.Method = 26
-	methodCheckIn    transport.Method = 27
-	methodRoom       transport.Method = 32
-	methodHandover   transport.Method = 45
-	methodBandwidth  transport.Method = 46
-	methodDiscard    transport.Method = 47
-	methodSendState  transport.Method = 48
-	methodState      transport.Method = 49
-)
-
 // errNotRunning answers RPCs that arrive before raft runs or after it has stopped.
 var errNotRunning = errors.New("raft is not running on this node")
 
@@ -42,7 +20,7 @@ type RPC struct {
 	transport *transport.Transport
 	// raft belongs to the running raft instance; nil if there is none.
 	raft atomic.Pointer[raftTransport]
-	// stable has the current term, for methodConfirm; nil until the group starts.
+	// stable has the current term, for MethodConfirm; nil until the group starts.
 	stable atomic.Pointer[stableStore]
 	// group and succession are nil until the group starts.
 	group      atomic.Pointer[Group]
@@ -52,23 +30,23 @@ type RPC struct {
 // NewRPC registers the methods of raft on a transport that has not started.
 func NewRPC(t *transport.Transport) *RPC {
 	r := &RPC{transport: t}
-	t.Handle(transport.Log, methodAppend, r.handle(r.handleAppend))
-	t.Handle(transport.Control, methodHeartbeat, r.handle((*raftTransport).handleHeartbeat))
-	t.Handle(transport.Control, methodVote, r.handle((*raftTransport).handleVote))
-	t.Handle(transport.Control, methodPreVote, r.handle((*raftTransport).handlePreVote))
-	t.Handle(transport.Control, methodTimeoutNow, r.handle((*raftTransport).handleTimeoutNow))
-	t.Handle(transport.Control, methodConfirm, r.handleConfirm)
-	t.Handle(transport.Control, methodSucceed, r.handleSucceed)
-	t.Handle(transport.Control, methodCompare, r.handle((*raftTransport).handleCompare))
-	t.Handle(transport.Control, methodProbe, r.handleProbe)
-	t.Handle(transport.Control, methodCheckIn, r.handleCheckIn)
-	t.Handle(transport.Control, methodRoom, r.handle((*raftTransport).handleRoom))
-	t.Handle(transport.Control, methodHandover, r.handleHandover)
-	t.Handle(transport.Control, methodBandwidth, r.handle(r.handleBandwidth))
-	t.Handle(transport.Calls, methodSendState, r.handle(r.handleSendState))
-	t.HandleStream(methodState, r.handleState)
-	t.HandleStream(methodDiscard, handleDiscard)
-	t.HandleStream(methodSnapshot, r.handleSnapshot)
+	t.Handle(transport.Log, transport.MethodAppend, r.handle(r.handleAppend))
+	t.Handle(transport.Control, transport.MethodHeartbeat, r.handle((*raftTransport).handleHeartbeat))
+	t.Handle(transport.Control, transport.MethodVote, r.handle((*raftTransport).handleVote))
+	t.Handle(transport.Control, transport.MethodPreVote, r.handle((*raftTransport).handlePreVote))
+	t.Handle(transport.Control, transport.MethodTimeoutNow, r.handle((*raftTransport).handleTimeoutNow))
+	t.Handle(transport.Control, transport.MethodConfirm, r.handleConfirm)
+	t.Handle(transport.Control, transport.MethodSucceed, r.handleSucceed)
+	t.Handle(transport.Control, transport.MethodCompare, r.handle((*raftTransport).handleCompare))
+	t.Handle(transport.Control, transport.MethodProbe, r.handleProbe)
+	t.Handle(transport.Control, transport.MethodCheckIn, r.handleCheckIn)
+	t.Handle(transport.Control, transport.MethodRoom, r.handle((*raftTransport).handleRoom))
+	t.Handle(transport.Control, transport.MethodHandover, r.handleHandover)
+	t.Handle(transport.Control, transport.MethodBandwidth, r.handle(r.handleBandwidth))
+	t.Handle(transport.Calls, transport.MethodSendState, r.handle(r.handleSendState))
+	t.HandleStream(transport.MethodState, r.handleState)
+	t.HandleStream(transport.MethodDiscard, handleDiscard)
+	t.HandleStream(transport.MethodSnapshot, r.handleSnapshot)
 	return r
 }
 

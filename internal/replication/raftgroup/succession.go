@@ -108,7 +108,7 @@ func (s *succession) isGone(ctx context.Context, leader transport.Member) bool {
 	}
 	pauses := backoff.Schedule{Min: time.Millisecond, Max: s.group.config.ElectionTimeout}
 	for failures := 1; ctx.Err() == nil; failures++ {
-		_, err := s.group.config.RPC.transport.Call(ctx, leader, transport.Control, methodConfirm, encodeTerm(0))
+		_, err := s.group.config.RPC.transport.Call(ctx, leader, transport.Control, transport.MethodConfirm, encodeTerm(0))
 		if IsRefused(err) {
 			return true
 		}
@@ -145,7 +145,7 @@ func (s *succession) isAgreed(ctx context.Context, i *instance, term uint64, lea
 	answers := make(chan answer, len(others))
 	for _, other := range others {
 		i.transport.start(func() {
-			body, err := g.config.RPC.transport.Call(ctx, other, transport.Control, methodSucceed, encodeVote(term, last, lastTerm, false))
+			body, err := g.config.RPC.transport.Call(ctx, other, transport.Control, transport.MethodSucceed, encodeVote(term, last, lastTerm, false))
 			var a answer
 			if a.err = err; err == nil {
 				_, a.agrees, a.err = decodeResult(body)

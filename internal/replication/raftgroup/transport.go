@@ -362,7 +362,7 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, re
 	var err error
 	sent, heartbeat := time.Now(), isHeartbeat(req)
 	if heartbeat {
-		answer, err = t.callControl(id, methodHeartbeat, encodeAppend(req, 0))
+		answer, err = t.callControl(id, transport.MethodHeartbeat, encodeAppend(req, 0))
 	} else {
 		answer, err = t.sendAppend(id, req)
 	}
@@ -445,7 +445,7 @@ func (t *raftTransport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, r
 		return errVoting
 	}
 	t.election.fitTimer() // raft may store its own vote next
-	answer, err := t.callVoter(id, methodPreVote, encodeVote(req.Term, req.LastLogIndex, req.LastLogTerm, false))
+	answer, err := t.callVoter(id, transport.MethodPreVote, encodeVote(req.Term, req.LastLogIndex, req.LastLogTerm, false))
 	if err != nil {
 		return err
 	}
@@ -465,7 +465,7 @@ func (t *raftTransport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, 
 	t.holds.begin(id, req.LastLogIndex)
 	ctx, stop := t.whileReplicating(id, req.Term)
 	defer stop()
-	answer, err := t.config.RPC.transport.Stream(ctx, t.config.member(id), methodSnapshot, encodeSnapshot(req), data)
+	answer, err := t.config.RPC.transport.Stream(ctx, t.config.member(id), transport.MethodSnapshot, encodeSnapshot(req), data)
 	if err == nil {
 		resp.Term, resp.Success, err = t.readResult(answer)
 	}

@@ -19,7 +19,7 @@ import (
 )
 
 // A member that got its state from a snapshot lacks the log before that snapshot, and reads it from other
-// members, one piece after the other. The request of methodLog is:
+// members, one piece after the other. The request of MethodLog is:
 //
 //	┌───────────┬──────────┐
 //	│ first u64 │ last u64 │   little-endian
@@ -130,7 +130,7 @@ func (s *logSources) ask(ctx context.Context, m transport.Member, request []byte
 			left = time.Until(s.port.LastProgress(m, transport.Calls).Add(logPieceTimeout))
 		}
 	})
-	records, err := s.port.Call(ctx, m, transport.Calls, methodLog, request)
+	records, err := s.port.Call(ctx, m, transport.Calls, transport.MethodLog, request)
 	if errors.Is(err, context.Canceled) {
 		err = fmt.Errorf("no progress for %v", logPieceTimeout)
 	}
@@ -167,7 +167,7 @@ func (r *Replica) serveLog(_ context.Context, _ transport.Member, body []byte, r
 	}
 }
 
-// logPiece returns the reply of methodLog.
+// logPiece returns the reply of MethodLog.
 func (r *Replica) logPiece(ctx context.Context, first, last uint64) (records []byte, err error) {
 	router := r.router.Load()
 	if router == nil {

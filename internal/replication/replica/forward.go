@@ -21,7 +21,7 @@ import (
 
 // Forwarded calls are a uvarint of the milliseconds until their deadline, their term (uvarint) and
 // the tag of the first (u64), both 0 if any leader may execute them, then entry.AppendCalls, and the
-// trace id if there is one. The reply is entry.AppendReplies. That is methodExecute, and forward_shapes.go has
+// trace id if there is one. The reply is entry.AppendReplies. That is MethodExecute, and forward_shapes.go has
 // the form that names their shapes.
 
 const (
@@ -85,9 +85,9 @@ func (r *router) send(ctx context.Context, leader transport.Member, calls []quor
 	if err != nil {
 		return refuse(len(calls), err)
 	}
-	method, body := methodExecute, make([]byte, 0, requestBytesUsual)
+	method, body := transport.MethodExecute, make([]byte, 0, requestBytesUsual)
 	if !older {
-		method, body = methodExecuteShaped, appendShapesHeader(body, shapes)
+		method, body = transport.MethodExecuteShaped, appendShapesHeader(body, shapes)
 	}
 	body = binary.LittleEndian.AppendUint64(binary.AppendUvarint(append(body, left...), sent.term), sent.tag)
 	body = append(entry.AppendCalls(body, calls), stats.SourceOf(ctx).Trace...)
@@ -96,7 +96,7 @@ func (r *router) send(ctx context.Context, leader transport.Member, calls []quor
 	if err == nil && len(answer) == 0 && !older {
 		answer, err = callLeader(ctx, r.port, leader, transport.Calls, method, withShapes(body, shapes), sent.later)
 	}
-	if err != nil && transport.IsNotServed(err, transport.Calls, methodExecuteShaped) {
+	if err != nil && transport.IsNotServed(err, transport.Calls, transport.MethodExecuteShaped) {
 		r.shapes.older.Store(new(current))
 		return r.send(ctx, leader, calls, sent)
 	}

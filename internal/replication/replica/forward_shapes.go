@@ -14,16 +14,16 @@ import (
 	"github.com/quorate/quorate/internal/types/shape"
 )
 
-// A request of methodExecuteShaped names the shapes by which its calls were encoded, here or by a client:
+// A request of MethodExecuteShaped names the shapes by which its calls were encoded, here or by a client:
 //
 //	┌──────────┬──────────────────┬──────────────────────────┐
-//	│ digest   │ shapes           │ request of methodExecute │
+//	│ digest   │ shapes           │ request of MethodExecute │
 //	│ 32 bytes │ uvarint len, ... │                          │
 //	└──────────┴──────────────────┴──────────────────────────┘
 //
 // The shapes are left out, with a length of 0. If the leader does not know the digest, it executes nothing and
 // its reply is empty; then the request is sent again with them. So neither node keeps anything that a restart
-// of the other one could make wrong. Any other reply is that of methodExecute.
+// of the other one could make wrong. Any other reply is that of MethodExecute.
 
 // shapesHeaderBytes is the length of a digest and of shapes that are left out.
 const shapesHeaderBytes = shape.DigestBytes + 1
@@ -37,7 +37,7 @@ type forwardedShapes struct {
 	// typed is the shapes of the service. byName lacks most results: it is for calls from HTTP and Redis, whose
 	// callers get the result as the leader has named it.
 	typed, byName *shape.Calls
-	// older is the last leader that did not serve methodExecuteShaped.
+	// older is the last leader that did not serve MethodExecuteShaped.
 	older atomic.Pointer[leaderTerm]
 
 	// mu guards the fields below.
@@ -64,7 +64,7 @@ type leaderTerm struct {
 	term   uint64
 }
 
-// isOlder reports whether a leader is known to serve only methodExecute.
+// isOlder reports whether a leader is known to serve only MethodExecute.
 func (f *forwardedShapes) isOlder(leader leaderTerm) bool {
 	older := f.older.Load()
 	return older != nil && *older == leader
@@ -89,12 +89,12 @@ func (f *forwardedShapes) leading(calls []quorate.Call) ([]quorate.Call, *shape.
 	return calls, sent
 }
 
-// appendShapesHeader begins a request of methodExecuteShaped without the shapes.
+// appendShapesHeader begins a request of MethodExecuteShaped without the shapes.
 func appendShapesHeader(dst []byte, shapes *shape.Calls) []byte {
 	return append(append(dst, shapes.Digest()...), 0)
 }
 
-// withShapes returns a copy of a request of methodExecuteShaped that has the shapes.
+// withShapes returns a copy of a request of MethodExecuteShaped that has the shapes.
 func withShapes(request []byte, shapes *shape.Calls) []byte {
 	length := binary.AppendUvarint(nil, uint64(len(shapes.Encoded())))
 	return slices.Concat(request[:shape.DigestBytes], length, shapes.Encoded(), request[shapesHeaderBytes:])
@@ -103,7 +103,7 @@ func withShapes(request []byte, shapes *shape.Calls) []byte {
 // errShapesMissing means that a request has only the digest of shapes that this node does not know.
 var errShapesMissing = errors.New("the shapes are missing")
 
-// read returns the shapes of a request of methodExecuteShaped, and the rest of it.
+// read returns the shapes of a request of MethodExecuteShaped, and the rest of it.
 func (f *forwardedShapes) read(request []byte) (sent *shape.Calls, rest []byte, err error) {
 	digest := request[:min(len(request), shape.DigestBytes)]
 	rest = request[len(digest):]

@@ -72,7 +72,7 @@ func (c *clock) serve(_ context.Context, _ transport.Member, body []byte, reply 
 
 // exchange tells another member what this node knows of log time, and returns what that one knows.
 func (c *clock) exchange(ctx context.Context, member transport.Member, known logtime.Reading) (a logtime.Answer, err error) {
-	body, err := c.port.Call(ctx, member, transport.Control, methodTime, known.Append(nil))
+	body, err := c.port.Call(ctx, member, transport.Control, transport.MethodTime, known.Append(nil))
 	if err != nil {
 		return a, err
 	}

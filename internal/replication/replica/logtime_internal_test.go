@@ -38,7 +38,7 @@ func TestClock_Collect_FindsAMovedMember(t *testing.T) {
 			c.port = transport.New(transport.Config{
 				Listener: listener, Dial: network.Host(string(self.ID)).Dial, Self: func() (transport.ClusterID, transport.Member) { return cluster, self },
 			})
-			c.port.Handle(transport.Control, methodTime, c.serve)
+			c.port.Handle(transport.Control, transport.MethodTime, c.serve)
 			c.port.Start()
 			t.Cleanup(func() { c.port.Close() })
 			return c

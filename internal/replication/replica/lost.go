@@ -99,7 +99,7 @@ func (r *router) withSuspect(ctx context.Context, leader transport.Member, sent 
 	probe := func() (down, answers bool) {
 		ctx, cancel := context.WithTimeout(ctx, retry.ProbeTimeout)
 		defer cancel()
-		_, err := r.port.Call(ctx, leader, transport.Control, MethodPing, nil)
+		_, err := r.port.Call(ctx, leader, transport.Control, transport.MethodPing, nil)
 		if isBroken(err) { // the ping may have used an old connection
 			err = r.port.Knock(ctx, leader)
 		}

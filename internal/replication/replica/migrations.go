@@ -155,7 +155,7 @@ func (m migrator) askVoters(ctx context.Context, records []byte) bool {
 		asking.Go(func() {
 			var err error
 			if member.ID != m.self {
-				_, err = m.port.Call(ctx, member.Member, transport.Calls, methodCanRun, records)
+				_, err = m.port.Call(ctx, member.Member, transport.Calls, transport.MethodCanRun, records)
 			}
 			if _, refused := errors.AsType[*transport.RemoteError](err); refused { // v0.2.0 refuses the method
 				older.Add(1)

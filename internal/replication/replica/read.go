@@ -35,7 +35,7 @@ type reader struct {
 	leader   *readindex.Coalescer // used while this node leads; asks the voters
 	follower *readindex.Coalescer // used while it does not; asks the leader
 	age      stateAge
-	// older is a leader that does not serve methodReadIndexInTerm; may be nil.
+	// older is a leader that does not serve MethodReadIndexInTerm; may be nil.
 	older atomic.Pointer[leaderTerm]
 }
 
@@ -187,13 +187,13 @@ func (r *reader) askLeader(ctx context.Context) (readindex.Answer, error) {
 // after the round began. A leader of an older release gets a request without the term, and always asks the voters.
 func (r *reader) requestReadIndex(ctx context.Context, leader transport.Member, term uint64, changed <-chan struct{}) ([]byte, error) {
 	if older := r.older.Load(); older == nil || *older != (leaderTerm{leader.ID, term}) {
-		body, err := callLeader(ctx, r.port, leader, transport.Control, methodReadIndexInTerm, binary.AppendUvarint(nil, term), changed)
-		if !transport.IsNotServed(err, transport.Control, methodReadIndexInTerm) {
+		body, err := callLeader(ctx, r.port, leader, transport.Control, transport.MethodReadIndexInTerm, binary.AppendUvarint(nil, term), changed)
+		if !transport.IsNotServed(err, transport.Control, transport.MethodReadIndexInTerm) {
 			return body, err
 		}
 		r.older.Store(&leaderTerm{leader.ID, term})
 	}
-	return callLeader(ctx, r.port, leader, transport.Control, methodReadIndex, nil, changed)
+	return callLeader(ctx, r.port, leader, transport.Control, transport.MethodReadIndex, nil, changed)
 }
 
 // serveReadIndexInTerm answers askLeader of a follower, if this node leads.

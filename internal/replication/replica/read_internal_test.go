@@ -11,14 +11,14 @@ import (
 	"github.com/quorate/quorate/internal/test/memnet"
 )
 
-// A leader of release v0.2.0 serves only methodReadIndex. It is offered the other method once in each term.
+// A leader of release v0.2.0 serves only MethodReadIndex. It is offered the other method once in each term.
 func TestReader_RequestReadIndex_FromEachRelease(t *testing.T) {
 	for _, c := range []struct {
 		served []transport.Method
 		want   []string
 	}{
-		{[]transport.Method{methodReadIndex}, []string{"13 []", "13 []", "13 []"}},
-		{[]transport.Method{methodReadIndex, methodReadIndexInTerm}, []string{"29 [7]", "29 [7]", "29 [172 2]"}},
+		{[]transport.Method{transport.MethodReadIndex}, []string{"13 []", "13 []", "13 []"}},
+		{[]transport.Method{transport.MethodReadIndex, transport.MethodReadIndexInTerm}, []string{"29 [7]", "29 [7]", "29 [172 2]"}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			network, cluster := memnet.New(), transport.NewClusterID()

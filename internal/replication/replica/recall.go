@@ -127,7 +127,7 @@ func (r *router) settle(ctx context.Context, changed <-chan struct{}) error {
 	return r.reader.refresh(ctx)
 }
 
-// settleLeader waits until the leader has answered the calls that it has. The request of methodSettle is that of
+// settleLeader waits until the leader has answered the calls that it has. The request of MethodSettle is that of
 // appendTimeLeft, and its reply is empty.
 func (r *router) settleLeader(ctx context.Context, changed <-chan struct{}) error {
 	if r.group.IsLeader() {
@@ -141,8 +141,8 @@ func (r *router) settleLeader(ctx context.Context, changed <-chan struct{}) erro
 	if err != nil {
 		return err
 	}
-	_, err = callLeader(ctx, r.port, leader, transport.Calls, methodSettle, body, changed)
-	if transport.IsNotServed(err, transport.Calls, methodSettle) {
+	_, err = callLeader(ctx, r.port, leader, transport.Calls, transport.MethodSettle, body, changed)
+	if transport.IsNotServed(err, transport.Calls, transport.MethodSettle) {
 		return nil // a leader of release v0.2.0 shows only what it has committed
 	}
 	return err

@@ -88,7 +88,7 @@ func (r *Replica) ReportShapes() {
 	}
 }
 
-// The request of methodRecord is a uvarint of an offset. The reply is a sentRecord as JSON, from
+// The request of MethodRecord is a uvarint of an offset. The reply is a sentRecord as JSON, from
 // that offset on and at most recordPageBytes of it.
 
 // sentRecord is the recorded tables and indexes. Release v0.3.0 sends and reads no contents.
@@ -121,7 +121,7 @@ const recordPagesMax = 1 << 10
 func (r *Replica) CheckShapesOf(ctx context.Context, leader transport.Member) error {
 	var text []byte
 	for range recordPagesMax {
-		page, err := r.port.Call(ctx, leader, transport.Probe, methodRecord, binary.AppendUvarint(nil, uint64(len(text))))
+		page, err := r.port.Call(ctx, leader, transport.Probe, transport.MethodRecord, binary.AppendUvarint(nil, uint64(len(text))))
 		if _, answered := errors.AsType[*transport.RemoteError](err); answered {
 			return nil // release v0.2.0 has no record
 		}

@@ -20,7 +20,7 @@ const spacePatience = 250 * time.Millisecond
 // reports in a row. A voter that is down counts as stalled sooner.
 const reportTimeouts = 5
 
-// spaceTerms is what the leader has decided about a member. It is the request of methodSpace, as JSON; null leaves
+// spaceTerms is what the leader has decided about a member. It is the request of MethodSpace, as JSON; null leaves
 // the terms as they are. Before it gets any, a node catches up only while it has headroom.
 type spaceTerms struct {
 	// Aside is true if the member is to store no entries, and Needed if there is no majority without it.
@@ -33,7 +33,7 @@ type spaceTerms struct {
 	State int64 `json:"state"`
 }
 
-// spaceReport is the reply to methodSpace, as JSON. The first four fields are as in storage.Headroom.
+// spaceReport is the reply to MethodSpace, as JSON. The first four fields are as in storage.Headroom.
 type spaceReport struct {
 	Total      int64 `json:"total"`
 	Reserve    int64 `json:"reserve"`
@@ -45,7 +45,7 @@ type spaceReport struct {
 	OldData string `json:"old_data,omitempty"`
 }
 
-// headroomBytes is the length of the reply to methodHeadroom, which release v0.2.0 has instead of methodSpace:
+// headroomBytes is the length of the reply to MethodHeadroom, which release v0.2.0 has instead of MethodSpace:
 // Total as i64, little-endian, a byte that is 1 if Reclaiming is set, and Reserve as i64.
 const headroomBytes = 8 + 1 + 8
 
@@ -121,14 +121,14 @@ func (s *survey) askOne(ctx context.Context, member transport.Member, plan *spac
 	if err != nil {
 		return m, err
 	}
-	answer, err := s.port.Call(ctx, member, transport.Control, methodSpace, request)
+	answer, err := s.port.Call(ctx, member, transport.Control, transport.MethodSpace, request)
 	if err == nil {
 		err = json.Unmarshal(answer, &m.spaceReport)
 	}
-	if !transport.IsNotServed(err, transport.Control, methodSpace) {
+	if !transport.IsNotServed(err, transport.Control, transport.MethodSpace) {
 		return m, err
 	}
-	answer, err = s.port.Call(ctx, member, transport.Control, methodHeadroom, nil)
+	answer, err = s.port.Call(ctx, member, transport.Control, transport.MethodHeadroom, nil)
 	if err != nil || len(answer) != headroomBytes {
 		return m, errors.Join(errors.New("no headroom in the reply"), err)
 	}

@@ -24,7 +24,7 @@ func TestSpace_DistantMembers(t *testing.T) {
 			Listener: listener, Dial: network.Host("b").Dial, Group: 1,
 			Self: func() (transport.ClusterID, transport.Member) { return cluster, learner },
 		})
-		server.Handle(transport.Control, methodSpace, func(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
+		server.Handle(transport.Control, transport.MethodSpace, func(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
 			time.AfterFunc(2*spacePatience, func() { reply([]byte(`{"total":1000}`), nil) })
 		})
 		server.Start()

@@ -237,9 +237,9 @@ const (
 func (u *update) commit(ctx context.Context, transaction []byte) quorate.Reply {
 	// The id, the caller and the session: everything by which the log knows the run.
 	identity := bridge.Wire{ID: u.id, Caller: u.actor.Caller, Login: u.actor.Login, AckedBelow: u.ackedBelow}.Call()
-	method := methodUpdate
+	method := transport.MethodUpdate
 	if u.once {
-		method = methodUpdateOnce
+		method = transport.MethodUpdateOnce
 	}
 	group := u.router.group
 	if group.IsLeader() {
@@ -261,7 +261,7 @@ func (u *update) commit(ctx context.Context, transaction []byte) quorate.Reply {
 			return reply
 		}
 	}
-	if transport.IsNotServed(err, transport.Calls, methodUpdateOnce) {
+	if transport.IsNotServed(err, transport.Calls, transport.MethodUpdateOnce) {
 		return quorate.Reply{Err: quorate.Errorf(quorate.CodeUnavailable, "the leader runs an older release, which has no UpdateOnce: upgrade it, or transfer leadership")}
 	}
 	if errors.Is(err, transport.ErrUnsent) {
@@ -271,10 +271,10 @@ func (u *update) commit(ctx context.Context, transaction []byte) quorate.Reply {
 		Message: "it is not known whether the transaction was committed: " + err.Error()}}
 }
 
-// commit commits a transaction in the form of methodUpdate or methodUpdateOnce on this node, which must lead.
+// commit commits a transaction in the form of MethodUpdate or MethodUpdateOnce on this node, which must lead.
 func (r *router) commit(ctx context.Context, method transport.Method, identity quorate.Call, transaction []byte) quorate.Reply {
 	call := bridge.FunctionWithResult(r.service, func(tx *quorate.Tx) (quorate.Value, error) {
-		if method == methodUpdateOnce {
+		if method == transport.MethodUpdateOnce {
 			return commitRun(tx, transaction)
 		}
 		return quorate.Value{}, statemachine.CommitTransaction(tx, transaction)
@@ -284,14 +284,14 @@ func (r *router) commit(ctx context.Context, method transport.Method, identity q
 	return r.proposer.execute(ctx, []quorate.Call{call})[0]
 }
 
-// serveUpdate serves methodUpdate.
+// serveUpdate serves MethodUpdate.
 func (r *Replica) serveUpdate(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
-	r.commitFor(methodUpdate, body, reply)
+	r.commitFor(transport.MethodUpdate, body, reply)
 }
 
-// serveUpdateOnce serves methodUpdateOnce.
+// serveUpdateOnce serves MethodUpdateOnce.
 func (r *Replica) serveUpdateOnce(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
-	r.commitFor(methodUpdateOnce, body, reply)
+	r.commitFor(transport.MethodUpdateOnce, body, reply)
 }
 
 // commitFor commits the transaction of another node, if this one leads.

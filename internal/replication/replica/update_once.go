@@ -16,7 +16,7 @@ import (
 
 // All runs of a function in quorate.UpdateOnce have the id of the caller, and the leader caches the first answer as
 // for a command. So a follower also sends the leader a run that has failed or has written nothing, and a conflict
-// is not cached. The request of methodUpdateOnce is that of methodUpdate, with this in place of the transaction:
+// is not cached. The request of MethodUpdateOnce is that of MethodUpdate, with this in place of the transaction:
 //
 //	┌─────────────────┬───────────────────┬──────────────────────────┐
 //	│ uvarint: length │ answer of the run │ transaction              │

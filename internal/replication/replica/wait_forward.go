@@ -15,14 +15,14 @@ import (
 	"github.com/quorate/quorate/internal/stats"
 )
 
-// A request of methodWait has one call, and is answered when that has its reply. Numbers are little-endian:
+// A request of MethodWait has one call, and is answered when that has its reply. Numbers are little-endian:
 //
 //	┌────────────────────────┬─────┬───────────────┬────────────────┬───────────────────┐
 //	│ shapes, as for         │ tag │ wait left, ns │ waited, ns     │ entry.AppendCalls │
-//	│ methodExecuteShaped    │ u64 │ u64           │ u64            │                   │
+//	│ MethodExecuteShaped    │ u64 │ u64           │ u64            │                   │
 //	└────────────────────────┴─────┴───────────────┴────────────────┴───────────────────┘
 //
-// Its reply is that of methodExecuteShaped. A request of methodWithdraw is the tag, and its reply is empty: the
+// Its reply is that of MethodExecuteShaped. A request of MethodWithdraw is the tag, and its reply is empty: the
 // leader answers the waiting call instead. The end of the connection withdraws all its calls.
 
 const (
@@ -53,19 +53,19 @@ func (r *Replica) forwardWaiting(ctx context.Context, router *router, leader tra
 		withdrawing, cancel := context.WithTimeout(calling, withdrawTimeMax)
 		defer cancel()
 		for again := true; again; again = backoff.Sleep(withdrawing, withdrawInterval) {
-			_, _ = r.port.Call(withdrawing, leader, transport.Calls, methodWithdraw, tag) // the reply to the call decides
+			_, _ = r.port.Call(withdrawing, leader, transport.Calls, transport.MethodWithdraw, tag) // the reply to the call decides
 		}
 	})
 	began := time.Now()
-	answer, err := callLeader(calling, r.port, leader, transport.Calls, methodWait, body, changed)
+	answer, err := callLeader(calling, r.port, leader, transport.Calls, transport.MethodWait, body, changed)
 	if err == nil && len(answer) == 0 {
-		answer, err = callLeader(calling, r.port, leader, transport.Calls, methodWait, withShapes(body, shapes), changed)
+		answer, err = callLeader(calling, r.port, leader, transport.Calls, transport.MethodWait, withShapes(body, shapes), changed)
 	}
 	hangUp()
 	if !stop() {
 		<-withdrawn
 	}
-	if err != nil && transport.IsNotServed(err, transport.Calls, methodWait) {
+	if err != nil && transport.IsNotServed(err, transport.Calls, transport.MethodWait) {
 		return router.askOlderToHandOver(ctx, leader, call.Name, changed)
 	}
 	reply := router.readReplies(calls, answer, router.withSuspect(ctx, leader, began, err))[0]
@@ -73,7 +73,7 @@ func (r *Replica) forwardWaiting(ctx context.Context, router *router, leader tra
 		r.calls.run(func(ctx context.Context) { // that node may still lead
 			ctx, cancel := context.WithTimeout(ctx, withdrawTimeMax)
 			defer cancel()
-			_, _ = r.port.Call(ctx, leader, transport.Calls, methodWithdraw, tag) // a broken connection withdraws it too
+			_, _ = r.port.Call(ctx, leader, transport.Calls, transport.MethodWithdraw, tag) // a broken connection withdraws it too
 		})
 	}
 	return reply
@@ -132,7 +132,7 @@ func (r *Replica) serveWait(ctx context.Context, from transport.Member, body []b
 	}
 }
 
-// readWait reads a request of methodWait after its shapes.
+// readWait reads a request of MethodWait after its shapes.
 func readWait(body []byte) (tag uint64, wait engine.Wait, calls []quorate.Call, err error) {
 	if len(body) < waitHeaderBytes {
 		return 0, wait, nil, errors.New("it is truncated")

@@ -27,10 +27,6 @@ const (
 	Probe Class = 5
 )
 
-// Method identifies the handler of a call. The users of the package choose the numbers. A method is
-// served on one class.
-type Method uint8
-
 // Longest body of one frame, by class.
 const (
 	// LogBytesMax fits the largest log entry, which package raftgroup checks. At 1 Gbit/s it takes

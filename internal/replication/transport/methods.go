@@ -1,0 +1,73 @@
+package transport
+
+// Method identifies a message between nodes. A method is served on one class, by the package that registers its handler
+// and documents its body.
+//
+// The number is the version of the request and the reply, and never changes. JSON may gain fields. Any other new form gets
+// a number above all these, which an older release refuses: see IsNotServed.
+type Method uint8
+
+// The methods of package raftgroup.
+const (
+	MethodAppend     Method = 1
+	MethodHeartbeat  Method = 2
+	MethodVote       Method = 3
+	MethodPreVote    Method = 4
+	MethodTimeoutNow Method = 5
+	MethodConfirm    Method = 6
+	MethodSnapshot   Method = 7
+	MethodSucceed    Method = 8
+	MethodCompare    Method = 9
+	MethodProbe      Method = 26
+	MethodCheckIn    Method = 27
+	MethodRoom       Method = 32
+	MethodHandover   Method = 45
+	MethodBandwidth  Method = 46
+	MethodDiscard    Method = 47
+	MethodSendState  Method = 48
+	MethodState      Method = 49
+)
+
+// The methods of package replica.
+const (
+	MethodExecute         Method = 11 // replaced by MethodExecuteShaped
+	MethodReadIndex       Method = 13 // replaced by MethodReadIndexInTerm
+	MethodUpdate          Method = 15
+	MethodExecuteShaped   Method = 21
+	MethodSettle          Method = 22
+	MethodReadIndexInTerm Method = 29
+	MethodWait            Method = 36
+	MethodWithdraw        Method = 37
+	MethodUpdateOnce      Method = 40
+)
+
+// The methods of the other parts of a replica.
+const (
+	MethodTime     Method = 14 // package clocksync
+	MethodHeadroom Method = 18 // package diskspace; replaced by MethodSpace
+	MethodRecord   Method = 23 // package shapeguard
+	MethodCanRun   Method = 24 // package shapeguard
+	MethodLog      Method = 25 // package logarchive
+	MethodSpace    Method = 31 // package diskspace
+)
+
+// The methods of package integrity. Requests and replies are JSON. An older release refuses them, and counts as silent.
+const (
+	MethodPrepare   Method = 50
+	MethodDigest    Method = 51
+	MethodReport    Method = 52
+	MethodCondition Method = 53
+	MethodVerify    Method = 54
+)
+
+// The methods of package peers.
+const (
+	MethodMemberInfo    Method = 10
+	MethodJoin          Method = 16
+	MethodChangeMembers Method = 17
+	MethodPing          Method = 19 // has no body and no reply
+	MethodRaiseLevel    Method = 20
+)
+
+// MethodStatus is served by package node.
+const MethodStatus Method = 12
