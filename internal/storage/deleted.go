@@ -6,6 +6,8 @@ import (
 	"math"
 	"sync"
 	"time"
+
+	"github.com/quorate/quorate/internal/base/chanmutex"
 )
 
 // A deletion is a small write, so it gives Pebble no reason to compact the large value below it: an idle node would keep
@@ -35,7 +37,7 @@ const (
 // Reclaim forward.
 type deletedSample struct {
 	// estimating is held during an estimate, so that a flush waits for the sizes that another estimate is reading.
-	estimating chanMutex
+	estimating chanmutex.Mutex
 
 	mu sync.Mutex // guards the fields below
 	// recent has the keys, deleted since the last estimate, whose hash ends with a number of zero bits. Its values are the hashes.
@@ -47,7 +49,7 @@ type deletedSample struct {
 }
 
 func newDeletedSample() deletedSample {
-	return deletedSample{estimating: make(chanMutex, 1), recent: make(map[string]uint32), sizes: make(map[string]int64)}
+	return deletedSample{estimating: chanmutex.New(), recent: make(map[string]uint32), sizes: make(map[string]int64)}
 }
 
 func (d *deletedSample) selects(hash uint32) bool { return hash&(1<<d.bits-1) == 0 }
@@ -70,8 +72,8 @@ func (d *deletedSample) add(key []byte, hash uint32) {
 
 // estimate returns how many bytes of Pebble the deletions make obsolete. Pebble must not have them yet.
 func (d *deletedSample) estimate(s *Store) int64 {
-	d.estimating.lock()
-	defer d.estimating.unlock()
+	d.estimating.Lock()
+	defer d.estimating.Unlock()
 	sample, deletions := d.takeRecent()
 	found, began := make(map[string]int64, len(sample)), time.Now()
 	for key := range sample { // in random order

@@ -20,13 +20,6 @@ import (
 // as a batch, and what one commit adds: about 100 MiB while writes never pause.
 const memtableBytes = 32 << 20
 
-// chanMutex is a mutex whose holder may wait for the disk. It is a channel because a goroutine that
-// waits for a sync.Mutex stops the virtual time of a test.
-type chanMutex chan struct{}
-
-func (m chanMutex) lock()   { m <- struct{}{} }
-func (m chanMutex) unlock() { <-m }
-
 // makeRoomForWrite rotates the memtable if it is full. It waits if the previous one is still being
 // flushed. The caller holds writeMu.
 func (s *Store) makeRoomForWrite() error {
@@ -147,8 +140,8 @@ func (s *Store) flushUpTo(sequence uint64) error {
 
 // rotateIfIdle rotates the memtable unless another one is being flushed.
 func (s *Store) rotateIfIdle() {
-	s.writeMu.lock()
-	defer s.writeMu.unlock()
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	if s.current.Load().immutable() == nil {
 		s.rotateMemtable()
 	}

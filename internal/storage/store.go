@@ -34,6 +34,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/chanmutex"
 	"github.com/quorate/quorate/internal/base/invariant"
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/base/logtime"
@@ -191,7 +192,7 @@ type Store struct {
 	memtableBytes int
 
 	// writeMu is held while the mutable memtable is written to or rotated.
-	writeMu chanMutex
+	writeMu chanmutex.Mutex
 	// stateMu is held while current is replaced.
 	stateMu sync.Mutex
 	current atomic.Pointer[state]
@@ -246,7 +247,7 @@ func (s *Store) acquire() error {
 
 // Open opens the state in a directory, or creates an empty one.
 func Open(o Options) (*Store, error) {
-	s := &Store{fs: o.FS, dir: o.Dir, fail: newFailure(o.Failed), seed: memtable.NewSeed(), writeMu: make(chanMutex, 1), memtableBytes: cmp.Or(o.MemtableBytes, memtableBytes)}
+	s := &Store{fs: o.FS, dir: o.Dir, fail: newFailure(o.Failed), seed: memtable.NewSeed(), writeMu: chanmutex.New(), memtableBytes: cmp.Or(o.MemtableBytes, memtableBytes)}
 	s.tracked = newTrackedFS(o.FS)
 	s.reclaimed.writes.Store(-1) // nothing is known of those before
 	s.closing, s.beginClose = context.WithCancel(context.Background())
@@ -381,8 +382,8 @@ func (s *Store) commit(all []write, m Meta) error {
 		return err
 	}
 	defer s.users.Done()
-	s.writeMu.lock()
-	defer s.writeMu.unlock()
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	if err := s.makeRoomForWrite(); err != nil {
 		return err
 	}

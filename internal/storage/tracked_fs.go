@@ -6,6 +6,8 @@ import (
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/quorate/quorate/internal/base/chanmutex"
 )
 
 // Parts of the names of Pebble's files.
@@ -27,7 +29,7 @@ type trackedFS struct {
 	vfs.FS
 	// removing is held while a file is removed, and while a verification has a file open: Windows cannot remove
 	// an open file.
-	removing chanMutex
+	removing chanmutex.Mutex
 
 	// mu guards the fields below and the copies. It is not held during I/O.
 	mu sync.Mutex
@@ -45,7 +47,7 @@ type fileCopy struct {
 }
 
 func newTrackedFS(fs vfs.FS) *trackedFS {
-	return &trackedFS{FS: fs, removing: make(chanMutex, 1), manifest: new(fileCopy), draft: new(fileCopy), options: new(fileCopy)}
+	return &trackedFS{FS: fs, removing: chanmutex.New(), manifest: new(fileCopy), draft: new(fileCopy), options: new(fileCopy)}
 }
 
 // manifestFile returns the current content of the newest manifest.
@@ -108,8 +110,8 @@ func (t *trackedFS) Rename(source, target string) error {
 
 // Remove implements vfs.FS.
 func (t *trackedFS) Remove(name string) error {
-	t.removing.lock()
-	defer t.removing.unlock()
+	t.removing.Lock()
+	defer t.removing.Unlock()
 	return t.FS.Remove(name)
 }
 

@@ -120,9 +120,9 @@ func (s *Store) holdFiles() (release func(), err error) {
 	if err := s.acquire(); err != nil {
 		return nil, err
 	}
-	s.tracked.removing.lock()
+	s.tracked.removing.Lock()
 	return func() {
-		s.tracked.removing.unlock()
+		s.tracked.removing.Unlock()
 		s.users.Done()
 	}, nil
 }

@@ -35,12 +35,12 @@ func (f fsm) ApplyBatch(logs []*raft.Log) []any {
 
 // apply applies some entries, given the commands among them, and sets their results.
 func (f fsm) apply(logs []*raft.Log, entries []statemachine.Entry, results []any) {
-	f.group.merging.lock()
+	f.group.merging.Lock()
 	outcomes, err := f.merge(entries)
 	if err == nil || isStateDamage(err) {
 		f.group.applied.Advance(logs[len(logs)-1].Index)
 	}
-	f.group.merging.unlock()
+	f.group.merging.Unlock()
 	for i, log := range logs {
 		switch {
 		case log.Type == raft.LogConfiguration:
@@ -100,8 +100,8 @@ func (f fsm) Snapshot() (raft.FSMSnapshot, error) {
 
 // Restore implements raft.FSM. It installs the snapshot that was received from another node.
 func (f fsm) Restore(source io.ReadCloser) error {
-	f.group.merging.lock()
-	defer f.group.merging.unlock()
+	f.group.merging.Lock()
+	defer f.group.merging.Unlock()
 	index, term, err := f.group.config.Snapshots.installStaged(f.group.catchUp)
 	if errors.Is(err, errStale) || isStateDamage(err) {
 		return err // nothing was changed

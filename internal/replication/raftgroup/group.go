@@ -31,6 +31,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/chanmutex"
 	"github.com/quorate/quorate/internal/base/watermark"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -111,12 +112,12 @@ type Group struct {
 	contact   contact
 
 	// probing is held while the disk is probed. It guards probed, which is when that last ended.
-	probing chanMutex
+	probing chanmutex.Mutex
 	probed  time.Time
 
 	// merging is held while entries are merged or the state is replaced, and receiving while a snapshot is received and
 	// installed. refill is nil unless this node has asked for one.
-	merging, receiving chanMutex
+	merging, receiving chanmutex.Mutex
 	refill             atomic.Pointer[refill]
 
 	// current is the running raft instance; nil while it is being replaced.
@@ -173,8 +174,8 @@ func Start(config Config) (*Group, error) {
 	g.stable = newStableStore(config.WAL, &g.running)
 	g.guard = &overwriteGuard{config: &g.config, stable: g.stable, applied: &g.applied, fail: g.fail}
 	config.Snapshots.machine = config.Machine
-	g.monitor, g.placement, g.probing = &leaderMonitor{group: g}, newPlacement(g), make(chanMutex, 1)
-	g.merging, g.receiving = make(chanMutex, 1), make(chanMutex, 1)
+	g.monitor, g.placement, g.probing = &leaderMonitor{group: g}, newPlacement(g), chanmutex.New()
+	g.merging, g.receiving = chanmutex.New(), chanmutex.New()
 	config.RPC.stable.Store(g.stable)
 	config.RPC.group.Store(g)
 	s := &succession{group: g, woken: make(chan struct{}, 1)}

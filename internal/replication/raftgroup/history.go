@@ -156,8 +156,8 @@ func (s *SnapshotStore) HasBegun(log *wal.Log, state storage.Meta, since uint64)
 // renumber moves the state to a later index and revision, and makes it the snapshot of a group with some voters.
 // The entries in the log are then before the snapshot, and matchLog deletes them.
 func (s *SnapshotStore) renumber(machine *statemachine.Machine, index, term, revision uint64, voters []transport.NodeID) error {
-	s.disk.lock()
-	defer s.disk.unlock()
+	s.disk.Lock()
+	defer s.disk.Unlock()
 	m := snapshotMeta{index: index, term: term, flushed: index, generation: s.newest.generation, configuration: encodeVoters(voters)}
 	if len(voters) > 0 {
 		m.configurationIndex = index

@@ -134,7 +134,7 @@ func (g *Group) probeDisk(ctx context.Context) (time.Duration, error) {
 	case <-ctx.Done():
 		return 0, ctx.Err()
 	}
-	defer g.probing.unlock()
+	defer g.probing.Unlock()
 	if g.probed.Before(asked) {
 		wait := g.Stall.io.begin()
 		err := g.config.WAL.Probe()

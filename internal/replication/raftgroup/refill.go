@@ -43,10 +43,10 @@ func (g *Group) Refill(ctx context.Context, source transport.Member) error {
 	r := &refill{source: source.ID, token: rand.Uint64(), body: sent, cancel: cancel}
 	g.refill.Store(r) // first, so that a snapshot of the leader either finds it or has the lock
 	defer g.refill.Store(nil)
-	if !g.receiving.tryLock() {
+	if !g.receiving.TryLock() {
 		return errRaftSnapshot
 	}
-	defer g.receiving.unlock()
+	defer g.receiving.Unlock()
 	defer context.AfterFunc(ctx, func() { sent.CloseWithError(context.Cause(ctx)) })()
 
 	position := g.position()
@@ -85,16 +85,16 @@ func (g *Group) installRefill(ctx context.Context, sink *snapshotSink, position 
 		if err := g.catchUp(sink.received, position); err != nil { // most of the work, while entries are merged
 			return errors.Join(err, sink.discard())
 		}
-		g.merging.lock()
+		g.merging.Lock()
 		if g.IsLeader() {
-			g.merging.unlock()
+			g.merging.Unlock()
 			return errors.Join(errors.New("this node has become the leader"), sink.discard())
 		}
 		if g.appliedOrCovered() >= sink.received.Meta().Index {
-			defer g.merging.unlock()
+			defer g.merging.Unlock()
 			return g.replaceDamaged(sink, position)
 		}
-		g.merging.unlock()
+		g.merging.Unlock()
 		backoff.Sleep(ctx, g.config.ElectionTimeout/20)
 	}
 	return errors.Join(context.Cause(ctx), sink.discard())
@@ -109,8 +109,8 @@ func (g *Group) replaceDamaged(sink *snapshotSink, position uint64) error {
 		return errors.Join(err, sink.discard())
 	}
 	s := g.config.Snapshots
-	s.disk.lock()
-	defer s.disk.unlock()
+	s.disk.Lock()
+	defer s.disk.Unlock()
 	sink.meta = *s.newest // only holders of disk replace it
 	if err := s.replaceState(sink); err != nil {
 		g.fail(err)
@@ -137,7 +137,7 @@ func (g *Group) catchUp(state *storage.Store, position uint64) error {
 // receiveFromRaft runs the receipt of a snapshot that raft has sent. It takes the place of a refill, which could not end
 // without the missing entries.
 func (g *Group) receiveFromRaft(receive func() ([]byte, error)) ([]byte, error) {
-	for !g.receiving.tryLock() {
+	for !g.receiving.TryLock() {
 		if r := g.refill.Load(); r != nil {
 			r.cancel(errRaftSnapshot)
 		}
@@ -145,7 +145,7 @@ func (g *Group) receiveFromRaft(receive func() ([]byte, error)) ([]byte, error) 
 			return nil, errNotRunning
 		}
 	}
-	defer g.receiving.unlock()
+	defer g.receiving.Unlock()
 	return receive()
 }
 

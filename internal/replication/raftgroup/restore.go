@@ -35,8 +35,8 @@ func (s *SnapshotStore) Restore(machine *statemachine.Machine, self transport.No
 	}
 	state = sink.received.Meta()
 	sink.meta = snapshotMeta{index: state.Index, term: state.Term, configurationIndex: state.Index, configuration: encodeVoters([]transport.NodeID{self})}
-	s.disk.lock()
-	defer s.disk.unlock()
+	s.disk.Lock()
+	defer s.disk.Unlock()
 	return state, s.replaceState(sink)
 }
 

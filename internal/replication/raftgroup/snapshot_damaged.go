@@ -47,8 +47,8 @@ func (s *SnapshotStore) setAside() error {
 
 // DeleteDamaged deletes the files of a damaged state, to make room for its replacement. The directory stays.
 func (s *SnapshotStore) DeleteDamaged(generation uint64) error {
-	s.disk.lock()
-	defer s.disk.unlock()
+	s.disk.Lock()
+	defer s.disk.Unlock()
 	if generation != s.Generation() || s.machine.Store().Damage() == nil {
 		return nil
 	}

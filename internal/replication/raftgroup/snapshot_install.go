@@ -13,8 +13,8 @@ import (
 // returns index and term of the snapshot. raft calls it on the goroutine that applies entries, so
 // that none are applied meanwhile. catchUp is Group.catchUp.
 func (s *SnapshotStore) installStaged(catchUp func(*storage.Store, uint64) error) (index, term uint64, err error) {
-	s.disk.lock()
-	defer s.disk.unlock()
+	s.disk.Lock()
+	defer s.disk.Unlock()
 	staged := s.unstage()
 	if staged == nil {
 		return 0, 0, errors.New("there is no snapshot to install")

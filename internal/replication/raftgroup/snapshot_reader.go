@@ -3,6 +3,7 @@ package raftgroup
 import (
 	"errors"
 
+	"github.com/quorate/quorate/internal/base/chanmutex"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -10,7 +11,7 @@ import (
 type snapshotReader struct {
 	store *SnapshotStore
 	// busy guards stream, which is nil once it is closed.
-	busy   chanMutex
+	busy   chanmutex.Mutex
 	stream *storage.Snapshot
 }
 
@@ -19,8 +20,8 @@ var errReplaced = errors.New("the state was replaced by a snapshot from another 
 
 // Read implements io.Reader.
 func (r *snapshotReader) Read(p []byte) (int, error) {
-	r.busy.lock()
-	defer r.busy.unlock()
+	r.busy.Lock()
+	defer r.busy.Unlock()
 	if r.stream == nil {
 		return 0, errReplaced
 	}
@@ -36,8 +37,8 @@ func (r *snapshotReader) Close() error {
 }
 
 func (r *snapshotReader) closeStream() error {
-	r.busy.lock()
-	defer r.busy.unlock()
+	r.busy.Lock()
+	defer r.busy.Unlock()
 	if r.stream == nil {
 		return nil
 	}

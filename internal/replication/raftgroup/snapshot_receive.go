@@ -61,8 +61,8 @@ func (s *snapshotSink) receive(r io.Reader) (int64, error) {
 // only staged: Restore installs it, when no entries are being applied.
 func (s *snapshotSink) Close() error {
 	store := s.store
-	store.disk.lock()
-	defer store.disk.unlock()
+	store.disk.Lock()
+	defer store.disk.Unlock()
 	if store.stale(s) {
 		return errors.Join(errStale, s.discard())
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/base/chanmutex"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -22,7 +23,7 @@ type SnapshotStore struct {
 	machine *statemachine.Machine
 	// disk is held while the state is flushed or replaced, while metadata is written, and while a
 	// reader is opened.
-	disk chanMutex
+	disk chanmutex.Mutex
 
 	// mu guards the fields below. It is not held during I/O.
 	mu sync.Mutex
@@ -35,25 +36,9 @@ type SnapshotStore struct {
 	readers map[*snapshotReader]struct{}
 }
 
-// chanMutex is a mutex that may be held during I/O. It is a channel because testing/synctest does
-// not advance time while a goroutine waits for a sync.Mutex.
-type chanMutex chan struct{}
-
-func (m chanMutex) lock()   { m <- struct{}{} }
-func (m chanMutex) unlock() { <-m }
-
-func (m chanMutex) tryLock() bool {
-	select {
-	case m <- struct{}{}:
-		return true
-	default:
-		return false
-	}
-}
-
 // OpenSnapshots opens the state that the newest snapshot names, or a new one.
 func OpenSnapshots(o SnapshotOptions) (*SnapshotStore, error) {
-	s := &SnapshotStore{dir: snapshotDir{o}, disk: make(chanMutex, 1), readers: make(map[*snapshotReader]struct{})}
+	s := &SnapshotStore{dir: snapshotDir{o}, disk: chanmutex.New(), readers: make(map[*snapshotReader]struct{})}
 	var err error
 	if s.newest, err = s.dir.readMeta(); err != nil {
 		return nil, fmt.Errorf("read %s: %w", s.dir.path(metaFile), err)
@@ -160,8 +145,8 @@ func (s *SnapshotStore) save(m *snapshotMeta) error {
 
 // flush makes the current state durable.
 func (s *SnapshotStore) flush() error {
-	s.disk.lock()
-	defer s.disk.unlock()
+	s.disk.Lock()
+	defer s.disk.Unlock()
 	return s.machine.Flush()
 }
 
@@ -212,8 +197,8 @@ func (s *SnapshotStore) List() ([]*raft.SnapshotMeta, error) {
 // reflects already. The reader of the staged snapshot is empty, because that is a state on disk
 // already.
 func (s *SnapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	s.disk.lock()
-	defer s.disk.unlock()
+	s.disk.Lock()
+	defer s.disk.Unlock()
 	s.mu.Lock()
 	newest, staged := s.newest, s.staged
 	s.mu.Unlock()
@@ -229,8 +214,8 @@ func (s *SnapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 
 // openState returns the current state as a snapshot.
 func (s *SnapshotStore) openState() (io.ReadCloser, error) {
-	s.disk.lock()
-	defer s.disk.unlock()
+	s.disk.Lock()
+	defer s.disk.Unlock()
 	return s.newReader()
 }
 
@@ -240,7 +225,7 @@ func (s *SnapshotStore) newReader() (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	reader := &snapshotReader{store: s, busy: make(chanMutex, 1), stream: stream}
+	reader := &snapshotReader{store: s, busy: chanmutex.New(), stream: stream}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.readers[reader] = struct{}{}

@@ -12,8 +12,8 @@ import (
 // returns true. A missing file is no error: there is none before the first snapshot, and Missing notices a directory
 // that was removed. A failed write stops the node.
 func (s *SnapshotStore) VerifyNote() (rewritten bool, err error) {
-	s.disk.lock()
-	defer s.disk.unlock()
+	s.disk.Lock()
+	defer s.disk.Unlock()
 	s.mu.Lock()
 	newest := s.newest
 	s.mu.Unlock()
