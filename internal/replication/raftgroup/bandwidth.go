@@ -23,7 +23,7 @@ import (
 const (
 	// A link is saturated if three quarters of at least saturationChecks have found it busy, during which at least
 	// saturationCommits have found a new commit. A single large entry is no reason for a handover.
-	saturationChecks  = 10 * looksPerTimeout
+	saturationChecks  = 10 * checksPerTimeout
 	saturationCommits = 3
 	// busyTime is for how long after the progress of a slow frame the link counts as busy: two reports of the transport.
 	busyTime = 100 * time.Millisecond

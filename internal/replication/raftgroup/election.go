@@ -80,7 +80,7 @@ func (e *election) noteSave(began time.Time) {
 
 // diskTime returns how long this node expects to need for storing a vote; 0 if that is negligible.
 func (e *election) diskTime() time.Duration {
-	took := 2 * e.stall.lasting(e.config.tolerated())
+	took := 2 * e.stall.Sustained(e.config.tolerated())
 	if w := e.saved.Load(); w != nil && time.Since(w.ended) < termWriteTimeouts*e.config.ElectionTimeout {
 		took = max(took, w.ended.Sub(w.began))
 	}

@@ -68,7 +68,7 @@ func (f fsm) merge(entries []statemachine.Entry) ([]statemachine.Outcome, error)
 		f.group.fail(err)
 		return nil, err
 	}
-	defer f.group.Stall.merging.begin().end()
+	defer f.group.Stall.Merging.Begin().End()
 	machine := f.group.config.Machine
 	if err := machine.Store().Unusable(); err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func (f fsm) merge(entries []statemachine.Entry) ([]statemachine.Outcome, error)
 
 // waitDurable waits for the disk of a leader whose followers have stored an entry already.
 func (f fsm) waitDurable(index uint64) error {
-	defer f.group.Stall.io.begin().end()
+	defer f.group.Stall.IO.Begin().End()
 	return f.group.config.WAL.WaitDurable(index)
 }
 

@@ -18,7 +18,7 @@
 // prevents that from outside. Comments on such code name the file and the function of
 // hashicorp/raft, as in (raft.go: persistVote).
 //
-// A group runs raft's own goroutines; supervise, noOpLoop, snapshotLoop, succession, keepContact,
+// A group runs raft's own goroutines; supervise, noOpLoop, snapshotLoop, failover, keepContact,
 // leaderMonitor and placement; one goroutine for each RPC that was not answered yet, one for each pipeline to a
 // follower, and one while raft receives a commit index early (AdvanceCommit).
 package raftgroup
@@ -69,8 +69,8 @@ type Config struct {
 	Priority int
 	// Stall watches the file system of WAL and Snapshots. May be nil: then a read that hangs is not noticed.
 	Stall *Stall
-	// Room limits what this node stores as a follower. May be nil.
-	Room *Room
+	// SpaceGate limits what this node stores as a follower. May be nil.
+	SpaceGate *SpaceGate
 	// SnapshotEntries is the number of entries after which a snapshot is taken, TrailingEntries how
 	// many of them stay in the log.
 	SnapshotEntries, TrailingEntries uint64
@@ -99,7 +99,7 @@ type Config struct {
 }
 
 // tolerated returns the longest delay that does not count as slow: a quarter of the election timeout.
-func (c *Config) tolerated() time.Duration { return c.ElectionTimeout / looksPerTimeout }
+func (c *Config) tolerated() time.Duration { return c.ElectionTimeout / checksPerTimeout }
 
 // Group is this node's part in one raft group.
 type Group struct {
@@ -178,8 +178,8 @@ func Start(config Config) (*Group, error) {
 	g.merging, g.receiving = chanmutex.New(), chanmutex.New()
 	config.RPC.stable.Store(g.stable)
 	config.RPC.group.Store(g)
-	s := &succession{group: g, woken: make(chan struct{}, 1)}
-	config.RPC.succession.Store(s)
+	s := &failover{group: g, woken: make(chan struct{}, 1)}
+	config.RPC.failover.Store(s)
 	err := bootstrap(&g.config, g.stable)
 	if err == nil {
 		err = g.guard.recover()

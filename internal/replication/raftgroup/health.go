@@ -69,7 +69,7 @@ func (g *Group) leaderHealth() error {
 	if g.placement.yielding.Load() {
 		return errYielding
 	}
-	if g.monitor.waitingChecks.Load() >= stallTimeouts*looksPerTimeout {
+	if g.monitor.waitingChecks.Load() >= stallTimeouts*checksPerTimeout {
 		return errNotCommitting
 	}
 	return g.Stall.Err()

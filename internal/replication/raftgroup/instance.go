@@ -14,7 +14,7 @@ import (
 type instance struct {
 	raft      *raft.Raft
 	transport *raftTransport
-	room      *roomTransport // wraps transport
+	space     *spaceTransport // wraps transport
 	observer  *raft.Observer
 	stopped   chan struct{} // closed when raft has shut down
 }
@@ -27,7 +27,7 @@ func (g *Group) startRaft() error {
 	}
 	g.Configurations.setCommitted(g.config.Snapshots.configuration())
 	t := newTransport(&g.config, g.stable, g.guard, g.Stall, &g.Configurations)
-	room := &roomTransport{raftTransport: t}
+	room := &spaceTransport{raftTransport: t}
 	r, err := g.newRaft(room)
 	if err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), t.Close())
@@ -38,7 +38,7 @@ func (g *Group) startRaft() error {
 	g.running.Store(true)
 	state := raftState(r)
 	t.raft.Store(&state)
-	i := &instance{raft: r, transport: t, room: room, observer: newObserver(g.observed, t.election), stopped: make(chan struct{})}
+	i := &instance{raft: r, transport: t, space: room, observer: newObserver(g.observed, t.election), stopped: make(chan struct{})}
 	r.RegisterObserver(i.observer)
 	g.current.Store(i)
 	g.config.RPC.raft.Store(t)
@@ -50,7 +50,7 @@ func (g *Group) startRaft() error {
 }
 
 // newRaft creates a raft instance. raft panics if it cannot read its log (api.go: NewRaft).
-func (g *Group) newRaft(t *roomTransport) (r *raft.Raft, err error) {
+func (g *Group) newRaft(t *spaceTransport) (r *raft.Raft, err error) {
 	defer func() {
 		switch p := recover().(type) {
 		case nil:
@@ -64,7 +64,7 @@ func (g *Group) newRaft(t *roomTransport) (r *raft.Raft, err error) {
 		log: g.config.WAL, running: &g.running, snapshot: g.config.Snapshots.last,
 		checkTruncate: g.guard.checkTruncate, limitTruncate: func(to uint64, logBytes int64) uint64 { return t.holds.limit(limitToOld(&g.config, to), logBytes) },
 		async: func() bool { return g.IsLeader() && len(g.OtherVoters()) > 0 }, appended: g.config.Appended,
-		appending: &g.Stall.appending, hidden: &t.hidden, isApplied: g.isAppliedByRaft, fail: g.fail,
+		appending: &g.Stall.Appending, hidden: &t.hidden, isApplied: g.isAppliedByRaft, fail: g.fail,
 	}
 	return raft.NewRaft(raftConfig(&g.config), fsm{g}, logs, g.stable, g.config.Snapshots, t)
 }

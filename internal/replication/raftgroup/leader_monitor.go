@@ -54,7 +54,7 @@ func (m *leaderMonitor) run() {
 			// A goroutine that yields waits for a processor as long as one that returns from a system call.
 			runtime.Gosched()
 			explained := schedulings * time.Since(due)
-			g.Stall.look(g.config.tolerated(), explained, g.config.WAL.LastIndex(), g.config.Log)
+			g.Stall.Check(g.config.tolerated(), explained, g.config.WAL.LastIndex(), g.config.Log)
 			m.check(explained)
 		case <-g.ctx.Done():
 			return
@@ -77,7 +77,7 @@ func (m *leaderMonitor) check(explained time.Duration) {
 		m.pending, m.slowLinkChecks = false, 0
 	}
 	m.saturation.check(g, i)
-	worst := degradation{ReasonSlowDisk, g.Stall.lasting(g.config.tolerated())}
+	worst := degradation{ReasonSlowDisk, g.Stall.Sustained(g.config.tolerated())}
 	if delay := m.linkDelay(i, explained); delay > worst.delay {
 		worst = degradation{ReasonSlowLinks, delay}
 	}
@@ -109,7 +109,7 @@ func (m *leaderMonitor) linkDelay(i *instance, explained time.Duration) time.Dur
 		return 0
 	}
 	m.slowLinkChecks++
-	if m.slowLinkChecks < looksPerTimeout {
+	if m.slowLinkChecks < checksPerTimeout {
 		return 0
 	}
 	return delay

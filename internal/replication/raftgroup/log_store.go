@@ -35,7 +35,7 @@ type logStore struct {
 	appended func(first, last uint64)
 	// appending is told when StoreLogs runs; may be nil.
 	appending *waits
-	// hidden is roomTransport.hidden; may be nil.
+	// hidden is spaceTransport.hidden; may be nil.
 	hidden *atomic.Uint64
 	// isApplied reports whether raft has passed an entry to the state machine, and fail stops the
 	// group. Only a damaged entry needs them.
@@ -118,7 +118,7 @@ func (l *logStore) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.
 // StoreLogs implements raft.LogStore.
 func (l *logStore) StoreLogs(logs []*raft.Log) error {
 	if l.appending != nil {
-		defer l.appending.begin().end()
+		defer l.appending.Begin().End()
 	}
 	if l.appended != nil {
 		l.appended(logs[0].Index, logs[len(logs)-1].Index)

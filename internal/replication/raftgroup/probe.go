@@ -136,13 +136,13 @@ func (g *Group) probeDisk(ctx context.Context) (time.Duration, error) {
 	}
 	defer g.probing.Unlock()
 	if g.probed.Before(asked) {
-		wait := g.Stall.io.begin()
+		wait := g.Stall.IO.Begin()
 		err := g.config.WAL.Probe()
-		wait.end()
+		wait.End()
 		if err != nil {
 			return 0, err
 		}
 		g.probed = time.Now()
 	}
-	return g.Stall.worst(), nil
+	return g.Stall.Worst(), nil
 }

@@ -59,7 +59,7 @@ func (g *Group) Refill(ctx context.Context, source transport.Member) error {
 	})
 	snapshots := g.config.Snapshots
 	sink := &snapshotSink{store: snapshots, generation: snapshots.Generation()}
-	_, err := sink.ReadFrom(&boundedBody{from: body, disk: snapshots.dir.FS, dir: snapshots.dir.Dir, keep: g.config.Room.kept()})
+	_, err := sink.ReadFrom(&boundedBody{from: body, disk: snapshots.dir.FS, dir: snapshots.dir.Dir, keep: g.config.SpaceGate.kept()})
 	body.CloseWithError(err)
 	if err == nil {
 		err = g.installRefill(ctx, sink, position)

@@ -16,8 +16,8 @@ import (
 // The size of a snapshot is only an estimate, and a leader of release v0.2.0 does not tell it.
 const snapshotRetry = 15 * time.Minute
 
-// errNoRoom refuses an append or a snapshot. Its text is part of the protocol.
-var errNoRoom = errors.New("the disk of this node has no room")
+// errNoSpace refuses an append or a snapshot. Its text is part of the protocol.
+var errNoSpace = errors.New("the disk of this node has no room")
 
 // Allowance is what the disk of this node can take, as of one measurement.
 type Allowance struct {
@@ -34,8 +34,8 @@ type Allowance struct {
 	Shrinks bool
 }
 
-// Room admits what the leader sends to this node. It admits everything until Set is called, and if it is nil.
-type Room struct {
+// SpaceGate admits what the leader sends to this node. It admits everything until Set is called, and if it is nil.
+type SpaceGate struct {
 	// Changed is called when Set should be called soon. It must not block.
 	Changed func()
 
@@ -58,7 +58,7 @@ type Room struct {
 }
 
 // Set replaces the allowance, and reports whether the node lacks room for what it needs next.
-func (r *Room) Set(a Allowance) (full bool) {
+func (r *SpaceGate) Set(a Allowance) (full bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.limited, r.left = true, a
@@ -79,16 +79,16 @@ func (r *Room) Set(a Allowance) (full bool) {
 
 // The caller of these three methods holds mu.
 
-func (r *Room) full() bool { return r.left.Aside || r.refusedBytes > 0 || r.refusedSnapshot }
+func (r *SpaceGate) full() bool { return r.left.Aside || r.refusedBytes > 0 || r.refusedSnapshot }
 
-func (r *Room) fitsEntries(bytes int64) bool { return r.left.Share > 0 && r.left.Disk >= bytes }
+func (r *SpaceGate) fitsEntries(bytes int64) bool { return r.left.Share > 0 && r.left.Disk >= bytes }
 
-func (r *Room) fitsSnapshot() bool {
+func (r *SpaceGate) fitsSnapshot() bool {
 	return r.left.Spare > 0 && !r.received && (r.left.Spare > r.retrySpare || !time.Now().Before(r.retryAt))
 }
 
 // admitAppend returns an error if an encoded append must not be stored in a log that ends at lastIndex.
-func (r *Room) admitAppend(body []byte, lastIndex uint64) error {
+func (r *SpaceGate) admitAppend(body []byte, lastIndex uint64) error {
 	if r == nil {
 		return nil
 	}
@@ -102,13 +102,13 @@ func (r *Room) admitAppend(body []byte, lastIndex uint64) error {
 	}
 	switch {
 	case r.left.Aside:
-		return errNoRoom
+		return errNoSpace
 	case !r.limited || count == 0:
 		return nil
 	case previous < commit && !r.fitsEntries(bytes):
 		r.refusedBytes = bytes
 		r.Changed()
-		return errNoRoom
+		return errNoSpace
 	}
 	r.left.Share -= bytes
 	r.left.Disk -= bytes
@@ -117,7 +117,7 @@ func (r *Room) admitAppend(body []byte, lastIndex uint64) error {
 
 // receiveSnapshot runs install, unless the snapshot is not expected to fit. The reader that install gets fails before
 // the disk with the directory is full.
-func (r *Room) receiveSnapshot(dir *snapshotDir, body io.Reader, install func(io.Reader) ([]byte, error)) ([]byte, error) {
+func (r *SpaceGate) receiveSnapshot(dir *snapshotDir, body io.Reader, install func(io.Reader) ([]byte, error)) ([]byte, error) {
 	if r == nil {
 		return install(body)
 	}
@@ -126,7 +126,7 @@ func (r *Room) receiveSnapshot(dir *snapshotDir, body io.Reader, install func(io
 		return nil, err
 	}
 	answer, err := install(&boundedBody{from: body, disk: dir.FS, dir: dir.Dir, keep: keep})
-	full := errors.Is(err, errNoRoom)
+	full := errors.Is(err, errNoSpace)
 	if err != nil && !full {
 		return nil, err
 	}
@@ -135,29 +135,29 @@ func (r *Room) receiveSnapshot(dir *snapshotDir, body io.Reader, install func(io
 	r.received, r.refusedSnapshot, r.refusedBytes = r.limited, full, 0
 	r.Changed()
 	if full {
-		return nil, errNoRoom // the leader compares the text
+		return nil, errNoSpace // the leader compares the text
 	}
 	return answer, nil
 }
 
 // admitSnapshot returns Allowance.Keep, or an error.
-func (r *Room) admitSnapshot() (keep int64, err error) {
+func (r *SpaceGate) admitSnapshot() (keep int64, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
 	case !r.limited:
 	case r.left.Aside && !r.left.Shrinks:
-		return 0, errNoRoom
+		return 0, errNoSpace
 	case !r.fitsSnapshot():
 		r.refusedSnapshot = true
 		r.Changed()
-		return 0, errNoRoom
+		return 0, errNoSpace
 	}
 	return r.left.Keep, nil
 }
 
 // kept returns Allowance.Keep.
-func (r *Room) kept() int64 {
+func (r *SpaceGate) kept() int64 {
 	if r == nil {
 		return 0
 	}
@@ -166,8 +166,8 @@ func (r *Room) kept() int64 {
 	return r.left.Keep
 }
 
-// wish returns whether the node lacks room, and whether it then asks for a snapshot.
-func (r *Room) wish() (full, snapshot bool) {
+// demand returns whether the node lacks room, and whether it then asks for a snapshot.
+func (r *SpaceGate) demand() (full, snapshot bool) {
 	if r == nil {
 		return false, false
 	}
@@ -180,11 +180,11 @@ func (r *Room) wish() (full, snapshot bool) {
 //
 //	answer  u8 1 | flags u8 (1 full, 2 asks for a snapshot)
 func (t *raftTransport) handleRoom(in *incoming) error {
-	in.reply(encode(1).flags(t.config.Room.wish()).body, nil)
+	in.reply(encode(1).flags(t.config.SpaceGate.demand()).body, nil)
 	return nil
 }
 
-// boundedBody is a snapshot that ends with errNoRoom once less than keep bytes of a disk are free.
+// boundedBody is a snapshot that ends with errNoSpace once less than keep bytes of a disk are free.
 type boundedBody struct {
 	from io.Reader
 	disk vfs.FS
@@ -201,7 +201,7 @@ func (b *boundedBody) Read(p []byte) (int, error) {
 		b.full = err == nil && int64(usage.AvailBytes) < b.keep
 	}
 	if b.full {
-		return 0, errNoRoom
+		return 0, errNoSpace
 	}
 	return b.from.Read(p)
 }

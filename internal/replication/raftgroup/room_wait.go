@@ -13,8 +13,8 @@ import (
 // roomPollsPerTimeout is how often a leader asks a member without room within an election timeout.
 const roomPollsPerTimeout = 4
 
-// roomTransport is a raftTransport that sends nothing to a member while it has no room.
-type roomTransport struct {
+// spaceTransport is a raftTransport that sends nothing to a member while it has no room.
+type spaceTransport struct {
 	*raftTransport
 	// snapshotGoal is an index that such a member wants a snapshot of, and hidden an entry that raft is to miss once.
 	// Each is 0 if there is none.
@@ -22,7 +22,7 @@ type roomTransport struct {
 }
 
 // InstallSnapshot implements raft.Transport.
-func (t *roomTransport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+func (t *spaceTransport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	err := t.raftTransport.InstallSnapshot(id, addr, req, resp, data)
 	if isNoRoom(err) {
 		t.awaitRoom(id, req.Term, 0)
@@ -33,13 +33,13 @@ func (t *roomTransport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddres
 // isNoRoom reports whether a member has refused a call for lack of room.
 func isNoRoom(err error) bool {
 	remote, ok := errors.AsType[*transport.RemoteError](err)
-	return ok && remote.Text == errNoRoom.Error()
+	return ok && remote.Text == errNoSpace.Error()
 }
 
 // awaitRoom waits while a member has no room, and this node has to replicate to it in a term. Like a member that is
 // silent, it is one failure for raft (see awaitContact). It returns true if the member asks for a snapshot, and
 // this node has one that ends after an index.
-func (t *roomTransport) awaitRoom(id raft.ServerID, term, index uint64) (snapshot bool) {
+func (t *spaceTransport) awaitRoom(id raft.ServerID, term, index uint64) (snapshot bool) {
 	t.holds.release(id)
 	goal := uint64(0)
 	for t.pause(id, term, t.config.ElectionTimeout/roomPollsPerTimeout) {
@@ -76,7 +76,7 @@ func (t *roomTransport) awaitRoom(id raft.ServerID, term, index uint64) (snapsho
 // if an entry is missing (replication.go: replicateTo). So the next entry of the member is hidden from raft once, as
 // if it had been truncated. A snapshot covers it, so it was applied. At worst another member that needs the same
 // entry gets a snapshot.
-func (t *roomTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *spaceTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	err := t.raftTransport.AppendEntries(id, addr, req, resp)
 	if isNoRoom(err) && t.awaitRoom(id, req.Term, req.PrevLogEntry) {
 		t.hidden.Store(req.PrevLogEntry + 1)

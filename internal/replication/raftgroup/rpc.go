@@ -22,9 +22,9 @@ type RPC struct {
 	raft atomic.Pointer[raftTransport]
 	// stable has the current term, for MethodConfirm; nil until the group starts.
 	stable atomic.Pointer[stableStore]
-	// group and succession are nil until the group starts.
-	group      atomic.Pointer[Group]
-	succession atomic.Pointer[succession]
+	// group and failover are nil until the group starts.
+	group    atomic.Pointer[Group]
+	failover atomic.Pointer[failover]
 }
 
 // NewRPC registers the methods of raft on a transport that has not started.
@@ -51,10 +51,10 @@ func NewRPC(t *transport.Transport) *RPC {
 }
 
 func (r *RPC) handleAppend(t *raftTransport, in *incoming) error {
-	if s := r.succession.Load(); s != nil {
+	if s := r.failover.Load(); s != nil {
 		s.noteAppend(in.ctx)
 	}
-	if err := t.config.Room.admitAppend(in.body, t.lastIndex()); err != nil {
+	if err := t.config.SpaceGate.admitAppend(in.body, t.lastIndex()); err != nil {
 		return err
 	}
 	return t.handleAppend(in)
@@ -97,7 +97,7 @@ func (r *RPC) handleSnapshot(ctx context.Context, from transport.Member, header 
 	if t == nil {
 		return nil, errNotRunning
 	}
-	answer, err := t.config.Room.receiveSnapshot(&t.config.Snapshots.dir, body, func(body io.Reader) ([]byte, error) {
+	answer, err := t.config.SpaceGate.receiveSnapshot(&t.config.Snapshots.dir, body, func(body io.Reader) ([]byte, error) {
 		return r.group.Load().receiveFromRaft(func() ([]byte, error) { return t.handleSnapshot(ctx, headerOf(from), header, body) })
 	})
 	t.noteRefusal(headerOf(from), err)

@@ -39,7 +39,7 @@ func (g *Group) snapshotLoop() {
 		if g.config.WAL.Damage() != nil {
 			g.repairLog(i)
 		}
-		asked := i.room.snapshotGoal.Swap(0) > g.config.Snapshots.SnapshotIndex()
+		asked := i.space.snapshotGoal.Swap(0) > g.config.Snapshots.SnapshotIndex()
 		logBytes := g.config.LogBytes
 		if g.config.LogBytesThatFit != nil {
 			logBytes = min(logBytes, g.config.LogBytesThatFit())

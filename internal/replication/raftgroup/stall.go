@@ -13,39 +13,39 @@ import (
 // raft sends heartbeats from goroutines that never touch the disk (replication.go: heartbeat). So a
 // leader whose disk hangs without an error would lead forever and commit nothing, and such a follower
 // would count as one that is there. While its disk hangs, a node therefore sends and answers no RPC of
-// raft, and the others go on as if it were cut off. Usually a leader has handed over before: see placement.
+// raft, and the others continue as if it were cut off. Usually a leader has handed over before: see raftgroup/placement.go.
 //
 // The node does not stop, as it does after an error: nothing is lost, and disks that several nodes
 // share hang together.
 
 const (
-	// looksPerTimeout is how often a group looks at its own progress in an election timeout. Looks are
+	// checksPerTimeout is how often a group checks its own progress in an election timeout. Checks are
 	// counted, and not time, so that a process that was paused does not blame its disk.
-	looksPerTimeout = 4
+	checksPerTimeout = 4
 	// stallTimeouts is after how many election timeouts a wait counts as hanging. By default the calls
 	// behind it have reached their deadline then.
 	stallTimeouts = 5
-	// recentLooks is for how many looks a slow operation is remembered: four election timeouts.
-	recentLooks = 4 * looksPerTimeout
+	// recentChecks is for how many checks a slow operation is remembered: four election timeouts.
+	recentChecks = 4 * checksPerTimeout
 )
 
 var errStalled = quorate.Errorf(quorate.CodeUnavailable, "the node's disk is not responding")
 
 // Stall knows how long the node waits for its disk, and whether the disk hangs. The zero value says that it does not.
 type Stall struct {
-	// appending is the appends to the log, and io its other syncs and all reads. merging is the changes of the state, which
+	// Appending is the appends to the log, and IO its other syncs and all reads. Merging is the changes of the state, which
 	// are also slow on a healthy disk while compactions lag.
-	appending, io, merging waits
+	Appending, IO, Merging waits
 	stalled                atomic.Bool
-	// lastEntry is the end of the log at the last look. Only look uses it.
+	// lastEntry is the end of the log at the last check. Only Check uses it.
 	lastEntry uint64
 
 	// mu guards the fields below.
 	mu sync.Mutex
-	// delays has the longest wait of io that each of the recent looks saw, and next is the oldest of them.
-	delays [recentLooks]time.Duration
+	// delays has the longest wait of IO that each of the recent checks saw, and next is the oldest of them.
+	delays [recentChecks]time.Duration
 	next   int
-	// merge is how long the merge in progress had lasted at the last look.
+	// merge is how long the merge in progress had lasted at the last check.
 	merge time.Duration
 }
 
@@ -57,23 +57,23 @@ func (s *Stall) Err() error {
 	return nil
 }
 
-// look brings the Stall up to date. It is called at each interval, by one goroutine. The part of a wait that
+// Check brings the Stall up to date. It is called at each interval, by one goroutine. The part of a wait that
 // a lack of processor time explains is not held against the disk.
-func (s *Stall) look(interval, explained time.Duration, lastEntry uint64, log *slog.Logger) {
+func (s *Stall) Check(interval, explained time.Duration, lastEntry uint64, log *slog.Logger) {
 	if lastEntry != s.lastEntry { // an append that fills several segments advances with each
-		s.lastEntry, s.appending.looks = lastEntry, 0
+		s.lastEntry, s.Appending.checks = lastEntry, 0
 	}
-	io := time.Duration(max(s.appending.look(), s.io.look())) * interval
-	merge := time.Duration(s.merging.look()) * interval
-	ended := time.Duration(max(s.appending.longest.Swap(0), s.io.longest.Swap(0)))
+	io := time.Duration(max(s.Appending.check(), s.IO.check())) * interval
+	merge := time.Duration(s.Merging.check()) * interval
+	ended := time.Duration(max(s.Appending.longest.Swap(0), s.IO.longest.Swap(0)))
 
 	s.mu.Lock()
 	s.delays[s.next] = max(io, ended) - explained
-	s.next = (s.next + 1) % recentLooks
+	s.next = (s.next + 1) % recentChecks
 	s.merge = merge
 	s.mu.Unlock()
 
-	limit := stallTimeouts * looksPerTimeout * interval
+	limit := stallTimeouts * checksPerTimeout * interval
 	stalled := max(io, merge) >= limit
 	was := s.stalled.Swap(stalled)
 	switch {
@@ -84,9 +84,9 @@ func (s *Stall) look(interval, explained time.Duration, lastEntry uint64, log *s
 	}
 }
 
-// lasting returns the longest recent wait for the disk if at least an election timeout's worth of the recent looks
+// Sustained returns the longest recent wait for the disk if at least an election timeout's worth of the recent checks
 // saw one of least or more. Otherwise it returns 0.
-func (s *Stall) lasting(least time.Duration) time.Duration {
+func (s *Stall) Sustained(least time.Duration) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	slow := 0
@@ -95,17 +95,17 @@ func (s *Stall) lasting(least time.Duration) time.Duration {
 			slow++
 		}
 	}
-	if slow < looksPerTimeout {
+	if slow < checksPerTimeout {
 		return 0
 	}
 	return slices.Max(s.delays[:])
 }
 
-// worst returns the longest recent wait for the disk, however rare.
-func (s *Stall) worst() time.Duration {
+// Worst returns the longest recent wait for the disk, however rare.
+func (s *Stall) Worst() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return max(slices.Max(s.delays[:]), s.merge, time.Duration(max(s.appending.longest.Load(), s.io.longest.Load())))
+	return max(slices.Max(s.delays[:]), s.merge, time.Duration(max(s.Appending.longest.Load(), s.IO.longest.Load())))
 }
 
 // waits follows operations that may run concurrently, without a lock or an allocation. Each is counted in one of two
@@ -116,8 +116,8 @@ type waits struct {
 	running [2]atomic.Int32
 	// longest is the duration of the longest operation that has ended since it was reset.
 	longest atomic.Int64
-	// looks is how many looks in a row have found an operation in the old half. Only look uses it.
-	looks int
+	// checks is how many checks in a row have found an operation in the old half. Only check uses it.
+	checks int
 }
 
 // wait is an operation in progress.
@@ -127,13 +127,15 @@ type wait struct {
 	began time.Time
 }
 
-func (w *waits) begin() wait {
+// Begin records the start of an operation.
+func (w *waits) Begin() wait {
 	half := w.current.Load()
 	w.running[half].Add(1)
 	return wait{w, half, time.Now()}
 }
 
-func (w wait) end() {
+// End records the end of the operation.
+func (w wait) End() {
 	took := int64(time.Since(w.began))
 	for longest := w.of.longest.Load(); took > longest && !w.of.longest.CompareAndSwap(longest, took); {
 		longest = w.of.longest.Load()
@@ -141,14 +143,14 @@ func (w wait) end() {
 	w.of.running[w.half].Add(-1)
 }
 
-// look returns for how many intervals between looks an operation has been running at least.
-func (w *waits) look() int {
+// check returns for how many intervals between checks an operation has been running at least.
+func (w *waits) check() int {
 	old := 1 - w.current.Load()
 	if w.running[old].Load() > 0 {
-		w.looks++
+		w.checks++
 	} else {
-		w.looks = 0
+		w.checks = 0
 		w.current.Store(old)
 	}
-	return w.looks
+	return w.checks
 }

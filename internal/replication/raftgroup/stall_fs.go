@@ -8,7 +8,7 @@ import (
 // the read of an entry, reaches neither an append nor a merge.
 //
 // Writes are left out: the group watches those that calls wait for, and a flush or a compaction may take long.
-func (s *Stall) Watch(fs vfs.FS) vfs.FS { return watchedFS{fs, &s.io} }
+func (s *Stall) Watch(fs vfs.FS) vfs.FS { return watchedFS{fs, &s.IO} }
 
 type watchedFS struct {
 	vfs.FS
@@ -20,7 +20,7 @@ func (f watchedFS) Unwrap() vfs.FS { return f.FS }
 
 // Open implements vfs.FS.
 func (f watchedFS) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
-	defer f.waits.begin().end()
+	defer f.waits.Begin().End()
 	return f.watch(f.FS.Open(name, options...))
 }
 
@@ -36,7 +36,7 @@ func (f watchedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File
 
 // Stat implements vfs.FS.
 func (f watchedFS) Stat(name string) (vfs.FileInfo, error) {
-	defer f.waits.begin().end()
+	defer f.waits.Begin().End()
 	return f.FS.Stat(name)
 }
 
@@ -54,24 +54,24 @@ type watchedFile struct {
 
 // Read implements vfs.File.
 func (f watchedFile) Read(into []byte) (int, error) {
-	defer f.waits.begin().end()
+	defer f.waits.Begin().End()
 	return f.File.Read(into)
 }
 
 // ReadAt implements vfs.File.
 func (f watchedFile) ReadAt(into []byte, offset int64) (int, error) {
-	defer f.waits.begin().end()
+	defer f.waits.Begin().End()
 	return f.File.ReadAt(into, offset)
 }
 
 // Prefetch implements vfs.File.
 func (f watchedFile) Prefetch(offset, length int64) error {
-	defer f.waits.begin().end()
+	defer f.waits.Begin().End()
 	return f.File.Prefetch(offset, length)
 }
 
 // Stat implements vfs.File.
 func (f watchedFile) Stat() (vfs.FileInfo, error) {
-	defer f.waits.begin().end()
+	defer f.waits.Begin().End()
 	return f.File.Stat()
 }

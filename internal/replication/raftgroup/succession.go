@@ -15,7 +15,7 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
-// succession replaces a leader whose process has ended, without waiting for an election timeout.
+// failover replaces a leader whose process has ended, without waiting for an election timeout.
 //
 //	the connection of its appends ends
 //	its address refuses connections        a leader that is silent or unreachable may be alive
@@ -25,7 +25,7 @@ import (
 // Safety does not depend on it: votes alone decide who leads. But raft campaigns here without a
 // pre-vote, and gets votes from members that still know a leader (raft.go: timeoutNow, requestVote).
 // The agreement takes the place of the pre-vote, so that a broken connection never deposes a leader.
-type succession struct {
+type failover struct {
 	group *Group
 	// appends is the context of the connection on which the last append came; nil before. A leader
 	// sends appends even if there are no entries (replication.go: replicate).
@@ -35,7 +35,7 @@ type succession struct {
 }
 
 // noteAppend is called with the context of the connection of each append.
-func (s *succession) noteAppend(connection context.Context) {
+func (s *failover) noteAppend(connection context.Context) {
 	if last := s.appends.Load(); last != nil && *last == connection {
 		return
 	}
@@ -44,7 +44,7 @@ func (s *succession) noteAppend(connection context.Context) {
 }
 
 // wake makes this node look whether the leader has to be replaced.
-func (s *succession) wake() {
+func (s *failover) wake() {
 	select {
 	case s.woken <- struct{}{}:
 	default: // it is about to look
@@ -57,7 +57,7 @@ func isVoter(servers []raft.Server, id transport.NodeID) bool {
 }
 
 // run replaces leaders until the group closes.
-func (s *succession) run() {
+func (s *failover) run() {
 	for {
 		select {
 		case <-s.woken:
@@ -70,7 +70,7 @@ func (s *succession) run() {
 
 // replaceLeader makes raft campaign if the process of the leader has ended and this node is the one
 // to succeed it.
-func (s *succession) replaceLeader() {
+func (s *failover) replaceLeader() {
 	g := s.group
 	i, leader := g.current.Load(), g.Leader()
 	if i == nil || leader.ID == "" || leader.ID == g.config.Self || !isVoter(g.servers(), g.config.Self) {
@@ -98,7 +98,7 @@ func (s *succession) replaceLeader() {
 
 // isGone reports whether the process of the leader has ended, as far as this node can see: the
 // connection of its appends, if there was one, has ended, and its address refuses new ones.
-func (s *succession) isGone(ctx context.Context, leader transport.Member) bool {
+func (s *failover) isGone(ctx context.Context, leader transport.Member) bool {
 	if appends := s.appends.Load(); appends != nil {
 		select {
 		case <-(*appends).Done():
@@ -131,7 +131,7 @@ func IsRefused(err error) bool {
 
 // isAgreed reports whether this node is the one to succeed the leader of a term: all other voters
 // that answer in time agree, and they are a majority with this node.
-func (s *succession) isAgreed(ctx context.Context, i *instance, term uint64, leader transport.Member) bool {
+func (s *failover) isAgreed(ctx context.Context, i *instance, term uint64, leader transport.Member) bool {
 	g := s.group
 	ctx, cancel := context.WithTimeout(ctx, g.config.ElectionTimeout/4)
 	defer cancel()
@@ -173,7 +173,7 @@ func (s *succession) isAgreed(ctx context.Context, i *instance, term uint64, lea
 
 // agrees reports whether this node wants another one to succeed the leader. Of two with equal logs,
 // the one with the higher id does, so that they do not split the votes.
-func (s *succession) agrees(ctx context.Context, i *instance, candidate transport.NodeID, req *raft.RequestVoteRequest) bool {
+func (s *failover) agrees(ctx context.Context, i *instance, candidate transport.NodeID, req *raft.RequestVoteRequest) bool {
 	g := s.group
 	ctx, cancel := context.WithTimeout(ctx, g.config.ElectionTimeout/4)
 	defer cancel()
@@ -197,7 +197,7 @@ func (r *RPC) handleSucceed(ctx context.Context, from transport.Member, body []b
 		reply(nil, err)
 		return
 	}
-	s := r.succession.Load()
+	s := r.failover.Load()
 	if s == nil {
 		reply(nil, errNotRunning)
 		return

@@ -251,7 +251,7 @@ func (r *Replica) Start(members Members) error {
 			return err
 		},
 		Appended:        r.clock.Appended,
-		ElectionTimeout: r.config.ElectionTimeout, Priority: r.config.LeaderPriority, Stall: &r.stall, Room: &space.room,
+		ElectionTimeout: r.config.ElectionTimeout, Priority: r.config.LeaderPriority, Stall: &r.stall, SpaceGate: &space.room,
 		SnapshotEntries: r.config.SnapshotEntries, TrailingEntries: r.config.TrailingEntries, LogBytes: r.config.Platform.LogBytes,
 		LogRetention: r.config.LogRetention, RetainedBytesMax: r.retainedBytesMax, HeldBytesMax: r.heldBytesMax,
 		LogBytesThatFit: func() int64 { return r.logBytesThatFit(space) },

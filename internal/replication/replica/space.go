@@ -51,7 +51,7 @@ type space struct {
 	machine *statemachine.Machine
 	// group is set before run.
 	group *raftgroup.Group
-	room  raftgroup.Room
+	room  raftgroup.SpaceGate
 	self  transport.Member
 	log   *slog.Logger
 	// segmentBytes is the size of the next file of the log, and deleteOldData is Config.DeleteOldData.
