@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/storage/stall"
 )
 
 // A leader whose link is saturated is worth replacing only if the link is the exception. So the leader measures what it
@@ -23,7 +24,7 @@ import (
 const (
 	// A link is saturated if three quarters of at least saturationChecks have found it busy, during which at least
 	// saturationCommits have found a new commit. A single large entry is no reason for a handover.
-	saturationChecks  = 10 * checksPerTimeout
+	saturationChecks  = 10 * stall.ChecksPerTimeout
 	saturationCommits = 3
 	// busyTime is for how long after the progress of a slow frame the link counts as busy: two reports of the transport.
 	busyTime = 100 * time.Millisecond

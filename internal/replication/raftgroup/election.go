@@ -12,6 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/base/invariant"
 	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/storage/stall"
 )
 
 // raft gives an election one to two election timeouts, and then starts another one in which every disk must sync again
@@ -24,14 +25,14 @@ import (
 
 // voteTimeouts bounds the wait for a live voter, in election timeouts: the two syncs of a vote and the sync of an
 // earlier append, none of which hangs.
-const voteTimeouts = 3 * stallTimeouts
+const voteTimeouts = 3 * stall.HangTimeouts
 
 var errVoting = errors.New("an election is in progress")
 
 // election adapts the elections of one raft instance to slow disks.
 type election struct {
 	config *Config
-	stall  *Stall
+	stall  *stall.Watchdog
 	// raft is nil until the instance runs.
 	raft atomic.Pointer[raft.Raft]
 	// request is the newest request for a vote that raft has begun to handle; may be nil.
@@ -87,7 +88,7 @@ func (e *election) diskTime() time.Duration {
 	if took < e.config.tolerated() {
 		return 0
 	}
-	return min(took, 2*stallTimeouts*e.config.ElectionTimeout)
+	return min(took, 2*stall.HangTimeouts*e.config.ElectionTimeout)
 }
 
 // fitTimer makes the timer of a candidate allow for its own disk.

@@ -36,6 +36,7 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/stats"
+	"github.com/quorate/quorate/internal/storage/stall"
 	"github.com/quorate/quorate/internal/storage/wal"
 )
 
@@ -68,7 +69,7 @@ type Config struct {
 	// Priority makes leadership move to this node from one with a lower priority.
 	Priority int
 	// Stall watches the file system of WAL and Snapshots. May be nil: then a read that hangs is not noticed.
-	Stall *Stall
+	Stall *stall.Watchdog
 	// SpaceGate limits what this node stores as a follower. May be nil.
 	SpaceGate *SpaceGate
 	// SnapshotEntries is the number of entries after which a snapshot is taken, TrailingEntries how
@@ -99,7 +100,7 @@ type Config struct {
 }
 
 // tolerated returns the longest delay that does not count as slow: a quarter of the election timeout.
-func (c *Config) tolerated() time.Duration { return c.ElectionTimeout / checksPerTimeout }
+func (c *Config) tolerated() time.Duration { return c.ElectionTimeout / stall.ChecksPerTimeout }
 
 // Group is this node's part in one raft group.
 type Group struct {
@@ -139,7 +140,7 @@ type Group struct {
 	// Configurations is what this node knows of the members, and changes them.
 	Configurations Configurations
 	// Stall knows whether the disk of this node hangs.
-	Stall *Stall
+	Stall *stall.Watchdog
 	// Aside is set while this node should neither serve nor lead.
 	Aside Aside
 
@@ -167,7 +168,7 @@ func Start(config Config) (*Group, error) {
 	config.LogBytes = cmp.Or(config.LogBytes, logBytesDefault)
 	ctx, cancel := context.WithCancel(context.Background())
 	g := &Group{
-		config: config, ctx: ctx, cancel: cancel, Stall: cmp.Or(config.Stall, new(Stall)),
+		config: config, ctx: ctx, cancel: cancel, Stall: cmp.Or(config.Stall, new(stall.Watchdog)),
 		restart: make(chan struct{}, 1), observed: make(chan struct{}, 1), changed: make(chan struct{}),
 	}
 	g.Configurations.group, g.Configurations.contacts = g, make(map[transport.NodeID]time.Time)

@@ -12,6 +12,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/storage/stall"
 )
 
 const (
@@ -137,7 +138,7 @@ func (h *handover) hasStored(index uint64) bool {
 // patience returns how long a working candidate may need for entries that a majority has received.
 func (h *handover) patience() time.Duration {
 	f, timeout := h.candidate(), h.group.config.ElectionTimeout
-	return timeout/2 + 2*f.roundTrip + min(drainSyncs*f.times.sync(), stallTimeouts*timeout)
+	return timeout/2 + 2*f.roundTrip + min(drainSyncs*f.times.sync(), stall.HangTimeouts*timeout)
 }
 
 // await reports whether a condition is met within the candidate's patience. That time starts again while bytes of an

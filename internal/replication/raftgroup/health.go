@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/storage/stall"
 )
 
 // Heartbeats show only that the leader reaches a follower. Calls also need the other direction, a leader that
@@ -69,7 +70,7 @@ func (g *Group) leaderHealth() error {
 	if g.placement.yielding.Load() {
 		return errYielding
 	}
-	if g.monitor.waitingChecks.Load() >= stallTimeouts*checksPerTimeout {
+	if g.monitor.waitingChecks.Load() >= stall.HangTimeouts*stall.ChecksPerTimeout {
 		return errNotCommitting
 	}
 	return g.Stall.Err()
@@ -103,7 +104,7 @@ type contact struct {
 	// goal is a commit index that a leader named at goalSet; 0 before the first.
 	goal    uint64
 	goalSet time.Time
-	// keepsUp is true from when the state reaches a goal within an election timeout until it misses one by stallTimeouts.
+	// keepsUp is true from when the state reaches a goal within an election timeout until it misses one by stall.HangTimeouts.
 	keepsUp bool
 }
 
@@ -154,9 +155,9 @@ func (c *contact) compare(commit, applied uint64, timeout time.Duration) {
 	case applied >= commit:
 		c.keepsUp = true
 	case applied >= c.goal:
-		c.keepsUp = c.goal > 0 && (waited <= timeout || c.keepsUp && waited <= stallTimeouts*timeout)
+		c.keepsUp = c.goal > 0 && (waited <= timeout || c.keepsUp && waited <= stall.HangTimeouts*timeout)
 	default:
-		c.keepsUp = c.keepsUp && waited <= stallTimeouts*timeout
+		c.keepsUp = c.keepsUp && waited <= stall.HangTimeouts*timeout
 		return
 	}
 	c.goal, c.goalSet = commit, time.Now()

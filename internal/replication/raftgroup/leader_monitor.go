@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/quorate/quorate/internal/storage/stall"
 )
 
 // leaderMonitor finds out whether this node is degraded as the leader. raft keeps a leader for as long as its
@@ -109,7 +111,7 @@ func (m *leaderMonitor) linkDelay(i *instance, explained time.Duration) time.Dur
 		return 0
 	}
 	m.slowLinkChecks++
-	if m.slowLinkChecks < checksPerTimeout {
+	if m.slowLinkChecks < stall.ChecksPerTimeout {
 		return 0
 	}
 	return delay

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/storage/stall"
 	"github.com/quorate/quorate/internal/storage/wal"
 )
 
@@ -34,7 +35,7 @@ type logStore struct {
 	// appended is Config.Appended; may be nil.
 	appended func(first, last uint64)
 	// appending is told when StoreLogs runs; may be nil.
-	appending *waits
+	appending *stall.Operations
 	// hidden is spaceTransport.hidden; may be nil.
 	hidden *atomic.Uint64
 	// isApplied reports whether raft has passed an entry to the state machine, and fail stops the

@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/storage/stall"
 )
 
 // A damaged state is replaced by a snapshot, which is sent, received and installed like any other. Only the occasion
@@ -186,7 +187,7 @@ func (r *RPC) handleSendState(t *raftTransport, in *incoming) error {
 func (g *Group) sendState(ctx context.Context, to transport.Member, token, position uint64) error {
 	const pollsPerTimeout = 20
 	for polls := 0; g.position() < position; polls++ {
-		if polls == stallTimeouts*pollsPerTimeout || !backoff.Sleep(ctx, g.config.ElectionTimeout/pollsPerTimeout) {
+		if polls == stall.HangTimeouts*pollsPerTimeout || !backoff.Sleep(ctx, g.config.ElectionTimeout/pollsPerTimeout) {
 			return fmt.Errorf("the state of this member has not reached entry %d", position)
 		}
 	}

@@ -6,11 +6,12 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/storage/stall"
 )
 
 // storeTimeouts is how many election timeouts a member may take to store an append that has arrived. That may need
 // several syncs. A member whose disk hangs is noticed sooner, because it refuses heartbeats.
-const storeTimeouts = 2 * stallTimeouts
+const storeTimeouts = 2 * stall.HangTimeouts
 
 // StalledMembers finds the members that contribute nothing to the leader's commits, although they may answer other
 // calls. It uses only their answers to heartbeats and appends, which every release sends. The zero value is ready.

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/storage/stall"
 )
 
 // raftTransport implements raft.Transport for one raft instance, on the transport between nodes.
@@ -18,7 +19,7 @@ type raftTransport struct {
 	config *Config
 	stable *stableStore
 	guard  *overwriteGuard
-	stall  *Stall
+	stall  *stall.Watchdog
 	// members is told when a member has accepted a heartbeat.
 	members   *Configurations
 	holds     *logHolds
@@ -54,7 +55,7 @@ type raftState interface {
 	GetConfiguration() raft.ConfigurationFuture
 }
 
-func newTransport(config *Config, stable *stableStore, guard *overwriteGuard, stall *Stall, members *Configurations) *raftTransport {
+func newTransport(config *Config, stable *stableStore, guard *overwriteGuard, stall *stall.Watchdog, members *Configurations) *raftTransport {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &raftTransport{
 		config: config, stable: stable, guard: guard, stall: stall, members: members,

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/storage/stall"
 	"github.com/quorate/quorate/internal/storage/wal"
 )
 
@@ -49,7 +50,7 @@ func (noServers) Configuration() raft.Configuration { return raft.Configuration{
 
 func newTestTransport(stable *stableStore) *raftTransport {
 	config := &Config{WAL: stable.log, ElectionTimeout: time.Second, SetStoredIndex: func(transport.NodeID, uint64) {}}
-	return newTransport(config, stable, new(overwriteGuard), new(Stall), &Configurations{contacts: make(map[transport.NodeID]time.Time)})
+	return newTransport(config, stable, new(overwriteGuard), new(stall.Watchdog), &Configurations{contacts: make(map[transport.NodeID]time.Time)})
 }
 
 func newReceiver(t *testing.T, term uint64) *receiver {

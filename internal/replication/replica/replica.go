@@ -64,6 +64,7 @@ import (
 	"github.com/quorate/quorate/internal/state/admission"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/storage/stall"
 	"github.com/quorate/quorate/internal/storage/wal"
 	"github.com/quorate/quorate/internal/sys/platform"
 )
@@ -125,7 +126,7 @@ type Replica struct {
 	aborted     atomic.Bool
 	background  sync.WaitGroup
 
-	stall     raftgroup.Stall
+	stall     stall.Watchdog
 	wal       *wal.Log
 	snapshots *raftgroup.SnapshotStore
 	machine   *statemachine.Machine

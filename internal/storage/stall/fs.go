@@ -1,18 +1,18 @@
-package raftgroup
+package stall
 
 import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Watch returns a file system whose reads the Stall knows of. A command that hangs in the read of a row, or a leader in
+// Watch returns a file system whose reads the Watchdog knows of. A command that hangs in the read of a row, or a leader in
 // the read of an entry, reaches neither an append nor a merge.
 //
 // Writes are left out: the group watches those that calls wait for, and a flush or a compaction may take long.
-func (s *Stall) Watch(fs vfs.FS) vfs.FS { return watchedFS{fs, &s.IO} }
+func (s *Watchdog) Watch(fs vfs.FS) vfs.FS { return watchedFS{fs, &s.IO} }
 
 type watchedFS struct {
 	vfs.FS
-	waits *waits
+	waits *Operations
 }
 
 // Unwrap implements vfs.FS.
@@ -49,7 +49,7 @@ func (f watchedFS) watch(file vfs.File, err error) (vfs.File, error) {
 
 type watchedFile struct {
 	vfs.File
-	waits *waits
+	waits *Operations
 }
 
 // Read implements vfs.File.

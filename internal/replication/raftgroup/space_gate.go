@@ -10,7 +10,7 @@ import (
 )
 
 // A member without room on its disk refuses appends and snapshots before raft sees them. It still votes and answers
-// heartbeats. Its leader then asks it regularly what it can take, and sends nothing meanwhile (room_wait.go).
+// heartbeats. Its leader then asks it regularly what it can take, and sends nothing meanwhile (space_wait.go).
 
 // snapshotRetry is when a snapshot that brought no room is tried again although nothing seems to have changed.
 // The size of a snapshot is only an estimate, and a leader of release v0.2.0 does not tell it.

@@ -1,4 +1,5 @@
-package raftgroup
+// Package stall measures how long a node waits for its disk, and decides whether the disk hangs. Package raftgroup acts on that.
+package stall
 
 import (
 	"log/slog"
@@ -19,23 +20,23 @@ import (
 // share hang together.
 
 const (
-	// checksPerTimeout is how often a group checks its own progress in an election timeout. Checks are
+	// ChecksPerTimeout is how often a group checks its own progress in an election timeout. Checks are
 	// counted, and not time, so that a process that was paused does not blame its disk.
-	checksPerTimeout = 4
-	// stallTimeouts is after how many election timeouts a wait counts as hanging. By default the calls
+	ChecksPerTimeout = 4
+	// HangTimeouts is after how many election timeouts a wait counts as hanging. By default the calls
 	// behind it have reached their deadline then.
-	stallTimeouts = 5
+	HangTimeouts = 5
 	// recentChecks is for how many checks a slow operation is remembered: four election timeouts.
-	recentChecks = 4 * checksPerTimeout
+	recentChecks = 4 * ChecksPerTimeout
 )
 
 var errStalled = quorate.Errorf(quorate.CodeUnavailable, "the node's disk is not responding")
 
-// Stall knows how long the node waits for its disk, and whether the disk hangs. The zero value says that it does not.
-type Stall struct {
+// Watchdog knows how long the node waits for its disk, and whether the disk hangs. The zero value says that it does not.
+type Watchdog struct {
 	// Appending is the appends to the log, and IO its other syncs and all reads. Merging is the changes of the state, which
 	// are also slow on a healthy disk while compactions lag.
-	Appending, IO, Merging waits
+	Appending, IO, Merging Operations
 	stalled                atomic.Bool
 	// lastEntry is the end of the log at the last check. Only Check uses it.
 	lastEntry uint64
@@ -50,16 +51,16 @@ type Stall struct {
 }
 
 // Err returns an error while the disk hangs.
-func (s *Stall) Err() error {
+func (s *Watchdog) Err() error {
 	if s.stalled.Load() {
 		return errStalled
 	}
 	return nil
 }
 
-// Check brings the Stall up to date. It is called at each interval, by one goroutine. The part of a wait that
+// Check brings the Watchdog up to date. It is called at each interval, by one goroutine. The part of a wait that
 // a lack of processor time explains is not held against the disk.
-func (s *Stall) Check(interval, explained time.Duration, lastEntry uint64, log *slog.Logger) {
+func (s *Watchdog) Check(interval, explained time.Duration, lastEntry uint64, log *slog.Logger) {
 	if lastEntry != s.lastEntry { // an append that fills several segments advances with each
 		s.lastEntry, s.Appending.checks = lastEntry, 0
 	}
@@ -73,7 +74,7 @@ func (s *Stall) Check(interval, explained time.Duration, lastEntry uint64, log *
 	s.merge = merge
 	s.mu.Unlock()
 
-	limit := stallTimeouts * checksPerTimeout * interval
+	limit := HangTimeouts * ChecksPerTimeout * interval
 	stalled := max(io, merge) >= limit
 	was := s.stalled.Swap(stalled)
 	switch {
@@ -86,7 +87,7 @@ func (s *Stall) Check(interval, explained time.Duration, lastEntry uint64, log *
 
 // Sustained returns the longest recent wait for the disk if at least an election timeout's worth of the recent checks
 // saw one of least or more. Otherwise it returns 0.
-func (s *Stall) Sustained(least time.Duration) time.Duration {
+func (s *Watchdog) Sustained(least time.Duration) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	slow := 0
@@ -95,22 +96,22 @@ func (s *Stall) Sustained(least time.Duration) time.Duration {
 			slow++
 		}
 	}
-	if slow < checksPerTimeout {
+	if slow < ChecksPerTimeout {
 		return 0
 	}
 	return slices.Max(s.delays[:])
 }
 
 // Worst returns the longest recent wait for the disk, however rare.
-func (s *Stall) Worst() time.Duration {
+func (s *Watchdog) Worst() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return max(slices.Max(s.delays[:]), s.merge, time.Duration(max(s.Appending.longest.Load(), s.IO.longest.Load())))
 }
 
-// waits follows operations that may run concurrently, without a lock or an allocation. Each is counted in one of two
+// Operations follows operations that may run concurrently, without a lock or an allocation. Each is counted in one of two
 // halves. New ones go to the other half only after that has drained, so an operation that hangs stays in the old one.
-type waits struct {
+type Operations struct {
 	// current is the half of new operations, and running counts the operations of each half.
 	current atomic.Uint32
 	running [2]atomic.Int32
@@ -120,22 +121,22 @@ type waits struct {
 	checks int
 }
 
-// wait is an operation in progress.
-type wait struct {
-	of    *waits
+// Operation is an operation in progress.
+type Operation struct {
+	of    *Operations
 	half  uint32
 	began time.Time
 }
 
 // Begin records the start of an operation.
-func (w *waits) Begin() wait {
+func (w *Operations) Begin() Operation {
 	half := w.current.Load()
 	w.running[half].Add(1)
-	return wait{w, half, time.Now()}
+	return Operation{w, half, time.Now()}
 }
 
 // End records the end of the operation.
-func (w wait) End() {
+func (w Operation) End() {
 	took := int64(time.Since(w.began))
 	for longest := w.of.longest.Load(); took > longest && !w.of.longest.CompareAndSwap(longest, took); {
 		longest = w.of.longest.Load()
@@ -144,7 +145,7 @@ func (w wait) End() {
 }
 
 // check returns for how many intervals between checks an operation has been running at least.
-func (w *waits) check() int {
+func (w *Operations) check() int {
 	old := 1 - w.current.Load()
 	if w.running[old].Load() > 0 {
 		w.checks++
