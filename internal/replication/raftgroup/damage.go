@@ -11,16 +11,6 @@ import (
 // majority, and forgets nothing that it has acknowledged. It serves no call from its state if another node can, and hands
 // over to a member in a better condition. An unusable state merges no entries: refill.go makes up for them.
 
-// condition is how far a member can rely on its state. A greater value is worse.
-type condition uint8
-
-const (
-	sound condition = iota
-	// distrusted is a state that works, but has a damaged file or is suspect. It serves while its node has to lead.
-	distrusted
-	unusable
-)
-
 // ErrDamaged refuses a call that needs the state of a node.
 var ErrDamaged = quorate.Errorf(quorate.CodeUnavailable, "the state of this node is damaged or suspect: its status has the details")
 

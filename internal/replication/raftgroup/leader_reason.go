@@ -60,3 +60,13 @@ func (r Reason) degraded() bool { return r >= ReasonSlowLinks && r <= ReasonNotC
 func (r Reason) probed() bool {
 	return r.degraded() || r == ReasonLowBandwidth || r == ReasonDiskSpace || r == ReasonPriority
 }
+
+// condition is how far a member can rely on its state. A greater value is worse.
+type condition uint8
+
+const (
+	sound condition = iota
+	// distrusted is a state that works, but has a damaged file or is suspect. It serves while its node has to lead.
+	distrusted
+	unusable
+)
