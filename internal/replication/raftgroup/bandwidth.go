@@ -94,8 +94,8 @@ func (g *Group) waitsForLink(i *instance) bool {
 func (h *handover) probeBandwidth(ctx context.Context) {
 	g := h.group
 	bytes := fasterFactor * g.monitor.saturation.rate.Load()
-	candidates := h.to
-	h.to = nil
+	candidates := h.To
+	h.To = nil
 	if bytes == 0 || bytes > bandwidthBytesMax {
 		return
 	}
@@ -104,7 +104,7 @@ func (h *handover) probeBandwidth(ctx context.Context) {
 		_, err := h.instance.transport.call(call, raft.ServerID(id), transport.Control, transport.MethodBandwidth, encode(8).u64(bytes).body)
 		cancel()
 		if err == nil {
-			h.to = []transport.NodeID{id}
+			h.To = []transport.NodeID{id}
 			return
 		}
 	}

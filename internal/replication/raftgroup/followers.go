@@ -94,11 +94,11 @@ func (f follower) healthy(timeout time.Duration) bool {
 // state describes a voter for the decision of the leader of a term.
 func (f follower) state(term uint64, config *Config) voterState {
 	v := voterState{
-		id: f.ID, priority: f.report.priority, condition: f.report.condition, healthy: f.healthy(config.ElectionTimeout),
-		failing: f.failedTerm == term, slow: f.times.sync() >= config.tolerated(), stored: f.stored,
+		ID: f.ID, Priority: f.report.priority, Condition: f.report.condition, Healthy: f.healthy(config.ElectionTimeout),
+		Failing: f.failedTerm == term, Slow: f.times.sync() >= config.tolerated(), Stored: f.stored,
 	}
-	if v.healthy {
-		v.healthyFor = time.Since(f.healthySince)
+	if v.Healthy {
+		v.HealthyFor = time.Since(f.healthySince)
 	}
 	return v
 }

@@ -48,26 +48,26 @@ type handover struct {
 func newHandover(g *Group, i *instance, term uint64, c claim) *handover {
 	d := g.monitor.degradation.Load()
 	stuck := d != nil && d.reason == ReasonNotCommitting
-	return &handover{group: g, instance: i, term: term, claim: c, urgent: c.reason.degraded() || c.reason.requested() && stuck}
+	return &handover{group: g, instance: i, term: term, claim: c, urgent: c.Reason.Degraded() || c.Reason.Requested() && stuck}
 }
 
 // run reports whether a candidate may have been told to campaign.
 func (h *handover) run() bool {
 	ctx, stop := h.instance.transport.while(h.group.config.ElectionTimeout/20, func(context.Context) bool {
-		return h.leads() && h.group.ctx.Err() == nil && (h.reason.requested() || h.group.placement.requesting.Load() == 0)
+		return h.leads() && h.group.ctx.Err() == nil && (h.Reason.Requested() || h.group.placement.requesting.Load() == 0)
 	})
 	defer stop()
-	if h.reason.probed() {
+	if h.Reason.Probed() {
 		h.probe(ctx)
 	}
-	if h.reason == ReasonLowBandwidth {
+	if h.Reason == ReasonLowBandwidth {
 		h.probeBandwidth(ctx)
 	}
-	for len(h.to) > 0 && ctx.Err() == nil {
+	for len(h.To) > 0 && ctx.Err() == nil {
 		if h.catchUp(ctx) && h.yield(ctx) {
 			return true
 		}
-		h.to = h.to[1:]
+		h.To = h.To[1:]
 	}
 	return false
 }
@@ -75,7 +75,7 @@ func (h *handover) run() bool {
 func (h *handover) leads() bool { return !h.instance.transport.hasSteppedDown(h.term) }
 
 // candidate returns the best remaining candidate.
-func (h *handover) candidate() follower { return h.instance.transport.followers.get(h.to[0]) }
+func (h *handover) candidate() follower { return h.instance.transport.followers.get(h.To[0]) }
 
 // probe keeps the candidates that pass a probe. After the first, it waits for the others only briefly, since one of them
 // may be down.
@@ -83,11 +83,11 @@ func (h *handover) probe(ctx context.Context) {
 	g := h.group
 	ctx, cancel := context.WithTimeout(ctx, probeTimeouts*g.config.ElectionTimeout)
 	defer cancel()
-	request := probe{asCandidate: true, withSender: h.reason == ReasonPriority}
-	if h.reason.degraded() {
+	request := probe{asCandidate: true, withSender: h.Reason == ReasonPriority}
+	if h.Reason.Degraded() {
 		request.index = g.Committed() // otherwise the candidate catches up afterwards
 	}
-	members := slices.DeleteFunc(g.OtherVoters(), func(m transport.Member) bool { return !slices.Contains(h.to, m.ID) })
+	members := slices.DeleteFunc(g.OtherVoters(), func(m transport.Member) bool { return !slices.Contains(h.To, m.ID) })
 	timings := g.askAll(ctx, h.instance, members, request)
 	h.timings = make(map[transport.NodeID]time.Duration)
 	for range members {
@@ -96,7 +96,7 @@ func (h *handover) probe(ctx context.Context) {
 			defer time.AfterFunc(g.config.tolerated(), cancel).Stop()
 		}
 	}
-	h.to = slices.DeleteFunc(h.to, func(id transport.NodeID) bool {
+	h.To = slices.DeleteFunc(h.To, func(id transport.NodeID) bool {
 		_, passed := h.timings[id]
 		return !passed
 	})
@@ -105,13 +105,13 @@ func (h *handover) probe(ctx context.Context) {
 // limit returns how long a successor may take for a commit.
 func (h *handover) limit() time.Duration {
 	switch {
-	case h.reason.degraded():
+	case h.Reason.Degraded():
 		// The degradation may have ended, as when the whole network was down for a moment.
 		if d := h.group.monitor.degradation.Load(); d != nil {
 			return d.delay / fasterFactor
 		}
 		return -1
-	case h.reason == ReasonPriority:
+	case h.Reason == ReasonPriority:
 		return h.group.config.tolerated() // a slower one would hand over again
 	}
 	return probeTimeouts * h.group.config.ElectionTimeout
@@ -120,8 +120,8 @@ func (h *handover) limit() time.Duration {
 // catchUp reports whether the candidate follows closely enough that a drain is short.
 func (h *handover) catchUp(ctx context.Context) bool {
 	switch {
-	case h.reason.degraded():
-		return h.timings[h.to[0]] <= h.limit()
+	case h.Reason.Degraded():
+		return h.timings[h.To[0]] <= h.limit()
 	case h.urgent:
 		return h.candidate().stored >= h.group.Committed()
 	}
@@ -148,7 +148,7 @@ func (h *handover) await(ctx context.Context, index uint64, met func() bool) boo
 	pauses := backoff.Schedule{Min: 200 * time.Microsecond, Max: g.config.ElectionTimeout / 200}
 	since := time.Now()
 	for polls := 1; !met(); polls++ {
-		if progress := g.config.lastProgress(raft.ServerID(h.to[0])); progress.After(since) && g.Committed() < index {
+		if progress := g.config.lastProgress(raft.ServerID(h.To[0])); progress.After(since) && g.Committed() < index {
 			since = progress
 		}
 		if time.Since(since) > h.patience() || h.candidate().failedTerm == h.term || !backoff.Sleep(ctx, pauses.After(polls)) {
@@ -175,17 +175,17 @@ func (h *handover) drain(ctx context.Context) bool {
 	if h.urgent {
 		waited := backoff.Sleep(ctx, 2*g.config.tolerated())
 		stored := func(id transport.NodeID) uint64 { return i.transport.followers.get(id).stored }
-		slices.SortStableFunc(h.to, func(a, b transport.NodeID) int { return cmp.Compare(stored(b), stored(a)) })
-		return waited && h.timings[h.to[0]] <= h.limit()
+		slices.SortStableFunc(h.To, func(a, b transport.NodeID) int { return cmp.Compare(stored(b), stored(a)) })
+		return waited && h.timings[h.To[0]] <= h.limit()
 	}
 	complete := func() bool { return h.hasStored(i.raft.LastIndex()) }
 	answered := h.await(ctx, i.raft.LastIndex(), func() bool { return g.placement.proposals.Load() == 0 && complete() })
-	return answered || h.reason.requested() && complete() // a caller does not wait for a slow disk of this node
+	return answered || h.Reason.Requested() && complete() // a caller does not wait for a slow disk of this node
 }
 
 // campaign sends TimeoutNow, and waits for the next leader. It reports whether the candidate may have received it.
 func (h *handover) campaign() bool {
-	g, to := h.group, h.group.config.member(raft.ServerID(h.to[0]))
+	g, to := h.group, h.group.config.member(raft.ServerID(h.To[0]))
 	h.report()
 	// The candidate stores its vote before this node hears of it, and an entry meanwhile would cost it the election.
 	ctx, cancel := context.WithTimeout(h.instance.transport.ctx, g.config.ElectionTimeout+h.patience())
@@ -197,7 +197,7 @@ func (h *handover) campaign() bool {
 		g.config.Log.Info("the member has not accepted leadership", "member", to.ID, "error", err)
 		return false
 	}
-	for changed := g.Changed(); (h.leads() || g.Leader().ID == "" && h.reason != ReasonShutdown) && ctx.Err() == nil; changed = g.Changed() {
+	for changed := g.Changed(); (h.leads() || g.Leader().ID == "" && h.Reason != ReasonShutdown) && ctx.Err() == nil; changed = g.Changed() {
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -209,13 +209,13 @@ func (h *handover) campaign() bool {
 // report tells the log, the counters and the other members of the handover.
 func (h *handover) report() {
 	g := h.group
-	if d := g.monitor.degradation.Load(); d != nil && h.reason.degraded() {
-		g.config.Log.Warn("handing over leadership", "reason", h.reason.String(), "ms", d.delay.Milliseconds(), "member", h.to[0])
+	if d := g.monitor.degradation.Load(); d != nil && h.Reason.Degraded() {
+		g.config.Log.Warn("handing over leadership", "reason", h.Reason.String(), "ms", d.delay.Milliseconds(), "member", h.To[0])
 	} else {
-		g.config.Log.Info("handing over leadership", "reason", h.reason.String(), "member", h.to[0])
+		g.config.Log.Info("handing over leadership", "reason", h.Reason.String(), "member", h.To[0])
 	}
-	if h.reason.probed() {
+	if h.Reason.Probed() {
 		g.config.Counters.Handovers.Add(1)
 	}
-	g.announceHandover(h.term, h.reason)
+	g.announceHandover(h.term, h.Reason)
 }

@@ -18,7 +18,7 @@ func (g *Group) observeLeader(i *instance) string {
 	if i.raft.CurrentTerm() != term {
 		return ""
 	}
-	return g.changes.observe(leader.ID, term, g.config.ElectionTimeout)
+	return g.changes.Observe(leader.ID, term, g.config.ElectionTimeout)
 }
 
 // announceHandover sends the notice, and waits for no answer. It reaches the successor before TimeoutNow, because both use
@@ -27,9 +27,9 @@ func (g *Group) announceHandover(term uint64, reason Reason) {
 	g.placement.mu.Lock()
 	newerUsed := g.placement.newerUsed
 	g.placement.mu.Unlock()
-	count := g.changes.past().nextCount(reason, newerUsed, time.Now(), g.config.ElectionTimeout)
-	g.changes.expect(g.config.Self, term, reason, count, g.config.ElectionTimeout)
-	body := encode(32).u64(term).bytes([]byte(reasonTexts[reason].name)).uvarint(uint64(count)).body
+	count := g.changes.History().NextCount(reason, newerUsed, time.Now(), g.config.ElectionTimeout)
+	g.changes.Expect(g.config.Self, term, reason, count, voteTimeouts*g.config.ElectionTimeout)
+	body := encode(32).u64(term).bytes([]byte(reason.Name())).uvarint(uint64(count)).body
 	for _, server := range g.servers() {
 		if member := g.config.member(server.ID); member.ID != g.config.Self {
 			_ = g.config.RPC.transport.Send(member, transport.Control, transport.MethodHandover, body, func([]byte, error) {})
@@ -41,7 +41,7 @@ func (r *RPC) handleHandover(_ context.Context, from transport.Member, body []by
 	d := decode(body)
 	term, reason, count := d.u64(), reasonNamed(string(d.bytes())), min(d.uvarint(), math.MaxInt16)
 	if g := r.group.Load(); g != nil && d.end() == nil {
-		g.changes.expect(from.ID, term, reason, int(count), g.config.ElectionTimeout)
+		g.changes.Expect(from.ID, term, reason, int(count), voteTimeouts*g.config.ElectionTimeout)
 	}
 	reply(nil, d.end())
 }
@@ -49,7 +49,7 @@ func (r *RPC) handleHandover(_ context.Context, from transport.Member, body []by
 // reportedPriority returns the priority that this node tells its leader: the lowest during its cooldown. The leader
 // may not know of that, if it has restarted or runs v0.3.0.
 func (g *Group) reportedPriority() int64 {
-	if g.changes.past().members[g.config.Self].losses.coolsDown(time.Now(), g.config.ElectionTimeout) {
+	if g.changes.History().PassesOver(g.config.Self, time.Now(), g.config.ElectionTimeout) {
 		return math.MinInt64
 	}
 	return int64(g.config.Priority)

@@ -31,8 +31,8 @@ type handoverNotice struct {
 	expires time.Time
 }
 
-// observe records the leader of a term, unless it is known. It returns why that leader was elected.
-func (c *leaderChanges) observe(leader transport.NodeID, term uint64, timeout time.Duration) (cause string) {
+// Observe records the leader of a term, unless it is known. It returns why that leader was elected.
+func (c *leaderChanges) Observe(leader transport.NodeID, term uint64, timeout time.Duration) (cause string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	ended := cmp.Or(c.missed, time.Now())
@@ -53,7 +53,7 @@ func (c *leaderChanges) observe(leader transport.NodeID, term uint64, timeout ti
 	}
 	if c.leader != "" && c.leader != leader {
 		c.history = c.history.after(c.leader, reason, ended, timeout)
-		if past := &c.history.handovers[reason]; reason != reasonLost && !reason.requested() {
+		if past := &c.history.handovers[reason]; reason != reasonLost && !reason.Requested() {
 			past.count = max(past.count, c.notice.count)
 		}
 	}
@@ -61,16 +61,17 @@ func (c *leaderChanges) observe(leader transport.NodeID, term uint64, timeout ti
 	return c.cause
 }
 
-// expect records that the leader of a term hands over.
-func (c *leaderChanges) expect(leader transport.NodeID, term uint64, reason Reason, count int, timeout time.Duration) {
+// Expect records that the leader of a term hands over. The notice expires after validFor.
+func (c *leaderChanges) Expect(leader transport.NodeID, term uint64, reason Reason, count int, validFor time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if leader == c.leader && term == c.term {
-		c.notice = handoverNotice{term, reason, count, time.Now().Add(voteTimeouts * timeout)}
+		c.notice = handoverNotice{term, reason, count, time.Now().Add(validFor)}
 	}
 }
 
-func (c *leaderChanges) past() leaderHistory {
+// History returns the changes so far.
+func (c *leaderChanges) History() leaderHistory {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.history

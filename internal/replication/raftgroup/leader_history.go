@@ -42,9 +42,9 @@ func (s streak) coolsDown(now time.Time, timeout time.Duration) bool {
 	return s.count > 0 && now.Sub(s.at) < backoff.Schedule{Min: memberCooldownMin * timeout, Max: cooldownMax * timeout}.After(s.count)
 }
 
-// nextCount returns the count of a reason after one more handover. Calls of newer operations prolong the cooldown of
+// NextCount returns the count of a reason after one more handover. Calls of newer operations prolong the cooldown of
 // ReasonMigration, and that time does not show that the last handover has helped.
-func (h leaderHistory) nextCount(reason Reason, newerUsed, now time.Time, timeout time.Duration) int {
+func (h leaderHistory) NextCount(reason Reason, newerUsed, now time.Time, timeout time.Duration) int {
 	past := h.handovers[reason]
 	if reason == ReasonMigration {
 		past.at = slices.MaxFunc([]time.Time{past.at, newerUsed, h.handovers[ReasonUnknownOperation].at}, time.Time.Compare)
@@ -55,7 +55,7 @@ func (h leaderHistory) nextCount(reason Reason, newerUsed, now time.Time, timeou
 // after returns the history after a leader was replaced.
 func (h leaderHistory) after(leader transport.NodeID, reason Reason, now time.Time, timeout time.Duration) leaderHistory {
 	switch {
-	case reason.requested():
+	case reason.Requested():
 		// An operator has changed something, so the counts restart. A cooldown that still runs continues: the request may be
 		// repeated because that reason has undone it.
 		for other, earlier := range h.handovers {
@@ -64,7 +64,7 @@ func (h leaderHistory) after(leader transport.NodeID, reason Reason, now time.Ti
 			}
 		}
 	case reason != reasonLost:
-		h.handovers[reason] = streak{h.nextCount(reason, time.Time{}, now, timeout), now}
+		h.handovers[reason] = streak{h.NextCount(reason, time.Time{}, now, timeout), now}
 		h.lastHandover = reason
 	}
 	if reason == ReasonPriority {
@@ -82,7 +82,7 @@ func (h leaderHistory) after(leader transport.NodeID, reason Reason, now time.Ti
 	if reason == ReasonShutdown && !known {
 		record.losses.count = 0 // a single restart is no fault
 	}
-	if reason.degraded() || reason == ReasonLowBandwidth {
+	if reason.Degraded() || reason == ReasonLowBandwidth {
 		record.degradations = record.degradations.extended(now, memory)
 	}
 	if reason == reasonLost || reason == ReasonDiskSpace {
@@ -91,4 +91,9 @@ func (h leaderHistory) after(leader transport.NodeID, reason Reason, now time.Ti
 	members[leader] = record
 	h.members = members
 	return h
+}
+
+// PassesOver reports whether a member is in its cooldown after a loss of leadership.
+func (h leaderHistory) PassesOver(id transport.NodeID, now time.Time, timeout time.Duration) bool {
+	return h.members[id].losses.coolsDown(now, timeout)
 }

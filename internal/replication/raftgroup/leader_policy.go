@@ -9,8 +9,6 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
-// This file decides who should lead. It does no I/O and reads no clock.
-
 // All these times are in election timeouts.
 const (
 	// settledTimeouts is how long a member must be healthy before its priority counts.
@@ -28,58 +26,57 @@ const (
 
 // claim is a reason to hand over, with the members that would satisfy it. If it names none, any voter would.
 type claim struct {
-	reason Reason
-	to     []transport.NodeID
+	Reason Reason
+	To     []transport.NodeID
 }
 
 // voterState is another voter, as the leader sees it.
 type voterState struct {
-	id        transport.NodeID
-	priority  int64
-	condition condition
-	// healthy is true if the voter says that it can serve, and healthyFor is for how long it has said so.
-	healthy    bool
-	healthyFor time.Duration
-	// failing is true if appends to the voter fail, and slow if it needs long to store them.
-	failing, slow bool
-	stored        uint64
+	ID        transport.NodeID
+	Priority  int64
+	Condition condition
+	// Healthy is true if the voter says that it can serve, and HealthyFor is for how long it has said so.
+	Healthy    bool
+	HealthyFor time.Duration
+	// Failing is true if appends to the voter fail, and Slow if it needs long to store them.
+	Failing, Slow bool
+	Stored        uint64
 }
 
 // situation is everything that a decision depends on.
 type situation struct {
-	now     time.Time
-	timeout time.Duration // the election timeout
-	// priority and condition are the leader's.
-	priority  int64
-	condition condition
-	voters    []voterState
-	// snapshotting is true while the leader sends a snapshot, which a handover would cancel.
-	snapshotting bool
-	// claims are in any order. ReasonPriority and ReasonDamaged need none.
-	claims []claim
-	// newerUsed is when an operation was last called that an earlier leader did not know.
-	newerUsed time.Time
-	// retryAt has the time from which each reason is tried again, if its last attempt found no successor.
-	retryAt [reasonCount]time.Time
-	history leaderHistory
+	Now     time.Time
+	Timeout time.Duration // the election timeout
+	// Priority and Condition are the leader's.
+	Priority  int64
+	Condition condition
+	Voters    []voterState
+	// Snapshotting is true while the leader sends a snapshot, which a handover would cancel.
+	Snapshotting bool
+	// Claims are in any order. ReasonPriority and ReasonDamaged need none.
+	Claims []claim
+	// NewerUsed is when an operation was last called that an earlier leader did not know.
+	NewerUsed time.Time
+	Attempts  attempts
+	History   leaderHistory
 }
 
 // decide returns the claim of the highest rank that is due, with its candidates in the order of preference.
 func decide(s situation) (decided claim, due bool) {
-	claims := append(slices.Clone(s.claims), claim{reason: ReasonPriority}, claim{reason: ReasonDamaged})
-	slices.SortStableFunc(claims, func(a, b claim) int { return cmp.Compare(b.reason, a.reason) })
+	claims := append(slices.Clone(s.Claims), claim{Reason: ReasonPriority}, claim{Reason: ReasonDamaged})
+	slices.SortStableFunc(claims, func(a, b claim) int { return cmp.Compare(b.Reason, a.Reason) })
 	for _, c := range claims {
-		if !c.reason.requested() && (s.now.Before(s.retryAt[c.reason]) || s.coolsDown(c.reason)) {
+		if !c.Reason.Requested() && (s.Now.Before(s.Attempts.retryAt[c.Reason]) || s.coolsDown(c.Reason)) {
 			continue
 		}
-		candidates := slices.DeleteFunc(slices.Clone(s.voters), func(v voterState) bool { return !s.suits(c, v) })
-		if len(candidates) == 0 || !s.isFeasible(c.reason, candidates) {
+		candidates := slices.DeleteFunc(slices.Clone(s.Voters), func(v voterState) bool { return !s.suits(c, v) })
+		if len(candidates) == 0 || !s.isFeasible(c.Reason, candidates) {
 			continue
 		}
-		slices.SortStableFunc(candidates, func(a, b voterState) int { return s.prefer(c.reason, b, a) })
-		decided.reason = c.reason
+		slices.SortStableFunc(candidates, func(a, b voterState) int { return s.prefer(c.Reason, b, a) })
+		decided.Reason = c.Reason
 		for _, v := range candidates {
-			decided.to = append(decided.to, v.id)
+			decided.To = append(decided.To, v.ID)
 		}
 		return decided, true
 	}
@@ -88,25 +85,25 @@ func decide(s situation) (decided claim, due bool) {
 
 // coolsDown reports whether a reason must wait because of earlier handovers, by whichever leader.
 func (s situation) coolsDown(reason Reason) bool {
-	past := s.history.handovers[reason]
-	wait := reason.cooldown(past.count, s.timeout)
+	past := s.History.handovers[reason]
+	wait := reason.cooldown(past.count, s.Timeout)
 	switch {
-	case reason == ReasonMigration && min(s.now.Sub(s.newerUsed), s.now.Sub(s.history.handovers[ReasonUnknownOperation].at)) < wait:
+	case reason == ReasonMigration && min(s.Now.Sub(s.NewerUsed), s.Now.Sub(s.History.handovers[ReasonUnknownOperation].at)) < wait:
 		return true // the older release would hand back immediately
 	case reason == ReasonPriority:
 		return false // each member has its own cooldown
-	case reason == ReasonDamaged && s.condition == unusable:
+	case reason == ReasonDamaged && s.Condition == unusable:
 		return false // this node serves no call
-	case s.history.lastHandover < reason:
+	case s.History.lastHandover < reason:
 		return false // of two reasons that undo each other, only the lower one waits
 	}
-	return s.now.Sub(past.at) < wait
+	return s.Now.Sub(past.at) < wait
 }
 
 // cooldown returns how long a reason waits after a number of handovers in a row.
 func (r Reason) cooldown(handovers int, timeout time.Duration) time.Duration {
 	least := plannedCooldownMin * timeout
-	if r.degraded() {
+	if r.Degraded() {
 		least = degradedCooldownMin * timeout
 	}
 	return backoff.Schedule{Min: least, Max: cooldownMax * timeout}.After(handovers)
@@ -114,52 +111,52 @@ func (r Reason) cooldown(handovers int, timeout time.Duration) time.Duration {
 
 // suits reports whether a voter is a candidate for a claim.
 func (s situation) suits(c claim, v voterState) bool {
-	record := s.history.members[v.id]
+	record := s.History.members[v.ID]
 	switch {
-	case len(c.to) > 0 && !slices.Contains(c.to, v.id):
+	case len(c.To) > 0 && !slices.Contains(c.To, v.ID):
 		return false
-	case c.reason == ReasonDamaged:
-		return v.condition < s.condition && !v.failing
-	case v.condition > s.condition && !c.reason.requested():
+	case c.Reason == ReasonDamaged:
+		return v.Condition < s.Condition && !v.Failing
+	case v.Condition > s.Condition && !c.Reason.Requested():
 		return false // it would hand back
-	case c.reason.degraded():
+	case c.Reason.Degraded():
 		return true // what this node knows of the voter may be its own fault, so the probe decides
-	case v.failing:
-		return c.reason.requested() && slices.ContainsFunc(s.claims, func(other claim) bool { return other.reason == ReasonNotCommitting })
-	case c.reason >= ReasonDiskSpace:
+	case v.Failing:
+		return c.Reason.Requested() && slices.ContainsFunc(s.Claims, func(other claim) bool { return other.Reason == ReasonNotCommitting })
+	case c.Reason >= ReasonDiskSpace:
 		return true
-	case c.reason == ReasonPriority:
+	case c.Reason == ReasonPriority:
 		// Members that became healthy together say so up to a check-in apart. The first must not win for that.
-		return v.priority > s.priority && v.healthyFor >= (settledTimeouts-1)*s.timeout && !s.priorityCoolsDown(record)
+		return v.Priority > s.Priority && v.HealthyFor >= (settledTimeouts-1)*s.Timeout && !s.priorityCoolsDown(record)
 	}
 	// Calls wait for these reasons, so a member that comes and goes is passed over only until it has settled.
-	unsettled := record.outages.count > 1 && record.outages.coolsDown(s.now, s.timeout) && v.healthyFor < settledTimeouts*s.timeout
-	return !unsettled && !record.degradations.coolsDown(s.now, s.timeout)
+	unsettled := record.outages.count > 1 && record.outages.coolsDown(s.Now, s.Timeout) && v.HealthyFor < settledTimeouts*s.Timeout
+	return !unsettled && !record.degradations.coolsDown(s.Now, s.Timeout)
 }
 
 // priorityCoolsDown reports whether the priority of a former leader does not count yet. Members that were replaced because
 // of their release wait for each other, or each would take its own turn at being replaced again.
 func (s situation) priorityCoolsDown(record memberRecord) bool {
 	if record.lastLoss == ReasonUnknownOperation || record.lastLoss == ReasonMigration {
-		for _, other := range s.history.members {
-			if other.lastLoss == record.lastLoss && other.losses.coolsDown(s.now, s.timeout) {
+		for _, other := range s.History.members {
+			if other.lastLoss == record.lastLoss && other.losses.coolsDown(s.Now, s.Timeout) {
 				return true
 			}
 		}
 	}
-	return record.losses.coolsDown(s.now, s.timeout)
+	return record.losses.coolsDown(s.Now, s.Timeout)
 }
 
 // isFeasible reports whether the cluster as a whole allows a handover to some candidates.
 func (s situation) isFeasible(reason Reason, candidates []voterState) bool {
-	majority := (len(s.voters)+1)/2 + 1
+	majority := (len(s.Voters)+1)/2 + 1
 	switch {
-	case reason.degraded() || reason == ReasonLowBandwidth:
-		return len(s.voters) >= majority
+	case reason.Degraded() || reason == ReasonLowBandwidth:
+		return len(s.Voters) >= majority
 	case reason == ReasonDiskSpace: // this node stores no more entries afterwards
-		return len(slices.DeleteFunc(slices.Clone(candidates), func(v voterState) bool { return !v.healthy })) >= majority
+		return len(slices.DeleteFunc(slices.Clone(candidates), func(v voterState) bool { return !v.Healthy })) >= majority
 	case reason == ReasonPriority:
-		return !s.snapshotting && slices.ContainsFunc(candidates, func(v voterState) bool { return v.healthyFor >= settledTimeouts*s.timeout })
+		return !s.Snapshotting && slices.ContainsFunc(candidates, func(v voterState) bool { return v.HealthyFor >= settledTimeouts*s.Timeout })
 	}
 	return true
 }
@@ -167,15 +164,15 @@ func (s situation) isFeasible(reason Reason, candidates []voterState) bool {
 // prefer is above 0 if a is the better successor.
 func (s situation) prefer(reason Reason, a, b voterState) int {
 	merit := func(v voterState) int {
-		switch record := s.history.members[v.id]; {
-		case !v.healthy:
+		switch record := s.History.members[v.ID]; {
+		case !v.Healthy:
 			return 0
-		case v.slow, reason == ReasonUnknownOperation && record.lastLoss == reason: // it may still have that release
+		case v.Slow, reason == ReasonUnknownOperation && record.lastLoss == reason: // it may still have that release
 			return 1
-		case record.losses.coolsDown(s.now, s.timeout):
+		case record.losses.coolsDown(s.Now, s.Timeout):
 			return 2
 		}
 		return 3
 	}
-	return cmp.Or(cmp.Compare(b.condition, a.condition), cmp.Compare(merit(a), merit(b)), cmp.Compare(a.priority, b.priority), cmp.Compare(a.stored, b.stored))
+	return cmp.Or(cmp.Compare(b.Condition, a.Condition), cmp.Compare(merit(a), merit(b)), cmp.Compare(a.Priority, b.Priority), cmp.Compare(a.Stored, b.Stored))
 }

@@ -11,37 +11,37 @@ import (
 
 // calm returns the situation of a leader with two healthy voters, a and b. The election timeout is a second.
 func calm() situation {
-	return situation{now: time.Unix(1e9, 0), timeout: time.Second, voters: []voterState{
-		{id: "a", healthy: true, healthyFor: time.Minute}, {id: "b", healthy: true, healthyFor: time.Minute},
+	return situation{Now: time.Unix(1e9, 0), Timeout: time.Second, Voters: []voterState{
+		{ID: "a", Healthy: true, HealthyFor: time.Minute}, {ID: "b", Healthy: true, HealthyFor: time.Minute},
 	}}
 }
 
 type circumstance func(*situation)
 
 func claimed(reason Reason, to ...transport.NodeID) circumstance {
-	return func(s *situation) { s.claims = append(s.claims, claim{reason, to}) }
+	return func(s *situation) { s.Claims = append(s.Claims, claim{reason, to}) }
 }
 
 // replaced says that a leader was replaced at some times, given in seconds before now.
 func replaced(leader transport.NodeID, reason Reason, ago ...time.Duration) circumstance {
 	return func(s *situation) {
 		for _, seconds := range ago {
-			s.history = s.history.after(leader, reason, s.now.Add(-seconds*time.Second), s.timeout)
+			s.History = s.History.after(leader, reason, s.Now.Add(-seconds*time.Second), s.Timeout)
 		}
 	}
 }
 
 // damaged sets the conditions of the leader and of the two voters.
 func damaged(own, a, b condition) circumstance {
-	return func(s *situation) { s.condition, s.voters[0].condition, s.voters[1].condition = own, a, b }
+	return func(s *situation) { s.Condition, s.Voters[0].Condition, s.Voters[1].Condition = own, a, b }
 }
 
 func TestDecide(t *testing.T) {
 	type all = []circumstance
-	preferB := func(s *situation) { s.voters[1].priority = 5 }
-	unhealthyA := func(s *situation) { s.voters[0].healthy, s.voters[0].healthyFor = false, 0 }
-	failingA := func(s *situation) { s.voters[0].failing = true }
-	newerUsed := func(ago time.Duration) circumstance { return func(s *situation) { s.newerUsed = s.now.Add(-ago) } }
+	preferB := func(s *situation) { s.Voters[1].Priority = 5 }
+	unhealthyA := func(s *situation) { s.Voters[0].Healthy, s.Voters[0].HealthyFor = false, 0 }
+	failingA := func(s *situation) { s.Voters[0].Failing = true }
+	newerUsed := func(ago time.Duration) circumstance { return func(s *situation) { s.NewerUsed = s.Now.Add(-ago) } }
 	slowDisk, migration, unknown := claimed(ReasonSlowDisk), claimed(ReasonMigration, "a"), claimed(ReasonUnknownOperation, "b")
 	for name, c := range map[string]struct {
 		given all
@@ -53,7 +53,7 @@ func TestDecide(t *testing.T) {
 		"space outranks releases":               {all{unknown, claimed(ReasonDiskSpace)}, "disk-space [a b]"},
 		"an operation outranks a migration":     {all{migration, unknown}, "unknown-operation [b]"},
 		"a migration outranks priority":         {all{preferB, migration}, "migration [a]"},
-		"a failed attempt lets lower ones pass": {all{slowDisk, unknown, func(s *situation) { s.retryAt[ReasonSlowDisk] = s.now.Add(1) }}, "unknown-operation [b]"},
+		"a failed attempt lets lower ones pass": {all{slowDisk, unknown, func(s *situation) { s.Attempts.retryAt[ReasonSlowDisk] = s.Now.Add(1) }}, "unknown-operation [b]"},
 
 		"damage outranks health":              {all{damaged(distrusted, sound, sound), slowDisk}, "damaged [a b]"},
 		"equal damage changes nothing":        {all{damaged(distrusted, distrusted, unusable)}, ""},
@@ -65,17 +65,17 @@ func TestDecide(t *testing.T) {
 
 		"priority orders successors":         {all{preferB, claimed(ReasonShutdown)}, "shutdown [b a]"},
 		"an unhealthy voter comes last":      {all{unhealthyA, claimed(ReasonShutdown)}, "shutdown [b a]"},
-		"a slow voter comes last":            {all{preferB, func(s *situation) { s.voters[1].slow = true }, claimed(ReasonShutdown)}, "shutdown [a b]"},
+		"a slow voter comes last":            {all{preferB, func(s *situation) { s.Voters[1].Slow = true }, claimed(ReasonShutdown)}, "shutdown [a b]"},
 		"a failing voter is no successor":    {all{failingA, claimed(ReasonOperator, "a")}, ""},
 		"unless the leader may be the cause": {all{failingA, claimed(ReasonNotCommitting)}, "not-committing [a b]"},
 		"also on request":                    {all{failingA, claimed(ReasonNotCommitting), claimed(ReasonOperator, "a")}, "operator [a]"},
-		"priority cancels no snapshot":       {all{preferB, func(s *situation) { s.snapshotting = true }}, ""},
+		"priority cancels no snapshot":       {all{preferB, func(s *situation) { s.Snapshotting = true }}, ""},
 		"a learner is no successor":          {all{claimed(ReasonUnknownOperation, "learner")}, ""},
-		"two voters need the slow leader":    {all{slowDisk, func(s *situation) { s.voters = s.voters[:1] }}, ""},
+		"two voters need the slow leader":    {all{slowDisk, func(s *situation) { s.Voters = s.Voters[:1] }}, ""},
 		"a full leader needs a majority":     {all{unhealthyA, claimed(ReasonDiskSpace)}, ""},
 
 		"priority":                         {all{preferB}, "priority [b]"},
-		"priority of an unsettled voter":   {all{preferB, func(s *situation) { s.voters[1].healthyFor = 9 * time.Second }}, ""},
+		"priority of an unsettled voter":   {all{preferB, func(s *situation) { s.Voters[1].HealthyFor = 9 * time.Second }}, ""},
 		"priority after a loss":            {all{preferB, replaced("b", reasonLost, 29)}, ""},
 		"priority after the cooldown":      {all{preferB, replaced("b", reasonLost, 30)}, "priority [b]"},
 		"priority after three losses":      {all{preferB, replaced("b", reasonLost, 300, 200, 119)}, ""},
@@ -114,7 +114,7 @@ func TestDecide(t *testing.T) {
 		}
 		got := ""
 		if decided, due := decide(s); due {
-			got = fmt.Sprint(reasonTexts[decided.reason].name, " ", decided.to)
+			got = fmt.Sprint(reasonTexts[decided.Reason].name, " ", decided.To)
 		}
 		if got != c.want {
 			t.Errorf("%s: decided %q, want %q", name, got, c.want)
@@ -126,22 +126,22 @@ func TestDecide(t *testing.T) {
 func TestDecide_NoTwoReasonsMakeLeadershipCircle(t *testing.T) {
 	for first := ReasonPriority; first < ReasonDamaged; first++ {
 		s := calm()
-		s.claims, s.voters[0].priority = []claim{{reason: first}}, 1
+		s.Claims, s.Voters[0].Priority = []claim{{Reason: first}}, 1
 		damaged(sound, distrusted, distrusted)(&s)
 		if decided, due := decide(s); due {
-			t.Errorf("a damaged member leads because %s", decided.reason)
+			t.Errorf("a damaged member leads because %s", decided.Reason)
 		}
 		for second := max(first, ReasonMigration); second < ReasonDamaged; second++ {
 			s, changes := calm(), 0
 			reasons, ids := []Reason{first, second}, []transport.NodeID{"x", "y"}
 			for range 3600 {
-				s.now = s.now.Add(time.Second)
-				s.claims, s.voters[0].id, s.voters[0].priority = []claim{{reason: reasons[0]}}, ids[1], 0
+				s.Now = s.Now.Add(time.Second)
+				s.Claims, s.Voters[0].ID, s.Voters[0].Priority = []claim{{Reason: reasons[0]}}, ids[1], 0
 				if reasons[0] == ReasonPriority {
-					s.voters[0].priority = 1
+					s.Voters[0].Priority = 1
 				}
 				if decided, due := decide(s); due {
-					s.history = s.history.after(ids[0], decided.reason, s.now, s.timeout)
+					s.History = s.History.after(ids[0], decided.Reason, s.Now, s.Timeout)
 					slices.Reverse(reasons)
 					slices.Reverse(ids)
 					changes++

@@ -45,25 +45,29 @@ var reasonTexts = [reasonCount]reasonText{
 // String completes "the leader is replaced, because".
 func (r Reason) String() string { return reasonTexts[r].clause }
 
+// Name returns the name of the reason between nodes.
+func (r Reason) Name() string { return reasonTexts[r].name }
+
 // reasonNamed returns reasonLost for a reason of a later release.
 func reasonNamed(name string) Reason {
 	return Reason(max(0, slices.IndexFunc(reasonTexts[:], func(t reasonText) bool { return t.name == name })))
 }
 
-// requested reports whether a caller waits for the handover. It has no cooldown.
-func (r Reason) requested() bool { return r >= ReasonOperator }
+// Requested reports whether a caller waits for the handover. It has no cooldown.
+func (r Reason) Requested() bool { return r >= ReasonOperator }
 
-// degraded reports whether the leader does not commit in time.
-func (r Reason) degraded() bool { return r >= ReasonSlowLinks && r <= ReasonNotCommitting }
+// Degraded reports whether the leader does not commit in time.
+func (r Reason) Degraded() bool { return r >= ReasonSlowLinks && r <= ReasonNotCommitting }
 
-// probed reports whether the successor must pass a probe. For the other reasons, a slow successor is better than none.
-func (r Reason) probed() bool {
-	return r.degraded() || r == ReasonLowBandwidth || r == ReasonDiskSpace || r == ReasonPriority
+// Probed reports whether the successor must pass a probe. For the other reasons, a slow successor is better than none.
+func (r Reason) Probed() bool {
+	return r.Degraded() || r == ReasonLowBandwidth || r == ReasonDiskSpace || r == ReasonPriority
 }
 
 // condition is how far a member can rely on its state. A greater value is worse.
 type condition uint8
 
+// The conditions.
 const (
 	sound condition = iota
 	// distrusted is a state that works, but has a damaged file or is suspect. It serves while its node has to lead.

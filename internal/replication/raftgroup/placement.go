@@ -14,10 +14,8 @@ import (
 
 // placement owns the question of who leads. Features give it reasons, and never transfer leadership themselves:
 //
-//	the reasons     ranked                                                   leader_reason.go
 //	the monitor     finds that this node is degraded                         leader_monitor.go
-//	the history     what earlier handovers have achieved                     leader_changes.go
-//	the decision    a function of all that, without I/O                      leader_policy.go
+//	the decision    ranks the reasons and the candidates, without I/O        package leaderpolicy
 //	the handover    probes the candidates, and tells one to campaign         handover.go, probe.go
 //
 // Safety depends on none of this: votes alone decide who leads.
@@ -32,11 +30,9 @@ type placement struct {
 	yielding  atomic.Bool
 	proposals atomic.Int32
 
-	// Only the goroutine of run uses these. term is that of the last step. failures has the attempts that did not replace
-	// this node, also if it had to be elected again.
+	// Only the goroutine of run uses these. term is that of the last step.
 	term     uint64
-	failures [reasonCount]streak
-	retryAt  [reasonCount]time.Time
+	attempts attempts
 
 	// mu guards the fields below.
 	mu sync.Mutex
@@ -109,12 +105,12 @@ func (g *Group) TransferLeadership(ctx context.Context, to transport.NodeID) {
 	if !g.IsLeader() {
 		return
 	}
-	request := transferRequest{claim{reason: ReasonOperator}, make(chan struct{})}
+	request := transferRequest{claim{Reason: ReasonOperator}, make(chan struct{})}
 	if ctx.Value(shutdownKey{}) != nil {
-		request.reason = ReasonShutdown
+		request.Reason = ReasonShutdown
 	}
 	if slices.Contains(g.Voters(), string(to)) {
-		request.to = []transport.NodeID{to}
+		request.To = []transport.NodeID{to}
 	}
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
@@ -181,32 +177,31 @@ func (p *placement) step(requested ...claim) {
 	}
 	campaigned := newHandover(g, i, p.term, decided).run()
 	if leader := g.Leader().ID; leader != "" && leader != g.config.Self {
-		clear(p.failures[:])
-		clear(p.retryAt[:])
+		p.attempts = attempts{}
 		return
 	}
-	p.postpone(decided.reason, campaigned)
+	p.attempts.Postpone(decided.Reason, campaigned, time.Now(), g.config.ElectionTimeout)
 }
 
 // situation collects the input of a decision.
 func (p *placement) situation(i *instance, claims []claim) situation {
 	g := p.group
 	s := situation{
-		now: time.Now(), timeout: g.config.ElectionTimeout, priority: int64(g.config.Priority), condition: g.condition(),
-		claims: claims, retryAt: p.retryAt, history: g.changes.past(),
+		Now: time.Now(), Timeout: g.config.ElectionTimeout, Priority: int64(g.config.Priority), Condition: g.condition(),
+		Claims: claims, Attempts: p.attempts, History: g.changes.History(),
 	}
 	for _, f := range i.transport.followers.of(g.OtherVoters()) {
-		s.voters = append(s.voters, f.state(p.term, &g.config))
+		s.Voters = append(s.Voters, f.state(p.term, &g.config))
 	}
-	s.snapshotting = slices.ContainsFunc(g.servers(), func(m raft.Server) bool { return i.transport.holds.receiving(m.ID) })
+	s.Snapshotting = slices.ContainsFunc(g.servers(), func(m raft.Server) bool { return i.transport.holds.receiving(m.ID) })
 	if d := g.monitor.degradation.Load(); d != nil {
-		s.claims = append(s.claims, claim{reason: d.reason})
+		s.Claims = append(s.Claims, claim{Reason: d.reason})
 	}
 	if g.monitor.saturation.rate.Load() > 0 {
-		s.claims = append(s.claims, claim{reason: ReasonLowBandwidth})
+		s.Claims = append(s.Claims, claim{Reason: ReasonLowBandwidth})
 	}
 	if g.Aside.Err() != nil {
-		s.claims = append(s.claims, claim{reason: ReasonDiskSpace})
+		s.Claims = append(s.Claims, claim{Reason: ReasonDiskSpace})
 	}
 	p.addSuggestions(&s)
 	return s
@@ -216,10 +211,10 @@ func (p *placement) situation(i *instance, claims []claim) situation {
 func (p *placement) addSuggestions(s *situation) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s.newerUsed = p.newerUsed
+	s.NewerUsed = p.newerUsed
 	members := make(map[Reason][]transport.NodeID)
 	for key, at := range p.suggested {
-		if key.term < p.term || s.now.Sub(at) > suggestionTime {
+		if key.term < p.term || s.Now.Sub(at) > suggestionTime {
 			delete(p.suggested, key)
 		} else {
 			members[key.reason] = append(members[key.reason], key.to)
@@ -229,6 +224,6 @@ func (p *placement) addSuggestions(s *situation) {
 		if slices.Contains(to, "") {
 			to = nil
 		}
-		s.claims = append(s.claims, claim{reason, to})
+		s.Claims = append(s.Claims, claim{Reason: reason, To: to})
 	}
 }
