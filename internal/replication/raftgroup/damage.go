@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -14,19 +15,19 @@ import (
 // ErrDamaged refuses a call that needs the state of a node.
 var ErrDamaged = quorate.Errorf(quorate.CodeUnavailable, "the state of this node is damaged or suspect: its status has the details")
 
-func (g *Group) condition() condition {
+func (g *Group) condition() leaderpolicy.Condition {
 	switch store := g.config.Machine.Store(); {
 	case store.Unusable() != nil:
-		return unusable
+		return leaderpolicy.Unusable
 	case store.Damage() != nil:
-		return distrusted
+		return leaderpolicy.Distrusted
 	}
-	return sound
+	return leaderpolicy.Sound
 }
 
 // CheckState returns ErrDamaged if this node must not answer calls from its state.
 func (g *Group) CheckState() error {
-	if c := g.condition(); c == unusable || c == distrusted && !g.IsLeader() {
+	if c := g.condition(); c == leaderpolicy.Unusable || c == leaderpolicy.Distrusted && !g.IsLeader() {
 		return ErrDamaged
 	}
 	return nil
@@ -36,4 +37,6 @@ func (g *Group) CheckState() error {
 func isStateDamage(err error) bool { return errors.Is(err, storage.ErrDamaged) }
 
 // maySnapshot reports whether the log may be truncated. A state that replaces a damaged one needs the entries after it.
-func (g *Group) maySnapshot() bool { return g.condition() != unusable && g.refill.Load() == nil }
+func (g *Group) maySnapshot() bool {
+	return g.condition() != leaderpolicy.Unusable && g.refill.Load() == nil
+}

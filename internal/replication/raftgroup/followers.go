@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -92,8 +93,8 @@ func (f follower) healthy(timeout time.Duration) bool {
 }
 
 // state describes a voter for the decision of the leader of a term.
-func (f follower) state(term uint64, config *Config) voterState {
-	v := voterState{
+func (f follower) state(term uint64, config *Config) leaderpolicy.Voter {
+	v := leaderpolicy.Voter{
 		ID: f.ID, Priority: f.report.priority, Condition: f.report.condition, Healthy: f.healthy(config.ElectionTimeout),
 		Failing: f.failedTerm == term, Slow: f.times.sync() >= config.tolerated(), Stored: f.stored,
 	}

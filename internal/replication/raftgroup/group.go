@@ -33,6 +33,7 @@ import (
 
 	"github.com/quorate/quorate/internal/base/chanmutex"
 	"github.com/quorate/quorate/internal/base/watermark"
+	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/stats"
@@ -109,7 +110,7 @@ type Group struct {
 	guard     *overwriteGuard
 	monitor   *leaderMonitor
 	placement *placement
-	changes   leaderChanges
+	changes   leaderpolicy.Changes
 	contact   contact
 
 	// probing is held while the disk is probed. It guards probed, which is when that last ended.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/storage/stall"
 )
@@ -38,17 +39,17 @@ type handover struct {
 	group    *Group
 	instance *instance
 	term     uint64
-	claim
+	leaderpolicy.Claim
 	// urgent is true if this node cannot wait for its entries.
 	urgent bool
 	// timings has the result of each candidate that has passed its probe.
 	timings map[transport.NodeID]time.Duration
 }
 
-func newHandover(g *Group, i *instance, term uint64, c claim) *handover {
+func newHandover(g *Group, i *instance, term uint64, c leaderpolicy.Claim) *handover {
 	d := g.monitor.degradation.Load()
-	stuck := d != nil && d.reason == ReasonNotCommitting
-	return &handover{group: g, instance: i, term: term, claim: c, urgent: c.Reason.Degraded() || c.Reason.Requested() && stuck}
+	stuck := d != nil && d.reason == leaderpolicy.ReasonNotCommitting
+	return &handover{group: g, instance: i, term: term, Claim: c, urgent: c.Reason.Degraded() || c.Reason.Requested() && stuck}
 }
 
 // run reports whether a candidate may have been told to campaign.
@@ -60,7 +61,7 @@ func (h *handover) run() bool {
 	if h.Reason.Probed() {
 		h.probe(ctx)
 	}
-	if h.Reason == ReasonLowBandwidth {
+	if h.Reason == leaderpolicy.ReasonLowBandwidth {
 		h.probeBandwidth(ctx)
 	}
 	for len(h.To) > 0 && ctx.Err() == nil {
@@ -83,7 +84,7 @@ func (h *handover) probe(ctx context.Context) {
 	g := h.group
 	ctx, cancel := context.WithTimeout(ctx, probeTimeouts*g.config.ElectionTimeout)
 	defer cancel()
-	request := probe{asCandidate: true, withSender: h.Reason == ReasonPriority}
+	request := probe{asCandidate: true, withSender: h.Reason == leaderpolicy.ReasonPriority}
 	if h.Reason.Degraded() {
 		request.index = g.Committed() // otherwise the candidate catches up afterwards
 	}
@@ -111,7 +112,7 @@ func (h *handover) limit() time.Duration {
 			return d.delay / fasterFactor
 		}
 		return -1
-	case h.Reason == ReasonPriority:
+	case h.Reason == leaderpolicy.ReasonPriority:
 		return h.group.config.tolerated() // a slower one would hand over again
 	}
 	return probeTimeouts * h.group.config.ElectionTimeout
@@ -197,7 +198,7 @@ func (h *handover) campaign() bool {
 		g.config.Log.Info("the member has not accepted leadership", "member", to.ID, "error", err)
 		return false
 	}
-	for changed := g.Changed(); (h.leads() || g.Leader().ID == "" && h.Reason != ReasonShutdown) && ctx.Err() == nil; changed = g.Changed() {
+	for changed := g.Changed(); (h.leads() || g.Leader().ID == "" && h.Reason != leaderpolicy.ReasonShutdown) && ctx.Err() == nil; changed = g.Changed() {
 		select {
 		case <-changed:
 		case <-ctx.Done():

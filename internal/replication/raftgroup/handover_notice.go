@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -23,7 +24,7 @@ func (g *Group) observeLeader(i *instance) string {
 
 // announceHandover sends the notice, and waits for no answer. It reaches the successor before TimeoutNow, because both use
 // one connection.
-func (g *Group) announceHandover(term uint64, reason Reason) {
+func (g *Group) announceHandover(term uint64, reason leaderpolicy.Reason) {
 	g.placement.mu.Lock()
 	newerUsed := g.placement.newerUsed
 	g.placement.mu.Unlock()
@@ -39,7 +40,7 @@ func (g *Group) announceHandover(term uint64, reason Reason) {
 
 func (r *RPC) handleHandover(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
 	d := decode(body)
-	term, reason, count := d.u64(), reasonNamed(string(d.bytes())), min(d.uvarint(), math.MaxInt16)
+	term, reason, count := d.u64(), leaderpolicy.ReasonNamed(string(d.bytes())), min(d.uvarint(), math.MaxInt16)
 	if g := r.group.Load(); g != nil && d.end() == nil {
 		g.changes.Expect(from.ID, term, reason, int(count), voteTimeouts*g.config.ElectionTimeout)
 	}

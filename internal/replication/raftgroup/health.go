@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/storage/stall"
 )
@@ -193,7 +194,7 @@ func (g *Group) keepContact() {
 type checkIn struct {
 	priority  int64
 	healthy   bool
-	condition condition
+	condition leaderpolicy.Condition
 	// unanswered is true if the answer to its previous check-in has not arrived in time.
 	unanswered bool
 }
@@ -203,7 +204,7 @@ func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan st
 	ctx, cancel := context.WithTimeout(g.ctx, g.config.ElectionTimeout)
 	defer cancel()
 	own := g.condition()
-	request := encode(9).u64(uint64(g.reportedPriority())).flags(healthy, own == distrusted, own == unusable, g.contact.isUnanswered(leader.ID))
+	request := encode(9).u64(uint64(g.reportedPriority())).flags(healthy, own == leaderpolicy.Distrusted, own == leaderpolicy.Unusable, g.contact.isUnanswered(leader.ID))
 	answer, err := g.config.RPC.transport.CallUntil(ctx, changed, leader, transport.Control, transport.MethodCheckIn, request.body)
 	var commit uint64
 	var serves bool
@@ -228,9 +229,9 @@ func (r *RPC) handleCheckIn(_ context.Context, from transport.Member, body []byt
 	priority, flags := d.u64(), d.u8()
 	report := checkIn{priority: int64(priority), healthy: flag(flags, 0), unanswered: flag(flags, 3)}
 	if flag(flags, 2) {
-		report.condition = unusable
+		report.condition = leaderpolicy.Unusable
 	} else if flag(flags, 1) {
-		report.condition = distrusted
+		report.condition = leaderpolicy.Distrusted
 	}
 	var commit uint64
 	serves := false

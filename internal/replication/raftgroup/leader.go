@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -47,7 +48,7 @@ func (g *Group) LeaderTerm() (uint64, error) {
 	if i.raft.State() != raft.Leader {
 		return 0, quorate.Errorf(quorate.CodeUnavailable, "this node is not the leader")
 	}
-	if g.condition() == unusable {
+	if g.condition() == leaderpolicy.Unusable {
 		return 0, ErrDamaged
 	}
 	if i.raft.CurrentTerm() != term {
@@ -61,7 +62,7 @@ func (g *Group) LeaderTerm() (uint64, error) {
 func (g *Group) AwaitTerm(ctx context.Context) {
 	isOpening := func() bool {
 		i := g.current.Load()
-		return i != nil && i.raft.State() == raft.Leader && i.raft.CurrentTerm() != g.noOpTerm.Load() && g.Err() == nil && g.condition() != unusable
+		return i != nil && i.raft.State() == raft.Leader && i.raft.CurrentTerm() != g.noOpTerm.Load() && g.Err() == nil && g.condition() != leaderpolicy.Unusable
 	}
 	for isOpening() && ctx.Err() == nil {
 		changed := g.Changed()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 	"github.com/quorate/quorate/internal/storage/stall"
 )
 
@@ -41,7 +42,7 @@ const (
 
 // degradation is a reason why this node should not lead, and how long calls wait because of it.
 type degradation struct {
-	reason Reason
+	reason leaderpolicy.Reason
 	delay  time.Duration
 }
 
@@ -79,12 +80,12 @@ func (m *leaderMonitor) check(explained time.Duration) {
 		m.pending, m.slowLinkChecks = false, 0
 	}
 	m.saturation.check(g, i)
-	worst := degradation{ReasonSlowDisk, g.Stall.Sustained(g.config.tolerated())}
+	worst := degradation{leaderpolicy.ReasonSlowDisk, g.Stall.Sustained(g.config.tolerated())}
 	if delay := m.linkDelay(i, explained); delay > worst.delay {
-		worst = degradation{ReasonSlowLinks, delay}
+		worst = degradation{leaderpolicy.ReasonSlowLinks, delay}
 	}
 	if delay := m.stuck(i) - explained; delay >= stuckTimeouts*g.config.ElectionTimeout && delay > worst.delay {
-		worst = degradation{ReasonNotCommitting, delay}
+		worst = degradation{leaderpolicy.ReasonNotCommitting, delay}
 	}
 	if worst.delay > 0 {
 		m.degradation.Store(&worst)

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 )
 
 // noOpLoop commits a no-op entry in each term that this node leads. Once it is merged here, the
@@ -28,7 +30,7 @@ func (g *Group) noOpLoop() {
 // commitNoOp makes the node ready to serve in the term that it leads. It reports whether it did.
 func (g *Group) commitNoOp(i *instance) bool {
 	term := i.raft.CurrentTerm()
-	if i.raft.State() != raft.Leader || g.noOpTerm.Load() == term || g.condition() == unusable {
+	if i.raft.State() != raft.Leader || g.noOpTerm.Load() == term || g.condition() == leaderpolicy.Unusable {
 		return false
 	}
 	var index uint64

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -32,7 +33,7 @@ type placement struct {
 
 	// Only the goroutine of run uses these. term is that of the last step.
 	term     uint64
-	attempts attempts
+	attempts leaderpolicy.Attempts
 
 	// mu guards the fields below.
 	mu sync.Mutex
@@ -44,13 +45,13 @@ type placement struct {
 // suggestion is the arguments of Suggest, and the term in which it was called.
 type suggestion struct {
 	term   uint64
-	reason Reason
+	reason leaderpolicy.Reason
 	to     transport.NodeID
 }
 
 // transferRequest is a claim whose caller waits until done is closed.
 type transferRequest struct {
-	claim
+	leaderpolicy.Claim
 	done chan struct{}
 }
 
@@ -67,7 +68,7 @@ func newPlacement(g *Group) *placement {
 
 // Suggest gives a reason why a member should lead instead of this node, or any voter if to names none. It returns immediately.
 // The caller repeats it for as long as the reason lasts.
-func (g *Group) Suggest(reason Reason, to transport.NodeID) {
+func (g *Group) Suggest(reason leaderpolicy.Reason, to transport.NodeID) {
 	term, err := g.LeaderTerm()
 	if err != nil {
 		return
@@ -85,7 +86,7 @@ func (g *Group) Suggest(reason Reason, to transport.NodeID) {
 	p.suggested[key] = time.Now()
 }
 
-// NoteNewerOperation records a call of an operation that an earlier leader did not know. That outranks ReasonMigration.
+// NoteNewerOperation records a call of an operation that an earlier leader did not know. That outranks leaderpolicy.ReasonMigration.
 func (g *Group) NoteNewerOperation() {
 	g.placement.mu.Lock()
 	defer g.placement.mu.Unlock()
@@ -94,7 +95,7 @@ func (g *Group) NoteNewerOperation() {
 
 type shutdownKey struct{}
 
-// ForShutdown returns a context with which TransferLeadership gives ReasonShutdown instead of ReasonOperator.
+// ForShutdown returns a context with which TransferLeadership gives leaderpolicy.ReasonShutdown instead of leaderpolicy.ReasonOperator.
 func ForShutdown(ctx context.Context) context.Context {
 	return context.WithValue(ctx, shutdownKey{}, true)
 }
@@ -105,9 +106,9 @@ func (g *Group) TransferLeadership(ctx context.Context, to transport.NodeID) {
 	if !g.IsLeader() {
 		return
 	}
-	request := transferRequest{claim{Reason: ReasonOperator}, make(chan struct{})}
+	request := transferRequest{leaderpolicy.Claim{Reason: leaderpolicy.ReasonOperator}, make(chan struct{})}
 	if ctx.Value(shutdownKey{}) != nil {
-		request.Reason = ReasonShutdown
+		request.Reason = leaderpolicy.ReasonShutdown
 	}
 	if slices.Contains(g.Voters(), string(to)) {
 		request.To = []transport.NodeID{to}
@@ -154,7 +155,7 @@ func (p *placement) run() {
 		case <-p.woken:
 			p.step()
 		case request := <-p.requests:
-			p.step(request.claim)
+			p.step(request.Claim)
 			close(request.done)
 		case <-p.group.ctx.Done():
 			return
@@ -163,7 +164,7 @@ func (p *placement) run() {
 }
 
 // step makes one decision, and carries it out.
-func (p *placement) step(requested ...claim) {
+func (p *placement) step(requested ...leaderpolicy.Claim) {
 	g := p.group
 	i := g.current.Load()
 	if i == nil || i.raft.State() != raft.Leader {
@@ -171,22 +172,22 @@ func (p *placement) step(requested ...claim) {
 	}
 	p.term = i.raft.CurrentTerm()
 	g.observeLeader(i)
-	decided, due := decide(p.situation(i, requested))
+	decided, due := leaderpolicy.Decide(p.situation(i, requested))
 	if !due {
 		return
 	}
 	campaigned := newHandover(g, i, p.term, decided).run()
 	if leader := g.Leader().ID; leader != "" && leader != g.config.Self {
-		p.attempts = attempts{}
+		p.attempts = leaderpolicy.Attempts{}
 		return
 	}
 	p.attempts.Postpone(decided.Reason, campaigned, time.Now(), g.config.ElectionTimeout)
 }
 
 // situation collects the input of a decision.
-func (p *placement) situation(i *instance, claims []claim) situation {
+func (p *placement) situation(i *instance, claims []leaderpolicy.Claim) leaderpolicy.Situation {
 	g := p.group
-	s := situation{
+	s := leaderpolicy.Situation{
 		Now: time.Now(), Timeout: g.config.ElectionTimeout, Priority: int64(g.config.Priority), Condition: g.condition(),
 		Claims: claims, Attempts: p.attempts, History: g.changes.History(),
 	}
@@ -195,24 +196,24 @@ func (p *placement) situation(i *instance, claims []claim) situation {
 	}
 	s.Snapshotting = slices.ContainsFunc(g.servers(), func(m raft.Server) bool { return i.transport.holds.receiving(m.ID) })
 	if d := g.monitor.degradation.Load(); d != nil {
-		s.Claims = append(s.Claims, claim{Reason: d.reason})
+		s.Claims = append(s.Claims, leaderpolicy.Claim{Reason: d.reason})
 	}
 	if g.monitor.saturation.rate.Load() > 0 {
-		s.Claims = append(s.Claims, claim{Reason: ReasonLowBandwidth})
+		s.Claims = append(s.Claims, leaderpolicy.Claim{Reason: leaderpolicy.ReasonLowBandwidth})
 	}
 	if g.Aside.Err() != nil {
-		s.Claims = append(s.Claims, claim{Reason: ReasonDiskSpace})
+		s.Claims = append(s.Claims, leaderpolicy.Claim{Reason: leaderpolicy.ReasonDiskSpace})
 	}
 	p.addSuggestions(&s)
 	return s
 }
 
 // addSuggestions adds one claim for each suggested reason, and forgets the suggestions that no longer count.
-func (p *placement) addSuggestions(s *situation) {
+func (p *placement) addSuggestions(s *leaderpolicy.Situation) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s.NewerUsed = p.newerUsed
-	members := make(map[Reason][]transport.NodeID)
+	members := make(map[leaderpolicy.Reason][]transport.NodeID)
 	for key, at := range p.suggested {
 		if key.term < p.term || s.Now.Sub(at) > suggestionTime {
 			delete(p.suggested, key)
@@ -224,6 +225,6 @@ func (p *placement) addSuggestions(s *situation) {
 		if slices.Contains(to, "") {
 			to = nil
 		}
-		s.Claims = append(s.Claims, claim{Reason: reason, To: to})
+		s.Claims = append(s.Claims, leaderpolicy.Claim{Reason: reason, To: to})
 	}
 }

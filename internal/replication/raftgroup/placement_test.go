@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/storage/wal"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -321,15 +322,15 @@ func TestPlacement_Priority_TheHighestWins(t *testing.T) {
 // The successor is always a few entries behind.
 func TestPlacement_PlannedHandoverUnderLoad(t *testing.T) {
 	testkit.Long(t)
-	for want, c := range map[raftgroup.Reason]struct {
+	for want, c := range map[leaderpolicy.Reason]struct {
 		priorities map[int]int
 		cause      func(*raftgroup.Group)
 	}{
-		raftgroup.ReasonPriority:         {map[int]int{2: 1}, func(*raftgroup.Group) {}},
-		raftgroup.ReasonDiskSpace:        {nil, func(g *raftgroup.Group) { g.Aside.Set(errors.New("no space")) }},
-		raftgroup.ReasonUnknownOperation: {nil, func(g *raftgroup.Group) { g.Suggest(raftgroup.ReasonUnknownOperation, member(2).ID) }},
-		raftgroup.ReasonOperator:         {nil, func(g *raftgroup.Group) { g.TransferLeadership(context.Background(), member(2).ID) }},
-		raftgroup.ReasonShutdown:         {nil, func(g *raftgroup.Group) { g.TransferLeadership(raftgroup.ForShutdown(context.Background()), "") }},
+		leaderpolicy.ReasonPriority:         {map[int]int{2: 1}, func(*raftgroup.Group) {}},
+		leaderpolicy.ReasonDiskSpace:        {nil, func(g *raftgroup.Group) { g.Aside.Set(errors.New("no space")) }},
+		leaderpolicy.ReasonUnknownOperation: {nil, func(g *raftgroup.Group) { g.Suggest(leaderpolicy.ReasonUnknownOperation, member(2).ID) }},
+		leaderpolicy.ReasonOperator:         {nil, func(g *raftgroup.Group) { g.TransferLeadership(context.Background(), member(2).ID) }},
+		leaderpolicy.ReasonShutdown:         {nil, func(g *raftgroup.Group) { g.TransferLeadership(raftgroup.ForShutdown(context.Background()), "") }},
 	} {
 		inAiling(t, 3, 5*time.Millisecond, c.priorities, func(t *testing.T, a *ailing) {
 			for i, ms := range []time.Duration{20, 20, 90} {

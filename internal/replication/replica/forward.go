@@ -13,7 +13,7 @@ import (
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/types/shape"
@@ -252,7 +252,7 @@ func (r *Replica) answerForwarded(ctx context.Context, from transport.Member, sh
 	supported, older := router.supported(calls)
 	if older != nil {
 		// Last, so that the sender learns from the reply which operation is new before it leads.
-		defer router.group.Suggest(raftgroup.ReasonUnknownOperation, from.ID)
+		defer router.group.Suggest(leaderpolicy.ReasonUnknownOperation, from.ID)
 	}
 	valid, invalid := check(r.config.Service, r.machine.Guard().Validate(r.config.Service, calls[:supported]), nil)
 	replies := invalid.Merge(route(router, ctx, valid))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/replication/leaderjob"
+	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -160,7 +161,7 @@ func (m migrator) askVoters(ctx context.Context, records []byte) bool {
 			if _, refused := errors.AsType[*transport.RemoteError](err); refused { // v0.2.0 refuses the method
 				older.Add(1)
 				if wanted() {
-					m.group.Suggest(raftgroup.ReasonMigration, member.ID)
+					m.group.Suggest(leaderpolicy.ReasonMigration, member.ID)
 				}
 			} else if err == nil {
 				able.Add(1)

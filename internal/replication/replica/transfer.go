@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
@@ -39,7 +40,7 @@ func (t *transferReasons) checkAbandoned() {
 	stuck, term := t.machine.Abandoned(), t.group.DurableTerm()
 	if stuck >= stuckMax && (stuck > t.stuck || term == t.stuckTerm) {
 		t.stuck, t.stuckTerm = stuck, term
-		t.group.Suggest(raftgroup.ReasonAbandonedCalls, "")
+		t.group.Suggest(leaderpolicy.ReasonAbandonedCalls, "")
 	}
 }
 

@@ -1,4 +1,4 @@
-package raftgroup
+package leaderpolicy
 
 import (
 	"cmp"
@@ -8,8 +8,8 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
-// leaderChanges records the changes of leader that this node observes. The zero value is ready.
-type leaderChanges struct {
+// Changes records the changes of leader that this node observes. The zero value is ready.
+type Changes struct {
 	// mu guards the fields below.
 	mu sync.Mutex
 	// leader is the newest one that this node has known, in term. cause says why it was elected; it is empty for the first.
@@ -19,7 +19,7 @@ type leaderChanges struct {
 	// missed is since when this node has known no leader; zero while it knows one.
 	missed  time.Time
 	notice  handoverNotice
-	history leaderHistory
+	history History
 }
 
 // handoverNotice announces the end of a term. It expires, because the handover may fail.
@@ -32,7 +32,7 @@ type handoverNotice struct {
 }
 
 // Observe records the leader of a term, unless it is known. It returns why that leader was elected.
-func (c *leaderChanges) Observe(leader transport.NodeID, term uint64, timeout time.Duration) (cause string) {
+func (c *Changes) Observe(leader transport.NodeID, term uint64, timeout time.Duration) (cause string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	ended := cmp.Or(c.missed, time.Now())
@@ -62,7 +62,7 @@ func (c *leaderChanges) Observe(leader transport.NodeID, term uint64, timeout ti
 }
 
 // Expect records that the leader of a term hands over. The notice expires after validFor.
-func (c *leaderChanges) Expect(leader transport.NodeID, term uint64, reason Reason, count int, validFor time.Duration) {
+func (c *Changes) Expect(leader transport.NodeID, term uint64, reason Reason, count int, validFor time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if leader == c.leader && term == c.term {
@@ -71,7 +71,7 @@ func (c *leaderChanges) Expect(leader transport.NodeID, term uint64, reason Reas
 }
 
 // History returns the changes so far.
-func (c *leaderChanges) History() leaderHistory {
+func (c *Changes) History() History {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.history

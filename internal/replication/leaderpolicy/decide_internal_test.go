@@ -1,4 +1,4 @@
-package raftgroup
+package leaderpolicy
 
 import (
 	"fmt"
@@ -10,21 +10,21 @@ import (
 )
 
 // calm returns the situation of a leader with two healthy voters, a and b. The election timeout is a second.
-func calm() situation {
-	return situation{Now: time.Unix(1e9, 0), Timeout: time.Second, Voters: []voterState{
+func calm() Situation {
+	return Situation{Now: time.Unix(1e9, 0), Timeout: time.Second, Voters: []Voter{
 		{ID: "a", Healthy: true, HealthyFor: time.Minute}, {ID: "b", Healthy: true, HealthyFor: time.Minute},
 	}}
 }
 
-type circumstance func(*situation)
+type circumstance func(*Situation)
 
 func claimed(reason Reason, to ...transport.NodeID) circumstance {
-	return func(s *situation) { s.Claims = append(s.Claims, claim{reason, to}) }
+	return func(s *Situation) { s.Claims = append(s.Claims, Claim{reason, to}) }
 }
 
 // replaced says that a leader was replaced at some times, given in seconds before now.
 func replaced(leader transport.NodeID, reason Reason, ago ...time.Duration) circumstance {
-	return func(s *situation) {
+	return func(s *Situation) {
 		for _, seconds := range ago {
 			s.History = s.History.after(leader, reason, s.Now.Add(-seconds*time.Second), s.Timeout)
 		}
@@ -32,16 +32,16 @@ func replaced(leader transport.NodeID, reason Reason, ago ...time.Duration) circ
 }
 
 // damaged sets the conditions of the leader and of the two voters.
-func damaged(own, a, b condition) circumstance {
-	return func(s *situation) { s.Condition, s.Voters[0].Condition, s.Voters[1].Condition = own, a, b }
+func damaged(own, a, b Condition) circumstance {
+	return func(s *Situation) { s.Condition, s.Voters[0].Condition, s.Voters[1].Condition = own, a, b }
 }
 
 func TestDecide(t *testing.T) {
 	type all = []circumstance
-	preferB := func(s *situation) { s.Voters[1].Priority = 5 }
-	unhealthyA := func(s *situation) { s.Voters[0].Healthy, s.Voters[0].HealthyFor = false, 0 }
-	failingA := func(s *situation) { s.Voters[0].Failing = true }
-	newerUsed := func(ago time.Duration) circumstance { return func(s *situation) { s.NewerUsed = s.Now.Add(-ago) } }
+	preferB := func(s *Situation) { s.Voters[1].Priority = 5 }
+	unhealthyA := func(s *Situation) { s.Voters[0].Healthy, s.Voters[0].HealthyFor = false, 0 }
+	failingA := func(s *Situation) { s.Voters[0].Failing = true }
+	newerUsed := func(ago time.Duration) circumstance { return func(s *Situation) { s.NewerUsed = s.Now.Add(-ago) } }
 	slowDisk, migration, unknown := claimed(ReasonSlowDisk), claimed(ReasonMigration, "a"), claimed(ReasonUnknownOperation, "b")
 	for name, c := range map[string]struct {
 		given all
@@ -53,29 +53,29 @@ func TestDecide(t *testing.T) {
 		"space outranks releases":               {all{unknown, claimed(ReasonDiskSpace)}, "disk-space [a b]"},
 		"an operation outranks a migration":     {all{migration, unknown}, "unknown-operation [b]"},
 		"a migration outranks priority":         {all{preferB, migration}, "migration [a]"},
-		"a failed attempt lets lower ones pass": {all{slowDisk, unknown, func(s *situation) { s.Attempts.retryAt[ReasonSlowDisk] = s.Now.Add(1) }}, "unknown-operation [b]"},
+		"a failed attempt lets lower ones pass": {all{slowDisk, unknown, func(s *Situation) { s.Attempts.retryAt[ReasonSlowDisk] = s.Now.Add(1) }}, "unknown-operation [b]"},
 
-		"damage outranks health":              {all{damaged(distrusted, sound, sound), slowDisk}, "damaged [a b]"},
-		"equal damage changes nothing":        {all{damaged(distrusted, distrusted, unusable)}, ""},
-		"the least damaged voter comes first": {all{damaged(unusable, distrusted, sound)}, "damaged [b a]"},
-		"a damaged voter is no successor":     {all{damaged(sound, distrusted, sound), slowDisk}, "slow-disk [b]"},
-		"unless the leader shuts down":        {all{damaged(sound, distrusted, sound), claimed(ReasonShutdown)}, "shutdown [b a]"},
-		"a leader that can serve cools down":  {all{damaged(distrusted, sound, sound), replaced("a", ReasonDamaged, 1)}, ""},
-		"a leader that cannot serve does not": {all{damaged(unusable, sound, unusable), replaced("b", ReasonDamaged, 1)}, "damaged [a]"},
+		"damage outranks health":              {all{damaged(Distrusted, Sound, Sound), slowDisk}, "damaged [a b]"},
+		"equal damage changes nothing":        {all{damaged(Distrusted, Distrusted, Unusable)}, ""},
+		"the least damaged voter comes first": {all{damaged(Unusable, Distrusted, Sound)}, "damaged [b a]"},
+		"a damaged voter is no successor":     {all{damaged(Sound, Distrusted, Sound), slowDisk}, "slow-disk [b]"},
+		"unless the leader shuts down":        {all{damaged(Sound, Distrusted, Sound), claimed(ReasonShutdown)}, "shutdown [b a]"},
+		"a leader that can serve cools down":  {all{damaged(Distrusted, Sound, Sound), replaced("a", ReasonDamaged, 1)}, ""},
+		"a leader that cannot serve does not": {all{damaged(Unusable, Sound, Unusable), replaced("b", ReasonDamaged, 1)}, "damaged [a]"},
 
 		"priority orders successors":         {all{preferB, claimed(ReasonShutdown)}, "shutdown [b a]"},
 		"an unhealthy voter comes last":      {all{unhealthyA, claimed(ReasonShutdown)}, "shutdown [b a]"},
-		"a slow voter comes last":            {all{preferB, func(s *situation) { s.Voters[1].Slow = true }, claimed(ReasonShutdown)}, "shutdown [a b]"},
+		"a slow voter comes last":            {all{preferB, func(s *Situation) { s.Voters[1].Slow = true }, claimed(ReasonShutdown)}, "shutdown [a b]"},
 		"a failing voter is no successor":    {all{failingA, claimed(ReasonOperator, "a")}, ""},
 		"unless the leader may be the cause": {all{failingA, claimed(ReasonNotCommitting)}, "not-committing [a b]"},
 		"also on request":                    {all{failingA, claimed(ReasonNotCommitting), claimed(ReasonOperator, "a")}, "operator [a]"},
-		"priority cancels no snapshot":       {all{preferB, func(s *situation) { s.Snapshotting = true }}, ""},
+		"priority cancels no snapshot":       {all{preferB, func(s *Situation) { s.Snapshotting = true }}, ""},
 		"a learner is no successor":          {all{claimed(ReasonUnknownOperation, "learner")}, ""},
-		"two voters need the slow leader":    {all{slowDisk, func(s *situation) { s.Voters = s.Voters[:1] }}, ""},
+		"two voters need the slow leader":    {all{slowDisk, func(s *Situation) { s.Voters = s.Voters[:1] }}, ""},
 		"a full leader needs a majority":     {all{unhealthyA, claimed(ReasonDiskSpace)}, ""},
 
 		"priority":                         {all{preferB}, "priority [b]"},
-		"priority of an unsettled voter":   {all{preferB, func(s *situation) { s.Voters[1].HealthyFor = 9 * time.Second }}, ""},
+		"priority of an unsettled voter":   {all{preferB, func(s *Situation) { s.Voters[1].HealthyFor = 9 * time.Second }}, ""},
 		"priority after a loss":            {all{preferB, replaced("b", reasonLost, 29)}, ""},
 		"priority after the cooldown":      {all{preferB, replaced("b", reasonLost, 30)}, "priority [b]"},
 		"priority after three losses":      {all{preferB, replaced("b", reasonLost, 300, 200, 119)}, ""},
@@ -113,7 +113,7 @@ func TestDecide(t *testing.T) {
 			apply(&s)
 		}
 		got := ""
-		if decided, due := decide(s); due {
+		if decided, due := Decide(s); due {
 			got = fmt.Sprint(reasonTexts[decided.Reason].name, " ", decided.To)
 		}
 		if got != c.want {
@@ -126,9 +126,9 @@ func TestDecide(t *testing.T) {
 func TestDecide_NoTwoReasonsMakeLeadershipCircle(t *testing.T) {
 	for first := ReasonPriority; first < ReasonDamaged; first++ {
 		s := calm()
-		s.Claims, s.Voters[0].Priority = []claim{{Reason: first}}, 1
-		damaged(sound, distrusted, distrusted)(&s)
-		if decided, due := decide(s); due {
+		s.Claims, s.Voters[0].Priority = []Claim{{Reason: first}}, 1
+		damaged(Sound, Distrusted, Distrusted)(&s)
+		if decided, due := Decide(s); due {
 			t.Errorf("a damaged member leads because %s", decided.Reason)
 		}
 		for second := max(first, ReasonMigration); second < ReasonDamaged; second++ {
@@ -136,11 +136,11 @@ func TestDecide_NoTwoReasonsMakeLeadershipCircle(t *testing.T) {
 			reasons, ids := []Reason{first, second}, []transport.NodeID{"x", "y"}
 			for range 3600 {
 				s.Now = s.Now.Add(time.Second)
-				s.Claims, s.Voters[0].ID, s.Voters[0].Priority = []claim{{Reason: reasons[0]}}, ids[1], 0
+				s.Claims, s.Voters[0].ID, s.Voters[0].Priority = []Claim{{Reason: reasons[0]}}, ids[1], 0
 				if reasons[0] == ReasonPriority {
 					s.Voters[0].Priority = 1
 				}
-				if decided, due := decide(s); due {
+				if decided, due := Decide(s); due {
 					s.History = s.History.after(ids[0], decided.Reason, s.Now, s.Timeout)
 					slices.Reverse(reasons)
 					slices.Reverse(ids)
@@ -156,7 +156,7 @@ func TestDecide_NoTwoReasonsMakeLeadershipCircle(t *testing.T) {
 
 func TestReason_NamesAreDistinct(t *testing.T) {
 	for reason := range reasonCount {
-		if got := reasonNamed(reasonTexts[reason].name); got != reason || reason.String() == "" {
+		if got := ReasonNamed(reasonTexts[reason].name); got != reason || reason.String() == "" {
 			t.Errorf("reason %d (%q) is read as %d", reason, reason, got)
 		}
 	}

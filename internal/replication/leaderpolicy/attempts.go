@@ -1,4 +1,4 @@
-package raftgroup
+package leaderpolicy
 
 import (
 	"time"
@@ -6,15 +6,15 @@ import (
 	"github.com/quorate/quorate/internal/base/backoff"
 )
 
-// attempts remembers the handovers that did not replace this node, also if it had to be elected again. The zero value has none.
-type attempts struct {
+// Attempts remembers the handovers that did not replace this node, also if it had to be elected again. The zero value has none.
+type Attempts struct {
 	failures [reasonCount]streak
 	// retryAt has the time from which each reason is tried again.
 	retryAt [reasonCount]time.Time
 }
 
 // Postpone sets the time of the next attempt after one that has failed. The more it has cost, the longer the pauses get.
-func (a *attempts) Postpone(reason Reason, campaigned bool, now time.Time, timeout time.Duration) {
+func (a *Attempts) Postpone(reason Reason, campaigned bool, now time.Time, timeout time.Duration) {
 	pauses := backoff.Schedule{Min: timeout, Max: settledTimeouts * timeout}
 	switch {
 	case reason == ReasonLowBandwidth: // the probe takes bandwidth

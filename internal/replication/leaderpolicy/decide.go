@@ -1,4 +1,8 @@
-package raftgroup
+// Package leaderpolicy decides when a leader hands over, and to whom. It does no I/O, and Decide reads no clock. Package
+// raftgroup collects the Situation and carries out the decision.
+//
+// To add a reason, give it a rank and a name in reason.go, and call raftgroup.Group.Suggest for as long as it lasts.
+package leaderpolicy
 
 import (
 	"cmp"
@@ -24,17 +28,17 @@ const (
 	helpedTimeouts = 20
 )
 
-// claim is a reason to hand over, with the members that would satisfy it. If it names none, any voter would.
-type claim struct {
+// Claim is a reason to hand over, with the members that would satisfy it. If it names none, any voter would.
+type Claim struct {
 	Reason Reason
 	To     []transport.NodeID
 }
 
-// voterState is another voter, as the leader sees it.
-type voterState struct {
+// Voter is another voter, as the leader sees it.
+type Voter struct {
 	ID        transport.NodeID
 	Priority  int64
-	Condition condition
+	Condition Condition
 	// Healthy is true if the voter says that it can serve, and HealthyFor is for how long it has said so.
 	Healthy    bool
 	HealthyFor time.Duration
@@ -43,48 +47,48 @@ type voterState struct {
 	Stored        uint64
 }
 
-// situation is everything that a decision depends on.
-type situation struct {
+// Situation is everything that a decision depends on.
+type Situation struct {
 	Now     time.Time
 	Timeout time.Duration // the election timeout
 	// Priority and Condition are the leader's.
 	Priority  int64
-	Condition condition
-	Voters    []voterState
+	Condition Condition
+	Voters    []Voter
 	// Snapshotting is true while the leader sends a snapshot, which a handover would cancel.
 	Snapshotting bool
 	// Claims are in any order. ReasonPriority and ReasonDamaged need none.
-	Claims []claim
+	Claims []Claim
 	// NewerUsed is when an operation was last called that an earlier leader did not know.
 	NewerUsed time.Time
-	Attempts  attempts
-	History   leaderHistory
+	Attempts  Attempts
+	History   History
 }
 
-// decide returns the claim of the highest rank that is due, with its candidates in the order of preference.
-func decide(s situation) (decided claim, due bool) {
-	claims := append(slices.Clone(s.Claims), claim{Reason: ReasonPriority}, claim{Reason: ReasonDamaged})
-	slices.SortStableFunc(claims, func(a, b claim) int { return cmp.Compare(b.Reason, a.Reason) })
+// Decide returns the claim of the highest rank that is due, with its candidates in the order of preference.
+func Decide(s Situation) (decided Claim, due bool) {
+	claims := append(slices.Clone(s.Claims), Claim{Reason: ReasonPriority}, Claim{Reason: ReasonDamaged})
+	slices.SortStableFunc(claims, func(a, b Claim) int { return cmp.Compare(b.Reason, a.Reason) })
 	for _, c := range claims {
 		if !c.Reason.Requested() && (s.Now.Before(s.Attempts.retryAt[c.Reason]) || s.coolsDown(c.Reason)) {
 			continue
 		}
-		candidates := slices.DeleteFunc(slices.Clone(s.Voters), func(v voterState) bool { return !s.suits(c, v) })
+		candidates := slices.DeleteFunc(slices.Clone(s.Voters), func(v Voter) bool { return !s.suits(c, v) })
 		if len(candidates) == 0 || !s.isFeasible(c.Reason, candidates) {
 			continue
 		}
-		slices.SortStableFunc(candidates, func(a, b voterState) int { return s.prefer(c.Reason, b, a) })
+		slices.SortStableFunc(candidates, func(a, b Voter) int { return s.prefer(c.Reason, b, a) })
 		decided.Reason = c.Reason
 		for _, v := range candidates {
 			decided.To = append(decided.To, v.ID)
 		}
 		return decided, true
 	}
-	return claim{}, false
+	return Claim{}, false
 }
 
 // coolsDown reports whether a reason must wait because of earlier handovers, by whichever leader.
-func (s situation) coolsDown(reason Reason) bool {
+func (s Situation) coolsDown(reason Reason) bool {
 	past := s.History.handovers[reason]
 	wait := reason.cooldown(past.count, s.Timeout)
 	switch {
@@ -92,7 +96,7 @@ func (s situation) coolsDown(reason Reason) bool {
 		return true // the older release would hand back immediately
 	case reason == ReasonPriority:
 		return false // each member has its own cooldown
-	case reason == ReasonDamaged && s.Condition == unusable:
+	case reason == ReasonDamaged && s.Condition == Unusable:
 		return false // this node serves no call
 	case s.History.lastHandover < reason:
 		return false // of two reasons that undo each other, only the lower one waits
@@ -110,7 +114,7 @@ func (r Reason) cooldown(handovers int, timeout time.Duration) time.Duration {
 }
 
 // suits reports whether a voter is a candidate for a claim.
-func (s situation) suits(c claim, v voterState) bool {
+func (s Situation) suits(c Claim, v Voter) bool {
 	record := s.History.members[v.ID]
 	switch {
 	case len(c.To) > 0 && !slices.Contains(c.To, v.ID):
@@ -122,7 +126,7 @@ func (s situation) suits(c claim, v voterState) bool {
 	case c.Reason.Degraded():
 		return true // what this node knows of the voter may be its own fault, so the probe decides
 	case v.Failing:
-		return c.Reason.Requested() && slices.ContainsFunc(s.Claims, func(other claim) bool { return other.Reason == ReasonNotCommitting })
+		return c.Reason.Requested() && slices.ContainsFunc(s.Claims, func(other Claim) bool { return other.Reason == ReasonNotCommitting })
 	case c.Reason >= ReasonDiskSpace:
 		return true
 	case c.Reason == ReasonPriority:
@@ -136,7 +140,7 @@ func (s situation) suits(c claim, v voterState) bool {
 
 // priorityCoolsDown reports whether the priority of a former leader does not count yet. Members that were replaced because
 // of their release wait for each other, or each would take its own turn at being replaced again.
-func (s situation) priorityCoolsDown(record memberRecord) bool {
+func (s Situation) priorityCoolsDown(record memberRecord) bool {
 	if record.lastLoss == ReasonUnknownOperation || record.lastLoss == ReasonMigration {
 		for _, other := range s.History.members {
 			if other.lastLoss == record.lastLoss && other.losses.coolsDown(s.Now, s.Timeout) {
@@ -148,22 +152,22 @@ func (s situation) priorityCoolsDown(record memberRecord) bool {
 }
 
 // isFeasible reports whether the cluster as a whole allows a handover to some candidates.
-func (s situation) isFeasible(reason Reason, candidates []voterState) bool {
+func (s Situation) isFeasible(reason Reason, candidates []Voter) bool {
 	majority := (len(s.Voters)+1)/2 + 1
 	switch {
 	case reason.Degraded() || reason == ReasonLowBandwidth:
 		return len(s.Voters) >= majority
 	case reason == ReasonDiskSpace: // this node stores no more entries afterwards
-		return len(slices.DeleteFunc(slices.Clone(candidates), func(v voterState) bool { return !v.Healthy })) >= majority
+		return len(slices.DeleteFunc(slices.Clone(candidates), func(v Voter) bool { return !v.Healthy })) >= majority
 	case reason == ReasonPriority:
-		return !s.Snapshotting && slices.ContainsFunc(candidates, func(v voterState) bool { return v.HealthyFor >= settledTimeouts*s.Timeout })
+		return !s.Snapshotting && slices.ContainsFunc(candidates, func(v Voter) bool { return v.HealthyFor >= settledTimeouts*s.Timeout })
 	}
 	return true
 }
 
 // prefer is above 0 if a is the better successor.
-func (s situation) prefer(reason Reason, a, b voterState) int {
-	merit := func(v voterState) int {
+func (s Situation) prefer(reason Reason, a, b Voter) int {
+	merit := func(v Voter) int {
 		switch record := s.History.members[v.ID]; {
 		case !v.Healthy:
 			return 0

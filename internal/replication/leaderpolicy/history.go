@@ -1,4 +1,4 @@
-package raftgroup
+package leaderpolicy
 
 import (
 	"slices"
@@ -8,9 +8,9 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
-// leaderHistory is what a node remembers of the changes of leader. Every member observes every change, so the cooldowns
+// History is what a node remembers of the changes of leader. Every member observes every change, so the cooldowns
 // outlast a leader and the restart of a former leader. It is a value: after returns a changed copy.
-type leaderHistory struct {
+type History struct {
 	handovers    [reasonCount]streak
 	lastHandover Reason
 	members      map[transport.NodeID]memberRecord
@@ -44,7 +44,7 @@ func (s streak) coolsDown(now time.Time, timeout time.Duration) bool {
 
 // NextCount returns the count of a reason after one more handover. Calls of newer operations prolong the cooldown of
 // ReasonMigration, and that time does not show that the last handover has helped.
-func (h leaderHistory) NextCount(reason Reason, newerUsed, now time.Time, timeout time.Duration) int {
+func (h History) NextCount(reason Reason, newerUsed, now time.Time, timeout time.Duration) int {
 	past := h.handovers[reason]
 	if reason == ReasonMigration {
 		past.at = slices.MaxFunc([]time.Time{past.at, newerUsed, h.handovers[ReasonUnknownOperation].at}, time.Time.Compare)
@@ -53,7 +53,7 @@ func (h leaderHistory) NextCount(reason Reason, newerUsed, now time.Time, timeou
 }
 
 // after returns the history after a leader was replaced.
-func (h leaderHistory) after(leader transport.NodeID, reason Reason, now time.Time, timeout time.Duration) leaderHistory {
+func (h History) after(leader transport.NodeID, reason Reason, now time.Time, timeout time.Duration) History {
 	switch {
 	case reason.Requested():
 		// An operator has changed something, so the counts restart. A cooldown that still runs continues: the request may be
@@ -94,6 +94,6 @@ func (h leaderHistory) after(leader transport.NodeID, reason Reason, now time.Ti
 }
 
 // PassesOver reports whether a member is in its cooldown after a loss of leadership.
-func (h leaderHistory) PassesOver(id transport.NodeID, now time.Time, timeout time.Duration) bool {
+func (h History) PassesOver(id transport.NodeID, now time.Time, timeout time.Duration) bool {
 	return h.members[id].losses.coolsDown(now, timeout)
 }

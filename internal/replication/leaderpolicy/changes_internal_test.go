@@ -1,4 +1,4 @@
-package raftgroup
+package leaderpolicy
 
 import (
 	"testing"
@@ -7,13 +7,13 @@ import (
 
 // The member has missed two handovers for the reason, and leads after the third.
 func TestLeaderChanges_ContinueTheCountOfThePredecessor(t *testing.T) {
-	var changes leaderChanges
+	var changes Changes
 	changes.Observe("a", 5, time.Second)
 	changes.Expect("a", 5, ReasonUnknownOperation, 3, time.Minute)
 	changes.Observe("self", 6, time.Second)
 	for waited, want := range map[time.Duration]bool{7 * time.Second: true, 9 * time.Second: false} {
 		history := changes.History()
-		s := situation{Now: history.handovers[ReasonUnknownOperation].at.Add(waited), Timeout: time.Second, History: history}
+		s := Situation{Now: history.handovers[ReasonUnknownOperation].at.Add(waited), Timeout: time.Second, History: history}
 		if got := s.coolsDown(ReasonUnknownOperation); got != want {
 			t.Errorf("after %v the reason cools down: %v, want %v", waited, got, want)
 		}
@@ -21,7 +21,7 @@ func TestLeaderChanges_ContinueTheCountOfThePredecessor(t *testing.T) {
 }
 
 func TestLeaderHistory_NextCount_OfAPostponedMigration(t *testing.T) {
-	var history leaderHistory
+	var history History
 	began := time.Now()
 	history.handovers[ReasonMigration] = streak{3, began}
 	for newerUsed, want := range map[time.Duration]int{0: 1, 50 * time.Second: 4} {

@@ -1,4 +1,4 @@
-package raftgroup
+package leaderpolicy
 
 import "slices"
 
@@ -48,8 +48,8 @@ func (r Reason) String() string { return reasonTexts[r].clause }
 // Name returns the name of the reason between nodes.
 func (r Reason) Name() string { return reasonTexts[r].name }
 
-// reasonNamed returns reasonLost for a reason of a later release.
-func reasonNamed(name string) Reason {
+// ReasonNamed returns reasonLost for a reason of a later release.
+func ReasonNamed(name string) Reason {
 	return Reason(max(0, slices.IndexFunc(reasonTexts[:], func(t reasonText) bool { return t.name == name })))
 }
 
@@ -64,13 +64,13 @@ func (r Reason) Probed() bool {
 	return r.Degraded() || r == ReasonLowBandwidth || r == ReasonDiskSpace || r == ReasonPriority
 }
 
-// condition is how far a member can rely on its state. A greater value is worse.
-type condition uint8
+// Condition is how far a member can rely on its state. A greater value is worse.
+type Condition uint8
 
 // The conditions.
 const (
-	sound condition = iota
-	// distrusted is a state that works, but has a damaged file or is suspect. It serves while its node has to lead.
-	distrusted
-	unusable
+	Sound Condition = iota
+	// Distrusted is a state that works, but has a damaged file or is suspect. It serves while its node has to lead.
+	Distrusted
+	Unusable
 )
