@@ -6,7 +6,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate/internal/state/statemachine"
-	"github.com/quorate/quorate/internal/storage/wal"
 )
 
 // mergeCommitted merges the entries up to an index into the state, which are known to be committed. So after a
@@ -18,20 +17,6 @@ func mergeCommitted(config *Config, to uint64) error {
 		return nil
 	}
 	return mergeLog(config.WAL, config.Machine, from, min(to, config.WAL.LastIndex()))
-}
-
-// mergeLog merges the entries from one index to another into the state.
-func mergeLog(log *wal.Log, machine *statemachine.Machine, from, to uint64) error {
-	for index := from; index <= to; index++ {
-		e, err := log.Entry(index)
-		if err == nil && raft.LogType(e.Kind) == raft.LogCommand {
-			_, err = machine.Merge([]statemachine.Entry{{Index: e.Index, Term: e.Term, Data: e.Data}})
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // CommittedEntry returns the log entry at an index once it was applied here. Its Data is nil if

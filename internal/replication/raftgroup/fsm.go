@@ -119,21 +119,19 @@ func (f fsm) Restore(source io.ReadCloser) error {
 	return source.Close()
 }
 
-// snapshot implements raft.FSMSnapshot for a snapshot of this node.
-type snapshot struct {
-	store   *SnapshotStore
-	applied uint64 // applied index of the state when the snapshot began
-}
-
-// Persist implements raft.FSMSnapshot. raft truncates the log only after Persist and the sink's
-// Close have succeeded.
-func (s snapshot) Persist(to raft.SnapshotSink) error {
-	if err := s.store.flush(); err != nil {
+// reconcileLog makes the log agree with a snapshot that was just installed.
+//
+// raft keeps entries that conflict with the snapshot, and still remembers the index of the last one
+// (raft.go: installSnapshot; snapshot.go: compactLogs). If entries after the snapshot were deleted,
+// raft is restarted, so that it reads the last index again. It makes no use of a last index before
+// the snapshot.
+func (g *Group) reconcileLog(index, term uint64) error {
+	before := g.config.WAL.LastIndex()
+	if err := matchLog(g.config.WAL, index, term); err != nil {
 		return err
 	}
-	to.(*snapshotSink).meta.flushed = s.applied
+	if before >= index && g.config.WAL.LastIndex() != before {
+		g.requestRestart()
+	}
 	return nil
 }
-
-// Release implements raft.FSMSnapshot.
-func (s snapshot) Release() {}

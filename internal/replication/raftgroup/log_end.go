@@ -65,17 +65,6 @@ func endOf(log *wal.Log, snapshots *SnapshotStore, state storage.Meta, earlier L
 	return end
 }
 
-// isAheadOf reports whether a state reflects entries after the newest snapshot that the log does not have. A
-// snapshot from another node has the current state of that node under an older index. The entries in that state are
-// committed, so a log with other entries in their place has nothing to add.
-func (s *SnapshotStore) isAheadOf(log *wal.Log, state storage.Meta) bool {
-	if state.Index <= s.SnapshotIndex() || state.Index > s.flushedIndex() {
-		return false
-	}
-	e, ok := log.Summary(state.Index)
-	return !ok || e.Term != state.Term
-}
-
 // newestProven returns the newest entry of which the log proves that no later leader acknowledged a write
 // before it was written. The last entry may be that of a leader which was cut off, while the others went on.
 //

@@ -68,14 +68,6 @@ func (o *overwriteGuard) recover() error {
 	return nil
 }
 
-// CheckLogEnd returns an error if a state reflects entries that a log with a last index has lost.
-func (s *SnapshotStore) CheckLogEnd(state, last uint64) error {
-	if state <= max(s.flushedIndex(), last) {
-		return nil
-	}
-	return fmt.Errorf("the state reflects the log up to entry %d, but the log ends at %d: the log is older than the state", state, last)
-}
-
 // appliedIndex returns the index up to which the state has taken entries from this log.
 func (o *overwriteGuard) appliedIndex() uint64 { return max(o.applied.Index(), o.recovered) }
 

@@ -3,10 +3,8 @@ package raftgroup
 import (
 	"cmp"
 	"errors"
-	"fmt"
 
 	"github.com/quorate/quorate/internal/storage"
-	"github.com/quorate/quorate/internal/storage/wal"
 )
 
 // installStaged makes the staged snapshot the newest one, and its state the state of this node. It
@@ -81,39 +79,4 @@ func (s *SnapshotStore) discardStaged() error {
 		return staged.discard()
 	}
 	return nil
-}
-
-// reconcileLog makes the log agree with a snapshot that was just installed.
-//
-// raft keeps entries that conflict with the snapshot, and still remembers the index of the last one
-// (raft.go: installSnapshot; snapshot.go: compactLogs). If entries after the snapshot were deleted,
-// raft is restarted, so that it reads the last index again. It makes no use of a last index before
-// the snapshot.
-func (g *Group) reconcileLog(index, term uint64) error {
-	before := g.config.WAL.LastIndex()
-	if err := matchLog(g.config.WAL, index, term); err != nil {
-		return err
-	}
-	if before >= index && g.config.WAL.LastIndex() != before {
-		g.requestRestart()
-	}
-	return nil
-}
-
-// matchLog deletes the log if it does not agree with a snapshot: rule 7 of InstallSnapshot in
-// figure 13 of the Raft paper.
-func matchLog(log *wal.Log, index, term uint64) error {
-	switch first, last := log.FirstIndex(), log.LastIndex(); {
-	case last == 0 || first == index+1:
-		return nil
-	case last < index:
-		// The entries before the snapshot may conflict with it, and a leader would send them.
-		return log.TruncateFront(last + 1)
-	case first > index+1:
-		return fmt.Errorf("the log begins at entry %d, but the newest snapshot (0: none) ends at %d: files are missing; put back the newest copy of the whole data directory", first, index)
-	}
-	if s, ok := log.Summary(index); !ok || s.Term == term { // the repair of the log may have just removed the entry
-		return nil
-	}
-	return log.TruncateFront(log.LastIndex() + 1)
 }

@@ -87,14 +87,6 @@ func (t *raftTransport) start(f func()) bool {
 // Consumer implements raft.Transport.
 func (t *raftTransport) Consumer() <-chan raft.RPC { return t.consumer }
 
-// addressOf returns the address of a member as raft knows it: its id. Only Config.Locate knows
-// where a member listens.
-//
-// raft records a vote by the address of the candidate (raft.go: requestVote). If that were
-// host:port, two members that swap addresses, or one that takes over the address of another, could
-// both get the vote of one voter in one term, the second without a check of its log.
-func addressOf(id transport.NodeID) raft.ServerAddress { return raft.ServerAddress(id) }
-
 // LocalAddr implements raft.Transport.
 func (t *raftTransport) LocalAddr() raft.ServerAddress { return addressOf(t.config.Self) }
 

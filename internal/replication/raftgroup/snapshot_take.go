@@ -1,0 +1,22 @@
+package raftgroup
+
+import "github.com/hashicorp/raft"
+
+// snapshot implements raft.FSMSnapshot for a snapshot of this node.
+type snapshot struct {
+	store   *SnapshotStore
+	applied uint64 // applied index of the state when the snapshot began
+}
+
+// Persist implements raft.FSMSnapshot. raft truncates the log only after Persist and the sink's
+// Close have succeeded.
+func (s snapshot) Persist(to raft.SnapshotSink) error {
+	if err := s.store.flush(); err != nil {
+		return err
+	}
+	to.(*snapshotSink).meta.flushed = s.applied
+	return nil
+}
+
+// Release implements raft.FSMSnapshot.
+func (s snapshot) Release() {}
