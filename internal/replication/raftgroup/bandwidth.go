@@ -101,7 +101,7 @@ func (h *handover) probeBandwidth(ctx context.Context) {
 	}
 	for _, id := range candidates {
 		call, cancel := context.WithTimeout(ctx, probeTimeouts*g.config.ElectionTimeout)
-		_, err := h.instance.transport.call(call, raft.ServerID(id), transport.Control, transport.MethodBandwidth, encode(8).u64(bytes).body)
+		_, err := h.instance.transport.call(call, raft.ServerID(id), transport.Control, transport.MethodBandwidth, encode(8).U64(bytes).Body)
 		cancel()
 		if err == nil {
 			h.To = []transport.NodeID{id}
@@ -112,8 +112,8 @@ func (h *handover) probeBandwidth(ctx context.Context) {
 
 func (r *RPC) handleBandwidth(t *raftTransport, in *incoming) error {
 	d := decode(in.body)
-	bytes := int64(min(d.u64(), bandwidthBytesMax))
-	if err := errors.Join(d.end(), t.checkOtherLeader(in.header)); err != nil {
+	bytes := int64(min(d.U64(), bandwidthBytesMax))
+	if err := errors.Join(d.End(), t.checkOtherLeader(in.header)); err != nil {
 		return err
 	}
 	if !t.start(func() { in.reply(nil, r.group.Load().sendToMajority(t.ctx, transport.NodeID(in.header.ID), bytes)) }) {

@@ -113,7 +113,7 @@ func startOne(b *testing.B, cluster transport.ClusterID, l net.Listener, self tr
 	peers := transport.New(transport.Config{
 		Listener: l, Group: 1, Self: func() (transport.ClusterID, transport.Member) { return cluster, self },
 	})
-	config.WAL, config.Snapshots, config.Machine = log, state, statemachine.New(statemachine.Config{Service: service, Store: state.Store(), Limits: statemachine.DefaultLimits, Log: config.Log})
+	config.WAL, config.Snapshots, config.Machine = log, state, statemachine.New(statemachine.Config{Service: service, Store: state.State(), Limits: statemachine.DefaultLimits, Log: config.Log})
 	config.RPC = raftgroup.NewRPC(peers)
 	peers.Start()
 	group, err := raftgroup.Start(config)

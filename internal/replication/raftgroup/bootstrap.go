@@ -12,7 +12,7 @@ func bootstrap(config *Config, stable *stableStore) error {
 	if len(config.InitialMembers) == 0 {
 		return nil
 	}
-	snapshot, snapshotTerm := config.Snapshots.last()
+	snapshot, snapshotTerm := config.Snapshots.Last()
 	if err := matchLog(config.WAL, snapshot, snapshotTerm); err != nil {
 		return err
 	}

@@ -188,7 +188,7 @@ func (c *cluster) start(i int) {
 	if err != nil {
 		c.t.Fatalf("node %d: %v", i, err)
 	}
-	n.machine = statemachine.New(statemachine.Config{Service: service, Store: config.Snapshots.Store(), Limits: statemachine.DefaultLimits, Log: log})
+	n.machine = statemachine.New(statemachine.Config{Service: service, Store: config.Snapshots.State(), Limits: statemachine.DefaultLimits, Log: log})
 	config.Machine = n.machine
 	listener, err := c.net.Listen(member(i).Addr)
 	if err != nil {

@@ -40,6 +40,7 @@ const CodecVersion = 1
 // entryBytesMin is the shortest entry: two uvarints, type, time, two lengths.
 const entryBytesMin = 1 + 1 + 1 + 8 + 1 + 1
 
+// errBody refuses a body that cannot be decoded.
 var errBody = fmt.Errorf("%w: malformed RPC body, or one of a newer version", errRefused)
 
 // lastOffset is the offset of the leader's last index in an append.
@@ -53,6 +54,7 @@ func leaderLastIndex(body []byte) uint64 {
 	return binary.LittleEndian.Uint64(body[lastOffset:])
 }
 
+// encodeAppend encodes an append of a leader whose log ends at last.
 func encodeAppend(req *raft.AppendEntriesRequest, last uint64) []byte {
 	size := 5*8 + binary.MaxVarintLen64
 	for _, entry := range req.Entries {
@@ -62,23 +64,24 @@ func encodeAppend(req *raft.AppendEntriesRequest, last uint64) []byte {
 	// The Raft paper bounds the commit index by the last new entry (figure 2), raft by the last
 	// entry of the log (raft.go: appendEntries).
 	commit := min(req.LeaderCommitIndex, req.PrevLogEntry+uint64(len(req.Entries)))
-	e := encode(size).u64(req.Term).u64(req.PrevLogEntry).u64(req.PrevLogTerm).u64(commit).u64(last)
-	e.uvarint(uint64(len(req.Entries)))
+	e := encode(size).U64(req.Term).U64(req.PrevLogEntry).U64(req.PrevLogTerm).U64(commit).U64(last)
+	e.Uvarint(uint64(len(req.Entries)))
 	for _, entry := range req.Entries {
-		e.uvarint(entry.Index).uvarint(entry.Term).u8(byte(entry.Type))
-		e.u64(uint64(toNanos(entry.AppendedAt))).bytes(entry.Data).bytes(entry.Extensions)
+		e.Uvarint(entry.Index).Uvarint(entry.Term).U8(byte(entry.Type))
+		e.U64(uint64(toNanos(entry.AppendedAt))).Bytes(entry.Data).Bytes(entry.Extensions)
 	}
-	return e.body
+	return e.Body
 }
 
+// decodeAppend decodes an append. Its entries share the memory of the body.
 func decodeAppend(body []byte, header raft.RPCHeader) (*raft.AppendEntriesRequest, error) {
 	d := decode(body)
 	req := &raft.AppendEntriesRequest{
 		RPCHeader: header,
-		Term:      d.u64(), PrevLogEntry: d.u64(), PrevLogTerm: d.u64(), LeaderCommitIndex: d.u64(),
+		Term:      d.U64(), PrevLogEntry: d.U64(), PrevLogTerm: d.U64(), LeaderCommitIndex: d.U64(),
 	}
-	d.u64() // see leaderLastIndex
-	count := d.uvarint()
+	d.U64() // see leaderLastIndex
+	count := d.Uvarint()
 	// Check the count before allocating for it.
 	if rest := *d; !rest.skipEntries(count) {
 		return nil, errBody
@@ -90,15 +93,15 @@ func decodeAppend(body []byte, header raft.RPCHeader) (*raft.AppendEntriesReques
 	}
 	for i := range entries {
 		entries[i] = raft.Log{
-			Index: d.uvarint(), Term: d.uvarint(), Type: raft.LogType(d.u8()),
-			AppendedAt: fromNanos(int64(d.u64())), Data: d.bytes(), Extensions: d.bytes(),
+			Index: d.Uvarint(), Term: d.Uvarint(), Type: raft.LogType(d.U8()),
+			AppendedAt: fromNanos(int64(d.U64())), Data: d.Bytes(), Extensions: d.Bytes(),
 		}
 		req.Entries[i] = &entries[i]
 		if entries[i].Type == raft.LogConfiguration && !validConfiguration(entries[i].Data) {
 			return nil, errBody
 		}
 	}
-	return req, d.end()
+	return req, d.End()
 }
 
 // skipEntries reports whether the rest of the body is exactly count entries.
@@ -107,13 +110,13 @@ func (d *decoder) skipEntries(count uint64) bool {
 		return false
 	}
 	for range count {
-		d.uvarint()
-		d.uvarint()
+		d.Uvarint()
+		d.Uvarint()
 		d.next(1 + 8)
-		d.bytes()
-		d.bytes()
+		d.Bytes()
+		d.Bytes()
 	}
-	return d.end() == nil
+	return d.End() == nil
 }
 
 // serverBytesMin is the shortest server in a configuration: a MessagePack map of three names, each with a value.
@@ -157,19 +160,21 @@ func encodeResponse(response raft.RPCResponse) ([]byte, error) {
 	case *raft.InstallSnapshotResponse:
 		return encodeResult(r.Term, r.Success), nil
 	case *raft.TimeoutNowResponse:
-		return encode(0).body, nil
+		return encode(0).Body, nil
 	}
 	return nil, fmt.Errorf("raft returned an unexpected %T", response.Response)
 }
 
+// encodeAppendResponse encodes the response to an append.
 func encodeAppendResponse(resp *raft.AppendEntriesResponse) []byte {
-	return encode(17).u64(resp.Term).u64(resp.LastLog).flags(resp.Success, resp.NoRetryBackoff).body
+	return encode(17).U64(resp.Term).U64(resp.LastLog).Flags(resp.Success, resp.NoRetryBackoff).Body
 }
 
+// decodeAppendResponse sets resp, unless it returns an error.
 func decodeAppendResponse(body []byte, resp *raft.AppendEntriesResponse) error {
 	d := decode(body)
-	term, last, flags := d.u64(), d.u64(), d.u8()
-	if err := d.end(); err != nil {
+	term, last, flags := d.U64(), d.U64(), d.U8()
+	if err := d.End(); err != nil {
 		return err
 	}
 	*resp = raft.AppendEntriesResponse{
@@ -178,75 +183,85 @@ func decodeAppendResponse(body []byte, resp *raft.AppendEntriesResponse) error {
 	return nil
 }
 
+// encodeVote encodes the request for a vote or a pre-vote.
 func encodeVote(term, lastIndex, lastTerm uint64, transfer bool) []byte {
-	return encode(25).u64(term).u64(lastIndex).u64(lastTerm).flags(transfer).body
+	return encode(25).U64(term).U64(lastIndex).U64(lastTerm).Flags(transfer).Body
 }
 
+// decodeVote decodes the request for a vote or a pre-vote.
 func decodeVote(body []byte, header raft.RPCHeader) (*raft.RequestVoteRequest, error) {
 	d := decode(body)
 	req := &raft.RequestVoteRequest{
 		RPCHeader: header,
-		Term:      d.u64(), LastLogIndex: d.u64(), LastLogTerm: d.u64(), LeadershipTransfer: flag(d.u8(), 0),
+		Term:      d.U64(), LastLogIndex: d.U64(), LastLogTerm: d.U64(), LeadershipTransfer: flag(d.U8(), 0),
 	}
-	return req, d.end()
+	return req, d.End()
 }
 
 // encodeResult encodes a response that has a term and a bool.
-func encodeResult(term uint64, ok bool) []byte { return encode(9).u64(term).flags(ok).body }
+func encodeResult(term uint64, ok bool) []byte { return encode(9).U64(term).Flags(ok).Body }
 
+// decodeResult decodes a response that has a term and a bool.
 func decodeResult(body []byte) (term uint64, ok bool, err error) {
 	d := decode(body)
-	term, ok = d.u64(), flag(d.u8(), 0)
-	return term, ok, d.end()
+	term, ok = d.U64(), flag(d.U8(), 0)
+	return term, ok, d.End()
 }
 
+// encodeSnapshot encodes the header of a snapshot.
 func encodeSnapshot(req *raft.InstallSnapshotRequest) []byte {
-	e := encode(64 + len(req.Configuration)).u64(req.Term).u64(req.LastLogIndex).u64(req.LastLogTerm)
-	return e.u64(req.ConfigurationIndex).u8(byte(req.SnapshotVersion)).bytes(req.Configuration).body
+	e := encode(64 + len(req.Configuration)).U64(req.Term).U64(req.LastLogIndex).U64(req.LastLogTerm)
+	return e.U64(req.ConfigurationIndex).U8(byte(req.SnapshotVersion)).Bytes(req.Configuration).Body
 }
 
+// decodeSnapshot decodes the header of a snapshot.
 func decodeSnapshot(body []byte, header raft.RPCHeader) (*raft.InstallSnapshotRequest, error) {
 	d := decode(body)
 	req := &raft.InstallSnapshotRequest{
 		RPCHeader: header, Leader: header.Addr,
-		Term: d.u64(), LastLogIndex: d.u64(), LastLogTerm: d.u64(),
-		ConfigurationIndex: d.u64(), SnapshotVersion: raft.SnapshotVersion(d.u8()), Configuration: d.bytes(),
+		Term: d.U64(), LastLogIndex: d.U64(), LastLogTerm: d.U64(),
+		ConfigurationIndex: d.U64(), SnapshotVersion: raft.SnapshotVersion(d.U8()), Configuration: d.Bytes(),
 	}
 	if !validConfiguration(req.Configuration) {
 		return nil, errBody
 	}
-	return req, d.end()
+	return req, d.End()
 }
 
 // logPosition is what a node answers to MethodCompare.
 type logPosition struct {
-	term, last uint64
-	// entryTerm is the term of the entry that was asked for; 0 if it is unknown.
-	entryTerm uint64
-	leads     bool
+	Term, Last uint64
+	// EntryTerm is the term of the entry that was asked for; 0 if it is unknown.
+	EntryTerm uint64
+	Leads     bool
 }
 
+// encodePosition encodes the response to MethodCompare.
 func encodePosition(p logPosition) []byte {
-	return encode(25).u64(p.term).u64(p.last).u64(p.entryTerm).flags(p.leads).body
+	return encode(25).U64(p.Term).U64(p.Last).U64(p.EntryTerm).Flags(p.Leads).Body
 }
 
+// decodePosition decodes the response to MethodCompare.
 func decodePosition(body []byte) (logPosition, error) {
 	d := decode(body)
-	p := logPosition{term: d.u64(), last: d.u64(), entryTerm: d.u64(), leads: flag(d.u8(), 0)}
-	return p, d.end()
+	p := logPosition{Term: d.U64(), Last: d.U64(), EntryTerm: d.U64(), Leads: flag(d.U8(), 0)}
+	return p, d.End()
 }
 
-func encodeTerm(term uint64) []byte { return encode(8).u64(term).body }
+// encodeTerm encodes a body that has only a term.
+func encodeTerm(term uint64) []byte { return encode(8).U64(term).Body }
 
+// decodeTerm decodes a body that has only a term.
 func decodeTerm(body []byte) (uint64, error) {
 	d := decode(body)
-	term := d.u64()
-	return term, d.end()
+	term := d.U64()
+	return term, d.End()
 }
 
 // noTime encodes the zero time.
 const noTime = math.MinInt64
 
+// toNanos returns the time of an entry as it is sent and stored.
 func toNanos(t time.Time) int64 {
 	if t.IsZero() {
 		return noTime
@@ -254,6 +269,7 @@ func toNanos(t time.Time) int64 {
 	return t.UnixNano()
 }
 
+// fromNanos is the inverse of toNanos.
 func fromNanos(nanos int64) time.Time {
 	if nanos == noTime {
 		return time.Time{}

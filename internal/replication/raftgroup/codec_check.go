@@ -16,6 +16,7 @@ import (
 // errRefused is wrapped by the errors of RPCs that raft does not get.
 var errRefused = errors.New("refused")
 
+// impossible returns an errRefused for an RPC that no correct member sends.
 func impossible(format string, args ...any) error {
 	return fmt.Errorf("%w, because a correct member never sends this: %s", errRefused, fmt.Sprintf(format, args...))
 }

@@ -2,12 +2,9 @@ package raftgroup
 
 import (
 	"bytes"
-	"encoding/hex"
 	commandline "flag"
 	"fmt"
 	"math"
-	"os"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -54,9 +51,9 @@ func TestCodec_GoldenFiles(t *testing.T) {
 		{"snapshot-1", encodeSnapshot(sampleSnapshot()), func(b []byte) (any, error) { return decodeSnapshot(b, sender) }, sampleSnapshot()},
 		{"confirm-1", encodeTerm(7), func(b []byte) (any, error) { return decodeTerm(b) }, uint64(7)},
 		{"compared-1", encodePosition(samplePosition), func(b []byte) (any, error) { return decodePosition(b) }, samplePosition},
-		{"timeoutnow-1", encode(0).body, func(b []byte) (any, error) { return nil, decode(b).end() }, nil},
+		{"timeoutnow-1", encode(0).Body, func(b []byte) (any, error) { return nil, decode(b).End() }, nil},
 	} {
-		golden := mustGolden(t, c.name, c.body)
+		golden := testkit.GoldenHex(t, c.name, c.body, *rewrite)
 		if !bytes.Equal(c.body, golden) {
 			t.Errorf("%s is %x, want %x", c.name, c.body, golden)
 		}
@@ -66,7 +63,7 @@ func TestCodec_GoldenFiles(t *testing.T) {
 	}
 }
 
-var samplePosition = logPosition{term: 7, last: 302, entryTerm: 6, leads: true}
+var samplePosition = logPosition{Term: 7, Last: 302, EntryTerm: 6, Leads: true}
 
 func readAppendResponse(body []byte) (any, error) {
 	var resp raft.AppendEntriesResponse
@@ -80,24 +77,6 @@ func sampleSnapshot() *raft.InstallSnapshotRequest {
 }
 
 var rewrite = commandline.Bool("rewrite", false, "write the golden files anew")
-
-// mustGolden reads a golden file, which has lines of hexadecimal digits.
-func mustGolden(t *testing.T, name string, now []byte) []byte {
-	t.Helper()
-	path := filepath.Join("testdata", name+".hex")
-	if *rewrite {
-		var text strings.Builder
-		for line := range slices.Chunk(now, 32) {
-			fmt.Fprintf(&text, "%x\n", line)
-		}
-		mustSucceed(t, os.WriteFile(path, []byte(text.String()), 0o644))
-	}
-	text, err := os.ReadFile(path)
-	mustSucceed(t, err)
-	golden, err := hex.DecodeString(strings.Join(strings.Fields(string(text)), ""))
-	mustSucceed(t, err)
-	return golden
-}
 
 func drawEntry(t *rapid.T) *raft.Log {
 	draw := rapid.SliceOfN(rapid.Byte(), 0, 20)
@@ -220,9 +199,9 @@ func heldBy(req *raft.AppendEntriesRequest, err error) int {
 
 func TestCodec_Append_BoundsAllocation(t *testing.T) {
 	for _, count := range []uint64{1, 7, 50_000, 1 << 20, 1 << 40, math.MaxUint64} {
-		e := encode(64).u64(1).u64(0).u64(0).u64(0).u64(0).uvarint(count)
+		e := encode(64).U64(1).U64(0).U64(0).U64(0).U64(0).Uvarint(count)
 		// The body has room for the entries, but the last one claims a byte that does not exist.
-		body := append(e.body, make([]byte, min(count, 50_000)*entryBytesMin)...)
+		body := append(e.Body, make([]byte, min(count, 50_000)*entryBytesMin)...)
 		body[len(body)-1] = 1
 		testkit.CheckDecodeAlloc(t, body, func() int {
 			req, err := decodeAppend(body, sender)

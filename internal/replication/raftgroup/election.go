@@ -60,7 +60,7 @@ func (e *election) candidateFor(term uint64) []byte {
 	}
 	last := e.config.WAL.LastIndex()
 	summary, _ := e.config.WAL.Summary(last)
-	snapshot, snapshotTerm := e.config.Snapshots.last()
+	snapshot, snapshotTerm := e.config.Snapshots.Last()
 	theirs := LogEnd{Term: req.LastLogTerm, Index: req.LastLogIndex}
 	if theirs.Index == 0 || theirs.Compare(LogEnd{Term: summary.Term, Index: last}) < 0 || theirs.Compare(LogEnd{Term: snapshotTerm, Index: snapshot}) < 0 {
 		return nil

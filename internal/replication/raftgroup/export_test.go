@@ -50,7 +50,7 @@ func AskForPreVote(ctx context.Context, t *transport.Transport, to transport.Mem
 
 // TimeoutNow sends a TimeoutNow to a node, which then campaigns.
 func TimeoutNow(ctx context.Context, t *transport.Transport, to transport.Member) error {
-	_, err := t.Call(ctx, to, transport.Control, transport.MethodTimeoutNow, encode(0).body)
+	_, err := t.Call(ctx, to, transport.Control, transport.MethodTimeoutNow, encode(0).Body)
 	return err
 }
 

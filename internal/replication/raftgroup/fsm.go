@@ -95,19 +95,19 @@ func (f fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if err := f.group.Err(); err != nil {
 		return nil, err
 	}
-	return snapshot{f.group.config.Snapshots, f.group.config.Machine.Meta().Index}, nil
+	return f.group.config.Snapshots.Begin(), nil
 }
 
 // Restore implements raft.FSM. It installs the snapshot that was received from another node.
 func (f fsm) Restore(source io.ReadCloser) error {
 	f.group.merging.Lock()
 	defer f.group.merging.Unlock()
-	index, term, err := f.group.config.Snapshots.installStaged(f.group.catchUp)
+	index, term, err := f.group.config.Snapshots.InstallStaged(f.group.catchUp)
 	if errors.Is(err, errStale) || isStateDamage(err) {
 		return err // nothing was changed
 	}
 	if err == nil {
-		f.group.Configurations.setCommitted(f.group.config.Snapshots.configuration())
+		f.group.Configurations.setCommitted(f.group.config.Snapshots.Configuration())
 		err = f.group.reconcileLog(index, term)
 	}
 	if err != nil {

@@ -175,7 +175,7 @@ func Start(config Config) (*Group, error) {
 	g.Configurations.group, g.Configurations.contacts = g, make(map[transport.NodeID]time.Time)
 	g.stable = newStableStore(config.WAL, &g.running)
 	g.guard = &overwriteGuard{config: &g.config, stable: g.stable, applied: &g.applied, fail: g.fail}
-	config.Snapshots.machine = config.Machine
+	config.Snapshots.Attach(config.Machine)
 	g.monitor, g.placement, g.probing = &leaderMonitor{group: g}, newPlacement(g), chanmutex.New()
 	g.merging, g.receiving = chanmutex.New(), chanmutex.New()
 	config.RPC.stable.Store(g.stable)

@@ -193,7 +193,7 @@ func (h *handover) campaign() bool {
 	defer cancel()
 	defer context.AfterFunc(g.ctx, cancel)()
 	// Not through the raftTransport, which is silent while the disk hangs.
-	_, err := g.config.RPC.transport.Call(ctx, to, transport.Control, transport.MethodTimeoutNow, encode(0).body)
+	_, err := g.config.RPC.transport.Call(ctx, to, transport.Control, transport.MethodTimeoutNow, encode(0).Body)
 	if _, refused := errors.AsType[*transport.RemoteError](err); refused || errors.Is(err, transport.ErrUnsent) {
 		g.config.Log.Info("the member has not accepted leadership", "member", to.ID, "error", err)
 		return false

@@ -204,8 +204,8 @@ func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan st
 	ctx, cancel := context.WithTimeout(g.ctx, g.config.ElectionTimeout)
 	defer cancel()
 	own := g.condition()
-	request := encode(9).u64(uint64(g.reportedPriority())).flags(healthy, own == leaderpolicy.Distrusted, own == leaderpolicy.Unusable, g.contact.isUnanswered(leader.ID))
-	answer, err := g.config.RPC.transport.CallUntil(ctx, changed, leader, transport.Control, transport.MethodCheckIn, request.body)
+	request := encode(9).U64(uint64(g.reportedPriority())).Flags(healthy, own == leaderpolicy.Distrusted, own == leaderpolicy.Unusable, g.contact.isUnanswered(leader.ID))
+	answer, err := g.config.RPC.transport.CallUntil(ctx, changed, leader, transport.Control, transport.MethodCheckIn, request.Body)
 	var commit uint64
 	var serves bool
 	if _, refused := errors.AsType[*transport.RemoteError](err); refused {
@@ -213,8 +213,8 @@ func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan st
 		commit, serves, err = g.Committed(), true, nil
 	} else if err == nil {
 		d := decode(answer)
-		commit, serves = d.u64(), flag(d.u8(), 0)
-		err = d.end()
+		commit, serves = d.U64(), flag(d.U8(), 0)
+		err = d.End()
 	}
 	if err == nil && serves && commit > 0 {
 		g.contact.compare(commit, g.appliedOrCovered(), g.config.ElectionTimeout)
@@ -226,7 +226,7 @@ func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan st
 // handleCheckIn answers a follower. It returns no error, which the follower would take for that of an older release.
 func (r *RPC) handleCheckIn(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
 	d := decode(body)
-	priority, flags := d.u64(), d.u8()
+	priority, flags := d.U64(), d.U8()
 	report := checkIn{priority: int64(priority), healthy: flag(flags, 0), unanswered: flag(flags, 3)}
 	if flag(flags, 2) {
 		report.condition = leaderpolicy.Unusable
@@ -235,13 +235,13 @@ func (r *RPC) handleCheckIn(_ context.Context, from transport.Member, body []byt
 	}
 	var commit uint64
 	serves := false
-	if g := r.group.Load(); g != nil && d.end() == nil {
+	if g := r.group.Load(); g != nil && d.End() == nil {
 		g.noteCheckIn(from.ID, report)
 		// A leader that stands aside still commits the calls of the others.
 		serves = g.leaderHealth() == nil
 		commit = g.Committed()
 	}
-	reply(encode(9).u64(commit).flags(serves).body, nil)
+	reply(encode(9).U64(commit).Flags(serves).Body, nil)
 }
 
 func (g *Group) noteCheckIn(from transport.NodeID, report checkIn) {

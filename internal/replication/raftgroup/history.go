@@ -18,7 +18,7 @@ import (
 //
 //	index, revision  Unix time in microseconds. A cluster commits less than one transaction a microsecond, so
 //	                 it stays behind the clock. That is below 2^53, and exact in JSON, until the year 2255
-//	term             Unix time in seconds. A node with an empty log refuses a term above termRiseMax, also in
+//	term             Unix time in seconds. A node with an empty log refuses a term above TermMax, also in
 //	                 release v0.2.0, so the unit cannot be finer. Elections can be faster for a while: see TermWait
 //
 // docs/decisions/backups.md has the reasons.
@@ -30,7 +30,7 @@ const (
 	// RevisionMax is the highest revision after which 255 histories can begin below 2^53, whatever the clock says.
 	RevisionMax = 1<<53 - 512*revisionGap
 	// TermMax is the highest term that a node with an empty log accepts.
-	TermMax = termRiseMax
+	TermMax = 1 << 32
 	// yearMax is the last year in which a history can begin. Unix time reaches TermMax in 2106.
 	yearMax = 2099
 	// termLeadMax is by how many seconds a burst of elections can take the term past the clock. Beyond that a
@@ -101,11 +101,11 @@ func TermWait(term uint64, now time.Time) time.Duration {
 // it is. It is called before Start, and can be called again after a crash. If unseen is set, the node has not run
 // since a restore, and keeps its numbers unless the clock has passed them.
 func (s *SnapshotStore) BeginHistory(log *wal.Log, machine *statemachine.Machine, self transport.NodeID, unseen bool, now time.Time) (Numbers, error) {
-	snapshot, snapshotTerm := s.last()
+	snapshot, snapshotTerm := s.Last()
 	if err := matchLog(log, snapshot, snapshotTerm); err != nil {
 		return Numbers{}, err
 	}
-	if state := machine.Meta(); !s.isAheadOf(log, state) {
+	if state := machine.Meta(); !s.IsAheadOf(log, state) {
 		if err := mergeLog(log, machine, max(state.Index, snapshot)+1, log.LastIndex()); err != nil {
 			return Numbers{}, err
 		}
@@ -133,7 +133,7 @@ func (s *SnapshotStore) BeginHistory(log *wal.Log, machine *statemachine.Machine
 // Its history has begun once a command takes effect or the members change. Its commands have no effect while the
 // state of the old cluster is ahead of the log.
 func (s *SnapshotStore) HasBegun(log *wal.Log, state storage.Meta, since uint64) (bool, error) {
-	if s.SnapshotIndex() >= since {
+	if s.Index() >= since {
 		return true, nil
 	}
 	for index := since; index <= log.LastIndex(); index++ {

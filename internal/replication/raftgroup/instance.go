@@ -21,11 +21,11 @@ type instance struct {
 
 // startRaft starts a raft instance on the log and the newest snapshot.
 func (g *Group) startRaft() error {
-	index, term := g.config.Snapshots.last()
+	index, term := g.config.Snapshots.Last()
 	if err := matchLog(g.config.WAL, index, term); err != nil {
 		return err
 	}
-	g.Configurations.setCommitted(g.config.Snapshots.configuration())
+	g.Configurations.setCommitted(g.config.Snapshots.Configuration())
 	t := newTransport(&g.config, g.stable, g.guard, g.Stall, &g.Configurations)
 	room := &spaceTransport{raftTransport: t}
 	r, err := g.newRaft(room)
@@ -61,7 +61,7 @@ func (g *Group) newRaft(t *spaceTransport) (r *raft.Raft, err error) {
 		}
 	}()
 	logs := &logStore{
-		log: g.config.WAL, running: &g.running, snapshot: g.config.Snapshots.last,
+		log: g.config.WAL, running: &g.running, snapshot: g.config.Snapshots.Last,
 		checkTruncate: g.guard.checkTruncate, limitTruncate: func(to uint64, logBytes int64) uint64 { return t.holds.limit(limitToOld(&g.config, to), logBytes) },
 		async: func() bool { return g.IsLeader() && len(g.OtherVoters()) > 0 }, appended: g.config.Appended,
 		appending: &g.Stall.Appending, hidden: &t.hidden, isApplied: g.isAppliedByRaft, fail: g.fail,
@@ -130,7 +130,7 @@ func (g *Group) stopRaft(i *instance) {
 	_ = shutdown.Error()
 	i.raft.DeregisterObserver(i.observer)
 	close(i.stopped)
-	if err := g.config.Snapshots.discardStaged(); err != nil {
+	if err := g.config.Snapshots.DiscardStaged(); err != nil {
 		g.config.Log.Warn("cannot remove a snapshot received from another node", "error", err)
 	}
 }

@@ -39,16 +39,16 @@ func (e LogEnd) Compare(other LogEnd) int {
 }
 
 // EndOf returns the newest entry that a node has: in its state, its log or its newest snapshot.
-func EndOf(log *wal.Log, snapshots *SnapshotStore, state storage.Meta) LogEnd {
-	return endOf(log, snapshots, state, LogEnd{})
+func EndOf(log *wal.Log, store *SnapshotStore, state storage.Meta) LogEnd {
+	return endOf(log, store, state, LogEnd{})
 }
 
 // endOf is EndOf, given an earlier result. It reads no entry if the log still ends there.
-func endOf(log *wal.Log, snapshots *SnapshotStore, state storage.Meta, earlier LogEnd) LogEnd {
-	if snapshots.isAheadOf(log, state) {
+func endOf(log *wal.Log, store *SnapshotStore, state storage.Meta, earlier LogEnd) LogEnd {
+	if store.IsAheadOf(log, state) {
 		return LogEnd{Term: state.Term, Index: state.Index}
 	}
-	index, term := snapshots.last()
+	index, term := store.Last()
 	snapshot := LogEnd{Term: term, Index: index}
 	index = log.LastIndex()
 	summary, ok := log.Summary(index)

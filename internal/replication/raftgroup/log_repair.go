@@ -16,12 +16,12 @@ import (
 // repairLog removes the entries of damaged segments as far as they are applied. It does not wait until all of them
 // are: the rest may commit only with a follower that needs the damaged entry, and so must get a snapshot first.
 func (g *Group) repairLog(i *instance) {
-	log, snapshots := g.config.WAL, g.config.Snapshots
-	if newest := snapshots.SnapshotIndex(); newest < log.DamagedIndex() && newest < g.applied.Index() {
+	log, store := g.config.WAL, g.config.Snapshots
+	if newest := store.Index(); newest < log.DamagedIndex() && newest < g.applied.Index() {
 		g.countSnapshot(g.takeSnapshot(i, g.config.LogBytes/2))
 	}
 	// A snapshot from another node counts only once the log agrees with it, see reconcileLog.
-	covered := min(snapshots.SnapshotIndex(), max(g.guard.appliedIndex(), g.installed.Load()))
+	covered := min(store.Index(), max(g.guard.appliedIndex(), g.installed.Load()))
 	if err := log.TruncateDamaged(covered); err != nil {
 		g.fail(err)
 	}
@@ -39,7 +39,7 @@ func (t *raftTransport) stopIfUnapplied(req *raft.AppendEntriesRequest, err erro
 		return
 	}
 	damaged := req.PrevLogEntry + uint64(len(req.Entries)) + 1
-	if damaged > max(t.guard.appliedIndex(), t.config.Snapshots.SnapshotIndex()) {
+	if damaged > max(t.guard.appliedIndex(), t.config.Snapshots.Index()) {
 		t.guard.fail(err)
 	}
 }

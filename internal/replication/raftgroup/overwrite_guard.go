@@ -55,8 +55,8 @@ func (e errOverwritten) Error() string {
 // recover finds the index up to which the state on disk reflects this log. It is called before raft
 // starts.
 func (o *overwriteGuard) recover() error {
-	index, _ := o.config.Snapshots.last()
-	flushed := o.config.Snapshots.flushedIndex()
+	index, _ := o.config.Snapshots.Last()
+	flushed := o.config.Snapshots.FlushedIndex()
 	state, last := o.config.Machine.Meta().Index, o.config.WAL.LastIndex()
 	if err := o.config.Snapshots.CheckLogEnd(state, last); err != nil {
 		return fmt.Errorf("%w; put back the newest copy of the whole data directory", err)
@@ -102,29 +102,29 @@ func (o *overwriteGuard) suspect(leader raft.ServerID, index uint64) error {
 
 // leaderLacks reports whether a leader confirms that it does not have an entry.
 func (o *overwriteGuard) leaderLacks(t *raftTransport, leader raft.ServerID, index uint64) bool {
-	answer, err := t.callControl(leader, transport.MethodCompare, encode(8).u64(index).body)
+	answer, err := t.callControl(leader, transport.MethodCompare, encode(8).U64(index).Body)
 	if err != nil {
 		return false
 	}
 	theirs, err := decodePosition(answer)
-	if err != nil || !theirs.leads || theirs.term < o.stable.term.Load() {
+	if err != nil || !theirs.Leads || theirs.Term < o.stable.term.Load() {
 		return false
 	}
 	own, known := o.termAt(index)
-	return theirs.last < index || known && theirs.entryTerm != 0 && theirs.entryTerm != own
+	return theirs.Last < index || known && theirs.EntryTerm != 0 && theirs.EntryTerm != own
 }
 
 // handleCompare answers leaderLacks.
 func (t *raftTransport) handleCompare(in *incoming) error {
 	d := decode(in.body)
-	index := d.u64()
-	if err := d.end(); err != nil {
+	index := d.U64()
+	if err := d.End(); err != nil {
 		return err
 	}
-	p := logPosition{term: t.stable.term.Load(), last: t.lastIndex()}
-	p.entryTerm, _ = t.guard.termAt(index)
+	p := logPosition{Term: t.stable.term.Load(), Last: t.lastIndex()}
+	p.EntryTerm, _ = t.guard.termAt(index)
 	state := t.raft.Load()
-	p.leads = state != nil && (*state).State() == raft.Leader
+	p.Leads = state != nil && (*state).State() == raft.Leader
 	in.reply(encodePosition(p), nil)
 	return nil
 }
@@ -166,7 +166,7 @@ func (o *overwriteGuard) checkLastIndex(leader raft.ServerID, leaderTerm, last u
 
 // termAt returns the term of an entry, if it is known from the log or the newest snapshot.
 func (o *overwriteGuard) termAt(index uint64) (term uint64, known bool) {
-	if snapshot, term := o.config.Snapshots.last(); index == snapshot {
+	if snapshot, term := o.config.Snapshots.Last(); index == snapshot {
 		return term, true
 	}
 	s, known := o.config.WAL.Summary(index)

@@ -1,12 +1,15 @@
 package raftgroup
 
 import (
+	"log/slog"
 	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate/internal/base/watermark"
+	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage/wal"
 )
 
@@ -33,19 +36,16 @@ func TestOverwriteGuard_Recover(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			fs := vfs.NewMem()
-			s := newTestStore(t, fs)
-			if tt.snapshot > 0 && !tt.received {
-				s.apply(1, tt.snapshot).snapshot(tt.snapshot)
-			}
-			s.apply(s.machine.Meta().Index+1, tt.state)
+			flushed := tt.snapshot
 			if tt.received {
-				mustSucceed(t, s.save(&snapshotMeta{index: tt.snapshot, term: 1, flushed: tt.state, generation: 1}))
+				flushed = tt.state
 			}
+			store, machine := stateWithSnapshot(t, fs, tt.state, tt.snapshot, flushed)
 			log := mustWAL(t, fs)
 			for i := tt.from; i <= tt.last && i > 0; i++ {
 				mustSucceed(t, log.Append([]wal.Entry{{Index: i, Term: 1}}))
 			}
-			config := &Config{Snapshots: s.SnapshotStore, Machine: s.machine, WAL: log, KnownCommit: tt.confirmed}
+			config := &Config{Snapshots: store, Machine: machine, WAL: log, KnownCommit: tt.confirmed}
 			guard := &overwriteGuard{config: config, applied: new(watermark.Mark)}
 			err := guard.recover()
 			if tt.refused != (err != nil) || tt.refused && !strings.Contains(err.Error(), "the log is older than the state") {
@@ -56,4 +56,26 @@ func TestOverwriteGuard_Recover(t *testing.T) {
 			}
 		})
 	}
+}
+
+// stateWithSnapshot returns a state at an index. Its snapshot has another index, and was taken when the state was at flushed.
+func stateWithSnapshot(t *testing.T, fs vfs.FS, state, snapshot, flushed uint64) (*SnapshotStore, *statemachine.Machine) {
+	t.Helper()
+	log := slog.New(slog.DiscardHandler)
+	mustSucceed(t, fs.MkdirAll("data", 0o755))
+	store, err := OpenSnapshots(SnapshotOptions{FS: fs, Dir: "data", Group: 1, Log: log, Failed: func(err error) { t.Error(err) }})
+	mustSucceed(t, err)
+	machine := statemachine.New(statemachine.Config{Store: store.State(), Log: log})
+	store.Attach(machine)
+	t.Cleanup(func() { mustSucceed(t, machine.Close()) })
+	for index := uint64(1); index <= state; index++ {
+		_, err := machine.Merge([]statemachine.Entry{{Index: index, Term: 1, Data: statemachine.NoOp(1)}})
+		mustSucceed(t, err)
+		if index == flushed {
+			sink, err := store.Create(raft.SnapshotVersionMax, snapshot, 1, raft.Configuration{}, 1, nil)
+			mustSucceed(t, err)
+			mustSucceed(t, store.Begin().Persist(sink), sink.Close())
+		}
+	}
+	return store, machine
 }

@@ -41,14 +41,14 @@ type timing struct {
 // askAll sends a probe to some members. The channel gets one timing for each, at the latest when ctx ends.
 func (g *Group) askAll(ctx context.Context, i *instance, members []transport.Member, t probe) <-chan timing {
 	timings := make(chan timing, len(members))
-	request := encode(9).u64(t.index).flags(t.asCandidate, t.withSender).body
+	request := encode(9).U64(t.index).Flags(t.asCandidate, t.withSender).Body
 	for _, member := range members {
 		started := i.transport.start(func() {
 			answer, err := g.config.RPC.transport.Call(ctx, member, transport.Control, transport.MethodProbe, request)
 			d := decode(answer)
-			took := time.Duration(d.u64())
+			took := time.Duration(d.U64())
 			if err == nil {
-				err = d.end()
+				err = d.End()
 			}
 			timings <- timing{member, max(took, 0), err}
 		})
@@ -62,8 +62,8 @@ func (g *Group) askAll(ctx context.Context, i *instance, members []transport.Mem
 // handleProbe takes part in a probe.
 func (r *RPC) handleProbe(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
 	d := decode(body)
-	index, flags := d.u64(), d.u8()
-	if err := d.end(); err != nil {
+	index, flags := d.U64(), d.U8()
+	if err := d.End(); err != nil {
 		reply(nil, err)
 		return
 	}
@@ -77,7 +77,7 @@ func (r *RPC) handleProbe(_ context.Context, from transport.Member, body []byte,
 		ctx, cancel := context.WithTimeout(i.transport.ctx, probeTimeouts*g.config.ElectionTimeout)
 		defer cancel()
 		took, err := g.runProbe(ctx, i, from.ID, probe{index, flag(flags, 0), flag(flags, 1)})
-		reply(encode(8).u64(uint64(took)).body, err)
+		reply(encode(8).U64(uint64(took)).Body, err)
 	}
 	if i == nil || !i.transport.start(serve) {
 		reply(nil, errNotRunning)

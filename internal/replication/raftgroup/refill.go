@@ -53,19 +53,18 @@ func (g *Group) Refill(ctx context.Context, source transport.Member) error {
 	position := g.position()
 	var asking sync.WaitGroup
 	asking.Go(func() {
-		request := encode(16).u64(r.token).u64(position)
-		if _, err := g.config.RPC.transport.Call(ctx, source, transport.Calls, transport.MethodSendState, request.body); err != nil {
+		request := encode(16).U64(r.token).U64(position)
+		if _, err := g.config.RPC.transport.Call(ctx, source, transport.Calls, transport.MethodSendState, request.Body); err != nil {
 			sent.CloseWithError(err)
 		}
 	})
-	snapshots := g.config.Snapshots
-	sink := &snapshotSink{store: snapshots, generation: snapshots.Generation()}
-	_, err := sink.ReadFrom(&boundedBody{from: body, disk: snapshots.dir.FS, dir: snapshots.dir.Dir, keep: g.config.SpaceGate.kept()})
+	sink := g.config.Snapshots.NewRefill()
+	_, err := sink.ReadFrom(&boundedBody{from: body, store: g.config.Snapshots, keep: g.config.SpaceGate.kept()})
 	body.CloseWithError(err)
 	if err == nil {
 		err = g.installRefill(ctx, sink, position)
 	} else {
-		err = errors.Join(err, sink.discard())
+		err = errors.Join(err, sink.Cancel())
 	}
 	cancel(nil)
 	asking.Wait()
@@ -76,44 +75,40 @@ func (g *Group) Refill(ctx context.Context, source transport.Member) error {
 func (g *Group) position() uint64 { return max(g.appliedOrCovered(), g.config.Machine.Meta().Index) }
 
 func (g *Group) appliedOrCovered() uint64 {
-	return max(g.applied.Index(), g.config.Snapshots.SnapshotIndex())
+	return max(g.applied.Index(), g.config.Snapshots.Index())
 }
 
 // installRefill makes a received state, which reflects the log up to a position, the state of this node. It waits until
 // this node knows that the entries in that state are committed. It fails on a leader, whose calls belong to its state.
 func (g *Group) installRefill(ctx context.Context, sink *snapshotSink, position uint64) error {
 	for ctx.Err() == nil {
-		if err := g.catchUp(sink.received, position); err != nil { // most of the work, while entries are merged
-			return errors.Join(err, sink.discard())
+		if err := g.catchUp(sink.State(), position); err != nil { // most of the work, while entries are merged
+			return errors.Join(err, sink.Cancel())
 		}
 		g.merging.Lock()
 		if g.IsLeader() {
 			g.merging.Unlock()
-			return errors.Join(errors.New("this node has become the leader"), sink.discard())
+			return errors.Join(errors.New("this node has become the leader"), sink.Cancel())
 		}
-		if g.appliedOrCovered() >= sink.received.Meta().Index {
+		if g.appliedOrCovered() >= sink.State().Meta().Index {
 			defer g.merging.Unlock()
 			return g.replaceDamaged(sink, position)
 		}
 		g.merging.Unlock()
 		backoff.Sleep(ctx, g.config.ElectionTimeout/20)
 	}
-	return errors.Join(context.Cause(ctx), sink.discard())
+	return errors.Join(context.Cause(ctx), sink.Cancel())
 }
 
 // replaceDamaged is the last step of installRefill. The caller holds merging.
 func (g *Group) replaceDamaged(sink *snapshotSink, position uint64) error {
-	if err := g.catchUp(sink.received, position); err != nil {
-		return errors.Join(err, sink.discard())
+	if err := g.catchUp(sink.State(), position); err != nil {
+		return errors.Join(err, sink.Cancel())
 	}
-	if err := sink.received.Flush(); err != nil {
-		return errors.Join(err, sink.discard())
+	if err := sink.State().Flush(); err != nil {
+		return errors.Join(err, sink.Cancel())
 	}
-	s := g.config.Snapshots
-	s.disk.Lock()
-	defer s.disk.Unlock()
-	sink.meta = *s.newest // only holders of disk replace it
-	if err := s.replaceState(sink); err != nil {
+	if err := g.config.Snapshots.InstallRefill(sink); err != nil {
 		g.fail(err)
 		return err
 	}
@@ -157,7 +152,7 @@ func (r *RPC) handleState(_ context.Context, from transport.Member, header []byt
 		asked = g.refill.Load()
 	}
 	d := decode(header)
-	if token := d.u64(); d.end() != nil || asked == nil || asked.source != from.ID || asked.token != token {
+	if token := d.U64(); d.End() != nil || asked == nil || asked.source != from.ID || asked.token != token {
 		return nil, errors.New("this node has not asked for that state")
 	}
 	_, err := io.Copy(asked.body, body)
@@ -168,8 +163,8 @@ func (r *RPC) handleState(_ context.Context, from transport.Member, header []byt
 // handleSendState answers the request of Refill once the state was sent.
 func (r *RPC) handleSendState(t *raftTransport, in *incoming) error {
 	d := decode(in.body)
-	token, position := d.u64(), d.u64()
-	if err := d.end(); err != nil {
+	token, position := d.U64(), d.U64()
+	if err := d.End(); err != nil {
 		return err
 	}
 	started := t.start(func() {
@@ -191,11 +186,11 @@ func (g *Group) sendState(ctx context.Context, to transport.Member, token, posit
 			return fmt.Errorf("the state of this member has not reached entry %d", position)
 		}
 	}
-	state, err := g.config.Snapshots.openState()
+	state, err := g.config.Snapshots.OpenState()
 	if err != nil {
 		return err
 	}
-	_, err = g.config.RPC.transport.Stream(ctx, to, transport.MethodState, encode(8).u64(token).body, state)
+	_, err = g.config.RPC.transport.Stream(ctx, to, transport.MethodState, encode(8).U64(token).Body, state)
 	if err == nil {
 		g.config.Counters.Snapshots.Sent.Add(1)
 	}

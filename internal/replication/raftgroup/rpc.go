@@ -97,7 +97,7 @@ func (r *RPC) handleSnapshot(ctx context.Context, from transport.Member, header 
 	if t == nil {
 		return nil, errNotRunning
 	}
-	answer, err := t.config.SpaceGate.receiveSnapshot(&t.config.Snapshots.dir, body, func(body io.Reader) ([]byte, error) {
+	answer, err := t.config.SpaceGate.receiveSnapshot(t.config.Snapshots, body, func(body io.Reader) ([]byte, error) {
 		return r.group.Load().receiveFromRaft(func() ([]byte, error) { return t.handleSnapshot(ctx, headerOf(from), header, body) })
 	})
 	t.noteRefusal(headerOf(from), err)

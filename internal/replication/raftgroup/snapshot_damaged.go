@@ -60,3 +60,16 @@ func (s *SnapshotStore) DeleteDamaged(generation uint64) error {
 	}
 	return err
 }
+
+// NewRefill returns a sink for the state of another member, which is to replace a damaged state without raft.
+func (s *SnapshotStore) NewRefill() *snapshotSink {
+	return &snapshotSink{store: s, generation: s.Generation()}
+}
+
+// InstallRefill makes the flushed state in such a sink the state of this node. The newest snapshot keeps its index.
+func (s *SnapshotStore) InstallRefill(sink *snapshotSink) error {
+	s.disk.Lock()
+	defer s.disk.Unlock()
+	sink.meta = *s.newest // only holders of disk replace it
+	return s.replaceState(sink)
+}

@@ -7,10 +7,10 @@ import (
 	"github.com/quorate/quorate/internal/storage"
 )
 
-// installStaged makes the staged snapshot the newest one, and its state the state of this node. It
+// InstallStaged makes the staged snapshot the newest one, and its state the state of this node. It
 // returns index and term of the snapshot. raft calls it on the goroutine that applies entries, so
-// that none are applied meanwhile. catchUp is Group.catchUp.
-func (s *SnapshotStore) installStaged(catchUp func(*storage.Store, uint64) error) (index, term uint64, err error) {
+// that none are applied meanwhile. catchUp merges the applied entries after an index into a received state.
+func (s *SnapshotStore) InstallStaged(catchUp func(*storage.Store, uint64) error) (index, term uint64, err error) {
 	s.disk.Lock()
 	defer s.disk.Unlock()
 	staged := s.unstage()
@@ -72,9 +72,9 @@ func (s *SnapshotStore) unstage() *snapshotSink {
 	return staged
 }
 
-// discardStaged removes a snapshot that raft did not install before it stopped. The leader sends it
+// DiscardStaged removes a snapshot that raft did not install before it stopped. The leader sends it
 // again.
-func (s *SnapshotStore) discardStaged() error {
+func (s *SnapshotStore) DiscardStaged() error {
 	if staged := s.unstage(); staged != nil {
 		return staged.discard()
 	}

@@ -22,7 +22,7 @@ func TestSnapshotStore_Install(t *testing.T) {
 	if rest, err := io.ReadAll(body); meta.Index != 48 || len(rest) > 0 || err != nil {
 		t.Errorf("the staged snapshot is %+v with %d bytes (%v)", meta, len(rest), err)
 	}
-	index, term, err := s.installStaged(nil)
+	index, term, err := s.InstallStaged(nil)
 	if index != 48 || term != 1 || err != nil {
 		t.Errorf("installStaged is %d, %d (%v)", index, term, err)
 	}
@@ -30,7 +30,7 @@ func TestSnapshotStore_Install(t *testing.T) {
 	if s.machine.Meta() != from.machine.Meta() {
 		t.Errorf("%+v became %+v", from.machine.Meta(), s.machine.Meta())
 	}
-	if _, _, err := s.installStaged(nil); err == nil {
+	if _, _, err := s.InstallStaged(nil); err == nil {
 		t.Error("it was installed twice")
 	}
 }
@@ -42,7 +42,7 @@ func TestSnapshotStore_Install_OlderThanTheState(t *testing.T) {
 	mustSucceed(t, s.receive(from))
 	// Entries that are queued for the state machine are applied before raft restores the snapshot.
 	s.apply(11, 30)
-	index, _, err := s.installStaged(nil)
+	index, _, err := s.InstallStaged(nil)
 	if index != 20 || err != nil {
 		t.Errorf("installStaged is %d (%v)", index, err)
 	}
@@ -57,7 +57,7 @@ func TestSnapshotStore_Install_OlderThanTheNewest(t *testing.T) {
 	s := newTestStore(t, vfs.NewMem()).apply(1, 10)
 	mustSucceed(t, s.receive(from))
 	s.apply(11, 30).snapshot(30)
-	if _, _, err := s.installStaged(nil); !errors.Is(err, errStale) {
+	if _, _, err := s.InstallStaged(nil); !errors.Is(err, errStale) {
 		t.Errorf("installStaged: %v", err)
 	}
 	s.mustHave(30, 30, "state-1")
@@ -66,10 +66,10 @@ func TestSnapshotStore_Install_OlderThanTheNewest(t *testing.T) {
 func TestSnapshotStore_DiscardStaged(t *testing.T) {
 	from := newTestStore(t, vfs.NewMem()).apply(1, 20).snapshot(20)
 	s := newTestStore(t, vfs.NewMem()).apply(1, 10)
-	mustSucceed(t, s.receive(from), s.discardStaged())
+	mustSucceed(t, s.receive(from), s.DiscardStaged())
 	s.mustHave(0, 10, "state-1")
 	mustSucceed(t, s.receive(from))
-	_, _, err := s.installStaged(nil)
+	_, _, err := s.InstallStaged(nil)
 	mustSucceed(t, err)
 	s.mustHave(20, 20, "state-2")
 }
@@ -92,7 +92,7 @@ func TestSnapshotStore_Install_FailedWrite(t *testing.T) {
 		mustSucceed(t, s.receive(from))
 		noting.Store(true)
 		left.Store(int64(fail))
-		_, _, err := s.installStaged(nil)
+		_, _, err := s.InstallStaged(nil)
 		noting.Store(false)
 		if err == nil {
 			if fail < 4 {
@@ -108,7 +108,7 @@ func TestSnapshotStore_Install_FailedWrite(t *testing.T) {
 			t.Errorf("write %d: OpenSnapshots afterwards: %v", fail, err)
 			continue
 		}
-		if i, p := after.SnapshotIndex(), after.store.Meta().Index; !(i == 10 && p >= 10 || i == 50 && p == 50) {
+		if i, p := after.Index(), after.store.Meta().Index; !(i == 10 && p >= 10 || i == 50 && p == 50) {
 			t.Errorf("write %d: the snapshot is at %d and the state at %d", fail, i, p)
 		}
 		mustSucceed(t, after.store.Close())

@@ -42,11 +42,11 @@ func mergeLog(log *wal.Log, machine *statemachine.Machine, from, to uint64) erro
 	return nil
 }
 
-// isAheadOf reports whether a state reflects entries after the newest snapshot that the log does not have. A
+// IsAheadOf reports whether a state reflects entries after the newest snapshot that the log does not have. A
 // snapshot from another node has the current state of that node under an older index. The entries in that state are
 // committed, so a log with other entries in their place has nothing to add.
-func (s *SnapshotStore) isAheadOf(log *wal.Log, state storage.Meta) bool {
-	if state.Index <= s.SnapshotIndex() || state.Index > s.flushedIndex() {
+func (s *SnapshotStore) IsAheadOf(log *wal.Log, state storage.Meta) bool {
+	if state.Index <= s.Index() || state.Index > s.FlushedIndex() {
 		return false
 	}
 	e, ok := log.Summary(state.Index)
@@ -55,7 +55,7 @@ func (s *SnapshotStore) isAheadOf(log *wal.Log, state storage.Meta) bool {
 
 // CheckLogEnd returns an error if a state reflects entries that a log with a last index has lost.
 func (s *SnapshotStore) CheckLogEnd(state, last uint64) error {
-	if state <= max(s.flushedIndex(), last) {
+	if state <= max(s.FlushedIndex(), last) {
 		return nil
 	}
 	return fmt.Errorf("the state reflects the log up to entry %d, but the log ends at %d: the log is older than the state", state, last)

@@ -39,7 +39,7 @@ func (g *Group) snapshotLoop() {
 		if g.config.WAL.Damage() != nil {
 			g.repairLog(i)
 		}
-		asked := i.space.snapshotGoal.Swap(0) > g.config.Snapshots.SnapshotIndex()
+		asked := i.space.snapshotGoal.Swap(0) > g.config.Snapshots.Index()
 		logBytes := g.config.LogBytes
 		if g.config.LogBytesThatFit != nil {
 			logBytes = min(logBytes, g.config.LogBytesThatFit())
@@ -67,7 +67,7 @@ func (g *Group) countSnapshot(err error) {
 // snapshotDue reports whether enough entries were applied since the newest snapshot. Entries that
 // are not committed do not count: a snapshot does not remove them.
 func (g *Group) snapshotDue(applied uint64, logBytes int64) bool {
-	newest := g.config.Snapshots.SnapshotIndex()
+	newest := g.config.Snapshots.Index()
 	since := applied - min(applied, newest)
 	delay := snapshotDelay(g.config.Self, newest, g.config.SnapshotEntries/4)
 	return since >= g.config.SnapshotEntries+delay ||

@@ -17,7 +17,7 @@ func sampleMeta() *snapshotMeta {
 
 func TestSnapshotMeta_GoldenFile(t *testing.T) {
 	got := sampleMeta().append(nil, 9)
-	if golden := mustGolden(t, "snapshot-meta-1", got); !bytes.Equal(got, golden) {
+	if golden := testkit.GoldenHex(t, "snapshot-meta-1", got, *rewrite); !bytes.Equal(got, golden) {
 		t.Errorf("the metadata is %x, want %x", got, golden)
 	}
 	read, err := decodeMeta(got, 9)

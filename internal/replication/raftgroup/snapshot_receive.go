@@ -27,6 +27,9 @@ func (s *snapshotSink) ID() string {
 	return newestID
 }
 
+// State returns the received state, once ReadFrom has succeeded.
+func (s *snapshotSink) State() *storage.Store { return s.received }
+
 // Write implements io.Writer. It is not used: raft calls ReadFrom.
 func (s *snapshotSink) Write([]byte) (int, error) {
 	return 0, errors.New("a snapshot cannot be written in pieces")

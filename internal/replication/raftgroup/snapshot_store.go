@@ -8,6 +8,7 @@ import (
 	"os"
 	"sync"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate/internal/base/chanmutex"
@@ -77,8 +78,14 @@ func openStore(o storage.Options, flushed uint64) (*storage.Store, error) {
 	return store, nil
 }
 
-// Store returns the state as it was opened, for the state machine.
-func (s *SnapshotStore) Store() *storage.Store { return s.store }
+// State returns the state as it was opened, for the state machine.
+func (s *SnapshotStore) State() *storage.Store { return s.store }
+
+// Attach gives the store the state machine that runs on its state. It is called before raft uses the store.
+func (s *SnapshotStore) Attach(machine *statemachine.Machine) { s.machine = machine }
+
+// DiskUsage measures the disk of the store.
+func (s *SnapshotStore) DiskUsage() (vfs.DiskUsage, error) { return s.dir.FS.GetDiskUsage(s.dir.Dir) }
 
 // Missing returns the path of the state's directory if it no longer exists, and "" if it does or if
 // the disk fails.
@@ -97,16 +104,16 @@ func (s *SnapshotStore) Missing() string {
 	return ""
 }
 
-// last returns index and term of the newest snapshot, 0 before the first.
-func (s *SnapshotStore) last() (index, term uint64) {
+// Last returns index and term of the newest snapshot, 0 before the first.
+func (s *SnapshotStore) Last() (index, term uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.newest.index, s.newest.term
 }
 
-// configuration returns the index and the members of the configuration in the newest snapshot, 0
+// Configuration returns the index and the members of the configuration in the newest snapshot, 0
 // before the first.
-func (s *SnapshotStore) configuration() (index uint64, servers []raft.Server) {
+func (s *SnapshotStore) Configuration() (index uint64, servers []raft.Server) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.newest.index == 0 {
@@ -115,15 +122,15 @@ func (s *SnapshotStore) configuration() (index uint64, servers []raft.Server) {
 	return s.newest.configurationIndex, raft.DecodeConfiguration(s.newest.configuration).Servers
 }
 
-// SnapshotIndex returns the index of the newest snapshot, 0 before the first.
-func (s *SnapshotStore) SnapshotIndex() uint64 {
-	index, _ := s.last()
+// Index returns the index of the newest snapshot, 0 before the first.
+func (s *SnapshotStore) Index() uint64 {
+	index, _ := s.Last()
 	return index
 }
 
-// flushedIndex returns the index that the state had applied at the newest snapshot, 0 before the
+// FlushedIndex returns the index that the state had applied at the newest snapshot, 0 before the
 // first.
-func (s *SnapshotStore) flushedIndex() uint64 {
+func (s *SnapshotStore) FlushedIndex() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.newest.flushed
@@ -212,14 +219,14 @@ func (s *SnapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	return newest.raftMeta(newestID), reader, err
 }
 
-// openState returns the current state as a snapshot.
-func (s *SnapshotStore) openState() (io.ReadCloser, error) {
+// OpenState returns the current state as a snapshot.
+func (s *SnapshotStore) OpenState() (io.ReadCloser, error) {
 	s.disk.Lock()
 	defer s.disk.Unlock()
 	return s.newReader()
 }
 
-// newReader is openState for a caller that holds disk.
+// newReader is OpenState for a caller that holds disk.
 func (s *SnapshotStore) newReader() (io.ReadCloser, error) {
 	stream, err := s.machine.View().Snapshot(s.dir.Group)
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/test/memdisk"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
@@ -61,8 +62,8 @@ func newTestStore(t testing.TB, fs vfs.FS) *testStore {
 	if s.SnapshotStore, err = OpenSnapshots(o); err != nil {
 		t.Fatal(err)
 	}
-	s.machine = newMachine(s.Store(), o.Log)
-	t.Cleanup(func() { mustSucceed(t, s.discardStaged(), s.machine.Close()) })
+	s.machine = newMachine(s.State(), o.Log)
+	t.Cleanup(func() { mustSucceed(t, s.DiscardStaged(), s.machine.Close()) })
 	return s
 }
 
@@ -125,9 +126,9 @@ func (s *testStore) states() []string {
 
 func (s *testStore) mustHave(index, applied uint64, states ...string) {
 	s.t.Helper()
-	if s.SnapshotIndex() != index || s.machine.Meta().Index != applied || !slices.Equal(s.states(), states) {
+	if s.Index() != index || s.machine.Meta().Index != applied || !slices.Equal(s.states(), states) {
 		s.t.Errorf("the snapshot is at %d and the state at %d in %v, want %d, %d, %v",
-			s.SnapshotIndex(), s.machine.Meta().Index, s.states(), index, applied, states)
+			s.Index(), s.machine.Meta().Index, s.states(), index, applied, states)
 	}
 }
 
@@ -149,7 +150,7 @@ func TestOpenSnapshots_AfterARestart(t *testing.T) {
 	if len(list) != 1 || list[0].Index != 22 || list[0].Term != 1 || list[0].ConfigurationIndex != 1 || list[0].Configuration.Servers[0] != members.Servers[0] {
 		t.Errorf("the snapshot is %+v", list)
 	}
-	s.machine = newMachine(again.Store(), s.dir.Log)
+	s.machine = newMachine(again.State(), s.dir.Log)
 	s.mustHave(22, 20, "state-1")
 }
 
@@ -195,7 +196,7 @@ func TestSnapshotSink_Close_AfterAnotherWasInstalled(t *testing.T) {
 			s := newTestStore(t, disk).apply(1, 10)
 			own := s.begin(10)
 			mustSucceed(t, s.receive(from))
-			_, _, err := s.installStaged(nil)
+			_, _, err := s.InstallStaged(nil)
 			mustSucceed(t, err)
 			if end == "close" {
 				if err := own.Close(); !errors.Is(err, errStale) {
@@ -259,7 +260,7 @@ func TestOpenSnapshots_RemovesOldStates(t *testing.T) {
 	mustSucceed(t, s.machine.Close(), fs.MkdirAll("data/state-2/half", 0o755), fs.MkdirAll("data/state-17", 0o755), fs.MkdirAll("data/wal", 0o755))
 	again, err := OpenSnapshots(testOptions(fs))
 	mustSucceed(t, err)
-	s.machine = newMachine(again.Store(), s.dir.Log)
+	s.machine = newMachine(again.State(), s.dir.Log)
 	s.mustHave(5, 5, "state-1")
 	if _, err := fs.Stat("data/wal"); err != nil {
 		t.Errorf("the directory of the log was removed: %v", err)
@@ -276,7 +277,7 @@ func TestSnapshotReader_AfterTheStateWasReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustSucceed(t, s.receive(from))
-	_, _, err = s.installStaged(nil)
+	_, _, err = s.InstallStaged(nil)
 	mustSucceed(t, err)
 	if _, err := source.Read(make([]byte, 8)); !errors.Is(err, errReplaced) {
 		t.Errorf("Read: %v", err)
@@ -289,15 +290,15 @@ func TestSnapshotReader_AfterTheStateWasReplaced(t *testing.T) {
 func TestSnapshotStore_Crash(t *testing.T) {
 	from := newTestStore(t, vfs.NewMem()).apply(1, 50).snapshot(50)
 	for seed := range seeds.From(t, testkit.Size[uint64](1, 3)) {
-		c := newCrasher(seed)
-		s := newTestStore(t, c.fs()).apply(1, 10).snapshot(10).apply(11, 20)
-		own := c.during(func() { s.snapshot(20) })
+		c := memdisk.NewCrasher(seed)
+		s := newTestStore(t, c.FS()).apply(1, 10).snapshot(10).apply(11, 20)
+		own := c.During(func() { s.snapshot(20) })
 		for i, disk := range own {
 			mustReopen(t, disk, i == len(own)-1, [2]uint64{10, 20}, [2]uint64{10, 20})
 		}
-		came := c.during(func() {
+		came := c.During(func() {
 			mustSucceed(t, s.receive(from))
-			_, _, err := s.installStaged(nil)
+			_, _, err := s.InstallStaged(nil)
 			mustSucceed(t, err)
 		})
 		for i, disk := range came {
@@ -318,7 +319,7 @@ func mustReopen(t *testing.T, disk vfs.FS, done bool, indexes, states [2]uint64)
 		t.Errorf("after a crash: %v", err)
 		return
 	}
-	index, applied := s.SnapshotIndex(), s.store.Meta().Index
+	index, applied := s.Index(), s.store.Meta().Index
 	if index != indexes[1] && (done || index != indexes[0]) {
 		t.Errorf("after a crash the snapshot is at %d", index)
 	}

@@ -2,6 +2,9 @@ package raftgroup
 
 import "github.com/hashicorp/raft"
 
+// Begin begins a snapshot of this node. It only notes the applied index.
+func (s *SnapshotStore) Begin() raft.FSMSnapshot { return snapshot{s, s.machine.Meta().Index} }
+
 // snapshot implements raft.FSMSnapshot for a snapshot of this node.
 type snapshot struct {
 	store   *SnapshotStore

@@ -12,7 +12,7 @@ func TestSnapshotStore_VerifyNote(t *testing.T) {
 	mustSucceed(t, disk.MkdirAll("data", 0o755))
 	s, err := OpenSnapshots(SnapshotOptions{FS: disk, Dir: "data", Group: 1, Log: slog.New(slog.DiscardHandler), Failed: func(err error) { t.Error(err) }})
 	mustSucceed(t, err)
-	defer func() { mustSucceed(t, s.Store().Close()) }()
+	defer func() { mustSucceed(t, s.State().Close()) }()
 	mustRewrite := func(what string, want bool) {
 		t.Helper()
 		if rewritten, err := s.VerifyNote(); rewritten != want || err != nil {

@@ -5,8 +5,6 @@ import (
 	"io"
 	"sync"
 	"time"
-
-	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // A member without room on its disk refuses appends and snapshots before raft sees them. It still votes and answers
@@ -94,7 +92,7 @@ func (r *SpaceGate) admitAppend(body []byte, lastIndex uint64) error {
 	}
 	// The fields before the entries; see decodeAppend, which also refuses a malformed body.
 	d, bytes := decode(body), int64(len(body))
-	_, previous, _, commit, _, count := d.u64(), d.u64(), d.u64(), d.u64(), d.u64(), d.uvarint()
+	_, previous, _, commit, _, count := d.U64(), d.U64(), d.U64(), d.U64(), d.U64(), d.Uvarint()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if lastIndex != r.lastIndex { // a leader has the entries after all
@@ -116,8 +114,8 @@ func (r *SpaceGate) admitAppend(body []byte, lastIndex uint64) error {
 }
 
 // receiveSnapshot runs install, unless the snapshot is not expected to fit. The reader that install gets fails before
-// the disk with the directory is full.
-func (r *SpaceGate) receiveSnapshot(dir *snapshotDir, body io.Reader, install func(io.Reader) ([]byte, error)) ([]byte, error) {
+// the disk of the store is full.
+func (r *SpaceGate) receiveSnapshot(store *SnapshotStore, body io.Reader, install func(io.Reader) ([]byte, error)) ([]byte, error) {
 	if r == nil {
 		return install(body)
 	}
@@ -125,7 +123,7 @@ func (r *SpaceGate) receiveSnapshot(dir *snapshotDir, body io.Reader, install fu
 	if err != nil {
 		return nil, err
 	}
-	answer, err := install(&boundedBody{from: body, disk: dir.FS, dir: dir.Dir, keep: keep})
+	answer, err := install(&boundedBody{from: body, store: store, keep: keep})
 	full := errors.Is(err, errNoSpace)
 	if err != nil && !full {
 		return nil, err
@@ -180,16 +178,15 @@ func (r *SpaceGate) demand() (full, snapshot bool) {
 //
 //	answer  u8 1 | flags u8 (1 full, 2 asks for a snapshot)
 func (t *raftTransport) handleRoom(in *incoming) error {
-	in.reply(encode(1).flags(t.config.SpaceGate.demand()).body, nil)
+	in.reply(encode(1).Flags(t.config.SpaceGate.demand()).Body, nil)
 	return nil
 }
 
 // boundedBody is a snapshot that ends with errNoSpace once less than keep bytes of a disk are free.
 type boundedBody struct {
-	from io.Reader
-	disk vfs.FS
-	dir  string
-	keep int64
+	from  io.Reader
+	store *SnapshotStore
+	keep  int64
 	// full stays set: raft reads the rest of a snapshot after it has removed what it has received.
 	full bool
 }
@@ -197,7 +194,7 @@ type boundedBody struct {
 // Read implements io.Reader.
 func (b *boundedBody) Read(p []byte) (int, error) {
 	if !b.full {
-		usage, err := b.disk.GetDiskUsage(b.dir)
+		usage, err := b.store.DiskUsage()
 		b.full = err == nil && int64(usage.AvailBytes) < b.keep
 	}
 	if b.full {

@@ -48,8 +48,8 @@ func (t *spaceTransport) awaitRoom(id raft.ServerID, term, index uint64) (snapsh
 			return false
 		}
 		d := decode(answer)
-		flags := d.u8()
-		if d.end() != nil || !flag(flags, 0) {
+		flags := d.U8()
+		if d.End() != nil || !flag(flags, 0) {
 			return false
 		}
 		if !flag(flags, 1) {
@@ -62,7 +62,7 @@ func (t *spaceTransport) awaitRoom(id raft.ServerID, term, index uint64) (snapsh
 		if goal <= index {
 			continue
 		}
-		if t.config.Snapshots.SnapshotIndex() >= goal {
+		if t.config.Snapshots.Index() >= goal {
 			return true
 		}
 		t.snapshotGoal.Store(goal)

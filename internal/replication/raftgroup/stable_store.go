@@ -59,8 +59,8 @@ type stableStore struct {
 // which no election is possible, also not after a restart.
 //
 // termRiseMax is how many elections a node can have missed: one a second for 136 years. A restored
-// cluster begins below it: see history.go.
-const termRiseMax = 1 << 32
+// cluster begins below it: see snapshots/history.go.
+const termRiseMax = TermMax
 
 // reachable reports whether elections can have led from the current term to another one: up to
 // termRiseMax before the node started, and then one in a microsecond, far more than there can be. At

@@ -11,6 +11,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/quorate/quorate/internal/test/memdisk"
 	"github.com/quorate/quorate/internal/test/seeds"
 )
 
@@ -63,14 +65,14 @@ func TestStableStore_TermNeverDecreases(t *testing.T) {
 // This is H2: the node crashes at any point while raft writes a vote in two steps.
 func TestStableStore_CrashWhileAVoteIsWritten(t *testing.T) {
 	for seed := range seeds.From(t, 20) {
-		c := newCrasher(seed)
-		s := stableOn(t, c.fs())
+		c := memdisk.NewCrasher(seed)
+		s := stableOn(t, c.FS())
 		mustSucceed(t, s.SetUint64([]byte(keyTerm), 4), s.SetUint64([]byte(keyVoteTerm), 4), s.Set([]byte(keyCandidate), []byte("old")))
 		mustSucceed(t, s.SetUint64([]byte(keyTerm), 6))
 		var between *vfs.MemFS
-		clones := c.during(func() {
+		clones := c.During(func() {
 			mustSucceed(t, s.SetUint64([]byte(keyVoteTerm), 6))
-			between = c.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: c.rng})
+			between = c.Disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: c.RNG})
 			mustSucceed(t, s.Set([]byte(keyCandidate), []byte("new")))
 		})
 		if len(clones) < 3 {

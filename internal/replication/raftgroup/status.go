@@ -58,7 +58,7 @@ func (g *Group) Status() Status {
 	s := Status{
 		Role: roleOf(i.raft.State()), Term: i.raft.CurrentTerm(), Leader: g.Leader(), LedTerm: g.noOpTerm.Load(),
 		CommitIndex: g.Committed(), LastIndex: i.raft.LastIndex(), FirstIndex: g.config.WAL.FirstIndex(),
-		SnapshotIndex: g.config.Snapshots.SnapshotIndex(), Stalled: g.Stall.Err(), LeaderReason: g.observeLeader(i),
+		SnapshotIndex: g.config.Snapshots.Index(), Stalled: g.Stall.Err(), LeaderReason: g.observeLeader(i),
 	}
 	s.Unapplied = s.CommitIndex - min(s.CommitIndex, i.raft.AppliedIndex())
 	return s

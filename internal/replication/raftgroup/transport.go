@@ -251,7 +251,7 @@ func (t *raftTransport) handlePreVote(in *incoming) error {
 }
 
 func (t *raftTransport) handleTimeoutNow(in *incoming) error {
-	if err := decode(in.body).end(); err != nil {
+	if err := decode(in.body).End(); err != nil {
 		return err
 	}
 	if err := t.checkOtherLeader(in.header); err != nil {

@@ -196,7 +196,7 @@ func (r *Replica) Open() (err error) {
 	term := func() uint64 { return r.wal.Vote().Term }
 	r.clock = newClock(logtime.NewClock(c.Platform.SinceBoot, c.Platform.Now, c.TimeNote), c.SaveTimeNote, term, c.Log)
 	r.machine = statemachine.New(statemachine.Config{
-		Service: c.Service, Store: r.snapshots.Store(), Limits: statemachine.DefaultLimits, Log: c.Log,
+		Service: c.Service, Store: r.snapshots.State(), Limits: statemachine.DefaultLimits, Log: c.Log,
 		Timeout: c.CallTimeout, OnMerge: r.merged, LevelRecord: c.LevelRecord, Triggers: true, OnTrigger: r.triggerRan, Cluster: c.Cluster,
 		Tolerate: r.tolerate,
 	})
@@ -343,7 +343,7 @@ func (r *Replica) serves() error {
 
 // LastIndex is the last log entry that this node has, in the log or in a snapshot.
 func (r *Replica) LastIndex() uint64 {
-	return max(r.wal.LastIndex(), r.snapshots.SnapshotIndex())
+	return max(r.wal.LastIndex(), r.snapshots.Index())
 }
 
 // LogEnd is the newest entry that this node has, in the log or in a snapshot.
