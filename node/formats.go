@@ -5,6 +5,7 @@ import (
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
@@ -47,7 +48,7 @@ func Formats() map[string]int {
 
 		"peer":     transport.ProtocolVersion,
 		"methods":  implied,
-		"raft":     raftgroup.CodecVersion,
+		"raft":     wire.Version,
 		"snapshot": storage.StreamVersion,
 		"execute":  implied,
 		"calls":    implied,

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/storage/stall"
 )
@@ -101,7 +102,7 @@ func (h *handover) probeBandwidth(ctx context.Context) {
 	}
 	for _, id := range candidates {
 		call, cancel := context.WithTimeout(ctx, probeTimeouts*g.config.ElectionTimeout)
-		_, err := h.instance.transport.call(call, raft.ServerID(id), transport.Control, transport.MethodBandwidth, encode(8).U64(bytes).Body)
+		_, err := h.instance.transport.call(call, raft.ServerID(id), transport.Control, transport.MethodBandwidth, wire.Encode(8).U64(bytes).Body)
 		cancel()
 		if err == nil {
 			h.To = []transport.NodeID{id}
@@ -111,7 +112,7 @@ func (h *handover) probeBandwidth(ctx context.Context) {
 }
 
 func (r *RPC) handleBandwidth(t *raftTransport, in *incoming) error {
-	d := decode(in.body)
+	d := wire.Decode(in.body)
 	bytes := int64(min(d.U64(), bandwidthBytesMax))
 	if err := errors.Join(d.End(), t.checkOtherLeader(in.header)); err != nil {
 		return err

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 )
 
 // bootstrap forms a new cluster: it writes the configuration with the initial members as the first entry
@@ -24,7 +26,7 @@ func bootstrap(config *Config, stable *stableStore) error {
 	}
 	var configuration raft.Configuration
 	for i, id := range config.InitialMembers {
-		server := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(id), Address: addressOf(id)}
+		server := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(id), Address: wire.AddressOf(id)}
 		if i >= 3 && i%2 == 1 && i == len(config.InitialMembers)-1 {
 			server.Suffrage = raft.Nonvoter // a fourth voter would make writes slower and nothing safer
 		}

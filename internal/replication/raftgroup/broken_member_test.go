@@ -30,7 +30,7 @@ func (b *brokenMember) to(node int, last uint64, commit bool, entries ...*raft.L
 	b.Helper()
 	req := &raft.AppendEntriesRequest{Term: b.status.Term, PrevLogEntry: b.previous.Index, PrevLogTerm: b.previous.Term, Entries: entries}
 	if commit {
-		req.LeaderCommitIndex = math.MaxUint64 // encodeAppend limits it
+		req.LeaderCommitIndex = math.MaxUint64 // wire.EncodeAppend limits it
 	}
 	success, err := raftgroup.Append(b.Context(), b.port, member(node), req, last)
 	if success {

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 )
 
 // Members have bugs too, and memory has errors. raft believes what a member sends: it stores
@@ -19,7 +21,7 @@ const refusalInterval = time.Minute
 // noteRefusal logs that an RPC of another member was refused.
 func (t *raftTransport) noteRefusal(from raft.RPCHeader, err error) {
 	last, now := t.refused.Load(), time.Now()
-	if errors.Is(err, errRefused) && (last == nil || now.Sub(*last) >= refusalInterval) && t.refused.CompareAndSwap(last, &now) {
+	if errors.Is(err, wire.ErrRefused) && (last == nil || now.Sub(*last) >= refusalInterval) && t.refused.CompareAndSwap(last, &now) {
 		t.config.Log.Error("rejected a message from a member: one of the two nodes has a bug or corrupt memory, or this node runs an older release",
 			"member", string(from.ID), "error", err)
 	}
@@ -28,7 +30,7 @@ func (t *raftTransport) noteRefusal(from raft.RPCHeader, err error) {
 // checkTerm checks the term of any RPC or response.
 func (t *raftTransport) checkTerm(term uint64) error {
 	if !t.stable.reachable(term) {
-		return impossible("term %d after term %d: too many elections to be plausible", term, t.stable.term.Load())
+		return wire.Impossible("term %d after term %d: too many elections to be plausible", term, t.stable.term.Load())
 	}
 	return nil
 }
@@ -37,7 +39,7 @@ func (t *raftTransport) checkTerm(term uint64) error {
 func (t *raftTransport) checkLeader(term uint64) error {
 	// The state is read last: raft leaves it before it changes the term.
 	if state := t.raft.Load(); t.stable.term.Load() == term && state != nil && (*state).State() == raft.Leader {
-		return impossible("this node itself leads term %d", term)
+		return wire.Impossible("this node itself leads term %d", term)
 	}
 	return t.checkTerm(term)
 }
@@ -48,7 +50,7 @@ func (t *raftTransport) checkLeader(term uint64) error {
 func (t *raftTransport) checkOtherLeader(from raft.RPCHeader) error {
 	if state := t.raft.Load(); state != nil {
 		if _, leader := (*state).LeaderWithID(); leader != "" && string(leader) != string(from.ID) {
-			return impossible("node %s acts as the leader, which is node %s", from.ID, leader)
+			return wire.Impossible("node %s acts as the leader, which is node %s", from.ID, leader)
 		}
 	}
 	return nil
@@ -56,9 +58,9 @@ func (t *raftTransport) checkOtherLeader(from raft.RPCHeader) error {
 
 // readVote reads the request for a vote, or for a pre-vote.
 func (t *raftTransport) readVote(in *incoming) (*raft.RequestVoteRequest, error) {
-	req, err := decodeVote(in.body, in.header)
+	req, err := wire.DecodeVote(in.body, in.header)
 	if err == nil && req.LastLogTerm >= req.Term {
-		err = impossible("a candidate of term %d has an entry of term %d", req.Term, req.LastLogTerm)
+		err = wire.Impossible("a candidate of term %d has an entry of term %d", req.Term, req.LastLogTerm)
 	}
 	if err == nil {
 		err = t.checkTerm(req.Term)
@@ -69,7 +71,7 @@ func (t *raftTransport) readVote(in *incoming) (*raft.RequestVoteRequest, error)
 // readAppendResponse sets resp, unless it returns an error.
 func (t *raftTransport) readAppendResponse(body []byte, resp *raft.AppendEntriesResponse) error {
 	var read raft.AppendEntriesResponse
-	err := decodeAppendResponse(body, &read)
+	err := wire.DecodeAppendResponse(body, &read)
 	if err == nil {
 		err = t.checkTerm(read.Term)
 	}
@@ -81,7 +83,7 @@ func (t *raftTransport) readAppendResponse(body []byte, resp *raft.AppendEntries
 
 // readResult reads the response to a vote, a pre-vote or a snapshot.
 func (t *raftTransport) readResult(body []byte) (term uint64, ok bool, err error) {
-	if term, ok, err = decodeResult(body); err == nil {
+	if term, ok, err = wire.DecodeResult(body); err == nil {
 		err = t.checkTerm(term)
 	}
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/base/invariant"
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/storage/stall"
 )
@@ -52,7 +53,7 @@ type election struct {
 // on its main goroutine, so the log cannot change meanwhile.
 func (e *election) candidateFor(term uint64) []byte {
 	if e.raft.Load().State() == raft.Candidate { // before it adopts the term of another node, raft becomes a follower
-		return []byte(addressOf(e.config.Self))
+		return []byte(wire.AddressOf(e.config.Self))
 	}
 	req := e.request.Load()
 	if req == nil || req.Term != term {
@@ -171,7 +172,7 @@ func (t *raftTransport) campaigns(term uint64) bool {
 func (t *raftTransport) callVoter(id raft.ServerID, method transport.Method, body []byte) ([]byte, error) {
 	began, timeout, term := time.Now(), t.config.ElectionTimeout, t.stable.term.Load()
 	ctx, stop := t.while(timeout/2, func(call context.Context) bool {
-		_, err := t.callControl(id, transport.MethodConfirm, encodeTerm(0))
+		_, err := t.callControl(id, transport.MethodConfirm, wire.EncodeTerm(0))
 		waits := err == nil && call.Err() == nil && t.stable.term.Load() == term && time.Since(began) < voteTimeouts*timeout
 		if waits && method == transport.MethodVote { // a pre-vote stores nothing, so the next round loses no work
 			t.election.restartTimer()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -30,40 +31,40 @@ func (g *Group) SetLastSnapshot(index, term uint64) {
 
 // AskForVote sends a RequestVote to a node.
 func AskForVote(ctx context.Context, t *transport.Transport, to transport.Member, term, lastIndex, lastTerm uint64, transfer bool) (granted bool, err error) {
-	answer, err := t.Call(ctx, to, transport.Control, transport.MethodVote, encodeVote(term, lastIndex, lastTerm, transfer))
+	answer, err := t.Call(ctx, to, transport.Control, transport.MethodVote, wire.EncodeVote(term, lastIndex, lastTerm, transfer))
 	if err != nil {
 		return false, err
 	}
-	_, granted, err = decodeResult(answer)
+	_, granted, err = wire.DecodeResult(answer)
 	return granted, err
 }
 
 // AskForPreVote sends a RequestPreVote to a node.
 func AskForPreVote(ctx context.Context, t *transport.Transport, to transport.Member, term, lastIndex, lastTerm uint64) (granted bool, err error) {
-	answer, err := t.Call(ctx, to, transport.Control, transport.MethodPreVote, encodeVote(term, lastIndex, lastTerm, false))
+	answer, err := t.Call(ctx, to, transport.Control, transport.MethodPreVote, wire.EncodeVote(term, lastIndex, lastTerm, false))
 	if err != nil {
 		return false, err
 	}
-	_, granted, err = decodeResult(answer)
+	_, granted, err = wire.DecodeResult(answer)
 	return granted, err
 }
 
 // TimeoutNow sends a TimeoutNow to a node, which then campaigns.
 func TimeoutNow(ctx context.Context, t *transport.Transport, to transport.Member) error {
-	_, err := t.Call(ctx, to, transport.Control, transport.MethodTimeoutNow, encode(0).Body)
+	_, err := t.Call(ctx, to, transport.Control, transport.MethodTimeoutNow, wire.Encode(0).Body)
 	return err
 }
 
 // Seal gives an entry the checksum that its leader stores with it.
 func Seal(e *raft.Log) *raft.Log {
-	e.Extensions = binary.LittleEndian.AppendUint32(nil, entrySum(e))
+	e.Extensions = binary.LittleEndian.AppendUint32(nil, wire.EntrySum(e))
 	return e
 }
 
 // StallSnapshot sends the beginning of a snapshot of the entry at index and then nothing more, until
 // ctx ends or the node gives up.
 func StallSnapshot(ctx context.Context, t *transport.Transport, to transport.Member, term, index uint64, servers []raft.Server) error {
-	header := encodeSnapshot(&raft.InstallSnapshotRequest{Term: term, LastLogIndex: index, LastLogTerm: term, ConfigurationIndex: 1,
+	header := wire.EncodeSnapshot(&raft.InstallSnapshotRequest{Term: term, LastLogIndex: index, LastLogTerm: term, ConfigurationIndex: 1,
 		SnapshotVersion: 1, Configuration: raft.EncodeConfiguration(raft.Configuration{Servers: servers})})
 	body, end := io.Pipe()
 	defer context.AfterFunc(ctx, func() { end.CloseWithError(ctx.Err()) })()
@@ -73,12 +74,12 @@ func StallSnapshot(ctx context.Context, t *transport.Transport, to transport.Mem
 
 // Append sends an AppendEntries to a node, from a leader whose log ends at last; 0: unknown.
 func Append(ctx context.Context, t *transport.Transport, to transport.Member, req *raft.AppendEntriesRequest, last uint64) (success bool, err error) {
-	answer, err := t.Call(ctx, to, transport.Log, transport.MethodAppend, encodeAppend(req, last))
+	answer, err := t.Call(ctx, to, transport.Log, transport.MethodAppend, wire.EncodeAppend(req, last))
 	if err != nil {
 		return false, err
 	}
 	var resp raft.AppendEntriesResponse
-	err = decodeAppendResponse(answer, &resp)
+	err = wire.DecodeAppendResponse(answer, &resp)
 	return resp.Success, err
 }
 

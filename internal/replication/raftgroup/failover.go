@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -108,7 +109,7 @@ func (s *failover) isGone(ctx context.Context, leader transport.Member) bool {
 	}
 	pauses := backoff.Schedule{Min: time.Millisecond, Max: s.group.config.ElectionTimeout}
 	for failures := 1; ctx.Err() == nil; failures++ {
-		_, err := s.group.config.RPC.transport.Call(ctx, leader, transport.Control, transport.MethodConfirm, encodeTerm(0))
+		_, err := s.group.config.RPC.transport.Call(ctx, leader, transport.Control, transport.MethodConfirm, wire.EncodeTerm(0))
 		if IsRefused(err) {
 			return true
 		}
@@ -145,10 +146,10 @@ func (s *failover) isAgreed(ctx context.Context, i *instance, term uint64, leade
 	answers := make(chan answer, len(others))
 	for _, other := range others {
 		i.transport.start(func() {
-			body, err := g.config.RPC.transport.Call(ctx, other, transport.Control, transport.MethodSucceed, encodeVote(term, last, lastTerm, false))
+			body, err := g.config.RPC.transport.Call(ctx, other, transport.Control, transport.MethodSucceed, wire.EncodeVote(term, last, lastTerm, false))
 			var a answer
 			if a.err = err; err == nil {
-				_, a.agrees, a.err = decodeResult(body)
+				_, a.agrees, a.err = wire.DecodeResult(body)
 			}
 			answers <- a
 		})
@@ -192,7 +193,7 @@ func (s *failover) agrees(ctx context.Context, i *instance, candidate transport.
 
 // handleSucceed answers a follower that wants to succeed the leader.
 func (r *RPC) handleSucceed(ctx context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
-	req, err := decodeVote(body, headerOf(from))
+	req, err := wire.DecodeVote(body, headerOf(from))
 	if err != nil {
 		reply(nil, err)
 		return
@@ -203,7 +204,7 @@ func (r *RPC) handleSucceed(ctx context.Context, from transport.Member, body []b
 		return
 	}
 	i := s.group.current.Load()
-	if i == nil || !i.transport.start(func() { reply(encodeResult(req.Term, s.agrees(ctx, i, from.ID, req)), nil) }) {
+	if i == nil || !i.transport.start(func() { reply(wire.EncodeResult(req.Term, s.agrees(ctx, i, from.ID, req)), nil) }) {
 		reply(nil, errNotRunning)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/replication/leaderpolicy"
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/storage/stall"
 )
@@ -193,7 +194,7 @@ func (h *handover) campaign() bool {
 	defer cancel()
 	defer context.AfterFunc(g.ctx, cancel)()
 	// Not through the raftTransport, which is silent while the disk hangs.
-	_, err := g.config.RPC.transport.Call(ctx, to, transport.Control, transport.MethodTimeoutNow, encode(0).Body)
+	_, err := g.config.RPC.transport.Call(ctx, to, transport.Control, transport.MethodTimeoutNow, wire.Encode(0).Body)
 	if _, refused := errors.AsType[*transport.RemoteError](err); refused || errors.Is(err, transport.ErrUnsent) {
 		g.config.Log.Info("the member has not accepted leadership", "member", to.ID, "error", err)
 		return false

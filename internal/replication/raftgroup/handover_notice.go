@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/replication/leaderpolicy"
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -30,7 +31,7 @@ func (g *Group) announceHandover(term uint64, reason leaderpolicy.Reason) {
 	g.placement.mu.Unlock()
 	count := g.changes.History().NextCount(reason, newerUsed, time.Now(), g.config.ElectionTimeout)
 	g.changes.Expect(g.config.Self, term, reason, count, voteTimeouts*g.config.ElectionTimeout)
-	body := encode(32).U64(term).Bytes([]byte(reason.Name())).Uvarint(uint64(count)).Body
+	body := wire.Encode(32).U64(term).Bytes([]byte(reason.Name())).Uvarint(uint64(count)).Body
 	for _, server := range g.servers() {
 		if member := g.config.member(server.ID); member.ID != g.config.Self {
 			_ = g.config.RPC.transport.Send(member, transport.Control, transport.MethodHandover, body, func([]byte, error) {})
@@ -39,7 +40,7 @@ func (g *Group) announceHandover(term uint64, reason leaderpolicy.Reason) {
 }
 
 func (r *RPC) handleHandover(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
-	d := decode(body)
+	d := wire.Decode(body)
 	term, reason, count := d.U64(), leaderpolicy.ReasonNamed(string(d.Bytes())), min(d.Uvarint(), math.MaxInt16)
 	if g := r.group.Load(); g != nil && d.End() == nil {
 		g.changes.Expect(from.ID, term, reason, int(count), voteTimeouts*g.config.ElectionTimeout)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/replication/leaderpolicy"
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/storage/stall"
 )
@@ -204,7 +205,7 @@ func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan st
 	ctx, cancel := context.WithTimeout(g.ctx, g.config.ElectionTimeout)
 	defer cancel()
 	own := g.condition()
-	request := encode(9).U64(uint64(g.reportedPriority())).Flags(healthy, own == leaderpolicy.Distrusted, own == leaderpolicy.Unusable, g.contact.isUnanswered(leader.ID))
+	request := wire.Encode(9).U64(uint64(g.reportedPriority())).Flags(healthy, own == leaderpolicy.Distrusted, own == leaderpolicy.Unusable, g.contact.isUnanswered(leader.ID))
 	answer, err := g.config.RPC.transport.CallUntil(ctx, changed, leader, transport.Control, transport.MethodCheckIn, request.Body)
 	var commit uint64
 	var serves bool
@@ -212,8 +213,8 @@ func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan st
 		// Release v0.2.0 does not know the method. Its appends tell the commit index.
 		commit, serves, err = g.Committed(), true, nil
 	} else if err == nil {
-		d := decode(answer)
-		commit, serves = d.U64(), flag(d.U8(), 0)
+		d := wire.Decode(answer)
+		commit, serves = d.U64(), wire.Flag(d.U8(), 0)
 		err = d.End()
 	}
 	if err == nil && serves && commit > 0 {
@@ -225,12 +226,12 @@ func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan st
 
 // handleCheckIn answers a follower. It returns no error, which the follower would take for that of an older release.
 func (r *RPC) handleCheckIn(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
-	d := decode(body)
+	d := wire.Decode(body)
 	priority, flags := d.U64(), d.U8()
-	report := checkIn{priority: int64(priority), healthy: flag(flags, 0), unanswered: flag(flags, 3)}
-	if flag(flags, 2) {
+	report := checkIn{priority: int64(priority), healthy: wire.Flag(flags, 0), unanswered: wire.Flag(flags, 3)}
+	if wire.Flag(flags, 2) {
 		report.condition = leaderpolicy.Unusable
-	} else if flag(flags, 1) {
+	} else if wire.Flag(flags, 1) {
 		report.condition = leaderpolicy.Distrusted
 	}
 	var commit uint64
@@ -241,7 +242,7 @@ func (r *RPC) handleCheckIn(_ context.Context, from transport.Member, body []byt
 		serves = g.leaderHealth() == nil
 		commit = g.Committed()
 	}
-	reply(encode(9).U64(commit).Flags(serves).Body, nil)
+	reply(wire.Encode(9).U64(commit).Flags(serves).Body, nil)
 }
 
 func (g *Group) noteCheckIn(from transport.NodeID, report checkIn) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
@@ -172,7 +173,7 @@ func (s *SnapshotStore) renumber(machine *statemachine.Machine, index, term, rev
 func encodeVoters(voters []transport.NodeID) []byte {
 	var configuration raft.Configuration
 	for _, id := range voters {
-		configuration.Servers = append(configuration.Servers, raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(id), Address: addressOf(id)})
+		configuration.Servers = append(configuration.Servers, raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(id), Address: wire.AddressOf(id)})
 	}
 	return raft.EncodeConfiguration(configuration)
 }

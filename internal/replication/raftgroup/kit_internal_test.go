@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate/internal/storage/wal"
 )
@@ -53,3 +54,5 @@ func (p *syncPause) block() (release func()) {
 		close(held)
 	}
 }
+
+var sender = raft.RPCHeader{ProtocolVersion: 3, ID: []byte("0000000000000001"), Addr: []byte("n1:7302")}

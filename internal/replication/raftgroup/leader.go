@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/replication/leaderpolicy"
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -85,11 +86,11 @@ func (g *Group) Confirm(ctx context.Context, voter string, term uint64) error {
 	if !slices.ContainsFunc(g.servers(), func(s raft.Server) bool { return string(s.ID) == voter }) {
 		return fmt.Errorf("node %s is no longer a member", voter)
 	}
-	answer, err := g.config.RPC.transport.Call(ctx, g.config.member(raft.ServerID(voter)), transport.Control, transport.MethodConfirm, encodeTerm(term))
+	answer, err := g.config.RPC.transport.Call(ctx, g.config.member(raft.ServerID(voter)), transport.Control, transport.MethodConfirm, wire.EncodeTerm(term))
 	if err != nil {
 		return err
 	}
-	known, err := decodeTerm(answer)
+	known, err := wire.DecodeTerm(answer)
 	if err == nil && known > term {
 		err = fmt.Errorf("node %s knows term %d", voter, known)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/storage/wal"
@@ -60,7 +61,7 @@ func endOf(log *wal.Log, store *SnapshotStore, state storage.Meta, earlier LogEn
 		return earlier
 	}
 	if last, err := log.Entry(index); err == nil {
-		end.Complete = fromNanos(newestProven(log, last).Time)
+		end.Complete = wire.FromNanos(newestProven(log, last).Time)
 	}
 	return end
 }
@@ -144,7 +145,7 @@ func writesAfter(log *wal.Log, end LogEnd, to time.Time) uint64 {
 			break
 		}
 		if h, _, err := entry.Read(e.Data); raft.LogType(e.Kind) == raft.LogCommand && err == nil && !h.NoOp {
-			newest, oldest, since = max(newest, h.Base+h.Count), h.Base, fromNanos(e.Time)
+			newest, oldest, since = max(newest, h.Base+h.Count), h.Base, wire.FromNanos(e.Time)
 		}
 	}
 	if !end.Complete.After(since) || to.Before(end.Complete) {

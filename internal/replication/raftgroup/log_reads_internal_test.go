@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/storage/wal"
 )
 
@@ -58,11 +59,11 @@ func TestFillAppend_ReadsOnlyWhatItSends(t *testing.T) {
 			if len(req.Entries) != c.want || reads.Load() != int64(c.want) || slices.ContainsFunc(req.Entries, isUnloaded) {
 				t.Fatalf("%d entries are sent and %d were read, want %d with their data", len(req.Entries), reads.Load(), c.want)
 			}
-			body := encodeAppend(req, 0)
+			body := wire.EncodeAppend(req, 0)
 			if len(req.Entries) > 1 && len(body) > appendBytesMax {
 				t.Errorf("the body has %d bytes", len(body))
 			}
-			got, err := decodeAppend(body, sender)
+			got, err := wire.DecodeAppend(body, sender)
 			if err != nil || got.LeaderCommitIndex != uint64(9+c.want) {
 				t.Errorf("the commit index is %d (%v)", got.LeaderCommitIndex, err)
 			}

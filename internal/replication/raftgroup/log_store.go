@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/storage/stall"
 	"github.com/quorate/quorate/internal/storage/wal"
 )
@@ -109,7 +110,7 @@ func (l *logStore) getDamaged(index uint64, into *raft.Log, damage error) error 
 func raftEntry(e wal.Entry) raft.Log {
 	return raft.Log{
 		Index: e.Index, Term: e.Term, Type: raft.LogType(e.Kind),
-		Data: e.Data, Extensions: e.Extensions, AppendedAt: fromNanos(e.Time),
+		Data: e.Data, Extensions: e.Extensions, AppendedAt: wire.FromNanos(e.Time),
 	}
 }
 
@@ -124,15 +125,15 @@ func (l *logStore) StoreLogs(logs []*raft.Log) error {
 	if l.appended != nil {
 		l.appended(logs[0].Index, logs[len(logs)-1].Index)
 	}
-	entries, sums := make([]wal.Entry, len(logs)), make([]byte, 0, entrySumBytes*len(logs))
+	entries, sums := make([]wal.Entry, len(logs)), make([]byte, 0, wire.EntrySumBytes*len(logs))
 	for i, e := range logs {
 		entries[i] = wal.Entry{
 			Index: e.Index, Term: e.Term, Kind: uint8(e.Type),
-			Data: e.Data, Extensions: e.Extensions, Time: toNanos(e.AppendedAt),
+			Data: e.Data, Extensions: e.Extensions, Time: wire.ToNanos(e.AppendedAt),
 		}
 		if e.Extensions == nil { // a new entry of this leader
-			sums = binary.LittleEndian.AppendUint32(sums, entrySum(e))
-			entries[i].Extensions = sums[len(sums)-entrySumBytes:]
+			sums = binary.LittleEndian.AppendUint32(sums, wire.EntrySum(e))
+			entries[i].Extensions = sums[len(sums)-wire.EntrySumBytes:]
 		}
 	}
 	if onlyCommands(logs) && l.async() {

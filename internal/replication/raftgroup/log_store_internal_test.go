@@ -1,6 +1,7 @@
 package raftgroup
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -12,6 +13,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/hashicorp/raft"
+
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 )
 
 func logOf(t testing.TB, first, last, term uint64) *logStore {
@@ -58,7 +61,7 @@ func TestLogStore_StoreLogs_RoundTrip(t *testing.T) {
 		{Index: 6, Term: 3, Type: raft.LogNoop},
 	}
 	mustSucceed(t, l.StoreLogs(want))
-	want[1].Extensions = binary.LittleEndian.AppendUint32(nil, entrySum(want[1]))
+	want[1].Extensions = binary.LittleEndian.AppendUint32(nil, wire.EntrySum(want[1]))
 	for _, w := range want {
 		var got raft.Log
 		mustSucceed(t, l.GetLog(w.Index, &got))
@@ -171,4 +174,9 @@ func TestLogStore_StoreLogs_Async(t *testing.T) {
 			}
 		})
 	}
+}
+
+func sameLog(a, b *raft.Log) bool {
+	return a.Index == b.Index && a.Term == b.Term && a.Type == b.Type && bytes.Equal(a.Data, b.Data) &&
+		bytes.Equal(a.Extensions, b.Extensions) && a.AppendedAt.Equal(b.AppendedAt)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -87,14 +88,14 @@ func (c *Configurations) AddLearner(ctx context.Context, id transport.NodeID) (i
 	}
 	c.noteContact(id, time.Now())
 	return c.change(ctx, func(r *raft.Raft, previous uint64) raft.IndexFuture {
-		return r.AddNonvoter(raft.ServerID(id), addressOf(id), previous, c.group.config.ElectionTimeout)
+		return r.AddNonvoter(raft.ServerID(id), wire.AddressOf(id), previous, c.group.config.ElectionTimeout)
 	})
 }
 
 // Promote gives a learner a vote.
 func (c *Configurations) Promote(ctx context.Context, id transport.NodeID) error {
 	_, err := c.change(ctx, func(r *raft.Raft, previous uint64) raft.IndexFuture {
-		return r.AddVoter(raft.ServerID(id), addressOf(id), previous, c.group.config.ElectionTimeout)
+		return r.AddVoter(raft.ServerID(id), wire.AddressOf(id), previous, c.group.config.ElectionTimeout)
 	})
 	return err
 }

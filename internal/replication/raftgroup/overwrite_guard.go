@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate/internal/base/watermark"
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -102,11 +103,11 @@ func (o *overwriteGuard) suspect(leader raft.ServerID, index uint64) error {
 
 // leaderLacks reports whether a leader confirms that it does not have an entry.
 func (o *overwriteGuard) leaderLacks(t *raftTransport, leader raft.ServerID, index uint64) bool {
-	answer, err := t.callControl(leader, transport.MethodCompare, encode(8).U64(index).Body)
+	answer, err := t.callControl(leader, transport.MethodCompare, wire.Encode(8).U64(index).Body)
 	if err != nil {
 		return false
 	}
-	theirs, err := decodePosition(answer)
+	theirs, err := wire.DecodePosition(answer)
 	if err != nil || !theirs.Leads || theirs.Term < o.stable.term.Load() {
 		return false
 	}
@@ -116,16 +117,16 @@ func (o *overwriteGuard) leaderLacks(t *raftTransport, leader raft.ServerID, ind
 
 // handleCompare answers leaderLacks.
 func (t *raftTransport) handleCompare(in *incoming) error {
-	d := decode(in.body)
+	d := wire.Decode(in.body)
 	index := d.U64()
 	if err := d.End(); err != nil {
 		return err
 	}
-	p := logPosition{Term: t.stable.term.Load(), Last: t.lastIndex()}
+	p := wire.LogPosition{Term: t.stable.term.Load(), Last: t.lastIndex()}
 	p.EntryTerm, _ = t.guard.termAt(index)
 	state := t.raft.Load()
 	p.Leads = state != nil && (*state).State() == raft.Leader
-	in.reply(encodePosition(p), nil)
+	in.reply(wire.EncodePosition(p), nil)
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
@@ -59,7 +60,7 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 	if err := p.transport.prepareAppend(req); err != nil {
 		return nil, err
 	}
-	body := encodeAppend(req, p.transport.lastIndex())
+	body := wire.EncodeAppend(req, p.transport.lastIndex())
 	f := &appendFuture{start: time.Now(), req: req, resp: resp, bytes: len(body), done: make(chan struct{})}
 	last, stored, hasEntries := lastEntry(req), storedCommit(req), len(req.Entries) > 0
 	if hasEntries {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -41,11 +42,11 @@ type timing struct {
 // askAll sends a probe to some members. The channel gets one timing for each, at the latest when ctx ends.
 func (g *Group) askAll(ctx context.Context, i *instance, members []transport.Member, t probe) <-chan timing {
 	timings := make(chan timing, len(members))
-	request := encode(9).U64(t.index).Flags(t.asCandidate, t.withSender).Body
+	request := wire.Encode(9).U64(t.index).Flags(t.asCandidate, t.withSender).Body
 	for _, member := range members {
 		started := i.transport.start(func() {
 			answer, err := g.config.RPC.transport.Call(ctx, member, transport.Control, transport.MethodProbe, request)
-			d := decode(answer)
+			d := wire.Decode(answer)
 			took := time.Duration(d.U64())
 			if err == nil {
 				err = d.End()
@@ -61,7 +62,7 @@ func (g *Group) askAll(ctx context.Context, i *instance, members []transport.Mem
 
 // handleProbe takes part in a probe.
 func (r *RPC) handleProbe(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
-	d := decode(body)
+	d := wire.Decode(body)
 	index, flags := d.U64(), d.U8()
 	if err := d.End(); err != nil {
 		reply(nil, err)
@@ -76,8 +77,8 @@ func (r *RPC) handleProbe(_ context.Context, from transport.Member, body []byte,
 	serve := func() {
 		ctx, cancel := context.WithTimeout(i.transport.ctx, probeTimeouts*g.config.ElectionTimeout)
 		defer cancel()
-		took, err := g.runProbe(ctx, i, from.ID, probe{index, flag(flags, 0), flag(flags, 1)})
-		reply(encode(8).U64(uint64(took)).Body, err)
+		took, err := g.runProbe(ctx, i, from.ID, probe{index, wire.Flag(flags, 0), wire.Flag(flags, 1)})
+		reply(wire.Encode(8).U64(uint64(took)).Body, err)
 	}
 	if i == nil || !i.transport.start(serve) {
 		reply(nil, errNotRunning)

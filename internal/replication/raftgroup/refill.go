@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
@@ -53,7 +54,7 @@ func (g *Group) Refill(ctx context.Context, source transport.Member) error {
 	position := g.position()
 	var asking sync.WaitGroup
 	asking.Go(func() {
-		request := encode(16).U64(r.token).U64(position)
+		request := wire.Encode(16).U64(r.token).U64(position)
 		if _, err := g.config.RPC.transport.Call(ctx, source, transport.Calls, transport.MethodSendState, request.Body); err != nil {
 			sent.CloseWithError(err)
 		}
@@ -151,7 +152,7 @@ func (r *RPC) handleState(_ context.Context, from transport.Member, header []byt
 	if g := r.group.Load(); g != nil {
 		asked = g.refill.Load()
 	}
-	d := decode(header)
+	d := wire.Decode(header)
 	if token := d.U64(); d.End() != nil || asked == nil || asked.source != from.ID || asked.token != token {
 		return nil, errors.New("this node has not asked for that state")
 	}
@@ -162,7 +163,7 @@ func (r *RPC) handleState(_ context.Context, from transport.Member, header []byt
 
 // handleSendState answers the request of Refill once the state was sent.
 func (r *RPC) handleSendState(t *raftTransport, in *incoming) error {
-	d := decode(in.body)
+	d := wire.Decode(in.body)
 	token, position := d.U64(), d.U64()
 	if err := d.End(); err != nil {
 		return err
@@ -190,7 +191,7 @@ func (g *Group) sendState(ctx context.Context, to transport.Member, token, posit
 	if err != nil {
 		return err
 	}
-	_, err = g.config.RPC.transport.Stream(ctx, to, transport.MethodState, encode(8).U64(token).Body, state)
+	_, err = g.config.RPC.transport.Stream(ctx, to, transport.MethodState, wire.Encode(8).U64(token).Body, state)
 	if err == nil {
 		g.config.Counters.Snapshots.Sent.Add(1)
 	}

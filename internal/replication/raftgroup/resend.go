@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -37,11 +38,11 @@ func (t *raftTransport) sendAppend(id raft.ServerID, req *raft.AppendEntriesRequ
 	began, timeout := time.Now(), t.config.ElectionTimeout
 	pauses := backoff.Schedule{Min: timeout / 100, Max: timeout / 2}
 	for failures := 1; ; failures++ {
-		answer, err := t.call(ctx, id, transport.Log, transport.MethodAppend, encodeAppend(req, t.lastIndex()))
+		answer, err := t.call(ctx, id, transport.Log, transport.MethodAppend, wire.EncodeAppend(req, t.lastIndex()))
 		if err == nil {
 			return answer, nil
 		}
-		t.followers.update(transport.NodeID(id), func(f *follower) { f.failedTerm, f.rejects = req.Term, isRejection(err) })
+		t.followers.update(transport.NodeID(id), func(f *follower) { f.failedTerm, f.rejects = req.Term, wire.IsRejection(err) })
 		if isNoRoom(err) || !t.pause(id, req.Term, pauses.After(failures)) || !t.awaitContact(id, req.Term) || time.Since(began) >= resendTime {
 			return nil, err
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -89,7 +90,7 @@ func (r *RPC) handleConfirm(_ context.Context, _ transport.Member, _ []byte, rep
 		reply(nil, errNotRunning)
 		return
 	}
-	reply(encodeTerm(stable.term.Load()), nil)
+	reply(wire.EncodeTerm(stable.term.Load()), nil)
 }
 
 func (r *RPC) handleSnapshot(ctx context.Context, from transport.Member, header []byte, body io.Reader) ([]byte, error) {
@@ -106,5 +107,5 @@ func (r *RPC) handleSnapshot(ctx context.Context, from transport.Member, header 
 
 // headerOf names the sender of an RPC to raft: the member that the handshake has identified.
 func headerOf(from transport.Member) raft.RPCHeader {
-	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(from.ID), Addr: []byte(addressOf(from.ID))}
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(from.ID), Addr: []byte(wire.AddressOf(from.ID))}
 }

@@ -3,6 +3,7 @@ package raftgroup
 import (
 	"bytes"
 	"encoding/binary"
+	"flag"
 	"fmt"
 	"hash/crc32"
 	"slices"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/quorate/quorate/internal/test/testkit"
 )
+
+var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
 
 func sampleMeta() *snapshotMeta {
 	return &snapshotMeta{index: 1, term: 2, flushed: 3, generation: 4, configurationIndex: 5, configuration: []byte("conf")}

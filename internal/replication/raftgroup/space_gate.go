@@ -5,6 +5,8 @@ import (
 	"io"
 	"sync"
 	"time"
+
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 )
 
 // A member without room on its disk refuses appends and snapshots before raft sees them. It still votes and answers
@@ -90,8 +92,8 @@ func (r *SpaceGate) admitAppend(body []byte, lastIndex uint64) error {
 	if r == nil {
 		return nil
 	}
-	// The fields before the entries; see decodeAppend, which also refuses a malformed body.
-	d, bytes := decode(body), int64(len(body))
+	// The fields before the entries; see wire.DecodeAppend, which also refuses a malformed body.
+	d, bytes := wire.Decode(body), int64(len(body))
 	_, previous, _, commit, _, count := d.U64(), d.U64(), d.U64(), d.U64(), d.U64(), d.Uvarint()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -178,7 +180,7 @@ func (r *SpaceGate) demand() (full, snapshot bool) {
 //
 //	answer  u8 1 | flags u8 (1 full, 2 asks for a snapshot)
 func (t *raftTransport) handleRoom(in *incoming) error {
-	in.reply(encode(1).Flags(t.config.SpaceGate.demand()).Body, nil)
+	in.reply(wire.Encode(1).Flags(t.config.SpaceGate.demand()).Body, nil)
 	return nil
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -47,12 +48,12 @@ func (t *spaceTransport) awaitRoom(id raft.ServerID, term, index uint64) (snapsh
 		if err != nil {
 			return false
 		}
-		d := decode(answer)
+		d := wire.Decode(answer)
 		flags := d.U8()
-		if d.End() != nil || !flag(flags, 0) {
+		if d.End() != nil || !wire.Flag(flags, 0) {
 			return false
 		}
-		if !flag(flags, 1) {
+		if !wire.Flag(flags, 1) {
 			continue
 		}
 		// A new snapshot: the member would have to store the entries after an old one.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/storage/stall"
 )
@@ -88,7 +89,7 @@ func (t *raftTransport) start(f func()) bool {
 func (t *raftTransport) Consumer() <-chan raft.RPC { return t.consumer }
 
 // LocalAddr implements raft.Transport.
-func (t *raftTransport) LocalAddr() raft.ServerAddress { return addressOf(t.config.Self) }
+func (t *raftTransport) LocalAddr() raft.ServerAddress { return wire.AddressOf(t.config.Self) }
 
 // EncodePeer implements raft.Transport.
 func (t *raftTransport) EncodePeer(id raft.ServerID, _ raft.ServerAddress) []byte { return []byte(id) }
@@ -125,7 +126,7 @@ func (t *raftTransport) dispatch(in *incoming, command any, done func(response a
 			if response.Error == nil && done != nil {
 				response.Error = done(response.Response)
 			}
-			in.reply(encodeResponse(response))
+			in.reply(wire.EncodeResponse(response))
 		case <-t.ctx.Done():
 			in.reply(nil, errNotRunning)
 		}
@@ -137,14 +138,14 @@ func (t *raftTransport) dispatch(in *incoming, command any, done func(response a
 }
 
 func (t *raftTransport) handleAppend(in *incoming) error {
-	req, err := decodeAppend(in.body, in.header)
+	req, err := wire.DecodeAppend(in.body, in.header)
 	if err == nil {
 		err = t.checkLeader(req.Term)
 	}
 	if err == nil {
-		err = checkAppend(req)
+		err = wire.CheckAppend(req)
 	}
-	if last := leaderLastIndex(in.body); err == nil && last > 0 {
+	if last := wire.LeaderLastIndex(in.body); err == nil && last > 0 {
 		err = t.guard.checkLastIndex(raft.ServerID(in.header.ID), req.Term, last)
 	}
 	if err != nil {
@@ -179,12 +180,12 @@ func (t *raftTransport) handleAppend(in *incoming) error {
 // even while its main goroutine waits for the disk, and the state of a leader or a candidate
 // changes only on its main goroutine.
 func (t *raftTransport) handleHeartbeat(in *incoming) error {
-	req, err := decodeAppend(in.body, in.header)
+	req, err := wire.DecodeAppend(in.body, in.header)
 	if err != nil {
 		return err
 	}
-	if !isHeartbeat(req) {
-		return errBody
+	if !wire.IsHeartbeat(req) {
+		return wire.ErrBody
 	}
 	if err := t.checkLeader(req.Term); err != nil {
 		return err
@@ -203,7 +204,7 @@ func (t *raftTransport) handleHeartbeat(in *incoming) error {
 	}
 	select {
 	case response := <-responses:
-		in.reply(encodeResponse(response))
+		in.reply(wire.EncodeResponse(response))
 		return nil
 	default:
 		return errNotRunning // raft is shutting down and did not respond
@@ -251,7 +252,7 @@ func (t *raftTransport) handlePreVote(in *incoming) error {
 }
 
 func (t *raftTransport) handleTimeoutNow(in *incoming) error {
-	if err := decode(in.body).End(); err != nil {
+	if err := wire.Decode(in.body).End(); err != nil {
 		return err
 	}
 	if err := t.checkOtherLeader(in.header); err != nil {
@@ -262,12 +263,12 @@ func (t *raftTransport) handleTimeoutNow(in *incoming) error {
 
 // handleSnapshot passes a snapshot to raft and returns when it is installed.
 func (t *raftTransport) handleSnapshot(ctx context.Context, from raft.RPCHeader, header []byte, body io.Reader) ([]byte, error) {
-	req, err := decodeSnapshot(header, from)
+	req, err := wire.DecodeSnapshot(header, from)
 	if err == nil {
 		err = t.checkLeader(req.Term)
 	}
 	if err == nil {
-		err = checkSnapshot(req)
+		err = wire.CheckSnapshot(req)
 	}
 	if err == nil && req.Term == t.stable.term.Load() {
 		err = t.checkOtherLeader(from)
@@ -294,7 +295,7 @@ func (t *raftTransport) handleSnapshot(ctx context.Context, from raft.RPCHeader,
 	// stopped.
 	select {
 	case response := <-responses:
-		return encodeResponse(response)
+		return wire.EncodeResponse(response)
 	case <-t.ctx.Done():
 		return nil, errNotRunning
 	}
@@ -353,9 +354,9 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, re
 	}
 	var answer []byte
 	var err error
-	sent, heartbeat := time.Now(), isHeartbeat(req)
+	sent, heartbeat := time.Now(), wire.IsHeartbeat(req)
 	if heartbeat {
-		answer, err = t.callControl(id, transport.MethodHeartbeat, encodeAppend(req, 0))
+		answer, err = t.callControl(id, transport.MethodHeartbeat, wire.EncodeAppend(req, 0))
 	} else {
 		answer, err = t.sendAppend(id, req)
 	}
@@ -393,7 +394,7 @@ func (t *raftTransport) hasSteppedDown(term uint64) bool {
 // adopts the term and refuses its vote (raft.go: requestVote).
 func (t *raftTransport) learnTerm(from transport.NodeID, term uint64) {
 	request := raft.RPC{
-		Command:  &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, Addr: []byte(addressOf(from))}, Term: term, LeadershipTransfer: true},
+		Command:  &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, Addr: []byte(wire.AddressOf(from))}, Term: term, LeadershipTransfer: true},
 		RespChan: make(chan raft.RPCResponse, 1),
 	}
 	select {
@@ -424,7 +425,7 @@ func storedCommit(req *raft.AppendEntriesRequest) uint64 {
 
 // RequestVote implements raft.Transport.
 func (t *raftTransport) RequestVote(id raft.ServerID, _ raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	answer, err := t.askForVote(id, req.Term, encodeVote(req.Term, req.LastLogIndex, req.LastLogTerm, req.LeadershipTransfer))
+	answer, err := t.askForVote(id, req.Term, wire.EncodeVote(req.Term, req.LastLogIndex, req.LastLogTerm, req.LeadershipTransfer))
 	if err != nil {
 		return err
 	}
@@ -438,7 +439,7 @@ func (t *raftTransport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, r
 		return errVoting
 	}
 	t.election.fitTimer() // raft may store its own vote next
-	answer, err := t.callVoter(id, transport.MethodPreVote, encodeVote(req.Term, req.LastLogIndex, req.LastLogTerm, false))
+	answer, err := t.callVoter(id, transport.MethodPreVote, wire.EncodeVote(req.Term, req.LastLogIndex, req.LastLogTerm, false))
 	if err != nil {
 		return err
 	}
@@ -458,7 +459,7 @@ func (t *raftTransport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, 
 	t.holds.begin(id, req.LastLogIndex)
 	ctx, stop := t.whileReplicating(id, req.Term)
 	defer stop()
-	answer, err := t.config.RPC.transport.Stream(ctx, t.config.member(id), transport.MethodSnapshot, encodeSnapshot(req), data)
+	answer, err := t.config.RPC.transport.Stream(ctx, t.config.member(id), transport.MethodSnapshot, wire.EncodeSnapshot(req), data)
 	if err == nil {
 		resp.Term, resp.Success, err = t.readResult(answer)
 	}

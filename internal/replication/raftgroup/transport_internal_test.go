@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/storage/stall"
 	"github.com/quorate/quorate/internal/storage/wal"
@@ -89,9 +90,9 @@ func (r *receiver) beat(t *testing.T, term uint64) {
 	t.Helper()
 	answered := make(chan error, 1)
 	in := &incoming{
-		ctx: t.Context(), header: sender, body: encodeAppend(&raft.AppendEntriesRequest{Term: term}, 0),
+		ctx: t.Context(), header: sender, body: wire.EncodeAppend(&raft.AppendEntriesRequest{Term: term}, 0),
 		reply: func(body []byte, err error) {
-			answered <- errors.Join(err, decodeAppendResponse(body, new(raft.AppendEntriesResponse)))
+			answered <- errors.Join(err, wire.DecodeAppendResponse(body, new(raft.AppendEntriesResponse)))
 		},
 	}
 	mustSucceed(t, r.handleHeartbeat(in), <-answered)
@@ -159,7 +160,7 @@ func TestTransport_Append_WaitsUntilTheLogIsDurable(t *testing.T) {
 		answered := false
 		in := &incoming{
 			ctx: t.Context(), header: sender,
-			body:  encodeAppend(&raft.AppendEntriesRequest{Term: 5, PrevLogEntry: 1, PrevLogTerm: 5}, 0),
+			body:  wire.EncodeAppend(&raft.AppendEntriesRequest{Term: 5, PrevLogEntry: 1, PrevLogTerm: 5}, 0),
 			reply: func(_ []byte, err error) { answered = err == nil },
 		}
 		mustSucceed(t, r.handleAppend(in))
@@ -191,7 +192,7 @@ func TestTransport_Heartbeat_BeforeRaftRuns(t *testing.T) {
 func TestTransport_Heartbeat_RefusesOtherAppends(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newReceiver(t, 5)
-		body := encodeAppend(&raft.AppendEntriesRequest{Term: 5, PrevLogEntry: 3, LeaderCommitIndex: 3}, 0)
+		body := wire.EncodeAppend(&raft.AppendEntriesRequest{Term: 5, PrevLogEntry: 3, LeaderCommitIndex: 3}, 0)
 		if err := r.handleHeartbeat(&incoming{ctx: t.Context(), body: body}); err == nil {
 			t.Error("the append was accepted")
 		}
@@ -229,7 +230,7 @@ func TestPipeline_AppendEntries_AfterARefusal(t *testing.T) {
 func TestTransport_Close_EndsCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tr := newTestTransport(stableOn(t, vfs.NewMem()))
-		body := encodeVote(2, 1, 1, false)
+		body := wire.EncodeVote(2, 1, 1, false)
 		replied, refused := make(chan error, 1), make(chan error, 1)
 		// raft accepts the first call and never responds. It does not accept the second.
 		go func() { <-tr.consumer }()
@@ -254,7 +255,7 @@ func TestTransport_Vote_ConnectionCloses(t *testing.T) {
 		gone, cancel := context.WithCancel(t.Context())
 		cancel()
 		replied := make(chan error, 1)
-		mustSucceed(t, tr.handleVote(&incoming{ctx: gone, body: encodeVote(2, 1, 1, false), reply: func(_ []byte, err error) { replied <- err }}))
+		mustSucceed(t, tr.handleVote(&incoming{ctx: gone, body: wire.EncodeVote(2, 1, 1, false), reply: func(_ []byte, err error) { replied <- err }}))
 		if err := <-replied; !errors.Is(err, context.Canceled) {
 			t.Errorf("the call returned %v", err)
 		}

@@ -1,8 +1,8 @@
-package raftgroup
+package wire
 
 import (
 	"bytes"
-	commandline "flag"
+	"flag"
 	"fmt"
 	"math"
 	"reflect"
@@ -40,18 +40,18 @@ func TestCodec_GoldenFiles(t *testing.T) {
 		decode func(body []byte) (any, error)
 		want   any
 	}{
-		{"append-1", encodeAppend(sampleAppend(), 400), func(b []byte) (any, error) { return decodeAppend(b, sender) }, sampleAppend()},
-		{"appended-1", encodeAppendResponse(&raft.AppendEntriesResponse{Term: 7, LastLog: 302, Success: true}), readAppendResponse,
+		{"append-1", EncodeAppend(sampleAppend(), 400), func(b []byte) (any, error) { return DecodeAppend(b, sender) }, sampleAppend()},
+		{"appended-1", EncodeAppendResponse(&raft.AppendEntriesResponse{Term: 7, LastLog: 302, Success: true}), readAppendResponse,
 			raft.AppendEntriesResponse{Term: 7, LastLog: 302, Success: true}},
-		{"refused-1", encodeAppendResponse(&raft.AppendEntriesResponse{Term: 7, LastLog: 302, NoRetryBackoff: true}), readAppendResponse,
+		{"refused-1", EncodeAppendResponse(&raft.AppendEntriesResponse{Term: 7, LastLog: 302, NoRetryBackoff: true}), readAppendResponse,
 			raft.AppendEntriesResponse{Term: 7, LastLog: 302, NoRetryBackoff: true}},
-		{"vote-1", encodeVote(8, 302, 7, true), func(b []byte) (any, error) { return decodeVote(b, sender) },
+		{"vote-1", EncodeVote(8, 302, 7, true), func(b []byte) (any, error) { return DecodeVote(b, sender) },
 			&raft.RequestVoteRequest{RPCHeader: sender, Term: 8, LastLogIndex: 302, LastLogTerm: 7, LeadershipTransfer: true}},
-		{"voted-1", encodeResult(8, true), func(b []byte) (any, error) { term, yes, err := decodeResult(b); return fmt.Sprint(term, yes), err }, "8 true"},
-		{"snapshot-1", encodeSnapshot(sampleSnapshot()), func(b []byte) (any, error) { return decodeSnapshot(b, sender) }, sampleSnapshot()},
-		{"confirm-1", encodeTerm(7), func(b []byte) (any, error) { return decodeTerm(b) }, uint64(7)},
-		{"compared-1", encodePosition(samplePosition), func(b []byte) (any, error) { return decodePosition(b) }, samplePosition},
-		{"timeoutnow-1", encode(0).Body, func(b []byte) (any, error) { return nil, decode(b).End() }, nil},
+		{"voted-1", EncodeResult(8, true), func(b []byte) (any, error) { term, yes, err := DecodeResult(b); return fmt.Sprint(term, yes), err }, "8 true"},
+		{"snapshot-1", EncodeSnapshot(sampleSnapshot()), func(b []byte) (any, error) { return DecodeSnapshot(b, sender) }, sampleSnapshot()},
+		{"confirm-1", EncodeTerm(7), func(b []byte) (any, error) { return DecodeTerm(b) }, uint64(7)},
+		{"compared-1", EncodePosition(samplePosition), func(b []byte) (any, error) { return DecodePosition(b) }, samplePosition},
+		{"timeoutnow-1", Encode(0).Body, func(b []byte) (any, error) { return nil, Decode(b).End() }, nil},
 	} {
 		golden := testkit.GoldenHex(t, c.name, c.body, *rewrite)
 		if !bytes.Equal(c.body, golden) {
@@ -63,11 +63,11 @@ func TestCodec_GoldenFiles(t *testing.T) {
 	}
 }
 
-var samplePosition = logPosition{Term: 7, Last: 302, EntryTerm: 6, Leads: true}
+var samplePosition = LogPosition{Term: 7, Last: 302, EntryTerm: 6, Leads: true}
 
 func readAppendResponse(body []byte) (any, error) {
 	var resp raft.AppendEntriesResponse
-	err := decodeAppendResponse(body, &resp)
+	err := DecodeAppendResponse(body, &resp)
 	return resp, err
 }
 
@@ -76,7 +76,7 @@ func sampleSnapshot() *raft.InstallSnapshotRequest {
 		ConfigurationIndex: 1, SnapshotVersion: 1, Configuration: raft.EncodeConfiguration(members)}
 }
 
-var rewrite = commandline.Bool("rewrite", false, "write the golden files anew")
+var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
 
 func drawEntry(t *rapid.T) *raft.Log {
 	draw := rapid.SliceOfN(rapid.Byte(), 0, 20)
@@ -106,7 +106,7 @@ func TestCodec_Append_RoundTrip(t *testing.T) {
 			RPCHeader: sender, Term: rapid.Uint64().Draw(t, "term"), PrevLogEntry: previous,
 			PrevLogTerm: rapid.Uint64().Draw(t, "previous term"), LeaderCommitIndex: rapid.Uint64().Draw(t, "commit"), Entries: entries,
 		}
-		got, err := decodeAppend(encodeAppend(req, 0), sender)
+		got, err := DecodeAppend(EncodeAppend(req, 0), sender)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -125,23 +125,23 @@ func TestCodec_RoundTrip(t *testing.T) {
 		yes, no := rapid.Bool().Draw(t, "yes"), rapid.Bool().Draw(t, "no")
 		resp := raft.AppendEntriesResponse{Term: n("term"), LastLog: n("last"), Success: yes, NoRetryBackoff: no}
 		var gotResp raft.AppendEntriesResponse
-		if err := decodeAppendResponse(encodeAppendResponse(&resp), &gotResp); err != nil || gotResp.Term != resp.Term || gotResp.LastLog != resp.LastLog ||
+		if err := DecodeAppendResponse(EncodeAppendResponse(&resp), &gotResp); err != nil || gotResp.Term != resp.Term || gotResp.LastLog != resp.LastLog ||
 			gotResp.Success != yes || gotResp.NoRetryBackoff != no {
 			t.Fatalf("%+v became %+v (%v)", resp, gotResp, err)
 		}
-		vote, err := decodeVote(encodeVote(resp.Term, resp.LastLog, n("last term"), yes), sender)
+		vote, err := DecodeVote(EncodeVote(resp.Term, resp.LastLog, n("last term"), yes), sender)
 		if err != nil || vote.Term != resp.Term || vote.LastLogIndex != resp.LastLog || vote.LeadershipTransfer != yes || !bytes.Equal(vote.Addr, sender.Addr) {
 			t.Fatalf("the vote became %+v (%v)", vote, err)
 		}
-		if term, flag, err := decodeResult(encodeResult(resp.Term, yes)); err != nil || term != resp.Term || flag != yes {
+		if term, flag, err := DecodeResult(EncodeResult(resp.Term, yes)); err != nil || term != resp.Term || flag != yes {
 			t.Fatalf("the answer became %d, %v (%v)", term, flag, err)
 		}
-		if term, err := decodeTerm(encodeTerm(resp.Term)); err != nil || term != resp.Term {
+		if term, err := DecodeTerm(EncodeTerm(resp.Term)); err != nil || term != resp.Term {
 			t.Fatalf("the term became %d (%v)", term, err)
 		}
 		snapshot := &raft.InstallSnapshotRequest{Term: n("term"), LastLogIndex: n("index"), LastLogTerm: n("its term"),
 			ConfigurationIndex: n("configuration index"), SnapshotVersion: 1, Configuration: raft.EncodeConfiguration(members)}
-		got, err := decodeSnapshot(encodeSnapshot(snapshot), sender)
+		got, err := DecodeSnapshot(EncodeSnapshot(snapshot), sender)
 		if err != nil || got.Term != snapshot.Term || got.LastLogIndex != snapshot.LastLogIndex || got.LastLogTerm != snapshot.LastLogTerm ||
 			got.ConfigurationIndex != snapshot.ConfigurationIndex || got.SnapshotVersion != 1 || !bytes.Equal(got.Configuration, snapshot.Configuration) {
 			t.Fatalf("%+v became %+v (%v)", snapshot, got, err)
@@ -151,20 +151,20 @@ func TestCodec_RoundTrip(t *testing.T) {
 
 // decoders calls each decoder and returns only its error.
 var decoders = []func(body []byte) error{
-	func(b []byte) error { _, err := decodeAppend(b, sender); return err },
-	func(b []byte) error { return decodeAppendResponse(b, new(raft.AppendEntriesResponse)) },
-	func(b []byte) error { _, err := decodeVote(b, sender); return err },
-	func(b []byte) error { _, _, err := decodeResult(b); return err },
-	func(b []byte) error { _, err := decodeSnapshot(b, sender); return err },
-	func(b []byte) error { _, err := decodeTerm(b); return err },
-	func(b []byte) error { _, err := decodePosition(b); return err },
+	func(b []byte) error { _, err := DecodeAppend(b, sender); return err },
+	func(b []byte) error { return DecodeAppendResponse(b, new(raft.AppendEntriesResponse)) },
+	func(b []byte) error { _, err := DecodeVote(b, sender); return err },
+	func(b []byte) error { _, _, err := DecodeResult(b); return err },
+	func(b []byte) error { _, err := DecodeSnapshot(b, sender); return err },
+	func(b []byte) error { _, err := DecodeTerm(b); return err },
+	func(b []byte) error { _, err := DecodePosition(b); return err },
 }
 
 func sampleBodies() [][]byte {
 	return [][]byte{
-		encodeAppend(sampleAppend(), 400), encodeAppendResponse(&raft.AppendEntriesResponse{Term: 1}), encodeVote(1, 2, 3, false),
-		encodeResult(1, true), encodeSnapshot(&raft.InstallSnapshotRequest{Configuration: raft.EncodeConfiguration(members)}), encodeTerm(1),
-		encodePosition(samplePosition),
+		EncodeAppend(sampleAppend(), 400), EncodeAppendResponse(&raft.AppendEntriesResponse{Term: 1}), EncodeVote(1, 2, 3, false),
+		EncodeResult(1, true), EncodeSnapshot(&raft.InstallSnapshotRequest{Configuration: raft.EncodeConfiguration(members)}), EncodeTerm(1),
+		EncodePosition(samplePosition),
 	}
 }
 
@@ -199,12 +199,12 @@ func heldBy(req *raft.AppendEntriesRequest, err error) int {
 
 func TestCodec_Append_BoundsAllocation(t *testing.T) {
 	for _, count := range []uint64{1, 7, 50_000, 1 << 20, 1 << 40, math.MaxUint64} {
-		e := encode(64).U64(1).U64(0).U64(0).U64(0).U64(0).Uvarint(count)
+		e := Encode(64).U64(1).U64(0).U64(0).U64(0).U64(0).Uvarint(count)
 		// The body has room for the entries, but the last one claims a byte that does not exist.
 		body := append(e.Body, make([]byte, min(count, 50_000)*entryBytesMin)...)
 		body[len(body)-1] = 1
 		testkit.CheckDecodeAlloc(t, body, func() int {
-			req, err := decodeAppend(body, sender)
+			req, err := DecodeAppend(body, sender)
 			if err == nil {
 				t.Errorf("%d entries were decoded, but the body has fewer", count)
 			}
@@ -220,10 +220,10 @@ func TestCodec_RefusesInvalidConfigurations(t *testing.T) {
 	wrongType := []byte("\x81\xa7Servers\x91\x83\xa7Address\xa1a\xa2ID\xa1b\xa8Suffrage\xa5voter")
 	for _, data := range [][]byte{nil, {}, []byte("conf"), {0xdd, 0xff, 0xff, 0xff, 0xff}, wrongType} {
 		req.Entries[1].Type, req.Entries[1].Data = raft.LogConfiguration, data
-		if _, err := decodeAppend(encodeAppend(req, 0), sender); err == nil {
+		if _, err := DecodeAppend(EncodeAppend(req, 0), sender); err == nil {
 			t.Errorf("a configuration of %x was accepted as an entry", data)
 		}
-		if _, err := decodeSnapshot(encodeSnapshot(&raft.InstallSnapshotRequest{Configuration: data}), sender); err == nil {
+		if _, err := DecodeSnapshot(EncodeSnapshot(&raft.InstallSnapshotRequest{Configuration: data}), sender); err == nil {
 			t.Errorf("a configuration of %x was accepted with a snapshot", data)
 		}
 	}
@@ -258,20 +258,20 @@ func TestCodec_Configuration_BoundsAllocation(t *testing.T) {
 }
 
 func FuzzDecoders(f *testing.F) {
-	for _, body := range append(sampleBodies(), encodeSnapshot(sampleSnapshot())) {
+	for _, body := range append(sampleBodies(), EncodeSnapshot(sampleSnapshot())) {
 		f.Add(body)
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		for _, decode := range decoders[1:] {
 			testkit.CheckDecodeAlloc(t, body, func() int { _ = decode(slices.Clone(body)); return 0 })
 		}
-		testkit.CheckDecodeAlloc(t, body, func() int { return heldBy(decodeAppend(body, sender)) })
-		req, err := decodeAppend(body, sender)
+		testkit.CheckDecodeAlloc(t, body, func() int { return heldBy(DecodeAppend(body, sender)) })
+		req, err := DecodeAppend(body, sender)
 		if err != nil {
 			return
 		}
 		req.LeaderCommitIndex = min(req.LeaderCommitIndex, req.PrevLogEntry+uint64(len(req.Entries)))
-		again, err := decodeAppend(encodeAppend(req, 0), sender)
+		again, err := DecodeAppend(EncodeAppend(req, 0), sender)
 		if err != nil || !slices.EqualFunc(again.Entries, req.Entries, sameLog) {
 			t.Fatalf("%+v became %+v (%v)", req, again, err)
 		}
@@ -279,15 +279,17 @@ func FuzzDecoders(f *testing.F) {
 }
 
 func TestIsHeartbeat(t *testing.T) {
-	if !isHeartbeat(&raft.AppendEntriesRequest{Term: 3}) {
+	if !IsHeartbeat(&raft.AppendEntriesRequest{Term: 3}) {
 		t.Error("a heartbeat was not recognized")
 	}
 	for i, req := range []*raft.AppendEntriesRequest{
 		{}, {Term: 3, PrevLogEntry: 1}, {Term: 3, PrevLogTerm: 1}, {Term: 3, LeaderCommitIndex: 1},
 		{Term: 3, Entries: []*raft.Log{{Index: 1}}},
 	} {
-		if isHeartbeat(req) {
+		if IsHeartbeat(req) {
 			t.Errorf("append %d was taken for a heartbeat", i)
 		}
 	}
 }
+
+var members = raft.Configuration{Servers: []raft.Server{{ID: "0000000000000001", Address: "n1:7302"}}}

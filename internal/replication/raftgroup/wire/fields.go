@@ -1,43 +1,43 @@
-package raftgroup
+package wire
 
 import "encoding/binary"
 
-// encoder builds a body.
-type encoder struct{ Body []byte }
+// Encoder builds a body.
+type Encoder struct{ Body []byte }
 
-// encode begins a body with room for some bytes.
-func encode(size int) *encoder {
-	e := &encoder{make([]byte, 0, 1+size)}
-	return e.U8(CodecVersion)
+// Encode begins a body with room for some bytes.
+func Encode(size int) *Encoder {
+	e := &Encoder{make([]byte, 0, 1+size)}
+	return e.U8(Version)
 }
 
 // U8 appends a byte.
-func (e *encoder) U8(n byte) *encoder {
+func (e *Encoder) U8(n byte) *Encoder {
 	e.Body = append(e.Body, n)
 	return e
 }
 
 // U64 appends a number of eight bytes.
-func (e *encoder) U64(n uint64) *encoder {
+func (e *Encoder) U64(n uint64) *Encoder {
 	e.Body = binary.LittleEndian.AppendUint64(e.Body, n)
 	return e
 }
 
 // Uvarint appends a number of variable length.
-func (e *encoder) Uvarint(n uint64) *encoder {
+func (e *Encoder) Uvarint(n uint64) *Encoder {
 	e.Body = binary.AppendUvarint(e.Body, n)
 	return e
 }
 
 // Bytes appends a length and so many bytes.
-func (e *encoder) Bytes(b []byte) *encoder {
+func (e *Encoder) Bytes(b []byte) *Encoder {
 	e.Uvarint(uint64(len(b)))
 	e.Body = append(e.Body, b...)
 	return e
 }
 
 // Flags packs bools into a byte, the first one into the lowest bit.
-func (e *encoder) Flags(flags ...bool) *encoder {
+func (e *Encoder) Flags(flags ...bool) *Encoder {
 	var packed byte
 	for i, set := range flags {
 		if set {
@@ -47,32 +47,32 @@ func (e *encoder) Flags(flags ...bool) *encoder {
 	return e.U8(packed)
 }
 
-// decoder reads a body. After an error it returns zero values, and end returns the error.
-type decoder struct {
+// Decoder reads a body. After an error it returns zero values, and end returns the error.
+type Decoder struct {
 	body []byte
 	bad  bool
 }
 
-// decode begins to read a body.
-func decode(body []byte) *decoder {
-	d := &decoder{body: body}
-	if d.U8() != CodecVersion {
+// Decode begins to read a body.
+func Decode(body []byte) *Decoder {
+	d := &Decoder{body: body}
+	if d.U8() != Version {
 		d.fail()
 	}
 	return d
 }
 
-func (d *decoder) fail() { d.bad, d.body = true, nil }
+func (d *Decoder) fail() { d.bad, d.body = true, nil }
 
 // End returns an error if the body was malformed or has bytes left.
-func (d *decoder) End() error {
+func (d *Decoder) End() error {
 	if d.bad || len(d.body) > 0 {
-		return errBody
+		return ErrBody
 	}
 	return nil
 }
 
-func (d *decoder) next(n int) []byte {
+func (d *Decoder) next(n int) []byte {
 	if n > len(d.body) {
 		d.fail()
 		return nil
@@ -83,7 +83,7 @@ func (d *decoder) next(n int) []byte {
 }
 
 // U8 reads a byte.
-func (d *decoder) U8() byte {
+func (d *Decoder) U8() byte {
 	if b := d.next(1); b != nil {
 		return b[0]
 	}
@@ -91,7 +91,7 @@ func (d *decoder) U8() byte {
 }
 
 // U64 reads a number of eight bytes.
-func (d *decoder) U64() uint64 {
+func (d *Decoder) U64() uint64 {
 	if b := d.next(8); b != nil {
 		return binary.LittleEndian.Uint64(b)
 	}
@@ -99,7 +99,7 @@ func (d *decoder) U64() uint64 {
 }
 
 // Uvarint reads a number of variable length.
-func (d *decoder) Uvarint() uint64 {
+func (d *Decoder) Uvarint() uint64 {
 	n, size := binary.Uvarint(d.body)
 	if size <= 0 {
 		d.fail()
@@ -110,7 +110,7 @@ func (d *decoder) Uvarint() uint64 {
 }
 
 // Bytes reads a length and so many bytes.
-func (d *decoder) Bytes() []byte {
+func (d *Decoder) Bytes() []byte {
 	n := d.Uvarint()
 	if n > uint64(len(d.body)) {
 		d.fail()
@@ -122,5 +122,5 @@ func (d *decoder) Bytes() []byte {
 	return d.next(int(n))
 }
 
-// flag reports whether a bit of some flags is set.
-func flag(flags byte, bit int) bool { return flags&(1<<bit) != 0 }
+// Flag reports whether a bit of some flags is set.
+func Flag(flags byte, bit int) bool { return flags&(1<<bit) != 0 }
