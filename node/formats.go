@@ -4,7 +4,7 @@ import (
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/calls/entry"
-	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -26,7 +26,7 @@ func Formats() map[string]int {
 		"members":   implied,
 		"logtime":   logtime.NoteVersion,
 		"wal":       wal.FormatVersion,
-		"note":      raftgroup.NoteVersion,
+		"note":      snapshots.NoteVersion,
 		"pebble":    int(storage.PebbleFormat),
 		"state":     storage.MetaVersion,
 		"entry":     entry.Version,

@@ -10,7 +10,7 @@ import (
 )
 
 // A restore or a recovery begins a new history, whose revisions and terms continue from the wall clock
-// (raftgroup/history.go). The node that begins it is its only member.
+// (snapshots/history.go). The node that begins it is its only member.
 
 const (
 	// clockBehindMax is how far the clock may be behind the times in a state without a warning.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -19,7 +19,7 @@ import (
 //	support  a member that sees a majority supports the member with the newest old log among those that
 //	         support nobody yet. If that member supports another one later, its supporters follow
 //	win      a member that supports nobody, and is a majority with its supporters, supports itself
-//	adopt    it turns its state into the first snapshot of the group (raftgroup/adopt.go), and starts raft
+//	adopt    it turns its state into the first snapshot of the group (snapshots/legacy.go), and starts raft
 //	follow   the others start raft when they hear of that snapshot. They have no configuration, so they vote
 //	         but never campaign, until the snapshot replaces their state
 //
@@ -47,7 +47,7 @@ func (m *migration) compare(other *migration) int {
 }
 
 // hasChosenState reports whether a member has the state that was chosen, or a later one.
-func (info memberInfo) hasChosenState() bool { return info.End.Index >= raftgroup.AdoptedIndex }
+func (info memberInfo) hasChosenState() bool { return info.End.Index >= snapshots.AdoptedIndex }
 
 // chooseState returns when this migrated node may take part in raft.
 func (e *exchange) chooseState(ctx context.Context) error {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/level"
-	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/replica"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/text/textfile"
@@ -172,11 +172,11 @@ func restoreState(dir *directory, r *replica.Replica, backup io.Reader) (info Ba
 	}
 	if header.Level > level.First { // the backup was made for an older caller
 		if snapshot, err = storage.Relabel(group, snapshot, min(header.Level, dir.levelMax)); err != nil {
-			return info, nil, source.explain(fmt.Errorf("%w: %w", raftgroup.ErrSnapshot, err))
+			return info, nil, source.explain(fmt.Errorf("%w: %w", snapshots.ErrSnapshot, err))
 		}
 	}
 	state, err := r.Restore(own.Node, snapshot)
-	if errors.Is(err, raftgroup.ErrSnapshot) {
+	if errors.Is(err, snapshots.ErrSnapshot) {
 		err = source.explain(err)
 	}
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/replica"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/text/textfile"
@@ -82,8 +82,8 @@ func (r *headerRevision) UnmarshalJSON(raw []byte) error {
 
 // check returns an error for a header that no cluster can continue from.
 func (h *rowsHeader) check() error {
-	if h.Revision > raftgroup.RevisionMax {
-		return fmt.Errorf("the revision %d is over the limit of %d, which keeps revisions exact in JSON", h.Revision, uint64(raftgroup.RevisionMax))
+	if h.Revision > snapshots.RevisionMax {
+		return fmt.Errorf("the revision %d is over the limit of %d, which keeps revisions exact in JSON", h.Revision, uint64(snapshots.RevisionMax))
 	}
 	if len(h.Lineage) > lineageMax {
 		return fmt.Errorf("%d ancestors are over the limit of %d", len(h.Lineage), lineageMax)
@@ -92,8 +92,8 @@ func (h *rowsHeader) check() error {
 		if _, err := transport.ParseClusterID(a.Cluster); err != nil {
 			return fmt.Errorf("lineage: %w", err)
 		}
-		if a.Term > raftgroup.TermMax {
-			return fmt.Errorf("lineage: the term %d is over the limit of %d", a.Term, uint64(raftgroup.TermMax))
+		if a.Term > snapshots.TermMax {
+			return fmt.Errorf("lineage: the term %d is over the limit of %d", a.Term, uint64(snapshots.TermMax))
 		}
 	}
 	return h.Users.check()

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/backoff"
-	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -129,7 +129,7 @@ func (m *Monitor) observeState() {
 	case replaced:
 		m.config.Journal.Change(func(r *Record) { r.Verifying, r.Damage, r.Contested = nil, nil, false })
 	}
-	if err := store.Damage(); !described && errors.Is(err, storage.ErrDamaged) && !errors.Is(err, raftgroup.ErrSuperseded) {
+	if err := store.Damage(); !described && errors.Is(err, storage.ErrDamaged) && !errors.Is(err, snapshots.ErrSuperseded) {
 		m.noteStateDamage(m.newDamage(StateFile, err.Error()))
 	}
 	if store.Unusable() != nil {

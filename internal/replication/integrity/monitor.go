@@ -30,6 +30,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage/wal"
@@ -58,7 +59,7 @@ type Parts struct {
 	Port            *transport.Transport
 	Group           *raftgroup.Group
 	Machine         *statemachine.Machine
-	Snapshots       *raftgroup.SnapshotStore
+	Snapshots       *snapshots.Store
 	WAL             *wal.Log
 	ElectionTimeout time.Duration
 	// Name returns what people call a member.

@@ -16,6 +16,7 @@ import (
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/replication/batch"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage/wal"
@@ -106,7 +107,7 @@ func startOne(b *testing.B, cluster transport.ClusterID, l net.Listener, self tr
 	if err != nil {
 		b.Fatal(err)
 	}
-	state, err := raftgroup.OpenSnapshots(raftgroup.SnapshotOptions{FS: vfs.Default, Dir: dir, Group: 1, Log: config.Log, Failed: config.Failed})
+	state, err := snapshots.Open(snapshots.Options{FS: vfs.Default, Dir: dir, Group: 1, Log: config.Log, Failed: config.Failed})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 )
 
@@ -15,7 +16,7 @@ func bootstrap(config *Config, stable *stableStore) error {
 		return nil
 	}
 	snapshot, snapshotTerm := config.Snapshots.Last()
-	if err := matchLog(config.WAL, snapshot, snapshotTerm); err != nil {
+	if err := snapshots.MatchLog(config.WAL, snapshot, snapshotTerm); err != nil {
 		return err
 	}
 	if max(config.WAL.LastIndex(), snapshot) > 0 {

@@ -23,6 +23,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
@@ -184,7 +185,7 @@ func (c *cluster) start(i int) {
 		c.t.Fatalf("node %d: %v", i, err)
 	}
 	config.WAL = n.log
-	config.Snapshots, err = raftgroup.OpenSnapshots(raftgroup.SnapshotOptions{FS: disk, Dir: "data", Group: 1, Log: log, Failed: failed})
+	config.Snapshots, err = snapshots.Open(snapshots.Options{FS: disk, Dir: "data", Group: 1, Log: log, Failed: failed})
 	if err != nil {
 		c.t.Fatalf("node %d: %v", i, err)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
 
@@ -16,7 +17,7 @@ func mergeCommitted(config *Config, to uint64) error {
 	if first := config.WAL.FirstIndex(); first == 0 || first > from {
 		return nil
 	}
-	return mergeLog(config.WAL, config.Machine, from, min(to, config.WAL.LastIndex()))
+	return snapshots.MergeLog(config.WAL, config.Machine, from, min(to, config.WAL.LastIndex()))
 }
 
 // CommittedEntry returns the log entry at an index once it was applied here. Its Data is nil if

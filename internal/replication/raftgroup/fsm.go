@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
 
@@ -103,7 +104,7 @@ func (f fsm) Restore(source io.ReadCloser) error {
 	f.group.merging.Lock()
 	defer f.group.merging.Unlock()
 	index, term, err := f.group.config.Snapshots.InstallStaged(f.group.catchUp)
-	if errors.Is(err, errStale) || isStateDamage(err) {
+	if errors.Is(err, snapshots.ErrStale) || isStateDamage(err) {
 		return err // nothing was changed
 	}
 	if err == nil {
@@ -127,7 +128,7 @@ func (f fsm) Restore(source io.ReadCloser) error {
 // the snapshot.
 func (g *Group) reconcileLog(index, term uint64) error {
 	before := g.config.WAL.LastIndex()
-	if err := matchLog(g.config.WAL, index, term); err != nil {
+	if err := snapshots.MatchLog(g.config.WAL, index, term); err != nil {
 		return err
 	}
 	if before >= index && g.config.WAL.LastIndex() != before {

@@ -34,6 +34,7 @@ import (
 	"github.com/quorate/quorate/internal/base/chanmutex"
 	"github.com/quorate/quorate/internal/base/watermark"
 	"github.com/quorate/quorate/internal/replication/leaderpolicy"
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/stats"
@@ -47,7 +48,7 @@ type Config struct {
 	Self      transport.NodeID
 	RPC       *RPC
 	WAL       *wal.Log
-	Snapshots *SnapshotStore
+	Snapshots *snapshots.Store
 	Machine   *statemachine.Machine
 	Log       *slog.Logger
 	// InitialMembers are the members of a new cluster, including this node, in the same order on

@@ -8,6 +8,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 )
 
 // instance is one raft instance. A group may restart raft, see supervise.
@@ -22,7 +24,7 @@ type instance struct {
 // startRaft starts a raft instance on the log and the newest snapshot.
 func (g *Group) startRaft() error {
 	index, term := g.config.Snapshots.Last()
-	if err := matchLog(g.config.WAL, index, term); err != nil {
+	if err := snapshots.MatchLog(g.config.WAL, index, term); err != nil {
 		return err
 	}
 	g.Configurations.setCommitted(g.config.Snapshots.Configuration())
@@ -86,7 +88,7 @@ func raftConfig(config *Config) *raft.Config {
 	c.TrailingLogs = config.TrailingEntries
 	c.SnapshotThreshold = 1 << 62 // never: snapshotLoop takes snapshots
 	c.SnapshotInterval = time.Hour
-	// The state is on disk and reflects the newest snapshot, which OpenSnapshots has checked.
+	// The state is on disk and reflects the newest snapshot, which snapshots.Open has checked.
 	c.NoSnapshotRestoreOnStart = true
 	c.ShutdownOnRemove = false
 	c.NoLegacyTelemetry = true

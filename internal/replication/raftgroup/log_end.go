@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
@@ -40,12 +41,12 @@ func (e LogEnd) Compare(other LogEnd) int {
 }
 
 // EndOf returns the newest entry that a node has: in its state, its log or its newest snapshot.
-func EndOf(log *wal.Log, store *SnapshotStore, state storage.Meta) LogEnd {
+func EndOf(log *wal.Log, store *snapshots.Store, state storage.Meta) LogEnd {
 	return endOf(log, store, state, LogEnd{})
 }
 
 // endOf is EndOf, given an earlier result. It reads no entry if the log still ends there.
-func endOf(log *wal.Log, store *SnapshotStore, state storage.Meta, earlier LogEnd) LogEnd {
+func endOf(log *wal.Log, store *snapshots.Store, state storage.Meta, earlier LogEnd) LogEnd {
 	if store.IsAheadOf(log, state) {
 		return LogEnd{Term: state.Term, Index: state.Index}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate/internal/base/watermark"
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage/wal"
 )
@@ -59,11 +60,11 @@ func TestOverwriteGuard_Recover(t *testing.T) {
 }
 
 // stateWithSnapshot returns a state at an index. Its snapshot has another index, and was taken when the state was at flushed.
-func stateWithSnapshot(t *testing.T, fs vfs.FS, state, snapshot, flushed uint64) (*SnapshotStore, *statemachine.Machine) {
+func stateWithSnapshot(t *testing.T, fs vfs.FS, state, snapshot, flushed uint64) (*snapshots.Store, *statemachine.Machine) {
 	t.Helper()
 	log := slog.New(slog.DiscardHandler)
 	mustSucceed(t, fs.MkdirAll("data", 0o755))
-	store, err := OpenSnapshots(SnapshotOptions{FS: fs, Dir: "data", Group: 1, Log: log, Failed: func(err error) { t.Error(err) }})
+	store, err := snapshots.Open(snapshots.Options{FS: fs, Dir: "data", Group: 1, Log: log, Failed: func(err error) { t.Error(err) }})
 	mustSucceed(t, err)
 	machine := statemachine.New(statemachine.Config{Store: store.State(), Log: log})
 	store.Attach(machine)

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -81,7 +82,7 @@ func (g *Group) appliedOrCovered() uint64 {
 
 // installRefill makes a received state, which reflects the log up to a position, the state of this node. It waits until
 // this node knows that the entries in that state are committed. It fails on a leader, whose calls belong to its state.
-func (g *Group) installRefill(ctx context.Context, sink *snapshotSink, position uint64) error {
+func (g *Group) installRefill(ctx context.Context, sink *snapshots.Sink, position uint64) error {
 	for ctx.Err() == nil {
 		if err := g.catchUp(sink.State(), position); err != nil { // most of the work, while entries are merged
 			return errors.Join(err, sink.Cancel())
@@ -102,7 +103,7 @@ func (g *Group) installRefill(ctx context.Context, sink *snapshotSink, position 
 }
 
 // replaceDamaged is the last step of installRefill. The caller holds merging.
-func (g *Group) replaceDamaged(sink *snapshotSink, position uint64) error {
+func (g *Group) replaceDamaged(sink *snapshots.Sink, position uint64) error {
 	if err := g.catchUp(sink.State(), position); err != nil {
 		return errors.Join(err, sink.Cancel())
 	}
@@ -125,7 +126,7 @@ func (g *Group) catchUp(state *storage.Store, position uint64) error {
 	}
 	// An entry that does not fit makes the source suspect, so it is an error here.
 	machine := statemachine.New(statemachine.Config{Store: state})
-	if err := mergeLog(g.config.WAL, machine, from, to); err != nil {
+	if err := snapshots.MergeLog(g.config.WAL, machine, from, to); err != nil {
 		return fmt.Errorf("merge the log into the received state: %w", err)
 	}
 	return nil

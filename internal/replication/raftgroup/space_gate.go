@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 )
 
@@ -117,7 +118,7 @@ func (r *SpaceGate) admitAppend(body []byte, lastIndex uint64) error {
 
 // receiveSnapshot runs install, unless the snapshot is not expected to fit. The reader that install gets fails before
 // the disk of the store is full.
-func (r *SpaceGate) receiveSnapshot(store *SnapshotStore, body io.Reader, install func(io.Reader) ([]byte, error)) ([]byte, error) {
+func (r *SpaceGate) receiveSnapshot(store *snapshots.Store, body io.Reader, install func(io.Reader) ([]byte, error)) ([]byte, error) {
 	if r == nil {
 		return install(body)
 	}
@@ -187,7 +188,7 @@ func (t *raftTransport) handleRoom(in *incoming) error {
 // boundedBody is a snapshot that ends with errNoSpace once less than keep bytes of a disk are free.
 type boundedBody struct {
 	from  io.Reader
-	store *SnapshotStore
+	store *snapshots.Store
 	keep  int64
 	// full stays set: raft reads the rest of a snapshot after it has removed what it has received.
 	full bool

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/storage/wal"
 )
 
@@ -60,7 +61,7 @@ type stableStore struct {
 //
 // termRiseMax is how many elections a node can have missed: one a second for 136 years. A restored
 // cluster begins below it: see snapshots/history.go.
-const termRiseMax = TermMax
+const termRiseMax = snapshots.TermMax
 
 // reachable reports whether elections can have led from the current term to another one: up to
 // termRiseMax before the node started, and then one in a microsecond, far more than there can be. At

@@ -8,7 +8,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
@@ -100,7 +100,7 @@ func (r *Replica) Restore(self transport.NodeID, snapshot io.Reader) (storage.Me
 
 // BeginHistory makes this node the only member of a new group, which has all that the node has, under numbers from
 // the wall clock. It is called before Start. See raftgroup.SnapshotStore.BeginHistory.
-func (r *Replica) BeginHistory(self transport.NodeID, unseen bool, now time.Time) (raftgroup.Numbers, error) {
+func (r *Replica) BeginHistory(self transport.NodeID, unseen bool, now time.Time) (snapshots.Numbers, error) {
 	return r.snapshots.BeginHistory(r.wal, r.machine, self, unseen, now)
 }
 

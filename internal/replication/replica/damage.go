@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/quorate/quorate/internal/replication/integrity"
-	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/storage/wal"
@@ -45,7 +45,7 @@ func (r *Replica) openLog(o wal.Options) (*wal.Log, error) {
 		return log, damage
 	}
 	var err error
-	o.Covered, o.CoveredTerm, err = raftgroup.NewestSnapshot(o.FS, r.config.Dir, o.Group)
+	o.Covered, o.CoveredTerm, err = snapshots.Newest(o.FS, r.config.Dir, o.Group)
 	if err != nil || o.Covered == 0 {
 		return nil, damage
 	}

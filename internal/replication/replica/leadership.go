@@ -9,7 +9,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
 
@@ -46,7 +46,7 @@ func (r *Replica) runInTerm(ctx context.Context, term uint64, run func(ctx conte
 		cancel(statemachine.ErrDeposed)
 	})
 	// A token that is ahead of the clock could come again after a restore.
-	if wait := raftgroup.TermWait(term, r.config.Platform.Now()); wait > 0 && !backoff.Sleep(ctx, wait) {
+	if wait := snapshots.TermWait(term, r.config.Platform.Now()); wait > 0 && !backoff.Sleep(ctx, wait) {
 		return context.Cause(ctx)
 	}
 	return run(ctx, term)

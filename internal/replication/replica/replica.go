@@ -60,6 +60,7 @@ import (
 	"github.com/quorate/quorate/internal/replication/integrity"
 	"github.com/quorate/quorate/internal/replication/leaderjob"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/admission"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -128,7 +129,7 @@ type Replica struct {
 
 	stall     stall.Watchdog
 	wal       *wal.Log
-	snapshots *raftgroup.SnapshotStore
+	snapshots *snapshots.Store
 	machine   *statemachine.Machine
 	clock     *clock
 	integrity *integrity.Monitor // nil without Config.Integrity
@@ -186,7 +187,7 @@ func (r *Replica) Open() (err error) {
 	if err != nil {
 		return fmt.Errorf("open log: %w", err)
 	}
-	r.snapshots, err = raftgroup.OpenSnapshots(raftgroup.SnapshotOptions{
+	r.snapshots, err = snapshots.Open(snapshots.Options{
 		FS: disk, Dir: c.Dir, Group: c.Group, Log: c.Log, Failed: r.stateFailed, MemtableBytes: c.Platform.MemtableBytes,
 		AcceptDamaged: c.HasOthers, AsideFolder: r.asideFolder,
 	})

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/readindex"
 )
 
@@ -57,7 +57,7 @@ func (r *reader) completeAt() time.Time {
 		return asked
 	}
 	state := r.machine.Meta()
-	if state.Index == raftgroup.ProvisionalIndex {
+	if state.Index == snapshots.ProvisionalIndex {
 		return time.Time{} // it may have writes that were never committed
 	}
 	newest := state.Clock

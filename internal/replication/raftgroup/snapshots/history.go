@@ -1,4 +1,4 @@
-package raftgroup
+package snapshots
 
 import (
 	"fmt"
@@ -101,13 +101,13 @@ func TermWait(term uint64, now time.Time) time.Duration {
 // BeginHistory makes all that this node has, committed or not, the first snapshot of a new group whose only member
 // it is. It is called before Start, and can be called again after a crash. If unseen is set, the node has not run
 // since a restore, and keeps its numbers unless the clock has passed them.
-func (s *SnapshotStore) BeginHistory(log *wal.Log, machine *statemachine.Machine, self transport.NodeID, unseen bool, now time.Time) (Numbers, error) {
+func (s *Store) BeginHistory(log *wal.Log, machine *statemachine.Machine, self transport.NodeID, unseen bool, now time.Time) (Numbers, error) {
 	snapshot, snapshotTerm := s.Last()
-	if err := matchLog(log, snapshot, snapshotTerm); err != nil {
+	if err := MatchLog(log, snapshot, snapshotTerm); err != nil {
 		return Numbers{}, err
 	}
 	if state := machine.Meta(); !s.IsAheadOf(log, state) {
-		if err := mergeLog(log, machine, max(state.Index, snapshot)+1, log.LastIndex()); err != nil {
+		if err := MergeLog(log, machine, max(state.Index, snapshot)+1, log.LastIndex()); err != nil {
 			return Numbers{}, err
 		}
 	}
@@ -133,7 +133,7 @@ func (s *SnapshotStore) BeginHistory(log *wal.Log, machine *statemachine.Machine
 // BeginHistory leaves a snapshot after since. Release v0.2.0 writes a configuration at since, and continues the log.
 // Its history has begun once a command takes effect or the members change. Its commands have no effect while the
 // state of the old cluster is ahead of the log.
-func (s *SnapshotStore) HasBegun(log *wal.Log, state storage.Meta, since uint64) (bool, error) {
+func (s *Store) HasBegun(log *wal.Log, state storage.Meta, since uint64) (bool, error) {
 	if s.Index() >= since {
 		return true, nil
 	}
@@ -155,8 +155,8 @@ func (s *SnapshotStore) HasBegun(log *wal.Log, state storage.Meta, since uint64)
 }
 
 // renumber moves the state to a later index and revision, and makes it the snapshot of a group with some voters.
-// The entries in the log are then before the snapshot, and matchLog deletes them.
-func (s *SnapshotStore) renumber(machine *statemachine.Machine, index, term, revision uint64, voters []transport.NodeID) error {
+// The entries in the log are then before the snapshot, and MatchLog deletes them.
+func (s *Store) renumber(machine *statemachine.Machine, index, term, revision uint64, voters []transport.NodeID) error {
 	s.disk.Lock()
 	defer s.disk.Unlock()
 	m := snapshotMeta{index: index, term: term, flushed: index, generation: s.newest.generation, configuration: encodeVoters(voters)}

@@ -1,4 +1,4 @@
-package raftgroup
+package snapshots
 
 import (
 	"errors"
@@ -8,7 +8,7 @@ import (
 )
 
 // Generation numbers the states of a data directory. It rises when a received state replaces the state of this node.
-func (s *SnapshotStore) Generation() uint64 {
+func (s *Store) Generation() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.newest.generation
@@ -18,16 +18,16 @@ func (s *SnapshotStore) Generation() uint64 {
 var ErrSuperseded = fmt.Errorf("%w: it is being replaced", storage.ErrDamaged)
 
 // release closes a damaged state, so that its files can be moved or deleted. The caller holds disk.
-func (s *SnapshotStore) release() {
+func (s *Store) release() {
 	_ = s.closeReaders() // they have failed already
 	store := s.machine.Store()
 	store.Condemn(ErrSuperseded)
 	store.Release()
 }
 
-// setAside moves a damaged state to the folder that SnapshotOptions.AsideFolder names. The caller holds disk, and has a
+// setAside moves a damaged state to the folder that Options.AsideFolder names. The caller holds disk, and has a
 // complete replacement. After a crash, the state counts as damaged because it is missing.
-func (s *SnapshotStore) setAside() error {
+func (s *Store) setAside() error {
 	if s.machine.Store().Damage() == nil {
 		return nil
 	}
@@ -46,7 +46,7 @@ func (s *SnapshotStore) setAside() error {
 }
 
 // DeleteDamaged deletes the files of a damaged state, to make room for its replacement. The directory stays.
-func (s *SnapshotStore) DeleteDamaged(generation uint64) error {
+func (s *Store) DeleteDamaged(generation uint64) error {
 	s.disk.Lock()
 	defer s.disk.Unlock()
 	if generation != s.Generation() || s.machine.Store().Damage() == nil {
@@ -62,12 +62,12 @@ func (s *SnapshotStore) DeleteDamaged(generation uint64) error {
 }
 
 // NewRefill returns a sink for the state of another member, which is to replace a damaged state without raft.
-func (s *SnapshotStore) NewRefill() *snapshotSink {
-	return &snapshotSink{store: s, generation: s.Generation()}
+func (s *Store) NewRefill() *Sink {
+	return &Sink{store: s, generation: s.Generation()}
 }
 
 // InstallRefill makes the flushed state in such a sink the state of this node. The newest snapshot keeps its index.
-func (s *SnapshotStore) InstallRefill(sink *snapshotSink) error {
+func (s *Store) InstallRefill(sink *Sink) error {
 	s.disk.Lock()
 	defer s.disk.Unlock()
 	sink.meta = *s.newest // only holders of disk replace it

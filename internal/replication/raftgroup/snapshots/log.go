@@ -1,4 +1,4 @@
-package raftgroup
+package snapshots
 
 import (
 	"fmt"
@@ -10,9 +10,9 @@ import (
 	"github.com/quorate/quorate/internal/storage/wal"
 )
 
-// matchLog deletes the log if it does not agree with a snapshot: rule 7 of InstallSnapshot in
+// MatchLog deletes the log if it does not agree with a snapshot: rule 7 of InstallSnapshot in
 // figure 13 of the Raft paper.
-func matchLog(log *wal.Log, index, term uint64) error {
+func MatchLog(log *wal.Log, index, term uint64) error {
 	switch first, last := log.FirstIndex(), log.LastIndex(); {
 	case last == 0 || first == index+1:
 		return nil
@@ -28,8 +28,8 @@ func matchLog(log *wal.Log, index, term uint64) error {
 	return log.TruncateFront(log.LastIndex() + 1)
 }
 
-// mergeLog merges the entries from one index to another into the state.
-func mergeLog(log *wal.Log, machine *statemachine.Machine, from, to uint64) error {
+// MergeLog merges the entries from one index to another into the state.
+func MergeLog(log *wal.Log, machine *statemachine.Machine, from, to uint64) error {
 	for index := from; index <= to; index++ {
 		e, err := log.Entry(index)
 		if err == nil && raft.LogType(e.Kind) == raft.LogCommand {
@@ -45,7 +45,7 @@ func mergeLog(log *wal.Log, machine *statemachine.Machine, from, to uint64) erro
 // IsAheadOf reports whether a state reflects entries after the newest snapshot that the log does not have. A
 // snapshot from another node has the current state of that node under an older index. The entries in that state are
 // committed, so a log with other entries in their place has nothing to add.
-func (s *SnapshotStore) IsAheadOf(log *wal.Log, state storage.Meta) bool {
+func (s *Store) IsAheadOf(log *wal.Log, state storage.Meta) bool {
 	if state.Index <= s.Index() || state.Index > s.FlushedIndex() {
 		return false
 	}
@@ -54,7 +54,7 @@ func (s *SnapshotStore) IsAheadOf(log *wal.Log, state storage.Meta) bool {
 }
 
 // CheckLogEnd returns an error if a state reflects entries that a log with a last index has lost.
-func (s *SnapshotStore) CheckLogEnd(state, last uint64) error {
+func (s *Store) CheckLogEnd(state, last uint64) error {
 	if state <= max(s.FlushedIndex(), last) {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package raftgroup
+package snapshots
 
 import (
 	"bytes"
@@ -39,15 +39,15 @@ var marks = quorate.Define("marks", texts, quorate.Write[Mark]("MARK", ""))
 
 var members = raft.Configuration{Servers: []raft.Server{{ID: "0000000000000001", Address: "n1:7302"}}}
 
-// testStore is a SnapshotStore with its state machine.
+// testStore is a Store with its state machine.
 type testStore struct {
 	t testing.TB
-	*SnapshotStore
+	*Store
 	failed atomic.Pointer[error]
 }
 
-func testOptions(fs vfs.FS) SnapshotOptions {
-	return SnapshotOptions{FS: fs, Dir: "data", Group: 1, Log: slog.New(slog.DiscardHandler), Failed: func(error) {}}
+func testOptions(fs vfs.FS) Options {
+	return Options{FS: fs, Dir: "data", Group: 1, Log: slog.New(slog.DiscardHandler), Failed: func(error) {}}
 }
 
 func newTestStore(t testing.TB, fs vfs.FS) *testStore {
@@ -59,7 +59,7 @@ func newTestStore(t testing.TB, fs vfs.FS) *testStore {
 	root, err := fs.OpenDir("/")
 	mustSucceed(t, err)
 	mustSucceed(t, root.Sync(), root.Close())
-	if s.SnapshotStore, err = OpenSnapshots(o); err != nil {
+	if s.Store, err = Open(o); err != nil {
 		t.Fatal(err)
 	}
 	s.machine = newMachine(s.State(), o.Log)
@@ -86,7 +86,7 @@ func (s *testStore) begin(index uint64) raft.SnapshotSink {
 	s.t.Helper()
 	to, err := s.Create(raft.SnapshotVersionMax, index, 1, members, 1, nil)
 	mustSucceed(s.t, err)
-	mustSucceed(s.t, snapshot{s.SnapshotStore, s.machine.Meta().Index}.Persist(to))
+	mustSucceed(s.t, snapshot{s.Store, s.machine.Meta().Index}.Persist(to))
 	return to
 }
 
@@ -143,7 +143,7 @@ func TestOpenSnapshots_AfterARestart(t *testing.T) {
 	}
 	s.apply(1, 20).snapshot(22)
 	mustSucceed(t, s.machine.Close())
-	again, err := OpenSnapshots(testOptions(fs))
+	again, err := Open(testOptions(fs))
 	mustSucceed(t, err)
 	list, err := again.List()
 	mustSucceed(t, err)
@@ -162,7 +162,7 @@ func TestOpenSnapshots_StateOlderThanTheSnapshot(t *testing.T) {
 	mustSucceed(t, fresh.MkdirAll("data", 0o755))
 	_, err := vfs.Clone(fs, fresh, "data/"+metaFile, "data/"+metaFile)
 	mustSucceed(t, err)
-	if _, err := OpenSnapshots(testOptions(fresh)); err == nil || !strings.Contains(err.Error(), "files are missing") {
+	if _, err := Open(testOptions(fresh)); err == nil || !strings.Contains(err.Error(), "files are missing") {
 		t.Errorf("OpenSnapshots: %v", err)
 	}
 }
@@ -171,10 +171,10 @@ func TestSnapshotSink_Close_OlderSnapshot(t *testing.T) {
 	s := newTestStore(t, vfs.NewMem()).apply(1, 10)
 	older := s.begin(10)
 	s.apply(11, 20).snapshot(20)
-	if err := older.Close(); !errors.Is(err, errStale) {
+	if err := older.Close(); !errors.Is(err, ErrStale) {
 		t.Errorf("Close of an older one: %v", err)
 	}
-	if _, err := s.Create(raft.SnapshotVersionMax, 19, 1, members, 1, nil); !errors.Is(err, errStale) {
+	if _, err := s.Create(raft.SnapshotVersionMax, 19, 1, members, 1, nil); !errors.Is(err, ErrStale) {
 		t.Errorf("Create of an older one: %v", err)
 	}
 	s.mustHave(20, 20, "state-1")
@@ -199,14 +199,14 @@ func TestSnapshotSink_Close_AfterAnotherWasInstalled(t *testing.T) {
 			_, _, err := s.InstallStaged(nil)
 			mustSucceed(t, err)
 			if end == "close" {
-				if err := own.Close(); !errors.Is(err, errStale) {
+				if err := own.Close(); !errors.Is(err, ErrStale) {
 					t.Errorf("Close: %v", err)
 				}
 			} else {
 				mustSucceed(t, own.Cancel())
 			}
 			s.mustHave(50, 50, "state-2")
-			again, err := OpenSnapshots(testOptions(cloneOf(t, disk)))
+			again, err := Open(testOptions(cloneOf(t, disk)))
 			if err != nil {
 				t.Fatalf("the node does not restart: %v", err)
 			}
@@ -258,7 +258,7 @@ func TestOpenSnapshots_RemovesOldStates(t *testing.T) {
 	fs := vfs.NewMem()
 	s := newTestStore(t, fs).apply(1, 5).snapshot(5)
 	mustSucceed(t, s.machine.Close(), fs.MkdirAll("data/state-2/half", 0o755), fs.MkdirAll("data/state-17", 0o755), fs.MkdirAll("data/wal", 0o755))
-	again, err := OpenSnapshots(testOptions(fs))
+	again, err := Open(testOptions(fs))
 	mustSucceed(t, err)
 	s.machine = newMachine(again.State(), s.dir.Log)
 	s.mustHave(5, 5, "state-1")
@@ -314,7 +314,7 @@ func TestSnapshotStore_Crash(t *testing.T) {
 // done is set. Its state must not be older than the snapshot.
 func mustReopen(t *testing.T, disk vfs.FS, done bool, indexes, states [2]uint64) {
 	t.Helper()
-	s, err := OpenSnapshots(testOptions(disk))
+	s, err := Open(testOptions(disk))
 	if err != nil {
 		t.Errorf("after a crash: %v", err)
 		return
@@ -347,7 +347,7 @@ func TestOpenSnapshots_UnreadableFile(t *testing.T) {
 	mustSucceed(t, err)
 	_, err = file.Write([]byte("QRTNOTE, or not"))
 	mustSucceed(t, err, file.Close())
-	if _, err := OpenSnapshots(testOptions(fs)); err == nil || errors.Is(err, os.ErrNotExist) {
+	if _, err := Open(testOptions(fs)); err == nil || errors.Is(err, os.ErrNotExist) {
 		t.Errorf("OpenSnapshots: %v", err)
 	}
 }

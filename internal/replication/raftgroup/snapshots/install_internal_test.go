@@ -1,4 +1,4 @@
-package raftgroup
+package snapshots
 
 import (
 	"errors"
@@ -57,7 +57,7 @@ func TestSnapshotStore_Install_OlderThanTheNewest(t *testing.T) {
 	s := newTestStore(t, vfs.NewMem()).apply(1, 10)
 	mustSucceed(t, s.receive(from))
 	s.apply(11, 30).snapshot(30)
-	if _, _, err := s.InstallStaged(nil); !errors.Is(err, errStale) {
+	if _, _, err := s.InstallStaged(nil); !errors.Is(err, ErrStale) {
 		t.Errorf("installStaged: %v", err)
 	}
 	s.mustHave(30, 30, "state-1")
@@ -103,7 +103,7 @@ func TestSnapshotStore_Install_FailedWrite(t *testing.T) {
 		if !errors.Is(err, errorfs.ErrInjected) || s.failed.Load() == nil {
 			t.Errorf("write %d: %v, and Failed was called: %v", fail, err, s.failed.Load() != nil)
 		}
-		after, err := OpenSnapshots(testOptions(cloneOf(t, disk)))
+		after, err := Open(testOptions(cloneOf(t, disk)))
 		if err != nil {
 			t.Errorf("write %d: OpenSnapshots afterwards: %v", fail, err)
 			continue

@@ -1,4 +1,4 @@
-package raftgroup
+package snapshots
 
 import (
 	"cmp"
@@ -10,7 +10,7 @@ import (
 // InstallStaged makes the staged snapshot the newest one, and its state the state of this node. It
 // returns index and term of the snapshot. raft calls it on the goroutine that applies entries, so
 // that none are applied meanwhile. catchUp merges the applied entries after an index into a received state.
-func (s *SnapshotStore) InstallStaged(catchUp func(*storage.Store, uint64) error) (index, term uint64, err error) {
+func (s *Store) InstallStaged(catchUp func(*storage.Store, uint64) error) (index, term uint64, err error) {
 	s.disk.Lock()
 	defer s.disk.Unlock()
 	staged := s.unstage()
@@ -18,13 +18,13 @@ func (s *SnapshotStore) InstallStaged(catchUp func(*storage.Store, uint64) error
 		return 0, 0, errors.New("there is no snapshot to install")
 	}
 	if s.stale(staged) {
-		return 0, 0, errors.Join(errStale, staged.discard())
+		return 0, 0, errors.Join(ErrStale, staged.discard())
 	}
 	own := s.machine.Meta().Index
 	if s.machine.Store().Damage() != nil { // it is replaced in any case, by a state that lacks none of its entries
 		err = cmp.Or(catchUp(staged.received, staged.meta.index), staged.received.Flush())
 		if err != nil || own > staged.received.Meta().Index {
-			return 0, 0, errors.Join(errStale, err, staged.discard())
+			return 0, 0, errors.Join(ErrStale, err, staged.discard())
 		}
 		err = s.replaceState(staged)
 	} else if own >= staged.received.Meta().Index {
@@ -37,7 +37,7 @@ func (s *SnapshotStore) InstallStaged(catchUp func(*storage.Store, uint64) error
 
 // keepState is used if the state of this node reflects at least as much of the log as the received
 // one. It only has to be flushed.
-func (s *SnapshotStore) keepState(staged *snapshotSink, own uint64) error {
+func (s *Store) keepState(staged *Sink, own uint64) error {
 	if err := s.machine.Flush(); err != nil {
 		return errors.Join(err, staged.discard())
 	}
@@ -47,7 +47,7 @@ func (s *SnapshotStore) keepState(staged *snapshotSink, own uint64) error {
 }
 
 // replaceState replaces the state of this node by the received one.
-func (s *SnapshotStore) replaceState(staged *snapshotSink) error {
+func (s *Store) replaceState(staged *Sink) error {
 	m := staged.meta
 	m.generation, m.flushed = staged.generation+1, staged.received.Meta().Index
 	if err := s.machine.RecordLevel(staged.received.Meta()); err != nil {
@@ -64,7 +64,7 @@ func (s *SnapshotStore) replaceState(staged *snapshotSink) error {
 }
 
 // unstage returns the staged snapshot and forgets it. It returns nil if there is none.
-func (s *SnapshotStore) unstage() *snapshotSink {
+func (s *Store) unstage() *Sink {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	staged := s.staged
@@ -74,7 +74,7 @@ func (s *SnapshotStore) unstage() *snapshotSink {
 
 // DiscardStaged removes a snapshot that raft did not install before it stopped. The leader sends it
 // again.
-func (s *SnapshotStore) DiscardStaged() error {
+func (s *Store) DiscardStaged() error {
 	if staged := s.unstage(); staged != nil {
 		return staged.discard()
 	}

@@ -1,4 +1,4 @@
-package raftgroup
+package snapshots
 
 import (
 	"bufio"
@@ -19,9 +19,9 @@ var ErrSnapshot = errors.New("the state cannot be read")
 // Restore makes the state of another group that of this node, which must not be in a group yet. It reads a
 // snapshot, which archived log entries may follow, and returns the description of the state. BeginHistory must
 // follow before the group starts.
-func (s *SnapshotStore) Restore(machine *statemachine.Machine, self transport.NodeID, r io.Reader) (state storage.Meta, err error) {
+func (s *Store) Restore(machine *statemachine.Machine, self transport.NodeID, r io.Reader) (state storage.Meta, err error) {
 	s.machine = machine
-	sink := &snapshotSink{store: s, generation: s.newest.generation}
+	sink := &Sink{store: s, generation: s.newest.generation}
 	if _, err = sink.receive(r); err != nil {
 		err = fmt.Errorf("%w: %w", ErrSnapshot, err)
 	} else {

@@ -1,4 +1,4 @@
-package raftgroup
+package snapshots
 
 import (
 	"errors"
@@ -9,7 +9,7 @@ import (
 
 // snapshotReader streams the state to another node.
 type snapshotReader struct {
-	store *SnapshotStore
+	store *Store
 	// busy guards stream, which is nil once it is closed.
 	busy   chanmutex.Mutex
 	stream *storage.Snapshot
@@ -49,7 +49,7 @@ func (r *snapshotReader) closeStream() error {
 
 // closeReaders closes all readers: a state with readers cannot be closed. The caller holds disk, so
 // that no new one is opened.
-func (s *SnapshotStore) closeReaders() error {
+func (s *Store) closeReaders() error {
 	s.mu.Lock()
 	readers := s.readers
 	s.readers = make(map[*snapshotReader]struct{})

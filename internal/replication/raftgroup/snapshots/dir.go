@@ -1,4 +1,4 @@
-package raftgroup
+package snapshots
 
 import (
 	"errors"
@@ -15,8 +15,8 @@ import (
 	"github.com/quorate/quorate/internal/storage"
 )
 
-// SnapshotOptions configures a SnapshotStore.
-type SnapshotOptions struct {
+// Options configures a Store.
+type Options struct {
 	FS    vfs.FS
 	Dir   string // holds the file "snapshot" and the directories of the state
 	Group uint64
@@ -32,8 +32,8 @@ type SnapshotOptions struct {
 	AsideFolder func() string
 }
 
-// snapshotDir is the directory of a SnapshotStore.
-type snapshotDir struct{ SnapshotOptions }
+// snapshotDir is the directory of a Store.
+type snapshotDir struct{ Options }
 
 func (d snapshotDir) path(name string) string { return d.FS.PathJoin(d.Dir, name) }
 
@@ -48,10 +48,10 @@ func (d snapshotDir) stateOptions(generation uint64) storage.Options {
 	return storage.Options{FS: d.FS, Dir: d.statePath(generation), Log: d.Log, Failed: d.Failed, MemtableBytes: d.MemtableBytes}
 }
 
-// NewestSnapshot returns index and term of the newest snapshot in a directory, 0 before the first, without opening the
+// Newest returns index and term of the newest snapshot in a directory, 0 before the first, without opening the
 // state. The snapshot is durable when it returns.
-func NewestSnapshot(fs vfs.FS, dir string, group uint64) (index, term uint64, err error) {
-	d := snapshotDir{SnapshotOptions{FS: fs, Dir: dir, Group: group}}
+func Newest(fs vfs.FS, dir string, group uint64) (index, term uint64, err error) {
+	d := snapshotDir{Options{FS: fs, Dir: dir, Group: group}}
 	m, err := d.readMeta()
 	if err != nil || m.index == 0 {
 		return 0, 0, err

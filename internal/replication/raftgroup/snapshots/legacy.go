@@ -1,4 +1,4 @@
-package raftgroup
+package snapshots
 
 import (
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -15,7 +15,7 @@ const (
 
 // Adopt makes a state that was built outside a group the first snapshot of a group with some voters. Without
 // voters the snapshot is provisional. The log must be empty. After a crash Adopt can be called again.
-func (s *SnapshotStore) Adopt(machine *statemachine.Machine, voters []transport.NodeID) error {
+func (s *Store) Adopt(machine *statemachine.Machine, voters []transport.NodeID) error {
 	state := machine.Meta()
 	if len(voters) == 0 {
 		return s.renumber(machine, ProvisionalIndex, state.Term, state.Revision, nil)

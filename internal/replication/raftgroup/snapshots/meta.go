@@ -1,4 +1,4 @@
-package raftgroup
+package snapshots
 
 import (
 	"encoding/binary"

@@ -1,4 +1,4 @@
-package raftgroup
+package snapshots
 
 import (
 	"errors"
@@ -11,7 +11,7 @@ import (
 // VerifyNote reads the file "snapshot" from the disk again. If it differs, VerifyNote writes it from memory and
 // returns true. A missing file is no error: there is none before the first snapshot, and Missing notices a directory
 // that was removed. A failed write stops the node.
-func (s *SnapshotStore) VerifyNote() (rewritten bool, err error) {
+func (s *Store) VerifyNote() (rewritten bool, err error) {
 	s.disk.Lock()
 	defer s.disk.Unlock()
 	s.mu.Lock()

@@ -1,4 +1,4 @@
-package raftgroup
+package snapshots
 
 import (
 	"errors"
@@ -7,9 +7,9 @@ import (
 	"github.com/quorate/quorate/internal/storage"
 )
 
-// snapshotSink implements raft.SnapshotSink.
-type snapshotSink struct {
-	store *SnapshotStore
+// Sink implements raft.SnapshotSink.
+type Sink struct {
+	store *Store
 	meta  snapshotMeta
 	// generation is that of the state when the sink was created.
 	generation uint64
@@ -20,7 +20,7 @@ type snapshotSink struct {
 }
 
 // ID implements raft.SnapshotSink.
-func (s *snapshotSink) ID() string {
+func (s *Sink) ID() string {
 	if s.receiving {
 		return stagedID
 	}
@@ -28,16 +28,16 @@ func (s *snapshotSink) ID() string {
 }
 
 // State returns the received state, once ReadFrom has succeeded.
-func (s *snapshotSink) State() *storage.Store { return s.received }
+func (s *Sink) State() *storage.Store { return s.received }
 
 // Write implements io.Writer. It is not used: raft calls ReadFrom.
-func (s *snapshotSink) Write([]byte) (int, error) {
+func (s *Sink) Write([]byte) (int, error) {
 	return 0, errors.New("a snapshot cannot be written in pieces")
 }
 
 // ReadFrom receives the state of another node. raft copies it with io.Copy, which calls ReadFrom
 // (raft.go: installSnapshot).
-func (s *snapshotSink) ReadFrom(r io.Reader) (int64, error) {
+func (s *Sink) ReadFrom(r io.Reader) (int64, error) {
 	n, err := s.receive(r)
 	if err != nil {
 		return n, err
@@ -46,7 +46,7 @@ func (s *snapshotSink) ReadFrom(r io.Reader) (int64, error) {
 }
 
 // receive reads a snapshot, and nothing after it.
-func (s *snapshotSink) receive(r io.Reader) (int64, error) {
+func (s *Sink) receive(r io.Reader) (int64, error) {
 	s.receiving = true
 	generation := s.generation + 1
 	if err := s.store.dir.removeState(generation); err != nil {
@@ -62,12 +62,12 @@ func (s *snapshotSink) receive(r io.Reader) (int64, error) {
 
 // Close implements raft.SnapshotSink. It saves a snapshot of this node. One from another node is
 // only staged: Restore installs it, when no entries are being applied.
-func (s *snapshotSink) Close() error {
+func (s *Sink) Close() error {
 	store := s.store
 	store.disk.Lock()
 	defer store.disk.Unlock()
 	if store.stale(s) {
-		return errors.Join(errStale, s.discard())
+		return errors.Join(ErrStale, s.discard())
 	}
 	if s.receiving {
 		store.mu.Lock()
@@ -81,10 +81,10 @@ func (s *snapshotSink) Close() error {
 }
 
 // Cancel implements raft.SnapshotSink.
-func (s *snapshotSink) Cancel() error { return s.discard() }
+func (s *Sink) Cancel() error { return s.discard() }
 
 // discard removes a received state.
-func (s *snapshotSink) discard() error {
+func (s *Sink) discard() error {
 	if !s.receiving {
 		return nil
 	}

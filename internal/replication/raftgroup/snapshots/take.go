@@ -1,13 +1,13 @@
-package raftgroup
+package snapshots
 
 import "github.com/hashicorp/raft"
 
 // Begin begins a snapshot of this node. It only notes the applied index.
-func (s *SnapshotStore) Begin() raft.FSMSnapshot { return snapshot{s, s.machine.Meta().Index} }
+func (s *Store) Begin() raft.FSMSnapshot { return snapshot{s, s.machine.Meta().Index} }
 
 // snapshot implements raft.FSMSnapshot for a snapshot of this node.
 type snapshot struct {
-	store   *SnapshotStore
+	store   *Store
 	applied uint64 // applied index of the state when the snapshot began
 }
 
@@ -17,7 +17,7 @@ func (s snapshot) Persist(to raft.SnapshotSink) error {
 	if err := s.store.flush(); err != nil {
 		return err
 	}
-	to.(*snapshotSink).meta.flushed = s.applied
+	to.(*Sink).meta.flushed = s.applied
 	return nil
 }
 

@@ -1,4 +1,4 @@
-package raftgroup
+package snapshots
 
 import (
 	"log/slog"
@@ -10,7 +10,7 @@ import (
 func TestSnapshotStore_VerifyNote(t *testing.T) {
 	disk := vfs.NewMem()
 	mustSucceed(t, disk.MkdirAll("data", 0o755))
-	s, err := OpenSnapshots(SnapshotOptions{FS: disk, Dir: "data", Group: 1, Log: slog.New(slog.DiscardHandler), Failed: func(err error) { t.Error(err) }})
+	s, err := Open(Options{FS: disk, Dir: "data", Group: 1, Log: slog.New(slog.DiscardHandler), Failed: func(err error) { t.Error(err) }})
 	mustSucceed(t, err)
 	defer func() { mustSucceed(t, s.State().Close()) }()
 	mustRewrite := func(what string, want bool) {

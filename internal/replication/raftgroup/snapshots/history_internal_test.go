@@ -1,4 +1,4 @@
-package raftgroup
+package snapshots
 
 import (
 	"math"
@@ -41,7 +41,7 @@ func TestSnapshotStore_HasBegun(t *testing.T) {
 				mustSucceed(t, log.Append([]wal.Entry{e}))
 			}
 			if tt.merged {
-				mustSucceed(t, mergeLog(log, s.machine, since, log.LastIndex()))
+				mustSucceed(t, MergeLog(log, s.machine, since, log.LastIndex()))
 			}
 			if tt.snapshot > 0 {
 				s.snapshot(tt.snapshot)

@@ -1,4 +1,8 @@
-package raftgroup
+// Package snapshots keeps the state of a node on disk as raft's newest snapshot. It takes, sends, receives and installs
+// snapshots, and begins a new history after a restore or a recovery.
+//
+// The state is durable before the metadata names it. Package raftgroup decides when a snapshot is taken.
+package snapshots
 
 import (
 	"bytes"
@@ -16,11 +20,11 @@ import (
 	"github.com/quorate/quorate/internal/storage"
 )
 
-// SnapshotStore implements raft.SnapshotStore. It holds the state of a node on disk and the
+// Store implements raft.Store. It holds the state of a node on disk and the
 // metadata of its newest snapshot.
-type SnapshotStore struct {
+type Store struct {
 	dir     snapshotDir
-	store   *storage.Store // as opened by OpenSnapshots
+	store   *storage.Store // as opened by Open
 	machine *statemachine.Machine
 	// disk is held while the state is flushed or replaced, while metadata is written, and while a
 	// reader is opened.
@@ -32,14 +36,14 @@ type SnapshotStore struct {
 	newest *snapshotMeta
 	// staged is a snapshot that was received from another node and is not installed yet; may be
 	// nil.
-	staged *snapshotSink
+	staged *Sink
 	// readers are the snapshots that are being sent to other nodes.
 	readers map[*snapshotReader]struct{}
 }
 
-// OpenSnapshots opens the state that the newest snapshot names, or a new one.
-func OpenSnapshots(o SnapshotOptions) (*SnapshotStore, error) {
-	s := &SnapshotStore{dir: snapshotDir{o}, disk: chanmutex.New(), readers: make(map[*snapshotReader]struct{})}
+// Open opens the state that the newest snapshot names, or a new one.
+func Open(o Options) (*Store, error) {
+	s := &Store{dir: snapshotDir{o}, disk: chanmutex.New(), readers: make(map[*snapshotReader]struct{})}
 	var err error
 	if s.newest, err = s.dir.readMeta(); err != nil {
 		return nil, fmt.Errorf("read %s: %w", s.dir.path(metaFile), err)
@@ -79,17 +83,17 @@ func openStore(o storage.Options, flushed uint64) (*storage.Store, error) {
 }
 
 // State returns the state as it was opened, for the state machine.
-func (s *SnapshotStore) State() *storage.Store { return s.store }
+func (s *Store) State() *storage.Store { return s.store }
 
 // Attach gives the store the state machine that runs on its state. It is called before raft uses the store.
-func (s *SnapshotStore) Attach(machine *statemachine.Machine) { s.machine = machine }
+func (s *Store) Attach(machine *statemachine.Machine) { s.machine = machine }
 
 // DiskUsage measures the disk of the store.
-func (s *SnapshotStore) DiskUsage() (vfs.DiskUsage, error) { return s.dir.FS.GetDiskUsage(s.dir.Dir) }
+func (s *Store) DiskUsage() (vfs.DiskUsage, error) { return s.dir.FS.GetDiskUsage(s.dir.Dir) }
 
 // Missing returns the path of the state's directory if it no longer exists, and "" if it does or if
 // the disk fails.
-func (s *SnapshotStore) Missing() string {
+func (s *Store) Missing() string {
 	current := func() string {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -105,7 +109,7 @@ func (s *SnapshotStore) Missing() string {
 }
 
 // Last returns index and term of the newest snapshot, 0 before the first.
-func (s *SnapshotStore) Last() (index, term uint64) {
+func (s *Store) Last() (index, term uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.newest.index, s.newest.term
@@ -113,7 +117,7 @@ func (s *SnapshotStore) Last() (index, term uint64) {
 
 // Configuration returns the index and the members of the configuration in the newest snapshot, 0
 // before the first.
-func (s *SnapshotStore) Configuration() (index uint64, servers []raft.Server) {
+func (s *Store) Configuration() (index uint64, servers []raft.Server) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.newest.index == 0 {
@@ -123,14 +127,14 @@ func (s *SnapshotStore) Configuration() (index uint64, servers []raft.Server) {
 }
 
 // Index returns the index of the newest snapshot, 0 before the first.
-func (s *SnapshotStore) Index() uint64 {
+func (s *Store) Index() uint64 {
 	index, _ := s.Last()
 	return index
 }
 
 // FlushedIndex returns the index that the state had applied at the newest snapshot, 0 before the
 // first.
-func (s *SnapshotStore) FlushedIndex() uint64 {
+func (s *Store) FlushedIndex() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.newest.flushed
@@ -138,7 +142,7 @@ func (s *SnapshotStore) FlushedIndex() uint64 {
 
 // save makes a snapshot the newest, durably. If that fails the node stops, because it is not known
 // which metadata is on disk. The caller holds disk.
-func (s *SnapshotStore) save(m *snapshotMeta) error {
+func (s *Store) save(m *snapshotMeta) error {
 	if err := s.dir.writeMeta(m); err != nil {
 		err = fmt.Errorf("save a snapshot: %w", err)
 		s.dir.Failed(err)
@@ -151,24 +155,24 @@ func (s *SnapshotStore) save(m *snapshotMeta) error {
 }
 
 // flush makes the current state durable.
-func (s *SnapshotStore) flush() error {
+func (s *Store) flush() error {
 	s.disk.Lock()
 	defer s.disk.Unlock()
 	return s.machine.Flush()
 }
 
-// errStale rejects a snapshot that is older than the newest one.
-var errStale = errors.New("there is a newer snapshot")
+// ErrStale rejects a snapshot that is older than the newest one.
+var ErrStale = errors.New("there is a newer snapshot")
 
-// Create implements raft.SnapshotStore, for a snapshot of this node and for one from another node.
-func (s *SnapshotStore) Create(_ raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
+// Create implements raft.Store, for a snapshot of this node and for one from another node.
+func (s *Store) Create(_ raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
 	configurationIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if index < s.newest.index {
-		return nil, errStale
+		return nil, ErrStale
 	}
-	return &snapshotSink{store: s, generation: s.newest.generation, meta: snapshotMeta{
+	return &Sink{store: s, generation: s.newest.generation, meta: snapshotMeta{
 		index: index, term: term,
 		configuration: raft.EncodeConfiguration(configuration), configurationIndex: configurationIndex,
 	}}, nil
@@ -177,7 +181,7 @@ func (s *SnapshotStore) Create(_ raft.SnapshotVersion, index, term uint64, confi
 // stale reports whether a newer snapshot was saved since a sink was created. raft takes any
 // snapshot that completes for its newest one (snapshot.go: takeSnapshot), and an older one would
 // leave a gap before the log.
-func (s *SnapshotStore) stale(sink *snapshotSink) bool {
+func (s *Store) stale(sink *Sink) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return sink.generation != s.newest.generation || sink.meta.index < s.newest.index
@@ -189,8 +193,8 @@ const (
 	stagedID = "staged"
 )
 
-// List implements raft.SnapshotStore.
-func (s *SnapshotStore) List() ([]*raft.SnapshotMeta, error) {
+// List implements raft.Store.
+func (s *Store) List() ([]*raft.SnapshotMeta, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.newest.index == 0 {
@@ -199,11 +203,11 @@ func (s *SnapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	return []*raft.SnapshotMeta{s.newest.raftMeta(newestID)}, nil
 }
 
-// Open implements raft.SnapshotStore. The reader of the newest snapshot returns the current state,
+// Open implements raft.Store. The reader of the newest snapshot returns the current state,
 // which reflects at least the snapshot; the node that receives it skips the entries that it
 // reflects already. The reader of the staged snapshot is empty, because that is a state on disk
 // already.
-func (s *SnapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	s.disk.Lock()
 	defer s.disk.Unlock()
 	s.mu.Lock()
@@ -220,14 +224,14 @@ func (s *SnapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 }
 
 // OpenState returns the current state as a snapshot.
-func (s *SnapshotStore) OpenState() (io.ReadCloser, error) {
+func (s *Store) OpenState() (io.ReadCloser, error) {
 	s.disk.Lock()
 	defer s.disk.Unlock()
 	return s.newReader()
 }
 
 // newReader is OpenState for a caller that holds disk.
-func (s *SnapshotStore) newReader() (io.ReadCloser, error) {
+func (s *Store) newReader() (io.ReadCloser, error) {
 	stream, err := s.machine.View().Snapshot(s.dir.Group)
 	if err != nil {
 		return nil, err
