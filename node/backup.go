@@ -147,7 +147,10 @@ func (i *BackupInfo) reflect(state storage.Meta) {
 // from other members; Member.FirstIndex says how far back their logs reach; see Config.LogRetention. Members
 // of release v0.2.0 send no entries.
 func (n *Node) ArchiveLog(ctx context.Context, w io.Writer, first, last uint64) error {
-	err := n.replica.ArchiveLog(ctx, w, first, last)
+	log, err := n.replica.CommittedLog()
+	if err == nil {
+		err = log.Archive(ctx, w, first, last)
+	}
 	if err != nil && n.Err() != nil {
 		return n.withStopCause(errClosing)
 	}
@@ -156,7 +159,7 @@ func (n *Node) ArchiveLog(ctx context.Context, w io.Writer, first, last uint64) 
 
 // LogBytes returns the size of the entries after the given index in this node's log.
 func (n *Node) LogBytes(after uint64) int64 {
-	return n.replica.LogBytes(after)
+	return n.replica.Data().WAL.BytesAfter(after)
 }
 
 func (h backupHeader) encode(version int) ([]byte, error) {

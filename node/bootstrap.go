@@ -183,7 +183,7 @@ func (b *bootstrap) join(ctx context.Context, in memberInfo) (done bool, err err
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	leader := transport.Member{ID: in.Leader, Addr: profiles[at].Peer}
-	if err := b.replica.CheckShapesOf(ctx, leader); err != nil {
+	if err := b.replica.ShapeGuard().CheckLeader(ctx, b.port, leader); err != nil {
 		return false, cause(err)
 	}
 	body, err := json.Marshal(b.info())
@@ -271,7 +271,7 @@ func (b *bootstrap) restore() error {
 	backup, err := b.config.Restore()
 	if err == nil {
 		meter := progress.Log(b.config.Log)
-		_, err = restore(b.config, b.dir, b.replica, meter.Reader("restoring a backup", backup))
+		_, err = restore(b.config, b.dir, b.replica.Data(), meter.Reader("restoring a backup", backup))
 		meter.Stop()
 		err = errors.Join(err, backup.Close())
 	}

@@ -15,12 +15,12 @@ import (
 // Only Dir, Log and CallTimeout of the configuration are used. The directory must be empty. It holds the whole state
 // during the call, and can be deleted afterwards.
 func CheckBackup(ctx context.Context, service *quorate.Service, config Config, backup io.Reader) (rows uint64, err error) {
-	err = inNewDirectory(service, config, func(_ Config, dir *directory, r *replica.Replica) error {
-		info, _, err := restoreState(dir, r, backup)
+	err = inNewDirectory(service, config, func(_ Config, dir *directory, data *replica.Data) error {
+		info, _, err := restoreState(dir, data, backup)
 		if err != nil {
 			return err
 		}
-		rows, err = r.RehearseRestored(ctx, config.CallTimeout)
+		rows, err = replica.RehearseRestored(ctx, data.Machine, data.Scratch(), config.CallTimeout)
 		if info.Cluster == "" { // exported rows are converted as they are read
 			rows = info.Keys
 		}

@@ -69,8 +69,8 @@ func (d *directory) writtenFile(name string) *writtenFile {
 }
 
 // integrityConfig returns what the monitor of the replica needs from the node.
-func (c Config) integrityConfig(dir *directory) *integrity.Config {
-	return &integrity.Config{
+func (c Config) integrityConfig(dir *directory) integrity.Config {
+	return integrity.Config{
 		Journal: dir.journal, Interval: c.VerifyInterval, BytesPerSecond: c.VerifyBytesPerSecond, NoRepair: c.NoRepair,
 		VerifyOwn: dir.verifyFiles, AsideFolder: c.damagedFolder, MakeRoom: c.makeRoom,
 	}

@@ -39,7 +39,7 @@ func (n *Node) watchDirectory(ctx context.Context) {
 			return
 		}
 		checked := make(chan string, 1)
-		go func() { checked <- cmp.Or(n.dir.missingIdentity(), n.replica.Missing()) }()
+		go func() { checked <- cmp.Or(n.dir.missingIdentity(), n.replica.Data().Missing()) }()
 		select {
 		case now := <-checked:
 			if now != "" && missing != "" {

@@ -105,7 +105,7 @@ func (e *exchange) info() memberInfo {
 	info.Level = id.Version
 	info.Configuration, info.Leader, info.Profiles = e.replica.Configuration(), e.replica.Status().Leader.ID, e.records.profiles()
 	info.Lineage, info.Recovery, info.Frozen, info.End = id.Lineage, id.Recovery, e.frozen.Load(), e.replica.LogEnd()
-	info.Migration, info.Damaged = id.Migration, e.replica.Damage() != nil
+	info.Migration, info.Damaged = id.Migration, e.replica.Data().Damage() != nil
 	for _, m := range e.replica.Members() {
 		if m.Voter {
 			info.Voters = append(info.Voters, m.ID)

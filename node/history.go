@@ -21,13 +21,13 @@ const (
 
 // beginHistory takes the numbers of a new history from the clock, and returns its first index. made is when the
 // backup was made; zero if there is none. unseen is true if the numbers of the state are from a restore.
-func beginHistory(config Config, r *replica.Replica, self transport.NodeID, made time.Time, unseen bool) (index uint64, err error) {
+func beginHistory(config Config, data *replica.Data, self transport.NodeID, made time.Time, unseen bool) (index uint64, err error) {
 	now := config.platform.Now()
-	next, err := r.BeginHistory(self, unseen, now)
+	next, err := data.BeginHistory(self, unseen, now)
 	if err != nil {
 		return 0, err
 	}
-	clock := r.Status().State.Clock
+	clock := data.Machine.Meta().Clock
 	newest := clock.Time.Date(clock.Offset)
 	if made.After(newest) {
 		newest = made
@@ -46,7 +46,7 @@ func beginHistory(config Config, r *replica.Replica, self transport.NodeID, made
 
 // fork makes a restored state that of a new cluster with a lineage. A directory that was forked before keeps its
 // numbers while they are above the clock.
-func fork(config Config, dir *directory, r *replica.Replica, lineage []Ancestor) error {
+func fork(config Config, dir *directory, data *replica.Data, lineage []Ancestor) error {
 	lineage = slices.Clone(lineage)
 	var made time.Time
 	if len(lineage) > 0 {
@@ -54,7 +54,7 @@ func fork(config Config, dir *directory, r *replica.Replica, lineage []Ancestor)
 		made, parent.Forked = parent.When, config.platform.Now().UTC()
 	}
 	own := dir.identity()
-	index, err := beginHistory(config, r, own.Node, made, own.Cluster != "")
+	index, err := beginHistory(config, data, own.Node, made, own.Cluster != "")
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (n *Node) beginRestored() error {
 	if id.Starts.Count > 0 || id.Since <= 1 {
 		return nil
 	}
-	if err := fork(n.config, n.dir, n.replica, id.Lineage); err != nil {
+	if err := fork(n.config, n.dir, n.replica.Data(), id.Lineage); err != nil {
 		return fmt.Errorf("start the restored cluster: %w", err)
 	}
 	return nil
@@ -84,14 +84,14 @@ func (n *Node) beginRecovered() error {
 	if len(id.InitialMembers) == 0 || id.Since <= 1 {
 		return nil
 	}
-	if begun, err := n.replica.HasBegun(id.Since); begun || err != nil {
+	if begun, err := n.replica.Data().HasBegun(id.Since); begun || err != nil {
 		return err
 	}
 	end := n.replica.LogEnd().Index
 	if max(end, n.replica.Status().State.Index) < id.Since-1 {
 		return fmt.Errorf("the cluster was formed after entry %d, but the log ends at %d: put back the newest copy of the whole data directory", id.Since-1, end)
 	}
-	if _, err := beginHistory(n.config, n.replica, id.Node, time.Time{}, false); err != nil {
+	if _, err := beginHistory(n.config, n.replica.Data(), id.Node, time.Time{}, false); err != nil {
 		return fmt.Errorf("start the recovered cluster: %w", err)
 	}
 	return nil

@@ -27,7 +27,7 @@ type admission struct {
 
 // serveJoin adds a node that asks to join, if this one leads.
 func (e *exchange) serveJoin(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
-	accepted := e.replica.Go(func(ctx context.Context) {
+	accepted := e.replica.Calls().RunUntilClosing(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 		defer cancel()
 		var info memberInfo
@@ -70,7 +70,11 @@ func (e *exchange) admit(ctx context.Context, info memberInfo) (since uint64, er
 	if err := e.checkNew(info); err != nil {
 		return 0, err
 	}
-	since, err = e.replica.AddLearner(ctx, info.Node, info.levelMax())
+	manager, err := e.replica.Membership()
+	if err != nil {
+		return 0, err
+	}
+	since, err = manager.AddLearner(ctx, info.Node, info.levelMax())
 	if err == nil || quorate.OutcomeUnknown(err) { // a member without a profile could be neither reached nor replaced
 		e.records.learn([]profile{info.profile}, info.Node)
 	}

@@ -208,21 +208,25 @@ func (e *exchange) forward(ctx context.Context, leader transport.Member, method 
 
 // makeChange makes a change if this node leads.
 func (e *exchange) makeChange(ctx context.Context, change memberChange) error {
-	if change.Do == makeLeader {
-		return e.replica.MakeLeader(ctx, change.Member)
-	}
-	addr := e.locate(change.Member)
-	if err := e.replica.RemoveMember(ctx, change.Member); err != nil {
+	manager, err := e.replica.Membership()
+	if err != nil {
 		return err
 	}
-	e.replica.Go(func(ctx context.Context) { e.with(ctx, []string{addr}) }) // tells it
+	if change.Do == makeLeader {
+		return manager.MakeLeader(ctx, change.Member)
+	}
+	addr := e.locate(change.Member)
+	if err := manager.Remove(ctx, change.Member); err != nil {
+		return err
+	}
+	e.replica.Calls().RunUntilClosing(func(ctx context.Context) { e.with(ctx, []string{addr}) }) // tells it
 	return nil
 }
 
 // serveChange makes a change for another node.
 func (e *exchange) serveChange(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
 	answer := func(err error) { reply(entry.AppendReplies(nil, []quorate.Reply{{Err: err}}), nil) }
-	accepted := e.replica.Go(func(ctx context.Context) {
+	accepted := e.replica.Calls().RunUntilClosing(func(ctx context.Context) {
 		var change memberChange
 		if err := json.Unmarshal(body, &change); err != nil {
 			answer(quorate.Errorf(quorate.CodeInternal, "decode the membership change: %v", err))

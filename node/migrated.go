@@ -2,8 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
-	"log/slog"
 	"time"
 
 	"github.com/quorate/quorate/internal/base/level"
@@ -29,23 +27,24 @@ func completeMigrated(p platform.Platform, m platform.Migrated) (hash uint64, er
 	}
 	dir := &directory{fs: p.FS, path: m.Dir, levelMax: p.LevelMax, updating: make(chan struct{}, 1)}
 	dir.saved.Store(&id)
-	r := replica.New(context.Background(), replica.Config{
-		Group: group, Service: m.Service, Dir: m.Dir, Platform: p, Log: slog.New(slog.DiscardHandler),
-		Failed: func(error) {}, CallTimeout: time.Second, SaveTimeNote: dir.saveTimeNote, LevelRecord: dir,
+	config := replica.DataConfig{
+		Group: group, Service: m.Service, Dir: m.Dir, Platform: p, CallTimeout: time.Second, SaveTimeNote: dir.saveTimeNote, LevelRecord: dir,
+	}
+	err = replica.UseData(config, func(data *replica.Data) (err error) {
+		switch {
+		case m.Cluster == "":
+		case len(m.Founders) == 1:
+			err = data.AdoptState([]transport.NodeID{id.Node})
+		default:
+			id.Migration = &migration{Term: m.Term, Index: m.Index}
+			err = data.AdoptState(nil)
+		}
+		if err == nil {
+			hash, _, err = data.ContentHash(context.Background())
+		}
+		return err
 	})
-	err = r.Open()
-	switch {
-	case err != nil, m.Cluster == "":
-	case len(m.Founders) == 1:
-		err = r.AdoptState([]transport.NodeID{id.Node})
-	default:
-		id.Migration = &migration{Term: m.Term, Index: m.Index}
-		err = r.AdoptState(nil)
-	}
-	if err == nil {
-		hash, _, err = r.ContentHash(context.Background())
-	}
-	if err = errors.Join(err, r.Close()); err != nil {
+	if err != nil {
 		return 0, err
 	}
 	return hash, dir.update(func(*identity) {})

@@ -61,7 +61,7 @@ func (e *exchange) chooseState(ctx context.Context) error {
 		}
 		if own.Migration.Supports == own.Node {
 			e.config.Log.Info("the migrated cluster continues with the state of this node", "term", own.Migration.Term, "index", own.Migration.Index)
-			if err := e.replica.AdoptState(own.First); err != nil {
+			if err := e.replica.Data().AdoptState(own.First); err != nil {
 				return err
 			}
 			continue

@@ -144,12 +144,14 @@ func start(service *quorate.Service, config Config) (*Node, error) {
 	n.descentFunc = n.currentDescent
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.replica = replica.New(n.ctx, replica.Config{
-		Group: group, Service: service, Dir: config.Dir, Platform: config.platform, Log: config.Log, Failed: n.fail,
-		ElectionTimeout: config.ElectionTimeout, LeaderPriority: config.LeaderPriority, CallTimeout: config.CallTimeout,
+		Data: replica.DataConfig{
+			Group: group, Service: service, Dir: config.Dir, Platform: config.platform, Log: config.Log, CallTimeout: config.CallTimeout,
+			Failed: n.fail, Cluster: n.Cluster, TimeNote: dir.loadTimeNote(), SaveTimeNote: dir.saveTimeNote, LevelRecord: dir,
+			HasOthers: dir.identity().Cluster != "" && len(config.knownAddrs()) > 0,
+		},
+		Integrity: config.integrityConfig(dir), Waiting: n.whyWaiting, DeleteOldData: config.deleteOldData,
+		ElectionTimeout: config.ElectionTimeout, LeaderPriority: config.LeaderPriority,
 		SnapshotEntries: config.SnapshotEntries, TrailingEntries: config.TrailingEntries, LogRetention: config.LogRetention, LogBytesMax: config.LogBytesMax,
-		Waiting: n.whyWaiting, Cluster: n.Cluster,
-		TimeNote: dir.loadTimeNote(), SaveTimeNote: dir.saveTimeNote, LevelRecord: dir, DeleteOldData: config.deleteOldData,
-		Integrity: config.integrityConfig(dir), HasOthers: dir.identity().Cluster != "" && len(config.knownAddrs()) > 0,
 	})
 	n.guardFunc = n.replica.Guard
 	defer close(n.opened)
@@ -172,7 +174,7 @@ func (n *Node) open() error {
 	if err := n.checkLogEnd(); err != nil {
 		return err
 	}
-	if err := n.replica.CheckShapes(true); err != nil {
+	if err := replica.CheckShapes(n.replica.Data().Machine, true); err != nil {
 		return err
 	}
 	listener, err := n.config.Listen(n.config.Peer)
@@ -300,7 +302,7 @@ func (n *Node) joinCluster() error {
 // startsOf returns the starts of a node and the end of its log, for the handshake.
 func startsOf(dir *directory, r *replica.Replica) transport.Starts {
 	own := dir.identity().Starts
-	s := transport.Starts{Count: own.Count, LastIndex: r.LastIndex()}
+	s := transport.Starts{Count: own.Count, LastIndex: r.Data().LastIndex()}
 	copy(s.Newest[:], own.Newest)
 	return s
 }
@@ -334,7 +336,7 @@ func (n *Node) Ready(ctx context.Context) error {
 	for {
 		missing := n.canServe()
 		if missing == nil {
-			n.replica.ReportShapes()
+			n.replica.ShapeGuard().ReportShapes()
 			return nil
 		}
 		select {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -154,7 +153,7 @@ func (e *exchange) planRecovery(ctx context.Context, lost []string) (found Recov
 	if newest.Damaged && len(plan.Survivors) > 1 && answer <= voters/2 {
 		return found, nil, quorate.Errorf(quorate.CodeFailed, "%s has the newest log, but its state is damaged: keep its data directory, stop it, and name it in --lost", newest.title())
 	}
-	if err := e.replica.Unusable(); err != nil && len(plan.Survivors) == 1 {
+	if err := e.replica.Data().Unusable(); err != nil && len(plan.Survivors) == 1 {
 		return found, nil, quorate.Errorf(quorate.CodeFailed, "the only survivor cannot use its state: keep its data directory, and restore a backup: %v", err)
 	}
 	// After a migration, a majority needs the member whose state was chosen.
@@ -224,18 +223,14 @@ func RecoverDirectory(service *quorate.Service, dir string, confirmed bool) (fou
 		return found, errors.New("the node of this data directory has not joined a cluster yet")
 	}
 	d.saved.Store(&id)
-	r := replica.New(context.Background(), replica.Config{
-		Group: group, Service: service, Dir: dir, Platform: p, Log: slog.New(slog.DiscardHandler),
-		Failed: func(error) {}, CallTimeout: time.Second,
-	})
-	err = r.Open()
-	if err == nil {
+	err = replica.UseData(replica.DataConfig{Group: group, Service: service, Dir: dir, Platform: p, CallTimeout: time.Second}, func(data *replica.Data) error {
 		own := profileOf(Config{}, &id)
-		end := r.LogEnd()
+		end := data.LogEnd()
 		found = Recovery{Cluster: id.Cluster, Newest: own.title(), Complete: end.Complete}
 		found.Members = []Survivor{{ID: string(id.Node), Name: own.title(), Peer: own.Peer, Term: end.Term, Index: end.Index}}
-	}
-	if err = errors.Join(err, r.Close()); err != nil {
+		return nil
+	})
+	if err != nil {
 		return found, err
 	}
 	others, err := d.loadMembers()

@@ -144,7 +144,7 @@ func (e *exchange) decide(infos []memberInfo) (missing string, err error) {
 		return e.describeAll(waiting), nil
 	case !newest:
 		return "the survivor with the newest log", nil
-	case e.replica.Unusable() != nil:
+	case e.replica.Data().Unusable() != nil:
 		return "this node has the newest log, but its state is damaged: keep its data directory, stop it, and name it in --lost on another survivor", nil
 	}
 	now := e.config.platform.Now().UTC()

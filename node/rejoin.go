@@ -31,11 +31,11 @@ func (n *Node) checkLogEnd() error {
 		return nil
 	}
 	if len(id.InitialMembers) > 0 && id.Since > 1 {
-		if begun, err := n.replica.HasBegun(id.Since); !begun || err != nil {
+		if begun, err := n.replica.Data().HasBegun(id.Since); !begun || err != nil {
 			return err
 		}
 	}
-	return n.replica.CheckLogEnd()
+	return n.replica.Data().CheckLogEnd()
 }
 
 // knownAddrs returns the peer addresses of the other members, as far as the files of a damaged directory still tell.

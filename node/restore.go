@@ -3,7 +3,6 @@ package node
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -96,15 +95,15 @@ func (s *backupSource) explain(err error) error {
 //
 // Restore returns ErrShape if Open would refuse the restored data.
 func Restore(service *quorate.Service, config Config, backup io.Reader) (info BackupInfo, err error) {
-	err = inNewDirectory(service, config, func(config Config, dir *directory, r *replica.Replica) error {
-		info, err = restore(config, dir, r, backup)
+	err = inNewDirectory(service, config, func(config Config, dir *directory, data *replica.Data) error {
+		info, err = restore(config, dir, data, backup)
 		return err
 	})
 	return info, err
 }
 
 // inNewDirectory calls fn with the data directory and the replica of a node that does not run, and is new.
-func inNewDirectory(service *quorate.Service, config Config, fn func(Config, *directory, *replica.Replica) error) error {
+func inNewDirectory(service *quorate.Service, config Config, fn func(Config, *directory, *replica.Data) error) error {
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
@@ -116,29 +115,24 @@ func inNewDirectory(service *quorate.Service, config Config, fn func(Config, *di
 	if id := dir.identity(); id.Starts.Count > 0 || id.Cluster != "" {
 		return errors.Join(fmt.Errorf("the data directory %s belongs to node %s: use an empty directory", config.Dir, id.Node), dir.close())
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	r := replica.New(ctx, replica.Config{
-		Group: group, Service: service, Dir: config.Dir, Platform: config.platform, Log: config.Log, Failed: func(error) {}, SaveTimeNote: dir.saveTimeNote,
+	err = replica.UseData(replica.DataConfig{
+		Group: group, Service: service, Dir: config.Dir, Platform: config.platform, Log: config.Log, SaveTimeNote: dir.saveTimeNote,
 		LevelRecord: dir, CallTimeout: loadTimeMax,
-	})
-	if err = r.Open(); err == nil {
-		err = fn(config, dir, r)
-	}
-	cancel()
-	return config.explain(errors.Join(err, r.Close(), dir.close()))
+	}, func(data *replica.Data) error { return fn(config, dir, data) })
+	return config.explain(errors.Join(err, dir.close()))
 }
 
 // restore makes this node, which is in no cluster, the only member of a new one with the state in a
 // backup. If it does not get to the end, the next start begins with an empty directory.
-func restore(config Config, dir *directory, r *replica.Replica, backup io.Reader) (BackupInfo, error) {
+func restore(config Config, dir *directory, data *replica.Data, backup io.Reader) (BackupInfo, error) {
 	if err := dir.write(incompleteFile, nil); err != nil {
 		return BackupInfo{}, err
 	}
-	info, lineage, err := restoreState(dir, r, backup)
+	info, lineage, err := restoreState(dir, data, backup)
 	if err != nil {
 		return info, err
 	}
-	if err := fork(config, dir, r, lineage); err != nil {
+	if err := fork(config, dir, data, lineage); err != nil {
 		return info, err
 	}
 	config.Log.Info("starting a new cluster from a backup", "cluster", dir.identity().Cluster, "old_cluster", info.Cluster, "made_at", info.MadeAt, "revision", info.Revision)
@@ -147,13 +141,13 @@ func restore(config Config, dir *directory, r *replica.Replica, backup io.Reader
 
 // restoreState makes the state in a backup, or that of exported rows, the state of a replica. It describes that
 // state, and returns the lineage of a cluster that continues from it.
-func restoreState(dir *directory, r *replica.Replica, backup io.Reader) (info BackupInfo, lineage []Ancestor, err error) {
+func restoreState(dir *directory, data *replica.Data, backup io.Reader) (info BackupInfo, lineage []Ancestor, err error) {
 	source := &backupSource{backup: backup}
 	own, stream := dir.identity(), bufio.NewReader(source)
 	var snapshot io.Reader = stream
 	var header backupHeader
 	if hasRows(stream) {
-		rows, err := loadRows(r, stream)
+		rows, err := loadRows(data, stream)
 		if err != nil {
 			return info, nil, nameBackup(backup, err)
 		}
@@ -175,7 +169,7 @@ func restoreState(dir *directory, r *replica.Replica, backup io.Reader) (info Ba
 			return info, nil, source.explain(fmt.Errorf("%w: %w", snapshots.ErrSnapshot, err))
 		}
 	}
-	state, err := r.Restore(own.Node, snapshot)
+	state, err := data.Restore(own.Node, snapshot)
 	if errors.Is(err, snapshots.ErrSnapshot) {
 		err = source.explain(err)
 	}
@@ -186,7 +180,7 @@ func restoreState(dir *directory, r *replica.Replica, backup io.Reader) (info Ba
 	if info.Cluster != "" {
 		lineage = extend(header.Lineage, Ancestor{Cluster: info.Cluster, Term: state.Term, Index: state.Index, When: info.MadeAt})
 	}
-	return info, lineage, r.CheckShapes(false)
+	return info, lineage, replica.CheckShapes(data.Machine, false)
 }
 
 // hasRows reports whether a stream has exported rows, and not a backup.

@@ -35,13 +35,13 @@ import (
 //
 // The directory of the configuration must be empty. It holds the whole state during the call, and can be deleted afterwards.
 func ExportRows(service *quorate.Service, config Config, backup io.Reader, w io.Writer) error {
-	return inNewDirectory(service, config, func(_ Config, dir *directory, r *replica.Replica) error {
-		info, lineage, err := restoreState(dir, r, backup)
+	return inNewDirectory(service, config, func(_ Config, dir *directory, data *replica.Data) error {
+		info, lineage, err := restoreState(dir, data, backup)
 		if err != nil {
 			return err
 		}
 		out := bufio.NewWriter(w)
-		err = r.ReadRestored(func(view *quorate.View) error {
+		err = data.ReadRestored(func(view *quorate.View) error {
 			header := json.NewEncoder(out)
 			header.SetEscapeHTML(false) // the rules for channels begin with &
 			if err := header.Encode(rowsHeader{headerRevision(info.Revision), lineage, usersOf(view)}); err != nil {
@@ -118,7 +118,7 @@ type loadedRows struct {
 }
 
 // loadRows stores exported rows in the empty state of a replica.
-func loadRows(r *replica.Replica, from io.Reader) (loaded loadedRows, err error) {
+func loadRows(data *replica.Data, from io.Reader) (loaded loadedRows, err error) {
 	lines := &rowsReader{records: textfile.NewRecords(from, lineBytesMax)}
 	header, err := lines.header()
 	if err != nil {
@@ -131,7 +131,7 @@ func loadRows(r *replica.Replica, from io.Reader) (loaded loadedRows, err error)
 		parent.Rows, parent.Recovered = true, false
 		term = max(term, parent.Term)
 	}
-	loaded.state, err = r.Load(uint64(header.Revision), term, func(tx *quorate.Tx) (more bool, err error) {
+	loaded.state, err = data.Load(uint64(header.Revision), term, func(tx *quorate.Tx) (more bool, err error) {
 		if len(header.Users) > 0 {
 			header.Users.store(tx)
 			header.Users = nil

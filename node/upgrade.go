@@ -163,7 +163,11 @@ func (n *Node) raiseLevel(ctx context.Context, request levelRequest) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, raiseTimeout)
 	defer cancel()
-	err := n.replica.RaiseLevel(ctx, request.Level, request.Supporters)
+	manager, err := n.replica.Membership()
+	if err != nil {
+		return err
+	}
+	err = manager.RaiseLevel(ctx, request.Level, request.Supporters)
 	if err == nil {
 		n.config.Log.Info(fmt.Sprintf("the upgrade is finished: the cluster is at level %d", request.Level))
 	}
@@ -178,7 +182,7 @@ func (n *Node) serveRaiseLevel(_ context.Context, _ transport.Member, body []byt
 		answer(quorate.Errorf(quorate.CodeInternal, "read a request to raise the level: %v", err))
 		return
 	}
-	if !n.replica.Go(func(ctx context.Context) { answer(n.raiseLevel(ctx, request)) }) {
+	if !n.replica.Calls().RunUntilClosing(func(ctx context.Context) { answer(n.raiseLevel(ctx, request)) }) {
 		answer(quorate.Errorf(quorate.CodeUnavailable, "the leader is closing"))
 	}
 }

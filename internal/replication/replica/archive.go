@@ -14,6 +14,7 @@ import (
 
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/storage/wal"
 )
@@ -45,27 +46,31 @@ const _ = uint(transport.LogBytesMax - logPieceBytes - entry.BytesMax - 1<<10)
 // errNoSource may be temporary: a member that is silent now may have the entry.
 var errNoSource = errors.New("no member that answers has the entry in its log")
 
-// ArchiveLog writes the committed entries from first to last to w, as an archived log. It reads entries that
+// logReader reads the committed log of a group.
+type logReader struct {
+	Self  transport.NodeID
+	Port  *transport.Transport
+	Group *raftgroup.Group
+	WAL   *wal.Log
+}
+
+// Archive writes the committed entries from first to last to w, as an archived log. It reads entries that
 // the log of this node lacks from other members.
-func (r *Replica) ArchiveLog(ctx context.Context, w io.Writer, first, last uint64) error {
-	router := r.router.Load()
-	if router == nil {
-		return closed()
-	}
-	others := logSources{port: r.port}
-	for _, m := range router.group.Members() {
-		if m.ID != router.members.config.Self {
+func (r *logReader) Archive(ctx context.Context, w io.Writer, first, last uint64) error {
+	others := logSources{port: r.Port}
+	for _, m := range r.Group.Members() {
+		if m.ID != r.Self {
 			others.members = append(others.members, m.Member)
 		}
 	}
 	var records []byte
 	for index := first; index <= last; index++ {
-		e, err := router.group.CommittedEntry(ctx, index)
+		e, err := r.Group.CommittedEntry(ctx, index)
 		if err == nil {
 			records = entry.Archived(e).Append(records[:0])
 		} else if errors.Is(err, wal.ErrNotFound) || errors.Is(err, wal.ErrCorrupt) {
 			missing := last
-			if own := r.wal.FirstIndex(); own > index {
+			if own := r.WAL.FirstIndex(); own > index {
 				missing = min(last, own-1)
 			}
 			records, e.Index, err = others.read(ctx, index, missing)
@@ -155,28 +160,32 @@ func checkLogPiece(records []byte, first, last uint64) (end uint64, err error) {
 	}
 }
 
-// serveLog sends a piece of the committed log to another member.
-func (r *Replica) serveLog(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
-	if len(body) != logRequestBytes {
-		reply(nil, fmt.Errorf("a request for log entries has %d bytes, not %d", len(body), logRequestBytes))
-		return
-	}
-	first, last := binary.LittleEndian.Uint64(body), binary.LittleEndian.Uint64(body[8:])
-	if !r.Go(func(ctx context.Context) { reply(r.logPiece(ctx, first, last)) }) {
-		reply(nil, closed())
-	}
+// serveLog registers the handler that sends a piece of the committed log to another member. reader returns an error until the
+// node is in a cluster.
+func serveLog(port *transport.Transport, calls *inflight, reader func() (*logReader, error)) {
+	port.Handle(transport.Calls, transport.MethodLog, func(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+		if len(body) != logRequestBytes {
+			reply(nil, fmt.Errorf("a request for log entries has %d bytes, not %d", len(body), logRequestBytes))
+			return
+		}
+		r, err := reader()
+		if err != nil {
+			reply(nil, err)
+			return
+		}
+		first, last := binary.LittleEndian.Uint64(body), binary.LittleEndian.Uint64(body[8:])
+		if !calls.RunUntilClosing(func(ctx context.Context) { reply(r.logPiece(ctx, first, last)) }) {
+			reply(nil, closed())
+		}
+	})
 }
 
 // logPiece returns the reply of MethodLog.
-func (r *Replica) logPiece(ctx context.Context, first, last uint64) (records []byte, err error) {
-	router := r.router.Load()
-	if router == nil {
-		return nil, closed()
-	}
+func (r *logReader) logPiece(ctx context.Context, first, last uint64) (records []byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, logApplyWait)
 	defer cancel()
 	for index := first; index <= last && len(records) < logPieceBytes; index++ {
-		e, err := router.group.CommittedEntry(ctx, index)
+		e, err := r.Group.CommittedEntry(ctx, index)
 		switch {
 		case err == nil:
 			records = entry.Archived(e).Append(records)

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"context"
 	"io"
 	"time"
 
@@ -15,51 +14,28 @@ import (
 	"github.com/quorate/quorate/internal/types/schema"
 )
 
-// Snapshot returns the state as a stream, which reflects everything that was acknowledged before. The
-// stream does not keep the replica from closing; it then ends with an error.
-func (r *Replica) Snapshot(ctx context.Context) (*storage.Snapshot, error) {
-	if !r.calls.add() {
-		return nil, closed()
-	}
-	defer r.calls.remove()
-	if err := r.Damage(); err != nil {
-		return nil, quorate.Errorf(quorate.CodeUnavailable, "this node makes no backup, because its state is damaged or suspect: %v", err)
-	}
-	if err := r.awaitFresh(ctx, 0); err != nil {
-		return nil, err
-	}
-	view, err := r.machine.FlushedView()
-	if err != nil {
-		return nil, err
-	}
-	return view.Snapshot(r.config.Group)
-}
-
-// LogBytes returns the size of the log entries after an index that this node has.
-func (r *Replica) LogBytes(after uint64) int64 { return r.wal.BytesAfter(after) }
-
-// Load fills the state of this replica, which must be empty, and returns it as a snapshot for Restore. next is
+// Load fills the state of this node, which must be empty, and returns it as a snapshot for Restore. next is
 // called with one transaction after the other, all after a revision and in a term, until it returns false or an error.
-func (r *Replica) Load(revision, term uint64, next func(tx *quorate.Tx) (more bool, err error)) (*storage.Snapshot, error) {
-	r.machine.DropTriggers()
+func (d *Data) Load(revision, term uint64, next func(tx *quorate.Tx) (more bool, err error)) (*storage.Snapshot, error) {
+	d.Machine.DropTriggers()
 	began := logtime.Offset(time.Now().UnixNano()) // log time begins now
 	merge := func(index uint64, data []byte) error {
-		_, err := r.machine.Merge([]statemachine.Entry{{Index: index, Term: term, Data: data}})
+		_, err := d.Machine.Merge([]statemachine.Entry{{Index: index, Term: term, Data: data}})
 		return err
 	}
 	err := merge(1, statemachine.NoOpAfterGap(term, revision))
 	more := true
-	load := bridge.Function(r.config.Service, func(tx *quorate.Tx) (err error) {
+	load := bridge.Function(d.config.Service, func(tx *quorate.Tx) (err error) {
 		more, err = next(tx)
 		if !more {
 			state, _ := bridge.StateOf(tx)
-			schema.RecordImported(state, r.machine.Release())
+			schema.RecordImported(state, d.Machine.Release())
 		}
 		return err
 	})
 	for index := uint64(2); err == nil && more; index++ {
 		var executed *statemachine.Execution
-		executed, err = r.machine.Execute(logtime.Stamp{Time: logtime.Time(index), Term: term, Offset: began}, []quorate.Call{load})
+		executed, err = d.Machine.Execute(logtime.Stamp{Time: logtime.Time(index), Term: term, Offset: began}, []quorate.Call{load})
 		if err == nil {
 			err = executed.Replies[0].Err
 		}
@@ -70,41 +46,38 @@ func (r *Replica) Load(revision, term uint64, next func(tx *quorate.Tx) (more bo
 	if err != nil {
 		return nil, err
 	}
-	view, err := r.machine.FlushedView()
+	view, err := d.Machine.FlushedView()
 	if err != nil {
 		return nil, err
 	}
-	return view.Snapshot(r.config.Group)
+	return view.Snapshot(d.config.Group)
 }
 
 // readMax bounds ReadRestored. It takes hours to write terabytes.
 const readMax = 24 * time.Hour
 
 // ReadRestored calls fn with the state after Restore, as it was at its newest entry.
-func (r *Replica) ReadRestored(fn func(*quorate.View) error) error {
-	return r.machine.RunView(r.machine.Meta().Clock.Time, statemachine.Actor{}, readMax, fn)
+func (d *Data) ReadRestored(fn func(*quorate.View) error) error {
+	return d.Machine.RunView(d.Machine.Meta().Clock.Time, statemachine.Actor{}, readMax, fn)
 }
 
 // Restore makes the state in a snapshot of another cluster that of this node, and returns its description.
-// Archived log entries may follow the snapshot. BeginHistory must follow before Start.
-func (r *Replica) Restore(self transport.NodeID, snapshot io.Reader) (storage.Meta, error) {
-	state, err := r.snapshots.Restore(r.machine, self, snapshot)
+// Archived log entries may follow the snapshot. BeginHistory must follow before raft starts.
+func (d *Data) Restore(self transport.NodeID, snapshot io.Reader) (storage.Meta, error) {
+	state, err := d.Snapshots.Restore(d.Machine, self, snapshot)
 	if err != nil {
 		return state, err
 	}
-	// As after an outage since the newest stamp: the wall clock says how long that took.
-	note := state.Clock.Note()
-	r.clock.NoteWritten(note)
-	return state, r.clock.save(note)
+	return state, d.Clock.ResumeFrom(state.Clock)
 }
 
 // BeginHistory makes this node the only member of a new group, which has all that the node has, under numbers from
-// the wall clock. It is called before Start. See raftgroup.SnapshotStore.BeginHistory.
-func (r *Replica) BeginHistory(self transport.NodeID, unseen bool, now time.Time) (snapshots.Numbers, error) {
-	return r.snapshots.BeginHistory(r.wal, r.machine, self, unseen, now)
+// the wall clock. It is called before raft starts. See raftgroup.SnapshotStore.BeginHistory.
+func (d *Data) BeginHistory(self transport.NodeID, unseen bool, now time.Time) (snapshots.Numbers, error) {
+	return d.Snapshots.BeginHistory(d.WAL, d.Machine, self, unseen, now)
 }
 
 // HasBegun is raftgroup.SnapshotStore.HasBegun.
-func (r *Replica) HasBegun(since uint64) (bool, error) {
-	return r.snapshots.HasBegun(r.wal, r.machine.Meta(), since)
+func (d *Data) HasBegun(since uint64) (bool, error) {
+	return d.Snapshots.HasBegun(d.WAL, d.Machine.Meta(), since)
 }

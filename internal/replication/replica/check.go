@@ -41,7 +41,7 @@ func check(service *quorate.Service, calls []quorate.Call, admit func(*quorate.C
 func (r *Replica) withShapeRefusals(calls []quorate.Call) []quorate.Call {
 	cloned := false
 	for i := range calls {
-		err := r.machine.CheckCall(&calls[i])
+		err := r.data.Machine.CheckCall(&calls[i])
 		if err == nil || bridge.Raw(&calls[i]).Refusal != nil {
 			continue
 		}

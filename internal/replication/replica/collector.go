@@ -15,9 +15,9 @@ const auditRetry = time.Second
 
 // auditJobs is a leaderjob.Source. Its jobs look once in each term for garbage without a note: what a leader of release
 // v0.2.0 has left, or a restore of rows. They only read unless they find some.
-func (p *proposer) auditJobs() (jobs []leaderjob.Job, _ <-chan struct{}) {
-	for i, c := range p.machine.Collectors() {
-		a := &audit{proposer: p, collector: c}
+func (l *Leader) auditJobs() (jobs []leaderjob.Job, _ <-chan struct{}) {
+	for i, c := range l.Machine.Collectors() {
+		a := &audit{Leader: l, collector: c}
 		jobs = append(jobs, leaderjob.Job{ID: leaderjob.ID{Kind: leaderjob.Collection, Scope: strconv.Itoa(i)}, Step: a.step})
 	}
 	return jobs, nil
@@ -25,7 +25,7 @@ func (p *proposer) auditJobs() (jobs []leaderjob.Job, _ <-chan struct{}) {
 
 // audit is the audit of one collector in one term.
 type audit struct {
-	*proposer
+	*Leader
 	collector bridge.Collector
 	// from is the position after so many steps.
 	from, steps uint64
@@ -34,9 +34,9 @@ type audit struct {
 // step continues the audit. It takes at most half of a processor, even without callers.
 func (a *audit) step(ctx context.Context) (leaderjob.Result, error) {
 	began := time.Now()
-	note, next, err := a.machine.Audit(a.collector, a.from)
+	note, next, err := a.Machine.Audit(a.collector, a.from)
 	if err == nil && note != nil {
-		err = a.batch.Do(ctx, []quorate.Call{*note})[0].Err
+		err = a.Batch.Do(ctx, []quorate.Call{*note})[0].Err
 	}
 	if err != nil {
 		return leaderjob.Result{Wait: auditRetry}, err

@@ -35,15 +35,15 @@ var retryPauses = backoff.Schedule{Min: 10 * time.Millisecond, Max: 200 * time.M
 
 // Execute implements quorate.Executor; see node.Node.Execute.
 func (r *Replica) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
-	calls = bridge.ResolveCalls(r.config.Service, calls)
-	return bridge.WithOldFields(bridge.WithTypes(r.config.Service, calls, r.execute(ctx, calls)))
+	calls = bridge.ResolveCalls(r.service, calls)
+	return bridge.WithOldFields(bridge.WithTypes(r.service, calls, r.execute(ctx, calls)))
 }
 
 func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []quorate.Reply) {
-	if bridge.IsWatch(r.config.Service, calls) {
+	if bridge.IsWatch(r.service, calls) {
 		return r.executeWatch(ctx, calls)
 	}
-	if anyWrites(r.config.Service, calls) && r.machine.Guard().Reenters() {
+	if anyWrites(r.service, calls) && r.data.Machine.Guard().Reenters() {
 		return refuse(len(calls), usercode.ErrReentry)
 	}
 	if bridge.Waits(calls) {
@@ -51,14 +51,17 @@ func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []
 	}
 	began, api := time.Now(), stats.SourceOf(ctx).API
 	defer func() { r.counters.calls(api, calls, replies, began) }()
-	if !r.calls.add() {
+	if !r.calls.Add() {
 		return refuse(len(calls), closed())
 	}
-	defer r.calls.remove()
+	defer r.calls.Done()
 	calls, valid, invalid := r.admit(ctx, calls) // first: a context with a shared deadline may have another origin
 	ctx, cancel := r.withDeadline(ctx)
 	defer cancel()
-	replies, final := r.router.Load().executeHere(ctx, valid)
+	final := false
+	if run, err := r.running(); err == nil {
+		replies, final = run.executeHere(ctx, valid)
+	}
 	if !final {
 		valid, numbers := r.identify(&r.sessions, valid)
 		defer r.endCalls(&r.sessions, numbers)
@@ -71,10 +74,10 @@ func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []
 func (r *Replica) admit(ctx context.Context, calls []quorate.Call) (all, valid []quorate.Call, invalid retry.Refused) {
 	calls = withOrigin(ctx, calls)
 	calls = r.withShapeRefusals(calls)
-	calls = withFence(r.config.Service, calls, r.fenceOf(ctx))
-	users := r.machine.Users()
-	validated := r.machine.Guard().Validate(r.config.Service, calls)
-	valid, invalid = check(r.config.Service, validated, func(call *quorate.Call) error { return r.rates.AdmitCall(users, call) })
+	calls = withFence(r.service, calls, r.fenceOf(ctx))
+	users := r.data.Machine.Users()
+	validated := r.data.Machine.Guard().Validate(r.service, calls)
+	valid, invalid = check(r.service, validated, func(call *quorate.Call) error { return r.rates.AdmitCall(users, call) })
 	return calls, valid, invalid
 }
 
@@ -82,7 +85,7 @@ func (r *Replica) admit(ctx context.Context, calls []quorate.Call) (all, valid [
 func (r *Replica) withDeadline(ctx context.Context) (context.Context, func()) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
-		return r.deadlines.Within(ctx, engine.ReplyWait(r.config.CallTimeout))
+		return r.deadlines.Within(ctx, engine.ReplyWait(r.config.Data.CallTimeout))
 	}
 	if time.Until(deadline) > callTimeMax {
 		return context.WithTimeout(ctx, callTimeMax)
@@ -98,7 +101,7 @@ func (r *Replica) executeWithRetry(ctx context.Context, calls []quorate.Call) []
 	for len(attempts.Pending()) > 0 {
 		changed, pending := r.changed(), attempts.Pending()
 		replies := r.attempt(ctx, pending[:chunk(pending)], changed)
-		crashes.Note(r.config.Service, pending, replies)
+		crashes.Note(r.service, pending, replies)
 		if slices.ContainsFunc(replies, leaderLost) {
 			leadersLost++
 		}
@@ -119,10 +122,11 @@ func leftToClient(call *quorate.Call, reply quorate.Reply) bool {
 
 // attempt makes one attempt at calls.
 func (r *Replica) attempt(ctx context.Context, calls []quorate.Call, changed <-chan struct{}) []quorate.Reply {
-	if router := r.router.Load(); router != nil {
-		return router.route(ctx, calls, changed)
+	run, err := r.running()
+	if err != nil {
+		return refuse(len(calls), err)
 	}
-	return refuse(len(calls), r.forming())
+	return run.route(ctx, calls, changed)
 }
 
 // chunk returns how many of the first calls fit one attempt.
@@ -149,14 +153,15 @@ func (r *Replica) pause(ctx context.Context, changed <-chan struct{}, wait time.
 	case <-changed:
 	case <-timer.C:
 	}
+	_, forming := r.running()
 	// While this node closes, the next leader answers the calls in flight.
-	return ctx.Err() == nil && r.retries.Err() == nil && (r.closing.Err() == nil || r.router.Load() != nil)
+	return ctx.Err() == nil && r.retries.Err() == nil && (r.closing.Err() == nil || forming == nil)
 }
 
 // changed is closed when there may be another leader. It is nil until Start.
 func (r *Replica) changed() <-chan struct{} {
-	if router := r.router.Load(); router != nil {
-		return router.group.Changed()
+	if run, err := r.running(); err == nil {
+		return run.group.Changed()
 	}
 	return nil
 }

@@ -20,25 +20,25 @@ const (
 // leader. While nothing expires, nothing is put into the log.
 //
 // The job is urgent, because sessions expire by a key. Each entry bounds its own deletions.
-func (p *proposer) expiryJobs() ([]leaderjob.Job, <-chan struct{}) {
-	e := &expiryTimer{proposer: p}
+func (l *Leader) expiryJobs() ([]leaderjob.Job, <-chan struct{}) {
+	e := &expiryTimer{Leader: l}
 	return []leaderjob.Job{{ID: leaderjob.ID{Kind: leaderjob.Expiry}, Step: e.step, Urgent: true}}, nil
 }
 
 // expiryTimer is the expiry job of one term.
 type expiryTimer struct {
-	*proposer
+	*Leader
 	// entries counts the entries that it has proposed without a pause.
 	entries uint64
 }
 
 func (e *expiryTimer) step(ctx context.Context) (result leaderjob.Result, err error) {
-	sooner := e.machine.ExpiryChanged()
+	sooner := e.Machine.ExpiryChanged()
 	if wait, expires := e.untilNext(); wait > 0 || !expires {
 		e.entries = 0
 		return leaderjob.Result{Wait: wait, Wake: sooner}, nil
 	}
-	if err := e.batch.ProposeTime(ctx); err != nil {
+	if err := e.Batch.ProposeTime(ctx); err != nil {
 		return leaderjob.Result{Wait: expiryRetry}, err
 	}
 	e.entries++
@@ -51,15 +51,15 @@ func (e *expiryTimer) step(ctx context.Context) (result leaderjob.Result, err er
 // untilNext returns how long to wait for the next expiry, 0 if a key has expired. expires is false if no key has an expiry.
 func (e *expiryTimer) untilNext() (wait time.Duration, expires bool) {
 	// Before NextExpiry: ExpiryChanged tells of a change in between.
-	due := e.machine.Meta().NextExpiry
+	due := e.Machine.Meta().NextExpiry
 	if due == 0 {
 		return 0, false
 	}
-	expiry := e.machine.NextExpiry()
+	expiry := e.Machine.NextExpiry()
 	if expiry == 0 {
 		return expiryCheckMax, true
 	}
-	now := e.clock.Reading().Time
+	now := e.Clock.Reading().Time
 	return min(max(expiry.Sub(now), 0), expiryCheckMax, pollDelay(now.Sub(due))), true
 }
 

@@ -175,14 +175,14 @@ func callLeader(ctx context.Context, port *transport.Transport, leader transport
 }
 
 // serveExecute serves the calls of a node that tells no shapes.
-func (r *Replica) serveExecute(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
-	r.serveCalls(from, shape.Untold, body, reply)
+func (s *server) serveExecute(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
+	s.serveCalls(from, shape.Untold, body, reply)
 }
 
 // serveCalls executes calls that another node forwarded, if this node leads. It does not forward
 // them again.
-func (r *Replica) serveCalls(from transport.Member, shapes *shape.Calls, body []byte, reply func([]byte, error)) {
-	if !r.calls.run(func(ctx context.Context) { reply(r.executeForwarded(ctx, from, shapes, body), nil) }) {
+func (s *server) serveCalls(from transport.Member, shapes *shape.Calls, body []byte, reply func([]byte, error)) {
+	if !s.calls.Run(func(ctx context.Context) { reply(s.executeForwarded(ctx, from, shapes, body), nil) }) {
 		calls, _, _, _ := readForwarded(body)
 		reply(entry.AppendReplies(nil, refuse(max(len(calls), 1), closed())), nil)
 	}
@@ -211,7 +211,7 @@ func readForwarded(body []byte) (calls []quorate.Call, left time.Duration, trace
 
 // executeForwarded executes calls as the leader and returns the encoded replies. The caller may
 // give up meanwhile, but its calls are in the log.
-func (r *Replica) executeForwarded(ctx context.Context, from transport.Member, shapes *shape.Calls, body []byte) []byte {
+func (s *server) executeForwarded(ctx context.Context, from transport.Member, shapes *shape.Calls, body []byte) []byte {
 	began := time.Now()
 	calls, left, trace, err := readForwarded(body)
 	if err != nil {
@@ -222,19 +222,19 @@ func (r *Replica) executeForwarded(ctx context.Context, from transport.Member, s
 	}
 	ctx, cancel := context.WithTimeout(ctx, left)
 	defer cancel()
-	replies := r.answerForwarded(ctx, from, shapes, calls, (*router).routeForwarded)
-	r.counters.calls(stats.Peer, calls, replies, began)
-	return appendForwarded(replies, anyWrites(r.config.Service, calls))
+	replies := s.answerForwarded(ctx, from, shapes, calls, (*router).routeForwarded)
+	s.counters.calls(stats.Peer, calls, replies, began)
+	return appendForwarded(replies, anyWrites(s.service, calls))
 }
 
 // errMessageFull makes a node of any release forward the remaining calls again.
 var errMessageFull = quorate.Errorf(quorate.CodeUnavailable, "earlier replies have filled the message from the leader; try again")
 
 // answerForwarded checks the calls of another node, and passes the valid ones to route.
-func (r *Replica) answerForwarded(ctx context.Context, from transport.Member, shapes *shape.Calls, calls []quorate.Call,
+func (s *server) answerForwarded(ctx context.Context, from transport.Member, shapes *shape.Calls, calls []quorate.Call,
 	route func(*router, context.Context, []quorate.Call) []quorate.Reply) []quorate.Reply {
-	router := r.router.Load()
-	if router == nil {
+	run, err := s.running()
+	if err != nil {
 		return refuse(len(calls), notLeader())
 	}
 	budget := new(engine.ReplyBudget)
@@ -243,20 +243,20 @@ func (r *Replica) answerForwarded(ctx context.Context, from transport.Member, sh
 		raw := bridge.Raw(&calls[i])
 		raw.Shapes = shapes
 		raw.Budget = budget
-		if op, ok := bridge.Lookup(r.config.Service, &calls[i]); ok {
+		if op, ok := bridge.Lookup(s.service, &calls[i]); ok {
 			bridge.Bind(op, &calls[i]) // admission classifies a call by its operation
 		}
-		raw.Refusal = r.machine.CheckCall(&calls[i])
+		raw.Refusal = s.machine.CheckCall(&calls[i])
 	}
 	// The other node checked them, perhaps with another release of the service.
-	supported, older := router.supported(calls)
+	supported, older := run.supported(calls)
 	if older != nil {
 		// Last, so that the sender learns from the reply which operation is new before it leads.
-		defer router.group.Suggest(leaderpolicy.ReasonUnknownOperation, from.ID)
+		defer run.group.Suggest(leaderpolicy.ReasonUnknownOperation, from.ID)
 	}
-	valid, invalid := check(r.config.Service, r.machine.Guard().Validate(r.config.Service, calls[:supported]), nil)
-	replies := invalid.Merge(route(router, ctx, valid))
-	return r.recall(ctx, calls, append(replies, refuse(len(calls)-supported, older)...))
+	valid, invalid := check(s.service, s.machine.Guard().Validate(s.service, calls[:supported]), nil)
+	replies := invalid.Merge(route(run.router, ctx, valid))
+	return s.recall(ctx, calls, append(replies, refuse(len(calls)-supported, older)...))
 }
 
 // appendForwarded encodes replies. From the first reply on that does not fit, they are replaced by

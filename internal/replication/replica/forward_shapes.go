@@ -136,15 +136,15 @@ func (f *forwardedShapes) read(request []byte) (sent *shape.Calls, rest []byte, 
 }
 
 // serveExecuteShaped is serveExecute for calls whose sender names their shapes.
-func (r *Replica) serveExecuteShaped(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
-	sent, body, err := r.shapes.read(body)
+func (s *server) serveExecuteShaped(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
+	sent, body, err := s.shapes.read(body)
 	switch {
 	case errors.Is(err, errShapesMissing):
 		reply(nil, nil)
 	case err != nil:
 		reply(nil, err)
 	default:
-		r.serveCalls(from, sent, body, reply)
+		s.serveCalls(from, sent, body, reply)
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/replication/leaderjob"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/types/index"
@@ -16,16 +15,12 @@ import (
 const reconcileRetry = time.Second
 
 // indexer fills and deletes indexes while this node leads.
-type indexer struct {
-	*proposer
-	service *quorate.Service
-	log     *slog.Logger
-}
+type indexer struct{ *Leader }
 
 // jobs is a leaderjob.Source with a job for each index that has a task. Only a new term or a migration brings new tasks.
 func (x indexer) jobs() (jobs []leaderjob.Job, changed <-chan struct{}) {
-	changed = x.machine.ShapesChanged()
-	tasks, reconciled := x.machine.IndexTasks()
+	changed = x.Machine.ShapesChanged()
+	tasks, reconciled := x.Machine.IndexTasks()
 	if !reconciled {
 		jobs = append(jobs, leaderjob.Job{ID: leaderjob.ID{Kind: leaderjob.Index}, Step: x.reconcile, Urgent: true})
 	}
@@ -40,23 +35,23 @@ func (x indexer) jobs() (jobs []leaderjob.Job, changed <-chan struct{}) {
 
 // reconcile proposes the entry that records the shapes of this release and the tasks of its indexes.
 func (x indexer) reconcile(ctx context.Context) (leaderjob.Result, error) {
-	recorded := x.machine.ShapesChanged()
-	if err := x.batch.ProposeTime(ctx); err != nil {
+	recorded := x.Machine.ShapesChanged()
+	if err := x.Batch.ProposeTime(ctx); err != nil {
 		return leaderjob.Result{}, err
 	}
-	_, reconciled := x.machine.IndexTasks()
+	_, reconciled := x.Machine.IndexTasks()
 	return leaderjob.Result{Finished: reconciled, Wait: reconcileRetry, Wake: recorded}, nil
 }
 
 // step makes one step of a task, and updates it.
 func (x indexer) step(ctx context.Context, task *index.Task) (leaderjob.Result, error) {
-	recorded := x.machine.ShapesChanged()
+	recorded := x.Machine.ShapesChanged()
 	step := new(statemachine.IndexStep)
-	if err := x.batch.Do(ctx, []quorate.Call{step.Call(x.service, task.ID)})[0].Err; err != nil {
+	if err := x.Batch.Do(ctx, []quorate.Call{step.Call(x.Service, task.ID)})[0].Err; err != nil {
 		return leaderjob.Result{Progress: indexProgress(task), Wake: recorded}, err
 	}
 	*task = step.Task
-	log := x.log.With("index_name", task.Name, "table", task.Table)
+	log := x.Log.With("index_name", task.Name, "table", task.Table)
 	logDuplicates(log, step.Duplicates)
 	switch {
 	case step.More:
@@ -76,23 +71,4 @@ func logDuplicates(log *slog.Logger, pairs []string) {
 	if len(pairs) > 0 {
 		log.Error("rows have the same key in a unique index: change or delete one of each pair", "count", len(pairs), "rows", pairs[0])
 	}
-}
-
-// UnreadyIndexes returns the indexes of the service or in the state of a replica that are not ready.
-func (r *Replica) UnreadyIndexes() []index.Task {
-	if !r.calls.add() {
-		return nil
-	}
-	defer r.calls.remove()
-	view := r.machine.View()
-	defer view.Release()
-	// A scan sorts all new keys in the memtable, and a status is asked for every second. Only the first entry of a
-	// leader adds tasks that a call can wait for.
-	var tasks []index.Task
-	if term := view.Meta().Clock.Term; r.termWithoutTasks.Load() != term {
-		if tasks = index.Tasks(view); len(tasks) == 0 && view.Err() == nil {
-			r.termWithoutTasks.Store(term)
-		}
-	}
-	return index.Unready(view, tasks, bridge.Indexes(r.config.Service))
 }

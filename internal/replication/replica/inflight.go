@@ -3,71 +3,91 @@ package replica
 import (
 	"context"
 	"sync"
+
+	"github.com/quorate/quorate"
 )
 
 // inflight counts calls in flight, so that a replica that closes can wait for them.
 type inflight struct {
-	// forced is done when calls in flight are no longer awaited.
-	forced context.Context
-	force  context.CancelFunc
-	// goroutines serve other nodes, or run beside a call.
-	goroutines sync.WaitGroup
+	closing context.Context
+	// Forced is done when calls in flight are no longer awaited.
+	Forced context.Context
+	Force  context.CancelFunc
+	// Goroutines serve other nodes, or run beside a call.
+	Goroutines sync.WaitGroup
 
 	// mu guards the fields below.
 	mu     sync.Mutex
 	count  int
 	closed bool
-	idle   chan struct{} // nil until wait is called; closed when count reaches 0
+	idle   chan struct{} // nil until Wait is called; closed when count reaches 0
 }
 
-// add counts one more call. It returns false once wait was called.
-func (f *inflight) add() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.closed {
+// newInflight returns the calls of a replica that begins to close when closing ends.
+func newInflight(closing context.Context) *inflight {
+	c := &inflight{closing: closing}
+	c.Forced, c.Force = context.WithCancel(context.Background())
+	return c
+}
+
+// Add counts one more call. It returns false once Wait was called.
+func (c *inflight) Add() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed {
 		return false
 	}
-	f.count++
+	c.count++
 	return true
 }
 
-// remove counts one call less.
-func (f *inflight) remove() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.count--
-	if f.idle != nil && f.count == 0 {
-		close(f.idle)
+// Done counts one call less.
+func (c *inflight) Done() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.count--
+	if c.idle != nil && c.count == 0 {
+		close(c.idle)
 	}
 }
 
-// run runs serve on a goroutine of its own and counts it as a call. It returns false
+// Run runs serve on a goroutine of its own and counts it as a call. It returns false
 // if calls are refused.
-func (f *inflight) run(serve func(ctx context.Context)) bool {
-	if !f.add() {
+func (c *inflight) Run(serve func(ctx context.Context)) bool {
+	if !c.Add() {
 		return false
 	}
-	f.goroutines.Go(func() {
-		defer f.remove()
-		serve(f.forced)
+	c.Goroutines.Go(func() {
+		defer c.Done()
+		serve(c.Forced)
 	})
 	return true
 }
 
-// wait refuses new calls and waits until none is in flight or ctx ends. It returns true if
+// RunUntilClosing is Run with a context that ends as soon as the replica begins to close.
+func (c *inflight) RunUntilClosing(serve func(ctx context.Context)) bool {
+	return c.Run(func(ctx context.Context) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(c.closing, cancel)()
+		serve(ctx)
+	})
+}
+
+// Wait refuses new calls and waits until none is in flight or ctx ends. It returns true if
 // none is.
-func (f *inflight) wait(ctx context.Context) bool {
-	f.mu.Lock()
-	f.closed = true
-	if f.count == 0 {
-		f.mu.Unlock()
+func (c *inflight) Wait(ctx context.Context) bool {
+	c.mu.Lock()
+	c.closed = true
+	if c.count == 0 {
+		c.mu.Unlock()
 		return true
 	}
-	if f.idle == nil {
-		f.idle = make(chan struct{})
+	if c.idle == nil {
+		c.idle = make(chan struct{})
 	}
-	idle := f.idle
-	f.mu.Unlock()
+	idle := c.idle
+	c.mu.Unlock()
 	select {
 	case <-idle:
 		return true
@@ -75,3 +95,6 @@ func (f *inflight) wait(ctx context.Context) bool {
 		return false
 	}
 }
+
+// closed returns the error of a call that is refused because the node closes.
+func closed() *quorate.Error { return quorate.Errorf(quorate.CodeUnavailable, "the node is closing") }

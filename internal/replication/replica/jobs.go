@@ -1,41 +1,72 @@
 package replica
 
 import (
+	"context"
 	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/replication/batch"
 	"github.com/quorate/quorate/internal/replication/leaderjob"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/state/statemachine"
+	"github.com/quorate/quorate/internal/storage"
 )
 
-func (r *Replica) newJobRunner(p *proposer) *leaderjob.Runner {
-	return leaderjob.New(leaderjob.Config{Group: p.group, Calls: p.served.Load, IsTransient: isTransient, Log: r.config.Log})
+// Leader is what the jobs use of a replica.
+type Leader struct {
+	Self    transport.NodeID
+	Service *quorate.Service
+	Group   *raftgroup.Group
+	Machine *statemachine.Machine
+	Batch   *batch.Batcher
+	Clock   *logtime.Clock
+	Port    *transport.Transport
+	Log     *slog.Logger
+	// Scratch holds the temporary files of a rehearsal.
+	Scratch storage.Scratch
+	// Calls returns a number that grows while callers are active.
+	Calls func() uint64
+	// CommitTime returns how long the last entry took.
+	CommitTime func() time.Duration
+	// Serves returns nil if the node can serve, apart from its rehearsal.
+	Serves func() error
+	// ReportShapes logs how this release differs from the data.
+	ReportShapes func()
 }
 
-// runJobs runs the jobs of each term that this node leads, until the replica closes.
-func (r *Replica) runJobs(router *router, migrations leaderjob.Source) {
-	p := router.proposer
-	router.jobs.Run(r.closing, p.expiryJobs, p.wakeJobs, p.auditJobs, indexer{p, r.config.Service, r.config.Log}.jobs, migrations)
+// Set is all jobs of a replica.
+type Set struct {
+	// Runner has the status of the jobs.
+	Runner *leaderjob.Runner
+	leader *Leader
+	// backlogs belongs to the execution of entries.
+	backlogs  leaderjob.Backlogs
+	rehearsed atomic.Bool
 }
 
-// Jobs returns the jobs that have work or are failing; none unless this node leads.
-func (r *Replica) Jobs() []leaderjob.Status {
-	if router := r.router.Load(); router != nil {
-		return router.jobs.Jobs()
-	}
-	return nil
+// NewSet returns the jobs of a replica.
+func NewSet(l *Leader) *Set {
+	return &Set{leader: l, Runner: leaderjob.New(leaderjob.Config{Group: l.Group, Calls: l.Calls, IsTransient: isTransient, Log: l.Log})}
 }
 
-// jobFailures returns the number of failed steps for each kind of job.
-func (r *Replica) jobFailures() map[string]uint64 {
-	router, failures := r.router.Load(), make(map[string]uint64)
-	for _, kind := range leaderjob.Kinds() {
-		failures[string(kind)] = 0
-		if router != nil {
-			failures[string(kind)] = router.jobs.Failures(kind)
-		}
-	}
-	return failures
+// Run runs the jobs in each term that this node leads, and rehearses migrations in any role, until ctx ends.
+func (s *Set) Run(ctx context.Context) {
+	l := s.leader
+	h := newRehearser(l, s.Runner)
+	var rehearsing sync.WaitGroup
+	defer rehearsing.Wait()
+	rehearsing.Go(func() { h.run(ctx, l.Serves, func() { s.rehearsed.Store(true) }) })
+	s.Runner.Run(ctx, l.expiryJobs, l.wakeJobs, l.auditJobs, indexer{l}.jobs, migrator{l, h}.jobs)
 }
+
+// Rehearsed reports whether the readiness of the node no longer waits for its first rehearsal.
+func (s *Set) Rehearsed() bool { return s.rehearsed.Load() }
 
 // isTransient reports whether the step of a job has failed because of the cluster's condition, which has its own reports.
 func isTransient(err error) bool {

@@ -46,7 +46,7 @@ func (r *Replica) runInTerm(ctx context.Context, term uint64, run func(ctx conte
 		cancel(statemachine.ErrDeposed)
 	})
 	// A token that is ahead of the clock could come again after a restore.
-	if wait := snapshots.TermWait(term, r.config.Platform.Now()); wait > 0 && !backoff.Sleep(ctx, wait) {
+	if wait := snapshots.TermWait(term, r.config.Data.Platform.Now()); wait > 0 && !backoff.Sleep(ctx, wait) {
 		return context.Cause(ctx)
 	}
 	return run(ctx, term)
@@ -54,11 +54,11 @@ func (r *Replica) runInTerm(ctx context.Context, term uint64, run func(ctx conte
 
 // leaderTerm returns the term in which the replica serves as the leader; 0 if it does not.
 func (r *Replica) leaderTerm() uint64 {
-	router := r.router.Load()
-	if router == nil {
+	run, err := r.running()
+	if err != nil {
 		return 0
 	}
-	term, _ := router.group.LeaderTerm() // 0 with an error
+	term, _ := run.group.LeaderTerm() // 0 with an error
 	return term
 }
 
@@ -82,15 +82,15 @@ func (r *Replica) awaitTerm(ctx context.Context, met func(term uint64) bool) boo
 // ConfirmTerm is node.Node.ConfirmTerm. Terms only rise, so a round between two moments at which the replica leads
 // in a term is a round of that term.
 func (r *Replica) ConfirmTerm(ctx context.Context, term uint64) error {
-	if !r.calls.add() {
+	if !r.calls.Add() {
 		return closed()
 	}
-	defer r.calls.remove()
+	defer r.calls.Done()
 	ctx, cancel := r.withDeadline(ctx)
 	defer cancel()
 	for attempts := 1; term != 0 && r.leaderTerm() == term; attempts++ {
 		changed := r.changed()
-		_, err := r.router.Load().reader.confirmLeader(ctx)
+		err := r.confirmLeader(ctx)
 		if err == nil && r.leaderTerm() == term {
 			return nil
 		}
@@ -105,8 +105,17 @@ func (r *Replica) ConfirmTerm(ctx context.Context, term uint64) error {
 func (r *Replica) confirmTerm(ctx context.Context, term uint64) bool {
 	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
 	defer cancel()
-	_, err := r.router.Load().reader.confirmLeader(ctx)
+	err := r.confirmLeader(ctx)
 	return err == nil && r.leaderTerm() == term
+}
+
+// confirmLeader makes one round in which a majority confirms this replica as the leader.
+func (r *Replica) confirmLeader(ctx context.Context) error {
+	run, err := r.running()
+	if err == nil {
+		_, err = run.reader.confirmLeader(ctx)
+	}
+	return err
 }
 
 // fenceOf returns the term in which the commands of a context must be executed; 0 for any.

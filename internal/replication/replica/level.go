@@ -11,29 +11,25 @@ import (
 
 // RaiseLevel raises the level of the cluster, if this node leads and all members are among those that
 // support the level. It returns once a majority has stored the entry.
-func (r *Replica) RaiseLevel(ctx context.Context, level int, supporters []transport.NodeID) error {
-	router := r.router.Load()
-	if router == nil {
-		return r.forming()
-	}
+func (m *membership) RaiseLevel(ctx context.Context, level int, supporters []transport.NodeID) error {
 	// No node of an older release may join between the check and the entry.
-	defer router.members.unlock()
-	if err := router.members.lock(); err != nil {
+	defer m.unlock()
+	if err := m.lock(); err != nil {
 		return err
 	}
-	if r.machine.Meta().Level() >= level {
+	if m.config.Machine.Meta().Level() >= level {
 		return nil
 	}
-	for _, m := range router.group.Members() {
-		if !slices.Contains(supporters, m.ID) {
-			return quorate.Errorf(quorate.CodeUnavailable, "member %s has just joined", router.members.config.Name(m.ID))
+	for _, member := range m.group.Members() {
+		if !slices.Contains(supporters, member.ID) {
+			return quorate.Errorf(quorate.CodeUnavailable, "member %s has just joined", m.config.Name(member.ID))
 		}
 	}
-	withdraw := r.machine.ProposeLevel(router.members.term, level)
+	withdraw := m.config.Machine.ProposeLevel(m.term, level)
 	defer withdraw()
-	err := router.proposer.batch.ProposeTime(ctx)
+	err := m.config.ProposeEntry(ctx)
 	switch {
-	case r.machine.Meta().Level() >= level:
+	case m.config.Machine.Meta().Level() >= level:
 		return nil
 	case err == nil:
 		return quorate.Errorf(quorate.CodeUnavailable, "the leader changed before the level was raised")

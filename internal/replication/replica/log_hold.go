@@ -13,19 +13,19 @@ const (
 	heldShare = 4
 )
 
-// heldBytesMax returns the size that the log may reach while a member holds it.
-func (r *Replica) heldBytesMax() int64 {
-	c := &r.config
+// HeldBytesMax returns the size that the log may reach while a member holds it.
+func (s *space) HeldBytesMax() int64 {
+	c := &s.config
 	free := int64(unlimitedSpace)
 	if disk, err := c.Platform.FS.GetDiskUsage(c.Dir); err == nil && disk.TotalBytes > 0 {
-		free = int64(disk.AvailBytes) + r.wal.Bytes()
+		free = int64(disk.AvailBytes) + s.config.WAL.Bytes()
 	}
 	retained := int64(0)
 	if c.LogRetention > 0 {
-		retained = r.retainedBytesMax()
+		retained = s.RetainedBytesMax()
 	}
 	openable := int64(share.LogFiles())*c.Platform.SegmentBytes + heldBytesMin // each segment is an open file
-	return min(heldBytes(r.machine.DiskBytes(), retained, free), openable)
+	return min(heldBytes(c.Machine.DiskBytes(), retained, free), openable)
 }
 
 // heldBytes returns the limit of a held log, given the size of the state, the size of the log that may be retained
@@ -34,12 +34,26 @@ func heldBytes(state, retained, free int64) int64 {
 	return min(retained+max(heldBytesMin, heldStates*state), free/heldShare)
 }
 
-// logBytesThatFit implements raftgroup.Config.LogBytesThatFit. Upkeep and deletions keep the log growing on a full disk, and
+// LogBytesThatFit implements raftgroup.Config.LogBytesThatFit. Upkeep and deletions keep the log growing on a full disk, and
 // other programs may have taken the space that was reserved for the log.
-func (r *Replica) logBytesThatFit(s *space) int64 {
+func (s *space) LogBytesThatFit() int64 {
 	own := s.own.Load()
 	if own == nil || own.Total > 0 || own.Free < spaceStep { // a snapshot needs space for a flush
 		return unlimitedSpace
 	}
-	return max((own.Free+r.wal.Bytes())/heldShare, spaceStep)
+	return max((own.Free+s.config.WAL.Bytes())/heldShare, spaceStep)
+}
+
+// retainedShare is the part of the disk that the log may fill for watches, one in so many bytes of those that the
+// state has left. So the log gives way as the disk fills.
+const retainedShare = 10
+
+// RetainedBytesMax returns how much of the log may be kept for Config.LogRetention.
+func (s *space) RetainedBytesMax() int64 {
+	c := &s.config
+	most := min(c.LogBytesMax, int64(share.LogFiles())*c.Platform.SegmentBytes)
+	if disk, err := c.Platform.FS.GetDiskUsage(c.Dir); err == nil && disk.TotalBytes > 0 {
+		most = min(most, int64(disk.AvailBytes/retainedShare)+s.config.WAL.Bytes()/retainedShare)
+	}
+	return most
 }

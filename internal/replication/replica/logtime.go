@@ -26,20 +26,18 @@ const (
 	timePatience = 2 * time.Second
 )
 
-// clock keeps log time, together with the clocks of the other members.
+// clock is the log time of this node. It keeps a note on disk, and answers the other members.
 type clock struct {
 	*logtime.Clock
-	port *transport.Transport
-	// locate is Members.Locate.
-	locate func(transport.NodeID) string
-	log    *slog.Logger
-	save   func(logtime.Note) error
+	log  *slog.Logger
+	save func(logtime.Note) error
 	// term returns the current term.
 	term func() uint64
 	// saving has an element while the note is saved.
 	saving chan struct{}
 }
 
+// newClock returns a clock that saves its note with save. term returns the current term.
 func newClock(time *logtime.Clock, save func(logtime.Note) error, term func() uint64, log *slog.Logger) *clock {
 	return &clock{Clock: time, log: log, save: save, term: term, saving: make(chan struct{}, 1)}
 }
@@ -58,6 +56,11 @@ func (c *clock) Update(r logtime.Reading) bool {
 // it comes from a leader that does not know the time yet. The reply is two readings, the estimate and
 // the note of the node, and its wall clock as i64, little-endian.
 
+// Serve registers the handler of the clock.
+func (c *clock) Serve(port *transport.Transport) {
+	port.Handle(transport.Control, transport.MethodTime, c.serve)
+}
+
 // serve takes the log time of a leader, and replies with what this node knows.
 func (c *clock) serve(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
 	r, _, err := logtime.ReadReading(body)
@@ -70,9 +73,17 @@ func (c *clock) serve(_ context.Context, _ transport.Member, body []byte, reply 
 	reply(binary.LittleEndian.AppendUint64(a.Note.Append(a.Estimate.Append(nil)), uint64(a.Wall)), nil)
 }
 
+// syncer keeps a clock in agreement with the clocks of the other voters.
+type syncer struct {
+	*clock
+	Port *transport.Transport
+	// Locate returns the address of a member.
+	Locate func(transport.NodeID) string
+}
+
 // exchange tells another member what this node knows of log time, and returns what that one knows.
-func (c *clock) exchange(ctx context.Context, member transport.Member, known logtime.Reading) (a logtime.Answer, err error) {
-	body, err := c.port.Call(ctx, member, transport.Control, transport.MethodTime, known.Append(nil))
+func (c syncer) exchange(ctx context.Context, member transport.Member, known logtime.Reading) (a logtime.Answer, err error) {
+	body, err := c.Port.Call(ctx, member, transport.Control, transport.MethodTime, known.Append(nil))
 	if err != nil {
 		return a, err
 	}
@@ -89,9 +100,9 @@ func (c *clock) exchange(ctx context.Context, member transport.Member, known log
 	return c.Received(a), nil
 }
 
-// open finds out the log time in a term that this node has begun to lead. Nothing is stamped until
+// OpenTerm finds out the log time in a term that this node has begun to lead. Nothing is stamped until
 // it returns. State is the log time of the state. See logtime.Choose.
-func (c *clock) open(ctx context.Context, term uint64, state logtime.State, others []transport.Member) error {
+func (c syncer) OpenTerm(ctx context.Context, term uint64, state logtime.State, others []transport.Member) error {
 	answers := c.collect(ctx, state, others)
 	if err := ctx.Err(); err != nil {
 		return err
@@ -111,7 +122,7 @@ func (c *clock) open(ctx context.Context, term uint64, state logtime.State, othe
 
 // collect asks the other voters what they know of log time, until a majority has answered and more
 // answers would not help, or timePatience has passed, or ctx ends.
-func (c *clock) collect(ctx context.Context, state logtime.State, others []transport.Member) []logtime.Answer {
+func (c syncer) collect(ctx context.Context, state logtime.State, others []transport.Member) []logtime.Answer {
 	type heard struct {
 		member int
 		answer logtime.Answer
@@ -124,7 +135,7 @@ func (c *clock) collect(ctx context.Context, state logtime.State, others []trans
 	for i, other := range others {
 		asking.Go(func() {
 			for again := true; again; again = backoff.Sleep(ctx, timeRetry) {
-				other.Addr = c.locate(other.ID) // the member may have moved
+				other.Addr = c.Locate(other.ID) // the member may have moved
 				answer, err := c.exchange(ctx, other, logtime.Reading{})
 				if err != nil {
 					continue
@@ -164,10 +175,10 @@ func (c *clock) collect(ctx context.Context, state logtime.State, others []trans
 	}
 }
 
-// synchronize tells the other voters the log time while this node leads, and corrects the time of
-// day by their wall clocks. A node that has just started and follows asks the leader at once: it may
+// Run tells the other voters the log time while this node leads, and corrects the time of
+// day by their wall clocks. A node that has just started and follows asks the leader immediately: it may
 // be the next leader.
-func (c *clock) synchronize(ctx context.Context, group *raftgroup.Group) {
+func (c syncer) Run(ctx context.Context, group *raftgroup.Group) {
 	for ctx.Err() == nil {
 		changed := group.Changed()
 		again := time.After(timeInterval)
@@ -189,7 +200,7 @@ func (c *clock) synchronize(ctx context.Context, group *raftgroup.Group) {
 }
 
 // tellAll is one round of synchronize on the leader. It waits for replies for timeInterval at most.
-func (c *clock) tellAll(ctx context.Context, others []transport.Member) {
+func (c syncer) tellAll(ctx context.Context, others []transport.Member) {
 	ctx, cancel := context.WithTimeout(ctx, timeInterval)
 	defer cancel()
 	arrived := make(chan logtime.Answer, len(others))
@@ -210,8 +221,8 @@ func (c *clock) tellAll(ctx context.Context, others []transport.Member) {
 	c.AdjustOffset(answers, len(others)+1)
 }
 
-// keepNote saves the log time until ctx ends, so that this node knows it after a restart.
-func (c *clock) keepNote(ctx context.Context) {
+// KeepNote saves the log time until ctx ends, so that this node knows it after a restart.
+func (c *clock) KeepNote(ctx context.Context) {
 	for running := true; running; {
 		c.saveNote()
 		select {
@@ -236,4 +247,12 @@ func (c *clock) saveNote() {
 		return
 	}
 	c.NoteWritten(note)
+}
+
+// ResumeFrom continues the time of a state from elsewhere, as after an outage since its newest stamp. The wall clock says how
+// long that outage took.
+func (c *clock) ResumeFrom(state logtime.State) error {
+	note := state.Note()
+	c.NoteWritten(note)
+	return c.save(note)
 }

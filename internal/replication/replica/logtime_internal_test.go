@@ -29,25 +29,25 @@ func TestClock_Update_ReportsAnUnknownTerm(t *testing.T) {
 func TestClock_Collect_FindsAMovedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network, cluster := memnet.New(), transport.NewClusterID()
-		start := func(self transport.Member) *clock {
+		start := func(self transport.Member) syncer {
 			listener, err := network.Listen(self.Addr)
 			if err != nil {
 				t.Fatal(err)
 			}
-			c := newClock(logtime.NewClock(func() time.Duration { return time.Hour }, time.Now, logtime.Note{}), nil, func() uint64 { return 1 }, nil)
-			c.port = transport.New(transport.Config{
+			c := syncer{clock: newClock(logtime.NewClock(func() time.Duration { return time.Hour }, time.Now, logtime.Note{}), nil, func() uint64 { return 1 }, nil)}
+			c.Port = transport.New(transport.Config{
 				Listener: listener, Dial: network.Host(string(self.ID)).Dial, Self: func() (transport.ClusterID, transport.Member) { return cluster, self },
 			})
-			c.port.Handle(transport.Control, transport.MethodTime, c.serve)
-			c.port.Start()
-			t.Cleanup(func() { c.port.Close() })
+			c.Serve(c.Port)
+			c.Port.Start()
+			t.Cleanup(func() { c.Port.Close() })
 			return c
 		}
 		leader := start(transport.Member{ID: transport.NewNodeID(), Addr: "leader:1"})
 		other := transport.Member{ID: transport.NewNodeID(), Addr: "old:1"}
 		start(transport.Member{ID: other.ID, Addr: "new:1"})
 		moved := time.Now().Add(time.Second)
-		leader.locate = func(transport.NodeID) string {
+		leader.Locate = func(transport.NodeID) string {
 			if time.Now().Before(moved) {
 				return "old:1"
 			}

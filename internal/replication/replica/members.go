@@ -2,10 +2,9 @@ package replica
 
 import (
 	"context"
-	"fmt"
 	"time"
 
-	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -44,80 +43,45 @@ type Members struct {
 
 // Members returns the members of the newest configuration that this node knows; none until Start.
 func (r *Replica) Members() []raftgroup.Member {
-	if router := r.router.Load(); router != nil {
-		return router.group.Members()
+	if run, err := r.running(); err == nil {
+		return run.group.Members()
 	}
 	return nil
 }
 
 // Configuration returns the newest configuration that this node knows to be committed.
 func (r *Replica) Configuration() raftgroup.Configuration {
-	if router := r.router.Load(); router != nil {
-		return router.group.Configurations.Committed()
+	if run, err := r.running(); err == nil {
+		return run.group.Configurations.Committed()
 	}
 	return raftgroup.Configuration{}
 }
 
-// Silent returns how long ago each other member last answered a heartbeat of this node, if this node
-// leads and the member has answered at all.
+// Membership returns the manager of the members, or an error until Start.
+func (r *Replica) Membership() (*membership, error) {
+	run, err := r.running()
+	if err != nil {
+		return nil, err
+	}
+	return run.members, nil
+}
+
+// Silent is the result of that manager's method; nil until Start.
 func (r *Replica) Silent() map[transport.NodeID]time.Duration {
-	router := r.router.Load()
-	if router == nil || !router.group.IsLeader() {
-		return nil
+	if run, err := r.running(); err == nil {
+		return run.members.Silent()
 	}
-	silent := make(map[transport.NodeID]time.Duration)
-	for _, m := range router.group.Members() {
-		if last := router.group.Configurations.LastContact(m.ID); !last.IsZero() {
-			silent[m.ID] = time.Since(last)
-		}
-	}
-	return silent
+	return nil
 }
 
-// AddLearner adds a member that follows the log without a vote, if this node leads. The others
-// elect nobody with fewer entries than they have, so it may be empty. It returns the index of a
-// configuration that has the member. levelMax is the highest level that the member supports.
-func (r *Replica) AddLearner(ctx context.Context, id transport.NodeID, levelMax int) (index uint64, err error) {
-	router := r.router.Load()
-	if router == nil {
-		return 0, r.forming()
+// noLeader returns an error that names the members that do not answer, or the leader that this node does not hear.
+func (m *Members) noLeader() *quorate.Error {
+	if leader := m.Unheard(); leader != "" {
+		return quorate.Errorf(quorate.CodeUnavailable, "the leader %s does not reach this node: check the network and --advertise", leader)
 	}
-	defer router.members.unlock()
-	if err := router.members.lock(); err != nil {
-		return 0, err
+	missing := m.Missing()
+	if missing == "" {
+		missing = "an election is under way"
 	}
-	if reached := r.machine.Meta().Level(); reached > levelMax {
-		return 0, fmt.Errorf("the cluster is at level %d: run %s", reached, level.Needs(reached, ""))
-	}
-	return router.group.Configurations.AddLearner(ctx, id)
-}
-
-// RemoveMember removes a member, if this node leads. If it is this node, leadership is transferred,
-// and the error says that another node has to do it.
-func (r *Replica) RemoveMember(ctx context.Context, id transport.NodeID) error {
-	router := r.router.Load()
-	if router == nil {
-		return r.forming()
-	}
-	return router.members.remove(ctx, id)
-}
-
-// MakeLeader transfers leadership from this node to a voter.
-func (r *Replica) MakeLeader(ctx context.Context, id transport.NodeID) error {
-	router := r.router.Load()
-	if router == nil {
-		return r.forming()
-	}
-	return router.members.lead(ctx, id)
-}
-
-// Go runs f, which serves another node, on a goroutine that Stop waits for. It returns false if the
-// replica is closing. The context of f ends when the replica begins to close.
-func (r *Replica) Go(f func(ctx context.Context)) bool {
-	return r.calls.run(func(ctx context.Context) {
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		defer context.AfterFunc(r.closing, cancel)()
-		f(ctx)
-	})
+	return quorate.Errorf(quorate.CodeUnavailable, "there is no leader: %s", missing)
 }

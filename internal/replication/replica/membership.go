@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/state/statemachine"
 )
 
 // The leader alone changes the members, one at a time. What it does by itself never makes the
@@ -19,7 +21,7 @@ import (
 //   - A member that has caught up gets a vote: each one up to three voters, and from there two at a
 //     time, because an even number survives no more failures than the odd one below. The one that is
 //     left over is a standby.
-//   - A standby takes the place of a voter that is silent for too long, or at once if another node
+//   - A standby replaces a voter that is silent for too long, or immediately if another node
 //     runs in the place of that voter: its disk was lost, or its machine was replaced.
 //   - A voter whose successor votes already is removed. That happens in a cluster with an even number
 //     of voters: the successor gets its vote first, because that makes no majority larger.
@@ -35,14 +37,33 @@ const (
 	silentTimeouts = 3
 )
 
+// membershipConfig configures a manager. All fields are required.
+type membershipConfig struct {
+	Self            transport.NodeID
+	Machine         *statemachine.Machine
+	Log             *slog.Logger
+	ElectionTimeout time.Duration
+	// ReplaceAfter is how long a voter is silent before a standby replaces it; negative: never.
+	ReplaceAfter time.Duration
+	// StoredIndex returns the last index that a member surely has in its log.
+	StoredIndex func(transport.NodeID) uint64
+	// Successors returns the members that have joined with the name or the address of a member.
+	Successors func(transport.NodeID) []transport.NodeID
+	// Name returns what people call a member.
+	Name func(transport.NodeID) string
+	// NotReady asks the members, and returns why each cannot serve.
+	NotReady func(context.Context) map[transport.NodeID]string
+	// HasSpace reports whether the disk of a member can hold the state.
+	HasSpace func(transport.NodeID) bool
+	// ProposeEntry commits an entry, with or without calls.
+	ProposeEntry func(context.Context) error
+}
+
 // membership changes the members of a group while this node leads.
 type membership struct {
-	group   *raftgroup.Group
-	config  Members
-	timeout time.Duration // Config.ElectionTimeout
-	log     *slog.Logger
-	// hasRoom reports whether the disk of a member has room for the state.
-	hasRoom func(transport.NodeID) bool
+	group  *raftgroup.Group
+	config membershipConfig
+
 	// changing is held while the leader decides on a change and makes it; see lock. It is a channel,
 	// because a change takes as long as a majority. It guards the fields below.
 	changing chan struct{}
@@ -71,8 +92,8 @@ type goal struct {
 	met bool
 }
 
-// seat is a member as the leader sees it.
-type seat struct {
+// memberState is a member as the leader sees it.
+type memberState struct {
 	id    transport.NodeID
 	voter bool
 	// silent is how long the member has not answered since this node leads, and answers is true if it
@@ -94,14 +115,15 @@ type change struct {
 	promote, remove transport.NodeID
 }
 
-func newMembership(group *raftgroup.Group, config Members, timeout time.Duration, log *slog.Logger) *membership {
-	return &membership{group: group, config: config, timeout: timeout, log: log, changing: make(chan struct{}, 1),
+// newMembership returns the manager of a group.
+func newMembership(group *raftgroup.Group, config membershipConfig) *membership {
+	return &membership{group: group, config: config, changing: make(chan struct{}, 1),
 		goals: make(map[transport.NodeID]goal), reported: make(map[transport.NodeID]bool)}
 }
 
-// run makes the changes that need nobody to ask for them, until ctx ends.
-func (m *membership) run(ctx context.Context) {
-	ticker := time.NewTicker(m.timeout / 4)
+// Run makes the changes that need nobody to ask for them, until ctx ends.
+func (m *membership) Run(ctx context.Context) {
+	ticker := time.NewTicker(m.config.ElectionTimeout / 4)
 	defer ticker.Stop()
 	for {
 		select {
@@ -110,7 +132,7 @@ func (m *membership) run(ctx context.Context) {
 			return
 		}
 		if m.lock() == nil {
-			for m.step(ctx) { // the second half of a replacement follows at once
+			for m.step(ctx) { // the second half of a replacement follows immediately
 			}
 		}
 		m.unlock()
@@ -134,13 +156,13 @@ func (m *membership) unlock() { <-m.changing }
 
 // step makes the next change that is due. It returns false if there is none, or if it failed.
 func (m *membership) step(ctx context.Context) bool {
-	seats := m.seats(nil)
-	next := m.next(seats)
+	states := m.observe(nil)
+	next := m.next(states)
 	if next != (change{}) { // only then is it worth asking the members
-		seats = m.seats(m.config.NotReady(ctx))
-		next = m.next(seats)
+		states = m.observe(m.config.NotReady(ctx))
+		next = m.next(states)
 	}
-	ctx, cancel := context.WithTimeout(ctx, silentTimeouts*m.timeout)
+	ctx, cancel := context.WithTimeout(ctx, silentTimeouts*m.config.ElectionTimeout)
 	defer cancel()
 	var err error
 	switch {
@@ -151,7 +173,7 @@ func (m *membership) step(ctx context.Context) bool {
 		err = m.group.Configurations.Remove(ctx, next.remove)
 		m.logChange("a lost member was removed and replaced by another member", next.remove, err)
 	default:
-		m.reportSilent(seats)
+		m.reportSilent(states)
 		return false
 	}
 	return err == nil
@@ -159,30 +181,30 @@ func (m *membership) step(ctx context.Context) bool {
 
 func (m *membership) logChange(text string, id transport.NodeID, err error) {
 	if err != nil {
-		m.log.Warn("membership change failed; retrying", "member", id, "error", err)
+		m.config.Log.Warn("membership change failed; retrying", "member", id, "error", err)
 		return
 	}
-	m.log.Info(text, "member", id, "name", m.config.Name(id))
+	m.config.Log.Info(text, "member", id, "name", m.config.Name(id))
 }
 
-// seats returns the members as this node, the leader, sees them, given the result of Members.NotReady.
-func (m *membership) seats(notReady map[transport.NodeID]string) []seat {
-	var seats []seat
+// observe returns the members as this node, the leader, sees them, given the result of Config.NotReady.
+func (m *membership) observe(notReady map[transport.NodeID]string) []memberState {
+	var states []memberState
 	committed := m.group.Configurations.Committed()
 	commit, now := max(m.group.Committed(), committed.Index), time.Now()
 	answers := func(id transport.NodeID) bool {
-		return id == m.config.Self || now.Sub(m.group.Configurations.LastContact(id)) < m.timeout
+		return id == m.config.Self || now.Sub(m.group.Configurations.LastContact(id)) < m.config.ElectionTimeout
 	}
 	members := m.group.Members()
 	for i, member := range members {
-		s := seat{id: member.ID, voter: member.Voter, caughtUp: member.Voter, answers: answers(member.ID), notReady: notReady[member.ID]}
+		s := memberState{id: member.ID, voter: member.Voter, caughtUp: member.Voter, answers: answers(member.ID), notReady: notReady[member.ID]}
 		if s.id != m.config.Self {
 			s.silent = min(now.Sub(m.since), now.Sub(m.group.Configurations.LastContact(s.id)))
 		}
 		// A voter must have stored the configuration with which it joined.
 		if !s.voter && committed.Has(s.id) {
-			g := m.goals[s.id].next(m.config.StoredIndex(s.id), commit, now, m.timeout)
-			m.goals[s.id], s.caughtUp = g, g.met && m.hasRoom(s.id)
+			g := m.goals[s.id].next(m.config.StoredIndex(s.id), commit, now, m.config.ElectionTimeout)
+			m.goals[s.id], s.caughtUp = g, g.met && m.config.HasSpace(s.id)
 		}
 		for _, other := range m.config.Successors(s.id) {
 			at := slices.IndexFunc(members, func(member raftgroup.Member) bool { return member.ID == other })
@@ -191,9 +213,9 @@ func (m *membership) seats(notReady map[transport.NodeID]string) []seat {
 				s.replaced, s.succeeded = true, s.succeeded || members[at].Voter
 			}
 		}
-		seats = append(seats, s)
+		states = append(states, s)
 	}
-	return seats
+	return states
 }
 
 // next returns the goal after a learner is known to have stored the log up to an index. A learner
@@ -212,9 +234,9 @@ func (g goal) next(stored, commit uint64, now time.Time, timeout time.Duration) 
 }
 
 // next returns the next change that needs nobody to ask for it.
-func (m *membership) next(seats []seat) change {
-	voters, silent, standby := 0, 0, []seat(nil)
-	for _, s := range seats {
+func (m *membership) next(states []memberState) change {
+	voters, silent, standby := 0, 0, []memberState(nil)
+	for _, s := range states {
 		switch {
 		case s.voter:
 			voters++
@@ -228,10 +250,10 @@ func (m *membership) next(seats []seat) change {
 	if voters%2 == 0 && len(standby) > 0 {
 		return change{promote: standby[0].id} // also the second half of a replacement
 	}
-	for _, s := range seats {
+	for _, s := range states {
 		switch {
 		case !m.isLost(s):
-		case !s.voter && s.replaced, s.voter && (len(standby) > reservedFrom(s, seats) || s.succeeded) && m.majorityWithout(seats, s.id):
+		case !s.voter && s.replaced, s.voter && (len(standby) > reservedFrom(s, states) || s.succeeded) && m.majorityWithout(states, s.id):
 			return change{remove: s.id}
 		}
 	}
@@ -244,11 +266,11 @@ func (m *membership) next(seats []seat) change {
 // reservedFrom returns how many standbys must not replace a voter, because they succeed other voters. Those are removed
 // once their successors vote, so one standby would replace two voters. A predecessor that still seems to answer counts too: its
 // successor can catch up within one election timeout.
-func reservedFrom(voter seat, seats []seat) (count int) {
+func reservedFrom(voter memberState, states []memberState) (count int) {
 	if voter.replaced {
 		return 0
 	}
-	for _, s := range seats {
+	for _, s := range states {
 		if s.voter && s.replaced && !s.succeeded {
 			count++
 		}
@@ -257,16 +279,16 @@ func reservedFrom(voter seat, seats []seat) (count int) {
 }
 
 // isLost reports whether a member may be replaced without being asked to.
-func (m *membership) isLost(s seat) bool {
-	return s.replaced && s.silent > silentTimeouts*m.timeout || m.config.ReplaceAfter >= 0 && s.silent > m.config.ReplaceAfter
+func (m *membership) isLost(s memberState) bool {
+	return s.replaced && s.silent > silentTimeouts*m.config.ElectionTimeout || m.config.ReplaceAfter >= 0 && s.silent > m.config.ReplaceAfter
 }
 
 // majorityWithout reports whether a majority of the voters can serve without one of them. raft does
 // not check it, and if it is not so, no later change is possible (raft.go:
 // configurationChangeChIfStable).
-func (m *membership) majorityWithout(seats []seat, id transport.NodeID) bool {
+func (m *membership) majorityWithout(states []memberState, id transport.NodeID) bool {
 	voters, answer := 0, 0
-	for _, s := range seats {
+	for _, s := range states {
 		if s.voter && s.id != id {
 			voters++
 			if s.answers && s.notReady == "" {
@@ -278,11 +300,11 @@ func (m *membership) majorityWithout(seats []seat, id transport.NodeID) bool {
 }
 
 // reportSilent logs each voter once that should be replaced and cannot be.
-func (m *membership) reportSilent(seats []seat) {
-	for _, s := range seats {
+func (m *membership) reportSilent(states []memberState) {
+	for _, s := range states {
 		lost := s.voter && m.isLost(s)
 		if lost && !m.reported[s.id] {
-			m.log.Warn("a member does not answer, and there is no standby to replace it: start a new node with --join, or remove the member",
+			m.config.Log.Warn("a member does not answer, and there is no standby to replace it: start a new node with --join, or remove the member",
 				"member", s.id, "name", m.config.Name(s.id), "silent", s.silent.Round(time.Second).String())
 		}
 		m.reported[s.id] = lost
@@ -293,20 +315,21 @@ func (m *membership) reportSilent(seats []seat) {
 // do what was asked for.
 var errTransferred = quorate.Errorf(quorate.CodeUnavailable, "the leader transferred leadership first; retry with the new leader")
 
-// remove removes a member. If a learner is catching up, or stands by, it gets its vote first, so
+// Remove removes a member, if this node leads. If the member is this node, it transfers leadership, and the error says that the
+// next leader has to remove it. If a learner is catching up, or stands by, it gets its vote first, so
 // that as many members as before may fail. A voter that does not answer is removed before that: a
 // majority with both of them would be larger.
 //
 // The new machine may have been started just before the old one is removed, and may know no other
 // address. So one of the last three voters stays for a moment.
-func (m *membership) remove(ctx context.Context, id transport.NodeID) error {
+func (m *membership) Remove(ctx context.Context, id transport.NodeID) error {
 	for {
 		wait, err := m.tryRemove(ctx, id)
 		if err != nil || wait == "" {
 			return err
 		}
 		select {
-		case <-time.After(m.timeout / 4):
+		case <-time.After(m.config.ElectionTimeout / 4):
 		case <-ctx.Done():
 			return quorate.Errorf(quorate.CodeUnavailable, "%s; nothing was removed", wait)
 		}
@@ -317,11 +340,11 @@ func (m *membership) remove(ctx context.Context, id transport.NodeID) error {
 // caller holds the lock.
 func (m *membership) isEarly(id transport.NodeID) bool {
 	now := time.Now()
-	if m.requested.id != id || now.Sub(m.requested.last) > silentTimeouts*m.timeout {
+	if m.requested.id != id || now.Sub(m.requested.last) > silentTimeouts*m.config.ElectionTimeout {
 		m.requested = removalRequest{id: id, first: now}
 	}
 	m.requested.last = now
-	return now.Sub(m.requested.first) < silentTimeouts*m.timeout
+	return now.Sub(m.requested.first) < silentTimeouts*m.config.ElectionTimeout
 }
 
 // tryRemove removes a member, or returns what to wait for.
@@ -330,8 +353,8 @@ func (m *membership) tryRemove(ctx context.Context, id transport.NodeID) (wait s
 	if err := m.lock(); err != nil {
 		return "", err
 	}
-	seats := m.seats(m.config.NotReady(ctx))
-	at := slices.IndexFunc(seats, func(s seat) bool { return s.id == id })
+	states := m.observe(m.config.NotReady(ctx))
+	at := slices.IndexFunc(states, func(s memberState) bool { return s.id == id })
 	if at < 0 && m.group.Configurations.Committed().Has(id) {
 		return "", retry.Unknown("no majority has confirmed the removal yet")
 	}
@@ -339,20 +362,20 @@ func (m *membership) tryRemove(ctx context.Context, id transport.NodeID) (wait s
 		return "", nil // by an attempt whose reply was lost
 	}
 	early := m.isEarly(id)
-	leaving, voters, learner := seats[at], 0, slices.IndexFunc(seats, func(s seat) bool { return s.id != id && !s.voter && s.answers })
-	for _, s := range seats {
+	leaving, voters, learner := states[at], 0, slices.IndexFunc(states, func(s memberState) bool { return s.id != id && !s.voter && s.answers })
+	for _, s := range states {
 		if s.voter {
 			voters++
 		}
 	}
 	switch {
 	case !leaving.voter:
-	case learner >= 0 && !seats[learner].caughtUp:
-		return fmt.Sprintf("member %s has not caught up yet", m.config.Name(seats[learner].id)), nil
-	case learner >= 0 && seats[learner].notReady != "":
-		return m.cannotServe(seats[learner].id, seats[learner].notReady), nil
+	case learner >= 0 && !states[learner].caughtUp:
+		return fmt.Sprintf("member %s has not caught up yet", m.config.Name(states[learner].id)), nil
+	case learner >= 0 && states[learner].notReady != "":
+		return m.cannotServe(states[learner].id, states[learner].notReady), nil
 	case learner >= 0 && leaving.answers:
-		if err := m.group.Configurations.Promote(ctx, seats[learner].id); err != nil {
+		if err := m.group.Configurations.Promote(ctx, states[learner].id); err != nil {
 			return "", quorate.Errorf(quorate.CodeUnavailable, "the new member has no vote yet (%s); nothing was removed", retry.Reason(err))
 		}
 		return "the new voter is not confirmed yet", nil
@@ -363,9 +386,9 @@ func (m *membership) tryRemove(ctx context.Context, id transport.NodeID) (wait s
 		return "", errTransferred
 	case early && learner < 0 && leaving.answers && voters <= votersWanted:
 		return "a new member may be about to join", nil
-	case !m.majorityWithout(seats, id):
+	case !m.majorityWithout(states, id):
 		wait = "without this member, the remaining voters would have no reachable majority"
-		for _, s := range seats {
+		for _, s := range states {
 			if s.voter && s.id != id && s.notReady != "" {
 				wait += "; " + m.cannotServe(s.id, s.notReady)
 			}
@@ -379,8 +402,8 @@ func (m *membership) cannotServe(id transport.NodeID, reason string) string {
 	return fmt.Sprintf("member %s cannot serve: %s", m.config.Name(id), reason)
 }
 
-// lead transfers leadership to a voter.
-func (m *membership) lead(ctx context.Context, id transport.NodeID) error {
+// MakeLeader transfers leadership to a voter.
+func (m *membership) MakeLeader(ctx context.Context, id transport.NodeID) error {
 	members := m.group.Members()
 	at := slices.IndexFunc(members, func(member raftgroup.Member) bool { return member.ID == id })
 	switch {
@@ -402,4 +425,33 @@ func (m *membership) lead(ctx context.Context, id transport.NodeID) error {
 		return retry.Unknown(fmt.Sprintf("member %s has not taken over leadership yet", m.config.Name(id)))
 	}
 	return nil
+}
+
+// AddLearner adds a member that follows the log without a vote, if this node leads. The others
+// elect nobody with fewer entries than they have, so it may be empty. It returns the index of a
+// configuration that has the member. levelMax is the highest level that the member supports.
+func (m *membership) AddLearner(ctx context.Context, id transport.NodeID, levelMax int) (index uint64, err error) {
+	defer m.unlock()
+	if err := m.lock(); err != nil {
+		return 0, err
+	}
+	if reached := m.config.Machine.Meta().Level(); reached > levelMax {
+		return 0, fmt.Errorf("the cluster is at level %d: run %s", reached, level.Needs(reached, ""))
+	}
+	return m.group.Configurations.AddLearner(ctx, id)
+}
+
+// Silent returns how long ago each other member last answered a heartbeat of this node, if this node
+// leads and the member has answered at all.
+func (m *membership) Silent() map[transport.NodeID]time.Duration {
+	if !m.group.IsLeader() {
+		return nil
+	}
+	silent := make(map[transport.NodeID]time.Duration)
+	for _, member := range m.group.Members() {
+		if last := m.group.Configurations.LastContact(member.ID); !last.IsZero() {
+			silent[member.ID] = time.Since(last)
+		}
+	}
+	return silent
 }

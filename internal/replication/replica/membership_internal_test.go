@@ -20,9 +20,9 @@ import (
 //	R  the same, and that one votes
 //
 // The first one is the leader.
-func seatsOf(line string) (seats []seat) {
+func seatsOf(line string) (seats []memberState) {
 	for _, text := range strings.Fields(line) {
-		s := seat{id: transport.NodeID(text[:1]), answers: true}
+		s := memberState{id: transport.NodeID(text[:1]), answers: true}
 		for _, c := range text[1:] {
 			switch c {
 			case 'v':
@@ -91,7 +91,7 @@ func TestMembership_Next(t *testing.T) {
 		{"another node took the place of a learner", "av bv cv dl-r el", never, change{remove: "d"}},
 		{"a silent learner stays", "av bv cv dl-", time.Second, change{}},
 	} {
-		m := &membership{timeout: time.Second, config: Members{ReplaceAfter: tt.replaceAfter}}
+		m := &membership{config: membershipConfig{ElectionTimeout: time.Second, ReplaceAfter: tt.replaceAfter}}
 		if got := m.next(seatsOf(tt.members)); got != tt.want {
 			t.Errorf("%s: %s: got %+v, want %+v", tt.name, tt.members, got, tt.want)
 		}

@@ -31,20 +31,14 @@ const (
 
 // migrator begins migrations and makes their steps while this node leads.
 type migrator struct {
-	*proposer
-	service   *quorate.Service
-	port      *transport.Transport
-	self      transport.NodeID
-	log       *slog.Logger
+	*Leader
 	rehearser *rehearser
-	// reportShapes is Replica.ReportShapes.
-	reportShapes func()
 }
 
 // jobs is a leaderjob.Source with a job for each table whose migration has begun, and one for all that wait.
 func (m migrator) jobs() (jobs []leaderjob.Job, changed <-chan struct{}) {
-	changed = m.machine.ShapesChanged()
-	for _, task := range declaredTasks(m.machine) {
+	changed = m.Machine.ShapesChanged()
+	for _, task := range declaredTasks(m.Machine) {
 		if task.Phase == schema.Waiting {
 			jobs = append(jobs, leaderjob.Job{ID: rehearsalJob, Step: m.begin, Urgent: true})
 			continue
@@ -70,19 +64,19 @@ func declaredTasks(machine *statemachine.Machine) []schema.Task {
 
 // advance makes one step of the migration of a table.
 func (m migrator) advance(ctx context.Context, table string) (leaderjob.Result, error) {
-	tasks := declaredTasks(m.machine)
+	tasks := declaredTasks(m.Machine)
 	at := slices.IndexFunc(tasks, func(task schema.Task) bool { return task.Table == table && task.Phase != schema.Waiting })
 	if at < 0 {
 		return leaderjob.Result{Finished: true}, nil
 	}
-	log := m.log.With("table", table)
+	log := m.Log.With("table", table)
 	result := leaderjob.Result{Progress: leaderjob.Progress{Phase: string(tasks[at].Phase), Done: tasks[at].Done}}
 	return result, m.step(ctx, table, log)
 }
 
 func (m migrator) step(ctx context.Context, table string, log *slog.Logger) error {
 	step := new(statemachine.MigrationStep)
-	if err := m.commit(ctx, step.Call(m.service, table)); err != nil {
+	if err := m.commit(ctx, step.Call(m.Service, table)); err != nil {
 		return err
 	}
 	logDuplicates(log, step.Duplicates)
@@ -95,9 +89,9 @@ func (m migrator) step(ctx context.Context, table string, log *slog.Logger) erro
 // begin begins the waiting migrations if the voters and the rehearsal allow it. While this node leads, no row is stored in
 // their tables, so the result of the rehearsal holds for the rest of its term.
 func (m migrator) begin(ctx context.Context) (leaderjob.Result, error) {
-	result := leaderjob.Result{Progress: leaderjob.Progress{Phase: string(schema.Waiting)}, Wait: askVotersInterval, Wake: m.machine.ShapesChanged()}
-	term, err := m.group.LeaderTerm()
-	tasks := waitingTasks(m.machine)
+	result := leaderjob.Result{Progress: leaderjob.Progress{Phase: string(schema.Waiting)}, Wait: askVotersInterval, Wake: m.Machine.ShapesChanged()}
+	term, err := m.Group.LeaderTerm()
+	tasks := waitingTasks(m.Machine)
 	if err != nil || len(tasks) == 0 {
 		return leaderjob.Result{Finished: true}, err
 	}
@@ -115,32 +109,32 @@ func (m migrator) begin(ctx context.Context) (leaderjob.Result, error) {
 		failure.Term = term
 		return result, cmp.Or(m.publish(ctx, term, &failure), failure.Err())
 	}
-	m.reportShapes() // a small table may be moved before anyone waits for this node to be ready
-	if err := m.commit(ctx, m.machine.BeginMigrations(term)); err != nil {
+	m.ReportShapes() // a small table may be moved before anyone waits for this node to be ready
+	if err := m.commit(ctx, m.Machine.BeginMigrations(term)); err != nil {
 		return result, err
 	}
 	for _, task := range tasks {
-		m.log.Info("migration has begun; a release without it can no longer run", "table", task.Table)
+		m.Log.Info("migration has begun; a release without it can no longer run", "table", task.Table)
 	}
 	return result, nil
 }
 
 // publish stores the failure of a rehearsal, which allows repairs. nil withdraws it, and leaves the writes to the older release.
 func (m migrator) publish(ctx context.Context, term uint64, failure *schema.Failure) error {
-	if failure.Equal(m.machine.FailedRehearsal()) {
+	if failure.Equal(m.Machine.FailedRehearsal()) {
 		return nil
 	}
-	return m.commit(ctx, m.machine.StoreFailure(term, failure))
+	return m.commit(ctx, m.Machine.StoreFailure(term, failure))
 }
 
 func (m migrator) commit(ctx context.Context, call quorate.Call) error {
-	return m.batch.Do(ctx, []quorate.Call{call})[0].Err
+	return m.Batch.Do(ctx, []quorate.Call{call})[0].Err
 }
 
 // mayBegin reports whether the waiting migrations can begin without stopping a voter that answers.
 func (m migrator) mayBegin(ctx context.Context) bool {
-	records, _ := json.Marshal(schema.Begun(m.machine.RecordedSchema(), m.machine.Release())) // shapes always have a form in JSON
-	return m.askVoters(ctx, records) && m.machine.Meta().Level() >= migrationLevel
+	records, _ := json.Marshal(schema.Begun(m.Machine.RecordedSchema(), m.Machine.Release())) // shapes always have a form in JSON
+	return m.askVoters(ctx, records) && m.Machine.Meta().Level() >= migrationLevel
 }
 
 // askVoters reports whether a majority of the voters can run with some records, and none answers that it cannot. Such a
@@ -148,20 +142,20 @@ func (m migrator) mayBegin(ctx context.Context) bool {
 func (m migrator) askVoters(ctx context.Context, records []byte) bool {
 	ctx, cancel := context.WithTimeout(ctx, askVotersTimeout)
 	defer cancel()
-	wanted := sync.OnceValue(m.machine.OlderReleaseWanted)
+	wanted := sync.OnceValue(m.Machine.OlderReleaseWanted)
 	var asking sync.WaitGroup
 	var able, older atomic.Int32
-	voters := slices.DeleteFunc(m.group.Members(), func(member raftgroup.Member) bool { return !member.Voter })
+	voters := slices.DeleteFunc(m.Group.Members(), func(member raftgroup.Member) bool { return !member.Voter })
 	for _, member := range voters {
 		asking.Go(func() {
 			var err error
-			if member.ID != m.self {
-				_, err = m.port.Call(ctx, member.Member, transport.Calls, transport.MethodCanRun, records)
+			if member.ID != m.Self {
+				_, err = m.Port.Call(ctx, member.Member, transport.Calls, transport.MethodCanRun, records)
 			}
 			if _, refused := errors.AsType[*transport.RemoteError](err); refused { // v0.2.0 refuses the method
 				older.Add(1)
 				if wanted() {
-					m.group.Suggest(leaderpolicy.ReasonMigration, member.ID)
+					m.Group.Suggest(leaderpolicy.ReasonMigration, member.ID)
 				}
 			} else if err == nil {
 				able.Add(1)
@@ -170,26 +164,4 @@ func (m migrator) askVoters(ctx context.Context, records []byte) bool {
 	}
 	asking.Wait()
 	return older.Load() == 0 && int(able.Load()) > len(voters)/2
-}
-
-// serveCanRun replies with an error if this release conflicts with the records in the request, which are JSON.
-func (r *Replica) serveCanRun(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
-	records, err := decodeSchema(body)
-	if err == nil {
-		err = statemachine.ShapeError(records.Conflicts(r.machine.Release()))
-	}
-	reply(nil, err)
-}
-
-// Migrations returns the migrations that are unfinished in the state of this node, and why their rehearsal has failed.
-func (r *Replica) Migrations() ([]schema.Task, *schema.Failure) {
-	if !r.calls.add() {
-		return nil, nil
-	}
-	defer r.calls.remove()
-	tasks := r.machine.Migrations()
-	if len(tasks) == 0 {
-		return nil, nil
-	}
-	return tasks, r.machine.FailedRehearsal()
 }

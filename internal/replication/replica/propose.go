@@ -40,11 +40,10 @@ type proposer struct {
 	before uint64
 }
 
-func newProposer(group *raftgroup.Group, machine *statemachine.Machine, clock *clock, space *space, transfers *transferReasons, retries context.Context, slow *slowLog) *proposer {
-	p := &proposer{group: group, machine: machine, clock: clock, space: space, transfers: transfers, retries: retries, slow: slow}
+// start starts the batcher, which calls the proposer.
+func (p *proposer) start() {
 	p.flights = make(chan flight, statemachine.WindowMax)
 	p.batch = batch.New(p)
-	return p
 }
 
 // execute executes calls on this node, which must lead, and returns their replies once their
@@ -119,7 +118,7 @@ func (p *proposer) Submit(calls []quorate.Call, follows bool) (taken int, ok boo
 	if len(executed.Replies) > 0 {
 		p.entryCalls.Observe(len(executed.Replies))
 	}
-	p.space.noteWritten(executed.Bytes)
+	p.space.NoteWritten(executed.Bytes)
 	p.before = p.group.LastLogged()
 	f := flight{executed: executed, submitted: time.Now()}
 	f.proposal = p.group.Submit(executed.Entry)

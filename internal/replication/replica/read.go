@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate/internal/replication/readindex"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
+	"github.com/quorate/quorate/internal/stats"
 )
 
 // catchUpMax is how long a read waits until the state of this node has caught up with the leader's,
@@ -26,7 +27,7 @@ type reader struct {
 	machine *statemachine.Machine
 	clock   *clock
 	port    *transport.Transport
-	// noLeader is that of the router.
+	// noLeader is Members.noLeader.
 	noLeader func() *quorate.Error
 	slow     *slowLog
 	// closing is closed when the replica begins to close.
@@ -39,10 +40,10 @@ type reader struct {
 	older atomic.Pointer[leaderTerm]
 }
 
-func newReader(group *raftgroup.Group, machine *statemachine.Machine, clock *clock, port *transport.Transport) *reader {
-	r := &reader{group: group, machine: machine, clock: clock, port: port, leader: readindex.New(group)}
-	r.follower = readindex.ForFollower(r.askLeader)
-	return r
+// start creates the coalescers, which report the duration of each round.
+func (r *reader) start(rounds *stats.Durations) {
+	r.leader, r.follower = readindex.New(r.group), readindex.ForFollower(r.askLeader)
+	r.leader.Rounds, r.follower.Rounds = rounds, rounds
 }
 
 func (r *reader) close() {
@@ -197,28 +198,28 @@ func (r *reader) requestReadIndex(ctx context.Context, leader transport.Member, 
 }
 
 // serveReadIndexInTerm answers askLeader of a follower, if this node leads.
-func (r *Replica) serveReadIndexInTerm(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
+func (s *server) serveReadIndexInTerm(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
 	term, size := binary.Uvarint(body)
 	if size <= 0 || size != len(body) {
 		reply(nil, errors.New("malformed read-index request: want a term"))
 		return
 	}
-	r.answerReadIndex(readindex.Witness{Member: string(from.ID), Term: term}, reply)
+	s.answerReadIndex(readindex.Witness{Member: string(from.ID), Term: term}, reply)
 }
 
 // serveReadIndex answers a follower of an older release, which does not name its term.
-func (r *Replica) serveReadIndex(_ context.Context, from transport.Member, _ []byte, reply func([]byte, error)) {
-	r.answerReadIndex(readindex.Witness{Member: string(from.ID)}, reply)
+func (s *server) serveReadIndex(_ context.Context, from transport.Member, _ []byte, reply func([]byte, error)) {
+	s.answerReadIndex(readindex.Witness{Member: string(from.ID)}, reply)
 }
 
 // answerReadIndex replies to a follower from another goroutine.
-func (r *Replica) answerReadIndex(witness readindex.Witness, reply func([]byte, error)) {
-	accepted := r.calls.run(func(context.Context) {
-		if router := r.router.Load(); router != nil {
+func (s *server) answerReadIndex(witness readindex.Witness, reply func([]byte, error)) {
+	accepted := s.calls.Run(func(context.Context) {
+		if run, err := s.running(); err == nil {
 			// The request has no deadline. A leader that cannot open its term must still be able to close.
-			reply(router.reader.readIndex(r.retries, witness))
+			reply(run.reader.readIndex(s.retries, witness))
 		} else {
-			reply(nil, r.forming())
+			reply(nil, err)
 		}
 	})
 	if !accepted {

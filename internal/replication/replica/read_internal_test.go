@@ -64,7 +64,7 @@ func TestReader_RequestReadIndex_FromEachRelease(t *testing.T) {
 func TestReplica_ServeReadIndexInTerm_RefusesOtherBodies(t *testing.T) {
 	for _, body := range [][]byte{nil, {0x80}, {7, 0}} {
 		var refusal error
-		new(Replica).serveReadIndexInTerm(t.Context(), transport.Member{}, body, func(_ []byte, err error) { refusal = err })
+		new(server).serveReadIndexInTerm(t.Context(), transport.Member{}, body, func(_ []byte, err error) { refusal = err })
 		if refusal == nil {
 			t.Errorf("the request %v was not refused", body)
 		}

@@ -38,11 +38,11 @@ func (r *Replica) recall(ctx context.Context, calls []quorate.Call, replies []qu
 	var open []int // the calls whose replies the state may still lack
 	for i := range replies {
 		call, reply := &calls[i], &replies[i]
-		if reply.Err == nil || reply.Revision != 0 || !bridge.Recallable(r.config.Service, call) {
+		if reply.Err == nil || reply.Revision != 0 || !bridge.Recallable(r.service, call) {
 			continue
 		}
 		// An error shows again in the second lookup.
-		if found, _ := r.machine.Recall(call, reply); !found && needsProof(call, reply.Err) {
+		if found, _ := r.data.Machine.Recall(call, reply); !found && needsProof(call, reply.Err) {
 			open = append(open, i)
 		}
 	}
@@ -50,12 +50,12 @@ func (r *Replica) recall(ctx context.Context, calls []quorate.Call, replies []qu
 		return replies
 	}
 	await := r.awaitSettled
-	if r.lookups.rates.Admit(r.machine.Users(), bridge.Raw(&calls[open[0]]).Login) != nil {
+	if r.lookups.rates.Admit(r.data.Machine.Users(), bridge.Raw(&calls[open[0]]).Login) != nil {
 		await = r.awaitSharedRound
 	}
 	unsettled := await(ctx)
 	for _, i := range open {
-		found, err := r.machine.Recall(&calls[i], &replies[i])
+		found, err := r.data.Machine.Recall(&calls[i], &replies[i])
 		if err = errors.Join(unsettled, err); !found && err != nil {
 			replies[i].Err = retry.Unverified(replies[i].Err, err)
 		}
@@ -83,9 +83,9 @@ func needsProof(call *quorate.Call, err error) bool {
 func (r *Replica) awaitSettled(ctx context.Context) error {
 	for attempts := 1; ; attempts++ {
 		changed := r.changed()
-		err := error(r.forming())
-		if router := r.router.Load(); router != nil {
-			err = router.settle(ctx, changed)
+		run, err := r.running()
+		if err == nil {
+			err = run.settle(ctx, changed)
 		}
 		if err == nil || !r.pause(ctx, changed, retryPauses.After(attempts)) {
 			return err
@@ -135,7 +135,7 @@ func (r *router) settleLeader(ctx context.Context, changed <-chan struct{}) erro
 	}
 	leader := r.group.Leader()
 	if leader.ID == "" {
-		return r.noLeader()
+		return r.peers.noLeader()
 	}
 	body, err := appendTimeLeft(ctx)
 	if err != nil {
@@ -149,17 +149,17 @@ func (r *router) settleLeader(ctx context.Context, changed <-chan struct{}) erro
 }
 
 // serveSettle answers settleLeader of a follower.
-func (r *Replica) serveSettle(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+func (s *server) serveSettle(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
 	left, _, err := readTimeLeft(body)
 	if err != nil {
 		reply(nil, err)
 		return
 	}
-	accepted := r.calls.run(func(ctx context.Context) {
+	accepted := s.calls.Run(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, left)
 		defer cancel()
-		if router := r.router.Load(); router != nil && router.group.IsLeader() {
-			reply(nil, router.proposer.batch.Settle(ctx))
+		if run, err := s.running(); err == nil && run.group.IsLeader() {
+			reply(nil, run.proposer.batch.Settle(ctx))
 		} else {
 			reply(nil, notLeader())
 		}

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"slices"
 	"time"
@@ -15,8 +14,6 @@ import (
 )
 
 const (
-	// scratchDir is the directory in Config.Dir for the temporary files of a rehearsal.
-	scratchDir = "rehearsal"
 	// refreshInterval is how often a node rehearses the rows that the older release has stored.
 	refreshInterval = 100 * time.Millisecond
 	// unreadyMax bounds the delay of readiness by a rehearsal, because programs open their node with a deadline.
@@ -46,30 +43,12 @@ type rehearser struct {
 	retry time.Time
 }
 
-func (r *Replica) scratch() storage.Scratch {
-	disk := r.config.Platform.FS
-	return storage.Scratch{FS: disk, Dir: disk.PathJoin(r.config.Dir, scratchDir)}
-}
-
-func (r *Replica) startRehearser(runner *leaderjob.Runner) *rehearser {
-	h := &rehearser{machine: r.machine, scratch: r.scratch(), runner: runner, log: r.config.Log, turn: make(chan struct{}, 1)}
+func newRehearser(l *Leader, runner *leaderjob.Runner) *rehearser {
+	h := &rehearser{machine: l.Machine, scratch: l.Scratch, runner: runner, log: l.Log, turn: make(chan struct{}, 1)}
 	if err := h.scratch.Clear(); err != nil {
 		h.log.Warn("cannot delete the files of an interrupted rehearsal", "error", err)
 	}
-	r.background.Go(func() { h.run(r.closing, r.serves, func() { r.rehearsed.Store(true) }) })
 	return h
-}
-
-// rehearsalReady is the part of Ready that makes a rolling upgrade wait for a follower's first rehearsal, while the older
-// release can still write.
-func (r *Replica) rehearsalReady() error {
-	if r.rehearsed.Load() || r.router.Load().group.IsLeader() {
-		return nil
-	}
-	if tasks, _ := r.Migrations(); slices.ContainsFunc(tasks, func(task schema.Task) bool { return task.Phase == schema.Waiting }) {
-		return errors.New("the node is rehearsing the migrations of its release")
-	}
-	return nil
 }
 
 func waitingTasks(machine *statemachine.Machine) []schema.Task {
@@ -168,14 +147,14 @@ func (h *rehearser) noteProgress(tasks []schema.Task, done uint64) error {
 	return nil
 }
 
-// RehearseRestored rehearses all unfinished migrations on the state after Restore, with the time limit that calls will have
+// RehearseRestored rehearses all unfinished migrations on a restored state, with the time limit that calls will have
 // in the cluster. It returns the number of rows.
-func (r *Replica) RehearseRestored(ctx context.Context, callTimeout time.Duration) (rows uint64, err error) {
-	reader := r.machine.Reader(callTimeout)
+func RehearseRestored(ctx context.Context, machine *statemachine.Machine, scratch storage.Scratch, callTimeout time.Duration) (rows uint64, err error) {
+	reader := machine.Reader(callTimeout)
 	defer reader.Guard().Close()
-	rehearsal := reader.NewRehearsal(declaredTasks(r.machine))
+	rehearsal := reader.NewRehearsal(declaredTasks(machine))
 	defer rehearsal.Close()
-	if err := rehearsal.Run(ctx, r.scratch(), func() error { return nil }); err != nil {
+	if err := rehearsal.Run(ctx, scratch, func() error { return nil }); err != nil {
 		return 0, err
 	}
 	return rehearsal.Done, rehearsal.Failure.Err()

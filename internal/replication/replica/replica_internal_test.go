@@ -27,11 +27,13 @@ func startAlone(t *testing.T) (r *Replica, stop func()) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	r = New(ctx, Config{
-		Integrity: &integrity.Config{Journal: integrity.OpenJournal(nil, os.ErrNotExist, func([]byte) error { return nil }, nil), Interval: -1},
-		Group:     1, Service: kv.Service, Dir: "data", Log: slog.New(slog.DiscardHandler), Failed: func(err error) { t.Error(err) },
-		Platform:        platform.Platform{FS: fs, SegmentBytes: 1 << 20}.WithDefaults(),
-		ElectionTimeout: time.Second, SnapshotEntries: 8192, TrailingEntries: 4096, CallTimeout: time.Second,
-		SaveTimeNote: func(logtime.Note) error { return nil },
+		Data: DataConfig{
+			Group: 1, Service: kv.Service, Dir: "data", Log: slog.New(slog.DiscardHandler), Failed: func(err error) { t.Error(err) },
+			Platform: platform.Platform{FS: fs, SegmentBytes: 1 << 20}.WithDefaults(), CallTimeout: time.Second,
+			SaveTimeNote: func(logtime.Note) error { return nil },
+		},
+		Integrity:       integrity.Config{Journal: integrity.OpenJournal(nil, os.ErrNotExist, func([]byte) error { return nil }, nil), Interval: -1},
+		ElectionTimeout: time.Second, SnapshotEntries: 8192, TrailingEntries: 4096,
 	})
 	if err := r.Open(); err != nil {
 		t.Fatal(err)

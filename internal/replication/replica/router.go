@@ -5,14 +5,13 @@ import (
 	"errors"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
-	"github.com/quorate/quorate/internal/replication/leaderjob"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
-	"github.com/quorate/quorate/internal/state/feed"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/types/index"
 	"github.com/quorate/quorate/internal/types/schema"
@@ -21,18 +20,21 @@ import (
 // router makes one attempt at calls: from the state of this node, in the log if it leads, or by
 // forwarding them to the leader. It exists once the node is in a cluster.
 type router struct {
-	service   *quorate.Service
-	policy    *retry.Policy
-	port      *transport.Transport
-	group     *raftgroup.Group
-	reader    *reader
-	proposer  *proposer
-	jobs      *leaderjob.Runner
-	feed      *feed.Feed
-	transfers *transferReasons
-	members   *membership
-	counters  counters
-	shapes    *forwardedShapes
+	service         *quorate.Service
+	policy          *retry.Policy
+	port            *transport.Transport
+	group           *raftgroup.Group
+	reader          *reader
+	proposer        *proposer
+	transfers       *transferReasons
+	peers           Members
+	counters        counters
+	shapes          *forwardedShapes
+	hold            *waiterHold
+	electionTimeout time.Duration
+	// calls and closing are as in Replica.
+	calls   *inflight
+	closing context.Context
 	// tags numbers forwarded calls. It begins anywhere, so that calls of other nodes have other
 	// numbers.
 	tags atomic.Uint64
@@ -53,7 +55,7 @@ func (r *router) route(ctx context.Context, calls []quorate.Call, changed <-chan
 		}
 		leader := r.group.Leader()
 		if leader.ID == "" {
-			return refuse(len(calls), r.noLeader())
+			return refuse(len(calls), r.peers.noLeader())
 		}
 		replies := r.forward(ctx, leader, calls, changed)
 		r.transfers.noteForwarded(calls, replies)
@@ -93,9 +95,9 @@ func needsOlderRelease(reply quorate.Reply) bool {
 }
 
 // executeHere executes a single command that is to take effect once without giving it an id, if this node leads: it
-// learns the outcome from its own state. If the reply is not final, the command was surely not applied. r may be nil.
+// learns the outcome from its own state. If the reply is not final, the command was surely not applied.
 func (r *router) executeHere(ctx context.Context, calls []quorate.Call) (replies []quorate.Reply, final bool) {
-	if r == nil || len(calls) != 1 || !bridge.Raw(&calls[0]).Once || calls[0].ID != "" || !writes(r.service, &calls[0]) ||
+	if len(calls) != 1 || !bridge.Raw(&calls[0]).Once || calls[0].ID != "" || !writes(r.service, &calls[0]) ||
 		!r.group.IsLeader() || r.group.Stall.Err() != nil {
 		return nil, false
 	}
@@ -155,25 +157,6 @@ func refuse(n int, err error) []quorate.Reply {
 		replies[i].Err = err
 	}
 	return replies
-}
-
-func closed() *quorate.Error { return quorate.Errorf(quorate.CodeUnavailable, "the node is closing") }
-
-// forming returns the error of a replica that has not been started.
-func (r *Replica) forming() *quorate.Error {
-	return quorate.Errorf(quorate.CodeUnavailable, "%s", r.config.Waiting())
-}
-
-// noLeader returns an error that names the members that do not answer, or the leader that this node does not hear.
-func (r *router) noLeader() *quorate.Error {
-	if leader := r.members.config.Unheard(); leader != "" {
-		return quorate.Errorf(quorate.CodeUnavailable, "the leader %s does not reach this node: check the network and --advertise", leader)
-	}
-	missing := r.members.config.Missing()
-	if missing == "" {
-		missing = "an election is under way"
-	}
-	return quorate.Errorf(quorate.CodeUnavailable, "there is no leader: %s", missing)
 }
 
 func notLeader() *quorate.Error {

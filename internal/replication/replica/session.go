@@ -14,7 +14,7 @@ import (
 // not see what comes after it in the slice. The caller passes the range to endCalls when the calls
 // have their replies.
 func (r *Replica) identify(sessions *session.Tracker, calls []quorate.Call) (identified []quorate.Call, numbers session.Range) {
-	service := r.config.Service
+	service := r.service
 	retried := func(c *quorate.Call) bool { return (c.ID != "" || bridge.Raw(c).Once) && writes(service, c) }
 	anonymous := func(c *quorate.Call) bool { return c.ID == "" && (bridge.Raw(c).Once || !writes(service, c)) }
 	last := len(calls) - 1 // the last command that may be retried
@@ -46,7 +46,7 @@ func (r *Replica) identify(sessions *session.Tracker, calls []quorate.Call) (ide
 // endCalls notes that calls have their replies. It does not block.
 func (r *Replica) endCalls(sessions *session.Tracker, numbers session.Range) {
 	if sessions.End(numbers) {
-		r.calls.run(func(ctx context.Context) { r.closeSessions(ctx, sessions) })
+		r.calls.Run(func(ctx context.Context) { r.closeSessions(ctx, sessions) })
 	}
 }
 
@@ -55,7 +55,7 @@ func (r *Replica) closeSessions(ctx context.Context, sessions *session.Tracker) 
 	sessions.CloseRetired(ctx, func(ctx context.Context, id string, ackedBelow uint64) error {
 		err := r.executeWithRetry(ctx, []quorate.Call{bridge.AckCall(id, ackedBelow)})[0].Err
 		if err != nil {
-			r.config.Log.Debug("the cached replies of a session could not be deleted", "error", err)
+			r.config.Data.Log.Debug("the cached replies of a session could not be deleted", "error", err)
 		}
 		return err
 	})

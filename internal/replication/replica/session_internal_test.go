@@ -41,7 +41,7 @@ func TestSession_AfterASlowCall_LeavesNoCachedReplies(t *testing.T) {
 			}
 			r.endCalls(&r.sessions, slow)
 			time.Sleep(time.Second)
-			if known := r.machine.Meta().Sessions; known > 2*uint64(len(calls))/16 { // sixteen replies share a key
+			if known := r.data.Machine.Meta().Sessions; known > 2*uint64(len(calls))/16 { // sixteen replies share a key
 				t.Errorf("the cluster keeps %d keys of replies that their callers have", known)
 			}
 		}

@@ -5,9 +5,12 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/types/shape"
@@ -23,42 +26,65 @@ import (
 // shapesInterval is how often a node checks whether it has caught up, while its state conflicts.
 const shapesInterval = 20 * time.Millisecond
 
+// readyInterval is how often a node checks whether it can serve, until it has reported its warnings.
+const readyInterval = 200 * time.Millisecond
+
+// shapeGuard compares the release of a node with the shapes that its cluster has recorded.
+type shapeGuard struct {
+	machine *statemachine.Machine
+	calls   *inflight
+	log     *slog.Logger
+	// warnings has the texts that ReportShapes has logged.
+	warnings sync.Map
+}
+
+// newShapeGuard returns the guard of a state machine.
+func newShapeGuard(machine *statemachine.Machine, calls *inflight, log *slog.Logger) *shapeGuard {
+	return &shapeGuard{machine: machine, calls: calls, log: log}
+}
+
+// Serve registers the handlers of the guard.
+func (g *shapeGuard) Serve(port *transport.Transport) {
+	port.Handle(transport.Probe, transport.MethodRecord, g.serveRecord)
+	port.Handle(transport.Calls, transport.MethodCanRun, g.serveCanRun)
+}
+
 // CheckShapes returns a statemachine.ErrShape if this release would misread the state. With final, it ignores
 // conflicts that a state may have because it is behind.
-func (r *Replica) CheckShapes(final bool) error {
-	conflicts := r.machine.ShapeConflicts()
+func CheckShapes(machine *statemachine.Machine, final bool) error {
+	conflicts := machine.ShapeConflicts()
 	if final {
 		conflicts = slices.DeleteFunc(slices.Clone(conflicts), shape.Transient)
 	}
 	return statemachine.ShapeError(conflicts)
 }
 
-// shapesReady is the part of Ready that is about shapes.
-func (r *Replica) shapesReady(leads bool) error {
-	if leads && r.machine.ShapesOverdue() {
+// Ready returns an error if the shapes keep this node from serving.
+func (g *shapeGuard) Ready(leads bool) error {
+	if leads && g.machine.ShapesOverdue() {
 		return errors.New("the shapes of the tables are not recorded yet")
 	}
-	return r.CheckShapes(false)
+	return CheckShapes(g.machine, false)
 }
 
-// guardShapes stops the replica if its release would misread the current state of the cluster.
-func (r *Replica) guardShapes(ctx context.Context, reader *reader) {
+// Run returns an error if this release would misread the current state of the cluster, and nil when ctx ends. ready returns
+// nil if the node can serve, and refresh once its state has caught up with the leader.
+func (g *shapeGuard) Run(ctx context.Context, ready func() error, refresh func(context.Context) error) error {
 	for reported := false; ctx.Err() == nil; {
-		changed := r.machine.ShapesChanged()
+		changed := g.machine.ShapesChanged()
 		var again <-chan time.Time
 		switch {
-		case r.CheckShapes(false) != nil:
-			if err := r.confirmConflict(ctx, reader); err != nil {
-				r.config.Failed(err)
-				return
+		case CheckShapes(g.machine, false) != nil:
+			if err := g.confirmConflict(ctx, refresh); err != nil {
+				return err
 			}
 			again = time.After(shapesInterval)
 		case reported:
-		case r.Ready() == nil:
-			r.ReportShapes()
+		case ready() == nil:
+			g.ReportShapes()
 			reported = true
 		default:
-			again = time.After(retryPauses.Max)
+			again = time.After(readyInterval)
 		}
 		select {
 		case <-ctx.Done():
@@ -66,24 +92,25 @@ func (r *Replica) guardShapes(ctx context.Context, reader *reader) {
 		case <-again:
 		}
 	}
+	return nil
 }
 
 // confirmConflict returns a statemachine.ErrShape if the state has caught up with the leader, and still conflicts.
-func (r *Replica) confirmConflict(ctx context.Context, reader *reader) error {
-	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
+func (g *shapeGuard) confirmConflict(ctx context.Context, refresh func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, engine.ReplyWaitMin)
 	defer cancel()
-	return r.CheckShapes(reader.refresh(ctx) != nil)
+	return CheckShapes(g.machine, refresh(ctx) != nil)
 }
 
 // ReportShapes logs what this release has left out of the state or has changed in it, each thing once.
-func (r *Replica) ReportShapes() {
-	if !r.calls.add() {
+func (g *shapeGuard) ReportShapes() {
+	if !g.calls.Add() {
 		return
 	}
-	defer r.calls.remove()
-	for _, warning := range r.machine.ShapeWarnings() {
-		if _, logged := r.shapeWarnings.LoadOrStore(warning.Error(), nil); !logged {
-			r.config.Log.Warn("this release differs from the data of the cluster", "error", warning)
+	defer g.calls.Done()
+	for _, warning := range g.machine.ShapeWarnings() {
+		if _, logged := g.warnings.LoadOrStore(warning.Error(), nil); !logged {
+			g.log.Warn("this release differs from the data of the cluster", "error", warning)
 		}
 	}
 }
@@ -100,10 +127,10 @@ type sentRecord struct {
 // recordPageBytes fits a frame to a node that is in no cluster.
 const recordPageBytes = 48 << 10
 
-func (r *Replica) serveRecord(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
-	accepted := r.calls.run(func(context.Context) {
-		recorded := r.machine.RecordedSchema()
-		text, err := json.Marshal(sentRecord{shape.Schema{Tables: recorded.Tables, Indexes: recorded.Indexes}, r.machine.Contents()})
+func (g *shapeGuard) serveRecord(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+	accepted := g.calls.Run(func(context.Context) {
+		recorded := g.machine.RecordedSchema()
+		text, err := json.Marshal(sentRecord{shape.Schema{Tables: recorded.Tables, Indexes: recorded.Indexes}, g.machine.Contents()})
 		offset, _ := binary.Uvarint(body)
 		text = text[min(offset, uint64(len(text))):]
 		reply(text[:min(len(text), recordPageBytes)], err)
@@ -116,12 +143,12 @@ func (r *Replica) serveRecord(_ context.Context, _ transport.Member, body []byte
 // recordPagesMax bounds the record that a node fetches before it joins: 48 MiB.
 const recordPagesMax = 1 << 10
 
-// CheckShapesOf returns a statemachine.ErrShape if this release would misread the data of a leader, before this node
+// CheckLeader returns a statemachine.ErrShape if this release would misread the data of a leader, before this node
 // joins its cluster. A member that stops after it has got its vote could cost a small cluster its majority.
-func (r *Replica) CheckShapesOf(ctx context.Context, leader transport.Member) error {
+func (g *shapeGuard) CheckLeader(ctx context.Context, port *transport.Transport, leader transport.Member) error {
 	var text []byte
 	for range recordPagesMax {
-		page, err := r.port.Call(ctx, leader, transport.Probe, transport.MethodRecord, binary.AppendUvarint(nil, uint64(len(text))))
+		page, err := port.Call(ctx, leader, transport.Probe, transport.MethodRecord, binary.AppendUvarint(nil, uint64(len(text))))
 		if _, answered := errors.AsType[*transport.RemoteError](err); answered {
 			return nil // release v0.2.0 has no record
 		}
@@ -137,7 +164,7 @@ func (r *Replica) CheckShapesOf(ctx context.Context, leader transport.Member) er
 	if err != nil {
 		return err
 	}
-	release := r.machine.Release()
+	release := g.machine.Release()
 	return statemachine.ShapeError(append(recorded.Conflicts(release), recorded.Gaps(release, recorded.Contents)...))
 }
 
@@ -147,4 +174,13 @@ func decodeSchema(text []byte) (*sentRecord, error) {
 		return nil, errors.New("the shapes that another node sent cannot be read")
 	}
 	return s, nil
+}
+
+// serveCanRun replies with an error if this release conflicts with the records in the request, which are JSON.
+func (g *shapeGuard) serveCanRun(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+	records, err := decodeSchema(body)
+	if err == nil {
+		err = statemachine.ShapeError(records.Conflicts(g.machine.Release()))
+	}
+	reply(nil, err)
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/quorate/quorate/internal/state/admission"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/storage/wal"
+	"github.com/quorate/quorate/internal/sys/platform"
 )
 
 // A member whose disk is full stops, and disks of equal size are full at the same time. So each node watches its
@@ -23,19 +25,19 @@ import (
 // space, upkeep, and a few small writes.
 
 const (
-	// spaceInterval is how often the free space is looked at, and spaceIntervalFull while a disk is
+	// spaceInterval is how often the free space is measured, and spaceIntervalFull while a disk is
 	// full. While much is written that is more often, but not more than every spaceIntervalMin.
 	spaceInterval     = time.Second
 	spaceIntervalFull = 200 * time.Millisecond
 	spaceIntervalMin  = 10 * time.Millisecond
-	// reclaimPause is how long Reclaim rests unless much was deleted, relative to how long it
-	// took. reclaimAllPause is the same for ReclaimAll, which also rests for at least spaceInterval.
+	// reclaimPause is how long Reclaim pauses unless much was deleted, relative to how long it
+	// took. reclaimAllPause is the same for ReclaimAll, which also pauses for at least spaceInterval.
 	reclaimPause    = 4
 	reclaimAllPause = 20
-	// wasteRest is the least rest after deleted data was reclaimed on a disk with room, or on a full disk.
-	wasteRest = 5 * time.Second
-	// fullRestMax is the longest rest on a full disk, where a compaction may have spent hours waiting for space.
-	fullRestMax = time.Minute
+	// wasteCooldown is the shortest cooldown after deleted data was reclaimed on a disk with room, or on a full disk.
+	wasteCooldown = 5 * time.Second
+	// fullCooldownMax is the longest cooldown on a full disk, where a compaction may have spent hours waiting for space.
+	fullCooldownMax = time.Minute
 	// spaceStep is the least that may be written between two checks, and the headroom that a full
 	// disk must get before all calls are accepted again.
 	spaceStep = 1 << 20
@@ -46,23 +48,37 @@ const (
 	snapshotKeepMax = 32 << 20
 )
 
+// spaceConfig configures a monitor.
+type spaceConfig struct {
+	Self    transport.Member
+	Port    *transport.Transport
+	Machine *statemachine.Machine
+	WAL     *wal.Log
+	Log     *slog.Logger
+	// Dir is the data directory, on the file system of Platform.
+	Dir      string
+	Platform platform.Platform
+	// DeleteOldData deletes the data that is kept only while there is space, and reports whether there was any. Its
+	// error names what is left. May be nil.
+	DeleteOldData func() (bool, error)
+	// The fields of node.Config with the same names.
+	ElectionTimeout, LogRetention time.Duration
+	LogBytesMax                   int64
+}
+
 // space watches the free space.
 type space struct {
-	machine *statemachine.Machine
-	// group is set before run.
+	config spaceConfig
+	// Gate limits what this node stores as a follower. The group needs it to start, so Attach sets group afterwards.
+	Gate  raftgroup.SpaceGate
 	group *raftgroup.Group
-	room  raftgroup.SpaceGate
-	self  transport.Member
-	log   *slog.Logger
-	// segmentBytes is the size of the next file of the log, and deleteOldData is Config.DeleteOldData.
-	segmentBytes  int64
-	deleteOldData func() (bool, error)
-	// survey belongs to run, except for its field patient.
+
+	// survey belongs to Run, except for its field patient.
 	survey survey
-	// stalled belongs to run.
+	// stalled belongs to Run.
 	stalled raftgroup.StalledMembers
 
-	// own is the newest headroom on this node; nil before run has measured it.
+	// own is the newest headroom on this node; nil before Run has measured it.
 	own atomic.Pointer[storage.Headroom]
 	// terms is what a leader, which may be this node, has last decided about this node.
 	terms atomic.Pointer[spaceTerms]
@@ -72,51 +88,57 @@ type space struct {
 	plan atomic.Pointer[spacePlan]
 	// unwatched is set if the file system does not know its size.
 	unwatched atomic.Bool
-	// unchecked is how many more bytes may be written before the free space is looked at again.
+	// unchecked is how many more bytes may be written before the free space is measured again.
 	unchecked atomic.Int64
 	woken     chan struct{}
 	// full is whether there was no headroom at the last check, announced what was last logged of that, and aside
-	// whether this node stands aside. Only run uses them.
+	// whether this node stands aside. Only Run uses them.
 	full, announced, aside bool
-	// stateBefore is the size of the state before this node became needed. Only run uses it.
+	// stateBefore is the size of the state before this node became needed. Only Run uses it.
 	stateBefore int64
-	// reclaiming has an element while Reclaim runs. It guards restUntil.
-	reclaiming chan struct{}
-	restUntil  time.Time
-	// wasteRestUntil is restUntil for a disk with room. It is separate because a compaction on a full disk may have spent
+	// reclaiming has an element while Reclaim runs. It guards cooldownEnd.
+	reclaiming  chan struct{}
+	cooldownEnd time.Time
+	// wasteCooldownEnd is cooldownEnd for a disk with room. It is separate because a compaction on a full disk may have spent
 	// hours waiting for space.
-	wasteRestUntil time.Time
-	// fullRestUntil is restUntil for a full disk, on which upkeep never stops writing. It is separate so that the first
+	wasteCooldownEnd time.Time
+	// fullCooldownEnd is cooldownEnd for a full disk, on which upkeep never stops writing. It is separate so that the first
 	// Reclaim there begins immediately.
-	fullRestUntil time.Time
-	tasks         sync.WaitGroup
+	fullCooldownEnd time.Time
+	tasks           sync.WaitGroup
 }
 
-// newSpace takes a first look at the disk, so that the node stores no more than fits from its start on.
-func newSpace(config *Config, machine *statemachine.Machine, port *transport.Transport, self transport.Member) *space {
+// newSpace measures the disk, so that the node stores no more than fits from its start on.
+func newSpace(config spaceConfig) *space {
 	s := &space{
-		machine: machine, self: self, log: config.Log, segmentBytes: config.Platform.SegmentBytes, deleteOldData: config.DeleteOldData,
-		survey: survey{port: port, memory: reportTimeouts * config.ElectionTimeout, patience: config.ElectionTimeout},
+		config: config,
+		survey: survey{port: config.Port, memory: reportTimeouts * config.ElectionTimeout, patience: config.ElectionTimeout},
 		woken:  make(chan struct{}, 1), reclaiming: make(chan struct{}, 1),
 	}
-	s.room.Changed = s.wake
+	s.Gate.Changed = s.wake
 	s.terms.Store(new(spaceTerms))
 	s.oldData.Store(new(string))
-	if own, err := machine.DiskHeadroom(); err == nil {
+	if own, err := config.Machine.DiskHeadroom(); err == nil {
 		s.stateBefore = own.State
-		s.room.Set(s.allowance(own))
+		s.Gate.Set(s.allowance(own))
 	}
 	return s
 }
 
-// noteWritten is called with the size of each entry before it is proposed.
-func (s *space) noteWritten(bytes int) {
+// Attach gives the monitor its group. It is called before Run, and before another node can ask the monitor.
+func (s *space) Attach(group *raftgroup.Group) {
+	s.group = group
+	s.survey.roundTrip = group.RoundTrip
+}
+
+// NoteWritten is called with the size of each entry before it is proposed.
+func (s *space) NoteWritten(bytes int) {
 	if bytes > 0 && s.unchecked.Add(-int64(bytes)) < 0 {
 		s.wake()
 	}
 }
 
-// wake makes run look at the free space now.
+// wake makes Run measure the free space now.
 func (s *space) wake() {
 	select {
 	case s.woken <- struct{}{}:
@@ -124,13 +146,13 @@ func (s *space) wake() {
 	}
 }
 
-// hasRoom reports whether this node, the leader, knows that a member has room for the state.
-func (s *space) hasRoom(id transport.NodeID) bool {
+// HasSpace reports whether this node, the leader, knows that a member has room for the state.
+func (s *space) HasSpace(id transport.NodeID) bool {
 	if s.unwatched.Load() {
 		return true
 	}
 	if plan := s.plan.Load(); plan != nil {
-		if roomy, known := plan.roomy[id]; known {
+		if roomy, known := plan.hasSpace[id]; known {
 			return roomy
 		}
 	}
@@ -139,18 +161,17 @@ func (s *space) hasRoom(id transport.NodeID) bool {
 	return false
 }
 
-// run looks at the free space until ctx ends.
-func (s *space) run(ctx context.Context) {
+// Run measures the free space until ctx ends.
+func (s *space) Run(ctx context.Context) {
 	defer s.tasks.Wait()
-	s.survey.roundTrip = s.group.RoundTrip
 	for {
-		changed, written := s.group.Changed(), s.machine.Gate().Written()
+		changed, written := s.group.Changed(), s.config.Machine.Gate().Written()
 		switch headroom, err := s.measure(); {
 		case errors.Is(err, errors.ErrUnsupported):
 			s.unwatched.Store(true)
 			return
 		case err != nil:
-			s.log.Debug("cannot determine free disk space", "error", err)
+			s.config.Log.Debug("cannot determine free disk space", "error", err)
 		default:
 			s.update(ctx, headroom, written)
 		}
@@ -173,11 +194,11 @@ func (s *space) run(ctx context.Context) {
 
 // measure returns the headroom on this node. If that is short, it first deletes the old data.
 func (s *space) measure() (storage.Headroom, error) {
-	own, err := s.machine.DiskHeadroom()
-	if err != nil || s.deleteOldData == nil || own.Total > own.Reserve/2 && !s.aside {
+	own, err := s.config.Machine.DiskHeadroom()
+	if err != nil || s.config.DeleteOldData == nil || own.Total > own.Reserve/2 && !s.aside {
 		return own, err
 	}
-	deleted, err := s.deleteOldData()
+	deleted, err := s.config.DeleteOldData()
 	note := ""
 	if err != nil {
 		note = fmt.Sprintf(" (%v)", err)
@@ -186,7 +207,7 @@ func (s *space) measure() (storage.Headroom, error) {
 	if !deleted {
 		return own, nil
 	}
-	return s.machine.DiskHeadroom()
+	return s.config.Machine.DiskHeadroom()
 }
 
 // update decides how much the state may grow and what this node stores, given the headroom on this node and the
@@ -194,21 +215,21 @@ func (s *space) measure() (storage.Headroom, error) {
 func (s *space) update(ctx context.Context, own storage.Headroom, written int64) {
 	switch {
 	case own.Tight && s.full:
-		s.reclaim(ctx, own.Reclaiming, s.machine.Reclaim, &s.fullRestUntil, reclaimPause, wasteRest)
+		s.reclaim(ctx, own.Reclaiming, s.config.Machine.Reclaim, &s.fullCooldownEnd, reclaimPause, wasteCooldown)
 	case own.Tight:
-		s.reclaim(ctx, own.Reclaiming, s.machine.Reclaim, &s.restUntil, reclaimPause, 0)
+		s.reclaim(ctx, own.Reclaiming, s.config.Machine.Reclaim, &s.cooldownEnd, reclaimPause, 0)
 	case own.Wasteful:
-		s.reclaim(ctx, false, s.machine.ReclaimAll, &s.wasteRestUntil, reclaimPause, wasteRest)
+		s.reclaim(ctx, false, s.config.Machine.ReclaimAll, &s.wasteCooldownEnd, reclaimPause, wasteCooldown)
 	}
 	s.own.Store(&own)
-	limit := memberSpace{Member: s.self, spaceReport: s.report(own)}
+	limit := memberSpace{Member: s.config.Self, spaceReport: s.report(own)}
 	leads, next := s.group.IsLeader(), int64(unlimitedSpace)
 	if leads {
 		plan := s.lead(ctx, limit, written)
 		limit, next = plan.limit, plan.nextCheck
 		if plan.shortage && own.Garbage {
 			// A member returns once a snapshot fits, and the size of a snapshot is known only without deleted data.
-			s.reclaim(ctx, false, s.machine.ReclaimAll, &s.restUntil, reclaimAllPause, spaceInterval)
+			s.reclaim(ctx, false, s.config.Machine.ReclaimAll, &s.cooldownEnd, reclaimAllPause, spaceInterval)
 		}
 	} else {
 		s.plan.Store(nil)
@@ -218,14 +239,14 @@ func (s *space) update(ctx context.Context, own storage.Headroom, written int64)
 		s.stateBefore = own.State
 	}
 	allowance := s.allowance(own)
-	s.standAside(s.room.Set(allowance))
+	s.standAside(s.Gate.Set(allowance))
 	headroom := admission.Headroom{
 		Total: limit.Total, Replies: own.Replies, Sessions: own.Sessions, Reserve: limit.Reserve, Reclaiming: limit.Reclaiming,
 		Member: limit.String() + limit.OldData, Since: written,
 	}
 	if allowance.Aside && (!leads || allowance.Disk < headroom.Total) {
 		// This node leads only until it has handed over. What it cannot store meanwhile is retried.
-		headroom.Total, headroom.Reclaiming, headroom.Member = allowance.Disk, true, s.self.String()+*s.oldData.Load()
+		headroom.Total, headroom.Reclaiming, headroom.Member = allowance.Disk, true, s.config.Self.String()+*s.oldData.Load()
 	}
 	s.setHeadroom(headroom, next, leads && !allowance.Aside)
 }
@@ -234,11 +255,11 @@ func (s *space) update(ctx context.Context, own storage.Headroom, written int64)
 func (s *space) lead(ctx context.Context, self memberSpace, written int64) *spacePlan {
 	before := s.plan.Load()
 	members := s.group.Members()
-	others := s.survey.ask(ctx, s.self.ID, members, before, written)
+	others := s.survey.ask(ctx, s.config.Self.ID, members, before, written)
 	s.markStalled(others)
 	plan := planSpace(self, members, others)
 	s.plan.Store(plan)
-	if own, ok := plan.terms[s.self.ID]; ok {
+	if own, ok := plan.terms[s.config.Self.ID]; ok {
 		s.terms.Store(&own)
 	}
 	if plan.differs(before) {
@@ -272,7 +293,7 @@ func (s *space) allowance(own storage.Headroom) raftgroup.Allowance {
 	terms, step := s.terms.Load(), resumeStep(own.Reserve)
 	a := raftgroup.Allowance{
 		Aside: terms.Aside, Share: own.Total - terms.Floor, Step: step,
-		Disk:    (own.Free - s.segmentBytes) / 2, // an entry is written to the log and to the state
+		Disk:    (own.Free - s.config.Platform.SegmentBytes) / 2, // an entry is written to the log and to the state
 		Keep:    min(own.Reserve/2, snapshotKeepMax),
 		Shrinks: terms.State > 0 && terms.State < own.State-step && (terms.Needed || own.With(terms.State) > terms.Resume),
 	}
@@ -296,21 +317,21 @@ func (s *space) standAside(aside bool) {
 	s.group.Aside.Set(reason)
 	switch {
 	case aside && !s.aside:
-		s.log.Warn("this node has stopped storing log entries: free some space on its disk, or delete keys through another node", "error", reason)
+		s.config.Log.Warn("this node has stopped storing log entries: free some space on its disk, or delete keys through another node", "error", reason)
 		s.wake() // there may be old data to delete
 	case s.aside && !aside:
-		s.log.Info("the disk has free space again; this node is catching up")
+		s.config.Log.Info("the disk has free space again; this node is catching up")
 	}
 	s.aside = aside
 }
 
-// setHeadroom tells the gate how much the state may grow. The free space is looked at again before next bytes are
+// setHeadroom tells the gate how much the state may grow. The free space is measured again before next bytes are
 // written. If announce is set, a change is logged.
 func (s *space) setHeadroom(headroom admission.Headroom, next int64, announce bool) {
 	if s.full && headroom.Total < spaceStep {
 		headroom.Total = min(headroom.Total, 0) // do not accept one call and refuse the next
 	}
-	s.machine.Gate().SetHeadroom(headroom)
+	s.config.Machine.Gate().SetHeadroom(headroom)
 	next = min(next, headroom.Total)
 	for _, part := range [...]int64{headroom.Replies, headroom.Sessions} {
 		if part > 0 {
@@ -326,23 +347,23 @@ func (s *space) setHeadroom(headroom admission.Headroom, next int64, announce bo
 	case !announce || s.full == s.announced:
 		return
 	case s.full:
-		s.log.Warn("a disk is nearly full: calls that need space are refused until keys are deleted or the disk gets more space", "member", headroom.Member)
+		s.config.Log.Warn("a disk is nearly full: calls that need space are refused until keys are deleted or the disk gets more space", "member", headroom.Member)
 	default:
-		s.log.Info("the disk has free space again; all calls are accepted")
+		s.config.Log.Info("the disk has free space again; all calls are accepted")
 	}
 	s.announced = s.full
 }
 
-// reclaim frees the space of deleted data in the background, unless that is under way. Afterwards it rests for pause
-// times as long as it took and at least for rest, unless the next time is urgent.
-func (s *space) reclaim(ctx context.Context, urgent bool, reclaim func(context.Context) error, restUntil *time.Time, pause int, rest time.Duration) {
+// reclaim frees the space of deleted data in the background, unless that is under way. Afterwards it waits for pause
+// times as long as it took and at least for cooldown, unless the next time is urgent.
+func (s *space) reclaim(ctx context.Context, urgent bool, reclaim func(context.Context) error, cooldownEnd *time.Time, pause int, cooldown time.Duration) {
 	select {
 	case s.reclaiming <- struct{}{}:
 	default:
 		return
 	}
 	began := time.Now()
-	if !urgent && began.Before(*restUntil) {
+	if !urgent && began.Before(*cooldownEnd) {
 		<-s.reclaiming
 		return
 	}
@@ -350,12 +371,12 @@ func (s *space) reclaim(ctx context.Context, urgent bool, reclaim func(context.C
 	s.tasks.Go(func() {
 		defer func() { <-s.reclaiming }()
 		if err := reclaim(ctx); err != nil {
-			s.log.Debug("cannot reclaim the space of deleted data", "error", err)
+			s.config.Log.Debug("cannot reclaim the space of deleted data", "error", err)
 		}
-		rest = max(time.Duration(pause)*time.Since(began), rest)
+		cooldown = max(time.Duration(pause)*time.Since(began), cooldown)
 		if full {
-			rest = min(rest, fullRestMax)
+			cooldown = min(cooldown, fullCooldownMax)
 		}
-		*restUntil = time.Now().Add(rest)
+		*cooldownEnd = time.Now().Add(cooldown)
 	})
 }

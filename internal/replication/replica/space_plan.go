@@ -44,9 +44,9 @@ type spacePlan struct {
 	limit memberSpace
 	// nextCheck is the least headroom of a member that has some left.
 	nextCheck int64
-	// terms has the terms of each member that has answered, and roomy whether it has room for the state.
-	terms map[transport.NodeID]spaceTerms
-	roomy map[transport.NodeID]bool
+	// terms has the terms of each member that has answered, and hasSpace whether it has room for the state.
+	terms    map[transport.NodeID]spaceTerms
+	hasSpace map[transport.NodeID]bool
 	// shortage is true if another member lacks room.
 	shortage bool
 }
@@ -65,7 +65,7 @@ func planSpace(self memberSpace, members []raftgroup.Member, others []memberSpac
 	slices.SortStableFunc(voters, func(a, b memberSpace) int { return cmp.Compare(b.Total, a.Total) })
 	common := voters[min(majority, len(voters))-1]
 
-	p := &spacePlan{limit: common, nextCheck: unlimitedSpace, terms: make(map[transport.NodeID]spaceTerms), roomy: make(map[transport.NodeID]bool)}
+	p := &spacePlan{limit: common, nextCheck: unlimitedSpace, terms: make(map[transport.NodeID]spaceTerms), hasSpace: make(map[transport.NodeID]bool)}
 	reserve := common.Reserve
 	for _, m := range all {
 		margin := m.Reserve / 2
@@ -75,8 +75,8 @@ func planSpace(self memberSpace, members []raftgroup.Member, others []memberSpac
 		}
 		t.Aside = !t.Needed && (m.Total < t.Floor || m.Aside && m.Total <= t.Resume)
 		p.terms[m.ID] = t
-		p.roomy[m.ID] = !m.Aside && m.Total-max(0, self.State-m.State) >= t.Floor
-		p.shortage = p.shortage || m.ID != self.ID && (t.Aside || !p.roomy[m.ID])
+		p.hasSpace[m.ID] = !m.Aside && m.Total-max(0, self.State-m.State) >= t.Floor
+		p.shortage = p.shortage || m.ID != self.ID && (t.Aside || !p.hasSpace[m.ID])
 		if m.Total > 0 && !m.Aside {
 			p.nextCheck = min(p.nextCheck, m.Total)
 		}

@@ -61,7 +61,7 @@ func TestPlanSpace(t *testing.T) {
 			default:
 				got += "-"
 			}
-			if plan.terms[m.ID].Aside && plan.roomy[m.ID] {
+			if plan.terms[m.ID].Aside && plan.hasSpace[m.ID] {
 				t.Errorf("%s: member %s stands aside and could get a vote", name, m.ID)
 			}
 		}

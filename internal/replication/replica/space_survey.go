@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"sync"
@@ -44,10 +43,6 @@ type spaceReport struct {
 	// OldData follows the name of the member in errors.
 	OldData string `json:"old_data,omitempty"`
 }
-
-// headroomBytes is the length of the reply to MethodHeadroom, which release v0.2.0 has instead of MethodSpace:
-// Total as i64, little-endian, a byte that is 1 if Reclaiming is set, and Reserve as i64.
-const headroomBytes = 8 + 1 + 8
 
 // survey asks the other members for their space while this node leads.
 type survey struct {
@@ -128,17 +123,24 @@ func (s *survey) askOne(ctx context.Context, member transport.Member, plan *spac
 	if !transport.IsNotServed(err, transport.Control, transport.MethodSpace) {
 		return m, err
 	}
-	answer, err = s.port.Call(ctx, member, transport.Control, transport.MethodHeadroom, nil)
-	if err != nil || len(answer) != headroomBytes {
-		return m, errors.Join(errors.New("no headroom in the reply"), err)
-	}
-	m.old, m.Total, m.Reclaiming, m.Reserve = true, int64(binary.LittleEndian.Uint64(answer)), answer[8] == 1, int64(binary.LittleEndian.Uint64(answer[9:]))
-	m.State = unlimitedSpace // it is not known, and taken to be no smaller than the leader's
-	return m, nil
+	return s.askLegacy(ctx, member)
+}
+
+// spaceServer answers the survey of a leader.
+type spaceServer struct {
+	calls   *inflight
+	monitor func() (*space, error)
+}
+
+// serveSurvey registers the handlers of the survey. monitor returns an error until the node is in a cluster.
+func serveSurvey(port *transport.Transport, calls *inflight, monitor func() (*space, error)) {
+	r := spaceServer{calls, monitor}
+	port.Handle(transport.Control, transport.MethodSpace, r.serveSpace)
+	port.Handle(transport.Control, transport.MethodHeadroom, r.serveHeadroom)
 }
 
 // serveSpace takes the terms of this node, and replies with its report.
-func (r *Replica) serveSpace(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+func (r spaceServer) serveSpace(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
 	var terms *spaceTerms
 	if err := json.Unmarshal(body, &terms); err != nil {
 		reply(nil, err)
@@ -147,31 +149,19 @@ func (r *Replica) serveSpace(_ context.Context, _ transport.Member, body []byte,
 	r.reportSpace(terms, reply, func(report spaceReport) ([]byte, error) { return json.Marshal(report) })
 }
 
-// serveHeadroom answers a leader of release v0.2.0. That leader waits for each voter, so none stands aside.
-func (r *Replica) serveHeadroom(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
-	r.reportSpace(&spaceTerms{Needed: true}, reply, func(report spaceReport) ([]byte, error) {
-		answer := append(binary.LittleEndian.AppendUint64(nil, uint64(report.Total)), 0)
-		if report.Reclaiming {
-			answer[8] = 1
-		}
-		return binary.LittleEndian.AppendUint64(answer, uint64(report.Reserve)), nil
-	})
-}
-
 // reportSpace takes terms, which may be nil, and replies with the encoded report. This node then looks at its disk too.
-func (r *Replica) reportSpace(terms *spaceTerms, reply func([]byte, error), encode func(spaceReport) ([]byte, error)) {
-	router := r.router.Load()
-	if router == nil {
-		reply(nil, r.forming())
+func (r spaceServer) reportSpace(terms *spaceTerms, reply func([]byte, error), encode func(spaceReport) ([]byte, error)) {
+	s, err := r.monitor()
+	if err != nil {
+		reply(nil, err)
 		return
 	}
-	s := router.proposer.space
 	if terms != nil && !s.group.IsLeader() {
 		s.terms.Store(terms)
 	}
-	accepted := r.calls.run(func(context.Context) {
+	accepted := r.calls.Run(func(context.Context) {
 		s.wake()
-		own, err := r.machine.DiskHeadroom()
+		own, err := s.config.Machine.DiskHeadroom()
 		switch {
 		case errors.Is(err, errors.ErrUnsupported):
 			reply(encode(spaceReport{Total: unlimitedSpace, Reserve: unlimitedSpace}))

@@ -42,7 +42,7 @@ func TestSpace_DistantMembers(t *testing.T) {
 		for round, want := range []bool{false, true} {
 			others := s.survey.ask(t.Context(), leader.ID, members, nil, 0)
 			s.plan.Store(planSpace(memberSpace{Member: leader}, members, others))
-			if got := s.hasRoom(learner.ID); got != want {
+			if got := s.HasSpace(learner.ID); got != want {
 				t.Errorf("hasRoom after question %d = %v, want %v", round+1, got, want)
 			}
 		}

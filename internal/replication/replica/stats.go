@@ -82,25 +82,25 @@ func outcomeOf(err error, command bool) stats.Outcome {
 func (r *Replica) Counters() *stats.Counters { return r.counters.Counters }
 
 // Guard returns the guard of the service's code, once the replica is open.
-func (r *Replica) Guard() engine.Guard { return r.machine.Guard() }
+func (r *Replica) Guard() engine.Guard { return r.data.Machine.Guard() }
 
 // Measure returns the counts of a replica and what it measures now. The sizes are 0 once it closes.
 func (r *Replica) Measure() stats.Snapshot {
 	s := stats.Snapshot{
 		Counters: r.counters.Counters, Ready: r.Ready() == nil, FreeBytes: -1, JobFailures: r.jobFailures(),
-		CachedReplies: r.machine.Meta().CachedReplies, KeysExpired: r.machine.Expired(), Blocked: r.machine.Room().Count(),
-		Mistakes: r.machine.Guard().Counts(),
+		CachedReplies: r.data.Machine.Meta().CachedReplies, KeysExpired: r.data.Machine.Expired(), Blocked: r.data.Machine.Room().Count(),
+		Mistakes: r.data.Machine.Guard().Counts(),
 	}
-	if !r.calls.add() {
+	if !r.calls.Add() {
 		return s
 	}
-	defer r.calls.remove()
-	if router := r.router.Load(); router != nil {
-		s.Waiting, s.Watchers = router.proposer.batch.Waiting(), router.feed.Waiting()
+	defer r.calls.Done()
+	if run, err := r.running(); err == nil {
+		s.Waiting, s.Watchers = run.proposer.batch.Waiting(), run.feed.Waiting()
 	}
-	if disk, err := r.config.Platform.FS.GetDiskUsage(r.config.Dir); err == nil {
+	if disk, err := r.config.Data.Platform.FS.GetDiskUsage(r.config.Data.Dir); err == nil {
 		s.FreeBytes = int64(disk.AvailBytes)
 	}
-	s.LogBytes, s.StateBytes = r.wal.Bytes(), r.machine.DiskBytes()
+	s.LogBytes, s.StateBytes = r.data.WAL.Bytes(), r.data.Machine.DiskBytes()
 	return s
 }

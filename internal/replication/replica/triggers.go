@@ -12,19 +12,19 @@ import (
 
 // wakeJobs is a leaderjob.Source. Its one job proposes an entry whenever a waiter or trigger needs one: at a time that
 // it has named, or if an entry has left it ready. While nothing is due, nothing is put into the log.
-func (p *proposer) wakeJobs() ([]leaderjob.Job, <-chan struct{}) {
-	room := p.machine.Room()
-	needsFirstEntry := p.machine.TriggersHaveWork(p.clock.Reading().Time)
+func (l *Leader) wakeJobs() ([]leaderjob.Job, <-chan struct{}) {
+	waiters := l.Machine.Room()
+	needsFirstEntry := l.Machine.TriggersHaveWork(l.Clock.Reading().Time)
 	step := func(ctx context.Context) (leaderjob.Result, error) {
-		due := room.Due()
-		switch left := due.Sub(p.clock.Reading().Time); {
+		due := waiters.Due()
+		switch left := due.Sub(l.Clock.Reading().Time); {
 		case needsFirstEntry:
 		case due == 0:
-			return leaderjob.Result{Wake: room.Sooner()}, nil
+			return leaderjob.Result{Wake: waiters.Sooner()}, nil
 		case left > 0:
-			return leaderjob.Result{Wait: min(left, expiryCheckMax), Wake: room.Sooner()}, nil
+			return leaderjob.Result{Wait: min(left, expiryCheckMax), Wake: waiters.Sooner()}, nil
 		}
-		if err := p.batch.ProposeTime(ctx); err != nil {
+		if err := l.Batch.ProposeTime(ctx); err != nil {
 			return leaderjob.Result{Wait: expiryRetry}, err // without Sooner, which the refused entry has signalled too
 		}
 		needsFirstEntry = false
@@ -33,18 +33,17 @@ func (p *proposer) wakeJobs() ([]leaderjob.Job, <-chan struct{}) {
 	return []leaderjob.Job{{ID: leaderjob.ID{Kind: leaderjob.Trigger}, Step: step, Urgent: true}}, nil
 }
 
-// triggerRan implements statemachine.Config.OnTrigger. It reports the run as the step of a job.
-func (r *Replica) triggerRan(run statemachine.TriggerRun) (pauseMin, pauseMax time.Duration) {
-	router := r.router.Load()
-	progress, pause := r.backlogs.Add(leaderjob.Run{
+// TriggerRan implements statemachine.Config.OnTrigger. It reports the run as the step of a job.
+func (s *Set) TriggerRan(run statemachine.TriggerRun) (pauseMin, pauseMax time.Duration) {
+	progress, pause := s.backlogs.Add(leaderjob.Run{
 		Name: run.Name, Took: run.Took, Again: run.Again, WithCalls: run.WithCalls,
-		CommitTime: time.Duration(router.proposer.commitTime.Load()),
+		CommitTime: s.leader.CommitTime(),
 	})
 	id := leaderjob.ID{Kind: leaderjob.Trigger, Name: run.Name}
 	if index.Awaited(run.Err) { // the index or migration has a job of its own
-		router.jobs.Report(id, leaderjob.Progress{Phase: "waiting"}, nil)
+		s.Runner.Report(id, leaderjob.Progress{Phase: "waiting"}, nil)
 	} else {
-		router.jobs.Report(id, progress, run.Err)
+		s.Runner.Report(id, progress, run.Err)
 	}
 	if run.Name == bridge.SessionTrigger || run.Name == bridge.CollectorTrigger {
 		return 0, 0

@@ -23,11 +23,11 @@ import (
 func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (err error) {
 	began, api := time.Now(), stats.SourceOf(ctx).API
 	defer func() { r.counters.function(api, stats.Update, began, err) }()
-	if !r.calls.add() {
+	if !r.calls.Add() {
 		return closed()
 	}
-	defer r.calls.remove()
-	if r.machine.Guard().Reenters() {
+	defer r.calls.Done()
+	if r.data.Machine.Guard().Reenters() {
 		return usercode.ErrReentry
 	}
 	if once := engine.AcceptOnce(ctx); once != nil {
@@ -92,10 +92,12 @@ type update struct {
 
 func (u *update) run(ctx context.Context) {
 	r := u.replica
-	if u.router = r.router.Load(); u.router == nil {
-		u.reply.Err = r.forming()
+	run, err := r.running()
+	if err != nil {
+		u.reply.Err = err
 		return
 	}
+	u.router = run.router
 	numbers := r.sessions.Begin(1)
 	defer r.endCalls(&r.sessions, numbers)
 	u.id = quorate.CallID(numbers.ID(0))
@@ -134,7 +136,7 @@ var errNotRun = quorate.Errorf(quorate.CodeUnavailable, "the deadline passed bef
 func (u *update) runOnLeader(ctx context.Context) {
 	turn, ended, gone := make(chan *quorate.Tx), make(chan error, 1), make(chan struct{})
 	defer close(gone)
-	call := bridge.FunctionWithResult(u.replica.config.Service, func(tx *quorate.Tx) (quorate.Value, error) {
+	call := bridge.FunctionWithResult(u.replica.service, func(tx *quorate.Tx) (quorate.Value, error) {
 		select {
 		case turn <- tx:
 			err := <-ended
@@ -146,7 +148,7 @@ func (u *update) runOnLeader(ctx context.Context) {
 	call.ID, call.Caller, bridge.Raw(&call).AckedBelow = u.id, u.actor.Caller, u.ackedBelow
 	bridge.Raw(&call).Login, bridge.Raw(&call).Fence = u.actor.Login, u.fence
 	answered := make(chan quorate.Reply, 1)
-	u.replica.calls.goroutines.Go(func() { answered <- u.router.proposer.execute(ctx, []quorate.Call{call})[0] })
+	u.replica.calls.Goroutines.Go(func() { answered <- u.router.proposer.execute(ctx, []quorate.Call{call})[0] })
 	ran := false
 	for {
 		select {
@@ -194,7 +196,7 @@ func (u *update) runOnFollower(ctx context.Context) {
 	if u.once && u.recall() {
 		return
 	}
-	machine := u.replica.machine
+	machine := u.replica.data.Machine
 	if machine.Meta().Clock.Time == 0 {
 		// The time of day is known from the first time stamp on. The leader stamps this conflict, and the next run has it.
 		u.reply = u.commit(ctx, nil)
@@ -202,7 +204,7 @@ func (u *update) runOnFollower(ctx context.Context) {
 	}
 	view := machine.View()
 	defer view.Release()
-	transaction, err := machine.RunTransaction(view, u.replica.clock.Reading().Time, u.actor, u.fn)
+	transaction, err := machine.RunTransaction(view, u.replica.data.Clock.Reading().Time, u.actor, u.fn)
 	switch {
 	case u.router.group.CheckState() != nil:
 		u.reply.Err = raftgroup.ErrDamaged
@@ -247,7 +249,7 @@ func (u *update) commit(ctx context.Context, transaction []byte) quorate.Reply {
 	}
 	changed, leader := group.Changed(), group.Leader() // in this order, or a change in between is missed
 	if leader.ID == "" {
-		return quorate.Reply{Err: u.router.noLeader()}
+		return quorate.Reply{Err: u.router.peers.noLeader()}
 	}
 	body, err := appendTimeLeft(ctx)
 	if err != nil {
@@ -285,17 +287,17 @@ func (r *router) commit(ctx context.Context, method transport.Method, identity q
 }
 
 // serveUpdate serves MethodUpdate.
-func (r *Replica) serveUpdate(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
-	r.commitFor(transport.MethodUpdate, body, reply)
+func (s *server) serveUpdate(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+	s.commitFor(transport.MethodUpdate, body, reply)
 }
 
 // serveUpdateOnce serves MethodUpdateOnce.
-func (r *Replica) serveUpdateOnce(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
-	r.commitFor(transport.MethodUpdateOnce, body, reply)
+func (s *server) serveUpdateOnce(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+	s.commitFor(transport.MethodUpdateOnce, body, reply)
 }
 
 // commitFor commits the transaction of another node, if this one leads.
-func (r *Replica) commitFor(method transport.Method, body []byte, reply func([]byte, error)) {
+func (s *server) commitFor(method transport.Method, body []byte, reply func([]byte, error)) {
 	left, body, err := readTimeLeft(body)
 	if err != nil {
 		reply(nil, err)
@@ -309,17 +311,17 @@ func (r *Replica) commitFor(method transport.Method, body []byte, reply func([]b
 		reply(nil, fmt.Errorf("read the identity of a transaction: %w", err))
 		return
 	}
-	accepted := r.calls.run(func(ctx context.Context) {
+	accepted := s.calls.Run(func(ctx context.Context) {
 		size := int64(len(transaction))
-		waiting := r.transactionBytes.Add(size)
-		defer r.transactionBytes.Add(-size)
+		waiting := s.transactionBytes.Add(size)
+		defer s.transactionBytes.Add(-size)
 		ctx, cancel := context.WithTimeout(ctx, left)
 		defer cancel()
 		answer := quorate.Reply{Err: notLeader()}
 		if size > 0 && waiting > transactionsBytesMax {
 			answer.Err = quorate.Errorf(quorate.CodeOverloaded, "%d bytes of transactions are waiting on the leader already; try later", waiting-size)
-		} else if router := r.router.Load(); router != nil && router.group.IsLeader() {
-			answer = router.commit(ctx, method, identity[0], transaction)
+		} else if run, err := s.running(); err == nil && run.group.IsLeader() {
+			answer = run.commit(ctx, method, identity[0], transaction)
 		}
 		reply(entry.AppendReply(nil, answer), nil)
 	})

@@ -57,7 +57,7 @@ func (r *Replica) updateOnce(ctx context.Context, once *engine.Once, fn func(tx 
 
 // lookupCall returns a call with which the cached reply of the function can be found. It cannot be executed.
 func (u *update) lookupCall() quorate.Call {
-	call := bridge.Function(u.replica.config.Service, nil)
+	call := bridge.Function(u.replica.service, nil)
 	call.ID, call.Caller, bridge.Raw(&call).Login = u.id, u.actor.Caller, u.actor.Login
 	return call
 }
@@ -70,18 +70,19 @@ func (u *update) runOnce(ctx context.Context, once *engine.Once, fn func(tx *quo
 		u.result = once.Produced
 		return err
 	}
-	u.router = u.replica.router.Load()
-	if u.router == nil {
-		u.reply.Err = u.replica.forming()
+	run, err := u.replica.running()
+	if err != nil {
+		u.reply.Err = err
 		return
 	}
+	u.router = run.router
 	u.runHere(ctx)
 }
 
 // recall sets the reply if the state of this node has one under the id, and reports whether it has.
 func (u *update) recall() bool {
 	call := u.lookupCall()
-	found, _ := u.replica.machine.Recall(&call, &u.reply) // a closed state also fails the run
+	found, _ := u.replica.data.Machine.Recall(&call, &u.reply) // a closed state also fails the run
 	return found
 }
 

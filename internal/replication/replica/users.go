@@ -13,7 +13,7 @@ import (
 )
 
 // Users returns the users in the state of a replica.
-func (r *Replica) Users() *acl.List { return r.machine.Users() }
+func (r *Replica) Users() *acl.List { return r.data.Machine.Users() }
 
 // withOrigin gives the origin in ctx to the calls that have none.
 func withOrigin(ctx context.Context, calls []quorate.Call) []quorate.Call {
@@ -37,5 +37,5 @@ func (r *Replica) admitFunction(ctx context.Context) (statemachine.Actor, error)
 	if len(actor.Caller) > engine.CallerBytesMax {
 		return actor, quorate.Errorf(quorate.CodeInvalid, "a caller of %d bytes is over the limit of %d", len(actor.Caller), engine.CallerBytesMax)
 	}
-	return actor, r.rates.Admit(r.machine.Users(), login)
+	return actor, r.rates.Admit(r.data.Machine.Users(), login)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/stats"
+	"github.com/quorate/quorate/internal/storage"
 )
 
 // viewMax bounds how long View may take: the space of keys that are deleted meanwhile is not freed.
@@ -24,17 +25,17 @@ func (r *Replica) View(ctx context.Context, fn func(view *quorate.View) error, o
 	for _, option := range options {
 		option(&call)
 	}
-	if !r.calls.add() {
+	if !r.calls.Add() {
 		return closed()
 	}
-	defer r.calls.remove()
+	defer r.calls.Done()
 	waiting, cancel := r.withDeadline(ctx)
 	defer cancel()
 	if err := r.awaitFresh(waiting, call.StaleMax); err != nil {
 		return bridge.WithCause(err, bridge.ContextError(waiting))
 	}
 	actor.Caller = call.Caller
-	return r.machine.RunView(r.clock.Reading().Time, actor, viewMax, fn)
+	return r.data.Machine.RunView(r.data.Clock.Reading().Time, actor, viewMax, fn)
 }
 
 // awaitFresh waits until the state of this node is not older than an age; 0 for a state that reflects
@@ -44,9 +45,9 @@ func (r *Replica) awaitFresh(ctx context.Context, age time.Duration) error {
 	defer cancel()
 	for attempts := 1; ; attempts++ {
 		changed := r.changed()
-		err := error(r.forming())
-		if router := r.router.Load(); router != nil {
-			err = router.reader.refreshFor(ctx, age)
+		run, err := r.running()
+		if err == nil {
+			err = run.reader.refreshFor(ctx, age)
 		}
 		if err == nil {
 			return nil
@@ -60,12 +61,32 @@ func (r *Replica) awaitFresh(ctx context.Context, age time.Duration) error {
 // AwaitRevision waits until the state of this node has reached a revision, and returns the one that it has.
 func (r *Replica) AwaitRevision(ctx context.Context, revision uint64) (uint64, error) {
 	for {
-		state := r.machine.Meta()
+		state := r.data.Machine.Meta()
 		if state.Revision >= revision {
 			return state.Revision, nil
 		}
-		if err := r.machine.Applied().Wait(ctx, state.Index+1); err != nil {
+		if err := r.data.Machine.Applied().Wait(ctx, state.Index+1); err != nil {
 			return state.Revision, err
 		}
 	}
+}
+
+// Snapshot returns the state as a stream, which reflects everything that was acknowledged before. The
+// stream does not keep the replica from closing; it then ends with an error.
+func (r *Replica) Snapshot(ctx context.Context) (*storage.Snapshot, error) {
+	if !r.calls.Add() {
+		return nil, closed()
+	}
+	defer r.calls.Done()
+	if err := r.data.Damage(); err != nil {
+		return nil, quorate.Errorf(quorate.CodeUnavailable, "this node makes no backup, because its state is damaged or suspect: %v", err)
+	}
+	if err := r.awaitFresh(ctx, 0); err != nil {
+		return nil, err
+	}
+	view, err := r.data.Machine.FlushedView()
+	if err != nil {
+		return nil, err
+	}
+	return view.Snapshot(r.config.Data.Group)
 }

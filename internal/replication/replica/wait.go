@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -13,7 +14,7 @@ import (
 	"github.com/quorate/quorate/internal/stats"
 )
 
-// A call that may wait joins the room of the leader (package waiting), directly or through wait_forward.go. The node
+// A call that may wait joins the wait queue of the leader (package waiting), directly or through wait_forward.go. The node
 // of its caller retries it on each new leader, under one id and with the time that it has waited. The last run of a
 // command is remembered under that id, so an attempt that was left behind cannot take effect afterwards.
 
@@ -33,10 +34,10 @@ var errWithdrawn = quorate.Errorf(quorate.CodeUnavailable, "the wait was interru
 // executeWaiting is execute for one call that may wait.
 func (r *Replica) executeWaiting(ctx context.Context, calls []quorate.Call) (replies []quorate.Reply) {
 	defer func() { r.counters.waited(ctx, stats.SourceOf(ctx).API, &calls[0], replies[0]) }()
-	if !r.calls.add() {
+	if !r.calls.Add() {
 		return refuse(1, closed())
 	}
-	defer r.calls.remove()
+	defer r.calls.Done()
 	calls, valid, invalid := r.admit(ctx, calls)
 	if len(valid) == 1 {
 		replies = r.waitWithRetry(ctx, valid[0])
@@ -51,14 +52,14 @@ func (r *Replica) waitWithRetry(ctx context.Context, call quorate.Call) []quorat
 	began, wait := time.Now(), *bridge.Raw(&call).Wait
 	timeout := callTimeMax
 	if _, ok := ctx.Deadline(); !ok {
-		timeout = wait.Max + engine.ReplyWait(r.config.CallTimeout)
+		timeout = wait.Max + engine.ReplyWait(r.config.Data.CallTimeout)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	defer context.AfterFunc(r.closing, cancel)()
 
 	calls := []quorate.Call{call}
-	if writes(r.config.Service, &call) {
+	if writes(r.service, &call) {
 		bridge.Raw(&calls[0]).Once = true
 		identified, numbers := r.identify(&r.waitSessions, calls)
 		defer r.endCalls(&r.waitSessions, numbers)
@@ -74,8 +75,12 @@ func (r *Replica) waitWithRetry(ctx context.Context, call quorate.Call) []quorat
 	attempts := r.policy.Start(calls)
 	for {
 		changed, tried := r.changed(), time.Now()
-		replies := []quorate.Reply{r.attemptWaiting(ctx, calls[0], wait.Since(ctx, began), changed)}
-		crashes.Note(r.config.Service, calls, replies)
+		run, err := r.running()
+		replies := refuse(1, err)
+		if err == nil {
+			replies[0] = run.attemptWaiting(ctx, calls[0], wait.Since(ctx, began), changed)
+		}
+		crashes.Note(r.service, calls, replies)
 		if !attempts.Record(replies) {
 			return attempts.Replies()
 		}
@@ -104,28 +109,25 @@ func (r *Replica) readBeforeWaiting(ctx context.Context, calls []quorate.Call) [
 }
 
 // attemptWaiting lets a call wait on the current leader, until there may be another one.
-func (r *Replica) attemptWaiting(ctx context.Context, call quorate.Call, wait engine.Wait, changed <-chan struct{}) quorate.Reply {
-	router := r.router.Load()
-	if router == nil {
-		return quorate.Reply{Err: r.forming()}
-	}
-	leader := router.group.Leader()
-	switch err := router.group.Stall.Err(); {
+func (r *router) attemptWaiting(ctx context.Context, call quorate.Call, wait engine.Wait, changed <-chan struct{}) quorate.Reply {
+	leader := r.group.Leader()
+	switch err := r.group.Stall.Err(); {
 	case err != nil:
 		return quorate.Reply{Err: err}
-	case router.group.IsLeader():
-		return r.waitHere(ctx, router.proposer, call, wait, nil)
+	case r.group.IsLeader():
+		return r.waitHere(ctx, call, wait, nil)
 	case bridge.Raw(&call).Fence != 0:
 		return quorate.Reply{Err: statemachine.ErrDeposed}
 	case leader.ID == "":
-		return quorate.Reply{Err: router.noLeader()}
+		return quorate.Reply{Err: r.peers.noLeader()}
 	}
-	return r.forwardWaiting(ctx, router, leader, call, wait, changed)
+	return r.forwardWaiting(ctx, leader, call, wait, changed)
 }
 
-// waitHere lets a call wait in the room of this node while it leads. unreachable may be nil: otherwise it returns why
+// waitHere lets a call wait on this node while it leads. unreachable may be nil: otherwise it returns why
 // the caller must be taken to be gone.
-func (r *Replica) waitHere(ctx context.Context, p *proposer, call quorate.Call, wait engine.Wait, unreachable func() error) quorate.Reply {
+func (r *router) waitHere(ctx context.Context, call quorate.Call, wait engine.Wait, unreachable func() error) quorate.Reply {
+	p := r.proposer
 	gone := func() error {
 		switch {
 		case ctx.Err() != nil && r.closing.Err() != nil:
@@ -147,9 +149,9 @@ func (r *Replica) waitHere(ctx context.Context, p *proposer, call quorate.Call, 
 		return quorate.Reply{Err: err}
 	}
 	// A TTL counts from when its call was sent, so the call may not run in an entry that was stamped before.
-	from := max(r.clock.Reading().Time, logtime.Time(r.waitersFrom.Load()))
-	room := r.machine.Room()
-	w, err := room.Join(call, wait.Waited+time.Since(joined), from, gone)
+	from := max(p.clock.Reading().Time, logtime.Time(r.hold.until.Load()))
+	waiters := p.machine.Room()
+	w, err := waiters.Join(call, wait.Waited+time.Since(joined), from, gone)
 	if err != nil {
 		return quorate.Reply{Err: err}
 	}
@@ -158,7 +160,7 @@ func (r *Replica) waitHere(ctx context.Context, p *proposer, call quorate.Call, 
 		case reply := <-w.Reply():
 			return reply
 		case <-over.C:
-			room.EndWait(w)
+			waiters.EndWait(w)
 			err = p.batch.ProposeTime(ctx)
 		case <-changed:
 			changed = p.group.Changed()
@@ -172,7 +174,7 @@ func (r *Replica) waitHere(ctx context.Context, p *proposer, call quorate.Call, 
 	if ctx.Err() != nil {
 		err = gone()
 	}
-	room.Withdraw(w, quorate.Errorf(quorate.CodeUnavailable, "%s", retry.Reason(err)))
+	waiters.Withdraw(w, quorate.Errorf(quorate.CodeUnavailable, "%s", retry.Reason(err)))
 	select {
 	case reply := <-w.Reply():
 		return reply
@@ -181,9 +183,17 @@ func (r *Replica) waitHere(ctx context.Context, p *proposer, call quorate.Call, 
 	}
 }
 
-// holdWaiters is called when this node opens a term with so many other voters.
-func (r *Replica) holdWaiters(others int) {
+// waiterHold lets waiters join a new leader before any of them runs.
+type waiterHold struct {
+	clock   *clock
+	timeout time.Duration // the election timeout
+	// until is the log time before which no waiter runs in the newest term of this node.
+	until atomic.Int64
+}
+
+// begin is called when this node opens a term with so many other voters.
+func (h *waiterHold) begin(others int) {
 	if others > 0 {
-		r.waitersFrom.Store(int64(r.clock.Reading().Time.Add(r.config.ElectionTimeout / holdsPerTimeout)))
+		h.until.Store(int64(h.clock.Reading().Time.Add(h.timeout / holdsPerTimeout)))
 	}
 }

@@ -32,12 +32,12 @@ const (
 )
 
 // forwardWaiting lets a call wait on another node, until changed is closed. When ctx ends it withdraws the call.
-func (r *Replica) forwardWaiting(ctx context.Context, router *router, leader transport.Member, call quorate.Call, wait engine.Wait, changed <-chan struct{}) quorate.Reply {
+func (r *router) forwardWaiting(ctx context.Context, leader transport.Member, call quorate.Call, wait engine.Wait, changed <-chan struct{}) quorate.Reply {
 	if ctx.Err() != nil {
 		return quorate.Reply{Err: errWithdrawn}
 	}
-	calls, shapes := router.shapes.leading([]quorate.Call{call})
-	tag := binary.LittleEndian.AppendUint64(nil, router.tags.Add(1)-1)
+	calls, shapes := r.shapes.leading([]quorate.Call{call})
+	tag := binary.LittleEndian.AppendUint64(nil, r.tags.Add(1)-1)
 	body := append(appendShapesHeader(nil, shapes), tag...)
 	body = binary.LittleEndian.AppendUint64(body, uint64(wait.Max))
 	body = binary.LittleEndian.AppendUint64(body, uint64(wait.Waited))
@@ -66,11 +66,11 @@ func (r *Replica) forwardWaiting(ctx context.Context, router *router, leader tra
 		<-withdrawn
 	}
 	if err != nil && transport.IsNotServed(err, transport.Calls, transport.MethodWait) {
-		return router.askOlderToHandOver(ctx, leader, call.Name, changed)
+		return r.askOlderToHandOver(ctx, leader, call.Name, changed)
 	}
-	reply := router.readReplies(calls, answer, router.withSuspect(ctx, leader, began, err))[0]
+	reply := r.readReplies(calls, answer, r.withSuspect(ctx, leader, began, err))[0]
 	if err != nil && !errors.Is(err, transport.ErrUnsent) {
-		r.calls.run(func(ctx context.Context) { // that node may still lead
+		r.calls.Run(func(ctx context.Context) { // that node may still lead
 			ctx, cancel := context.WithTimeout(ctx, withdrawTimeMax)
 			defer cancel()
 			_, _ = r.port.Call(ctx, leader, transport.Calls, transport.MethodWithdraw, tag) // a broken connection withdraws it too
@@ -93,8 +93,8 @@ type forwardedWait struct {
 }
 
 // serveWait lets the call of another node wait, if this one leads. ctx ends with the connection.
-func (r *Replica) serveWait(ctx context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
-	shapes, body, err := r.shapes.read(body)
+func (s *server) serveWait(ctx context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
+	shapes, body, err := s.shapes.read(body)
 	if errors.Is(err, errShapesMissing) {
 		reply(nil, nil)
 		return
@@ -110,21 +110,21 @@ func (r *Replica) serveWait(ctx context.Context, from transport.Member, body []b
 	}
 	id := forwardedWait{from.ID, tag}
 	ctx, cancel := context.WithTimeout(ctx, callTimeMax)
-	r.forwardedWaits.Store(id, cancel) // before the connection delivers a withdrawal
+	s.forwardedWaits.Store(id, cancel) // before the connection delivers a withdrawal
 	answer := func(replies []quorate.Reply) {
-		r.forwardedWaits.Delete(id)
+		s.forwardedWaits.Delete(id)
 		cancel()
-		reply(appendForwarded(replies, anyWrites(r.config.Service, calls)), nil)
+		reply(appendForwarded(replies, anyWrites(s.service, calls)), nil)
 	}
-	accepted := r.calls.run(func(context.Context) {
-		defer context.AfterFunc(r.closing, cancel)()
-		replies := r.answerForwarded(ctx, from, shapes, calls, func(router *router, ctx context.Context, valid []quorate.Call) []quorate.Reply {
+	accepted := s.calls.Run(func(context.Context) {
+		defer context.AfterFunc(s.closing, cancel)()
+		replies := s.answerForwarded(ctx, from, shapes, calls, func(paths *router, ctx context.Context, valid []quorate.Call) []quorate.Reply {
 			if len(valid) == 0 {
 				return nil
 			}
-			return []quorate.Reply{r.waitHere(ctx, router.proposer, valid[0], wait, r.silenceOf(router, from.ID))}
+			return []quorate.Reply{paths.waitHere(ctx, valid[0], wait, paths.silenceOf(from.ID))}
 		})
-		r.counters.waited(ctx, stats.Peer, &calls[0], replies[0])
+		s.counters.waited(ctx, stats.Peer, &calls[0], replies[0])
 		answer(replies)
 	})
 	if !accepted {
@@ -149,11 +149,11 @@ func readWait(body []byte) (tag uint64, wait engine.Wait, calls []quorate.Call, 
 
 // silenceOf returns a function that fails once a member has answered no heartbeat for an election timeout. A connection
 // to a node that is frozen or cut off stays open far longer, and its callers must take nothing meanwhile.
-func (r *Replica) silenceOf(router *router, member transport.NodeID) func() error {
+func (r *router) silenceOf(member transport.NodeID) func() error {
 	arrived := time.Now()
 	return func() error {
-		heard := router.group.Configurations.LastContact(member)
-		if min(time.Since(heard), time.Since(arrived)) <= r.config.ElectionTimeout {
+		heard := r.group.Configurations.LastContact(member)
+		if min(time.Since(heard), time.Since(arrived)) <= r.electionTimeout {
 			return nil
 		}
 		return quorate.Errorf(quorate.CodeUnavailable, "the leader has lost contact with the node on which the call waits")
@@ -161,12 +161,12 @@ func (r *Replica) silenceOf(router *router, member transport.NodeID) func() erro
 }
 
 // serveWithdraw ends the wait of a call from serveWait, if it has not ended.
-func (r *Replica) serveWithdraw(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
+func (s *server) serveWithdraw(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
 	if len(body) != 8 {
 		reply(nil, errors.New("malformed withdrawal: want a tag"))
 		return
 	}
-	if cancel, ok := r.forwardedWaits.Load(forwardedWait{from.ID, binary.LittleEndian.Uint64(body)}); ok {
+	if cancel, ok := s.forwardedWaits.Load(forwardedWait{from.ID, binary.LittleEndian.Uint64(body)}); ok {
 		cancel.(context.CancelFunc)()
 	}
 	reply(nil, nil)

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/state/feed"
@@ -15,9 +14,9 @@ import (
 )
 
 // newFeed returns the feed of a replica that has joined its group.
-func (r *Replica) newFeed(group *raftgroup.Group) *feed.Feed {
-	f := feed.New(r.machine, committedLog{r.wal, group}, func(ctx context.Context, age time.Duration) error {
-		if age > 0 && group.CheckState() == nil && r.router.Load().reader.age.isAtMost(age) {
+func (r *Replica) newFeed(group *raftgroup.Group, reader *reader) *feed.Feed {
+	f := feed.New(r.data.Machine, committedLog{r.data.WAL, group}, func(ctx context.Context, age time.Duration) error {
+		if age > 0 && group.CheckState() == nil && reader.age.isAtMost(age) {
 			return nil
 		}
 		return r.awaitFresh(ctx, 0)
@@ -29,37 +28,23 @@ func (r *Replica) newFeed(group *raftgroup.Group) *feed.Feed {
 // executeWatch answers one step of a watch from the log and the state of this node; a step is never forwarded.
 // It is not counted as a call: most of its time it waits for a change.
 func (r *Replica) executeWatch(ctx context.Context, calls []quorate.Call) []quorate.Reply {
-	if !r.calls.add() {
+	if !r.calls.Add() {
 		return refuse(1, closed())
 	}
-	defer r.calls.remove()
+	defer r.calls.Done()
 	calls = withOrigin(ctx, calls)
-	valid, invalid := check(r.config.Service, calls, func(call *quorate.Call) error { return r.rates.Admit(r.machine.Users(), bridge.Raw(call).Login) })
+	valid, invalid := check(r.service, calls, func(call *quorate.Call) error { return r.rates.Admit(r.data.Machine.Users(), bridge.Raw(call).Login) })
 	if len(valid) == 0 {
 		return invalid.Merge(nil)
 	}
-	router := r.router.Load()
-	if router == nil {
-		return refuse(1, r.forming())
+	run, err := r.running()
+	if err != nil {
+		return refuse(1, err)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(r.closing, cancel)()
-	return []quorate.Reply{router.feed.Execute(ctx, &valid[0])}
-}
-
-// retainedShare is the part of the disk that the log may fill for watches, one in so many bytes of those that the
-// state has left. So the log gives way as the disk fills.
-const retainedShare = 10
-
-// retainedBytesMax returns how much of the log may be kept for Config.LogRetention.
-func (r *Replica) retainedBytesMax() int64 {
-	c := &r.config
-	most := min(c.LogBytesMax, int64(share.LogFiles())*c.Platform.SegmentBytes)
-	if disk, err := c.Platform.FS.GetDiskUsage(c.Dir); err == nil && disk.TotalBytes > 0 {
-		most = min(most, int64(disk.AvailBytes/retainedShare)+r.wal.Bytes()/retainedShare)
-	}
-	return most
+	return []quorate.Reply{run.feed.Execute(ctx, &valid[0])}
 }
 
 // committedLog implements feed.Log.

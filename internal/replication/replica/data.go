@@ -1,0 +1,191 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/replication/integrity"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
+	"github.com/quorate/quorate/internal/state/statemachine"
+	"github.com/quorate/quorate/internal/stats"
+	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/storage/stall"
+	"github.com/quorate/quorate/internal/storage/wal"
+	"github.com/quorate/quorate/internal/sys/platform"
+)
+
+// The directories of the log and of temporary files in Config.Dir.
+const (
+	LogDir     = "wal"
+	scratchDir = "rehearsal"
+)
+
+// DataConfig configures Data. Group, Service, Dir, Platform and CallTimeout are required.
+type DataConfig struct {
+	// Group is the id of the raft group. It is part of every format.
+	Group   uint64
+	Service *quorate.Service
+	// Dir holds the log, in LogDir, and the state.
+	Dir         string
+	Platform    platform.Platform
+	Log         *slog.Logger
+	CallTimeout time.Duration
+	// Failed is called when the node has to stop. It returns immediately.
+	Failed func(error)
+	// Cluster returns the id of the cluster.
+	Cluster func() string
+	// TimeNote is the note of log time that SaveTimeNote saved last, before a restart.
+	TimeNote     logtime.Note
+	SaveTimeNote func(logtime.Note) error
+	// LevelRecord records the level of the cluster outside the state.
+	LevelRecord statemachine.LevelRecord
+	// HasOthers is true if the directory knows other members, from which a state that cannot be opened can be refilled.
+	HasOthers bool
+
+	// A replica sets the fields below. Without Integrity, damage is an error.
+	Integrity *integrity.Monitor
+	Syncs     *stats.Durations
+	OnTrigger func(statemachine.TriggerRun) (pauseMin, pauseMax time.Duration)
+}
+
+// Data is the log, the state and the log time of one node. Open sets the exported fields.
+type Data struct {
+	config DataConfig
+	// Platform has the sizes that fit the disk.
+	Platform  platform.Platform
+	Stall     stall.Watchdog
+	WAL       *wal.Log
+	Snapshots *snapshots.Store
+	Machine   *statemachine.Machine
+	Clock     *clock
+	aborted   atomic.Bool
+}
+
+// NewData returns data that is not open yet.
+func NewData(config DataConfig) *Data {
+	if config.Log == nil {
+		config.Log = slog.New(slog.DiscardHandler)
+	}
+	if config.Failed == nil {
+		config.Failed = func(error) {}
+	}
+	return &Data{config: config}
+}
+
+// UseData opens the data of a node that does not run, calls fn, and closes the data.
+func UseData(config DataConfig, fn func(*Data) error) error {
+	d := NewData(config)
+	err := d.Open()
+	if err == nil {
+		err = fn(d)
+	}
+	return errors.Join(err, d.Close())
+}
+
+// Open opens the log and the state. After an error, Close must be called.
+func (d *Data) Open() (err error) {
+	d.Platform = d.config.Platform.FitDisk(d.config.Dir)
+	c := d.config
+	disk := d.Stall.Watch(d.Platform.FS)
+	d.WAL, err = d.openLog(wal.Options{
+		FS: disk, Dir: disk.PathJoin(c.Dir, LogDir), Group: c.Group, SegmentBytes: d.Platform.SegmentBytes, Log: c.Log,
+		Syncs: c.Syncs, OnDamage: d.noteLogDamage,
+	})
+	if err != nil {
+		return fmt.Errorf("open log: %w", err)
+	}
+	d.Snapshots, err = snapshots.Open(snapshots.Options{
+		FS: disk, Dir: c.Dir, Group: c.Group, Log: c.Log, Failed: d.stateFailed, MemtableBytes: d.Platform.MemtableBytes,
+		AcceptDamaged: c.HasOthers, AsideFolder: d.asideFolder,
+	})
+	if err != nil {
+		return err
+	}
+	term := func() uint64 { return d.WAL.Vote().Term }
+	d.Clock = newClock(logtime.NewClock(d.Platform.SinceBoot, d.Platform.Now, c.TimeNote), c.SaveTimeNote, term, c.Log)
+	d.Machine = statemachine.New(statemachine.Config{
+		Service: c.Service, Store: d.Snapshots.State(), Limits: statemachine.DefaultLimits, Log: c.Log,
+		Timeout: c.CallTimeout, OnMerge: d.merged, LevelRecord: c.LevelRecord, Triggers: true, OnTrigger: c.OnTrigger, Cluster: c.Cluster,
+		Tolerate: d.tolerate,
+	})
+	if d.config.Integrity != nil {
+		d.config.Integrity.Restore(d.Machine.Store(), d.Snapshots.Generation())
+	}
+	return d.Machine.RecordLevel(d.Machine.Meta())
+}
+
+// merged is called with each entry that is about to change the state.
+func (d *Data) merged(before, after storage.Meta) {
+	if after.Clock.Time > before.Clock.Time {
+		d.Clock.Merged(before.Clock.Time, after.Clock, after.Index)
+	}
+	if merged := d.config.Platform.Merged; merged != nil {
+		merged(after.Revision, after.Clock.Time.Date(0)) // corrections of the time of day would move leases
+	}
+}
+
+// LastIndex is the last log entry that this node has, in the log or in a snapshot.
+func (d *Data) LastIndex() uint64 {
+	return max(d.WAL.LastIndex(), d.Snapshots.Index())
+}
+
+// Missing is the path of a file or directory that no longer exists;
+// "" if there is none, or if the disk does not tell.
+func (d *Data) Missing() string {
+	if path := d.WAL.Missing(); path != "" {
+		return path
+	}
+	return d.Snapshots.Missing()
+}
+
+// LogEnd is the newest entry that this node has, in the log or in a snapshot.
+func (d *Data) LogEnd() raftgroup.LogEnd {
+	return raftgroup.EndOf(d.WAL, d.Snapshots, d.Machine.Meta())
+}
+
+// Scratch returns the location of temporary files.
+func (d *Data) Scratch() storage.Scratch {
+	return storage.Scratch{FS: d.Platform.FS, Dir: d.Platform.FS.PathJoin(d.config.Dir, scratchDir)}
+}
+
+// ContentHash returns a hash over every key and value of the state, and the index of the last entry that the state reflects.
+func (d *Data) ContentHash(ctx context.Context) (hash, index uint64, err error) {
+	view := d.Machine.View()
+	defer view.Release()
+	hash, err = view.ContentHashContext(ctx)
+	return hash, view.Meta().Index, err
+}
+
+// Abort notes that the node has failed. Close then flushes nothing, and ignores an error of the log.
+func (d *Data) Abort() { d.aborted.Store(true) }
+
+// Aborted reports whether Abort was called.
+func (d *Data) Aborted() bool { return d.aborted.Load() }
+
+// Close closes the log and the state. A state that was flushed saves the next start the work of applying the log again.
+func (d *Data) Close() error {
+	var errs []error
+	if d.Machine != nil {
+		if !d.aborted.Load() && d.Machine.Store().Unusable() == nil {
+			errs = append(errs, d.unlessRepairable(d.Machine.Flush()))
+		}
+		errs = append(errs, d.unlessRepairable(d.Machine.Close()))
+		if store := d.Machine.Store(); store.Unusable() != nil {
+			store.Release() // a restart in this process needs its lock
+		}
+	}
+	if d.WAL != nil {
+		err := d.WAL.Close()
+		if !d.aborted.Load() {
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,42 @@
+package replica
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/state/statemachine"
+)
+
+// server answers the calls, transactions and reads that other nodes send to their leader. It forwards and retries nothing.
+// Each handler is in the file that sends its request.
+type server struct {
+	service  *quorate.Service
+	machine  *statemachine.Machine
+	counters counters
+	shapes   *forwardedShapes
+	// These are the fields and methods of the Replica with the same names.
+	calls            *inflight
+	closing, retries context.Context
+	running          func() (*running, error)
+	recall           func(context.Context, []quorate.Call, []quorate.Reply) []quorate.Reply
+
+	// forwardedWaits has a context.CancelFunc for each forwardedWait on this node.
+	forwardedWaits sync.Map
+	// transactionBytes is the size of the transactions of other nodes that wait here.
+	transactionBytes atomic.Int64
+}
+
+func (s *server) register(port *transport.Transport) {
+	port.Handle(transport.Calls, transport.MethodExecuteShaped, s.serveExecuteShaped)
+	port.Handle(transport.Calls, transport.MethodUpdate, s.serveUpdate)
+	port.Handle(transport.Calls, transport.MethodUpdateOnce, s.serveUpdateOnce)
+	port.Handle(transport.Calls, transport.MethodWait, s.serveWait)
+	port.Handle(transport.Calls, transport.MethodWithdraw, s.serveWithdraw)
+	port.Handle(transport.Calls, transport.MethodSettle, s.serveSettle)
+	port.Handle(transport.Control, transport.MethodReadIndexInTerm, s.serveReadIndexInTerm)
+	port.Handle(transport.Calls, transport.MethodExecute, s.serveExecute)
+	port.Handle(transport.Control, transport.MethodReadIndex, s.serveReadIndex)
+}

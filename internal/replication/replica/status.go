@@ -1,0 +1,142 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/replication/leaderjob"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/types/index"
+	"github.com/quorate/quorate/internal/types/schema"
+)
+
+// Status is how a replica sees itself and its group.
+type Status struct {
+	// Started is false until the node is in a cluster. Then Status is empty.
+	Started bool
+	raftgroup.Status
+	// State describes the state of this node.
+	State storage.Meta
+}
+
+// Status returns how the replica sees itself and its group.
+func (r *Replica) Status() Status {
+	s := Status{State: r.data.Machine.Meta()}
+	if run, err := r.running(); err == nil {
+		s.Started, s.Status = true, run.group.Status()
+	}
+	return s
+}
+
+// Ready returns nil if this node can serve: a call through it would succeed. Otherwise the error says what is
+// missing. It is the one definition that probes, status and the servers follow, and it does not block.
+func (r *Replica) Ready() error {
+	if err := r.serves(); err != nil {
+		return err
+	}
+	return r.rehearsalReady()
+}
+
+// serves is Ready without the wait for a rehearsal.
+func (r *Replica) serves() error {
+	run, err := r.running()
+	switch {
+	case r.closing.Err() != nil:
+		return errors.New("the node is closing")
+	case err != nil:
+		return err
+	}
+	err = run.group.Health()
+	switch {
+	case errors.Is(err, raftgroup.ErrNoLeader):
+		return run.peers.noLeader()
+	case err != nil:
+		return err
+	}
+	return r.shapeGuard.Ready(run.group.IsLeader())
+}
+
+// LogEnd is the newest entry that this node has, in the log or in a snapshot.
+func (r *Replica) LogEnd() raftgroup.LogEnd {
+	if run, err := r.running(); err == nil {
+		return run.group.CurrentEnd(run.reader.age.confirmedAt())
+	}
+	return r.data.LogEnd()
+}
+
+// ContentHash is the result of the data's method, unless the replica closes.
+func (r *Replica) ContentHash(ctx context.Context) (hash, index uint64, err error) {
+	if !r.calls.Add() {
+		return 0, 0, closed()
+	}
+	defer r.calls.Done()
+	return r.data.ContentHash(ctx)
+}
+
+// rehearsalReady is the part of Ready that makes a rolling upgrade wait for a follower's first rehearsal, while the older
+// release can still write.
+func (r *Replica) rehearsalReady() error {
+	if run, err := r.running(); err != nil || run.jobs.Rehearsed() || run.group.IsLeader() {
+		return err
+	}
+	if tasks, _ := r.Migrations(); slices.ContainsFunc(tasks, func(task schema.Task) bool { return task.Phase == schema.Waiting }) {
+		return errors.New("the node is rehearsing the migrations of its release")
+	}
+	return nil
+}
+
+// UnreadyIndexes returns the indexes of the service or in the state of a replica that are not ready.
+func (r *Replica) UnreadyIndexes() []index.Task {
+	if !r.calls.Add() {
+		return nil
+	}
+	defer r.calls.Done()
+	view := r.data.Machine.View()
+	defer view.Release()
+	// A scan sorts all new keys in the memtable, and a status is asked for every second. Only the first entry of a
+	// leader adds tasks that a call can wait for.
+	var tasks []index.Task
+	if term := view.Meta().Clock.Term; r.termWithoutTasks.Load() != term {
+		if tasks = index.Tasks(view); len(tasks) == 0 && view.Err() == nil {
+			r.termWithoutTasks.Store(term)
+		}
+	}
+	return index.Unready(view, tasks, bridge.Indexes(r.service))
+}
+
+// Migrations returns the migrations that are unfinished in the state of this node, and why their rehearsal has failed.
+func (r *Replica) Migrations() ([]schema.Task, *schema.Failure) {
+	if !r.calls.Add() {
+		return nil, nil
+	}
+	defer r.calls.Done()
+	tasks := r.data.Machine.Migrations()
+	if len(tasks) == 0 {
+		return nil, nil
+	}
+	return tasks, r.data.Machine.FailedRehearsal()
+}
+
+// Jobs returns the jobs that have work or are failing; none unless this node leads.
+func (r *Replica) Jobs() []leaderjob.Status {
+	if run, err := r.running(); err == nil {
+		return run.jobs.Runner.Jobs()
+	}
+	return nil
+}
+
+// jobFailures returns the number of failed steps for each kind of job.
+func (r *Replica) jobFailures() map[string]uint64 {
+	run, err := r.running()
+	failures := make(map[string]uint64)
+	for _, kind := range leaderjob.Kinds() {
+		failures[string(kind)] = 0
+		if err == nil {
+			failures[string(kind)] = run.jobs.Runner.Failures(kind)
+		}
+	}
+	return failures
+}
