@@ -5,7 +5,8 @@ import (
 	"io"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/replication/replica"
+	"github.com/quorate/quorate/internal/replication/leaderjob"
+	"github.com/quorate/quorate/internal/replication/localdata"
 )
 
 // CheckBackup returns an error unless a release of a service can run on the data in a backup, or on rows from ExportRows.
@@ -15,12 +16,12 @@ import (
 // Only Dir, Log and CallTimeout of the configuration are used. The directory must be empty. It holds the whole state
 // during the call, and can be deleted afterwards.
 func CheckBackup(ctx context.Context, service *quorate.Service, config Config, backup io.Reader) (rows uint64, err error) {
-	err = inNewDirectory(service, config, func(_ Config, dir *directory, data *replica.Data) error {
+	err = inNewDirectory(service, config, func(_ Config, dir *directory, data *localdata.Data) error {
 		info, _, err := restoreState(dir, data, backup)
 		if err != nil {
 			return err
 		}
-		rows, err = replica.RehearseRestored(ctx, data.Machine, data.Scratch(), config.CallTimeout)
+		rows, err = leaderjob.RehearseRestored(ctx, data.Machine, data.Scratch(), config.CallTimeout)
 		if info.Cluster == "" { // exported rows are converted as they are read
 			rows = info.Keys
 		}

@@ -17,7 +17,7 @@ import (
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/replication/integrity"
-	"github.com/quorate/quorate/internal/replication/replica"
+	"github.com/quorate/quorate/internal/replication/localdata"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -208,7 +208,7 @@ func (d *directory) check(id identity, service string) error {
 			return fmt.Errorf("read %s: cluster id: %w", identityFile, err)
 		}
 	}
-	if names, err := d.fs.List(d.join(replica.LogDir)); err != nil || len(names) == 0 {
+	if names, err := d.fs.List(d.join(localdata.LogDir)); err != nil || len(names) == 0 {
 		return damageError{missing: true, error: fmt.Errorf("its log is missing, and with it the votes and entries of node %s", id.Node)}
 	}
 	if !d.has("state-") {
@@ -232,7 +232,7 @@ func (d *directory) has(prefix string) bool {
 // not voted or acknowledged anything yet.
 func (d *directory) prepare(c Config, service string) (identity, error) {
 	if !d.has(incompleteFile) {
-		for _, name := range []string{replica.LogDir, "state-", "snapshot"} {
+		for _, name := range []string{localdata.LogDir, "state-", "snapshot"} {
 			if d.has(name) {
 				return identity{}, damageError{missing: true, error: fmt.Errorf("there is %s but no %s: a part of the data directory is missing", name, identityFile)}
 			}
@@ -255,7 +255,7 @@ func (d *directory) prepare(c Config, service string) (identity, error) {
 		return identity{}, err
 	}
 	for _, name := range names {
-		if name != replica.LogDir && name != "snapshot" && !strings.HasPrefix(name, "state-") {
+		if name != localdata.LogDir && name != "snapshot" && !strings.HasPrefix(name, "state-") {
 			continue
 		}
 		if err := d.fs.RemoveAll(d.join(name)); err != nil {

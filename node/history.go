@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorate/quorate/internal/replication/replica"
+	"github.com/quorate/quorate/internal/replication/localdata"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -21,7 +21,7 @@ const (
 
 // beginHistory takes the numbers of a new history from the clock, and returns its first index. made is when the
 // backup was made; zero if there is none. unseen is true if the numbers of the state are from a restore.
-func beginHistory(config Config, data *replica.Data, self transport.NodeID, made time.Time, unseen bool) (index uint64, err error) {
+func beginHistory(config Config, data *localdata.Data, self transport.NodeID, made time.Time, unseen bool) (index uint64, err error) {
 	now := config.platform.Now()
 	next, err := data.BeginHistory(self, unseen, now)
 	if err != nil {
@@ -46,7 +46,7 @@ func beginHistory(config Config, data *replica.Data, self transport.NodeID, made
 
 // fork makes a restored state that of a new cluster with a lineage. A directory that was forked before keeps its
 // numbers while they are above the clock.
-func fork(config Config, dir *directory, data *replica.Data, lineage []Ancestor) error {
+func fork(config Config, dir *directory, data *localdata.Data, lineage []Ancestor) error {
 	lineage = slices.Clone(lineage)
 	var made time.Time
 	if len(lineage) > 0 {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/level"
-	"github.com/quorate/quorate/internal/replication/replica"
+	"github.com/quorate/quorate/internal/replication/localdata"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/sys/platform"
 )
@@ -27,10 +27,10 @@ func completeMigrated(p platform.Platform, m platform.Migrated) (hash uint64, er
 	}
 	dir := &directory{fs: p.FS, path: m.Dir, levelMax: p.LevelMax, updating: make(chan struct{}, 1)}
 	dir.saved.Store(&id)
-	config := replica.DataConfig{
+	config := localdata.Config{
 		Group: group, Service: m.Service, Dir: m.Dir, Platform: p, CallTimeout: time.Second, SaveTimeNote: dir.saveTimeNote, LevelRecord: dir,
 	}
-	err = replica.UseData(config, func(data *replica.Data) (err error) {
+	err = localdata.Use(config, func(data *localdata.Data) (err error) {
 		switch {
 		case m.Cluster == "":
 		case len(m.Founders) == 1:

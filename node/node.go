@@ -28,7 +28,9 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/replication/localdata"
 	"github.com/quorate/quorate/internal/replication/replica"
+	"github.com/quorate/quorate/internal/replication/shapeguard"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
@@ -144,7 +146,7 @@ func start(service *quorate.Service, config Config) (*Node, error) {
 	n.descentFunc = n.currentDescent
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.replica = replica.New(n.ctx, replica.Config{
-		Data: replica.DataConfig{
+		Data: localdata.Config{
 			Group: group, Service: service, Dir: config.Dir, Platform: config.platform, Log: config.Log, CallTimeout: config.CallTimeout,
 			Failed: n.fail, Cluster: n.Cluster, TimeNote: dir.loadTimeNote(), SaveTimeNote: dir.saveTimeNote, LevelRecord: dir,
 			HasOthers: dir.identity().Cluster != "" && len(config.knownAddrs()) > 0,
@@ -174,7 +176,7 @@ func (n *Node) open() error {
 	if err := n.checkLogEnd(); err != nil {
 		return err
 	}
-	if err := replica.CheckShapes(n.replica.Data().Machine, true); err != nil {
+	if err := shapeguard.Check(n.replica.Data().Machine, true); err != nil {
 		return err
 	}
 	listener, err := n.config.Listen(n.config.Peer)

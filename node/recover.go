@@ -11,7 +11,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/calls/retry"
-	"github.com/quorate/quorate/internal/replication/replica"
+	"github.com/quorate/quorate/internal/replication/localdata"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/sys/platform"
 )
@@ -223,7 +223,7 @@ func RecoverDirectory(service *quorate.Service, dir string, confirmed bool) (fou
 		return found, errors.New("the node of this data directory has not joined a cluster yet")
 	}
 	d.saved.Store(&id)
-	err = replica.UseData(replica.DataConfig{Group: group, Service: service, Dir: dir, Platform: p, CallTimeout: time.Second}, func(data *replica.Data) error {
+	err = localdata.Use(localdata.Config{Group: group, Service: service, Dir: dir, Platform: p, CallTimeout: time.Second}, func(data *localdata.Data) error {
 		own := profileOf(Config{}, &id)
 		end := data.LogEnd()
 		found = Recovery{Cluster: id.Cluster, Newest: own.title(), Complete: end.Complete}

@@ -12,8 +12,9 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/replication/localdata"
 	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
-	"github.com/quorate/quorate/internal/replication/replica"
+	"github.com/quorate/quorate/internal/replication/shapeguard"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/text/textfile"
 )
@@ -95,7 +96,7 @@ func (s *backupSource) explain(err error) error {
 //
 // Restore returns ErrShape if Open would refuse the restored data.
 func Restore(service *quorate.Service, config Config, backup io.Reader) (info BackupInfo, err error) {
-	err = inNewDirectory(service, config, func(config Config, dir *directory, data *replica.Data) error {
+	err = inNewDirectory(service, config, func(config Config, dir *directory, data *localdata.Data) error {
 		info, err = restore(config, dir, data, backup)
 		return err
 	})
@@ -103,7 +104,7 @@ func Restore(service *quorate.Service, config Config, backup io.Reader) (info Ba
 }
 
 // inNewDirectory calls fn with the data directory and the replica of a node that does not run, and is new.
-func inNewDirectory(service *quorate.Service, config Config, fn func(Config, *directory, *replica.Data) error) error {
+func inNewDirectory(service *quorate.Service, config Config, fn func(Config, *directory, *localdata.Data) error) error {
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
@@ -115,16 +116,16 @@ func inNewDirectory(service *quorate.Service, config Config, fn func(Config, *di
 	if id := dir.identity(); id.Starts.Count > 0 || id.Cluster != "" {
 		return errors.Join(fmt.Errorf("the data directory %s belongs to node %s: use an empty directory", config.Dir, id.Node), dir.close())
 	}
-	err = replica.UseData(replica.DataConfig{
+	err = localdata.Use(localdata.Config{
 		Group: group, Service: service, Dir: config.Dir, Platform: config.platform, Log: config.Log, SaveTimeNote: dir.saveTimeNote,
 		LevelRecord: dir, CallTimeout: loadTimeMax,
-	}, func(data *replica.Data) error { return fn(config, dir, data) })
+	}, func(data *localdata.Data) error { return fn(config, dir, data) })
 	return config.explain(errors.Join(err, dir.close()))
 }
 
 // restore makes this node, which is in no cluster, the only member of a new one with the state in a
 // backup. If it does not get to the end, the next start begins with an empty directory.
-func restore(config Config, dir *directory, data *replica.Data, backup io.Reader) (BackupInfo, error) {
+func restore(config Config, dir *directory, data *localdata.Data, backup io.Reader) (BackupInfo, error) {
 	if err := dir.write(incompleteFile, nil); err != nil {
 		return BackupInfo{}, err
 	}
@@ -141,7 +142,7 @@ func restore(config Config, dir *directory, data *replica.Data, backup io.Reader
 
 // restoreState makes the state in a backup, or that of exported rows, the state of a replica. It describes that
 // state, and returns the lineage of a cluster that continues from it.
-func restoreState(dir *directory, data *replica.Data, backup io.Reader) (info BackupInfo, lineage []Ancestor, err error) {
+func restoreState(dir *directory, data *localdata.Data, backup io.Reader) (info BackupInfo, lineage []Ancestor, err error) {
 	source := &backupSource{backup: backup}
 	own, stream := dir.identity(), bufio.NewReader(source)
 	var snapshot io.Reader = stream
@@ -180,7 +181,7 @@ func restoreState(dir *directory, data *replica.Data, backup io.Reader) (info Ba
 	if info.Cluster != "" {
 		lineage = extend(header.Lineage, Ancestor{Cluster: info.Cluster, Term: state.Term, Index: state.Index, When: info.MadeAt})
 	}
-	return info, lineage, replica.CheckShapes(data.Machine, false)
+	return info, lineage, shapeguard.Check(data.Machine, false)
 }
 
 // hasRows reports whether a stream has exported rows, and not a backup.

@@ -12,8 +12,8 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/replication/localdata"
 	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
-	"github.com/quorate/quorate/internal/replication/replica"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/text/textfile"
 	"github.com/quorate/quorate/internal/types/jsonwire"
@@ -35,7 +35,7 @@ import (
 //
 // The directory of the configuration must be empty. It holds the whole state during the call, and can be deleted afterwards.
 func ExportRows(service *quorate.Service, config Config, backup io.Reader, w io.Writer) error {
-	return inNewDirectory(service, config, func(_ Config, dir *directory, data *replica.Data) error {
+	return inNewDirectory(service, config, func(_ Config, dir *directory, data *localdata.Data) error {
 		info, lineage, err := restoreState(dir, data, backup)
 		if err != nil {
 			return err
@@ -118,7 +118,7 @@ type loadedRows struct {
 }
 
 // loadRows stores exported rows in the empty state of a replica.
-func loadRows(data *replica.Data, from io.Reader) (loaded loadedRows, err error) {
+func loadRows(data *localdata.Data, from io.Reader) (loaded loadedRows, err error) {
 	lines := &rowsReader{records: textfile.NewRecords(from, lineBytesMax)}
 	header, err := lines.header()
 	if err != nil {

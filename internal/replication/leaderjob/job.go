@@ -4,7 +4,9 @@
 // job. While callers are active, the paced jobs together work at most half of the time.
 //
 // The runner also keeps the progress and last error of each job, and logs failures and recoveries. It stores nothing:
-// a job that must survive its leader keeps its position in the state. Package replica defines the jobs.
+// a job that must survive its leader keeps its position in the state.
+//
+// To add a job, write a Source in a file of its own, as in collector.go, and list it in Set.Run. A new Kind also goes into Kinds.
 package leaderjob
 
 import (

@@ -13,6 +13,7 @@ import (
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/replication/batch"
+	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/state/admission"
 	"github.com/quorate/quorate/internal/stats"
 )
@@ -52,7 +53,7 @@ func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []
 	began, api := time.Now(), stats.SourceOf(ctx).API
 	defer func() { r.counters.calls(api, calls, replies, began) }()
 	if !r.calls.Add() {
-		return refuse(len(calls), closed())
+		return refuse(len(calls), inflight.Closing())
 	}
 	defer r.calls.Done()
 	calls, valid, invalid := r.admit(ctx, calls) // first: a context with a shared deadline may have another origin

@@ -13,6 +13,7 @@ import (
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/stats"
@@ -184,7 +185,7 @@ func (s *server) serveExecute(_ context.Context, from transport.Member, body []b
 func (s *server) serveCalls(from transport.Member, shapes *shape.Calls, body []byte, reply func([]byte, error)) {
 	if !s.calls.Run(func(ctx context.Context) { reply(s.executeForwarded(ctx, from, shapes, body), nil) }) {
 		calls, _, _, _ := readForwarded(body)
-		reply(entry.AppendReplies(nil, refuse(max(len(calls), 1), closed())), nil)
+		reply(entry.AppendReplies(nil, refuse(max(len(calls), 1), inflight.Closing())), nil)
 	}
 }
 

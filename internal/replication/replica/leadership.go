@@ -9,6 +9,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
@@ -33,7 +34,7 @@ func (r *Replica) RunOnLeader(ctx context.Context, run func(ctx context.Context,
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return closed()
+	return inflight.Closing()
 }
 
 func (r *Replica) runInTerm(ctx context.Context, term uint64, run func(ctx context.Context, term uint64) error) error {
@@ -83,7 +84,7 @@ func (r *Replica) awaitTerm(ctx context.Context, met func(term uint64) bool) boo
 // in a term is a round of that term.
 func (r *Replica) ConfirmTerm(ctx context.Context, term uint64) error {
 	if !r.calls.Add() {
-		return closed()
+		return inflight.Closing()
 	}
 	defer r.calls.Done()
 	ctx, cancel := r.withDeadline(ctx)

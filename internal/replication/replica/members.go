@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/replication/membership"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -58,7 +59,7 @@ func (r *Replica) Configuration() raftgroup.Configuration {
 }
 
 // Membership returns the manager of the members, or an error until Start.
-func (r *Replica) Membership() (*membership, error) {
+func (r *Replica) Membership() (*membership.Manager, error) {
 	run, err := r.running()
 	if err != nil {
 		return nil, err

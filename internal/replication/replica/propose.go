@@ -8,6 +8,8 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/replication/batch"
+	"github.com/quorate/quorate/internal/replication/clocksync"
+	"github.com/quorate/quorate/internal/replication/diskspace"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/stats"
@@ -18,8 +20,8 @@ import (
 type proposer struct {
 	group      *raftgroup.Group
 	machine    *statemachine.Machine
-	clock      *clock
-	space      *space
+	clock      *clocksync.Clock
+	space      *diskspace.Monitor
 	transfers  *transferReasons
 	retries    context.Context // see Replica
 	batch      *batch.Batcher

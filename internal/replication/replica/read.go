@@ -10,6 +10,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/replication/clocksync"
+	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/readindex"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -25,7 +27,7 @@ const catchUpMax = 250 * time.Millisecond
 type reader struct {
 	group   *raftgroup.Group
 	machine *statemachine.Machine
-	clock   *clock
+	clock   *clocksync.Clock
 	port    *transport.Transport
 	// noLeader is Members.noLeader.
 	noLeader func() *quorate.Error
@@ -223,7 +225,7 @@ func (s *server) answerReadIndex(witness readindex.Witness, reply func([]byte, e
 		}
 	})
 	if !accepted {
-		reply(nil, closed())
+		reply(nil, inflight.Closing())
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/admission"
 )
@@ -108,7 +109,7 @@ func (r *Replica) awaitSharedRound(ctx context.Context) error {
 		return nil
 	}
 	if !r.pause(ctx, nil, sharedRoundPause) {
-		return cmp.Or(ctx.Err(), error(closed()))
+		return cmp.Or(ctx.Err(), error(inflight.Closing()))
 	}
 	round := l.begun.Add(1)
 	if err := r.awaitSettled(ctx); err != nil {
@@ -165,6 +166,6 @@ func (s *server) serveSettle(_ context.Context, _ transport.Member, body []byte,
 		}
 	})
 	if !accepted {
-		reply(nil, closed())
+		reply(nil, inflight.Closing())
 	}
 }

@@ -33,8 +33,13 @@ import (
 	"github.com/quorate/quorate/internal/base/deadline"
 	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/replication/diskspace"
+	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/integrity"
+	"github.com/quorate/quorate/internal/replication/localdata"
+	"github.com/quorate/quorate/internal/replication/logarchive"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/shapeguard"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/admission"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -43,7 +48,7 @@ import (
 // Config configures a replica.
 type Config struct {
 	// Data must have all its fields but those that a replica sets.
-	Data      DataConfig
+	Data      localdata.Config
 	Integrity integrity.Config
 	// Waiting says why Start has not been called yet.
 	Waiting func() string
@@ -68,15 +73,15 @@ type Replica struct {
 
 	// closing is done when the replica begins to close.
 	closing context.Context
-	calls   *inflight
+	calls   *inflight.Calls
 	// retries is done when calls in flight are not retried any longer, and do not wait for an outcome.
 	retries     context.Context
 	stopRetries context.CancelFunc
 	background  sync.WaitGroup
 
-	data       *Data
+	data       *localdata.Data
 	integrity  *integrity.Monitor
-	shapeGuard *shapeGuard
+	shapeGuard *shapeguard.Guard
 	port       *transport.Transport
 	rpc        *raftgroup.RPC
 	// started is nil until Start. Only the method running reads it.
@@ -95,7 +100,7 @@ type Replica struct {
 func New(ctx context.Context, config Config) *Replica {
 	service := config.Data.Service
 	r := &Replica{
-		config: config, service: service, counters: newCounters(service), shapes: newForwardedShapes(service), closing: ctx, calls: newInflight(ctx),
+		config: config, service: service, counters: newCounters(service), shapes: newForwardedShapes(service), closing: ctx, calls: inflight.New(ctx),
 		integrity: integrity.New(ctx, config.Integrity, config.Data.Platform.Now, config.Data.Log),
 	}
 	r.sessions.Prefix = session.NodePrefix
@@ -109,7 +114,7 @@ func New(ctx context.Context, config Config) *Replica {
 		run, _ := r.running() // only its proposer executes triggers
 		return run.jobs.TriggerRan(trigger)
 	}
-	r.data = NewData(config.Data)
+	r.data = localdata.New(config.Data)
 	return r
 }
 
@@ -118,7 +123,7 @@ func (r *Replica) Open() error {
 	if err := r.data.Open(); err != nil {
 		return err
 	}
-	r.shapeGuard = newShapeGuard(r.data.Machine, r.calls, r.config.Data.Log)
+	r.shapeGuard = shapeguard.New(r.data.Machine, r.calls, r.config.Data.Log)
 	return nil
 }
 
@@ -129,8 +134,8 @@ func (r *Replica) Serve(port *transport.Transport) {
 	r.integrity.Serve(port)
 	r.shapeGuard.Serve(port)
 	r.data.Clock.Serve(port)
-	serveLog(port, r.calls, r.CommittedLog)
-	serveSurvey(port, r.calls, func() (*space, error) {
+	logarchive.Serve(port, r.calls, r.CommittedLog)
+	diskspace.Serve(port, r.calls, func() (*diskspace.Monitor, error) {
 		run, err := r.running()
 		if err != nil {
 			return nil, err
@@ -145,22 +150,22 @@ func (r *Replica) Serve(port *transport.Transport) {
 }
 
 // Data returns the log and the state.
-func (r *Replica) Data() *Data { return r.data }
+func (r *Replica) Data() *localdata.Data { return r.data }
 
 // Integrity returns the monitor of the data.
 func (r *Replica) Integrity() *integrity.Monitor { return r.integrity }
 
 // ShapeGuard returns the guard of the shapes, once the replica is open.
-func (r *Replica) ShapeGuard() *shapeGuard { return r.shapeGuard }
+func (r *Replica) ShapeGuard() *shapeguard.Guard { return r.shapeGuard }
 
 // CommittedLog returns the reader of the log for archives, or an error until Start.
-func (r *Replica) CommittedLog() (*logReader, error) {
+func (r *Replica) CommittedLog() (*logarchive.Reader, error) {
 	run, err := r.running()
 	if err != nil {
-		return nil, closed()
+		return nil, inflight.Closing()
 	}
-	return &logReader{Self: run.peers.Self, Port: r.port, Group: run.group, WAL: r.data.WAL}, nil
+	return &logarchive.Reader{Self: run.peers.Self, Port: r.port, Group: run.group, WAL: r.data.WAL}, nil
 }
 
 // Calls returns the calls in flight, for work on behalf of other nodes that Stop must wait for.
-func (r *Replica) Calls() *inflight { return r.calls }
+func (r *Replica) Calls() *inflight.Calls { return r.calls }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/replication/integrity"
+	"github.com/quorate/quorate/internal/replication/localdata"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/memnet"
@@ -27,7 +28,7 @@ func startAlone(t *testing.T) (r *Replica, stop func()) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	r = New(ctx, Config{
-		Data: DataConfig{
+		Data: localdata.Config{
 			Group: 1, Service: kv.Service, Dir: "data", Log: slog.New(slog.DiscardHandler), Failed: func(err error) { t.Error(err) },
 			Platform: platform.Platform{FS: fs, SegmentBytes: 1 << 20}.WithDefaults(), CallTimeout: time.Second,
 			SaveTimeNote: func(logtime.Note) error { return nil },

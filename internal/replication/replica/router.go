@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -33,7 +34,7 @@ type router struct {
 	hold            *waiterHold
 	electionTimeout time.Duration
 	// calls and closing are as in Replica.
-	calls   *inflight
+	calls   *inflight.Calls
 	closing context.Context
 	// tags numbers forwarded calls. It begins anywhere, so that calls of other nodes have other
 	// numbers.

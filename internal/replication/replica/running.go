@@ -6,7 +6,11 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/replication/clocksync"
+	"github.com/quorate/quorate/internal/replication/diskspace"
 	"github.com/quorate/quorate/internal/replication/integrity"
+	"github.com/quorate/quorate/internal/replication/leaderjob"
+	"github.com/quorate/quorate/internal/replication/membership"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/feed"
@@ -16,8 +20,8 @@ import (
 type running struct {
 	*router
 	feed    *feed.Feed
-	jobs    *Set
-	members *membership
+	jobs    *leaderjob.Set
+	members *membership.Manager
 }
 
 // running returns those parts. Until Start it returns an error that says what the node waits for.
@@ -32,8 +36,8 @@ func (r *Replica) running() (*running, error) {
 func (r *Replica) Start(members Members) error {
 	c, d := &r.config, r.data
 	d.Machine.RecordShapes()
-	clocks := syncer{clock: d.Clock, Port: r.port, Locate: members.Locate}
-	disk := newSpace(spaceConfig{
+	clocks := clocksync.Syncer{Clock: d.Clock, Port: r.port, Locate: members.Locate}
+	disk := diskspace.New(diskspace.Config{
 		Self: transport.Member{ID: members.Self, Addr: members.Locate(members.Self)}, Port: r.port, Machine: d.Machine, WAL: d.WAL, Log: c.Data.Log,
 		Dir: c.Data.Dir, Platform: d.Platform, DeleteOldData: c.DeleteOldData,
 		ElectionTimeout: c.ElectionTimeout, LogRetention: c.LogRetention, LogBytesMax: c.LogBytesMax,
@@ -65,7 +69,7 @@ func (r *Replica) Start(members Members) error {
 	return nil
 }
 
-func (r *Replica) groupConfig(members Members, clocks syncer, disk *space, hold *waiterHold) raftgroup.Config {
+func (r *Replica) groupConfig(members Members, clocks clocksync.Syncer, disk *diskspace.Monitor, hold *waiterHold) raftgroup.Config {
 	c, d := &r.config, r.data
 	return raftgroup.Config{
 		Self: members.Self, InitialMembers: members.Initial, Locate: members.Locate,
@@ -84,7 +88,7 @@ func (r *Replica) groupConfig(members Members, clocks syncer, disk *space, hold 
 }
 
 // newRouter builds the paths of writes and reads.
-func (r *Replica) newRouter(members Members, group *raftgroup.Group, disk *space, hold *waiterHold) *router {
+func (r *Replica) newRouter(members Members, group *raftgroup.Group, disk *diskspace.Monitor, hold *waiterHold) *router {
 	d, slow := r.data, &slowLog{log: r.config.Data.Log}
 	transfers := &transferReasons{group: group, machine: d.Machine}
 	paths := &router{
@@ -108,12 +112,12 @@ func (r *Replica) assemble(members Members, paths *router) *running {
 	return &running{
 		router: paths,
 		feed:   r.newFeed(paths.group, paths.reader),
-		jobs: NewSet(&Leader{
+		jobs: leaderjob.NewSet(&leaderjob.Leader{
 			Self: members.Self, Service: r.service, Group: paths.group, Machine: d.Machine, Batch: p.batch, Clock: d.Clock.Clock, Port: r.port, Log: log,
 			Scratch: d.Scratch(), Calls: p.served.Load, CommitTime: func() time.Duration { return time.Duration(p.commitTime.Load()) },
 			Serves: r.serves, ReportShapes: r.shapeGuard.ReportShapes,
 		}),
-		members: newMembership(paths.group, membershipConfig{
+		members: membership.New(paths.group, membership.Config{
 			Self: members.Self, Machine: d.Machine, Log: log, ElectionTimeout: r.config.ElectionTimeout, ReplaceAfter: members.ReplaceAfter,
 			StoredIndex: members.StoredIndex, Successors: members.Successors, Name: members.Name, NotReady: members.NotReady,
 			HasSpace: p.space.HasSpace, ProposeEntry: p.batch.ProposeTime,

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
@@ -18,7 +19,7 @@ type server struct {
 	counters counters
 	shapes   *forwardedShapes
 	// These are the fields and methods of the Replica with the same names.
-	calls            *inflight
+	calls            *inflight.Calls
 	closing, retries context.Context
 	running          func() (*running, error)
 	recall           func(context.Context, []quorate.Call, []quorate.Reply) []quorate.Reply

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/leaderjob"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/storage"
@@ -70,7 +71,7 @@ func (r *Replica) LogEnd() raftgroup.LogEnd {
 // ContentHash is the result of the data's method, unless the replica closes.
 func (r *Replica) ContentHash(ctx context.Context) (hash, index uint64, err error) {
 	if !r.calls.Add() {
-		return 0, 0, closed()
+		return 0, 0, inflight.Closing()
 	}
 	defer r.calls.Done()
 	return r.data.ContentHash(ctx)

@@ -12,6 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -24,7 +25,7 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 	began, api := time.Now(), stats.SourceOf(ctx).API
 	defer func() { r.counters.function(api, stats.Update, began, err) }()
 	if !r.calls.Add() {
-		return closed()
+		return inflight.Closing()
 	}
 	defer r.calls.Done()
 	if r.data.Machine.Guard().Reenters() {
@@ -326,6 +327,6 @@ func (s *server) commitFor(method transport.Method, body []byte, reply func([]by
 		reply(entry.AppendReply(nil, answer), nil)
 	})
 	if !accepted {
-		reply(entry.AppendReply(nil, quorate.Reply{Err: closed()}), nil)
+		reply(entry.AppendReply(nil, quorate.Reply{Err: inflight.Closing()}), nil)
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -26,7 +27,7 @@ func (r *Replica) View(ctx context.Context, fn func(view *quorate.View) error, o
 		option(&call)
 	}
 	if !r.calls.Add() {
-		return closed()
+		return inflight.Closing()
 	}
 	defer r.calls.Done()
 	waiting, cancel := r.withDeadline(ctx)
@@ -75,7 +76,7 @@ func (r *Replica) AwaitRevision(ctx context.Context, revision uint64) (uint64, e
 // stream does not keep the replica from closing; it then ends with an error.
 func (r *Replica) Snapshot(ctx context.Context) (*storage.Snapshot, error) {
 	if !r.calls.Add() {
-		return nil, closed()
+		return nil, inflight.Closing()
 	}
 	defer r.calls.Done()
 	if err := r.data.Damage(); err != nil {

@@ -10,6 +10,8 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/replication/clocksync"
+	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/stats"
 )
@@ -35,7 +37,7 @@ var errWithdrawn = quorate.Errorf(quorate.CodeUnavailable, "the wait was interru
 func (r *Replica) executeWaiting(ctx context.Context, calls []quorate.Call) (replies []quorate.Reply) {
 	defer func() { r.counters.waited(ctx, stats.SourceOf(ctx).API, &calls[0], replies[0]) }()
 	if !r.calls.Add() {
-		return refuse(1, closed())
+		return refuse(1, inflight.Closing())
 	}
 	defer r.calls.Done()
 	calls, valid, invalid := r.admit(ctx, calls)
@@ -131,7 +133,7 @@ func (r *router) waitHere(ctx context.Context, call quorate.Call, wait engine.Wa
 	gone := func() error {
 		switch {
 		case ctx.Err() != nil && r.closing.Err() != nil:
-			return closed()
+			return inflight.Closing()
 		case ctx.Err() != nil:
 			return errWithdrawn
 		case unreachable != nil:
@@ -185,7 +187,7 @@ func (r *router) waitHere(ctx context.Context, call quorate.Call, wait engine.Wa
 
 // waiterHold lets waiters join a new leader before any of them runs.
 type waiterHold struct {
-	clock   *clock
+	clock   *clocksync.Clock
 	timeout time.Duration // the election timeout
 	// until is the log time before which no waiter runs in the newest term of this node.
 	until atomic.Int64

@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/stats"
 )
@@ -128,7 +129,7 @@ func (s *server) serveWait(ctx context.Context, from transport.Member, body []by
 		answer(replies)
 	})
 	if !accepted {
-		answer(refuse(1, closed()))
+		answer(refuse(1, inflight.Closing()))
 	}
 }
 

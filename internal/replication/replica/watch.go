@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/state/feed"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -29,7 +30,7 @@ func (r *Replica) newFeed(group *raftgroup.Group, reader *reader) *feed.Feed {
 // It is not counted as a call: most of its time it waits for a change.
 func (r *Replica) executeWatch(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	if !r.calls.Add() {
-		return refuse(1, closed())
+		return refuse(1, inflight.Closing())
 	}
 	defer r.calls.Done()
 	calls = withOrigin(ctx, calls)

@@ -1,4 +1,4 @@
-package replica
+package membership
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 
 // RaiseLevel raises the level of the cluster, if this node leads and all members are among those that
 // support the level. It returns once a majority has stored the entry.
-func (m *membership) RaiseLevel(ctx context.Context, level int, supporters []transport.NodeID) error {
+func (m *Manager) RaiseLevel(ctx context.Context, level int, supporters []transport.NodeID) error {
 	// No node of an older release may join between the check and the entry.
 	defer m.unlock()
 	if err := m.lock(); err != nil {

@@ -1,4 +1,6 @@
-package replica
+// Package clocksync carries log time between the members and across restarts. A new leader stamps no entry before a majority
+// has told it the time. Package logtime has the arithmetic.
+package clocksync
 
 import (
 	"context"
@@ -26,8 +28,8 @@ const (
 	timePatience = 2 * time.Second
 )
 
-// clock is the log time of this node. It keeps a note on disk, and answers the other members.
-type clock struct {
+// Clock is the log time of this node. It keeps a note on disk, and answers the other members.
+type Clock struct {
 	*logtime.Clock
 	log  *slog.Logger
 	save func(logtime.Note) error
@@ -37,14 +39,14 @@ type clock struct {
 	saving chan struct{}
 }
 
-// newClock returns a clock that saves its note with save. term returns the current term.
-func newClock(time *logtime.Clock, save func(logtime.Note) error, term func() uint64, log *slog.Logger) *clock {
-	return &clock{Clock: time, log: log, save: save, term: term, saving: make(chan struct{}, 1)}
+// New returns a clock that saves its note with save. term returns the current term.
+func New(time *logtime.Clock, save func(logtime.Note) error, term func() uint64, log *slog.Logger) *Clock {
+	return &Clock{Clock: time, log: log, save: save, term: term, saving: make(chan struct{}, 1)}
 }
 
 // Update takes in log time as the leader reported it, or returns false. A term that this node does not
 // know yet may be wrong, and a leader that believed it would stamp entries that every node skips.
-func (c *clock) Update(r logtime.Reading) bool {
+func (c *Clock) Update(r logtime.Reading) bool {
 	if r.Term > c.term() {
 		return false
 	}
@@ -57,12 +59,12 @@ func (c *clock) Update(r logtime.Reading) bool {
 // the note of the node, and its wall clock as i64, little-endian.
 
 // Serve registers the handler of the clock.
-func (c *clock) Serve(port *transport.Transport) {
+func (c *Clock) Serve(port *transport.Transport) {
 	port.Handle(transport.Control, transport.MethodTime, c.serve)
 }
 
 // serve takes the log time of a leader, and replies with what this node knows.
-func (c *clock) serve(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+func (c *Clock) serve(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
 	r, _, err := logtime.ReadReading(body)
 	if err != nil {
 		reply(nil, err)
@@ -73,16 +75,16 @@ func (c *clock) serve(_ context.Context, _ transport.Member, body []byte, reply 
 	reply(binary.LittleEndian.AppendUint64(a.Note.Append(a.Estimate.Append(nil)), uint64(a.Wall)), nil)
 }
 
-// syncer keeps a clock in agreement with the clocks of the other voters.
-type syncer struct {
-	*clock
+// Syncer keeps a clock in agreement with the clocks of the other voters.
+type Syncer struct {
+	*Clock
 	Port *transport.Transport
 	// Locate returns the address of a member.
 	Locate func(transport.NodeID) string
 }
 
 // exchange tells another member what this node knows of log time, and returns what that one knows.
-func (c syncer) exchange(ctx context.Context, member transport.Member, known logtime.Reading) (a logtime.Answer, err error) {
+func (c Syncer) exchange(ctx context.Context, member transport.Member, known logtime.Reading) (a logtime.Answer, err error) {
 	body, err := c.Port.Call(ctx, member, transport.Control, transport.MethodTime, known.Append(nil))
 	if err != nil {
 		return a, err
@@ -102,7 +104,7 @@ func (c syncer) exchange(ctx context.Context, member transport.Member, known log
 
 // OpenTerm finds out the log time in a term that this node has begun to lead. Nothing is stamped until
 // it returns. State is the log time of the state. See logtime.Choose.
-func (c syncer) OpenTerm(ctx context.Context, term uint64, state logtime.State, others []transport.Member) error {
+func (c Syncer) OpenTerm(ctx context.Context, term uint64, state logtime.State, others []transport.Member) error {
 	answers := c.collect(ctx, state, others)
 	if err := ctx.Err(); err != nil {
 		return err
@@ -122,7 +124,7 @@ func (c syncer) OpenTerm(ctx context.Context, term uint64, state logtime.State, 
 
 // collect asks the other voters what they know of log time, until a majority has answered and more
 // answers would not help, or timePatience has passed, or ctx ends.
-func (c syncer) collect(ctx context.Context, state logtime.State, others []transport.Member) []logtime.Answer {
+func (c Syncer) collect(ctx context.Context, state logtime.State, others []transport.Member) []logtime.Answer {
 	type heard struct {
 		member int
 		answer logtime.Answer
@@ -178,7 +180,7 @@ func (c syncer) collect(ctx context.Context, state logtime.State, others []trans
 // Run tells the other voters the log time while this node leads, and corrects the time of
 // day by their wall clocks. A node that has just started and follows asks the leader immediately: it may
 // be the next leader.
-func (c syncer) Run(ctx context.Context, group *raftgroup.Group) {
+func (c Syncer) Run(ctx context.Context, group *raftgroup.Group) {
 	for ctx.Err() == nil {
 		changed := group.Changed()
 		again := time.After(timeInterval)
@@ -200,7 +202,7 @@ func (c syncer) Run(ctx context.Context, group *raftgroup.Group) {
 }
 
 // tellAll is one round of synchronize on the leader. It waits for replies for timeInterval at most.
-func (c syncer) tellAll(ctx context.Context, others []transport.Member) {
+func (c Syncer) tellAll(ctx context.Context, others []transport.Member) {
 	ctx, cancel := context.WithTimeout(ctx, timeInterval)
 	defer cancel()
 	arrived := make(chan logtime.Answer, len(others))
@@ -222,7 +224,7 @@ func (c syncer) tellAll(ctx context.Context, others []transport.Member) {
 }
 
 // KeepNote saves the log time until ctx ends, so that this node knows it after a restart.
-func (c *clock) KeepNote(ctx context.Context) {
+func (c *Clock) KeepNote(ctx context.Context) {
 	for running := true; running; {
 		c.saveNote()
 		select {
@@ -235,7 +237,7 @@ func (c *clock) KeepNote(ctx context.Context) {
 }
 
 // saveNote saves a new note if the one on disk is not valid any more.
-func (c *clock) saveNote() {
+func (c *Clock) saveNote() {
 	c.saving <- struct{}{}
 	defer func() { <-c.saving }()
 	note, expired := c.StaleNote()
@@ -251,7 +253,7 @@ func (c *clock) saveNote() {
 
 // ResumeFrom continues the time of a state from elsewhere, as after an outage since its newest stamp. The wall clock says how
 // long that outage took.
-func (c *clock) ResumeFrom(state logtime.State) error {
+func (c *Clock) ResumeFrom(state logtime.State) error {
 	note := state.Note()
 	c.NoteWritten(note)
 	return c.save(note)

@@ -1,4 +1,4 @@
-package replica
+package leaderjob
 
 import (
 	"cmp"
@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/replication/leaderjob"
 	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -35,17 +34,17 @@ type migrator struct {
 	rehearser *rehearser
 }
 
-// jobs is a leaderjob.Source with a job for each table whose migration has begun, and one for all that wait.
-func (m migrator) jobs() (jobs []leaderjob.Job, changed <-chan struct{}) {
+// jobs is a Source with a job for each table whose migration has begun, and one for all that wait.
+func (m migrator) jobs() (jobs []Job, changed <-chan struct{}) {
 	changed = m.Machine.ShapesChanged()
 	for _, task := range declaredTasks(m.Machine) {
 		if task.Phase == schema.Waiting {
-			jobs = append(jobs, leaderjob.Job{ID: rehearsalJob, Step: m.begin, Urgent: true})
+			jobs = append(jobs, Job{ID: rehearsalJob, Step: m.begin, Urgent: true})
 			continue
 		}
-		jobs = append(jobs, leaderjob.Job{
-			ID:   leaderjob.ID{Kind: leaderjob.Migration, Name: task.Table},
-			Step: func(ctx context.Context) (leaderjob.Result, error) { return m.advance(ctx, task.Table) },
+		jobs = append(jobs, Job{
+			ID:   ID{Kind: Migration, Name: task.Table},
+			Step: func(ctx context.Context) (Result, error) { return m.advance(ctx, task.Table) },
 		})
 	}
 	return jobs, changed
@@ -63,14 +62,14 @@ func declaredTasks(machine *statemachine.Machine) []schema.Task {
 }
 
 // advance makes one step of the migration of a table.
-func (m migrator) advance(ctx context.Context, table string) (leaderjob.Result, error) {
+func (m migrator) advance(ctx context.Context, table string) (Result, error) {
 	tasks := declaredTasks(m.Machine)
 	at := slices.IndexFunc(tasks, func(task schema.Task) bool { return task.Table == table && task.Phase != schema.Waiting })
 	if at < 0 {
-		return leaderjob.Result{Finished: true}, nil
+		return Result{Finished: true}, nil
 	}
 	log := m.Log.With("table", table)
-	result := leaderjob.Result{Progress: leaderjob.Progress{Phase: string(tasks[at].Phase), Done: tasks[at].Done}}
+	result := Result{Progress: Progress{Phase: string(tasks[at].Phase), Done: tasks[at].Done}}
 	return result, m.step(ctx, table, log)
 }
 
@@ -88,12 +87,12 @@ func (m migrator) step(ctx context.Context, table string, log *slog.Logger) erro
 
 // begin begins the waiting migrations if the voters and the rehearsal allow it. While this node leads, no row is stored in
 // their tables, so the result of the rehearsal holds for the rest of its term.
-func (m migrator) begin(ctx context.Context) (leaderjob.Result, error) {
-	result := leaderjob.Result{Progress: leaderjob.Progress{Phase: string(schema.Waiting)}, Wait: askVotersInterval, Wake: m.Machine.ShapesChanged()}
+func (m migrator) begin(ctx context.Context) (Result, error) {
+	result := Result{Progress: Progress{Phase: string(schema.Waiting)}, Wait: askVotersInterval, Wake: m.Machine.ShapesChanged()}
 	term, err := m.Group.LeaderTerm()
 	tasks := waitingTasks(m.Machine)
 	if err != nil || len(tasks) == 0 {
-		return leaderjob.Result{Finished: true}, err
+		return Result{Finished: true}, err
 	}
 	if !m.mayBegin(ctx) {
 		return result, m.publish(ctx, term, nil)
@@ -102,7 +101,7 @@ func (m migrator) begin(ctx context.Context) (leaderjob.Result, error) {
 	failure, err := m.rehearser.result(ctx, tasks)
 	switch {
 	case err != nil:
-		return leaderjob.Result{}, err
+		return Result{}, err
 	case time.Since(asked) > askVotersInterval && !m.mayBegin(ctx): // a node was rolled back meanwhile
 		return result, nil
 	case failure.Err() != nil:

@@ -1,4 +1,6 @@
-package replica
+// Package localdata opens and closes what one node stores for its raft group: the log, the state and the note of log time.
+// A replica runs on that data. Restores, recoveries and migrations change it while no group runs.
+package localdata
 
 import (
 	"context"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/replication/clocksync"
 	"github.com/quorate/quorate/internal/replication/integrity"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
@@ -27,8 +30,8 @@ const (
 	scratchDir = "rehearsal"
 )
 
-// DataConfig configures Data. Group, Service, Dir, Platform and CallTimeout are required.
-type DataConfig struct {
+// Config configures Data. Group, Service, Dir, Platform and CallTimeout are required.
+type Config struct {
 	// Group is the id of the raft group. It is part of every format.
 	Group   uint64
 	Service *quorate.Service
@@ -57,19 +60,19 @@ type DataConfig struct {
 
 // Data is the log, the state and the log time of one node. Open sets the exported fields.
 type Data struct {
-	config DataConfig
+	config Config
 	// Platform has the sizes that fit the disk.
 	Platform  platform.Platform
 	Stall     stall.Watchdog
 	WAL       *wal.Log
 	Snapshots *snapshots.Store
 	Machine   *statemachine.Machine
-	Clock     *clock
+	Clock     *clocksync.Clock
 	aborted   atomic.Bool
 }
 
-// NewData returns data that is not open yet.
-func NewData(config DataConfig) *Data {
+// New returns data that is not open yet.
+func New(config Config) *Data {
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
@@ -79,9 +82,9 @@ func NewData(config DataConfig) *Data {
 	return &Data{config: config}
 }
 
-// UseData opens the data of a node that does not run, calls fn, and closes the data.
-func UseData(config DataConfig, fn func(*Data) error) error {
-	d := NewData(config)
+// Use opens the data of a node that does not run, calls fn, and closes the data.
+func Use(config Config, fn func(*Data) error) error {
+	d := New(config)
 	err := d.Open()
 	if err == nil {
 		err = fn(d)
@@ -109,7 +112,7 @@ func (d *Data) Open() (err error) {
 		return err
 	}
 	term := func() uint64 { return d.WAL.Vote().Term }
-	d.Clock = newClock(logtime.NewClock(d.Platform.SinceBoot, d.Platform.Now, c.TimeNote), c.SaveTimeNote, term, c.Log)
+	d.Clock = clocksync.New(logtime.NewClock(d.Platform.SinceBoot, d.Platform.Now, c.TimeNote), c.SaveTimeNote, term, c.Log)
 	d.Machine = statemachine.New(statemachine.Config{
 		Service: c.Service, Store: d.Snapshots.State(), Limits: statemachine.DefaultLimits, Log: c.Log,
 		Timeout: c.CallTimeout, OnMerge: d.merged, LevelRecord: c.LevelRecord, Triggers: true, OnTrigger: c.OnTrigger, Cluster: c.Cluster,

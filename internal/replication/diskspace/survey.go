@@ -1,4 +1,4 @@
-package replica
+package diskspace
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -128,12 +129,12 @@ func (s *survey) askOne(ctx context.Context, member transport.Member, plan *spac
 
 // spaceServer answers the survey of a leader.
 type spaceServer struct {
-	calls   *inflight
-	monitor func() (*space, error)
+	calls   *inflight.Calls
+	monitor func() (*Monitor, error)
 }
 
-// serveSurvey registers the handlers of the survey. monitor returns an error until the node is in a cluster.
-func serveSurvey(port *transport.Transport, calls *inflight, monitor func() (*space, error)) {
+// Serve registers the handlers of the survey. monitor returns an error until the node is in a cluster.
+func Serve(port *transport.Transport, calls *inflight.Calls, monitor func() (*Monitor, error)) {
 	r := spaceServer{calls, monitor}
 	port.Handle(transport.Control, transport.MethodSpace, r.serveSpace)
 	port.Handle(transport.Control, transport.MethodHeadroom, r.serveHeadroom)
@@ -172,6 +173,6 @@ func (r spaceServer) reportSpace(terms *spaceTerms, reply func([]byte, error), e
 		}
 	})
 	if !accepted {
-		reply(nil, closed())
+		reply(nil, inflight.Closing())
 	}
 }

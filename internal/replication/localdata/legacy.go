@@ -1,4 +1,4 @@
-package replica
+package localdata
 
 import (
 	"github.com/quorate/quorate/internal/replication/transport"

@@ -1,4 +1,5 @@
-package replica
+// Package logarchive reads the committed log for backups, from this node or from the members that still have it.
+package logarchive
 
 import (
 	"bytes"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/storage/wal"
@@ -46,8 +48,8 @@ const _ = uint(transport.LogBytesMax - logPieceBytes - entry.BytesMax - 1<<10)
 // errNoSource may be temporary: a member that is silent now may have the entry.
 var errNoSource = errors.New("no member that answers has the entry in its log")
 
-// logReader reads the committed log of a group.
-type logReader struct {
+// Reader reads the committed log of a group.
+type Reader struct {
 	Self  transport.NodeID
 	Port  *transport.Transport
 	Group *raftgroup.Group
@@ -56,7 +58,7 @@ type logReader struct {
 
 // Archive writes the committed entries from first to last to w, as an archived log. It reads entries that
 // the log of this node lacks from other members.
-func (r *logReader) Archive(ctx context.Context, w io.Writer, first, last uint64) error {
+func (r *Reader) Archive(ctx context.Context, w io.Writer, first, last uint64) error {
 	others := logSources{port: r.Port}
 	for _, m := range r.Group.Members() {
 		if m.ID != r.Self {
@@ -110,7 +112,7 @@ func (s *logSources) read(ctx context.Context, first, last uint64) (records []by
 			return nil, 0, ctx.Err()
 		}
 		if errors.Is(err, transport.ErrClosed) {
-			return nil, 0, closed()
+			return nil, 0, inflight.Closing()
 		}
 		if remote, ok := errors.AsType[*transport.RemoteError](err); ok {
 			err = errors.New(remote.Text)
@@ -160,9 +162,9 @@ func checkLogPiece(records []byte, first, last uint64) (end uint64, err error) {
 	}
 }
 
-// serveLog registers the handler that sends a piece of the committed log to another member. reader returns an error until the
+// Serve registers the handler that sends a piece of the committed log to another member. reader returns an error until the
 // node is in a cluster.
-func serveLog(port *transport.Transport, calls *inflight, reader func() (*logReader, error)) {
+func Serve(port *transport.Transport, calls *inflight.Calls, reader func() (*Reader, error)) {
 	port.Handle(transport.Calls, transport.MethodLog, func(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
 		if len(body) != logRequestBytes {
 			reply(nil, fmt.Errorf("a request for log entries has %d bytes, not %d", len(body), logRequestBytes))
@@ -175,13 +177,13 @@ func serveLog(port *transport.Transport, calls *inflight, reader func() (*logRea
 		}
 		first, last := binary.LittleEndian.Uint64(body), binary.LittleEndian.Uint64(body[8:])
 		if !calls.RunUntilClosing(func(ctx context.Context) { reply(r.logPiece(ctx, first, last)) }) {
-			reply(nil, closed())
+			reply(nil, inflight.Closing())
 		}
 	})
 }
 
 // logPiece returns the reply of MethodLog.
-func (r *logReader) logPiece(ctx context.Context, first, last uint64) (records []byte, err error) {
+func (r *Reader) logPiece(ctx context.Context, first, last uint64) (records []byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, logApplyWait)
 	defer cancel()
 	for index := first; index <= last && len(records) < logPieceBytes; index++ {

@@ -1,4 +1,4 @@
-package replica
+package leaderjob
 
 import (
 	"context"
@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/replication/leaderjob"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/types/schema"
@@ -25,14 +24,14 @@ const (
 )
 
 // rehearsalJob is the leader's job for all waiting migrations.
-var rehearsalJob = leaderjob.ID{Kind: leaderjob.Migration}
+var rehearsalJob = ID{Kind: Migration}
 
 // rehearser keeps the rehearsal of the waiting migrations up to date. Every node rehearses while the older release still
 // writes. When the last old voter stops, writes then wait only until the leader has rehearsed the newest rows.
 type rehearser struct {
 	machine *statemachine.Machine
 	scratch storage.Scratch
-	runner  *leaderjob.Runner
+	runner  *Runner
 	log     *slog.Logger
 
 	// turn is a lock that guards the fields below.
@@ -43,7 +42,7 @@ type rehearser struct {
 	retry time.Time
 }
 
-func newRehearser(l *Leader, runner *leaderjob.Runner) *rehearser {
+func newRehearser(l *Leader, runner *Runner) *rehearser {
 	h := &rehearser{machine: l.Machine, scratch: l.Scratch, runner: runner, log: l.Log, turn: make(chan struct{}, 1)}
 	if err := h.scratch.Clear(); err != nil {
 		h.log.Warn("cannot delete the files of an interrupted rehearsal", "error", err)
@@ -142,7 +141,7 @@ func (h *rehearser) noteProgress(tasks []schema.Task, done uint64) error {
 		return quorate.Errorf(quorate.CodeUnavailable, "the migrations have changed during their rehearsal")
 	}
 	if h.last == nil || h.last.Failure.Err() == nil { // otherwise the job keeps its error
-		h.runner.Report(rehearsalJob, leaderjob.Progress{Phase: "rehearsing", Done: done}, nil)
+		h.runner.Report(rehearsalJob, Progress{Phase: "rehearsing", Done: done}, nil)
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package replica
+package clocksync
 
 import (
 	"context"
@@ -14,7 +14,7 @@ import (
 // A query does not use what a node knows of log time in an earlier term than that of the leader.
 func TestClock_Update_ReportsAnUnknownTerm(t *testing.T) {
 	term := uint64(9)
-	c := newClock(logtime.NewClock(func() time.Duration { return time.Minute }, time.Now, logtime.Note{}), nil, func() uint64 { return term }, nil)
+	c := New(logtime.NewClock(func() time.Duration { return time.Minute }, time.Now, logtime.Note{}), nil, func() uint64 { return term }, nil)
 	for _, tt := range []struct {
 		leader uint64
 		known  bool
@@ -29,12 +29,12 @@ func TestClock_Update_ReportsAnUnknownTerm(t *testing.T) {
 func TestClock_Collect_FindsAMovedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network, cluster := memnet.New(), transport.NewClusterID()
-		start := func(self transport.Member) syncer {
+		start := func(self transport.Member) Syncer {
 			listener, err := network.Listen(self.Addr)
 			if err != nil {
 				t.Fatal(err)
 			}
-			c := syncer{clock: newClock(logtime.NewClock(func() time.Duration { return time.Hour }, time.Now, logtime.Note{}), nil, func() uint64 { return 1 }, nil)}
+			c := Syncer{Clock: New(logtime.NewClock(func() time.Duration { return time.Hour }, time.Now, logtime.Note{}), nil, func() uint64 { return 1 }, nil)}
 			c.Port = transport.New(transport.Config{
 				Listener: listener, Dial: network.Host(string(self.ID)).Dial, Self: func() (transport.ClusterID, transport.Member) { return cluster, self },
 			})

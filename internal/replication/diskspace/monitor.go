@@ -1,4 +1,6 @@
-package replica
+// Package diskspace keeps the disks of the members from filling up. It decides how much the state and the log may grow, and when
+// deleted data is compacted. Packages admission and raftgroup enforce its limits.
+package diskspace
 
 import (
 	"context"
@@ -20,8 +22,8 @@ import (
 )
 
 // A member whose disk is full stops, and disks of equal size are full at the same time. So each node watches its
-// own disk, and the leader asks the members for theirs (space_survey.go). It decides how much the state may grow, and
-// which members stand aside (space_plan.go). When a majority has no room left, the leader executes only what frees
+// own disk, and the leader asks the members for theirs (survey.go). It decides how much the state may grow, and
+// which members stand aside (plan.go). When a majority has no room left, the leader executes only what frees
 // space, upkeep, and a few small writes.
 
 const (
@@ -48,8 +50,8 @@ const (
 	snapshotKeepMax = 32 << 20
 )
 
-// spaceConfig configures a monitor.
-type spaceConfig struct {
+// Config configures a monitor.
+type Config struct {
 	Self    transport.Member
 	Port    *transport.Transport
 	Machine *statemachine.Machine
@@ -66,9 +68,9 @@ type spaceConfig struct {
 	LogBytesMax                   int64
 }
 
-// space watches the free space.
-type space struct {
-	config spaceConfig
+// Monitor watches the free space.
+type Monitor struct {
+	config Config
 	// Gate limits what this node stores as a follower. The group needs it to start, so Attach sets group afterwards.
 	Gate  raftgroup.SpaceGate
 	group *raftgroup.Group
@@ -108,9 +110,9 @@ type space struct {
 	tasks           sync.WaitGroup
 }
 
-// newSpace measures the disk, so that the node stores no more than fits from its start on.
-func newSpace(config spaceConfig) *space {
-	s := &space{
+// New measures the disk, so that the node stores no more than fits from its start on.
+func New(config Config) *Monitor {
+	s := &Monitor{
 		config: config,
 		survey: survey{port: config.Port, memory: reportTimeouts * config.ElectionTimeout, patience: config.ElectionTimeout},
 		woken:  make(chan struct{}, 1), reclaiming: make(chan struct{}, 1),
@@ -126,20 +128,20 @@ func newSpace(config spaceConfig) *space {
 }
 
 // Attach gives the monitor its group. It is called before Run, and before another node can ask the monitor.
-func (s *space) Attach(group *raftgroup.Group) {
+func (s *Monitor) Attach(group *raftgroup.Group) {
 	s.group = group
 	s.survey.roundTrip = group.RoundTrip
 }
 
 // NoteWritten is called with the size of each entry before it is proposed.
-func (s *space) NoteWritten(bytes int) {
+func (s *Monitor) NoteWritten(bytes int) {
 	if bytes > 0 && s.unchecked.Add(-int64(bytes)) < 0 {
 		s.wake()
 	}
 }
 
 // wake makes Run measure the free space now.
-func (s *space) wake() {
+func (s *Monitor) wake() {
 	select {
 	case s.woken <- struct{}{}:
 	default:
@@ -147,7 +149,7 @@ func (s *space) wake() {
 }
 
 // HasSpace reports whether this node, the leader, knows that a member has room for the state.
-func (s *space) HasSpace(id transport.NodeID) bool {
+func (s *Monitor) HasSpace(id transport.NodeID) bool {
 	if s.unwatched.Load() {
 		return true
 	}
@@ -162,7 +164,7 @@ func (s *space) HasSpace(id transport.NodeID) bool {
 }
 
 // Run measures the free space until ctx ends.
-func (s *space) Run(ctx context.Context) {
+func (s *Monitor) Run(ctx context.Context) {
 	defer s.tasks.Wait()
 	for {
 		changed, written := s.group.Changed(), s.config.Machine.Gate().Written()
@@ -193,7 +195,7 @@ func (s *space) Run(ctx context.Context) {
 }
 
 // measure returns the headroom on this node. If that is short, it first deletes the old data.
-func (s *space) measure() (storage.Headroom, error) {
+func (s *Monitor) measure() (storage.Headroom, error) {
 	own, err := s.config.Machine.DiskHeadroom()
 	if err != nil || s.config.DeleteOldData == nil || own.Total > own.Reserve/2 && !s.aside {
 		return own, err
@@ -212,7 +214,7 @@ func (s *space) measure() (storage.Headroom, error) {
 
 // update decides how much the state may grow and what this node stores, given the headroom on this node and the
 // bytes that were written before it was measured.
-func (s *space) update(ctx context.Context, own storage.Headroom, written int64) {
+func (s *Monitor) update(ctx context.Context, own storage.Headroom, written int64) {
 	switch {
 	case own.Tight && s.full:
 		s.reclaim(ctx, own.Reclaiming, s.config.Machine.Reclaim, &s.fullCooldownEnd, reclaimPause, wasteCooldown)
@@ -252,7 +254,7 @@ func (s *space) update(ctx context.Context, own storage.Headroom, written int64)
 }
 
 // lead asks the members for their space, and makes a plan.
-func (s *space) lead(ctx context.Context, self memberSpace, written int64) *spacePlan {
+func (s *Monitor) lead(ctx context.Context, self memberSpace, written int64) *spacePlan {
 	before := s.plan.Load()
 	members := s.group.Members()
 	others := s.survey.ask(ctx, s.config.Self.ID, members, before, written)
@@ -269,7 +271,7 @@ func (s *space) lead(ctx context.Context, self memberSpace, written int64) *spac
 }
 
 // markStalled sets the field stalled of the other members.
-func (s *space) markStalled(others []memberSpace) {
+func (s *Monitor) markStalled(others []memberSpace) {
 	aside := make(map[transport.NodeID]bool)
 	for _, m := range others {
 		aside[m.ID] = m.Aside
@@ -281,7 +283,7 @@ func (s *space) markStalled(others []memberSpace) {
 }
 
 // report returns what this node tells the leader.
-func (s *space) report(own storage.Headroom) spaceReport {
+func (s *Monitor) report(own storage.Headroom) spaceReport {
 	return spaceReport{
 		Total: own.Total, Reserve: own.Reserve, State: own.State, Reclaiming: own.Reclaiming,
 		Aside: s.group.Aside.Err() != nil, OldData: *s.oldData.Load(),
@@ -289,7 +291,7 @@ func (s *space) report(own storage.Headroom) spaceReport {
 }
 
 // allowance returns what this node can store under its terms.
-func (s *space) allowance(own storage.Headroom) raftgroup.Allowance {
+func (s *Monitor) allowance(own storage.Headroom) raftgroup.Allowance {
 	terms, step := s.terms.Load(), resumeStep(own.Reserve)
 	a := raftgroup.Allowance{
 		Aside: terms.Aside, Share: own.Total - terms.Floor, Step: step,
@@ -309,7 +311,7 @@ func (s *space) allowance(own storage.Headroom) raftgroup.Allowance {
 }
 
 // standAside begins or ends the time in which this node stands aside.
-func (s *space) standAside(aside bool) {
+func (s *Monitor) standAside(aside bool) {
 	var reason error
 	if aside {
 		reason = fmt.Errorf("the disk of this node is nearly full%s, so the node stands aside until it has room", *s.oldData.Load())
@@ -327,7 +329,7 @@ func (s *space) standAside(aside bool) {
 
 // setHeadroom tells the gate how much the state may grow. The free space is measured again before next bytes are
 // written. If announce is set, a change is logged.
-func (s *space) setHeadroom(headroom admission.Headroom, next int64, announce bool) {
+func (s *Monitor) setHeadroom(headroom admission.Headroom, next int64, announce bool) {
 	if s.full && headroom.Total < spaceStep {
 		headroom.Total = min(headroom.Total, 0) // do not accept one call and refuse the next
 	}
@@ -356,7 +358,7 @@ func (s *space) setHeadroom(headroom admission.Headroom, next int64, announce bo
 
 // reclaim frees the space of deleted data in the background, unless that is under way. Afterwards it waits for pause
 // times as long as it took and at least for cooldown, unless the next time is urgent.
-func (s *space) reclaim(ctx context.Context, urgent bool, reclaim func(context.Context) error, cooldownEnd *time.Time, pause int, cooldown time.Duration) {
+func (s *Monitor) reclaim(ctx context.Context, urgent bool, reclaim func(context.Context) error, cooldownEnd *time.Time, pause int, cooldown time.Duration) {
 	select {
 	case s.reclaiming <- struct{}{}:
 	default:

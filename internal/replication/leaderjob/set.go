@@ -1,4 +1,4 @@
-package replica
+package leaderjob
 
 import (
 	"context"
@@ -11,7 +11,6 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/replication/batch"
-	"github.com/quorate/quorate/internal/replication/leaderjob"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -43,16 +42,16 @@ type Leader struct {
 // Set is all jobs of a replica.
 type Set struct {
 	// Runner has the status of the jobs.
-	Runner *leaderjob.Runner
+	Runner *Runner
 	leader *Leader
 	// backlogs belongs to the execution of entries.
-	backlogs  leaderjob.Backlogs
+	backlogs  Backlogs
 	rehearsed atomic.Bool
 }
 
 // NewSet returns the jobs of a replica.
 func NewSet(l *Leader) *Set {
-	return &Set{leader: l, Runner: leaderjob.New(leaderjob.Config{Group: l.Group, Calls: l.Calls, IsTransient: isTransient, Log: l.Log})}
+	return &Set{leader: l, Runner: New(Config{Group: l.Group, Calls: l.Calls, IsTransient: isTransient, Log: l.Log})}
 }
 
 // Run runs the jobs in each term that this node leads, and rehearses migrations in any role, until ctx ends.

@@ -1,4 +1,4 @@
-package replica
+package diskspace
 
 import "github.com/quorate/quorate/internal/base/share"
 
@@ -14,7 +14,7 @@ const (
 )
 
 // HeldBytesMax returns the size that the log may reach while a member holds it.
-func (s *space) HeldBytesMax() int64 {
+func (s *Monitor) HeldBytesMax() int64 {
 	c := &s.config
 	free := int64(unlimitedSpace)
 	if disk, err := c.Platform.FS.GetDiskUsage(c.Dir); err == nil && disk.TotalBytes > 0 {
@@ -36,7 +36,7 @@ func heldBytes(state, retained, free int64) int64 {
 
 // LogBytesThatFit implements raftgroup.Config.LogBytesThatFit. Upkeep and deletions keep the log growing on a full disk, and
 // other programs may have taken the space that was reserved for the log.
-func (s *space) LogBytesThatFit() int64 {
+func (s *Monitor) LogBytesThatFit() int64 {
 	own := s.own.Load()
 	if own == nil || own.Total > 0 || own.Free < spaceStep { // a snapshot needs space for a flush
 		return unlimitedSpace
@@ -49,7 +49,7 @@ func (s *space) LogBytesThatFit() int64 {
 const retainedShare = 10
 
 // RetainedBytesMax returns how much of the log may be kept for Config.LogRetention.
-func (s *space) RetainedBytesMax() int64 {
+func (s *Monitor) RetainedBytesMax() int64 {
 	c := &s.config
 	most := min(c.LogBytesMax, int64(share.LogFiles())*c.Platform.SegmentBytes)
 	if disk, err := c.Platform.FS.GetDiskUsage(c.Dir); err == nil && disk.TotalBytes > 0 {

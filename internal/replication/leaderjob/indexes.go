@@ -1,4 +1,4 @@
-package replica
+package leaderjob
 
 import (
 	"context"
@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/replication/leaderjob"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/types/index"
 )
@@ -17,38 +16,38 @@ const reconcileRetry = time.Second
 // indexer fills and deletes indexes while this node leads.
 type indexer struct{ *Leader }
 
-// jobs is a leaderjob.Source with a job for each index that has a task. Only a new term or a migration brings new tasks.
-func (x indexer) jobs() (jobs []leaderjob.Job, changed <-chan struct{}) {
+// jobs is a Source with a job for each index that has a task. Only a new term or a migration brings new tasks.
+func (x indexer) jobs() (jobs []Job, changed <-chan struct{}) {
 	changed = x.Machine.ShapesChanged()
 	tasks, reconciled := x.Machine.IndexTasks()
 	if !reconciled {
-		jobs = append(jobs, leaderjob.Job{ID: leaderjob.ID{Kind: leaderjob.Index}, Step: x.reconcile, Urgent: true})
+		jobs = append(jobs, Job{ID: ID{Kind: Index}, Step: x.reconcile, Urgent: true})
 	}
 	for _, task := range tasks {
-		jobs = append(jobs, leaderjob.Job{
-			ID:   leaderjob.ID{Kind: leaderjob.Index, Name: task.Name, Scope: task.Table},
-			Step: func(ctx context.Context) (leaderjob.Result, error) { return x.step(ctx, &task) },
+		jobs = append(jobs, Job{
+			ID:   ID{Kind: Index, Name: task.Name, Scope: task.Table},
+			Step: func(ctx context.Context) (Result, error) { return x.step(ctx, &task) },
 		})
 	}
 	return jobs, changed
 }
 
 // reconcile proposes the entry that records the shapes of this release and the tasks of its indexes.
-func (x indexer) reconcile(ctx context.Context) (leaderjob.Result, error) {
+func (x indexer) reconcile(ctx context.Context) (Result, error) {
 	recorded := x.Machine.ShapesChanged()
 	if err := x.Batch.ProposeTime(ctx); err != nil {
-		return leaderjob.Result{}, err
+		return Result{}, err
 	}
 	_, reconciled := x.Machine.IndexTasks()
-	return leaderjob.Result{Finished: reconciled, Wait: reconcileRetry, Wake: recorded}, nil
+	return Result{Finished: reconciled, Wait: reconcileRetry, Wake: recorded}, nil
 }
 
 // step makes one step of a task, and updates it.
-func (x indexer) step(ctx context.Context, task *index.Task) (leaderjob.Result, error) {
+func (x indexer) step(ctx context.Context, task *index.Task) (Result, error) {
 	recorded := x.Machine.ShapesChanged()
 	step := new(statemachine.IndexStep)
 	if err := x.Batch.Do(ctx, []quorate.Call{step.Call(x.Service, task.ID)})[0].Err; err != nil {
-		return leaderjob.Result{Progress: indexProgress(task), Wake: recorded}, err
+		return Result{Progress: indexProgress(task), Wake: recorded}, err
 	}
 	*task = step.Task
 	log := x.Log.With("index_name", task.Name, "table", task.Table)
@@ -60,11 +59,11 @@ func (x indexer) step(ctx context.Context, task *index.Task) (leaderjob.Result, 
 	case task.Phase == index.Dropping:
 		log.Info("index deleted, since this release does not have it")
 	}
-	return leaderjob.Result{Progress: indexProgress(task), Finished: !step.More}, nil
+	return Result{Progress: indexProgress(task), Finished: !step.More}, nil
 }
 
-func indexProgress(task *index.Task) leaderjob.Progress {
-	return leaderjob.Progress{Phase: task.Phase.String(), Done: task.Done}
+func indexProgress(task *index.Task) Progress {
+	return Progress{Phase: task.Phase.String(), Done: task.Done}
 }
 
 func logDuplicates(log *slog.Logger, pairs []string) {

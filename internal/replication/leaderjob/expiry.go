@@ -1,10 +1,8 @@
-package replica
+package leaderjob
 
 import (
 	"context"
 	"time"
-
-	"github.com/quorate/quorate/internal/replication/leaderjob"
 )
 
 const (
@@ -15,14 +13,14 @@ const (
 	expiryRetry = 100 * time.Millisecond
 )
 
-// expiryJobs is a leaderjob.Source. Its one job puts the time into the log whenever a key expires. Only a
+// expiryJobs is a Source. Its one job puts the time into the log whenever a key expires. Only a
 // merged stamp removes a key: the key is there until then, on every node, and gone for every later
 // leader. While nothing expires, nothing is put into the log.
 //
 // The job is urgent, because sessions expire by a key. Each entry bounds its own deletions.
-func (l *Leader) expiryJobs() ([]leaderjob.Job, <-chan struct{}) {
+func (l *Leader) expiryJobs() ([]Job, <-chan struct{}) {
 	e := &expiryTimer{Leader: l}
-	return []leaderjob.Job{{ID: leaderjob.ID{Kind: leaderjob.Expiry}, Step: e.step, Urgent: true}}, nil
+	return []Job{{ID: ID{Kind: Expiry}, Step: e.step, Urgent: true}}, nil
 }
 
 // expiryTimer is the expiry job of one term.
@@ -32,18 +30,18 @@ type expiryTimer struct {
 	entries uint64
 }
 
-func (e *expiryTimer) step(ctx context.Context) (result leaderjob.Result, err error) {
+func (e *expiryTimer) step(ctx context.Context) (result Result, err error) {
 	sooner := e.Machine.ExpiryChanged()
 	if wait, expires := e.untilNext(); wait > 0 || !expires {
 		e.entries = 0
-		return leaderjob.Result{Wait: wait, Wake: sooner}, nil
+		return Result{Wait: wait, Wake: sooner}, nil
 	}
 	if err := e.Batch.ProposeTime(ctx); err != nil {
-		return leaderjob.Result{Wait: expiryRetry}, err
+		return Result{Wait: expiryRetry}, err
 	}
 	e.entries++
 	if e.entries > 1 { // a single entry is no backlog
-		result.Progress = leaderjob.Progress{Phase: "deleting", Done: e.entries}
+		result.Progress = Progress{Phase: "deleting", Done: e.entries}
 	}
 	return result, nil
 }

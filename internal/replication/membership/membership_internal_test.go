@@ -1,4 +1,4 @@
-package replica
+package membership
 
 import (
 	"strings"
@@ -91,7 +91,7 @@ func TestMembership_Next(t *testing.T) {
 		{"another node took the place of a learner", "av bv cv dl-r el", never, change{remove: "d"}},
 		{"a silent learner stays", "av bv cv dl-", time.Second, change{}},
 	} {
-		m := &membership{config: membershipConfig{ElectionTimeout: time.Second, ReplaceAfter: tt.replaceAfter}}
+		m := &Manager{config: Config{ElectionTimeout: time.Second, ReplaceAfter: tt.replaceAfter}}
 		if got := m.next(seatsOf(tt.members)); got != tt.want {
 			t.Errorf("%s: %s: got %+v, want %+v", tt.name, tt.members, got, tt.want)
 		}

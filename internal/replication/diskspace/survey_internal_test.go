@@ -1,4 +1,4 @@
-package replica
+package diskspace
 
 import (
 	"context"
@@ -36,7 +36,7 @@ func TestSpace_DistantMembers(t *testing.T) {
 		defer port.Close()
 
 		var trip time.Duration
-		s := &space{survey: survey{port: port, memory: time.Second, patience: time.Second}}
+		s := &Monitor{survey: survey{port: port, memory: time.Second, patience: time.Second}}
 		s.survey.roundTrip = func(transport.Member) time.Duration { return trip }
 		members := []raftgroup.Member{{Member: leader, Voter: true}, {Member: learner}}
 		for round, want := range []bool{false, true} {

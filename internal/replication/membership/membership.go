@@ -1,4 +1,6 @@
-package replica
+// Package membership makes the leader's changes to the members and to the cluster level, one at a time. Package peers decides
+// which nodes may join, and carries the requests of operators to the leader.
+package membership
 
 import (
 	"context"
@@ -37,8 +39,8 @@ const (
 	silentTimeouts = 3
 )
 
-// membershipConfig configures a manager. All fields are required.
-type membershipConfig struct {
+// Config configures a manager. All fields are required.
+type Config struct {
 	Self            transport.NodeID
 	Machine         *statemachine.Machine
 	Log             *slog.Logger
@@ -59,10 +61,10 @@ type membershipConfig struct {
 	ProposeEntry func(context.Context) error
 }
 
-// membership changes the members of a group while this node leads.
-type membership struct {
+// Manager changes the members of a group while this node leads.
+type Manager struct {
 	group  *raftgroup.Group
-	config membershipConfig
+	config Config
 
 	// changing is held while the leader decides on a change and makes it; see lock. It is a channel,
 	// because a change takes as long as a majority. It guards the fields below.
@@ -115,14 +117,14 @@ type change struct {
 	promote, remove transport.NodeID
 }
 
-// newMembership returns the manager of a group.
-func newMembership(group *raftgroup.Group, config membershipConfig) *membership {
-	return &membership{group: group, config: config, changing: make(chan struct{}, 1),
+// New returns the manager of a group.
+func New(group *raftgroup.Group, config Config) *Manager {
+	return &Manager{group: group, config: config, changing: make(chan struct{}, 1),
 		goals: make(map[transport.NodeID]goal), reported: make(map[transport.NodeID]bool)}
 }
 
 // Run makes the changes that need nobody to ask for them, until ctx ends.
-func (m *membership) Run(ctx context.Context) {
+func (m *Manager) Run(ctx context.Context) {
 	ticker := time.NewTicker(m.config.ElectionTimeout / 4)
 	defer ticker.Stop()
 	for {
@@ -141,7 +143,7 @@ func (m *membership) Run(ctx context.Context) {
 
 // lock begins a decision. It returns an error if this node does not lead; unlock must be called in
 // any case.
-func (m *membership) lock() error {
+func (m *Manager) lock() error {
 	m.changing <- struct{}{}
 	term, err := m.group.LeaderTerm()
 	if err == nil && term != m.term {
@@ -152,10 +154,10 @@ func (m *membership) lock() error {
 	return err
 }
 
-func (m *membership) unlock() { <-m.changing }
+func (m *Manager) unlock() { <-m.changing }
 
 // step makes the next change that is due. It returns false if there is none, or if it failed.
-func (m *membership) step(ctx context.Context) bool {
+func (m *Manager) step(ctx context.Context) bool {
 	states := m.observe(nil)
 	next := m.next(states)
 	if next != (change{}) { // only then is it worth asking the members
@@ -179,7 +181,7 @@ func (m *membership) step(ctx context.Context) bool {
 	return err == nil
 }
 
-func (m *membership) logChange(text string, id transport.NodeID, err error) {
+func (m *Manager) logChange(text string, id transport.NodeID, err error) {
 	if err != nil {
 		m.config.Log.Warn("membership change failed; retrying", "member", id, "error", err)
 		return
@@ -188,7 +190,7 @@ func (m *membership) logChange(text string, id transport.NodeID, err error) {
 }
 
 // observe returns the members as this node, the leader, sees them, given the result of Config.NotReady.
-func (m *membership) observe(notReady map[transport.NodeID]string) []memberState {
+func (m *Manager) observe(notReady map[transport.NodeID]string) []memberState {
 	var states []memberState
 	committed := m.group.Configurations.Committed()
 	commit, now := max(m.group.Committed(), committed.Index), time.Now()
@@ -234,7 +236,7 @@ func (g goal) next(stored, commit uint64, now time.Time, timeout time.Duration) 
 }
 
 // next returns the next change that needs nobody to ask for it.
-func (m *membership) next(states []memberState) change {
+func (m *Manager) next(states []memberState) change {
 	voters, silent, standby := 0, 0, []memberState(nil)
 	for _, s := range states {
 		switch {
@@ -279,14 +281,14 @@ func reservedFrom(voter memberState, states []memberState) (count int) {
 }
 
 // isLost reports whether a member may be replaced without being asked to.
-func (m *membership) isLost(s memberState) bool {
+func (m *Manager) isLost(s memberState) bool {
 	return s.replaced && s.silent > silentTimeouts*m.config.ElectionTimeout || m.config.ReplaceAfter >= 0 && s.silent > m.config.ReplaceAfter
 }
 
 // majorityWithout reports whether a majority of the voters can serve without one of them. raft does
 // not check it, and if it is not so, no later change is possible (raft.go:
 // configurationChangeChIfStable).
-func (m *membership) majorityWithout(states []memberState, id transport.NodeID) bool {
+func (m *Manager) majorityWithout(states []memberState, id transport.NodeID) bool {
 	voters, answer := 0, 0
 	for _, s := range states {
 		if s.voter && s.id != id {
@@ -300,7 +302,7 @@ func (m *membership) majorityWithout(states []memberState, id transport.NodeID) 
 }
 
 // reportSilent logs each voter once that should be replaced and cannot be.
-func (m *membership) reportSilent(states []memberState) {
+func (m *Manager) reportSilent(states []memberState) {
 	for _, s := range states {
 		lost := s.voter && m.isLost(s)
 		if lost && !m.reported[s.id] {
@@ -322,7 +324,7 @@ var errTransferred = quorate.Errorf(quorate.CodeUnavailable, "the leader transfe
 //
 // The new machine may have been started just before the old one is removed, and may know no other
 // address. So one of the last three voters stays for a moment.
-func (m *membership) Remove(ctx context.Context, id transport.NodeID) error {
+func (m *Manager) Remove(ctx context.Context, id transport.NodeID) error {
 	for {
 		wait, err := m.tryRemove(ctx, id)
 		if err != nil || wait == "" {
@@ -338,7 +340,7 @@ func (m *membership) Remove(ctx context.Context, id transport.NodeID) error {
 
 // isEarly notes an attempt to remove a member, and reports whether a new member may still be about to join. The
 // caller holds the lock.
-func (m *membership) isEarly(id transport.NodeID) bool {
+func (m *Manager) isEarly(id transport.NodeID) bool {
 	now := time.Now()
 	if m.requested.id != id || now.Sub(m.requested.last) > silentTimeouts*m.config.ElectionTimeout {
 		m.requested = removalRequest{id: id, first: now}
@@ -348,7 +350,7 @@ func (m *membership) isEarly(id transport.NodeID) bool {
 }
 
 // tryRemove removes a member, or returns what to wait for.
-func (m *membership) tryRemove(ctx context.Context, id transport.NodeID) (wait string, err error) {
+func (m *Manager) tryRemove(ctx context.Context, id transport.NodeID) (wait string, err error) {
 	defer m.unlock()
 	if err := m.lock(); err != nil {
 		return "", err
@@ -398,12 +400,12 @@ func (m *membership) tryRemove(ctx context.Context, id transport.NodeID) (wait s
 	return "", m.group.Configurations.Remove(ctx, id)
 }
 
-func (m *membership) cannotServe(id transport.NodeID, reason string) string {
+func (m *Manager) cannotServe(id transport.NodeID, reason string) string {
 	return fmt.Sprintf("member %s cannot serve: %s", m.config.Name(id), reason)
 }
 
 // MakeLeader transfers leadership to a voter.
-func (m *membership) MakeLeader(ctx context.Context, id transport.NodeID) error {
+func (m *Manager) MakeLeader(ctx context.Context, id transport.NodeID) error {
 	members := m.group.Members()
 	at := slices.IndexFunc(members, func(member raftgroup.Member) bool { return member.ID == id })
 	switch {
@@ -430,7 +432,7 @@ func (m *membership) MakeLeader(ctx context.Context, id transport.NodeID) error 
 // AddLearner adds a member that follows the log without a vote, if this node leads. The others
 // elect nobody with fewer entries than they have, so it may be empty. It returns the index of a
 // configuration that has the member. levelMax is the highest level that the member supports.
-func (m *membership) AddLearner(ctx context.Context, id transport.NodeID, levelMax int) (index uint64, err error) {
+func (m *Manager) AddLearner(ctx context.Context, id transport.NodeID, levelMax int) (index uint64, err error) {
 	defer m.unlock()
 	if err := m.lock(); err != nil {
 		return 0, err
@@ -443,7 +445,7 @@ func (m *membership) AddLearner(ctx context.Context, id transport.NodeID, levelM
 
 // Silent returns how long ago each other member last answered a heartbeat of this node, if this node
 // leads and the member has answered at all.
-func (m *membership) Silent() map[transport.NodeID]time.Duration {
+func (m *Manager) Silent() map[transport.NodeID]time.Duration {
 	if !m.group.IsLeader() {
 		return nil
 	}

@@ -1,47 +1,46 @@
-package replica
+package leaderjob
 
 import (
 	"context"
 	"time"
 
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/replication/leaderjob"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/types/index"
 )
 
-// wakeJobs is a leaderjob.Source. Its one job proposes an entry whenever a waiter or trigger needs one: at a time that
+// wakeJobs is a Source. Its one job proposes an entry whenever a waiter or trigger needs one: at a time that
 // it has named, or if an entry has left it ready. While nothing is due, nothing is put into the log.
-func (l *Leader) wakeJobs() ([]leaderjob.Job, <-chan struct{}) {
+func (l *Leader) wakeJobs() ([]Job, <-chan struct{}) {
 	waiters := l.Machine.Room()
 	needsFirstEntry := l.Machine.TriggersHaveWork(l.Clock.Reading().Time)
-	step := func(ctx context.Context) (leaderjob.Result, error) {
+	step := func(ctx context.Context) (Result, error) {
 		due := waiters.Due()
 		switch left := due.Sub(l.Clock.Reading().Time); {
 		case needsFirstEntry:
 		case due == 0:
-			return leaderjob.Result{Wake: waiters.Sooner()}, nil
+			return Result{Wake: waiters.Sooner()}, nil
 		case left > 0:
-			return leaderjob.Result{Wait: min(left, expiryCheckMax), Wake: waiters.Sooner()}, nil
+			return Result{Wait: min(left, expiryCheckMax), Wake: waiters.Sooner()}, nil
 		}
 		if err := l.Batch.ProposeTime(ctx); err != nil {
-			return leaderjob.Result{Wait: expiryRetry}, err // without Sooner, which the refused entry has signalled too
+			return Result{Wait: expiryRetry}, err // without Sooner, which the refused entry has signalled too
 		}
 		needsFirstEntry = false
-		return leaderjob.Result{}, nil
+		return Result{}, nil
 	}
-	return []leaderjob.Job{{ID: leaderjob.ID{Kind: leaderjob.Trigger}, Step: step, Urgent: true}}, nil
+	return []Job{{ID: ID{Kind: Trigger}, Step: step, Urgent: true}}, nil
 }
 
 // TriggerRan implements statemachine.Config.OnTrigger. It reports the run as the step of a job.
 func (s *Set) TriggerRan(run statemachine.TriggerRun) (pauseMin, pauseMax time.Duration) {
-	progress, pause := s.backlogs.Add(leaderjob.Run{
+	progress, pause := s.backlogs.Add(Run{
 		Name: run.Name, Took: run.Took, Again: run.Again, WithCalls: run.WithCalls,
 		CommitTime: s.leader.CommitTime(),
 	})
-	id := leaderjob.ID{Kind: leaderjob.Trigger, Name: run.Name}
+	id := ID{Kind: Trigger, Name: run.Name}
 	if index.Awaited(run.Err) { // the index or migration has a job of its own
-		s.Runner.Report(id, leaderjob.Progress{Phase: "waiting"}, nil)
+		s.Runner.Report(id, Progress{Phase: "waiting"}, nil)
 	} else {
 		s.Runner.Report(id, progress, run.Err)
 	}

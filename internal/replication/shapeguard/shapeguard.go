@@ -1,4 +1,5 @@
-package replica
+// Package shapeguard stops a node whose release would misread the data of its cluster. Package shape compares the types.
+package shapeguard
 
 import (
 	"context"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/types/shape"
@@ -29,29 +31,29 @@ const shapesInterval = 20 * time.Millisecond
 // readyInterval is how often a node checks whether it can serve, until it has reported its warnings.
 const readyInterval = 200 * time.Millisecond
 
-// shapeGuard compares the release of a node with the shapes that its cluster has recorded.
-type shapeGuard struct {
+// Guard compares the release of a node with the shapes that its cluster has recorded.
+type Guard struct {
 	machine *statemachine.Machine
-	calls   *inflight
+	calls   *inflight.Calls
 	log     *slog.Logger
 	// warnings has the texts that ReportShapes has logged.
 	warnings sync.Map
 }
 
-// newShapeGuard returns the guard of a state machine.
-func newShapeGuard(machine *statemachine.Machine, calls *inflight, log *slog.Logger) *shapeGuard {
-	return &shapeGuard{machine: machine, calls: calls, log: log}
+// New returns the guard of a state machine.
+func New(machine *statemachine.Machine, calls *inflight.Calls, log *slog.Logger) *Guard {
+	return &Guard{machine: machine, calls: calls, log: log}
 }
 
 // Serve registers the handlers of the guard.
-func (g *shapeGuard) Serve(port *transport.Transport) {
+func (g *Guard) Serve(port *transport.Transport) {
 	port.Handle(transport.Probe, transport.MethodRecord, g.serveRecord)
 	port.Handle(transport.Calls, transport.MethodCanRun, g.serveCanRun)
 }
 
-// CheckShapes returns a statemachine.ErrShape if this release would misread the state. With final, it ignores
+// Check returns a statemachine.ErrShape if this release would misread the state. With final, it ignores
 // conflicts that a state may have because it is behind.
-func CheckShapes(machine *statemachine.Machine, final bool) error {
+func Check(machine *statemachine.Machine, final bool) error {
 	conflicts := machine.ShapeConflicts()
 	if final {
 		conflicts = slices.DeleteFunc(slices.Clone(conflicts), shape.Transient)
@@ -60,21 +62,21 @@ func CheckShapes(machine *statemachine.Machine, final bool) error {
 }
 
 // Ready returns an error if the shapes keep this node from serving.
-func (g *shapeGuard) Ready(leads bool) error {
+func (g *Guard) Ready(leads bool) error {
 	if leads && g.machine.ShapesOverdue() {
 		return errors.New("the shapes of the tables are not recorded yet")
 	}
-	return CheckShapes(g.machine, false)
+	return Check(g.machine, false)
 }
 
 // Run returns an error if this release would misread the current state of the cluster, and nil when ctx ends. ready returns
 // nil if the node can serve, and refresh once its state has caught up with the leader.
-func (g *shapeGuard) Run(ctx context.Context, ready func() error, refresh func(context.Context) error) error {
+func (g *Guard) Run(ctx context.Context, ready func() error, refresh func(context.Context) error) error {
 	for reported := false; ctx.Err() == nil; {
 		changed := g.machine.ShapesChanged()
 		var again <-chan time.Time
 		switch {
-		case CheckShapes(g.machine, false) != nil:
+		case Check(g.machine, false) != nil:
 			if err := g.confirmConflict(ctx, refresh); err != nil {
 				return err
 			}
@@ -96,14 +98,14 @@ func (g *shapeGuard) Run(ctx context.Context, ready func() error, refresh func(c
 }
 
 // confirmConflict returns a statemachine.ErrShape if the state has caught up with the leader, and still conflicts.
-func (g *shapeGuard) confirmConflict(ctx context.Context, refresh func(context.Context) error) error {
+func (g *Guard) confirmConflict(ctx context.Context, refresh func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, engine.ReplyWaitMin)
 	defer cancel()
-	return CheckShapes(g.machine, refresh(ctx) != nil)
+	return Check(g.machine, refresh(ctx) != nil)
 }
 
 // ReportShapes logs what this release has left out of the state or has changed in it, each thing once.
-func (g *shapeGuard) ReportShapes() {
+func (g *Guard) ReportShapes() {
 	if !g.calls.Add() {
 		return
 	}
@@ -127,7 +129,7 @@ type sentRecord struct {
 // recordPageBytes fits a frame to a node that is in no cluster.
 const recordPageBytes = 48 << 10
 
-func (g *shapeGuard) serveRecord(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+func (g *Guard) serveRecord(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
 	accepted := g.calls.Run(func(context.Context) {
 		recorded := g.machine.RecordedSchema()
 		text, err := json.Marshal(sentRecord{shape.Schema{Tables: recorded.Tables, Indexes: recorded.Indexes}, g.machine.Contents()})
@@ -136,7 +138,7 @@ func (g *shapeGuard) serveRecord(_ context.Context, _ transport.Member, body []b
 		reply(text[:min(len(text), recordPageBytes)], err)
 	})
 	if !accepted {
-		reply(nil, closed())
+		reply(nil, inflight.Closing())
 	}
 }
 
@@ -145,7 +147,7 @@ const recordPagesMax = 1 << 10
 
 // CheckLeader returns a statemachine.ErrShape if this release would misread the data of a leader, before this node
 // joins its cluster. A member that stops after it has got its vote could cost a small cluster its majority.
-func (g *shapeGuard) CheckLeader(ctx context.Context, port *transport.Transport, leader transport.Member) error {
+func (g *Guard) CheckLeader(ctx context.Context, port *transport.Transport, leader transport.Member) error {
 	var text []byte
 	for range recordPagesMax {
 		page, err := port.Call(ctx, leader, transport.Probe, transport.MethodRecord, binary.AppendUvarint(nil, uint64(len(text))))
@@ -177,7 +179,7 @@ func decodeSchema(text []byte) (*sentRecord, error) {
 }
 
 // serveCanRun replies with an error if this release conflicts with the records in the request, which are JSON.
-func (g *shapeGuard) serveCanRun(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+func (g *Guard) serveCanRun(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
 	records, err := decodeSchema(body)
 	if err == nil {
 		err = statemachine.ShapeError(records.Conflicts(g.machine.Release()))

@@ -1,4 +1,6 @@
-package replica
+// Package inflight counts the work that a replica does for callers and for other nodes, so that it closes its log and its state
+// only after that work.
+package inflight
 
 import (
 	"context"
@@ -7,8 +9,8 @@ import (
 	"github.com/quorate/quorate"
 )
 
-// inflight counts calls in flight, so that a replica that closes can wait for them.
-type inflight struct {
+// Calls counts calls in flight, so that a replica that closes can wait for them.
+type Calls struct {
 	closing context.Context
 	// Forced is done when calls in flight are no longer awaited.
 	Forced context.Context
@@ -23,15 +25,15 @@ type inflight struct {
 	idle   chan struct{} // nil until Wait is called; closed when count reaches 0
 }
 
-// newInflight returns the calls of a replica that begins to close when closing ends.
-func newInflight(closing context.Context) *inflight {
-	c := &inflight{closing: closing}
+// New returns the calls of a replica that begins to close when closing ends.
+func New(closing context.Context) *Calls {
+	c := &Calls{closing: closing}
 	c.Forced, c.Force = context.WithCancel(context.Background())
 	return c
 }
 
 // Add counts one more call. It returns false once Wait was called.
-func (c *inflight) Add() bool {
+func (c *Calls) Add() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
@@ -42,7 +44,7 @@ func (c *inflight) Add() bool {
 }
 
 // Done counts one call less.
-func (c *inflight) Done() {
+func (c *Calls) Done() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.count--
@@ -53,7 +55,7 @@ func (c *inflight) Done() {
 
 // Run runs serve on a goroutine of its own and counts it as a call. It returns false
 // if calls are refused.
-func (c *inflight) Run(serve func(ctx context.Context)) bool {
+func (c *Calls) Run(serve func(ctx context.Context)) bool {
 	if !c.Add() {
 		return false
 	}
@@ -65,7 +67,7 @@ func (c *inflight) Run(serve func(ctx context.Context)) bool {
 }
 
 // RunUntilClosing is Run with a context that ends as soon as the replica begins to close.
-func (c *inflight) RunUntilClosing(serve func(ctx context.Context)) bool {
+func (c *Calls) RunUntilClosing(serve func(ctx context.Context)) bool {
 	return c.Run(func(ctx context.Context) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
@@ -76,7 +78,7 @@ func (c *inflight) RunUntilClosing(serve func(ctx context.Context)) bool {
 
 // Wait refuses new calls and waits until none is in flight or ctx ends. It returns true if
 // none is.
-func (c *inflight) Wait(ctx context.Context) bool {
+func (c *Calls) Wait(ctx context.Context) bool {
 	c.mu.Lock()
 	c.closed = true
 	if c.count == 0 {
@@ -96,5 +98,7 @@ func (c *inflight) Wait(ctx context.Context) bool {
 	}
 }
 
-// closed returns the error of a call that is refused because the node closes.
-func closed() *quorate.Error { return quorate.Errorf(quorate.CodeUnavailable, "the node is closing") }
+// Closing returns the error of a call that is refused because the node closes.
+func Closing() *quorate.Error {
+	return quorate.Errorf(quorate.CodeUnavailable, "the node is closing")
+}

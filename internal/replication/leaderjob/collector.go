@@ -1,4 +1,4 @@
-package replica
+package leaderjob
 
 import (
 	"context"
@@ -7,18 +7,17 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/replication/leaderjob"
 )
 
 // auditRetry is the wait after a step of an audit has failed.
 const auditRetry = time.Second
 
-// auditJobs is a leaderjob.Source. Its jobs look once in each term for garbage without a note: what a leader of release
+// auditJobs is a Source. Its jobs look once in each term for garbage without a note: what a leader of release
 // v0.2.0 has left, or a restore of rows. They only read unless they find some.
-func (l *Leader) auditJobs() (jobs []leaderjob.Job, _ <-chan struct{}) {
+func (l *Leader) auditJobs() (jobs []Job, _ <-chan struct{}) {
 	for i, c := range l.Machine.Collectors() {
 		a := &audit{Leader: l, collector: c}
-		jobs = append(jobs, leaderjob.Job{ID: leaderjob.ID{Kind: leaderjob.Collection, Scope: strconv.Itoa(i)}, Step: a.step})
+		jobs = append(jobs, Job{ID: ID{Kind: Collection, Scope: strconv.Itoa(i)}, Step: a.step})
 	}
 	return jobs, nil
 }
@@ -32,16 +31,16 @@ type audit struct {
 }
 
 // step continues the audit. It takes at most half of a processor, even without callers.
-func (a *audit) step(ctx context.Context) (leaderjob.Result, error) {
+func (a *audit) step(ctx context.Context) (Result, error) {
 	began := time.Now()
 	note, next, err := a.Machine.Audit(a.collector, a.from)
 	if err == nil && note != nil {
 		err = a.Batch.Do(ctx, []quorate.Call{*note})[0].Err
 	}
 	if err != nil {
-		return leaderjob.Result{Wait: auditRetry}, err
+		return Result{Wait: auditRetry}, err
 	}
 	a.from = next
 	a.steps++
-	return leaderjob.Result{Progress: leaderjob.Progress{Phase: "scanning", Done: a.steps}, Finished: next == 0, Wait: time.Since(began)}, nil
+	return Result{Progress: Progress{Phase: "scanning", Done: a.steps}, Finished: next == 0, Wait: time.Since(began)}, nil
 }
