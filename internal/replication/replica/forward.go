@@ -175,11 +175,6 @@ func callLeader(ctx context.Context, port *transport.Transport, leader transport
 	return answer, err
 }
 
-// serveExecute serves the calls of a node that tells no shapes.
-func (s *server) serveExecute(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
-	s.serveCalls(from, shape.Untold, body, reply)
-}
-
 // serveCalls executes calls that another node forwarded, if this node leads. It does not forward
 // them again.
 func (s *server) serveCalls(from transport.Member, shapes *shape.Calls, body []byte, reply func([]byte, error)) {

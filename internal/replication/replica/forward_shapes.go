@@ -58,18 +58,6 @@ func newForwardedShapes(service *quorate.Service) *forwardedShapes {
 	return &forwardedShapes{typed: typed, byName: typed.WithoutResults(decoded...), others: make(map[string]*shape.Calls)}
 }
 
-// leaderTerm is a leader in one term, during which its release stays the same.
-type leaderTerm struct {
-	leader transport.NodeID
-	term   uint64
-}
-
-// isOlder reports whether a leader is known to serve only MethodExecute.
-func (f *forwardedShapes) isOlder(leader leaderTerm) bool {
-	older := f.older.Load()
-	return older != nil && *older == leader
-}
-
 // leading returns the first calls that have the same shapes, and these.
 func (f *forwardedShapes) leading(calls []quorate.Call) ([]quorate.Call, *shape.Calls) {
 	sent, own := bridge.Raw(&calls[0]).Shapes, f.byName
@@ -146,20 +134,4 @@ func (s *server) serveExecuteShaped(_ context.Context, from transport.Member, bo
 	default:
 		s.serveCalls(from, sent, body, reply)
 	}
-}
-
-// readableByOlder returns the first calls that a leader which is told no shapes reads as they were meant. It is
-// taken to have the recorded ones. If there are no such calls, it returns the error of the first.
-func (r *router) readableByOlder(calls []quorate.Call, sent *shape.Calls) ([]quorate.Call, error) {
-	recorded := r.proposer.machine.RecordedCalls()
-	for i := range calls {
-		err := bridge.ShapeConflict(&calls[i], sent, shape.Untold, recorded)
-		if err != nil && i == 0 {
-			return calls[:1], err
-		}
-		if err != nil {
-			return calls[:i], nil
-		}
-	}
-	return calls, nil
 }

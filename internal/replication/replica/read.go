@@ -209,11 +209,6 @@ func (s *server) serveReadIndexInTerm(_ context.Context, from transport.Member, 
 	s.answerReadIndex(readindex.Witness{Member: string(from.ID), Term: term}, reply)
 }
 
-// serveReadIndex answers a follower of an older release, which does not name its term.
-func (s *server) serveReadIndex(_ context.Context, from transport.Member, _ []byte, reply func([]byte, error)) {
-	s.answerReadIndex(readindex.Witness{Member: string(from.ID)}, reply)
-}
-
 // answerReadIndex replies to a follower from another goroutine.
 func (s *server) answerReadIndex(witness readindex.Witness, reply func([]byte, error)) {
 	accepted := s.calls.Run(func(context.Context) {

@@ -80,13 +80,6 @@ func (r *router) forwardWaiting(ctx context.Context, leader transport.Member, ca
 	return reply
 }
 
-// askOlderToHandOver answers a call that cannot wait on a leader of release v0.2.0. That leader transfers its
-// leadership to a node which forwards an unknown operation, and no operation has a space in its name.
-func (r *router) askOlderToHandOver(ctx context.Context, leader transport.Member, name string, changed <-chan struct{}) quorate.Reply {
-	r.send(ctx, leader, []quorate.Call{{Name: "WAIT " + name}}, sentCalls{later: changed})
-	return quorate.Reply{Err: quorate.Errorf(quorate.CodeUnavailable, "the leader runs an older release, on which calls cannot wait")}
-}
-
 // forwardedWait identifies a call of another node.
 type forwardedWait struct {
 	from transport.NodeID

@@ -1,0 +1,141 @@
+package membership
+
+import (
+	"time"
+
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+// The leader alone changes the members, one at a time. What it does by itself never makes the
+// cluster smaller:
+//
+//   - A member that has caught up gets a vote: each one up to three voters, and from there two at a
+//     time, because an even number survives no more failures than the odd one below. The one that is
+//     left over is a standby.
+//   - A standby replaces a voter that is silent for too long, or immediately if another node
+//     runs in the place of that voter: its disk was lost, or its machine was replaced.
+//   - A voter whose successor votes already is removed. That happens in a cluster with an even number
+//     of voters: the successor gets its vote first, because that makes no majority larger.
+
+const (
+	// votersWanted is the number of voters up to which each member gets a vote.
+	votersWanted = 3
+	// votersMax bounds the voters: nine survive the loss of four, and each more makes every write
+	// slower.
+	votersMax = 9
+	// silentTimeouts is after how many election timeouts without an answer a member counts as
+	// unreachable. One that restarts takes less.
+	silentTimeouts = 3
+)
+
+// goal is a commit index that a learner has to store in time.
+type goal struct {
+	index uint64
+	set   time.Time
+	// met is true if the learner was in time for the previous goal.
+	met bool
+}
+
+// memberState is a member as the leader sees it.
+type memberState struct {
+	id    transport.NodeID
+	voter bool
+	// silent is how long the member has not answered since this node leads, and answers is true if it
+	// can take part in a majority now. A new leader has heard from no member yet: then silent is short
+	// and answers is false.
+	silent  time.Duration
+	answers bool
+	// notReady says why the member cannot serve, although it may answer. A change does not rely on such a member.
+	notReady string
+	// caughtUp is true for a voter, and for a learner that has room and stores the log as fast as it grows.
+	caughtUp bool
+	// replaced is true if another member that answers runs in its place, and succeeded if that one is a
+	// voter.
+	replaced, succeeded bool
+}
+
+// change is a change of the members; the zero value is none.
+type change struct {
+	promote, remove transport.NodeID
+}
+
+// next returns the goal after a learner is known to have stored the log up to an index. A learner
+// has caught up if it stores in one election timeout what was committed at its beginning: that is
+// how long writes may wait for it once it votes.
+func (g goal) next(stored, commit uint64, now time.Time, timeout time.Duration) goal {
+	switch late := now.Sub(g.set) > timeout; {
+	case g.index == 0:
+		return goal{index: commit, set: now}
+	case stored >= g.index:
+		return goal{index: commit, set: now, met: !late}
+	case late:
+		g.met = false
+	}
+	return g
+}
+
+// next returns the next change that needs nobody to ask for it.
+func (m *Manager) next(states []memberState) change {
+	voters, silent, standby := 0, 0, []memberState(nil)
+	for _, s := range states {
+		switch {
+		case s.voter:
+			voters++
+			if !s.answers {
+				silent++ // it may need a standby soon
+			}
+		case s.caughtUp && s.answers && s.notReady == "":
+			standby = append(standby, s)
+		}
+	}
+	if voters%2 == 0 && len(standby) > 0 {
+		return change{promote: standby[0].id} // also the second half of a replacement
+	}
+	for _, s := range states {
+		switch {
+		case !m.isLost(s):
+		case !s.voter && s.replaced, s.voter && (len(standby) > reservedFrom(s, states) || s.succeeded) && m.majorityWithout(states, s.id):
+			return change{remove: s.id}
+		}
+	}
+	if len(standby) > 0 && voters < votersWanted || len(standby) > 1 && voters < votersMax && silent == 0 {
+		return change{promote: standby[0].id}
+	}
+	return change{}
+}
+
+// reservedFrom returns how many standbys must not replace a voter, because they succeed other voters. Those are removed
+// once their successors vote, so one standby would replace two voters. A predecessor that still seems to answer counts too: its
+// successor can catch up within one election timeout.
+func reservedFrom(voter memberState, states []memberState) (count int) {
+	if voter.replaced {
+		return 0
+	}
+	for _, s := range states {
+		if s.voter && s.replaced && !s.succeeded {
+			count++
+		}
+	}
+	return count
+}
+
+// isLost reports whether a member may be replaced without being asked to.
+func (m *Manager) isLost(s memberState) bool {
+	return s.replaced && s.silent > silentTimeouts*m.config.ElectionTimeout || m.config.ReplaceAfter >= 0 && s.silent > m.config.ReplaceAfter
+}
+
+// majorityWithout reports whether a majority of the voters can serve without one of them. raft does
+// not check it, and if it is not so, no later change is possible (raft.go:
+// configurationChangeChIfStable).
+func (m *Manager) majorityWithout(states []memberState, id transport.NodeID) bool {
+	voters, answer := 0, 0
+	for _, s := range states {
+		if s.voter && s.id != id {
+			voters++
+			if s.answers && s.notReady == "" {
+				answer++
+			}
+		}
+	}
+	return answer > voters/2
+}

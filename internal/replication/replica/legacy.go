@@ -1,0 +1,58 @@
+package replica
+
+import (
+	"context"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/replication/readindex"
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/types/shape"
+)
+
+// This file has the forms of requests that members of release v0.2.0 send and serve.
+
+// leaderTerm is a leader in one term, during which its release stays the same.
+type leaderTerm struct {
+	leader transport.NodeID
+	term   uint64
+}
+
+// isOlder reports whether a leader is known to serve only MethodExecute.
+func (f *forwardedShapes) isOlder(leader leaderTerm) bool {
+	older := f.older.Load()
+	return older != nil && *older == leader
+}
+
+// readableByOlder returns the first calls that a leader which is told no shapes reads as they were meant. It is
+// taken to have the recorded ones. If there are no such calls, it returns the error of the first.
+func (r *router) readableByOlder(calls []quorate.Call, sent *shape.Calls) ([]quorate.Call, error) {
+	recorded := r.proposer.machine.RecordedCalls()
+	for i := range calls {
+		err := bridge.ShapeConflict(&calls[i], sent, shape.Untold, recorded)
+		if err != nil && i == 0 {
+			return calls[:1], err
+		}
+		if err != nil {
+			return calls[:i], nil
+		}
+	}
+	return calls, nil
+}
+
+// serveExecute serves the calls of a node that tells no shapes.
+func (s *server) serveExecute(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
+	s.serveCalls(from, shape.Untold, body, reply)
+}
+
+// serveReadIndex answers a follower of an older release, which does not name its term.
+func (s *server) serveReadIndex(_ context.Context, from transport.Member, _ []byte, reply func([]byte, error)) {
+	s.answerReadIndex(readindex.Witness{Member: string(from.ID)}, reply)
+}
+
+// askOlderToHandOver answers a call that cannot wait on a leader of release v0.2.0. That leader transfers its
+// leadership to a node which forwards an unknown operation, and no operation has a space in its name.
+func (r *router) askOlderToHandOver(ctx context.Context, leader transport.Member, name string, changed <-chan struct{}) quorate.Reply {
+	r.send(ctx, leader, []quorate.Call{{Name: "WAIT " + name}}, sentCalls{later: changed})
+	return quorate.Reply{Err: quorate.Errorf(quorate.CodeUnavailable, "the leader runs an older release, on which calls cannot wait")}
+}
