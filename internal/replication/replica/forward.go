@@ -78,30 +78,32 @@ const requestBytesUsual = 192
 func (r *router) send(ctx context.Context, leader transport.Member, calls []quorate.Call, sent sentCalls) []quorate.Reply {
 	calls, shapes := r.shapes.leading(calls)
 	current := leaderTerm{leader.ID, r.group.Term.Index()}
-	older := r.shapes.isOlder(current)
-	left, err := appendTimeLeft(ctx)
-	if older && err == nil {
-		calls, err = r.readableByOlder(calls, shapes)
+	if r.shapes.legacy.is(current) {
+		return r.sendLegacy(ctx, leader, calls, shapes, sent)
 	}
+	left, err := appendTimeLeft(ctx)
 	if err != nil {
 		return refuse(len(calls), err)
 	}
-	method, body := transport.MethodExecute, make([]byte, 0, requestBytesUsual)
-	if !older {
-		method, body = transport.MethodExecuteShaped, appendShapesHeader(body, shapes)
-	}
-	body = binary.LittleEndian.AppendUint64(binary.AppendUvarint(append(body, left...), sent.term), sent.tag)
-	body = append(entry.AppendCalls(body, calls), stats.SourceOf(ctx).Trace...)
+	const method = transport.MethodExecuteShaped
+	body := appendShapesHeader(make([]byte, 0, requestBytesUsual), shapes)
+	body = sent.appendCalls(ctx, append(body, left...), calls)
 	began := time.Now()
 	answer, err := callLeader(ctx, r.port, leader, transport.Calls, method, body, sent.later)
-	if err == nil && len(answer) == 0 && !older {
+	if err == nil && len(answer) == 0 {
 		answer, err = callLeader(ctx, r.port, leader, transport.Calls, method, withShapes(body, shapes), sent.later)
 	}
-	if err != nil && transport.IsNotServed(err, transport.Calls, transport.MethodExecuteShaped) {
-		r.shapes.older.Store(new(current))
+	if err != nil && transport.IsNotServed(err, transport.Calls, method) {
+		r.shapes.legacy.Store(new(current))
 		return r.send(ctx, leader, calls, sent)
 	}
 	return r.readReplies(calls, answer, r.withSuspect(ctx, leader, began, err))
+}
+
+// appendCalls appends the part of a request that follows the time until the deadline.
+func (s sentCalls) appendCalls(ctx context.Context, dst []byte, calls []quorate.Call) []byte {
+	dst = binary.LittleEndian.AppendUint64(binary.AppendUvarint(dst, s.term), s.tag)
+	return append(entry.AppendCalls(dst, calls), stats.SourceOf(ctx).Trace...)
 }
 
 // readReplies returns the replies to forwarded calls from the results of callLeader.

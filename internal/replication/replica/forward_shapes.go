@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
@@ -37,8 +36,8 @@ type forwardedShapes struct {
 	// typed is the shapes of the service. byName lacks most results: it is for calls from HTTP and Redis, whose
 	// callers get the result as the leader has named it.
 	typed, byName *shape.Calls
-	// older is the last leader that did not serve MethodExecuteShaped.
-	older atomic.Pointer[leaderTerm]
+	// legacy is the last leader that did not serve MethodExecuteShaped.
+	legacy legacyLeader
 
 	// mu guards the fields below.
 	mu sync.Mutex
@@ -123,7 +122,7 @@ func (f *forwardedShapes) read(request []byte) (sent *shape.Calls, rest []byte, 
 	return sent, rest, nil
 }
 
-// serveExecuteShaped is serveExecute for calls whose sender names their shapes.
+// serveExecuteShaped serves the calls that another node has forwarded.
 func (s *server) serveExecuteShaped(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
 	sent, body, err := s.shapes.read(body)
 	switch {

@@ -2,6 +2,8 @@ package replica
 
 import (
 	"context"
+	"sync/atomic"
+	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
@@ -18,10 +20,27 @@ type leaderTerm struct {
 	term   uint64
 }
 
-// isOlder reports whether a leader is known to serve only MethodExecute.
-func (f *forwardedShapes) isOlder(leader leaderTerm) bool {
-	older := f.older.Load()
-	return older != nil && *older == leader
+// legacyLeader is the last leader that did not serve a method. The zero value is none.
+type legacyLeader struct{ atomic.Pointer[leaderTerm] }
+
+func (l *legacyLeader) is(leader leaderTerm) bool {
+	last := l.Load()
+	return last != nil && *last == leader
+}
+
+// sendLegacy is send for a leader that serves only MethodExecute.
+func (r *router) sendLegacy(ctx context.Context, leader transport.Member, calls []quorate.Call, shapes *shape.Calls, sent sentCalls) []quorate.Reply {
+	left, err := appendTimeLeft(ctx)
+	if err == nil {
+		calls, err = r.readableByOlder(calls, shapes)
+	}
+	if err != nil {
+		return refuse(len(calls), err)
+	}
+	body := sent.appendCalls(ctx, left, calls)
+	began := time.Now()
+	answer, err := callLeader(ctx, r.port, leader, transport.Calls, transport.MethodExecute, body, sent.later)
+	return r.readReplies(calls, answer, r.withSuspect(ctx, leader, began, err))
 }
 
 // readableByOlder returns the first calls that a leader which is told no shapes reads as they were meant. It is

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -38,8 +37,8 @@ type reader struct {
 	leader   *readindex.Coalescer // used while this node leads; asks the voters
 	follower *readindex.Coalescer // used while it does not; asks the leader
 	age      stateAge
-	// older is a leader that does not serve MethodReadIndexInTerm; may be nil.
-	older atomic.Pointer[leaderTerm]
+	// legacy is a leader that does not serve MethodReadIndexInTerm.
+	legacy legacyLeader
 }
 
 // start creates the coalescers, which report the duration of each round.
@@ -189,12 +188,12 @@ func (r *reader) askLeader(ctx context.Context) (readindex.Answer, error) {
 // requestReadIndex sends the request of askLeader: the term of this node, as a uvarint. The term must have been read
 // after the round began. A leader of an older release gets a request without the term, and always asks the voters.
 func (r *reader) requestReadIndex(ctx context.Context, leader transport.Member, term uint64, changed <-chan struct{}) ([]byte, error) {
-	if older := r.older.Load(); older == nil || *older != (leaderTerm{leader.ID, term}) {
+	if !r.legacy.is(leaderTerm{leader.ID, term}) {
 		body, err := callLeader(ctx, r.port, leader, transport.Control, transport.MethodReadIndexInTerm, binary.AppendUvarint(nil, term), changed)
 		if !transport.IsNotServed(err, transport.Control, transport.MethodReadIndexInTerm) {
 			return body, err
 		}
-		r.older.Store(&leaderTerm{leader.ID, term})
+		r.legacy.Store(&leaderTerm{leader.ID, term})
 	}
 	return callLeader(ctx, r.port, leader, transport.Control, transport.MethodReadIndex, nil, changed)
 }

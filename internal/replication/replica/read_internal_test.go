@@ -54,7 +54,7 @@ func TestReader_RequestReadIndex_FromEachRelease(t *testing.T) {
 			if !slices.Equal(got, c.want) {
 				t.Errorf("the leader got %q, want %q", got, c.want)
 			}
-			if older := r.older.Load(); (older != nil && *older == leaderTerm{leader.ID, 300}) != (len(c.served) == 1) {
+			if older := r.legacy.Load(); (older != nil && *older == leaderTerm{leader.ID, 300}) != (len(c.served) == 1) {
 				t.Errorf("the older leader is %v", older)
 			}
 		})
