@@ -23,6 +23,7 @@ import (
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/memnet"
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
 	kvredis "github.com/quorate/quorate/kv/redis"
 	"github.com/quorate/quorate/lease"
@@ -180,7 +181,7 @@ func serveRelease(t *testing.T, program, dir string, flags ...string) (addr stri
 		"--http", testkit.FreeAddr(t), "--peer", testkit.FreeAddr(t), "--resp", addr}, flags...)...)
 	var log testkit.Buffer
 	cmd.Stderr, cmd.Env = &log, []string{}
-	testkit.KillWithTest(cmd)
+	procs.KillWithParent(cmd)
 	must(t, cmd.Start())
 	ended := make(chan struct{})
 	go func() {

@@ -24,6 +24,7 @@ import (
 
 	"github.com/quorate/quorate/cli"
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
@@ -163,7 +164,7 @@ func TestDev_LogReaderEnds(t *testing.T) {
 	cmd := exec.Command(program, "dev", "--log-level", "debug", "--data-dir", t.TempDir(), "--http", addr, "--resp", testkit.FreeAddr(t), "--peer", testkit.FreeAddr(t))
 	cmd.Args[0] = "tickets" // see TestMain
 	cmd.Stdout, cmd.Stderr = writer, writer
-	testkit.KillWithTest(cmd)
+	procs.KillWithParent(cmd)
 	reader.Close()
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

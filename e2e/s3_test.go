@@ -14,11 +14,12 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
 func TestBackup_SeaweedFS(t *testing.T) {
-	endpoint := testkit.StartSeaweedFS(t)
+	endpoint := procs.StartSeaweedFS(t)
 	t.Setenv("AWS_ENDPOINT_URL", endpoint)
 	t.Setenv("AWS_DEFAULT_REGION", "eu-central-1")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")

@@ -22,6 +22,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/test/memdisk"
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
@@ -46,7 +47,7 @@ func startPrometheus(t *testing.T, targets []string) prometheus {
 	}
 	server := exec.CommandContext(t.Context(), "prometheus", "--config.file=prometheus.yaml", "--storage.tsdb.path=data", "--web.listen-address="+addr)
 	server.Dir = dir
-	testkit.KillWithTest(server)
+	procs.KillWithParent(server)
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
 	}

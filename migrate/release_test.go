@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/migrate"
@@ -53,7 +54,7 @@ func TestCluster_KilledUnderLoad(t *testing.T) {
 	for i := range 3 {
 		cmd := exec.CommandContext(ctx, program, "serve", "--data-dir", dirs[i], "--http", apis[i], "--peer", peers[i], "--join", strings.Join(peers, ","),
 			"--snapshot-entries", "100", "--trailing-entries", "10")
-		testkit.KillWithTest(cmd)
+		procs.KillWithParent(cmd)
 		check(t, cmd.Start())
 		processes = append(processes, cmd)
 	}

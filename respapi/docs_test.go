@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate/internal/resp"
-	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/respapi"
 )
 
@@ -20,7 +20,7 @@ var ownNames = []string{"ACL", "ASKING", "AUTH", "CLIENT", "CLUSTER", "COMMAND",
 
 // TestDocs_AreFromRedis compares the captured docs with those of a server.
 func TestDocs_AreFromRedis(t *testing.T) {
-	address := testkit.StartRedis(t)
+	address := procs.StartRedis(t)
 	for name, names := range map[string][]string{"docs.resp3": ownNames, "testdata/table.resp3": tableNames} {
 		c := mustDial(t, address)
 		c.send("HELLO 3")

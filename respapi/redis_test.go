@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate/auth"
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/respapi"
@@ -292,7 +293,7 @@ var different = regexp.MustCompile(`\$(5\r\nredis|7\r\nquorate)\r\n|\$2\r\nid\r\
 // TestServer_RepliesLikeRedis_RandomCommands combines calls of the
 // conversations at random.
 func TestServer_RepliesLikeRedis_RandomCommands(t *testing.T) {
-	redis := map[bool]string{false: testkit.StartRedis(t), true: testkit.StartRedis(t, "--requirepass", "sesame")}
+	redis := map[bool]string{false: procs.StartRedis(t), true: procs.StartRedis(t, "--requirepass", "sesame")}
 	_, open := mustServe(t, respapi.Config{})
 	_, closed := mustServe(t, respapi.Config{Users: auth.New(nil, auth.Config{Password: "sesame"})})
 	ours := map[bool]string{false: open, true: closed}
@@ -338,7 +339,7 @@ func both(t *testing.T, ours, redis, packet string) (got, want string) {
 // TestServer_RepliesLikeRedis sends the same to both servers and compares all replies, in RESP2
 // and, after HELLO 3, in RESP3.
 func TestServer_RepliesLikeRedis(t *testing.T) {
-	redis := map[bool]string{false: testkit.StartRedis(t), true: testkit.StartRedis(t, "--requirepass", "sesame")}
+	redis := map[bool]string{false: procs.StartRedis(t), true: procs.StartRedis(t, "--requirepass", "sesame")}
 	_, open := mustServe(t, respapi.Config{})
 	_, closed := mustServe(t, respapi.Config{Users: auth.New(nil, auth.Config{Password: "sesame"})})
 	ours := map[bool]string{false: open, true: closed}

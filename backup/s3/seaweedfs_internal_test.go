@@ -14,11 +14,11 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/quorate/quorate/backup"
-	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/internal/test/procs"
 )
 
 func TestSeaweedFS(t *testing.T) {
-	endpoint := testkit.StartSeaweedFS(t)
+	endpoint := procs.StartSeaweedFS(t)
 	large := content(firstPartBytes + 1)
 	open := func(t *testing.T, location, key, secret string) backup.Store {
 		return onLoopback(t, location, Config{Endpoint: endpoint, Region: "eu-central-1", AccessKeyID: key, SecretAccessKey: secret})

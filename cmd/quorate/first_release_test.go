@@ -18,6 +18,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/node"
 )
@@ -81,7 +82,7 @@ func (r oldRun) cluster(program string, size int) (nodes []*exec.Cmd, addrs []st
 		cmd := exec.Command(program, append(args, "--data-dir", r.t.TempDir(), "--resp-password-file", "password",
 			"--http", https[i], "--resp", addrs[i], "--peer", peers[i])...)
 		cmd.Dir = r.dir
-		testkit.KillWithTest(cmd)
+		procs.KillWithParent(cmd)
 		if err := cmd.Start(); err != nil {
 			r.t.Fatal(err)
 		}

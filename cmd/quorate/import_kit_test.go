@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"testing"
 
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
@@ -24,7 +25,7 @@ func startProcess(t testing.TB, addr, program string, args ...string) process {
 	var log testkit.Buffer
 	cmd := exec.Command(program, args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = t.TempDir(), &log, &log
-	testkit.KillWithTest(cmd)
+	procs.KillWithParent(cmd)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +69,7 @@ func (p process) run(t testing.TB, input string, args ...string) ended {
 	var out, log bytes.Buffer
 	cmd := exec.Command("quorate", append(args, "--addr", p.addr, "--timeout", testkit.Timeout.String())...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewBufferString(input), &out, &log
-	testkit.KillWithTest(cmd)
+	procs.KillWithParent(cmd)
 	if err := cmd.Run(); err != nil && !errors.As(err, new(*exec.ExitError)) {
 		t.Fatal(err)
 	}

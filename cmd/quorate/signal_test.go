@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
@@ -27,7 +28,7 @@ func TestServe_SIGHUP_ReopensAndReloads(t *testing.T) {
 	must(os.WriteFile(changing, []byte("sesame\n"), 0o600))
 	node := exec.CommandContext(t.Context(), "quorate", "serve", "--alone", "--data-dir", filepath.Join(dir, "data"), "--log-file", log,
 		"--http", testkit.FreeAddr(t), "--resp", resp, "--peer", testkit.FreeAddr(t), "--resp-password-file", changing)
-	testkit.KillWithTest(node)
+	procs.KillWithParent(node)
 	must(node.Start())
 	awaitLine := func(text string) {
 		t.Helper()

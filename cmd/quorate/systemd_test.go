@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
@@ -49,7 +50,7 @@ func TestServe_NotifiesSystemd(t *testing.T) {
 	http, peer, absent := testkit.FreeAddr(t), testkit.FreeAddr(t), testkit.FreeAddr(t)
 	node := exec.CommandContext(t.Context(), "quorate", "serve", "--data-dir", t.TempDir(), "--http", http, "--peer", peer, "--join", peer+","+absent)
 	node.Env = append(os.Environ(), "NOTIFY_SOCKET="+socket)
-	testkit.KillWithTest(node)
+	procs.KillWithParent(node)
 	if err := node.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +81,7 @@ func TestServe_DamagedNodeWaits(t *testing.T) {
 	node := exec.CommandContext(t.Context(), "quorate", "serve", "--data-dir", dir, "--http", testkit.FreeAddr(t), "--peer", peer, "--join", peer+","+testkit.FreeAddr(t))
 	var log testkit.Buffer
 	node.Env, node.Stderr = append(os.Environ(), "NOTIFY_SOCKET="+socket), &log
-	testkit.KillWithTest(node)
+	procs.KillWithParent(node)
 	if err := node.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/quorate/quorate/examples/grpc/queuepb"
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
@@ -48,7 +49,7 @@ func (c *cluster) start(i int) {
 	}
 	cmd := exec.Command(self, "serve", "-nodes", strings.Join(c.addrs, ","), "-addr", c.addrs[i], "-data", filepath.Join(c.dir, fmt.Sprint(i)))
 	cmd.Args[0], cmd.Stderr = program, c.t.Output()
-	testkit.KillWithTest(cmd)
+	procs.KillWithParent(cmd)
 	if err := cmd.Start(); err != nil {
 		c.t.Fatal(err)
 	}

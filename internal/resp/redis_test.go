@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
@@ -24,8 +25,8 @@ var rewrite = flag.Bool("rewrite", false, "record the answers of redis-server in
 func startServers(t *testing.T) map[string]string {
 	t.Helper()
 	return map[string]string{
-		"before": testkit.StartRedis(t, "--requirepass", "secret"),
-		"after":  testkit.StartRedis(t, "--proto-max-bulk-len", "1mb"),
+		"before": procs.StartRedis(t, "--requirepass", "secret"),
+		"after":  procs.StartRedis(t, "--proto-max-bulk-len", "1mb"),
 	}
 }
 

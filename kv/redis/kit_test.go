@@ -13,6 +13,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/test/inmem"
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv/redis"
 	"github.com/quorate/quorate/respapi"
@@ -91,7 +92,7 @@ type theirs struct {
 // mustRedis starts a redis-server 7.0 for the duration of the test, or skips the test.
 func mustRedis(t testing.TB) *theirs {
 	t.Helper()
-	conn, err := net.Dial("tcp", testkit.StartRedis(t))
+	conn, err := net.Dial("tcp", procs.StartRedis(t))
 	if err != nil {
 		t.Fatal(err)
 	}

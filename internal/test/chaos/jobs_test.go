@@ -21,6 +21,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
@@ -110,7 +111,7 @@ func (j *jobContest) count(event string) {
 func (j *jobContest) command(ctx context.Context, seed uint64, ttl time.Duration) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, binary, "lock", "report", "--ttl", ttl.String(), "--", j.program, fmt.Sprint(seed), "2")
 	cmd.Env = j.env
-	testkit.KillWithTest(cmd)
+	procs.KillWithParent(cmd)
 	return cmd
 }
 

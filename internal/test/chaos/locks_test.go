@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
@@ -139,7 +140,7 @@ func (c *cluster) startLocker(program, name string) locker {
 	}
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Stderr = os.Stderr
-	testkit.KillWithTest(cmd)
+	procs.KillWithParent(cmd)
 	input, err := cmd.StdinPipe()
 	c.must(err)
 	output, err := cmd.StdoutPipe()

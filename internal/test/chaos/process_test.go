@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
@@ -52,7 +53,7 @@ func (p *process) start() error {
 		return err
 	}
 	cmd.Stdout, cmd.Stderr = log, log
-	testkit.KillWithTest(cmd)
+	procs.KillWithParent(cmd)
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start node %d: %w", p.index, err)
 	}

@@ -6,7 +6,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/internal/test/procs"
 )
 
 // server is one side of a comparison. Each connection of a sequence goes to the
@@ -25,5 +25,5 @@ func (s server) dial(number int) (net.Conn, error) {
 // most.
 func startRedis(t testing.TB) server {
 	t.Helper()
-	return server{name: "redis-server", addrs: []string{testkit.StartRedis(t, "--proto-max-bulk-len", "1mb", "--databases", "16")}}
+	return server{name: "redis-server", addrs: []string{procs.StartRedis(t, "--proto-max-bulk-len", "1mb", "--databases", "16")}}
 }

@@ -1,6 +1,6 @@
 // Package testkit has what tests of several packages need: the size of a run, reports of what this
-// machine lacks, and for tests with real time, sockets and processes, free addresses, servers that
-// end with the test, certificates, redis-server, and waiting. Tests that can run in a
+// machine lacks, and for tests with real time and sockets, free addresses, servers that
+// end with the test, certificates, and waiting. Tests that can run in a
 // testing/synctest bubble, on package memnet, are faster and do not depend on the speed of the machine.
 package testkit
 

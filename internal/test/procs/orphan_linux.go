@@ -1,11 +1,11 @@
-package testkit
+package procs
 
 import (
 	"os/exec"
 	"syscall"
 )
 
-// KillWithTest makes the kernel kill a process, even a stopped one, when the test dies without
+// KillWithParent makes the kernel kill a process, even a stopped one, when the test dies without
 // cleaning up. Call it before cmd.Start.
 //
 // The signal comes when the thread that started the process ends, and no thread of a Go program
@@ -13,6 +13,6 @@ import (
 //
 // The process gets its own group. Otherwise, if the shell that began the test is gone, the kernel
 // would end the whole group of the test as soon as one process in it is stopped.
-func KillWithTest(cmd *exec.Cmd) {
+func KillWithParent(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 }

@@ -1,4 +1,4 @@
-package testkit
+package procs
 
 import (
 	"errors"
@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/quorate/quorate/internal/test/testkit"
 )
 
 // seaweedIdentities are the keys of StartSeaweedFS.
@@ -22,10 +24,10 @@ const seaweedIdentities = `{"identities": [
 // "secret". Anyone may list. It skips the test below the soak size, and if there is no weed.
 func StartSeaweedFS(t testing.TB) (endpoint string) {
 	t.Helper()
-	if !Soaking() {
+	if !testkit.Soaking() {
 		t.Skip("it needs SeaweedFS: run .ci/run s3")
 	}
-	weed, dir := Program(t, "weed"), t.TempDir()
+	weed, dir := testkit.Program(t, "weed"), t.TempDir()
 	identities := filepath.Join(dir, "identities.json")
 	if err := os.WriteFile(identities, []byte(seaweedIdentities), 0o600); err != nil {
 		t.Fatal(err)
@@ -37,17 +39,17 @@ func StartSeaweedFS(t testing.TB) (endpoint string) {
 	}
 	urls := map[string]string{}
 	for _, server := range []string{"master", "volume", "filer", "s3"} {
-		_, port, _ := net.SplitHostPort(FreeAddr(t))
-		_, grpcPort, _ := net.SplitHostPort(FreeAddr(t))
+		_, port, _ := net.SplitHostPort(testkit.FreeAddr(t))
+		_, grpcPort, _ := net.SplitHostPort(testkit.FreeAddr(t))
 		args = append(args, "-"+server+".port="+port, "-"+server+".port.grpc="+grpcPort)
 		urls[server] = "http://127.0.0.1:" + port
 		t.Cleanup(func() { _ = os.Remove("/tmp/seaweedfs-" + server + "-grpc-" + grpcPort + ".sock") }) // no flag moves it
 	}
-	var log Buffer
+	var log testkit.Buffer
 	cmd := exec.Command(weed, args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &log, &log
 	cmd.Env = []string{"HOME=" + dir, "TMPDIR=" + dir} // it would read the settings and keys of the user
-	KillWithTest(cmd)
+	KillWithParent(cmd)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -67,8 +69,8 @@ func StartSeaweedFS(t testing.TB) (endpoint string) {
 
 func awaitStatus(t testing.TB, method, url string, status int) {
 	t.Helper()
-	WaitFor(t, method+" "+url, func() error {
-		request, err := http.NewRequestWithContext(Context(t), method, url, nil)
+	testkit.WaitFor(t, method+" "+url, func() error {
+		request, err := http.NewRequestWithContext(testkit.Context(t), method, url, nil)
 		if err != nil {
 			return err
 		}

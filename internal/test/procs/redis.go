@@ -1,25 +1,27 @@
-package testkit
+package procs
 
 import (
 	"net"
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/quorate/quorate/internal/test/testkit"
 )
 
 // StartRedis runs a redis-server with one database until the test ends, and returns its address. It
 // skips the test in the small size, and if there is no redis-server 7.0 to compare with.
 func StartRedis(t testing.TB, options ...string) (addr string) {
 	t.Helper()
-	Long(t)
-	path := Program(t, "redis-server")
+	testkit.Long(t)
+	path := testkit.Program(t, "redis-server")
 	if version, err := exec.Command(path, "--version").Output(); err != nil || !strings.Contains(string(version), " v=7.0.") {
-		SkipMissing(t, "redis-server is not version 7.0: %q (%v)", version, err)
+		testkit.SkipMissing(t, "redis-server is not version 7.0: %q (%v)", version, err)
 	}
-	addr = FreeAddr(t)
+	addr = testkit.FreeAddr(t)
 	host, port, _ := net.SplitHostPort(addr)
 	cmd := exec.Command(path, append([]string{"--bind", host, "--port", port, "--save", "", "--databases", "1", "--dir", t.TempDir()}, options...)...)
-	KillWithTest(cmd)
+	KillWithParent(cmd)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -27,7 +29,7 @@ func StartRedis(t testing.TB, options ...string) (addr string) {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait() // it was killed
 	})
-	WaitFor(t, "redis-server", func() error {
+	testkit.WaitFor(t, "redis-server", func() error {
 		c, err := net.Dial("tcp", addr)
 		if err != nil {
 			return err

@@ -1,0 +1,2 @@
+// Package procs runs real processes for tests.
+package procs
