@@ -4,6 +4,5 @@ package procs
 
 import "os/exec"
 
-// KillWithParent does nothing: on this system a process survives a test that dies without cleaning
-// up.
+// KillWithParent does nothing: on this system a process survives a parent that dies without cleaning up.
 func KillWithParent(*exec.Cmd) {}

@@ -18,23 +18,15 @@ func StartRedis(t testing.TB, options ...string) (addr string) {
 	if version, err := exec.Command(path, "--version").Output(); err != nil || !strings.Contains(string(version), " v=7.0.") {
 		testkit.SkipMissing(t, "redis-server is not version 7.0: %q (%v)", version, err)
 	}
+	return StartRedisProgram(t, path, options...)
+}
+
+// StartRedisProgram is like StartRedis for the redis-server at path. It never skips the test.
+func StartRedisProgram(t testing.TB, path string, options ...string) (addr string) {
+	t.Helper()
 	addr = testkit.FreeAddr(t)
 	host, port, _ := net.SplitHostPort(addr)
-	cmd := exec.Command(path, append([]string{"--bind", host, "--port", port, "--save", "", "--databases", "1", "--dir", t.TempDir()}, options...)...)
-	KillWithParent(cmd)
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait() // it was killed
-	})
-	testkit.WaitFor(t, "redis-server", func() error {
-		c, err := net.Dial("tcp", addr)
-		if err != nil {
-			return err
-		}
-		return c.Close()
-	})
+	args := []string{"--bind", host, "--port", port, "--save", "", "--databases", "1", "--dir", t.TempDir()}
+	Start(t, path, append(args, options...)...).WaitListening(addr)
 	return addr
 }

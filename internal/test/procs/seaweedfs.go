@@ -5,7 +5,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
@@ -45,21 +44,10 @@ func StartSeaweedFS(t testing.TB) (endpoint string) {
 		urls[server] = "http://127.0.0.1:" + port
 		t.Cleanup(func() { _ = os.Remove("/tmp/seaweedfs-" + server + "-grpc-" + grpcPort + ".sock") }) // no flag moves it
 	}
-	var log testkit.Buffer
-	cmd := exec.Command(weed, args...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &log, &log
-	cmd.Env = []string{"HOME=" + dir, "TMPDIR=" + dir} // it would read the settings and keys of the user
-	KillWithParent(cmd)
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait() // it was killed
-		if text := log.String(); t.Failed() {
-			t.Logf("the log of weed ends with:\n%s", text[max(0, len(text)-4000):])
-		}
-	})
+	server := New(t, weed, args...)
+	server.Dir = dir
+	server.Env = []string{"HOME=" + dir, "TMPDIR=" + dir} // it would read the settings and keys of the user
+	server.MustStart()
 	awaitStatus(t, http.MethodPost, urls["filer"]+"/buckets/backups/", http.StatusCreated) // a bucket is a folder
 	// The master delays writes, and every volume but the first, for 15 s after its start.
 	awaitStatus(t, http.MethodGet, urls["master"]+"/vol/grow?collection=backups&count=2", http.StatusOK)

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"math/big"
@@ -40,6 +41,26 @@ const portMin, portMax = 12_000, 32_000
 // the same port reserves it from other calls of FreeAddr, also in other processes.
 func FreeAddr(t testing.TB) string {
 	t.Helper()
+	addr, reservation, err := ReserveAddr()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = reservation.Close() })
+	return addr
+}
+
+// FreeAddrs returns n addresses from FreeAddr.
+func FreeAddrs(t testing.TB, n int) []string {
+	t.Helper()
+	addrs := make([]string, n)
+	for i := range addrs {
+		addrs[i] = FreeAddr(t)
+	}
+	return addrs
+}
+
+// ReserveAddr is FreeAddr without a test. It also returns the reservation of the port, which the caller must close.
+func ReserveAddr() (string, io.Closer, error) {
 	for range 1000 {
 		addr := fmt.Sprintf("127.0.0.1:%d", portMin+mathrand.IntN(portMax-portMin))
 		reservation, err := reserve(addr)
@@ -52,11 +73,9 @@ func FreeAddr(t testing.TB) string {
 			continue
 		}
 		_ = l.Close() // no connection was accepted
-		t.Cleanup(func() { _ = reservation.Close() })
-		return addr
+		return addr, reservation, nil
 	}
-	t.Fatal("no free port found")
-	return ""
+	return "", nil, errors.New("no free port found")
 }
 
 // reserve takes a port in a way that lets a server listen on it. Wine 8 cannot open UDP sockets for Go,
