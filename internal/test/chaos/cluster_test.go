@@ -4,6 +4,7 @@ package chaos
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/node"
 )
@@ -63,10 +65,7 @@ const electionTimeout = 300 * time.Millisecond
 func newCluster(t testing.TB, s settings) *cluster {
 	t.Helper()
 	c := &cluster{t: t, dir: cmp.Or(s.dir, t.TempDir()), http: newClient(10 * time.Second)}
-	var peers []string
-	for range clusterSize {
-		peers = append(peers, testkit.FreeAddr(t))
-	}
+	peers := testkit.FreeAddrs(t, clusterSize)
 	for i := range clusterSize {
 		c.nodes = append(c.nodes, &process{
 			index: i, own: s.own, program: s.program, env: s.env, log: filepath.Join(c.dir, fmt.Sprintf("node%d.log", i)),
@@ -105,18 +104,15 @@ func newCluster(t testing.TB, s settings) *cluster {
 
 // close ends all processes, and logs their output if the test failed.
 func (c *cluster) close() {
-	for i, p := range c.nodes {
-		if p.cmd != nil {
-			c.kill(i)
-		}
+	for i := range c.nodes {
+		c.kill(i)
 	}
 	c.http.CloseIdleConnections()
 	if !c.t.Failed() {
 		return
 	}
 	for i, p := range c.nodes {
-		log, _ := os.ReadFile(p.log)
-		c.t.Logf("end of the log of node %d:\n%s", i, log[max(0, len(log)-4000):])
+		c.t.Logf("end of the log of node %d:\n%s", i, p.proc.Tail())
 	}
 }
 
@@ -144,7 +140,7 @@ func (c *cluster) kill(i int) {
 func (c *cluster) killAll() {
 	c.t.Helper()
 	for _, p := range c.nodes {
-		_ = p.cmd.Process.Kill()
+		_ = p.proc.Signal(os.Kill)
 	}
 	for i := range c.nodes {
 		c.kill(i)
@@ -162,18 +158,8 @@ func (c *cluster) waitReady(i int) {
 	c.t.Helper()
 	p := c.nodes[i]
 	testkit.WaitFor(c.t, fmt.Sprintf("node %d is ready", i), func() error {
-		if !p.alive() {
-			c.t.Fatalf("node %d exited: %v", i, p.err)
-		}
-		resp, err := c.http.Get("http://" + p.config.HTTP + "/readyz")
-		if err != nil {
-			return err
-		}
-		defer resp.Body.Close()
-		if resp.StatusCode != http.StatusOK {
-			return errors.New(resp.Status)
-		}
-		return nil
+		c.must(p.alive())
+		return procs.Ready(context.Background(), c.http, p.config.HTTP)
 	})
 }
 
@@ -199,25 +185,17 @@ type status struct {
 // status returns the status of a node. parameters may ask for its content hash.
 func (c *cluster) status(i int, parameters string) (status, error) {
 	var s status
-	resp, err := c.http.Get("http://" + c.nodes[i].config.HTTP + "/v1/status" + parameters)
-	if err != nil {
-		return s, err
+	body, err := procs.Get(context.Background(), c.http, "http://"+c.nodes[i].config.HTTP+"/v1/status"+parameters)
+	if err == nil {
+		err = json.Unmarshal(body, &s)
 	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return s, errors.New(resp.Status)
-	}
-	return s, json.NewDecoder(resp.Body).Decode(&s)
+	return s, err
 }
 
 // leads returns the node that considers itself the leader, or -1.
 func (c *cluster) leads() int {
 	return slices.IndexFunc(c.nodes, func(p *process) bool {
-		if !p.serving() {
-			return false
-		}
-		s, err := c.status(p.index, "")
-		return err == nil && s.Role == "leader"
+		return p.serving() && procs.Leads(context.Background(), c.http, p.config.HTTP)
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
@@ -60,7 +61,7 @@ func TestConsoleEvents_StopTheNodeGracefully(t *testing.T) {
 			c := newAlone(t, t.TempDir())
 			c.start(0)
 			c.count(0, 1)
-			c.must(sendEvent(c.nodes[0].cmd.Process, event))
+			c.must(procs.SendEvent(c.nodes[0].proc.PID(), event))
 			c.must(c.nodes[0].awaitEnd())
 			awaitText(t, c.nodes[0].log, "msg=stopping")
 		})

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/quorate/quorate/internal/test/procs"
 )
 
 // fault disturbs the cluster for some time. A seed decides all of it, except which node is the
@@ -75,7 +77,7 @@ func schedule(random *rand.Rand, length time.Duration) []fault {
 		default:
 			f.lasts = spread(random, 100*time.Millisecond, 5*time.Second)
 		}
-		if f.kind == faultPause && !canPause {
+		if f.kind == faultPause && !procs.CanPause {
 			continue
 		}
 		faults = append(faults, f)
@@ -144,8 +146,8 @@ func (p *player) add(s step) {
 func (p *player) checkAlive() {
 	p.c.t.Helper()
 	for i, node := range p.c.nodes {
-		if !p.busy[i] && !node.alive() {
-			p.c.t.Fatalf("node %d exited: %v", i, node.err)
+		if !p.busy[i] {
+			p.c.must(node.alive())
 		}
 	}
 }
@@ -262,7 +264,7 @@ func TestSchedule(t *testing.T) {
 		seen[f.kind]++
 	}
 	for _, kind := range faultKinds {
-		if seen[kind] == 0 && (kind != faultPause || canPause) {
+		if seen[kind] == 0 && (kind != faultPause || procs.CanPause) {
 			t.Errorf("no %s in 10 minutes", kind)
 		}
 	}

@@ -183,7 +183,7 @@ func jobFaults(random *rand.Rand, length time.Duration) (faults []fault) {
 			faults = append(faults, f)
 			continue
 		}
-		if f.leader = false; canPause && random.IntN(2) == 0 {
+		if f.leader = false; procs.CanPause && random.IntN(2) == 0 {
 			f.kind = faultPause
 		}
 		for f.node = range clusterSize {

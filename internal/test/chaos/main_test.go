@@ -6,12 +6,10 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"runtime"
 	"testing"
 	"time"
 
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
@@ -75,20 +73,5 @@ func run(m *testing.M) int {
 	if binary = *built; binary != "" {
 		return m.Run()
 	}
-	dir, err := os.MkdirTemp("", "torture")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer os.RemoveAll(dir)
-	binary = filepath.Join(dir, "quorate")
-	if runtime.GOOS == "windows" {
-		binary += ".exe"
-	}
-	build := exec.Command("go", "build", "-o", binary, "github.com/quorate/quorate/cmd/quorate")
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "build the binary: %v\n%s", err, out)
-		return 1
-	}
-	return m.Run()
+	return procs.RunWithQuorate(m, ".", &binary)
 }

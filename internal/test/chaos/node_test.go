@@ -13,12 +13,12 @@ import (
 	"os"
 	"os/signal"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/sys/platform"
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/kv/redis"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/respapi"
@@ -43,13 +43,11 @@ type nodeConfig struct {
 
 // args returns the command line of the program.
 func (c nodeConfig) args() []string {
-	return []string{
-		"serve", "--data-dir", c.Dir, "--http", c.HTTP, "--resp", c.RESP, "--peer", c.Peer, "--join", strings.Join(c.Join, ","),
+	return procs.Serve{Dir: c.Dir, HTTP: c.HTTP, RESP: c.RESP, Peer: c.Peer, Join: c.Join}.Args(
 		"--election-timeout", c.ElectionTimeout.String(),
 		"--snapshot-entries", strconv.FormatUint(c.SnapshotEntries, 10),
 		"--trailing-entries", strconv.FormatUint(c.TrailingEntries, 10),
-		"--log-format", "text",
-	}
+	)
 }
 
 // variable returns the environment entry that makes this test binary run the node.

@@ -4,10 +4,8 @@ package chaos
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"sync/atomic"
 	"time"
 
@@ -26,15 +24,14 @@ type process struct {
 	// env is the whole environment of the program.
 	env []string
 	log string
-	cmd *exec.Cmd // nil while it does not run
+	// proc is the latest run of the node.
+	proc procs.Process
 	// started is when the process was last started, or resumed. early is true if it was terminated soon
 	// after.
 	started time.Time
 	early   bool
 	// paused may be read by any goroutine.
 	paused atomic.Bool
-	ended  chan struct{} // closed when the process has exited
-	err    error         // of the process, set before ended is closed
 }
 
 // endMax bounds a graceful shutdown: 10 s to transfer leadership and answer calls in progress, and
@@ -43,76 +40,44 @@ const endMax = 25*time.Second + testkit.Timeout
 
 // start runs the node. It does not wait until it is ready.
 func (p *process) start() error {
-	log, err := os.OpenFile(p.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
+	p.proc = procs.Process{Log: p.log}
+	if p.own {
+		program, err := os.Executable()
+		if err != nil {
+			return err
+		}
+		variable, err := p.config.variable()
+		if err != nil {
+			return err
+		}
+		p.proc.Path, p.proc.Env = program, append(os.Environ(), variable)
+	} else {
+		p.proc.Path, p.proc.Args = cmp.Or(p.program, binary), p.config.args()
+		p.proc.Env = append([]string{}, p.env...) // without the user's settings, such as QUORATE_JOIN
 	}
-	defer log.Close()
-	cmd, err := p.command()
-	if err != nil {
-		return err
-	}
-	cmd.Stdout, cmd.Stderr = log, log
-	procs.KillWithParent(cmd)
-	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("start node %d: %w", p.index, err)
-	}
-	p.cmd, p.ended, p.started = cmd, make(chan struct{}), time.Now()
-	go func(ended chan struct{}) {
-		p.err = cmd.Wait()
-		close(ended)
-	}(p.ended)
-	return nil
+	err := p.proc.Start()
+	p.started = time.Now()
+	return p.wrap(err)
 }
 
-func (p *process) command() (*exec.Cmd, error) {
-	if !p.own {
-		cmd := exec.Command(cmp.Or(p.program, binary), p.config.args()...)
-		cmd.Env = append([]string{}, p.env...) // without the user's settings, such as QUORATE_JOIN
-		return cmd, nil
+// wrap adds the index of the node to an error, unless it is nil.
+func (p *process) wrap(err error) error {
+	if err == nil {
+		return nil
 	}
-	program, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	variable, err := p.config.variable()
-	cmd := exec.Command(program)
-	cmd.Env = append(os.Environ(), variable)
-	return cmd, err
+	return fmt.Errorf("node %d: %w", p.index, err)
 }
 
-// alive reports whether the process runs, paused or not.
-func (p *process) alive() bool {
-	if p.cmd == nil {
-		return false
-	}
-	select {
-	case <-p.ended:
-		return false
-	default:
-		return true
-	}
-}
+// alive returns nil if the process runs, paused or not.
+func (p *process) alive() error { return p.wrap(p.proc.Alive()) }
 
 // serving reports whether the node runs and is not paused.
-func (p *process) serving() bool { return p.alive() && !p.paused.Load() }
+func (p *process) serving() bool { return p.alive() == nil && !p.paused.Load() }
 
 // kill sends SIGKILL and waits.
 func (p *process) kill() error {
-	err := p.cmd.Process.Kill() // for a process that is ending, each system has other errors
-	select {
-	case <-p.ended:
-	case <-time.After(testkit.Timeout):
-		return errors.Join(fmt.Errorf("node %d was killed, and has not exited", p.index), err)
-	}
-	p.gone()
-	return nil
-}
-
-// gone records that the process has exited.
-func (p *process) gone() {
-	p.cmd = nil
-	p.paused.Store(false)
+	defer p.paused.Store(false)
+	return p.wrap(p.proc.Kill())
 }
 
 // earlyMax bounds the start of a program on a busy machine.
@@ -121,33 +86,27 @@ const earlyMax = 5 * time.Second
 // terminate sends SIGTERM. It does not wait.
 func (p *process) terminate() error {
 	p.early = time.Since(p.started) < earlyMax
-	return terminate(p.cmd.Process)
+	return p.proc.Terminate()
 }
 
 // awaitEnd waits until a terminated node has exited.
 func (p *process) awaitEnd() error {
-	select {
-	case <-p.ended:
-	case <-time.After(endMax):
-		return fmt.Errorf("node %d has not exited after %v", p.index, endMax)
+	defer p.paused.Store(false)
+	err := p.proc.Wait(endMax)
+	if p.early && procs.KilledByTerminate(err) {
+		return nil // the program had not installed its handler yet
 	}
-	p.gone()
-	// The signal kills a program that has not installed its handler yet.
-	early := p.early && endedBySignal(p.err)
-	if p.err != nil && !early {
-		return fmt.Errorf("node %d exited with: %w", p.index, p.err)
-	}
-	return nil
+	return p.wrap(err)
 }
 
 // pause stops the process, and resume continues it.
 func (p *process) pause() error {
 	p.paused.Store(true)
-	return pause(p.cmd.Process)
+	return p.proc.Pause()
 }
 
 func (p *process) resume() error {
-	err := resume(p.cmd.Process)
+	err := p.proc.Resume()
 	p.started = time.Now() // it may have been paused before it installed its signal handler
 	p.paused.Store(false)
 	return err

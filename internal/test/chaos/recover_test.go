@@ -53,7 +53,7 @@ func TestRecover_SaysHowManyWritesAreLost(t *testing.T) {
 		left := (c.leader() + round) % clusterSize // the leader, then a follower
 		for i, p := range c.nodes {
 			if i != left {
-				_ = p.cmd.Process.Kill()
+				_ = p.proc.Signal(os.Kill)
 			}
 		}
 		for i := range c.nodes {

@@ -22,9 +22,7 @@ const statusPause = 40 * time.Millisecond
 func (c *cluster) waitStatus(i int, what string, condition func(status) bool) (s status) {
 	c.t.Helper()
 	testkit.WaitFor(c.t, fmt.Sprintf("node %d %s", i, what), func() (err error) {
-		if p := c.nodes[i]; !p.alive() {
-			c.t.Fatalf("node %d exited: %v", i, p.err)
-		}
+		c.must(c.nodes[i].alive())
 		if s, err = c.status(i, ""); err == nil && !condition(s) {
 			time.Sleep(statusPause)
 			err = fmt.Errorf("it reports %+v, the damage %+v and the comparison %+v", s.Integrity, s.Integrity.Damage, s.Integrity.Comparison)
