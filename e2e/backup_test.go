@@ -10,6 +10,9 @@ import (
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
+
+	"github.com/quorate/quorate/internal/test/procs"
+	"github.com/quorate/quorate/internal/test/testkit"
 )
 
 // All keys are deleted right after the leader has died. The log names the entry, and the cluster goes on from
@@ -37,7 +40,7 @@ func TestRestore_BeforeFlushAll(t *testing.T) {
 		return nil
 	})
 	set(leader, keys/2, keys-10)
-	c.nodes[leader].kill()
+	c.nodes[leader].MustKill()
 	client := set((leader+1)%clusterSize, keys-10, keys)
 	if err := client.FlushAll(t.Context()).Err(); err != nil {
 		t.Fatal(err)
@@ -62,8 +65,8 @@ func TestRestore_BeforeFlushAll(t *testing.T) {
 		number: {"--data-dir", dir},
 		at:     {"--data-dir", filepath.Join(t.TempDir(), "new"), "--alone", "--restore", place, "--restore-until", at},
 	} {
-		addrs := freeAddrs(t, 3)
-		newProcess(t, binary, append([]string{"serve", "--http", addrs[0], "--resp", addrs[1], "--peer", addrs[2]}, args...)...).start()
+		addrs := testkit.FreeAddrs(t, 3)
+		procs.Start(t, binary, append([]string{"serve", "--http", addrs[0], "--resp", addrs[1], "--peer", addrs[2]}, args...)...)
 		restored := goredis.NewClient(&goredis.Options{Addr: addrs[1]})
 		defer restored.Close()
 		waitFor(t, 20*time.Second, "all keys are back", func() error {

@@ -14,6 +14,8 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 	"github.com/redis/rueidis"
+
+	"github.com/quorate/quorate/internal/test/procs"
 )
 
 // cachedKey runs "get", "incr" or "ping" through a client with a cache. The client also reads its key all
@@ -60,7 +62,7 @@ func nodeKey(t *testing.T, library, addr, key string) cachedKey {
 	must(t, err)
 	output, err := cmd.StdoutPipe()
 	must(t, err)
-	endWithTest(cmd)
+	procs.KillWithParent(cmd)
 	must(t, cmd.Start())
 	t.Cleanup(func() { _ = cmd.Wait() }) // the context has killed it
 	lines := bufio.NewScanner(output)
@@ -171,9 +173,9 @@ func TestCaches(t *testing.T) {
 	for range count(2, 20) {
 		awaitHits()
 		leader := c.leader()
-		c.nodes[leader].kill()
+		c.nodes[leader].MustKill()
 		c.leader()
-		c.nodes[leader].start()
+		c.nodes[leader].MustStart()
 		c.waitReady(leader)
 	}
 	awaitHits()

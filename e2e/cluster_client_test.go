@@ -19,7 +19,7 @@ func TestGoRedis_ClusterClient_AnyNodeKilled(t *testing.T) {
 	for i := range c.nodes {
 		for round, end := 0, time.Now().Add(2*time.Second); time.Now().Before(end); round++ {
 			if round == 10 {
-				c.nodes[i].kill()
+				c.nodes[i].MustKill()
 			}
 			if taken, err := client.SetNX(t.Context(), "lock", round, time.Minute).Result(); err != nil || !taken {
 				t.Fatalf("node %d, round %d: taken %v, %v", i, round, taken, err)
@@ -28,7 +28,7 @@ func TestGoRedis_ClusterClient_AnyNodeKilled(t *testing.T) {
 				t.Fatalf("node %d, round %d: freed %v, %v", i, round, freed, err)
 			}
 		}
-		c.nodes[i].start()
+		c.nodes[i].MustStart()
 		c.waitReady(i)
 	}
 }

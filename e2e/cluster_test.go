@@ -1,14 +1,14 @@
 package e2e
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
+	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
@@ -17,7 +17,7 @@ const clusterSize = 3
 // cluster is nodes that run as processes. Only the goroutine of the test may call its methods.
 type cluster struct {
 	t     testing.TB
-	nodes []*process
+	nodes []*procs.Child
 	// resp and http are the addresses of each node.
 	resp, http []string
 	web        *http.Client
@@ -41,7 +41,7 @@ func startClusterBehind(t testing.TB, advertise func(i int, peer string) string,
 // startClusterOf is startClusterBehind with the nodes of any program.
 func startClusterOf(t testing.TB, program string, advertise func(i int, peer string) string, flags ...string) *cluster {
 	t.Helper()
-	addrs := freeAddrs(t, 3*clusterSize)
+	addrs := testkit.FreeAddrs(t, 3*clusterSize)
 	peers := addrs[2*clusterSize:]
 	var advertised []string
 	for i, peer := range peers {
@@ -51,12 +51,8 @@ func startClusterOf(t testing.TB, program string, advertise func(i int, peer str
 	t.Cleanup(c.web.CloseIdleConnections)
 	dir := t.TempDir()
 	for i := range clusterSize {
-		args := append([]string{
-			"serve", "--data-dir", filepath.Join(dir, fmt.Sprint(i)), "--log-format", "text",
-			"--http", c.http[i], "--resp", c.resp[i], "--peer", peers[i], "--advertise", advertised[i], "--join", strings.Join(advertised, ","),
-		}, flags...)
-		c.nodes = append(c.nodes, newProcess(t, program, args...))
-		c.nodes[i].start()
+		node := procs.Serve{Dir: filepath.Join(dir, fmt.Sprint(i)), HTTP: c.http[i], RESP: c.resp[i], Peer: peers[i], Advertise: advertised[i], Join: advertised}
+		c.nodes = append(c.nodes, procs.Start(t, program, node.Args(flags...)...))
 	}
 	for i := range c.nodes {
 		c.waitReady(i)
@@ -66,30 +62,7 @@ func startClusterOf(t testing.TB, program string, advertise func(i int, peer str
 
 func (c *cluster) waitReady(i int) {
 	c.t.Helper()
-	waitFor(c.t, testkit.Timeout, fmt.Sprintf("node %d is ready", i), func() error {
-		c.nodes[i].alive()
-		answer, err := c.web.Get("http://" + c.http[i] + "/readyz")
-		if err != nil {
-			return err
-		}
-		defer answer.Body.Close()
-		if answer.StatusCode != http.StatusOK {
-			return errors.New(answer.Status)
-		}
-		return nil
-	})
-}
-
-// role returns the role of a node.
-func (c *cluster) role(i int) (string, error) {
-	answer, err := c.web.Get("http://" + c.http[i] + "/v1/status")
-	if err != nil {
-		return "", err
-	}
-	defer answer.Body.Close()
-	var status struct{ Role string }
-	err = json.NewDecoder(answer.Body).Decode(&status)
-	return status.Role, err
+	c.nodes[i].WaitFor(fmt.Sprintf("node %d to be ready", i), func() error { return procs.Ready(c.t.Context(), c.web, c.http[i]) })
 }
 
 // leader waits until a node leads, and returns it.
@@ -97,10 +70,7 @@ func (c *cluster) leader() (found int) {
 	c.t.Helper()
 	waitFor(c.t, testkit.Timeout, "there is a leader", func() error {
 		for i, node := range c.nodes {
-			if node.cmd == nil {
-				continue
-			}
-			if role, err := c.role(i); err == nil && role == "leader" {
+			if node.Alive() == nil && procs.Leads(c.t.Context(), c.web, c.http[i]) {
 				found = i
 				return nil
 			}
@@ -125,4 +95,14 @@ func servers(t *testing.T, test func(t *testing.T, addr string)) {
 			t.Run(name, func(t *testing.T) { test(t, addr) })
 		}
 	})
+}
+
+// startRedis runs a redis-server and returns its address.
+func startRedis(t testing.TB) string {
+	t.Helper()
+	path, err := exec.LookPath(*redisFlag)
+	if err != nil {
+		testkit.SkipMissing(t, "redis-server 7.0 is not installed (%v): install it, or add -redis=PATH", err)
+	}
+	return procs.StartRedisProgram(t, path)
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
@@ -34,16 +35,7 @@ func needBrowser(t *testing.T) string {
 // browse runs a scenario of browser/dashboard.js against the page at an address, once that node is ready.
 func browse(t *testing.T, browser, scenario, addr string, args ...string) {
 	t.Helper()
-	waitFor(t, time.Minute, "the node is ready", func() error {
-		answer, err := http.Get("http://" + addr + "/readyz") // which needs no TLS
-		if err != nil {
-			return err
-		}
-		if answer.Body.Close(); answer.StatusCode != http.StatusOK {
-			return fmt.Errorf("status %s", answer.Status)
-		}
-		return nil
-	})
+	waitFor(t, time.Minute, "the node is ready", func() error { return procs.Ready(t.Context(), http.DefaultClient, addr) }) // which needs no TLS
 	script := exec.CommandContext(t.Context(), "node", append([]string{"browser/dashboard.js", scenario, addr}, args...)...)
 	script.Env = append(os.Environ(), "NODE_PATH="+nodeModules, "BROWSER="+browser, "PICTURES="+*picturesFlag)
 	out, err := script.CombinedOutput()
@@ -55,21 +47,21 @@ func browse(t *testing.T, browser, scenario, addr string, args ...string) {
 // startInFolder starts a program as ./name in its folder, so that its dashboard shows that command.
 func startInFolder(t *testing.T, program string, args ...string) {
 	t.Helper()
-	p := newProcess(t, "./"+filepath.Base(program), args...)
-	p.dir = filepath.Dir(program)
-	p.start()
+	p := procs.New(t, "./"+filepath.Base(program), args...)
+	p.Dir = filepath.Dir(program)
+	p.MustStart()
 }
 
 // The buttons of the demo break each node in each way, and the counter stays exact.
 func TestDashboard_Demo(t *testing.T) {
-	browser, addrs := needBrowser(t), freeAddrs(t, 2)
+	browser, addrs := needBrowser(t), testkit.FreeAddrs(t, 2)
 	t.Setenv("TMPDIR", t.TempDir()) // the demo is killed, and cannot delete its data
 	startInFolder(t, binary, "demo", "--http", addrs[0], "--resp", addrs[1])
 	browse(t, browser, "demo", addrs[0])
 }
 
 func TestDashboard_KeysAndMembers(t *testing.T) {
-	browser, addrs := needBrowser(t), freeAddrs(t, 3*clusterSize)
+	browser, addrs := needBrowser(t), testkit.FreeAddrs(t, 3*clusterSize)
 	pages, resps, peers := addrs[:clusterSize], addrs[clusterSize:2*clusterSize], addrs[2*clusterSize:]
 	backups := filepath.Join(t.TempDir(), "backups")
 	for i := range clusterSize {
@@ -80,12 +72,9 @@ func TestDashboard_KeysAndMembers(t *testing.T) {
 }
 
 func TestDashboard_OwnServiceWithLogin(t *testing.T) {
-	browser, addrs, dir := needBrowser(t), freeAddrs(t, 3), t.TempDir()
-	build := exec.Command("go", "build", "-o", dir, "./examples/bank")
-	build.Dir = ".."
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	browser, addrs := needBrowser(t), testkit.FreeAddrs(t, 3)
+	bank := procs.MustBuild(t, "..", "./examples/bank")
+	dir := filepath.Dir(bank)
 	secret, err := exec.Command(binary, "secret").Output()
 	if err == nil {
 		err = os.WriteFile(filepath.Join(dir, "cluster.secret"), secret, 0o600)
@@ -93,6 +82,6 @@ func TestDashboard_OwnServiceWithLogin(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	startInFolder(t, filepath.Join(dir, "bank"), "dev", "--name", "n1", "--http", addrs[0], "--resp", addrs[1], "--peer", addrs[2], "--secret-file", "cluster.secret")
+	startInFolder(t, bank, "dev", "--name", "n1", "--http", addrs[0], "--resp", addrs[1], "--peer", addrs[2], "--secret-file", "cluster.secret")
 	browse(t, browser, "service", addrs[0], dir, addrs[1])
 }

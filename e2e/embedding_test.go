@@ -13,10 +13,9 @@ import (
 	"regexp"
 	"runtime"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
@@ -51,28 +50,6 @@ func awaitMatch(t *testing.T, pattern string, read func() (string, error)) {
 	})
 }
 
-// stopCleanly sends a signal, and expects exit code 0.
-func (p *process) stopCleanly(signal os.Signal) {
-	p.t.Helper()
-	if err := p.cmd.Process.Signal(signal); err != nil {
-		p.t.Fatal(err)
-	}
-	select {
-	case <-p.ended:
-	case <-time.After(testkit.Timeout):
-		p.t.Fatal("the program does not stop")
-	}
-	if code := p.cmd.ProcessState.ExitCode(); code != 0 {
-		p.t.Errorf("exit code %d", code)
-	}
-	p.cmd = nil
-}
-
-func (p *process) printed() string {
-	text, _ := os.ReadFile(p.log)
-	return string(text)
-}
-
 func skipWithoutSignals(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("a process cannot be sent a signal")
@@ -102,14 +79,14 @@ func TestEmbedded_IsOperated(t *testing.T) {
 	if out, err := output(t, dir, filepath.Join(dir, "embedded"), "a", "b", "c"); err != nil || strings.Count(out, "stopped: ") != 3 {
 		t.Errorf("with three invalid addresses: %v\n%s", err, out)
 	}
-	addrs := freeAddrs(t, 9)
-	program := newProcess(t, filepath.Join(dir, "embedded"), addrs...)
-	program.dir = dir
-	program.start()
+	addrs := testkit.FreeAddrs(t, 9)
+	program := procs.New(t, filepath.Join(dir, "embedded"), addrs...)
+	program.Dir = dir
+	program.MustStart()
 
 	quorate := func(args ...string) func() (string, error) {
 		return func() (string, error) {
-			program.alive()
+			must(t, program.Alive())
 			return output(t, dir, binary, args...)
 		}
 	}
@@ -127,8 +104,8 @@ func TestEmbedded_IsOperated(t *testing.T) {
 	}
 
 	awaitMatch(t, `^2\n$`, quorate("inc", "hits", "--id=second", at))
-	program.stopCleanly(syscall.SIGTERM)
-	if stopped := strings.Count(program.printed(), "stopped: <nil>"); stopped != 3 {
+	program.MustStopCleanly()
+	if stopped := strings.Count(program.Output(), "stopped: <nil>"); stopped != 3 {
 		t.Errorf("%d servers stopped without an error", stopped)
 	}
 	awaitMatch(t, `restored revision`, func() (string, error) { return output(t, dir, binary, "restore", "backups", "--data-dir", "restored") })
@@ -159,16 +136,14 @@ func getPage(url string) func() (string, error) {
 func TestOwnCode_OnThreeProcesses(t *testing.T) {
 	skipWithoutSignals(t)
 	dir := t.TempDir()
-	program := filepath.Join(dir, "outbox")
-	mustRun(t, "..", "go", "build", "-o", program, "./examples/outbox/cmd/outbox")
-	addrs := freeAddrs(t, 3*clusterSize)
+	program := procs.MustBuild(t, "..", "./examples/outbox/cmd/outbox")
+	addrs := testkit.FreeAddrs(t, 3*clusterSize)
 	peers, lines := addrs[:clusterSize], addrs[clusterSize:2*clusterSize]
 	c := &cluster{t: t, http: addrs[2*clusterSize:], web: &http.Client{Timeout: testkit.Timeout}}
 	t.Cleanup(c.web.CloseIdleConnections)
 	for i := range clusterSize {
-		c.nodes = append(c.nodes, newProcess(t, program, "serve", "--data-dir", filepath.Join(dir, fmt.Sprint(i)),
+		c.nodes = append(c.nodes, procs.Start(t, program, "serve", "--data-dir", filepath.Join(dir, fmt.Sprint(i)),
 			"--http", c.http[i], "--lines", lines[i], "--peer", peers[i], "--join", strings.Join(peers, ","), "--call-timeout", "1m"))
-		c.nodes[i].start()
 	}
 	var conns []*bufio.ReadWriter
 	for i := range clusterSize {
@@ -188,7 +163,7 @@ func TestOwnCode_OnThreeProcesses(t *testing.T) {
 			return conns[through].ReadString('\n')
 		})
 		awaitMatch(t, `delivered `+to+`/\d+: hello`, func() (string, error) {
-			return c.nodes[0].printed() + c.nodes[1].printed() + c.nodes[2].printed(), nil
+			return c.nodes[0].Output() + c.nodes[1].Output() + c.nodes[2].Output(), nil
 		})
 	}
 	for i := range clusterSize {
@@ -196,16 +171,16 @@ func TestOwnCode_OnThreeProcesses(t *testing.T) {
 	}
 
 	leader := c.leader()
-	c.nodes[leader].stopCleanly(syscall.SIGTERM)
+	c.nodes[leader].MustStopCleanly()
 	deliver((leader+1)%clusterSize, "afterwards")
 	for i, node := range c.nodes {
 		if i != leader {
-			node.stopCleanly(syscall.SIGTERM)
+			node.MustStopCleanly()
 		}
 		if _, err := conns[i].ReadByte(); err != io.EOF {
 			t.Errorf("the connection to node %d ends with %v", i, err)
 		}
-		if log := node.printed(); strings.Contains(log, "a function") {
+		if log := node.Output(); strings.Contains(log, "a function") {
 			t.Errorf("node %d did not stop cleanly:\n%s", i, log)
 		}
 	}
@@ -213,11 +188,9 @@ func TestOwnCode_OnThreeProcesses(t *testing.T) {
 
 func TestOwnCode_Schedule(t *testing.T) {
 	skipWithoutSignals(t)
-	dir, addrs := t.TempDir(), freeAddrs(t, 2)
-	program := filepath.Join(dir, "schedule")
-	mustRun(t, "..", "go", "build", "-o", program, "./examples/schedule/cmd/schedule")
-	node := newProcess(t, program, "serve", "--alone", "--data-dir", filepath.Join(dir, "data"), "--http", addrs[0], "--peer", addrs[1])
-	node.start()
-	awaitMatch(t, `report of \d`, func() (string, error) { return node.printed(), nil })
-	node.stopCleanly(syscall.SIGTERM)
+	dir, addrs := t.TempDir(), testkit.FreeAddrs(t, 2)
+	program := procs.MustBuild(t, "..", "./examples/schedule/cmd/schedule")
+	node := procs.Start(t, program, "serve", "--alone", "--data-dir", filepath.Join(dir, "data"), "--http", addrs[0], "--peer", addrs[1])
+	awaitMatch(t, `report of \d`, func() (string, error) { return node.Output(), nil })
+	node.MustStopCleanly()
 }

@@ -41,7 +41,7 @@ func TestWrites_LeaderKilled_GoOnAtOnce(t *testing.T) {
 		}
 		time.Sleep(200 * time.Millisecond)
 		killed := time.Now()
-		c.nodes[leader].kill()
+		c.nodes[leader].MustKill()
 		for _, w := range writers {
 			before := w.calls.Load()
 			testkit.WaitFor(t, "calls after the kill", func() error {
@@ -62,7 +62,7 @@ func TestWrites_LeaderKilled_GoOnAtOnce(t *testing.T) {
 			gaps = append(gaps, w.gap(killed))
 			acknowledged += len(w.acks)
 		}
-		c.nodes[leader].start()
+		c.nodes[leader].MustStart()
 		c.waitReady(leader)
 	}
 

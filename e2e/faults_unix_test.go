@@ -2,29 +2,17 @@
 
 package e2e
 
-import "syscall"
-
-// pause stops the program with SIGSTOP.
-func (p *process) pause() {
-	p.t.Helper()
-	must(p.t, p.cmd.Process.Signal(syscall.SIGSTOP))
-}
-
-// resume continues a paused program.
-func (p *process) resume() {
-	p.t.Helper()
-	must(p.t, p.cmd.Process.Signal(syscall.SIGCONT))
-}
+import "github.com/quorate/quorate/internal/test/procs"
 
 // nodeFault is a way in which a node stops serving for a while.
 type nodeFault struct {
 	name       string
-	begin, end func(*process)
+	begin, end func(*procs.Child) error
 }
 
 func nodeFaults() []nodeFault {
 	return []nodeFault{
-		{"SIGKILL", (*process).kill, (*process).start},
-		{"SIGSTOP", (*process).pause, (*process).resume},
+		{"SIGKILL", (*procs.Child).Kill, (*procs.Child).Start},
+		{"SIGSTOP", (*procs.Child).Pause, (*procs.Child).Resume},
 	}
 }

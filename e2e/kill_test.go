@@ -118,9 +118,9 @@ func TestIncrements_LeaderKilled(t *testing.T) {
 			for range count(2, 20) {
 				progress(t, &done, between)
 				leader := c.leader()
-				c.nodes[leader].kill()
+				c.nodes[leader].MustKill()
 				progress(t, &done, between)
-				c.nodes[leader].start()
+				c.nodes[leader].MustStart()
 				c.waitReady(leader)
 			}
 			progress(t, &done, between)

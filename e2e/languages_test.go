@@ -4,15 +4,14 @@ package e2e
 
 import (
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
@@ -21,15 +20,13 @@ func buildTickets(t *testing.T) string {
 	if !testkit.Soaking() {
 		t.Skip("it needs Python, Node.js and Java: run .ci/run languages jedis")
 	}
-	tickets := filepath.Join(t.TempDir(), "tickets")
-	mustRun(t, "..", "go", "build", "-o", tickets, "./examples/tickets")
-	return tickets
+	return procs.MustBuild(t, "..", "./examples/tickets")
 }
 
 // takeInGo takes a ticket with the command line, which is independent of the programs under test.
 func takeInGo(t *testing.T, c *cluster, queue string, flags ...string) int64 {
 	t.Helper()
-	printed, err := output(t, ".", c.nodes[0].name, append([]string{"take", queue, "--addr", strings.Join(c.resp, ",")}, flags...)...)
+	printed, err := output(t, ".", c.nodes[0].Path, append([]string{"take", queue, "--addr", strings.Join(c.resp, ",")}, flags...)...)
 	must(t, err)
 	ticket, err := strconv.ParseInt(strings.TrimSpace(printed), 10, 64)
 	must(t, err)
@@ -47,20 +44,20 @@ func TestLanguages_Failover(t *testing.T) {
 			calls := startCalls(t, program.start(t, program.addrs(c)))
 			calls.await("all nodes")
 			forEachNode(c, func(i int, role string) {
-				c.nodes[i].kill()
+				c.nodes[i].MustKill()
 				calls.await("a killed " + role)
-				c.nodes[i].start()
+				c.nodes[i].MustStart()
 			})
 			forEachNode(c, func(i int, role string) {
-				must(t, c.nodes[i].cmd.Process.Signal(syscall.SIGSTOP))
+				must(t, c.nodes[i].Pause())
 				calls.await("a paused " + role)
-				must(t, c.nodes[i].cmd.Process.Signal(syscall.SIGCONT))
+				must(t, c.nodes[i].Resume())
 			})
 			for _, node := range c.nodes {
-				node.kill()
+				node.MustKill()
 			}
 			for _, node := range c.nodes {
-				node.start()
+				node.MustStart()
 			}
 			calls.await("a restart of all nodes")
 			last := calls.stop()

@@ -73,10 +73,10 @@ func TestLease_NodesFail(t *testing.T) {
 			for offset := range clusterSize {
 				node := (leader + offset) % clusterSize
 				began := time.Now()
-				fault.begin(c.nodes[node])
+				must(t, fault.begin(c.nodes[node]))
 				allProgress(t, steps)
 				t.Logf("%s of node %d: all clients made progress within %v", fault.name, node, time.Since(began).Round(time.Millisecond))
-				fault.end(c.nodes[node])
+				must(t, fault.end(c.nodes[node]))
 				c.waitReady(node)
 				allProgress(t, steps)
 			}

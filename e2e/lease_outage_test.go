@@ -51,7 +51,7 @@ func testOutage(t *testing.T, fault nodeFault) {
 	}
 
 	for _, node := range c.nodes {
-		fault.begin(node)
+		must(t, fault.begin(node))
 	}
 	time.Sleep(outage)
 	for i, hold := range holds {
@@ -60,7 +60,7 @@ func testOutage(t *testing.T, fault nodeFault) {
 		}
 	}
 	for _, node := range c.nodes {
-		fault.end(node)
+		must(t, fault.end(node))
 	}
 	ended := time.Now()
 	for i := range c.nodes {

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/quorate/quorate/internal/test/procs"
 )
 
 // TestLockCommand_Excludes runs processes of quorate lock on all nodes. A second holder would fail to create the directory.
@@ -52,15 +54,15 @@ func TestLockCommand_Excludes(t *testing.T) {
 func TestLockCommand_HolderKilled(t *testing.T) {
 	const ttl = 4 * time.Second
 	c := startCluster(t)
-	holder := newProcess(t, binary, "lock", "report", "--addr", c.resp[0], "--ttl", ttl.String(), "--", "sh", "-c", `echo $$; exec sleep 100`)
+	holder := procs.New(t, binary, "lock", "report", "--addr", c.resp[0], "--ttl", ttl.String(), "--", "sh", "-c", `echo $$; exec sleep 100`)
 	started := time.Now()
-	holder.start()
-	awaitMatch(t, `^\d+\n$`, func() (string, error) { return holder.printed(), nil })
+	holder.MustStart()
+	awaitMatch(t, `^\d+\n$`, func() (string, error) { return holder.Output(), nil })
 	// The file is empty for a process that has ended and was not reaped, and missing afterwards.
-	readCommandLine := fmt.Sprintf("cat /proc/%s/cmdline || true", strings.TrimSpace(holder.printed()))
+	readCommandLine := fmt.Sprintf("cat /proc/%s/cmdline || true", strings.TrimSpace(holder.Output()))
 	awaitMatch(t, `^sleep`, func() (string, error) { return output(t, "", "sh", "-c", readCommandLine) })
 
-	holder.kill()
+	holder.MustKill()
 	killed := time.Now()
 	seen, err := output(t, "", binary, "lock", "report", "--addr", c.resp[1], "--wait=1m", "--", "sh", "-c", readCommandLine)
 	must(t, err)

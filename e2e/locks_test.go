@@ -15,6 +15,7 @@ import (
 	_ "github.com/bsm/redislock"         // used by a program of docs/LOCKS.md
 	_ "github.com/go-redsync/redsync/v4" // likewise
 
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
@@ -43,7 +44,7 @@ func TestLocks_Guide(t *testing.T) {
 	var seen sync.Map // what was printed
 	for round := range 2 {
 		if round == 1 {
-			c.nodes[c.leader()].kill()
+			c.nodes[c.leader()].MustKill()
 			c.leader()
 		}
 		var running sync.WaitGroup
@@ -116,10 +117,7 @@ func hasNodeModules(t *testing.T) bool {
 // TestLocks_Faults takes locks with four libraries while nodes are killed, paused and cut off, in the
 // harness of internal/test/chaos: no lock may have two holders.
 func TestLocks_Faults(t *testing.T) {
-	lockers := filepath.Join(t.TempDir(), "lockers.exe")
-	if out, err := exec.Command("go", "build", "-o", lockers, "./lockers").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	lockers := procs.MustBuild(t, ".", "./lockers")
 	programs := []string{lockers + " redsync", lockers + " redislock"}
 	const scripts = "../../../e2e/lockers/" // as seen from the harness
 	if python := pythonWithRedis(t); python != "" {

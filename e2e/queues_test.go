@@ -15,6 +15,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
@@ -77,21 +78,20 @@ func TestQueues_Kill(t *testing.T) {
 					if kill%2 == 0 {
 						victim = c.leader()
 					}
-					c.nodes[victim].kill()
+					c.nodes[victim].MustKill()
 					c.leader()
-					c.nodes[victim].start()
+					c.nodes[victim].MustStart()
 					c.waitReady(victim)
 				})
 			})
 			t.Run("redis-server", func(t *testing.T) {
-				addr := freeAddrs(t, 1)[0]
+				addr := testkit.FreeAddr(t)
 				_, port, _ := net.SplitHostPort(addr)
-				server := newProcess(t, *redisFlag, "--port", port, "--bind", "127.0.0.1", "--dir", t.TempDir(), "--appendonly", "yes", "--appendfsync", "always")
-				server.start()
+				server := procs.Start(t, *redisFlag, "--port", port, "--bind", "127.0.0.1", "--dir", t.TempDir(), "--appendonly", "yes", "--appendfsync", "always")
 				q.run(t, dir, addr, func(int) {
-					server.kill()
+					server.MustKill()
 					time.Sleep(time.Second) // about as long as a node is down
-					server.start()
+					server.MustStart()
 				})
 			})
 		})
@@ -100,10 +100,10 @@ func TestQueues_Kill(t *testing.T) {
 
 // run has the jobs produced and done, with kills between them.
 func (q jobQueue) run(t *testing.T, dir, addr string, killAndRestart func(kill int)) {
-	start := func(mode, addr string) *process {
-		p := newProcess(t, q.program[0], slices.Concat(q.program[1:], []string{mode, addr})...)
-		p.dir = dir
-		p.start()
+	start := func(mode, addr string) *procs.Child {
+		p := procs.New(t, q.program[0], slices.Concat(q.program[1:], []string{mode, addr})...)
+		p.Dir = dir
+		p.MustStart()
 		return p
 	}
 	proxy := &popProxy{addr: addr} // explains no loss
@@ -117,11 +117,9 @@ func (q jobQueue) run(t *testing.T, dir, addr string, killAndRestart func(kill i
 	var causes losses
 	await := func(what string, reached func() bool) {
 		waitFor(t, queueWait, what, func() error {
-			select {
-			case <-worker.ended: // as a supervisor would
+			if worker.Alive() != nil { // as a supervisor would
 				restarts++
-				worker.start()
-			default:
+				worker.MustStart()
 			}
 			if !reached() {
 				return fmt.Errorf("%d jobs are acknowledged, and %d done; lost: %+v",
@@ -157,7 +155,7 @@ type jobCounts struct {
 	lost                 []int // in ascending order
 }
 
-func (q jobQueue) count(t *testing.T, client *goredis.Client, producer, worker *process) (counts jobCounts, err error) {
+func (q jobQueue) count(t *testing.T, client *goredis.Client, producer, worker *procs.Child) (counts jobCounts, err error) {
 	waiting, err := client.LLen(t.Context(), q.waiting).Result()
 	if err != nil {
 		return counts, err
@@ -193,11 +191,9 @@ var (
 )
 
 // printedJobs returns how often a program has printed an event for each job.
-func printedJobs(p *process, event string) map[string]int {
-	printed, err := os.ReadFile(p.log)
-	must(p.t, err)
+func printedJobs(p *procs.Child, event string) map[string]int {
 	times := make(map[string]int)
-	for _, match := range jobEvent.FindAllStringSubmatch(string(printed), -1) {
+	for _, match := range jobEvent.FindAllStringSubmatch(p.Output(), -1) {
 		if match[1] == event {
 			times[match[2]]++
 		}

@@ -45,9 +45,9 @@ func TestRetries_Guide(t *testing.T) {
 	for range count(1, 10) {
 		for i := range c.nodes {
 			time.Sleep(time.Second)
-			c.nodes[i].kill()
+			c.nodes[i].MustKill()
 			time.Sleep(time.Second)
-			c.nodes[i].start()
+			c.nodes[i].MustStart()
 			c.waitReady(i)
 		}
 	}

@@ -50,7 +50,7 @@ func TestBackup_SeaweedFS(t *testing.T) {
 		}
 		awaitOneBackup(18_000_000)
 		for _, node := range c.nodes {
-			node.kill()
+			node.MustKill()
 		}
 
 		backups, err := listBackups(endpoint, "env=prod/")
@@ -65,8 +65,8 @@ func TestBackup_SeaweedFS(t *testing.T) {
 		if out, err := exec.Command(binary, "restore", location, "--data-dir", dir).CombinedOutput(); err != nil {
 			t.Fatalf("restore: %v\n%s", err, out)
 		}
-		addrs := freeAddrs(t, 3)
-		newProcess(t, binary, "serve", "--http", addrs[0], "--resp", addrs[1], "--peer", addrs[2], "--data-dir", dir).start()
+		addrs := testkit.FreeAddrs(t, 3)
+		procs.Start(t, binary, "serve", "--http", addrs[0], "--resp", addrs[1], "--peer", addrs[2], "--data-dir", dir)
 		restored := goredis.NewClient(&goredis.Options{Addr: addrs[1]})
 		defer restored.Close()
 		var got []byte

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
@@ -125,7 +126,7 @@ func startTaker(t *testing.T, runtime []string, name, source string, addrs []str
 	k.cmd.Args = append(k.cmd.Args, filepath.Join(dir, name))
 	k.cmd.Args = append(k.cmd.Args, addrs...)
 	k.cmd.Stderr = &k.stderr
-	endWithTest(k.cmd)
+	procs.KillWithParent(k.cmd)
 	input, err := k.cmd.StdinPipe()
 	must(t, err)
 	output, err := k.cmd.StdoutPipe()

@@ -174,10 +174,10 @@ func TestWatch_NodesRestart_IsExact(t *testing.T) {
 		waitFor(t, 3*time.Minute, "the next writes", func() error { return atLeast(next.Load(), int64(i+1)*part) })
 		killed := victims()
 		for _, i := range killed {
-			c.nodes[i].kill()
+			c.nodes[i].MustKill()
 		}
 		for _, i := range killed {
-			c.nodes[i].start()
+			c.nodes[i].MustStart()
 		}
 		for _, i := range killed {
 			c.waitReady(i)

@@ -1,9 +1,0 @@
-//go:build !linux
-
-package e2e
-
-import "os/exec"
-
-// endWithTest does nothing: where the kernel cannot do it, a process outlives
-// a test that dies without cleaning up.
-func endWithTest(*exec.Cmd) {}
