@@ -5,34 +5,24 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
-	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
-	"github.com/quorate/quorate/bench/internal/cluster"
+	"github.com/quorate/quorate/internal/test/procs"
+	"github.com/quorate/quorate/internal/test/testkit"
 )
 
 // size is the number of nodes.
 const size = 3
 
-// startTimeout limits the start of a cluster.
-const startTimeout = 60 * time.Second
-
 // testCluster runs three nodes of one program.
 type testCluster struct {
-	binary string
-	// args returns the command line of a node.
-	args  func(node int) []string
 	https []string
-	nodes []*exec.Cmd
+	nodes []*procs.Child
 }
 
 // commandLine returns the arguments of a node.
@@ -52,7 +42,9 @@ func TestCounters_ExactAfterCrash(t *testing.T) {
 			g := mustBuild(t, name, args)
 			g.mustStart(t)
 			sum := g.mustAddConcurrently(t)
-			g.kill()
+			for _, node := range g.nodes {
+				node.MustKill()
+			}
 			g.mustStart(t)
 			for node := range size {
 				if got := g.mustAdd(t, node, 0); got != sum {
@@ -65,76 +57,29 @@ func TestCounters_ExactAfterCrash(t *testing.T) {
 
 func mustBuild(t *testing.T, name string, args commandLine) *testCluster {
 	t.Helper()
-	dir, binary := t.TempDir(), filepath.Join(t.TempDir(), name)
-	if runtime.GOOS == "windows" {
-		binary += ".exe"
+	dir, binary := t.TempDir(), procs.MustBuild(t, name, ".")
+	peers := testkit.FreeAddrs(t, size)
+	g := &testCluster{https: testkit.FreeAddrs(t, size)}
+	for node := range size {
+		line := args(node, filepath.Join(dir, strconv.Itoa(node)), peers, g.https, testkit.FreeAddr(t))
+		g.nodes = append(g.nodes, procs.New(t, binary, line...))
 	}
-	build := exec.CommandContext(t.Context(), "go", "build", "-o", binary, ".")
-	build.Dir = name
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
-	}
-	addrs := mustAddrs(t, 3*size)
-	peers, https, spare := addrs[:size], addrs[size:2*size], addrs[2*size:]
-	g := &testCluster{binary: binary, https: https}
-	g.args = func(node int) []string {
-		return args(node, filepath.Join(dir, strconv.Itoa(node)), peers, https, spare[node])
-	}
-	t.Cleanup(g.kill)
 	return g
-}
-
-// mustAddrs returns free addresses on loopback.
-func mustAddrs(t *testing.T, count int) (addrs []string) {
-	t.Helper()
-	for range count {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer listener.Close()
-		addrs = append(addrs, listener.Addr().String())
-	}
-	return addrs
 }
 
 // mustStart starts all nodes and waits until each one answers.
 func (g *testCluster) mustStart(t *testing.T) {
 	t.Helper()
-	for node := range size {
-		cmd := cluster.Command(context.WithoutCancel(t.Context()), g.binary, g.args(node)...)
-		cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		g.nodes = append(g.nodes, cmd)
+	for _, node := range g.nodes {
+		node.MustStart()
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
-	defer cancel()
-	again := time.NewTicker(50 * time.Millisecond)
-	defer again.Stop()
-	for node := range size {
-		for {
-			_, err := g.add(ctx, node, 0)
-			if err == nil {
-				break
-			}
-			select {
-			case <-again.C:
-			case <-ctx.Done():
-				t.Fatalf("node %d is not ready: %v", node, err)
-			}
-		}
+	ctx := testkit.Context(t)
+	for i, node := range g.nodes {
+		node.WaitFor(fmt.Sprintf("node %d to be ready", i), func() error {
+			_, err := g.add(ctx, i, 0)
+			return err
+		})
 	}
-}
-
-// kill kills all nodes.
-func (g *testCluster) kill() {
-	for _, cmd := range g.nodes {
-		_ = cmd.Process.Kill() // fails if it has exited
-		_ = cmd.Wait()         // killed by the signal
-	}
-	g.nodes = nil
 }
 
 // mustAddConcurrently adds through all nodes at the same time and returns the sum.
@@ -175,14 +120,9 @@ func (g *testCluster) add(ctx context.Context, node int, n int64) (int64, error)
 	if err != nil {
 		return 0, err
 	}
-	answer, err := http.DefaultClient.Do(request)
+	text, err := procs.Send(http.DefaultClient, request)
 	if err != nil {
 		return 0, err
-	}
-	defer answer.Body.Close()
-	text, err := io.ReadAll(answer.Body)
-	if err != nil || answer.StatusCode != http.StatusOK {
-		return 0, fmt.Errorf("%s %s: %w", answer.Status, text, err)
 	}
 	var sum struct{ Value int64 }
 	return sum.Value, json.Unmarshal(text, &sum)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/bench/internal/cluster"
+	"github.com/quorate/quorate/internal/test/procs"
 )
 
 // strainBuild builds the program as a release does, and counts its packages.
@@ -18,7 +19,7 @@ func strainBuild(ctx context.Context, l *runner) error {
 		return err
 	}
 	goCommand := func(args ...string) ([]byte, error) {
-		cmd := cluster.Command(ctx, "go", args...)
+		cmd := procs.Command(ctx, "go", args...)
 		cmd.Dir, cmd.Env = root, append(os.Environ(), "CGO_ENABLED=0", "GOCACHE="+filepath.Join(l.dir, "cache"), "GOTMPDIR="+l.dir)
 		out, err := cmd.Output()
 		if err != nil {

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/quorate/quorate/bench/internal/cluster"
+	"github.com/quorate/quorate/internal/test/procs"
 )
 
 // load describes a run of `quorate bench`, which writes 8 bytes to random keys.
@@ -62,7 +62,7 @@ func (m loadResult) uncertain() (calls int64, first string) {
 
 // bench runs `quorate bench`.
 func (l *runner) bench(ctx context.Context, load load) (loadResult, error) {
-	cmd := cluster.Command(ctx, l.binary, "bench", "-o", "json",
+	cmd := procs.Command(ctx, l.binary, "bench", "-o", "json",
 		"--proto", load.proto, "--addr", load.addr, "--clients", strconv.Itoa(load.clients),
 		"--rate", strconv.Itoa(load.rate), "--key-space", strconv.Itoa(load.keys),
 		"--warmup", load.warmup.String(), "--duration", load.duration.String())

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"os"
 	"strings"
 	"time"
 
@@ -12,7 +13,7 @@ const linesMax = 30
 
 // linesSince returns the log lines of a node since a time.
 func linesSince(n *cluster.Node, since time.Time) (lines []string) {
-	printed, err := n.Log()
+	printed, err := os.ReadFile(n.Log)
 	if err != nil {
 		return []string{err.Error()}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate/bench/internal/cluster"
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/pki"
 )
 
@@ -28,7 +29,7 @@ func strainTLS(ctx context.Context, l *runner) error {
 			return err
 		}
 	}
-	generated, err := cluster.Command(ctx, l.binary, "users", "set", "bench", "on ~bench:* +@read +@write", "--generate-password",
+	generated, err := procs.Command(ctx, l.binary, "users", "set", "bench", "on ~bench:* +@read +@write", "--generate-password",
 		"--secret-file", secret, "--addr", leaders[0].RESP).Output()
 	if err != nil {
 		return fmt.Errorf("create a user: %w", err)

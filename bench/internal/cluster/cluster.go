@@ -12,13 +12,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/quorate/quorate/internal/test/procs"
+	"github.com/quorate/quorate/internal/test/testkit"
 )
 
 // Size is the number of nodes in a cluster.
@@ -27,13 +28,15 @@ const Size = 3
 const (
 	// startMax limits the time until all nodes are ready and one is the leader.
 	startMax = 30 * time.Second
+	// stopMax is the time that a node has to exit after SIGTERM.
+	stopMax = 10 * time.Second
 	// pollPause is the pause between two checks.
 	pollPause = 20 * time.Millisecond
 )
 
 // Node is a node of a cluster.
 type Node struct {
-	*Process
+	*procs.Process
 	// Dir is its data directory.
 	Dir string
 	// RESP, HTTP and Client are the addresses of its servers, or empty. Client is for etcd.
@@ -53,7 +56,7 @@ type Cluster struct {
 
 	dir   string
 	ready func(ctx context.Context, n *Node) error
-	leads func(ctx context.Context, n *Node) (bool, error)
+	leads func(ctx context.Context, n *Node) bool
 }
 
 // newCluster returns a cluster whose nodes have directories but do not run. Its data is in a new
@@ -74,8 +77,10 @@ func newCluster(dir string, size int) (*Cluster, error) {
 	return c, nil
 }
 
-// logOf returns the path of the log of a node.
-func (c *Cluster) logOf(i int) string { return filepath.Join(c.dir, fmt.Sprintf("%d.log", i)) }
+// newProcess returns a process that is not running yet, and that writes to the log of node i.
+func (c *Cluster) newProcess(i int, path string, args ...string) *procs.Process {
+	return &procs.Process{Path: path, Args: args, Log: filepath.Join(c.dir, fmt.Sprintf("%d.log", i)), OwnGroup: true}
+}
 
 // start starts all nodes and waits until they are ready and one is the leader. If that fails, it
 // closes the cluster.
@@ -109,10 +114,7 @@ func (c *Cluster) Ready(ctx context.Context, n *Node) error {
 func (c *Cluster) Leader(ctx context.Context) (leader *Node, err error) {
 	err = poll(ctx, "a node leads", func(ctx context.Context) error {
 		for _, n := range c.Nodes {
-			if n.Alive() != nil {
-				continue
-			}
-			if leads, err := c.leads(ctx, n); err == nil && leads {
+			if n.Alive() == nil && c.leads(ctx, n) {
 				leader = n
 				return nil
 			}
@@ -171,7 +173,7 @@ func poll(ctx context.Context, what string, f func(ctx context.Context) error) e
 	defer cancel()
 	for {
 		err := f(ctx)
-		if err == nil || errors.Is(err, errEnded) {
+		if err == nil || errors.Is(err, procs.ErrExited) {
 			return err
 		}
 		select {
@@ -182,22 +184,16 @@ func poll(ctx context.Context, what string, f func(ctx context.Context) error) e
 	}
 }
 
-// Most systems use ports above 32767 for outgoing connections, which could take the port of a node
-// while it restarts.
-const portMin, portMax = 12_000, 32_000
-
 // FreeAddrs returns free addresses on loopback.
 func FreeAddrs(n int) ([]string, error) {
 	var addrs []string
-	for range 1000 {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", portMin+rand.IntN(portMax-portMin)))
+	for range n {
+		addr, reservation, err := testkit.ReserveAddr()
 		if err != nil {
-			continue
+			return nil, err
 		}
-		defer l.Close()
-		if addrs = append(addrs, l.Addr().String()); len(addrs) == n {
-			return addrs, nil
-		}
+		defer reservation.Close() // at the end, so that the ports differ
+		addrs = append(addrs, addr)
 	}
-	return nil, fmt.Errorf("found no %d free ports", n)
+	return addrs, nil
 }

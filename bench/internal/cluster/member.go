@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorate/quorate/bench/internal/loop"
 	"github.com/quorate/quorate/bench/internal/member"
+	"github.com/quorate/quorate/internal/test/procs"
 )
 
 // Etcd starts three members of etcd 3.7 with the highest database quota that etcd recommends. main
@@ -60,7 +61,7 @@ func (under Conditions) members(ctx context.Context, dir, system string) (*Clust
 		if system == "etcd" {
 			n.Client, config.Client, config.Listen = addrs[Size+i], addrs[Size+i], addrs[i]
 		}
-		n.Process = newProcess(c.logOf(i), self, member.Args(config)...)
+		n.Process = c.newProcess(i, self, member.Args(config)...)
 		n.member = new(pipes)
 	}
 	c.ready = func(ctx context.Context, n *Node) error {
@@ -70,9 +71,9 @@ func (under Conditions) members(ctx context.Context, dir, system string) (*Clust
 		}
 		return err
 	}
-	c.leads = func(ctx context.Context, n *Node) (bool, error) {
+	c.leads = func(ctx context.Context, n *Node) bool {
 		event, err := n.member.request(ctx, member.Request{Leads: true})
-		return event.Leads, err
+		return err == nil && event.Leads
 	}
 	return c.start(ctx)
 }
@@ -111,7 +112,7 @@ type pipes struct {
 }
 
 // start starts a process with the other ends.
-func (p *pipes) start(process *Process) error {
+func (p *pipes) start(process *procs.Process) error {
 	p.close()
 	events, said, err := os.Pipe()
 	if err != nil {
@@ -119,7 +120,7 @@ func (p *pipes) start(process *Process) error {
 	}
 	defer said.Close() // the process has its own copy
 	p.events, p.listen = events, json.NewDecoder(events)
-	return process.start(func(cmd *exec.Cmd) error {
+	process.Prepare = func(cmd *exec.Cmd) error {
 		cmd.ExtraFiles = []*os.File{said}
 		requests, err := cmd.StdinPipe()
 		if err != nil {
@@ -127,7 +128,8 @@ func (p *pipes) start(process *Process) error {
 		}
 		p.requests, p.say = requests, json.NewEncoder(requests)
 		return nil
-	})
+	}
+	return process.Start()
 }
 
 // request sends a request and returns the first event of the answer.

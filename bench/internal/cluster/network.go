@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+
+	"github.com/quorate/quorate/internal/test/procs"
 )
 
 // network gives each node a network namespace with two links. The kernel can limit the link to the other nodes, and
@@ -14,7 +16,7 @@ import (
 //	         client 10.0.N.2  ───  clientN 10.0.N.1
 type network struct {
 	// holders has a process for each node, which keeps the namespace while the node restarts.
-	holders []*Process
+	holders []*procs.Process
 }
 
 // The scripts for one node. $1 is its number, $2 the process id of its holder, and $3 a rate. All links of this
@@ -64,7 +66,7 @@ func (c *Cluster) connect(ctx context.Context) ([]string, error) {
 	}
 	addrs := make([]string, 3*Size)
 	for i := range Size {
-		holder := newProcess(c.logOf(i), "unshare", "-n", "sleep", "infinity")
+		holder := c.newProcess(i, "unshare", "-n", "sleep", "infinity")
 		if err := holder.Start(); err != nil {
 			return nil, err
 		}
@@ -80,9 +82,9 @@ func (c *Cluster) connect(ctx context.Context) ([]string, error) {
 }
 
 // enter makes the process of a Quorate node start in the node's namespace.
-func (n *network) enter(node int, p *Process) {
-	p.args = append([]string{"-n", "-t", fmt.Sprint(n.holders[node].PID()), p.name}, p.args...)
-	p.name, p.args = "nsenter", append(p.args, "--insecure")
+func (n *network) enter(node int, p *procs.Process) {
+	p.Args = append([]string{"-n", "-t", fmt.Sprint(n.holders[node].PID()), p.Path}, p.Args...)
+	p.Path, p.Args = "nsenter", append(p.Args, "--insecure")
 }
 
 // LimitLinks limits what each node sends to its peers, and what it receives from them, to a rate in Mbit/s. It
@@ -109,7 +111,7 @@ func shell(ctx context.Context, script string, numbers ...int) error {
 	for _, number := range numbers {
 		args = append(args, fmt.Sprint(number))
 	}
-	if out, err := Command(ctx, "sh", args...).CombinedOutput(); err != nil {
+	if out, err := procs.Command(ctx, "sh", args...).CombinedOutput(); err != nil {
 		return fmt.Errorf("configure the network: %w: %s", err, out)
 	}
 	return nil

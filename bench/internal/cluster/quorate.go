@@ -6,12 +6,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
+
+	"github.com/quorate/quorate/internal/test/procs"
 )
 
 // module is the path of the module with the program quorate.
@@ -24,17 +23,7 @@ func Build(ctx context.Context, dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	path := filepath.Join(dir, "quorate")
-	build := exec.CommandContext(ctx, "go", "build", "-o", path, "./cmd/quorate")
-	build.Dir = root
-	// Temporary files of an interrupted build are removed with dir.
-	build.Env = append(os.Environ(), "GOTMPDIR="+dir, "TMPDIR="+dir)
-	build.Cancel = func() error { return build.Process.Signal(os.Interrupt) }
-	build.WaitDelay = stopMax
-	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build quorate in %s: %w\n%s", root, err, out)
-	}
-	return path, nil
+	return procs.Build(ctx, root, procs.Quorate, dir)
 }
 
 // Sources returns the directory of the main module.
@@ -70,27 +59,14 @@ func (under Conditions) Quorate(ctx context.Context, dir, binary string, flags .
 	}
 	for i, n := range c.Nodes {
 		n.RESP, n.HTTP = addrs[i], addrs[Size+i]
-		n.Process = newProcess(c.logOf(i), binary, append([]string{
-			"serve", "--data-dir", n.Dir, "--log-format", "text",
-			"--http", n.HTTP, "--resp", n.RESP, "--peer", listen[i], "--advertise", peers[i], "--join", strings.Join(peers, ","),
-		}, flags...)...)
+		serve := procs.Serve{Dir: n.Dir, HTTP: n.HTTP, RESP: n.RESP, Peer: listen[i], Advertise: peers[i], Join: peers}
+		n.Process = c.newProcess(i, binary, serve.Args(flags...)...)
 		if under.Namespaces {
 			c.network.enter(i, n.Process)
 		}
 	}
-	c.ready = func(ctx context.Context, n *Node) error {
-		_, err := get(ctx, "http://"+n.HTTP+"/readyz")
-		return err
-	}
-	c.leads = func(ctx context.Context, n *Node) (bool, error) {
-		body, err := get(ctx, "http://"+n.HTTP+"/v1/status")
-		if err != nil {
-			return false, err
-		}
-		var status struct{ Role string }
-		err = json.Unmarshal(body, &status)
-		return status.Role == "leader", err
-	}
+	c.ready = func(ctx context.Context, n *Node) error { return procs.Ready(ctx, http.DefaultClient, n.HTTP) }
+	c.leads = func(ctx context.Context, n *Node) bool { return procs.Leads(ctx, http.DefaultClient, n.HTTP) }
 	return c.start(ctx)
 }
 
@@ -108,28 +84,6 @@ func (n *Node) Post(ctx context.Context, operation, id string, arguments any) er
 	if id != "" {
 		request.Header.Set("Idempotency-Key", id)
 	}
-	_, err = send(request)
+	_, err = procs.Send(http.DefaultClient, request)
 	return err
-}
-
-// get returns the body of a successful response.
-func get(ctx context.Context, url string) ([]byte, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return nil, err
-	}
-	return send(request)
-}
-
-func send(request *http.Request) ([]byte, error) {
-	answer, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return nil, err
-	}
-	defer answer.Body.Close()
-	body, err := io.ReadAll(answer.Body)
-	if err == nil && answer.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s: %s", answer.Status, body)
-	}
-	return body, err
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 	"os/exec"
+
+	"github.com/quorate/quorate/internal/test/procs"
 )
 
 // Redis starts the redis-server in the PATH, as a single node without replication. It syncs each
@@ -29,15 +31,9 @@ func Redis(ctx context.Context, dir string) (*Cluster, error) {
 	}
 	n := c.Nodes[0]
 	n.RESP = addrs[0]
-	n.Process = newProcess(c.logOf(0), binary, "--bind", "127.0.0.1", "--port", port, "--dir", n.Dir,
+	n.Process = c.newProcess(0, binary, "--bind", "127.0.0.1", "--port", port, "--dir", n.Dir,
 		"--save", "", "--appendonly", "yes", "--appendfsync", "always")
-	c.ready = func(ctx context.Context, n *Node) error {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", n.RESP)
-		if err != nil {
-			return err
-		}
-		return conn.Close()
-	}
-	c.leads = func(context.Context, *Node) (bool, error) { return true, nil }
+	c.ready = func(ctx context.Context, n *Node) error { return procs.Listening(ctx, n.RESP) }
+	c.leads = func(context.Context, *Node) bool { return true }
 	return c.start(ctx)
 }

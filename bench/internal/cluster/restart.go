@@ -3,9 +3,12 @@ package cluster
 import (
 	"context"
 	"errors"
-	"os/exec"
+	"slices"
 	"sync"
 )
+
+// Stop stops the node, and kills it if it does not exit in time.
+func (n *Node) Stop() error { return n.Process.Stop(stopMax) }
 
 // Stop stops all nodes at the same time, and keeps their data.
 func (c *Cluster) Stop() error {
@@ -21,12 +24,12 @@ func (c *Cluster) Stop() error {
 // StartWith starts the stopped nodes of Quorate again, and waits until they are ready. The flags follow those of the
 // first start, and apply only to this one.
 func (c *Cluster) StartWith(ctx context.Context, flags ...string) error {
-	addFlags := func(cmd *exec.Cmd) error {
-		cmd.Args = append(cmd.Args, flags...)
-		return nil
-	}
 	for _, n := range c.Nodes {
-		if err := n.start(addFlags); err != nil {
+		args := n.Args
+		n.Args = slices.Concat(args, flags)
+		err := n.Start()
+		n.Args = args
+		if err != nil {
 			return err
 		}
 	}

@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
+	"net/http"
 	"strconv"
 	"strings"
+
+	"github.com/quorate/quorate/internal/test/procs"
 )
 
 // Status is the status of a Quorate node.
@@ -20,7 +22,7 @@ type Status struct {
 
 // Status returns the status of a Quorate node.
 func (n *Node) Status(ctx context.Context) (s Status, err error) {
-	body, err := get(ctx, "http://"+n.HTTP+"/v1/status")
+	body, err := procs.Get(ctx, http.DefaultClient, "http://"+n.HTTP+"/v1/status")
 	if err == nil {
 		err = json.Unmarshal(body, &s)
 	}
@@ -32,7 +34,7 @@ func (n *Node) Status(ctx context.Context) (s Status, err error) {
 
 // Metric returns the value of a metric without labels of a Quorate node.
 func (n *Node) Metric(ctx context.Context, name string) (float64, error) {
-	body, err := get(ctx, "http://"+n.HTTP+"/metrics")
+	body, err := procs.Get(ctx, http.DefaultClient, "http://"+n.HTTP+"/metrics")
 	if err != nil {
 		return 0, fmt.Errorf("get the metrics of a node: %w", err)
 	}
@@ -42,13 +44,4 @@ func (n *Node) Metric(ctx context.Context, name string) (float64, error) {
 		}
 	}
 	return 0, fmt.Errorf("the node has no metric %s", name)
-}
-
-// Log returns the output of the node.
-func (n *Node) Log() ([]byte, error) {
-	printed, err := os.ReadFile(n.log)
-	if err != nil {
-		return nil, fmt.Errorf("read the log of a node: %w", err)
-	}
-	return printed, nil
 }

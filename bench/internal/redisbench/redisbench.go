@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorate/quorate/bench/internal/cluster"
+	"github.com/quorate/quorate/internal/test/procs"
 )
 
 // Plan describes a run.
@@ -47,7 +47,7 @@ func Run(ctx context.Context, p Plan) (Result, error) {
 		"-h", host, "-p", port, "-c", strconv.Itoa(p.Clients), "-P", strconv.Itoa(p.Pipeline),
 		"-n", strconv.Itoa(p.Calls), "-r", strconv.Itoa(p.Keys), "--csv",
 	}, p.Command...)
-	cmd := cluster.Command(ctx, "redis-benchmark", args...)
+	cmd := procs.Command(ctx, "redis-benchmark", args...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

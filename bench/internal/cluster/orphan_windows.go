@@ -1,6 +1,0 @@
-package cluster
-
-import "os/exec"
-
-// endWithParent does nothing on Windows.
-func endWithParent(*exec.Cmd) {}
