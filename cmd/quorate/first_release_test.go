@@ -69,33 +69,21 @@ func (r oldRun) line(program, line, addrs string) string {
 }
 
 // cluster starts nodes that require a password, and returns their processes and Redis addresses.
-func (r oldRun) cluster(program string, size int) (nodes []*exec.Cmd, addrs []string) {
-	var peers, https []string
-	for range size {
-		peers, https, addrs = append(peers, testkit.FreeAddr(r.t)), append(https, testkit.FreeAddr(r.t)), append(addrs, testkit.FreeAddr(r.t))
-	}
+func (r oldRun) cluster(program string, size int) (nodes []*procs.Child, addrs []string) {
+	peers, https, addrs := testkit.FreeAddrs(r.t, size), testkit.FreeAddrs(r.t, size), testkit.FreeAddrs(r.t, size)
 	for i := range size {
 		args := []string{"serve", "--join", strings.Join(peers, ",")}
 		if size == 1 {
 			args = []string{"dev"}
 		}
-		cmd := exec.Command(program, append(args, "--data-dir", r.t.TempDir(), "--resp-password-file", "password",
+		child := procs.New(r.t, program, append(args, "--data-dir", r.t.TempDir(), "--resp-password-file", "password",
 			"--http", https[i], "--resp", addrs[i], "--peer", peers[i])...)
-		cmd.Dir = r.dir
-		procs.KillWithParent(cmd)
-		if err := cmd.Start(); err != nil {
-			r.t.Fatal(err)
-		}
-		r.t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
-		nodes = append(nodes, cmd)
+		child.Dir = r.dir
+		child.MustStart()
+		nodes = append(nodes, child)
 	}
-	for _, addr := range https {
-		testkit.WaitFor(r.t, "the node at "+addr, func() error {
-			if !serves(http.DefaultClient, addr) {
-				return errors.New("it is not ready")
-			}
-			return nil
-		})
+	for i, addr := range https {
+		nodes[i].WaitFor("the node at "+addr, func() error { return procs.Ready(r.t.Context(), http.DefaultClient, addr) })
 	}
 	return nodes, addrs
 }
@@ -167,7 +155,7 @@ func TestFirstRelease(t *testing.T) {
 					t.Errorf("inc: %s", got)
 				}
 				if answered.Add(1) == callers*calls/2 {
-					_ = nodes[leader].Process.Kill() // it runs
+					_ = nodes[leader].Kill() // it runs
 				}
 			}
 		})

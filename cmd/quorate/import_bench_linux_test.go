@@ -66,7 +66,7 @@ func importAndExport(b *testing.B, keys int, factor uint32, costs *[len(benchedC
 	in, out := filepath.Join(b.TempDir(), "in.json"), filepath.Join(b.TempDir(), "out.json")
 	writeKeys(b, in, keys, factor)
 	node := startEmptyNode(b)
-	defer func() { _ = node.cmd.Process.Kill() }() // its compactions would slow down the next run
+	defer func() { _ = node.Kill() }() // its compactions would slow down the next run
 	for i, file := range [...]string{in, out} {
 		costs[i].measure(b, node, benchedCommands[i], file)
 	}
@@ -127,7 +127,7 @@ func (c *cost) measure(b *testing.B, node process, command, file string) {
 // processorTime returns the user and system time of a running process.
 func processorTime(b *testing.B, p process) (sum time.Duration) {
 	const tick, userField = 10 * time.Millisecond, 13
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid))
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.PID()))
 	if err != nil {
 		b.Fatal(err)
 	}

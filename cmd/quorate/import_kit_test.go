@@ -5,7 +5,6 @@ package main
 import (
 	"bytes"
 	"errors"
-	"net"
 	"os/exec"
 	"testing"
 
@@ -15,35 +14,18 @@ import (
 
 // process is a server that runs until the test ends.
 type process struct {
+	*procs.Child
 	addr string
-	cmd  *exec.Cmd
 }
 
 // startProcess runs a server, and waits until it accepts connections at an address.
 func startProcess(t testing.TB, addr, program string, args ...string) process {
 	t.Helper()
-	var log testkit.Buffer
-	cmd := exec.Command(program, args...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = t.TempDir(), &log, &log
-	procs.KillWithParent(cmd)
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait() // it was killed
-		if text := log.String(); t.Failed() {
-			t.Logf("the log of %s ends with:\n%s", program, text[max(0, len(text)-1000):])
-		}
-	})
-	testkit.WaitFor(t, program, func() error {
-		conn, err := net.Dial("tcp", addr)
-		if err != nil {
-			return err
-		}
-		return conn.Close()
-	})
-	return process{addr, cmd}
+	server := procs.New(t, program, args...)
+	server.Dir = t.TempDir()
+	server.MustStart()
+	server.WaitListening(addr)
+	return process{server, addr}
 }
 
 // startEmptyNode runs a cluster of one node. Its address is that of the Redis protocol.

@@ -297,10 +297,7 @@ func TestImport_RealServers_RedisCluster(t *testing.T) {
 	clients[0].do("ACL", "SETUSER", "reader", "on", ">secret", "~*", "+@read")
 	mustName(t, node.run(t, "", "import", "redis://reader:secret@"+masters[0].addr), 1, "only some of the keys of a Redis cluster")
 	clients[0].do("CLUSTER", "SETSLOT", "0", "MIGRATING", clients[1].do("CLUSTER", "MYID").Text())
-	if err := masters[2].cmd.Process.Kill(); err != nil {
-		t.Fatal(err)
-	}
-	_, _ = clients[2].replies.Read() // it waits for the end of the process
+	masters[2].MustKill()
 	mustName(t, node.run(t, "", "import", "redis://"+masters[1].addr), 1, "the keys in the slots 10922-16383: ", "slots 0-5460 may be missing")
 }
 

@@ -6,6 +6,7 @@
 package main
 
 import (
+	"context"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -20,6 +21,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
@@ -115,7 +117,7 @@ func ready(ts *testscript.TestScript, neg bool, addrs []string) {
 	defer poll.Stop()
 	end := time.Now().Add(testkit.Timeout)
 	for _, addr := range addrs {
-		for !serves(&client, addr) {
+		for procs.Ready(context.Background(), &client, addr) != nil {
 			if time.Now().After(end) {
 				ts.Fatalf("the node at %s is not ready after %v", addr, testkit.Timeout)
 			}
@@ -152,13 +154,4 @@ func eventually(ts *testscript.TestScript, neg bool, args []string) {
 			ts.Fatalf("it still fails after %v", testkit.Timeout)
 		}
 	}
-}
-
-func serves(client *http.Client, addr string) bool {
-	response, err := client.Get("http://" + addr + "/readyz")
-	if err != nil {
-		return false
-	}
-	response.Body.Close()
-	return response.StatusCode == http.StatusOK
 }

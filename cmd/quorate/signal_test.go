@@ -26,10 +26,8 @@ func TestServe_SIGHUP_ReopensAndReloads(t *testing.T) {
 	}
 	must(os.WriteFile(old, []byte("sesame\n"), 0o600))
 	must(os.WriteFile(changing, []byte("sesame\n"), 0o600))
-	node := exec.CommandContext(t.Context(), "quorate", "serve", "--alone", "--data-dir", filepath.Join(dir, "data"), "--log-file", log,
+	node := procs.Start(t, "quorate", "serve", "--alone", "--data-dir", filepath.Join(dir, "data"), "--log-file", log,
 		"--http", testkit.FreeAddr(t), "--resp", resp, "--peer", testkit.FreeAddr(t), "--resp-password-file", changing)
-	procs.KillWithParent(node)
-	must(node.Start())
 	awaitLine := func(text string) {
 		t.Helper()
 		testkit.WaitFor(t, "a line with "+text, func() error {
@@ -46,20 +44,19 @@ func TestServe_SIGHUP_ReopensAndReloads(t *testing.T) {
 
 	must(os.Rename(log, log+".1"))
 	must(os.WriteFile(changing, nil, 0o600))
-	must(node.Process.Signal(syscall.SIGHUP))
+	must(node.Signal(syscall.SIGHUP))
 	awaitLine("reopened")
 	if !logsIn(old) {
 		t.Error("an empty file has replaced the password")
 	}
 
 	must(os.WriteFile(changing, []byte("simsim\n"), 0o600))
-	must(node.Process.Signal(syscall.SIGHUP))
+	must(node.Signal(syscall.SIGHUP))
 	awaitLine("reloaded")
 	if with, without := logsIn(changing), logsIn(old); !with || without {
 		t.Errorf("the new password works: %v, the old one: %v", with, without)
 	}
 
-	must(node.Process.Signal(syscall.SIGTERM))
-	must(node.Wait())
+	node.MustStopCleanly()
 	awaitLine("stopping")
 }

@@ -48,12 +48,9 @@ func TestServe_NotifiesSystemd(t *testing.T) {
 	}
 
 	http, peer, absent := testkit.FreeAddr(t), testkit.FreeAddr(t), testkit.FreeAddr(t)
-	node := exec.CommandContext(t.Context(), "quorate", "serve", "--data-dir", t.TempDir(), "--http", http, "--peer", peer, "--join", peer+","+absent)
+	node := procs.New(t, "quorate", "serve", "--data-dir", t.TempDir(), "--http", http, "--peer", peer, "--join", peer+","+absent)
 	node.Env = append(os.Environ(), "NOTIFY_SOCKET="+socket)
-	procs.KillWithParent(node)
-	if err := node.Start(); err != nil {
-		t.Fatal(err)
-	}
+	node.MustStart()
 	if message := next(); message != "READY=1" {
 		t.Fatalf("the first message is %q", message)
 	}
@@ -61,11 +58,11 @@ func TestServe_NotifiesSystemd(t *testing.T) {
 		t.Errorf("after READY: %v: %s", err, out)
 	}
 	await("STATUS=not ready", absent)
-	if err := node.Process.Signal(syscall.SIGTERM); err != nil {
+	if err := node.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
 	await("STOPPING=1", "")
-	if err := node.Wait(); err != nil {
+	if err := node.Wait(testkit.Timeout); err != nil {
 		t.Error(err)
 	}
 }
@@ -78,22 +75,18 @@ func TestServe_DamagedNodeWaits(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "node.json"), []byte("\xa5\xa5\xa5"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	node := exec.CommandContext(t.Context(), "quorate", "serve", "--data-dir", dir, "--http", testkit.FreeAddr(t), "--peer", peer, "--join", peer+","+testkit.FreeAddr(t))
-	var log testkit.Buffer
-	node.Env, node.Stderr = append(os.Environ(), "NOTIFY_SOCKET="+socket), &log
-	procs.KillWithParent(node)
-	if err := node.Start(); err != nil {
-		t.Fatal(err)
-	}
+	node := procs.New(t, "quorate", "serve", "--data-dir", dir, "--http", testkit.FreeAddr(t), "--peer", peer, "--join", peer+","+testkit.FreeAddr(t))
+	node.Env = append(os.Environ(), "NOTIFY_SOCKET="+socket)
+	node.MustStart()
 	for _, signal := range []syscall.Signal{syscall.SIGHUP, syscall.SIGTERM} {
 		if message := next(); !strings.HasPrefix(message, "READY=1\nSTATUS=not ready") || !strings.Contains(message, "sound majority") {
 			t.Fatalf("the message is %q", message)
 		}
-		if err := node.Process.Signal(signal); err != nil {
+		if err := node.Signal(signal); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := node.Wait(); err != nil || !strings.Contains(log.String(), "the process was asked to stop") {
-		t.Errorf("%v, after the log\n%s", err, &log)
+	if err := node.Wait(testkit.Timeout); err != nil || !strings.Contains(node.Output(), "the process was asked to stop") {
+		t.Errorf("%v, after the log\n%s", err, node.Output())
 	}
 }
