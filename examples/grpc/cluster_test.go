@@ -28,38 +28,26 @@ import (
 // cluster is three processes of the example.
 type cluster struct {
 	t         *testing.T
-	dir       string
 	addrs     []string
-	processes [3]*exec.Cmd
+	processes []*procs.Child
 }
 
 func startCluster(t *testing.T) *cluster {
-	c := &cluster{t: t, dir: t.TempDir(), addrs: []string{testkit.FreeAddr(t), testkit.FreeAddr(t), testkit.FreeAddr(t)}}
-	for i := range c.addrs {
-		c.start(i)
-		t.Cleanup(func() { c.kill(i) })
-	}
-	return c
-}
-
-func (c *cluster) start(i int) {
 	self, err := os.Executable()
 	if err != nil {
-		c.t.Fatal(err)
+		t.Fatal(err)
 	}
-	cmd := exec.Command(self, "serve", "-nodes", strings.Join(c.addrs, ","), "-addr", c.addrs[i], "-data", filepath.Join(c.dir, fmt.Sprint(i)))
-	cmd.Args[0], cmd.Stderr = program, c.t.Output()
-	procs.KillWithParent(cmd)
-	if err := cmd.Start(); err != nil {
-		c.t.Fatal(err)
+	c, dir := &cluster{t: t, addrs: testkit.FreeAddrs(t, 3)}, t.TempDir()
+	for i, addr := range c.addrs {
+		p := procs.New(t, self, "serve", "-nodes", strings.Join(c.addrs, ","), "-addr", addr, "-data", filepath.Join(dir, fmt.Sprint(i)))
+		p.Prepare = func(cmd *exec.Cmd) error {
+			cmd.Args[0] = program
+			return nil
+		}
+		p.MustStart()
+		c.processes = append(c.processes, p)
 	}
-	c.processes[i] = cmd
-}
-
-// kill is kill -9. It does nothing to a process that has ended.
-func (c *cluster) kill(i int) {
-	_ = c.processes[i].Process.Kill()
-	_ = c.processes[i].Wait()
+	return c
 }
 
 // client returns a client that begins with node i.
@@ -103,7 +91,7 @@ func loseReply(n int64, crash func()) grpc.DialOption {
 // reply to a call that has taken effect is lost. It returns the items by their numbers, and restarts the killed node.
 func (c *cluster) callWhileLeaderDies(count int64, call func(ctx context.Context, c *client, i int64) (Item, error)) map[int64]string {
 	leader := c.leader()
-	lossy := loseReply(count/2, func() { c.kill(leader) })
+	lossy := loseReply(count/2, func() { _ = c.processes[leader].Kill() }) // checked below
 	ctx := testkit.Context(c.t)
 	items := make([]Item, count)
 	var next atomic.Int64
@@ -120,10 +108,10 @@ func (c *cluster) callWhileLeaderDies(count int64, call func(ctx context.Context
 		})
 	}
 	working.Wait()
-	if c.processes[leader].ProcessState == nil {
+	if c.processes[leader].PID() != 0 {
 		c.t.Fatal("the leader was not killed")
 	}
-	c.start(leader)
+	c.processes[leader].MustStart()
 	byNumber := make(map[int64]string)
 	for _, item := range items {
 		byNumber[item.Number] = item.Text
@@ -196,15 +184,15 @@ func TestCluster_WaitingPop_FailsOver(t *testing.T) {
 			}
 		})
 		awaitAttempt()
-		if err := c.processes[leader].Process.Signal(signal); err != nil {
+		if err := c.processes[leader].Signal(signal); err != nil {
 			t.Error(err)
 		}
-		if err := c.processes[leader].Wait(); err != nil && signal == syscall.SIGTERM {
+		if err := c.processes[leader].Wait(testkit.Timeout); err != nil && signal == syscall.SIGTERM {
 			t.Errorf("the node has not stopped cleanly: %v", err)
 		}
 		awaitAttempt()
 		push("mail")
 		waiting.Wait()
-		c.start(leader)
+		c.processes[leader].MustStart()
 	}
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
@@ -13,12 +12,13 @@ import (
 
 	"github.com/gin-gonic/gin"
 
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/node"
 )
 
 // startCluster starts three nodes and returns the API of each.
 func startCluster(t *testing.T) (apis []http.Handler) {
-	dir, peers := t.TempDir(), freeAddresses(t, 3)
+	dir, peers := t.TempDir(), testkit.FreeAddrs(t, 3)
 	for i, peer := range peers {
 		db, err := node.Start(service, node.Config{Dir: filepath.Join(dir, strconv.Itoa(i)), Peer: peer, Join: peers})
 		if err != nil {
@@ -32,19 +32,6 @@ func startCluster(t *testing.T) (apis []http.Handler) {
 		apis = append(apis, newRouter(db))
 	}
 	return apis
-}
-
-// freeAddresses returns n addresses on loopback with free ports.
-func freeAddresses(t *testing.T, n int) (addrs []string) {
-	for range n {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer listener.Close() // at the end, so that the ports differ
-		addrs = append(addrs, listener.Addr().String())
-	}
-	return addrs
 }
 
 func TestRouter_AllNodes(t *testing.T) {

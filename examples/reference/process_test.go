@@ -3,15 +3,16 @@
 package main
 
 import (
-	"context"
+	"errors"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
+
+	"github.com/quorate/quorate/internal/test/procs"
+	"github.com/quorate/quorate/internal/test/testkit"
 )
 
 // programVariable makes the test binary run the example instead of the tests.
@@ -25,46 +26,40 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// startProgram runs the example until it has stored a value. It is killed after a minute.
-func startProgram(t *testing.T, dir string) (program *exec.Cmd, log *strings.Builder) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	t.Cleanup(cancel)
-	addr, log := freeAddresses(t, 1)[0], new(strings.Builder)
-	program = exec.CommandContext(ctx, os.Args[0], "-http", addr, "-peer", "127.0.0.1:0", "-data", dir)
+// startProgram runs the example, and waits until it has stored a value.
+func startProgram(t *testing.T, dir string) *procs.Child {
+	ctx, addr := testkit.Context(t), testkit.FreeAddr(t)
+	program := procs.New(t, os.Args[0], "-http", addr, "-peer", "127.0.0.1:0", "-data", dir)
 	program.Env = append(os.Environ(), programVariable+"=1")
-	program.Stderr = log
-	if err := program.Start(); err != nil {
-		t.Fatal(err)
-	}
-	for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
-		response, err := http.Post("http://"+addr+"/inc", "application/json", strings.NewReader(`{"key":1}`))
-		if err == nil && response.Body.Close() == nil && response.StatusCode == http.StatusOK {
-			return program, log
+	program.MustStart()
+	program.WaitFor("a stored value", func() error {
+		request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+addr+"/inc", strings.NewReader(`{"key":1}`))
+		if err == nil {
+			request.Header.Set("Content-Type", "application/json")
+			_, err = procs.Send(http.DefaultClient, request)
 		}
-	}
-	t.Fatalf("the program does not serve: %v\n%s", program.Wait(), log)
-	return nil, nil
+		return err
+	})
+	return program
 }
 
 func TestProgram_SIGTERM_StopsCleanly(t *testing.T) {
-	program, log := startProgram(t, t.TempDir())
-	if err := program.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
-	if err := program.Wait(); err != nil || strings.Contains(log.String(), "closed network connection") {
-		t.Errorf("got %v, want a clean exit\n%s", err, log)
+	program := startProgram(t, t.TempDir())
+	program.MustStopCleanly()
+	if log := program.Output(); strings.Contains(log, "closed network connection") {
+		t.Errorf("want a clean exit, got\n%s", log)
 	}
 }
 
 func TestProgram_NodeFails_ExitsWithTheCause(t *testing.T) {
 	dir := t.TempDir()
-	program, log := startProgram(t, dir)
+	program := startProgram(t, dir)
 	if err := os.Remove(filepath.Join(dir, "node.json")); err != nil {
 		t.Fatal(err)
 	}
-	err := program.Wait()
-	_, reported, _ := strings.Cut(log.String(), "the node stopped")
-	if program.ProcessState.ExitCode() != 1 || !strings.Contains(reported, "node.json was removed") {
-		t.Errorf("got %v, want exit code 1 and the cause\n%s", err, log)
+	err := program.Wait(testkit.Timeout)
+	_, reported, _ := strings.Cut(program.Output(), "the node stopped")
+	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != 1 || !strings.Contains(reported, "node.json was removed") {
+		t.Errorf("got %v, want exit code 1 and the cause", err)
 	}
 }
