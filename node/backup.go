@@ -2,17 +2,13 @@ package node
 
 import (
 	"context"
-	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/level"
-	"github.com/quorate/quorate/internal/storage"
 )
 
 // A backup is a header and the snapshot that nodes send each other, with nothing after it:
@@ -25,12 +21,6 @@ import (
 //
 // The JSON is a backupHeader, for people and scripts that look at the beginning of a file. Every byte is
 // covered by a checksum. The version is the level of the cluster, or a lower one for an older caller (backup_level.go).
-
-const (
-	backupMagic = "QBACKUP"
-	// backupHeaderMax bounds the JSON. It takes less than 1 KiB.
-	backupHeaderMax = 64 << 10
-)
 
 // BackupInfo describes a backup.
 type BackupInfo struct {
@@ -73,16 +63,6 @@ type BackupStatus struct {
 	Refused bool `json:"refused,omitempty"`
 }
 
-// backupHeader is the header of a backup. Keys and ContentHash are known only at the end, and empty.
-type backupHeader struct {
-	BackupInfo
-	// Lineage lists the cluster's ancestors.
-	Lineage []Ancestor `json:"lineage,omitempty"`
-	// Level is the level of the cluster if the backup has the format of a lower level, and otherwise 0. Releases up
-	// to v0.3.0 ignore it.
-	Level int `json:"level,omitempty"`
-}
-
 // errOtherBackup refuses a second backup at the same time.
 var errOtherBackup = quorate.Errorf(quorate.CodeOverloaded, "this node is sending another backup: wait for it to finish, or use another node")
 
@@ -100,46 +80,6 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) error {
 	}
 	err = n.writeBackup(ctx, w, snapshot)
 	return errors.Join(err, snapshot.Close())
-}
-
-func (n *Node) writeBackup(ctx context.Context, w io.Writer, snapshot *storage.Snapshot) (err error) {
-	id := n.dir.identity()
-	info := BackupInfo{Service: id.Service, Cluster: id.Cluster, MadeAt: n.config.platform.Now().UTC().Truncate(time.Millisecond), Version: programVersion()}
-	info.reflect(snapshot.Meta())
-	header := backupHeader{BackupInfo: info, Lineage: id.Lineage}
-	// Released commands wait only a few seconds for the response to begin, and backupLevel may take longer. It never
-	// refuses these callers, so the response can begin now.
-	sent := 0
-	if level.OfReader(ctx) == level.Undeclared {
-		if sent, err = io.WriteString(w, backupMagic); err != nil {
-			return err
-		}
-	}
-	version, err := n.backupLevel(ctx, snapshot.View())
-	if err != nil {
-		return err
-	}
-	var state io.Reader = snapshot
-	if own := snapshot.Meta().Level(); version < own {
-		header.Level = own
-		if state, err = storage.Relabel(group, snapshot, version); err != nil {
-			return err
-		}
-	}
-	encoded, err := header.encode(version)
-	if err != nil {
-		return err
-	}
-	if _, err := w.Write(encoded[sent:]); err != nil {
-		return err
-	}
-	_, err = io.Copy(w, &pausingReader{ctx, state})
-	return err
-}
-
-// reflect sets what describes the position of a state.
-func (i *BackupInfo) reflect(state storage.Meta) {
-	i.Index, i.Revision, i.LastWrite = state.Index, state.Revision, state.Clock.Time.Date(state.Clock.Offset)
 }
 
 // ArchiveLog writes the committed log entries from first to last to w. Restore accepts them after a
@@ -160,43 +100,6 @@ func (n *Node) ArchiveLog(ctx context.Context, w io.Writer, first, last uint64) 
 // LogBytes returns the size of the entries after the given index in this node's log.
 func (n *Node) LogBytes(after uint64) int64 {
 	return n.replica.Data().WAL.BytesAfter(after)
-}
-
-func (h backupHeader) encode(version int) ([]byte, error) {
-	text, err := json.Marshal(h)
-	head := append([]byte(backupMagic), byte(version))
-	head = append(binary.LittleEndian.AppendUint32(head, uint32(len(text))), text...)
-	return binary.LittleEndian.AppendUint32(head, crc32.Checksum(head, castagnoli)), err
-}
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
-// readBackupHeader reads the header of a backup.
-func readBackupHeader(r io.Reader) (h backupHeader, err error) {
-	head := make([]byte, len(backupMagic)+1+4)
-	_, err = io.ReadFull(r, head)
-	if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
-		return h, err
-	}
-	if err != nil || string(head[:len(backupMagic)]) != backupMagic {
-		return h, errors.New("this is not a backup")
-	}
-	if version := int(head[len(backupMagic)]); version > level.Max {
-		return h, newerLevel("the backup", version, level.Max, "")
-	}
-	length := binary.LittleEndian.Uint32(head[len(backupMagic)+1:])
-	if length > backupHeaderMax {
-		return h, errors.New("the header is damaged")
-	}
-	rest := make([]byte, length+4)
-	if _, err := io.ReadFull(r, rest); err != nil {
-		return h, fmt.Errorf("the backup is incomplete: %w", err)
-	}
-	text := rest[:length]
-	if crc32.Update(crc32.Checksum(head, castagnoli), castagnoli, text) != binary.LittleEndian.Uint32(rest[length:]) {
-		return h, errors.New("the header is damaged")
-	}
-	return h, json.Unmarshal(text, &h)
 }
 
 // ReadBackupInfo reads the beginning of a backup and describes it, without Keys and ContentHash.
@@ -224,59 +127,4 @@ func VerifyBackup(r io.Reader) (BackupInfo, error) {
 		err = fmt.Errorf("%w; %s", err, damage)
 	}
 	return info, err
-}
-
-func verifyBackup(r io.Reader) (BackupInfo, error) {
-	h, err := readBackupHeader(r)
-	if err != nil {
-		return BackupInfo{}, err
-	}
-	contents, err := storage.Verify(group, r)
-	if errors.Is(err, level.ErrNewer) {
-		return BackupInfo{}, err
-	}
-	if errors.Is(err, io.ErrUnexpectedEOF) {
-		err = errors.New("its end is missing")
-	}
-	if err != nil {
-		return BackupInfo{}, fmt.Errorf("the backup is damaged: %w", err)
-	}
-	h.Keys, h.ContentHash = contents.Keys, fmt.Sprintf("%016x", contents.Hash)
-	return h.BackupInfo, nil
-}
-
-const (
-	// readPauseRatio is the length of a pause relative to the work before it, so that a backup takes a
-	// third of a processor. Compactions do the same.
-	readPauseRatio = 2
-	// readPauseMax is the maximum length of a pause. Work that took longer waited for the disk, or for
-	// a processor.
-	readPauseMax = 20 * time.Millisecond
-)
-
-// pausingReader pauses after each piece of work, so that calls are not delayed.
-type pausingReader struct {
-	ctx context.Context
-	io.Reader
-}
-
-// Read implements io.Reader.
-func (p *pausingReader) Read(b []byte) (int, error) {
-	began := time.Now()
-	n, err := p.Reader.Read(b)
-	pauseAfterWork(began)
-	if err == nil {
-		err = p.ctx.Err()
-	}
-	return n, err
-}
-
-// pauseAfterWork pauses in proportion to the work since began, unless that is too short, and reports whether it paused.
-func pauseAfterWork(began time.Time) bool {
-	worked := time.Since(began)
-	if worked < time.Millisecond {
-		return false
-	}
-	time.Sleep(min(readPauseRatio*worked, readPauseMax))
-	return true
 }

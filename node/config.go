@@ -9,8 +9,6 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"slices"
-	"strconv"
 	"time"
 	"unicode/utf8"
 
@@ -136,14 +134,6 @@ func init() {
 	}
 }
 
-const (
-	// membersMax bounds the members of a cluster: nine voters survive the loss of four, and each
-	// more makes every write slower.
-	membersMax = 9
-	// joinMax bounds Config.Join. A list may name members that were replaced long ago.
-	joinMax = 32
-)
-
 // withDefaults returns the configuration with its defaults, or an error if it is invalid.
 func (c Config) withDefaults() (Config, error) {
 	if c.Log == nil {
@@ -264,24 +254,4 @@ func (c Config) mayBootstrap() error {
 		return nil
 	}
 	return errNoMembers
-}
-
-// hasOthers reports whether Join has the address of another node.
-func (c Config) hasOthers() bool {
-	return slices.ContainsFunc(c.Join, func(addr string) bool { return addr != c.Advertise && addr != c.Peer })
-}
-
-// checkAddress returns an error for an address that other nodes could not dial.
-func checkAddress(addr string) error {
-	host, port, err := net.SplitHostPort(addr)
-	if err != nil {
-		return err
-	}
-	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		return errors.New("specify the host at which the other nodes reach this node")
-	}
-	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-		return errors.New("name a port from 1 to 65535")
-	}
-	return nil
 }

@@ -1,11 +1,8 @@
 package node
 
 import (
-	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"os"
 	"strings"
@@ -15,7 +12,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate/internal/base/level"
-	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/replication/integrity"
 	"github.com/quorate/quorate/internal/replication/localdata"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -46,73 +42,6 @@ const (
 	// identityBytesMax bounds node.json, and the note of log time.
 	identityBytesMax = 64 << 10
 )
-
-// identity is the content of node.json.
-type identity struct {
-	// Version is the level of the cluster; see level.go. RaisedBy is the version of the program that
-	// raised it here. Every release reads both.
-	Version  int              `json:"version"`
-	RaisedBy string           `json:"raised_by,omitempty"`
-	Service  string           `json:"service"`
-	Node     transport.NodeID `json:"node"`
-	// Peer is the address at which the others reach this node. It is empty before the first start
-	// with a restored directory.
-	Peer string `json:"peer"`
-	// MovedFrom is the first of the previous addresses at which the node may still run, if this
-	// directory is a copy. It is empty after checkMoved.
-	MovedFrom string `json:"moved_from,omitempty"`
-	// Name is Config.Name. Moved and Renamed are true once the node has changed its address or its name as
-	// a member. Renamed is also true once it has met a running member with its name; see names.go.
-	Name    string `json:"name,omitempty"`
-	Moved   bool   `json:"moved,omitempty"`
-	Renamed bool   `json:"renamed,omitempty"`
-	// Cluster is empty until the node is in a cluster.
-	Cluster string `json:"cluster,omitempty"`
-	// Lineage is the clusters from which this one goes on, the newest last.
-	Lineage []Ancestor `json:"lineage,omitempty"`
-	// Since is the index of a configuration that has this node. Removed is set when a newer one has
-	// not, or when the cluster was recovered without this node: it takes no part in it any more.
-	Since   uint64 `json:"since,omitempty"`
-	Removed bool   `json:"removed,omitempty"`
-	// Rival is true while the node refuses calls because another cluster has its address; see rival.go.
-	Rival bool `json:"rival,omitempty"`
-	// Recovery is set while the cluster is recovered without a majority.
-	Recovery *recoveryPlan `json:"recovery,omitempty"`
-	// Migration is set after a migration from release v0.1.0, until the node starts with the chosen state.
-	Migration *migration `json:"migration,omitempty"`
-	// InitialMembers is the initial members of the cluster, with their addresses at that time, if
-	// this node is one of them.
-	InitialMembers []initialMember `json:"initial_members,omitempty"`
-	// Starts is the starts of the node with this directory, including the current one.
-	Starts starts `json:"starts"`
-	// Checksum is the CRC-32 of the file before this value, in hex.
-	Checksum string `json:"checksum"`
-}
-
-// checksumOf returns the right checksum for a node.json that ends with this one.
-func checksumOf(data []byte, written string) string {
-	before := data[:max(0, bytes.LastIndex(data, []byte(`"`+written+`"`)))]
-	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(before))
-}
-
-// initialMember is one of the initial members of a cluster.
-type initialMember struct {
-	Node transport.NodeID `json:"node"`
-	Peer string           `json:"peer"`
-}
-
-// starts is the starts of a node with its data directory.
-type starts struct {
-	Count uint64 `json:"count"`
-	// Newest is the ids of the newest transport.StartsKept starts, the current one first.
-	Newest []transport.StartID `json:"newest"`
-}
-
-// next returns the starts with one more.
-func (s starts) next() starts {
-	newest := append([]transport.StartID{transport.NewStartID()}, s.Newest...)
-	return starts{s.Count + 1, newest[:min(len(newest), transport.StartsKept)]}
-}
 
 // directory is a locked data directory.
 type directory struct {
@@ -283,132 +212,4 @@ func (d *directory) markComplete() error {
 		return err
 	}
 	return d.sync(d.path)
-}
-
-func (d *directory) load() (identity, error) {
-	data, err := d.read(identityFile, identityBytesMax)
-	if err != nil {
-		return identity{}, err
-	}
-	if err := checkMigrated(d.path, data); err != nil {
-		return identity{}, err
-	}
-	var id identity
-	err = json.Unmarshal(data, &id)
-	if id.Version > d.levelMax { // other fields may have other types then
-		return identity{}, permanentError{newerLevel("the data", id.Version, d.levelMax, id.RaisedBy)}
-	}
-	if err != nil {
-		return identity{}, damageError{error: fmt.Errorf("it is damaged: %w", err)}
-	}
-	if id.Version < 1 || id.Node == "" || id.Peer == "" && id.Starts.Count > 0 {
-		return identity{}, damageError{error: errors.New("it is damaged: it has no node id")}
-	}
-	if id.Checksum != checksumOf(data, id.Checksum) {
-		return identity{}, damageError{error: errors.New("it is damaged: its checksum does not match")}
-	}
-	return id, nil
-}
-
-// update changes node.json, durably and atomically.
-func (d *directory) update(change func(*identity)) error {
-	d.updating <- struct{}{}
-	defer func() { <-d.updating }()
-	id := *d.identity()
-	if id.Starts.Count > 0 { // it was saved before
-		if _, err := d.fs.Stat(d.join(identityFile)); err != nil {
-			return fmt.Errorf("%s is gone, and is not written again without the rest of the data directory: %w", identityFile, err)
-		}
-	}
-	change(&id)
-	id.Checksum = ""
-	data, err := json.MarshalIndent(id, "", "  ")
-	if err == nil {
-		id.Checksum = checksumOf(data, "")
-		data, err = json.MarshalIndent(id, "", "  ")
-	}
-	if err != nil {
-		return err
-	}
-	if err := d.write(identityFile, append(data, '\n')); err != nil {
-		return err
-	}
-	d.saved.Store(&id)
-	return nil
-}
-
-// write replaces a file, durably and atomically.
-func (d *directory) write(name string, data []byte) error {
-	file := d.writtenFile(name)
-	file.lock <- struct{}{}
-	defer func() { <-file.lock }()
-	file.data = nil
-	err := d.replace(name, data)
-	if err == nil {
-		file.data = data
-	}
-	return err
-}
-
-// replace is write for a caller that holds the lock of the file.
-func (d *directory) replace(name string, data []byte) error {
-	file, err := d.fs.Create(d.join(name+".new"), vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return err
-	}
-	_, err = file.Write(bytes.Clone(data)) // a vfs.File may modify its argument
-	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
-		return fmt.Errorf("write %s: %w", name, err)
-	}
-	if err := d.fs.Rename(d.join(name+".new"), d.join(name)); err != nil {
-		return err
-	}
-	return d.sync(d.path)
-}
-
-// syncParents makes the path of a new directory durable: if a power failure removed the whole directory,
-// the node would forget its votes and entries. Any parent may be as new as the directory, made here or
-// by the program that started the node. A parent that this user may not open existed before.
-func (d *directory) syncParents() error {
-	for path := d.path; ; {
-		up := d.fs.PathDir(path)
-		if up == path {
-			return nil
-		}
-		if err := d.sync(up); errors.Is(err, os.ErrPermission) {
-			return nil
-		} else if err != nil {
-			return fmt.Errorf("make data directory: sync %s: %w", up, err)
-		}
-		path = up
-	}
-}
-
-func (d *directory) sync(path string) error {
-	dir, err := d.fs.OpenDir(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
-}
-
-// loadTimeNote reads the note of log time; zero if there is none that can be read. Without it, keys
-// with a TTL live longer after a restart of all nodes.
-func (d *directory) loadTimeNote() logtime.Note {
-	data, err := d.read(timeFile, identityBytesMax)
-	note, damaged := logtime.ReadNote(data)
-	if err != nil || damaged != nil {
-		return logtime.Note{}
-	}
-	return note
-}
-
-func (d *directory) saveTimeNote(note logtime.Note) error { return d.write(timeFile, note.Append(nil)) }
-
-// self identifies the node at handshakes.
-func (d *directory) self() (transport.ClusterID, transport.Member) {
-	id := d.identity()
-	// The cluster id was checked when it was loaded; it is empty while there is none.
-	cluster, _ := transport.ParseClusterID(id.Cluster)
-	return cluster, transport.Member{ID: id.Node, Addr: id.Peer}
 }

@@ -2,11 +2,12 @@ package node
 
 import (
 	"errors"
-	"io"
 	"io/fs"
 
 	"github.com/quorate/quorate/internal/replication/integrity"
+	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/storage/reread"
+	"github.com/quorate/quorate/internal/storage/wal"
 )
 
 const journalFile = "integrity.json"
@@ -15,16 +16,6 @@ const journalFile = "integrity.json"
 func (d *directory) openJournal(c Config) {
 	data, err := d.read(journalFile, integrity.JournalBytesMax)
 	d.journal = integrity.OpenJournal(data, err, func(data []byte) error { return d.write(journalFile, data) }, c.Log)
-}
-
-// read returns a file up to a size.
-func (d *directory) read(name string, bytesMax int64) ([]byte, error) {
-	file, err := d.fs.Open(d.join(name))
-	if err != nil {
-		return nil, err
-	}
-	data, err := io.ReadAll(io.LimitReader(file, bytesMax))
-	return data, errors.Join(err, file.Close())
 }
 
 // verifyFiles rereads the files that this process has written, and writes those again that have changed. A directory that
@@ -56,22 +47,14 @@ func (d *directory) verifyFile(name string) (damaged bool, err error) {
 	return true, d.replace(name, file.data)
 }
 
-// writtenFile is a file of the directory, as this process has last written it.
-type writtenFile struct {
-	// lock is held while the file is written or reread, and guards data, which is nil while its content is not known.
-	lock chan struct{}
-	data []byte
+// damageError is the error of a file of package node that is not what was written, or is missing.
+type damageError struct {
+	error
+	missing bool
 }
 
-func (d *directory) writtenFile(name string) *writtenFile {
-	file, _ := d.written.LoadOrStore(name, &writtenFile{lock: make(chan struct{}, 1)})
-	return file.(*writtenFile)
-}
-
-// integrityConfig returns what the monitor of the replica needs from the node.
-func (c Config) integrityConfig(dir *directory) integrity.Config {
-	return integrity.Config{
-		Journal: dir.journal, Interval: c.VerifyInterval, BytesPerSecond: c.VerifyBytesPerSecond, NoRepair: c.NoRepair,
-		VerifyOwn: dir.verifyFiles, AsideFolder: c.damagedFolder, MakeRoom: c.makeRoom,
-	}
+// isDamage reports whether an error says that a part of the data directory is damaged or missing.
+func isDamage(err error) bool {
+	_, damaged := errors.AsType[damageError](err)
+	return damaged || errors.Is(err, wal.ErrCorrupt) || errors.Is(err, storage.ErrDamaged) || errors.Is(err, ErrDiverged)
 }

@@ -2,25 +2,11 @@ package node
 
 import (
 	"context"
-	"strings"
+	"fmt"
+	"time"
 
 	"github.com/quorate/quorate/internal/replication/transport"
 )
-
-// whyWaiting says why the node has not started to take part in a cluster.
-func (n *Node) whyWaiting() string {
-	state, reason := "the cluster has not formed yet", ": not all of its first members have seen each other"
-	switch {
-	case n.dir.identity().Cluster != "":
-		state, reason = "this node does not take part in its cluster yet", ""
-	case n.presence.joining.Load():
-		state, reason = "this node has not joined the cluster yet", ""
-	}
-	if awaited := n.presence.awaited.Load(); awaited != nil {
-		reason = ": " + strings.Join(*awaited, "; ")
-	}
-	return state + reason
-}
 
 // notReadyMembers asks the members, and returns why those that answer cannot serve. It returns nil if this node, the
 // leader, cannot serve: then no follower can, whatever its own condition.
@@ -36,3 +22,67 @@ func (n *Node) notReadyMembers(ctx context.Context) map[transport.NodeID]string 
 	}
 	return reasons
 }
+
+// Health returns nil if this node can serve: a call through it would succeed now. Otherwise the error says why not.
+// It does not wait and makes no request. Ready waits for the same condition.
+func (n *Node) Health() error {
+	if n.ctx.Err() != nil {
+		return n.stopped()
+	}
+	return n.canServe()
+}
+
+// canServe is Health for a node that runs.
+func (n *Node) canServe() error {
+	if err := n.exchange.rival.Load(); err != nil {
+		return err
+	}
+	return n.replica.Ready()
+}
+
+// readyInterval is how often Ready checks.
+const readyInterval = 20 * time.Millisecond
+
+// Ready waits until the node can serve: there is a leader that commits, the node and the leader can reach
+// each other, and the state of the node has caught up. It returns the error of ctx, or the error of a
+// node that stopped.
+func (n *Node) Ready(ctx context.Context) error {
+	ticker := time.NewTicker(readyInterval)
+	defer ticker.Stop()
+	for {
+		missing := n.canServe()
+		if missing == nil {
+			n.replica.ShapeGuard().ReportShapes()
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			if command := n.presence.advice(); command != "" {
+				missing = fmt.Errorf("%w; if they are permanently lost: %s", missing, command)
+			}
+			return notReadyError{missing, ctx.Err()}
+		case <-n.ctx.Done():
+			return n.stopped()
+		case <-ticker.C:
+		}
+	}
+}
+
+// LocallyReady returns nil if the node runs, its state is open and its disk responds. Unlike Ready,
+// it does not depend on the other nodes.
+func (n *Node) LocallyReady() error {
+	if n.ctx.Err() != nil {
+		return n.stopped()
+	}
+	return n.replica.Status().Stalled
+}
+
+// LocallyReady is the same as Node.LocallyReady.
+func LocallyReady(n *Node) error { return n.LocallyReady() }
+
+// notReadyError says what a node still waits for, and wraps the error of the context that ended first.
+type notReadyError struct{ missing, cause error }
+
+func (e notReadyError) Error() string { return e.missing.Error() }
+
+func (e notReadyError) Unwrap() error { return e.cause }

@@ -96,3 +96,18 @@ func (n *Node) beginRecovered() error {
 	}
 	return nil
 }
+
+// checkLogEnd finds a log whose whole end was destroyed, which looks like a shorter one. While a history begins, after a
+// restore, a recovery or a migration, a crash may leave the state ahead of a sound log.
+func (n *Node) checkLogEnd() error {
+	id := n.dir.identity()
+	if id.Cluster == "" || id.Starts.Count == 0 || id.Migration != nil {
+		return nil
+	}
+	if len(id.InitialMembers) > 0 && id.Since > 1 {
+		if begun, err := n.replica.Data().HasBegun(id.Since); !begun || err != nil {
+			return err
+		}
+	}
+	return n.replica.Data().CheckLogEnd()
+}

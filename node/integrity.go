@@ -209,3 +209,11 @@ func (n *Node) Verify(ctx context.Context) (Verification, error) {
 	}
 	return v, nil
 }
+
+// integrityConfig returns what the monitor of the replica needs from the node.
+func (c Config) integrityConfig(dir *directory) integrity.Config {
+	return integrity.Config{
+		Journal: dir.journal, Interval: c.VerifyInterval, BytesPerSecond: c.VerifyBytesPerSecond, NoRepair: c.NoRepair,
+		VerifyOwn: dir.verifyFiles, AsideFolder: c.damagedFolder, MakeRoom: c.makeRoom,
+	}
+}

@@ -47,16 +47,3 @@ func newerLevel(what string, found, supported int, example string) error {
 	return newerLevelError{fmt.Errorf("%s is at cluster level %d, and this release supports up to level %d: run %s",
 		what, found, supported, level.Needs(found, example))}
 }
-
-// levelMax returns the highest level that the release of a node supports.
-func (info memberInfo) levelMax() int { return max(info.LevelMax, level.First) }
-
-// replyTo returns the info for a node that has asked for it. Release v0.2.0 knows no levels, and would try to
-// join forever. It does stop at a cluster of another service, and prints the name of that service.
-func (info memberInfo) replyTo(asker memberInfo) memberInfo {
-	if asker.Cluster == "" && asker.LevelMax == 0 && info.Level > level.First {
-		// This text is part of the handshake, so it names v0.2.0 by its commit.
-		info.Service += fmt.Sprintf(" at cluster level %d, which needs a release newer than 6dd6c22", info.Level)
-	}
-	return info
-}

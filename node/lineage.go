@@ -26,9 +26,6 @@ type Ancestor struct {
 	Rows bool `json:"rows,omitempty"`
 }
 
-// lineageMax bounds a lineage. Nodes that were away for more recoveries are not recognized.
-const lineageMax = 16
-
 // Lineage returns the last 16 ancestors of the cluster, ending with its parent.
 func (n *Node) Lineage() []Ancestor { return slices.Clone(n.dir.identity().Lineage) }
 
@@ -47,19 +44,4 @@ func (n *Node) currentDescent() bridge.Descent {
 		}
 	}
 	return d
-}
-
-// extend returns the lineage with one more ancestor.
-func extend(lineage []Ancestor, a Ancestor) []Ancestor {
-	lineage = append(slices.Clone(lineage), a)
-	return lineage[max(0, len(lineage)-lineageMax):]
-}
-
-// recoveredFrom returns the ancestor with an id if its nodes have to stop, or nil.
-func recoveredFrom(lineage []Ancestor, cluster string) *Ancestor {
-	at := slices.IndexFunc(lineage, func(a Ancestor) bool { return a.Recovered && a.Cluster == cluster })
-	if at < 0 {
-		return nil
-	}
-	return &lineage[at]
 }

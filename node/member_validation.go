@@ -2,11 +2,8 @@ package node
 
 import (
 	"fmt"
-	"slices"
-	"sync"
 	"time"
 
-	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -51,36 +48,4 @@ func (info *memberInfo) check() error {
 		return fmt.Errorf("%d profiles, %d addresses and %d ancestors, limits %d, %d and %d", len(info.Profiles), len(info.Join), len(info.Lineage), knownMax, joinMax, lineageMax)
 	}
 	return nil
-}
-
-// removalClaims is which configuration, without this node, each member named last.
-type removalClaims struct {
-	mu sync.Mutex
-	by map[transport.NodeID]removalClaim
-}
-
-type removalClaim struct {
-	raftgroup.Configuration
-	at time.Time
-}
-
-// believe reports whether a node that runs can believe a member that names such a configuration,
-// because another one names the same or there is none.
-func (r *removalClaims) believe(by transport.NodeID, c raftgroup.Configuration) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.by == nil {
-		r.by = make(map[transport.NodeID]removalClaim)
-	}
-	r.by[by] = removalClaim{c, time.Now()}
-	agree := 0
-	for id, claim := range r.by {
-		switch {
-		case time.Since(claim.at) > removalInterval:
-			delete(r.by, id)
-		case c.Has(id) && claim.Index == c.Index && slices.Equal(claim.Members, c.Members):
-			agree++
-		}
-	}
-	return agree >= min(2, len(c.Members)) && c.Has(by)
 }

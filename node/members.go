@@ -2,27 +2,10 @@ package node
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
 	"slices"
-	"strings"
-	"time"
 
-	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/calls/entry"
-	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
-	"github.com/quorate/quorate/internal/replication/transport"
-)
-
-const (
-	// changeTimeout bounds a change of the members without a deadline.
-	changeTimeout = 30 * time.Second
-	// changeInterval is how long a node waits before it asks the leader again.
-	changeInterval = 100 * time.Millisecond
-	// answerMargin is how long the answer of the leader may take to another node.
-	answerMargin = 200 * time.Millisecond
 )
 
 // Members returns the members of the cluster as this node knows them, without contacting
@@ -78,166 +61,33 @@ func (n *Node) MakeLeader(ctx context.Context, member string) error {
 	return n.withStopCause(n.exchange.requestChange(ctx, makeLeader, member))
 }
 
-// memberChange is a request to the leader.
-type memberChange struct {
-	Do     string           `json:"do"`
-	Member transport.NodeID `json:"member"`
-	// Within is how many milliseconds the caller waits.
-	Within int64 `json:"within_ms"`
+// member returns what the profile says of a member.
+func (p profile) member(voter bool) Member {
+	return Member{
+		ID: string(p.Node), Name: p.title(), Peer: p.Peer, HTTP: p.HTTP, RESP: p.RESP, Addrs: p.Addrs.decode(), Version: p.Version,
+		Voter: voter, Backups: p.Backups,
+	}
 }
 
-const (
-	removeMember = "remove"
-	makeLeader   = "make-leader"
-)
+// The servers find these methods at run time.
+var _ bridge.Member = (*Node)(nil)
 
-// withChangeTimeout gives a context without a deadline that of changeTimeout.
-func withChangeTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	if _, ok := ctx.Deadline(); ok {
-		return ctx, func() {}
+// RESPAddrs returns Config.RESP of all members that have it, voters first; none until the node knows
+// them. Package respapi reports them to clients, which must learn of a new member before the last member
+// that they know is removed.
+func (n *Node) RESPAddrs() []string {
+	if len(n.replica.Members()) == 0 {
+		return nil // those with which the cluster began may have been replaced
 	}
-	return context.WithTimeout(ctx, changeTimeout)
-}
-
-// pause waits before the next attempt at a change. It returns false if ctx ends or the node closes.
-func (e *exchange) pause(ctx context.Context) bool {
-	select {
-	case <-time.After(changeInterval):
-		return true
-	case <-e.closing.Done():
-	case <-ctx.Done():
-	}
-	return false
-}
-
-// requestChange asks the leader for a change until it is made or cannot be.
-func (e *exchange) requestChange(ctx context.Context, do, member string) error {
-	ctx, cancel := withChangeTimeout(ctx)
-	defer cancel()
-	id, err := e.findMember(ctx, member)
-	if err != nil {
-		return err
-	}
-	wasCommitted := e.replica.Configuration().Has(id)
-	// This node may learn of a removal although no answer of the leader arrives.
-	isRemoved := func() bool {
-		own := e.dir.identity()
-		return do == removeMember && (id == own.Node && own.Removed || wasCommitted && !e.replica.Configuration().Has(id))
-	}
-	err = retry.Change(func() error {
-		deadline, _ := ctx.Deadline()
-		return e.askLeader(ctx, memberChange{do, id, time.Until(deadline).Milliseconds()})
-	}, func() bool { return e.pause(ctx) && !isRemoved() })
-	switch {
-	case err == nil, isRemoved():
-		return nil
-	case do == removeMember && !quorate.OutcomeUnknown(err) && slices.Contains(e.leaving(), id):
-		return retry.Unknown("an earlier removal is in the log, and no majority has confirmed it: " + err.Error())
-	}
-	return err
-}
-
-// leaving returns the members whose removal is in the log of this node, and is not known to be committed.
-func (e *exchange) leaving() []transport.NodeID {
-	return slices.DeleteFunc(slices.Clone(e.replica.Configuration().Members), e.isMember)
-}
-
-// findMember returns the id of a member.
-func (e *exchange) findMember(ctx context.Context, text string) (transport.NodeID, error) {
-	find := func() (ids []transport.NodeID) {
-		for _, m := range e.members() {
-			if e.profile(m.ID).is(text) {
-				ids = append(ids, m.ID)
-			}
+	var voters, others []string
+	for _, m := range n.Members() {
+		switch {
+		case m.RESP == "":
+		case m.Voter:
+			voters = append(voters, m.RESP)
+		default:
+			others = append(others, m.RESP)
 		}
-		if len(ids) > 0 {
-			return ids
-		}
-		return slices.DeleteFunc(e.leaving(), func(id transport.NodeID) bool { return !e.profile(id).is(text) })
 	}
-	ids := find()
-	if len(ids) == 0 { // its newest profile may be known elsewhere
-		e.with(ctx, e.addresses())
-		ids = find()
-	}
-	switch len(ids) {
-	case 0:
-		return "", quorate.Errorf(quorate.CodeNotFound, "there is no member with the name, id or address %q", text)
-	case 1:
-		return ids[0], nil
-	}
-	return "", quorate.Errorf(quorate.CodeInvalid, "%q matches several members: use a member id", text)
-}
-
-// askLeader makes a change if this node leads, and otherwise asks the leader once.
-func (e *exchange) askLeader(ctx context.Context, change memberChange) error {
-	leader := e.replica.Status().Leader
-	if leader.ID == e.dir.identity().Node {
-		return e.makeChange(ctx, change)
-	}
-	if leader.ID == "" {
-		return quorate.Errorf(quorate.CodeUnavailable, "cannot change the members: there is no leader")
-	}
-	err := e.forward(ctx, leader, transport.MethodChangeMembers, change)
-	// A leader of v0.2.0 calls each error of raft not_applied, also if the change is in its log.
-	if err != nil && strings.HasPrefix(err.Error(), "the members could not be changed: ") {
-		return retry.Unknown(err.Error())
-	}
-	return err
-}
-
-// forward sends a request for a change to the leader. The error has the outcome.
-func (e *exchange) forward(ctx context.Context, leader transport.Member, method transport.Method, request any) error {
-	body, err := json.Marshal(request)
-	if err != nil {
-		return quorate.Errorf(quorate.CodeInternal, "encode a request to the leader: %v", err)
-	}
-	answer, err := e.port.Call(ctx, leader, transport.Calls, method, body)
-	if errors.Is(err, transport.ErrUnsent) || transport.IsNotServed(err, transport.Calls, method) {
-		return quorate.Errorf(quorate.CodeUnavailable, "the leader did not receive the request: %v", err)
-	}
-	if err != nil {
-		return retry.Unknown(fmt.Sprintf("the leader did not answer: %v", err))
-	}
-	replies, err := entry.ReadReplies(answer)
-	if err != nil || len(replies) != 1 {
-		return retry.Unknown(fmt.Sprintf("the leader sent an invalid reply: %v", err))
-	}
-	return replies[0].Err
-}
-
-// makeChange makes a change if this node leads.
-func (e *exchange) makeChange(ctx context.Context, change memberChange) error {
-	manager, err := e.replica.Membership()
-	if err != nil {
-		return err
-	}
-	if change.Do == makeLeader {
-		return manager.MakeLeader(ctx, change.Member)
-	}
-	addr := e.locate(change.Member)
-	if err := manager.Remove(ctx, change.Member); err != nil {
-		return err
-	}
-	e.replica.Calls().RunUntilClosing(func(ctx context.Context) { e.with(ctx, []string{addr}) }) // tells it
-	return nil
-}
-
-// serveChange makes a change for another node.
-func (e *exchange) serveChange(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
-	answer := func(err error) { reply(entry.AppendReplies(nil, []quorate.Reply{{Err: err}}), nil) }
-	accepted := e.replica.Calls().RunUntilClosing(func(ctx context.Context) {
-		var change memberChange
-		if err := json.Unmarshal(body, &change); err != nil {
-			answer(quorate.Errorf(quorate.CodeInternal, "decode the membership change: %v", err))
-			return
-		}
-		// The answer, such as what the leader waits for, has to arrive in time.
-		ctx, cancel := context.WithTimeout(ctx, time.Duration(change.Within)*time.Millisecond-answerMargin)
-		defer cancel()
-		answer(e.makeChange(ctx, change))
-	})
-	if !accepted {
-		answer(quorate.Errorf(quorate.CodeUnavailable, "the leader is closing"))
-	}
+	return slices.Concat(voters, others)
 }

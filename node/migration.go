@@ -29,23 +29,6 @@ import (
 // If it is lost before, a person starts a recovery (recovery_protocol.go). That cannot make the choice in every case: it
 // waits for all survivors, and then serves with one voter.
 
-// migration is the part of a member in the choice of a state.
-type migration struct {
-	// Term and Index are those of the last entry of its old log.
-	Term  uint64 `json:"term"`
-	Index uint64 `json:"index"`
-	// Supports is empty until it supports a member.
-	Supports transport.NodeID `json:"supports,omitempty"`
-}
-
-// compare is above 0 if the old log of a member is newer than that of another member, and 0 unless both have one.
-func (m *migration) compare(other *migration) int {
-	if m == nil || other == nil {
-		return 0
-	}
-	return cmp.Or(cmp.Compare(m.Term, other.Term), cmp.Compare(m.Index, other.Index))
-}
-
 // hasChosenState reports whether a member has the state that was chosen, or a later one.
 func (info memberInfo) hasChosenState() bool { return info.End.Index >= snapshots.AdoptedIndex }
 

@@ -23,7 +23,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
@@ -224,83 +223,6 @@ func (n *Node) run() {
 	}
 }
 
-func (n *Node) joinCluster() error {
-	watch := func() { n.watchDirectory(n.ctx) }
-	isNew := n.dir.identity().Cluster == ""
-	if cluster := n.dir.identity().Cluster; cluster != "" {
-		if err := n.exchange.checkMoved(n.ctx); err != nil {
-			return err
-		}
-		n.background.Go(watch) // not earlier, because checkMoved writes node.json
-		if n.exchange.frozen.Load() {
-			if err := n.exchange.recover(n.ctx); err != nil {
-				return err
-			}
-		}
-		if err := n.beginRecovered(); err != nil {
-			return err
-		}
-		if n.dir.identity().Migration != nil {
-			if err := n.exchange.chooseState(n.ctx); err != nil {
-				return err
-			}
-		}
-		if n.dir.identity().Cluster == cluster { // a cluster that it has just recovered has no other member
-			if err := n.exchange.announce(n.ctx); err != nil {
-				return err
-			}
-		}
-		if err := n.outlastRival(n.ctx); err != nil {
-			return err
-		}
-		if err := n.ctx.Err(); err != nil {
-			return err // this node may have been refused, or removed
-		}
-		n.ready.Store(true)
-	} else {
-		n.ready.Store(true)
-		if !n.config.hasOthers() && !n.config.Alone {
-			if err := n.wrongCluster.listen(n.ctx); err != nil {
-				return err
-			}
-		}
-		bootstrap := bootstrap{exchange: n.exchange}
-		if n.config.Alone {
-			former, err := n.findFormerCluster(n.ctx)
-			if err != nil {
-				return err
-			}
-			bootstrap.former = former
-		}
-		if err := bootstrap.run(n.ctx); err != nil {
-			return err
-		}
-		// Not earlier, because bootstrap writes node.json, and nothing was acknowledged before.
-		n.background.Go(watch)
-	}
-	if err := n.ctx.Err(); err != nil {
-		return err
-	}
-	id := n.dir.identity()
-	members := replica.Members{
-		Self: id.Node, Locate: n.exchange.locate, StoredIndex: n.records.StoredIndex, SetStoredIndex: n.records.setStoredIndex, KnownCommit: n.records.knownCommit(),
-		Successors: n.exchange.successors, ReplaceAfter: n.config.ReplaceAfter, Missing: n.presence.describeMissing,
-		Removed: n.exchange.noteRemoved, Unheard: n.presence.describeUnheard, NotReady: n.notReadyMembers,
-		Name: func(id transport.NodeID) string { return n.exchange.profile(id).title() },
-	}
-	for _, m := range id.InitialMembers {
-		members.Initial = append(members.Initial, m.Node)
-	}
-	if err := n.replica.Start(members); err != nil {
-		return err
-	}
-	n.exchange.compareMembers()
-	n.background.Go(n.finishRejoin)
-	n.background.Go(func() { n.watchRivals(n.ctx, isNew) })
-	n.background.Go(func() { n.exchange.knocker.run(n.ctx) })
-	return n.watchMembers(n.ctx)
-}
-
 // startsOf returns the starts of a node and the end of its log, for the handshake.
 func startsOf(dir *directory, r *replica.Replica) transport.Starts {
 	own := dir.identity().Starts
@@ -308,69 +230,6 @@ func startsOf(dir *directory, r *replica.Replica) transport.Starts {
 	copy(s.Newest[:], own.Newest)
 	return s
 }
-
-// Health returns nil if this node can serve: a call through it would succeed now. Otherwise the error says why not.
-// It does not wait and makes no request. Ready waits for the same condition.
-func (n *Node) Health() error {
-	if n.ctx.Err() != nil {
-		return n.stopped()
-	}
-	return n.canServe()
-}
-
-// canServe is Health for a node that runs.
-func (n *Node) canServe() error {
-	if err := n.exchange.rival.Load(); err != nil {
-		return err
-	}
-	return n.replica.Ready()
-}
-
-// readyInterval is how often Ready checks.
-const readyInterval = 20 * time.Millisecond
-
-// Ready waits until the node can serve: there is a leader that commits, the node and the leader can reach
-// each other, and the state of the node has caught up. It returns the error of ctx, or the error of a
-// node that stopped.
-func (n *Node) Ready(ctx context.Context) error {
-	ticker := time.NewTicker(readyInterval)
-	defer ticker.Stop()
-	for {
-		missing := n.canServe()
-		if missing == nil {
-			n.replica.ShapeGuard().ReportShapes()
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			if command := n.presence.advice(); command != "" {
-				missing = fmt.Errorf("%w; if they are permanently lost: %s", missing, command)
-			}
-			return notReadyError{missing, ctx.Err()}
-		case <-n.ctx.Done():
-			return n.stopped()
-		case <-ticker.C:
-		}
-	}
-}
-
-// LocallyReady returns nil if the node runs, its state is open and its disk responds. Unlike Ready,
-// it does not depend on the other nodes.
-func (n *Node) LocallyReady() error {
-	if n.ctx.Err() != nil {
-		return n.stopped()
-	}
-	return n.replica.Status().Stalled
-}
-
-// LocallyReady is the same as Node.LocallyReady.
-func LocallyReady(n *Node) error { return n.LocallyReady() }
-
-// notReadyError says what a node still waits for, and wraps the error of the context that ended first.
-type notReadyError struct{ missing, cause error }
-
-func (e notReadyError) Error() string { return e.missing.Error() }
-func (e notReadyError) Unwrap() error { return e.cause }
 
 // stopped returns why the node does not serve any more.
 func (n *Node) stopped() error {

@@ -27,10 +27,6 @@ import (
 // meets a start that a crash could undo. What a member remembers may itself be old: then it expects
 // less.
 
-// ErrOutdated is wrapped by the error of a node that stopped because another
-// member has previously seen it with newer data.
-var ErrOutdated error = permanentError{errors.New("the data directory of this node is an older copy")}
-
 const (
 	membersFile = "members.json"
 	// membersBytesMax bounds members.json: nine members take 2 KiB.

@@ -9,7 +9,6 @@ import (
 
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/replication/integrity"
-	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/storage/wal"
 )
 
@@ -26,18 +25,6 @@ func (p permanentError) Is(target error) bool { return target == ErrPermanent }
 
 // Unwrap returns the error.
 func (p permanentError) Unwrap() error { return p.error }
-
-// damageError is the error of a file of package node that is not what was written, or is missing.
-type damageError struct {
-	error
-	missing bool
-}
-
-// isDamage reports whether an error says that a part of the data directory is damaged or missing.
-func isDamage(err error) bool {
-	_, damaged := errors.AsType[damageError](err)
-	return damaged || errors.Is(err, wal.ErrCorrupt) || errors.Is(err, storage.ErrDamaged) || errors.Is(err, ErrDiverged)
-}
 
 // explain adds what to do to an error of the data directory, which may be nil.
 func (c Config) explain(err error) error {
@@ -83,3 +70,22 @@ func (c Config) adviseToWait(damage error) error {
 func (c Config) adviseRestore(damage error) error {
 	return permanentError{fmt.Errorf("%w; no other member can repair it: restore a backup into an empty data directory, and keep %s until that has worked", damage, c.Dir)}
 }
+
+// ErrRemoved is wrapped by the error of a node that was removed from its cluster. When it is started
+// again with Config.Join, it sets its data aside and joins as a new member.
+var ErrRemoved error = permanentError{errors.New("this node was removed from its cluster")}
+
+// ErrRestart is wrapped by the error of a node that has to be started again, with the same
+// configuration. One reason is that the node has Config.Join and found on startup that it had been
+// removed from its cluster while it was down: the next start sets its data aside, and it joins as a new
+// member. Another reason is a damaged log, which the next start repairs. Open restarts the node automatically until it is ready.
+var ErrRestart = errors.New("restarting this node")
+
+// ErrOutdated is wrapped by the error of a node that stopped because another
+// member has previously seen it with newer data.
+var ErrOutdated error = permanentError{errors.New("the data directory of this node is an older copy")}
+
+// ErrRecovered is wrapped by the error of a node whose cluster was recovered without it. It has stopped,
+// and its data is kept. When it is started again with Config.Join, it sets the data aside and joins the new
+// cluster as a new member.
+var ErrRecovered error = permanentError{errors.New("this node's cluster was recovered without it")}

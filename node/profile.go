@@ -2,10 +2,8 @@ package node
 
 import (
 	"cmp"
-	"runtime/debug"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -36,20 +34,6 @@ type profile struct {
 	Addrs addrs `json:"addrs,omitempty"`
 }
 
-// relayed returns the profile as release v0.2.0 passes it on: without the fields that came later.
-func (p profile) relayed() profile {
-	p.Backups, p.Addrs = false, ""
-	return p
-}
-
-// member returns what the profile says of a member.
-func (p profile) member(voter bool) Member {
-	return Member{
-		ID: string(p.Node), Name: p.title(), Peer: p.Peer, HTTP: p.HTTP, RESP: p.RESP, Addrs: p.Addrs.decode(), Version: p.Version,
-		Voter: voter, Backups: p.Backups,
-	}
-}
-
 // size returns the bytes of the texts of the profile.
 func (p profile) size() int {
 	return len(p.Name) + len(p.Peer) + len(p.HTTP) + len(p.RESP) + len(p.Version) + len(p.Addrs)
@@ -71,15 +55,6 @@ func profileOf(c Config, id *identity) profile {
 		Moved: id.Moved || initial, Renamed: id.Renamed || initial, Backups: c.Backups != nil, Addrs: c.addrs,
 	}
 }
-
-// programVersion returns the version of the program, "" if it is not known. ReadBuildInfo parses the list of all
-// modules, which is too slow for Node.Leader.
-var programVersion = sync.OnceValue(func() string {
-	if build, ok := debug.ReadBuildInfo(); ok {
-		return build.Main.Version
-	}
-	return ""
-})
 
 // learn keeps the profiles of other members that are newer than those it has. That of the node from
 // which they come is right even if another member has named a newer start.

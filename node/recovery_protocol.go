@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/quorate/quorate/internal/replication/raftgroup"
@@ -27,33 +26,6 @@ import (
 // of the old cluster hear of the lineage as soon as they reach the new one, and stop. A survivor then
 // joins the new cluster by itself. Until that moment, a leader of the old cluster ends the recovery: then
 // the majority is back. docs/decisions/members.md has the reasons.
-
-// recoveryPlan is the plan for a recovery.
-type recoveryPlan struct {
-	// Attempt is 1, and one more each time that a person leaves out a survivor of the previous plan.
-	Attempt uint64 `json:"attempt"`
-	// Survivors is the nodes that have to be frozen, sorted.
-	Survivors []transport.NodeID `json:"survivors"`
-}
-
-// merge returns what a node does that knows one plan, or nil, and hears of another one. In the end all
-// nodes that hear of each other have the same plan, with all of them.
-func (p *recoveryPlan) merge(other *recoveryPlan, self transport.NodeID) *recoveryPlan {
-	merged := recoveryPlan{Attempt: other.Attempt, Survivors: append(slices.Clone(other.Survivors), self)}
-	if p != nil && p.Attempt >= other.Attempt {
-		merged = recoveryPlan{Attempt: p.Attempt, Survivors: slices.Clone(p.Survivors)}
-		if p.Attempt == other.Attempt {
-			merged.Survivors = append(merged.Survivors, other.Survivors...)
-		}
-	}
-	slices.Sort(merged.Survivors)
-	merged.Survivors = slices.Compact(merged.Survivors)
-	return &merged
-}
-
-func (p *recoveryPlan) equal(other *recoveryPlan) bool {
-	return p != nil && other != nil && p.Attempt == other.Attempt && slices.Equal(p.Survivors, other.Survivors)
-}
 
 // errRecovering restarts a node that follows a plan.
 var errRecovering = fmt.Errorf("%w: its cluster has lost the majority and is being recovered", ErrRestart)
@@ -172,20 +144,6 @@ func (info memberInfo) newerThan(other memberInfo) bool {
 	}
 	return order > 0 || order == 0 && info.Node > other.Node
 }
-
-// describeAll returns the names and addresses of members.
-func (e *exchange) describeAll(ids []transport.NodeID) string {
-	var texts []string
-	for _, id := range ids {
-		texts = append(texts, e.describe(id))
-	}
-	return strings.Join(texts, ", ")
-}
-
-// ErrRecovered is wrapped by the error of a node whose cluster was recovered without it. It has stopped,
-// and its data is kept. When it is started again with Config.Join, it sets the data aside and joins the new
-// cluster as a new member.
-var ErrRecovered error = permanentError{errors.New("this node's cluster was recovered without it")}
 
 // succeeded stops the node, because its cluster goes on as another one. A survivor that has nothing which
 // the new cluster lacks joins that by itself.

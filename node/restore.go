@@ -2,21 +2,17 @@ package node
 
 import (
 	"bufio"
-	"bytes"
+	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
-	"syscall"
-	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/replication/leaderjob"
 	"github.com/quorate/quorate/internal/replication/localdata"
-	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
-	"github.com/quorate/quorate/internal/replication/shapeguard"
-	"github.com/quorate/quorate/internal/storage"
-	"github.com/quorate/quorate/internal/text/textfile"
 )
 
 // A restored cluster is a new one, with an id of its own: the cluster of the backup may still run, and
@@ -26,60 +22,6 @@ import (
 // ErrNothingToRestore may be returned, or wrapped, by Config.Restore. The cluster then starts empty, as if
 // Restore were not set.
 var ErrNothingToRestore = errors.New("there is nothing to restore")
-
-// nameBackup adds to the error of a backup its name, if it is a file or has a Name method as files have.
-func nameBackup(backup io.Reader, err error) error {
-	name := "the backup"
-	if file, ok := backup.(interface{ Name() string }); ok {
-		name = file.Name()
-	}
-	return fmt.Errorf("%s: %w", name, err)
-}
-
-// backupSource reads a backup, and tells a failure to deliver it from wrong or missing bytes.
-type backupSource struct {
-	backup io.Reader
-	// err is the first error of backup other than io.EOF. Each later Read returns it.
-	err error
-	// sample is the first bytes of backup, up to damageSampleBytes.
-	sample []byte
-}
-
-// Read implements io.Reader.
-func (s *backupSource) Read(p []byte) (n int, err error) {
-	if s.err != nil {
-		return 0, s.err
-	}
-	n, err = s.backup.Read(p)
-	s.sample = append(s.sample, p[:min(n, damageSampleBytes-len(s.sample))]...)
-	if err != io.EOF {
-		s.err = err
-	}
-	return n, err
-}
-
-// damage is damageOf for a backup whose bytes have arrived and are wrong.
-func (s *backupSource) damage() string {
-	_, _ = io.CopyN(io.Discard, s, int64(damageSampleBytes-len(s.sample))) // a short sample will do
-	return damageOf(s.sample)
-}
-
-// explain is nameBackup for a backup that cannot be restored. If its bytes are to blame, it says what to do.
-func (s *backupSource) explain(err error) error {
-	_, diskFailed := errors.AsType[syscall.Errno](err)
-	switch {
-	case errors.Is(err, level.ErrNewer):
-		return permanentError{nameBackup(s.backup, err)}
-	case s.err != nil:
-		return nameBackup(s.backup, s.err)
-	case diskFailed:
-		return nameBackup(s.backup, err)
-	}
-	if damage := s.damage(); damage != "" {
-		return fmt.Errorf("%w; %s", nameBackup(s.backup, err), damage)
-	}
-	return fmt.Errorf("%w; if it is damaged, move it away and restore the backup before it", nameBackup(s.backup, err))
-}
 
 // Restore initializes an empty data directory for the first member of a new cluster, with the state in a
 // backup. Only Dir and Log of the configuration are used. Start the node with the directory, and the
@@ -123,76 +65,60 @@ func inNewDirectory(service *quorate.Service, config Config, fn func(Config, *di
 	return config.explain(errors.Join(err, dir.close()))
 }
 
-// restore makes this node, which is in no cluster, the only member of a new one with the state in a
-// backup. If it does not get to the end, the next start begins with an empty directory.
-func restore(config Config, dir *directory, data *localdata.Data, backup io.Reader) (BackupInfo, error) {
-	if err := dir.write(incompleteFile, nil); err != nil {
-		return BackupInfo{}, err
-	}
-	info, lineage, err := restoreState(dir, data, backup)
-	if err != nil {
-		return info, err
-	}
-	if err := fork(config, dir, data, lineage); err != nil {
-		return info, err
-	}
-	config.Log.Info("starting a new cluster from a backup", "cluster", dir.identity().Cluster, "old_cluster", info.Cluster, "made_at", info.MadeAt, "revision", info.Revision)
-	return info, dir.markComplete()
-}
-
-// restoreState makes the state in a backup, or that of exported rows, the state of a replica. It describes that
-// state, and returns the lineage of a cluster that continues from it.
-func restoreState(dir *directory, data *localdata.Data, backup io.Reader) (info BackupInfo, lineage []Ancestor, err error) {
-	source := &backupSource{backup: backup}
-	own, stream := dir.identity(), bufio.NewReader(source)
-	var snapshot io.Reader = stream
-	var header backupHeader
-	if hasRows(stream) {
-		rows, err := loadRows(data, stream)
+// ExportRows writes all rows in a backup to w, each as a line of JSON, in the order of the tables and their keys:
+//
+//	{"revision":1846,"lineage":[{"cluster":"875a…","term":2,"index":1851,"when":"2026-12-21T20:04:21Z"}]}
+//	{"table":"accounts","key":"ann","row":{"owner":"Ann","balance":300},"expires":"2026-12-24T18:00:00Z"}
+//
+// The first line has the revision of the backup. The new cluster continues with higher revisions, because rows may
+// contain revisions, such as fencing tokens. The new cluster inherits the lineage, so that clients follow
+// it. If the backup has users, the line has "users" too, with each user's rules and password hashes.
+//
+// Keys and rows are encoded like the arguments of operations. Anything that JSON cannot represent exactly is
+// written as stored_key or stored_row, in base64, as are the rows of a table that the service does not have.
+// Rows are converted by the migrations of the service. Restore creates a new cluster from such lines, which
+// may have been edited, or written by another program.
+//
+// The directory of the configuration must be empty. It holds the whole state during the call, and can be deleted afterwards.
+func ExportRows(service *quorate.Service, config Config, backup io.Reader, w io.Writer) error {
+	return inNewDirectory(service, config, func(_ Config, dir *directory, data *localdata.Data) error {
+		info, lineage, err := restoreState(dir, data, backup)
 		if err != nil {
-			return info, nil, nameBackup(backup, err)
+			return err
 		}
-		defer rows.state.Close()
-		if err := dir.RaiseLevel(dir.levelMax); err != nil { // rows have no level, so this is as any new cluster
-			return info, nil, err
-		}
-		snapshot, lineage = rows.state, rows.lineage
-		header.BackupInfo = BackupInfo{Service: own.Service, MadeAt: time.Now().UTC(), Keys: rows.count, Expired: rows.expired, Users: rows.users}
-	} else if header, err = readBackupHeader(stream); err != nil {
-		return info, nil, source.explain(err)
-	}
-	info = header.BackupInfo
-	if info.Service != own.Service {
-		return info, nil, fmt.Errorf("the backup belongs to the service %q, but this program runs %q", info.Service, own.Service)
-	}
-	if header.Level > level.First { // the backup was made for an older caller
-		if snapshot, err = storage.Relabel(group, snapshot, min(header.Level, dir.levelMax)); err != nil {
-			return info, nil, source.explain(fmt.Errorf("%w: %w", snapshots.ErrSnapshot, err))
-		}
-	}
-	state, err := data.Restore(own.Node, snapshot)
-	if errors.Is(err, snapshots.ErrSnapshot) {
-		err = source.explain(err)
-	}
-	if err != nil {
-		return info, nil, err
-	}
-	info.reflect(state)
-	if info.Cluster != "" {
-		lineage = extend(header.Lineage, Ancestor{Cluster: info.Cluster, Term: state.Term, Index: state.Index, When: info.MadeAt})
-	}
-	return info, lineage, shapeguard.Check(data.Machine, false)
+		out := bufio.NewWriter(w)
+		err = data.ReadRestored(func(view *quorate.View) error {
+			header := json.NewEncoder(out)
+			header.SetEscapeHTML(false) // the rules for channels begin with &
+			if err := header.Encode(rowsHeader{headerRevision(info.Revision), lineage, usersOf(view)}); err != nil {
+				return err
+			}
+			return bridge.ExportRows(view, func(line []byte) error {
+				_, err := out.Write(line)
+				return err
+			})
+		})
+		return errors.Join(err, out.Flush())
+	})
 }
 
-// hasRows reports whether a stream has exported rows, and not a backup.
-func hasRows(stream *bufio.Reader) bool {
-	for n := 1; ; n *= 2 { // waits for no more than it needs
-		head, err := stream.Peek(n)
-		if textfile.IsJSON(head) {
-			return true
+// CheckBackup returns an error unless a release of a service can run on the data in a backup, or on rows from ExportRows.
+// It compares the shapes as Open does, and rehearses the migrations as a leader does. The error wraps ErrShape, or
+// names the rows that cannot be migrated. CheckBackup also returns the number of rows that it has rehearsed.
+//
+// Only Dir, Log and CallTimeout of the configuration are used. The directory must be empty. It holds the whole state
+// during the call, and can be deleted afterwards.
+func CheckBackup(ctx context.Context, service *quorate.Service, config Config, backup io.Reader) (rows uint64, err error) {
+	err = inNewDirectory(service, config, func(_ Config, dir *directory, data *localdata.Data) error {
+		info, _, err := restoreState(dir, data, backup)
+		if err != nil {
+			return err
 		}
-		if err != nil || bytes.HasPrefix(head, []byte(backupMagic[:1])) {
-			return false
+		rows, err = leaderjob.RehearseRestored(ctx, data.Machine, data.Scratch(), config.CallTimeout)
+		if info.Cluster == "" { // exported rows are converted as they are read
+			rows = info.Keys
 		}
-	}
+		return err
+	})
+	return rows, err
 }

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"bufio"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,43 +17,6 @@ import (
 	"github.com/quorate/quorate/internal/text/textfile"
 	"github.com/quorate/quorate/internal/types/jsonwire"
 )
-
-// ExportRows writes all rows in a backup to w, each as a line of JSON, in the order of the tables and their keys:
-//
-//	{"revision":1846,"lineage":[{"cluster":"875a…","term":2,"index":1851,"when":"2026-12-21T20:04:21Z"}]}
-//	{"table":"accounts","key":"ann","row":{"owner":"Ann","balance":300},"expires":"2026-12-24T18:00:00Z"}
-//
-// The first line has the revision of the backup. The new cluster continues with higher revisions, because rows may
-// contain revisions, such as fencing tokens. The new cluster inherits the lineage, so that clients follow
-// it. If the backup has users, the line has "users" too, with each user's rules and password hashes.
-//
-// Keys and rows are encoded like the arguments of operations. Anything that JSON cannot represent exactly is
-// written as stored_key or stored_row, in base64, as are the rows of a table that the service does not have.
-// Rows are converted by the migrations of the service. Restore creates a new cluster from such lines, which
-// may have been edited, or written by another program.
-//
-// The directory of the configuration must be empty. It holds the whole state during the call, and can be deleted afterwards.
-func ExportRows(service *quorate.Service, config Config, backup io.Reader, w io.Writer) error {
-	return inNewDirectory(service, config, func(_ Config, dir *directory, data *localdata.Data) error {
-		info, lineage, err := restoreState(dir, data, backup)
-		if err != nil {
-			return err
-		}
-		out := bufio.NewWriter(w)
-		err = data.ReadRestored(func(view *quorate.View) error {
-			header := json.NewEncoder(out)
-			header.SetEscapeHTML(false) // the rules for channels begin with &
-			if err := header.Encode(rowsHeader{headerRevision(info.Revision), lineage, usersOf(view)}); err != nil {
-				return err
-			}
-			return bridge.ExportRows(view, func(line []byte) error {
-				_, err := out.Write(line)
-				return err
-			})
-		})
-		return errors.Join(err, out.Flush())
-	})
-}
 
 // rowsHeader is the first line of exported rows. Release v0.2.0 requires that it begins with the revision.
 type rowsHeader struct {

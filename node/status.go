@@ -113,16 +113,6 @@ func (n *Node) Voters() int { return max(votes(n.replica.Members()), 1) }
 // CallTimeout returns Config.CallTimeout, or its default. The servers wait for a reply 4 s longer than that.
 func (n *Node) CallTimeout() time.Duration { return n.config.CallTimeout }
 
-// votes counts the voters among members.
-func votes(members []raftgroup.Member) (count int) {
-	for _, m := range members {
-		if m.Voter {
-			count++
-		}
-	}
-	return count
-}
-
 // Member is one member of the cluster as seen from another.
 type Member struct {
 	ID   string `json:"id"`

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 )
 
 // Describe returns the state of the cluster in a sentence, such as "3 of 3 voters answer, n2 leads, 1 more may fail".
@@ -64,15 +63,6 @@ func (s Status) notReadyVoters() (names []string) {
 	}
 	slices.Sort(names)
 	return names
-}
-
-// joinNames returns one or more names in the form "a, b and c".
-func joinNames(names []string) string {
-	last := len(names) - 1
-	if last == 0 {
-		return names[0]
-	}
-	return strings.Join(names[:last], ", ") + " and " + names[last]
 }
 
 func (s Status) countVoters() (voters, reached int) {

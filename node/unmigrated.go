@@ -1,11 +1,14 @@
 package node
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 // checkMigrated returns an error for the node.json of a directory that package migrate has to convert
@@ -43,4 +46,21 @@ func migrateCommand(dir string) string {
 		dir = `"` + dir + `"`
 	}
 	return program + " migrate --data-dir " + dir + " (in Go: migrate.Directory)"
+}
+
+// migration is the part of a member in the choice of a state.
+type migration struct {
+	// Term and Index are those of the last entry of its old log.
+	Term  uint64 `json:"term"`
+	Index uint64 `json:"index"`
+	// Supports is empty until it supports a member.
+	Supports transport.NodeID `json:"supports,omitempty"`
+}
+
+// compare is above 0 if the old log of a member is newer than that of another member, and 0 unless both have one.
+func (m *migration) compare(other *migration) int {
+	if m == nil || other == nil {
+		return 0
+	}
+	return cmp.Or(cmp.Compare(m.Term, other.Term), cmp.Compare(m.Index, other.Index))
 }

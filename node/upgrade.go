@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/level"
-	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -128,13 +126,6 @@ func (n *Node) awaitLevel(ctx context.Context, to int) {
 	}
 }
 
-// levelRequest asks the leader to raise the level.
-type levelRequest struct {
-	Level int `json:"level"`
-	// Supporters is the members that have just said that they support the level.
-	Supporters []transport.NodeID `json:"supporters"`
-}
-
 // requestLevel asks the leader in a status once to raise the level, which all members in it support.
 func (n *Node) requestLevel(ctx context.Context, status Status, to int) error {
 	request := levelRequest{Level: to}
@@ -151,38 +142,4 @@ func (n *Node) requestLevel(ctx context.Context, status Status, to int) error {
 	defer cancel()
 	leader := transport.Member{ID: transport.NodeID(status.Leader), Addr: status.LeaderPeer}
 	return n.exchange.forward(ctx, leader, transport.MethodRaiseLevel, request)
-}
-
-// raiseTimeout bounds one attempt of the leader to raise the level. The members do not change meanwhile.
-const raiseTimeout = 3 * time.Second
-
-// raiseLevel raises the level if this node leads.
-func (n *Node) raiseLevel(ctx context.Context, request levelRequest) error {
-	if request.Level > n.dir.levelMax {
-		return quorate.Errorf(quorate.CodeFailed, "the release of the leader does not support level %d", request.Level)
-	}
-	ctx, cancel := context.WithTimeout(ctx, raiseTimeout)
-	defer cancel()
-	manager, err := n.replica.Membership()
-	if err != nil {
-		return err
-	}
-	err = manager.RaiseLevel(ctx, request.Level, request.Supporters)
-	if err == nil {
-		n.config.Log.Info(fmt.Sprintf("the upgrade is finished: the cluster is at level %d", request.Level))
-	}
-	return err
-}
-
-// serveRaiseLevel raises the level for another node.
-func (n *Node) serveRaiseLevel(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
-	answer := func(err error) { reply(entry.AppendReplies(nil, []quorate.Reply{{Err: err}}), nil) }
-	var request levelRequest
-	if err := json.Unmarshal(body, &request); err != nil {
-		answer(quorate.Errorf(quorate.CodeInternal, "read a request to raise the level: %v", err))
-		return
-	}
-	if !n.replica.Calls().RunUntilClosing(func(ctx context.Context) { answer(n.raiseLevel(ctx, request)) }) {
-		answer(quorate.Errorf(quorate.CodeUnavailable, "the leader is closing"))
-	}
 }

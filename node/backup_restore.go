@@ -1,0 +1,91 @@
+package node
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/replication/localdata"
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
+	"github.com/quorate/quorate/internal/replication/shapeguard"
+	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/text/textfile"
+)
+
+// restore makes this node, which is in no cluster, the only member of a new one with the state in a
+// backup. If it does not get to the end, the next start begins with an empty directory.
+func restore(config Config, dir *directory, data *localdata.Data, backup io.Reader) (BackupInfo, error) {
+	if err := dir.write(incompleteFile, nil); err != nil {
+		return BackupInfo{}, err
+	}
+	info, lineage, err := restoreState(dir, data, backup)
+	if err != nil {
+		return info, err
+	}
+	if err := fork(config, dir, data, lineage); err != nil {
+		return info, err
+	}
+	config.Log.Info("starting a new cluster from a backup", "cluster", dir.identity().Cluster, "old_cluster", info.Cluster, "made_at", info.MadeAt, "revision", info.Revision)
+	return info, dir.markComplete()
+}
+
+// restoreState makes the state in a backup, or that of exported rows, the state of a replica. It describes that
+// state, and returns the lineage of a cluster that continues from it.
+func restoreState(dir *directory, data *localdata.Data, backup io.Reader) (info BackupInfo, lineage []Ancestor, err error) {
+	source := &backupSource{backup: backup}
+	own, stream := dir.identity(), bufio.NewReader(source)
+	var snapshot io.Reader = stream
+	var header backupHeader
+	if hasRows(stream) {
+		rows, err := loadRows(data, stream)
+		if err != nil {
+			return info, nil, nameBackup(backup, err)
+		}
+		defer rows.state.Close()
+		if err := dir.RaiseLevel(dir.levelMax); err != nil { // rows have no level, so this is as any new cluster
+			return info, nil, err
+		}
+		snapshot, lineage = rows.state, rows.lineage
+		header.BackupInfo = BackupInfo{Service: own.Service, MadeAt: time.Now().UTC(), Keys: rows.count, Expired: rows.expired, Users: rows.users}
+	} else if header, err = readBackupHeader(stream); err != nil {
+		return info, nil, source.explain(err)
+	}
+	info = header.BackupInfo
+	if info.Service != own.Service {
+		return info, nil, fmt.Errorf("the backup belongs to the service %q, but this program runs %q", info.Service, own.Service)
+	}
+	if header.Level > level.First { // the backup was made for an older caller
+		if snapshot, err = storage.Relabel(group, snapshot, min(header.Level, dir.levelMax)); err != nil {
+			return info, nil, source.explain(fmt.Errorf("%w: %w", snapshots.ErrSnapshot, err))
+		}
+	}
+	state, err := data.Restore(own.Node, snapshot)
+	if errors.Is(err, snapshots.ErrSnapshot) {
+		err = source.explain(err)
+	}
+	if err != nil {
+		return info, nil, err
+	}
+	info.reflect(state)
+	if info.Cluster != "" {
+		lineage = extend(header.Lineage, Ancestor{Cluster: info.Cluster, Term: state.Term, Index: state.Index, When: info.MadeAt})
+	}
+	return info, lineage, shapeguard.Check(data.Machine, false)
+}
+
+// hasRows reports whether a stream has exported rows, and not a backup.
+func hasRows(stream *bufio.Reader) bool {
+	for n := 1; ; n *= 2 { // waits for no more than it needs
+		head, err := stream.Peek(n)
+		if textfile.IsJSON(head) {
+			return true
+		}
+		if err != nil || bytes.HasPrefix(head, []byte(backupMagic[:1])) {
+			return false
+		}
+	}
+}

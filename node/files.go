@@ -1,0 +1,103 @@
+package node
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/quorate/quorate/internal/base/logtime"
+)
+
+// write replaces a file, durably and atomically.
+func (d *directory) write(name string, data []byte) error {
+	file := d.writtenFile(name)
+	file.lock <- struct{}{}
+	defer func() { <-file.lock }()
+	file.data = nil
+	err := d.replace(name, data)
+	if err == nil {
+		file.data = data
+	}
+	return err
+}
+
+// replace is write for a caller that holds the lock of the file.
+func (d *directory) replace(name string, data []byte) error {
+	file, err := d.fs.Create(d.join(name+".new"), vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	_, err = file.Write(bytes.Clone(data)) // a vfs.File may modify its argument
+	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
+		return fmt.Errorf("write %s: %w", name, err)
+	}
+	if err := d.fs.Rename(d.join(name+".new"), d.join(name)); err != nil {
+		return err
+	}
+	return d.sync(d.path)
+}
+
+// syncParents makes the path of a new directory durable: if a power failure removed the whole directory,
+// the node would forget its votes and entries. Any parent may be as new as the directory, made here or
+// by the program that started the node. A parent that this user may not open existed before.
+func (d *directory) syncParents() error {
+	for path := d.path; ; {
+		up := d.fs.PathDir(path)
+		if up == path {
+			return nil
+		}
+		if err := d.sync(up); errors.Is(err, os.ErrPermission) {
+			return nil
+		} else if err != nil {
+			return fmt.Errorf("make data directory: sync %s: %w", up, err)
+		}
+		path = up
+	}
+}
+
+func (d *directory) sync(path string) error {
+	dir, err := d.fs.OpenDir(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
+
+// loadTimeNote reads the note of log time; zero if there is none that can be read. Without it, keys
+// with a TTL live longer after a restart of all nodes.
+func (d *directory) loadTimeNote() logtime.Note {
+	data, err := d.read(timeFile, identityBytesMax)
+	note, damaged := logtime.ReadNote(data)
+	if err != nil || damaged != nil {
+		return logtime.Note{}
+	}
+	return note
+}
+
+func (d *directory) saveTimeNote(note logtime.Note) error { return d.write(timeFile, note.Append(nil)) }
+
+// read returns a file up to a size.
+func (d *directory) read(name string, bytesMax int64) ([]byte, error) {
+	file, err := d.fs.Open(d.join(name))
+	if err != nil {
+		return nil, err
+	}
+	data, err := io.ReadAll(io.LimitReader(file, bytesMax))
+	return data, errors.Join(err, file.Close())
+}
+
+// writtenFile is a file of the directory, as this process has last written it.
+type writtenFile struct {
+	// lock is held while the file is written or reread, and guards data, which is nil while its content is not known.
+	lock chan struct{}
+	data []byte
+}
+
+func (d *directory) writtenFile(name string) *writtenFile {
+	file, _ := d.written.LoadOrStore(name, &writtenFile{lock: make(chan struct{}, 1)})
+	return file.(*writtenFile)
+}

@@ -1,0 +1,34 @@
+package node
+
+import (
+	"slices"
+
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+// recoveryPlan is the plan for a recovery.
+type recoveryPlan struct {
+	// Attempt is 1, and one more each time that a person leaves out a survivor of the previous plan.
+	Attempt uint64 `json:"attempt"`
+	// Survivors is the nodes that have to be frozen, sorted.
+	Survivors []transport.NodeID `json:"survivors"`
+}
+
+// merge returns what a node does that knows one plan, or nil, and hears of another one. In the end all
+// nodes that hear of each other have the same plan, with all of them.
+func (p *recoveryPlan) merge(other *recoveryPlan, self transport.NodeID) *recoveryPlan {
+	merged := recoveryPlan{Attempt: other.Attempt, Survivors: append(slices.Clone(other.Survivors), self)}
+	if p != nil && p.Attempt >= other.Attempt {
+		merged = recoveryPlan{Attempt: p.Attempt, Survivors: slices.Clone(p.Survivors)}
+		if p.Attempt == other.Attempt {
+			merged.Survivors = append(merged.Survivors, other.Survivors...)
+		}
+	}
+	slices.Sort(merged.Survivors)
+	merged.Survivors = slices.Compact(merged.Survivors)
+	return &merged
+}
+
+func (p *recoveryPlan) equal(other *recoveryPlan) bool {
+	return p != nil && other != nil && p.Attempt == other.Attempt && slices.Equal(p.Survivors, other.Survivors)
+}

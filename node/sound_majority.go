@@ -1,0 +1,136 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/replication/integrity"
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+// majorityWait is how long Start looks for that majority: enough for an election.
+const majorityWait = 3 * time.Second
+
+// knownAddrs returns the peer addresses of the other members, as far as the files of a damaged directory still tell.
+func (c Config) knownAddrs() []string {
+	d := &directory{fs: c.platform.FS, path: c.Dir, levelMax: c.platform.LevelMax}
+	id, _ := d.load()
+	members, _ := d.loadMembers()
+	addrs := slices.Clone(c.Join)
+	for _, m := range members {
+		addrs = append(addrs, m.Profile.Peer)
+	}
+	if len(members) == 0 {
+		for _, m := range id.InitialMembers {
+			addrs = append(addrs, m.Peer)
+		}
+	}
+	slices.Sort(addrs)
+	addrs = slices.DeleteFunc(slices.Compact(addrs), func(addr string) bool {
+		return checkAddress(addr) != nil || addr == c.Advertise || addr == c.Peer || addr == id.Peer
+	})
+	return addrs[:min(len(addrs), joinMax)]
+}
+
+// awaitSoundMajority reports whether the cluster of a damaged node has a leader and a sound majority without it. The identity
+// is empty if it cannot be read.
+func (c Config) awaitSoundMajority(addrs []string, service string, own identity) bool {
+	stranger := profile{Node: transport.NewNodeID(), Peer: c.Advertise}
+	port := transport.New(transport.Config{
+		Dial: c.tracedDial, Group: group, TLS: c.PeerTLS, AlsoPlain: c.AlsoPlain,
+		Self: func() (transport.ClusterID, transport.Member) {
+			return transport.ClusterID{}, transport.Member{ID: stranger.Node, Addr: stranger.Peer}
+		},
+	})
+	port.Start()
+	defer port.Close()
+	body, _ := json.Marshal(memberInfo{profile: stranger, Service: service, LevelMax: c.platform.LevelMax, Damaged: true}) // it has only texts
+	ctx, cancel := context.WithTimeout(context.Background(), majorityWait)
+	defer cancel()
+	for {
+		infos := askForInfos(ctx, port, addrs, body)
+		if hasSoundMajority(infos, service, own) {
+			return true
+		}
+		for _, info := range infos { // the list may name only some of the members
+			for _, p := range info.Profiles {
+				if len(addrs) < knownMax && p.Peer != c.Advertise && info.mayHave(p.Node) && !slices.Contains(addrs, p.Peer) {
+					addrs = append(slices.Clip(addrs), p.Peer)
+				}
+			}
+		}
+		if !backoff.Sleep(ctx, askInterval) {
+			return false
+		}
+	}
+}
+
+// askForInfos returns the valid replies of the nodes at some addresses.
+func askForInfos(ctx context.Context, port *transport.Transport, addrs []string, body []byte) []memberInfo {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	infos := make([]memberInfo, len(addrs))
+	var asking sync.WaitGroup
+	for i, addr := range addrs {
+		asking.Go(func() {
+			if info, err := askForInfo(ctx, port, transport.Member{Addr: addr}, body); err == nil {
+				infos[i] = info
+			}
+		})
+	}
+	asking.Wait()
+	return slices.DeleteFunc(infos, func(info memberInfo) bool { return info.Node == "" })
+}
+
+// hasSoundMajority reports whether one of some nodes leads the cluster of an identity, and a majority of its voters is among
+// them and knows no damage of its own.
+func hasSoundMajority(infos []memberInfo, service string, own identity) bool {
+	return slices.ContainsFunc(infos, func(leader memberInfo) bool {
+		if leader.Leader != leader.Node || leader.Service != service || own.Cluster != "" && leader.Cluster != own.Cluster {
+			return false
+		}
+		voters := leader.Voters
+		if len(voters) == 0 { // release v0.3.0
+			voters = leader.Configuration.Members
+		}
+		sound := slices.DeleteFunc(slices.Clone(voters), func(id transport.NodeID) bool {
+			return id == own.Node || !slices.ContainsFunc(infos, func(info memberInfo) bool { return info.Node == id && !info.Damaged })
+		})
+		return len(sound) > len(voters)/2
+	})
+}
+
+// noteUnstartable takes the question of awaitSoundMajority, which shows that the data of a member is damaged.
+func (e *exchange) noteUnstartable(info memberInfo) {
+	for _, m := range e.replica.Members() {
+		if info.Cluster == "" && info.Damaged && m.Addr == info.Peer {
+			e.replica.Integrity().NoteUnstartable(m.ID)
+		}
+	}
+}
+
+// finishRejoin records the repair once the new member serves.
+func (n *Node) finishRejoin() {
+	rejoin := n.dir.journal.Record().Rejoin
+	if rejoin == nil {
+		return
+	}
+	for n.canServe() != nil {
+		if !backoff.Sleep(n.ctx, askInterval) {
+			return
+		}
+	}
+	repair := integrity.Repair{Damage: rejoin.Damage, Method: integrity.Rejoined, At: n.config.platform.Now(), Folder: asidePrefix + string(rejoin.Aside)}
+	n.dir.journal.Change(func(r *integrity.Record) {
+		r.AddRepair(repair)
+		r.Rejoin = nil
+	})
+	n.config.Log.Warn("damage was repaired: check the disk and the memory of this machine", "method", string(repair.Method), "reason", repair.Damage.Cause, "file", repair.Folder)
+	if err := n.dir.journal.Save(); err != nil {
+		n.config.Log.Warn(journalFile+" could not be saved", "error", err)
+	}
+}
