@@ -38,8 +38,8 @@ func encodeAddrs(byName map[string]string) (addrs, error) {
 	return addrs(text), nil
 }
 
-// decode returns the addresses in a new map; nil if there are none.
-func (a addrs) decode() (byName map[string]string) {
+// Decode returns the addresses in a new map; nil if there are none.
+func (a addrs) Decode() (byName map[string]string) {
 	if a != "" {
 		_ = json.Unmarshal([]byte(a), &byName) // encodeAddrs has made the text
 	}
@@ -47,7 +47,7 @@ func (a addrs) decode() (byName map[string]string) {
 }
 
 // MarshalJSON implements json.Marshaler.
-func (a addrs) MarshalJSON() ([]byte, error) { return json.Marshal(a.decode()) }
+func (a addrs) MarshalJSON() ([]byte, error) { return json.Marshal(a.Decode()) }
 
 // UnmarshalJSON implements json.Unmarshaler. It refuses what encodeAddrs refuses.
 func (a *addrs) UnmarshalJSON(data []byte) (err error) {

@@ -36,8 +36,8 @@ func startOnAnyPort(service *quorate.Service, config Config) (*Node, error) {
 
 // listenOnAnyPort listens on the port of the previous start if that is free, and otherwise on a new one.
 func (c Config) listenOnAnyPort() (net.Listener, error) {
-	dir := directory{fs: c.platform.FS, path: c.Dir, levelMax: c.platform.LevelMax}
-	id, _ := dir.load() // openDirectory reports the error
+	dir := c.directory()
+	id, _ := dir.Load() // openDirectory reports the error
 	if port := portOf(id.Peer); port != "" {
 		listener, err := c.Listen(withPort(c.Peer, port))
 		if err == nil {

@@ -3,24 +3,11 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/base/level"
 )
-
-// A backup is a header and the snapshot that nodes send each other, with nothing after it:
-//
-//	┌──────────────────────┬────────────┬──────┬───────┐
-//	│ "QBACKUP" u8 version │ length u32 │ JSON │ crc32 │   header
-//	├──────────────────────┴────────────┴──────┴───────┤
-//	│ snapshot; see internal/storage/snapshot.go       │
-//	└──────────────────────────────────────────────────┘
-//
-// The JSON is a backupHeader, for people and scripts that look at the beginning of a file. Every byte is
-// covered by a checksum. The version is the level of the cluster, or a lower one for an older caller (backup_level.go).
 
 // BackupInfo describes a backup.
 type BackupInfo struct {
@@ -78,7 +65,9 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) error {
 	if err != nil {
 		return n.withStopCause(err)
 	}
-	err = n.writeBackup(ctx, w, snapshot)
+	id := n.dir.Identity()
+	info := backupInfo{Service: id.Service, Cluster: id.Cluster, MadeAt: n.config.platform.Now().UTC().Truncate(time.Millisecond), Version: programVersion()}
+	err = writeBackup(ctx, w, backupHeader{backupInfo: info, Lineage: id.Lineage}, snapshot, n.service, n.config.Log)
 	return errors.Join(err, snapshot.Close())
 }
 
@@ -105,26 +94,19 @@ func (n *Node) LogBytes(after uint64) int64 {
 // ReadBackupInfo reads the beginning of a backup and describes it, without Keys and ContentHash.
 func ReadBackupInfo(r io.Reader) (BackupInfo, error) {
 	h, err := readBackupHeader(r)
-	return h.BackupInfo, err
+	return BackupInfo(h.backupInfo), err
 }
 
 // ReadBackupLineage is like ReadBackupInfo, but also returns the Node.Lineage of the cluster that made the
 // backup.
 func ReadBackupLineage(r io.Reader) (BackupInfo, []Ancestor, error) {
 	h, err := readBackupHeader(r)
-	return h.BackupInfo, h.Lineage, err
+	return BackupInfo(h.backupInfo), publicLineage(h.Lineage), err
 }
 
 // VerifyBackup reads a backup to its end and describes it. It returns an error if anything is missing,
 // damaged or added.
 func VerifyBackup(r io.Reader) (BackupInfo, error) {
-	source := &backupSource{backup: r}
-	info, err := verifyBackup(source)
-	if err == nil || source.err != nil || errors.Is(err, level.ErrNewer) {
-		return info, err
-	}
-	if damage := source.damage(); damage != "" {
-		err = fmt.Errorf("%w; %s", err, damage)
-	}
-	return info, err
+	info, err := verifyBackup(r)
+	return BackupInfo(info), err
 }

@@ -8,11 +8,24 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"log/slog"
 	"time"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/storage"
 )
+
+// A backup is a header and the snapshot that nodes send each other, with nothing after it:
+//
+//	┌──────────────────────┬────────────┬──────┬───────┐
+//	│ "QBACKUP" u8 version │ length u32 │ JSON │ crc32 │   header
+//	├──────────────────────┴────────────┴──────┴───────┤
+//	│ snapshot; see internal/storage/snapshot.go       │
+//	└──────────────────────────────────────────────────┘
+//
+// The JSON is a backupHeader, for people and scripts that look at the beginning of a file. Every byte is
+// covered by a checksum. The version is the level of the cluster, or a lower one for an older caller (legacy.go).
 
 const (
 	backupMagic = "QBACKUP"
@@ -20,18 +33,33 @@ const (
 	backupHeaderMax = 64 << 10
 )
 
+// backupInfo is the stored form of node.BackupInfo, which documents the fields.
+type backupInfo struct {
+	Service     string    `json:"service"`
+	Cluster     string    `json:"cluster"`
+	MadeAt      time.Time `json:"made_at"`
+	Version     string    `json:"version,omitempty"`
+	Index       uint64    `json:"index"`
+	Revision    uint64    `json:"revision"`
+	LastWrite   time.Time `json:"last_write,omitzero"`
+	Keys        uint64    `json:"keys,omitempty"`
+	ContentHash string    `json:"content_hash,omitempty"`
+	Expired     uint64    `json:"-"`
+	Users       int       `json:"-"`
+}
+
 // backupHeader is the header of a backup. Keys and ContentHash are known only at the end, and empty.
 type backupHeader struct {
-	BackupInfo
+	backupInfo
 	// Lineage lists the cluster's ancestors.
-	Lineage []Ancestor `json:"lineage,omitempty"`
+	Lineage []ancestor `json:"lineage,omitempty"`
 	// Level is the level of the cluster if the backup has the format of a lower level, and otherwise 0. Releases up
 	// to v0.3.0 ignore it.
 	Level int `json:"level,omitempty"`
 }
 
 // reflect sets what describes the position of a state.
-func (i *BackupInfo) reflect(state storage.Meta) {
+func (i *backupInfo) reflect(state storage.Meta) {
 	i.Index, i.Revision, i.LastWrite = state.Index, state.Revision, state.Clock.Time.Date(state.Clock.Offset)
 }
 
@@ -55,7 +83,7 @@ func readBackupHeader(r io.Reader) (h backupHeader, err error) {
 		return h, errors.New("this is not a backup")
 	}
 	if version := int(head[len(backupMagic)]); version > level.Max {
-		return h, newerLevel("the backup", version, level.Max, "")
+		return h, level.Unsupported("the backup", version, level.Max, "")
 	}
 	length := binary.LittleEndian.Uint32(head[len(backupMagic)+1:])
 	if length > backupHeaderMax {
@@ -72,11 +100,9 @@ func readBackupHeader(r io.Reader) (h backupHeader, err error) {
 	return h, json.Unmarshal(text, &h)
 }
 
-func (n *Node) writeBackup(ctx context.Context, w io.Writer, snapshot *storage.Snapshot) (err error) {
-	id := n.dir.identity()
-	info := BackupInfo{Service: id.Service, Cluster: id.Cluster, MadeAt: n.config.platform.Now().UTC().Truncate(time.Millisecond), Version: programVersion()}
-	info.reflect(snapshot.Meta())
-	header := backupHeader{BackupInfo: info, Lineage: id.Lineage}
+// writeBackup writes the backup of a snapshot of a service. It adds the position of the snapshot to the header.
+func writeBackup(ctx context.Context, w io.Writer, header backupHeader, snapshot *storage.Snapshot, service *quorate.Service, log *slog.Logger) (err error) {
+	header.reflect(snapshot.Meta())
 	// Released commands wait only a few seconds for the response to begin, and backupLevel may take longer. It never
 	// refuses these callers, so the response can begin now.
 	sent := 0
@@ -85,7 +111,7 @@ func (n *Node) writeBackup(ctx context.Context, w io.Writer, snapshot *storage.S
 			return err
 		}
 	}
-	version, err := n.backupLevel(ctx, snapshot.View())
+	version, err := backupLevel(ctx, snapshot.View(), service, log)
 	if err != nil {
 		return err
 	}
@@ -107,21 +133,34 @@ func (n *Node) writeBackup(ctx context.Context, w io.Writer, snapshot *storage.S
 	return err
 }
 
-func verifyBackup(r io.Reader) (BackupInfo, error) {
+// verifyBackup reads a backup to its end and describes it. Its error says what has happened to a damaged file, if the bytes tell.
+func verifyBackup(r io.Reader) (backupInfo, error) {
+	source := &backupSource{backup: r}
+	info, err := verifyContents(source)
+	if err == nil || source.err != nil || errors.Is(err, level.ErrNewer) {
+		return info, err
+	}
+	if damage := source.damage(); damage != "" {
+		err = fmt.Errorf("%w; %s", err, damage)
+	}
+	return info, err
+}
+
+func verifyContents(r io.Reader) (backupInfo, error) {
 	h, err := readBackupHeader(r)
 	if err != nil {
-		return BackupInfo{}, err
+		return backupInfo{}, err
 	}
 	contents, err := storage.Verify(group, r)
 	if errors.Is(err, level.ErrNewer) {
-		return BackupInfo{}, err
+		return backupInfo{}, err
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		err = errors.New("its end is missing")
 	}
 	if err != nil {
-		return BackupInfo{}, fmt.Errorf("the backup is damaged: %w", err)
+		return backupInfo{}, fmt.Errorf("the backup is damaged: %w", err)
 	}
 	h.Keys, h.ContentHash = contents.Keys, fmt.Sprintf("%016x", contents.Hash)
-	return h.BackupInfo, nil
+	return h.backupInfo, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"time"
@@ -23,18 +24,18 @@ import (
 // This fails to compile at level 3: findLevel2 knows only the difference between levels 1 and 2.
 const _ = uint(2 - level.Max)
 
-// backupLevel returns the level in whose format the caller of Backup gets a state.
-func (n *Node) backupLevel(ctx context.Context, state *storage.View) (int, error) {
+// backupLevel returns the level in whose format the caller of Write gets a state.
+func backupLevel(ctx context.Context, state *storage.View, service *quorate.Service, log *slog.Logger) (int, error) {
 	own, reader := state.Meta().Level(), level.OfReader(ctx)
 	if own <= max(reader, level.First) {
 		return own, nil
 	}
-	found, err := findLevel2(ctx, n.Service(), state)
+	found, err := findLevel2(ctx, service, state)
 	if err = errors.Join(err, state.Err()); err != nil {
 		return 0, err
 	}
 	if found == "" {
-		n.config.Log.Info("sending a backup of format 1 to a caller that may be older; restore it with this release to keep the cluster level")
+		log.Info("sending a backup of format 1 to a caller that may be older; restore it with this release to keep the cluster level")
 		return level.First, nil
 	}
 	if reader != level.Undeclared {
@@ -42,7 +43,7 @@ func (n *Node) backupLevel(ctx context.Context, state *storage.View) (int, error
 			reader, found, level.Needs(own, ""))
 	}
 	// A refusal would also stop the backup command of v0.3.0.
-	n.config.Log.Warn("sending a backup of format 2; if the caller is the backup command of Quorate v0.2.0, it will fail: upgrade it to v0.3.0 or later",
+	log.Warn("sending a backup of format 2; if the caller is the backup command of Quorate v0.2.0, it will fail: upgrade it to v0.3.0 or later",
 		"reason", "the state has "+found)
 	return own, nil
 }

@@ -18,26 +18,26 @@ import (
 
 // restore makes this node, which is in no cluster, the only member of a new one with the state in a
 // backup. If it does not get to the end, the next start begins with an empty directory.
-func restore(config Config, dir *directory, data *localdata.Data, backup io.Reader) (BackupInfo, error) {
-	if err := dir.write(incompleteFile, nil); err != nil {
-		return BackupInfo{}, err
+func restore(h history, backup io.Reader) (backupInfo, error) {
+	if err := h.Dir.MarkIncomplete(); err != nil {
+		return backupInfo{}, err
 	}
-	info, lineage, err := restoreState(dir, data, backup)
+	info, lineage, err := restoreState(h.Dir, h.Data, backup)
 	if err != nil {
 		return info, err
 	}
-	if err := fork(config, dir, data, lineage); err != nil {
+	if err := h.Fork(lineage); err != nil {
 		return info, err
 	}
-	config.Log.Info("starting a new cluster from a backup", "cluster", dir.identity().Cluster, "old_cluster", info.Cluster, "made_at", info.MadeAt, "revision", info.Revision)
-	return info, dir.markComplete()
+	h.Log.Info("starting a new cluster from a backup", "cluster", h.Dir.Identity().Cluster, "old_cluster", info.Cluster, "made_at", info.MadeAt, "revision", info.Revision)
+	return info, h.Dir.MarkComplete()
 }
 
 // restoreState makes the state in a backup, or that of exported rows, the state of a replica. It describes that
 // state, and returns the lineage of a cluster that continues from it.
-func restoreState(dir *directory, data *localdata.Data, backup io.Reader) (info BackupInfo, lineage []Ancestor, err error) {
+func restoreState(dir *directory, data *localdata.Data, backup io.Reader) (info backupInfo, lineage []ancestor, err error) {
 	source := &backupSource{backup: backup}
-	own, stream := dir.identity(), bufio.NewReader(source)
+	own, stream := dir.Identity(), bufio.NewReader(source)
 	var snapshot io.Reader = stream
 	var header backupHeader
 	if hasRows(stream) {
@@ -46,20 +46,20 @@ func restoreState(dir *directory, data *localdata.Data, backup io.Reader) (info 
 			return info, nil, nameBackup(backup, err)
 		}
 		defer rows.state.Close()
-		if err := dir.RaiseLevel(dir.levelMax); err != nil { // rows have no level, so this is as any new cluster
+		if err := dir.RaiseLevel(dir.LevelMax); err != nil { // rows have no level, so this is as any new cluster
 			return info, nil, err
 		}
 		snapshot, lineage = rows.state, rows.lineage
-		header.BackupInfo = BackupInfo{Service: own.Service, MadeAt: time.Now().UTC(), Keys: rows.count, Expired: rows.expired, Users: rows.users}
+		header.backupInfo = backupInfo{Service: own.Service, MadeAt: time.Now().UTC(), Keys: rows.count, Expired: rows.expired, Users: rows.users}
 	} else if header, err = readBackupHeader(stream); err != nil {
 		return info, nil, source.explain(err)
 	}
-	info = header.BackupInfo
+	info = header.backupInfo
 	if info.Service != own.Service {
 		return info, nil, fmt.Errorf("the backup belongs to the service %q, but this program runs %q", info.Service, own.Service)
 	}
 	if header.Level > level.First { // the backup was made for an older caller
-		if snapshot, err = storage.Relabel(group, snapshot, min(header.Level, dir.levelMax)); err != nil {
+		if snapshot, err = storage.Relabel(group, snapshot, min(header.Level, dir.LevelMax)); err != nil {
 			return info, nil, source.explain(fmt.Errorf("%w: %w", snapshots.ErrSnapshot, err))
 		}
 	}
@@ -72,9 +72,22 @@ func restoreState(dir *directory, data *localdata.Data, backup io.Reader) (info 
 	}
 	info.reflect(state)
 	if info.Cluster != "" {
-		lineage = extend(header.Lineage, Ancestor{Cluster: info.Cluster, Term: state.Term, Index: state.Index, When: info.MadeAt})
+		lineage = extend(header.Lineage, ancestor{Cluster: info.Cluster, Term: state.Term, Index: state.Index, When: info.MadeAt})
 	}
 	return info, lineage, shapeguard.Check(data.Machine, false)
+}
+
+// checkBeginning returns an error unless a stream begins like a backup or like exported rows.
+func checkBeginning(backup io.Reader) error {
+	source := &backupSource{backup: backup}
+	stream := bufio.NewReader(source)
+	if hasRows(stream) {
+		return nil
+	}
+	if _, err := readBackupHeader(stream); err != nil {
+		return source.explain(err)
+	}
+	return nil
 }
 
 // hasRows reports whether a stream has exported rows, and not a backup.

@@ -7,6 +7,7 @@ import (
 	"syscall"
 
 	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/cluster/fatal"
 )
 
 // nameBackup adds to the error of a backup its name, if it is a file or has a Name method as files have.
@@ -51,7 +52,7 @@ func (s *backupSource) explain(err error) error {
 	_, diskFailed := errors.AsType[syscall.Errno](err)
 	switch {
 	case errors.Is(err, level.ErrNewer):
-		return permanentError{nameBackup(s.backup, err)}
+		return fatal.Permanent(nameBackup(s.backup, err))
 	case s.err != nil:
 		return nameBackup(s.backup, s.err)
 	case diskFailed:

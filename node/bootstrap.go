@@ -11,8 +11,10 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/replication/transport"
-	"github.com/quorate/quorate/internal/text/progress"
+	"github.com/quorate/quorate/internal/state/statemachine"
 )
 
 // A node with an empty data directory joins a cluster or forms one, whichever is right. It asks the
@@ -52,6 +54,7 @@ const (
 // bootstrap brings a node with an empty data directory into a cluster.
 type bootstrap struct {
 	*exchange
+	presence *presence
 	// addrs is Config.Join, and that of the nodes that answered in the last round.
 	addrs []string
 	// former is the addresses of the cluster that has claimed a node with Config.Alone.
@@ -67,7 +70,7 @@ func (b *bootstrap) run(ctx context.Context) error {
 	defer ticker.Stop()
 	defer b.presence.awaited.Store(nil)
 	for round := 1; ; round++ {
-		infos, errs := b.with(ctx, b.addrs)
+		infos, errs := b.askAll(ctx, b.addrs)
 		done, missing, err := b.try(ctx, infos, errs)
 		if _, duplicate := errors.AsType[duplicateError](err); duplicate {
 			backoff.Sleep(ctx, duplicateWait)
@@ -97,13 +100,13 @@ func (b *bootstrap) others(infos []memberInfo) []string {
 		addrs = append(addrs, info.Join...)
 	}
 	slices.Sort(addrs)
-	return slices.DeleteFunc(slices.Compact(addrs), func(addr string) bool { return addr == b.dir.identity().Peer })
+	return slices.DeleteFunc(slices.Compact(addrs), func(addr string) bool { return addr == b.dir.Identity().Peer })
 }
 
 // try joins or forms a cluster if the replies of the others allow it. Otherwise it returns what is
 // missing.
 func (b *bootstrap) try(ctx context.Context, infos []memberInfo, errs []error) (done bool, missing []string, err error) {
-	self := b.dir.identity()
+	self := b.dir.Identity()
 	found := []memberInfo{b.info()} // each node once, also if it has several addresses
 	var in *memberInfo              // a node in a cluster
 	for i, info := range infos {
@@ -116,15 +119,15 @@ func (b *bootstrap) try(ctx context.Context, infos []memberInfo, errs []error) (
 		case info.Node == self.Node && info.Peer != self.Peer:
 			return false, nil, copyError(addr, self.Node)
 		case info.Service != self.Service:
-			return false, nil, permanentError{fmt.Errorf("the node at %s runs the service %q and this one runs %q", addr, info.Service, self.Service)}
+			return false, nil, fatal.Permanent(fmt.Errorf("the node at %s runs the service %q and this one runs %q", addr, info.Service, self.Service))
 		case info.Cluster == "":
-		case info.Level > b.dir.levelMax:
-			return false, nil, permanentError{newerLevel("the node at "+addr, info.Level, b.dir.levelMax, info.Version)}
+		case info.Level > b.dir.LevelMax:
+			return false, nil, fatal.Permanent(level.Unsupported("the node at "+addr, info.Level, b.dir.LevelMax, info.Version))
 		case in == nil, recoveredFrom(info.Lineage, in.Cluster) != nil:
 			in = &infos[i]
 		case recoveredFrom(in.Lineage, info.Cluster) != nil: // it stops as soon as it hears of it
 		case info.Cluster != in.Cluster:
-			return false, nil, permanentError{fmt.Errorf("the addresses in --join belong to two clusters: the node at %s is in %s, and the one at %s in %s", in.Peer, in.Cluster, info.Peer, info.Cluster)}
+			return false, nil, fatal.Permanent(fmt.Errorf("the addresses in --join belong to two clusters: the node at %s is in %s, and the one at %s in %s", in.Peer, in.Cluster, info.Peer, info.Cluster))
 		}
 		if !slices.ContainsFunc(found, func(other memberInfo) bool { return other.Node == info.Node }) {
 			found = append(found, info)
@@ -134,7 +137,7 @@ func (b *bootstrap) try(ctx context.Context, infos []memberInfo, errs []error) (
 	if in != nil {
 		b.sees.Store(nil)
 		done, err := b.join(ctx, *in)
-		if errors.Is(err, ErrOutdated) || errors.Is(err, ErrShape) {
+		if errors.Is(err, fatal.ErrOutdated) || errors.Is(err, statemachine.ErrShape) {
 			return false, nil, err
 		}
 		if err != nil {
@@ -142,7 +145,7 @@ func (b *bootstrap) try(ctx context.Context, infos []memberInfo, errs []error) (
 		}
 		return done, missing, nil
 	}
-	if len(missing) == 0 && b.dir.journal.Record().Rejoin != nil {
+	if len(missing) == 0 && b.dir.Journal.Record().Rejoin != nil {
 		missing = []string{"this node repairs itself from its cluster, and none of the other nodes has that cluster any more: keep its data directory, and restore a backup"}
 	}
 	if len(missing) > 0 {
@@ -154,13 +157,13 @@ func (b *bootstrap) try(ctx context.Context, infos []memberInfo, errs []error) (
 
 // copyError is the error of a node that has found another one with its id.
 func copyError(addr string, id transport.NodeID) error {
-	return permanentError{fmt.Errorf("the node at %s has the same id as this one, %s: its data directory is a copy; give one of them an empty directory", addr, id)}
+	return fatal.Permanent(fmt.Errorf("the node at %s has the same id as this one, %s: its data directory is a copy; give one of them an empty directory", addr, id))
 }
 
 // join takes over the cluster of another node if this node is in it, and otherwise asks its leader
 // to add this node.
 func (b *bootstrap) join(ctx context.Context, in memberInfo) (done bool, err error) {
-	self := b.dir.identity()
+	self := b.dir.Identity()
 	profiles := append(in.Profiles, in.profile)
 	if slices.Contains(in.First, self.Node) {
 		var initial []initialMember
@@ -199,7 +202,7 @@ func (b *bootstrap) join(ctx context.Context, in memberInfo) (done bool, err err
 		return false, cause(err)
 	}
 	if admitted.Outdated {
-		return false, fmt.Errorf("%w, from before the node joined its cluster: delete it, and the node joins as a new member", ErrOutdated)
+		return false, fmt.Errorf("%w, from before the node joined its cluster: delete it, and the node joins as a new member", fatal.ErrOutdated)
 	}
 	return true, b.enter(in.Cluster, nil, admitted)
 }
@@ -217,28 +220,28 @@ func cause(err error) error {
 
 // form forms a cluster with nodes that are in none, once all of them see the same ones.
 func (b *bootstrap) form(found []memberInfo) (done bool, missing []string, err error) {
-	self := b.dir.identity()
+	self := b.dir.Identity()
 	slices.SortFunc(found, func(a, b memberInfo) int { return strings.Compare(string(a.Node), string(b.Node)) })
 	var ids []transport.NodeID
 	var initial []initialMember
 	var profiles []profile
-	common := b.dir.levelMax
+	common := b.dir.LevelMax
 	for _, info := range found {
 		common = min(common, info.levelMax())
 		ids = append(ids, info.Node)
-		initial = append(initial, initialMember{info.Node, info.Peer})
+		initial = append(initial, initialMember{Node: info.Node, Peer: info.Peer})
 		info.Moved, info.Renamed = true, true // as profileOf says of an initial member
 		profiles = append(profiles, info.profile)
 	}
 	switch {
 	case len(ids) == 1 && !b.config.Alone && b.config.AloneAfter == 0:
-		return false, nil, permanentError{errors.New("all addresses in --join belong to this node: list the other members too, or start a cluster of this node alone with --alone")}
+		return false, nil, fatal.Permanent(errors.New("all addresses in --join belong to this node: list the other members too, or start a cluster of this node alone with --alone"))
 	case len(ids) > membersMax:
 		return false, nil, fmt.Errorf("%d members are over the limit of %d", len(ids), membersMax)
 	}
 	if err := b.findDuplicate(found); err != nil {
 		b.sees.Store(nil)
-		if errors.Is(err, ErrPermanent) {
+		if errors.Is(err, fatal.ErrPermanent) {
 			return false, nil, err
 		}
 		return false, []string{err.Error()}, nil
@@ -258,7 +261,7 @@ func (b *bootstrap) form(found []memberInfo) (done bool, missing []string, err e
 	case first.Node != self.Node:
 		return false, nil, nil
 	case first.Restores:
-		if err := b.restore(); !errors.Is(err, ErrNothingToRestore) {
+		if found, err := b.config.Restore(); found {
 			return true, nil, err
 		}
 		b.config.Log.Warn("there is no backup to restore, so the cluster begins empty")
@@ -266,27 +269,12 @@ func (b *bootstrap) form(found []memberInfo) (done bool, missing []string, err e
 	return true, nil, b.enter(transport.NewClusterID().String(), initial, admission{Since: 1, Profiles: profiles, Level: common})
 }
 
-// restore forms a cluster of this node alone from Config.Restore.
-func (b *bootstrap) restore() error {
-	backup, err := b.config.Restore()
-	if err == nil {
-		meter := progress.Log(b.config.Log)
-		_, err = restore(b.config, b.dir, b.replica.Data(), meter.Reader("restoring a backup", backup))
-		meter.Stop()
-		err = errors.Join(err, backup.Close())
-	}
-	if err != nil {
-		return fmt.Errorf("restore a backup: %w", err)
-	}
-	return nil
-}
-
 // enter saves that this node is in a cluster.
 func (b *bootstrap) enter(cluster string, initial []initialMember, admitted admission) error {
 	b.records.learn(admitted.Profiles, "")
-	err := b.dir.update(func(id *identity) {
+	err := b.dir.Update(func(id *identity) {
 		id.Cluster, id.Since, id.InitialMembers, id.Lineage = cluster, admitted.Since, initial, admitted.Lineage
-		id.raiseLevel(admitted.Level)
+		id.RaiseLevel(admitted.Level)
 	})
 	if err != nil {
 		return err

@@ -24,6 +24,13 @@ const (
 	answerMargin = 200 * time.Millisecond
 )
 
+// changes carries the requests of operators to the leader: to remove a member, to move leadership, and to raise the level.
+type changes struct {
+	*exchange
+	// closing ends when the node begins to close.
+	closing context.Context
+}
+
 // memberChange is a request to the leader.
 type memberChange struct {
 	Do     string           `json:"do"`
@@ -32,6 +39,7 @@ type memberChange struct {
 	Within int64 `json:"within_ms"`
 }
 
+// The kinds of a change.
 const (
 	removeMember = "remove"
 	makeLeader   = "make-leader"
@@ -45,65 +53,65 @@ func withChangeTimeout(ctx context.Context) (context.Context, context.CancelFunc
 	return context.WithTimeout(ctx, changeTimeout)
 }
 
-// pause waits before the next attempt at a change. It returns false if ctx ends or the node closes.
-func (e *exchange) pause(ctx context.Context) bool {
+// Pause waits before the next attempt at a change. It returns false if ctx ends or the node closes.
+func (c *changes) Pause(ctx context.Context) bool {
 	select {
 	case <-time.After(changeInterval):
 		return true
-	case <-e.closing.Done():
+	case <-c.closing.Done():
 	case <-ctx.Done():
 	}
 	return false
 }
 
-// requestChange asks the leader for a change until it is made or cannot be.
-func (e *exchange) requestChange(ctx context.Context, do, member string) error {
+// Request asks the leader for a change until it is made or cannot be.
+func (c *changes) Request(ctx context.Context, do, member string) error {
 	ctx, cancel := withChangeTimeout(ctx)
 	defer cancel()
-	id, err := e.findMember(ctx, member)
+	id, err := c.findMember(ctx, member)
 	if err != nil {
 		return err
 	}
-	wasCommitted := e.replica.Configuration().Has(id)
+	wasCommitted := c.replica.Configuration().Has(id)
 	// This node may learn of a removal although no answer of the leader arrives.
 	isRemoved := func() bool {
-		own := e.dir.identity()
-		return do == removeMember && (id == own.Node && own.Removed || wasCommitted && !e.replica.Configuration().Has(id))
+		own := c.dir.Identity()
+		return do == removeMember && (id == own.Node && own.Removed || wasCommitted && !c.replica.Configuration().Has(id))
 	}
 	err = retry.Change(func() error {
 		deadline, _ := ctx.Deadline()
-		return e.askLeader(ctx, memberChange{do, id, time.Until(deadline).Milliseconds()})
-	}, func() bool { return e.pause(ctx) && !isRemoved() })
+		return c.askLeader(ctx, memberChange{do, id, time.Until(deadline).Milliseconds()})
+	}, func() bool { return c.Pause(ctx) && !isRemoved() })
 	switch {
 	case err == nil, isRemoved():
 		return nil
-	case do == removeMember && !quorate.OutcomeUnknown(err) && slices.Contains(e.leaving(), id):
+	case do == removeMember && !quorate.OutcomeUnknown(err) && slices.Contains(c.leaving(), id):
 		return retry.Unknown("an earlier removal is in the log, and no majority has confirmed it: " + err.Error())
 	}
 	return err
 }
 
 // leaving returns the members whose removal is in the log of this node, and is not known to be committed.
-func (e *exchange) leaving() []transport.NodeID {
-	return slices.DeleteFunc(slices.Clone(e.replica.Configuration().Members), e.isMember)
+func (c *changes) leaving() []transport.NodeID {
+	return slices.DeleteFunc(slices.Clone(c.replica.Configuration().Members), c.isMember)
 }
 
 // findMember returns the id of a member.
-func (e *exchange) findMember(ctx context.Context, text string) (transport.NodeID, error) {
+func (c *changes) findMember(ctx context.Context, text string) (transport.NodeID, error) {
 	find := func() (ids []transport.NodeID) {
-		for _, m := range e.members() {
-			if e.profile(m.ID).is(text) {
+		for _, m := range c.Members() {
+			if c.Profile(m.ID).is(text) {
 				ids = append(ids, m.ID)
 			}
 		}
 		if len(ids) > 0 {
 			return ids
 		}
-		return slices.DeleteFunc(e.leaving(), func(id transport.NodeID) bool { return !e.profile(id).is(text) })
+		return slices.DeleteFunc(c.leaving(), func(id transport.NodeID) bool { return !c.Profile(id).is(text) })
 	}
 	ids := find()
 	if len(ids) == 0 { // its newest profile may be known elsewhere
-		e.with(ctx, e.addresses())
+		c.askAll(ctx, c.addresses())
 		ids = find()
 	}
 	switch len(ids) {
@@ -116,15 +124,15 @@ func (e *exchange) findMember(ctx context.Context, text string) (transport.NodeI
 }
 
 // askLeader makes a change if this node leads, and otherwise asks the leader once.
-func (e *exchange) askLeader(ctx context.Context, change memberChange) error {
-	leader := e.replica.Status().Leader
-	if leader.ID == e.dir.identity().Node {
-		return e.makeChange(ctx, change)
+func (c *changes) askLeader(ctx context.Context, change memberChange) error {
+	leader := c.replica.Status().Leader
+	if leader.ID == c.dir.Identity().Node {
+		return c.makeChange(ctx, change)
 	}
 	if leader.ID == "" {
 		return quorate.Errorf(quorate.CodeUnavailable, "cannot change the members: there is no leader")
 	}
-	err := e.forward(ctx, leader, transport.MethodChangeMembers, change)
+	err := c.forward(ctx, leader, transport.MethodChangeMembers, change)
 	// A leader of v0.2.0 calls each error of raft not_applied, also if the change is in its log.
 	if err != nil && strings.HasPrefix(err.Error(), "the members could not be changed: ") {
 		return retry.Unknown(err.Error())
@@ -133,12 +141,12 @@ func (e *exchange) askLeader(ctx context.Context, change memberChange) error {
 }
 
 // forward sends a request for a change to the leader. The error has the outcome.
-func (e *exchange) forward(ctx context.Context, leader transport.Member, method transport.Method, request any) error {
+func (c *changes) forward(ctx context.Context, leader transport.Member, method transport.Method, request any) error {
 	body, err := json.Marshal(request)
 	if err != nil {
 		return quorate.Errorf(quorate.CodeInternal, "encode a request to the leader: %v", err)
 	}
-	answer, err := e.port.Call(ctx, leader, transport.Calls, method, body)
+	answer, err := c.port.Call(ctx, leader, transport.Calls, method, body)
 	if errors.Is(err, transport.ErrUnsent) || transport.IsNotServed(err, transport.Calls, method) {
 		return quorate.Errorf(quorate.CodeUnavailable, "the leader did not receive the request: %v", err)
 	}
@@ -153,26 +161,26 @@ func (e *exchange) forward(ctx context.Context, leader transport.Member, method 
 }
 
 // makeChange makes a change if this node leads.
-func (e *exchange) makeChange(ctx context.Context, change memberChange) error {
-	manager, err := e.replica.Membership()
+func (c *changes) makeChange(ctx context.Context, change memberChange) error {
+	manager, err := c.replica.Membership()
 	if err != nil {
 		return err
 	}
 	if change.Do == makeLeader {
 		return manager.MakeLeader(ctx, change.Member)
 	}
-	addr := e.locate(change.Member)
+	addr := c.locate(change.Member)
 	if err := manager.Remove(ctx, change.Member); err != nil {
 		return err
 	}
-	e.replica.Calls().RunUntilClosing(func(ctx context.Context) { e.with(ctx, []string{addr}) }) // tells it
+	c.replica.Calls().RunUntilClosing(func(ctx context.Context) { c.askAll(ctx, []string{addr}) }) // tells it
 	return nil
 }
 
 // serveChange makes a change for another node.
-func (e *exchange) serveChange(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+func (c *changes) serveChange(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
 	answer := func(err error) { reply(entry.AppendReplies(nil, []quorate.Reply{{Err: err}}), nil) }
-	accepted := e.replica.Calls().RunUntilClosing(func(ctx context.Context) {
+	accepted := c.replica.Calls().RunUntilClosing(func(ctx context.Context) {
 		var change memberChange
 		if err := json.Unmarshal(body, &change); err != nil {
 			answer(quorate.Errorf(quorate.CodeInternal, "decode the membership change: %v", err))
@@ -181,7 +189,7 @@ func (e *exchange) serveChange(_ context.Context, _ transport.Member, body []byt
 		// The answer, such as what the leader waits for, has to arrive in time.
 		ctx, cancel := context.WithTimeout(ctx, time.Duration(change.Within)*time.Millisecond-answerMargin)
 		defer cancel()
-		answer(e.makeChange(ctx, change))
+		answer(c.makeChange(ctx, change))
 	})
 	if !accepted {
 		answer(quorate.Errorf(quorate.CodeUnavailable, "the leader is closing"))

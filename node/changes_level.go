@@ -18,36 +18,50 @@ type levelRequest struct {
 	Supporters []transport.NodeID `json:"supporters"`
 }
 
+// RequestLevel asks the leader, which may be this node, once to raise the level.
+func (c *changes) RequestLevel(ctx context.Context, leader transport.Member, to int, supporters []transport.NodeID) error {
+	request := levelRequest{Level: to, Supporters: supporters}
+	switch leader.ID {
+	case "":
+		return quorate.Errorf(quorate.CodeUnavailable, "cannot raise the level: there is no leader")
+	case c.dir.Identity().Node:
+		return c.raiseLevel(ctx, request)
+	}
+	ctx, cancel := context.WithTimeout(ctx, raiseTimeout+answerMargin)
+	defer cancel()
+	return c.forward(ctx, leader, transport.MethodRaiseLevel, request)
+}
+
 // raiseTimeout bounds one attempt of the leader to raise the level. The members do not change meanwhile.
 const raiseTimeout = 3 * time.Second
 
-// raiseLevel raises the level if this node leads.
-func (n *Node) raiseLevel(ctx context.Context, request levelRequest) error {
-	if request.Level > n.dir.levelMax {
+// RaiseLevel raises the level if this node leads.
+func (c *changes) raiseLevel(ctx context.Context, request levelRequest) error {
+	if request.Level > c.dir.LevelMax {
 		return quorate.Errorf(quorate.CodeFailed, "the release of the leader does not support level %d", request.Level)
 	}
 	ctx, cancel := context.WithTimeout(ctx, raiseTimeout)
 	defer cancel()
-	manager, err := n.replica.Membership()
+	manager, err := c.replica.Membership()
 	if err != nil {
 		return err
 	}
 	err = manager.RaiseLevel(ctx, request.Level, request.Supporters)
 	if err == nil {
-		n.config.Log.Info(fmt.Sprintf("the upgrade is finished: the cluster is at level %d", request.Level))
+		c.config.Log.Info(fmt.Sprintf("the upgrade is finished: the cluster is at level %d", request.Level))
 	}
 	return err
 }
 
 // serveRaiseLevel raises the level for another node.
-func (n *Node) serveRaiseLevel(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+func (c *changes) serveRaiseLevel(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
 	answer := func(err error) { reply(entry.AppendReplies(nil, []quorate.Reply{{Err: err}}), nil) }
 	var request levelRequest
 	if err := json.Unmarshal(body, &request); err != nil {
 		answer(quorate.Errorf(quorate.CodeInternal, "read a request to raise the level: %v", err))
 		return
 	}
-	if !n.replica.Calls().RunUntilClosing(func(ctx context.Context) { answer(n.raiseLevel(ctx, request)) }) {
+	if !c.replica.Calls().RunUntilClosing(func(ctx context.Context) { answer(c.raiseLevel(ctx, request)) }) {
 		answer(quorate.Errorf(quorate.CodeUnavailable, "the leader is closing"))
 	}
 }

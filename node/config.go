@@ -211,7 +211,7 @@ func (c Config) check() error {
 	if err := checkAddress(advertise); err != nil {
 		return fmt.Errorf("advertised address %q: %w", c.Advertise, err)
 	}
-	if size := profileOf(c, &identity{Peer: advertise}).size(); c.addrs != "" && size > profileBytesMax {
+	if size := profileOf(c.peers(), &identity{Peer: advertise}).Size(); c.addrs != "" && size > profileBytesMax {
 		return fmt.Errorf("the name and the addresses of the node have %d bytes, over the limit of %d: shorten Addrs", size, profileBytesMax)
 	}
 	for _, addr := range c.Join {
@@ -254,4 +254,16 @@ func (c Config) mayBootstrap() error {
 		return nil
 	}
 	return errNoMembers
+}
+
+func (c Config) hasOthers() bool { return c.peers().HasOthers() }
+
+// peers returns the configuration of the protocols between nodes, without the functions that need a Node.
+func (c Config) peers() peerConfig {
+	return peerConfig{
+		Name: c.Name, Peer: c.Peer, Advertise: c.Advertise, HTTP: c.HTTP, RESP: c.RESP, Addrs: c.addrs,
+		Join: c.Join, Alone: c.Alone, AloneWait: c.AloneWait, AloneAfter: c.AloneAfter,
+		ElectionTimeout: c.ElectionTimeout, ReplaceAfter: c.ReplaceAfter, RecoverCommand: c.RecoverCommand,
+		Dial: c.Dial, PeerTLS: c.PeerTLS, AlsoPlain: c.AlsoPlain, Log: c.Log, Platform: c.platform, Backups: c.Backups != nil,
+	}
 }

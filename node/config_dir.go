@@ -1,7 +1,6 @@
 package node
 
 import (
-	"bufio"
 	"cmp"
 	"errors"
 	"fmt"
@@ -9,6 +8,19 @@ import (
 
 	"github.com/quorate/quorate"
 )
+
+func (c Config) directory() *directory { return directoryAt(c.Dir, c.platform, c.Log) }
+
+func (c Config) oldData() oldData { return oldData{Dir: c.Dir, Platform: c.platform, Log: c.Log} }
+
+// openDirectory locks the data directory of a node, or prepares a new one.
+func (c Config) openDirectory(service string) (*directory, error) {
+	dir := c.directory()
+	if err := dir.Open(); err != nil {
+		return nil, err
+	}
+	return dir, dir.Identify(owner{Service: service, Name: c.Name, Advertise: c.Advertise, CanJoin: c.forRejoin(dir).hasOthers()})
+}
 
 // CheckDir returns an error with which Start would refuse the data directory, as far as can be determined
 // without locking or changing the directory. A node may be running in the directory. For a new node without
@@ -18,11 +30,11 @@ func (c Config) CheckDir(service *quorate.Service) error {
 	if err != nil {
 		return err
 	}
-	d := &directory{fs: c.platform.FS, path: c.Dir, levelMax: c.platform.LevelMax}
-	if info, err := d.fs.Stat(c.Dir); err == nil && !info.IsDir() {
+	d := c.directory()
+	if info, err := c.platform.FS.Stat(c.Dir); err == nil && !info.IsDir() {
 		return fmt.Errorf("the data directory %s is a file", c.Dir)
 	}
-	id, err := d.load()
+	id, err := d.Load()
 	switch {
 	case errors.Is(err, os.ErrPermission): // the node may run as another user
 		return nil
@@ -35,7 +47,7 @@ func (c Config) CheckDir(service *quorate.Service) error {
 	case id.Removed && !c.hasOthers():
 		err = errRemovedWithoutJoin
 	case !id.Removed:
-		err = d.check(id, service.Name())
+		err = d.Check(id, service.Name())
 	}
 	if err != nil {
 		return fmt.Errorf("data directory %s: %w", c.Dir, err)
@@ -56,13 +68,8 @@ func (c Config) checkRestore() error {
 		return fmt.Errorf("restore a backup: %w", err)
 	}
 	defer backup.Close()
-	source := &backupSource{backup: backup}
-	stream := bufio.NewReader(source)
-	if hasRows(stream) {
-		return nil
-	}
-	if _, err := readBackupHeader(stream); err != nil {
-		return fmt.Errorf("restore a backup: %w", source.explain(err))
+	if err := checkBeginning(backup); err != nil {
+		return fmt.Errorf("restore a backup: %w", err)
 	}
 	return nil
 }

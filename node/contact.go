@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/text/notation"
@@ -26,40 +27,49 @@ const (
 	leaderlessMax, leaderlessInterval = 5 * time.Second, 30 * time.Second
 )
 
+// discovery pings the other members, and searches for those that have moved.
+type discovery struct {
+	*exchange
+	// presence and knocker get the result of each ping.
+	presence *presence
+	knocker  *knocker
+	removal  *removal
+}
+
 // watchMembers keeps in touch with the other members while the node runs. It returns an error if there
 // will never be a leader for this node.
-func (n *Node) watchMembers(ctx context.Context) error {
+func (d *discovery) watchMembers(ctx context.Context) error {
 	ticker := time.NewTicker(searchInterval)
 	defer ticker.Stop()
-	told := n.exchange.own()
+	told := d.Own()
 	var found time.Time // when the last search ended that need not be repeated soon
 	led, nextReport := time.Now(), leaderlessMax
 	for round := 1; ; round++ {
-		if n.dir.identity().removedIn(n.replica.Configuration()) {
-			n.removed()
+		if d.dir.Identity().RemovedIn(d.replica.Configuration()) {
+			d.removal.stop()
 			return nil
 		}
-		left := n.exchange.handshake(ctx)
-		hasLeader := n.replica.Status().Leader.ID != ""
-		if own := n.exchange.own(); own != told {
+		left := d.pingAll(ctx)
+		hasLeader := d.replica.Status().Leader.ID != ""
+		if own := d.Own(); own != told {
 			told, found = own, time.Time{} // the search tells the others
 		}
 		if hasLeader {
 			led, nextReport = time.Now(), leaderlessMax
-			n.presence.noteLeader("", 0)
+			d.presence.noteLeader("", 0)
 		}
 		if !hasLeader || left || time.Since(found) >= memberSaveInterval {
-			missing, named, err := n.exchange.search(ctx)
+			missing, named, err := d.search(ctx)
 			if err != nil && !hasLeader {
 				return err
 			}
-			n.presence.noteLeader(named, time.Since(led))
+			d.presence.noteLeader(named, time.Since(led))
 			if len(missing) == 0 || round > searchRounds {
 				found = time.Now()
 			}
 			if time.Since(led) >= nextReport && !hasLeader {
-				log := n.config.Log.With("missing", strings.Join(n.presence.missing(), ", "), "since", notation.FormatTime(led.Truncate(time.Second)))
-				if command := n.presence.advice(); command != "" {
+				log := d.config.Log.With("missing", strings.Join(d.presence.missing(), ", "), "since", notation.FormatTime(led.Truncate(time.Second)))
+				if command := d.presence.advice(); command != "" {
 					log = log.With("if_lost_for_good", command)
 				}
 				if named != "" {
@@ -84,11 +94,11 @@ func (n *Node) watchMembers(ctx context.Context) error {
 // in another cluster, there will never be a leader, and it returns an error. While one of them does
 // not answer, that one may be in the right cluster. A single node of another cluster stops nobody: it may be the
 // other member of two, without its disk.
-func (e *exchange) search(ctx context.Context) (missing []string, leader transport.NodeID, err error) {
+func (d *discovery) search(ctx context.Context) (missing []string, leader transport.NodeID, err error) {
 	// The members first: one that joins meanwhile may have answered for its earlier cluster.
-	members, addrs := e.members(), e.addresses()
-	infos, errs := e.with(ctx, addrs)
-	self := e.dir.identity()
+	members, addrs := d.Members(), d.addresses()
+	infos, errs := d.askAll(ctx, addrs)
+	self := d.dir.Identity()
 	answered := make(map[transport.NodeID]bool)
 	elsewhere := make(map[string]string) // clusters of other nodes, by address
 	for i, info := range infos {
@@ -113,34 +123,34 @@ func (e *exchange) search(ctx context.Context) (missing []string, leader transpo
 		if answered[m.ID] {
 			continue
 		}
-		missing = append(missing, e.profile(m.ID).title())
+		missing = append(missing, d.Profile(m.ID).Title())
 		if cluster := elsewhere[m.Addr]; cluster != "" {
 			wrong = append(wrong, fmt.Errorf("the node at %s is in the cluster %s, and this node is in the cluster %s", m.Addr, cluster, self.Cluster))
 		}
 	}
 	if len(wrong) > 1 && len(wrong) == others {
-		return missing, leader, permanentError{errors.Join(wrong...)}
+		return missing, leader, fatal.Permanent(errors.Join(wrong...))
 	}
 	return missing, leader, nil
 }
 
-// handshake asks all other members whether they are there. Followers have no other reason to connect to
+// pingAll asks all other members whether they are there. Followers have no other reason to connect to
 // each other, and a node that has not met a member could not recognize an older copy of its disk. It
 // reports whether one is in another cluster: this one may have been recovered without this node.
-func (e *exchange) handshake(ctx context.Context) (left bool) {
+func (d *discovery) pingAll(ctx context.Context) (left bool) {
 	asked, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	members := e.members()
-	others := slices.DeleteFunc(slices.Clone(members), func(m raftgroup.Member) bool { return m.ID == e.dir.identity().Node })
+	members := d.Members()
+	others := slices.DeleteFunc(slices.Clone(members), func(m raftgroup.Member) bool { return m.ID == d.dir.Identity().Node })
 	errs := slices.Repeat([]error{errors.New("its address is not known")}, len(others))
 	var elsewhere atomic.Bool
 	var calls sync.WaitGroup
 	for i, m := range others {
 		if m.Addr != "" {
 			calls.Go(func() {
-				_, err := e.port.Call(asked, m.Member, transport.Control, transport.MethodPing, nil)
+				_, err := d.port.Call(asked, m.Member, transport.Control, transport.MethodPing, nil)
 				errs[i] = err
-				e.knocker.note(m.Member, err)
+				d.knocker.note(m.Member, err)
 				if refused, ok := errors.AsType[*transport.RefusedError](err); ok && refused.Reason == transport.WrongCluster {
 					elsewhere.Store(true)
 				}
@@ -149,7 +159,7 @@ func (e *exchange) handshake(ctx context.Context) (left bool) {
 	}
 	calls.Wait()
 	if ctx.Err() == nil {
-		e.presence.note(others, errs, votes(members))
+		d.presence.note(others, errs, votes(members))
 	}
 	return elsewhere.Load()
 }

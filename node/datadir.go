@@ -4,31 +4,36 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/replication/integrity"
 	"github.com/quorate/quorate/internal/replication/localdata"
 	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/sys/platform"
 )
 
 // A data directory holds
 //
 //	LOCK          held while a node runs
 //	node.json     the identity of the node, and its starts
-//	members.json  addresses, newest start and stored log of each member; see profile.go, outdated.go
+//	members.json  addresses, newest start and stored log of each member; see package peers
 //	wal/          the log, with the term and the vote
 //	snapshot      index up to which the state is durable
 //	state-N/      the state
 //	logtime       note of log time
 //	integrity.json  verifications, damage and repairs; see package integrity
 //	damaged-TIME/ a damaged state that was replaced, or kept-TIME/; see old_data.go
-//	removed-ID/   all of this, of a node that was removed from its cluster; see removed.go
+//	removed-ID/   all of this, of a node that was removed from its cluster; see set_aside.go
 //	92da7ba/      the directory as v0.1.0 left it; see package migrate
 //
 // It belongs to one node permanently. If a part of it is missing the node refuses to start: without its
@@ -39,96 +44,134 @@ const (
 	identityFile   = "node.json"
 	incompleteFile = "INCOMPLETE" // exists while the directory is being made
 	timeFile       = "logtime"
+	membersFile    = "members.json"
 	// identityBytesMax bounds node.json, and the note of log time.
 	identityBytesMax = 64 << 10
 )
 
-// directory is a locked data directory.
+// directory is a data directory. It can be read at any time, and is changed only while it is locked.
 type directory struct {
-	fs   vfs.FS
-	path string
-	lock io.Closer
-	// levelMax is the highest level that this release supports.
-	levelMax int
+	platform platform.Platform
+	log      *slog.Logger
+	fs       vfs.FS
+	path     string
+	lock     io.Closer
+	// LevelMax is the highest level that this release supports.
+	LevelMax int
 	saved    atomic.Pointer[identity]
 	// updating is held while update writes. It is a channel, because that takes time.
 	updating chan struct{}
 	// written has a *writtenFile for each name.
 	written sync.Map
-	journal *integrity.Journal
+	Journal *integrity.Journal
 }
 
-// openDirectory locks the data directory of a node, or prepares a new one.
-func openDirectory(c Config, service string) (*directory, error) {
-	d := &directory{fs: c.platform.FS, path: c.Dir, levelMax: c.platform.LevelMax, updating: make(chan struct{}, 1)}
-	if err := d.fs.MkdirAll(c.Dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make data directory: %w", err)
+// directoryAt returns the data directory at a path, without touching it. The platform has its defaults.
+func directoryAt(path string, p platform.Platform, log *slog.Logger) *directory {
+	return &directory{platform: p, log: log, fs: p.FS, path: path, LevelMax: p.LevelMax, updating: make(chan struct{}, 1)}
+}
+
+// Lock locks an existing directory until Close.
+func (d *directory) Lock() (err error) {
+	d.lock, err = d.fs.Lock(d.join(lockFile))
+	return err
+}
+
+// Open creates the directory if it is missing, locks it, and opens its journal. Identify must follow.
+func (d *directory) Open() error {
+	if err := d.fs.MkdirAll(d.path, 0o700); err != nil {
+		return fmt.Errorf("make data directory: %w", err)
 	}
-	var err error
-	if d.lock, err = d.fs.Lock(d.join(lockFile)); err != nil {
-		return nil, fmt.Errorf("data directory %s is in use by another process: %w", c.Dir, err)
+	if err := d.Lock(); err != nil {
+		return fmt.Errorf("data directory %s is in use by another process: %w", d.path, err)
 	}
-	d.openJournal(c)
+	d.OpenJournal()
+	return nil
+}
+
+// owner describes the node that starts in a directory.
+type owner struct {
+	Service, Name, Advertise string
+	// CanJoin is true if the node has the address of another node.
+	CanJoin bool
+}
+
+// Identify reads the identity of the node, or prepares the directory for a new node. After an error, the directory is closed.
+func (d *directory) Identify(o owner) error {
 	var id identity
-	if err = d.continueRejoin(c); err == nil {
-		id, err = d.identify(c.forRejoin(d), service)
+	err := d.continueRejoin()
+	if err == nil {
+		id, err = d.loadOrPrepare(o)
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("data directory %s: %w", c.Dir, err), d.lock.Close())
+		return errors.Join(fmt.Errorf("data directory %s: %w", d.path, err), d.Close())
 	}
-	d.saved.Store(&id)
-	return d, nil
+	d.SetIdentity(&id)
+	return nil
 }
 
-// identity returns the identity of the node as it was saved last. It must not be changed.
-func (d *directory) identity() *identity { return d.saved.Load() }
+// SetIdentity replaces Identify for a caller that has the identity. The next Update saves it.
+func (d *directory) SetIdentity(id *identity) { d.saved.Store(id) }
+
+// DataConfig returns the configuration of the log and the state in the directory.
+func (d *directory) DataConfig(service *quorate.Service, callTimeout time.Duration) localdata.Config {
+	return localdata.Config{
+		Group: group, Service: service, Dir: d.path, Platform: d.platform, Log: d.log, CallTimeout: callTimeout,
+		SaveTimeNote: d.saveTimeNote, LevelRecord: d,
+	}
+}
+
+// Identity returns the identity of the node as it was saved last. It must not be changed.
+func (d *directory) Identity() *identity { return d.saved.Load() }
 
 func (d *directory) join(name string) string { return d.fs.PathJoin(d.path, name) }
 
-func (d *directory) close() error { return d.lock.Close() }
+// Close releases the lock.
+func (d *directory) Close() error { return d.lock.Close() }
 
-var errRemovedWithoutJoin = fmt.Errorf("%w: start it with --join to let it join as a new member", ErrRemoved)
+// errRemovedWithoutJoin refuses the directory of a removed node that has no address to join.
+var errRemovedWithoutJoin = fmt.Errorf("%w: start it with --join to let it join as a new member", fatal.ErrRemoved)
 
-func (d *directory) identify(c Config, service string) (identity, error) {
-	id, err := d.load()
+func (d *directory) loadOrPrepare(o owner) (identity, error) {
+	id, err := d.Load()
 	if errors.Is(err, os.ErrNotExist) {
-		return d.prepare(c, service)
+		return d.prepare(o)
 	}
 	if err != nil {
 		return identity{}, fmt.Errorf("read %s: %w", identityFile, err)
 	}
 	if id.Cluster == "" && d.has(incompleteFile) {
-		return d.prepare(c, service)
+		return d.prepare(o)
 	}
 	if id.Removed {
-		if !c.hasOthers() {
+		if !o.CanJoin {
 			return identity{}, errRemovedWithoutJoin
 		}
-		if err := d.setAside(c, id.Node); err != nil {
+		if err := d.setAside(id.Node); err != nil {
 			return identity{}, err
 		}
-		c.Log.Warn("this node was removed from its cluster and joins as a new member; the cluster does not need its old data, "+
+		d.log.Warn("this node was removed from its cluster and joins as a new member; the cluster does not need its old data, "+
 			"which is deleted when space is short: rename the folder to keep it", "file", d.join(asidePrefix+string(id.Node)))
-		return d.prepare(c, service)
+		return d.prepare(o)
 	}
-	if err := d.check(id, service); err != nil {
-		return identity{}, permanentError{err}
+	if err := d.Check(id, o.Service); err != nil {
+		return identity{}, fatal.Permanent(err)
 	}
-	if id.Peer != c.Advertise && id.MovedFrom == "" {
+	if id.Peer != o.Advertise && id.MovedFrom == "" {
 		id.MovedFrom = id.Peer
 	}
 	if id.Cluster != "" && id.Starts.Count > 0 {
-		id.Moved, id.Renamed = id.Moved || id.Peer != c.Advertise, id.Renamed || id.Name != c.Name
+		id.Moved, id.Renamed = id.Moved || id.Peer != o.Advertise, id.Renamed || id.Name != o.Name
 	}
-	if id.Cluster == "" && id.Name != c.Name {
+	if id.Cluster == "" && id.Name != o.Name {
 		id.Renamed = false // it has met no member with the new name
 	}
-	id.Peer, id.Name = c.Advertise, c.Name
-	return id, d.markComplete()
+	id.Peer, id.Name = o.Advertise, o.Name
+	return id, d.MarkComplete()
 }
 
-// check returns an error if the directory belongs to another service, or if a part of it is missing.
-func (d *directory) check(id identity, service string) error {
+// Check returns an error if the directory belongs to another service, or if a part of it is missing.
+func (d *directory) Check(id identity, service string) error {
 	if id.Service != service {
 		return fmt.Errorf("it belongs to the service %q and not to %q", id.Service, service)
 	}
@@ -159,7 +202,7 @@ func (d *directory) has(prefix string) bool {
 
 // prepare makes an empty directory for a new node. An incomplete directory is made again: its node has
 // not voted or acknowledged anything yet.
-func (d *directory) prepare(c Config, service string) (identity, error) {
+func (d *directory) prepare(o owner) (identity, error) {
 	if !d.has(incompleteFile) {
 		for _, name := range []string{localdata.LogDir, "state-", "snapshot"} {
 			if d.has(name) {
@@ -167,16 +210,16 @@ func (d *directory) prepare(c Config, service string) (identity, error) {
 			}
 		}
 	}
-	if d.journal.Record().Damage != nil { // it belongs to the data that is gone
-		d.journal.Change(func(r *integrity.Record) { r.Damage = nil })
-		if err := d.journal.Save(); err != nil {
+	if d.Journal.Record().Damage != nil { // it belongs to the data that is gone
+		d.Journal.Change(func(r *integrity.Record) { r.Damage = nil })
+		if err := d.Journal.Save(); err != nil {
 			return identity{}, err
 		}
 	}
 	if err := d.syncParents(); err != nil {
 		return identity{}, err
 	}
-	if err := d.write(incompleteFile, nil); err != nil {
+	if err := d.MarkIncomplete(); err != nil {
 		return identity{}, err
 	}
 	names, err := d.fs.List(d.path)
@@ -191,20 +234,23 @@ func (d *directory) prepare(c Config, service string) (identity, error) {
 			return identity{}, err
 		}
 	}
-	return identity{Version: level.First, Service: service, Node: transport.NewNodeID(), Peer: c.Advertise, Name: c.Name}, nil
+	return identity{Version: level.First, Service: o.Service, Node: transport.NewNodeID(), Peer: o.Advertise, Name: o.Name}, nil
 }
 
-// begin saves a new start, and completes a new directory.
-func (d *directory) begin() error {
-	if err := d.update(func(id *identity) { id.Starts = id.Starts.next() }); err != nil {
+// Begin saves a new start, and completes a new directory.
+func (d *directory) Begin() error {
+	if err := d.Update(func(id *identity) { id.Starts = id.Starts.next() }); err != nil {
 		return err
 	}
-	return d.markComplete()
+	return d.MarkComplete()
 }
 
-// markComplete removes the mark of an incomplete directory. If it survived a crash, a directory that
+// MarkIncomplete makes the next start empty the directory, unless the node is in a cluster by then.
+func (d *directory) MarkIncomplete() error { return d.Write(incompleteFile, nil) }
+
+// MarkComplete removes the mark of an incomplete directory. If it survived a crash, a directory that
 // loses node.json later would be taken for a new one.
-func (d *directory) markComplete() error {
+func (d *directory) MarkComplete() error {
 	if !d.has(incompleteFile) {
 		return nil
 	}
@@ -213,3 +259,6 @@ func (d *directory) markComplete() error {
 	}
 	return d.sync(d.path)
 }
+
+// group is the id of the only raft group of a cluster.
+const group = 1

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 
 	"github.com/quorate/quorate/internal/replication/integrity"
+	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/storage/reread"
 	"github.com/quorate/quorate/internal/storage/wal"
@@ -12,15 +13,15 @@ import (
 
 const journalFile = "integrity.json"
 
-// openJournal opens the record of verifications and repairs.
-func (d *directory) openJournal(c Config) {
-	data, err := d.read(journalFile, integrity.JournalBytesMax)
-	d.journal = integrity.OpenJournal(data, err, func(data []byte) error { return d.write(journalFile, data) }, c.Log)
+// OpenJournal opens the record of verifications and repairs.
+func (d *directory) OpenJournal() {
+	data, err := d.Read(journalFile, integrity.JournalBytesMax)
+	d.Journal = integrity.OpenJournal(data, err, func(data []byte) error { return d.Write(journalFile, data) }, d.log)
 }
 
-// verifyFiles rereads the files that this process has written, and writes those again that have changed. A directory that
-// was removed or replaced is left to watchDirectory.
-func (d *directory) verifyFiles() (rewritten []string, err error) {
+// VerifyFiles rereads the files that this process has written, and writes those again that have changed. A directory that
+// was removed or replaced is left to Watch.
+func (d *directory) VerifyFiles() (rewritten []string, err error) {
 	for _, name := range []string{identityFile, membersFile, timeFile, journalFile} {
 		damaged, failure := d.verifyFile(name)
 		if err = errors.Join(err, failure); damaged && failure == nil {
@@ -47,7 +48,7 @@ func (d *directory) verifyFile(name string) (damaged bool, err error) {
 	return true, d.replace(name, file.data)
 }
 
-// damageError is the error of a file of package node that is not what was written, or is missing.
+// damageError is the error of a file of this package that is not what was written, or is missing.
 type damageError struct {
 	error
 	missing bool
@@ -56,5 +57,11 @@ type damageError struct {
 // isDamage reports whether an error says that a part of the data directory is damaged or missing.
 func isDamage(err error) bool {
 	_, damaged := errors.AsType[damageError](err)
-	return damaged || errors.Is(err, wal.ErrCorrupt) || errors.Is(err, storage.ErrDamaged) || errors.Is(err, ErrDiverged)
+	return damaged || errors.Is(err, wal.ErrCorrupt) || errors.Is(err, storage.ErrDamaged) || errors.Is(err, statemachine.ErrDiverged)
+}
+
+// isMissing reports whether such an error says that a part is missing.
+func isMissing(err error) bool {
+	damage, ok := errors.AsType[damageError](err)
+	return ok && damage.missing
 }

@@ -9,9 +9,10 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/replication/localdata"
 )
 
-// A process goes on writing to its open files when they are removed, or when their directory is renamed,
+// A process continues to write to its open files when they are removed, or when their directory is renamed,
 // replaced or hidden by a mount. Writes succeed, and are gone at the next start. So a node checks
 // regularly that the path of its data directory still leads to its own files.
 
@@ -26,9 +27,9 @@ const (
 	watchPatience = time.Second
 )
 
-// watchDirectory stops the node when its data directory is not in place any more, until ctx ends. A slow
-// disk blocks nothing else.
-func (n *Node) watchDirectory(ctx context.Context) {
+// Watch returns an error when the directory or its data is removed or replaced, and nil when ctx ends. A slow disk blocks
+// nothing else.
+func (d *directory) Watch(ctx context.Context, data *localdata.Data) error {
 	missing := ""
 	for {
 		wait := watchInterval
@@ -36,16 +37,15 @@ func (n *Node) watchDirectory(ctx context.Context) {
 			wait = recheckDelay
 		}
 		if !backoff.Sleep(ctx, wait) {
-			return
+			return nil
 		}
 		checked := make(chan string, 1)
-		go func() { checked <- cmp.Or(n.dir.missingIdentity(), n.replica.Data().Missing()) }()
+		go func() { checked <- cmp.Or(d.missingIdentity(), data.Missing()) }()
 		select {
 		case now := <-checked:
 			if now != "" && missing != "" {
-				n.fail(fmt.Errorf("data directory %s: %s was removed or replaced while the node ran, so no further writes would be saved; "+
-					"put the directory back before you start the node again", n.config.Dir, now))
-				return
+				return fmt.Errorf("data directory %s: %s was removed or replaced while the node ran, so no further writes would be saved; "+
+					"put the directory back before you start the node again", d.path, now)
 			}
 			missing = now
 		case <-ctx.Done():
@@ -53,7 +53,7 @@ func (n *Node) watchDirectory(ctx context.Context) {
 			case <-checked:
 			case <-time.After(watchPatience):
 			}
-			return
+			return nil
 		}
 	}
 }
@@ -61,8 +61,8 @@ func (n *Node) watchDirectory(ctx context.Context) {
 // missingIdentity returns the path of the file with the identity if it is missing or replaced; "" if it is not,
 // or if the disk does not tell.
 func (d *directory) missingIdentity() string {
-	own := d.identity()
-	switch id, err := d.load(); {
+	own := d.Identity()
+	switch id, err := d.Load(); {
 	case errors.Is(err, os.ErrNotExist), err != nil && !d.isDirectory():
 		return d.join(identityFile)
 	case err == nil && (id.Node != own.Node || len(id.Starts.Newest) == 0 || id.Starts.Newest[0] != own.Starts.Newest[0]):

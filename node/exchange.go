@@ -7,10 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
-	"github.com/quorate/quorate/internal/replication/replica"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -38,12 +36,12 @@ type memberInfo struct {
 	Profiles []profile `json:"profiles,omitempty"`
 	// Lineage and Recovery are as in node.json. End is the end of the log; if Frozen is true, that does
 	// not change.
-	Lineage  []Ancestor       `json:"lineage,omitempty"`
+	Lineage  []ancestor       `json:"lineage,omitempty"`
 	Recovery *recoveryPlan    `json:"recovery,omitempty"`
 	End      raftgroup.LogEnd `json:"end,omitzero"`
 	Frozen   bool             `json:"frozen,omitempty"`
-	// Migration is as in node.json.
-	Migration *migration `json:"migration,omitempty"`
+	// Legacy is as in node.json.
+	Legacy *legacyChoice `json:"migration,omitempty"`
 	// Join is the addresses with which a node in no cluster was started. Sees is the ids of all
 	// nodes at those addresses, and its own, if all of them answered.
 	Join []string           `json:"join,omitempty"`
@@ -57,35 +55,14 @@ func (info *memberInfo) mayHave(id transport.NodeID) bool {
 	return info.Configuration.Index == 0 || info.Configuration.Has(id)
 }
 
-// exchange exchanges memberInfo with other nodes.
+// exchange exchanges memberInfo with other nodes. Each protocol is a type of its own on top of it.
 type exchange struct {
-	config  Config
-	dir     *directory
-	replica *replica.Replica
-	records *memberRecords
-	port    *transport.Transport
-	// presence and knocker are kept up to date by handshake.
-	presence *presence
-	knocker  *knocker
-	// closing ends when the node begins to close.
-	closing context.Context
-	// dismissed is members that were removed and have to hear of it.
-	dismissed chan []transport.NodeID
-	// removed is called when another node says that this one was removed from the cluster.
-	removed func()
-	// fail stops the node.
-	fail func(error)
-	// frozen is true while this node takes no part in raft, because its cluster is recovered.
-	frozen atomic.Bool
-	claims removalClaims
+	*roster
+	port *transport.Transport
+	// learn is called with each valid memberInfo of another node, from a request or a reply.
+	learn func(memberInfo)
 	// sees is memberInfo.Sees.
 	sees atomic.Pointer[[]transport.NodeID]
-	// admitting is held while the leader admits a new node. It is a channel, because that takes time.
-	admitting chan struct{}
-	// namesakeLogged is true once this node has logged that another member has its name.
-	namesakeLogged atomic.Bool
-	// rival is why this node refuses calls; nil if it has no rival. See rival.go.
-	rival atomic.Pointer[quorate.Error]
 }
 
 // askTimeout bounds one request.
@@ -93,8 +70,8 @@ const askTimeout = time.Second
 
 // info returns the memberInfo of this node.
 func (e *exchange) info() memberInfo {
-	id := e.dir.identity()
-	info := memberInfo{profile: e.own(), Service: id.Service, Cluster: id.Cluster, LevelMax: e.dir.levelMax}
+	id := e.dir.Identity()
+	info := memberInfo{profile: e.Own(), Service: id.Service, Cluster: id.Cluster, LevelMax: e.dir.LevelMax}
 	if id.Cluster == "" {
 		info.Join, info.Restores = e.config.Join, e.config.Restore != nil
 		if sees := e.sees.Load(); sees != nil {
@@ -105,7 +82,7 @@ func (e *exchange) info() memberInfo {
 	info.Level = id.Version
 	info.Configuration, info.Leader, info.Profiles = e.replica.Configuration(), e.replica.Status().Leader.ID, e.records.profiles()
 	info.Lineage, info.Recovery, info.Frozen, info.End = id.Lineage, id.Recovery, e.frozen.Load(), e.replica.LogEnd()
-	info.Migration, info.Damaged = id.Migration, e.replica.Data().Damage() != nil
+	info.Legacy, info.Damaged = id.Legacy, e.replica.Data().Damage() != nil
 	for _, m := range e.replica.Members() {
 		if m.Voter {
 			info.Voters = append(info.Voters, m.ID)
@@ -133,8 +110,8 @@ func (e *exchange) serve(_ context.Context, _ transport.Member, body []byte, rep
 	reply(json.Marshal(e.info().replyTo(info)))
 }
 
-// with exchanges memberInfo with the nodes at some addresses, all at once.
-func (e *exchange) with(ctx context.Context, addrs []string) ([]memberInfo, []error) {
+// askAll exchanges memberInfo with the nodes at some addresses, all at once.
+func (e *exchange) askAll(ctx context.Context, addrs []string) ([]memberInfo, []error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	infos, errs := make([]memberInfo, len(addrs)), make([]error, len(addrs))
@@ -158,32 +135,7 @@ func (e *exchange) ask(ctx context.Context, to transport.Member, body []byte) (i
 	return info, err
 }
 
-// learn keeps what another member of the cluster says about the members.
-func (e *exchange) learn(info memberInfo) {
-	id := e.dir.identity()
-	if id.Cluster == "" || info.Node == id.Node {
-		return
-	}
-	if ended := recoveredFrom(info.Lineage, id.Cluster); ended != nil {
-		e.succeeded(info, ended)
-	}
-	if info.Cluster != id.Cluster {
-		return
-	}
-	e.follow(info)
-	e.records.learn(append(info.Profiles, info.profile), info.Node)
-	e.noteNamesake(info.profile)
-	if !id.removedIn(info.Configuration) {
-		return
-	}
-	// A node that starts believes a single member, so that removed nodes never elect each other. If it
-	// was wrong, the node joins anew.
-	if !e.replica.Status().Started || e.claims.believe(info.Node, info.Configuration) {
-		e.removed()
-	}
-}
-
-// levelMax returns the highest level that the release of a node supports.
+// LevelMax returns the highest level that the release of a node supports.
 func (info memberInfo) levelMax() int { return max(info.LevelMax, level.First) }
 
 func askForInfo(ctx context.Context, port *transport.Transport, to transport.Member, body []byte) (info memberInfo, err error) {

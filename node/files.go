@@ -12,8 +12,8 @@ import (
 	"github.com/quorate/quorate/internal/base/logtime"
 )
 
-// write replaces a file, durably and atomically.
-func (d *directory) write(name string, data []byte) error {
+// Write replaces a file, durably and atomically.
+func (d *directory) Write(name string, data []byte) error {
 	file := d.writtenFile(name)
 	file.lock <- struct{}{}
 	defer func() { <-file.lock }()
@@ -67,10 +67,10 @@ func (d *directory) sync(path string) error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// loadTimeNote reads the note of log time; zero if there is none that can be read. Without it, keys
+// LoadTimeNote reads the note of log time; zero if there is none that can be read. Without it, keys
 // with a TTL live longer after a restart of all nodes.
-func (d *directory) loadTimeNote() logtime.Note {
-	data, err := d.read(timeFile, identityBytesMax)
+func (d *directory) LoadTimeNote() logtime.Note {
+	data, err := d.Read(timeFile, identityBytesMax)
 	note, damaged := logtime.ReadNote(data)
 	if err != nil || damaged != nil {
 		return logtime.Note{}
@@ -78,10 +78,11 @@ func (d *directory) loadTimeNote() logtime.Note {
 	return note
 }
 
-func (d *directory) saveTimeNote(note logtime.Note) error { return d.write(timeFile, note.Append(nil)) }
+// saveTimeNote replaces the note of log time.
+func (d *directory) saveTimeNote(note logtime.Note) error { return d.Write(timeFile, note.Append(nil)) }
 
-// read returns a file up to a size.
-func (d *directory) read(name string, bytesMax int64) ([]byte, error) {
+// Read returns a file up to a size.
+func (d *directory) Read(name string, bytesMax int64) ([]byte, error) {
 	file, err := d.fs.Open(d.join(name))
 	if err != nil {
 		return nil, err

@@ -29,15 +29,7 @@ func (n *Node) Health() error {
 	if n.ctx.Err() != nil {
 		return n.stopped()
 	}
-	return n.canServe()
-}
-
-// canServe is Health for a node that runs.
-func (n *Node) canServe() error {
-	if err := n.exchange.rival.Load(); err != nil {
-		return err
-	}
-	return n.replica.Ready()
+	return n.peers.CanServe()
 }
 
 // readyInterval is how often Ready checks.
@@ -50,14 +42,14 @@ func (n *Node) Ready(ctx context.Context) error {
 	ticker := time.NewTicker(readyInterval)
 	defer ticker.Stop()
 	for {
-		missing := n.canServe()
+		missing := n.peers.CanServe()
 		if missing == nil {
 			n.replica.ShapeGuard().ReportShapes()
 			return nil
 		}
 		select {
 		case <-ctx.Done():
-			if command := n.presence.advice(); command != "" {
+			if command := n.peers.RecoveryAdvice(); command != "" {
 				missing = fmt.Errorf("%w; if they are permanently lost: %s", missing, command)
 			}
 			return notReadyError{missing, ctx.Err()}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -19,20 +20,27 @@ const (
 	backupAgeMax = 366 * 24 * time.Hour
 )
 
-// beginHistory takes the numbers of a new history from the clock, and returns its first index. made is when the
+// history begins the histories of a node before its raft group starts.
+type history struct {
+	Dir  *directory
+	Data *localdata.Data
+	Log  *slog.Logger
+}
+
+// begin takes the numbers of a new history from the clock, and returns its first index. made is when the
 // backup was made; zero if there is none. unseen is true if the numbers of the state are from a restore.
-func beginHistory(config Config, data *localdata.Data, self transport.NodeID, made time.Time, unseen bool) (index uint64, err error) {
-	now := config.platform.Now()
-	next, err := data.BeginHistory(self, unseen, now)
+func (h history) begin(self transport.NodeID, made time.Time, unseen bool) (index uint64, err error) {
+	now := h.Dir.platform.Now()
+	next, err := h.Data.BeginHistory(self, unseen, now)
 	if err != nil {
 		return 0, err
 	}
-	clock := data.Machine.Meta().Clock
+	clock := h.Data.Machine.Meta().Clock
 	newest := clock.Time.Date(clock.Offset)
 	if made.After(newest) {
 		newest = made
 	}
-	log := config.Log.With("clock", now.UTC(), "data_time", newest.UTC(), "revision", next.Revision, "term", next.Term)
+	log := h.Log.With("clock", now.UTC(), "data_time", newest.UTC(), "revision", next.Revision, "term", next.Term)
 	switch {
 	case next.Ahead || newest.Sub(now) > clockBehindMax:
 		log.Warn("this machine's clock is behind the data: revisions and fencing tokens may be lower than after another restore or recovery; check the clock")
@@ -44,70 +52,70 @@ func beginHistory(config Config, data *localdata.Data, self transport.NodeID, ma
 	return next.Revision, nil
 }
 
-// fork makes a restored state that of a new cluster with a lineage. A directory that was forked before keeps its
+// Fork makes a restored state that of a new cluster with a lineage. A directory that was forked before keeps its
 // numbers while they are above the clock.
-func fork(config Config, dir *directory, data *localdata.Data, lineage []Ancestor) error {
+func (h history) Fork(lineage []ancestor) error {
 	lineage = slices.Clone(lineage)
 	var made time.Time
 	if len(lineage) > 0 {
 		parent := &lineage[len(lineage)-1]
-		made, parent.Forked = parent.When, config.platform.Now().UTC()
+		made, parent.Forked = parent.When, h.Dir.platform.Now().UTC()
 	}
-	own := dir.identity()
-	index, err := beginHistory(config, data, own.Node, made, own.Cluster != "")
+	own := h.Dir.Identity()
+	index, err := h.begin(own.Node, made, own.Cluster != "")
 	if err != nil {
 		return err
 	}
-	return dir.update(func(id *identity) {
+	return h.Dir.Update(func(id *identity) {
 		id.Cluster, id.Since, id.Lineage = transport.NewClusterID().String(), index, lineage
 	})
 }
 
-// beginRestored forks a directory from Restore again at its first start: other histories may have begun since the
+// BeginRestored forks a directory from Restore again at its first start: other histories may have begun since the
 // restore, and the directory may be one of several copies. Restore forks too, because release v0.2.0 may be the
 // first to start the directory.
-func (n *Node) beginRestored() error {
-	id := n.dir.identity()
+func (h history) BeginRestored() error {
+	id := h.Dir.Identity()
 	if id.Starts.Count > 0 || id.Since <= 1 {
 		return nil
 	}
-	if err := fork(n.config, n.dir, n.replica.Data(), id.Lineage); err != nil {
+	if err := h.Fork(id.Lineage); err != nil {
 		return fmt.Errorf("start the restored cluster: %w", err)
 	}
 	return nil
 }
 
-// beginRecovered begins the history of a cluster that this node has recovered, unless it has begun. Since is then
+// BeginRecovered begins the history of a cluster that this node has recovered, unless it has begun. Since is then
 // the index after the last entry of the old cluster.
-func (n *Node) beginRecovered() error {
-	id := n.dir.identity()
+func (h history) BeginRecovered() error {
+	id := h.Dir.Identity()
 	if len(id.InitialMembers) == 0 || id.Since <= 1 {
 		return nil
 	}
-	if begun, err := n.replica.Data().HasBegun(id.Since); begun || err != nil {
+	if begun, err := h.Data.HasBegun(id.Since); begun || err != nil {
 		return err
 	}
-	end := n.replica.LogEnd().Index
-	if max(end, n.replica.Status().State.Index) < id.Since-1 {
+	end := h.Data.LogEnd().Index
+	if max(end, h.Data.Machine.Meta().Index) < id.Since-1 {
 		return fmt.Errorf("the cluster was formed after entry %d, but the log ends at %d: put back the newest copy of the whole data directory", id.Since-1, end)
 	}
-	if _, err := beginHistory(n.config, n.replica.Data(), id.Node, time.Time{}, false); err != nil {
+	if _, err := h.begin(id.Node, time.Time{}, false); err != nil {
 		return fmt.Errorf("start the recovered cluster: %w", err)
 	}
 	return nil
 }
 
-// checkLogEnd finds a log whose whole end was destroyed, which looks like a shorter one. While a history begins, after a
+// CheckLogEnd finds a log whose whole end was destroyed, which looks like a shorter one. While a history begins, after a
 // restore, a recovery or a migration, a crash may leave the state ahead of a sound log.
-func (n *Node) checkLogEnd() error {
-	id := n.dir.identity()
-	if id.Cluster == "" || id.Starts.Count == 0 || id.Migration != nil {
+func (h history) CheckLogEnd() error {
+	id := h.Dir.Identity()
+	if id.Cluster == "" || id.Starts.Count == 0 || id.Legacy != nil {
 		return nil
 	}
 	if len(id.InitialMembers) > 0 && id.Since > 1 {
-		if begun, err := n.replica.Data().HasBegun(id.Since); !begun || err != nil {
+		if begun, err := h.Data.HasBegun(id.Since); !begun || err != nil {
 			return err
 		}
 	}
-	return n.replica.Data().CheckLogEnd()
+	return h.Data.CheckLogEnd()
 }

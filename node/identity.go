@@ -9,6 +9,8 @@ import (
 	"runtime/debug"
 	"sync"
 
+	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -25,27 +27,27 @@ type identity struct {
 	// with a restored directory.
 	Peer string `json:"peer"`
 	// MovedFrom is the first of the previous addresses at which the node may still run, if this
-	// directory is a copy. It is empty after checkMoved.
+	// directory is a copy. It is empty once that was checked.
 	MovedFrom string `json:"moved_from,omitempty"`
 	// Name is Config.Name. Moved and Renamed are true once the node has changed its address or its name as
-	// a member. Renamed is also true once it has met a running member with its name; see names.go.
+	// a member. Renamed is also true once it has met a running member with its name; see peers/names.go.
 	Name    string `json:"name,omitempty"`
 	Moved   bool   `json:"moved,omitempty"`
 	Renamed bool   `json:"renamed,omitempty"`
 	// Cluster is empty until the node is in a cluster.
 	Cluster string `json:"cluster,omitempty"`
-	// Lineage is the clusters from which this one goes on, the newest last.
-	Lineage []Ancestor `json:"lineage,omitempty"`
+	// Lineage is the clusters from which this one continues, the newest last.
+	Lineage []ancestor `json:"lineage,omitempty"`
 	// Since is the index of a configuration that has this node. Removed is set when a newer one has
 	// not, or when the cluster was recovered without this node: it takes no part in it any more.
 	Since   uint64 `json:"since,omitempty"`
 	Removed bool   `json:"removed,omitempty"`
-	// Rival is true while the node refuses calls because another cluster has its address; see rival.go.
+	// Rival is true while the node refuses calls because another cluster has its address; see peers/foreign.go.
 	Rival bool `json:"rival,omitempty"`
 	// Recovery is set while the cluster is recovered without a majority.
 	Recovery *recoveryPlan `json:"recovery,omitempty"`
-	// Migration is set after a migration from release v0.1.0, until the node starts with the chosen state.
-	Migration *migration `json:"migration,omitempty"`
+	// Legacy is set after a migration from release v0.1.0, until the node starts with the chosen state.
+	Legacy *legacyChoice `json:"migration,omitempty"`
 	// InitialMembers is the initial members of the cluster, with their addresses at that time, if
 	// this node is one of them.
 	InitialMembers []initialMember `json:"initial_members,omitempty"`
@@ -80,8 +82,9 @@ func (s starts) next() starts {
 	return starts{s.Count + 1, newest[:min(len(newest), transport.StartsKept)]}
 }
 
-func (d *directory) load() (identity, error) {
-	data, err := d.read(identityFile, identityBytesMax)
+// Load reads and checks node.json.
+func (d *directory) Load() (identity, error) {
+	data, err := d.Read(identityFile, identityBytesMax)
 	if err != nil {
 		return identity{}, err
 	}
@@ -90,8 +93,8 @@ func (d *directory) load() (identity, error) {
 	}
 	var id identity
 	err = json.Unmarshal(data, &id)
-	if id.Version > d.levelMax { // other fields may have other types then
-		return identity{}, permanentError{newerLevel("the data", id.Version, d.levelMax, id.RaisedBy)}
+	if id.Version > d.LevelMax { // other fields may have other types then
+		return identity{}, fatal.Permanent(level.Unsupported("the data", id.Version, d.LevelMax, id.RaisedBy))
 	}
 	if err != nil {
 		return identity{}, damageError{error: fmt.Errorf("it is damaged: %w", err)}
@@ -105,11 +108,11 @@ func (d *directory) load() (identity, error) {
 	return id, nil
 }
 
-// update changes node.json, durably and atomically.
-func (d *directory) update(change func(*identity)) error {
+// Update changes node.json, durably and atomically.
+func (d *directory) Update(change func(*identity)) error {
 	d.updating <- struct{}{}
 	defer func() { <-d.updating }()
-	id := *d.identity()
+	id := *d.Identity()
 	if id.Starts.Count > 0 { // it was saved before
 		if _, err := d.fs.Stat(d.join(identityFile)); err != nil {
 			return fmt.Errorf("%s is gone, and is not written again without the rest of the data directory: %w", identityFile, err)
@@ -125,23 +128,23 @@ func (d *directory) update(change func(*identity)) error {
 	if err != nil {
 		return err
 	}
-	if err := d.write(identityFile, append(data, '\n')); err != nil {
+	if err := d.Write(identityFile, append(data, '\n')); err != nil {
 		return err
 	}
 	d.saved.Store(&id)
 	return nil
 }
 
-// self identifies the node at handshakes.
-func (d *directory) self() (transport.ClusterID, transport.Member) {
-	id := d.identity()
+// Self identifies the node at handshakes.
+func (d *directory) Self() (transport.ClusterID, transport.Member) {
+	id := d.Identity()
 	// The cluster id was checked when it was loaded; it is empty while there is none.
 	cluster, _ := transport.ParseClusterID(id.Cluster)
 	return cluster, transport.Member{ID: id.Node, Addr: id.Peer}
 }
 
-// removedIn reports whether a committed configuration proves that the node was removed.
-func (id *identity) removedIn(c raftgroup.Configuration) bool {
+// RemovedIn reports whether a committed configuration proves that the node was removed.
+func (id *identity) RemovedIn(c raftgroup.Configuration) bool {
 	return c.Index > id.Since && !c.Has(id.Node)
 }
 

@@ -122,7 +122,7 @@ func (n *Node) comparisonOf(c *integrity.Comparison) *Comparison {
 
 func (n *Node) namesOf(ids []transport.NodeID) (names []string) {
 	for _, id := range ids {
-		names = append(names, n.exchange.profile(id).title())
+		names = append(names, n.peers.Profile(id).Title())
 	}
 	slices.Sort(names)
 	return names
@@ -213,7 +213,7 @@ func (n *Node) Verify(ctx context.Context) (Verification, error) {
 // integrityConfig returns what the monitor of the replica needs from the node.
 func (c Config) integrityConfig(dir *directory) integrity.Config {
 	return integrity.Config{
-		Journal: dir.journal, Interval: c.VerifyInterval, BytesPerSecond: c.VerifyBytesPerSecond, NoRepair: c.NoRepair,
-		VerifyOwn: dir.verifyFiles, AsideFolder: c.damagedFolder, MakeRoom: c.makeRoom,
+		Journal: dir.Journal, Interval: c.VerifyInterval, BytesPerSecond: c.VerifyBytesPerSecond, NoRepair: c.NoRepair,
+		VerifyOwn: dir.VerifyFiles, AsideFolder: c.oldData().DamagedFolder, MakeRoom: c.oldData().MakeRoom,
 	}
 }

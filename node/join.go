@@ -20,19 +20,28 @@ type admission struct {
 	// Since is the index of a configuration that has the member.
 	Since    uint64     `json:"since"`
 	Profiles []profile  `json:"profiles"`
-	Lineage  []Ancestor `json:"lineage,omitempty"`
+	Lineage  []ancestor `json:"lineage,omitempty"`
 	// Level is the level of the cluster.
 	Level int `json:"level,omitempty"`
 }
 
+// admitter is the leader's side of joining. The new node's side is bootstrap.
+type admitter struct {
+	*exchange
+	// refusal returns an error while this node serves nothing because of a foreign cluster.
+	refusal func() error
+	// admitting is held while a new node is admitted. It is a channel, because that takes time.
+	admitting chan struct{}
+}
+
 // serveJoin adds a node that asks to join, if this one leads.
-func (e *exchange) serveJoin(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
-	accepted := e.replica.Calls().RunUntilClosing(func(ctx context.Context) {
+func (a *admitter) serveJoin(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+	accepted := a.replica.Calls().RunUntilClosing(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 		defer cancel()
 		var info memberInfo
 		err := json.Unmarshal(body, &info)
-		if err == nil && e.wasMember(info.Node) {
+		if err == nil && a.wasMember(info.Node) {
 			reply(json.Marshal(admission{Outdated: true}))
 			return
 		}
@@ -41,14 +50,14 @@ func (e *exchange) serveJoin(_ context.Context, _ transport.Member, body []byte,
 		}
 		var since uint64
 		if err == nil {
-			since, err = e.admit(ctx, info)
+			since, err = a.admit(ctx, info)
 		}
 		if err != nil {
 			reply(nil, err)
 			return
 		}
-		e.config.Log.Info("a node has joined the cluster", "member", string(info.Node), "name", info.title(), "peer", info.Peer)
-		reply(json.Marshal(admission{Since: since, Profiles: append(e.records.profiles(), e.own()), Lineage: e.dir.identity().Lineage, Level: e.dir.Level()}))
+		a.config.Log.Info("a node has joined the cluster", "member", string(info.Node), "name", info.Title(), "peer", info.Peer)
+		reply(json.Marshal(admission{Since: since, Profiles: append(a.records.profiles(), a.Own()), Lineage: a.dir.Identity().Lineage, Level: a.dir.Level()}))
 	})
 	if !accepted {
 		reply(nil, errors.New("the node is closing"))
@@ -57,43 +66,43 @@ func (e *exchange) serveJoin(_ context.Context, _ transport.Member, body []byte,
 
 // admit adds a node as a learner, and returns the index of a configuration that has it. It admits one node at a time,
 // so that no two get the same name.
-func (e *exchange) admit(ctx context.Context, info memberInfo) (since uint64, err error) {
-	if err := e.checkReachable(ctx, info); err != nil {
+func (a *admitter) admit(ctx context.Context, info memberInfo) (since uint64, err error) {
+	if err := a.checkReachable(ctx, info); err != nil {
 		return 0, err
 	}
 	select {
-	case e.admitting <- struct{}{}:
-		defer func() { <-e.admitting }()
+	case a.admitting <- struct{}{}:
+		defer func() { <-a.admitting }()
 	case <-ctx.Done():
 		return 0, errors.New("the leader is admitting another node")
 	}
-	if err := e.checkNew(info); err != nil {
+	if err := a.checkNew(info); err != nil {
 		return 0, err
 	}
-	manager, err := e.replica.Membership()
+	manager, err := a.replica.Membership()
 	if err != nil {
 		return 0, err
 	}
 	since, err = manager.AddLearner(ctx, info.Node, info.levelMax())
 	if err == nil || quorate.OutcomeUnknown(err) { // a member without a profile could be neither reached nor replaced
-		e.records.learn([]profile{info.profile}, info.Node)
+		a.records.learn([]profile{info.profile}, info.Node)
 	}
 	return since, err
 }
 
 // wasMember reports whether a node that wants to join has been a member: it was met as one, or it has a
 // vote, which it got for a log that it does not have any more.
-func (e *exchange) wasMember(id transport.NodeID) bool {
-	return e.records.hasMet(id) || slices.ContainsFunc(e.replica.Members(), func(m raftgroup.Member) bool { return m.ID == id && m.Voter })
+func (a *admitter) wasMember(id transport.NodeID) bool {
+	return a.records.hasMet(id) || slices.ContainsFunc(a.replica.Members(), func(m raftgroup.Member) bool { return m.ID == id && m.Voter })
 }
 
 // checkNew returns why a node cannot join now. It asks again until it can.
-func (e *exchange) checkNew(info memberInfo) error {
-	members, silent := e.replica.Members(), e.replica.Silent()
-	if e.replica.Status().Role != raftgroup.Leader {
+func (a *admitter) checkNew(info memberInfo) error {
+	members, silent := a.replica.Members(), a.replica.Silent()
+	if a.replica.Status().Role != raftgroup.Leader {
 		return errors.New("it is no longer the leader")
 	}
-	if err := e.rival.Load(); err != nil {
+	if err := a.refusal(); err != nil {
 		return err
 	}
 	count := 1
@@ -101,9 +110,9 @@ func (e *exchange) checkNew(info memberInfo) error {
 		if m.ID == info.Node {
 			continue
 		}
-		p := e.profile(m.ID)
+		p := a.Profile(m.ID)
 		last, heard := silent[m.ID]
-		answers := m.ID == e.dir.identity().Node || heard && last < e.config.ElectionTimeout
+		answers := m.ID == a.dir.Identity().Node || heard && last < a.config.ElectionTimeout
 		if info.Name != "" && p.Name == info.Name && answers {
 			return fmt.Errorf("the name %q belongs to the member at %s, which answers: choose another name", info.Name, p.Peer)
 		}
@@ -118,10 +127,10 @@ func (e *exchange) checkNew(info memberInfo) error {
 }
 
 // checkReachable returns an error if this node cannot reach a node at the address that it advertises.
-func (e *exchange) checkReachable(ctx context.Context, info memberInfo) error {
-	body, err := json.Marshal(e.info())
+func (a *admitter) checkReachable(ctx context.Context, info memberInfo) error {
+	body, err := json.Marshal(a.info())
 	if err == nil {
-		_, err = e.port.Call(ctx, transport.Member{ID: info.Node, Addr: info.Peer}, transport.Probe, transport.MethodMemberInfo, body)
+		_, err = a.port.Call(ctx, transport.Member{ID: info.Node, Addr: info.Peer}, transport.Probe, transport.MethodMemberInfo, body)
 	}
 	if err != nil {
 		return fmt.Errorf("the leader cannot reach this node at %s (%w): name an address with --advertise at which the others reach it", info.Peer, cause(err))

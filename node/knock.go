@@ -50,7 +50,7 @@ type knockTarget struct {
 }
 
 // interval returns the time between two knocks.
-func (t *knockTarget) interval(c Config, betweenFollowers bool) time.Duration {
+func (t *knockTarget) interval(c peerConfig, betweenFollowers bool) time.Duration {
 	switch {
 	case t.accepted > 0:
 		return acceptedInterval
@@ -80,7 +80,7 @@ func (k *knocker) run(ctx context.Context) {
 
 // updateTargets follows changes of the members and their addresses.
 func (k *knocker) updateTargets() {
-	members, self := k.exchange.members(), k.exchange.dir.identity().Node
+	members, self := k.exchange.Members(), k.exchange.dir.Identity().Node
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	targets := make(map[transport.Member]*knockTarget)
@@ -97,7 +97,7 @@ func (k *knocker) updateTargets() {
 // takeDue returns the targets whose knock is due, counted as pending, and the time until the next check.
 func (k *knocker) takeDue() (due map[transport.Member]*knockTarget, pause time.Duration) {
 	e := k.exchange
-	leader, self := e.replica.Status().Leader.ID, e.dir.identity().Node
+	leader, self := e.replica.Status().Leader.ID, e.dir.Identity().Node
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	due, pause = make(map[transport.Member]*knockTarget), searchInterval
@@ -136,7 +136,7 @@ func (k *knocker) knock(ctx context.Context, member transport.Member, target *kn
 type onConnectKey struct{}
 
 // tracedDial is Config.Dial that tells a knock of its connection, before the handshake.
-func (c Config) tracedDial(ctx context.Context, addr string) (conn net.Conn, err error) {
+func (c peerConfig) tracedDial(ctx context.Context, addr string) (conn net.Conn, err error) {
 	if c.Dial != nil {
 		conn, err = c.Dial(ctx, addr)
 	} else {

@@ -32,7 +32,7 @@ func (n *Node) RunOnLeader(ctx context.Context, run func(ctx context.Context, te
 // Ask and View do not confirm a term, even with the context of RunOnLeader: they read the newest state through
 // any leader.
 func (n *Node) ConfirmTerm(ctx context.Context, term uint64) error {
-	if err := n.exchange.rival.Load(); err != nil {
+	if err := n.peers.Foreign.Refusal(); err != nil {
 		return err
 	}
 	return n.withStopCause(n.replica.ConfirmTerm(ctx, term))

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"slices"
 	"time"
 
 	"github.com/quorate/quorate/internal/bridge"
@@ -27,14 +26,21 @@ type Ancestor struct {
 }
 
 // Lineage returns the last 16 ancestors of the cluster, ending with its parent.
-func (n *Node) Lineage() []Ancestor { return slices.Clone(n.dir.identity().Lineage) }
+func (n *Node) Lineage() []Ancestor { return publicLineage(n.dir.Identity().Lineage) }
+
+func publicLineage(stored []ancestor) (lineage []Ancestor) {
+	for _, a := range stored {
+		lineage = append(lineage, Ancestor(a))
+	}
+	return lineage
+}
 
 // descentFunc has an unexported name, so that a Node can embed it.
 type descentFunc = bridge.DescentFunc
 
 // currentDescent returns what package respapi tells clients, so that they follow a restored cluster.
 func (n *Node) currentDescent() bridge.Descent {
-	id := n.dir.identity()
+	id := n.dir.Identity()
 	// Indexes and revisions of a history begin at the same number, and a node that has just joined has no state.
 	d := bridge.Descent{Revision: max(n.replica.Status().State.Revision, id.Since)}
 	for _, a := range id.Lineage {

@@ -30,7 +30,7 @@ func (info *memberInfo) check() error {
 	}
 	for _, p := range append(info.Profiles, info.profile) {
 		lists = append(lists, []transport.NodeID{p.Node})
-		if size := p.size(); size > profileBytesMax {
+		if size := p.Size(); size > profileBytesMax {
 			return fmt.Errorf("the profile of node %.40q has %d bytes, limit %d", p.Node, size, profileBytesMax)
 		}
 	}

@@ -13,8 +13,8 @@ import (
 func (n *Node) Members() []Member {
 	silent := n.replica.Silent()
 	var members []Member
-	for _, m := range n.exchange.members() {
-		member := n.exchange.profile(m.ID).member(m.Voter)
+	for _, m := range n.peers.Members() {
+		member := memberOf(n.peers.Profile(m.ID), m.Voter)
 		member.SilentMS = silent[m.ID].Milliseconds()
 		members = append(members, member)
 	}
@@ -24,9 +24,9 @@ func (n *Node) Members() []Member {
 // Self describes this node with the same fields as Members, even before it is a member. Peer has the port
 // that the system has chosen for port 0.
 func (n *Node) Self() Member {
-	own := n.exchange.own()
+	own := n.peers.Own()
 	isVoter := func(m raftgroup.Member) bool { return m.ID == own.Node && m.Voter }
-	return own.member(slices.ContainsFunc(n.exchange.members(), isVoter))
+	return memberOf(own, slices.ContainsFunc(n.peers.Members(), isVoter))
 }
 
 // Leader returns the member that leads as far as this node knows, or false if it knows none. It does not wait and makes
@@ -37,7 +37,7 @@ func (n *Node) Leader() (Member, bool) {
 	if id == "" || n.ctx.Err() != nil {
 		return Member{}, false
 	}
-	return n.exchange.profile(id).member(true), true
+	return memberOf(n.peers.Profile(id), true), true
 }
 
 // RemoveMember removes a member, given by its name, id or peer address, from the cluster. It works
@@ -51,20 +51,20 @@ func (n *Node) Leader() (Member, bool) {
 // After an error for which quorate.OutcomeUnknown is true, the removal may still take effect. Call RemoveMember
 // again: it succeeds, or returns quorate.CodeNotFound once the member is removed.
 func (n *Node) RemoveMember(ctx context.Context, member string) error {
-	return n.withStopCause(n.exchange.requestChange(ctx, removeMember, member))
+	return n.withStopCause(n.peers.Changes.Request(ctx, removeMember, member))
 }
 
 // MakeLeader transfers leadership to a voter, given by its name, id or peer address. It works on
 // every node. If ctx has no deadline, it takes at most 30 s. After an error for which
 // quorate.OutcomeUnknown is true, the voter may still take over.
 func (n *Node) MakeLeader(ctx context.Context, member string) error {
-	return n.withStopCause(n.exchange.requestChange(ctx, makeLeader, member))
+	return n.withStopCause(n.peers.Changes.Request(ctx, makeLeader, member))
 }
 
-// member returns what the profile says of a member.
-func (p profile) member(voter bool) Member {
+// memberOf returns what its profile says of a member.
+func memberOf(p profile, voter bool) Member {
 	return Member{
-		ID: string(p.Node), Name: p.title(), Peer: p.Peer, HTTP: p.HTTP, RESP: p.RESP, Addrs: p.Addrs.decode(), Version: p.Version,
+		ID: string(p.Node), Name: p.Title(), Peer: p.Peer, HTTP: p.HTTP, RESP: p.RESP, Addrs: p.Addrs.Decode(), Version: p.Version,
 		Voter: voter, Backups: p.Backups,
 	}
 }

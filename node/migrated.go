@@ -19,24 +19,21 @@ func completeMigrated(p platform.Platform, m platform.Migrated) (hash uint64, er
 	id := identity{Version: level.First, Service: m.Service.Name(), Node: transport.NodeID(m.Self.Node), Peer: m.Self.Peer, Cluster: m.Cluster}
 	for _, founder := range m.Founders {
 		id.Since = 1
-		id.InitialMembers = append(id.InitialMembers, initialMember{transport.NodeID(founder.Node), founder.Peer})
+		id.InitialMembers = append(id.InitialMembers, initialMember{Node: transport.NodeID(founder.Node), Peer: founder.Peer})
 	}
 	if m.Cluster != "" {
 		// Release v0.2.0 must not start here: it would drop the field Migration, and cannot read the longest raw keys.
-		id.raiseLevel(p.LevelMax)
+		id.RaiseLevel(p.LevelMax)
 	}
-	dir := &directory{fs: p.FS, path: m.Dir, levelMax: p.LevelMax, updating: make(chan struct{}, 1)}
-	dir.saved.Store(&id)
-	config := localdata.Config{
-		Group: group, Service: m.Service, Dir: m.Dir, Platform: p, CallTimeout: time.Second, SaveTimeNote: dir.saveTimeNote, LevelRecord: dir,
-	}
-	err = localdata.Use(config, func(data *localdata.Data) (err error) {
+	dir := directoryAt(m.Dir, p, nil)
+	dir.SetIdentity(&id)
+	err = localdata.Use(dir.DataConfig(m.Service, time.Second), func(data *localdata.Data) (err error) {
 		switch {
 		case m.Cluster == "":
 		case len(m.Founders) == 1:
 			err = data.AdoptState([]transport.NodeID{id.Node})
 		default:
-			id.Migration = &migration{Term: m.Term, Index: m.Index}
+			id.Legacy = &legacyChoice{Term: m.Term, Index: m.Index}
 			err = data.AdoptState(nil)
 		}
 		if err == nil {
@@ -47,5 +44,5 @@ func completeMigrated(p platform.Platform, m platform.Migrated) (hash uint64, er
 	if err != nil {
 		return 0, err
 	}
-	return hash, dir.update(func(*identity) {})
+	return hash, dir.Update(func(*identity) {})
 }

@@ -29,47 +29,55 @@ import (
 // If it is lost before, a person starts a recovery (recovery_protocol.go). That cannot make the choice in every case: it
 // waits for all survivors, and then serves with one voter.
 
+// legacyElection is that protocol on one member.
+type legacyElection struct {
+	*exchange
+	presence *presence
+}
+
 // hasChosenState reports whether a member has the state that was chosen, or a later one.
 func (info memberInfo) hasChosenState() bool { return info.End.Index >= snapshots.AdoptedIndex }
 
 // chooseState returns when this migrated node may take part in raft.
-func (e *exchange) chooseState(ctx context.Context) error {
-	defer e.presence.awaited.Store(nil)
+func (s *legacyElection) chooseState(ctx context.Context) error {
+	defer s.presence.awaited.Store(nil)
 	ticker := time.NewTicker(askInterval)
 	defer ticker.Stop()
 	for round := 1; ; round++ {
-		own := e.info()
+		own := s.info()
 		if own.hasChosenState() {
-			return e.dir.update(func(id *identity) { id.Migration = nil })
+			return s.dir.Update(func(id *identity) { id.Legacy = nil })
 		}
-		if own.Migration.Supports == own.Node {
-			e.config.Log.Info("the migrated cluster continues with the state of this node", "term", own.Migration.Term, "index", own.Migration.Index)
-			if err := e.replica.Data().AdoptState(own.First); err != nil {
+		if own.Legacy.Supports == own.Node {
+			s.config.Log.Info("the migrated cluster continues with the state of this node", "term", own.Legacy.Term, "index", own.Legacy.Index)
+			if err := s.replica.Data().AdoptState(own.First); err != nil {
 				return err
 			}
 			continue
 		}
-		addrs := e.addresses()
-		infos, errs := e.with(ctx, addrs)
+		addrs := s.addresses()
+		infos, errs := s.askAll(ctx, addrs)
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 		infos = slices.DeleteFunc(infos, func(info memberInfo) bool { return info.Cluster != own.Cluster })
 		if slices.ContainsFunc(infos, memberInfo.hasChosenState) {
-			e.config.Log.Info("the migrated cluster continues with the state of another member, which replaces the state of this node")
+			s.config.Log.Info("the migrated cluster continues with the state of another member, which replaces the state of this node")
 			return nil
 		}
-		if next := nextSupport(own, infos); next != own.Migration.Supports {
-			err := e.dir.update(func(id *identity) { id.Migration = &migration{own.Migration.Term, own.Migration.Index, next} })
+		if next := nextSupport(own, infos); next != own.Legacy.Supports {
+			err := s.dir.Update(func(id *identity) {
+				id.Legacy = &legacyChoice{Term: own.Legacy.Term, Index: own.Legacy.Index, Supports: next}
+			})
 			if err != nil {
 				return err
 			}
 			continue
 		}
-		missing := e.describeAwaited(own.Migration, addrs, errs)
-		e.presence.awaited.Store(&missing)
+		missing := s.describeAwaited(own.Legacy, addrs, errs)
+		s.presence.awaited.Store(&missing)
 		if round%warnRounds == 0 {
-			e.config.Log.Warn("waiting for the migrated cluster", "missing", strings.Join(missing, "; "))
+			s.config.Log.Warn("waiting for the migrated cluster", "missing", strings.Join(missing, "; "))
 		}
 		select {
 		case <-ctx.Done():
@@ -80,10 +88,10 @@ func (e *exchange) chooseState(ctx context.Context) error {
 }
 
 // describeAwaited says what a migrated node waits for, given the errors of asking some addresses.
-func (e *exchange) describeAwaited(own *migration, addrs []string, errs []error) []string {
+func (s *legacyElection) describeAwaited(own *legacyChoice, addrs []string, errs []error) []string {
 	missing := []string{"a majority of the members must be migrated from Quorate release v0.1.0 and running"}
 	if own.Supports != "" {
-		missing[0] = "the member " + e.describe(own.Supports) + " has the newest log from Quorate release v0.1.0, and must be running; if it is lost, run recover"
+		missing[0] = "the member " + s.describe(own.Supports) + " has the newest log from Quorate release v0.1.0, and must be running; if it is lost, run recover"
 	}
 	for i, err := range errs {
 		if err != nil {
@@ -97,22 +105,22 @@ func (e *exchange) describeAwaited(own *migration, addrs []string, errs []error)
 func nextSupport(own memberInfo, infos []memberInfo) transport.NodeID {
 	members := map[transport.NodeID]memberInfo{own.Node: own}
 	for _, info := range infos {
-		if info.Migration != nil && info.Node != own.Node && slices.Contains(own.First, info.Node) {
+		if info.Legacy != nil && info.Node != own.Node && slices.Contains(own.First, info.Node) {
 			members[info.Node] = info
 		}
 	}
-	if supported := own.Migration.Supports; supported != "" {
+	if supported := own.Legacy.Supports; supported != "" {
 		if info, answers := members[supported]; answers {
-			return cmp.Or(info.Migration.Supports, supported)
+			return cmp.Or(info.Legacy.Supports, supported)
 		}
 		return supported
 	}
 	newest, votes := own, 1
 	for _, info := range members {
 		switch {
-		case info.Migration.Supports == own.Node:
+		case info.Legacy.Supports == own.Node:
 			votes++
-		case info.Migration.Supports == "" && info.newerThan(newest):
+		case info.Legacy.Supports == "" && info.newerThan(newest):
 			newest = info
 		}
 	}

@@ -22,12 +22,12 @@ func TestNextSupport(t *testing.T) {
 			ids = append(ids, transport.NodeID(fmt.Sprint(i)))
 		}
 		for i := range members {
-			members[i] = memberInfo{profile: profile{Node: ids[i]}, First: ids, Migration: &migration{Term: random.Uint64N(3), Index: random.Uint64N(3)}}
+			members[i] = memberInfo{profile: profile{Node: ids[i]}, First: ids, Legacy: &legacyChoice{Term: random.Uint64N(3), Index: random.Uint64N(3)}}
 		}
 		step := func(i int, heard []memberInfo) {
-			if m := *members[i].Migration; m.Supports != ids[i] {
+			if m := *members[i].Legacy; m.Supports != ids[i] {
 				m.Supports = nextSupport(members[i], heard)
-				members[i].Migration = &m
+				members[i].Legacy = &m
 			}
 		}
 		said := slices.Clone(members)
@@ -45,17 +45,17 @@ func TestNextSupport(t *testing.T) {
 			}
 			for _, i := range running {
 				step(i, heard)
-				if supported := slices.Index(ids, members[i].Migration.Supports); supported >= 0 && !slices.Contains(running, supported) {
+				if supported := slices.Index(ids, members[i].Legacy.Supports); supported >= 0 && !slices.Contains(running, supported) {
 					running = append(running, supported)
 				}
 			}
 		}
-		winners := slices.DeleteFunc(slices.Clone(members), func(m memberInfo) bool { return m.Migration.Supports != m.Node })
+		winners := slices.DeleteFunc(slices.Clone(members), func(m memberInfo) bool { return m.Legacy.Supports != m.Node })
 		if len(winners) != 1 {
 			t.Fatalf("seed %d: %d winners", seed, len(winners))
 		}
 		notNewer := slices.DeleteFunc(slices.Clone(members), func(m memberInfo) bool {
-			a, b := m.Migration, winners[0].Migration
+			a, b := m.Legacy, winners[0].Legacy
 			return a.Term > b.Term || a.Term == b.Term && a.Index > b.Index
 		})
 		if len(notNewer) <= len(members)/2 {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -17,8 +18,8 @@ import (
 // successors returns the members that may run in the place of another one: they have its name. Where one of the two has
 // no name, the address decides; otherwise it may have changed hands. The initial members, and a member that took the name
 // or the address later, have a place of their own: the cluster would shrink if they replaced the other one.
-func (e *exchange) successors(id transport.NodeID) (ids []transport.NodeID) {
-	all := append(e.records.profiles(), e.own())
+func (r *roster) successors(id transport.NodeID) (ids []transport.NodeID) {
+	all := append(r.records.profiles(), r.Own())
 	at := slices.IndexFunc(all, func(p profile) bool { return p.Node == id })
 	if at < 0 {
 		return nil
@@ -29,7 +30,7 @@ func (e *exchange) successors(id transport.NodeID) (ids []transport.NodeID) {
 			same = p.Name == all[at].Name && !p.Renamed
 		}
 		// An initial member of release v0.2.0 does not say that it is one.
-		initial := slices.ContainsFunc(e.dir.identity().InitialMembers, func(m initialMember) bool { return m.Node == p.Node })
+		initial := slices.ContainsFunc(r.dir.Identity().InitialMembers, func(m initialMember) bool { return m.Node == p.Node })
 		if p.Node != id && same && !initial {
 			ids = append(ids, p.Node)
 		}
@@ -38,24 +39,24 @@ func (e *exchange) successors(id transport.NodeID) (ids []transport.NodeID) {
 }
 
 // noteNamesake takes the profile of a node of this cluster that runs.
-func (e *exchange) noteNamesake(other profile) {
-	if other.Name == "" || other.Name != e.config.Name || !e.isMember(other.Node) {
+func (r *roster) noteNamesake(other profile) {
+	if other.Name == "" || other.Name != r.config.Name || !r.isMember(other.Node) {
 		return
 	}
-	if e.namesakeLogged.CompareAndSwap(false, true) {
-		e.config.Log.Error("another member has the same name: restart the nodes one at a time, each with its own --name", "name", other.Name, "other_peer", other.Peer)
+	if r.namesakeLogged.CompareAndSwap(false, true) {
+		r.config.Log.Error("another member has the same name: restart the nodes one at a time, each with its own --name", "name", other.Name, "other_peer", other.Peer)
 	}
-	if err := e.setRenamed(true); err != nil {
-		e.fail(err)
+	if err := r.setRenamed(true); err != nil {
+		r.config.Fail(err)
 	}
 }
 
 // setRenamed saves identity.Renamed if it changes.
-func (e *exchange) setRenamed(renamed bool) error {
-	if e.dir.identity().Renamed == renamed {
+func (r *roster) setRenamed(renamed bool) error {
+	if r.dir.Identity().Renamed == renamed {
 		return nil
 	}
-	return e.dir.update(func(id *identity) { id.Renamed = renamed })
+	return r.dir.Update(func(id *identity) { id.Renamed = renamed })
 }
 
 // duplicateError is the error of a node that has the name or the address of another node with which it would form a
@@ -65,7 +66,7 @@ type duplicateError struct{ error }
 // findDuplicate returns an error if two of the nodes that would form a cluster have the same name or address. It is a
 // duplicateError if this node is one of the two.
 func (b *bootstrap) findDuplicate(found []memberInfo) (err error) {
-	self := b.dir.identity().Node
+	self := b.dir.Identity().Node
 	for i, first := range found {
 		for _, second := range found[:i] {
 			switch {
@@ -78,7 +79,7 @@ func (b *bootstrap) findDuplicate(found []memberInfo) (err error) {
 				continue
 			}
 			if first.Node == self || second.Node == self {
-				return permanentError{duplicateError{err}}
+				return fatal.Permanent(duplicateError{err})
 			}
 		}
 	}
@@ -88,14 +89,14 @@ func (b *bootstrap) findDuplicate(found []memberInfo) (err error) {
 // checkName returns an error while a member of the cluster that this node wants to join has its name, and is not lost.
 // A member that has answered this node counts as lost only after Config.ReplaceAfter, since it may be restarting.
 func (b *bootstrap) checkName(ctx context.Context, in memberInfo) error {
-	self := b.dir.identity()
+	self := b.dir.Identity()
 	var holder profile
 	for _, p := range append(in.Profiles, in.profile) {
 		if p.Name == "" || p.Name != self.Name || p.Node == self.Node || !in.mayHave(p.Node) {
 			continue
 		}
 		holder = p
-		if infos, errs := b.with(ctx, []string{p.Peer}); errs[0] == nil && infos[0].Node == p.Node && infos[0].Name == p.Name {
+		if infos, errs := b.askAll(ctx, []string{p.Peer}); errs[0] == nil && infos[0].Node == p.Node && infos[0].Name == p.Name {
 			b.nameSeen = time.Now()
 			return cmp.Or(b.setRenamed(true), fmt.Errorf("the name %q belongs to the member at %s, which answers: choose another name, or remove that member", p.Name, p.Peer))
 		}

@@ -27,15 +27,12 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/replication/localdata"
+	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/replication/replica"
 	"github.com/quorate/quorate/internal/replication/shapeguard"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
-
-// group is the id of the only raft group of a cluster.
-const group = 1
 
 // ErrDiverged is wrapped by the error of a node that stopped because its contents differ from those of
 // a majority, and it was not repaired: see Config.NoRepair. Its disk or its memory is faulty. Its state cannot be
@@ -46,17 +43,12 @@ var ErrDiverged = statemachine.ErrDiverged
 type Node struct {
 	descentFunc
 	guardFunc
-	service      *quorate.Service
-	config       Config
-	dir          *directory
-	port         *transport.Transport
-	replica      *replica.Replica
-	exchange     *exchange
-	records      *memberRecords
-	wrongCluster *wrongCluster
-	presence     *presence
-	// ready is set once the node may take part in its cluster; see run.
-	ready atomic.Bool
+	service *quorate.Service
+	config  Config
+	dir     *directory
+	replica *replica.Replica
+	peers   *protocols
+
 	// clockOffset is the last Status.ClockOffset. Backups are dated by the clocks of the majority.
 	clockOffset atomic.Int64
 	// backingUp is true while Backup runs.
@@ -126,31 +118,30 @@ func Start(service *quorate.Service, config Config) (*Node, error) {
 
 // start is Start for a complete configuration. Its errors have no advice yet.
 func start(service *quorate.Service, config Config) (*Node, error) {
-	config.makeRoomToStart()
-	dir, err := openDirectory(config, service.Name())
+	config.oldData().MakeRoom(0)
+	dir, err := config.openDirectory(service.Name())
 	if err != nil {
 		return nil, err
 	}
 	config = config.forRejoin(dir)
-	if dir.identity().Cluster == "" {
+	if dir.Identity().Cluster == "" {
 		if err := config.mayBootstrap(); err != nil {
-			return nil, errors.Join(permanentError{err}, dir.close())
+			return nil, errors.Join(fatal.Permanent(err), dir.Close())
 		}
 	}
-	config.Log = config.Log.With("node", string(dir.identity().Node))
+	config.Log = config.Log.With("node", string(dir.Identity().Node))
 	for _, warning := range bridge.HiddenFields(service) {
 		config.Log.Warn("a field is not stored", "error", warning)
 	}
-	n := &Node{service: service, config: config, dir: dir, wrongCluster: newWrongCluster(config, dir), opened: make(chan struct{}), done: make(chan struct{})}
+	n := &Node{service: service, config: config, dir: dir, opened: make(chan struct{}), done: make(chan struct{})}
 	n.descentFunc = n.currentDescent
 	n.ctx, n.cancel = context.WithCancel(context.Background())
+	data := dir.DataConfig(service, config.CallTimeout)
+	data.Log, data.Failed, data.Cluster, data.TimeNote = config.Log, n.fail, n.Cluster, dir.LoadTimeNote()
+	data.HasOthers = dir.Identity().Cluster != "" && len(config.knownAddrs()) > 0
 	n.replica = replica.New(n.ctx, replica.Config{
-		Data: localdata.Config{
-			Group: group, Service: service, Dir: config.Dir, Platform: config.platform, Log: config.Log, CallTimeout: config.CallTimeout,
-			Failed: n.fail, Cluster: n.Cluster, TimeNote: dir.loadTimeNote(), SaveTimeNote: dir.saveTimeNote, LevelRecord: dir,
-			HasOthers: dir.identity().Cluster != "" && len(config.knownAddrs()) > 0,
-		},
-		Integrity: config.integrityConfig(dir), Waiting: n.whyWaiting, DeleteOldData: config.deleteOldData,
+		Data: data, Waiting: func() string { return n.peers.WhyWaiting() },
+		Integrity: config.integrityConfig(dir), DeleteOldData: config.oldData().DeleteAll,
 		ElectionTimeout: config.ElectionTimeout, LeaderPriority: config.LeaderPriority,
 		SnapshotEntries: config.SnapshotEntries, TrailingEntries: config.TrailingEntries, LogRetention: config.LogRetention, LogBytesMax: config.LogBytesMax,
 	})
@@ -159,11 +150,9 @@ func start(service *quorate.Service, config Config) (*Node, error) {
 	if err := n.open(); err != nil {
 		n.cancel()
 		n.closing.Store(true) // so that fail does not close it again
-		return nil, errors.Join(err, n.replica.Close(), dir.close())
+		return nil, errors.Join(err, n.replica.Close(), dir.Close())
 	}
-	n.background.Go(n.run)
-	n.background.Go(func() { n.records.run(n.ctx) })
-	n.background.Go(func() { n.exchange.tellRemoved(n.ctx) })
+	n.background.Go(func() { n.peers.Run(n.ctx) })
 	return n, nil
 }
 
@@ -172,7 +161,7 @@ func (n *Node) open() error {
 	if err := n.replica.Open(); err != nil {
 		return err
 	}
-	if err := n.checkLogEnd(); err != nil {
+	if err := n.history().CheckLogEnd(); err != nil {
 		return err
 	}
 	if err := shapeguard.Check(n.replica.Data().Machine, true); err != nil {
@@ -185,50 +174,23 @@ func (n *Node) open() error {
 	// After Listen: a directory is bound to its address permanently, and an address that the node
 	// cannot listen on may be a typo. And before the port starts: no other node may meet a start
 	// that a crash could undo.
-	err = n.beginRestored()
+	err = n.history().BeginRestored()
 	if err == nil {
-		err = n.dir.begin()
+		err = n.dir.Begin()
 	}
 	if err != nil {
 		return errors.Join(err, listener.Close())
 	}
-	n.records = openRecords(n.dir.identity().Node, n.dir, n.config.Log, func() transport.Starts { return startsOf(n.dir, n.replica) }, n.replica.Members, n.fail)
-	n.port = transport.New(transport.Config{
-		Listener: listener, Dial: n.config.tracedDial, Group: group, Self: n.dir.self, RollbackDetector: n.records, Ready: n.ready.Load, Log: n.config.Log,
-		TLS: n.config.PeerTLS, AlsoPlain: n.config.AlsoPlain,
-		OnForeignDial: n.wrongCluster.onForeignDial, OnHandshake: n.wrongCluster.onHandshake,
-	})
-	n.exchange = &exchange{config: n.config, dir: n.dir, replica: n.replica, records: n.records, port: n.port, closing: n.ctx, dismissed: make(chan []transport.NodeID, 1), admitting: make(chan struct{}, 1), removed: n.removed, fail: n.fail}
-	n.exchange.frozen.Store(n.dir.identity().Recovery != nil)
-	n.presence = newPresence(n.config, n.exchange.describe)
-	n.exchange.presence = n.presence
-	n.exchange.knocker = &knocker{exchange: n.exchange}
-	n.port.Handle(transport.Probe, transport.MethodMemberInfo, n.exchange.serve)
-	n.port.Handle(transport.Probe, transport.MethodJoin, n.exchange.serveJoin)
-	n.port.Handle(transport.Control, transport.MethodStatus, n.serveStatus)
-	n.port.Handle(transport.Control, transport.MethodPing, func(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
-		reply(nil, n.replica.Status().Stalled)
-	})
-	n.port.Handle(transport.Calls, transport.MethodChangeMembers, n.exchange.serveChange)
-	n.port.Handle(transport.Calls, transport.MethodRaiseLevel, n.serveRaiseLevel)
-	n.replica.Serve(n.port)
-	n.port.Start()
-	return nil
-}
-
-// run brings the node into its cluster, or stops it if there is none for it.
-func (n *Node) run() {
-	if err := n.joinCluster(); err != nil && !errors.Is(err, context.Canceled) {
-		n.fail(err)
+	config := n.config.peers()
+	config.Fail, config.NotReady = n.fail, n.notReadyMembers
+	if n.config.Restore != nil {
+		config.Restore = n.restoreCluster
 	}
-}
-
-// startsOf returns the starts of a node and the end of its log, for the handshake.
-func startsOf(dir *directory, r *replica.Replica) transport.Starts {
-	own := dir.identity().Starts
-	s := transport.Starts{Count: own.Count, LastIndex: r.Data().LastIndex()}
-	copy(s.Newest[:], own.Newest)
-	return s
+	n.peers = newProtocols(n.ctx, config, n.dir, n.replica, listener)
+	n.peers.Port.Handle(transport.Control, transport.MethodStatus, n.serveStatus)
+	n.replica.Serve(n.peers.Port)
+	n.peers.Port.Start()
+	return nil
 }
 
 // stopped returns why the node does not serve any more.
@@ -247,7 +209,7 @@ func (n *Node) Service() *quorate.Service { return n.service }
 // id. A call without an id is abandoned after two leaders have been lost while handling it. Execute
 // takes at most about 5 s if ctx has no deadline, and at most 30 minutes if it has one.
 func (n *Node) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
-	if err := n.exchange.rival.Load(); err != nil {
+	if err := n.peers.Foreign.Refusal(); err != nil {
 		return bridge.WithOldFields(slices.Repeat([]quorate.Reply{{Err: err}}, len(calls)))
 	}
 	replies := n.replica.Execute(ctx, calls)
@@ -280,7 +242,7 @@ func (n *Node) Execute(ctx context.Context, calls []quorate.Call) []quorate.Repl
 // committed; use quorate.UpdateOnce to be able to retry in that case. Update takes at most 5 s if ctx
 // has no deadline, and at most 30 minutes if it has one.
 func (n *Node) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error {
-	if err := n.exchange.rival.Load(); err != nil {
+	if err := n.peers.Foreign.Refusal(); err != nil {
 		return err
 	}
 	return n.withStopCause(n.replica.Update(ctx, fn))
@@ -290,7 +252,7 @@ func (n *Node) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error 
 // the call. It works on every node, and does not block other calls: fn may take up to ten minutes,
 // for example to export the state. View returns the error of fn.
 func (n *Node) View(ctx context.Context, fn func(view *quorate.View) error, options ...quorate.Option) error {
-	if err := n.exchange.rival.Load(); err != nil {
+	if err := n.peers.Foreign.Refusal(); err != nil {
 		return err
 	}
 	return n.withStopCause(n.replica.View(ctx, fn, options...))
@@ -378,10 +340,10 @@ func (n *Node) shutdown(ctx context.Context) {
 	defer close(n.done)
 	n.background.Wait()
 	n.replica.Stop(ctx)
-	if err := n.port.Close(); err != nil {
+	if err := n.peers.Port.Close(); err != nil {
 		n.config.Log.Debug("close peer port", "error", err)
 	}
-	if err := errors.Join(n.replica.Close(), n.dir.close()); err != nil {
+	if err := errors.Join(n.replica.Close(), n.dir.Close()); err != nil {
 		n.setErr(n.config.explain(err))
 	}
 }

@@ -3,12 +3,14 @@ package node
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/sys/platform"
 )
 
 // A node that joins again after its removal keeps its old data in removed-ID, for a person who wants to look at it.
@@ -27,16 +29,23 @@ func isAside(name string) bool {
 	return strings.HasPrefix(name, asidePrefix) || strings.HasPrefix(name, damagedPrefix) || strings.HasPrefix(name, keptPrefix)
 }
 
-// damagedFolder returns an unused name for a damaged state, and deletes the old data that this makes too much.
-func (c Config) damagedFolder(pinned bool) string {
+// oldData is those folders in one data directory.
+type oldData struct {
+	Dir      string
+	Platform platform.Platform
+	Log      *slog.Logger
+}
+
+// DamagedFolder returns an unused name for a damaged state, and deletes the old data that this makes too much.
+func (o oldData) DamagedFolder(pinned bool) string {
 	prefix := keptPrefix
 	if !pinned {
 		prefix = damagedPrefix
-		c.trimOldData("")
+		o.trim("")
 	}
-	for at := c.platform.Now().UTC(); ; at = at.Add(time.Millisecond) {
+	for at := o.Platform.Now().UTC(); ; at = at.Add(time.Millisecond) {
 		name := prefix + at.Format(folderTime)
-		if _, err := c.platform.FS.Stat(c.platform.FS.PathJoin(c.Dir, name)); err != nil {
+		if _, err := o.Platform.FS.Stat(o.Platform.FS.PathJoin(o.Dir, name)); err != nil {
 			return name
 		}
 	}
@@ -52,26 +61,26 @@ func damagedAt(name string) (time.Time, bool) {
 // oldDataMax is the number of such folders that a node keeps.
 const oldDataMax = 3
 
-// oldData returns the paths of the folders with old data.
-func (c Config) oldData() (folders []string) {
-	names, _ := c.platform.FS.List(c.Dir) // a directory that cannot be read has none
+// Folders returns the paths of the folders with old data.
+func (o oldData) Folders() (folders []string) {
+	names, _ := o.Platform.FS.List(o.Dir) // a directory that cannot be read has none
 	for _, name := range names {
 		id, ok := strings.CutPrefix(name, asidePrefix)
 		_, damaged := damagedAt(name)
 		if _, err := transport.ParseNodeID(id); ok && err == nil || damaged {
-			folders = append(folders, c.platform.FS.PathJoin(c.Dir, name))
+			folders = append(folders, o.Platform.FS.PathJoin(o.Dir, name))
 		}
 	}
 	slices.Sort(folders)
 	return folders
 }
 
-// deleteOldData deletes all old data because space is short, and reports whether it has deleted any. The error
+// DeleteAll deletes all old data because space is short, and reports whether it has deleted any. The error
 // names the folders that are left.
-func (c Config) deleteOldData() (deleted bool, err error) {
+func (o oldData) DeleteAll() (deleted bool, err error) {
 	var left []string
-	for _, folder := range c.oldData() {
-		if failure := c.deleteOld(folder, "space is short"); failure != nil {
+	for _, folder := range o.Folders() {
+		if failure := o.deleteOld(folder, "space is short"); failure != nil {
 			left, err = append(left, folder), failure
 		} else {
 			deleted = true
@@ -83,53 +92,50 @@ func (c Config) deleteOldData() (deleted bool, err error) {
 	return deleted, err
 }
 
-// makeRoomToStart deletes the old data if the disk has less than its reserve.
-func (c Config) makeRoomToStart() { c.makeRoom(0) }
-
-// makeRoom deletes the old data unless the disk has some free bytes besides its reserve, and reports whether it has them.
-func (c Config) makeRoom(bytes int64) bool {
+// MakeRoom deletes the old data unless the disk has some free bytes besides its reserve, and reports whether it has them.
+func (o oldData) MakeRoom(bytes int64) bool {
 	hasRoom := func() bool {
-		disk, err := c.platform.FS.GetDiskUsage(c.Dir)
+		disk, err := o.Platform.FS.GetDiskUsage(o.Dir)
 		return err != nil || int64(disk.AvailBytes) >= bytes+storage.DiskReserve(disk)
 	}
 	if hasRoom() {
 		return true
 	}
-	if _, err := c.deleteOldData(); err != nil {
-		c.Log.Warn("cannot delete old data", "error", err)
+	if _, err := o.DeleteAll(); err != nil {
+		o.Log.Warn("cannot delete old data", "error", err)
 	}
 	return hasRoom()
 }
 
-// trimOldData deletes the oldest folders beyond oldDataMax, but not the newest one.
-func (c Config) trimOldData(newest string) {
-	folders := slices.DeleteFunc(c.oldData(), func(folder string) bool { return folder == newest })
-	slices.SortStableFunc(folders, func(a, b string) int { return c.removedAt(b).Compare(c.removedAt(a)) })
+// trim deletes the oldest folders beyond oldDataMax, but not the newest one.
+func (o oldData) trim(newest string) {
+	folders := slices.DeleteFunc(o.Folders(), func(folder string) bool { return folder == newest })
+	slices.SortStableFunc(folders, func(a, b string) int { return o.removedAt(b).Compare(o.removedAt(a)) })
 	var err error
 	for _, folder := range folders[min(len(folders), oldDataMax-1):] {
-		err = errors.Join(err, c.deleteOld(folder, "a newer copy of old data exists"))
+		err = errors.Join(err, o.deleteOld(folder, "a newer copy of old data exists"))
 	}
 	if err != nil {
-		c.Log.Warn("cannot delete old data", "error", err)
+		o.Log.Warn("cannot delete old data", "error", err)
 	}
 }
 
 // removedAt returns when a state was set aside, or a removed node last wrote its identity; zero if the folder has lost it.
-func (c Config) removedAt(folder string) time.Time {
-	if at, ok := damagedAt(c.platform.FS.PathBase(folder)); ok {
+func (o oldData) removedAt(folder string) time.Time {
+	if at, ok := damagedAt(o.Platform.FS.PathBase(folder)); ok {
 		return at
 	}
-	info, err := c.platform.FS.Stat(c.platform.FS.PathJoin(folder, identityFile))
+	info, err := o.Platform.FS.Stat(o.Platform.FS.PathJoin(folder, identityFile))
 	if err != nil {
 		return time.Time{}
 	}
 	return info.ModTime()
 }
 
-func (c Config) deleteOld(folder, reason string) error {
-	if err := c.platform.FS.RemoveAll(folder); err != nil {
+func (o oldData) deleteOld(folder, reason string) error {
+	if err := o.Platform.FS.RemoveAll(folder); err != nil {
 		return err
 	}
-	c.Log.Warn("deleted the data from before this node was removed or repaired; the cluster does not need it", "file", folder, "reason", reason)
+	o.Log.Warn("deleted the data from before this node was removed or repaired; the cluster does not need it", "file", folder, "reason", reason)
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -28,7 +29,6 @@ import (
 // less.
 
 const (
-	membersFile = "members.json"
 	// membersBytesMax bounds members.json: nine members take 2 KiB.
 	membersBytesMax = 64 << 10
 	// memberSaveInterval is how often indexes are saved. They are one interval old when they are
@@ -100,7 +100,7 @@ type memberRecords struct {
 // to stop.
 func openRecords(id transport.NodeID, dir *directory, log *slog.Logger, self func() transport.Starts, current func() []raftgroup.Member, fail func(error)) *memberRecords {
 	m := &memberRecords{id: id, dir: dir, log: log, self: self, current: current, fail: fail, unsaved: make(chan struct{}, 1), members: make(map[transport.NodeID]*memberRecord)}
-	members, err := dir.loadMembers()
+	members, err := loadMembers(dir)
 	if err != nil {
 		log.Warn(membersFile+" cannot be read and is written again; until then members with older data are not noticed", "error", err)
 	}
@@ -110,8 +110,8 @@ func openRecords(id transport.NodeID, dir *directory, log *slog.Logger, self fun
 	return m
 }
 
-func (d *directory) loadMembers() (members []memberRecord, err error) {
-	data, err := d.read(membersFile, membersBytesMax)
+func loadMembers(d *directory) (members []memberRecord, err error) {
+	data, err := d.Read(membersFile, membersBytesMax)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}
@@ -184,7 +184,7 @@ func (m *memberRecords) of(id transport.NodeID) *memberRecord {
 
 // Refused implements transport.RollbackDetector: it stops the node.
 func (m *memberRecords) Refused(by *transport.RefusedError) {
-	m.fail(fmt.Errorf("%w: the member at %s refuses this node, because %s", ErrOutdated, by.Addr, by.Message))
+	m.fail(fmt.Errorf("%w: the member at %s refuses this node, because %s", fatal.ErrOutdated, by.Addr, by.Message))
 }
 
 // setStoredIndex notes that a member has the committed log up to an index on its disk.
@@ -266,5 +266,5 @@ func (m *memberRecords) save() error {
 	if err != nil {
 		return err
 	}
-	return m.dir.write(membersFile, append(data, '\n'))
+	return m.dir.Write(membersFile, append(data, '\n'))
 }

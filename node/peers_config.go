@@ -1,11 +1,44 @@
 package node
 
 import (
+	"context"
 	"errors"
+	"log/slog"
 	"net"
 	"slices"
 	"strconv"
+	"time"
+
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/sys/platform"
+	"github.com/quorate/quorate/pki"
 )
+
+// peerConfig configures the protocols.
+type peerConfig struct {
+	// The fields of node.Config with the same names, with their defaults.
+	Name, Peer, Advertise, HTTP, RESP string
+	Addrs                             addrs
+	Join                              []string
+	Alone                             bool
+	AloneWait, AloneAfter             time.Duration
+	ElectionTimeout, ReplaceAfter     time.Duration
+	RecoverCommand                    string
+	Dial                              func(ctx context.Context, addr string) (net.Conn, error)
+	PeerTLS                           pki.Peers
+	AlsoPlain                         bool
+	Log                               *slog.Logger
+
+	Platform platform.Platform
+	// Backups is true if the node has a backup schedule.
+	Backups bool
+	// Restore forms a cluster of this node alone from a backup, and reports whether there is one. May be nil.
+	Restore func() (found bool, err error)
+	// NotReady is as in replica.Members.
+	NotReady func(context.Context) map[transport.NodeID]string
+	// Fail stops the node. It returns immediately.
+	Fail func(error)
+}
 
 const (
 	// membersMax bounds the members of a cluster: nine voters survive the loss of four, and each
@@ -15,8 +48,8 @@ const (
 	joinMax = 32
 )
 
-// hasOthers reports whether Join has the address of another node.
-func (c Config) hasOthers() bool {
+// HasOthers reports whether Join has the address of another node.
+func (c peerConfig) HasOthers() bool {
 	return slices.ContainsFunc(c.Join, func(addr string) bool { return addr != c.Advertise && addr != c.Peer })
 }
 

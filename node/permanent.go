@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/replication/integrity"
 	"github.com/quorate/quorate/internal/storage/wal"
 )
@@ -15,16 +16,7 @@ import (
 // ErrPermanent is wrapped by the error of a node that would stop again after each restart, until
 // an operator changes its data directory or its configuration: it was removed, its data is
 // outdated, damaged beyond its own repair or a copy, or belongs to another service, cluster or release.
-var ErrPermanent = errors.New("a restart does not help")
-
-// permanentError is an error that is ErrPermanent without its text.
-type permanentError struct{ error }
-
-// Is reports whether target is ErrPermanent.
-func (p permanentError) Is(target error) bool { return target == ErrPermanent }
-
-// Unwrap returns the error.
-func (p permanentError) Unwrap() error { return p.error }
+var ErrPermanent = fatal.ErrPermanent
 
 // explain adds what to do to an error of the data directory, which may be nil.
 func (c Config) explain(err error) error {
@@ -34,15 +26,15 @@ func (c Config) explain(err error) error {
 		return nil
 	case vfs.IsNoSpaceError(err):
 		old := ""
-		if folders := c.oldData(); len(folders) > 0 {
+		if folders := c.oldData().Folders(); len(folders) > 0 {
 			old = fmt.Sprintf(" (%s has old data, which the next start deletes)", strings.Join(folders, ", "))
 		}
 		return fmt.Errorf("the disk with the data directory %s is full%s: free some space on it, and start the node again with the same command: %w", c.Dir, old, err)
 	case errors.Is(err, level.ErrNewer), errors.Is(err, ErrShape):
-		return permanentError{err}
+		return fatal.Permanent(err)
 	case errors.Is(err, ErrOutdated):
-		return permanentError{fmt.Errorf("%w; if the other members have a leader, move %s away and start the node again with --join, and it gets the data from them; "+
-			"otherwise put back its newest copy, or restore a backup", err, c.Dir)}
+		return fatal.Permanent(fmt.Errorf("%w; if the other members have a leader, move %s away and start the node again with --join, and it gets the data from them; "+
+			"otherwise put back its newest copy, or restore a backup", err, c.Dir))
 	case decided && stop.Refusal != "":
 		return c.adviseRejoin(fmt.Errorf("%w; %s", err, stop.Refusal))
 	case errors.Is(err, wal.ErrCorrupt) && len(c.knownAddrs()) > 0:
@@ -55,7 +47,7 @@ func (c Config) explain(err error) error {
 
 // adviseRejoin is for damage to a node without which the other members have a sound majority.
 func (c Config) adviseRejoin(damage error) error {
-	return permanentError{fmt.Errorf("%w; the other members have a sound majority: move %s away and start the node again with --join, and it gets the data from them", damage, c.Dir)}
+	return fatal.Permanent(fmt.Errorf("%w; the other members have a sound majority: move %s away and start the node again with --join, and it gets the data from them", damage, c.Dir))
 }
 
 // adviseToWait is for damage to a node whose cluster has no sound majority now. The error is no ErrPermanent.
@@ -68,24 +60,24 @@ func (c Config) adviseToWait(damage error) error {
 
 // adviseRestore is for damage that no other member can repair.
 func (c Config) adviseRestore(damage error) error {
-	return permanentError{fmt.Errorf("%w; no other member can repair it: restore a backup into an empty data directory, and keep %s until that has worked", damage, c.Dir)}
+	return fatal.Permanent(fmt.Errorf("%w; no other member can repair it: restore a backup into an empty data directory, and keep %s until that has worked", damage, c.Dir))
 }
 
 // ErrRemoved is wrapped by the error of a node that was removed from its cluster. When it is started
 // again with Config.Join, it sets its data aside and joins as a new member.
-var ErrRemoved error = permanentError{errors.New("this node was removed from its cluster")}
+var ErrRemoved error = fatal.ErrRemoved
 
 // ErrRestart is wrapped by the error of a node that has to be started again, with the same
 // configuration. One reason is that the node has Config.Join and found on startup that it had been
 // removed from its cluster while it was down: the next start sets its data aside, and it joins as a new
 // member. Another reason is a damaged log, which the next start repairs. Open restarts the node automatically until it is ready.
-var ErrRestart = errors.New("restarting this node")
+var ErrRestart = fatal.ErrRestart
 
 // ErrOutdated is wrapped by the error of a node that stopped because another
 // member has previously seen it with newer data.
-var ErrOutdated error = permanentError{errors.New("the data directory of this node is an older copy")}
+var ErrOutdated error = fatal.ErrOutdated
 
 // ErrRecovered is wrapped by the error of a node whose cluster was recovered without it. It has stopped,
 // and its data is kept. When it is started again with Config.Join, it sets the data aside and joins the new
 // cluster as a new member.
-var ErrRecovered error = permanentError{errors.New("this node's cluster was recovered without it")}
+var ErrRecovered error = fatal.ErrRecovered

@@ -40,7 +40,7 @@ type presence struct {
 	majorityLost bool
 }
 
-func newPresence(c Config, describe func(transport.NodeID) string) *presence {
+func newPresence(c peerConfig, describe func(transport.NodeID) string) *presence {
 	return &presence{log: c.Log, lostAfter: lostTimeouts * c.ElectionTimeout, describe: describe, recoverCommand: c.RecoverCommand}
 }
 
@@ -121,7 +121,7 @@ func (p *presence) describeUnheard() string {
 	return ""
 }
 
-// advice returns the command for a cluster that has lost its majority for good; "" if it has one, or if the
+// advice returns the command for a cluster that has lost its majority permanently; "" if it has one, or if the
 // missing members may just be starting.
 func (p *presence) advice() string {
 	p.mu.Lock()

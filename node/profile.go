@@ -34,13 +34,13 @@ type profile struct {
 	Addrs addrs `json:"addrs,omitempty"`
 }
 
-// size returns the bytes of the texts of the profile.
-func (p profile) size() int {
+// Size returns the bytes of the texts of the profile.
+func (p profile) Size() int {
 	return len(p.Name) + len(p.Peer) + len(p.HTTP) + len(p.RESP) + len(p.Version) + len(p.Addrs)
 }
 
-// title returns what people call the member.
-func (p profile) title() string { return cmp.Or(p.Name, p.Peer, string(p.Node)) }
+// Title returns what people call the member.
+func (p profile) Title() string { return cmp.Or(p.Name, p.Peer, string(p.Node)) }
 
 // is reports whether text is the name, the id or the address of the member.
 func (p profile) is(text string) bool {
@@ -48,11 +48,11 @@ func (p profile) is(text string) bool {
 }
 
 // profileOf returns the profile of this node.
-func profileOf(c Config, id *identity) profile {
+func profileOf(c peerConfig, id *identity) profile {
 	initial := len(id.InitialMembers) > 0
 	return profile{
 		Node: id.Node, Start: id.Starts.Count, Name: c.Name, Peer: id.Peer, HTTP: c.HTTP, RESP: c.RESP, Version: programVersion(),
-		Moved: id.Moved || initial, Renamed: id.Renamed || initial, Backups: c.Backups != nil, Addrs: c.addrs,
+		Moved: id.Moved || initial, Renamed: id.Renamed || initial, Backups: c.Backups, Addrs: c.Addrs,
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/sys/platform"
 )
 
 // A member of release v0.2.0 passes profiles on without Backups and Addrs.
@@ -51,17 +52,17 @@ func TestMemberRecords_Save_LargestProfilesFit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := &directory{fs: vfs.NewMem(), path: "/"}
+	dir := directoryAt("/", platform.Platform{FS: vfs.NewMem()}, nil)
 	records := &memberRecords{dir: dir, members: make(map[transport.NodeID]*memberRecord)}
 	for range knownMax {
 		p := profile{Node: transport.NewNodeID(), Start: math.MaxUint64, Peer: "p", HTTP: "h", RESP: "r", Version: "v", Moved: true, Renamed: true, Backups: true, Addrs: largest}
-		p.Name = strings.Repeat("n", profileBytesMax-p.size())
+		p.Name = strings.Repeat("n", profileBytesMax-p.Size())
 		records.members[p.Node] = &memberRecord{Node: p.Node, Profile: p, Start: math.MaxUint64, ID: transport.NewStartID(), Index: math.MaxUint64}
 	}
 	if err := records.save(); err != nil {
 		t.Fatal(err)
 	}
-	loaded, err := dir.loadMembers()
+	loaded, err := loadMembers(dir)
 	if err != nil || len(loaded) != knownMax || loaded[0].Profile != records.members[loaded[0].Node].Profile {
 		t.Errorf("loaded %d records, %v", len(loaded), err)
 	}

@@ -14,9 +14,9 @@ type recoveryPlan struct {
 	Survivors []transport.NodeID `json:"survivors"`
 }
 
-// merge returns what a node does that knows one plan, or nil, and hears of another one. In the end all
+// Merge returns what a node does that knows one plan, or nil, and hears of another one. In the end all
 // nodes that hear of each other have the same plan, with all of them.
-func (p *recoveryPlan) merge(other *recoveryPlan, self transport.NodeID) *recoveryPlan {
+func (p *recoveryPlan) Merge(other *recoveryPlan, self transport.NodeID) *recoveryPlan {
 	merged := recoveryPlan{Attempt: other.Attempt, Survivors: append(slices.Clone(other.Survivors), self)}
 	if p != nil && p.Attempt >= other.Attempt {
 		merged = recoveryPlan{Attempt: p.Attempt, Survivors: slices.Clone(p.Survivors)}
@@ -29,6 +29,7 @@ func (p *recoveryPlan) merge(other *recoveryPlan, self transport.NodeID) *recove
 	return &merged
 }
 
-func (p *recoveryPlan) equal(other *recoveryPlan) bool {
+// Equal reports whether two plans exist and are the same.
+func (p *recoveryPlan) Equal(other *recoveryPlan) bool {
 	return p != nil && other != nil && p.Attempt == other.Attempt && slices.Equal(p.Survivors, other.Survivors)
 }

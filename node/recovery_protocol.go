@@ -7,12 +7,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/text/notation"
 )
 
-// A cluster that has lost the majority of its voters for good goes on from the newest log that is left, if
+// A cluster that has lost the majority of its voters permanently continues from the newest log that is left, if
 // a person says so: no node can tell machines that are lost from machines behind a broken network.
 //
 //	planned  node.json has a recoveryPlan with the survivors, and the node starts again
@@ -20,66 +21,73 @@ import (
 //	         its cluster that answers. They follow it
 //	decided  when all survivors are frozen, the one with the newest log writes a new cluster id into its
 //	         node.json, and the old one into the lineage. This is the moment that counts
-//	formed   all that it has becomes the first snapshot of the new cluster, with itself as the only member (history.go)
+//	formed   all that it has becomes the first snapshot of the new cluster, with itself as the only member (datadir/history.go)
 //
-// Each step is durable before the next one, and a node goes on from there after a crash. All other nodes
+// Each step is durable before the next one, and a node continues from there after a crash. All other nodes
 // of the old cluster hear of the lineage as soon as they reach the new one, and stop. A survivor then
 // joins the new cluster by itself. Until that moment, a leader of the old cluster ends the recovery: then
 // the majority is back. docs/decisions/members.md has the reasons.
 
+// recovery plans and carries out the recovery of a cluster without a majority.
+type recovery struct {
+	*exchange
+	// closing ends when the node begins to close.
+	closing context.Context
+}
+
 // errRecovering restarts a node that follows a plan.
-var errRecovering = fmt.Errorf("%w: its cluster has lost the majority and is being recovered", ErrRestart)
+var errRecovering = fmt.Errorf("%w: its cluster has lost the majority and is being recovered", fatal.ErrRestart)
 
 // follow follows the plan of another node, unless one of the two has a leader.
-func (e *exchange) follow(info memberInfo) {
-	if info.Recovery == nil || info.Leader != "" || e.replica.Status().Leader.ID != "" {
+func (r *recovery) follow(info memberInfo) {
+	if info.Recovery == nil || info.Leader != "" || r.replica.Status().Leader.ID != "" {
 		return
 	}
-	if own := e.dir.identity(); e.frozen.Load() && own.Recovery.equal(own.Recovery.merge(info.Recovery, own.Node)) {
+	if own := r.dir.Identity(); r.frozen.Load() && own.Recovery.Equal(own.Recovery.Merge(info.Recovery, own.Node)) {
 		return
 	}
-	if planned, err := e.plan(info.Cluster, info.Recovery); err != nil || planned && !e.frozen.Load() {
-		e.fail(errors.Join(errRecovering, err))
+	if planned, err := r.savePlan(info.Cluster, info.Recovery); err != nil || planned && !r.frozen.Load() {
+		r.config.Fail(errors.Join(errRecovering, err))
 	}
 }
 
-// plan saves a plan for a cluster, unless this node has left that meanwhile.
-func (e *exchange) plan(cluster string, plan *recoveryPlan) (planned bool, err error) {
-	err = e.dir.update(func(id *identity) {
+// savePlan saves a plan for a cluster, unless this node has left that meanwhile.
+func (r *recovery) savePlan(cluster string, plan *recoveryPlan) (planned bool, err error) {
+	err = r.dir.Update(func(id *identity) {
 		if planned = id.Cluster == cluster; planned {
-			id.Recovery = id.Recovery.merge(plan, id.Node)
+			id.Recovery = id.Recovery.Merge(plan, id.Node)
 		}
 	})
 	return planned, err
 }
 
-// recover returns when this frozen node may go on: its cluster has a leader again, or this node goes on
+// run returns when this frozen node may continue: its cluster has a leader again, or this node continues
 // alone as a new cluster. If another one does, learn stops this node.
-func (e *exchange) recover(ctx context.Context) error {
-	defer e.frozen.Store(false)
+func (r *recovery) run(ctx context.Context) error {
+	defer r.frozen.Store(false)
 	ticker := time.NewTicker(askInterval)
 	defer ticker.Stop()
 	var led time.Time // since when a leader has answered in each round
 	for round := 1; ; round++ {
-		infos, _ := e.with(ctx, e.addresses())
+		infos, _ := r.askAll(ctx, r.addresses())
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		switch leads := slices.ContainsFunc(infos, e.leads); {
+		switch leads := slices.ContainsFunc(infos, r.leads); {
 		case !leads:
 			led = time.Time{}
 		case led.IsZero():
 			led = time.Now()
-		case time.Since(led) > e.config.ElectionTimeout: // one without a majority gives up sooner
-			e.config.Log.Warn("the cluster has a leader again, so it is not recovered")
-			return e.dir.update(func(id *identity) { id.Recovery = nil })
+		case time.Since(led) > r.config.ElectionTimeout: // one without a majority gives up sooner
+			r.config.Log.Warn("the cluster has a leader again, so it is not recovered")
+			return r.dir.Update(func(id *identity) { id.Recovery = nil })
 		}
-		missing, err := e.decide(infos)
+		missing, err := r.decide(infos)
 		if err != nil || missing == "" {
 			return err
 		}
 		if round%warnRounds == 0 {
-			e.config.Log.Warn("cluster recovery is waiting", "missing", missing)
+			r.config.Log.Warn("cluster recovery is waiting", "missing", missing)
 		}
 		select {
 		case <-ctx.Done():
@@ -90,21 +98,21 @@ func (e *exchange) recover(ctx context.Context) error {
 }
 
 // leads reports whether a node considers itself the leader of this cluster.
-func (e *exchange) leads(info memberInfo) bool {
-	return info.Cluster == e.dir.identity().Cluster && info.Leader != "" && info.Leader == info.Node
+func (r *recovery) leads(info memberInfo) bool {
+	return info.Cluster == r.dir.Identity().Cluster && info.Leader != "" && info.Leader == info.Node
 }
 
 // decide makes this node the first member of a new cluster if it has the newest log of all survivors.
 // Otherwise it returns what is missing.
-func (e *exchange) decide(infos []memberInfo) (missing string, err error) {
-	self, own := e.dir.identity(), e.info()
+func (r *recovery) decide(infos []memberInfo) (missing string, err error) {
+	self, own := r.dir.Identity(), r.info()
 	newest, waiting, end := true, slices.Clone(self.Recovery.Survivors), own.End
 	for _, info := range append(infos, own) {
 		switch {
 		case info.Cluster != self.Cluster:
 		case info.Leader != "":
 			waiting = append(waiting, info.Leader) // it may be alive, and out of reach for this node alone
-		case !info.Frozen || !info.Recovery.equal(self.Recovery):
+		case !info.Frozen || !info.Recovery.Equal(self.Recovery):
 			waiting = append(waiting, info.Node) // it has just heard of the plan
 		default:
 			waiting = slices.DeleteFunc(waiting, func(id transport.NodeID) bool { return id == info.Node })
@@ -113,26 +121,26 @@ func (e *exchange) decide(infos []memberInfo) (missing string, err error) {
 	}
 	switch {
 	case len(waiting) > 0:
-		return e.describeAll(waiting), nil
+		return r.describeAll(waiting), nil
 	case !newest:
 		return "the survivor with the newest log", nil
-	case e.replica.Data().Unusable() != nil:
+	case r.replica.Data().Unusable() != nil:
 		return "this node has the newest log, but its state is damaged: keep its data directory, stop it, and name it in --lost on another survivor", nil
 	}
-	now := e.config.platform.Now().UTC()
+	now := r.config.Platform.Now().UTC()
 	cluster, decided := transport.NewClusterID().String(), false
-	err = e.dir.update(func(id *identity) {
-		if !id.Recovery.equal(self.Recovery) {
+	err = r.dir.Update(func(id *identity) {
+		if !id.Recovery.Equal(self.Recovery) {
 			return // it heard of another survivor meanwhile
 		}
-		id.Lineage = extend(id.Lineage, Ancestor{Cluster: id.Cluster, Term: end.Term, Index: end.Index, When: now, Forked: now, Recovered: true})
-		id.Cluster, id.Since, id.InitialMembers = cluster, end.Index+1, []initialMember{{id.Node, id.Peer}}
-		id.Recovery, id.Migration, decided = nil, nil, true
+		id.Lineage = extend(id.Lineage, ancestor{Cluster: id.Cluster, Term: end.Term, Index: end.Index, When: now, Forked: now, Recovered: true})
+		id.Cluster, id.Since, id.InitialMembers = cluster, end.Index+1, []initialMember{{Node: id.Node, Peer: id.Peer}}
+		id.Recovery, id.Legacy, decided = nil, nil, true
 	})
 	if err != nil || !decided {
 		return "another survivor", err
 	}
-	e.config.Log.Warn("continuing from the log of this node as a new cluster", "cluster", cluster, "old_cluster", self.Cluster, "index", end.Index)
+	r.config.Log.Warn("continuing from the log of this node as a new cluster", "cluster", cluster, "old_cluster", self.Cluster, "index", end.Index)
 	return "", nil
 }
 
@@ -140,15 +148,15 @@ func (e *exchange) decide(infos []memberInfo) (missing string, err error) {
 func (info memberInfo) newerThan(other memberInfo) bool {
 	order := info.End.Compare(other.End)
 	if order == 0 && !info.hasChosenState() {
-		order = info.Migration.compare(other.Migration) // all provisional states end at the same entry
+		order = info.Legacy.Compare(other.Legacy) // all provisional states end at the same entry
 	}
 	return order > 0 || order == 0 && info.Node > other.Node
 }
 
-// succeeded stops the node, because its cluster goes on as another one. A survivor that has nothing which
+// stopSuperseded stops the node, because its cluster continues as another one. A survivor that has nothing which
 // the new cluster lacks joins that by itself.
-func (e *exchange) succeeded(by memberInfo, at *Ancestor) {
-	own, end := e.dir.identity(), e.replica.LogEnd()
+func (r *recovery) stopSuperseded(by memberInfo, at *ancestor) {
+	own, end := r.dir.Identity(), r.replica.LogEnd()
 	if own.Removed {
 		return
 	}
@@ -157,9 +165,9 @@ func (e *exchange) succeeded(by memberInfo, at *Ancestor) {
 		more = fmt.Sprintf("its log ends with entry %d of term %d, so it may have writes that are lost there", end.Index, end.Term)
 	}
 	err := fmt.Errorf("%w on %s: the node at %s continues from entry %d of term %d, as cluster %s; this node has kept its data, and %s; start it again with --join to join as a new member",
-		ErrRecovered, notation.FormatTime(at.When.Truncate(time.Second)), by.Peer, at.Index, at.Term, by.Cluster, more)
-	if own.Recovery != nil && end.Compare(raftgroup.LogEnd{Term: at.Term, Index: at.Index}) <= 0 && e.config.hasOthers() {
-		err = fmt.Errorf("%w: its cluster was recovered from the log of the node at %s", ErrRestart, by.Peer)
+		fatal.ErrRecovered, notation.FormatTime(at.When.Truncate(time.Second)), by.Peer, at.Index, at.Term, by.Cluster, more)
+	if own.Recovery != nil && end.Compare(raftgroup.LogEnd{Term: at.Term, Index: at.Index}) <= 0 && r.config.HasOthers() {
+		err = fmt.Errorf("%w: its cluster was recovered from the log of the node at %s", fatal.ErrRestart, by.Peer)
 	}
-	e.fail(errors.Join(err, e.dir.update(func(id *identity) { id.Removed = true })))
+	r.config.Fail(errors.Join(err, r.dir.Update(func(id *identity) { id.Removed = true })))
 }

@@ -9,50 +9,100 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
+
+// recoveryReport has the fields of node.Recovery, which documents them.
+type recoveryReport struct {
+	Cluster  string
+	Members  []survivor
+	Newest   string
+	Complete time.Time
+	Led      bool
+	Contact  time.Time
+	AtRisk   uint64
+}
+
+// survivor has the fields of node.Survivor.
+type survivor struct {
+	ID    string
+	Name  string
+	Peer  string
+	Lost  bool
+	Error string
+	Term  uint64
+	Index uint64
+}
+
+// Begin saves the plan of a recovery, tells it to the other survivors, and restarts this node.
+func (r *recovery) Begin(ctx context.Context, lost []string) (recoveryReport, error) {
+	found, plan, err := r.Plan(ctx, lost)
+	if err != nil {
+		return found, err
+	}
+	planned, err := r.savePlan(found.Cluster, plan)
+	if err != nil { // the plan may be on the disk
+		return found, retry.Unknown(fmt.Sprintf("save the plan of the recovery: %v", err))
+	}
+	if !planned {
+		return found, nil // the cluster was recovered meanwhile
+	}
+	r.config.Log.Warn("recovering the cluster without a majority", "survivors", r.describeAll(plan.Survivors), "newest", found.Newest)
+	var others []string
+	for _, m := range found.Members {
+		if !m.Lost && m.ID != string(r.dir.Identity().Node) {
+			others = append(others, m.Peer)
+		}
+	}
+	r.askAll(ctx, others) // tells them, before this node is away for a moment
+	if !r.frozen.Load() {
+		time.AfterFunc(restartDelay, func() { r.config.Fail(errRecovering) })
+	}
+	return found, nil
+}
 
 // restartDelay is how long a node waits before it restarts for a recovery, so that the answer to
 // the command arrives.
 const restartDelay = 50 * time.Millisecond
 
-// planRecovery asks all members what they have. It returns an error if the cluster cannot be recovered, or
+// Plan asks all members what they have. It returns an error if the cluster cannot be recovered, or
 // need not be.
-func (e *exchange) planRecovery(ctx context.Context, lost []string) (found Recovery, plan *recoveryPlan, err error) {
-	self := e.dir.identity()
+func (r *recovery) Plan(ctx context.Context, lost []string) (found recoveryReport, plan *recoveryPlan, err error) {
+	self := r.dir.Identity()
 	if self.Cluster == "" {
 		return found, nil, quorate.Errorf(quorate.CodeFailed, "this node has not joined a cluster yet")
 	}
-	members := e.members()
+	members := r.Members()
 	addrs := make([]string, len(members))
 	for i, m := range members {
 		addrs[i] = m.Addr
 	}
-	infos, errs := e.with(ctx, addrs)
+	infos, errs := r.askAll(ctx, addrs)
 	// A question that was cut short does not show that a member is lost.
-	if e.closing.Err() != nil {
+	if r.closing.Err() != nil {
 		return found, nil, quorate.Errorf(quorate.CodeUnavailable, "this node is closing; nothing was changed")
 	}
 	if ctx.Err() != nil {
 		return found, nil, quorate.Errorf(quorate.CodeUnavailable, "the request ended within the %v that the members have to answer; nothing was changed", askTimeout)
 	}
 	found.Cluster, plan = self.Cluster, &recoveryPlan{Attempt: 1}
-	newest, voters, answer := e.info(), 0, 0
+	newest, voters, answer := r.info(), 0, 0
 	for i, m := range members {
 		info, err := infos[i], errs[i]
 		switch {
 		case m.ID == self.Node:
-			info, err = e.info(), nil
+			info, err = r.info(), nil
 		case err == nil && (info.Node != m.ID || info.Cluster != self.Cluster):
 			err = fmt.Errorf("another node is at its address: %s of cluster %s", info.Node, cmp.Or(info.Cluster, "(none yet)"))
 		}
-		p := e.profile(m.ID)
-		survivor := Survivor{ID: string(m.ID), Name: p.title(), Peer: p.Peer, Lost: err != nil, Term: info.End.Term, Index: info.End.Index}
+		p := r.Profile(m.ID)
+		member := survivor{ID: string(m.ID), Name: p.Title(), Peer: p.Peer, Lost: err != nil, Term: info.End.Term, Index: info.End.Index}
 		if m.Voter {
 			voters++
 		}
 		if err != nil {
-			survivor.Error = cause(err).Error()
+			member.Error = cause(err).Error()
 		} else {
 			plan.Survivors = append(plan.Survivors, m.ID)
 			if m.Voter {
@@ -66,18 +116,18 @@ func (e *exchange) planRecovery(ctx context.Context, lost []string) (found Recov
 				found.Complete = info.End.Complete
 			}
 		}
-		found.Members = append(found.Members, survivor)
+		found.Members = append(found.Members, member)
 	}
 	found.sort()
-	found.Newest, found.Led, found.Contact, found.AtRisk = newest.title(), newest.End.Led, newest.End.Contact, newest.End.AtRisk
+	found.Newest, found.Led, found.Contact, found.AtRisk = newest.Title(), newest.End.Led, newest.End.Contact, newest.End.AtRisk
 	if newest.Damaged && len(plan.Survivors) > 1 && answer <= voters/2 {
-		return found, nil, quorate.Errorf(quorate.CodeFailed, "%s has the newest log, but its state is damaged: keep its data directory, stop it, and name it in --lost", newest.title())
+		return found, nil, quorate.Errorf(quorate.CodeFailed, "%s has the newest log, but its state is damaged: keep its data directory, stop it, and name it in --lost", newest.Title())
 	}
-	if err := e.replica.Data().Unusable(); err != nil && len(plan.Survivors) == 1 {
+	if err := r.replica.Data().Unusable(); err != nil && len(plan.Survivors) == 1 {
 		return found, nil, quorate.Errorf(quorate.CodeFailed, "the only survivor cannot use its state: keep its data directory, and restore a backup: %v", err)
 	}
 	// After a migration, a majority needs the member whose state was chosen.
-	stranded := newest.Migration != nil && !newest.hasChosenState()
+	stranded := newest.Legacy != nil && !newest.hasChosenState()
 	if answer > voters/2 && self.Recovery == nil && !stranded {
 		return found, nil, quorate.Errorf(quorate.CodeFailed, "%d of %d voters answer, which is a majority: there is nothing to recover", answer, voters)
 	}
@@ -85,15 +135,15 @@ func (e *exchange) planRecovery(ctx context.Context, lost []string) (found Recov
 }
 
 // sort sorts the members by their names.
-func (r Recovery) sort() {
-	slices.SortFunc(r.Members, func(a, b Survivor) int { return strings.Compare(a.Name, b.Name) })
+func (r recoveryReport) sort() {
+	slices.SortFunc(r.Members, func(a, b survivor) int { return strings.Compare(a.Name, b.Name) })
 }
 
 // confirm returns an error if the members that do not answer are not those that a person calls
 // lost. If they include a survivor of the previous plan, it makes this one the next attempt.
-func (r Recovery) confirm(plan, previous *recoveryPlan, lost []string) error {
+func (r recoveryReport) confirm(plan, previous *recoveryPlan, lost []string) error {
 	for _, text := range lost {
-		at := slices.IndexFunc(r.Members, func(s Survivor) bool { return s.is(text) })
+		at := slices.IndexFunc(r.Members, func(s survivor) bool { return s.is(text) })
 		switch {
 		case at < 0:
 			return quorate.Errorf(quorate.CodeNotFound, "there is no member with the name, id or address %q", text)
@@ -120,4 +170,4 @@ func (r Recovery) confirm(plan, previous *recoveryPlan, lost []string) error {
 }
 
 // is reports whether text is the name, the id or the address of the member.
-func (s Survivor) is(text string) bool { return text == s.Name || text == s.ID || text == s.Peer }
+func (s survivor) is(text string) bool { return text == s.Name || text == s.ID || text == s.Peer }

@@ -14,6 +14,8 @@ import (
 // never vote under its id again. If the other members have a sound majority, it sets its data aside and joins as a new
 // member, like a node that has lost its disk. Otherwise it changes nothing.
 
+func (c Config) knownAddrs() []string { return knownAddrs(c.peers(), c.directory()) }
+
 // planRejoin handles damage that keeps a node from starting. It returns nil if the next start joins as a new member, and
 // otherwise the error for the operator.
 func (c Config) planRejoin(damage error, service string) error {
@@ -21,22 +23,21 @@ func (c Config) planRejoin(damage error, service string) error {
 	if len(addrs) == 0 {
 		return c.adviseRestore(damage)
 	}
-	d := &directory{fs: c.platform.FS, path: c.Dir, levelMax: c.platform.LevelMax}
-	lock, err := d.fs.Lock(d.join(lockFile))
-	if err != nil {
+	d := c.directory()
+	if err := d.Lock(); err != nil {
 		return errors.Join(damage, err)
 	}
-	defer lock.Close()
-	id, _ := d.load() // it may be the damaged file
-	if !c.awaitSoundMajority(addrs, service, id) {
+	defer d.Close()
+	id, _ := d.Load() // it may be the damaged file
+	if !awaitSoundMajority(c.peers(), addrs, service, id) {
 		return c.adviseToWait(damage)
 	}
-	d.openJournal(c)
-	record, now := d.journal.Record(), c.platform.Now()
+	d.OpenJournal()
+	record, now := d.Journal.Record(), c.platform.Now()
 	if refusal := record.Refusal(c.NoRepair, now); refusal != "" {
 		return c.adviseRejoin(fmt.Errorf("%w; %s", damage, refusal))
 	}
-	if missing, ok := errors.AsType[damageError](damage); ok && missing.missing {
+	if isMissing(damage) {
 		return c.adviseRejoin(damage) // a volume may not be mounted
 	}
 	kind := integrity.SmallFile
@@ -45,8 +46,8 @@ func (c Config) planRejoin(damage error, service string) error {
 	}
 	rejoin := &integrity.Rejoin{Damage: record.NewDamage(kind, damage.Error(), now), Addrs: addrs, Aside: cmp.Or(id.Node, transport.NewNodeID())}
 	rejoin.Damage.Next = "the node joins its cluster as a new member"
-	d.journal.Change(func(r *integrity.Record) { r.Rejoin, r.Damage = rejoin, nil })
-	if err := d.journal.Save(); err != nil {
+	d.Journal.Change(func(r *integrity.Record) { r.Rejoin, r.Damage = rejoin, nil })
+	if err := d.Journal.Save(); err != nil {
 		return c.explain(fmt.Errorf("prepare the repair (%v): %w", damage, err))
 	}
 	c.Log.Error("the data of this node is damaged, and the other members have a sound majority: it joins them as a new member", "error", damage)
@@ -55,7 +56,7 @@ func (c Config) planRejoin(damage error, service string) error {
 
 // forRejoin returns the configuration of a node that may be joining as a new member. It must not form a cluster then.
 func (c Config) forRejoin(d *directory) Config {
-	if rejoin := d.journal.Record().Rejoin; rejoin != nil {
+	if rejoin := d.Journal.Record().Rejoin; rejoin != nil {
 		c.Join, c.Alone, c.AloneAfter, c.Restore = rejoin.Addrs, false, 0, nil
 	}
 	return c

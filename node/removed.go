@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -18,10 +19,30 @@ import (
 // node, and does not have it, is proof. The node notes that in its data directory and stops, and
 // takes no part in the cluster with that directory again.
 
+// removal tells other members that they were removed, and stops this node when it was.
+type removal struct {
+	*exchange
+	// unnotified is members that were removed and have to hear of it.
+	unnotified chan []transport.NodeID
+	claims     removalClaims
+}
+
+// observe stops this node if the configuration of another member shows that it was removed.
+func (r *removal) observe(own *identity, info memberInfo) {
+	if !own.RemovedIn(info.Configuration) {
+		return
+	}
+	// A node that starts believes a single member, so that removed nodes never elect each other. If it
+	// was wrong, the node joins anew.
+	if !r.replica.Status().Started || r.claims.believe(info.Node, info.Configuration) {
+		r.stop()
+	}
+}
+
 // noteRemoved takes the members that a committed configuration no longer has. It must not block.
-func (e *exchange) noteRemoved(ids []transport.NodeID) {
+func (r *removal) noteRemoved(ids []transport.NodeID) {
 	select {
-	case e.dismissed <- ids:
+	case r.unnotified <- ids:
 	default: // they notice by themselves, only later
 	}
 }
@@ -29,30 +50,30 @@ func (e *exchange) noteRemoved(ids []transport.NodeID) {
 // tellRemoved tells members that they were removed. Otherwise they notice it only once they miss the
 // leader, and calls through them wait for it. Each member that is left tells them, since a node that runs
 // believes no single one.
-func (e *exchange) tellRemoved(ctx context.Context) {
+func (r *removal) tellRemoved(ctx context.Context) {
 	for {
 		select {
-		case ids := <-e.dismissed:
+		case ids := <-r.unnotified:
 			var addrs []string
 			for _, id := range ids {
-				if addr := e.locate(id); addr != "" {
+				if addr := r.locate(id); addr != "" {
 					addrs = append(addrs, addr)
 				}
 			}
-			e.with(ctx, addrs)
+			r.askAll(ctx, addrs)
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// removed stops the node after its removal. It returns at once.
-func (n *Node) removed() {
-	err := ErrRemoved
-	if !n.replica.Status().Started && n.config.hasOthers() {
-		err = fmt.Errorf("%w: it was removed from its cluster while it was stopped", ErrRestart)
+// stop stops the node after its removal. It returns immediately.
+func (r *removal) stop() {
+	err := fatal.ErrRemoved
+	if !r.replica.Status().Started && r.config.HasOthers() {
+		err = fmt.Errorf("%w: it was removed from its cluster while it was stopped", fatal.ErrRestart)
 	}
-	n.fail(errors.Join(err, n.dir.update(func(id *identity) { id.Removed = true })))
+	r.config.Fail(errors.Join(err, r.dir.Update(func(id *identity) { id.Removed = true })))
 }
 
 // removalClaims is which configuration, without this node, each member named last.

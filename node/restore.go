@@ -1,18 +1,16 @@
 package node
 
 import (
-	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/replication/leaderjob"
 	"github.com/quorate/quorate/internal/replication/localdata"
+	"github.com/quorate/quorate/internal/text/progress"
 )
 
 // A restored cluster is a new one, with an id of its own: the cluster of the backup may still run, and
@@ -38,31 +36,53 @@ var ErrNothingToRestore = errors.New("there is nothing to restore")
 //
 // Restore returns ErrShape if Open would refuse the restored data.
 func Restore(service *quorate.Service, config Config, backup io.Reader) (info BackupInfo, err error) {
-	err = inNewDirectory(service, config, func(config Config, dir *directory, data *localdata.Data) error {
-		info, err = restore(config, dir, data, backup)
+	err = inNewDirectory(service, config, func(h history) error {
+		restored, err := restore(h, backup)
+		info = BackupInfo(restored)
 		return err
 	})
 	return info, err
 }
 
-// inNewDirectory calls fn with the data directory and the replica of a node that does not run, and is new.
-func inNewDirectory(service *quorate.Service, config Config, fn func(Config, *directory, *localdata.Data) error) error {
+// restoreCluster forms a cluster of this node alone from Config.Restore. It returns false if there is nothing to restore.
+func (n *Node) restoreCluster() (found bool, err error) {
+	backup, err := n.config.Restore()
+	if err == nil {
+		meter := progress.Log(n.config.Log)
+		_, err = restore(n.history(), meter.Reader("restoring a backup", backup))
+		meter.Stop()
+		err = errors.Join(err, backup.Close())
+	}
+	if errors.Is(err, ErrNothingToRestore) {
+		return false, nil
+	}
+	if err != nil {
+		return true, fmt.Errorf("restore a backup: %w", err)
+	}
+	return true, nil
+}
+
+func (n *Node) history() history {
+	return history{Dir: n.dir, Data: n.replica.Data(), Log: n.config.Log}
+}
+
+// inNewDirectory calls fn with the data directory and the open data of a node that does not run, and is new.
+func inNewDirectory(service *quorate.Service, config Config, fn func(history) error) error {
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
 	config.platform = config.platform.WithDefaults()
-	dir, err := openDirectory(config, service.Name())
+	dir, err := config.openDirectory(service.Name())
 	if err != nil {
 		return config.explain(err)
 	}
-	if id := dir.identity(); id.Starts.Count > 0 || id.Cluster != "" {
-		return errors.Join(fmt.Errorf("the data directory %s belongs to node %s: use an empty directory", config.Dir, id.Node), dir.close())
+	if id := dir.Identity(); id.Starts.Count > 0 || id.Cluster != "" {
+		return errors.Join(fmt.Errorf("the data directory %s belongs to node %s: use an empty directory", config.Dir, id.Node), dir.Close())
 	}
-	err = localdata.Use(localdata.Config{
-		Group: group, Service: service, Dir: config.Dir, Platform: config.platform, Log: config.Log, SaveTimeNote: dir.saveTimeNote,
-		LevelRecord: dir, CallTimeout: loadTimeMax,
-	}, func(data *localdata.Data) error { return fn(config, dir, data) })
-	return config.explain(errors.Join(err, dir.close()))
+	err = localdata.Use(dir.DataConfig(service, loadTimeMax), func(data *localdata.Data) error {
+		return fn(history{Dir: dir, Data: data, Log: config.Log})
+	})
+	return config.explain(errors.Join(err, dir.Close()))
 }
 
 // ExportRows writes all rows in a backup to w, each as a line of JSON, in the order of the tables and their keys:
@@ -81,24 +101,8 @@ func inNewDirectory(service *quorate.Service, config Config, fn func(Config, *di
 //
 // The directory of the configuration must be empty. It holds the whole state during the call, and can be deleted afterwards.
 func ExportRows(service *quorate.Service, config Config, backup io.Reader, w io.Writer) error {
-	return inNewDirectory(service, config, func(_ Config, dir *directory, data *localdata.Data) error {
-		info, lineage, err := restoreState(dir, data, backup)
-		if err != nil {
-			return err
-		}
-		out := bufio.NewWriter(w)
-		err = data.ReadRestored(func(view *quorate.View) error {
-			header := json.NewEncoder(out)
-			header.SetEscapeHTML(false) // the rules for channels begin with &
-			if err := header.Encode(rowsHeader{headerRevision(info.Revision), lineage, usersOf(view)}); err != nil {
-				return err
-			}
-			return bridge.ExportRows(view, func(line []byte) error {
-				_, err := out.Write(line)
-				return err
-			})
-		})
-		return errors.Join(err, out.Flush())
+	return inNewDirectory(service, config, func(h history) error {
+		return exportRows(h.Dir, h.Data, backup, w)
 	})
 }
 
@@ -109,12 +113,12 @@ func ExportRows(service *quorate.Service, config Config, backup io.Reader, w io.
 // Only Dir, Log and CallTimeout of the configuration are used. The directory must be empty. It holds the whole state
 // during the call, and can be deleted afterwards.
 func CheckBackup(ctx context.Context, service *quorate.Service, config Config, backup io.Reader) (rows uint64, err error) {
-	err = inNewDirectory(service, config, func(_ Config, dir *directory, data *localdata.Data) error {
-		info, _, err := restoreState(dir, data, backup)
+	err = inNewDirectory(service, config, func(h history) error {
+		info, _, err := restoreState(h.Dir, h.Data, backup)
 		if err != nil {
 			return err
 		}
-		rows, err = leaderjob.RehearseRestored(ctx, data.Machine, data.Scratch(), config.CallTimeout)
+		rows, err = leaderjob.RehearseRestored(ctx, h.Data.Machine, h.Data.Scratch(), config.CallTimeout)
 		if info.Cluster == "" { // exported rows are converted as they are read
 			rows = info.Keys
 		}

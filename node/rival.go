@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -34,7 +35,7 @@ const (
 )
 
 // aloneWait returns how long a new node listens for a rival.
-func (c Config) aloneWait() time.Duration {
+func (c peerConfig) aloneWait() time.Duration {
 	switch {
 	case c.AloneWait > 0:
 		return c.AloneWait
@@ -45,10 +46,27 @@ func (c Config) aloneWait() time.Duration {
 }
 
 // loopbackWait returns the default of AloneWait at a loopback address.
-func (c Config) loopbackWait() time.Duration { return min(c.ElectionTimeout/4, loopbackWaitMax) }
+func (c peerConfig) loopbackWait() time.Duration { return min(c.ElectionTimeout/4, loopbackWaitMax) }
 
 // rivalMemory returns how long a claim counts. A rival dials at least every searchInterval, and may need an election.
-func (c Config) rivalMemory() time.Duration { return 3*searchInterval + 3*c.ElectionTimeout }
+func (c peerConfig) rivalMemory() time.Duration { return 3*searchInterval + 3*c.ElectionTimeout }
+
+// foreignGuard keeps this node from forming or serving a cluster while it has a rival.
+type foreignGuard struct {
+	*exchange
+	presence *presence
+	// dials receives the dials of members of other clusters.
+	dials   <-chan foreignDial
+	refused atomic.Pointer[quorate.Error]
+}
+
+// Refusal returns why this node refuses calls; nil if it has no rival.
+func (g *foreignGuard) Refusal() error {
+	if err := g.refused.Load(); err != nil {
+		return err
+	}
+	return nil
+}
 
 // claim is what a member of a rival says.
 type claim struct {
@@ -59,12 +77,12 @@ type claim struct {
 
 // claimOf asks a node that has dialed this one for its members. It returns nil if that node is no member of a rival.
 // After an error, that is unknown.
-func (e *exchange) claimOf(ctx context.Context, dial foreignDial) (*claim, error) {
-	infos, errs := e.with(ctx, []string{dial.by.Addr})
+func (g *foreignGuard) claimOf(ctx context.Context, dial foreignDial) (*claim, error) {
+	infos, errs := g.askAll(ctx, []string{dial.by.Addr})
 	if errs[0] != nil {
 		return nil, fmt.Errorf("the node at %s, which has dialed this node, does not answer (%w)", dial.by.Addr, cause(errs[0]))
 	}
-	return claimIn(infos[0], e.dir.identity()), nil
+	return claimIn(infos[0], g.dir.Identity()), nil
 }
 
 // claimIn returns the claim of another node to the address of this node, or nil.
@@ -86,16 +104,16 @@ func (c *claim) isNamed(name string) bool {
 
 // awaitClaim returns the first claim that counts, or nil after a time. In that case, unverified is not nil if a dialer
 // could not be asked.
-func (n *Node) awaitClaim(ctx context.Context, wait time.Duration, counts func(*claim) bool) (_ *claim, unverified error) {
+func (g *foreignGuard) awaitClaim(ctx context.Context, wait time.Duration, counts func(*claim) bool) (_ *claim, unverified error) {
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	for {
 		select {
-		case dial := <-n.wrongCluster.dials:
-			if len(n.replica.Members()) > 1 {
+		case dial := <-g.dials:
+			if len(g.replica.Members()) > 1 {
 				continue
 			}
-			c, err := n.exchange.claimOf(ctx, dial)
+			c, err := g.claimOf(ctx, dial)
 			if err != nil {
 				unverified = err
 			} else if c != nil && counts(c) {
@@ -110,15 +128,15 @@ func (n *Node) awaitClaim(ctx context.Context, wait time.Duration, counts func(*
 }
 
 // awaitAnyClaim returns the first claim, or nil after a whole wait in which every dialer could be asked.
-func (n *Node) awaitAnyClaim(ctx context.Context) *claim {
-	defer n.presence.awaited.Store(nil)
-	for wait := n.config.aloneWait(); ; wait = max(wait, aloneWaitDefault) {
-		c, unverified := n.awaitClaim(ctx, wait, func(*claim) bool { return true })
+func (g *foreignGuard) awaitAnyClaim(ctx context.Context) *claim {
+	defer g.presence.awaited.Store(nil)
+	for wait := g.config.aloneWait(); ; wait = max(wait, aloneWaitDefault) {
+		c, unverified := g.awaitClaim(ctx, wait, func(*claim) bool { return true })
 		if unverified == nil {
 			return c
 		}
-		if n.presence.awaited.Swap(&[]string{unverified.Error()}) == nil {
-			n.config.Log.Warn("not forming a cluster while another cluster may have a member at this address; "+
+		if g.presence.awaited.Swap(&[]string{unverified.Error()}) == nil {
+			g.config.Log.Warn("not forming a cluster while another cluster may have a member at this address; "+
 				"make its node reachable, or stop it", "error", unverified)
 		}
 	}
@@ -126,15 +144,15 @@ func (n *Node) awaitAnyClaim(ctx context.Context) *claim {
 
 // findFormerCluster returns the addresses of the cluster that a new node with Config.Alone has to join; none if it
 // may form its own.
-func (n *Node) findFormerCluster(ctx context.Context) (addrs []string, err error) {
-	c := n.awaitAnyClaim(ctx)
+func (g *foreignGuard) findFormerCluster(ctx context.Context) (addrs []string, err error) {
+	c := g.awaitAnyClaim(ctx)
 	switch {
 	case c == nil:
 		return nil, ctx.Err()
-	case n.config.Restore != nil || c.member.Name != n.config.Name: // a founder with the same command has the same name
-		return nil, addressTaken(n.config.Advertise, c.by.Cluster, c.by.Peer)
+	case g.config.Restore != nil || c.member.Name != g.config.Name: // a founder with the same command has the same name
+		return nil, addressTaken(g.config.Advertise, c.by.Cluster, c.by.Peer)
 	}
-	n.config.Log.Warn("--alone is ignored: a cluster has a member with the address of this node, so this node joins it; replace --alone with --join",
+	g.config.Log.Warn("--alone is ignored: a cluster has a member with the address of this node, so this node joins it; replace --alone with --join",
 		"other_cluster", c.by.Cluster, "other_peer", c.by.Peer)
 	for _, p := range append(c.by.Profiles, c.by.profile) {
 		if c.by.mayHave(p.Node) { // the address of a removed member may belong to another cluster
@@ -146,53 +164,53 @@ func (n *Node) findFormerCluster(ctx context.Context) (addrs []string, err error
 
 // outlastRival listens before a restored node serves for the first time, and before a node serves again that had a rival
 // when it stopped. It returns when there is no rival.
-func (n *Node) outlastRival(ctx context.Context) error {
-	id := n.dir.identity()
+func (g *foreignGuard) outlastRival(ctx context.Context) error {
+	id := g.dir.Identity()
 	if restored := id.Starts.Count == 1 && id.Since > 1 && len(id.InitialMembers) <= 1; !restored && !id.Rival {
 		return nil
 	}
 	for {
-		wait := n.config.aloneWait()
-		if n.dir.identity().Rival {
-			wait = n.config.rivalMemory()
+		wait := g.config.aloneWait()
+		if g.dir.Identity().Rival {
+			wait = g.config.rivalMemory()
 		}
 		// A dialer that cannot be asked may be the remains of the lost cluster.
-		c, _ := n.awaitClaim(ctx, wait, func(c *claim) bool { return n.yieldsTo(c, false) })
+		c, _ := g.awaitClaim(ctx, wait, func(c *claim) bool { return g.yieldsTo(c, false) })
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if err := n.setRival(c); err != nil || c == nil {
+		if err := g.setRival(c); err != nil || c == nil {
 			return err
 		}
 	}
 }
 
-// watchRivals keeps exchange.rival up to date until ctx ends. isNew is true if the node has just entered its cluster.
-func (n *Node) watchRivals(ctx context.Context, isNew bool) {
+// watchRivals keeps the refusal up to date until ctx ends. isNew is true if the node has just entered its cluster.
+func (g *foreignGuard) watchRivals(ctx context.Context, isNew bool) {
 	began := time.Now()
 	counts := func(c *claim) bool {
-		return n.yieldsTo(c, isNew && time.Since(began) < newClusterAge)
+		return g.yieldsTo(c, isNew && time.Since(began) < newClusterAge)
 	}
 	for {
-		c, _ := n.awaitClaim(ctx, n.config.rivalMemory(), counts) // only a verified claim stops a node that serves
+		c, _ := g.awaitClaim(ctx, g.config.rivalMemory(), counts) // only a verified claim stops a node that serves
 		if ctx.Err() != nil {
 			return
 		}
-		if err := n.setRival(c); err != nil {
-			n.fail(err)
+		if err := g.setRival(c); err != nil {
+			g.config.Fail(err)
 			return
 		}
 	}
 }
 
 // yieldsTo reports whether this node, the only member of its cluster, must refuse calls because of a claim.
-func (n *Node) yieldsTo(c *claim, isNew bool) bool {
-	id := n.dir.identity()
-	if len(n.replica.Members()) == 0 && len(n.exchange.records.profiles()) > 0 {
+func (g *foreignGuard) yieldsTo(c *claim, isNew bool) bool {
+	id := g.dir.Identity()
+	if len(g.replica.Members()) == 0 && len(g.records.profiles()) > 0 {
 		return false // it has just joined other members, and has no configuration yet
 	}
-	isAncestor := slices.ContainsFunc(id.Lineage, func(a Ancestor) bool { return a.Cluster == c.by.Cluster })
-	if !isAncestor && !c.isNamed(n.config.Name) {
+	isAncestor := slices.ContainsFunc(id.Lineage, func(a ancestor) bool { return a.Cluster == c.by.Cluster })
+	if !isAncestor && !c.isNamed(g.config.Name) {
 		return false // the address has changed hands
 	}
 	// The remains of a lost cluster must not block the one that was restored or recovered from it.
@@ -201,20 +219,20 @@ func (n *Node) yieldsTo(c *claim, isNew bool) bool {
 }
 
 // setRival makes this node refuse calls because of a claim, or serve again if the claim is nil.
-func (n *Node) setRival(c *claim) error {
+func (g *foreignGuard) setRival(c *claim) error {
 	if c == nil {
-		if n.exchange.rival.Swap(nil) != nil {
-			n.config.Log.Warn("the other cluster with this address is gone or has no leader, so this node serves again")
+		if g.refused.Swap(nil) != nil {
+			g.config.Log.Warn("the other cluster with this address is gone or has no leader, so this node serves again")
 		}
 	} else {
 		err := quorate.Errorf(quorate.CodeUnavailable, "cluster %s also has a member at %s (reported by the node at %s), so this node refuses calls: "+
 			"stop the nodes of that cluster, or stop this node, move its data directory away and start it with --join", c.by.Cluster, c.member.Peer, c.by.Peer)
-		if n.exchange.rival.Swap(err) == nil {
-			n.config.Log.Error("this node refuses calls while another cluster has its address", "error", err)
+		if g.refused.Swap(err) == nil {
+			g.config.Log.Error("this node refuses calls while another cluster has its address", "error", err)
 		}
 	}
-	if n.dir.identity().Rival == (c != nil) {
+	if g.dir.Identity().Rival == (c != nil) {
 		return nil
 	}
-	return n.dir.update(func(id *identity) { id.Rival = c != nil })
+	return g.dir.Update(func(id *identity) { id.Rival = c != nil })
 }

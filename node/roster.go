@@ -3,22 +3,39 @@ package node
 import (
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/replica"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
-// own returns the profile of this node.
-func (e *exchange) own() profile { return profileOf(e.config, e.dir.identity()) }
+// roster is what this node knows about the members without asking them: from its data directory, their profiles and raft.
+type roster struct {
+	config  peerConfig
+	dir     *directory
+	replica *replica.Replica
+	records *memberRecords
+	// frozen is true while this node takes no part in raft, because its cluster is recovered.
+	frozen atomic.Bool
+	// namesakeLogged is true once this node has logged that another member has its name.
+	namesakeLogged atomic.Bool
+}
+
+// StoredIndex returns the last index that a member surely has in its log.
+func (r *roster) StoredIndex(id transport.NodeID) uint64 { return r.records.StoredIndex(id) }
+
+// Own returns the profile of this node.
+func (r *roster) Own() profile { return profileOf(r.config, r.dir.Identity()) }
 
 // addresses returns all addresses at which there may be other members.
-func (e *exchange) addresses() []string {
-	id := e.dir.identity()
-	addrs := slices.Clone(e.config.Join)
+func (r *roster) addresses() []string {
+	id := r.dir.Identity()
+	addrs := slices.Clone(r.config.Join)
 	for _, m := range id.InitialMembers {
-		addrs = append(addrs, e.locate(m.Node))
+		addrs = append(addrs, r.locate(m.Node))
 	}
-	for _, p := range e.records.profiles() {
+	for _, p := range r.records.profiles() {
 		addrs = append(addrs, p.Peer)
 	}
 	slices.Sort(addrs)
@@ -26,12 +43,12 @@ func (e *exchange) addresses() []string {
 }
 
 // locate returns the address of a member's peer port, "" if it is not known.
-func (e *exchange) locate(id transport.NodeID) string {
-	own := e.dir.identity()
+func (r *roster) locate(id transport.NodeID) string {
+	own := r.dir.Identity()
 	if id == own.Node {
 		return own.Peer
 	}
-	if p := e.records.profile(id); p.Peer != "" {
+	if p := r.records.profile(id); p.Peer != "" {
 		return p.Peer
 	}
 	// The profiles may be lost with members.json.
@@ -43,55 +60,55 @@ func (e *exchange) locate(id transport.NodeID) string {
 	return ""
 }
 
-// profile returns the newest profile of a member, which may be this node.
-func (e *exchange) profile(id transport.NodeID) profile {
-	if own := e.own(); own.Node == id {
+// Profile returns the newest profile of a member, which may be this node.
+func (r *roster) Profile(id transport.NodeID) profile {
+	if own := r.Own(); own.Node == id {
 		return own
 	}
-	p := e.records.profile(id)
+	p := r.records.profile(id)
 	if p.Peer == "" {
-		p.Peer = e.locate(id)
+		p.Peer = r.locate(id)
 	}
 	return p
 }
 
 // describe returns the name and the address of a member, or the address alone.
-func (e *exchange) describe(id transport.NodeID) string {
-	p := e.profile(id)
+func (r *roster) describe(id transport.NodeID) string {
+	p := r.Profile(id)
 	if p.Name == "" || p.Peer == "" {
-		return p.title()
+		return p.Title()
 	}
 	return p.Name + " at " + p.Peer
 }
 
 // isMember reports whether a node is among the members.
-func (e *exchange) isMember(id transport.NodeID) bool {
-	return slices.ContainsFunc(e.members(), func(m raftgroup.Member) bool { return m.ID == id })
+func (r *roster) isMember(id transport.NodeID) bool {
+	return slices.ContainsFunc(r.Members(), func(m raftgroup.Member) bool { return m.ID == id })
 }
 
-// members returns the members of the cluster as far as this node knows.
-func (e *exchange) members() []raftgroup.Member {
-	members := e.replica.Members()
+// Members returns the members of the cluster as far as this node knows.
+func (r *roster) Members() []raftgroup.Member {
+	members := r.replica.Members()
 	if len(members) > 0 {
 		return members
 	}
-	if e.frozen.Load() { // raft does not run, and the initial members may have been replaced
-		for _, p := range append(e.records.profiles(), e.own()) {
+	if r.frozen.Load() { // raft does not run, and the initial members may have been replaced
+		for _, p := range append(r.records.profiles(), r.Own()) {
 			members = append(members, raftgroup.Member{Member: transport.Member{ID: p.Node, Addr: p.Peer}, Voter: true})
 		}
 		return members
 	}
-	for _, m := range e.dir.identity().InitialMembers {
-		members = append(members, raftgroup.Member{Member: transport.Member{ID: m.Node, Addr: e.locate(m.Node)}, Voter: true})
+	for _, m := range r.dir.Identity().InitialMembers {
+		members = append(members, raftgroup.Member{Member: transport.Member{ID: m.Node, Addr: r.locate(m.Node)}, Voter: true})
 	}
 	return members
 }
 
 // describeAll returns the names and addresses of members.
-func (e *exchange) describeAll(ids []transport.NodeID) string {
+func (r *roster) describeAll(ids []transport.NodeID) string {
 	var texts []string
 	for _, id := range ids {
-		texts = append(texts, e.describe(id))
+		texts = append(texts, r.describe(id))
 	}
 	return strings.Join(texts, ", ")
 }

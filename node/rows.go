@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bufio"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,10 +19,31 @@ import (
 	"github.com/quorate/quorate/internal/types/jsonwire"
 )
 
+// exportRows restores a backup into an empty state, and writes its rows to w. node.ExportRows documents the lines.
+func exportRows(dir *directory, data *localdata.Data, backup io.Reader, w io.Writer) error {
+	info, lineage, err := restoreState(dir, data, backup)
+	if err != nil {
+		return err
+	}
+	out := bufio.NewWriter(w)
+	err = data.ReadRestored(func(view *quorate.View) error {
+		header := json.NewEncoder(out)
+		header.SetEscapeHTML(false) // the rules for channels begin with &
+		if err := header.Encode(rowsHeader{headerRevision(info.Revision), lineage, usersOf(view)}); err != nil {
+			return err
+		}
+		return bridge.ExportRows(view, func(line []byte) error {
+			_, err := out.Write(line)
+			return err
+		})
+	})
+	return errors.Join(err, out.Flush())
+}
+
 // rowsHeader is the first line of exported rows. Release v0.2.0 requires that it begins with the revision.
 type rowsHeader struct {
 	Revision headerRevision `json:"revision"`
-	Lineage  []Ancestor     `json:"lineage,omitempty"`
+	Lineage  []ancestor     `json:"lineage,omitempty"`
 	Users    userRules      `json:"users,omitempty"`
 }
 
@@ -76,7 +98,7 @@ type loadedRows struct {
 	state          io.ReadCloser
 	count, expired uint64
 	users          int
-	lineage        []Ancestor // of a cluster with that state
+	lineage        []ancestor // of a cluster with that state
 }
 
 // loadRows stores exported rows in the empty state of a replica.

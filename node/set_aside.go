@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"io/fs"
+	"log/slog"
 
 	"github.com/quorate/quorate/internal/replication/integrity"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -12,8 +13,8 @@ import (
 const asidePrefix = "removed-"
 
 // setAside moves the data of a removed node into a directory of its own. node.json goes last, so that
-// the next start goes on after a crash.
-func (d *directory) setAside(c Config, removed transport.NodeID) error {
+// the next start continues after a crash.
+func (d *directory) setAside(removed transport.NodeID) error {
 	aside := asidePrefix + string(removed)
 	if err := d.fs.MkdirAll(d.join(aside), 0o700); err != nil {
 		return err
@@ -36,22 +37,36 @@ func (d *directory) setAside(c Config, removed transport.NodeID) error {
 	if err := d.sync(d.path); err != nil {
 		return err
 	}
-	c.trimOldData(d.join(aside))
-	c.makeRoomToStart()
+	old := oldData{Dir: d.path, Platform: d.platform, Log: d.log}
+	old.trim(d.join(aside))
+	old.MakeRoom(0)
 	return nil
 }
 
-// continueRejoin sets the damaged data aside if planRejoin has decided so. It can be called again after a crash.
-func (d *directory) continueRejoin(c Config) error {
-	rejoin := d.journal.Record().Rejoin
+// continueRejoin sets the damaged data aside if the journal says that the node joins anew. It can be called again after a crash.
+func (d *directory) continueRejoin() error {
+	rejoin := d.Journal.Record().Rejoin
 	if rejoin == nil || rejoin.Moved {
 		return nil
 	}
-	if err := d.setAside(c, rejoin.Aside); err != nil {
+	if err := d.setAside(rejoin.Aside); err != nil {
 		return err
 	}
 	rejoin = new(*rejoin)
 	rejoin.Moved = true
-	d.journal.Change(func(r *integrity.Record) { r.Rejoin = rejoin })
-	return d.journal.Save()
+	d.Journal.Change(func(r *integrity.Record) { r.Rejoin = rejoin })
+	return d.Journal.Save()
+}
+
+// FinishRejoin records the repair of a node that has joined as a new member, and serves.
+func (d *directory) FinishRejoin(rejoin *integrity.Rejoin, log *slog.Logger) {
+	repair := integrity.Repair{Damage: rejoin.Damage, Method: integrity.Rejoined, At: d.platform.Now(), Folder: asidePrefix + string(rejoin.Aside)}
+	d.Journal.Change(func(r *integrity.Record) {
+		r.AddRepair(repair)
+		r.Rejoin = nil
+	})
+	log.Warn("damage was repaired: check the disk and the memory of this machine", "method", string(repair.Method), "reason", repair.Damage.Cause, "file", repair.Folder)
+	if err := d.Journal.Save(); err != nil {
+		log.Warn(journalFile+" could not be saved", "error", err)
+	}
 }

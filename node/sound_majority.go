@@ -8,18 +8,16 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/backoff"
-	"github.com/quorate/quorate/internal/replication/integrity"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
-// majorityWait is how long Start looks for that majority: enough for an election.
+// majorityWait is how long a node that is too damaged to start looks for a sound majority: enough for an election.
 const majorityWait = 3 * time.Second
 
 // knownAddrs returns the peer addresses of the other members, as far as the files of a damaged directory still tell.
-func (c Config) knownAddrs() []string {
-	d := &directory{fs: c.platform.FS, path: c.Dir, levelMax: c.platform.LevelMax}
-	id, _ := d.load()
-	members, _ := d.loadMembers()
+func knownAddrs(c peerConfig, d *directory) []string {
+	id, _ := d.Load()
+	members, _ := loadMembers(d)
 	addrs := slices.Clone(c.Join)
 	for _, m := range members {
 		addrs = append(addrs, m.Profile.Peer)
@@ -38,7 +36,7 @@ func (c Config) knownAddrs() []string {
 
 // awaitSoundMajority reports whether the cluster of a damaged node has a leader and a sound majority without it. The identity
 // is empty if it cannot be read.
-func (c Config) awaitSoundMajority(addrs []string, service string, own identity) bool {
+func awaitSoundMajority(c peerConfig, addrs []string, service string, own identity) bool {
 	stranger := profile{Node: transport.NewNodeID(), Peer: c.Advertise}
 	port := transport.New(transport.Config{
 		Dial: c.tracedDial, Group: group, TLS: c.PeerTLS, AlsoPlain: c.AlsoPlain,
@@ -48,7 +46,7 @@ func (c Config) awaitSoundMajority(addrs []string, service string, own identity)
 	})
 	port.Start()
 	defer port.Close()
-	body, _ := json.Marshal(memberInfo{profile: stranger, Service: service, LevelMax: c.platform.LevelMax, Damaged: true}) // it has only texts
+	body, _ := json.Marshal(memberInfo{profile: stranger, Service: service, LevelMax: c.Platform.LevelMax, Damaged: true}) // it has only texts
 	ctx, cancel := context.WithTimeout(context.Background(), majorityWait)
 	defer cancel()
 	for {
@@ -110,27 +108,5 @@ func (e *exchange) noteUnstartable(info memberInfo) {
 		if info.Cluster == "" && info.Damaged && m.Addr == info.Peer {
 			e.replica.Integrity().NoteUnstartable(m.ID)
 		}
-	}
-}
-
-// finishRejoin records the repair once the new member serves.
-func (n *Node) finishRejoin() {
-	rejoin := n.dir.journal.Record().Rejoin
-	if rejoin == nil {
-		return
-	}
-	for n.canServe() != nil {
-		if !backoff.Sleep(n.ctx, askInterval) {
-			return
-		}
-	}
-	repair := integrity.Repair{Damage: rejoin.Damage, Method: integrity.Rejoined, At: n.config.platform.Now(), Folder: asidePrefix + string(rejoin.Aside)}
-	n.dir.journal.Change(func(r *integrity.Record) {
-		r.AddRepair(repair)
-		r.Rejoin = nil
-	})
-	n.config.Log.Warn("damage was repaired: check the disk and the memory of this machine", "method", string(repair.Method), "reason", repair.Damage.Cause, "file", repair.Folder)
-	if err := n.dir.journal.Save(); err != nil {
-		n.config.Log.Warn(journalFile+" could not be saved", "error", err)
 	}
 }

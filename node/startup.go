@@ -2,50 +2,167 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
-	"github.com/quorate/quorate/internal/replication/replica"
-	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/cluster/fatal"
 )
+
+// Run brings the node into its cluster, starts its replica, and keeps in touch with the members until the node closes. It
+// stops the node if there is no cluster for it.
+func (p *protocols) Run(ctx context.Context) {
+	defer p.background.Wait()
+	p.background.Go(func() { p.records.run(ctx) })
+	p.background.Go(func() { p.removal.tellRemoved(ctx) })
+	if err := p.takePart(ctx); err != nil && !errors.Is(err, context.Canceled) {
+		p.config.Fail(err)
+	}
+}
+
+func (p *protocols) takePart(ctx context.Context) error {
+	isNew, enter := p.dir.Identity().Cluster == "", p.resume
+	if isNew {
+		enter = p.joinOrForm
+	}
+	if err := enter(ctx); err != nil {
+		return err
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := p.replica.Start(p.forReplica()); err != nil {
+		return err
+	}
+	p.compareMembers()
+	d := &discovery{exchange: p.exchange, presence: p.presence, knocker: &knocker{exchange: p.exchange}, removal: p.removal}
+	p.background.Go(func() { p.finishRejoin(ctx) })
+	p.background.Go(func() { p.Foreign.watchRivals(ctx, isNew) })
+	p.background.Go(func() { d.knocker.run(ctx) })
+	return d.watchMembers(ctx)
+}
+
+// resume returns nil when a node that is in a cluster may take part in it again.
+func (p *protocols) resume(ctx context.Context) error {
+	cluster := p.dir.Identity().Cluster
+	if err := p.checkMoved(ctx); err != nil {
+		return err
+	}
+	p.watchDirectory(ctx) // not earlier, because checkMoved writes node.json
+	if p.frozen.Load() {
+		if err := p.Recovery.run(ctx); err != nil {
+			return err
+		}
+	}
+	h := history{Dir: p.dir, Data: p.replica.Data(), Log: p.config.Log}
+	if err := h.BeginRecovered(); err != nil {
+		return err
+	}
+	if p.dir.Identity().Legacy != nil {
+		choice := legacyElection{p.exchange, p.presence}
+		if err := choice.chooseState(ctx); err != nil {
+			return err
+		}
+	}
+	if p.dir.Identity().Cluster == cluster { // a cluster that it has just recovered has no other member
+		if err := p.announce(ctx); err != nil {
+			return err
+		}
+	}
+	if err := p.Foreign.outlastRival(ctx); err != nil {
+		return err
+	}
+	if err := ctx.Err(); err != nil {
+		return err // this node may have been refused, or removed
+	}
+	p.ready.Store(true)
+	return nil
+}
+
+// joinOrForm returns nil when a new node is in a cluster.
+func (p *protocols) joinOrForm(ctx context.Context) error {
+	p.ready.Store(true)
+	if !p.config.HasOthers() && !p.config.Alone {
+		if err := p.foreignDials.listen(ctx); err != nil {
+			return err
+		}
+	}
+	b := bootstrap{exchange: p.exchange, presence: p.presence}
+	if p.config.Alone {
+		former, err := p.Foreign.findFormerCluster(ctx)
+		if err != nil {
+			return err
+		}
+		b.former = former
+	}
+	if err := b.run(ctx); err != nil {
+		return err
+	}
+	p.watchDirectory(ctx) // not earlier, because bootstrap writes node.json, and nothing was acknowledged before
+	return nil
+}
+
+// watchDirectory starts the watch of the data directory.
+func (p *protocols) watchDirectory(ctx context.Context) {
+	p.background.Go(func() {
+		if err := p.dir.Watch(ctx, p.replica.Data()); err != nil {
+			p.config.Fail(err)
+		}
+	})
+}
+
+// finishRejoin records the repair of a damaged node once it serves as a new member.
+func (p *protocols) finishRejoin(ctx context.Context) {
+	rejoin := p.dir.Journal.Record().Rejoin
+	if rejoin == nil {
+		return
+	}
+	for p.CanServe() != nil {
+		if !backoff.Sleep(ctx, askInterval) {
+			return
+		}
+	}
+	p.dir.FinishRejoin(rejoin, p.config.Log)
+}
 
 // checkMoved returns an error if this node still runs at its previous address: its data directory
 // was copied, and both would serve the same cluster.
-func (e *exchange) checkMoved(ctx context.Context) error {
-	id := e.dir.identity()
+func (p *protocols) checkMoved(ctx context.Context) error {
+	id := p.dir.Identity()
 	if id.MovedFrom == "" {
 		return nil
 	}
 	if id.MovedFrom != id.Peer {
-		infos, errs := e.with(ctx, []string{id.MovedFrom})
+		infos, errs := p.exchange.askAll(ctx, []string{id.MovedFrom})
 		if errs[0] == nil && infos[0].Node == id.Node {
-			return permanentError{fmt.Errorf("node %s still runs at %s: this data directory is a copy; give each node its own directory", id.Node, id.MovedFrom)}
+			return fatal.Permanent(fmt.Errorf("node %s still runs at %s: this data directory is a copy; give each node its own directory", id.Node, id.MovedFrom))
 		}
 	}
-	return e.dir.update(func(id *identity) { id.MovedFrom = "" })
+	return p.dir.Update(func(id *identity) { id.MovedFrom = "" })
 }
 
 // announce tells the other members where this node is before it takes part in the cluster, so that it
 // stops if it was removed, or if its data is outdated, before members hear of it that have not met it
 // for long. It waits no longer than a follower for its leader.
-func (e *exchange) announce(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, e.config.ElectionTimeout)
+func (p *protocols) announce(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, p.config.ElectionTimeout)
 	defer cancel()
-	infos, errs := e.with(ctx, e.addresses())
+	infos, errs := p.exchange.askAll(ctx, p.addresses())
 	var answers []memberInfo
 	for i, info := range infos {
 		if errs[i] == nil {
 			answers = append(answers, info)
 		}
 	}
-	return e.checkSiblings(answers)
+	return p.checkSiblings(answers)
 }
 
 // checkSiblings returns an error if this node is the only member of its cluster, and other nodes in Config.Join began
 // from the same data: each would serve a state of its own.
-func (e *exchange) checkSiblings(others []memberInfo) error {
-	own := e.dir.identity()
-	if len(e.records.profiles()) > 0 {
+func (p *protocols) checkSiblings(others []memberInfo) error {
+	own := p.dir.Identity()
+	if len(p.records.profiles()) > 0 {
 		return nil
 	}
 	for _, info := range others {
@@ -57,8 +174,8 @@ func (e *exchange) checkSiblings(others []memberInfo) error {
 		}
 		mine, its := own.Lineage[len(own.Lineage)-1], info.Lineage[len(info.Lineage)-1]
 		if mine.Cluster == its.Cluster && !mine.Recovered && !its.Recovered && its.Forked.Before(mine.Forked) {
-			return permanentError{fmt.Errorf("the node at %s in --join was also restored from cluster %s, and runs as a cluster of its own: "+
-				"restore on one node only; give this node an empty data directory, or stop that node first", info.Peer, its.Cluster)}
+			return fatal.Permanent(fmt.Errorf("the node at %s in --join was also restored from cluster %s, and runs as a cluster of its own: "+
+				"restore on one node only; give this node an empty data directory, or stop that node first", info.Peer, its.Cluster))
 		}
 	}
 	return nil
@@ -67,105 +184,28 @@ func (e *exchange) checkSiblings(others []memberInfo) error {
 // compareMembers logs a warning if Config.Join or Config.Alone contradict the data directory. It is no
 // error: a setting that was changed on all machines must not stop a working cluster, one restart after
 // the other.
-func (e *exchange) compareMembers() {
-	members := e.members()
+func (p *protocols) compareMembers() {
+	members := p.Members()
 	switch {
-	case e.config.Alone && len(members) > 1:
-		e.config.Log.Warn("--alone is ignored: the data directory belongs to a cluster with several members")
-	case e.config.hasOthers() && len(members) == 1 && len(e.dir.identity().Lineage) == 0:
-		e.config.Log.Warn("the data directory holds a single-node cluster: the nodes in --join can join it, but it does not join them; "+
-			"if it should, start it with an empty data directory", "join", strings.Join(e.config.Join, ","))
+	case p.config.Alone && len(members) > 1:
+		p.config.Log.Warn("--alone is ignored: the data directory belongs to a cluster with several members")
+	case p.config.HasOthers() && len(members) == 1 && len(p.dir.Identity().Lineage) == 0:
+		p.config.Log.Warn("the data directory holds a single-node cluster: the nodes in --join can join it, but it does not join them; "+
+			"if it should, start it with an empty data directory", "join", strings.Join(p.config.Join, ","))
 	}
 }
 
-// whyWaiting says why the node has not started to take part in a cluster.
-func (n *Node) whyWaiting() string {
+// WhyWaiting says why the node has not started to take part in a cluster.
+func (p *protocols) WhyWaiting() string {
 	state, reason := "the cluster has not formed yet", ": not all of its first members have seen each other"
 	switch {
-	case n.dir.identity().Cluster != "":
+	case p.dir.Identity().Cluster != "":
 		state, reason = "this node does not take part in its cluster yet", ""
-	case n.presence.joining.Load():
+	case p.presence.joining.Load():
 		state, reason = "this node has not joined the cluster yet", ""
 	}
-	if awaited := n.presence.awaited.Load(); awaited != nil {
+	if awaited := p.presence.awaited.Load(); awaited != nil {
 		reason = ": " + strings.Join(*awaited, "; ")
 	}
 	return state + reason
-}
-
-func (n *Node) joinCluster() error {
-	watch := func() { n.watchDirectory(n.ctx) }
-	isNew := n.dir.identity().Cluster == ""
-	if cluster := n.dir.identity().Cluster; cluster != "" {
-		if err := n.exchange.checkMoved(n.ctx); err != nil {
-			return err
-		}
-		n.background.Go(watch) // not earlier, because checkMoved writes node.json
-		if n.exchange.frozen.Load() {
-			if err := n.exchange.recover(n.ctx); err != nil {
-				return err
-			}
-		}
-		if err := n.beginRecovered(); err != nil {
-			return err
-		}
-		if n.dir.identity().Migration != nil {
-			if err := n.exchange.chooseState(n.ctx); err != nil {
-				return err
-			}
-		}
-		if n.dir.identity().Cluster == cluster { // a cluster that it has just recovered has no other member
-			if err := n.exchange.announce(n.ctx); err != nil {
-				return err
-			}
-		}
-		if err := n.outlastRival(n.ctx); err != nil {
-			return err
-		}
-		if err := n.ctx.Err(); err != nil {
-			return err // this node may have been refused, or removed
-		}
-		n.ready.Store(true)
-	} else {
-		n.ready.Store(true)
-		if !n.config.hasOthers() && !n.config.Alone {
-			if err := n.wrongCluster.listen(n.ctx); err != nil {
-				return err
-			}
-		}
-		bootstrap := bootstrap{exchange: n.exchange}
-		if n.config.Alone {
-			former, err := n.findFormerCluster(n.ctx)
-			if err != nil {
-				return err
-			}
-			bootstrap.former = former
-		}
-		if err := bootstrap.run(n.ctx); err != nil {
-			return err
-		}
-		// Not earlier, because bootstrap writes node.json, and nothing was acknowledged before.
-		n.background.Go(watch)
-	}
-	if err := n.ctx.Err(); err != nil {
-		return err
-	}
-	id := n.dir.identity()
-	members := replica.Members{
-		Self: id.Node, Locate: n.exchange.locate, StoredIndex: n.records.StoredIndex, SetStoredIndex: n.records.setStoredIndex, KnownCommit: n.records.knownCommit(),
-		Successors: n.exchange.successors, ReplaceAfter: n.config.ReplaceAfter, Missing: n.presence.describeMissing,
-		Removed: n.exchange.noteRemoved, Unheard: n.presence.describeUnheard, NotReady: n.notReadyMembers,
-		Name: func(id transport.NodeID) string { return n.exchange.profile(id).title() },
-	}
-	for _, m := range id.InitialMembers {
-		members.Initial = append(members.Initial, m.Node)
-	}
-	if err := n.replica.Start(members); err != nil {
-		return err
-	}
-	n.exchange.compareMembers()
-	n.background.Go(n.finishRejoin)
-	n.background.Go(func() { n.watchRivals(n.ctx, isNew) })
-	n.background.Go(func() { n.exchange.knocker.run(n.ctx) })
-	return n.watchMembers(n.ctx)
 }

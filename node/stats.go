@@ -7,7 +7,7 @@ import (
 
 // Stats returns the node's counters since it started. It is for package metrics.
 func (n *Node) Stats() stats.Snapshot {
-	s, port := n.replica.Measure(), n.port.Stats()
+	s, port := n.replica.Measure(), n.peers.Port.Stats()
 	s.PeerConnections, s.PeerRefusals = port.Connections, port.Refusals
 	return s
 }

@@ -93,12 +93,12 @@ type Status struct {
 }
 
 // Cluster returns the id of the cluster that the node belongs to; empty while it forms.
-func (n *Node) Cluster() string { return n.dir.identity().Cluster }
+func (n *Node) Cluster() string { return n.dir.Identity().Cluster }
 
 // Ended returns the ids of clusters that had lost their majority and were recovered as this one. Package
 // respapi reports them to clients, which then continue with this cluster.
 func (n *Node) Ended() (ids []string) {
-	for _, a := range n.dir.identity().Lineage {
+	for _, a := range n.dir.Identity().Lineage {
 		if a.Recovered {
 			ids = append(ids, a.Cluster)
 		}
@@ -171,7 +171,7 @@ const statusTimeout = 300 * time.Millisecond
 // for at most 300 ms.
 func (n *Node) Status(ctx context.Context) Status {
 	s := n.own()
-	s.Members, s.IfLostForGood = n.Members(), n.presence.advice()
+	s.Members, s.IfLostForGood = n.Members(), n.peers.RecoveryAdvice()
 	s.Indexes, s.Migrations = unreadyIndexes(n.replica), unfinishedMigrations(n.replica)
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -198,7 +198,7 @@ func (n *Node) Status(ctx context.Context) Status {
 		if m := &s.Members[i]; m.Reached {
 			m.Lag = newest - m.AppliedIndex
 		} else if s.Role == Leader {
-			m.Lag = newest - min(newest, n.records.StoredIndex(transport.NodeID(m.ID)))
+			m.Lag = newest - min(newest, n.peers.StoredIndex(transport.NodeID(m.ID)))
 		}
 	}
 	s.Summary, s.FinishDue = s.Describe(), s.Upgrade().FinishDue
@@ -250,9 +250,9 @@ func (s *Status) markNonFollowers() {
 
 // own returns the status without the other members.
 func (n *Node) own() Status {
-	id, r := n.dir.identity(), n.replica.Status()
+	id, r := n.dir.Identity(), n.replica.Status()
 	s := Status{
-		ID: string(id.Node), Name: n.exchange.own().title(), Cluster: id.Cluster, Service: id.Service, Peer: id.Peer, Role: Forming,
+		ID: string(id.Node), Name: n.peers.Own().Title(), Cluster: id.Cluster, Service: id.Service, Peer: id.Peer, Role: Forming,
 		Revision: r.State.Revision, AppliedIndex: r.State.Index, StateHash: fmt.Sprintf("%016x", r.State.Chain),
 		LeaderPriority: n.config.LeaderPriority, Handovers: n.replica.Counters().Handovers.Load(), LeaderReason: r.LeaderReason,
 		Integrity: n.Integrity(),
@@ -293,11 +293,11 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) statusReply {
 	asked := n.config.platform.Now()
 	var status statusReply
 	var err error
-	if to.ID == n.dir.identity().Node {
+	if to.ID == n.dir.Identity().Node {
 		status, err = n.ownReply()
 	} else {
 		var answer []byte
-		if answer, err = n.port.Call(ctx, to, transport.Control, transport.MethodStatus, nil); err == nil {
+		if answer, err = n.peers.Port.Call(ctx, to, transport.Control, transport.MethodStatus, nil); err == nil {
 			err = json.Unmarshal(answer, &status)
 		}
 	}
@@ -362,7 +362,7 @@ func (n *Node) ownReply() (statusReply, error) {
 	if err := n.replica.Status().Stalled; err != nil {
 		return statusReply{}, err
 	}
-	reply := statusReply{Status: n.own(), Calls: callsOf(n.replica.Counters()), NowMS: n.config.platform.Now().UnixMilli(), LevelMax: n.dir.levelMax}
+	reply := statusReply{Status: n.own(), Calls: callsOf(n.replica.Counters()), NowMS: n.config.platform.Now().UnixMilli(), LevelMax: n.dir.LevelMax}
 	if backups := n.ownBackups(); backups != nil && (reply.Role == Leader || backups.Member != "") {
 		reply.Backups = backups
 	} else {

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -26,9 +27,9 @@ func checkMigrated(dir string, data []byte) error {
 	case json.Unmarshal(data, &found) != nil, found.Node == "", found.Starts != nil, found.Checksum != nil:
 		return nil
 	case found.Migrating:
-		return permanentError{fmt.Errorf("its migration from Quorate release v0.1.0 was interrupted; finish it with: %s", migrateCommand(dir))}
+		return fatal.Permanent(fmt.Errorf("its migration from Quorate release v0.1.0 was interrupted; finish it with: %s", migrateCommand(dir)))
 	case found.Version == 1:
-		return permanentError{fmt.Errorf("it was written by Quorate release v0.1.0; stop all nodes of the cluster, and convert the directory of each with: %s", migrateCommand(dir))}
+		return fatal.Permanent(fmt.Errorf("it was written by Quorate release v0.1.0; stop all nodes of the cluster, and convert the directory of each with: %s", migrateCommand(dir)))
 	}
 	return nil
 }
@@ -48,8 +49,8 @@ func migrateCommand(dir string) string {
 	return program + " migrate --data-dir " + dir + " (in Go: migrate.Directory)"
 }
 
-// migration is the part of a member in the choice of a state.
-type migration struct {
+// legacyChoice is the part of a member in the choice of a state.
+type legacyChoice struct {
 	// Term and Index are those of the last entry of its old log.
 	Term  uint64 `json:"term"`
 	Index uint64 `json:"index"`
@@ -57,8 +58,8 @@ type migration struct {
 	Supports transport.NodeID `json:"supports,omitempty"`
 }
 
-// compare is above 0 if the old log of a member is newer than that of another member, and 0 unless both have one.
-func (m *migration) compare(other *migration) int {
+// Compare is above 0 if the old log of a member is newer than that of another member, and 0 unless both have one.
+func (m *legacyChoice) Compare(other *legacyChoice) int {
 	if m == nil || other == nil {
 		return 0
 	}

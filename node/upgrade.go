@@ -91,7 +91,7 @@ func (n *Node) FinishUpgrade(ctx context.Context) error {
 			reached, last = n.tryFinish(ctx, status)
 		}
 		return last
-	}, func() bool { return n.exchange.pause(ctx) })
+	}, func() bool { return n.peers.Changes.Pause(ctx) })
 	if err == nil {
 		n.awaitLevel(ctx, reached)
 	}
@@ -101,7 +101,7 @@ func (n *Node) FinishUpgrade(ctx context.Context) error {
 // tryFinish makes one attempt to finish the upgrade, and returns the level that is reached if it succeeds.
 func (n *Node) tryFinish(ctx context.Context, status Status) (int, error) {
 	switch u := status.Upgrade(); {
-	case u.Level >= max(u.LevelMax, n.dir.levelMax):
+	case u.Level >= max(u.LevelMax, n.dir.LevelMax):
 		return u.Level, nil
 	case len(u.Older) > 0:
 		return 0, quorate.Errorf(quorate.CodeFailed, "the cluster stays at %s", u.Summary)
@@ -122,24 +122,15 @@ func (n *Node) awaitLevel(ctx context.Context, to int) {
 	ctx, cancel := context.WithTimeout(ctx, levelSpreadMax)
 	defer cancel()
 	behind := func(m Member) bool { return m.Level < to && m.LevelMax >= to }
-	for slices.ContainsFunc(n.Status(ctx).Members, behind) && n.exchange.pause(ctx) {
+	for slices.ContainsFunc(n.Status(ctx).Members, behind) && n.peers.Changes.Pause(ctx) {
 	}
 }
 
 // requestLevel asks the leader in a status once to raise the level, which all members in it support.
 func (n *Node) requestLevel(ctx context.Context, status Status, to int) error {
-	request := levelRequest{Level: to}
+	var supporters []transport.NodeID
 	for _, m := range status.Members {
-		request.Supporters = append(request.Supporters, transport.NodeID(m.ID))
+		supporters = append(supporters, transport.NodeID(m.ID))
 	}
-	switch status.Leader {
-	case "":
-		return quorate.Errorf(quorate.CodeUnavailable, "cannot raise the level: there is no leader")
-	case status.ID:
-		return n.raiseLevel(ctx, request)
-	}
-	ctx, cancel := context.WithTimeout(ctx, raiseTimeout+answerMargin)
-	defer cancel()
-	leader := transport.Member{ID: transport.NodeID(status.Leader), Addr: status.LeaderPeer}
-	return n.exchange.forward(ctx, leader, transport.MethodRaiseLevel, request)
+	return n.peers.Changes.RequestLevel(ctx, transport.Member{ID: transport.NodeID(status.Leader), Addr: status.LeaderPeer}, to, supporters)
 }

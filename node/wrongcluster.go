@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -20,9 +21,9 @@ import (
 // cluster.
 const foreignClustersMax = 8
 
-// wrongCluster notes nodes of other clusters that have addresses in common with this cluster.
-type wrongCluster struct {
-	config Config
+// foreignDials notes nodes of other clusters that have addresses in common with this cluster.
+type foreignDials struct {
+	config peerConfig
 	dir    *directory
 	// dials receives dials from other clusters, and drops them while one is waiting.
 	dials chan foreignDial
@@ -42,14 +43,14 @@ type foreignDial struct {
 	cluster transport.ClusterID
 }
 
-func newWrongCluster(config Config, dir *directory) *wrongCluster {
-	return &wrongCluster{config: config, dir: dir, dials: make(chan foreignDial, 1), instead: make(map[transport.NodeID]string)}
+func newForeignDials(config peerConfig, dir *directory) *foreignDials {
+	return &foreignDials{config: config, dir: dir, dials: make(chan foreignDial, 1), instead: make(map[transport.NodeID]string)}
 }
 
 // onForeignDial notes that a member of another cluster has dialed this node. That is no error while
 // this node is in no cluster: the cluster may just have formed.
-func (w *wrongCluster) onForeignDial(by transport.Member, cluster transport.ClusterID) {
-	id := w.dir.identity()
+func (w *foreignDials) onForeignDial(by transport.Member, cluster transport.ClusterID) {
+	id := w.dir.Identity()
 	own := id.Cluster
 	if own == cluster.String() || recoveredFrom(id.Lineage, cluster.String()) != nil {
 		return // this node joined that cluster during the handshake, or the other one is about to stop
@@ -76,7 +77,7 @@ func (w *wrongCluster) onForeignDial(by transport.Member, cluster transport.Clus
 
 // listen waits for Config.AloneAfter. It returns an error if the address of this node belongs to a
 // member of a cluster.
-func (w *wrongCluster) listen(ctx context.Context) error {
+func (w *foreignDials) listen(ctx context.Context) error {
 	w.config.Log.Info("neither --join nor --alone is given: waiting to see whether a cluster lists this address as a member",
 		"peer", w.config.Peer, "wait", w.config.AloneAfter.String())
 	timer := time.NewTimer(w.config.AloneAfter)
@@ -96,12 +97,12 @@ func (w *wrongCluster) listen(ctx context.Context) error {
 // addressTaken is the error of a new node that must not form a cluster, because the node at another address says that
 // its address is that of a member.
 func addressTaken(addr, cluster, saidBy string) error {
-	return permanentError{fmt.Errorf("the address %s belongs to a member of the cluster %s (reported by the node at %s), so this node does not start a cluster of its own: "+
-		"start it with --join and the peer addresses of all members, or give it another address", addr, cluster, saidBy)}
+	return fatal.Permanent(fmt.Errorf("the address %s belongs to a member of the cluster %s (reported by the node at %s), so this node does not start a cluster of its own: "+
+		"start it with --join and the peer addresses of all members, or give it another address", addr, cluster, saidBy))
 }
 
 // onHandshake notes which node was found at the address of a member, and logs a change.
-func (w *wrongCluster) onHandshake(to transport.Member, refused *transport.RefusedError) {
+func (w *foreignDials) onHandshake(to transport.Member, refused *transport.RefusedError) {
 	text := describeOther(to, refused)
 	w.mu.Lock()
 	before := w.instead[to.ID]

@@ -44,3 +44,15 @@ func Needs(level int, example string) string {
 	}
 	return fmt.Sprintf("%s, such as %+.80q", release, example)
 }
+
+// unsupportedError says that something is at a level that this release does not support.
+type unsupportedError struct{ error }
+
+// Is reports whether target is ErrNewer.
+func (unsupportedError) Is(target error) bool { return target == ErrNewer }
+
+// Unsupported returns an ErrNewer for something at a higher level. example is the version of a program that supports the level, or "".
+func Unsupported(what string, found, supported int, example string) error {
+	return unsupportedError{fmt.Errorf("%s is at cluster level %d, and this release supports up to level %d: run %s",
+		what, found, supported, Needs(found, example))}
+}
