@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/cluster/backupfile"
+	"github.com/quorate/quorate/internal/cluster/datadir"
 )
 
 // BackupInfo describes a backup.
@@ -66,8 +68,8 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) error {
 		return n.withStopCause(err)
 	}
 	id := n.dir.Identity()
-	info := backupInfo{Service: id.Service, Cluster: id.Cluster, MadeAt: n.config.platform.Now().UTC().Truncate(time.Millisecond), Version: programVersion()}
-	err = writeBackup(ctx, w, backupHeader{backupInfo: info, Lineage: id.Lineage}, snapshot, n.service, n.config.Log)
+	info := backupfile.Info{Service: id.Service, Cluster: id.Cluster, MadeAt: n.config.platform.Now().UTC().Truncate(time.Millisecond), Version: datadir.ProgramVersion()}
+	err = backupfile.Write(ctx, w, backupfile.Header{Info: info, Lineage: id.Lineage}, snapshot, n.service, n.config.Log)
 	return errors.Join(err, snapshot.Close())
 }
 
@@ -93,20 +95,20 @@ func (n *Node) LogBytes(after uint64) int64 {
 
 // ReadBackupInfo reads the beginning of a backup and describes it, without Keys and ContentHash.
 func ReadBackupInfo(r io.Reader) (BackupInfo, error) {
-	h, err := readBackupHeader(r)
-	return BackupInfo(h.backupInfo), err
+	h, err := backupfile.ReadHeader(r)
+	return BackupInfo(h.Info), err
 }
 
 // ReadBackupLineage is like ReadBackupInfo, but also returns the Node.Lineage of the cluster that made the
 // backup.
 func ReadBackupLineage(r io.Reader) (BackupInfo, []Ancestor, error) {
-	h, err := readBackupHeader(r)
-	return BackupInfo(h.backupInfo), publicLineage(h.Lineage), err
+	h, err := backupfile.ReadHeader(r)
+	return BackupInfo(h.Info), publicLineage(h.Lineage), err
 }
 
 // VerifyBackup reads a backup to its end and describes it. It returns an error if anything is missing,
 // damaged or added.
 func VerifyBackup(r io.Reader) (BackupInfo, error) {
-	info, err := verifyBackup(r)
+	info, err := backupfile.Verify(r)
 	return BackupInfo(info), err
 }

@@ -12,6 +12,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/cluster/peers"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/pki"
@@ -122,7 +124,7 @@ type Config struct {
 	// platform is the disk and the clocks of the node.
 	platform platform.Platform
 	// addrs is Addrs, once the configuration has its defaults.
-	addrs addrs
+	addrs peers.Addrs
 }
 
 func init() {
@@ -171,7 +173,7 @@ func (c Config) withDefaults() (Config, error) {
 		c.Advertise = advertised(c.Peer)
 	}
 	var err error
-	if c.addrs, err = encodeAddrs(c.Addrs); err != nil {
+	if c.addrs, err = peers.EncodeAddrs(c.Addrs); err != nil {
 		return c, err
 	}
 	return c, c.check()
@@ -208,14 +210,14 @@ func (c Config) check() error {
 	if c.choosesPort() {
 		advertise = withPort(advertise, "65535") // stands for any port
 	}
-	if err := checkAddress(advertise); err != nil {
+	if err := peers.CheckAddress(advertise); err != nil {
 		return fmt.Errorf("advertised address %q: %w", c.Advertise, err)
 	}
-	if size := profileOf(c.peers(), &identity{Peer: advertise}).Size(); c.addrs != "" && size > profileBytesMax {
-		return fmt.Errorf("the name and the addresses of the node have %d bytes, over the limit of %d: shorten Addrs", size, profileBytesMax)
+	if size := peers.ProfileOf(c.peers(), &datadir.Identity{Peer: advertise}).Size(); c.addrs != "" && size > peers.ProfileBytesMax {
+		return fmt.Errorf("the name and the addresses of the node have %d bytes, over the limit of %d: shorten Addrs", size, peers.ProfileBytesMax)
 	}
 	for _, addr := range c.Join {
-		if err := checkAddress(addr); err != nil {
+		if err := peers.CheckAddress(addr); err != nil {
 			return fmt.Errorf("join address %q: %w", addr, err)
 		}
 	}
@@ -225,8 +227,8 @@ func (c Config) check() error {
 	if c.Alone && c.hasOthers() {
 		return errors.New("--alone cannot be combined with other members in --join")
 	}
-	if len(c.Join) > joinMax {
-		return fmt.Errorf("%d addresses to join are over the limit of %d", len(c.Join), joinMax)
+	if len(c.Join) > peers.JoinMax {
+		return fmt.Errorf("%d addresses to join are over the limit of %d", len(c.Join), peers.JoinMax)
 	}
 	if c.AloneWait < 0 {
 		return fmt.Errorf("an AloneWait of %v is negative", c.AloneWait)
@@ -259,8 +261,8 @@ func (c Config) mayBootstrap() error {
 func (c Config) hasOthers() bool { return c.peers().HasOthers() }
 
 // peers returns the configuration of the protocols between nodes, without the functions that need a Node.
-func (c Config) peers() peerConfig {
-	return peerConfig{
+func (c Config) peers() peers.Config {
+	return peers.Config{
 		Name: c.Name, Peer: c.Peer, Advertise: c.Advertise, HTTP: c.HTTP, RESP: c.RESP, Addrs: c.addrs,
 		Join: c.Join, Alone: c.Alone, AloneWait: c.AloneWait, AloneAfter: c.AloneAfter,
 		ElectionTimeout: c.ElectionTimeout, ReplaceAfter: c.ReplaceAfter, RecoverCommand: c.RecoverCommand,

@@ -7,19 +7,23 @@ import (
 	"os"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/cluster/backupfile"
+	"github.com/quorate/quorate/internal/cluster/datadir"
 )
 
-func (c Config) directory() *directory { return directoryAt(c.Dir, c.platform, c.Log) }
+func (c Config) directory() *datadir.Dir { return datadir.At(c.Dir, c.platform, c.Log) }
 
-func (c Config) oldData() oldData { return oldData{Dir: c.Dir, Platform: c.platform, Log: c.Log} }
+func (c Config) oldData() datadir.OldData {
+	return datadir.OldData{Dir: c.Dir, Platform: c.platform, Log: c.Log}
+}
 
 // openDirectory locks the data directory of a node, or prepares a new one.
-func (c Config) openDirectory(service string) (*directory, error) {
+func (c Config) openDirectory(service string) (*datadir.Dir, error) {
 	dir := c.directory()
 	if err := dir.Open(); err != nil {
 		return nil, err
 	}
-	return dir, dir.Identify(owner{Service: service, Name: c.Name, Advertise: c.Advertise, CanJoin: c.forRejoin(dir).hasOthers()})
+	return dir, dir.Identify(datadir.Owner{Service: service, Name: c.Name, Advertise: c.Advertise, CanJoin: c.forRejoin(dir).hasOthers()})
 }
 
 // CheckDir returns an error with which Start would refuse the data directory, as far as can be determined
@@ -41,11 +45,11 @@ func (c Config) CheckDir(service *quorate.Service) error {
 	case errors.Is(err, os.ErrNotExist):
 		return cmp.Or(c.mayBootstrap(), c.checkRestore())
 	case err != nil:
-		err = fmt.Errorf("read %s: %w", identityFile, err)
+		err = fmt.Errorf("read %s: %w", datadir.IdentityFile, err)
 	case id.Cluster == "":
 		return c.mayBootstrap()
 	case id.Removed && !c.hasOthers():
-		err = errRemovedWithoutJoin
+		err = datadir.ErrRemovedWithoutJoin
 	case !id.Removed:
 		err = d.Check(id, service.Name())
 	}
@@ -68,7 +72,7 @@ func (c Config) checkRestore() error {
 		return fmt.Errorf("restore a backup: %w", err)
 	}
 	defer backup.Close()
-	if err := checkBeginning(backup); err != nil {
+	if err := backupfile.CheckBeginning(backup); err != nil {
 		return fmt.Errorf("restore a backup: %w", err)
 	}
 	return nil

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/cluster/peers"
 	"github.com/quorate/quorate/internal/replication/integrity"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -178,7 +180,7 @@ func (d Difference) String() string {
 	if len(d.Members) == 0 {
 		return fmt.Sprintf("table %s differs, and no majority agrees", d.Table)
 	}
-	return fmt.Sprintf("table %s differs from the majority on %s", d.Table, joinNames(d.Members))
+	return fmt.Sprintf("table %s differs from the majority on %s", d.Table, peers.JoinNames(d.Members))
 }
 
 // Verify compares the contents of all members, and makes them reread their files. It works on every node and while the
@@ -201,7 +203,7 @@ func (n *Node) Verify(ctx context.Context) (Verification, error) {
 		case err != nil && integrity.IsOlderRelease(err):
 			m.Error = "it runs release v0.3.0 or an older one"
 		case err != nil:
-			m.Error = cause(err).Error()
+			m.Error = peers.Cause(err).Error()
 		case !verified:
 			m.Error = "it has joined meanwhile"
 		}
@@ -211,7 +213,7 @@ func (n *Node) Verify(ctx context.Context) (Verification, error) {
 }
 
 // integrityConfig returns what the monitor of the replica needs from the node.
-func (c Config) integrityConfig(dir *directory) integrity.Config {
+func (c Config) integrityConfig(dir *datadir.Dir) integrity.Config {
 	return integrity.Config{
 		Journal: dir.Journal, Interval: c.VerifyInterval, BytesPerSecond: c.VerifyBytesPerSecond, NoRepair: c.NoRepair,
 		VerifyOwn: dir.VerifyFiles, AsideFolder: c.oldData().DamagedFolder, MakeRoom: c.oldData().MakeRoom,

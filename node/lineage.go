@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/cluster/datadir"
 )
 
 // Ancestor is a cluster from which a new cluster was restored or recovered. The new cluster has its own id, so
@@ -28,7 +29,7 @@ type Ancestor struct {
 // Lineage returns the last 16 ancestors of the cluster, ending with its parent.
 func (n *Node) Lineage() []Ancestor { return publicLineage(n.dir.Identity().Lineage) }
 
-func publicLineage(stored []ancestor) (lineage []Ancestor) {
+func publicLineage(stored []datadir.Ancestor) (lineage []Ancestor) {
 	for _, a := range stored {
 		lineage = append(lineage, Ancestor(a))
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/cluster/peers"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 )
 
@@ -51,18 +52,18 @@ func (n *Node) Leader() (Member, bool) {
 // After an error for which quorate.OutcomeUnknown is true, the removal may still take effect. Call RemoveMember
 // again: it succeeds, or returns quorate.CodeNotFound once the member is removed.
 func (n *Node) RemoveMember(ctx context.Context, member string) error {
-	return n.withStopCause(n.peers.Changes.Request(ctx, removeMember, member))
+	return n.withStopCause(n.peers.Changes.Request(ctx, peers.RemoveMember, member))
 }
 
 // MakeLeader transfers leadership to a voter, given by its name, id or peer address. It works on
 // every node. If ctx has no deadline, it takes at most 30 s. After an error for which
 // quorate.OutcomeUnknown is true, the voter may still take over.
 func (n *Node) MakeLeader(ctx context.Context, member string) error {
-	return n.withStopCause(n.peers.Changes.Request(ctx, makeLeader, member))
+	return n.withStopCause(n.peers.Changes.Request(ctx, peers.MakeLeader, member))
 }
 
 // memberOf returns what its profile says of a member.
-func memberOf(p profile, voter bool) Member {
+func memberOf(p peers.Profile, voter bool) Member {
 	return Member{
 		ID: string(p.Node), Name: p.Title(), Peer: p.Peer, HTTP: p.HTTP, RESP: p.RESP, Addrs: p.Addrs.Decode(), Version: p.Version,
 		Voter: voter, Backups: p.Backups,

@@ -27,7 +27,9 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/fatal"
+	"github.com/quorate/quorate/internal/cluster/peers"
 	"github.com/quorate/quorate/internal/replication/replica"
 	"github.com/quorate/quorate/internal/replication/shapeguard"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -45,9 +47,9 @@ type Node struct {
 	guardFunc
 	service *quorate.Service
 	config  Config
-	dir     *directory
+	dir     *datadir.Dir
 	replica *replica.Replica
-	peers   *protocols
+	peers   *peers.Protocols
 
 	// clockOffset is the last Status.ClockOffset. Backups are dated by the clocks of the majority.
 	clockOffset atomic.Int64
@@ -107,7 +109,7 @@ func Start(service *quorate.Service, config Config) (*Node, error) {
 		return startOnAnyPort(service, config)
 	}
 	n, err := start(service, config)
-	if isDamage(err) {
+	if datadir.IsDamage(err) {
 		if err = config.planRejoin(err, service.Name()); err != nil {
 			return nil, err
 		}
@@ -186,7 +188,7 @@ func (n *Node) open() error {
 	if n.config.Restore != nil {
 		config.Restore = n.restoreCluster
 	}
-	n.peers = newProtocols(n.ctx, config, n.dir, n.replica, listener)
+	n.peers = peers.New(n.ctx, config, n.dir, n.replica, listener)
 	n.peers.Port.Handle(transport.Control, transport.MethodStatus, n.serveStatus)
 	n.replica.Serve(n.peers.Port)
 	n.peers.Port.Start()

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/cluster/peers"
 )
 
 // Recovery describes the surviving part of a cluster that has lost its majority.
@@ -62,7 +63,7 @@ func (n *Node) Recover(ctx context.Context, lost ...string) (Recovery, error) {
 	return publicRecovery(found), err
 }
 
-func publicRecovery(found recoveryReport) Recovery {
+func publicRecovery(found peers.RecoveryReport) Recovery {
 	r := Recovery{Cluster: found.Cluster, Newest: found.Newest, Complete: found.Complete, Led: found.Led, Contact: found.Contact, AtRisk: found.AtRisk}
 	for _, m := range found.Members {
 		r.Members = append(r.Members, Survivor(m))
@@ -74,6 +75,6 @@ func publicRecovery(found recoveryReport) Recovery {
 // survivor: it recovers the cluster at its next start, unless the cluster has a leader by then. This also
 // works for a node that was removed. Unless confirmed is true, nothing is changed.
 func RecoverDirectory(service *quorate.Service, dir string, confirmed bool) (found Recovery, err error) {
-	report, err := recoverDirectory(service, dir, confirmed)
+	report, err := peers.RecoverDirectory(service, dir, confirmed)
 	return publicRecovery(report), err
 }

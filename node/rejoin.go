@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/cluster/peers"
 	"github.com/quorate/quorate/internal/replication/integrity"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/storage/wal"
@@ -14,7 +16,7 @@ import (
 // never vote under its id again. If the other members have a sound majority, it sets its data aside and joins as a new
 // member, like a node that has lost its disk. Otherwise it changes nothing.
 
-func (c Config) knownAddrs() []string { return knownAddrs(c.peers(), c.directory()) }
+func (c Config) knownAddrs() []string { return peers.KnownAddrs(c.peers(), c.directory()) }
 
 // planRejoin handles damage that keeps a node from starting. It returns nil if the next start joins as a new member, and
 // otherwise the error for the operator.
@@ -29,7 +31,7 @@ func (c Config) planRejoin(damage error, service string) error {
 	}
 	defer d.Close()
 	id, _ := d.Load() // it may be the damaged file
-	if !awaitSoundMajority(c.peers(), addrs, service, id) {
+	if !peers.AwaitSoundMajority(c.peers(), addrs, service, id) {
 		return c.adviseToWait(damage)
 	}
 	d.OpenJournal()
@@ -37,7 +39,7 @@ func (c Config) planRejoin(damage error, service string) error {
 	if refusal := record.Refusal(c.NoRepair, now); refusal != "" {
 		return c.adviseRejoin(fmt.Errorf("%w; %s", damage, refusal))
 	}
-	if isMissing(damage) {
+	if datadir.IsMissing(damage) {
 		return c.adviseRejoin(damage) // a volume may not be mounted
 	}
 	kind := integrity.SmallFile
@@ -55,7 +57,7 @@ func (c Config) planRejoin(damage error, service string) error {
 }
 
 // forRejoin returns the configuration of a node that may be joining as a new member. It must not form a cluster then.
-func (c Config) forRejoin(d *directory) Config {
+func (c Config) forRejoin(d *datadir.Dir) Config {
 	if rejoin := d.Journal.Record().Rejoin; rejoin != nil {
 		c.Join, c.Alone, c.AloneAfter, c.Restore = rejoin.Addrs, false, 0, nil
 	}

@@ -8,6 +8,8 @@ import (
 	"log/slog"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/cluster/backupfile"
+	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/replication/leaderjob"
 	"github.com/quorate/quorate/internal/replication/localdata"
 	"github.com/quorate/quorate/internal/text/progress"
@@ -36,8 +38,8 @@ var ErrNothingToRestore = errors.New("there is nothing to restore")
 //
 // Restore returns ErrShape if Open would refuse the restored data.
 func Restore(service *quorate.Service, config Config, backup io.Reader) (info BackupInfo, err error) {
-	err = inNewDirectory(service, config, func(h history) error {
-		restored, err := restore(h, backup)
+	err = inNewDirectory(service, config, func(h datadir.History) error {
+		restored, err := backupfile.Restore(h, backup)
 		info = BackupInfo(restored)
 		return err
 	})
@@ -49,7 +51,7 @@ func (n *Node) restoreCluster() (found bool, err error) {
 	backup, err := n.config.Restore()
 	if err == nil {
 		meter := progress.Log(n.config.Log)
-		_, err = restore(n.history(), meter.Reader("restoring a backup", backup))
+		_, err = backupfile.Restore(n.history(), meter.Reader("restoring a backup", backup))
 		meter.Stop()
 		err = errors.Join(err, backup.Close())
 	}
@@ -62,12 +64,12 @@ func (n *Node) restoreCluster() (found bool, err error) {
 	return true, nil
 }
 
-func (n *Node) history() history {
-	return history{Dir: n.dir, Data: n.replica.Data(), Log: n.config.Log}
+func (n *Node) history() datadir.History {
+	return datadir.History{Dir: n.dir, Data: n.replica.Data(), Log: n.config.Log}
 }
 
 // inNewDirectory calls fn with the data directory and the open data of a node that does not run, and is new.
-func inNewDirectory(service *quorate.Service, config Config, fn func(history) error) error {
+func inNewDirectory(service *quorate.Service, config Config, fn func(datadir.History) error) error {
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
@@ -79,8 +81,8 @@ func inNewDirectory(service *quorate.Service, config Config, fn func(history) er
 	if id := dir.Identity(); id.Starts.Count > 0 || id.Cluster != "" {
 		return errors.Join(fmt.Errorf("the data directory %s belongs to node %s: use an empty directory", config.Dir, id.Node), dir.Close())
 	}
-	err = localdata.Use(dir.DataConfig(service, loadTimeMax), func(data *localdata.Data) error {
-		return fn(history{Dir: dir, Data: data, Log: config.Log})
+	err = localdata.Use(dir.DataConfig(service, backupfile.LoadTimeMax), func(data *localdata.Data) error {
+		return fn(datadir.History{Dir: dir, Data: data, Log: config.Log})
 	})
 	return config.explain(errors.Join(err, dir.Close()))
 }
@@ -101,8 +103,8 @@ func inNewDirectory(service *quorate.Service, config Config, fn func(history) er
 //
 // The directory of the configuration must be empty. It holds the whole state during the call, and can be deleted afterwards.
 func ExportRows(service *quorate.Service, config Config, backup io.Reader, w io.Writer) error {
-	return inNewDirectory(service, config, func(h history) error {
-		return exportRows(h.Dir, h.Data, backup, w)
+	return inNewDirectory(service, config, func(h datadir.History) error {
+		return backupfile.ExportRows(h.Dir, h.Data, backup, w)
 	})
 }
 
@@ -113,8 +115,8 @@ func ExportRows(service *quorate.Service, config Config, backup io.Reader, w io.
 // Only Dir, Log and CallTimeout of the configuration are used. The directory must be empty. It holds the whole state
 // during the call, and can be deleted afterwards.
 func CheckBackup(ctx context.Context, service *quorate.Service, config Config, backup io.Reader) (rows uint64, err error) {
-	err = inNewDirectory(service, config, func(h history) error {
-		info, _, err := restoreState(h.Dir, h.Data, backup)
+	err = inNewDirectory(service, config, func(h datadir.History) error {
+		info, _, err := backupfile.RestoreState(h.Dir, h.Data, backup)
 		if err != nil {
 			return err
 		}

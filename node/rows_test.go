@@ -64,7 +64,7 @@ func fillPost(tx *quorate.Tx) error {
 	return nil
 }
 
-// exportRows returns the rows in a backup.
+// backupfile.ExportRows returns the rows in a backup.
 func exportRows(t *testing.T, service *quorate.Service, backup []byte) string {
 	t.Helper()
 	var rows bytes.Buffer

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/cluster/peers"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -108,7 +109,7 @@ func (n *Node) Ended() (ids []string) {
 
 // Voters returns the number of voting members, a majority of which stores each write;
 // 1 while there is no cluster yet.
-func (n *Node) Voters() int { return max(votes(n.replica.Members()), 1) }
+func (n *Node) Voters() int { return max(peers.Votes(n.replica.Members()), 1) }
 
 // CallTimeout returns Config.CallTimeout, or its default. The servers wait for a reply 4 s longer than that.
 func (n *Node) CallTimeout() time.Duration { return n.config.CallTimeout }
@@ -303,7 +304,7 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) statusReply {
 	}
 	if err != nil {
 		refused, _ := errors.AsType[*transport.RefusedError](err)
-		m.Error = cmp.Or(describeOther(to, refused), m.silence(err))
+		m.Error = cmp.Or(peers.DescribeOther(to, refused), m.silence(err))
 		return statusReply{}
 	}
 	m.Reached, m.SilentMS = true, 0

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/quorate/quorate/internal/cluster/peers"
 )
 
 // Describe returns the state of the cluster in a sentence, such as "3 of 3 voters answer, n2 leads, 1 more may fail".
@@ -27,7 +29,7 @@ func (s Status) Describe() string {
 	voters, reached := s.countVoters()
 	answer := fmt.Sprintf("%d of %d voters answer", reached, voters)
 	if names := s.notReadyVoters(); len(names) > 0 {
-		answer += " but " + joinNames(names) + " cannot serve"
+		answer += " but " + peers.JoinNames(names) + " cannot serve"
 	}
 	switch spare := s.Tolerance(); {
 	case voters == 0:

@@ -34,7 +34,7 @@ var unlistedLimits = []string{
 	"internal/bridge.ArgsMax", "internal/types/jsonwire.CountMax",
 	// Only a damaged file or a faulty program exceeds these.
 	"client.nameBytesMax", "internal/calls/entry.BytesMax", "internal/calls/entry.CallsMax", "internal/base/level.Max",
-	"internal/replication/raftgroup/snapshots.RevisionMax", "internal/replication/raftgroup/snapshots.TermMax", "node.knownMax", "node.lineageMax",
+	"internal/replication/raftgroup/snapshots.RevisionMax", "internal/replication/raftgroup/snapshots.TermMax", "internal/cluster/peers.knownMax", "internal/cluster/datadir.LineageMax",
 }
 
 // withoutLimitsForUsers is the folders whose limits are between nodes, or of tests and measurements.

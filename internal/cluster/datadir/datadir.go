@@ -1,0 +1,266 @@
+// Package datadir keeps the data directory of a node: its lock, its identity, its small files and the data that was set aside.
+// Each file is replaced atomically. Package localdata opens the log and the state in it.
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/cluster/fatal"
+	"github.com/quorate/quorate/internal/replication/integrity"
+	"github.com/quorate/quorate/internal/replication/localdata"
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/sys/platform"
+)
+
+// A data directory holds
+//
+//	LOCK          held while a node runs
+//	node.json     the identity of the node, and its starts
+//	members.json  addresses, newest start and stored log of each member; see package peers
+//	wal/          the log, with the term and the vote
+//	snapshot      index up to which the state is durable
+//	state-N/      the state
+//	logtime       note of log time
+//	integrity.json  verifications, damage and repairs; see package integrity
+//	damaged-TIME/ a damaged state that was replaced, or kept-TIME/; see old_data.go
+//	removed-ID/   all of this, of a node that was removed from its cluster; see set_aside.go
+//	92da7ba/      the directory as v0.1.0 left it; see package migrate
+//
+// It belongs to one node permanently. If a part of it is missing the node refuses to start: without its
+// log it has forgotten its votes and the entries that it acknowledged.
+
+const (
+	lockFile       = "LOCK"
+	IdentityFile   = "node.json"
+	incompleteFile = "INCOMPLETE" // exists while the directory is being made
+	timeFile       = "logtime"
+	MembersFile    = "members.json"
+	// identityBytesMax bounds node.json, and the note of log time.
+	identityBytesMax = 64 << 10
+)
+
+// Dir is a data directory. It can be read at any time, and is changed only while it is locked.
+type Dir struct {
+	platform platform.Platform
+	log      *slog.Logger
+	fs       vfs.FS
+	path     string
+	lock     io.Closer
+	// LevelMax is the highest level that this release supports.
+	LevelMax int
+	saved    atomic.Pointer[Identity]
+	// updating is held while update writes. It is a channel, because that takes time.
+	updating chan struct{}
+	// written has a *writtenFile for each name.
+	written sync.Map
+	Journal *integrity.Journal
+}
+
+// At returns the data directory at a path, without touching it. The platform has its defaults.
+func At(path string, p platform.Platform, log *slog.Logger) *Dir {
+	return &Dir{platform: p, log: log, fs: p.FS, path: path, LevelMax: p.LevelMax, updating: make(chan struct{}, 1)}
+}
+
+// Lock locks an existing directory until Close.
+func (d *Dir) Lock() (err error) {
+	d.lock, err = d.fs.Lock(d.join(lockFile))
+	return err
+}
+
+// Open creates the directory if it is missing, locks it, and opens its journal. Identify must follow.
+func (d *Dir) Open() error {
+	if err := d.fs.MkdirAll(d.path, 0o700); err != nil {
+		return fmt.Errorf("make data directory: %w", err)
+	}
+	if err := d.Lock(); err != nil {
+		return fmt.Errorf("data directory %s is in use by another process: %w", d.path, err)
+	}
+	d.OpenJournal()
+	return nil
+}
+
+// Owner describes the node that starts in a directory.
+type Owner struct {
+	Service, Name, Advertise string
+	// CanJoin is true if the node has the address of another node.
+	CanJoin bool
+}
+
+// Identify reads the identity of the node, or prepares the directory for a new node. After an error, the directory is closed.
+func (d *Dir) Identify(o Owner) error {
+	var id Identity
+	err := d.continueRejoin()
+	if err == nil {
+		id, err = d.loadOrPrepare(o)
+	}
+	if err != nil {
+		return errors.Join(fmt.Errorf("data directory %s: %w", d.path, err), d.Close())
+	}
+	d.SetIdentity(&id)
+	return nil
+}
+
+// SetIdentity replaces Identify for a caller that has the identity. The next Update saves it.
+func (d *Dir) SetIdentity(id *Identity) { d.saved.Store(id) }
+
+// DataConfig returns the configuration of the log and the state in the directory.
+func (d *Dir) DataConfig(service *quorate.Service, callTimeout time.Duration) localdata.Config {
+	return localdata.Config{
+		Group: Group, Service: service, Dir: d.path, Platform: d.platform, Log: d.log, CallTimeout: callTimeout,
+		SaveTimeNote: d.saveTimeNote, LevelRecord: d,
+	}
+}
+
+// Identity returns the identity of the node as it was saved last. It must not be changed.
+func (d *Dir) Identity() *Identity { return d.saved.Load() }
+
+func (d *Dir) join(name string) string { return d.fs.PathJoin(d.path, name) }
+
+// Close releases the lock.
+func (d *Dir) Close() error { return d.lock.Close() }
+
+// ErrRemovedWithoutJoin refuses the directory of a removed node that has no address to join.
+var ErrRemovedWithoutJoin = fmt.Errorf("%w: start it with --join to let it join as a new member", fatal.ErrRemoved)
+
+func (d *Dir) loadOrPrepare(o Owner) (Identity, error) {
+	id, err := d.Load()
+	if errors.Is(err, os.ErrNotExist) {
+		return d.prepare(o)
+	}
+	if err != nil {
+		return Identity{}, fmt.Errorf("read %s: %w", IdentityFile, err)
+	}
+	if id.Cluster == "" && d.has(incompleteFile) {
+		return d.prepare(o)
+	}
+	if id.Removed {
+		if !o.CanJoin {
+			return Identity{}, ErrRemovedWithoutJoin
+		}
+		if err := d.setAside(id.Node); err != nil {
+			return Identity{}, err
+		}
+		d.log.Warn("this node was removed from its cluster and joins as a new member; the cluster does not need its old data, "+
+			"which is deleted when space is short: rename the folder to keep it", "file", d.join(asidePrefix+string(id.Node)))
+		return d.prepare(o)
+	}
+	if err := d.Check(id, o.Service); err != nil {
+		return Identity{}, fatal.Permanent(err)
+	}
+	if id.Peer != o.Advertise && id.MovedFrom == "" {
+		id.MovedFrom = id.Peer
+	}
+	if id.Cluster != "" && id.Starts.Count > 0 {
+		id.Moved, id.Renamed = id.Moved || id.Peer != o.Advertise, id.Renamed || id.Name != o.Name
+	}
+	if id.Cluster == "" && id.Name != o.Name {
+		id.Renamed = false // it has met no member with the new name
+	}
+	id.Peer, id.Name = o.Advertise, o.Name
+	return id, d.MarkComplete()
+}
+
+// Check returns an error if the directory belongs to another service, or if a part of it is missing.
+func (d *Dir) Check(id Identity, service string) error {
+	if id.Service != service {
+		return fmt.Errorf("it belongs to the service %q and not to %q", id.Service, service)
+	}
+	if id.Cluster != "" {
+		if _, err := transport.ParseClusterID(id.Cluster); err != nil {
+			return fmt.Errorf("read %s: cluster id: %w", IdentityFile, err)
+		}
+	}
+	if names, err := d.fs.List(d.join(localdata.LogDir)); err != nil || len(names) == 0 {
+		return damageError{missing: true, error: fmt.Errorf("its log is missing, and with it the votes and entries of node %s", id.Node)}
+	}
+	if !d.has("state-") {
+		return damageError{missing: true, error: errors.New("its state is missing")}
+	}
+	return nil
+}
+
+// has returns true if the directory has a file whose name begins with prefix.
+func (d *Dir) has(prefix string) bool {
+	names, _ := d.fs.List(d.path)
+	for _, name := range names {
+		if strings.HasPrefix(name, prefix) {
+			return true
+		}
+	}
+	return false
+}
+
+// prepare makes an empty directory for a new node. An incomplete directory is made again: its node has
+// not voted or acknowledged anything yet.
+func (d *Dir) prepare(o Owner) (Identity, error) {
+	if !d.has(incompleteFile) {
+		for _, name := range []string{localdata.LogDir, "state-", "snapshot"} {
+			if d.has(name) {
+				return Identity{}, damageError{missing: true, error: fmt.Errorf("there is %s but no %s: a part of the data directory is missing", name, IdentityFile)}
+			}
+		}
+	}
+	if d.Journal.Record().Damage != nil { // it belongs to the data that is gone
+		d.Journal.Change(func(r *integrity.Record) { r.Damage = nil })
+		if err := d.Journal.Save(); err != nil {
+			return Identity{}, err
+		}
+	}
+	if err := d.syncParents(); err != nil {
+		return Identity{}, err
+	}
+	if err := d.MarkIncomplete(); err != nil {
+		return Identity{}, err
+	}
+	names, err := d.fs.List(d.path)
+	if err != nil {
+		return Identity{}, err
+	}
+	for _, name := range names {
+		if name != localdata.LogDir && name != "snapshot" && !strings.HasPrefix(name, "state-") {
+			continue
+		}
+		if err := d.fs.RemoveAll(d.join(name)); err != nil {
+			return Identity{}, err
+		}
+	}
+	return Identity{Version: level.First, Service: o.Service, Node: transport.NewNodeID(), Peer: o.Advertise, Name: o.Name}, nil
+}
+
+// Begin saves a new start, and completes a new directory.
+func (d *Dir) Begin() error {
+	if err := d.Update(func(id *Identity) { id.Starts = id.Starts.next() }); err != nil {
+		return err
+	}
+	return d.MarkComplete()
+}
+
+// MarkIncomplete makes the next start empty the directory, unless the node is in a cluster by then.
+func (d *Dir) MarkIncomplete() error { return d.Write(incompleteFile, nil) }
+
+// MarkComplete removes the mark of an incomplete directory. If it survived a crash, a directory that
+// loses node.json later would be taken for a new one.
+func (d *Dir) MarkComplete() error {
+	if !d.has(incompleteFile) {
+		return nil
+	}
+	if err := d.fs.Remove(d.join(incompleteFile)); err != nil {
+		return err
+	}
+	return d.sync(d.path)
+}
+
+// Group is the id of the only raft group of a cluster.
+const Group = 1

@@ -1,0 +1,158 @@
+package datadir
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"runtime/debug"
+	"sync"
+
+	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/cluster/fatal"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+// Identity is the content of node.json.
+type Identity struct {
+	// Version is the level of the cluster; see level.go. RaisedBy is the version of the program that
+	// raised it here. Every release reads both.
+	Version  int              `json:"version"`
+	RaisedBy string           `json:"raised_by,omitempty"`
+	Service  string           `json:"service"`
+	Node     transport.NodeID `json:"node"`
+	// Peer is the address at which the others reach this node. It is empty before the first start
+	// with a restored directory.
+	Peer string `json:"peer"`
+	// MovedFrom is the first of the previous addresses at which the node may still run, if this
+	// directory is a copy. It is empty once that was checked.
+	MovedFrom string `json:"moved_from,omitempty"`
+	// Name is Config.Name. Moved and Renamed are true once the node has changed its address or its name as
+	// a member. Renamed is also true once it has met a running member with its name; see peers/names.go.
+	Name    string `json:"name,omitempty"`
+	Moved   bool   `json:"moved,omitempty"`
+	Renamed bool   `json:"renamed,omitempty"`
+	// Cluster is empty until the node is in a cluster.
+	Cluster string `json:"cluster,omitempty"`
+	// Lineage is the clusters from which this one continues, the newest last.
+	Lineage []Ancestor `json:"lineage,omitempty"`
+	// Since is the index of a configuration that has this node. Removed is set when a newer one has
+	// not, or when the cluster was recovered without this node: it takes no part in it any more.
+	Since   uint64 `json:"since,omitempty"`
+	Removed bool   `json:"removed,omitempty"`
+	// Rival is true while the node refuses calls because another cluster has its address; see peers/foreign.go.
+	Rival bool `json:"rival,omitempty"`
+	// Recovery is set while the cluster is recovered without a majority.
+	Recovery *RecoveryPlan `json:"recovery,omitempty"`
+	// Legacy is set after a migration from release v0.1.0, until the node starts with the chosen state.
+	Legacy *LegacyChoice `json:"migration,omitempty"`
+	// InitialMembers is the initial members of the cluster, with their addresses at that time, if
+	// this node is one of them.
+	InitialMembers []InitialMember `json:"initial_members,omitempty"`
+	// Starts is the starts of the node with this directory, including the current one.
+	Starts Starts `json:"starts"`
+	// Checksum is the CRC-32 of the file before this value, in hex.
+	Checksum string `json:"checksum"`
+}
+
+// checksumOf returns the right checksum for a node.json that ends with this one.
+func checksumOf(data []byte, written string) string {
+	before := data[:max(0, bytes.LastIndex(data, []byte(`"`+written+`"`)))]
+	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(before))
+}
+
+// InitialMember is one of the initial members of a cluster.
+type InitialMember struct {
+	Node transport.NodeID `json:"node"`
+	Peer string           `json:"peer"`
+}
+
+// Starts is the starts of a node with its data directory.
+type Starts struct {
+	Count uint64 `json:"count"`
+	// Newest is the ids of the newest transport.StartsKept starts, the current one first.
+	Newest []transport.StartID `json:"newest"`
+}
+
+// next returns the starts with one more.
+func (s Starts) next() Starts {
+	newest := append([]transport.StartID{transport.NewStartID()}, s.Newest...)
+	return Starts{s.Count + 1, newest[:min(len(newest), transport.StartsKept)]}
+}
+
+// Load reads and checks node.json.
+func (d *Dir) Load() (Identity, error) {
+	data, err := d.Read(IdentityFile, identityBytesMax)
+	if err != nil {
+		return Identity{}, err
+	}
+	if err := checkMigrated(d.path, data); err != nil {
+		return Identity{}, err
+	}
+	var id Identity
+	err = json.Unmarshal(data, &id)
+	if id.Version > d.LevelMax { // other fields may have other types then
+		return Identity{}, fatal.Permanent(level.Unsupported("the data", id.Version, d.LevelMax, id.RaisedBy))
+	}
+	if err != nil {
+		return Identity{}, damageError{error: fmt.Errorf("it is damaged: %w", err)}
+	}
+	if id.Version < 1 || id.Node == "" || id.Peer == "" && id.Starts.Count > 0 {
+		return Identity{}, damageError{error: errors.New("it is damaged: it has no node id")}
+	}
+	if id.Checksum != checksumOf(data, id.Checksum) {
+		return Identity{}, damageError{error: errors.New("it is damaged: its checksum does not match")}
+	}
+	return id, nil
+}
+
+// Update changes node.json, durably and atomically.
+func (d *Dir) Update(change func(*Identity)) error {
+	d.updating <- struct{}{}
+	defer func() { <-d.updating }()
+	id := *d.Identity()
+	if id.Starts.Count > 0 { // it was saved before
+		if _, err := d.fs.Stat(d.join(IdentityFile)); err != nil {
+			return fmt.Errorf("%s is gone, and is not written again without the rest of the data directory: %w", IdentityFile, err)
+		}
+	}
+	change(&id)
+	id.Checksum = ""
+	data, err := json.MarshalIndent(id, "", "  ")
+	if err == nil {
+		id.Checksum = checksumOf(data, "")
+		data, err = json.MarshalIndent(id, "", "  ")
+	}
+	if err != nil {
+		return err
+	}
+	if err := d.Write(IdentityFile, append(data, '\n')); err != nil {
+		return err
+	}
+	d.saved.Store(&id)
+	return nil
+}
+
+// Self identifies the node at handshakes.
+func (d *Dir) Self() (transport.ClusterID, transport.Member) {
+	id := d.Identity()
+	// The cluster id was checked when it was loaded; it is empty while there is none.
+	cluster, _ := transport.ParseClusterID(id.Cluster)
+	return cluster, transport.Member{ID: id.Node, Addr: id.Peer}
+}
+
+// RemovedIn reports whether a committed configuration proves that the node was removed.
+func (id *Identity) RemovedIn(c raftgroup.Configuration) bool {
+	return c.Index > id.Since && !c.Has(id.Node)
+}
+
+// ProgramVersion returns the version of the program, "" if it is not known. ReadBuildInfo parses the list of all
+// modules, which is too slow for Node.Leader.
+var ProgramVersion = sync.OnceValue(func() string {
+	if build, ok := debug.ReadBuildInfo(); ok {
+		return build.Main.Version
+	}
+	return ""
+})

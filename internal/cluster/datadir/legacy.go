@@ -1,0 +1,67 @@
+package datadir
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/quorate/quorate/internal/cluster/fatal"
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+// checkMigrated returns an error for the node.json of a directory that package migrate has to convert
+// first, or has not finished converting. That of release v0.1.0 has version 1 too, but neither starts nor
+// a checksum.
+func checkMigrated(dir string, data []byte) error {
+	var found struct {
+		Version   int
+		Node      string
+		Starts    json.RawMessage
+		Checksum  json.RawMessage
+		Migrating bool
+	}
+	switch {
+	case json.Unmarshal(data, &found) != nil, found.Node == "", found.Starts != nil, found.Checksum != nil:
+		return nil
+	case found.Migrating:
+		return fatal.Permanent(fmt.Errorf("its migration from Quorate release v0.1.0 was interrupted; finish it with: %s", migrateCommand(dir)))
+	case found.Version == 1:
+		return fatal.Permanent(fmt.Errorf("it was written by Quorate release v0.1.0; stop all nodes of the cluster, and convert the directory of each with: %s", migrateCommand(dir)))
+	}
+	return nil
+}
+
+// migrateCommand returns the command that converts a directory, and the function for programs without that command.
+func migrateCommand(dir string) string {
+	program := "quorate"
+	if len(os.Args) > 0 {
+		program = filepath.Base(os.Args[0])
+	}
+	switch {
+	case strings.ContainsAny(dir, "$`!\""): // bash and PowerShell read these within double quotes
+		dir = "'" + strings.ReplaceAll(dir, "'", `'\''`) + "'"
+	case strings.ContainsAny(dir, " \t&|<>^;,'()[]{}*?#"):
+		dir = `"` + dir + `"`
+	}
+	return program + " migrate --data-dir " + dir + " (in Go: migrate.Directory)"
+}
+
+// LegacyChoice is the part of a member in the choice of a state.
+type LegacyChoice struct {
+	// Term and Index are those of the last entry of its old log.
+	Term  uint64 `json:"term"`
+	Index uint64 `json:"index"`
+	// Supports is empty until it supports a member.
+	Supports transport.NodeID `json:"supports,omitempty"`
+}
+
+// Compare is above 0 if the old log of a member is newer than that of another member, and 0 unless both have one.
+func (m *LegacyChoice) Compare(other *LegacyChoice) int {
+	if m == nil || other == nil {
+		return 0
+	}
+	return cmp.Or(cmp.Compare(m.Term, other.Term), cmp.Compare(m.Index, other.Index))
+}

@@ -1,0 +1,197 @@
+package peers
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+const (
+	// changeTimeout bounds a change of the members without a deadline.
+	changeTimeout = 30 * time.Second
+	// changeInterval is how long a node waits before it asks the leader again.
+	changeInterval = 100 * time.Millisecond
+	// answerMargin is how long the answer of the leader may take to another node.
+	answerMargin = 200 * time.Millisecond
+)
+
+// Changes carries the requests of operators to the leader: to remove a member, to move leadership, and to raise the level.
+type Changes struct {
+	*exchange
+	// closing ends when the node begins to close.
+	closing context.Context
+}
+
+// memberChange is a request to the leader.
+type memberChange struct {
+	Do     string           `json:"do"`
+	Member transport.NodeID `json:"member"`
+	// Within is how many milliseconds the caller waits.
+	Within int64 `json:"within_ms"`
+}
+
+// The kinds of a change.
+const (
+	RemoveMember = "remove"
+	MakeLeader   = "make-leader"
+)
+
+// WithChangeTimeout gives a context without a deadline that of changeTimeout.
+func WithChangeTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	if _, ok := ctx.Deadline(); ok {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, changeTimeout)
+}
+
+// Pause waits before the next attempt at a change. It returns false if ctx ends or the node closes.
+func (c *Changes) Pause(ctx context.Context) bool {
+	select {
+	case <-time.After(changeInterval):
+		return true
+	case <-c.closing.Done():
+	case <-ctx.Done():
+	}
+	return false
+}
+
+// Request asks the leader for a change until it is made or cannot be.
+func (c *Changes) Request(ctx context.Context, do, member string) error {
+	ctx, cancel := WithChangeTimeout(ctx)
+	defer cancel()
+	id, err := c.findMember(ctx, member)
+	if err != nil {
+		return err
+	}
+	wasCommitted := c.replica.Configuration().Has(id)
+	// This node may learn of a removal although no answer of the leader arrives.
+	isRemoved := func() bool {
+		own := c.dir.Identity()
+		return do == RemoveMember && (id == own.Node && own.Removed || wasCommitted && !c.replica.Configuration().Has(id))
+	}
+	err = retry.Change(func() error {
+		deadline, _ := ctx.Deadline()
+		return c.askLeader(ctx, memberChange{do, id, time.Until(deadline).Milliseconds()})
+	}, func() bool { return c.Pause(ctx) && !isRemoved() })
+	switch {
+	case err == nil, isRemoved():
+		return nil
+	case do == RemoveMember && !quorate.OutcomeUnknown(err) && slices.Contains(c.leaving(), id):
+		return retry.Unknown("an earlier removal is in the log, and no majority has confirmed it: " + err.Error())
+	}
+	return err
+}
+
+// leaving returns the members whose removal is in the log of this node, and is not known to be committed.
+func (c *Changes) leaving() []transport.NodeID {
+	return slices.DeleteFunc(slices.Clone(c.replica.Configuration().Members), c.isMember)
+}
+
+// findMember returns the id of a member.
+func (c *Changes) findMember(ctx context.Context, text string) (transport.NodeID, error) {
+	find := func() (ids []transport.NodeID) {
+		for _, m := range c.Members() {
+			if c.Profile(m.ID).is(text) {
+				ids = append(ids, m.ID)
+			}
+		}
+		if len(ids) > 0 {
+			return ids
+		}
+		return slices.DeleteFunc(c.leaving(), func(id transport.NodeID) bool { return !c.Profile(id).is(text) })
+	}
+	ids := find()
+	if len(ids) == 0 { // its newest profile may be known elsewhere
+		c.askAll(ctx, c.addresses())
+		ids = find()
+	}
+	switch len(ids) {
+	case 0:
+		return "", quorate.Errorf(quorate.CodeNotFound, "there is no member with the name, id or address %q", text)
+	case 1:
+		return ids[0], nil
+	}
+	return "", quorate.Errorf(quorate.CodeInvalid, "%q matches several members: use a member id", text)
+}
+
+// askLeader makes a change if this node leads, and otherwise asks the leader once.
+func (c *Changes) askLeader(ctx context.Context, change memberChange) error {
+	leader := c.replica.Status().Leader
+	if leader.ID == c.dir.Identity().Node {
+		return c.makeChange(ctx, change)
+	}
+	if leader.ID == "" {
+		return quorate.Errorf(quorate.CodeUnavailable, "cannot change the members: there is no leader")
+	}
+	err := c.forward(ctx, leader, transport.MethodChangeMembers, change)
+	// A leader of v0.2.0 calls each error of raft not_applied, also if the change is in its log.
+	if err != nil && strings.HasPrefix(err.Error(), "the members could not be changed: ") {
+		return retry.Unknown(err.Error())
+	}
+	return err
+}
+
+// forward sends a request for a change to the leader. The error has the outcome.
+func (c *Changes) forward(ctx context.Context, leader transport.Member, method transport.Method, request any) error {
+	body, err := json.Marshal(request)
+	if err != nil {
+		return quorate.Errorf(quorate.CodeInternal, "encode a request to the leader: %v", err)
+	}
+	answer, err := c.port.Call(ctx, leader, transport.Calls, method, body)
+	if errors.Is(err, transport.ErrUnsent) || transport.IsNotServed(err, transport.Calls, method) {
+		return quorate.Errorf(quorate.CodeUnavailable, "the leader did not receive the request: %v", err)
+	}
+	if err != nil {
+		return retry.Unknown(fmt.Sprintf("the leader did not answer: %v", err))
+	}
+	replies, err := entry.ReadReplies(answer)
+	if err != nil || len(replies) != 1 {
+		return retry.Unknown(fmt.Sprintf("the leader sent an invalid reply: %v", err))
+	}
+	return replies[0].Err
+}
+
+// makeChange makes a change if this node leads.
+func (c *Changes) makeChange(ctx context.Context, change memberChange) error {
+	manager, err := c.replica.Membership()
+	if err != nil {
+		return err
+	}
+	if change.Do == MakeLeader {
+		return manager.MakeLeader(ctx, change.Member)
+	}
+	addr := c.locate(change.Member)
+	if err := manager.Remove(ctx, change.Member); err != nil {
+		return err
+	}
+	c.replica.Calls().RunUntilClosing(func(ctx context.Context) { c.askAll(ctx, []string{addr}) }) // tells it
+	return nil
+}
+
+// serveChange makes a change for another node.
+func (c *Changes) serveChange(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+	answer := func(err error) { reply(entry.AppendReplies(nil, []quorate.Reply{{Err: err}}), nil) }
+	accepted := c.replica.Calls().RunUntilClosing(func(ctx context.Context) {
+		var change memberChange
+		if err := json.Unmarshal(body, &change); err != nil {
+			answer(quorate.Errorf(quorate.CodeInternal, "decode the membership change: %v", err))
+			return
+		}
+		// The answer, such as what the leader waits for, has to arrive in time.
+		ctx, cancel := context.WithTimeout(ctx, time.Duration(change.Within)*time.Millisecond-answerMargin)
+		defer cancel()
+		answer(c.makeChange(ctx, change))
+	})
+	if !accepted {
+		answer(quorate.Errorf(quorate.CodeUnavailable, "the leader is closing"))
+	}
+}

@@ -1,0 +1,67 @@
+package peers
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+// levelRequest asks the leader to raise the level.
+type levelRequest struct {
+	Level int `json:"level"`
+	// Supporters is the members that have just said that they support the level.
+	Supporters []transport.NodeID `json:"supporters"`
+}
+
+// RequestLevel asks the leader, which may be this node, once to raise the level.
+func (c *Changes) RequestLevel(ctx context.Context, leader transport.Member, to int, supporters []transport.NodeID) error {
+	request := levelRequest{Level: to, Supporters: supporters}
+	switch leader.ID {
+	case "":
+		return quorate.Errorf(quorate.CodeUnavailable, "cannot raise the level: there is no leader")
+	case c.dir.Identity().Node:
+		return c.raiseLevel(ctx, request)
+	}
+	ctx, cancel := context.WithTimeout(ctx, raiseTimeout+answerMargin)
+	defer cancel()
+	return c.forward(ctx, leader, transport.MethodRaiseLevel, request)
+}
+
+// raiseTimeout bounds one attempt of the leader to raise the level. The members do not change meanwhile.
+const raiseTimeout = 3 * time.Second
+
+// RaiseLevel raises the level if this node leads.
+func (c *Changes) raiseLevel(ctx context.Context, request levelRequest) error {
+	if request.Level > c.dir.LevelMax {
+		return quorate.Errorf(quorate.CodeFailed, "the release of the leader does not support level %d", request.Level)
+	}
+	ctx, cancel := context.WithTimeout(ctx, raiseTimeout)
+	defer cancel()
+	manager, err := c.replica.Membership()
+	if err != nil {
+		return err
+	}
+	err = manager.RaiseLevel(ctx, request.Level, request.Supporters)
+	if err == nil {
+		c.config.Log.Info(fmt.Sprintf("the upgrade is finished: the cluster is at level %d", request.Level))
+	}
+	return err
+}
+
+// serveRaiseLevel raises the level for another node.
+func (c *Changes) serveRaiseLevel(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+	answer := func(err error) { reply(entry.AppendReplies(nil, []quorate.Reply{{Err: err}}), nil) }
+	var request levelRequest
+	if err := json.Unmarshal(body, &request); err != nil {
+		answer(quorate.Errorf(quorate.CodeInternal, "read a request to raise the level: %v", err))
+		return
+	}
+	if !c.replica.Calls().RunUntilClosing(func(ctx context.Context) { answer(c.raiseLevel(ctx, request)) }) {
+		answer(quorate.Errorf(quorate.CodeUnavailable, "the leader is closing"))
+	}
+}

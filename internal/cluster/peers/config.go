@@ -1,0 +1,69 @@
+package peers
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/sys/platform"
+	"github.com/quorate/quorate/pki"
+)
+
+// Config configures the protocols.
+type Config struct {
+	// The fields of node.Config with the same names, with their defaults.
+	Name, Peer, Advertise, HTTP, RESP string
+	Addrs                             Addrs
+	Join                              []string
+	Alone                             bool
+	AloneWait, AloneAfter             time.Duration
+	ElectionTimeout, ReplaceAfter     time.Duration
+	RecoverCommand                    string
+	Dial                              func(ctx context.Context, addr string) (net.Conn, error)
+	PeerTLS                           pki.Peers
+	AlsoPlain                         bool
+	Log                               *slog.Logger
+
+	Platform platform.Platform
+	// Backups is true if the node has a backup schedule.
+	Backups bool
+	// Restore forms a cluster of this node alone from a backup, and reports whether there is one. May be nil.
+	Restore func() (found bool, err error)
+	// NotReady is as in replica.Members.
+	NotReady func(context.Context) map[transport.NodeID]string
+	// Fail stops the node. It returns immediately.
+	Fail func(error)
+}
+
+const (
+	// membersMax bounds the members of a cluster: nine voters survive the loss of four, and each
+	// more makes every write slower.
+	membersMax = 9
+	// JoinMax bounds Config.Join. A list may name members that were replaced long ago.
+	JoinMax = 32
+)
+
+// HasOthers reports whether Join has the address of another node.
+func (c Config) HasOthers() bool {
+	return slices.ContainsFunc(c.Join, func(addr string) bool { return addr != c.Advertise && addr != c.Peer })
+}
+
+// CheckAddress returns an error for an address that other nodes could not dial.
+func CheckAddress(addr string) error {
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil {
+		return err
+	}
+	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
+		return errors.New("specify the host at which the other nodes reach this node")
+	}
+	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
+		return errors.New("name a port from 1 to 65535")
+	}
+	return nil
+}

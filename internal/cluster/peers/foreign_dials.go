@@ -1,0 +1,142 @@
+package peers
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/cluster/fatal"
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+// Two clusters can know the same address: a member loses its disk and is started as a cluster of
+// its own, or an address is given to another node. Each side sees it at the handshake between the
+// nodes. No call passes between them; the node logs it once, because clients may know the address
+// too. foreign.go decides whether the node keeps serving.
+
+// foreignClustersMax bounds the clusters that are remembered as having dialed this node, and so the
+// log lines that they can cause: one each. An address is rarely known to more than one other
+// cluster.
+const foreignClustersMax = 8
+
+// foreignDials notes nodes of other clusters that have addresses in common with this cluster.
+type foreignDials struct {
+	config Config
+	dir    *datadir.Dir
+	// dials receives dials from other clusters, and drops them while one is waiting.
+	dials chan foreignDial
+
+	// mu guards the fields below.
+	mu sync.Mutex
+	// foreign is the clusters whose members have dialed this node.
+	foreign []transport.ClusterID
+	// instead describes the node at the address of a member, if it is not the member. It has at
+	// most one entry for each member.
+	instead map[transport.NodeID]string
+}
+
+// foreignDial is a node that dialed this one as a member of its own cluster.
+type foreignDial struct {
+	by      transport.Member
+	cluster transport.ClusterID
+}
+
+func newForeignDials(config Config, dir *datadir.Dir) *foreignDials {
+	return &foreignDials{config: config, dir: dir, dials: make(chan foreignDial, 1), instead: make(map[transport.NodeID]string)}
+}
+
+// onForeignDial notes that a member of another cluster has dialed this node. That is no error while
+// this node is in no cluster: the cluster may just have formed.
+func (w *foreignDials) onForeignDial(by transport.Member, cluster transport.ClusterID) {
+	id := w.dir.Identity()
+	own := id.Cluster
+	if own == cluster.String() || datadir.RecoveredFrom(id.Lineage, cluster.String()) != nil {
+		return // this node joined that cluster during the handshake, or the other one is about to stop
+	}
+	select {
+	case w.dials <- foreignDial{by, cluster}:
+	default: // that cluster dials again
+	}
+	if own == "" {
+		return
+	}
+	w.mu.Lock()
+	known := slices.Contains(w.foreign, cluster) || len(w.foreign) == foreignClustersMax
+	if !known {
+		w.foreign = append(w.foreign, cluster)
+	}
+	w.mu.Unlock()
+	if !known {
+		w.config.Log.Error("a node of another cluster lists this address as a member: clients that know the addresses of both clusters reach either; "+
+			"stop one of the two, or give this node another address",
+			"peer", w.config.Peer, "cluster", own, "other_cluster", cluster.String(), "other_node", string(by.ID), "other_peer", by.Addr)
+	}
+}
+
+// listen waits for Config.AloneAfter. It returns an error if the address of this node belongs to a
+// member of a cluster.
+func (w *foreignDials) listen(ctx context.Context) error {
+	w.config.Log.Info("neither --join nor --alone is given: waiting to see whether a cluster lists this address as a member",
+		"peer", w.config.Peer, "wait", w.config.AloneAfter.String())
+	timer := time.NewTimer(w.config.AloneAfter)
+	defer timer.Stop()
+	select {
+	case c := <-w.dials:
+		return addressTaken(w.config.Peer, c.cluster.String(), c.by.Addr)
+	case <-timer.C:
+		w.config.Log.Warn("this node is a cluster of its own: neither --join nor --alone was given, and no other node knows its address; "+
+			"give --alone if that is right, or remove the data directory and name all members with --join", "peer", w.config.Peer)
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// addressTaken is the error of a new node that must not form a cluster, because the node at another address says that
+// its address is that of a member.
+func addressTaken(addr, cluster, saidBy string) error {
+	return fatal.Permanent(fmt.Errorf("the address %s belongs to a member of the cluster %s (reported by the node at %s), so this node does not start a cluster of its own: "+
+		"start it with --join and the peer addresses of all members, or give it another address", addr, cluster, saidBy))
+}
+
+// onHandshake notes which node was found at the address of a member, and logs a change.
+func (w *foreignDials) onHandshake(to transport.Member, refused *transport.RefusedError) {
+	text := DescribeOther(to, refused)
+	w.mu.Lock()
+	before := w.instead[to.ID]
+	if text == "" {
+		delete(w.instead, to.ID)
+	} else {
+		w.instead[to.ID] = text
+	}
+	w.mu.Unlock()
+	switch {
+	case text == before:
+	case refused != nil && (refused.Cluster.IsZero() || refused.Cluster == refused.WantedCluster):
+		// A new node is about to take the place of the member.
+		w.config.Log.Info(text, "member", string(to.ID), "peer", to.Addr)
+	case text == "":
+		w.config.Log.Info("the member is at its address again", "member", string(to.ID), "peer", to.Addr)
+	default:
+		w.config.Log.Error(text, "member", string(to.ID), "peer", to.Addr)
+	}
+}
+
+// DescribeOther says which node is at the address of a member; "" if it is the member. A node with
+// the right id and no cluster is about to learn that the cluster has formed.
+func DescribeOther(to transport.Member, refused *transport.RefusedError) string {
+	switch {
+	case refused == nil,
+		refused.Node == to.ID && (refused.Cluster.IsZero() || refused.Cluster == refused.WantedCluster):
+		return ""
+	case refused.Cluster.IsZero():
+		return fmt.Sprintf("the node at %s is not member %s of this cluster but node %s, which is in no cluster", to.Addr, to.ID, refused.Node)
+	}
+	if refused.Cluster == refused.WantedCluster {
+		return fmt.Sprintf("the node at %s is not member %s but member %s", to.Addr, to.ID, refused.Node)
+	}
+	return fmt.Sprintf("the node at %s is not member %s of this cluster but node %s of cluster %s", to.Addr, to.ID, refused.Node, refused.Cluster)
+}

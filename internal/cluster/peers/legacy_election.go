@@ -1,0 +1,135 @@
+package peers
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+// Package migrate converts the directory of each member of a cluster of release v0.1.0 separately, and applies
+// the whole old log, committed or not. So the members start with different, provisional states. Before they
+// take part in raft, they choose one:
+//
+//	support  a member that sees a majority supports the member with the newest old log among those that
+//	         support nobody yet. If that member supports another one later, its supporters follow
+//	win      a member that supports nobody, and is a majority with its supporters, supports itself
+//	adopt    it turns its state into the first snapshot of the group (snapshots/legacy.go), and starts raft
+//	follow   the others start raft when they hear of that snapshot. They have no configuration, so they vote
+//	         but never campaign, until the snapshot replaces their state
+//
+// Each step is durable before another node hears of it. Support only moves on to a newer log, and never away
+// from a winner, so there is one winner. Its log is the newest of a majority, and so has every acknowledged
+// write (section 5.4.1 of the Raft paper). The cluster depends on the winner until a majority has its state.
+// If it is lost before, a person starts a recovery (recovery.go). That cannot make the choice in every case: it
+// waits for all survivors, and then serves with one voter.
+
+// legacyElection is that protocol on one member.
+type legacyElection struct {
+	*exchange
+	presence *presence
+}
+
+// hasChosenState reports whether a member has the state that was chosen, or a later one.
+func (info memberInfo) hasChosenState() bool { return info.End.Index >= snapshots.AdoptedIndex }
+
+// chooseState returns when this migrated node may take part in raft.
+func (s *legacyElection) chooseState(ctx context.Context) error {
+	defer s.presence.awaited.Store(nil)
+	ticker := time.NewTicker(askInterval)
+	defer ticker.Stop()
+	for round := 1; ; round++ {
+		own := s.info()
+		if own.hasChosenState() {
+			return s.dir.Update(func(id *datadir.Identity) { id.Legacy = nil })
+		}
+		if own.Legacy.Supports == own.Node {
+			s.config.Log.Info("the migrated cluster continues with the state of this node", "term", own.Legacy.Term, "index", own.Legacy.Index)
+			if err := s.replica.Data().AdoptState(own.First); err != nil {
+				return err
+			}
+			continue
+		}
+		addrs := s.addresses()
+		infos, errs := s.askAll(ctx, addrs)
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		infos = slices.DeleteFunc(infos, func(info memberInfo) bool { return info.Cluster != own.Cluster })
+		if slices.ContainsFunc(infos, memberInfo.hasChosenState) {
+			s.config.Log.Info("the migrated cluster continues with the state of another member, which replaces the state of this node")
+			return nil
+		}
+		if next := nextSupport(own, infos); next != own.Legacy.Supports {
+			err := s.dir.Update(func(id *datadir.Identity) {
+				id.Legacy = &datadir.LegacyChoice{Term: own.Legacy.Term, Index: own.Legacy.Index, Supports: next}
+			})
+			if err != nil {
+				return err
+			}
+			continue
+		}
+		missing := s.describeAwaited(own.Legacy, addrs, errs)
+		s.presence.awaited.Store(&missing)
+		if round%warnRounds == 0 {
+			s.config.Log.Warn("waiting for the migrated cluster", "missing", strings.Join(missing, "; "))
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-ticker.C:
+		}
+	}
+}
+
+// describeAwaited says what a migrated node waits for, given the errors of asking some addresses.
+func (s *legacyElection) describeAwaited(own *datadir.LegacyChoice, addrs []string, errs []error) []string {
+	missing := []string{"a majority of the members must be migrated from Quorate release v0.1.0 and running"}
+	if own.Supports != "" {
+		missing[0] = "the member " + s.describe(own.Supports) + " has the newest log from Quorate release v0.1.0, and must be running; if it is lost, run recover"
+	}
+	for i, err := range errs {
+		if err != nil {
+			missing = append(missing, fmt.Sprintf("%s does not answer (%v)", addrs[i], Cause(err)))
+		}
+	}
+	return missing
+}
+
+// nextSupport returns the member that this node supports after it has heard from other nodes of its cluster.
+func nextSupport(own memberInfo, infos []memberInfo) transport.NodeID {
+	members := map[transport.NodeID]memberInfo{own.Node: own}
+	for _, info := range infos {
+		if info.Legacy != nil && info.Node != own.Node && slices.Contains(own.First, info.Node) {
+			members[info.Node] = info
+		}
+	}
+	if supported := own.Legacy.Supports; supported != "" {
+		if info, answers := members[supported]; answers {
+			return cmp.Or(info.Legacy.Supports, supported)
+		}
+		return supported
+	}
+	newest, votes := own, 1
+	for _, info := range members {
+		switch {
+		case info.Legacy.Supports == own.Node:
+			votes++
+		case info.Legacy.Supports == "" && info.newerThan(newest):
+			newest = info
+		}
+	}
+	switch majority := len(own.First)/2 + 1; {
+	case votes >= majority:
+		return own.Node
+	case len(members) >= majority && newest.Node != own.Node:
+		return newest.Node
+	}
+	return ""
+}

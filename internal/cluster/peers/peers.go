@@ -1,0 +1,126 @@
+// Package peers brings a node into its cluster, and keeps it from serving in a wrong one. Its protocols run beside raft, and
+// also while raft does not run. All of them use one message, in which two nodes describe themselves (exchange.go).
+//
+//	startup.go                  the order of the protocols after a start
+//	bootstrap.go, admitter.go   joining or forming a cluster: on the new node, and on the leader
+//	removal.go                  telling a removed member, and stopping it
+//	recovery*.go                a new cluster after permanent loss of quorum
+//	foreign*.go, knock.go       another cluster that has a member at this address
+//	changes*.go                 requests of operators to the leader
+//	discovery.go, presence.go   where the members are, and which of them answer
+//	roster.go, records.go       what this node remembers of them; members with outdated data
+//
+// Package membership decides which members vote.
+package peers
+
+import (
+	"context"
+	"net"
+	"sync"
+	"sync/atomic"
+
+	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/replication/replica"
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+// Protocols is the peer port of a node, and the protocols on it.
+type Protocols struct {
+	*Roster
+	// Port has not started when New returns, so that the caller can register more handlers. The caller also closes it.
+	Port     *transport.Transport
+	Changes  *Changes
+	Recovery *Recovery
+	Foreign  *ForeignGuard
+
+	exchange     *exchange
+	removal      *removal
+	presence     *presence
+	foreignDials *foreignDials
+	// ready is set once the node may take part in its cluster.
+	ready      atomic.Bool
+	background sync.WaitGroup
+}
+
+// New returns the protocols of a node whose replica is open. closing ends when the node begins to close.
+func New(closing context.Context, config Config, dir *datadir.Dir, r *replica.Replica, listener net.Listener) *Protocols {
+	records := openRecords(dir.Identity().Node, dir, config.Log, func() transport.Starts { return startsOf(dir, r) }, r.Members, config.Fail)
+	p := &Protocols{Roster: &Roster{config: config, dir: dir, replica: r, records: records}, foreignDials: newForeignDials(config, dir)}
+	p.frozen.Store(dir.Identity().Recovery != nil)
+	p.presence = newPresence(config, p.describe)
+	p.Port = transport.New(transport.Config{
+		Listener: listener, Dial: config.tracedDial, Group: datadir.Group, Self: dir.Self, RollbackDetector: records, Ready: p.ready.Load, Log: config.Log,
+		TLS: config.PeerTLS, AlsoPlain: config.AlsoPlain,
+		OnForeignDial: p.foreignDials.onForeignDial, OnHandshake: p.foreignDials.onHandshake,
+	})
+	p.exchange = &exchange{Roster: p.Roster, port: p.Port, learn: p.learn}
+	p.Changes = &Changes{exchange: p.exchange, closing: closing}
+	p.Recovery = &Recovery{exchange: p.exchange, closing: closing}
+	p.Foreign = &ForeignGuard{exchange: p.exchange, presence: p.presence, dials: p.foreignDials.dials}
+	p.removal = &removal{exchange: p.exchange, unnotified: make(chan []transport.NodeID, 1)}
+	p.register()
+	return p
+}
+
+func (p *Protocols) register() {
+	joins := &admitter{exchange: p.exchange, refusal: p.Foreign.Refusal, admitting: make(chan struct{}, 1)}
+	p.Port.Handle(transport.Probe, transport.MethodMemberInfo, p.exchange.serve)
+	p.Port.Handle(transport.Probe, transport.MethodJoin, joins.serveJoin)
+	p.Port.Handle(transport.Calls, transport.MethodChangeMembers, p.Changes.serveChange)
+	p.Port.Handle(transport.Calls, transport.MethodRaiseLevel, p.Changes.serveRaiseLevel)
+	p.Port.Handle(transport.Control, transport.MethodPing, func(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
+		reply(nil, p.replica.Status().Stalled)
+	})
+}
+
+// learn passes what another node says to each protocol that it concerns.
+func (p *Protocols) learn(info memberInfo) {
+	id := p.dir.Identity()
+	if id.Cluster == "" || info.Node == id.Node {
+		return
+	}
+	if ended := datadir.RecoveredFrom(info.Lineage, id.Cluster); ended != nil {
+		p.Recovery.stopSuperseded(info, ended)
+	}
+	if info.Cluster != id.Cluster {
+		return
+	}
+	p.Recovery.follow(info)
+	p.records.learn(append(info.Profiles, info.Profile), info.Node)
+	p.noteNamesake(info.Profile)
+	p.removal.observe(id, info)
+}
+
+// forReplica returns what the replica has to know about the members.
+func (p *Protocols) forReplica() replica.Members {
+	id := p.dir.Identity()
+	members := replica.Members{
+		Self: id.Node, Locate: p.locate, Successors: p.successors, ReplaceAfter: p.config.ReplaceAfter,
+		StoredIndex: p.records.StoredIndex, SetStoredIndex: p.records.setStoredIndex, KnownCommit: p.records.knownCommit(),
+		Missing: p.presence.describeMissing, Unheard: p.presence.describeUnheard, Removed: p.removal.noteRemoved, NotReady: p.config.NotReady,
+		Name: func(id transport.NodeID) string { return p.Profile(id).Title() },
+	}
+	for _, m := range id.InitialMembers {
+		members.Initial = append(members.Initial, m.Node)
+	}
+	return members
+}
+
+// CanServe returns nil if neither a foreign cluster nor the replica keeps this node from serving.
+func (p *Protocols) CanServe() error {
+	if err := p.Foreign.Refusal(); err != nil {
+		return err
+	}
+	return p.replica.Ready()
+}
+
+// RecoveryAdvice returns Config.RecoverCommand while a majority of the voters is lost, and otherwise "".
+func (p *Protocols) RecoveryAdvice() string { return p.presence.advice() }
+
+// startsOf returns the starts of a node and the end of its log, for the handshake.
+func startsOf(dir *datadir.Dir, r *replica.Replica) transport.Starts {
+	own := dir.Identity().Starts
+	s := transport.Starts{Count: own.Count, LastIndex: r.Data().LastIndex()}
+	copy(s.Newest[:], own.Newest)
+	return s
+}

@@ -1,0 +1,77 @@
+package peers
+
+import (
+	"encoding/json"
+	"math"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/sys/platform"
+)
+
+// A member of release v0.2.0 passes profiles on without Backups and Addrs.
+func TestMemberRecords_Learn_KeepsNewerFields(t *testing.T) {
+	records := &memberRecords{
+		id: "self", members: make(map[transport.NodeID]*memberRecord), unsaved: make(chan struct{}, 1),
+		current: func() []raftgroup.Member { return nil },
+	}
+	for i, step := range []struct {
+		from          transport.NodeID
+		start         uint64
+		backups, want bool
+	}{
+		{from: "old", start: 1},
+		{from: "new", start: 1, backups: true, want: true},
+		{from: "old", start: 1, want: true},
+		{from: "old", start: 2},
+		{from: "member", start: 2, backups: true, want: true},
+		{from: "member", start: 3},
+	} {
+		told := Profile{Node: "member", Start: step.start, Backups: step.backups}
+		if step.backups {
+			told.Addrs = `{"grpc":"n1:7310"}`
+		}
+		records.learn([]Profile{told}, step.from)
+		if got := records.profile("member"); got.Backups != step.want || (got.Addrs != "") != step.want {
+			t.Errorf("after step %d, %+v, the profile is %+v", i, step, got)
+		}
+	}
+}
+
+// Every release reads only membersBytesMax of the file.
+func TestMemberRecords_Save_LargestProfilesFit(t *testing.T) {
+	byName := make(map[string]string)
+	for i := range addrsMax {
+		byName[string(rune('a'+i))] = strings.Repeat("x", 24)
+	}
+	largest, err := EncodeAddrs(byName)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := datadir.At("/", platform.Platform{FS: vfs.NewMem()}, nil)
+	records := &memberRecords{dir: dir, members: make(map[transport.NodeID]*memberRecord)}
+	for range knownMax {
+		p := Profile{Node: transport.NewNodeID(), Start: math.MaxUint64, Peer: "p", HTTP: "h", RESP: "r", Version: "v", Moved: true, Renamed: true, Backups: true, Addrs: largest}
+		p.Name = strings.Repeat("n", ProfileBytesMax-p.Size())
+		records.members[p.Node] = &memberRecord{Node: p.Node, Profile: p, Start: math.MaxUint64, ID: transport.NewStartID(), Index: math.MaxUint64}
+	}
+	if err := records.save(); err != nil {
+		t.Fatal(err)
+	}
+	loaded, err := loadMembers(dir)
+	if err != nil || len(loaded) != knownMax || loaded[0].Profile != records.members[loaded[0].Node].Profile {
+		t.Errorf("loaded %d records, %v", len(loaded), err)
+	}
+}
+
+func TestProfile_FromAnotherNode_LimitsAddrs(t *testing.T) {
+	var p Profile
+	if err := json.Unmarshal([]byte(`{"addrs":{"a":"`+strings.Repeat("x", addrsBytesMax)+`"}}`), &p); err == nil {
+		t.Errorf("a profile with %d bytes of addresses is accepted", len(p.Addrs))
+	}
+}

@@ -1,0 +1,271 @@
+package peers
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/cluster/fatal"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+// A disk with older data (a virtual machine that was reset to a snapshot, a directory restored from
+// a backup, a second process on a copy) lacks entries and votes that other members rely on. The
+// node cannot notice that; the other members can. Each remembers the newest start of every other
+// member, and up to which index that member had stored the committed log. A member that comes with
+// less is refused at the handshake, before any call of raft, and stops.
+//
+// A node draws a random id for each start and saves it before it listens, so that no member ever
+// meets a start that a crash could undo. What a member remembers may itself be old: then it expects
+// less.
+
+const (
+	// membersBytesMax bounds members.json: nine members take 2 KiB.
+	membersBytesMax = 64 << 10
+	// memberSaveInterval is how often indexes are saved. They are one interval old when they are
+	// saved, so that nodes accept each other on copies of their disks that were taken within a
+	// minute.
+	memberSaveInterval = time.Minute
+)
+
+// memberRecord is what a node remembers of a member.
+type memberRecord struct {
+	Node    transport.NodeID `json:"node"`
+	Profile Profile          `json:"profile,omitzero"`
+	// Start is the number of the newest start that this node has met, and ID its id.
+	Start uint64            `json:"start,omitempty"`
+	ID    transport.StartID `json:"id,omitzero"`
+	// Index is a committed entry that the member has stored.
+	Index uint64 `json:"index"`
+
+	// newer is such an entry at the last save, and newest now.
+	newer, newest uint64
+	// refused is a start that was refused, and reason the reason.
+	refused transport.StartID
+	reason  string
+	// refuted is a profile that the member itself has corrected. Other nodes may still pass it on.
+	refuted Profile
+}
+
+// stored returns the last index that the member surely has in its log.
+func (a *memberRecord) stored() uint64 { return max(a.Index, a.newest) }
+
+// outdated returns why the data of a member is older than it was; "" if it is not. Stored is the
+// result of transport.RollbackDetector.StoredIndex.
+func (a *memberRecord) outdated(starts transport.Starts, stored uint64) string {
+	id, known := starts.ID(a.Start)
+	if starts.Count > a.Start {
+		stored = a.stored() // all that is known is from before this start
+	}
+	switch {
+	case a.reason != "" && a.refused == starts.Newest[0]:
+		return a.reason
+	case starts.Count < a.Start:
+		return fmt.Sprintf("its last known start was %d, but it now reports %d", a.Start, starts.Count)
+	case known && id != a.ID:
+		return fmt.Sprintf("its last known start was %d, which its data directory does not contain", a.Start)
+	case starts.LastIndex < stored:
+		return fmt.Sprintf("its log had entry %d and ends at %d", stored, starts.LastIndex)
+	}
+	return ""
+}
+
+// memberRecords implements transport.RollbackDetector.
+type memberRecords struct {
+	id   transport.NodeID // of this node
+	dir  *datadir.Dir
+	log  *slog.Logger
+	self func() transport.Starts
+	fail func(error)
+	// unsaved has an element when the newest start or profile of a member is not saved yet.
+	unsaved chan struct{}
+	// members returns the members of the cluster, or nil.
+	current func() []raftgroup.Member
+
+	// mu guards members and the records.
+	mu      sync.Mutex
+	members map[transport.NodeID]*memberRecord
+}
+
+// openRecords reads the records. Without them no member is refused, so a damaged file is no reason
+// to stop.
+func openRecords(id transport.NodeID, dir *datadir.Dir, log *slog.Logger, self func() transport.Starts, current func() []raftgroup.Member, fail func(error)) *memberRecords {
+	m := &memberRecords{id: id, dir: dir, log: log, self: self, current: current, fail: fail, unsaved: make(chan struct{}, 1), members: make(map[transport.NodeID]*memberRecord)}
+	members, err := loadMembers(dir)
+	if err != nil {
+		log.Warn(datadir.MembersFile+" cannot be read and is written again; until then members with older data are not noticed", "error", err)
+	}
+	for _, a := range members {
+		m.members[a.Node] = &a
+	}
+	return m
+}
+
+func loadMembers(d *datadir.Dir) (members []memberRecord, err error) {
+	data, err := d.Read(datadir.MembersFile, membersBytesMax)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return members, json.Unmarshal(data, &members)
+}
+
+// Starts implements transport.RollbackDetector.
+func (m *memberRecords) Starts() transport.Starts { return m.self() }
+
+// StoredIndex implements transport.RollbackDetector.
+func (m *memberRecords) StoredIndex(member transport.NodeID) uint64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if a := m.members[member]; a != nil {
+		return a.stored()
+	}
+	return 0
+}
+
+// Check implements transport.RollbackDetector.
+func (m *memberRecords) Check(from transport.NodeID, class transport.Class, starts transport.Starts, stored uint64) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	a := m.of(from)
+	if reason := a.outdated(starts, stored); reason != "" {
+		if a.reason == "" || a.refused != starts.Newest[0] {
+			a.refused, a.reason = starts.Newest[0], reason
+			m.log.Error("a member is refused because its data directory is an older copy", "member", from, "reason", reason)
+		}
+		return errors.New(reason)
+	}
+	if class != transport.Probe && starts.Count > a.Start {
+		a.Start, a.ID = starts.Count, starts.Newest[0]
+		m.saveSoon()
+	}
+	return nil
+}
+
+// saveSoon makes run save the records.
+func (m *memberRecords) saveSoon() {
+	select {
+	case m.unsaved <- struct{}{}:
+	default: // it is about to
+	}
+}
+
+// hasMet reports whether a node has taken part in the cluster.
+func (m *memberRecords) hasMet(id transport.NodeID) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	a := m.members[id]
+	return a != nil && a.Start > 0
+}
+
+// of returns the record of a member. If there are too many, the one it returns is not kept. The caller
+// holds mu.
+func (m *memberRecords) of(id transport.NodeID) *memberRecord {
+	a := m.members[id]
+	if a == nil {
+		a = &memberRecord{Node: id}
+		if len(m.members) < knownMax {
+			m.members[id] = a
+		}
+	}
+	return a
+}
+
+// Refused implements transport.RollbackDetector: it stops the node.
+func (m *memberRecords) Refused(by *transport.RefusedError) {
+	m.fail(fmt.Errorf("%w: the member at %s refuses this node, because %s", fatal.ErrOutdated, by.Addr, by.Message))
+}
+
+// setStoredIndex notes that a member has the committed log up to an index on its disk.
+func (m *memberRecords) setStoredIndex(id transport.NodeID, index uint64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	// During bootstrap entries can be sent before the two nodes have met. An index without the
+	// start to which it belongs would be expected of that same start.
+	if a := m.of(id); a.Start > 0 || id == m.id {
+		a.newest = max(a.newest, index)
+	}
+}
+
+// knownCommit returns an index up to which this node knew the log to be committed when it last
+// saved the records.
+func (m *memberRecords) knownCommit() uint64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.of(m.id).Index
+}
+
+// run saves changes until ctx ends: a new start at once, indexes every memberSaveInterval.
+func (m *memberRecords) run(ctx context.Context) {
+	ticker := time.NewTicker(memberSaveInterval)
+	defer ticker.Stop()
+	for changed := false; ; {
+		select {
+		case <-m.unsaved:
+			changed = true
+		case <-ticker.C:
+			changed = m.age() || changed
+		case <-ctx.Done():
+			return
+		}
+		if !changed {
+			continue
+		}
+		if err := m.save(); err != nil {
+			m.log.Warn(datadir.MembersFile+" could not be saved; retrying", "error", err)
+			continue
+		}
+		changed = false
+	}
+}
+
+// age makes the indexes of the last interval those that are saved next, and forgets nodes that are
+// no longer members. It returns true if anything changes.
+func (m *memberRecords) age() (changed bool) {
+	members := m.current()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	changed = m.forgetOthers(members)
+	for _, a := range m.members {
+		changed = changed || a.newer > a.Index
+		a.Index, a.newer = max(a.Index, a.newer), a.newest
+	}
+	return changed
+}
+
+// forgetOthers forgets all nodes but the members, and reports whether there were any. The caller holds
+// mu. A node that has just joined may not be in the configuration yet: it says again who it is.
+func (m *memberRecords) forgetOthers(members []raftgroup.Member) bool {
+	before := len(m.members)
+	maps.DeleteFunc(m.members, func(id transport.NodeID, _ *memberRecord) bool {
+		return len(members) > 0 && !slices.ContainsFunc(members, func(m raftgroup.Member) bool { return m.ID == id })
+	})
+	return len(m.members) < before
+}
+
+func (m *memberRecords) save() error {
+	m.mu.Lock()
+	members := make([]memberRecord, 0, len(m.members))
+	for _, a := range m.members {
+		members = append(members, *a)
+	}
+	m.mu.Unlock()
+	slices.SortFunc(members, func(a, b memberRecord) int { return strings.Compare(string(a.Node), string(b.Node)) })
+	data, err := json.MarshalIndent(members, "", "  ")
+	if err != nil {
+		return err
+	}
+	return m.dir.Write(datadir.MembersFile, append(data, '\n'))
+}

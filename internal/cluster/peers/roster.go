@@ -1,0 +1,134 @@
+package peers
+
+import (
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/replica"
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+// Roster is what this node knows about the members without asking them: from its data directory, their profiles and raft.
+type Roster struct {
+	config  Config
+	dir     *datadir.Dir
+	replica *replica.Replica
+	records *memberRecords
+	// frozen is true while this node takes no part in raft, because its cluster is recovered.
+	frozen atomic.Bool
+	// namesakeLogged is true once this node has logged that another member has its name.
+	namesakeLogged atomic.Bool
+}
+
+// StoredIndex returns the last index that a member surely has in its log.
+func (r *Roster) StoredIndex(id transport.NodeID) uint64 { return r.records.StoredIndex(id) }
+
+// Own returns the profile of this node.
+func (r *Roster) Own() Profile { return ProfileOf(r.config, r.dir.Identity()) }
+
+// addresses returns all addresses at which there may be other members.
+func (r *Roster) addresses() []string {
+	id := r.dir.Identity()
+	addrs := slices.Clone(r.config.Join)
+	for _, m := range id.InitialMembers {
+		addrs = append(addrs, r.locate(m.Node))
+	}
+	for _, p := range r.records.profiles() {
+		addrs = append(addrs, p.Peer)
+	}
+	slices.Sort(addrs)
+	return slices.DeleteFunc(slices.Compact(addrs), func(addr string) bool { return addr == "" || addr == id.Peer })
+}
+
+// locate returns the address of a member's peer port, "" if it is not known.
+func (r *Roster) locate(id transport.NodeID) string {
+	own := r.dir.Identity()
+	if id == own.Node {
+		return own.Peer
+	}
+	if p := r.records.profile(id); p.Peer != "" {
+		return p.Peer
+	}
+	// The profiles may be lost with members.json.
+	for _, m := range own.InitialMembers {
+		if m.Node == id {
+			return m.Peer
+		}
+	}
+	return ""
+}
+
+// Profile returns the newest profile of a member, which may be this node.
+func (r *Roster) Profile(id transport.NodeID) Profile {
+	if own := r.Own(); own.Node == id {
+		return own
+	}
+	p := r.records.profile(id)
+	if p.Peer == "" {
+		p.Peer = r.locate(id)
+	}
+	return p
+}
+
+// describe returns the name and the address of a member, or the address alone.
+func (r *Roster) describe(id transport.NodeID) string {
+	p := r.Profile(id)
+	if p.Name == "" || p.Peer == "" {
+		return p.Title()
+	}
+	return p.Name + " at " + p.Peer
+}
+
+// isMember reports whether a node is among the members.
+func (r *Roster) isMember(id transport.NodeID) bool {
+	return slices.ContainsFunc(r.Members(), func(m raftgroup.Member) bool { return m.ID == id })
+}
+
+// Members returns the members of the cluster as far as this node knows.
+func (r *Roster) Members() []raftgroup.Member {
+	members := r.replica.Members()
+	if len(members) > 0 {
+		return members
+	}
+	if r.frozen.Load() { // raft does not run, and the initial members may have been replaced
+		for _, p := range append(r.records.profiles(), r.Own()) {
+			members = append(members, raftgroup.Member{Member: transport.Member{ID: p.Node, Addr: p.Peer}, Voter: true})
+		}
+		return members
+	}
+	for _, m := range r.dir.Identity().InitialMembers {
+		members = append(members, raftgroup.Member{Member: transport.Member{ID: m.Node, Addr: r.locate(m.Node)}, Voter: true})
+	}
+	return members
+}
+
+// describeAll returns the names and addresses of members.
+func (r *Roster) describeAll(ids []transport.NodeID) string {
+	var texts []string
+	for _, id := range ids {
+		texts = append(texts, r.describe(id))
+	}
+	return strings.Join(texts, ", ")
+}
+
+// Votes counts the voters among members.
+func Votes(members []raftgroup.Member) (count int) {
+	for _, m := range members {
+		if m.Voter {
+			count++
+		}
+	}
+	return count
+}
+
+// JoinNames returns one or more names in the form "a, b and c".
+func JoinNames(names []string) string {
+	last := len(names) - 1
+	if last == 0 {
+		return names[0]
+	}
+	return strings.Join(names[:last], ", ") + " and " + names[last]
+}

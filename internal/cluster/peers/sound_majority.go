@@ -1,0 +1,113 @@
+package peers
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+// majorityWait is how long a node that is too damaged to start looks for a sound majority: enough for an election.
+const majorityWait = 3 * time.Second
+
+// KnownAddrs returns the peer addresses of the other members, as far as the files of a damaged directory still tell.
+func KnownAddrs(c Config, d *datadir.Dir) []string {
+	id, _ := d.Load()
+	members, _ := loadMembers(d)
+	addrs := slices.Clone(c.Join)
+	for _, m := range members {
+		addrs = append(addrs, m.Profile.Peer)
+	}
+	if len(members) == 0 {
+		for _, m := range id.InitialMembers {
+			addrs = append(addrs, m.Peer)
+		}
+	}
+	slices.Sort(addrs)
+	addrs = slices.DeleteFunc(slices.Compact(addrs), func(addr string) bool {
+		return CheckAddress(addr) != nil || addr == c.Advertise || addr == c.Peer || addr == id.Peer
+	})
+	return addrs[:min(len(addrs), JoinMax)]
+}
+
+// AwaitSoundMajority reports whether the cluster of a damaged node has a leader and a sound majority without it. The identity
+// is empty if it cannot be read.
+func AwaitSoundMajority(c Config, addrs []string, service string, own datadir.Identity) bool {
+	stranger := Profile{Node: transport.NewNodeID(), Peer: c.Advertise}
+	port := transport.New(transport.Config{
+		Dial: c.tracedDial, Group: datadir.Group, TLS: c.PeerTLS, AlsoPlain: c.AlsoPlain,
+		Self: func() (transport.ClusterID, transport.Member) {
+			return transport.ClusterID{}, transport.Member{ID: stranger.Node, Addr: stranger.Peer}
+		},
+	})
+	port.Start()
+	defer port.Close()
+	body, _ := json.Marshal(memberInfo{Profile: stranger, Service: service, LevelMax: c.Platform.LevelMax, Damaged: true}) // it has only texts
+	ctx, cancel := context.WithTimeout(context.Background(), majorityWait)
+	defer cancel()
+	for {
+		infos := askForInfos(ctx, port, addrs, body)
+		if hasSoundMajority(infos, service, own) {
+			return true
+		}
+		for _, info := range infos { // the list may name only some of the members
+			for _, p := range info.Profiles {
+				if len(addrs) < knownMax && p.Peer != c.Advertise && info.mayHave(p.Node) && !slices.Contains(addrs, p.Peer) {
+					addrs = append(slices.Clip(addrs), p.Peer)
+				}
+			}
+		}
+		if !backoff.Sleep(ctx, askInterval) {
+			return false
+		}
+	}
+}
+
+// askForInfos returns the valid replies of the nodes at some addresses.
+func askForInfos(ctx context.Context, port *transport.Transport, addrs []string, body []byte) []memberInfo {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	infos := make([]memberInfo, len(addrs))
+	var asking sync.WaitGroup
+	for i, addr := range addrs {
+		asking.Go(func() {
+			if info, err := askForInfo(ctx, port, transport.Member{Addr: addr}, body); err == nil {
+				infos[i] = info
+			}
+		})
+	}
+	asking.Wait()
+	return slices.DeleteFunc(infos, func(info memberInfo) bool { return info.Node == "" })
+}
+
+// hasSoundMajority reports whether one of some nodes leads the cluster of an identity, and a majority of its voters is among
+// them and knows no damage of its own.
+func hasSoundMajority(infos []memberInfo, service string, own datadir.Identity) bool {
+	return slices.ContainsFunc(infos, func(leader memberInfo) bool {
+		if leader.Leader != leader.Node || leader.Service != service || own.Cluster != "" && leader.Cluster != own.Cluster {
+			return false
+		}
+		voters := leader.Voters
+		if len(voters) == 0 { // release v0.3.0
+			voters = leader.Configuration.Members
+		}
+		sound := slices.DeleteFunc(slices.Clone(voters), func(id transport.NodeID) bool {
+			return id == own.Node || !slices.ContainsFunc(infos, func(info memberInfo) bool { return info.Node == id && !info.Damaged })
+		})
+		return len(sound) > len(voters)/2
+	})
+}
+
+// noteUnstartable takes the question of AwaitSoundMajority, which shows that the data of a member is damaged.
+func (e *exchange) noteUnstartable(info memberInfo) {
+	for _, m := range e.replica.Members() {
+		if info.Cluster == "" && info.Damaged && m.Addr == info.Peer {
+			e.replica.Integrity().NoteUnstartable(m.ID)
+		}
+	}
+}

@@ -1,0 +1,212 @@
+package peers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/cluster/fatal"
+)
+
+// Run brings the node into its cluster, starts its replica, and keeps in touch with the members until the node closes. It
+// stops the node if there is no cluster for it.
+func (p *Protocols) Run(ctx context.Context) {
+	defer p.background.Wait()
+	p.background.Go(func() { p.records.run(ctx) })
+	p.background.Go(func() { p.removal.tellRemoved(ctx) })
+	if err := p.takePart(ctx); err != nil && !errors.Is(err, context.Canceled) {
+		p.config.Fail(err)
+	}
+}
+
+func (p *Protocols) takePart(ctx context.Context) error {
+	isNew, enter := p.dir.Identity().Cluster == "", p.resume
+	if isNew {
+		enter = p.joinOrForm
+	}
+	if err := enter(ctx); err != nil {
+		return err
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := p.replica.Start(p.forReplica()); err != nil {
+		return err
+	}
+	p.compareMembers()
+	d := &discovery{exchange: p.exchange, presence: p.presence, knocker: &knocker{exchange: p.exchange}, removal: p.removal}
+	p.background.Go(func() { p.finishRejoin(ctx) })
+	p.background.Go(func() { p.Foreign.watchRivals(ctx, isNew) })
+	p.background.Go(func() { d.knocker.run(ctx) })
+	return d.watchMembers(ctx)
+}
+
+// resume returns nil when a node that is in a cluster may take part in it again.
+func (p *Protocols) resume(ctx context.Context) error {
+	cluster := p.dir.Identity().Cluster
+	if err := p.checkMoved(ctx); err != nil {
+		return err
+	}
+	p.watchDirectory(ctx) // not earlier, because checkMoved writes node.json
+	if p.frozen.Load() {
+		if err := p.Recovery.run(ctx); err != nil {
+			return err
+		}
+	}
+	h := datadir.History{Dir: p.dir, Data: p.replica.Data(), Log: p.config.Log}
+	if err := h.BeginRecovered(); err != nil {
+		return err
+	}
+	if p.dir.Identity().Legacy != nil {
+		choice := legacyElection{p.exchange, p.presence}
+		if err := choice.chooseState(ctx); err != nil {
+			return err
+		}
+	}
+	if p.dir.Identity().Cluster == cluster { // a cluster that it has just recovered has no other member
+		if err := p.announce(ctx); err != nil {
+			return err
+		}
+	}
+	if err := p.Foreign.outlastRival(ctx); err != nil {
+		return err
+	}
+	if err := ctx.Err(); err != nil {
+		return err // this node may have been refused, or removed
+	}
+	p.ready.Store(true)
+	return nil
+}
+
+// joinOrForm returns nil when a new node is in a cluster.
+func (p *Protocols) joinOrForm(ctx context.Context) error {
+	p.ready.Store(true)
+	if !p.config.HasOthers() && !p.config.Alone {
+		if err := p.foreignDials.listen(ctx); err != nil {
+			return err
+		}
+	}
+	b := bootstrap{exchange: p.exchange, presence: p.presence}
+	if p.config.Alone {
+		former, err := p.Foreign.findFormerCluster(ctx)
+		if err != nil {
+			return err
+		}
+		b.former = former
+	}
+	if err := b.run(ctx); err != nil {
+		return err
+	}
+	p.watchDirectory(ctx) // not earlier, because bootstrap writes node.json, and nothing was acknowledged before
+	return nil
+}
+
+// watchDirectory starts the watch of the data directory.
+func (p *Protocols) watchDirectory(ctx context.Context) {
+	p.background.Go(func() {
+		if err := p.dir.Watch(ctx, p.replica.Data()); err != nil {
+			p.config.Fail(err)
+		}
+	})
+}
+
+// finishRejoin records the repair of a damaged node once it serves as a new member.
+func (p *Protocols) finishRejoin(ctx context.Context) {
+	rejoin := p.dir.Journal.Record().Rejoin
+	if rejoin == nil {
+		return
+	}
+	for p.CanServe() != nil {
+		if !backoff.Sleep(ctx, askInterval) {
+			return
+		}
+	}
+	p.dir.FinishRejoin(rejoin, p.config.Log)
+}
+
+// checkMoved returns an error if this node still runs at its previous address: its data directory
+// was copied, and both would serve the same cluster.
+func (p *Protocols) checkMoved(ctx context.Context) error {
+	id := p.dir.Identity()
+	if id.MovedFrom == "" {
+		return nil
+	}
+	if id.MovedFrom != id.Peer {
+		infos, errs := p.exchange.askAll(ctx, []string{id.MovedFrom})
+		if errs[0] == nil && infos[0].Node == id.Node {
+			return fatal.Permanent(fmt.Errorf("node %s still runs at %s: this data directory is a copy; give each node its own directory", id.Node, id.MovedFrom))
+		}
+	}
+	return p.dir.Update(func(id *datadir.Identity) { id.MovedFrom = "" })
+}
+
+// announce tells the other members where this node is before it takes part in the cluster, so that it
+// stops if it was removed, or if its data is outdated, before members hear of it that have not met it
+// for long. It waits no longer than a follower for its leader.
+func (p *Protocols) announce(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, p.config.ElectionTimeout)
+	defer cancel()
+	infos, errs := p.exchange.askAll(ctx, p.addresses())
+	var answers []memberInfo
+	for i, info := range infos {
+		if errs[i] == nil {
+			answers = append(answers, info)
+		}
+	}
+	return p.checkSiblings(answers)
+}
+
+// checkSiblings returns an error if this node is the only member of its cluster, and other nodes in Config.Join began
+// from the same data: each would serve a state of its own.
+func (p *Protocols) checkSiblings(others []memberInfo) error {
+	own := p.dir.Identity()
+	if len(p.records.profiles()) > 0 {
+		return nil
+	}
+	for _, info := range others {
+		if info.Node == own.Node && info.Peer != own.Peer {
+			return copyError(info.Peer, own.Node)
+		}
+		if info.Cluster == own.Cluster || len(info.Lineage) == 0 || len(own.Lineage) == 0 {
+			continue
+		}
+		mine, its := own.Lineage[len(own.Lineage)-1], info.Lineage[len(info.Lineage)-1]
+		if mine.Cluster == its.Cluster && !mine.Recovered && !its.Recovered && its.Forked.Before(mine.Forked) {
+			return fatal.Permanent(fmt.Errorf("the node at %s in --join was also restored from cluster %s, and runs as a cluster of its own: "+
+				"restore on one node only; give this node an empty data directory, or stop that node first", info.Peer, its.Cluster))
+		}
+	}
+	return nil
+}
+
+// compareMembers logs a warning if Config.Join or Config.Alone contradict the data directory. It is no
+// error: a setting that was changed on all machines must not stop a working cluster, one restart after
+// the other.
+func (p *Protocols) compareMembers() {
+	members := p.Members()
+	switch {
+	case p.config.Alone && len(members) > 1:
+		p.config.Log.Warn("--alone is ignored: the data directory belongs to a cluster with several members")
+	case p.config.HasOthers() && len(members) == 1 && len(p.dir.Identity().Lineage) == 0:
+		p.config.Log.Warn("the data directory holds a single-node cluster: the nodes in --join can join it, but it does not join them; "+
+			"if it should, start it with an empty data directory", "join", strings.Join(p.config.Join, ","))
+	}
+}
+
+// WhyWaiting says why the node has not started to take part in a cluster.
+func (p *Protocols) WhyWaiting() string {
+	state, reason := "the cluster has not formed yet", ": not all of its first members have seen each other"
+	switch {
+	case p.dir.Identity().Cluster != "":
+		state, reason = "this node does not take part in its cluster yet", ""
+	case p.presence.joining.Load():
+		state, reason = "this node has not joined the cluster yet", ""
+	}
+	if awaited := p.presence.awaited.Load(); awaited != nil {
+		reason = ": " + strings.Join(*awaited, "; ")
+	}
+	return state + reason
+}

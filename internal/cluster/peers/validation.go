@@ -1,0 +1,52 @@
+package peers
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+// A single member with a bug must not stop others, fill their memory, or hide where a member is.
+
+const (
+	// knownMax bounds the nodes that a node remembers, and those that it hears of in one message: all
+	// members, and three that each of them has replaced within memberSaveInterval.
+	knownMax = 4 * membersMax
+	// ProfileBytesMax bounds the texts of a profile. With knownMax it fits members.json, and a message.
+	ProfileBytesMax = 1 << 10
+	// removalInterval is how long it counts that a member says that this node was removed.
+	removalInterval = time.Minute
+)
+
+// check returns an error if no node without a bug could have sent the info.
+func (info *memberInfo) check() error {
+	lists := [][]transport.NodeID{{info.Node}, info.First, info.Sees, info.Voters, info.Configuration.Members}
+	if info.Recovery != nil {
+		lists = append(lists, info.Recovery.Survivors)
+	}
+	if info.Leader != "" {
+		lists = append(lists, []transport.NodeID{info.Leader})
+	}
+	for _, p := range append(info.Profiles, info.Profile) {
+		lists = append(lists, []transport.NodeID{p.Node})
+		if size := p.Size(); size > ProfileBytesMax {
+			return fmt.Errorf("the profile of node %.40q has %d bytes, limit %d", p.Node, size, ProfileBytesMax)
+		}
+	}
+	for _, ids := range lists {
+		if len(ids) > knownMax {
+			return fmt.Errorf("%d nodes are over the limit of %d", len(ids), knownMax)
+		}
+		for _, id := range ids {
+			if _, err := transport.ParseNodeID(string(id)); err != nil {
+				return err
+			}
+		}
+	}
+	if len(info.Profiles) > knownMax || len(info.Join) > JoinMax || len(info.Lineage) > datadir.LineageMax {
+		return fmt.Errorf("%d profiles, %d addresses and %d ancestors, limits %d, %d and %d", len(info.Profiles), len(info.Join), len(info.Lineage), knownMax, JoinMax, datadir.LineageMax)
+	}
+	return nil
+}
