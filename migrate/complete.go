@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/replication/localdata"
@@ -11,19 +12,30 @@ import (
 	"github.com/quorate/quorate/internal/sys/platform"
 )
 
-func init() {
-	platform.CompleteMigrated = completeMigrated
+// staged describes a directory in which a state was built.
+type staged struct {
+	Service *quorate.Service
+	Dir     string
+	Self    founder
+	// Cluster and Founders are empty if the node was in no cluster yet.
+	Cluster  string
+	Founders []founder
+	// Term and Index are those of the last entry of the old log.
+	Term, Index uint64
 }
 
-// completeMigrated implements platform.CompleteMigrated.
-func completeMigrated(p platform.Platform, m platform.Migrated) (hash uint64, err error) {
+// founder is a member of a cluster of release v0.1.0, whose members never changed.
+type founder struct{ Node, Peer string }
+
+// complete opens the state as a node does, and adds the other files of a data directory. It returns the content hash of the state.
+func complete(p platform.Platform, m staged) (hash uint64, err error) {
 	id := datadir.Identity{Version: level.First, Service: m.Service.Name(), Node: transport.NodeID(m.Self.Node), Peer: m.Self.Peer, Cluster: m.Cluster}
-	for _, founder := range m.Founders {
+	for _, f := range m.Founders {
 		id.Since = 1
-		id.InitialMembers = append(id.InitialMembers, datadir.InitialMember{Node: transport.NodeID(founder.Node), Peer: founder.Peer})
+		id.InitialMembers = append(id.InitialMembers, datadir.InitialMember{Node: transport.NodeID(f.Node), Peer: f.Peer})
 	}
 	if m.Cluster != "" {
-		// Release v0.2.0 must not start here: it would drop the field Migration, and cannot read the longest raw keys.
+		// Release v0.2.0 must not start here: it would drop the field "migration", and cannot read the longest raw keys.
 		id.RaiseLevel(p.LevelMax)
 	}
 	dir := datadir.At(m.Dir, p, nil)

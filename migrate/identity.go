@@ -9,7 +9,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/replication/transport"
-	"github.com/quorate/quorate/internal/sys/platform"
 )
 
 // identity is what a migration needs of node.json. The file is of release v0.1.0, of a later release, or the marker
@@ -21,8 +20,8 @@ type identity struct {
 	Node      string `json:"node"`
 	Peer      string `json:"peer"`
 	// Cluster and Founders are empty if the node was in no cluster yet.
-	Cluster  string             `json:"cluster,omitempty"`
-	Founders []platform.Founder `json:"founders,omitempty"`
+	Cluster  string    `json:"cluster,omitempty"`
+	Founders []founder `json:"founders,omitempty"`
 	// Only later releases have Starts and Checksum.
 	Starts   json.RawMessage `json:"starts,omitempty"`
 	Checksum json.RawMessage `json:"checksum,omitempty"`
@@ -72,7 +71,7 @@ func (id identity) check() error {
 	if id.Cluster == "" {
 		return nil
 	}
-	if !slices.Contains(id.Founders, platform.Founder{Node: id.Node, Peer: id.Peer}) {
+	if !slices.Contains(id.Founders, founder{Node: id.Node, Peer: id.Peer}) {
 		return errors.New("the node is not among the founders of its cluster")
 	}
 	_, err := transport.ParseClusterID(id.Cluster)

@@ -21,7 +21,6 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/sys/platform"
-	_ "github.com/quorate/quorate/node" // sets platform.CompleteMigrated
 )
 
 // Config configures a migration. Dir is required.
@@ -131,8 +130,8 @@ func (m *migration) stage(ctx context.Context, id identity) error {
 	if err := staging.create(); err != nil {
 		return err
 	}
-	migrated := platform.Migrated{
-		Service: m.service, Dir: staging.path, Self: platform.Founder{Node: id.Node, Peer: id.Peer}, Cluster: id.Cluster, Founders: id.Founders,
+	migrated := staged{
+		Service: m.service, Dir: staging.path, Self: founder{Node: id.Node, Peer: id.Peer}, Cluster: id.Cluster, Founders: id.Founders,
 	}
 	old, err := openSource(ctx, m.dir, staging.sub(logCopyDir), m.Progress)
 	if err != nil {
@@ -146,7 +145,7 @@ func (m *migration) stage(ctx context.Context, id identity) error {
 	if err := staging.removeAll(logCopyDir); err != nil {
 		return err
 	}
-	opened, err := platform.CompleteMigrated(m.platform, migrated)
+	opened, err := complete(m.platform, migrated)
 	if err != nil {
 		return fmt.Errorf("open the new state: %w", err)
 	}
