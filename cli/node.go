@@ -178,9 +178,6 @@ func (s *serverFlags) run(ctx context.Context) (err error) {
 	}
 	defer stopDebug()
 	limitMemory(log.Logger)
-	pacing, stopPacing := context.WithCancel(ctx)
-	defer stopPacing()
-	background.Go(func() { paceCollector(pacing) })
 	ended := make(chan error)
 	go func() { ended <- srv.Run(ctx) }()
 	for {
