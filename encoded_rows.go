@@ -1,7 +1,5 @@
 package quorate
 
-import "github.com/quorate/quorate/internal/engine"
-
 // anyTable is a Table of any types, or its tableInfo.
 type anyTable interface{ info() *tableInfo }
 
@@ -31,12 +29,7 @@ func replaceEncoded(table any, tx *Tx, key, row []byte) {
 	rowKey := append(append(tx.alloc(len(info.prefix)+len(key)), info.prefix...), key...)
 	tx.checkEncoded(info, rowKey, toWrite)
 	old := tx.beforeWrite(info, rowKey)
-	if state, ok := tx.state.(engine.FrozenWriter); ok && !tx.expired(rowKey) {
-		tx.checkWrite(rowKey, row)
-		state.ReplaceFrozen(rowKey, row)
-	} else {
-		tx.replace(rowKey, row)
-	}
+	tx.replace(rowKey, row)
 	tx.afterWrite(old)
 }
 

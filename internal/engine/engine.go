@@ -175,9 +175,3 @@ type Raw struct {
 	// replaced by that of the node.
 	Turns share.Turns
 }
-
-// FrozenWriter is a State that saves a copy if it knows that a value is never modified.
-type FrozenWriter interface {
-	// ReplaceFrozen is Replace for such a value.
-	ReplaceFrozen(key, value []byte)
-}

@@ -87,16 +87,10 @@ func (b *Batch) keepForPatch(value []byte) {
 // Set sets a key to a value. The batch keeps the value.
 func (b *Batch) Set(space Space, key, value []byte) { b.put(space, key, value, false) }
 
-// SetFrozen is Set for a value that is never modified, of which Append then needs no copy. It is logged as a patch
-// only of the old value of its key.
-func (b *Batch) SetFrozen(space Space, key, value []byte) {
-	b.put(space, key, value, false).frozen = true
-}
-
 // Delete deletes a key.
 func (b *Batch) Delete(space Space, key []byte) { b.put(space, key, nil, true) }
 
-func (b *Batch) put(space Space, key, value []byte, deleted bool) *write {
+func (b *Batch) put(space Space, key, value []byte, deleted bool) {
 	b.setKey(space, key)
 	invariant.Must(withinLimits(b.key, len(value)), "a write is within the limits")
 	hash := b.view.store.seed.Hash(b.key)
@@ -116,8 +110,7 @@ func (b *Batch) put(space Space, key, value []byte, deleted bool) *write {
 		b.gaps = b.gaps.without(b.key)
 	}
 	// Clip it: a reader that appends to the value must not write into its memory.
-	w.value, w.deleted, w.frozen = slices.Clip(value), deleted, false
-	return w
+	w.value, w.deleted = slices.Clip(value), deleted
 }
 
 // Bytes returns an upper bound of the size of the writes in the log.
@@ -323,9 +316,7 @@ func (b *Batch) patches() (patches []*entry.Patch, size int) {
 		w := &b.all[i]
 		size += w.bytesMax()
 		if len(w.value) >= entry.PatchedBytesMin {
-			if !w.frozen {
-				w.value = bytes.Clone(w.value)
-			}
+			w.value = bytes.Clone(w.value)
 			patches[i] = b.patch(w)
 		}
 		if p := patches[i]; p != nil {
@@ -350,7 +341,7 @@ const patchSourcesMax = 64
 // for a key that is copied or renamed, one with the same second half. It returns nil if there is no
 // similar value.
 func (b *Batch) patch(w *write) *entry.Patch {
-	if p := entry.Diff(nil, b.readValues[string(w.key)], w.value); p != nil || w.frozen || len(b.readValues) > patchSourcesMax {
+	if p := entry.Diff(nil, b.readValues[string(w.key)], w.value); p != nil || len(b.readValues) > patchSourcesMax {
 		return p
 	}
 	half := w.value[len(w.value)/2:]

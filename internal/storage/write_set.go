@@ -35,7 +35,6 @@ type write struct {
 	slot        int // position in writeSet.all
 	hash        uint32
 	deleted     bool
-	frozen      bool // nobody modifies the value
 }
 
 // undoRecord is the previous state of a write.
@@ -131,7 +130,7 @@ func (w *writeSet) rollback(to int) {
 			continue
 		}
 		was := &w.all[u.slot]
-		was.value, was.recreatedAt, was.deleted, was.frozen = u.value, u.recreatedAt, u.deleted, false
+		was.value, was.recreatedAt, was.deleted = u.value, u.recreatedAt, u.deleted
 	}
 	if len(w.sorted) > before {
 		w.sorted = slices.DeleteFunc(w.sorted, func(slot int) bool { return slot >= before })

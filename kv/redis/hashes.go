@@ -40,8 +40,6 @@ func hashCommands() map[string]collectionCommand {
 }
 
 // hset returns HSET key field value …, or HMSET.
-//
-//go:noinline
 func hset(command string) writeFunc {
 	return func(tx *quorate.Tx, args [][]byte) (quorate.Value, error) {
 		if len(args)%2 == 0 {

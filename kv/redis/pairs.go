@@ -6,8 +6,6 @@ import (
 )
 
 // removeNames returns HDEL key field …, or one of its variants.
-//
-//go:noinline
 func removeNames(of string) writeFunc {
 	return func(tx *quorate.Tx, args [][]byte) (quorate.Value, error) {
 		e, err := load(tx, args[0], of)

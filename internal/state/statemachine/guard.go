@@ -73,14 +73,6 @@ func (g *guard) Replace(key, value []byte) {
 	g.batch.Replace(key, value)
 }
 
-// ReplaceFrozen implements engine.FrozenWriter.
-func (g *guard) ReplaceFrozen(key, value []byte) {
-	g.Lock()
-	defer g.Unlock()
-	g.noteWrite(key)
-	g.batch.SetFrozen(storage.Data, key, value)
-}
-
 // SetExpiry implements engine.State.
 func (g *guard) SetExpiry(key []byte, end logtime.Time) {
 	g.Lock()
