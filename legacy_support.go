@@ -9,7 +9,7 @@ import (
 	"github.com/quorate/quorate/internal/types/args"
 )
 
-// This file has the unexported parts of deprecated.go, and of the hooks that
+// This file has the unexported parts of legacy.go, and of the hooks that
 // internal/bridge/firstrelease.go describes.
 
 // rawTable holds the raw keys. Its name begins with a zero byte, which no table of a user does.

@@ -11,7 +11,7 @@ import (
 )
 
 // This file has the names of release v0.1.0 that later releases replaced. They stay, so that its
-// programs compile. firstrelease.go has their unexported parts.
+// programs compile. legacy_support.go has their unexported parts.
 
 // The original names of the codes.
 //
