@@ -248,3 +248,14 @@ type Reply struct {
 
 // Value is the type of results in all APIs. See package values.
 type Value = values.Value
+
+// Limits of one call.
+const (
+	TxTimeMax      = time.Second          // running time, during which other commands wait
+	TxBytesMax     = 16 << 20             // all keys and rows written
+	ArgsBytesMax   = 1 << 20              // all arguments
+	CallIDBytesMax = 96                   // the CallID
+	KeyBytesMax    = 4 << 10              // one key
+	RowBytesMax    = ArgsBytesMax + 1<<10 // one row: the largest argument and some fields
+	WaitMax        = 20 * time.Minute     // the option Wait; a call may be retried for 30 minutes in total
+)
