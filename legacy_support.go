@@ -10,7 +10,7 @@ import (
 )
 
 // This file has the unexported parts of legacy.go, and of the hooks that
-// internal/bridge/firstrelease.go describes.
+// internal/legacy/legacy.go describes.
 
 // rawTable holds the raw keys. Its name begins with a zero byte, which no table of a user does.
 var rawTable = &tableInfo{name: engine.RawPrefix[:len(engine.RawPrefix)-1], prefix: engine.RawPrefix, json: storedTable{}}

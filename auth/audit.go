@@ -12,6 +12,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/engine"
 )
 
@@ -61,7 +62,7 @@ func (u *Users) events(ctx context.Context) (events []Event, err error) {
 				return fmt.Errorf("read the audit trail: %w", err)
 			}
 		}
-		for _, source := range bridge.Extensions[bridge.AuditSource](u.node.Service()) {
+		for _, source := range bridge.Extensions[extension.AuditSource](u.node.Service()) {
 			for _, event := range source(view) {
 				events = append(events, Event(event))
 			}

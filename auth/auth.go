@@ -20,7 +20,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/pki"
 )
 
@@ -57,7 +57,7 @@ type Users struct {
 // see [quorate.Executor]. Any other Executor has only the users default and root.
 func New(on quorate.Executor, config Config) *Users {
 	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
-	member := bridge.FindMember(on)
+	member := nodeinfo.FindMember(on)
 	u := &Users{config: config, node: member.DB, list: member.ACL, verifier: newVerifier()}
 	u.password.Store(&config.Password)
 	return u

@@ -13,6 +13,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/values"
 )
@@ -227,7 +228,7 @@ func (u *Users) dryRunText(ctx context.Context, name, operation string, words []
 	for _, word := range words {
 		text = append(text, []byte(word))
 	}
-	args, err := bridge.ArgsFromText(op, text)
+	args, err := callargs.FromText(op, text)
 	if err != nil {
 		return "", err
 	}

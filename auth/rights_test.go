@@ -12,6 +12,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/quoratetest"
@@ -74,7 +75,7 @@ func paths(s *server, sample string) map[string]func(*user) string {
 	}
 	op, _ := bridge.Lookup(service, &call)
 	if i < 0 {
-		bridge.Raw(&call).Args, err = bridge.ArgsFromText(op, args)
+		bridge.Raw(&call).Args, err = callargs.FromText(op, args)
 		s.must(err)
 	}
 	bridge.Bind(op, &call)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/text/notation"
 	"github.com/quorate/quorate/internal/text/textfile"
 	"github.com/quorate/quorate/internal/types/gotype"
@@ -36,7 +37,7 @@ type argumentFlags struct {
 
 // argumentFlag is the flag of one argument.
 type argumentFlag struct {
-	argument bridge.Argument
+	argument callargs.Argument
 	name     string
 	texts    []string // as typed
 	// convert, if not nil, returns the usual form of another spelling, such as that of the first release.
@@ -285,7 +286,7 @@ func asText(content string, err error) (string, error) {
 func (g *argumentFlags) inputBytesMax() int {
 	isJSON := func(f *argumentFlag) bool { return typeWord(f.argument.Type) == "json" }
 	if g.isTransaction() || slices.ContainsFunc(g.flags, isJSON) {
-		return bridge.JSONBytesMax
+		return callargs.JSONBytesMax
 	}
 	return valueBytesMax
 }
@@ -310,13 +311,13 @@ func (g *argumentFlags) readInput() (string, error) {
 // args returns the arguments of the call.
 func (g *argumentFlags) args() (args [][]byte, err error) {
 	if g.isTransaction() {
-		args, err = bridge.ArgsFromJSON(g.op, []byte(g.object))
+		args, err = callargs.FromJSON(g.op, []byte(g.object))
 	} else {
 		var text [][]byte
 		if text, err = g.text(); err != nil {
 			return nil, err
 		}
-		args, err = bridge.ArgsFromText(g.op, text)
+		args, err = callargs.FromText(g.op, text)
 	}
 	if err != nil {
 		return nil, invalidArguments(err)

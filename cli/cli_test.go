@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/cli"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/internal/types/args"
@@ -21,7 +22,7 @@ import (
 func TestOperation_ArgumentsOfKV(t *testing.T) {
 	testkit.Sequential(t)
 	text, number := values.Bytes[string], values.Int
-	deletion := bridge.Txn{Then: []args.Call{{Name: "DELETE", Args: [][]byte{[]byte("a")}}}}
+	deletion := callargs.Txn{Then: []args.Call{{Name: "DELETE", Args: [][]byte{[]byte("a")}}}}
 
 	for _, c := range []struct {
 		in   string

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/sys/ports"
 	"github.com/quorate/quorate/node"
 )
@@ -71,7 +72,7 @@ func (p *program) firstCall() (command, path string) {
 		return "status", "status"
 	}
 	words := exampleOf(op)
-	return p.shell.call(commandName(op.Name()), words...), p.shell.call(op.Name()+" -d", string(bridge.JSONFromText(op, words)))
+	return p.shell.call(commandName(op.Name()), words...), p.shell.call(op.Name()+" -d", string(callargs.JSONFromText(op, words)))
 }
 
 // dirName returns the name of the service for file names. It does not depend on the file name of the program.

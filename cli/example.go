@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/internal/types/jsonwire"
 	"github.com/quorate/quorate/values"
@@ -29,7 +30,7 @@ func (p *program) exampleOperation() *quorate.Operation {
 func (p *program) example(op *quorate.Operation, given *argumentFlags, command string) string {
 	if given.isTransaction() {
 		call := p.exampleOperation()
-		body := bridge.JSONFromText(call, exampleOf(call))
+		body := callargs.JSONFromText(call, exampleOf(call))
 		return "  " + p.shell.call(command, `{"then":[{"`+strings.ToLower(call.Name())+`":`+string(body)+"}]}")
 	}
 	words := exampleOf(op)
@@ -101,7 +102,7 @@ func exampleWord(name string, t reflect.Type) string {
 }
 
 func exampleJSON(name string, t reflect.Type) string {
-	return string(bridge.AppendTextJSON(nil, t, exampleWord(name, t)))
+	return string(callargs.AppendTextJSON(nil, t, exampleWord(name, t)))
 }
 
 // exampleObject returns a struct with the fields that are required.

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/values"
 )
@@ -76,7 +75,7 @@ func printed(err error) error {
 // unavailable returns the failure of a call that no node served.
 func unavailable(unknown bool, format string, args ...any) *failure {
 	return &failure{
-		problem: problem{Message: fmt.Sprintf(format, args...), Code: quorate.CodeUnavailable, Outcome: bridge.Outcome(unknown)},
+		problem: problem{Message: fmt.Sprintf(format, args...), Code: quorate.CodeUnavailable, Outcome: retry.Outcome(unknown)},
 		exit:    exitUnavailable,
 	}
 }
@@ -87,9 +86,9 @@ func callFailure(e *quorate.Error, writes bool) *failure {
 	p := problem{Message: e.Error(), Code: e.Code, Field: e.Field}
 	switch {
 	case writes:
-		p.Outcome = bridge.Outcome(e.OutcomeUnknown)
+		p.Outcome = retry.Outcome(e.OutcomeUnknown)
 	case isTemporary(e.Code):
-		p.Outcome = bridge.Outcome(false) // a query changes nothing
+		p.Outcome = retry.Outcome(false) // a query changes nothing
 	}
 	if !writes {
 		p.Message = retry.Reason(e)
@@ -101,7 +100,7 @@ func callFailure(e *quorate.Error, writes bool) *failure {
 }
 
 func exitOf(p problem) int {
-	if p.Outcome == bridge.Outcome(true) {
+	if p.Outcome == retry.Outcome(true) {
 		return exitUnavailable
 	}
 	switch p.Code {

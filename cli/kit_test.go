@@ -17,6 +17,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/cli"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -346,8 +347,8 @@ func (c *counter) ids() (ids []quorate.CallID) {
 // sameCall compares a call that arrived with the command, query or transaction that it should be.
 func sameCall(t *testing.T, service *quorate.Service, sent quorate.Call, want any) bool {
 	t.Helper()
-	txn, ok := want.(bridge.Txn)
-	wanted, err := bridge.TxnCall(txn)
+	txn, ok := want.(callargs.Txn)
+	wanted, err := callargs.TxnCall(txn)
 	if !ok {
 		wanted, err = service.Call(want)
 	}

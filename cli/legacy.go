@@ -15,6 +15,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
+	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/text/notation"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
@@ -74,7 +76,7 @@ func (p *program) addExec(root *cobra.Command) {
 			case !op.Writes() && nodes.id != "":
 				return usage("%s is a query: only a command has an --id", op.Name())
 			}
-			args, err := bridge.ArgsFromText(op, execText(op, words[1:]))
+			args, err := callargs.FromText(op, execText(op, words[1:]))
 			if err != nil {
 				return invalidArguments(err)
 			}
@@ -127,7 +129,7 @@ func (p *program) callOnce(cmd *cobra.Command, nodes *clientFlags, op *quorate.O
 		return err
 	}
 	call := bridge.Wire{Name: op.Name(), Args: args}.Call()
-	reply.Value = bridge.FirstReleaseResult(p.service, &call, reply.Value)
+	reply.Value = legacy.Result(p.service, &call, reply.Value)
 	if _, ok := rows(reply.Value); ok && nodes.output.value != outputJSON {
 		reply.Value = values.Bytes(content(reply.Value))
 	}
@@ -185,7 +187,7 @@ func (p *program) acceptOldForms(given *argumentFlags, nodes *clientFlags) {
 
 // fits reports whether an operation accepts the fields of a JSON object, and needs no others.
 func fits(op *quorate.Operation, object string) bool {
-	_, err := bridge.ArgsFromJSON(op, []byte(object))
+	_, err := callargs.FromJSON(op, []byte(object))
 	return err == nil
 }
 
@@ -482,7 +484,7 @@ func (c *oldCommand) callWith(op *quorate.Operation, fields ...quorate.Value) er
 			}
 		}
 	}
-	args, err := bridge.ArgsFromJSON(op, jsonOf(values.Map(fields...)))
+	args, err := callargs.FromJSON(op, jsonOf(values.Map(fields...)))
 	if err != nil {
 		return invalidArguments(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/internal/types/args"
@@ -89,7 +89,7 @@ func TestFirstRelease_CommandLines(t *testing.T) {
 		{line: "delete a -5", want: kv.MDelete{Keys: []kv.Key{"a", "-5"}}},
 		{line: "inc k @seven", want: kv.Inc{Key: "k", By: new(int64(7))}},
 		{line: "inc k -", want: kv.Inc{Key: "k", By: new(int64(12))}},
-		{line: "txn @txn", want: bridge.Txn{Then: []args.Call{{Name: "DELETE", Args: [][]byte{[]byte("a")}}}}},
+		{line: "txn @txn", want: callargs.Txn{Then: []args.Call{{Name: "DELETE", Args: [][]byte{[]byte("a")}}}}},
 		{line: "scan --limit 50000", want: kv.Scan{Limit: kv.ScanMax}},
 		{line: "getex k --ttl 60000", want: kv.GetEx{Key: "k", TTL: minute}},
 		{line: "getput k v 60000", want: kv.GetPut{Key: "k", Value: text("v"), TTL: minute}},

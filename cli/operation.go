@@ -10,6 +10,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
+	"github.com/quorate/quorate/internal/calls/retry"
 )
 
 // shadowedPrefix begins the name of an operation's command if another command has its own name.
@@ -136,9 +138,9 @@ func (l *session) recall(given *argumentFlags, unreadable error) (quorate.Reply,
 		}
 	}
 	call := quorate.Call{Name: given.op.Name()}
-	bridge.RefuseGuessed(&call, guess, quorate.Errorf(quorate.CodeInvalid, "%v", unreadable))
+	callargs.RefuseGuessed(&call, guess, quorate.Errorf(quorate.CodeInvalid, "%v", unreadable))
 	reply, err := l.run(call, true)
-	if bridge.NeverApplied(reply) {
+	if retry.NeverApplied(reply) {
 		return reply, unreadable
 	}
 	return reply, err

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/values"
@@ -160,7 +160,7 @@ func TestOperation_WordsAndFlags(t *testing.T) {
 		{tickets, []string{"take", "@visa"}, Take{"@visa", 1}},
 		{tickets, []string{"take", "\xff"}, Take{"\xff", 1}},
 		{tickets, []string{"last", "visa"}, Last{"visa"}},
-		{tickets, []string{"txn", `{"then":[{"take":{"queue":"visa"}}]}`}, bridge.Txn{Then: []args.Call{{Name: "TAKE", Args: [][]byte{[]byte("visa")}}}}},
+		{tickets, []string{"txn", `{"then":[{"take":{"queue":"visa"}}]}`}, callargs.Txn{Then: []args.Call{{Name: "TAKE", Args: [][]byte{[]byte("visa")}}}}},
 		{odd, flags, many},
 		{odd, []string{"many", "ada", "true", "-8", "2", "0.5", "7", "1m30s"}, many},
 		{odd, append(flags, "--arg-id", "u1", "--arg-output", "o"), with(func(m *Many) { id, output := "u1", "o"; m.ID, m.Output = &id, &output })},

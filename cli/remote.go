@@ -15,7 +15,9 @@ import (
 	"github.com/quorate/quorate/client"
 	numbering "github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/kv"
 )
 
@@ -66,7 +68,7 @@ func (r *clientFlags) waitFlag(cmd *cobra.Command) {
 
 // databaseFlag adds the flag that selects a database, if the service has several.
 func (r *clientFlags) databaseFlag(cmd *cobra.Command, usage string) {
-	if bridge.DatabasesOf(r.service) > 1 {
+	if multidb.DatabasesOf(r.service) > 1 {
 		addYieldingFlag(cmd, (*databaseNumber)(&r.database), "db", usage)
 	}
 }
@@ -200,7 +202,7 @@ func (l *session) run(call quorate.Call, writes bool) (quorate.Reply, error) {
 	defer cancel()
 	reply := l.client.Execute(ctx, []quorate.Call{call})[0]
 	if reply.Err == nil {
-		reply.Value, reply.Err = bridge.Shown(reply.Value)
+		reply.Value, reply.Err = callreply.Shown(reply.Value)
 	}
 	if reply.Err == nil {
 		return reply, nil
@@ -246,4 +248,4 @@ func isTemporary(code quorate.Code) bool {
 }
 
 // mayHaveBeenApplied reports whether f is the failure of a write of unknown outcome.
-func (f *failure) mayHaveBeenApplied() bool { return f.Outcome == bridge.Outcome(true) }
+func (f *failure) mayHaveBeenApplied() bool { return f.Outcome == retry.Outcome(true) }

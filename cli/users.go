@@ -16,7 +16,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/resp"
 )
 
@@ -89,7 +89,7 @@ has no rights. Quote the rules, and put -- before them if they begin with a minu
 			}
 			_, err := nodes.acl(cmd.Context(), append([]string{"SETUSER", words[0]}, rules...)...)
 			// After a lost answer the password may be in force too.
-			if generate && (err == nil || asFailure(err).(*failure).Outcome == bridge.Outcome(true)) {
+			if generate && (err == nil || asFailure(err).(*failure).Outcome == retry.Outcome(true)) {
 				return cmp.Or(printSecret(p.out, generated), err)
 			}
 			return err

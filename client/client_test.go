@@ -15,6 +15,7 @@ import (
 	"github.com/quorate/quorate/client"
 	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
@@ -238,7 +239,7 @@ func TestClient_Execute_RefusesOnlyOversizedCalls(t *testing.T) {
 		}{
 			{quorate.Call{Name: strings.Repeat("N", 300)}, quorate.CodeUnknownOperation},
 			{quorate.Call{Name: "INC", ID: quorate.CallID(strings.Repeat("i", quorate.CallIDBytesMax+1))}, quorate.CodeInvalid},
-			{bridge.Wire{Name: "INC", Args: make([][]byte, bridge.ArgsMax+1)}.Call(), quorate.CodeTooLarge},
+			{bridge.Wire{Name: "INC", Args: make([][]byte, callargs.CountMax+1)}.Call(), quorate.CodeTooLarge},
 			{bridge.Wire{Name: "INC", Args: [][]byte{make([]byte, quorate.ArgsBytesMax+1)}}.Call(), quorate.CodeTooLarge},
 			{quorate.Call{Name: "NOTHING"}, quorate.CodeUnknownOperation},
 			{quorate.Call{Name: "INC"}, quorate.CodeInvalid},

@@ -7,8 +7,10 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/legacy"
 )
 
 const (
@@ -40,7 +42,7 @@ func (c *Client) Execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 		switch err := checkCall(&calls[i]); {
 		case refusal == nil && err == nil:
 			valid = append(valid, calls[i])
-		case err == nil && bridge.Recallable(c.service, &calls[i]):
+		case err == nil && retry.Recallable(c.service, &calls[i]):
 			valid = append(valid, retry.Lookup(calls[i]))
 			bridge.Raw(&valid[len(valid)-1]).Refusal = refusal
 		default:
@@ -53,7 +55,7 @@ func (c *Client) Execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 			replies[i] = retry.AnswerLookup(refusal, replies[i])
 		}
 	}
-	return bridge.WithOldFields(bridge.WithTypes(c.service, calls, invalid.Merge(replies)))
+	return legacy.Replies(bridge.WithTypes(c.service, calls, invalid.Merge(replies)))
 }
 
 // execute executes valid calls, which it changes.
@@ -103,8 +105,8 @@ func checkCall(call *quorate.Call) error {
 		return quorate.Errorf(quorate.CodeInvalid, "a call id of %d bytes is over the limit of %d", len(call.ID), quorate.CallIDBytesMax)
 	case len(call.Caller) > engine.CallerBytesMax:
 		return quorate.Errorf(quorate.CodeInvalid, "a caller of %d bytes is over the limit of %d", len(call.Caller), engine.CallerBytesMax)
-	case len(bridge.Raw(call).Args) > bridge.ArgsMax:
-		return quorate.Errorf(quorate.CodeTooLarge, "%d arguments are over the limit of %d", len(bridge.Raw(call).Args), bridge.ArgsMax)
+	case len(bridge.Raw(call).Args) > callargs.CountMax:
+		return quorate.Errorf(quorate.CodeTooLarge, "%d arguments are over the limit of %d", len(bridge.Raw(call).Args), callargs.CountMax)
 	case size > quorate.ArgsBytesMax:
 		return quorate.Errorf(quorate.CodeTooLarge, "arguments of %d bytes are over the limit of %d", size, quorate.ArgsBytesMax)
 	}

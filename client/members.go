@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/resp"
 )
 
@@ -87,7 +87,7 @@ type cluster struct {
 	members []string
 	// ended is the ids of clusters that had lost their majority, and go on as this one.
 	ended []string
-	bridge.Descent
+	nodeinfo.Descent
 }
 
 // goesOnFrom reports whether a cluster with an id goes on as this one.

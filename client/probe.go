@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
 )
 
@@ -56,7 +55,7 @@ func (c *Client) refusesConnections(ctx context.Context, n *node) bool {
 	if err == nil {
 		_ = wire.Close() // nothing is in flight
 	}
-	return bridge.ContextError(ctx) == nil && isBroken(err)
+	return retry.ContextError(ctx) == nil && isBroken(err)
 }
 
 // unanswered describes an attempt that was sent to a node and has ended with err.

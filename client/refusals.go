@@ -107,7 +107,7 @@ func (c *Client) reroute(ctx context.Context, calls []quorate.Call, replies []qu
 		switch {
 		case found, h.waited && unreached != "":
 			again := quorate.Errorf(quorate.CodeUnavailable, "another member may accept the call: %s", retry.Reason(err))
-			again.OutcomeUnknown = bridge.OutcomeUnknown(err)
+			again.OutcomeUnknown = retry.OutcomeUnknown(err)
 			replies[i].Err = again
 		case unreached != "":
 			replies[i].Err = withUnreached(err, unreached)

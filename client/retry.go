@@ -51,7 +51,7 @@ func (c *Client) retry(ctx context.Context, calls []quorate.Call) []quorate.Repl
 		h.crashes.Note(c.service, pending, replies)
 		blocked := h.polled != notPolled && retry.Unserved(replies[0])
 		again := attempts.Record(replies)
-		if again && !slices.Contains(h.unknownIn, h.cluster) && slices.ContainsFunc(replies, func(r quorate.Reply) bool { return bridge.OutcomeUnknown(r.Err) }) {
+		if again && !slices.Contains(h.unknownIn, h.cluster) && slices.ContainsFunc(replies, func(r quorate.Reply) bool { return retry.OutcomeUnknown(r.Err) }) {
 			h.unknownIn = append(h.unknownIn, h.cluster)
 		}
 		if !again {
@@ -84,7 +84,7 @@ func (c *Client) interrupted(ctx context.Context, replies []quorate.Reply, rejec
 		ctx, cancel = context.WithTimeout(ctx, 0) // a context that has ended keeps its error
 		defer cancel()
 	}
-	return bridge.Interrupted(ctx, replies)
+	return retry.Interrupted(ctx, replies)
 }
 
 // attemptTimeout returns how long an attempt may take, by the time left and the attempts before it.

@@ -6,6 +6,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 )
 
 // identify gives an id to each call that has none. The caller passes the range to endCalls when the
@@ -45,6 +46,6 @@ func (c *Client) endCalls(sessions *session.Tracker, numbers session.Range) {
 // closeSessions closes retired sessions. A failure is harmless and not reported.
 func (c *Client) closeSessions(sessions *session.Tracker) {
 	sessions.CloseRetired(c.ctx, func(ctx context.Context, id string, ackedBelow uint64) error {
-		return c.retry(ctx, []quorate.Call{bridge.AckCall(id, ackedBelow)})[0].Err
+		return c.retry(ctx, []quorate.Call{callargs.AckCall(id, ackedBelow)})[0].Err
 	})
 }

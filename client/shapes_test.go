@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 )
 
 // Releases of a bank. Each call answers with what it has understood.
@@ -158,9 +159,9 @@ func TestShapes_Client_AgainstOneNode(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var txn bridge.Txn
-		txn.Else = append(txn.Else, bridge.InTxn(inner))
-		call, err := bridge.TxnCall(txn)
+		var txn callargs.Txn
+		txn.Else = append(txn.Else, callargs.InTxn(inner))
+		call, err := callargs.TxnCall(txn)
 		if err != nil {
 			t.Fatal(err)
 		}

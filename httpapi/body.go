@@ -8,12 +8,13 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/share"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/text/textfile"
 )
 
 // bodyBytesMax bounds a body.
-const bodyBytesMax = bridge.JSONBytesMax
+const bodyBytesMax = callargs.JSONBytesMax
 
 // readBody reads the body of a request, which is bounded by http.MaxBytesReader, into a buffer, and returns its
 // text in UTF-8. It takes the memory of the body from an account, which may be nil.
@@ -28,7 +29,7 @@ func readBody(buffer *bytes.Buffer, r *http.Request, memory *share.Account) ([]b
 	case r.ContentLength < 0:
 		body = accountedReader{body, memory}
 	case !memory.Grow(int(r.ContentLength)):
-		return nil, bridge.ErrNoMemory
+		return nil, callreply.ErrNoMemory
 	}
 	if _, err := buffer.ReadFrom(body); err != nil {
 		return nil, bodyError(err)
@@ -45,7 +46,7 @@ func bodyError(err error) error {
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return bodyTooLarge()
 	}
-	if err == bridge.ErrNoMemory {
+	if err == callreply.ErrNoMemory {
 		return err
 	}
 	return quorate.Errorf(quorate.CodeInvalid, "the body did not arrive in full: %v", err)
@@ -65,7 +66,7 @@ type accountedReader struct {
 func (r accountedReader) Read(p []byte) (int, error) {
 	n, err := r.body.Read(p)
 	if !r.memory.Grow(n) {
-		return 0, bridge.ErrNoMemory
+		return 0, callreply.ErrNoMemory
 	}
 	return n, err
 }

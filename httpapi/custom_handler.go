@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/values"
 )
 
@@ -26,7 +26,7 @@ func ReadArgs(r *http.Request, operation any) (err error) {
 	if len(body) == 0 {
 		body = []byte("{}")
 	}
-	return bridge.ReadArgs(operation, body)
+	return callargs.Read(operation, body)
 }
 
 // WriteResult writes a result as {"value":…}, without a revision, or err with its status and

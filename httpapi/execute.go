@@ -14,7 +14,11 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
+	"github.com/quorate/quorate/internal/calls/callreply"
+	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/text/notation"
 	"github.com/quorate/quorate/internal/types/args"
@@ -75,7 +79,7 @@ func (s *Server) execute(w http.ResponseWriter, r *http.Request, op *quorate.Ope
 		if call.ID != "" {
 			f = f.repeatable()
 		}
-		f.leader = bridge.FirstReleaseLeader(s.member, reply)
+		f.leader = legacy.Leader(s.member, reply)
 		sendFailure(w, f)
 		return
 	}
@@ -93,7 +97,7 @@ func (s *Server) recallUnknown(w http.ResponseWriter, r *http.Request) bool {
 	defer memory.Close()
 	_, reply, err := s.run(w, r, strings.ToUpper(name), nil, memory)
 	switch {
-	case err != nil || bridge.NeverApplied(reply):
+	case err != nil || retry.NeverApplied(reply):
 		return false
 	case reply.Err != nil:
 		sendFailure(w, failureOf(s.config.Log, reply.Err).repeatable())
@@ -147,8 +151,8 @@ func (s *Server) readArgs(r *http.Request, op *quorate.Operation, call *quorate.
 	buffer := s.buffer()
 	defer s.release(buffer)
 	body, err := readBody(buffer, r, memory)
-	if err == bridge.ErrNoMemory && call.ID != "" {
-		bridge.RefuseGuessed(call, args.NoGuess(), bridge.ErrNoMemory)
+	if err == callreply.ErrNoMemory && call.ID != "" {
+		callargs.RefuseGuessed(call, args.NoGuess(), callreply.ErrNoMemory)
 	}
 	if err != nil {
 		return err
@@ -159,9 +163,9 @@ func (s *Server) readArgs(r *http.Request, op *quorate.Operation, call *quorate.
 		raw.Args, err = s.guard.ArgsFromJSON(op, call, body)
 	}
 	if quorate.CodeOf(err) == quorate.CodeTooSlow && call.ID != "" { // a guess would run the same unmarshaler
-		bridge.RefuseGuessed(call, args.NoGuess(), err)
+		callargs.RefuseGuessed(call, args.NoGuess(), err)
 	} else if err != nil && call.ID != "" {
-		bridge.RefuseJSON(call, op, body, err)
+		callargs.RefuseJSON(call, op, body, err)
 	}
 	return err
 }

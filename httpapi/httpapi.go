@@ -59,7 +59,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/internal/base/share"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/calls/usercode"
 )
 
@@ -123,7 +123,7 @@ type Config struct {
 // Server serves one service over HTTP.
 type Server struct {
 	config  Config
-	member  bridge.FoundMember
+	member  nodeinfo.FoundMember
 	guard   *usercode.Guard // nil without a node
 	users   *auth.Users
 	handler http.Handler
@@ -164,7 +164,7 @@ func New(config Config) *Server {
 	s := &Server{
 		config:  config,
 		guard:   usercode.Of(config.Executor),
-		member:  bridge.FindMember(config.Executor),
+		member:  nodeinfo.FindMember(config.Executor),
 		catalog: sync.OnceValue(func() []byte { return newCatalog(config.Service) }),
 		openAPI: sync.OnceValue(func() []byte { return OpenAPI(config.Service) }),
 		buffers: sync.Pool{New: func() any { return new(bytes.Buffer) }},

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/types/args"
 )
 
@@ -148,7 +149,7 @@ func errorSchema() object {
 			"error", text("The message."),
 			"code", text("A code of Quorate, such as conflict, or of the service."),
 			"field", text("The invalid field of the body, such as then[0].inc.key."),
-			"outcome", append(text("Whether the command may have taken effect."), "enum", []string{bridge.Outcome(false), bridge.Outcome(true)}),
+			"outcome", append(text("Whether the command may have taken effect."), "enum", []string{retry.Outcome(false), retry.Outcome(true)}),
 			"value", object{"description", "Details from the operation, such as the current value for the code conflict."},
 		},
 		"required", []string{"error", "code"},

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/values"
 )
 
@@ -119,7 +119,7 @@ func (f *failure) append(dst []byte) []byte {
 		dst = appendString(append(dst, `,"field":`...), f.err.Field)
 	}
 	if f.effect {
-		dst = appendString(append(dst, `,"outcome":`...), bridge.Outcome(f.err.OutcomeUnknown))
+		dst = appendString(append(dst, `,"outcome":`...), retry.Outcome(f.err.OutcomeUnknown))
 	}
 	if f.err.Code == quorate.CodeConflict || f.err.Value.Kind() != values.KindNone {
 		var err error

@@ -9,6 +9,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/stats"
 )
 
@@ -78,7 +79,7 @@ func (s *Server) readRows(r *http.Request, memory *share.Account) (page rowPage,
 			return fits
 		})
 		if !fits {
-			return bridge.ErrNoMemory
+			return callreply.ErrNoMemory
 		}
 		return err
 	})

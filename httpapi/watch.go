@@ -16,7 +16,9 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/redis/multidb"
 )
 
 // ServeWatch answers a request with the rows and changes of a table, as the built-in route of a watch does, until
@@ -39,7 +41,7 @@ func ServeWatch[K, V any](w http.ResponseWriter, r *http.Request, on quorate.Exe
 // addWatches adds the routes of the tables that the service publishes. Other routes keep their paths.
 func (s *Server) addWatches(mux *http.ServeMux) {
 	for _, published := range bridge.Watches(s.config.Service) {
-		for database := range bridge.DatabasesOf(s.config.Service) {
+		for database := range multidb.DatabasesOf(s.config.Service) {
 			op, ok := bridge.OperationIn(s.config.Service, published.Name(), database)
 			if !ok {
 				continue
@@ -96,7 +98,7 @@ func (s *watchStream) serve(on quorate.Executor, watch engine.JSONWatch) {
 		text := s.appendChanges(nil, &changes)
 		held := pageCopies * len(text)
 		if !s.memory.Grow(held) {
-			refused = bridge.ErrNoMemory
+			refused = callreply.ErrNoMemory
 			return false
 		}
 		defer s.memory.Shrink(held)

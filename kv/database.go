@@ -4,6 +4,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/redis/multidb"
 )
 
 // Databases is the number of databases. They are numbered from 0, and each has its own keys.
@@ -37,7 +38,7 @@ func allTables() quorate.Part {
 
 // records returns the table of the database in which an operation runs.
 func records(from quorate.Reader) quorate.Table[Key, record] {
-	return tables[bridge.DatabaseOf(from)]
+	return tables[multidb.DatabaseOf(from)]
 }
 
 // checkDatabase returns an error if an option names no database.
@@ -51,10 +52,10 @@ func checkDatabase(database *int64) error {
 // targetOf returns the database that an option names, or the current one without the option.
 func targetOf(tx *quorate.Tx, database *int64) (int, error) {
 	if database == nil {
-		return bridge.DatabaseOf(tx), nil
+		return multidb.DatabaseOf(tx), nil
 	}
 	if err := checkDatabase(database); err != nil {
 		return 0, err
 	}
-	return int(*database), bridge.CheckDatabase(&tx.View, int(*database))
+	return int(*database), multidb.CheckDatabase(&tx.View, int(*database))
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/kv"
@@ -30,7 +31,7 @@ func mustCall(t testing.TB, on quorate.Executor, name, body string) quorate.Repl
 	if !ok {
 		t.Fatalf("there is no operation %s", name)
 	}
-	args, err := bridge.ArgsFromJSON(op, []byte(body))
+	args, err := callargs.FromJSON(op, []byte(body))
 	if err != nil {
 		return quorate.Reply{Err: err}
 	}

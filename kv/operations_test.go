@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/kv"
@@ -319,11 +319,11 @@ func TestTxn_LimitsValuesOfConflicts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	call, err := bridge.TxnCall(bridge.Txn{Each: true, Then: slices.Repeat([]args.Call{bridge.InTxn(put)}, 100)})
+	call, err := callargs.TxnCall(callargs.Txn{Each: true, Then: slices.Repeat([]args.Call{callargs.InTxn(put)}, 100)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	result, err := bridge.ReadTxn(on.Execute(t.Context(), []quorate.Call{call})[0].Value)
+	result, err := callargs.ReadTxn(on.Execute(t.Context(), []quorate.Call{call})[0].Value)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/redis/collection"
+	"github.com/quorate/quorate/internal/redis/multidb"
 )
 
 // Rename moves the value and the expiry of a key to another key, whose value it replaces, and
@@ -35,11 +36,11 @@ func (r Rename) Apply(tx *quorate.Tx) (renamed bool, err error) {
 	if !found {
 		return false, notFound(r.Key)
 	}
-	if r.Key == r.To && target == bridge.DatabaseOf(tx) {
+	if r.Key == r.To && target == multidb.DatabaseOf(tx) {
 		return !isSet(r.NX), nil
 	}
 	expiry := records(tx).Expiry(tx, r.Key)
-	bridge.InDatabase(&tx.View, target, func() {
+	multidb.InDatabase(&tx.View, target, func() {
 		replaced, taken := read(tx, r.To)
 		if taken && isSet(r.NX) {
 			return
@@ -83,7 +84,7 @@ func (c Copy) Apply(tx *quorate.Tx) (copied bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if c.ToDB != nil && c.Key == c.To && target == bridge.DatabaseOf(tx) {
+	if c.ToDB != nil && c.Key == c.To && target == multidb.DatabaseOf(tx) {
 		return false, errCopyToItself
 	}
 	value, found := read(tx, c.Key)
@@ -91,7 +92,7 @@ func (c Copy) Apply(tx *quorate.Tx) (copied bool, err error) {
 		return false, nil
 	}
 	expiry := records(tx).Expiry(tx, c.Key)
-	bridge.InDatabase(&tx.View, target, func() {
+	multidb.InDatabase(&tx.View, target, func() {
 		replaced, taken := read(tx, c.To)
 		if taken && !isSet(c.Replace) {
 			return

@@ -5,6 +5,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/engine"
 )
 
@@ -28,15 +29,15 @@ type eventKey struct {
 
 // eventRow is a row of events.
 type eventRow struct {
-	Event bridge.AuditEvent `json:"-" quorate:"store"`
+	Event extension.AuditEvent `json:"-" quorate:"store"`
 }
 
 // events is this package's part of the audit trail.
 var events = quorate.NewTable[eventKey, eventRow]("lease.events")
 
-var auditSource = bridge.Extend(engine.Extension{Name: "lease.events", Value: bridge.AuditSource(readEvents)})
+var auditSource = bridge.Extend(engine.Extension{Name: "lease.events", Value: extension.AuditSource(readEvents)})
 
-func readEvents(view *quorate.View) (all []bridge.AuditEvent) {
+func readEvents(view *quorate.View) (all []extension.AuditEvent) {
 	for _, row := range events.Range(view) {
 		all = append(all, row.Event)
 	}
@@ -45,7 +46,7 @@ func readEvents(view *quorate.View) (all []bridge.AuditEvent) {
 
 // audit adds an event and drops the oldest one. It needs no right: rules from before this table do not cover it.
 func audit(tx *quorate.Tx, kind eventKind, format string, args ...any) {
-	event := bridge.NewAuditEvent(tx, fmt.Sprintf(format, args...))
+	event := extension.NewAuditEvent(tx, fmt.Sprintf(format, args...))
 	bridge.WithRights(&tx.View, nil, func() {
 		key := eventKey{Kind: kind, Number: 1}
 		for newest := range events.Backward(tx, quorate.PrefixFields(key, 1)) {

@@ -31,6 +31,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/extension"
 )
 
 // Limits. They ensure that the attached rows of a session can be deleted in one transaction.
@@ -54,7 +55,7 @@ var (
 // Service is the part to list in Define. All its tables and operations begin with "lease.".
 var Service = quorate.Define("lease",
 	numbers, clock, currentTick, sessions, deadlines, attachments, owners, locks, claims, queue, withdrawn, Entries, events, auditSource,
-	bridge.Upkeep(quorate.Trigger(bridge.SessionTrigger, expire)),
+	bridge.Upkeep(quorate.Trigger(extension.SessionTrigger, expire)),
 	bridge.Upkeep(quorate.Trigger("lease.on_end", expireWithFuncs)),
 	bridge.Upkeep(quorate.Trigger("lease.expire_overdue", expireOverdue)),
 	quorate.Write[Open]("LEASE.OPEN", "Open a session and return its id. It expires unless it is renewed within its TTL."),

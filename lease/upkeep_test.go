@@ -17,6 +17,7 @@ import (
 	"github.com/quorate/quorate/client"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/memnet"
@@ -148,8 +149,8 @@ func (s stuck) Execute(ctx context.Context, calls []quorate.Call) []quorate.Repl
 			}
 			<-ctx.Done()
 		}
-		if !bridge.HoldReply(&calls[i], &replies[i]) {
-			replies[i].Err = bridge.ErrNoMemory
+		if !callreply.Hold(&calls[i], &replies[i]) {
+			replies[i].Err = callreply.ErrNoMemory
 		}
 	}
 	return replies

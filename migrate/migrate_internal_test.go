@@ -16,6 +16,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/storage/wal"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -182,7 +183,7 @@ func TestRowConverter_RawKeysThatLookLikeRows(t *testing.T) {
 	written := make(map[string]bool)
 	for key, value := range keys {
 		rows, err := c.convert([]byte(key), []byte(value))
-		if err != nil || string(rows[len(rows)-1].key) != bridge.RawPrefix+key || string(rows[len(rows)-1].value) != value {
+		if err != nil || string(rows[len(rows)-1].key) != legacy.RawPrefix+key || string(rows[len(rows)-1].value) != value {
 			t.Fatalf("%q becomes %q, %v", key, rows, err)
 		}
 		if written[string(rows[0].key)] {

@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/types/args"
 )
@@ -151,7 +152,7 @@ func (r *replayer) prepare(old *quorate.Call) (*quorate.Operation, quorate.Call,
 	if !ok {
 		return nil, call, fmt.Errorf("service %s has no such operation", r.service.Name())
 	}
-	list, err := bridge.ArgsOfFirstRelease(op, bridge.Raw(old).Args)
+	list, err := legacy.Args(op, bridge.Raw(old).Args)
 	if err != nil {
 		return nil, call, err
 	}
@@ -159,7 +160,7 @@ func (r *replayer) prepare(old *quorate.Call) (*quorate.Operation, quorate.Call,
 	if err := r.checkArgs(op, call); err != nil {
 		return nil, call, err
 	}
-	if call, err = bridge.Replayed(r.service, call, r.index, r.seed+uint64(r.position)); err != nil {
+	if call, err = legacy.Replayed(r.service, call, r.index, r.seed+uint64(r.position)); err != nil {
 		return nil, call, err
 	}
 	op, _ = bridge.Lookup(r.service, &call)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/legacy"
 )
 
 // In release v0.1.0 all keys of a service shared one space:
@@ -55,7 +56,7 @@ func (c *rowConverter) convert(key, value []byte) ([]row, error) {
 		return []row{{bytes.Clone(key), record}}, nil
 	}
 	value = bytes.Clone(value)
-	raw := row{append([]byte(bridge.RawPrefix), key...), value}
+	raw := row{append([]byte(legacy.RawPrefix), key...), value}
 	if isKV {
 		// An operation may call those of package kv, or the key only looks like theirs. Both must find it.
 		return []row{{bytes.Clone(key), record}, raw}, nil

@@ -11,7 +11,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/level"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
@@ -56,7 +56,7 @@ func TestBackup_OlderCaller_RandomKeys(t *testing.T) {
 		needs := make(map[string]int) // the level of each key
 		for range testkit.Size(15, 150) {
 			key, database := []string{"a", "stream"}[r.IntN(2)], []int{0, 0, 0, 15}[r.IntN(4)]
-			on := bridge.OnDatabase(c.nodes[0], database)
+			on := multidb.OnDatabase(c.nodes[0], database)
 			commands := [][]string{
 				nil, nil, nil,
 				{`"RPUSH",%q,"stream","stream"`},

@@ -16,6 +16,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/index"
@@ -354,7 +355,7 @@ func TestIndex_NotReady_CallsWait(t *testing.T) {
 		count, err := emailRelease.Call(Population{"city0"})
 		c.must(err)
 		inTxn := func(txn args.Txn) func(*node.Node) error {
-			call, err := bridge.TxnCall(txn)
+			call, err := callargs.TxnCall(txn)
 			c.must(err)
 			call.ID = quorate.CallID(fmt.Sprint(txn.Each))
 			return func(n *node.Node) error { return n.Execute(t.Context(), []quorate.Call{call})[0].Err }
@@ -364,8 +365,8 @@ func TestIndex_NotReady_CallsWait(t *testing.T) {
 			func(n *node.Node) error {
 				return n.Update(t.Context(), func(tx *quorate.Tx) error { _, err := Population{"city0"}.Read(&tx.View); return err })
 			},
-			inTxn(args.Txn{Each: true, Then: []args.Call{bridge.InTxn(count)}}),
-			inTxn(args.Txn{If: []args.Condition{{Call: bridge.InTxn(count), Fails: "not_found"}}}),
+			inTxn(args.Txn{Each: true, Then: []args.Call{callargs.InTxn(count)}}),
+			inTxn(args.Txn{If: []args.Condition{{Call: callargs.InTxn(count), Fails: "not_found"}}}),
 		}
 		for _, call := range calls {
 			c.mustFail(call(c.nodes[c.leader()]), quorate.CodeUnavailable, "index city is being filled")

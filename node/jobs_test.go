@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
 )
@@ -145,7 +145,7 @@ func TestJobs_TriggerBacklog(t *testing.T) {
 	for _, test := range []struct {
 		name  string
 		delay time.Duration
-	}{{"purge", 0}, {"purge", time.Millisecond}, {bridge.SessionTrigger, time.Millisecond}} {
+	}{{"purge", 0}, {"purge", time.Millisecond}, {extension.SessionTrigger, time.Millisecond}} {
 		inBubble(t, func(t *testing.T) {
 			p := &purge{delay: test.delay}
 			service := p.service(test.name)
@@ -161,9 +161,9 @@ func TestJobs_TriggerBacklog(t *testing.T) {
 			switch took := time.Since(began); {
 			case p.deleted.Load() < rows:
 				t.Errorf("%v: the writer has starved the trigger", test)
-			case test.name == bridge.SessionTrigger && took > 2*rows/100*test.delay:
+			case test.name == extension.SessionTrigger && took > 2*rows/100*test.delay:
 				t.Errorf("the trigger of sessions took %v", took)
-			case test.name != bridge.SessionTrigger && during <= before/2:
+			case test.name != extension.SessionTrigger && during <= before/2:
 				t.Errorf("%v: %.0f writes a second, and %.0f before", test, during, before)
 			}
 		})

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/legacy"
 )
 
 func TestNode_FirstRelease_LeaderInErrors(t *testing.T) {
@@ -14,7 +14,7 @@ func TestNode_FirstRelease_LeaderInErrors(t *testing.T) {
 		leader, follower := c.routed()
 		unavailable := quorate.Reply{Err: quorate.Errorf(quorate.CodeUnavailable, "no answer")}
 		for i, want := range map[int]string{leader: "", follower: addr(leader)} {
-			if got := bridge.FirstReleaseLeader(c.nodes[i], unavailable); got != want {
+			if got := legacy.Leader(c.nodes[i], unavailable); got != want {
 				t.Errorf("node %d names the leader %q, want %q", i, got, want)
 			}
 		}

@@ -3,7 +3,7 @@ package node
 import (
 	"time"
 
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 )
 
@@ -37,13 +37,13 @@ func publicLineage(stored []datadir.Ancestor) (lineage []Ancestor) {
 }
 
 // descentFunc has an unexported name, so that a Node can embed it.
-type descentFunc = bridge.DescentFunc
+type descentFunc = nodeinfo.DescentFunc
 
 // currentDescent returns what package respapi tells clients, so that they follow a restored cluster.
-func (n *Node) currentDescent() bridge.Descent {
+func (n *Node) currentDescent() nodeinfo.Descent {
 	id := n.dir.Identity()
 	// Indexes and revisions of a history begin at the same number, and a node that has just joined has no state.
-	d := bridge.Descent{Revision: max(n.replica.Status().State.Revision, id.Since)}
+	d := nodeinfo.Descent{Revision: max(n.replica.Status().State.Revision, id.Since)}
 	for _, a := range id.Lineage {
 		d.Ancestors = append(d.Ancestors, a.Cluster)
 		if a.Rows {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/cluster/peers"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 )
@@ -71,7 +71,7 @@ func memberOf(p peers.Profile, voter bool) Member {
 }
 
 // The servers find these methods at run time.
-var _ bridge.Member = (*Node)(nil)
+var _ nodeinfo.Member = (*Node)(nil)
 
 // RESPAddrs returns Config.RESP of all members that have it, voters first; none until the node knows
 // them. Package respapi reports them to clients, which must learn of a new member before the last member

@@ -30,6 +30,7 @@ import (
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/cluster/peers"
+	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/replication/replica"
 	"github.com/quorate/quorate/internal/replication/shapeguard"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -212,7 +213,7 @@ func (n *Node) Service() *quorate.Service { return n.service }
 // takes at most about 5 s if ctx has no deadline, and at most 30 minutes if it has one.
 func (n *Node) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	if err := n.peers.Foreign.Refusal(); err != nil {
-		return bridge.WithOldFields(slices.Repeat([]quorate.Reply{{Err: err}}, len(calls)))
+		return legacy.Replies(slices.Repeat([]quorate.Reply{{Err: err}}, len(calls)))
 	}
 	replies := n.replica.Execute(ctx, calls)
 	for i := range replies {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/retry"
 )
 
 // answerChecker compares the answers of a cluster with each other. Each names a revision of the
@@ -123,7 +124,7 @@ func isResult(reply quorate.Reply) bool {
 	case quorate.CodeIDReused, quorate.CodeOverloaded, quorate.CodeTooLarge:
 		return false
 	}
-	return reply.Revision > 0 && !bridge.OutcomeUnknown(reply.Err)
+	return reply.Revision > 0 && !retry.OutcomeUnknown(reply.Err)
 }
 
 // describe returns the name of a call and the beginning of each argument.

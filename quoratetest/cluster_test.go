@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/quoratetest"
 )
@@ -27,11 +27,11 @@ func mustCall(t testing.TB, operation any) quorate.Call {
 // mustTxn returns a transaction of commands and queries.
 func mustTxn(t testing.TB, operations ...any) quorate.Call {
 	t.Helper()
-	var txn bridge.Txn
+	var txn callargs.Txn
 	for _, operation := range operations {
-		txn.Then = append(txn.Then, bridge.InTxn(mustCall(t, operation)))
+		txn.Then = append(txn.Then, callargs.InTxn(mustCall(t, operation)))
 	}
-	call, err := bridge.TxnCall(txn)
+	call, err := callargs.TxnCall(txn)
 	if err != nil {
 		t.Fatal(err)
 	}

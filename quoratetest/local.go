@@ -12,8 +12,10 @@ import (
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/state/feed"
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
@@ -81,13 +83,13 @@ func (c *Local) Execute(ctx context.Context, calls []quorate.Call) []quorate.Rep
 			replies[i] = c.machine.Read([]quorate.Call{call}, 0)[0]
 		}
 	}
-	return bridge.WithOldFields(bridge.WithTypes(c.service, calls, replies))
+	return legacy.Replies(bridge.WithTypes(c.service, calls, replies))
 }
 
 // recall returns the cached reply of a refused call, or else its error.
 func (c *Local) recall(call *quorate.Call, refusal error) quorate.Reply {
 	reply := quorate.Reply{Err: refusal}
-	if !bridge.Recallable(c.service, call) {
+	if !retry.Recallable(c.service, call) {
 		return reply
 	}
 	c.lock <- struct{}{} // an earlier attempt may be running
@@ -209,7 +211,7 @@ func (c *Local) updateOnce(ctx context.Context, once *engine.Once, fn func(tx *q
 
 // contextErr returns the error of a call whose context had ended before.
 func contextErr(ctx context.Context) error {
-	return bridge.WithCause(quorate.Errorf(quorate.CodeUnavailable, "not tried: %v", ctx.Err()), bridge.ContextError(ctx))
+	return bridge.WithCause(quorate.Errorf(quorate.CodeUnavailable, "not tried: %v", ctx.Err()), retry.ContextError(ctx))
 }
 
 // View implements quorate.DB.

@@ -13,6 +13,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/node"
@@ -86,12 +88,12 @@ func (n *Node) Execute(ctx context.Context, calls []quorate.Call) []quorate.Repl
 	calls = bridge.ResolveCalls(n.Service(), calls)
 	l, err := n.serving(ctx)
 	if err != nil {
-		return bridge.Interrupted(ctx, refused(calls, false, "%v", err))
+		return retry.Interrupted(ctx, refused(calls, false, "%v", err))
 	}
 	when := c.answers.begin()
 	replies := l.node.Execute(ctx, calls)
 	if err := n.unheard(ctx, l); err != nil {
-		return bridge.Interrupted(ctx, refused(calls, c.unknown(l, calls), "%v", err))
+		return retry.Interrupted(ctx, refused(calls, c.unknown(l, calls), "%v", err))
 	}
 	c.check(n, l.service, calls, replies, when)
 	return replies
@@ -156,7 +158,7 @@ func refused(calls []quorate.Call, unknown bool, format string, args ...any) []q
 	for i := range replies {
 		replies[i].Err = &quorate.Error{Code: quorate.CodeUnavailable, OutcomeUnknown: unknown, Message: fmt.Sprintf(format, args...)}
 	}
-	return bridge.WithOldFields(replies)
+	return legacy.Replies(replies)
 }
 
 // start starts the node unless it runs, with the newest release if its own is outdated. n.lock must

@@ -8,6 +8,7 @@ import (
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/legacy"
 )
 
 // runsEach is how often a call runs on the same state. Four runs over a map of two keys agree once
@@ -35,7 +36,7 @@ func newRepeater(t testing.TB, service *quorate.Service, seed uint64) *repeater 
 // first run sets it. The state keeps the writes of the last run, unless the call failed.
 func (r *repeater) repeat(call quorate.Call, runs int, want *[]string) error {
 	r.at.Revision++
-	call, err := bridge.Replayed(r.service, call, r.at.Revision, r.seed)
+	call, err := legacy.Replayed(r.service, call, r.at.Revision, r.seed)
 	if err != nil {
 		return err
 	}

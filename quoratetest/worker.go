@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/retry"
 )
 
 const (
@@ -73,7 +74,7 @@ func (c *worker) callOnce() {
 		case isResult(reply):
 			c.history.finish(o, reply, true)
 			return
-		case bridge.OutcomeUnknown(reply.Err):
+		case retry.OutcomeUnknown(reply.Err):
 			unknown = true
 		case !unknown:
 			// No attempt was applied.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/share"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/sys/tlsconn"
 	"github.com/quorate/quorate/internal/types/shape"
@@ -170,7 +170,7 @@ func (c *conn) end(err error) {
 func (c *conn) refuseLarge(large *resp.TooLargeError) {
 	cmd, err := c.server.find(resp.Call{large.Name}, c.authenticated)
 	if err == nil && large.Text == "" {
-		err = bridge.ErrNoMemory
+		err = callreply.ErrNoMemory
 	} else if err == nil {
 		err = errorf("%s", large.Text)
 	}
@@ -321,7 +321,7 @@ func (c *conn) reply(v resp.Value) {
 	}
 	size := v.Size()
 	if size > outputBytesMax && !c.replies.Grow(size) {
-		c.appendReply(ErrorReply(bridge.ErrNoMemory)) // only reads have such replies
+		c.appendReply(ErrorReply(callreply.ErrNoMemory)) // only reads have such replies
 		return
 	}
 	c.appendReply(v)

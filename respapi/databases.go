@@ -5,6 +5,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/redis/multidb"
 )
 
 // noDatabase is the database of a connection after SELECT has refused a number. Some clients ignore the error, and
@@ -55,12 +56,12 @@ func (c *conn) checkLevel() error {
 		return nil
 	}
 	probe := func(call quorate.Call) error { return c.execute([]quorate.Call{call})[0].Err }
-	err := probe(bridge.DatabaseProbe(localStaleMax))
-	if bridge.LacksDatabases(err) { // this node may be behind
-		err = probe(bridge.DatabaseProbe(0))
+	err := probe(multidb.DatabaseProbe(localStaleMax))
+	if multidb.LacksDatabases(err) { // this node may be behind
+		err = probe(multidb.DatabaseProbe(0))
 	}
-	if bridge.LacksDatabases(err) {
-		return bridge.ErrDatabaseLevel
+	if multidb.LacksDatabases(err) {
+		return multidb.ErrDatabaseLevel
 	}
 	if err == nil || quorate.CodeOf(err) == quorate.CodeForbidden {
 		c.server.hasLevel.Store(true)

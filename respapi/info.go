@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/internal/resp"
 )
 
@@ -268,9 +268,9 @@ func (s *Server) infoKeyspace(text *bytes.Buffer) {
 	ctx, cancel := context.WithTimeout(s.base, s.config.Timeout)
 	defer cancel()
 	for database := range s.databases {
-		keys, expiring, err := s.config.Table.Keys(ctx, bridge.OnDatabase(s.config.Executor, database))
+		keys, expiring, err := s.config.Table.Keys(ctx, multidb.OnDatabase(s.config.Executor, database))
 		switch {
-		case database > 0 && bridge.LacksDatabases(err):
+		case database > 0 && multidb.LacksDatabases(err):
 			return
 		case err != nil:
 			field(text, "error", oneLine(err.Error()))

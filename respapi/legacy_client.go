@@ -5,6 +5,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/legacy"
 )
 
 // dialect is the form of the calls and replies of QUORATE EXECUTE on a connection. The greeting of a client decides
@@ -46,7 +47,7 @@ func (c *conn) translateFrame(f *frame) {
 	valid := f.calls[:0]
 	for i, call := range f.calls {
 		if op, ok := bridge.Lookup(c.server.config.Service, &call); ok {
-			args, err := bridge.ArgsOfFirstRelease(op, bridge.Raw(&call).Args)
+			args, err := legacy.Args(op, bridge.Raw(&call).Args)
 			if err != nil {
 				f.old.invalid.Add(i, err)
 				continue
@@ -61,7 +62,7 @@ func (c *conn) translateFrame(f *frame) {
 // translateResults gives an old frame a reply for each call that the client sent, with its result in the old form.
 func (s *Server) translateResults(f *frame) {
 	for i := range f.replies {
-		f.replies[i].Value = bridge.FirstReleaseResult(s.config.Service, &f.calls[i], f.replies[i].Value)
+		f.replies[i].Value = legacy.Result(s.config.Service, &f.calls[i], f.replies[i].Value)
 	}
 	f.replies = f.old.invalid.Merge(f.replies)
 }
@@ -70,6 +71,6 @@ func (s *Server) translateResults(f *frame) {
 // clients accept beyond frameReplyBytesMax: each has less than 256 bytes.
 func (s *Server) appendOldReplies(dst []byte, f *frame) []byte {
 	return entry.AppendFirstReleaseReplies(dst, f.replies, func(reply quorate.Reply) string {
-		return bridge.FirstReleaseLeader(s.member.Member, reply)
+		return legacy.Leader(s.member.Member, reply)
 	})
 }

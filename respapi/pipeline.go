@@ -10,9 +10,11 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/invariant"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/internal/resp"
 )
 
@@ -172,7 +174,7 @@ func (one *pendingCall) answer(reply quorate.Reply) resp.Value {
 	if one.refused != nil {
 		return ErrorReply(one.refused)
 	}
-	if one.recalled != nil && bridge.NeverApplied(reply) {
+	if one.recalled != nil && retry.NeverApplied(reply) {
 		return ErrorReply(one.recalled)
 	}
 	if op := one.cmd.operation; op != nil && reply.Err == nil {
@@ -226,7 +228,7 @@ func (c *conn) runCalls() {
 		one := &p.calls[i]
 		var reply quorate.Reply
 		if one.refused == nil {
-			if next > 0 && replies[next].Err == bridge.ErrNoMemory && !p.writes() {
+			if next > 0 && replies[next].Err == callreply.ErrNoMemory && !p.writes() {
 				// The replies before it had taken the memory, and are sent. Reads can be repeated.
 				c.replies.Clear()
 				replies, calls, next = c.execute(calls[next:]), calls[next:], 0
@@ -324,7 +326,7 @@ func (c *conn) runTableCommand(cmd *command, args [][]byte) {
 	before := c.server.invalidator.passed.Index() // it reads no older state
 	var reply resp.Value
 	c.out.whileExecuting(func() {
-		reply = cmd.table.Run(ctx, bridge.OnDatabase(c.server.config.Executor, c.database), args[1:])
+		reply = cmd.table.Run(ctx, multidb.OnDatabase(c.server.config.Executor, c.database), args[1:])
 	})
 	c.catchUpWithLeader()
 	c.reply(reply)

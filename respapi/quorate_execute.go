@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/engine"
 )
@@ -313,7 +314,7 @@ func (c *conn) replyFrame(f *frame) int {
 // calls may have taken effect. Replies as small as that error are kept, such as that a call was not
 // applied. Without memory no others are.
 func (f *frame) body(body []byte, memory bool) []byte {
-	lost, left := *bridge.ErrNoMemory, 0
+	lost, left := *callreply.ErrNoMemory, 0
 	if memory {
 		if body = entry.AppendReplies(body, f.replies); len(body) <= frameReplyBytesMax {
 			return body

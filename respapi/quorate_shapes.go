@@ -5,6 +5,7 @@ import (
 
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/types/shape"
 )
 
@@ -73,7 +74,7 @@ func (s *clientShapes) use(digest string) *shape.Calls {
 // add decodes shapes, which must be released. It takes over memory.
 func (s *clientShapes) add(digest string, encoded []byte, memory *share.Account) (*shape.Calls, error) {
 	if !memory.Grow(decodedShapesFactor * len(encoded)) {
-		return nil, bridge.ErrNoMemory
+		return nil, callreply.ErrNoMemory
 	}
 	calls, err := shape.DecodeCalls(digest, encoded)
 	if err != nil {

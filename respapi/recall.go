@@ -7,6 +7,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
+	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/resp"
 )
 
@@ -34,7 +36,7 @@ func asksForScript(err error) bool {
 // and as arguments.
 func guessCall(name string, text [][]byte, err error) quorate.Call {
 	call := quorate.Call{Name: strings.ToUpper(name)}
-	bridge.RefuseGuessed(&call, text, asRefusal(err))
+	callargs.RefuseGuessed(&call, text, asRefusal(err))
 	return call
 }
 
@@ -56,7 +58,7 @@ func (c *conn) recall(call quorate.Call, id quorate.CallID) (quorate.Reply, bool
 	}
 	call.ID = id
 	reply := c.execute([]quorate.Call{call})[0]
-	return reply, !bridge.NeverApplied(reply)
+	return reply, !retry.NeverApplied(reply)
 }
 
 // recallUnknown returns the reply to a command after ONCE that this server lacks, or has with other arguments. It
@@ -81,7 +83,7 @@ func (c *conn) recallTransaction(ones []pendingCall, id quorate.CallID) (quorate
 	if first < 0 {
 		return quorate.Reply{}, false
 	}
-	all, txn := slices.Clone(ones), bridge.Txn{Each: true}
+	all, txn := slices.Clone(ones), callargs.Txn{Each: true}
 	for i := range all {
 		one := &all[i]
 		if one.refused != nil {
@@ -89,11 +91,11 @@ func (c *conn) recallTransaction(ones []pendingCall, id quorate.CallID) (quorate
 			one.recalled = nil
 		}
 		if one.cmd != nil {
-			txn.Then = append(txn.Then, bridge.InTxn(one.call))
+			txn.Then = append(txn.Then, callargs.InTxn(one.call))
 		}
 	}
-	call, _ := bridge.TxnCall(txn) // only a condition can fail
-	bridge.RefuseGuessed(&call, bridge.Raw(&call).Args, asRefusal(ones[first].refused))
+	call, _ := callargs.TxnCall(txn) // only a condition can fail
+	callargs.RefuseGuessed(&call, bridge.Raw(&call).Args, asRefusal(ones[first].refused))
 	reply, found := c.recall(call, id)
 	if found {
 		copy(ones, all)

@@ -56,7 +56,8 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/internal/base/share"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
+	"github.com/quorate/quorate/internal/calls/nodeinfo"
 )
 
 // Config configures a Server. Executor is required.
@@ -141,7 +142,7 @@ const (
 	frameBytesMax = 2 << 20
 )
 
-const _ = uint(frameBytesMax - quorate.ArgsBytesMax - bridge.ArgsMax*8) // the largest call fits
+const _ = uint(frameBytesMax - quorate.ArgsBytesMax - callargs.CountMax*8) // the largest call fits
 
 // withDefaults fills in the defaults.
 func (config Config) withDefaults() Config {
@@ -153,7 +154,7 @@ func (config Config) withDefaults() Config {
 	}
 	config.MaxClients = min(config.MaxClients, share.Connections())
 	if config.Timeout <= 0 {
-		config.Timeout = bridge.FindMember(config.Executor).ReplyWait
+		config.Timeout = nodeinfo.FindMember(config.Executor).ReplyWait
 	}
 	if config.Voters == nil {
 		config.Voters = func() int { return 1 }

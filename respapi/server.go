@@ -14,8 +14,9 @@ import (
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/base/deadline"
 	"github.com/quorate/quorate/internal/base/share"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/calls/usercode"
+	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/sys/rawconn"
@@ -25,7 +26,7 @@ import (
 // Server serves one service over the Redis protocol.
 type Server struct {
 	config   Config
-	member   bridge.FoundMember
+	member   nodeinfo.FoundMember
 	guard    *usercode.Guard // nil without a node
 	commands map[string]*command
 	// databases is how many the service has. hasLevel is set once the cluster is known to allow them all.
@@ -89,7 +90,7 @@ func New(config Config) *Server {
 	s := &Server{
 		config:      config,
 		guard:       usercode.Of(config.Executor),
-		member:      bridge.FindMember(config.Executor),
+		member:      nodeinfo.FindMember(config.Executor),
 		runID:       newRunID(),
 		started:     time.Now(),
 		places:      share.NewPool(int64(config.MaxClients)),
@@ -103,7 +104,7 @@ func New(config Config) *Server {
 		buffers:     sync.Pool{New: func() any { return new(outputBuffer) }},
 	}
 	s.poller = &poller{server: s}
-	s.databases = bridge.DatabasesOf(s.config.Service)
+	s.databases = multidb.DatabasesOf(s.config.Service)
 	s.invalidator = newInvalidator(s)
 	s.commands = newCommands(config)
 	s.countReceivers()

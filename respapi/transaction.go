@@ -7,6 +7,8 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/invariant"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/resp"
 )
 
@@ -16,11 +18,11 @@ const (
 	queueBytesMax = quorate.ArgsBytesMax
 	// queueCallsMax bounds the commands: each is encoded with its name and the number of its
 	// arguments.
-	queueCallsMax = bridge.ArgsMax / 4
+	queueCallsMax = callargs.CountMax / 4
 	// queueArgsMax bounds the arguments of all commands including names, because empty ones cost
 	// memory too. Each is encoded beside the name and the count of its command, so fewer than these
 	// fit one call.
-	queueArgsMax = 2 * bridge.ArgsMax
+	queueArgsMax = 2 * callargs.CountMax
 	// watchedMax bounds the keys of WATCH. With 4 KiB each they take 4 MiB.
 	watchedMax = 1024
 )
@@ -60,7 +62,7 @@ type queued struct {
 // watch is a watched key and its value at the time of WATCH.
 type watch struct {
 	key  string // from keyInDatabase
-	seen bridge.Condition
+	seen callargs.Condition
 }
 
 // transactionCommands returns MULTI and the commands that belong to it.
@@ -143,7 +145,7 @@ func (c *conn) enqueue(cmd *command, args [][]byte) {
 	}
 	if !c.holdTransaction(commandBytes, args...) {
 		q.broken, q.calls = true, nil
-		c.reply(ErrorReply(bridge.ErrNoMemory))
+		c.reply(ErrorReply(callreply.ErrNoMemory))
 		return
 	}
 	if q.bytes > queueBytesMax || q.args > queueArgsMax || len(q.calls) == queueCallsMax {
@@ -197,14 +199,14 @@ func watchKeys(c *conn, args [][]byte) {
 		known[key] = true
 		call := c.server.watchCall(key)
 		calls = append(calls, call)
-		added = append(added, watch{key, bridge.Condition{Call: bridge.InTxn(call)}})
+		added = append(added, watch{key, callargs.Condition{Call: callargs.InTxn(call)}})
 	}
 	if len(c.watched)+len(added) > watchedMax {
 		c.reply(ErrorReply(errorf("cannot watch more than %d keys", watchedMax)))
 		return
 	}
 	if !c.holdTransaction(0, args[1:]...) {
-		c.reply(ErrorReply(bridge.ErrNoMemory))
+		c.reply(ErrorReply(callreply.ErrNoMemory))
 		return
 	}
 	var seen []watch
@@ -302,8 +304,8 @@ func (q *queue) redirect(c *conn) error {
 
 // transaction makes one call of the queued commands. It leaves out those with invalid arguments and
 // those of this package.
-func (s *Server) transaction(calls []queued, watched []watch) ([]pendingCall, bridge.Txn) {
-	txn := bridge.Txn{Each: true}
+func (s *Server) transaction(calls []queued, watched []watch) ([]pendingCall, callargs.Txn) {
+	txn := callargs.Txn{Each: true}
 	for _, w := range watched {
 		txn.If = append(txn.If, w.seen)
 	}
@@ -318,7 +320,7 @@ func (s *Server) transaction(calls []queued, watched []watch) ([]pendingCall, br
 			_, one.refused = bridge.Check(s.config.Service, s.guard.Validate(s.config.Service, []quorate.Call{one.call})[0])
 		}
 		if one.refused == nil {
-			txn.Then = append(txn.Then, bridge.InTxn(one.call))
+			txn.Then = append(txn.Then, callargs.InTxn(one.call))
 		}
 	}
 	return ones, txn
@@ -330,15 +332,15 @@ func (cmd *command) replicated() bool {
 }
 
 // runTransaction runs the call, unless it is empty, and also returns its revision.
-func (c *conn) runTransaction(txn bridge.Txn, id quorate.CallID) (bridge.TxnResult, uint64, error) {
+func (c *conn) runTransaction(txn callargs.Txn, id quorate.CallID) (callargs.TxnResult, uint64, error) {
 	if len(txn.If)+len(txn.Then) == 0 {
-		return bridge.TxnResult{Held: true}, 0, nil
+		return callargs.TxnResult{Held: true}, 0, nil
 	}
 	ctx, cancel := context.WithTimeout(c.server.health.calls(), c.server.config.Timeout)
 	defer cancel()
-	call, err := bridge.TxnCall(txn)
+	call, err := callargs.TxnCall(txn)
 	if err != nil {
-		return bridge.TxnResult{}, 0, err
+		return callargs.TxnResult{}, 0, err
 	}
 	call.ID = id
 	var reply quorate.Reply
@@ -347,11 +349,11 @@ func (c *conn) runTransaction(txn bridge.Txn, id quorate.CallID) (bridge.TxnResu
 }
 
 // readTransaction returns the result and the revision in the reply to a transaction.
-func readTransaction(reply quorate.Reply) (bridge.TxnResult, uint64, error) {
+func readTransaction(reply quorate.Reply) (callargs.TxnResult, uint64, error) {
 	if reply.Err != nil {
-		return bridge.TxnResult{}, 0, reply.Err
+		return callargs.TxnResult{}, 0, reply.Err
 	}
-	result, err := bridge.ReadTxn(reply.Value)
+	result, err := callargs.ReadTxn(reply.Value)
 	return result, reply.Revision, err
 }
 

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/values"
 )
@@ -38,7 +38,7 @@ func Array(list ...Value) Value { return resp.ArrayValue(list...) }
 func Answer(reply quorate.Reply) Value {
 	switch {
 	case reply.Err == nil:
-		shown, err := bridge.Shown(reply.Value)
+		shown, err := callreply.Shown(reply.Value)
 		if err != nil {
 			return ErrorReply(err)
 		}

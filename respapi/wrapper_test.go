@@ -8,7 +8,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/respapi"
 )
@@ -16,7 +16,7 @@ import (
 // wholeMember has all methods of a node.
 type wholeMember struct {
 	quorate.DB
-	bridge.DescentFunc
+	nodeinfo.DescentFunc
 	users *acl.List
 }
 
@@ -31,7 +31,7 @@ func (wholeMember) AwaitRevision(_ context.Context, revision uint64) (uint64, er
 	return revision, nil
 }
 
-var _ bridge.Member = wholeMember{}
+var _ nodeinfo.Member = wholeMember{}
 
 // opaque is a wrapper without Unwrap.
 type opaque struct{ quorate.Executor }
@@ -55,7 +55,7 @@ type cyclic struct{ quorate.Executor }
 func (w cyclic) Unwrap() quorate.Executor { return w }
 
 func TestWrapper_KeepsTheMethodsOfANode(t *testing.T) {
-	node := wholeMember{users: acl.Load(nil), DescentFunc: func() bridge.Descent { return bridge.Descent{Ancestors: []string{"d"}} }}
+	node := wholeMember{users: acl.Load(nil), DescentFunc: func() nodeinfo.Descent { return nodeinfo.Descent{Ancestors: []string{"d"}} }}
 	const (
 		all  = `true "c1" [c0] [d] [n1:7301] "n2:7302" 7 true true`
 		none = `false "" [] [] [] "" 0 false false`
@@ -74,7 +74,7 @@ func TestWrapper_KeepsTheMethodsOfANode(t *testing.T) {
 		"cycle":            {cyclic{node}, none},
 		"DB without users": {struct{ quorate.DB }{node}, none},
 	} {
-		m := bridge.FindMember(tt.on)
+		m := nodeinfo.FindMember(tt.on)
 		reached, _ := m.AwaitRevision(t.Context(), 7)
 		got := fmt.Sprintf("%t %q %v %v %v %q %d %t %t",
 			m.Clustered, m.Cluster(), m.Ended(), m.Descent().Ancestors, m.RESPAddrs(), m.OtherLeader(), reached, m.ACL() == node.users, m.DB != nil)

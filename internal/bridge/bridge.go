@@ -5,7 +5,6 @@
 package bridge
 
 import (
-	"errors"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -103,17 +102,46 @@ func (w Wire) Call() quorate.Call {
 	return call
 }
 
-// OutcomeUnknown is quorate.OutcomeUnknown for the error of a Reply. One that is no *quorate.Error,
-// as of a careless Executor, says nothing of the outcome and leaves it open.
-func OutcomeUnknown(err error) bool {
-	e, ok := errors.AsType[*quorate.Error](err)
-	return err != nil && (!ok || quorate.OutcomeUnknown(e))
+// Functions that engine.Hooks describes.
+var (
+	WithCause = hooks.WithCause
+	Wraps     = hooks.Wraps
+)
+
+// Functions for users' own types that engine.Hooks describes. Each Executor applies WithTypes.
+var (
+	WithTypes    = hooks.WithTypes
+	HiddenFields = hooks.HiddenFields
+)
+
+// Functions that engine.Hooks describes. Each public Executor applies them.
+var (
+	ResolveCalls = hooks.ResolveCalls
+	WithOutcome  = hooks.WithOutcome
+)
+
+// Functions that engine.Hooks describes.
+var (
+	MarkDatabase   = hooks.MarkDatabase
+	WatchDatabases = hooks.WatchDatabases
+)
+
+// QualifiedName returns the name of a call with its database, as engine.QualifiedName does.
+func QualifiedName(call *quorate.Call) string {
+	return engine.QualifiedName(call.Name, Raw(call).Database)
 }
 
-// Outcome is the word by which all APIs say whether a failed call may have taken effect.
-func Outcome(unknown bool) string {
-	if unknown {
-		return "unknown"
-	}
-	return "not_applied"
+// OperationIn returns the operation with a name in a database.
+func OperationIn(s *quorate.Service, name string, database int) (*quorate.Operation, bool) {
+	call := quorate.Call{Name: name}
+	Raw(&call).Database = database
+	return Lookup(s, &call)
 }
+
+// Functions that engine.Hooks describes.
+var (
+	ArgsError    = hooks.ArgsError
+	Context      = hooks.Context
+	HasDatabases = hooks.HasDatabases
+	ReplayedCall = hooks.Replayed
+)

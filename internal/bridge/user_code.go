@@ -1,9 +1,6 @@
 package bridge
 
-import (
-	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/engine"
-)
+import "github.com/quorate/quorate"
 
 // Functions for the guard that engine.Hooks describes.
 var (
@@ -25,9 +22,4 @@ func RunsUserCode(s *quorate.Service, call *quorate.Call) bool {
 	}
 	op, known := Lookup(s, call)
 	return !known || UserCode(op) != 0
-}
-
-// FindGuard returns the guard of the node behind an Executor, or nil.
-func FindGuard(on quorate.Executor) engine.Guard {
-	return engine.GuardOf(find[engine.Guarded](on, nil))
 }

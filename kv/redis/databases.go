@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/respapi"
 )
@@ -79,11 +79,11 @@ func selectInScript(tx *quorate.Tx, args [][]byte) respapi.Value {
 	}
 	database, err := parseDatabase(args[0])
 	if err == nil {
-		err = bridge.CheckDatabase(&tx.View, database)
+		err = multidb.CheckDatabase(&tx.View, database)
 	}
 	if err != nil {
 		return respapi.ErrorReply(err)
 	}
-	bridge.SelectDatabase(&tx.View, database)
+	multidb.SelectDatabase(&tx.View, database)
 	return ok()
 }

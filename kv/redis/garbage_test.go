@@ -16,8 +16,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/redis/collection"
+	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
@@ -138,7 +138,7 @@ func (g *garbageRun) step() {
 	case 1:
 		delete(g.live, key)
 		g.update(func(tx *quorate.Tx) (err error) {
-			bridge.InDatabase(&tx.View, key.database, func() {
+			multidb.InDatabase(&tx.View, key.database, func() {
 				_, err = kv.Put{Key: kv.Key(key.name), Value: values.Int(1)}.Apply(tx)
 			})
 			return err
@@ -171,7 +171,7 @@ func (g *garbageRun) orphans() (count int, revision uint64) {
 	err := g.cluster.View(g.t.Context(), func(view *quorate.View) error {
 		var live []uint64
 		for _, key := range garbageKeys {
-			bridge.InDatabase(view, key.database, func() {
+			multidb.InDatabase(view, key.database, func() {
 				if value := kv.Load(view, kv.Key(key.name)); collection.TypeOf(value) != "" {
 					live = append(live, value.List()[0].List()[1].Uint())
 				}

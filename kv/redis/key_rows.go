@@ -5,6 +5,7 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/redis/collection"
+	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
@@ -21,7 +22,7 @@ var keyTables = func() (all [kv.Databases]any) {
 
 // loadEncoded is kv.Load without decoding the value. It returns nil if the key does not exist.
 func loadEncoded(from quorate.Reader, key []byte) []byte {
-	row, found := bridge.GetEncoded(keyTables[bridge.DatabaseOf(from)], from, key)
+	row, found := bridge.GetEncoded(keyTables[multidb.DatabaseOf(from)], from, key)
 	if !found {
 		return nil
 	}
@@ -44,5 +45,5 @@ func valueInRow(row []byte) []byte {
 // storeLarge is kv.Store for a large collection.
 func storeLarge(tx *quorate.Tx, key []byte, large *collection.Large) {
 	revision := codec.AppendElements(append(make([]byte, 0, 16), codec.RowVersion), values.Uint(tx.Revision()))
-	bridge.ReplaceEncoded(keyTables[bridge.DatabaseOf(tx)], tx, key, large.Write(tx, string(key), revision))
+	bridge.ReplaceEncoded(keyTables[multidb.DatabaseOf(tx)], tx, key, large.Write(tx, string(key), revision))
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/values"
@@ -81,10 +82,10 @@ func flushInTx(tx *quorate.Tx, args [][]byte) (quorate.Value, error) {
 func flushAllInTx(tx *quorate.Tx, args [][]byte) (_ quorate.Value, err error) {
 	user, flushed := bridge.UserOf(&tx.View), false
 	for database := 0; database < kv.Databases && err == nil; database++ {
-		if bridge.CheckDatabase(&tx.View, database) != nil || user != nil && !user.MayReadDatabase(database) {
+		if multidb.CheckDatabase(&tx.View, database) != nil || user != nil && !user.MayReadDatabase(database) {
 			continue
 		}
-		bridge.InDatabase(&tx.View, database, func() { _, err = flushInTx(tx, args) })
+		multidb.InDatabase(&tx.View, database, func() { _, err = flushInTx(tx, args) })
 		flushed = true
 	}
 	if !flushed {
@@ -201,7 +202,7 @@ func flushAll(ctx context.Context, on quorate.Executor, args [][]byte) respapi.V
 	if !validFlush(args) {
 		return respapi.ErrorReply(errSyntax)
 	}
-	if selected, ok := on.(bridge.Database); ok {
+	if selected, ok := on.(multidb.Database); ok {
 		on = selected.Unwrap()
 	}
 	databases, err := databasesToFlush(ctx, on)
@@ -211,7 +212,7 @@ func flushAll(ctx context.Context, on quorate.Executor, args [][]byte) respapi.V
 	var forbidden error
 	allowed, deleted := false, false
 	for _, database := range databases {
-		some, err := flushDatabase(ctx, bridge.OnDatabase(on, database))
+		some, err := flushDatabase(ctx, multidb.OnDatabase(on, database))
 		switch {
 		case err == nil:
 			allowed, deleted = true, deleted || some
@@ -230,7 +231,7 @@ func flushAll(ctx context.Context, on quorate.Executor, args [][]byte) respapi.V
 // databasesToFlush returns database 0, and the others unless they are known to be empty: a write takes far longer than a read.
 func databasesToFlush(ctx context.Context, on quorate.Executor) ([]int, error) {
 	var calls []quorate.Call
-	for database := 1; database < bridge.DatabasesOf(on.Service()); database++ {
+	for database := 1; database < multidb.DatabasesOf(on.Service()); database++ {
 		call, err := on.Service().Call(kv.Size{Limit: 1}, kv.InDatabase(database))
 		if err != nil {
 			return nil, err
@@ -240,7 +241,7 @@ func databasesToFlush(ctx context.Context, on quorate.Executor) ([]int, error) {
 	databases := []int{0}
 	for i, reply := range on.Execute(ctx, calls) {
 		switch {
-		case bridge.LacksDatabases(reply.Err):
+		case multidb.LacksDatabases(reply.Err):
 		case reply.Err != nil && quorate.CodeOf(reply.Err) != quorate.CodeForbidden:
 			return nil, reply.Err
 		case reply.Err != nil || reply.Value.Field("keys").Int() > 0:
@@ -283,7 +284,7 @@ type keyCounters [kv.Databases]keyCounter
 
 // keys is respapi.Table.Keys.
 func (all *keyCounters) keys(ctx context.Context, on quorate.Executor) (keys, expiring int64, err error) {
-	selected, _ := on.(bridge.Database)
+	selected, _ := on.(multidb.Database)
 	return all[selected.Number].keys(ctx, on)
 }
 

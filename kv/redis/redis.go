@@ -22,6 +22,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/invariant"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/respapi"
@@ -81,7 +82,7 @@ func list(name string) func(args [][]byte) (quorate.Call, error) {
 	op, known := bridge.Lookup(Service, &quorate.Call{Name: name})
 	invariant.Must(known, "%s is an operation", name)
 	return func(args [][]byte) (quorate.Call, error) {
-		made, err := bridge.ArgsFromText(op, args)
+		made, err := callargs.FromText(op, args)
 		if err != nil {
 			return quorate.Call{}, err
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/redis/lua"
+	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/respapi"
@@ -68,7 +69,7 @@ func (e Eval) Apply(tx *quorate.Tx) (quorate.Value, error) {
 	}
 	readOnly = readOnly || !script.Writes
 	_, at := bridge.StateOf(tx)
-	defer bridge.SelectDatabase(&tx.View, at.Database) // the script may select another one
+	defer multidb.SelectDatabase(&tx.View, at.Database) // the script may select another one
 	result, err := script.On(at.Log, at.TimeMax).Run(e.Keys, e.Args, func(args [][]byte) respapi.Value { return callInScript(tx, args, readOnly) })
 	switch {
 	case errors.Is(err, lua.ErrTime):
@@ -118,7 +119,7 @@ func callInScript(tx *quorate.Tx, args [][]byte, readOnly bool) respapi.Value {
 	if cmd.Block != nil && cmd.Block(args[1:]) != nil {
 		return respapi.ErrorReply(newError(cstring(args[0]) + " command is not allowed with BLOCK option from scripts"))
 	}
-	call, err := callOf(cmd, bridge.DatabaseOf(tx), args[1:])
+	call, err := callOf(cmd, multidb.DatabaseOf(tx), args[1:])
 	if err != nil {
 		return respapi.ErrorReply(err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -111,7 +112,7 @@ func TestTable_EncodesArgumentsLikeGo(t *testing.T) {
 	put, _ := bridge.Lookup(kv.Service, &quorate.Call{Name: "PUT"})
 	for _, text := range []string{"", "7", "07", "\x00", "\x007", "x"} {
 		_ = on.do("SET", "k", text)
-		want, err := bridge.ArgsFromText(put, [][]byte{[]byte("k"), []byte(text)})
+		want, err := callargs.FromText(put, [][]byte{[]byte("k"), []byte(text)})
 		if got := bridge.Raw(&on.on.Calls[len(on.on.Calls)-1]).Args; err != nil || len(got) != 2 || string(got[1]) != string(want[1]) {
 			t.Errorf("text %q is the argument %q, want %q (%v)", text, got, want, err)
 		}

@@ -74,7 +74,7 @@ func (c *Crashes) Note(s *quorate.Service, calls []quorate.Call, replies []quora
 		if len(down) >= crashesMax && runsUserCode(calls[i]) {
 			err := quorate.Errorf(quorate.CodePanicked, "nodes have stopped %d times while they had this call of %.64s, so it is not sent again: "+
 				"look for a stack overflow or an exit in the output of %s", len(down), calls[i].Name, distinct(down))
-			err.OutcomeUnknown = bridge.OutcomeUnknown(replies[i].Err)
+			err.OutcomeUnknown = OutcomeUnknown(replies[i].Err)
 			replies[i].Err = err
 		}
 	}

@@ -42,7 +42,7 @@ func AnswerLookup(refusal error, reply quorate.Reply) quorate.Reply {
 	switch code := quorate.CodeOf(reply.Err); {
 	case reply.Err == nil || reply.Revision != 0:
 		return reply
-	case code == errNotCached.Code && !bridge.OutcomeUnknown(reply.Err):
+	case code == errNotCached.Code && !OutcomeUnknown(reply.Err):
 		return quorate.Reply{Err: refusal}
 	case code == errNotCached.Code, code == quorate.CodeUnknownOperation:
 		return quorate.Reply{Err: Uncertain(refusal)}

@@ -4,18 +4,17 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
 )
 
 // Unserved reports whether no node could serve a call: it was surely not applied, and another
 // attempt may help. A command may answer with the same code, but its reply has a revision.
 func Unserved(r quorate.Reply) bool {
-	return r.Revision == 0 && quorate.CodeOf(r.Err) == quorate.CodeUnavailable && !bridge.OutcomeUnknown(r.Err)
+	return r.Revision == 0 && quorate.CodeOf(r.Err) == quorate.CodeUnavailable && !OutcomeUnknown(r.Err)
 }
 
 // Lost reports whether the reply to a call was lost: the call may have been applied.
 func Lost(r quorate.Reply) bool {
-	return r.Revision == 0 && quorate.CodeOf(r.Err) == quorate.CodeUnavailable && bridge.OutcomeUnknown(r.Err)
+	return r.Revision == 0 && quorate.CodeOf(r.Err) == quorate.CodeUnavailable && OutcomeUnknown(r.Err)
 }
 
 // Decided reports whether every attempt at a call comes to this reply: its first answer, or that

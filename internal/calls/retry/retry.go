@@ -28,7 +28,6 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
 )
 
 // Policy says which calls may be attempted again. The zero value retries what no node could serve.
@@ -101,7 +100,7 @@ func (a *Attempts) Record(replies []quorate.Reply) (again bool) {
 	for i, r := range a.refused {
 		a.past[i].revision = r.Revision
 	}
-	if slices.ContainsFunc(replies[:final], func(r quorate.Reply) bool { return bridge.OutcomeUnknown(r.Err) }) {
+	if slices.ContainsFunc(replies[:final], func(r quorate.Reply) bool { return OutcomeUnknown(r.Err) }) {
 		// That call may still take effect, and those after it must not overtake it.
 		a.refused = nil
 		a.abandon("it is not known whether the call before it was applied")
@@ -139,7 +138,7 @@ func (a *Attempts) abandon(why string) {
 func (a *Attempts) correct(replies []quorate.Reply) {
 	for i, r := range replies {
 		switch {
-		case bridge.OutcomeUnknown(r.Err):
+		case OutcomeUnknown(r.Err):
 			a.past[i].unknown = a.past[i].unknown || a.policy.writes(&a.pending[i])
 		case a.past[i].unknown && !Decided(r):
 			replies[i].Err = Uncertain(r.Err)
@@ -160,7 +159,7 @@ func (a *Attempts) final(replies []quorate.Reply) int {
 // retryable reports whether another attempt at a pending call is safe and may come to a better
 // reply. One with a revision came from the log, and is the same each time.
 func (a *Attempts) retryable(i int, r quorate.Reply) bool {
-	unknown := bridge.OutcomeUnknown(r.Err)
+	unknown := OutcomeUnknown(r.Err)
 	if unknown && !a.policy.Repeatable(&a.pending[i]) {
 		return false
 	}

@@ -5,6 +5,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/engine"
 )
 
@@ -77,19 +79,19 @@ func (g *Guard) check(run *Run, s *quorate.Service, call *quorate.Call) {
 // ArgsFromJSON is bridge.ArgsFromJSON for a call.
 func (g *Guard) ArgsFromJSON(op *quorate.Operation, call *quorate.Call, body []byte) ([][]byte, error) {
 	if !g.covers(op, engine.InArguments) {
-		return bridge.ArgsFromJSON(op, body)
+		return callargs.FromJSON(op, body)
 	}
 	return g.parse(op, *call, [][]byte{body}, func(op *quorate.Operation, input [][]byte) ([][]byte, error) {
-		return bridge.ArgsFromJSON(op, input[0])
+		return callargs.FromJSON(op, input[0])
 	})
 }
 
 // ArgsFromText is bridge.ArgsFromText for a call.
 func (g *Guard) ArgsFromText(op *quorate.Operation, call *quorate.Call, text [][]byte) ([][]byte, error) {
 	if !g.covers(op, engine.InArguments) {
-		return bridge.ArgsFromText(op, text)
+		return callargs.FromText(op, text)
 	}
-	return g.parse(op, *call, text, bridge.ArgsFromText)
+	return g.parse(op, *call, text, callargs.FromText)
 }
 
 func (g *Guard) parse(op *quorate.Operation, call quorate.Call, input [][]byte, parse func(*quorate.Operation, [][]byte) ([][]byte, error)) ([][]byte, error) {
@@ -107,13 +109,13 @@ func (g *Guard) parse(op *quorate.Operation, call quorate.Call, input [][]byte, 
 // Shown is bridge.Shown for the result of a call. The operation may be nil.
 func (g *Guard) Shown(op *quorate.Operation, call *quorate.Call, result quorate.Value) (quorate.Value, error) {
 	if !g.covers(op, engine.InResult) {
-		return bridge.Shown(result)
+		return callreply.Shown(result)
 	}
 	shown, err := convert(g, *call, result.Shown)
 	if quorate.CodeOf(err) == quorate.CodeTooSlow {
 		return shown, &quorate.Error{Code: quorate.CodeTooSlow, OutcomeUnknown: op.Writes(), Message: "the call succeeded, but a marshaler of its result took too long"}
 	}
-	return shown, bridge.NotShown(err)
+	return shown, callreply.NotShown(err)
 }
 
 // convert supervises a single function.

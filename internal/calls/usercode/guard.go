@@ -18,6 +18,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/types/gotype"
@@ -46,7 +47,7 @@ func (g *Guard) Close() { g.idle.close() }
 
 // Of returns the guard of the node behind an Executor, or nil.
 func Of(on quorate.Executor) *Guard {
-	g, _ := bridge.FindGuard(on).(*Guard)
+	g, _ := nodeinfo.FindGuard(on).(*Guard)
 	return g
 }
 

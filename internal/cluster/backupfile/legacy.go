@@ -12,7 +12,8 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/level"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/extension"
+	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/types/index"
 	"github.com/quorate/quorate/internal/types/schema"
@@ -59,12 +60,12 @@ func findLevel2(ctx context.Context, service *quorate.Service, state *storage.Vi
 			return fmt.Sprintf("the migrated table %q", name), nil
 		}
 	}
-	for database := 1; database < bridge.DatabasesOf(service); database++ {
+	for database := 1; database < multidb.DatabasesOf(service); database++ {
 		if !(index.ID{Table: acl.KeyTableOf(database)}).TableIsEmpty(state) {
 			return fmt.Sprintf("keys in database %d", database), nil
 		}
 	}
-	for _, collector := range bridge.Collectors(service) {
+	for _, collector := range extension.Collectors(service) {
 		if found, err := hasStream(ctx, collector, state); found || err != nil {
 			return "a stream", err
 		}
@@ -74,7 +75,7 @@ func findLevel2(ctx context.Context, service *quorate.Service, state *storage.Vi
 
 // hasStream reports whether a key of database 0 holds a stream. Streams have no index, so it may read all keys. It
 // pauses as the backup does.
-func hasStream(ctx context.Context, collector bridge.Collector, state *storage.View) (bool, error) {
+func hasStream(ctx context.Context, collector extension.Collector, state *storage.View) (bool, error) {
 	began := time.Now()
 	for _, row := range state.Scan([]byte(acl.KeyTable+"\x00"), []byte(acl.KeyTable+"\x01")) {
 		if ctx.Err() != nil {

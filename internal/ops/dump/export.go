@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/redis/collection"
+	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
 )
@@ -33,12 +33,12 @@ func (c Cluster) Export(ctx context.Context, to io.Writer, staleMax time.Duratio
 	}
 	var forbidden error
 	allowed := false
-	for e.database = range bridge.DatabasesOf(c.Executor.Service()) {
+	for e.database = range multidb.DatabasesOf(c.Executor.Service()) {
 		begun, err := e.exportDatabase()
 		switch {
 		case err == nil:
 			allowed = true
-		case !begun && e.database > 0 && bridge.LacksDatabases(err):
+		case !begun && e.database > 0 && multidb.LacksDatabases(err):
 		case !begun && quorate.CodeOf(err) == quorate.CodeForbidden:
 			forbidden = cmp.Or(forbidden, err)
 		default:

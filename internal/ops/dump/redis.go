@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/redis/multidb"
 )
 
 // ImportRedis stores the keys of the Redis server at a URL, from all masters if that server is in a cluster. It logs in
@@ -118,11 +118,11 @@ func (r *redisImport) chooseDatabases(keyspaces map[string]keyspace) (chosen []i
 
 // whyMissing returns why the cluster has no database with a number above 0, or "".
 func (r *redisImport) whyMissing(database int) string {
-	if count := bridge.DatabasesOf(r.Executor.Service()); database >= count {
+	if count := multidb.DatabasesOf(r.Executor.Service()); database >= count {
 		return fmt.Sprintf("the last database is %d; import %s with --db or --key-prefix", count-1, r.url.ofDatabase(database))
 	}
-	if bridge.LacksDatabases(r.execute(r.ctx, bridge.DatabaseProbe(0))[0].Err) {
-		return bridge.ErrDatabaseLevel.Error()
+	if multidb.LacksDatabases(r.execute(r.ctx, multidb.DatabaseProbe(0))[0].Err) {
+		return multidb.ErrDatabaseLevel.Error()
 	}
 	return ""
 }

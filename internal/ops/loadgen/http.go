@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/retry"
 )
 
 // httpProtocol is HTTP/1.1, as far as the HTTP API needs it. With net/http, a call takes 2.3 to 3
@@ -175,5 +175,5 @@ func httpError(status int, body []byte) error {
 	if err := json.Unmarshal(body, &problem); err != nil || problem.Code == "" {
 		return fmt.Errorf("status %d: %.200s", status, bytes.TrimSpace(body))
 	}
-	return &quorate.Error{Code: problem.Code, Message: problem.Message, OutcomeUnknown: problem.Outcome != bridge.Outcome(false)}
+	return &quorate.Error{Code: problem.Code, Message: problem.Message, OutcomeUnknown: problem.Outcome != retry.Outcome(false)}
 }

@@ -9,13 +9,13 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/retry"
 )
 
 // described returns an error with its code and outcome.
 func described(err error) string {
 	if e, ok := errors.AsType[*quorate.Error](err); ok {
-		return string(e.Code) + " " + bridge.Outcome(e.OutcomeUnknown) + ": " + e.Message
+		return string(e.Code) + " " + retry.Outcome(e.OutcomeUnknown) + ": " + e.Message
 	} else if err != nil {
 		return err.Error()
 	}

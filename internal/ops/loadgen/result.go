@@ -8,7 +8,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/retry"
 )
 
 // Result is the measurement of a run.
@@ -40,7 +40,7 @@ const (
 
 func outcomeOf(err error) string {
 	if e, ok := errors.AsType[*quorate.Error](err); ok {
-		return bridge.Outcome(e.OutcomeUnknown)
+		return retry.Outcome(e.OutcomeUnknown)
 	}
 	return other
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 )
 
 // task is a call that is made many times, with another number each time.
@@ -44,7 +45,7 @@ func (l *Load) newTask(name string, arguments ...string) (*task, error) {
 		if err != nil {
 			return nil, err
 		}
-		same, err := bridge.ArgsFromJSON(op, t.body.append(nil, n))
+		same, err := callargs.FromJSON(op, t.body.append(nil, n))
 		if err != nil {
 			return nil, err
 		}
@@ -61,7 +62,7 @@ func (t *task) call(n uint64) (quorate.Call, error) {
 	for i, p := range t.arguments {
 		text[i] = p.append([]byte{}, n) // nil would be a missing argument
 	}
-	args, err := bridge.ArgsFromText(t.operation, text)
+	args, err := callargs.FromText(t.operation, text)
 	return bridge.Wire{Name: t.operation.Name(), Args: args}.Call(), err
 }
 
@@ -99,7 +100,7 @@ func newBody(op *quorate.Operation, arguments []string) pattern {
 	for i, a := range arguments {
 		text[i] = strings.ReplaceAll(a, Placeholder, digits)
 	}
-	return bytes.Split(bridge.JSONFromText(op, text), []byte(digits))
+	return bytes.Split(callargs.JSONFromText(op, text), []byte(digits))
 }
 
 // splitWords splits a line at white space outside of quotes.

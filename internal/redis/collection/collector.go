@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/values"
@@ -35,7 +35,7 @@ const (
 // of a row with two Values, of which the second one is what stored returns.
 func Collector(holdsValues func(stateKey []byte) bool, stored func(quorate.Reader) Stored) quorate.Part {
 	c := &collector{holdsValues, stored}
-	return bridge.Collecting(quorate.Trigger(bridge.CollectorTrigger, c.free), c)
+	return extension.Collecting(quorate.Trigger(extension.CollectorTrigger, c.free), c)
 }
 
 // collector implements bridge.Collector.

@@ -6,6 +6,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/values"
 )
 
@@ -95,7 +96,7 @@ func next(from quorate.Reader, number uint64) (found uint64, by owner) {
 // setOwner names the key that holds a collection, in the database of the transaction.
 func setOwner(tx *quorate.Tx, number uint64, key string) {
 	row := values.Bytes(key)
-	if database := bridge.DatabaseOf(tx); database != 0 {
+	if database := multidb.DatabaseOf(tx); database != 0 {
 		row = values.List(row, values.Uint(uint64(database)))
 	}
 	Table.Put(tx, rowKey{number, ownerNode}, row)

@@ -18,6 +18,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/replication/batch"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -139,7 +140,7 @@ func mustFail(t testing.TB, replies []quorate.Reply, code quorate.Code, unknown 
 	for i, r := range replies {
 		e, ok := errors.AsType[*quorate.Error](r.Err)
 		if !ok || e.Code != code || e.OutcomeUnknown != unknown {
-			t.Fatalf("answer %d is %+v, want %s and %s", i, r.Err, code, bridge.Outcome(unknown))
+			t.Fatalf("answer %d is %+v, want %s and %s", i, r.Err, code, retry.Outcome(unknown))
 		}
 	}
 }
@@ -308,7 +309,7 @@ func TestBatcher_Do_KeepsOrderAcrossEntries(t *testing.T) {
 
 func TestBatcher_Do_DoesNotTryCallsAfterAFailedEntry(t *testing.T) {
 	for _, unknown := range []bool{false, true} {
-		t.Run(bridge.Outcome(unknown), func(t *testing.T) {
+		t.Run(retry.Outcome(unknown), func(t *testing.T) {
 			inBubble(t, func(t *testing.T, l *raftLog, b *batch.Batcher) {
 				answered := start(t.Context(), b,
 					large("a", 200<<10), large("b", 200<<10), large("c", 200<<10))

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/extension"
 )
 
 // auditRetry is the wait after a step of an audit has failed.
@@ -25,7 +25,7 @@ func (l *Leader) auditJobs() (jobs []Job, _ <-chan struct{}) {
 // audit is the audit of one collector in one term.
 type audit struct {
 	*Leader
-	collector bridge.Collector
+	collector extension.Collector
 	// from is the position after so many steps.
 	from, steps uint64
 }

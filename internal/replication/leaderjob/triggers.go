@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/types/index"
 )
@@ -44,7 +44,7 @@ func (s *Set) TriggerRan(run statemachine.TriggerRun) (pauseMin, pauseMax time.D
 	} else {
 		s.Runner.Report(id, progress, run.Err)
 	}
-	if run.Name == bridge.SessionTrigger || run.Name == bridge.CollectorTrigger {
+	if run.Name == extension.SessionTrigger || run.Name == extension.CollectorTrigger {
 		return 0, 0
 	}
 	return pause.Min, pause.Max

@@ -21,6 +21,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
@@ -425,7 +426,7 @@ func total(t testing.TB, m *statemachine.Machine) int64 {
 func mustBeUnavailable(t testing.TB, err error, unknown bool) {
 	t.Helper()
 	if e, ok := errors.AsType[*quorate.Error](err); !ok || e.Code != quorate.CodeUnavailable || e.OutcomeUnknown != unknown {
-		t.Errorf("the answer is %v, want unavailable and %s", err, bridge.Outcome(unknown))
+		t.Errorf("the answer is %v, want unavailable and %s", err, retry.Outcome(unknown))
 	}
 }
 

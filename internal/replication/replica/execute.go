@@ -12,6 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/replication/batch"
 	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/state/admission"
@@ -37,7 +38,7 @@ var retryPauses = backoff.Schedule{Min: 10 * time.Millisecond, Max: 200 * time.M
 // Execute implements quorate.Executor; see node.Node.Execute.
 func (r *Replica) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	calls = bridge.ResolveCalls(r.service, calls)
-	return bridge.WithOldFields(bridge.WithTypes(r.service, calls, r.execute(ctx, calls)))
+	return legacy.Replies(bridge.WithTypes(r.service, calls, r.execute(ctx, calls)))
 }
 
 func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []quorate.Reply) {
@@ -68,7 +69,7 @@ func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []
 		defer r.endCalls(&r.sessions, numbers)
 		replies = r.executeWithRetry(ctx, valid)
 	}
-	return bridge.Interrupted(ctx, r.recall(ctx, calls, invalid.Merge(replies)))
+	return retry.Interrupted(ctx, r.recall(ctx, calls, invalid.Merge(replies)))
 }
 
 // admit returns calls with what their context says about them, and separates the valid ones as check does.

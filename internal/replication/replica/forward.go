@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/engine"
@@ -126,10 +127,10 @@ func (r *router) readReplies(calls []quorate.Call, answer []byte, err error) []q
 		if budget := bridge.Raw(&calls[i]).Budget; budget != nil {
 			budget.Take(replies[i].Value.Size())
 		}
-		if call := &calls[i]; bridge.HoldReply(call, &replies[i]) {
+		if call := &calls[i]; callreply.Hold(call, &replies[i]) {
 			continue
-		} else if replies[i].Err = bridge.ErrNoMemory; writes(r.service, call) {
-			replies[i].Err = bridge.ErrReplyLost
+		} else if replies[i].Err = callreply.ErrNoMemory; writes(r.service, call) {
+			replies[i].Err = callreply.ErrReplyLost
 		}
 		replies[i] = quorate.Reply{Err: replies[i].Err}
 	}

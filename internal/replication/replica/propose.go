@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/replication/batch"
 	"github.com/quorate/quorate/internal/replication/clocksync"
 	"github.com/quorate/quorate/internal/replication/diskspace"
@@ -170,7 +170,7 @@ func (p *proposer) Await() ([]quorate.Reply, error) {
 		case quorate.CodeOf(r.Err) == quorate.CodeTooSlow && r.Revision == 0:
 			// It was abandoned, and must not be retried: it would hold up the next leader too.
 			replies[i] = r
-		case bridge.OutcomeUnknown(err):
+		case retry.OutcomeUnknown(err):
 			replies[i].Err = &unresolved{err, executed, r}
 		default:
 			replies[i].Err = err

@@ -39,7 +39,7 @@ func (r *Replica) recall(ctx context.Context, calls []quorate.Call, replies []qu
 	var open []int // the calls whose replies the state may still lack
 	for i := range replies {
 		call, reply := &calls[i], &replies[i]
-		if reply.Err == nil || reply.Revision != 0 || !bridge.Recallable(r.service, call) {
+		if reply.Err == nil || reply.Revision != 0 || !retry.Recallable(r.service, call) {
 			continue
 		}
 		// An error shows again in the second lookup.
@@ -76,7 +76,7 @@ func needsProof(call *quorate.Call, err error) bool {
 			return false // the owner of a session knows all attempts, and makes another one
 		}
 	}
-	return !bridge.OutcomeUnknown(err)
+	return !retry.OutcomeUnknown(err)
 }
 
 // awaitSettled waits until the state of this node reflects the calls that the leader has at this moment. An

@@ -104,7 +104,7 @@ func (r *router) executeHere(ctx context.Context, calls []quorate.Call) (replies
 	}
 	replies = r.proposer.execute(ctx, calls)
 	reply := replies[0]
-	return replies, quorate.CodeOf(reply.Err) != quorate.CodeUnavailable || reply.Revision != 0 || bridge.OutcomeUnknown(reply.Err)
+	return replies, quorate.CodeOf(reply.Err) != quorate.CodeUnavailable || reply.Revision != 0 || retry.OutcomeUnknown(reply.Err)
 }
 
 // routeForwarded executes calls that another node forwarded, if this node leads. Queries without a

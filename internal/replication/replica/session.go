@@ -7,6 +7,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 )
 
 // identify gives an id to each command without one that is to take effect once, so that it can be
@@ -53,7 +54,7 @@ func (r *Replica) endCalls(sessions *session.Tracker, numbers session.Range) {
 // closeSessions closes retired sessions. A failure is harmless.
 func (r *Replica) closeSessions(ctx context.Context, sessions *session.Tracker) {
 	sessions.CloseRetired(ctx, func(ctx context.Context, id string, ackedBelow uint64) error {
-		err := r.executeWithRetry(ctx, []quorate.Call{bridge.AckCall(id, ackedBelow)})[0].Err
+		err := r.executeWithRetry(ctx, []quorate.Call{callargs.AckCall(id, ackedBelow)})[0].Err
 		if err != nil {
 			r.config.Data.Log.Debug("the cached replies of a session could not be deleted", "error", err)
 		}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/stats"
 )
@@ -70,7 +70,7 @@ func outcomeOf(err error, command bool) stats.Outcome {
 	}
 	switch quorate.CodeOf(err) {
 	case quorate.CodeUnavailable, quorate.CodeOverloaded, quorate.CodeTooStale, quorate.CodeTooSlow, quorate.CodePanicked, quorate.CodeInternal:
-		if command && bridge.OutcomeUnknown(err) {
+		if command && retry.OutcomeUnknown(err) {
 			return stats.Unknown
 		}
 		return stats.NotApplied

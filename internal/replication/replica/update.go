@@ -59,10 +59,10 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 		case u.failed != nil && !retry.Lost(u.reply):
 			return u.failed
 		default:
-			return bridge.WithOutcome(bridge.Interrupted(ctx, []quorate.Reply{u.reply})[0].Err)
+			return bridge.WithOutcome(retry.Interrupted(ctx, []quorate.Reply{u.reply})[0].Err)
 		}
 		if r.isFencedOff(fence) || !r.pause(ctx, changed, wait) {
-			return bridge.WithCause(u.reply.Err, bridge.ContextError(ctx))
+			return bridge.WithCause(u.reply.Err, retry.ContextError(ctx))
 		}
 	}
 }
@@ -158,7 +158,7 @@ func (u *update) runOnLeader(ctx context.Context) {
 			statemachine.JoinCommand(ctx, tx, func() { u.failed = runInTurn(tx, u.fn, ended) })
 		case u.reply = <-answered:
 			// Under the id of a caller, the reply may also say that an earlier one cannot be read.
-			if !ran && bridge.OutcomeUnknown(u.reply.Err) && (!u.once || retry.Lost(u.reply)) {
+			if !ran && retry.OutcomeUnknown(u.reply.Err) && (!u.once || retry.Lost(u.reply)) {
 				u.reply.Err = errNotRun
 			}
 			return

@@ -47,7 +47,7 @@ func (r *Replica) updateOnce(ctx context.Context, once *engine.Once, fn func(tx 
 		}
 		replies = attempts.Replies()
 	}
-	reply := bridge.Interrupted(ctx, r.recall(ctx, calls, replies))[0]
+	reply := retry.Interrupted(ctx, r.recall(ctx, calls, replies))[0]
 	if reply.Err != nil {
 		return bridge.WithOutcome(reply.Err)
 	}

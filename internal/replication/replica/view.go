@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/storage"
@@ -33,7 +34,7 @@ func (r *Replica) View(ctx context.Context, fn func(view *quorate.View) error, o
 	waiting, cancel := r.withDeadline(ctx)
 	defer cancel()
 	if err := r.awaitFresh(waiting, call.StaleMax); err != nil {
-		return bridge.WithCause(err, bridge.ContextError(waiting))
+		return bridge.WithCause(err, retry.ContextError(waiting))
 	}
 	actor.Caller = call.Caller
 	return r.data.Machine.RunView(r.data.Clock.Reading().Time, actor, viewMax, fn)

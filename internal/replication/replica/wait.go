@@ -46,7 +46,7 @@ func (r *Replica) executeWaiting(ctx context.Context, calls []quorate.Call) (rep
 	}
 	recalling, cancel := r.withDeadline(ctx)
 	defer cancel()
-	return bridge.Interrupted(ctx, r.recall(recalling, calls, invalid.Merge(replies)))
+	return retry.Interrupted(ctx, r.recall(recalling, calls, invalid.Merge(replies)))
 }
 
 // waitWithRetry lets a valid call wait on one leader after the other.

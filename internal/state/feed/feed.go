@@ -22,6 +22,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/values"
@@ -98,8 +99,8 @@ func (f *Feed) Execute(ctx context.Context, call *quorate.Call) quorate.Reply {
 		return quorate.Reply{Err: err}
 	}
 	reply := quorate.Reply{Revision: page.Revision}
-	if reply.Value, reply.Err = values.Of(page); !bridge.HoldReply(call, &reply) {
-		return quorate.Reply{Err: bridge.ErrNoMemory}
+	if reply.Value, reply.Err = values.Of(page); !callreply.Hold(call, &reply) {
+		return quorate.Reply{Err: callreply.ErrNoMemory}
 	}
 	return reply
 }

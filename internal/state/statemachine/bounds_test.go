@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
@@ -72,7 +73,7 @@ func TestMachine_Execute_RepliesAreBounded(t *testing.T) {
 	}
 	txn := r.apply(t, callOf("TXN", args...))[0]
 	must(t, txn.Err)
-	result, err := bridge.ReadTxn(txn.Value)
+	result, err := callargs.ReadTxn(txn.Value)
 	must(t, err)
 	mustEnd(t, result.Results, quorate.CodeTooLarge, 17)
 	args[0] = "all"

@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/kv/redis"
 )
@@ -119,7 +120,7 @@ func (l *collectionsLeader) call(b *testing.B, operation string, words []string,
 		args[i] = []byte(word)
 	}
 	op, _ := bridge.Lookup(redis.Service, &quorate.Call{Name: operation})
-	encoded, err := bridge.ArgsFromText(op, args)
+	encoded, err := callargs.FromText(op, args)
 	must(b, err)
 	return bridge.Wire{Name: operation, Args: encoded}.Call()
 }

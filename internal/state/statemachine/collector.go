@@ -5,11 +5,12 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/storage"
 )
 
 // Collectors returns the collectors of the service; none if the machine runs no triggers.
-func (m *Machine) Collectors() []bridge.Collector { return m.collectors }
+func (m *Machine) Collectors() []extension.Collector { return m.collectors }
 
 // noteGarbage lets the collectors note what the writes of the entry so far have left, whatever made them: a command,
 // the transaction of a follower, or an expiry. It wakes the triggers that delete it.
@@ -31,7 +32,7 @@ func (r *runner) noteGarbage() {
 }
 
 // Audit makes one step of the audit of a collector on the current state. call is nil if it has found no garbage.
-func (m *Machine) Audit(c bridge.Collector, from uint64) (call *quorate.Call, next uint64, err error) {
+func (m *Machine) Audit(c extension.Collector, from uint64) (call *quorate.Call, next uint64, err error) {
 	err = m.RunView(0, Actor{}, measureTimeMax, func(view *quorate.View) error {
 		var note func(*quorate.Tx) error
 		if note, next = c.Audit(view, from); note != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/state/admission"
 	"github.com/quorate/quorate/internal/storage"
@@ -172,8 +173,8 @@ func (r *runner) cachedReply(call *quorate.Call, known []byte, fp fingerprint) q
 	if err := reserveReply(call, &reply); err != nil {
 		return quorate.Reply{Err: &quorate.Error{Code: quorate.CodeOf(err), OutcomeUnknown: true, Message: err.Error()}}
 	}
-	if !bridge.HoldReply(call, &reply) {
-		return quorate.Reply{Err: bridge.ErrReplyLost}
+	if !callreply.Hold(call, &reply) {
+		return quorate.Reply{Err: callreply.ErrReplyLost}
 	}
 	return reply
 }

@@ -31,6 +31,7 @@ import (
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/base/watermark"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/state/admission"
 	"github.com/quorate/quorate/internal/state/waiting"
@@ -41,7 +42,7 @@ import (
 // Machine is a service and its state. One goroutine may execute, one may merge, and any number may
 // read.
 type Machine struct {
-	collectors []bridge.Collector
+	collectors []extension.Collector
 	service    *quorate.Service
 	limits     Limits
 	log        *slog.Logger
@@ -166,7 +167,7 @@ func New(c Config) *Machine {
 	m.gate = admission.NewGate(admission.Config{ReplyWindow: c.Limits.Window, RepliesMax: c.Limits.CachedRepliesMax, Measure: m.measureRows})
 	var triggers []quorate.Call
 	if c.Triggers {
-		triggers, m.collectors = bridge.Triggers(c.Service), bridge.Collectors(c.Service)
+		triggers, m.collectors = bridge.Triggers(c.Service), extension.Collectors(c.Service)
 	}
 	m.room = waiting.NewRoom(triggers)
 	m.onTrigger = c.OnTrigger

@@ -7,6 +7,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/kv"
 )
@@ -63,7 +64,7 @@ func TestMachine_Read_WithoutMemory(t *testing.T) {
 	}
 	calls = append(calls, callOf("GET", "missing"))
 	for i, reply := range r.machine.Read(calls, 0) {
-		if refused := reply.Err == error(bridge.ErrNoMemory); refused != (i >= 2) {
+		if refused := reply.Err == error(callreply.ErrNoMemory); refused != (i >= 2) {
 			t.Errorf("reply %d: %v", i, reply.Err)
 		}
 	}
@@ -81,7 +82,7 @@ func TestMachine_Read_LargeRowsWithoutMemory(t *testing.T) {
 		want error
 	}{
 		{[]kv.Key{"a", "b"}, nil},
-		{[]kv.Key{"a", "b", "c"}, bridge.ErrNoMemory},
+		{[]kv.Key{"a", "b", "c"}, callreply.ErrNoMemory},
 		{[]kv.Key{"a", "a", "a", "a", "a"}, nil}, // the same memory
 	} {
 		call, err := kv.Service.Call(kv.Exists{Keys: tt.keys})

@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -109,7 +110,7 @@ func randomCall(t *testing.T, service *quorate.Service, rng *rand.Rand, form str
 	if call.Name != "TXN" { // whose text is JSON, and not its arguments
 		op, _ := bridge.Lookup(service, &call)
 		var err error
-		args, err = bridge.ArgsFromText(op, args)
+		args, err = callargs.FromText(op, args)
 		must(t, err)
 	}
 	bridge.Raw(&call).Args = args

@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/storage"
@@ -145,8 +146,8 @@ func (q *queries) answer(op *quorate.Operation, call *quorate.Call) {
 	reply := m.newReply(call, q.at.Revision, value, err)
 	q.repliesBytes += replyBytes(&reply)
 	switch {
-	case q.state.releaseRows() || !bridge.HoldReply(call, &reply):
-		q.refuseRest(bridge.ErrNoMemory)
+	case q.state.releaseRows() || !callreply.Hold(call, &reply):
+		q.refuseRest(callreply.ErrNoMemory)
 	case reply.Err != nil && schema.NotBegun(reply.Err):
 		// The older release will answer the query. It can be retried only together with the next ones.
 		q.refuseRest(reply.Err)

@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/engine"
@@ -234,8 +235,8 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 	if err := reserveReply(call, &reply); err != nil {
 		reply, r.refused = quorate.Reply{Err: err}, true
 	}
-	if !bridge.HoldReply(call, &reply) {
-		reply, r.refused = quorate.Reply{Err: bridge.ErrNoMemory}, true
+	if !callreply.Hold(call, &reply) {
+		reply, r.refused = quorate.Reply{Err: callreply.ErrNoMemory}, true
 	}
 	if reply.Err != nil {
 		r.batch.Rollback()

@@ -16,6 +16,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
@@ -247,7 +248,7 @@ func answers(replies []quorate.Reply, revision uint64) string {
 	for i, reply := range replies {
 		switch e, ok := errors.AsType[*quorate.Error](reply.Err); {
 		case ok:
-			fmt.Fprintf(&out, "%s, %s: %s", e.Code, bridge.Outcome(e.OutcomeUnknown), shorten(e.Message))
+			fmt.Fprintf(&out, "%s, %s: %s", e.Code, retry.Outcome(e.OutcomeUnknown), shorten(e.Message))
 			if e.Value.Kind() != values.KindNone {
 				fmt.Fprintf(&out, " [%s]", e.Value)
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
@@ -38,7 +39,7 @@ func (r *replica) endAndClose(t *testing.T, tracker *session.Tracker, last sessi
 		t.Fatal("the session is not closed")
 	}
 	tracker.CloseRetired(t.Context(), func(_ context.Context, id string, ackedBelow uint64) error {
-		must(t, r.apply(t, bridge.AckCall(id, ackedBelow))[0].Err)
+		must(t, r.apply(t, callargs.AckCall(id, ackedBelow))[0].Err)
 		return nil
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/test/seeds"
@@ -103,7 +104,7 @@ func TestSessions_Close_DropsLongReplies(t *testing.T) {
 			calls = append(calls, putInSession(number, 1, 100))
 		}
 		r.apply(t, calls...)
-		r.apply(t, repeated(int(next-1)/session.DropMin+1, bridge.AckCall(session.ID("s", next), next))...)
+		r.apply(t, repeated(int(next-1)/session.DropMin+1, callargs.AckCall(session.ID("s", next), next))...)
 		if keys := r.machine.Meta().Sessions; keys != 2 {
 			t.Errorf("%d keys are left of %d calls, want the session and one page", keys, next-1)
 		}

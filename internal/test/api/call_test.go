@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/values"
@@ -168,7 +169,7 @@ func TestOutcomeUnknown(t *testing.T) {
 			t.Errorf("%v: %q, unknown %v", c.err, quorate.CodeOf(c.err), quorate.OutcomeUnknown(c.err))
 		}
 	}
-	if bridge.Outcome(false) != "not_applied" || bridge.Outcome(true) != "unknown" {
+	if retry.Outcome(false) != "not_applied" || retry.Outcome(true) != "unknown" {
 		t.Error("an outcome has another word")
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
 )
@@ -102,7 +102,7 @@ func TestDefine_ComposesServices(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	result, err := execute(t, on, bridge.Txn{Then: inTxn(enter, call)})
+	result, err := execute(t, on, callargs.Txn{Then: inTxn(enter, call)})
 	if err != nil || result.Results[0].Value.Int() != 2 || result.Results[1].Value.Text() != "Eve" {
 		t.Errorf("%+v, %v", result, err)
 	}

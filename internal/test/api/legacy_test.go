@@ -15,6 +15,7 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
@@ -156,7 +157,7 @@ func TestRawKeys(t *testing.T) {
 	if all, part := rawKeys(&tx.View, nil, nil), rawKeys(&tx.View, []byte("b"), []byte("d")); all != "a=2 b=2 c=1 d=1 hits\x00k=1" || part != "b=2 c=1" {
 		t.Errorf("all keys are %q, and a part %q", all, part)
 	}
-	if state[bridge.RawPrefix+"a"].Value != "2" {
+	if state[legacy.RawPrefix+"a"].Value != "2" {
 		t.Errorf("the state is %v", state)
 	}
 	view := bridge.NewView(firstRelease, state, engine.ApplyContext{Time: 1 + 1e9, NextExpiry: 1})
@@ -201,7 +202,7 @@ func TestReplayed(t *testing.T) {
 	old := rand.New(rand.NewPCG(99, 7)) // as in tx.go of v0.1.0
 	want := fmt.Sprint(0, 1500*time.Nanosecond, 7, old.Uint64(), old.Uint64())
 	for _, wire := range []quorate.Call{wireCall("E 0"), wireCall("TXN all 0 1 E 1 0")} {
-		call, err := bridge.Replayed(firstRelease, wire, 7, 99)
+		call, err := legacy.Replayed(firstRelease, wire, 7, 99)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -239,7 +240,7 @@ func TestArgsOfFirstRelease(t *testing.T) {
 		call := wireCall(c[0])
 		op, _ := bridge.Lookup(kv.Service, &call)
 		var reply quorate.Reply
-		if bridge.Raw(&call).Args, reply.Err = bridge.ArgsOfFirstRelease(op, bridge.Raw(&call).Args); reply.Err == nil {
+		if bridge.Raw(&call).Args, reply.Err = legacy.Args(op, bridge.Raw(&call).Args); reply.Err == nil {
 			reply = on.Execute(t.Context(), []quorate.Call{call})[0]
 		}
 		if got := reply.Value.String() + string(quorate.CodeOf(reply.Err)); got != c[1] {
@@ -280,7 +281,7 @@ func TestDeprecatedTxn(t *testing.T) {
 
 func TestError_Outcome(t *testing.T) {
 	shared := &quorate.Error{Code: quorate.Unavailable, Message: "lost", OutcomeUnknown: true}
-	reply := bridge.WithOldFields([]quorate.Reply{{Revision: 5, Err: shared}})[0]
+	reply := legacy.Replies([]quorate.Reply{{Revision: 5, Err: shared}})[0]
 	filled := *reply.Err.(*quorate.Error)
 	if reply.Index != 5 || filled.Outcome != quorate.Unknown || shared.Outcome != quorate.NotApplied || !errors.Is(reply.Err, shared) {
 		t.Errorf("%+v with %#v", reply, filled)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
@@ -110,8 +111,8 @@ func TestService_Check(t *testing.T) {
 		{with(sample.Wire("PLUS", "k"), strings.Repeat("i", quorate.CallIDBytesMax+1)), quorate.CodeInvalid, "a call id of 97 bytes is over the limit of 96"},
 		{sample.Wire("PLUS", strings.Repeat("k", quorate.ArgsBytesMax), "1"),
 			quorate.CodeTooLarge, "arguments of 1048577 bytes are over the limit of 1048576"},
-		{sample.Wire("SUM", "\x80\x80\x04"+strings.Repeat("\x00", bridge.ArgsMax)), "", ""},
-		{sample.Wire("SUM", "\x81\x80\x04"+strings.Repeat("\x00", bridge.ArgsMax+1)), quorate.CodeInvalid, "argument of has more than 65536 elements"},
+		{sample.Wire("SUM", "\x80\x80\x04"+strings.Repeat("\x00", callargs.CountMax)), "", ""},
+		{sample.Wire("SUM", "\x81\x80\x04"+strings.Repeat("\x00", callargs.CountMax+1)), quorate.CodeInvalid, "argument of has more than 65536 elements"},
 		{sample.Wire("PLUS", "forbidden"), quorate.CodeInvalid, "this key is forbidden"},
 		{sample.Wire("PLUS", "huge"), quorate.CodeTooLarge, "this key is huge"},
 		{sample.Wire("PLUS", "broken"), quorate.CodePanicked, "operation PLUS panicked"},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
@@ -76,35 +77,35 @@ func content(on *inmem.Executor) string {
 // inTxn returns calls as the steps of a transaction.
 func inTxn(calls ...quorate.Call) (list []args.Call) {
 	for _, call := range calls {
-		list = append(list, bridge.InTxn(call))
+		list = append(list, callargs.InTxn(call))
 	}
 	return list
 }
 
 // execute runs a transaction.
-func execute(t *testing.T, on *inmem.Executor, txn bridge.Txn) (bridge.TxnResult, error) {
+func execute(t *testing.T, on *inmem.Executor, txn callargs.Txn) (callargs.TxnResult, error) {
 	t.Helper()
-	call, err := bridge.TxnCall(txn)
+	call, err := callargs.TxnCall(txn)
 	if err != nil {
 		t.Fatal(err)
 	}
 	reply := on.Execute(t.Context(), []quorate.Call{call})[0]
 	if reply.Err != nil {
-		return bridge.TxnResult{}, reply.Err
+		return callargs.TxnResult{}, reply.Err
 	}
-	return bridge.ReadTxn(reply.Value)
+	return callargs.ReadTxn(reply.Value)
 }
 
 func TestTxn_AllOrNothing(t *testing.T) {
 	on := inmem.New(notes)
-	result, err := execute(t, on, bridge.Txn{Then: inTxn(note("a", "1"), find("a"), note("b", "2"))})
+	result, err := execute(t, on, callargs.Txn{Then: inTxn(note("a", "1"), find("a"), note("b", "2"))})
 	if err != nil || !result.Held || len(result.Results) != 3 || result.Results[1].Value.Text() != "1" || content(on) != "a=1 b=2" {
 		t.Errorf("%+v, %v; the state is %s", result, err, content(on))
 	}
 	for code, want := range map[string]string{
 		"conflict": "conflict: then[1] NOTE: as it was told", "panic": "panicked: then[1] NOTE: operation NOTE panicked", "": "failed: then[1] NOTE: ",
 	} {
-		_, err := execute(t, on, bridge.Txn{Then: inTxn(note("a", "9"), failing("c", code), note("b", "9"))})
+		_, err := execute(t, on, callargs.Txn{Then: inTxn(note("a", "9"), failing("c", code), note("b", "9"))})
 		if got := fmt.Sprintf("%s: %v", quorate.CodeOf(err), err); !strings.HasPrefix(got, want) || quorate.OutcomeUnknown(err) || content(on) != "a=1 b=2" {
 			t.Errorf("%q: %s; the state is %s", code, got, content(on))
 		}
@@ -113,7 +114,7 @@ func TestTxn_AllOrNothing(t *testing.T) {
 
 func TestTxn_Each(t *testing.T) {
 	on := inmem.New(notes)
-	result, err := execute(t, on, bridge.Txn{Each: true, Then: inTxn(note("a", "1"), failing("a", "conflict"), find("nowhere"), failing("b", "panic"), note("c", "3"))})
+	result, err := execute(t, on, callargs.Txn{Each: true, Then: inTxn(note("a", "1"), failing("a", "conflict"), find("nowhere"), failing("b", "panic"), note("c", "3"))})
 	if err != nil || content(on) != "a=1 c=3" || len(result.Results) != 5 {
 		t.Fatalf("%+v, %v; the state is %s", result, err, content(on))
 	}
@@ -129,29 +130,29 @@ func TestTxn_Each(t *testing.T) {
 }
 
 func TestTxn_Conditions(t *testing.T) {
-	is := func(key, value string) bridge.Condition {
-		return bridge.Condition{Call: bridge.InTxn(find(key)), Equals: values.Bytes(value)}
+	is := func(key, value string) callargs.Condition {
+		return callargs.Condition{Call: callargs.InTxn(find(key)), Equals: values.Bytes(value)}
 	}
-	missing := bridge.Condition{Call: bridge.InTxn(find("x")), Fails: string(quorate.CodeNotFound)}
+	missing := callargs.Condition{Call: callargs.InTxn(find("x")), Fails: string(quorate.CodeNotFound)}
 	kinds, _ := Kinds{}.Read(nil)
 	for _, c := range []struct {
 		name       string
-		conditions []bridge.Condition
+		conditions []callargs.Condition
 		held       bool
 	}{
 		{"none", nil, true},
-		{"one that holds", []bridge.Condition{is("a", "1")}, true},
-		{"one that does not", []bridge.Condition{is("a", "2")}, false},
-		{"an integer is no string", []bridge.Condition{{Call: bridge.InTxn(find("a")), Equals: values.Int(1)}}, false},
-		{"of two one does not", []bridge.Condition{is("a", "1"), is("b", "1")}, false},
-		{"what is missing equals nothing", []bridge.Condition{is("x", "")}, false},
-		{"missing", []bridge.Condition{missing}, true},
-		{"not missing", []bridge.Condition{{Call: bridge.InTxn(find("a")), Fails: string(quorate.CodeNotFound)}}, false},
-		{"values of each kind", []bridge.Condition{{Call: bridge.InTxn(sample.Wire("KINDS")), Equals: kinds}}, true},
+		{"one that holds", []callargs.Condition{is("a", "1")}, true},
+		{"one that does not", []callargs.Condition{is("a", "2")}, false},
+		{"an integer is no string", []callargs.Condition{{Call: callargs.InTxn(find("a")), Equals: values.Int(1)}}, false},
+		{"of two one does not", []callargs.Condition{is("a", "1"), is("b", "1")}, false},
+		{"what is missing equals nothing", []callargs.Condition{is("x", "")}, false},
+		{"missing", []callargs.Condition{missing}, true},
+		{"not missing", []callargs.Condition{{Call: callargs.InTxn(find("a")), Fails: string(quorate.CodeNotFound)}}, false},
+		{"values of each kind", []callargs.Condition{{Call: callargs.InTxn(sample.Wire("KINDS")), Equals: kinds}}, true},
 	} {
 		on := inmem.New(notes)
 		quorate.Do(t.Context(), on, Note{Key: "a", Value: "1"})
-		result, err := execute(t, on, bridge.Txn{If: c.conditions, Then: inTxn(note("r", "then")), Else: inTxn(note("r", "else"), find("a"))})
+		result, err := execute(t, on, callargs.Txn{If: c.conditions, Then: inTxn(note("r", "then")), Else: inTxn(note("r", "else"), find("a"))})
 		want, count := "a=1 r=then", 1
 		if !c.held {
 			want, count = "a=1 r=else", 2
@@ -166,7 +167,7 @@ func TestTxn_JSON(t *testing.T) {
 	op := sample.MustOperation(t, notes, "TXN")
 	on := inmem.New(notes)
 	run := func(body string) string {
-		args, err := bridge.ArgsFromJSON(op, []byte(body))
+		args, err := callargs.FromJSON(op, []byte(body))
 		if err != nil {
 			return fmt.Sprintf("%s: %v", quorate.CodeOf(err), err)
 		}
@@ -212,7 +213,7 @@ func TestTxn_JSON(t *testing.T) {
 	if got := run(nested); !strings.HasSuffix(got, "transactions cannot be nested") || len(got) > 100 {
 		t.Errorf("%d nested transactions return %.200s", deep, got)
 	}
-	if text, err := bridge.ArgsFromText(op, [][]byte{[]byte(`{"then":[{"find":{"key":"a"}}]}`)}); err != nil || len(text) != 6 {
+	if text, err := callargs.FromText(op, [][]byte{[]byte(`{"then":[{"find":{"key":"a"}}]}`)}); err != nil || len(text) != 6 {
 		t.Errorf("from text: %q, %v", text, err)
 	}
 }
@@ -285,7 +286,7 @@ func TestSessionIDs(t *testing.T) {
 
 func TestTxn_InnerErrors(t *testing.T) {
 	on := inmem.New(notes)
-	result, err := execute(t, on, bridge.Txn{Each: true, Then: inTxn(note("a", "1"), tooLarge(), note("c", "3"))})
+	result, err := execute(t, on, callargs.Txn{Each: true, Then: inTxn(note("a", "1"), tooLarge(), note("c", "3"))})
 	if err != nil || content(on) != "a=1 c=3" || quorate.CodeOf(result.Results[1].Err) != quorate.CodeTooLarge {
 		t.Errorf("%+v, %v; the state is %s", result, err, content(on))
 	}

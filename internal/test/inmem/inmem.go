@@ -16,6 +16,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/index"
 )
@@ -96,8 +97,8 @@ func (e *Executor) run(call quorate.Call) quorate.Reply {
 
 // held returns the reply, or an error if there is no memory for it.
 func held(call *quorate.Call, reply quorate.Reply) quorate.Reply {
-	if !bridge.HoldReply(call, &reply) {
-		return quorate.Reply{Err: bridge.ErrNoMemory}
+	if !callreply.Hold(call, &reply) {
+		return quorate.Reply{Err: callreply.ErrNoMemory}
 	}
 	return reply
 }

@@ -20,12 +20,12 @@ var layers = [][]string{
 	{"internal/engine"},
 	{"."},
 	{"internal/bridge", "internal/sys", "pki"},
-	{"internal/calls", "internal/redis"},
+	{"internal/calls"},
+	{"internal/legacy", "internal/redis"},
 	{"internal/storage"},
 	{"internal/state"},
 	{"internal/replication"},
 	{"internal/cluster"},
-	{"internal/legacy"},
 	{"auth", "lease", "node"},
 	{"backup", "client", "httpapi", "kv", "metrics", "migrate", "respapi"},
 	{"internal/ops", "internal/test/memnet", "kv/redis"},
@@ -109,7 +109,7 @@ func checkCommandLine(files []file) (broken []string) {
 }
 
 // executorOnly is the packages that work with any quorate.Executor.
-var executorOnly = []string{"auth", "client", "httpapi", "kv", "lease", "respapi", "internal/legacy", "internal/ops/dump", "internal/ops/loadgen"}
+var executorOnly = []string{"auth", "client", "httpapi", "kv", "lease", "respapi", "internal/ops/dump", "internal/ops/loadgen"}
 
 // partsOfNode is the packages that they must not import, although these are in lower layers.
 var partsOfNode = []string{"internal/storage", "internal/state", "internal/replication", "internal/cluster", "node"}
@@ -143,7 +143,7 @@ var alone = []struct {
 	{path: "github.com/spf13", packages: []string{"cli", "cmd/quorate"}},
 	{
 		path:     "github.com/cockroachdb/pebble",
-		packages: []string{"internal/storage", "internal/replication/raftgroup", "internal/sys/platform", "internal/test/memdisk", "internal/demo", "node", "migrate", "quoratetest"},
+		packages: []string{"internal/storage", "internal/replication/raftgroup", "internal/sys/platform", "internal/test/memdisk", "internal/demo", "internal/cluster/datadir", "node", "migrate", "quoratetest"},
 		tests:    true,
 	},
 	{path: "github.com/anishathalye/porcupine", packages: []string{"quoratetest"}, tests: true},

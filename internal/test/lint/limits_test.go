@@ -31,7 +31,7 @@ var limitUnits = map[string]int64{
 // unlistedLimits is the constants in errors that the page needs no row for.
 var unlistedLimits = []string{
 	// Other names of limits that it has.
-	"internal/bridge.ArgsMax", "internal/types/jsonwire.CountMax",
+	"internal/calls/callargs.CountMax", "internal/types/jsonwire.CountMax",
 	// Only a damaged file or a faulty program exceeds these.
 	"client.nameBytesMax", "internal/calls/entry.BytesMax", "internal/calls/entry.CallsMax", "internal/base/level.Max",
 	"internal/replication/raftgroup/snapshots.RevisionMax", "internal/replication/raftgroup/snapshots.TermMax", "internal/cluster/peers.knownMax", "internal/cluster/datadir.LineageMax",

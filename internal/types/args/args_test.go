@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
@@ -89,7 +90,7 @@ func FuzzArgs(f *testing.F) {
 	f.Add([]byte(`{"text":"\ud800\u`))
 	op := sample.MustOperation(f, all, "ALL")
 	f.Fuzz(func(t *testing.T, body []byte) {
-		args, err := bridge.ArgsFromJSON(op, body)
+		args, err := callargs.FromJSON(op, body)
 		if err != nil {
 			if quorate.CodeOf(err) != quorate.CodeInvalid || quorate.OutcomeUnknown(err) || len(err.Error()) > 1000 {
 				t.Fatalf("%q: %v", body, err)
@@ -146,7 +147,7 @@ func TestArgs_Encoding(t *testing.T) {
 // A default also replaces a zero that the caller passed.
 func TestArgs_Default(t *testing.T) {
 	zero := mustFill(t, mustArgs(t, All{Any: values.Int(0)}))
-	args, err := bridge.ArgsFromJSON(sample.MustOperation(t, all, "ALL"), []byte(`{`+required+`,"preset":0,"the_word":""}`))
+	args, err := callargs.FromJSON(sample.MustOperation(t, all, "ALL"), []byte(`{`+required+`,"preset":0,"the_word":""}`))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -159,11 +160,11 @@ func TestArgs_Default(t *testing.T) {
 
 func TestArgs_TrailingOptional(t *testing.T) {
 	op := sample.MustOperation(t, all, "ALL")
-	args, err := bridge.ArgsFromJSON(op, []byte(`{`+required+`}`))
+	args, err := callargs.FromJSON(op, []byte(`{`+required+`}`))
 	if err != nil || len(args) != 9 {
 		t.Fatalf("%d arguments, %v", len(args), err)
 	}
-	args, err = bridge.ArgsFromJSON(op, []byte(`{`+required+`,"preset":3}`))
+	args, err = callargs.FromJSON(op, []byte(`{`+required+`,"preset":3}`))
 	if err != nil || len(args) != 13 || args[9] != nil || args[11] != nil || string(args[12]) != "3" {
 		t.Fatalf("arguments %q, %v", args, err)
 	}
@@ -181,7 +182,7 @@ func TestArgs_FromText(t *testing.T) {
 	for i := range text {
 		typed[i] = []byte(text[i])
 	}
-	args, err := bridge.ArgsFromText(op, typed)
+	args, err := callargs.FromText(op, typed)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -216,7 +217,7 @@ func TestArgs_FromText_Errors(t *testing.T) {
 		for i := range text {
 			typed[i] = []byte(text[i])
 		}
-		if _, err := bridge.ArgsFromText(op, typed); quorate.CodeOf(err) != quorate.CodeInvalid || err.Error() != c.want {
+		if _, err := callargs.FromText(op, typed); quorate.CodeOf(err) != quorate.CodeInvalid || err.Error() != c.want {
 			t.Errorf("%q: %v, want %s", c.text, err, c.want)
 		}
 	}
@@ -252,7 +253,7 @@ func TestArgs_FromJSON_Errors(t *testing.T) {
 			}
 		}
 		body := "{" + strings.Join(append(others, field), ",") + "}"
-		if _, err := bridge.ArgsFromJSON(op, []byte(body)); quorate.CodeOf(err) != quorate.CodeInvalid || !strings.HasPrefix(err.Error(), want) {
+		if _, err := callargs.FromJSON(op, []byte(body)); quorate.CodeOf(err) != quorate.CodeInvalid || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", body, err, want)
 		}
 	}
@@ -274,7 +275,7 @@ func TestArgs_FromJSON_Integers(t *testing.T) {
 			_, after, _ = strings.Cut(after+",", ",")
 			body = "{" + before + strings.TrimSuffix(name+":"+text+","+after, ",") + "}"
 		}
-		args, err := bridge.ArgsFromJSON(op, []byte(body))
+		args, err := callargs.FromJSON(op, []byte(body))
 		if err != nil || !slices.ContainsFunc(args, func(arg []byte) bool { return string(arg) == want }) {
 			t.Errorf("%s: arguments %q, %v, want one that is %s", body, args, err, want)
 		}
@@ -290,7 +291,7 @@ func TestArgs_FromJSON_LongNames(t *testing.T) {
 		`{"` + long + `":1,"` + long + `":2}`,
 		strings.Replace(`{`+required+`}`, `"big":1`, `"big":`+strings.Repeat("9", 1<<20), 1),
 	} {
-		if _, err := bridge.ArgsFromJSON(op, []byte(body)); err == nil || len(err.Error()) > 1000 {
+		if _, err := callargs.FromJSON(op, []byte(body)); err == nil || len(err.Error()) > 1000 {
 			t.Errorf("the message has %d bytes", len(fmt.Sprint(err)))
 		}
 	}
@@ -329,10 +330,10 @@ func (g Greet) Read(*quorate.View) (Name, error) { return g.Who, nil }
 
 func TestArgs_FromJSON_CustomUnmarshaler(t *testing.T) {
 	greet := sample.MustOperation(t, quorate.Define("greet", quorate.Read[Greet]("GREET", "")), "GREET")
-	if args, err := bridge.ArgsFromJSON(greet, []byte(`{"who":"ann"}`)); err != nil || len(args) != 1 || string(args[0]) != "Ann" {
+	if args, err := callargs.FromJSON(greet, []byte(`{"who":"ann"}`)); err != nil || len(args) != 1 || string(args[0]) != "Ann" {
 		t.Errorf("ann became %q, %v", args, err)
 	}
-	if _, err := bridge.ArgsFromJSON(greet, []byte(`{"who":"bob"}`)); quorate.CodeOf(err) != quorate.CodeInvalid || err.Error() != `field "who" is not ann` {
+	if _, err := callargs.FromJSON(greet, []byte(`{"who":"bob"}`)); quorate.CodeOf(err) != quorate.CodeInvalid || err.Error() != `field "who" is not ann` {
 		t.Errorf("bob: %v", err)
 	}
 }
@@ -365,12 +366,12 @@ func TestArgs_FromJSON_Whitespace(t *testing.T) {
 	for _, body := range []string{
 		`{"of":[1,2]}`, " \t\r\n{ \"of\" : [ 1 , 2 ] } \n", "{\n\t\"of\":\n[1,\r\n2]\n}",
 	} {
-		if args, err := bridge.ArgsFromJSON(op, []byte(body)); err != nil || fmt.Sprintf("%q", args) != `["\x02\x02\x04"]` {
+		if args, err := callargs.FromJSON(op, []byte(body)); err != nil || fmt.Sprintf("%q", args) != `["\x02\x02\x04"]` {
 			t.Errorf("%q: %s %v", body, args, err)
 		}
 	}
 	for _, body := range []string{"\u00a0{\"of\":[1]}", "{\"of\":[1]}\v", "{\"of\" [1]}", "{,}", "{\"of\":[1]},"} {
-		if args, err := bridge.ArgsFromJSON(op, []byte(body)); quorate.CodeOf(err) != quorate.CodeInvalid {
+		if args, err := callargs.FromJSON(op, []byte(body)); quorate.CodeOf(err) != quorate.CodeInvalid {
 			t.Errorf("%q: %s %v", body, args, err)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
@@ -85,7 +86,7 @@ func referenceAll(args [][]byte) (a All, ok bool) {
 func referenceList(arg []byte) (list []quorate.Value, ok bool) {
 	rest := bytes.NewReader(arg)
 	count, err := binary.ReadUvarint(rest)
-	if err != nil || count > bridge.ArgsMax {
+	if err != nil || count > callargs.CountMax {
 		return nil, false
 	}
 	for range count {
@@ -210,7 +211,7 @@ func TestBinder_ArgumentsAreNotReused(t *testing.T) {
 		for j := range text {
 			text[j] = strconv.AppendInt(text[j][:0], int64(i+j), 10)
 		}
-		args, err := bridge.ArgsFromText(op, text)
+		args, err := callargs.FromText(op, text)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/values"
@@ -47,7 +48,7 @@ func TestOperation_Signature(t *testing.T) {
 		t.Errorf("the doc is %q", op.Doc())
 	}
 	text, number, value := reflect.TypeFor[string](), reflect.TypeFor[int64](), reflect.TypeFor[quorate.Value]()
-	want := []bridge.Argument{
+	want := []callargs.Argument{
 		{Name: "queue", Type: text, Doc: "which queue"},
 		{Name: "count", Type: number, Optional: true, Default: values.Int(2), Doc: "how many"},
 		{Name: "why", Type: text, Optional: true},
@@ -123,7 +124,7 @@ func TestOperation_Schema_FieldOrder(t *testing.T) {
 		`"count":{"description":"how many","type":["integer","null"],` + number + `,"default":2},` +
 		`"why":{"anyOf":[{"type":"string"},` + base64 + `,{"type":"null"}]},` +
 		`"tags":{"type":["array","null"],"items":{"anyOf":[{"type":"integer",` + number + `},{"type":"string"},` + base64 + `]},"maxItems":` +
-		fmt.Sprint(bridge.ArgsMax) + `}` +
+		fmt.Sprint(callargs.CountMax) + `}` +
 		`},"required":["queue"],"additionalProperties":false}`
 	if string(arguments) != want {
 		t.Errorf("got  %s\nwant %s", arguments, want)
@@ -149,7 +150,7 @@ func TestError_Field(t *testing.T) {
 		return on.Execute(t.Context(), []quorate.Call{sample.Wire("TAKE", args...)})[0].Err
 	}
 	fromJSON := func(op *quorate.Operation, body string) error {
-		args, err := bridge.ArgsFromJSON(op, []byte(body))
+		args, err := callargs.FromJSON(op, []byte(body))
 		if err == nil {
 			_, err = bridge.Check(takes, bridge.Wire{Name: op.Name(), Args: args}.Call())
 		}
@@ -160,7 +161,7 @@ func TestError_Field(t *testing.T) {
 		for _, word := range text {
 			words = append(words, []byte(word))
 		}
-		_, err := bridge.ArgsFromText(op, words)
+		_, err := callargs.FromText(op, words)
 		return err
 	}
 	for want, errs := range map[string][]error{
@@ -195,11 +196,11 @@ func TestError_Field(t *testing.T) {
 
 func TestArgs_FromText_Nil(t *testing.T) {
 	op := sample.MustOperation(t, takes, "TAKE")
-	args, err := bridge.ArgsFromText(op, [][]byte{[]byte("a"), nil, {}, nil})
+	args, err := callargs.FromText(op, [][]byte{[]byte("a"), nil, {}, nil})
 	if want := [][]byte{[]byte("a"), nil, {}}; err != nil || !sample.SameArgs(args, want) {
 		t.Errorf("%q: %v, want %q", args, err, want)
 	}
-	if args, err = bridge.ArgsFromText(op, [][]byte{nil, nil}); err != nil || len(args) != 0 {
+	if args, err = callargs.FromText(op, [][]byte{nil, nil}); err != nil || len(args) != 0 {
 		t.Errorf("%q: %v", args, err)
 	}
 }

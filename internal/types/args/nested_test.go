@@ -14,6 +14,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/internal/test/seeds"
@@ -156,7 +157,7 @@ func TestArgs_Nested(t *testing.T) {
 			words = append(words, raw)
 		}
 	}
-	args, err := bridge.ArgsFromText(op, words)
+	args, err := callargs.FromText(op, words)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -231,8 +232,8 @@ func TestArgs_Nested_ErrorsNameTheField(t *testing.T) {
 		{"pair", `[]`, "pair", "has 0 elements, not 2"},
 		{"code", `[0,1,256]`, "code[2]", "is the number 256, which does not fit an unsigned integer of 8 bits"},
 		{"grid", `[[],["a",1]]`, "grid[1][1]", "is the number 1, not a string"},
-		{"grid", `[` + strings.Repeat(`[],`, bridge.ArgsMax) + `[]]`, "grid", "has more than 65536 elements"},
-		{"grid", `[["a"` + strings.Repeat(`,""`, bridge.ArgsMax-1) + `]]`, "grid[0]", "has more than 65536 elements"},
+		{"grid", `[` + strings.Repeat(`[],`, callargs.CountMax) + `[]]`, "grid", "has more than 65536 elements"},
+		{"grid", `[["a"` + strings.Repeat(`,""`, callargs.CountMax-1) + `]]`, "grid[0]", "has more than 65536 elements"},
 	} {
 		fields := map[string]json.RawMessage{
 			"by": []byte(`""`), "deadline": []byte(`"0001-01-01T00:00:00Z"`), "code": []byte(`[0,0,0]`),
@@ -252,7 +253,7 @@ func TestArgs_Nested_ErrorsNameTheField(t *testing.T) {
 				words[i] = []byte(c.value)
 			}
 		}
-		_, err = bridge.ArgsFromText(op, words)
+		_, err = callargs.FromText(op, words)
 		mustBe(t, err, c.field, "argument "+c.field+" "+c.want)
 	}
 }
@@ -272,9 +273,9 @@ func TestArgs_Nested_Limits(t *testing.T) {
 		operation Enqueue
 		want      string
 	}{
-		{Enqueue{Counts: make([]*int, bridge.ArgsMax)}, ""},
-		{Enqueue{Counts: make([]*int, bridge.ArgsMax+1)}, "argument counts has more than 65536 elements"},
-		{Enqueue{Grid: [][]string{make([]string, bridge.ArgsMax)}}, "argument grid has more than 65536 elements"},
+		{Enqueue{Counts: make([]*int, callargs.CountMax)}, ""},
+		{Enqueue{Counts: make([]*int, callargs.CountMax+1)}, "argument counts has more than 65536 elements"},
+		{Enqueue{Grid: [][]string{make([]string, callargs.CountMax)}}, "argument grid has more than 65536 elements"},
 	} {
 		if _, err := nested.Call(c.operation); fmt.Sprint(err) != c.want && (err != nil || c.want != "") {
 			t.Errorf("got %v, want %q", err, c.want)

@@ -1,4 +1,4 @@
-package bridge
+package legacy
 
 import (
 	"reflect"
@@ -6,30 +6,32 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/values"
 )
 
-// FirstReleaseLeader returns the field leader of an error of release v0.1.0: the peer address of the leader,
+// Leader returns the field leader of an error of release v0.1.0: the peer address of the leader,
 // if the node could not serve the call and another node leads. Otherwise it returns "".
-func FirstReleaseLeader(member Member, reply quorate.Reply) string {
+func Leader(member nodeinfo.Member, reply quorate.Reply) string {
 	if reply.Revision > 0 || quorate.CodeOf(reply.Err) != quorate.CodeUnavailable {
 		return ""
 	}
 	return member.OtherLeader()
 }
 
-// FirstReleaseResult returns the result of a call as release v0.1.0 has it, where a time.Duration is a
+// Result returns the result of a call as release v0.1.0 has it, where a time.Duration is a
 // number of nanoseconds. The call has today's form.
-func FirstReleaseResult(service *quorate.Service, call *quorate.Call, result quorate.Value) quorate.Value {
-	op, ok := Lookup(service, call)
+func Result(service *quorate.Service, call *quorate.Call, result quorate.Value) quorate.Value {
+	op, ok := bridge.Lookup(service, call)
 	if !ok {
 		return result
 	}
 	if op.Name() != args.TxnName {
-		return withNanoseconds(result, Signature(op).Result)
+		return withNanoseconds(result, bridge.Signature(op).Result)
 	}
-	txn, err := args.DecodeTxn(Raw(call).Args)
+	txn, err := args.DecodeTxn(bridge.Raw(call).Args)
 	ran, bad := args.TxnResultOf(result)
 	calls := txn.Else
 	if ran.Held {
@@ -40,8 +42,8 @@ func FirstReleaseResult(service *quorate.Service, call *quorate.Call, result quo
 	}
 	for i, r := range ran.Results {
 		if r.Code == "" {
-			nested := Wire{Name: calls[i].Name, Args: calls[i].Args}.Call()
-			ran.Results[i].Value = FirstReleaseResult(service, &nested, r.Value)
+			nested := bridge.Wire{Name: calls[i].Name, Args: calls[i].Args}.Call()
+			ran.Results[i].Value = Result(service, &nested, r.Value)
 		}
 	}
 	return ran.Value()

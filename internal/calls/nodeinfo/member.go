@@ -1,4 +1,5 @@
-package bridge
+// Package nodeinfo finds what the node behind an Executor tells about itself, so that the servers need not import package node.
+package nodeinfo
 
 import (
 	"context"
@@ -125,4 +126,9 @@ const pollInterval = 20 * time.Millisecond
 func (standalone) AwaitRevision(context.Context, uint64) (uint64, error) {
 	time.Sleep(pollInterval)
 	return 0, nil
+}
+
+// FindGuard returns the guard of the node behind an Executor, or nil.
+func FindGuard(on quorate.Executor) engine.Guard {
+	return engine.GuardOf(find[engine.Guarded](on, nil))
 }

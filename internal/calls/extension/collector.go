@@ -1,9 +1,12 @@
-package bridge
+// Package extension has the contracts between the built-in services and the packages that run them. A service adds an
+// implementation with bridge.Extend, so neither side imports the other.
+package extension
 
 import (
 	"iter"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 )
 
@@ -24,8 +27,8 @@ type Collector interface {
 
 // Collecting returns a trigger with the Collector that makes its notes.
 func Collecting(trigger quorate.Part, c Collector) quorate.Part {
-	return quorate.Define(CollectorTrigger, trigger, Extend(engine.Extension{Name: CollectorTrigger, Value: c}))
+	return quorate.Define(CollectorTrigger, trigger, bridge.Extend(engine.Extension{Name: CollectorTrigger, Value: c}))
 }
 
 // Collectors returns the collectors of a service.
-func Collectors(s *quorate.Service) []Collector { return Extensions[Collector](s) }
+func Collectors(s *quorate.Service) []Collector { return bridge.Extensions[Collector](s) }

@@ -1,4 +1,6 @@
-package bridge
+// Package callargs builds the arguments of calls from JSON and from typed text, and builds and reads transactions. It gives the
+// errors of package args their codes.
+package callargs
 
 import (
 	"encoding/json"
@@ -8,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/invariant"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/values"
@@ -23,8 +26,8 @@ type (
 	Condition = args.Condition
 )
 
-// ArgsMax bounds the arguments of one call, and the elements inside one argument.
-const ArgsMax = args.CountMax
+// CountMax bounds the arguments of one call, and the elements inside one argument.
+const CountMax = args.CountMax
 
 // JSONBytesMax bounds the JSON of one call. In the longest spelling, arguments are in base64 and each character of that
 // is an escape of six bytes, which makes 8 MiB. Another MiB is for names and white space.
@@ -32,21 +35,21 @@ const JSONBytesMax = 9 << 20
 
 const _ = uint(JSONBytesMax - (quorate.ArgsBytesMax+2)/3*4*len(`\u0041`) - 512<<10)
 
-// ArgsFromJSON returns the arguments in a JSON object whose fields are those of the operation.
-func ArgsFromJSON(op *quorate.Operation, body []byte) ([][]byte, error) {
-	list, err := Signature(op).FromJSON(op.Name(), body)
-	return list, hooks.ArgsError(err)
+// FromJSON returns the arguments in a JSON object whose fields are those of the operation.
+func FromJSON(op *quorate.Operation, body []byte) ([][]byte, error) {
+	list, err := bridge.Signature(op).FromJSON(op.Name(), body)
+	return list, bridge.ArgsError(err)
 }
 
-// ArgsFromText returns the arguments that a person typed, by position; nil is one that was left
+// FromText returns the arguments that a person typed, by position; nil is one that was left
 // out.
-func ArgsFromText(op *quorate.Operation, text [][]byte) ([][]byte, error) {
-	list, err := Signature(op).FromText(op.Name(), text)
-	return list, hooks.ArgsError(err)
+func FromText(op *quorate.Operation, text [][]byte) ([][]byte, error) {
+	list, err := bridge.Signature(op).FromText(op.Name(), text)
+	return list, bridge.ArgsError(err)
 }
 
-// ReadArgs sets the fields of a command or query, to which operation points, from a JSON object.
-func ReadArgs(operation any, body []byte) error {
+// Read sets the fields of a command or query, to which operation points, from a JSON object.
+func Read(operation any, body []byte) error {
 	v := reflect.ValueOf(operation)
 	if v.Kind() != reflect.Pointer || v.IsNil() || v.Elem().Kind() != reflect.Struct {
 		return quorate.Errorf(quorate.CodeInternal, "the target of the arguments must be a pointer to a command or query, not a %T", operation)
@@ -55,18 +58,18 @@ func ReadArgs(operation any, body []byte) error {
 	if err != nil {
 		return quorate.Errorf(quorate.CodeInternal, "%v", err)
 	}
-	return hooks.ArgsError(codec.ReadJSON(v.Elem(), body))
+	return bridge.ArgsError(codec.ReadJSON(v.Elem(), body))
 }
 
 // InTxn returns a call as a part of a transaction.
 func InTxn(call quorate.Call) args.Call {
-	return args.Call{Name: QualifiedName(&call), Args: Raw(&call).Args}
+	return args.Call{Name: bridge.QualifiedName(&call), Args: bridge.Raw(&call).Args}
 }
 
 // TxnCall returns the call that runs a transaction.
 func TxnCall(txn Txn) (quorate.Call, error) {
 	list, err := txn.Encode()
-	return Wire{Name: args.TxnName, Args: list}.Call(), err
+	return bridge.Wire{Name: args.TxnName, Args: list}.Call(), err
 }
 
 // AckCall returns a call that only acknowledges replies in the session of its id: an empty transaction,
@@ -75,7 +78,7 @@ func AckCall(id string, ackedBelow uint64) quorate.Call {
 	call, err := TxnCall(Txn{})
 	invariant.Must(err == nil, "an empty transaction is a call")
 	call.ID = quorate.CallID(id)
-	Raw(&call).AckedBelow = ackedBelow
+	bridge.Raw(&call).AckedBelow = ackedBelow
 	return call
 }
 
@@ -97,10 +100,10 @@ func ReadTxn(v quorate.Value) (TxnResult, error) {
 	return TxnResult{result.Held, replies}, err
 }
 
-// JSONFromText returns the JSON object for arguments that a person typed, as ArgsFromJSON accepts
+// JSONFromText returns the JSON object for arguments that a person typed, as FromJSON accepts
 // it. It does not check them.
 func JSONFromText(op *quorate.Operation, text []string) []byte {
-	arguments := Signature(op).Arguments()
+	arguments := bridge.Signature(op).Arguments()
 	if arguments == nil { // a transaction is typed as JSON
 		return []byte(strings.Join(text, " "))
 	}
@@ -155,4 +158,22 @@ func AppendTextJSON(dst []byte, t reflect.Type, text string) []byte {
 func appendQuoted(dst []byte, text string) []byte {
 	dst, _ = values.Bytes(text).AppendJSON(dst) // every string has a form in JSON
 	return dst
+}
+
+// RefuseGuessed makes a call one that this release cannot encode: see engine.Raw.Guessed.
+func RefuseGuessed(call *quorate.Call, guess [][]byte, refusal error) {
+	raw := bridge.Raw(call)
+	raw.Args, raw.Guessed, raw.Refusal = guess, true, refusal
+}
+
+// RefuseJSON is RefuseGuessed for arguments in JSON. It does nothing if no release accepts them. The operation
+// may be nil.
+func RefuseJSON(call *quorate.Call, op *quorate.Operation, body []byte, refusal error) {
+	var known []args.Argument
+	if op != nil {
+		known = bridge.Signature(op).Arguments()
+	}
+	if guess, ok := args.GuessFromJSON(known, body); ok {
+		RefuseGuessed(call, guess, refusal)
+	}
 }

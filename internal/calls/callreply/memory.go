@@ -1,10 +1,11 @@
-package bridge
+package callreply
 
 import (
 	"errors"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // Errors of calls whose arguments or reply do not fit engine.Raw.Memory.
@@ -17,10 +18,10 @@ var (
 
 const noMemory = "per-client memory limit exceeded: read pending replies, or request less at a time"
 
-// HoldReply takes the memory of a reply from that of its call. It returns false if there is too
+// Hold takes the memory of a reply from that of its call. It returns false if there is too
 // little.
-func HoldReply(call *quorate.Call, reply *quorate.Reply) bool {
-	memory := Raw(call).Memory
+func Hold(call *quorate.Call, reply *quorate.Reply) bool {
+	memory := bridge.Raw(call).Memory
 	if memory == nil {
 		return true
 	}

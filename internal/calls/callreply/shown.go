@@ -1,12 +1,8 @@
-package bridge
+// Package callreply prepares a reply for its caller: it charges the caller's memory, and applies the marshaling methods of
+// the result.
+package callreply
 
 import "github.com/quorate/quorate"
-
-// Functions for users' own types that engine.Hooks describes. Each Executor applies WithTypes.
-var (
-	WithTypes    = hooks.WithTypes
-	HiddenFields = hooks.HiddenFields
-)
 
 // Shown returns a result as the APIs show it. The error is that of a marshaler, which runs after the call has
 // taken effect.

@@ -1,4 +1,5 @@
-package bridge
+// Package multidb selects one of the numbered databases of package kv, for a call or within an operation.
+package multidb
 
 import (
 	"context"
@@ -8,41 +9,24 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
-)
-
-// Functions that engine.Hooks describes.
-var (
-	MarkDatabase   = hooks.MarkDatabase
-	WatchDatabases = hooks.WatchDatabases
 )
 
 // DatabasesOf returns the number of databases of a service: 1 unless it includes package kv and has no table of its
 // own with the name of a database.
 func DatabasesOf(s *quorate.Service) int {
-	if hooks.HasDatabases(s) {
+	if bridge.HasDatabases(s) {
 		return acl.Databases
 	}
 	return 1
 }
 
-// QualifiedName returns the name of a call with its database, as engine.QualifiedName does.
-func QualifiedName(call *quorate.Call) string {
-	return engine.QualifiedName(call.Name, Raw(call).Database)
-}
-
-// OperationIn returns the operation with a name in a database.
-func OperationIn(s *quorate.Service, name string, database int) (*quorate.Operation, bool) {
-	call := quorate.Call{Name: name}
-	Raw(&call).Database = database
-	return Lookup(s, &call)
-}
-
 // DatabaseOf returns the database of a view or a transaction.
-func DatabaseOf(from quorate.Reader) int { return hooks.Context(hooks.ViewOf(from)).Database }
+func DatabaseOf(from quorate.Reader) int { return bridge.Context(bridge.ViewOf(from)).Database }
 
 // SelectDatabase changes the database of a view. The caller has checked it with CheckDatabase.
-func SelectDatabase(view *quorate.View, database int) { hooks.Context(view).Database = database }
+func SelectDatabase(view *quorate.View, database int) { bridge.Context(view).Database = database }
 
 // InDatabase runs fn while a view has another database.
 func InDatabase(view *quorate.View, database int, fn func()) {
@@ -56,11 +40,11 @@ var ErrDatabaseLevel = quorate.Errorf(quorate.CodeFailed, "%s", engine.Databases
 
 // CheckDatabase returns an error if the service or the cluster level does not allow a database.
 func CheckDatabase(view *quorate.View, database int) error {
-	switch s := hooks.ServiceOf(view); {
+	switch s := bridge.ServiceOf(view); {
 	case database == 0:
-	case s != nil && !hooks.HasDatabases(s):
+	case s != nil && !bridge.HasDatabases(s):
 		return quorate.Errorf(quorate.CodeInvalid, "service %q has only database 0", s.Name())
-	case hooks.Context(view).Level == level.First:
+	case bridge.Context(view).Level == level.First:
 		return ErrDatabaseLevel
 	}
 	return nil
@@ -68,8 +52,8 @@ func CheckDatabase(view *quorate.View, database int) error {
 
 // DatabaseProbe returns a query that fails as LacksDatabases says, if the cluster has only database 0.
 func DatabaseProbe(staleMax time.Duration) quorate.Call {
-	call := NewCall("VERSION", [][]byte{[]byte("any")})
-	call.StaleMax, Raw(&call).Database = staleMax, 1
+	call := bridge.NewCall("VERSION", [][]byte{[]byte("any")})
+	call.StaleMax, bridge.Raw(&call).Database = staleMax, 1
 	return call
 }
 
@@ -98,7 +82,7 @@ func OnDatabase(on quorate.Executor, database int) quorate.Executor {
 func (d Database) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	calls = slices.Clone(calls)
 	for i := range calls {
-		Raw(&calls[i]).Database = d.Number
+		bridge.Raw(&calls[i]).Database = d.Number
 	}
 	return d.Executor.Execute(ctx, calls)
 }

@@ -1,10 +1,11 @@
-package bridge
+package extension
 
 import (
 	"cmp"
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // AuditEvent has the fields of auth.Event.
@@ -20,6 +21,6 @@ type AuditSource func(*quorate.View) []AuditEvent
 
 // NewAuditEvent returns the event of an action in a transaction.
 func NewAuditEvent(tx *quorate.Tx, action string) AuditEvent {
-	origin := OriginOf(&tx.View)
+	origin := bridge.OriginOf(&tx.View)
 	return AuditEvent{Time: tx.Now().UTC(), User: cmp.Or(origin.Login.User(), tx.Caller()), Client: origin.Address, Action: action}
 }

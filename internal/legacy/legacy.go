@@ -1,7 +1,12 @@
-package bridge
+// Package legacy converts between the calls and replies of release v0.1.0 and today's.
+//
+// All other code for older releases is in files named legacy*.go, and in package migrate. Within internal, only those files
+// may import this package.
+package legacy
 
 import (
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/args"
 )
@@ -19,15 +24,15 @@ import (
 //     undocumented keys. Now it cannot: a raw key such as "kv\x00a" is only a raw key.
 const RawPrefix = engine.RawPrefix
 
-// ArgsOfFirstRelease returns the arguments of a call in the wire form of v0.1.0 in today's form.
+// Args returns the arguments of a call in the wire form of v0.1.0 in today's form.
 // It does not modify list, and leaves the check of the arguments to Check.
 //
 // One thing differs: a last field that is a slice took all remaining arguments, also inside TXN.
 // The operations of package kv have the same fields in the same order, and all other arguments have
 // the same bytes. A zero argument for a field with a default keeps its old meaning only with Replayed.
-func ArgsOfFirstRelease(op *quorate.Operation, list [][]byte) ([][]byte, error) {
-	converted, err := args.FromFirstRelease(Signature(op).Codec, list)
-	return converted, hooks.ArgsError(err)
+func Args(op *quorate.Operation, list [][]byte) ([][]byte, error) {
+	converted, err := args.FromFirstRelease(bridge.Signature(op).Codec, list)
+	return converted, bridge.ArgsError(err)
 }
 
 // Replayed returns a call, whose arguments are in today's form, that runs as it did in the log entry
@@ -40,23 +45,17 @@ func ArgsOfFirstRelease(op *quorate.Operation, list [][]byte) ([][]byte, error) 
 // The call counts as checked, as each call in a log was. It keeps all this only within the process:
 // pass it to Machine.Execute of the same service. The error is for an unknown operation.
 func Replayed(s *quorate.Service, call quorate.Call, index, seed uint64) (quorate.Call, error) {
-	return hooks.Replayed(s, call, index, seed)
+	return bridge.ReplayedCall(s, call, index, seed)
 }
 
-// Functions that engine.Hooks describes. Each public Executor applies them.
-var (
-	ResolveCalls = hooks.ResolveCalls
-	WithOutcome  = hooks.WithOutcome
-)
-
-// WithOldFields sets the deprecated fields of replies and of their errors, and returns the replies.
-func WithOldFields(replies []quorate.Reply) []quorate.Reply {
+// Replies sets the deprecated fields of replies and of their errors, and returns the replies.
+func Replies(replies []quorate.Reply) []quorate.Reply {
 	for i := range replies {
 		r := &replies[i]
 		//lint:ignore SA1019 this is the one place that sets it
 		r.Index = r.Revision
 		if r.Err != nil {
-			r.Err = WithOutcome(r.Err)
+			r.Err = bridge.WithOutcome(r.Err)
 		}
 	}
 	return replies
