@@ -1,31 +1,79 @@
 package quorate
 
-// anyTable is a Table of any types, or its tableInfo.
-type anyTable interface{ info() *tableInfo }
+import (
+	"context"
+	"iter"
 
-func (t *tableInfo) info() *tableInfo { return t }
+	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/engine"
+)
 
-// getEncoded is Table.Get with the key and the row as they are stored. The table has no earlier version or name.
-func getEncoded(table, from any, key []byte) (row []byte, found bool) {
-	view := from.(Reader).view()
+type engineTable = engine.Table[Tx, Reader, Executor]
+
+// tableHooks implements engine.Table, and the interface with the types of a table that package bridge declares. Its methods
+// cannot belong to Table, where they would be public.
+type tableHooks[K, V any] struct {
+	table Table[K, V]
+	// showKey limits the keys of WatchJSON, if it is not nil.
+	showKey func(K) bool
+}
+
+// hooksOf implements the hook TableOf.
+func hooksOf(part Part) engineTable { return part.(interface{ hooks() engineTable }).hooks() }
+
+func (t Table[K, V]) hooks() engineTable { return tableHooks[K, V]{table: t} }
+func (o Operation) hooks() engineTable   { return o.watch.table.hooks }
+
+func (h tableHooks[K, V]) Filtered(show func(K) bool) engineTable {
+	return tableHooks[K, V]{h.table, show}
+}
+
+func (h tableHooks[K, V]) ShowAs(watch *Operation, show func(V) Value, needs string) {
+	watch.watch.show, watch.watch.needs = show, needs
+}
+
+func (h tableHooks[K, V]) SetDatabase(of engine.Databases, number int) {
+	h.table.impl.databases, h.table.impl.database = of, number
+}
+
+func (h tableHooks[K, V]) SetIndirect(owned func(*View, acl.Ranges) []Bound[K]) {
+	t := h.table.impl
+	t.indirectBytes = func(view *View, ranges acl.Ranges) (size int64) {
+		for _, bound := range owned(view, ranges) {
+			size += view.rangeBytes(t.keyRange(view, []Bound[K]{bound}))
+		}
+		return size
+	}
+}
+
+func (h tableHooks[K, V]) WatchEncoded(ctx context.Context, on Executor, after uint64, end []byte) iter.Seq2[engine.Page, error] {
+	w, err := h.table.watcher(ctx, on, after, nil)
+	if err != nil {
+		return func(yield func(engine.Page, error) bool) { yield(engine.Page{}, err) }
+	}
+	w.step.End = end
+	return w.pages(ctx)
+}
+
+func (h tableHooks[K, V]) GetEncoded(from Reader, key []byte) (row []byte, found bool) {
+	view := from.view()
 	defer view.leave()
 	if !view.enter() {
 		return nil, false
 	}
 	m := view.ownMemory()
-	info := table.(anyTable).info()
+	info := h.table.info()
 	m.readKey = append(append(m.readKey[:0], info.prefix...), key...)
 	view.checkEncoded(info, m.readKey, toRead)
 	return view.get(m.readKey)
 }
 
-// replaceEncoded is Table.Replace as getEncoded is Table.Get. It keeps the row, which must never be modified.
-func replaceEncoded(table any, tx *Tx, key, row []byte) {
+func (h tableHooks[K, V]) ReplaceEncoded(tx *Tx, key, row []byte) {
 	defer tx.leave()
 	if !tx.enter() {
 		return
 	}
-	info := table.(anyTable).info()
+	info := h.table.info()
 	rowKey := append(append(tx.alloc(len(info.prefix)+len(key)), info.prefix...), key...)
 	tx.checkEncoded(info, rowKey, toWrite)
 	old := tx.beforeWrite(info, rowKey)

@@ -357,7 +357,7 @@ func flatten(err error, code Code) *Error {
 	return flat
 }
 
-// withCause implements engine.Hooks.WithCause.
+// withCause implements the hook WithCause.
 func withCause(err, cause error) error {
 	e, ok := err.(*Error)
 	if !ok || cause == nil {

@@ -14,6 +14,7 @@ func (e *extension) addTo(s *Service) error {
 	i := slices.IndexFunc(s.extensions, func(other *extension) bool { return other.Name == e.Name })
 	if i < 0 {
 		s.extensions = append(s.extensions, e)
+		s.info.Extensions = append(s.info.Extensions, e.Value)
 	} else if s.extensions[i] != e {
 		return fmt.Errorf("two parts are called %s: rename one", e.Name)
 	}
@@ -30,24 +31,13 @@ func (s *Service) extendOperations() error {
 		if i < 0 {
 			return fmt.Errorf("%s needs the operation %s: list the service that has it", e.Name, e.RunsIn)
 		}
-		s.operations[i].userCode |= engine.InBody
+		s.operations[i].info.UserCode |= engine.InBody
 	}
 	return nil
 }
 
-// extensionValues implements engine.Hooks.Extensions.
-func extensionValues(s *Service) (all []any) {
-	if s == nil {
-		return nil
-	}
-	for _, e := range s.extensions {
-		all = append(all, e.Value)
-	}
-	return all
-}
-
-// markUpkeep implements engine.Hooks.MarkUpkeep.
-func markUpkeep(part any) any {
+// markUpkeep implements the hook Upkeep.
+func markUpkeep(part Part) Part {
 	if op, ok := part.(Operation); ok {
 		op.upkeep = true
 		return op
@@ -56,11 +46,14 @@ func markUpkeep(part any) any {
 	return part
 }
 
-// isUpkeep implements engine.Hooks.IsUpkeep. The service may be nil, or lack the operation, as that of a client may.
-func (s *Service) isUpkeep(call *Call) bool {
-	op := call.op
-	if (op == nil || op.name != call.Name) && s != nil {
-		op = s.byName[call.Name]
+// isUpkeep implements the hook IsUpkeep. The service may be nil, or lack the operation, as that of a client may.
+func (s *Service) isUpkeep(name string, call *Call) bool {
+	if call != nil && call.op != nil && call.op.name == name {
+		return call.op.upkeep
 	}
-	return op != nil && op.upkeep && op.name == call.Name
+	if s == nil {
+		return false
+	}
+	op := s.byName[name]
+	return op != nil && op.upkeep
 }

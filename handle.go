@@ -94,21 +94,21 @@ func (v *View) end() error {
 	return v.err
 }
 
-// beginSpan implements engine.Hooks.BeginSpan.
+// beginSpan implements the hook BeginSpan.
 func (v *View) beginSpan() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.spans++
 }
 
-// endSpan implements engine.Hooks.EndSpan.
+// endSpan implements the hook EndSpan.
 func (v *View) endSpan() {
 	v.mu.Lock()
 	v.spans--
 	v.unlock(recover())
 }
 
-// isolate implements engine.Hooks.Isolate.
+// isolate implements the hook Isolate.
 func (t *Tx) isolate(fn func() error) error {
 	return t.Savepoint(func() (err error) {
 		before := t.err
@@ -127,7 +127,7 @@ func (t *Tx) isolate(fn func() error) error {
 	})
 }
 
-// guardedAlloc implements engine.Hooks.Alloc. The memory of a handle that has ended belongs to the next call.
+// guardedAlloc implements the hook Alloc. The memory of a handle that has ended belongs to the next call.
 func (v *View) guardedAlloc(size int) []byte {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -171,7 +171,7 @@ func guarded[K, V any](view *View, begin func() iter.Seq2[K, V]) (seq iter.Seq2[
 
 func noRows[K, V any](func(K, V) bool) {}
 
-// scanState implements engine.Hooks.ScanState.
+// scanState implements the hook ScanState.
 func scanState(view *View, start, end []byte) iter.Seq2[[]byte, []byte] {
 	return guarded(view, func() iter.Seq2[[]byte, []byte] { return view.state.Scan(start, end) })
 }

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/types/index"
@@ -153,14 +151,7 @@ func (x *indexInfo) duplicate(view *View, entry, rowKey []byte) []byte {
 	return nil
 }
 
-// indexNames implements engine.Hooks.Indexes.
-func indexNames(s *Service, yield func(table, name string)) {
-	for _, name := range slices.Sorted(maps.Keys(s.indexes)) {
-		yield(s.indexes[name].Table, name)
-	}
-}
-
-// fillIndex implements engine.Hooks.FillIndex.
+// fillIndex implements the hook FillIndex.
 func fillIndex(tx *Tx, name string, rowKey, stored []byte) (duplicates string) {
 	x := tx.service.indexes[name]
 	if tx.hidden(rowKey, stored) {
@@ -185,7 +176,7 @@ func fillIndex(tx *Tx, name string, rowKey, stored []byte) (duplicates string) {
 	return ""
 }
 
-// replayIndexed implements engine.Hooks.ReplayIndexed.
+// replayIndexed implements the hook ReplayIndexed.
 func replayIndexed(tx *Tx, replay func(admit func(key []byte) bool) error) error {
 	var rows []*indexedRow
 	seen := make(map[string]bool)

@@ -46,7 +46,7 @@ func nonzero(end time.Time) time.Time {
 // replay is the position of a call in a log of release v0.1.0.
 type replay struct{ index, seed uint64 }
 
-// replayed implements engine.Hooks.Replayed. The call gets a copy of its operation, so other calls
+// replayed implements the hook Replayed. The call gets a copy of its operation, so other calls
 // pay nothing for replays.
 func replayed(s *Service, call Call, index, seed uint64) (Call, error) {
 	op, ok := s.lookup(&call)
@@ -112,7 +112,7 @@ func (s *Service) nested(call Call) args.Call {
 	return inTxn(call)
 }
 
-// resolveCalls implements engine.Hooks.ResolveCalls.
+// resolveCalls implements legacy.Calls.
 func resolveCalls(s *Service, calls []Call) []Call {
 	cloned := false
 	for i := range calls {
@@ -132,7 +132,7 @@ func resolveCalls(s *Service, calls []Call) []Call {
 	return calls
 }
 
-// withOutcome implements engine.Hooks.WithOutcome. It returns a copy, because errors are shared.
+// withOutcome implements the hook WithOutcome. It returns a copy, because errors are shared.
 func withOutcome(err error) error {
 	e, ok := err.(*Error)
 	if !ok || e == nil || !e.OutcomeUnknown || e.Outcome == Unknown {

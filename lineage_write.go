@@ -49,7 +49,7 @@ func (l *lineage) fetch(tx *Tx, newKey []byte) (stuck *route, oldKey, converted 
 	return nil, nil, nil
 }
 
-// migrateRow implements engine.Hooks.MigrateRow.
+// migrateRow implements the hook Migrate.
 func migrateRow(tx *Tx, name string, rowKey, stored []byte) (written int, duplicates string) {
 	before := tx.writtenBytes
 	if r := tx.service.retired[name]; r != nil {

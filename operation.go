@@ -13,24 +13,22 @@ import (
 
 // Operation is a command or query of a service, with the name that all APIs use.
 type Operation struct {
-	name      string
-	doc       string
-	writes    bool
-	container bool         // needs no right, since the operations in it do
-	upkeep    bool         // see bridge.Upkeep
-	database  int          // not 0 in a copy that Operation.in has made
-	kind      reflect.Type // the struct whose fields are the arguments
-	result    reflect.Type
-	userCode  engine.UserCode
-	signature args.Signature
-	service   *Service   // set by Define
-	watch     *watchInfo // nil unless the operation publishes a table
-	err       error      // what is wrong with the type; Define refuses it
-	encode    func(operation reflect.Value) ([][]byte, error)
-	decode    func(args [][]byte) (any, error)
-	check     func(args [][]byte) error
-	apply     func(tx *Tx, args [][]byte) (Value, error)
-	read      func(view *View, args [][]byte) (Value, error)
+	name     string
+	doc      string
+	writes   bool
+	info     engine.OperationInfo
+	upkeep   bool         // see bridge.Upkeep
+	database int          // not 0 in a copy that Operation.in has made
+	kind     reflect.Type // the struct whose fields are the arguments
+	result   reflect.Type
+	service  *Service   // set by Define
+	watch    *watchInfo // nil unless the operation publishes a table
+	err      error      // what is wrong with the type; Define refuses it
+	encode   func(operation reflect.Value) ([][]byte, error)
+	decode   func(args [][]byte) (any, error)
+	check    func(args [][]byte) error
+	apply    func(tx *Tx, args [][]byte) (Value, error)
+	read     func(view *View, args [][]byte) (Value, error)
 }
 
 // Write declares the command C as an operation. The name is in upper case, such as
@@ -95,8 +93,8 @@ func newOperation[C, R any](name, doc string) (Operation, *args.Binder[C]) {
 		return op, nil
 	}
 	binder := args.NewBinder[C](codec)
-	op.signature = args.NewSignature(codec, op.result, result)
-	op.userCode = userCodeOf(op.kind, op.result, binder.Validates())
+	op.info.Signature = args.NewSignature(codec, op.result, result)
+	op.info.UserCode = userCodeOf(op.kind, op.result, binder.Validates())
 	op.encode, op.decode = codec.FromStruct, binder.New
 	op.check = func(args [][]byte) error { return binder.Check(name, args) }
 	return op, binder
@@ -198,7 +196,7 @@ func (o *Operation) checkArgs(list [][]byte) (err error) {
 // becomes an error of code CodePanicked, whose cause is the panic with its stack.
 func (o *Operation) runCommand(tx *Tx, args [][]byte) (v Value, err error) {
 	defer o.endCall(&tx.View, &v, &err)
-	if !o.container {
+	if !o.info.Container {
 		tx.checkOperation(o.name, true)
 	}
 	v, err = o.apply(tx, args)
@@ -208,7 +206,7 @@ func (o *Operation) runCommand(tx *Tx, args [][]byte) (v Value, err error) {
 // runQuery runs a query on view. Errors are as for run.
 func (o *Operation) runQuery(view *View, args [][]byte) (v Value, err error) {
 	defer o.endCall(view, &v, &err)
-	if !o.container {
+	if !o.info.Container {
 		view.checkOperation(o.name, false)
 	}
 	v, err = o.read(view, args)
@@ -228,7 +226,7 @@ func (o *Operation) endCall(view *View, v *Value, err *error) {
 // functionOperation returns an operation that runs a function in a transaction.
 func functionOperation(s *Service, fn func(*Tx) error) *Operation {
 	return &Operation{
-		name: functionName, writes: true, container: true, service: s, userCode: engine.InBody,
+		name: functionName, writes: true, service: s, info: engine.OperationInfo{Container: true, UserCode: engine.InBody},
 		apply: func(tx *Tx, _ [][]byte) (Value, error) {
 			return Value{}, runView(&tx.View, func() error { return fn(tx) })
 		},

@@ -9,43 +9,6 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// withTypes notes the Go type of each result that the APIs show by marshaling methods, and returns the replies. A
-// result arrives without its type from another node or from the cache of replies.
-func withTypes(s *Service, calls []Call, replies []Reply) []Reply {
-	if s == nil || !s.ownResults {
-		return replies
-	}
-	for i := range min(len(calls), len(replies)) {
-		call := calls[i] // lookup may change it
-		if op, ok := s.lookup(&call); ok && replies[i].Err == nil {
-			replies[i].Value = s.typed(op, call.raw.Args, replies[i].Value)
-		}
-	}
-	return replies
-}
-
-// typed is withTypes for one result.
-func (s *Service) typed(op *Operation, list [][]byte, result Value) Value {
-	if op.name != args.TxnName {
-		return op.signature.Typed(result)
-	}
-	txn, errArgs := args.DecodeTxn(list)
-	ran, errResult := args.TxnResultOf(result)
-	calls := txn.Else
-	if ran.Held {
-		calls = txn.Then
-	}
-	if errArgs != nil || errResult != nil || len(calls) != len(ran.Results) {
-		return result
-	}
-	for i, call := range calls {
-		if inner := s.qualified(call.Name); inner != nil && ran.Results[i].Code == "" {
-			ran.Results[i].Value = inner.signature.Typed(ran.Results[i].Value)
-		}
-	}
-	return ran.Value().As(reflect.TypeFor[Value]())
-}
-
 // shownFrom is values.Show for a key or a row. It does not allocate common ones.
 func shownFrom[T any](v T) (Value, error) {
 	switch any((*T)(nil)).(type) {
@@ -64,7 +27,7 @@ func asFailure(p any) (failure, bool) {
 	return failed, ok
 }
 
-// hiddenFields implements engine.Hooks.HiddenFields.
+// hiddenFields implements the hook HiddenFields.
 func hiddenFields(s *Service) (warnings []string) {
 	add := func(t reflect.Type, format, name string) {
 		if t == nil || t == txnResultType {

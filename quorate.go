@@ -145,7 +145,7 @@ func execute(ctx context.Context, on Executor, call Call, result any) error {
 	}
 	value := replies[0].Value
 	if call.op != nil {
-		value, _ = call.op.signature.Result.WithOwnNames(value)
+		value, _ = call.op.info.Signature.Result.WithOwnNames(value)
 	}
 	if err := value.Into(result); err != nil {
 		return &Error{Code: CodeInternal, OutcomeUnknown: true, Message: "the result of the call cannot be read: " + err.Error()}

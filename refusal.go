@@ -61,6 +61,6 @@ func refuseJSON(op *Operation, name string, body []byte, options []Option, err e
 		if op == nil {
 			return args.GuessFromJSON(nil, body)
 		}
-		return args.GuessFromJSON(op.signature.Arguments(), body)
+		return args.GuessFromJSON(op.info.Signature.Arguments(), body)
 	}, options, err)
 }

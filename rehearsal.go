@@ -8,7 +8,7 @@ import (
 	"github.com/quorate/quorate/internal/types/index"
 )
 
-// rehearse implements engine.Hooks.Rehearse.
+// rehearse implements the hook Rehearse.
 func rehearse(view *View, key, value []byte, to engine.Rehearsal) error {
 	if view.expired(key) {
 		return nil
@@ -73,7 +73,7 @@ func (s *Service) indexOfEntry(entry []byte) *indexInfo {
 	return s.indexes[string(name)]
 }
 
-// describeKey implements engine.Hooks.DescribeKey.
+// describeKey implements the hook DescribeKey.
 func describeKey(s *Service, key []byte) string {
 	if key[0] == 0 {
 		x := s.indexOfEntry(key)
@@ -87,11 +87,11 @@ func describeKey(s *Service, key []byte) string {
 // rehearsalName is the name of the steps of a rehearsal in the log. No operation can have it.
 const rehearsalName = "Rehearsal"
 
-// rehearsalStep implements engine.Hooks.RehearsalStep.
+// rehearsalStep implements the hook RehearsalStep.
 func rehearsalStep(s *Service, fn func(*View)) Call {
 	read := func(view *View, _ [][]byte) (Value, error) {
 		fn(view)
 		return Value{}, nil
 	}
-	return Call{Name: rehearsalName, op: &Operation{name: rehearsalName, container: true, service: s, read: read, userCode: engine.InBody}}
+	return Call{Name: rehearsalName, op: &Operation{name: rehearsalName, service: s, read: read, info: engine.OperationInfo{Container: true, UserCode: engine.InBody}}}
 }

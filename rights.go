@@ -130,13 +130,3 @@ func (v *View) rangeBytes(within keyRange) (size int64) {
 	}
 	return size
 }
-
-// setIndirect implements engine.Hooks.Indirect.
-func (t Table[K, V]) setIndirect(owned any) {
-	t.impl.indirectBytes = func(view *View, ranges acl.Ranges) (size int64) {
-		for _, bound := range owned.(func(*View, acl.Ranges) []Bound[K])(view, ranges) {
-			size += view.rangeBytes(t.impl.keyRange(view, []Bound[K]{bound}))
-		}
-		return size
-	}
-}

@@ -3,6 +3,7 @@ package quorate
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -11,7 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/args"
-	"github.com/quorate/quorate/internal/types/shape"
+	"github.com/quorate/quorate/internal/types/index"
 )
 
 // Service is a set of tables and operations. It is immutable.
@@ -19,16 +20,13 @@ type Service struct {
 	name       string
 	operations []Operation // the commands and queries, of which TXN is the last; then the watches
 	callable   int         // number of commands and queries
-	ownResults bool        // an operation has an args.Signature.OwnResult
 	byName     map[string]*Operation
 	byType     map[reflect.Type]*Operation
 	tables     map[string]*tableInfo
 	indexes    map[string]*indexInfo
 	triggers   map[string]*trigger
 	extensions []*extension
-	shapes     func() *shape.Calls
-	// hasDatabases is true if the service has the tables of all databases.
-	hasDatabases bool
+	info       engine.ServiceInfo
 	// inDatabases returns the operations of the databases other than 0.
 	inDatabases func() map[operationKey]*Operation
 	// retired has the tables that are moved or dropped, by name. lineages has them too, with their targets and the
@@ -59,7 +57,7 @@ func Define(name string, parts ...Part) *Service {
 		indexes: make(map[string]*indexInfo), retired: make(map[string]*route), lineages: make(map[string]*lineage),
 		triggers: make(map[string]*trigger),
 	}
-	s.shapes = sync.OnceValue(s.describeCalls)
+	s.info.Shapes = sync.OnceValue(s.describeCalls)
 	s.inDatabases = sync.OnceValue(s.copyForDatabases)
 	if err := s.define(parts); err != nil {
 		panic(fmt.Sprintf("quorate: define service %q: %v", name, err))
@@ -97,12 +95,26 @@ func (s *Service) define(parts []Part) error {
 	for i := range s.operations {
 		op := &s.operations[i]
 		op.service = s
-		s.ownResults = s.ownResults || op.signature.OwnResult != nil
+		s.info.OwnResults = s.info.OwnResults || op.info.Signature.OwnResult != nil
 		s.byName[op.name], s.byType[op.kind] = op, op
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.indexes)) {
+		s.info.Indexes = append(s.info.Indexes, index.ID{Table: s.indexes[name].Table, Name: name})
 	}
 	s.findDatabases()
 	s.findReferrers()
 	return nil
+}
+
+// noService describes a nil service.
+var noService engine.ServiceInfo
+
+// describe implements the hook Describe.
+func (s *Service) describe() *engine.ServiceInfo {
+	if s == nil {
+		return &noService
+	}
+	return &s.info
 }
 
 // watches returns the operations that publish tables.
@@ -157,7 +169,7 @@ func (o Operation) addTo(s *Service) error {
 	}
 	for i := range s.operations {
 		other := &s.operations[i]
-		switch same := other.kind == o.kind && other.watchedTable() == o.watchedTable(); {
+		switch same := other.kind == o.kind && other.info.WatchedTable == o.info.WatchedTable; {
 		case same && other.name == o.name && (o.service != nil || other.service != nil):
 			return nil // one of them is from another service
 		case same && other.name == o.name:
@@ -165,13 +177,13 @@ func (o Operation) addTo(s *Service) error {
 		case other.name == o.name:
 			return fmt.Errorf("two operations are called %s: %s and %s; rename one", o.name, other.kind, o.kind)
 		case same && o.watch != nil:
-			return fmt.Errorf("table %s is published as %s and as %s: remove one", o.watchedTable(), other.name, o.name)
+			return fmt.Errorf("table %s is published as %s and as %s: remove one", o.info.WatchedTable, other.name, o.name)
 		case same:
 			return fmt.Errorf("%s is operation %s and operation %s: define a separate type for one of them", o.kind, other.name, o.name)
 		}
 	}
 	if o.name == args.TxnName { // it is the last, and can run all others
-		o.userCode = s.userCode()
+		o.info.UserCode = s.userCode()
 	}
 	s.operations = append(s.operations, o)
 	return nil
@@ -226,7 +238,7 @@ func (s *Service) ParseCall(name string, args []byte, options ...Option) (Call, 
 	if op == nil || op.watch != nil {
 		return refuseJSON(op, name, args, options, s.unknown(name))
 	}
-	list, err := op.signature.FromJSON(op.name, args)
+	list, err := op.info.Signature.FromJSON(op.name, args)
 	if err != nil {
 		return refuseJSON(op, name, args, options, argsError(err))
 	}

@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/shape"
 )
@@ -21,7 +22,7 @@ func (t *tableInfo) shape() shape.Table {
 	return s
 }
 
-// schemaOf implements engine.Hooks.Schema.
+// schemaOf implements the hook Schema.
 func schemaOf(s *Service) *shape.Schema {
 	declared := &shape.Schema{
 		Tables: make(map[string]shape.Table), Indexes: make(map[string]shape.Index), Operations: make(map[string]shape.Operation),
@@ -63,63 +64,25 @@ func resultShape(t reflect.Type) *shape.Type {
 func (s *Service) describeCalls() *shape.Calls {
 	declared := &shape.Schema{Operations: schemaOf(s).Operations, Tables: make(map[string]shape.Table)}
 	for _, op := range s.watches() {
-		declared.Tables[op.watchedTable()] = op.watch.table.shape()
+		declared.Tables[op.info.WatchedTable] = op.watch.table.shape()
 	}
 	return shape.NewCalls(declared)
 }
 
-// shapesOf implements engine.Hooks.Shapes.
-func shapesOf(s *Service) *shape.Calls {
-	if s == nil || s.shapes == nil {
-		return shape.Untold
-	}
-	return s.shapes()
-}
-
-// checkShapes implements engine.Hooks.CheckShapes.
+// checkShapes implements the hook CheckShapes.
 func (s *Service) checkShapes(call *Call) error {
 	sent := call.raw.Shapes
 	if from := call.op; sent == nil && from != nil && from.service != s && s != nil {
 		// Another service of this process has encoded the call. Nearly always it is a part of this one.
 		if own := s.byName[call.Name]; own != nil && (own.kind != from.kind || own.name == args.TxnName) {
-			sent = shapesOf(from.service)
+			sent = from.service.describe().CallShapes()
 		}
 	}
 	if sent == nil {
 		return nil
 	}
-	return shapeConflict(call, sent, shape.Untold, shapesOf(s))
-}
-
-// shapeConflict implements engine.Hooks.ShapeConflict.
-func shapeConflict(call *Call, sent, assumed, executor *shape.Calls) error {
-	told, untold := sent.Conflicts(executor), assumed.Conflicts(executor)
-	if len(told)+len(untold) == 0 {
-		return nil
-	}
-	for _, name := range operationsIn(call) {
-		err := told[name]
-		if !sent.Has(name) {
-			err = untold[name]
-		}
-		if err != nil {
-			return Errorf(CodeInvalid, "%v", err)
-		}
+	if err := engine.ShapeConflict(call.Name, call.raw.Args, sent, shape.Untold, s.describe().CallShapes()); err != nil {
+		return Errorf(CodeInvalid, "%v", err)
 	}
 	return nil
-}
-
-// operationsIn returns the operation of a call, or all that its transaction may run.
-func operationsIn(call *Call) (names []string) {
-	if call.Name != args.TxnName {
-		return []string{call.Name}
-	}
-	t, _ := args.DecodeTxn(call.raw.Args) // a malformed one is refused later
-	for _, c := range t.If {
-		names = append(names, callInTxn(c.Call).Name)
-	}
-	for _, c := range slices.Concat(t.Then, t.Else) {
-		names = append(names, callInTxn(c).Name)
-	}
-	return names
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/schema"
 )
@@ -33,6 +34,8 @@ type tableInfo struct {
 	name   string
 	prefix string // of all its keys in the state
 	json   jsonTable
+	// hooks is nil if only the name of the table is known.
+	hooks engineTable
 	// keyType and rowType are nil if only the name of the table is known.
 	keyType, rowType reflect.Type
 	row              codec.Row
@@ -47,8 +50,9 @@ type tableInfo struct {
 	formerly  []string
 	// counters is true for the table of NewCounters.
 	counters bool
-	// database is true for the tables of the databases 1 to 15. A table of the program with the same name replaces it.
-	database bool
+	// database is the number of the table among databases, unless that is 0. A table of the program with the same name replaces it.
+	database  int
+	databases engine.Databases
 	// indirectBytes is set if the rows need no rights. It returns the size of those that belong to some keys.
 	indirectBytes func(*View, acl.Ranges) int64
 	// indexes is all that NewIndex has made of the table. If there is one, decode decodes a row for them.
@@ -80,8 +84,8 @@ func newTableInfo(name string) (tableInfo, error) {
 
 func (t *tableInfo) addTo(s *Service) error {
 	switch other := s.tables[t.name]; {
-	case other == nil || other == t || other.database:
-	case t.database:
+	case other == nil || other == t || other.database != 0:
+	case t.database != 0:
 		return nil
 	default:
 		return fmt.Errorf("two tables are called %q, and would share their rows: rename one, or use one variable for both", t.name)
@@ -123,6 +127,7 @@ func (t *table[K, V]) plan(name string) (err error) {
 	if t.tableInfo, err = newTableInfo(name); err != nil {
 		return err
 	}
+	t.hooks = tableHooks[K, V]{table: Table[K, V]{t}}
 	t.json, t.keyType, t.rowType = t, reflect.TypeFor[K](), reflect.TypeFor[V]()
 	if t.key, err = codec.KeyOf(t.keyType); err != nil {
 		return fmt.Errorf("key: %w", err)

@@ -37,7 +37,7 @@ func (t *trigger) addTo(s *Service) error {
 	return nil
 }
 
-// triggerCalls implements engine.Hooks.Triggers.
+// triggerCalls implements the hook Triggers.
 func triggerCalls(s *Service) (calls []Call) {
 	for _, name := range slices.Sorted(maps.Keys(s.triggers)) {
 		op := functionOperation(s, s.triggers[name].fn)

@@ -47,7 +47,7 @@ type memory struct {
 	// block is the unused part of the newest block for alloc, which had blockBytes.
 	block      []byte
 	blockBytes int
-	// readKey is for the key of getEncoded.
+	// readKey is for the key of GetEncoded.
 	readKey []byte
 }
 
@@ -58,8 +58,11 @@ func (v *View) ownMemory() *memory {
 	return v.memory
 }
 
-// open implements engine.Hooks.OpenView.
+// open implements the hook OpenView.
 func (v *View) open(previous *View, s *Service, state engine.ReadState, at *engine.ApplyContext) {
+	if previous == v {
+		*v = View{memory: v.memory}
+	}
 	v.state = state
 	v.at = *at
 	v.service = s
@@ -68,12 +71,6 @@ func (v *View) open(previous *View, s *Service, state engine.ReadState, at *engi
 	if s == previous.service {
 		v.lastTable = previous.lastTable
 	}
-}
-
-// reset implements engine.Hooks.ResetView.
-func (v *View) reset(s *Service, state engine.ReadState, at engine.ApplyContext) {
-	*v = View{memory: v.memory}
-	v.open(v, s, state, &at)
 }
 
 func (v *View) view() *View { return v }
@@ -177,16 +174,13 @@ type Tx struct {
 	searchedEntries int
 }
 
-// open implements engine.Hooks.OpenTx.
+// open implements the hook OpenTx.
 func (t *Tx) open(previous *View, s *Service, state engine.State, at *engine.ApplyContext) {
+	if previous == &t.View {
+		*t = Tx{View: View{memory: t.memory}}
+	}
 	t.View.open(previous, s, state, at)
 	t.state = state
-}
-
-// reset implements engine.Hooks.ResetTx.
-func (t *Tx) reset(s *Service, state engine.State, at engine.ApplyContext) {
-	*t = Tx{View: View{memory: t.memory}}
-	t.open(&t.View, s, state, &at)
 }
 
 // Revision returns the number of this transaction. It is greater than the revision of every transaction

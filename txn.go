@@ -20,11 +20,11 @@ const txnDoc = "Run several calls as one transaction. If all conditions in if ho
 func txnOperation(s *Service) Operation {
 	codec := args.TxnCodec{
 		Lookup: s.codecInTxn, Operations: s.operationsInTxn,
-		OwnResult: func(name string) reflect.Type { return s.qualified(name).signature.OwnResult },
+		OwnResult: func(name string) reflect.Type { return s.qualified(name).info.Signature.OwnResult },
 	}
 	return Operation{
-		name: args.TxnName, writes: true, container: true, kind: reflect.TypeFor[args.Txn](), doc: txnDoc,
-		signature: args.Signature{Codec: codec, Result: args.TxnResultSchema()},
+		name: args.TxnName, writes: true, kind: reflect.TypeFor[args.Txn](), doc: txnDoc,
+		info: engine.OperationInfo{Container: true, Signature: args.Signature{Codec: codec, Result: args.TxnResultSchema()}},
 		check: func(list [][]byte) error {
 			t, err := args.DecodeTxn(list)
 			if err != nil {
@@ -58,13 +58,13 @@ func (s *Service) codecInTxn(name string) (args.Codec, error) {
 	case op.name == args.TxnName:
 		return nil, errNested
 	}
-	return op.signature.Codec, nil
+	return op.info.Signature.Codec, nil
 }
 
 func (s *Service) operationsInTxn() (list []args.TxnOperation) {
 	for _, op := range s.operations {
 		if op.name != args.TxnName {
-			list = append(list, args.TxnOperation{Name: op.name, Writes: op.writes, Codec: op.signature.Codec})
+			list = append(list, args.TxnOperation{Name: op.name, Writes: op.writes, Codec: op.info.Signature.Codec})
 		}
 	}
 	return list

@@ -62,7 +62,7 @@ func UpdateOnce[R any](ctx context.Context, on DB, id CallID, fn func(tx *Tx) (R
 	return result, nil
 }
 
-// functionWithResult implements engine.Hooks.FunctionWithResult.
+// functionWithResult implements the hook FunctionWithResult.
 func functionWithResult(s *Service, fn func(*Tx) (Value, error)) Call {
 	op := functionOperation(s, nil)
 	op.apply = func(tx *Tx, _ [][]byte) (Value, error) {

@@ -34,7 +34,7 @@ func userCodeOf(kind, result reflect.Type, validates bool) engine.UserCode {
 // userCode returns where any operation of the service runs code of the user.
 func (s *Service) userCode() (code engine.UserCode) {
 	for i := range s.operations {
-		code |= s.operations[i].userCode
+		code |= s.operations[i].info.UserCode
 	}
 	return code
 }
@@ -44,7 +44,7 @@ func guardedCall(ctx context.Context, on Executor, operation any, options []Opti
 	s, guard := on.Service(), engine.GuardOf(on)
 	value, err := structValue(operation)
 	if guard != nil && err == nil {
-		if op := s.byType[value.Type()]; op != nil && op.userCode&engine.InCheck != 0 {
+		if op := s.byType[value.Type()]; op != nil && op.info.UserCode&engine.InCheck != 0 {
 			return s.watchedCall(guard, engine.CallInfo{Operation: op.name, Caller: CallerOf(ctx)}, operation, options)
 		}
 	}

@@ -1,7 +1,6 @@
 package quorate
 
 import (
-	"slices"
 	"time"
 
 	"github.com/quorate/quorate/internal/engine"
@@ -49,21 +48,4 @@ func checkWait(call *Call) error {
 		return Errorf(CodeInvalid, "a wait of %v is over the limit of %v: use a shorter wait and call again when it ends", wait.Max, WaitMax)
 	}
 	return nil
-}
-
-// refuseWaitsAmong refuses the calls that would wait among others. It does not modify its argument.
-func refuseWaitsAmong(calls []Call) []Call {
-	cloned := false
-	for i := range calls {
-		if calls[i].raw.Wait == nil || len(calls) == 1 {
-			continue
-		}
-		if !cloned {
-			calls = slices.Clone(calls)
-			cloned = true
-		}
-		calls[i].raw.Wait = nil
-		calls[i].raw.Refusal = Errorf(CodeInvalid, "a call with quorate.Wait must be the only call of an Execute")
-	}
-	return calls
 }

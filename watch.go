@@ -70,26 +70,18 @@ func Watch[K, V any](table Table[K, V], name, doc string) Operation {
 		op.err = errors.New(zeroTable)
 		return op
 	}
-	op.watch = &watchInfo{table: &table.impl.tableInfo, typed: table}
+	op.watch = &watchInfo{table: &table.impl.tableInfo}
+	op.info.WatchedTable = table.impl.name
 	return op
 }
 
 // watchInfo is the part of an Operation that publishes a table.
 type watchInfo struct {
 	table *tableInfo
-	typed jsonWatcher
 	// show, if not nil, is a func(V) Value that returns what is shown of a row as JSON.
 	show any
 	// needs is another operation that a user must be allowed to call, or "".
 	needs string
-}
-
-// watchedTable returns the name of the table that the operation publishes, or "".
-func (o *Operation) watchedTable() string {
-	if o.watch == nil {
-		return ""
-	}
-	return o.watch.table.name
 }
 
 // watchStep is the arguments of a watch.
@@ -115,9 +107,7 @@ func (o *Operation) readStep(view *View, args [][]byte) (step engine.Step, keys 
 		within.raiseStart(step.Start)
 		within.lowerEnd(step.End)
 		keys = view.readable(o.watch.table, within)
-		if o.watch.table.name == acl.KeyTable && string(step.End) == afterDatabases {
-			keys = append(keys, view.otherDatabases()...)
-		}
+		keys = append(keys, view.otherDatabases(o.watch.table.name, step)...)
 		return nil
 	})
 	return step, keys, err
@@ -158,13 +148,13 @@ func (t Table[K, V]) watcher(ctx context.Context, on Executor, after uint64, bou
 	if err != nil {
 		return nil, err
 	}
-	database, _, _ := acl.CutStateKey([]byte(t.impl.prefix))
-	if !service.hasDatabases {
+	database := t.impl.database
+	if service.info.Databases == nil {
 		database = 0
 	}
 	for _, published := range service.watches() {
 		if op := service.named(published.name, database); op != nil && op.watch.table == &t.impl.tableInfo {
-			w.op, w.shapes = op, shapesOf(service)
+			w.op, w.shapes = op, service.describe().CallShapes()
 			return w, nil
 		}
 	}
@@ -341,20 +331,9 @@ func (t *table[K, V]) readChanges(data []byte) (rows []Change[K, V], err error) 
 	return rows, err
 }
 
-// jsonWatcher is a Table without its types.
-type jsonWatcher interface {
-	watchJSON(ctx context.Context, on Executor, options engine.JSONWatch, yield func(engine.JSONChanges) bool) error
-}
-
-// watchJSON implements engine.Hooks.WatchJSON.
-func watchJSON(ctx context.Context, on Executor, options engine.JSONWatch, yield func(engine.JSONChanges) bool) error {
-	if op, ok := options.Table.(*Operation); ok {
-		options.Table = op.watch.typed
-	}
-	return options.Table.(jsonWatcher).watchJSON(ctx, on, options, yield)
-}
-
-func (t Table[K, V]) watchJSON(ctx context.Context, on Executor, options engine.JSONWatch, yield func(engine.JSONChanges) bool) error {
+// WatchJSON implements engine.Table.
+func (h tableHooks[K, V]) WatchJSON(ctx context.Context, on Executor, options engine.JSONWatch, yield func(engine.JSONChanges) bool) error {
+	t := h.table
 	prefix, err := prefixBound[K](options.Prefix)
 	if err != nil {
 		return err
@@ -364,7 +343,6 @@ func (t Table[K, V]) watchJSON(ctx context.Context, on Executor, options engine.
 		return err
 	}
 	w.follow, w.yielded, w.starting = options.Follow, time.Time{}, false
-	showKey, _ := options.Show.(func(K) bool)
 	showRow, _ := w.op.watch.show.(func(V) Value)
 	for page, err := range w.pages(ctx) {
 		if err != nil {
@@ -375,7 +353,7 @@ func (t Table[K, V]) watchJSON(ctx context.Context, on Executor, options engine.
 			return err
 		}
 		changes := engine.JSONChanges{Revision: page.Revision, Reset: page.Reset}
-		if changes.Rows, err = changesJSON(rows, showKey, showRow); err != nil || !yield(changes) {
+		if changes.Rows, err = changesJSON(rows, h.showKey, showRow); err != nil || !yield(changes) {
 			return err
 		}
 	}

@@ -26,7 +26,7 @@ func (u *Users) resolve(rule string, hashes []string) ([]string, error) {
 	if rule == "" {
 		return nil, nil
 	}
-	if _, ok := acl.LockPattern(rule); ok && !slices.Contains(bridge.Tables(u.node.Service()), acl.LockTable) {
+	if _, ok := acl.LockPattern(rule); ok && !slices.Contains(bridge.Rows.Tables(u.node.Service()), acl.LockTable) {
 		return nil, invalid("the service has no locks: it does not include package lease")
 	}
 	switch sign, name := rule[:1], rule[1:]; sign {
@@ -59,7 +59,7 @@ func (u *Users) tableRules(access, pattern string) (rules []string) {
 	if !isTable || !isPrefix {
 		return nil
 	}
-	for _, table := range bridge.Tables(u.node.Service()) {
+	for _, table := range bridge.Rows.Tables(u.node.Service()) {
 		if strings.HasPrefix(table, prefix) {
 			rules = append(rules, access+"~table("+table+")")
 		}
@@ -81,7 +81,7 @@ func (u *Users) resolveOperation(sign, name string) (rules []string, err error) 
 	}
 	command, _, _ := strings.Cut(name, "|")
 	switch free := slices.Contains(strings.Fields(alwaysAllowed), command); {
-	case ok && !*bridge.Container(op):
+	case ok && !bridge.Info(op).Container:
 		return []string{sign + name}, nil
 	case free && sign == "+":
 		return nil, nil
@@ -100,7 +100,7 @@ var baseCategories = []string{string(acl.All), string(acl.Read), string(acl.Writ
 func (u *Users) categories() map[string][]string {
 	all := map[string][]string{"read": nil, "write": nil, "admin": nil}
 	for _, op := range u.node.Service().Operations() {
-		if category := string(acl.CategoryOf(op.Writes()))[1:]; !*bridge.Container(&op) {
+		if category := string(acl.CategoryOf(op.Writes()))[1:]; !bridge.Info(&op).Container {
 			all[category] = append(all[category], strings.ToLower(op.Name()))
 		}
 	}

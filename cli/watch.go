@@ -22,7 +22,7 @@ func (p *program) watchCommand() *cobra.Command {
 	watches := bridge.Watches(p.service)
 	var tables []string
 	for i := range watches {
-		tables = append(tables, bridge.WatchedTable(&watches[i]))
+		tables = append(tables, bridge.Info(&watches[i]).WatchedTable)
 	}
 	var watch engine.JSONWatch
 	cmd := &cobra.Command{
@@ -57,8 +57,7 @@ Tables: ` + strings.Join(tables, ", "),
 			if !ok {
 				return usage("--db is only for the table %s", acl.KeyTable)
 			}
-			watch.Table = op
-			return p.printWatch(cmd, nodes, watch)
+			return p.printWatch(cmd, nodes, bridge.TableOf(op), watch)
 		},
 	}
 	flags := cmd.Flags()
@@ -75,7 +74,7 @@ Tables: ` + strings.Join(tables, ", "),
 
 // printWatch prints changes until the user interrupts it. It tries for the whole timeout to begin, and from then
 // on outlasts any outage.
-func (p *program) printWatch(cmd *cobra.Command, nodes *clientFlags, watch engine.JSONWatch) error {
+func (p *program) printWatch(cmd *cobra.Command, nodes *clientFlags, table bridge.Table, watch engine.JSONWatch) error {
 	s, err := nodes.open(cmd.Context())
 	if err != nil {
 		return err
@@ -87,7 +86,7 @@ func (p *program) printWatch(cmd *cobra.Command, nodes *clientFlags, watch engin
 	lastErr := error(quorate.Errorf(quorate.CodeUnavailable, "timed out waiting for a node to serve the watch"))
 	for begun := false; ; {
 		var written error
-		err := bridge.WatchJSON(s.ctx, s.client, watch, func(changes engine.JSONChanges) bool {
+		err := table.WatchJSON(s.ctx, s.client, watch, func(changes engine.JSONChanges) bool {
 			late.Stop()
 			printChanges(out, nodes.output.value, &changes, begun || watch.After > 0)
 			begun, watch.After, written = true, changes.Revision, out.Flush()

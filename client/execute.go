@@ -8,6 +8,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/legacy"
@@ -31,7 +32,7 @@ const (
 // The nodes look operations up by name. A query's error may also report an unknown outcome, which
 // is meaningless for a query.
 func (c *Client) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
-	calls = bridge.ResolveCalls(c.service, calls)
+	calls = bridge.RefuseWaitsAmong(legacy.Calls(c.service, calls))
 	valid := make([]quorate.Call, 0, len(calls)) // copies, which get ids
 	var invalid retry.Refused
 	for i := range calls {
@@ -55,7 +56,7 @@ func (c *Client) Execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 			replies[i] = retry.AnswerLookup(refusal, replies[i])
 		}
 	}
-	return legacy.Replies(bridge.WithTypes(c.service, calls, invalid.Merge(replies)))
+	return legacy.Replies(callreply.WithTypes(c.service, calls, invalid.Merge(replies)))
 }
 
 // execute executes valid calls, which it changes.

@@ -59,7 +59,7 @@ func splitName(segment string) (name string, database int) {
 func (s *Server) lookup(name string) (*quorate.Operation, bool) {
 	name, database := splitName(name)
 	op, ok := bridge.OperationIn(s.config.Service, name, database)
-	return op, ok && bridge.WatchedTable(op) == ""
+	return op, ok && bridge.Info(op).WatchedTable == ""
 }
 
 // execute serves one request for an operation.

@@ -65,7 +65,7 @@ func newCatalog(service *quorate.Service) []byte {
 		list.Operations = append(list.Operations, d)
 	}
 	for _, op := range bridge.Watches(service) {
-		list.Watches = append(list.Watches, watchInfo{Name: op.Name(), Doc: op.Doc(), Table: bridge.WatchedTable(&op), Path: watchPath(&op)})
+		list.Watches = append(list.Watches, watchInfo{Name: op.Name(), Doc: op.Doc(), Table: bridge.Info(&op).WatchedTable, Path: watchPath(&op)})
 	}
 	var body bytes.Buffer
 	encoder := json.NewEncoder(&body)

@@ -183,7 +183,7 @@ func TestOwnTypes_ExportAndImport(t *testing.T) {
 		state := inmem.New(leaseService).Data
 		tx := bridge.NewTx(leaseService, state, engine.ApplyContext{})
 		var got string
-		err := errors.Join(bridge.ImportRow(tx, []byte(line)), bridge.ExportRows(&tx.View, func(line []byte) error {
+		err := errors.Join(bridge.Rows.Import(tx, []byte(line)), bridge.Rows.Export(&tx.View, func(line []byte) error {
 			got += string(line)
 			return nil
 		}))

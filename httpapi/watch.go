@@ -35,7 +35,7 @@ import (
 // events, a temporary error is sent that way even before the first object, so that an EventSource reconnects.
 func ServeWatch[K, V any](w http.ResponseWriter, r *http.Request, on quorate.Executor, table quorate.Table[K, V], show func(K) bool) {
 	stream := watchStream{w: w, r: r, log: slog.Default()}
-	stream.serve(on, engine.JSONWatch{Table: table, Show: show})
+	stream.serve(on, bridge.Filtered(table, show))
 }
 
 // addWatches adds the routes of the tables that the service publishes. Other routes keep their paths.
@@ -50,7 +50,7 @@ func (s *Server) addWatches(mux *http.ServeMux) {
 			if database == 0 {
 				s.addWatch(mux, op, "")
 			}
-			if database != 0 || bridge.WatchedTable(op) == acl.KeyTable {
+			if database != 0 || bridge.Info(op).WatchedTable == acl.KeyTable {
 				s.addWatch(mux, op, suffix)
 			}
 		}
@@ -60,9 +60,9 @@ func (s *Server) addWatches(mux *http.ServeMux) {
 // addWatch adds the routes of a watch, each with a suffix.
 func (s *Server) addWatch(mux *http.ServeMux, op *quorate.Operation, suffix string) {
 	handler := untilShutdown(s.closing, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		stream := watchStream{w: w, r: r, log: s.config.Log, memory: s.memory.Account(share.Host(r.RemoteAddr))}
+		stream := watchStream{w: w, r: r, published: true, log: s.config.Log, memory: s.memory.Account(share.Host(r.RemoteAddr))}
 		defer stream.memory.Close()
-		stream.serve(s.config.Executor, engine.JSONWatch{Table: op})
+		stream.serve(s.config.Executor, bridge.TableOf(op))
 	}))
 	for _, path := range []string{watchPath(op), strings.ToLower(watchPath(op)), pathOf(op)} {
 		if _, taken := mux.Handler(&http.Request{Method: http.MethodGet, URL: &url.URL{Path: path + suffix}}); taken == otherRoutes {
@@ -79,14 +79,16 @@ type watchStream struct {
 	r   *http.Request
 	log *slog.Logger
 	// memory is that of the client; nil has no limit.
-	memory *share.Account
-	events bool // the client accepts server-sent events
-	begun  bool // the header has been sent
+	memory    *share.Account
+	published bool // the route belongs to an operation, and not to a handler of the user
+	events    bool // the client accepts server-sent events
+	begun     bool // the header has been sent
 }
 
-func (s *watchStream) serve(on quorate.Executor, watch engine.JSONWatch) {
+func (s *watchStream) serve(on quorate.Executor, table bridge.Table) {
+	var watch engine.JSONWatch
 	r := s.r
-	if err := readWatch(r, &watch); err != nil {
+	if err := readWatch(r, &watch, s.published); err != nil {
 		s.fail(err)
 		return
 	}
@@ -94,7 +96,7 @@ func (s *watchStream) serve(on quorate.Executor, watch engine.JSONWatch) {
 	// The server would end the request at its deadline for reading. One of the user's own may have none.
 	_ = http.NewResponseController(s.w).SetReadDeadline(time.Time{})
 	var refused error
-	err := bridge.WatchJSON(r.Context(), withOrigin{on, acl.OriginOf(r.Context())}, watch, func(changes engine.JSONChanges) bool {
+	err := table.WatchJSON(r.Context(), withOrigin{on, acl.OriginOf(r.Context())}, watch, func(changes engine.JSONChanges) bool {
 		text := s.appendChanges(nil, &changes)
 		held := pageCopies * len(text)
 		if !s.memory.Grow(held) {
@@ -130,7 +132,7 @@ func (o withOrigin) Execute(ctx context.Context, calls []quorate.Call) []quorate
 }
 
 // readWatch sets what a request asks for.
-func readWatch(r *http.Request, watch *engine.JSONWatch) error {
+func readWatch(r *http.Request, watch *engine.JSONWatch, published bool) error {
 	given, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
 		return quorate.Errorf(quorate.CodeInvalid, "the query parameters are malformed")
@@ -139,7 +141,6 @@ func readWatch(r *http.Request, watch *engine.JSONWatch) error {
 		given.Set("after", id)
 	}
 	watch.Follow = true
-	_, published := watch.Table.(*quorate.Operation)
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		switch text := given.Get(name); name {
 		case "after":

@@ -19,10 +19,7 @@ func InDatabase(database int) quorate.Option {
 // tables has the table of each database.
 var tables = func() (all [Databases]quorate.Table[Key, record]) {
 	for database := range all {
-		all[database] = quorate.NewTable[Key, record](acl.KeyTableOf(database))
-		if database != 0 {
-			bridge.MarkDatabase(all[database])
-		}
+		all[database] = multidb.NewTable[Key, record](database)
 	}
 	return all
 }()

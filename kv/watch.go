@@ -11,7 +11,7 @@ import (
 )
 
 // watch publishes the keys. A user needs GET too: in the rules of Redis, +watch allows no reading.
-var watch = bridge.ShowAs(quorate.Watch(tables[0], "WATCH", "Follow the keys and their changes."), watched, "GET")
+var watch = bridge.WatchAs(tables[0], "WATCH", "Follow the keys and their changes.", watched, "GET")
 
 // Watch yields the changes of the keys of database 0 after a revision, as quorate.Table.Watch does. The values
 // are as Get returns them, except that a hash, list, set or sorted set with more than 64 elements or 8 KiB is

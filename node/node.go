@@ -215,7 +215,7 @@ func (n *Node) Execute(ctx context.Context, calls []quorate.Call) []quorate.Repl
 	if err := n.peers.Foreign.Refusal(); err != nil {
 		return legacy.Replies(slices.Repeat([]quorate.Reply{{Err: err}}, len(calls)))
 	}
-	replies := n.replica.Execute(ctx, calls)
+	replies := legacy.Replies(n.replica.Execute(ctx, legacy.Calls(n.service, calls)))
 	for i := range replies {
 		replies[i].Err = n.withStopCause(replies[i].Err)
 	}

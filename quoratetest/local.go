@@ -12,6 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/engine"
@@ -58,7 +59,7 @@ func NewLocal(t testing.TB, service *quorate.Service) *Local {
 
 // Execute implements quorate.Executor.
 func (c *Local) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
-	calls = bridge.ResolveCalls(c.service, calls)
+	calls = bridge.RefuseWaitsAmong(legacy.Calls(c.service, calls))
 	replies := make([]quorate.Reply, len(calls))
 	write := anyWrites(c.service, calls)
 	if write && c.machine.Guard().Reenters() {
@@ -83,7 +84,7 @@ func (c *Local) Execute(ctx context.Context, calls []quorate.Call) []quorate.Rep
 			replies[i] = c.machine.Read([]quorate.Call{call}, 0)[0]
 		}
 	}
-	return legacy.Replies(bridge.WithTypes(c.service, calls, replies))
+	return legacy.Replies(callreply.WithTypes(c.service, calls, replies))
 }
 
 // recall returns the cached reply of a refused call, or else its error.

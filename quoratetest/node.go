@@ -85,7 +85,7 @@ func (n *Node) exclusive(do func()) {
 // Execute implements quorate.Executor.
 func (n *Node) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	c := n.cluster
-	calls = bridge.ResolveCalls(n.Service(), calls)
+	calls = bridge.RefuseWaitsAmong(legacy.Calls(n.Service(), calls))
 	l, err := n.serving(ctx)
 	if err != nil {
 		return retry.Interrupted(ctx, refused(calls, false, "%v", err))
@@ -123,7 +123,7 @@ func (n *Node) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error 
 	if silent := n.unheard(ctx, l); silent != nil {
 		lost := quorate.Errorf(quorate.CodeUnavailable, "%w", silent)
 		lost.OutcomeUnknown = true
-		return bridge.WithOutcome(lost)
+		return legacy.WithOutcome(lost)
 	}
 	return err
 }

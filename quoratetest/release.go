@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/node"
 )
 
@@ -176,7 +177,7 @@ func (db releaseDB) Execute(ctx context.Context, calls []quorate.Call) []quorate
 	if n == nil || !c.serves(n) {
 		n = c.next(c.all)
 	}
-	return n.Execute(ctx, bridge.ResolveCalls(db.release, calls))
+	return n.Execute(ctx, bridge.RefuseWaitsAmong(legacy.Calls(db.release, calls)))
 }
 
 // Update implements quorate.DB.

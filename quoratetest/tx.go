@@ -35,7 +35,7 @@ func NewTx(t testing.TB, service *quorate.Service) *quorate.Tx {
 		mustClose(t, s.Close())
 	})
 	state := storage.DataState{Batch: view.Begin()}
-	index.Reconcile(state, bridge.Indexes(service))
+	index.Reconcile(state, bridge.Describe(service).Indexes)
 	return bridge.NewTx(service, state, engine.ApplyContext{Revision: 1, Time: 1, Offset: offset})
 }
 

@@ -138,12 +138,12 @@ func TestLibraryTypes_ReadAndSentBack_AreUnchanged(t *testing.T) {
 	unchanged("the Redis protocol")
 
 	var lines [][]byte
-	must(0, bridge.ExportRows(bridge.NewView(service, db.Data, engine.ApplyContext{}), func(line []byte) error {
+	must(0, bridge.Rows.Export(bridge.NewView(service, db.Data, engine.ApplyContext{}), func(line []byte) error {
 		lines = append(lines, slices.Clone(line))
 		return nil
 	}))
 	db.Data = inmem.New(service).Data
-	must(0, bridge.ImportRow(bridge.NewTx(service, db.Data, engine.ApplyContext{}), lines[0]))
+	must(0, bridge.Rows.Import(bridge.NewTx(service, db.Data, engine.ApplyContext{}), lines[0]))
 	unchanged("export and import")
 	if strings.Contains(string(lines[0]), "stored_") {
 		t.Errorf("the export is not readable: %s", lines[0])

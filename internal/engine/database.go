@@ -14,8 +14,15 @@ import (
 //
 // No operation can have such a name. So a release without databases refuses the call, and never runs it in database 0.
 
-// DatabasesNeedLevel is the message of a call in another database at the first cluster level.
-const DatabasesNeedLevel = "databases other than 0 need cluster level 2: upgrade all nodes, then run quorate upgrade finish"
+// Databases is a set of tables, of which each call selects one by its number. Package multidb has the only such set.
+type Databases interface {
+	// Tables returns the name of each table.
+	Tables() []string
+	// Check returns an error if a cluster level allows only database 0.
+	Check(level int) error
+	// Followed returns the other tables that a user, who may be nil, follows with a step of the watch of a table.
+	Followed(table string, step Step, user *acl.User) []string
+}
 
 // NameSuffixMax bounds what QualifiedName adds to a name.
 const NameSuffixMax = len("@-9223372036854775808")

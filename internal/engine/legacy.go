@@ -6,7 +6,7 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 )
 
-// RawPrefix begins the state key of each raw key. Package bridge describes them.
+// RawPrefix begins the state key of each raw key. Package legacy describes them.
 const RawPrefix = "\x00raw\x00"
 
 // RawPrefixBytes is the length of RawPrefix, as an untyped constant.
@@ -30,4 +30,11 @@ type ReplayState interface {
 	Opened(table string, counters bool)
 	// Failed is called with each error of a table, even if the call handles it.
 	Failed(error)
+}
+
+// LegacyHooks are the functions of package legacy with the same names.
+type LegacyHooks[Service, Call any] struct {
+	Calls       func(*Service, []Call) []Call
+	WithOutcome func(error) error
+	Replayed    func(s *Service, call Call, index, seed uint64) (Call, error)
 }

@@ -2,13 +2,13 @@ package engine
 
 import "errors"
 
-// ErrExpired is the result of Hooks.ImportRow for a valid row whose expiry has passed. The row is not stored.
+// ErrExpired is the result of RowHooks.Import for a valid row whose expiry has passed. The row is not stored.
 var ErrExpired = errors.New("the row has expired")
 
-// ErrNoRow is the result of Hooks.ImportRow for a valid line that adds no row: a link, or a row that the service drops.
+// ErrNoRow is the result of RowHooks.Import for a valid line that adds no row: a link, or a row that the service drops.
 var ErrNoRow = errors.New("the line adds no row")
 
-// Rehearsal collects what Hooks.Rehearse finds. It must not keep the slices.
+// Rehearsal collects what RowHooks.Rehearse finds. It must not keep the slices.
 type Rehearsal interface {
 	// Enter is called with the key of a row before any function gets that row.
 	Enter(rowKey []byte)

@@ -137,13 +137,9 @@ func AffinityOf(ctx context.Context) *Affinity {
 
 // JSONWatch says what a watch with JSON as its result yields.
 type JSONWatch struct {
-	// Table is a quorate.Table, or the *quorate.Operation that publishes one.
-	Table any
 	After uint64
 	// Prefix limits the keys of a table whose keys are strings or bytes.
 	Prefix string
-	// Show limits the keys, if it is not nil. It is a func(K) bool.
-	Show any
 	// Follow is false if the watch ends when it has reached the present.
 	Follow bool
 }

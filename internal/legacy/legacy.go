@@ -11,8 +11,6 @@ import (
 	"github.com/quorate/quorate/internal/types/args"
 )
 
-// This file is for the packages that read the data and serve the programs of release v0.1.0.
-
 // RawPrefix begins the state keys of the hidden table in which Tx.Set and its relatives store raw
 // keys. The state key is RawPrefix and the raw key verbatim, and the value is verbatim too.
 //
@@ -45,8 +43,17 @@ func Args(op *quorate.Operation, list [][]byte) ([][]byte, error) {
 // The call counts as checked, as each call in a log was. It keeps all this only within the process:
 // pass it to Machine.Execute of the same service. The error is for an unknown operation.
 func Replayed(s *quorate.Service, call quorate.Call, index, seed uint64) (quorate.Call, error) {
-	return bridge.ReplayedCall(s, call, index, seed)
+	return bridge.Legacy.Replayed(s, call, index, seed)
 }
+
+// Calls returns calls in which those from quorate.NewCall have the names of their operations, and deprecated fields have moved
+// to their successors. It does not modify its argument. Each public Executor applies Calls and Replies.
+func Calls(s *quorate.Service, calls []quorate.Call) []quorate.Call {
+	return bridge.Legacy.Calls(s, calls)
+}
+
+// WithOutcome returns an error in which the deprecated field Outcome agrees with OutcomeUnknown.
+func WithOutcome(err error) error { return bridge.Legacy.WithOutcome(err) }
 
 // Replies sets the deprecated fields of replies and of their errors, and returns the replies.
 func Replies(replies []quorate.Reply) []quorate.Reply {
@@ -55,7 +62,7 @@ func Replies(replies []quorate.Reply) []quorate.Reply {
 		//lint:ignore SA1019 this is the one place that sets it
 		r.Index = r.Revision
 		if r.Err != nil {
-			r.Err = bridge.WithOutcome(r.Err)
+			r.Err = WithOutcome(r.Err)
 		}
 	}
 	return replies

@@ -13,7 +13,7 @@ import (
 
 // keyTables are the tables of the databases of package kv. Their rows are two Values: the revision of the last write, and the value of
 // the key. Commands on large collections use them encoded, and so need no Value of the roots.
-var keyTables = func() (all [kv.Databases]any) {
+var keyTables = func() (all [kv.Databases]bridge.Table) {
 	for database := range all {
 		all[database] = bridge.ListedTable(kv.Service, acl.KeyTableOf(database))
 	}
@@ -22,7 +22,7 @@ var keyTables = func() (all [kv.Databases]any) {
 
 // loadEncoded is kv.Load without decoding the value. It returns nil if the key does not exist.
 func loadEncoded(from quorate.Reader, key []byte) []byte {
-	row, found := bridge.GetEncoded(keyTables[multidb.DatabaseOf(from)], from, key)
+	row, found := keyTables[multidb.DatabaseOf(from)].GetEncoded(from, key)
 	if !found {
 		return nil
 	}
@@ -45,5 +45,5 @@ func valueInRow(row []byte) []byte {
 // storeLarge is kv.Store for a large collection.
 func storeLarge(tx *quorate.Tx, key []byte, large *collection.Large) {
 	revision := codec.AppendElements(append(make([]byte, 0, 16), codec.RowVersion), values.Uint(tx.Revision()))
-	bridge.ReplaceEncoded(keyTables[multidb.DatabaseOf(tx)], tx, key, large.Write(tx, string(key), revision))
+	keyTables[multidb.DatabaseOf(tx)].ReplaceEncoded(tx, key, large.Write(tx, string(key), revision))
 }

@@ -52,7 +52,7 @@ func aliases(commands []respapi.Command) map[string][]string {
 
 // container marks an operation that checks rights itself, as with checkRight, and needs no right of its own.
 func container(op quorate.Operation) quorate.Operation {
-	*bridge.Container(&op) = true
+	bridge.Info(&op).Container = true
 	return op
 }
 

@@ -18,7 +18,7 @@ import (
 
 func rowsAt(t *testing.T, state inmem.State, clusterLevel int) (rows string) {
 	t.Helper()
-	err := bridge.ExportRows(bridge.NewView(redis.Service, state, engine.ApplyContext{Level: clusterLevel}), func(line []byte) error {
+	err := bridge.Rows.Export(bridge.NewView(redis.Service, state, engine.ApplyContext{Level: clusterLevel}), func(line []byte) error {
 		rows += string(line)
 		return nil
 	})
@@ -31,7 +31,7 @@ func rowsAt(t *testing.T, state inmem.State, clusterLevel int) (rows string) {
 func stateOfRows(rows string) (inmem.State, error) {
 	state := make(inmem.State)
 	for line := range strings.Lines(rows) {
-		if err := bridge.ImportRow(bridge.NewTx(redis.Service, state, engine.ApplyContext{}), []byte(line)); err != nil {
+		if err := bridge.Rows.Import(bridge.NewTx(redis.Service, state, engine.ApplyContext{}), []byte(line)); err != nil {
 			return nil, err
 		}
 	}

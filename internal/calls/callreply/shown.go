@@ -2,7 +2,14 @@
 // the result.
 package callreply
 
-import "github.com/quorate/quorate"
+import (
+	"reflect"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/types/args"
+)
 
 // Shown returns a result as the APIs show it. The error is that of a marshaler, which runs after the call has
 // taken effect.
@@ -17,4 +24,42 @@ func NotShown(err error) error {
 		return nil
 	}
 	return &quorate.Error{Code: quorate.CodeInternal, OutcomeUnknown: true, Message: "the call succeeded, but its result cannot be shown: " + err.Error()}
+}
+
+// WithTypes notes the Go type of each result that the APIs show by marshaling methods, and returns the replies. A
+// result arrives without its type from another node or from the cache of replies. Each Executor applies it.
+func WithTypes(s *quorate.Service, calls []quorate.Call, replies []quorate.Reply) []quorate.Reply {
+	if !bridge.Describe(s).OwnResults {
+		return replies
+	}
+	for i := range min(len(calls), len(replies)) {
+		call := calls[i] // lookup may change it
+		if op, ok := bridge.Lookup(s, &call); ok && replies[i].Err == nil {
+			replies[i].Value = typed(s, op, bridge.Raw(&call).Args, replies[i].Value)
+		}
+	}
+	return replies
+}
+
+// typed is WithTypes for one result.
+func typed(s *quorate.Service, op *quorate.Operation, list [][]byte, result quorate.Value) quorate.Value {
+	if op.Name() != args.TxnName {
+		return bridge.Signature(op).Typed(result)
+	}
+	txn, errArgs := args.DecodeTxn(list)
+	ran, errResult := args.TxnResultOf(result)
+	calls := txn.Else
+	if ran.Held {
+		calls = txn.Then
+	}
+	if errArgs != nil || errResult != nil || len(calls) != len(ran.Results) {
+		return result
+	}
+	for i, call := range calls {
+		name, database := engine.SplitName(call.Name)
+		if inner, ok := bridge.OperationIn(s, name, database); ok && ran.Results[i].Code == "" {
+			ran.Results[i].Value = bridge.Signature(inner).Typed(ran.Results[i].Value)
+		}
+	}
+	return ran.Value().As(reflect.TypeFor[quorate.Value]())
 }

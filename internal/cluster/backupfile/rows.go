@@ -33,7 +33,7 @@ func ExportRows(dir *datadir.Dir, data *localdata.Data, backup io.Reader, w io.W
 		if err := header.Encode(rowsHeader{headerRevision(info.Revision), lineage, usersOf(view)}); err != nil {
 			return err
 		}
-		return bridge.ExportRows(view, func(line []byte) error {
+		return bridge.Rows.Export(view, func(line []byte) error {
 			_, err := out.Write(line)
 			return err
 		})
@@ -127,7 +127,7 @@ func loadRows(data *localdata.Data, from io.Reader) (loaded loadedRows, err erro
 			if line == nil || err != nil {
 				return false, err
 			}
-			switch err := bridge.ImportRow(tx, line); {
+			switch err := bridge.Rows.Import(tx, line); {
 			case err == nil:
 				loaded.count++
 			case errors.Is(err, engine.ErrExpired):

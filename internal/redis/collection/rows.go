@@ -20,6 +20,9 @@ const (
 	tablePrefix = tableName + "\x00"
 )
 
+// encodedRows is Table, with its keys and rows as they are stored.
+var encodedRows = bridge.TableOf(Table)
+
 // stateKey returns the key of a row of Table in the state.
 func stateKey(number, node uint64) []byte {
 	key := append(make([]byte, 0, len(tablePrefix)+16), tablePrefix...)
@@ -147,7 +150,7 @@ func (r *rows) read(number uint64) *node {
 
 // load returns a node as the state has it.
 func (r *rows) load(number uint64) *node {
-	row, _ := bridge.GetEncoded(Table, r.from, r.encodedKey(number))
+	row, _ := encodedRows.GetEncoded(r.from, r.encodedKey(number))
 	n := r.newNode(0)
 	n.row, n.hasIndex = row, false
 	if ok := len(row) > 0 && row[0] == codec.RowVersion && n.open(row[1:]) && len(n.items) > 0; !ok {
@@ -189,7 +192,7 @@ func (r *rows) write(tx *quorate.Tx, key string) {
 		case u.node == nil:
 			Table.Delete(tx, rowKey{r.collection, u.number})
 		case u.node.changed:
-			bridge.ReplaceEncoded(Table, tx, r.encodedKey(u.number), u.node.row)
+			encodedRows.ReplaceEncoded(tx, r.encodedKey(u.number), u.node.row)
 			u.node.changed = false
 		}
 	}

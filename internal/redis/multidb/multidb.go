@@ -8,15 +8,13 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
 )
 
 // DatabasesOf returns the number of databases of a service: 1 unless it includes package kv and has no table of its
 // own with the name of a database.
 func DatabasesOf(s *quorate.Service) int {
-	if bridge.HasDatabases(s) {
+	if bridge.Describe(s).Databases != nil {
 		return acl.Databases
 	}
 	return 1
@@ -36,16 +34,16 @@ func InDatabase(view *quorate.View, database int, fn func()) {
 }
 
 // ErrDatabaseLevel refuses a database other than 0 in a cluster that may go back to a release without databases.
-var ErrDatabaseLevel = quorate.Errorf(quorate.CodeFailed, "%s", engine.DatabasesNeedLevel)
+var ErrDatabaseLevel = quorate.Errorf(quorate.CodeFailed, "databases other than 0 need cluster level 2: upgrade all nodes, then run quorate upgrade finish")
 
 // CheckDatabase returns an error if the service or the cluster level does not allow a database.
 func CheckDatabase(view *quorate.View, database int) error {
 	switch s := bridge.ServiceOf(view); {
 	case database == 0:
-	case s != nil && !bridge.HasDatabases(s):
+	case s != nil && DatabasesOf(s) == 1:
 		return quorate.Errorf(quorate.CodeInvalid, "service %q has only database 0", s.Name())
-	case bridge.Context(view).Level == level.First:
-		return ErrDatabaseLevel
+	default:
+		return databases{}.Check(bridge.Context(view).Level)
 	}
 	return nil
 }

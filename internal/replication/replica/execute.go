@@ -8,11 +8,11 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/replication/batch"
 	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/state/admission"
@@ -37,8 +37,8 @@ var retryPauses = backoff.Schedule{Min: 10 * time.Millisecond, Max: 200 * time.M
 
 // Execute implements quorate.Executor; see node.Node.Execute.
 func (r *Replica) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
-	calls = bridge.ResolveCalls(r.service, calls)
-	return legacy.Replies(bridge.WithTypes(r.service, calls, r.execute(ctx, calls)))
+	calls = bridge.RefuseWaitsAmong(calls)
+	return callreply.WithTypes(r.service, calls, r.execute(ctx, calls))
 }
 
 func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []quorate.Reply) {

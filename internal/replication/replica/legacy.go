@@ -7,12 +7,13 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/replication/readindex"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/types/shape"
 )
 
-// This file has the forms of requests that members of release v0.2.0 send and serve.
+// Members of release v0.2.0 send and serve only MethodExecute and MethodReadIndex.
 
 // leaderTerm is a leader in one term, during which its release stays the same.
 type leaderTerm struct {
@@ -75,3 +76,7 @@ func (r *router) askOlderToHandOver(ctx context.Context, leader transport.Member
 	r.send(ctx, leader, []quorate.Call{{Name: "WAIT " + name}}, sentCalls{later: changed})
 	return quorate.Reply{Err: quorate.Errorf(quorate.CodeUnavailable, "the leader runs an older release, on which calls cannot wait")}
 }
+
+// withLegacyOutcome sets the field by which programs of v0.1.0 learn the outcome of a failed Update. Package node cannot do
+// that, because it must return an error of the function itself unchanged.
+func withLegacyOutcome(err error) error { return legacy.WithOutcome(err) }

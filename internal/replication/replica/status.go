@@ -105,7 +105,7 @@ func (r *Replica) UnreadyIndexes() []index.Task {
 			r.termWithoutTasks.Store(term)
 		}
 	}
-	return index.Unready(view, tasks, bridge.Indexes(r.service))
+	return index.Unready(view, tasks, bridge.Describe(r.service).Indexes)
 }
 
 // Migrations returns the migrations that are unfinished in the state of this node, and why their rehearsal has failed.

@@ -59,7 +59,7 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 		case u.failed != nil && !retry.Lost(u.reply):
 			return u.failed
 		default:
-			return bridge.WithOutcome(retry.Interrupted(ctx, []quorate.Reply{u.reply})[0].Err)
+			return withLegacyOutcome(retry.Interrupted(ctx, []quorate.Reply{u.reply})[0].Err)
 		}
 		if r.isFencedOff(fence) || !r.pause(ctx, changed, wait) {
 			return bridge.WithCause(u.reply.Err, retry.ContextError(ctx))

@@ -49,7 +49,7 @@ func (r *Replica) updateOnce(ctx context.Context, once *engine.Once, fn func(tx 
 	}
 	reply := retry.Interrupted(ctx, r.recall(ctx, calls, replies))[0]
 	if reply.Err != nil {
-		return bridge.WithOutcome(reply.Err)
+		return withLegacyOutcome(reply.Err)
 	}
 	once.Result = reply.Value
 	return nil

@@ -58,7 +58,7 @@ func (m *Machine) measureRows(user *acl.User) func() (bytes int64, ok bool) {
 		limited := &limitedView{View: state, timeout: measureTimeMax, work: m.turns.Work()}
 		defer limited.work.Pause()
 		err := m.runView(limited, ContextOf(state, 0), func(view *quorate.View) error {
-			bytes = bridge.StoredBytes(view, user.Writable) + unmerged
+			bytes = bridge.Rows.StoredBytes(view, user.Writable) + unmerged
 			ok = true
 			return nil
 		})

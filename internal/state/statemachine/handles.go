@@ -17,7 +17,7 @@ type handles[T any] struct {
 
 // next returns a zero handle for an operation. So many calls are expected, including this one.
 func (h *handles[T]) next(op *quorate.Operation, calls int) *T {
-	if bridge.UserCode(op) == 0 {
+	if bridge.Info(op).UserCode == 0 {
 		return h.reuse()
 	}
 	if len(h.unused) == 0 {

@@ -43,7 +43,7 @@ func (s *IndexStep) Call(service *quorate.Service, id index.ID) quorate.Call {
 	return bridge.Function(service, func(tx *quorate.Tx) error {
 		state, _ := bridge.StateOf(tx)
 		s.Task, s.More = index.Step(state, id, func(rowKey, row []byte) {
-			if rows := bridge.FillIndex(tx, id.Name, rowKey, row); rows != "" {
+			if rows := bridge.Rows.FillIndex(tx, id.Name, rowKey, row); rows != "" {
 				s.Duplicates = append(s.Duplicates, rows)
 			}
 		})

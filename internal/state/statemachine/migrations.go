@@ -63,7 +63,7 @@ func (s *MigrationStep) Call(service *quorate.Service, table string) quorate.Cal
 	return bridge.Function(service, func(tx *quorate.Tx) (err error) {
 		state, _ := bridge.StateOf(tx)
 		s.Done, s.Finished, err = schema.Step(state, table, func(rowKey, row []byte) int {
-			written, rows := bridge.MigrateRow(tx, table, rowKey, row)
+			written, rows := bridge.Rows.Migrate(tx, table, rowKey, row)
 			if rows != "" {
 				s.Duplicates = append(s.Duplicates, rows)
 			}

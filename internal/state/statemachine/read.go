@@ -109,7 +109,7 @@ func (q *queries) answerAll() {
 		case !ok || op.Writes():
 			err := quorate.Errorf(quorate.CodeUnknownOperation, "service %s has no query %.64q", q.machine.service.Name(), call.Name)
 			q.replies = append(q.replies, quorate.Reply{Err: err})
-		case q.state.run == nil && bridge.UserCode(op) != 0:
+		case q.state.run == nil && bridge.Info(op).UserCode != 0:
 			return
 		default:
 			q.answer(op, call)

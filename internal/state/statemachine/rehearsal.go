@@ -128,7 +128,7 @@ func (r *Rehearsal) pass(ctx context.Context, sought *storage.KeyDigest, after f
 // execute runs a step under the limits of a query.
 func (r *Rehearsal) execute(step *rehearsalStep) error {
 	r.last = step
-	err := r.machine.Read([]quorate.Call{bridge.RehearsalStep(r.machine.service, step.run)}, 0)[0].Err
+	err := r.machine.Read([]quorate.Call{bridge.Rows.RehearsalStep(r.machine.service, step.run)}, 0)[0].Err
 	if err == nil {
 		return nil
 	}
@@ -184,7 +184,9 @@ func (r *Rehearsal) nameCollision(ctx context.Context, digest *storage.KeyDigest
 	return cmp.Or(err, error(quorate.Errorf(quorate.CodeUnavailable, "two rows had the same key, but one was deleted or the function gives varying keys")))
 }
 
-func (r *Rehearsal) describe(key []byte) string { return bridge.DescribeKey(r.machine.service, key) }
+func (r *Rehearsal) describe(key []byte) string {
+	return bridge.Rows.DescribeKey(r.machine.service, key)
+}
 
 // fail adds a row to the failure. Its reason is the first line of an error, and always names the stored row: in a chain
 // of declarations, the error may have a later name and key.

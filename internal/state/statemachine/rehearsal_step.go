@@ -59,7 +59,7 @@ func (s *rehearsalStep) run(view *quorate.View) {
 	s.keys, s.next = 0, nil // a query is repeated if a snapshot replaces its state
 	for key, value := range s.source(bridge.ReadStateOf(view)) {
 		if value != nil {
-			s.err = bridge.Rehearse(view, key, value, s)
+			s.err = bridge.Rows.Rehearse(view, key, value, s)
 		}
 		s.keys++
 		if s.err != nil || s.keys == rehearsalKeysMax || time.Since(began) >= rehearsalTimeMax {

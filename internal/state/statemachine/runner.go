@@ -257,7 +257,7 @@ func (r *runner) runOperation(op *quorate.Operation, call *quorate.Call) (value 
 	tx := r.handles.next(op, len(r.calls)-len(r.replies))
 	bridge.OpenTx(tx, r.handle, r.machine.service, state, &r.at)
 	r.handle = &tx.View
-	if bridge.UserCode(op) != 0 {
+	if bridge.Info(op).UserCode != 0 {
 		r.guard.BlockWrites()
 	}
 	r.guard.Enter(call)

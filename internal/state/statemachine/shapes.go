@@ -136,7 +136,7 @@ func (m *Machine) ShapeWarnings() []error {
 	defer view.Release()
 	warnings := m.shapesOf(view).recorded.ChangedOperations(m.release)
 	for name := range schema.StoredTables(view) {
-		if _, declared := m.release.Tables[name]; !declared && bridge.ListsTables(m.service) {
+		if _, declared := m.release.Tables[name]; !declared && !m.release.Partial {
 			warnings = append(warnings, shape.LeftOut(name))
 		}
 		for _, hop := range append(m.release.Path(name), name) {
@@ -169,7 +169,7 @@ func (r *runner) reconcile(s *shapes) {
 
 // knownIndexes returns the indexes that stay valid while this node leads.
 func (m *Machine) knownIndexes(state index.Reader, recorded *shape.Schema) []index.ID {
-	known := bridge.Indexes(m.service)
+	known := slices.Clone(bridge.Describe(m.service).Indexes)
 	for _, id := range index.Ready(state) {
 		if schema.Holds(recorded, m.release, id.Table) {
 			known = append(known, id)

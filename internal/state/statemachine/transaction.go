@@ -243,7 +243,7 @@ func CommitTransaction(tx *quorate.Tx, transaction []byte) error {
 		return quorate.Errorf(CodeConflict, "data read by the transaction has changed")
 	}
 	// Keys that expire keep their full TTL.
-	return bridge.ReplayIndexed(tx, func(admit func([]byte) bool) error { return replay(state, r.data, at.Time.Sub(then), admit) })
+	return bridge.Rows.ReplayIndexed(tx, func(admit func([]byte) bool) error { return replay(state, r.data, at.Time.Sub(then), admit) })
 }
 
 // replay makes the writes of a transaction to the keys that are admitted. Those to the expiry queue follow from

@@ -37,12 +37,12 @@ func (m *Machine) ReadStep(call *quorate.Call) (engine.Step, acl.Ranges, error) 
 		return engine.Step{}, nil, err
 	}
 	op, _ := bridge.Lookup(m.service, call)
-	if err := m.watchRefusal(bridge.WatchedTable(op)); err != nil {
+	if err := m.watchRefusal(bridge.Info(op).WatchedTable); err != nil {
 		return engine.Step{}, nil, err
 	}
 	step, keys, err := bridge.ReadStep(op, bridge.NewView(m.service, nil, at), bridge.Raw(call).Args)
 	if err == nil {
-		err = m.checkWatcher(call, bridge.WatchedTable(op), &step)
+		err = m.checkWatcher(call, bridge.Info(op).WatchedTable, &step)
 	}
 	return step, keys, err
 }

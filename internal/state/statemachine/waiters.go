@@ -117,7 +117,7 @@ func (r *runner) noteBlocked(view *quorate.View, err error) bool {
 		return false
 	}
 	run.blocked, _ = errors.AsType[*engine.Blocked](err)
-	run.readCaller = bridge.ReadCaller(view)
+	run.readCaller = bridge.Context(view).ReadCaller
 	return run.blocked != nil
 }
 

@@ -367,10 +367,10 @@ func testIndexRights(t *testing.T, unready ...string) {
 func TestIndex_StoredBytes(t *testing.T) {
 	tx := quoratetest.NewTx(t, registry)
 	residents.Put(tx, "ann", resident{City: strings.Repeat("x", 1000)})
-	if size := bridge.StoredBytes(&tx.View, acl.Ranges{{Start: "residents\x00", End: "residents\x01"}}); size < 2000 {
+	if size := bridge.Rows.StoredBytes(&tx.View, acl.Ranges{{Start: "residents\x00", End: "residents\x01"}}); size < 2000 {
 		t.Errorf("a row of 1000 bytes and its entry have %d bytes", size)
 	}
-	if size := bridge.StoredBytes(&tx.View, acl.Ranges{{Start: "scores\x00", End: "scores\x01"}}); size != 0 {
+	if size := bridge.Rows.StoredBytes(&tx.View, acl.Ranges{{Start: "scores\x00", End: "scores\x01"}}); size != 0 {
 		t.Errorf("another table has %d bytes", size)
 	}
 }

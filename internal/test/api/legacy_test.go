@@ -301,7 +301,7 @@ func TestDefine_WithoutTables_UsesAny(t *testing.T) {
 		t.Errorf("%v, state %v", err, on.Data)
 	}
 	view := bridge.NewView(firstRelease, on.Data, engine.ApplyContext{})
-	if size := bridge.StoredBytes(view, acl.Ranges{{Start: "hits\x00", End: "hits\x01"}}); size == 0 {
+	if size := bridge.Rows.StoredBytes(view, acl.Ranges{{Start: "hits\x00", End: "hits\x01"}}); size == 0 {
 		t.Error("its rows do not count toward the limit of a user")
 	}
 }

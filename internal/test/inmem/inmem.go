@@ -42,7 +42,7 @@ type Executor struct {
 // New returns an executor with an empty state.
 func New(service *quorate.Service) *Executor {
 	e := &Executor{service: service, Data: make(State), Now: time.Unix(1_000_000, 0)}
-	index.Reconcile(e.Data, bridge.Indexes(service))
+	index.Reconcile(e.Data, bridge.Describe(service).Indexes)
 	e.written = sync.NewCond(&e.mu)
 	return e
 }
@@ -59,7 +59,7 @@ func (e *Executor) Execute(_ context.Context, calls []quorate.Call) []quorate.Re
 	for i, call := range calls {
 		replies[i] = e.run(call)
 	}
-	return bridge.WithTypes(e.service, calls, replies)
+	return callreply.WithTypes(e.service, calls, replies)
 }
 
 // AwaitRevision waits until the state has reached a revision, and returns the one that it has.

@@ -128,6 +128,19 @@ func checkExecutorOnly(files []file) (broken []string) {
 	return broken
 }
 
+// checkLegacy keeps support for the first release at the edge: in public packages, and in files that are named for it.
+func checkLegacy(files []file) (broken []string) {
+	for _, f := range files {
+		if f.test || !within(f.folder, "internal") || strings.HasPrefix(path.Base(f.path), "legacy") {
+			continue
+		}
+		if slices.Contains(slices.Collect(maps.Values(f.imports)), module+"/internal/legacy") {
+			broken = append(broken, f.path+": within internal, only a file named legacy*.go may import internal/legacy")
+		}
+	}
+	return broken
+}
+
 // alone names the packages that may import a technology.
 var alone = []struct {
 	path     string // of the module, or the beginning of several

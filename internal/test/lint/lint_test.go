@@ -26,6 +26,7 @@ var rules = []struct {
 	{"packages import lower layers only", checkLayers},
 	{"the command line does not read the state", checkCommandLine},
 	{"services and APIs work without a node", checkExecutorOnly},
+	{"old releases stay at the edge", checkLegacy},
 	{"each technology has its packages", checkAlone},
 	{"libraries do not end the process", checkEndings},
 	{"exported names have comments", checkComments},
@@ -204,6 +205,11 @@ import _ "github.com/quorate/quorate/internal/bridge"
 			"kv/a.go":      "// Package kv is one.\npackage kv\n",
 			"kv/a_test.go": "package kv_test\nimport _ \"github.com/quorate/quorate/internal/state/statemachine\"\n",
 		},
+	},
+	{
+		name:  "the first release in the path of a call",
+		files: map[string]string{"internal/state/a.go": "// Package state is one.\npackage state\nimport _ \"github.com/quorate/quorate/internal/legacy\"\n"},
+		want:  "only a file named legacy*.go may import",
 	},
 	{
 		name:  "a loose file",

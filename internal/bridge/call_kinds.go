@@ -1,0 +1,79 @@
+package bridge
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/quorate/quorate"
+)
+
+// Waits reports whether some calls are one that waits while its operation is blocked. Such a call is always alone.
+func Waits(calls []quorate.Call) bool { return len(calls) == 1 && Raw(&calls[0]).Wait != nil }
+
+// RefuseWaitsAmong refuses the calls that would wait among others. It does not modify its argument. Each Executor applies it.
+func RefuseWaitsAmong(calls []quorate.Call) []quorate.Call {
+	cloned := false
+	for i := range calls {
+		if len(calls) == 1 || Raw(&calls[i]).Wait == nil {
+			continue
+		}
+		if !cloned {
+			calls = slices.Clone(calls)
+			cloned = true
+		}
+		Raw(&calls[i]).Wait = nil
+		Raw(&calls[i]).Refusal = quorate.Errorf(quorate.CodeInvalid, "a call with quorate.Wait must be the only call of an Execute")
+	}
+	return calls
+}
+
+// IsTrigger reports whether a call is a result of Triggers. The name of an operation has no space.
+func IsTrigger(call *quorate.Call) bool { return strings.HasPrefix(call.Name, "trigger ") }
+
+// IsWatch reports whether some calls are the step of a watch, which is always alone.
+func IsWatch(s *quorate.Service, calls []quorate.Call) bool {
+	if len(calls) != 1 {
+		return false
+	}
+	op, ok := Lookup(s, &calls[0])
+	return ok && Info(op).WatchedTable != ""
+}
+
+// RunsUserCode reports whether a call may run code of the user. The service may be nil.
+func RunsUserCode(s *quorate.Service, call *quorate.Call) bool {
+	if s == nil {
+		return true
+	}
+	op, known := Lookup(s, call)
+	return !known || Info(op).UserCode != 0
+}
+
+// UpkeepBytesMax bounds the arguments of upkeep. A larger call is ordinary load.
+const UpkeepBytesMax = 30 << 10
+
+// IsUpkeep reports whether a call is upkeep. The operation decides, so callers need not mark their calls, and cannot.
+// A TXN never is upkeep; a call that waits may be. The service finds the operation of a call that has only a name, in
+// upper case, and may be nil otherwise.
+func IsUpkeep(s *quorate.Service, call *quorate.Call) bool {
+	if !hooks.Calls.IsUpkeep(s, call.Name, call) {
+		return false
+	}
+	size := 0
+	for _, arg := range Raw(call).Args {
+		size += len(arg)
+	}
+	return size <= UpkeepBytesMax
+}
+
+// AllUpkeep reports whether there are calls, and each of them is upkeep.
+func AllUpkeep(s *quorate.Service, calls []quorate.Call) bool {
+	for i := range calls {
+		if !IsUpkeep(s, &calls[i]) {
+			return false
+		}
+	}
+	return len(calls) > 0
+}
+
+// IsUpkeepName is IsUpkeep for a server that has not read the arguments yet.
+func IsUpkeepName(s *quorate.Service, name string) bool { return hooks.Calls.IsUpkeep(s, name, nil) }

@@ -1,0 +1,98 @@
+package bridge
+
+import (
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/engine"
+)
+
+// Functions that engine.HandleHooks describes.
+var (
+	OpenTx         = hooks.Handles.OpenTx
+	OpenView       = hooks.Handles.OpenView
+	EndView        = hooks.Handles.EndView
+	ViewOf         = hooks.Handles.ViewOf
+	RunView        = hooks.Handles.RunView
+	BeginSpan      = hooks.Handles.BeginSpan
+	EndSpan        = hooks.Handles.EndSpan
+	Isolate        = hooks.Handles.Isolate
+	CheckOperation = hooks.Handles.CheckOperation
+	ScanState      = hooks.Handles.ScanState
+	Alloc          = hooks.Handles.Alloc
+)
+
+// NewTx returns the transaction of a command.
+func NewTx(s *quorate.Service, state engine.State, at engine.ApplyContext) *quorate.Tx {
+	tx := new(quorate.Tx)
+	ResetTx(tx, s, state, at)
+	return tx
+}
+
+// NewView returns the view of a query.
+func NewView(s *quorate.Service, state engine.ReadState, at engine.ApplyContext) *quorate.View {
+	view := new(quorate.View)
+	ResetView(view, s, state, at)
+	return view
+}
+
+// noContext opens a handle whose context is set afterwards. A pointer to an argument would be allocated.
+var noContext engine.ApplyContext
+
+// ResetTx reuses a transaction, which may be zero, for another call. A node never does that.
+func ResetTx(tx *quorate.Tx, s *quorate.Service, state engine.State, at engine.ApplyContext) {
+	OpenTx(tx, &tx.View, s, state, &noContext)
+	*Context(&tx.View) = at
+}
+
+// ResetView is ResetTx for a view.
+func ResetView(view *quorate.View, s *quorate.Service, state engine.ReadState, at engine.ApplyContext) {
+	OpenView(view, view, s, state, &noContext)
+	*Context(view) = at
+}
+
+// RunTx runs a function in a transaction, and returns why that cannot be committed, or nil.
+func RunTx(tx *quorate.Tx, fn func(*quorate.Tx) error) error {
+	return RunView(&tx.View, func() error {
+		CheckOperation(&tx.View, string(acl.Write), true)
+		return fn(tx)
+	})
+}
+
+// ServiceOf returns the service of a view, which may be nil.
+func ServiceOf(view *quorate.View) *quorate.Service {
+	s, _, _ := hooks.Handles.Inside(view)
+	return s
+}
+
+// ReadStateOf returns the state below a view.
+func ReadStateOf(view *quorate.View) engine.ReadState {
+	_, state, _ := hooks.Handles.Inside(view)
+	return state
+}
+
+// StateOf returns the state below a transaction, and its context.
+func StateOf(tx *quorate.Tx) (engine.State, engine.ApplyContext) {
+	_, read, at := hooks.Handles.Inside(&tx.View)
+	state, _ := read.(engine.State) // nil in a zero Tx
+	return state, *at
+}
+
+// Context returns the context of a view, to read or change it.
+func Context(view *quorate.View) *engine.ApplyContext {
+	_, _, at := hooks.Handles.Inside(view)
+	return at
+}
+
+// UserOf returns the user whose rights a view has, nil if it has all.
+func UserOf(view *quorate.View) *acl.User { return Context(view).User }
+
+// OriginOf returns the client whose call a view belongs to; zero for the process itself.
+func OriginOf(view *quorate.View) acl.Origin { return Context(view).Origin }
+
+// WithRights runs fn while a view has the rights of another user, or all rights for nil.
+func WithRights(view *quorate.View, user *acl.User, fn func()) {
+	at := Context(view)
+	defer func(own *acl.User) { at.User = own }(at.User)
+	at.User = user
+	fn()
+}

@@ -1,0 +1,68 @@
+package engine
+
+import (
+	"context"
+	"iter"
+
+	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/types/index"
+	"github.com/quorate/quorate/internal/types/shape"
+)
+
+// ServiceInfo is the inner part of a service. It must not be modified after Define.
+type ServiceInfo struct {
+	// Shapes returns the shapes of its calls. It is nil in the zero service.
+	Shapes func() *shape.Calls
+	// Indexes is sorted by name.
+	Indexes []index.ID
+	// Extensions has the value of each Extension, in the order of Define.
+	Extensions []any
+	// Databases is nil unless the service has the tables of all databases.
+	Databases Databases
+	// OwnResults is true if an operation has an args.Signature.OwnResult.
+	OwnResults bool
+}
+
+// CallShapes returns the result of Shapes, or shape.Untold without a service.
+func (s *ServiceInfo) CallShapes() *shape.Calls {
+	if s.Shapes == nil {
+		return shape.Untold
+	}
+	return s.Shapes()
+}
+
+// OperationInfo is the inner part of an operation.
+type OperationInfo struct {
+	// Signature has its arguments and its result.
+	Signature args.Signature
+	// UserCode is where it runs code of the user.
+	UserCode UserCode
+	// Container means that it needs no right of its own, because it checks the rights of the operations in it.
+	Container bool
+	// WatchedTable is the name of the table that it publishes, or "".
+	WatchedTable string
+}
+
+// Table is a quorate.Table without the types of its keys and rows.
+type Table[Tx, Reader, Executor any] interface {
+	// GetEncoded and ReplaceEncoded are Get and Replace with the key and the row as package codec encodes them. The table
+	// must have no earlier version or name, and a row must never be modified.
+	GetEncoded(from Reader, key []byte) (row []byte, found bool)
+	ReplaceEncoded(tx *Tx, key, row []byte)
+	// WatchEncoded yields the changes after a revision, from the first key of the table up to a key of the state.
+	WatchEncoded(ctx context.Context, on Executor, after uint64, end []byte) iter.Seq2[Page, error]
+	// WatchJSON calls yield with the changes of the table until that returns false. The first call comes immediately.
+	// It returns the first error that Table.Watch would yield.
+	WatchJSON(ctx context.Context, on Executor, watch JSONWatch, yield func(JSONChanges) bool) error
+	// SetDatabase makes it the table of a database other than 0.
+	SetDatabase(of Databases, number int)
+}
+
+// Extension is a value that a package adds to a service.
+type Extension struct {
+	// Name is unique in a service, and appears in the errors of Define.
+	Name  string
+	Value any
+	// RunsIn is set if Value is code of the user. It names the operation of the library that runs this code.
+	RunsIn string
+}
