@@ -50,7 +50,8 @@ type tableInfo struct {
 	formerly  []string
 	// counters is true for the table of NewCounters.
 	counters bool
-	// database is the number of the table among databases, unless that is 0. A table of the program with the same name replaces it.
+	// database is the number of the table in databases; 0 for database 0 and for ordinary tables. If it is not 0, a table of the
+	// program with the same name replaces this table.
 	database  int
 	databases engine.Databases
 	// indirectBytes is set if the rows need no rights. It returns the size of those that belong to some keys.

@@ -21,7 +21,7 @@ import (
 //	ff name 00 key          a row                         name 00 key, with the same row
 //	fe name 00 key          a counter, encoded as a row   the same
 //	"kv" 00 key             head, revision, payload       the same key, with a row of package kv
-//	any other               any                           a raw key, after bridge.RawPrefix
+//	any other               any                           a raw key, after legacy.RawPrefix
 //
 // A raw key could have any bytes, so the value and the tables of the service also decide what a key is.
 

@@ -24,7 +24,7 @@ type Hooks[Service, Operation, Part, Call, Tx, View, Reader, Executor any] struc
 
 // ServiceHooks describe a service and its parts.
 type ServiceHooks[Service, Operation, Part, Call, Table any] struct {
-	// Describe returns the description of a service, which may be nil.
+	// Describe returns the description of a service. For a nil service, the description is empty.
 	Describe func(*Service) *ServiceInfo
 	// Info returns the description of an operation. It may be changed until the operation is listed in a service.
 	Info func(*Operation) *OperationInfo

@@ -52,7 +52,7 @@ type Table[Tx, Reader, Executor any] interface {
 	// WatchEncoded yields the changes after a revision, from the first key of the table up to a key of the state.
 	WatchEncoded(ctx context.Context, on Executor, after uint64, end []byte) iter.Seq2[Page, error]
 	// WatchJSON calls yield with the changes of the table until that returns false. The first call comes immediately.
-	// It returns the first error that Table.Watch would yield.
+	// It returns the first error that quorate.Table.Watch would yield.
 	WatchJSON(ctx context.Context, on Executor, watch JSONWatch, yield func(JSONChanges) bool) error
 	// SetDatabase makes it the table of a database other than 0.
 	SetDatabase(of Databases, number int)

@@ -1,7 +1,7 @@
 // Package legacy converts between the calls and replies of release v0.1.0 and today's.
 //
-// All other code for older releases is in files named legacy*.go, and in package migrate. Within internal, only those files
-// may import this package.
+// The functions and types that exist only for older releases are here, in files named legacy*.go, and in package migrate.
+// Within internal, only such files may import this package.
 package legacy
 
 import (
@@ -23,7 +23,7 @@ import (
 const RawPrefix = engine.RawPrefix
 
 // Args returns the arguments of a call in the wire form of v0.1.0 in today's form.
-// It does not modify list, and leaves the check of the arguments to Check.
+// It does not modify list, and leaves the check of the arguments to bridge.Check.
 //
 // One thing differs: a last field that is a slice took all remaining arguments, also inside TXN.
 // The operations of package kv have the same fields in the same order, and all other arguments have

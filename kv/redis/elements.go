@@ -28,7 +28,7 @@ type elements struct {
 // load returns the elements under a key, none if it does not exist. They are of type wanted; the error
 // for others is that of Redis.
 func load(from quorate.Reader, key []byte, wanted string) (e *elements, err error) {
-	// This function is inlined, and e is then on the stack of its caller.
+	// Where this function is inlined, e is on the stack of its caller.
 	e = new(elements)
 	return e, e.load(from, key, wanted)
 }

@@ -33,7 +33,7 @@ func WithTypes(s *quorate.Service, calls []quorate.Call, replies []quorate.Reply
 		return replies
 	}
 	for i := range min(len(calls), len(replies)) {
-		call := calls[i] // lookup may change it
+		call := calls[i] // Lookup may change it
 		if op, ok := bridge.Lookup(s, &call); ok && replies[i].Err == nil {
 			replies[i].Value = typed(s, op, bridge.Raw(&call).Args, replies[i].Value)
 		}

@@ -76,7 +76,7 @@ func (g *Guard) check(run *Run, s *quorate.Service, call *quorate.Call) {
 	bridge.Raw(call).Checked = true
 }
 
-// ArgsFromJSON is bridge.ArgsFromJSON for a call.
+// ArgsFromJSON is callargs.FromJSON for a call.
 func (g *Guard) ArgsFromJSON(op *quorate.Operation, call *quorate.Call, body []byte) ([][]byte, error) {
 	if !g.covers(op, engine.InArguments) {
 		return callargs.FromJSON(op, body)
@@ -86,7 +86,7 @@ func (g *Guard) ArgsFromJSON(op *quorate.Operation, call *quorate.Call, body []b
 	})
 }
 
-// ArgsFromText is bridge.ArgsFromText for a call.
+// ArgsFromText is callargs.FromText for a call.
 func (g *Guard) ArgsFromText(op *quorate.Operation, call *quorate.Call, text [][]byte) ([][]byte, error) {
 	if !g.covers(op, engine.InArguments) {
 		return callargs.FromText(op, text)
@@ -106,7 +106,7 @@ func (g *Guard) parse(op *quorate.Operation, call quorate.Call, input [][]byte, 
 	return convert(g, call, func() ([][]byte, error) { return parse(op, own) })
 }
 
-// Shown is bridge.Shown for the result of a call. The operation may be nil.
+// Shown is callreply.Shown for the result of a call. The operation may be nil.
 func (g *Guard) Shown(op *quorate.Operation, call *quorate.Call, result quorate.Value) (quorate.Value, error) {
 	if !g.covers(op, engine.InResult) {
 		return callreply.Shown(result)

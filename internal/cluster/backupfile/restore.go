@@ -34,7 +34,7 @@ func Restore(h datadir.History, backup io.Reader) (Info, error) {
 	return info, h.Dir.MarkComplete()
 }
 
-// RestoreState makes the state in a backup, or that of exported rows, the state of a replica. It describes that
+// RestoreState makes the state in a backup, or that of exported rows, the state of a node. It describes that
 // state, and returns the lineage of a cluster that continues from it.
 func RestoreState(dir *datadir.Dir, data *localdata.Data, backup io.Reader) (info Info, lineage []datadir.Ancestor, err error) {
 	source := &backupSource{backup: backup}

@@ -102,7 +102,7 @@ type loadedRows struct {
 	lineage        []datadir.Ancestor // of a cluster with that state
 }
 
-// loadRows stores exported rows in the empty state of a replica.
+// loadRows stores exported rows in the empty state of a node.
 func loadRows(data *localdata.Data, from io.Reader) (loaded loadedRows, err error) {
 	lines := &rowsReader{records: textfile.NewRecords(from, lineBytesMax)}
 	header, err := lines.header()

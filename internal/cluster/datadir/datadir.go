@@ -41,6 +41,7 @@ import (
 // It belongs to one node permanently. If a part of it is missing the node refuses to start: without its
 // log it has forgotten its votes and the entries that it acknowledged.
 
+// The names of the files.
 const (
 	lockFile       = "LOCK"
 	IdentityFile   = "node.json"
@@ -51,7 +52,7 @@ const (
 	identityBytesMax = 64 << 10
 )
 
-// Dir is a data directory. It can be read at any time, and is changed only while it is locked.
+// Dir is a data directory. It can be read at any time. A caller that changes it holds its lock, or is its only user.
 type Dir struct {
 	platform platform.Platform
 	log      *slog.Logger
@@ -61,14 +62,15 @@ type Dir struct {
 	// LevelMax is the highest level that this release supports.
 	LevelMax int
 	saved    atomic.Pointer[Identity]
-	// updating is held while update writes. It is a channel, because that takes time.
+	// updating is held while Update writes. It is a channel, because that takes time.
 	updating chan struct{}
 	// written has a *writtenFile for each name.
 	written sync.Map
 	Journal *integrity.Journal
 }
 
-// At returns the data directory at a path, without touching it. The platform has its defaults.
+// At returns the data directory at a path, without touching it. The platform must have its defaults. log may be nil
+// unless Open or OpenJournal is called.
 func At(path string, p platform.Platform, log *slog.Logger) *Dir {
 	return &Dir{platform: p, log: log, fs: p.FS, path: path, LevelMax: p.LevelMax, updating: make(chan struct{}, 1)}
 }

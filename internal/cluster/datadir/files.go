@@ -25,7 +25,7 @@ func (d *Dir) Write(name string, data []byte) error {
 	return err
 }
 
-// replace is write for a caller that holds the lock of the file.
+// replace is Write for a caller that holds the lock of the file.
 func (d *Dir) replace(name string, data []byte) error {
 	file, err := d.fs.Create(d.join(name+".new"), vfs.WriteCategoryUnspecified)
 	if err != nil {

@@ -29,7 +29,7 @@ type Identity struct {
 	// MovedFrom is the first of the previous addresses at which the node may still run, if this
 	// directory is a copy. It is empty once that was checked.
 	MovedFrom string `json:"moved_from,omitempty"`
-	// Name is Config.Name. Moved and Renamed are true once the node has changed its address or its name as
+	// Name is node.Config.Name. Moved and Renamed are true once the node has changed its address or its name as
 	// a member. Renamed is also true once it has met a running member with its name; see peers/names.go.
 	Name    string `json:"name,omitempty"`
 	Moved   bool   `json:"moved,omitempty"`

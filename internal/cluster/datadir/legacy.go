@@ -49,7 +49,7 @@ func migrateCommand(dir string) string {
 	return program + " migrate --data-dir " + dir + " (in Go: migrate.Directory)"
 }
 
-// LegacyChoice is the part of a member in the choice of a state.
+// LegacyChoice is the part of a member in the choice of a state after a migration from v0.1.0; see peers/legacy_election.go.
 type LegacyChoice struct {
 	// Term and Index are those of the last entry of its old log.
 	Term  uint64 `json:"term"`

@@ -29,7 +29,7 @@ func isAside(name string) bool {
 	return strings.HasPrefix(name, asidePrefix) || strings.HasPrefix(name, damagedPrefix) || strings.HasPrefix(name, keptPrefix)
 }
 
-// OldData is those folders in one data directory.
+// OldData manages those folders in one data directory.
 type OldData struct {
 	Dir      string
 	Platform platform.Platform

@@ -7,13 +7,13 @@ import (
 )
 
 const (
-	// addrsMax and addrsBytesMax bound Config.Addrs, the second as JSON. The bytes count toward ProfileBytesMax, and
+	// addrsMax and addrsBytesMax bound node.Config.Addrs, the second as JSON. The bytes count toward ProfileBytesMax, and
 	// each address adds 10 bytes of indentation to members.json: 36 x (1,024 + 16 x 10 + 400 for the rest) = 56 KiB.
 	addrsMax      = 16
 	addrsBytesMax = 512
 )
 
-// Addrs is Config.Addrs as a JSON object with sorted names, or "" if there are none. It is text so that
+// Addrs is node.Config.Addrs as a JSON object with sorted names, or "" if there are none. It is text so that
 // profiles can be compared and copied.
 type Addrs string
 

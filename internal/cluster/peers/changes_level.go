@@ -35,7 +35,7 @@ func (c *Changes) RequestLevel(ctx context.Context, leader transport.Member, to 
 // raiseTimeout bounds one attempt of the leader to raise the level. The members do not change meanwhile.
 const raiseTimeout = 3 * time.Second
 
-// RaiseLevel raises the level if this node leads.
+// raiseLevel raises the level if this node leads.
 func (c *Changes) raiseLevel(ctx context.Context, request levelRequest) error {
 	if request.Level > c.dir.LevelMax {
 		return quorate.Errorf(quorate.CodeFailed, "the release of the leader does not support level %d", request.Level)

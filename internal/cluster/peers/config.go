@@ -32,7 +32,7 @@ type Config struct {
 	Platform platform.Platform
 	// Backups is true if the node has a backup schedule.
 	Backups bool
-	// Restore forms a cluster of this node alone from a backup, and reports whether there is one. May be nil.
+	// Restore forms a cluster of this node alone from a backup. found is false only if there is nothing to restore. May be nil.
 	Restore func() (found bool, err error)
 	// NotReady is as in replica.Members.
 	NotReady func(context.Context) map[transport.NodeID]string

@@ -136,7 +136,7 @@ func (e *exchange) ask(ctx context.Context, to transport.Member, body []byte) (i
 	return info, err
 }
 
-// LevelMax returns the highest level that the release of a node supports.
+// levelMax returns the highest level that the release of a node supports.
 func (info memberInfo) levelMax() int { return max(info.LevelMax, level.First) }
 
 func askForInfo(ctx context.Context, port *transport.Transport, to transport.Member, body []byte) (info memberInfo, err error) {

@@ -52,7 +52,7 @@ func (r *Roster) noteNamesake(other Profile) {
 	}
 }
 
-// setRenamed saves identity.Renamed if it changes.
+// setRenamed saves datadir.Identity.Renamed if it changes.
 func (r *Roster) setRenamed(renamed bool) error {
 	if r.dir.Identity().Renamed == renamed {
 		return nil

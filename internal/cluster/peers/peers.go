@@ -1,5 +1,5 @@
 // Package peers brings a node into its cluster, and keeps it from serving in a wrong one. Its protocols run beside raft, and
-// also while raft does not run. All of them use one message, in which two nodes describe themselves (exchange.go).
+// also while raft does not run. They share a message in which two nodes describe themselves (exchange.go).
 //
 //	startup.go                  the order of the protocols after a start
 //	bootstrap.go, admitter.go   joining or forming a cluster: on the new node, and on the leader

@@ -89,7 +89,7 @@ type memberRecords struct {
 	fail func(error)
 	// unsaved has an element when the newest start or profile of a member is not saved yet.
 	unsaved chan struct{}
-	// members returns the members of the cluster, or nil.
+	// current returns the members of the cluster, or nil.
 	current func() []raftgroup.Member
 
 	// mu guards members and the records.

@@ -14,10 +14,10 @@ import (
 	"github.com/quorate/quorate/internal/text/notation"
 )
 
-// A cluster that has lost the majority of its voters permanently continues from the newest log that is left, if
+// A cluster that has permanently lost the majority of its voters continues from the newest log that is left, if
 // a person says so: no node can tell machines that are lost from machines behind a broken network.
 //
-//	planned  node.json has a recoveryPlan with the survivors, and the node starts again
+//	planned  node.json has a datadir.RecoveryPlan with the survivors, and the node starts again
 //	frozen   it takes no part in raft, so that its log does not change, and tells the plan to every node of
 //	         its cluster that answers. They follow it
 //	decided  when all survivors are frozen, the one with the newest log writes a new cluster id into its
@@ -63,7 +63,7 @@ func (r *Recovery) savePlan(cluster string, plan *datadir.RecoveryPlan) (planned
 }
 
 // run returns when this frozen node may continue: its cluster has a leader again, or this node continues
-// alone as a new cluster. If another one does, learn stops this node.
+// alone as a new cluster. If another one does, stopSuperseded stops this node.
 func (r *Recovery) run(ctx context.Context) error {
 	defer r.frozen.Store(false)
 	ticker := time.NewTicker(askInterval)

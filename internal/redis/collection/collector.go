@@ -38,13 +38,13 @@ func Collector(holdsValues func(stateKey []byte) bool, stored func(quorate.Reade
 	return extension.Collecting(quorate.Trigger(extension.CollectorTrigger, c.free), c)
 }
 
-// collector implements bridge.Collector.
+// collector implements extension.Collector.
 type collector struct {
 	holdsValues func(stateKey []byte) bool
 	stored      func(quorate.Reader) Stored
 }
 
-// Concerns implements bridge.Collector.
+// Concerns implements extension.Collector.
 func (c *collector) Concerns(key []byte) bool { return c.holdsValues(key) || ownedBy(key) != 0 }
 
 // ownedBy returns the collection whose owner is under a key of the state, 0 for any other key.
@@ -56,7 +56,7 @@ func ownedBy(key []byte) uint64 {
 	return binary.BigEndian.Uint64(rest)
 }
 
-// Note implements bridge.Collector. A collection is garbage if a key had it before the entry, or got it during the
+// Note implements extension.Collector. A collection is garbage if a key had it before the entry, or got it during the
 // entry, and no written key has it now.
 func (c *collector) Note(state engine.State, changes iter.Seq[engine.KeyChange]) (written [][]byte) {
 	if !hasRows(state, 0, notes) {
@@ -101,7 +101,7 @@ func hasRows(state engine.ReadState, from, to uint64) bool {
 	return false
 }
 
-// IsStream implements bridge.Collector.
+// IsStream implements extension.Collector.
 func (*collector) IsStream(row []byte) bool {
 	typ, _ := headInRow(row)
 	return typ.Text() == Stream
@@ -133,7 +133,7 @@ func headInRow(row []byte) (typ, number quorate.Value) {
 	return typ, number
 }
 
-// Audit implements bridge.Collector.
+// Audit implements extension.Collector.
 func (c *collector) Audit(view *quorate.View, from uint64) (note func(*quorate.Tx) error, position uint64) {
 	var garbage []uint64
 	for range auditedMax {

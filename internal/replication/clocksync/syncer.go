@@ -139,7 +139,7 @@ func (c Syncer) Run(ctx context.Context, group *raftgroup.Group) {
 	}
 }
 
-// tellAll is one round of synchronize on the leader. It waits for replies for timeInterval at most.
+// tellAll is one round of Run on the leader. It waits for replies for timeInterval at most.
 func (c Syncer) tellAll(ctx context.Context, others []transport.Member) {
 	ctx, cancel := context.WithTimeout(ctx, timeInterval)
 	defer cancel()

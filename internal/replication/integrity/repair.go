@@ -58,7 +58,7 @@ type refillState struct {
 	deleted bool
 }
 
-// AsideFolder is raftgroup.SnapshotOptions.AsideFolder. A state that was suspect and never contested is not kept.
+// AsideFolder is snapshots.Options.AsideFolder. A state that was suspect and never contested is not kept.
 func (m *Monitor) AsideFolder() string {
 	m.mu.Lock()
 	refills, damaged := m.refills, m.known.state != nil

@@ -30,7 +30,8 @@ const (
 	scratchDir = "rehearsal"
 )
 
-// Config configures Data. Group, Service, Dir, Platform and CallTimeout are required.
+// Config configures Data. Group, Service, Dir, Platform and CallTimeout are required. Restore and AdoptState also
+// need SaveTimeNote.
 type Config struct {
 	// Group is the id of the raft group. It is part of every format.
 	Group   uint64

@@ -6,7 +6,7 @@ import (
 )
 
 // AdoptState makes the state, which was built outside a group, that of a new group with some voters. Without
-// voters it stays provisional: see raftgroup.SnapshotStore.Adopt. It is called before raft starts.
+// voters it stays provisional: see snapshots.Store.Adopt. It is called before raft starts.
 func (d *Data) AdoptState(voters []transport.NodeID) error {
 	state := d.Machine.Meta()
 	if d.WAL.Vote().Term < state.Term {

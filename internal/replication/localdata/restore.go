@@ -72,12 +72,12 @@ func (d *Data) Restore(self transport.NodeID, snapshot io.Reader) (storage.Meta,
 }
 
 // BeginHistory makes this node the only member of a new group, which has all that the node has, under numbers from
-// the wall clock. It is called before raft starts. See raftgroup.SnapshotStore.BeginHistory.
+// the wall clock. It is called before raft starts. See snapshots.Store.BeginHistory.
 func (d *Data) BeginHistory(self transport.NodeID, unseen bool, now time.Time) (snapshots.Numbers, error) {
 	return d.Snapshots.BeginHistory(d.WAL, d.Machine, self, unseen, now)
 }
 
-// HasBegun is raftgroup.SnapshotStore.HasBegun.
+// HasBegun is snapshots.Store.HasBegun.
 func (d *Data) HasBegun(since uint64) (bool, error) {
 	return d.Snapshots.HasBegun(d.WAL, d.Machine.Meta(), since)
 }

@@ -12,7 +12,7 @@ import (
 //   - A member that has caught up gets a vote: each one up to three voters, and from there two at a
 //     time, because an even number survives no more failures than the odd one below. The one that is
 //     left over is a standby.
-//   - A standby replaces a voter that is silent for too long, or immediately if another node
+//   - A standby replaces a voter that is silent for too long. It does so immediately if another node
 //     runs in the place of that voter: its disk was lost, or its machine was replaced.
 //   - A voter whose successor votes already is removed. That happens in a cluster with an even number
 //     of voters: the successor gets its vote first, because that makes no majority larger.

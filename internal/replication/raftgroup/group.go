@@ -1,5 +1,5 @@
-// Package raftgroup wraps hashicorp/raft: a Group is this node's membership in one raft group. No
-// other package imports hashicorp/raft.
+// Package raftgroup wraps hashicorp/raft: a Group is this node's membership in one raft group. Only this
+// package and its subpackages snapshots and wire import hashicorp/raft.
 //
 // It keeps these rules:
 //
@@ -9,7 +9,7 @@
 //     only after a majority has confirmed that term (package readindex).
 //   - A node whose disk fails stops. While its disk hangs, it takes no part.
 //   - A node whose state is damaged still votes and stores the log (damage.go).
-//   - One owner decides when a leader hands over, and to whom (placement.go).
+//   - One owner decides when a leader hands over, and to whom (placement.go, package leaderpolicy).
 //   - Work that advances is not restarted, however slow it is.
 //
 // It does not know what an entry means, does not batch, and does not retry.

@@ -22,7 +22,7 @@ import (
 //	H8   other log stores do not build with v1.8.0                    hazards_internal_test.go
 //	H9   futures are never answered                                   group_test.go
 //	H10  raft goes on after a failed write                            disk_fault_test.go
-//	H11  an older snapshot replaces a newer one                       snapshot_test.go, snapshot_store_internal_test.go
+//	H11  an older snapshot replaces a newer one                       snapshot_test.go, snapshots/store_internal_test.go
 //	H12  a follower commits up to the end of its own log              commit_index_test.go
 
 // This is H7. With RestoreCommittedLogs, NewRaft hands committed entries over before the goroutine that

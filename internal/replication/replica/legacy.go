@@ -13,7 +13,7 @@ import (
 	"github.com/quorate/quorate/internal/types/shape"
 )
 
-// Members of release v0.2.0 send and serve only MethodExecute and MethodReadIndex.
+// Members of release v0.2.0 use MethodExecute and MethodReadIndex instead of MethodExecuteShaped and MethodReadIndexInTerm.
 
 // leaderTerm is a leader in one term, during which its release stays the same.
 type leaderTerm struct {
@@ -38,7 +38,7 @@ func (r *router) sendLegacy(ctx context.Context, leader transport.Member, calls 
 	if err != nil {
 		return refuse(len(calls), err)
 	}
-	body := sent.appendCalls(ctx, left, calls)
+	body := sent.appendCalls(ctx, append(make([]byte, 0, requestBytesUsual), left...), calls)
 	began := time.Now()
 	answer, err := callLeader(ctx, r.port, leader, transport.Calls, transport.MethodExecute, body, sent.later)
 	return r.readReplies(calls, answer, r.withSuspect(ctx, leader, began, err))

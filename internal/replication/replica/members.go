@@ -67,7 +67,7 @@ func (r *Replica) Membership() (*membership.Manager, error) {
 	return run.members, nil
 }
 
-// Silent is the result of that manager's method; nil until Start.
+// Silent returns the result of membership.Manager.Silent; nil until Start.
 func (r *Replica) Silent() map[transport.NodeID]time.Duration {
 	if run, err := r.running(); err == nil {
 		return run.members.Silent()

@@ -50,7 +50,7 @@ type Config struct {
 	// Data must have all its fields but those that a replica sets.
 	Data      localdata.Config
 	Integrity integrity.Config
-	// Waiting says why Start has not been called yet.
+	// Waiting says why Start has not been called yet. Until then, most methods call it, so it must not call the replica.
 	Waiting func() string
 	// DeleteOldData is as in diskspace.Config.
 	DeleteOldData func() (bool, error)

@@ -12,7 +12,7 @@ import (
 )
 
 // server answers the calls, transactions and reads that other nodes send to their leader. It forwards and retries nothing.
-// Each handler is in the file that sends its request.
+// The handlers are in the files of their features.
 type server struct {
 	service  *quorate.Service
 	machine  *statemachine.Machine

@@ -68,7 +68,7 @@ func (r *Replica) LogEnd() raftgroup.LogEnd {
 	return r.data.LogEnd()
 }
 
-// ContentHash is the result of the data's method, unless the replica closes.
+// ContentHash returns the result of localdata.Data.ContentHash, unless the replica closes.
 func (r *Replica) ContentHash(ctx context.Context) (hash, index uint64, err error) {
 	if !r.calls.Add() {
 		return 0, 0, inflight.Closing()

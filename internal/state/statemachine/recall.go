@@ -9,7 +9,7 @@ import (
 
 // Recall replaces the reply to a refused call by the one that the current state has cached for it, and reports
 // whether there is one. It executes nothing and writes nothing, so it works on every node. The call must be
-// bridge.Recallable.
+// retry.Recallable.
 //
 // If the id belongs to another call or user, the refusal stays. But a call whose arguments are guessed may be that
 // other one, so its outcome becomes unknown.

@@ -66,7 +66,7 @@ func (s *Store) NewRefill() *Sink {
 	return &Sink{store: s, generation: s.Generation()}
 }
 
-// InstallRefill makes the flushed state in such a sink the state of this node. The newest snapshot keeps its index.
+// InstallRefill makes the flushed state in a sink from NewRefill the state of this node. The newest snapshot keeps its index.
 func (s *Store) InstallRefill(sink *Sink) error {
 	s.disk.Lock()
 	defer s.disk.Unlock()

@@ -99,7 +99,7 @@ func TermWait(term uint64, now time.Time) time.Duration {
 }
 
 // BeginHistory makes all that this node has, committed or not, the first snapshot of a new group whose only member
-// it is. It is called before Start, and can be called again after a crash. If unseen is set, the node has not run
+// it is. It is called before raft starts, and can be called again after a crash. If unseen is set, the node has not run
 // since a restore, and keeps its numbers unless the clock has passed them.
 func (s *Store) BeginHistory(log *wal.Log, machine *statemachine.Machine, self transport.NodeID, unseen bool, now time.Time) (Numbers, error) {
 	snapshot, snapshotTerm := s.Last()
@@ -128,7 +128,7 @@ func (s *Store) BeginHistory(log *wal.Log, machine *statemachine.Machine, self t
 }
 
 // HasBegun reports whether a node has begun the history of a cluster that it has recovered. since is the index after
-// the last entry of the old cluster. It is called before Start.
+// the last entry of the old cluster. It is called before raft starts.
 //
 // BeginHistory leaves a snapshot after since. Release v0.2.0 writes a configuration at since, and continues the log.
 // Its history has begun once a command takes effect or the members change. Its commands have no effect while the

@@ -61,7 +61,7 @@ func (s *Sink) receive(r io.Reader) (int64, error) {
 }
 
 // Close implements raft.SnapshotSink. It saves a snapshot of this node. One from another node is
-// only staged: Restore installs it, when no entries are being applied.
+// only staged: InstallStaged installs it, when no entries are being applied.
 func (s *Sink) Close() error {
 	store := s.store
 	store.disk.Lock()

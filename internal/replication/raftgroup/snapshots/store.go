@@ -20,7 +20,7 @@ import (
 	"github.com/quorate/quorate/internal/storage"
 )
 
-// Store implements raft.Store. It holds the state of a node on disk and the
+// Store implements raft.SnapshotStore. It holds the state of a node on disk and the
 // metadata of its newest snapshot.
 type Store struct {
 	dir     snapshotDir
@@ -164,7 +164,7 @@ func (s *Store) flush() error {
 // ErrStale rejects a snapshot that is older than the newest one.
 var ErrStale = errors.New("there is a newer snapshot")
 
-// Create implements raft.Store, for a snapshot of this node and for one from another node.
+// Create implements raft.SnapshotStore, for a snapshot of this node and for one from another node.
 func (s *Store) Create(_ raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
 	configurationIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
 	s.mu.Lock()
@@ -193,7 +193,7 @@ const (
 	stagedID = "staged"
 )
 
-// List implements raft.Store.
+// List implements raft.SnapshotStore.
 func (s *Store) List() ([]*raft.SnapshotMeta, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -203,7 +203,7 @@ func (s *Store) List() ([]*raft.SnapshotMeta, error) {
 	return []*raft.SnapshotMeta{s.newest.raftMeta(newestID)}, nil
 }
 
-// Open implements raft.Store. The reader of the newest snapshot returns the current state,
+// Open implements raft.SnapshotStore. The reader of the newest snapshot returns the current state,
 // which reflects at least the snapshot; the node that receives it skips the entries that it
 // reflects already. The reader of the staged snapshot is empty, because that is a state on disk
 // already.

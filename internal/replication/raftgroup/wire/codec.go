@@ -20,7 +20,7 @@ import (
 //	append    u8 1 | term u64 | prev index u64 | prev term u64 | commit u64 |
 //	          the leader's last index u64, 0 if unknown | count uvarint | entries
 //	entry     index uvarint | term uvarint | type u8 | time i64 |
-//	          uvarint len, data | uvarint len, extensions: its checksum, see entrySum
+//	          uvarint len, data | uvarint len, extensions: its checksum, see EntrySum
 //	appended  u8 1 | term u64 | last u64 | flags u8 (1 success, 2 no backoff)
 //	vote      u8 1 | term u64 | last index u64 | last term u64 | flags u8 (1 transfer)
 //	voted     u8 1 | term u64 | flags u8 (1 granted)
@@ -279,7 +279,7 @@ func FromNanos(nanos int64) time.Time {
 	return time.Unix(0, nanos)
 }
 
-// AddressOf returns the address of a member as raft knows it: its id. Only Config.Locate knows
+// AddressOf returns the address of a member as raft knows it: its id. Only raftgroup.Config.Locate knows
 // where a member listens.
 //
 // raft records a vote by the address of the candidate (raft.go: requestVote). If that were

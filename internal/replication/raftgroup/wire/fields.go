@@ -47,7 +47,7 @@ func (e *Encoder) Flags(flags ...bool) *Encoder {
 	return e.U8(packed)
 }
 
-// Decoder reads a body. After an error it returns zero values, and end returns the error.
+// Decoder reads a body. After an error it returns zero values, and End returns the error.
 type Decoder struct {
 	body []byte
 	bad  bool
