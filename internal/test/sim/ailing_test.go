@@ -136,6 +136,12 @@ func (w *simulation) delayLinks(f fault, each time.Duration, machines ...*machin
 	}
 }
 
+// impairment is one kind of fault on one link. It lasts until the last of several overlapping faults ends.
+type impairment struct {
+	kind kind
+	way  link
+}
+
 // impairFor counts links as broken for the duration of a fault. set begins and ends the fault of one.
 func (w *simulation) impairFor(f fault, ways []link, set func(from, to string, on bool)) {
 	w.logEvent("impaired links: %v", ways)
@@ -143,8 +149,12 @@ func (w *simulation) impairFor(f fault, ways []link, set func(from, to string, o
 		for _, way := range ways {
 			w.mu.Lock()
 			w.impaired[way] += by
+			w.impairedBy[impairment{f.Kind, way}] += by
+			remaining := w.impairedBy[impairment{f.Kind, way}]
 			w.mu.Unlock()
-			set(host(way.from), host(way.to), by > 0)
+			if by > 0 || remaining == 0 {
+				set(host(way.from), host(way.to), by > 0)
+			}
 		}
 	}
 	impair(1)

@@ -75,8 +75,9 @@ type simulation struct {
 	stacks   []byte // of all goroutines at the first finding
 	// cutCounts is how many faults cut each link.
 	cutCounts map[link]int
-	// impaired is how many faults break each link in another way.
-	impaired map[link]int
+	// impaired is how many faults break each link in another way, and impairedBy how many of each kind.
+	impaired   map[link]int
+	impairedBy map[impairment]int
 	// cluster is the first cluster id that was seen.
 	cluster string
 	// suspendedTime is the total suspension of machines, outageTime the total time that all nodes
@@ -145,7 +146,7 @@ func newSimulation(t *testing.T, p plan) *simulation {
 	w := &simulation{
 		t: t, plan: p, net: memnet.New(), history: &history{}, stats: newStats(), events: new(strings.Builder),
 		began: time.Now(), ctx: ctx, cancel: stop, timeline: timeline{step: p.sampleStep()}, faultsDone: calm, endFaults: soothe,
-		cutCounts: make(map[link]int), impaired: make(map[link]int),
+		cutCounts: make(map[link]int), impaired: make(map[link]int), impairedBy: make(map[impairment]int),
 		leaders: make(map[uint64]string), revisions: make(map[uint64]uint64), hashes: make(map[uint64]string),
 		disks: make(map[string]*diskState), requested: make(map[string]bool), changing: make(chan struct{}, 1),
 		entries: make(map[position]logEntry), committed: make(map[uint64]logEntry), transactions: make(map[uint64][]logEntry),
