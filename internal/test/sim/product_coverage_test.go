@@ -89,11 +89,10 @@ func (c *coverage) summary(branches map[string]string) string {
 	return b.String()
 }
 
-// simulatedFolders lists the folders whose branches product plans should reach.
+// simulatedFolders has patterns for the folders whose branches product plans should reach.
 var simulatedFolders = []string{
-	"auth", "backup", "client", "httpapi", "node", "respapi", "server", "internal/state/admission", "internal/state/feed", "internal/replication/raftgroup",
-	"internal/replication/replica", "internal/replication/integrity", "internal/replication/leaderjob", "internal/state/statemachine", "internal/storage",
-	"internal/storage/wal", "internal/replication/transport",
+	"auth", "backup", "client", "httpapi", "node", "respapi", "server", "internal/cluster/*", "internal/replication/*",
+	"internal/replication/raftgroup/*", "internal/state/*", "internal/storage", "internal/storage/*",
 }
 
 // logCall matches a log statement with a constant message.
