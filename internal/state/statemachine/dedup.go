@@ -15,6 +15,7 @@ import (
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/state/admission"
 	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/types/args"
 )
 
 // A cached reply, under the call id in the Replies space:
@@ -231,6 +232,23 @@ func (r *runner) ageKeyAt(t logtime.Time) []byte {
 
 // fingerprint identifies the content of a call.
 type fingerprint [fingerprintBytes]byte
+
+// fingerprint returns the fingerprint of a call. It is that of release v0.2.0, whose nodes and clients leave out an empty
+// map: a retry may come through one of them.
+func (r *runner) fingerprint(call *quorate.Call) fingerprint {
+	list := bridge.Raw(call).Args
+	if !args.MayHaveEmptyMaps(list) {
+		return r.fingerprintWith(call, list)
+	}
+	var codec args.Codec
+	if op, ok := bridge.Lookup(r.machine.service, call); ok {
+		codec = bridge.Signature(op).Codec
+	}
+	if shorter, err := args.WithoutEmptyMaps(codec, list); err == nil {
+		list = shorter
+	}
+	return r.fingerprintWith(call, list)
+}
 
 // fingerprintWith returns the fingerprint of a call with the given arguments.
 func (r *runner) fingerprintWith(call *quorate.Call, list [][]byte) fingerprint {

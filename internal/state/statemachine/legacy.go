@@ -9,23 +9,6 @@ import (
 // migratedBelow is above the revision of every reply of release v0.1.0. A migrated state continues above it.
 const migratedBelow = 1 << 40
 
-// fingerprint returns the fingerprint of a call. It is that of release v0.2.0, whose nodes and clients leave out an empty
-// map: a retry may come through one of them.
-func (r *runner) fingerprint(call *quorate.Call) fingerprint {
-	list := bridge.Raw(call).Args
-	if !args.MayHaveEmptyMaps(list) {
-		return r.fingerprintWith(call, list)
-	}
-	var codec args.Codec
-	if op, ok := bridge.Lookup(r.machine.service, call); ok {
-		codec = bridge.Signature(op).Codec
-	}
-	if shorter, err := args.WithoutEmptyMaps(codec, list); err == nil {
-		list = shorter
-	}
-	return r.fingerprintWith(call, list)
-}
-
 // matchesOlderRelease reports whether another release can have given a call this fingerprint. That release may have
 // known that an argument is not a map.
 func (r *runner) matchesOlderRelease(call *quorate.Call, known fingerprint, revision uint64) bool {

@@ -1,0 +1,88 @@
+package args
+
+import (
+	"reflect"
+	"slices"
+)
+
+// convertNested converts each call in a transaction. The codec is nil for a call that a transaction cannot
+// contain: the check of the transaction refuses that call, and says which one it is.
+func (c TxnCodec) convertNested(list [][]byte, convert func(Codec, [][]byte) ([][]byte, error)) ([][]byte, error) {
+	t, err := DecodeTxn(list)
+	if err != nil {
+		return nil, err
+	}
+	var calls []*Call
+	for i := range t.If {
+		calls = append(calls, &t.If[i].Call)
+	}
+	for _, branch := range [][]Call{t.Then, t.Else} {
+		for i := range branch {
+			calls = append(calls, &branch[i])
+		}
+	}
+	for _, call := range calls {
+		codec, _ := c.Lookup(call.Name)
+		if call.Args, err = convert(codec, call.Args); err != nil {
+			return nil, err
+		}
+	}
+	return t.Encode()
+}
+
+// MayHaveEmptyMaps reports whether WithoutEmptyMaps can change arguments. It is cheap.
+func MayHaveEmptyMaps(list [][]byte) bool {
+	return slices.ContainsFunc(list, func(arg []byte) bool { return string(arg) == emptyCollection })
+}
+
+// WithoutEmptyMaps returns arguments as release v0.2.0 has them, which leaves out a map that is empty. It takes an
+// argument for a map if the codec, which may be nil, does not know it. It does not modify list.
+func WithoutEmptyMaps(codec Codec, list [][]byte) ([][]byte, error) {
+	var fields []field
+	switch c := codec.(type) {
+	case *StructCodec:
+		fields = c.fields
+	case TxnCodec:
+		return c.convertNested(list, WithoutEmptyMaps)
+	}
+	list = slices.Clone(list)
+	for i := range list {
+		if string(list[i]) == emptyCollection && (i >= len(fields) || fields[i].collection) {
+			list[i] = nil
+		}
+	}
+	return trim(list), nil
+}
+
+// FromStructWithZeros returns the arguments of a command or query. It does not omit a zero field
+// that has a default, so that Binder.KeepZeros finds it.
+func FromStructWithZeros(operation reflect.Value) ([][]byte, error) {
+	c, err := CodecOf(operation.Type())
+	if err != nil {
+		return nil, err
+	}
+	list, err := c.FromStruct(operation)
+	if err != nil {
+		return nil, err
+	}
+	list = append(list, make([][]byte, len(c.fields)-len(list))...)
+	for i := range c.fields {
+		f := &c.fields[i]
+		if v := operation.FieldByIndex(f.index); list[i] == nil && f.defaultArg != nil && v.Kind() != reflect.Pointer && f.checkKinds == nil {
+			list[i] = f.codec.format(v)
+		}
+	}
+	return trim(list), nil
+}
+
+// KeepZeros undoes the defaults with which Bind has replaced zero arguments.
+func (b *Binder[C]) KeepZeros(s *Scratch[C], list [][]byte) { b.codec.keepZeros(s.fields, list) }
+
+func (c *StructCodec) keepZeros(fields []fieldRef, list [][]byte) {
+	for i := range min(len(list), len(c.fields)) {
+		if f := &c.fields[i]; f.defaultArg != nil && list[i] != nil {
+			fields[i].SetZero()
+			_ = f.parse(fields[i], list[i], nil) // Bind has parsed the same bytes
+		}
+	}
+}
