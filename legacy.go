@@ -112,8 +112,8 @@ func (v *View) Clock() time.Time { return v.Now() }
 //
 // Deprecated: Use Revision.
 func (v *View) Index() uint64 {
-	if v.replay != nil {
-		return v.replay.index
+	if v.legacyReplay != nil {
+		return v.legacyReplay.index
 	}
 	return v.Revision()
 }
@@ -239,8 +239,8 @@ func (t *Tx) Rand() *rand.Rand {
 	defer t.mu.Unlock()
 	switch {
 	case t.rand != nil:
-	case t.replay != nil:
-		t.rand = rand.New(rand.NewPCG(t.replay.seed, t.replay.index))
+	case t.legacyReplay != nil:
+		t.rand = rand.New(rand.NewPCG(t.legacyReplay.seed, t.legacyReplay.index))
 	default:
 		t.rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
 	}

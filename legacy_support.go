@@ -55,11 +55,11 @@ func replayed(s *Service, call Call, index, seed uint64) (Call, error) {
 	}
 	own, at := *op, &replay{index, seed}
 	own.apply = func(tx *Tx, list [][]byte) (Value, error) {
-		tx.replay = at
+		tx.legacyReplay = at
 		return op.apply(tx, list)
 	}
 	own.read = func(view *View, list [][]byte) (Value, error) {
-		view.replay = at
+		view.legacyReplay = at
 		return op.read(view, list)
 	}
 	call.op, call.raw.Checked = &own, true
@@ -89,8 +89,8 @@ func (t *Tx) ascend() {
 	t.depth--
 }
 
-// byItsType returns the operation of a call from NewCall, or nil. The service may be nil.
-func (s *Service) byItsType(call *Call) *Operation {
+// legacyOperation returns the operation of a call from NewCall, or nil. The service may be nil.
+func (s *Service) legacyOperation(call *Call) *Operation {
 	switch op := call.op; {
 	case s == nil || op == nil || op.service != nil || op.name != call.Name:
 		return nil
@@ -103,7 +103,7 @@ func (s *Service) byItsType(call *Call) *Operation {
 
 // nested returns a call as a part of another one. The service may be nil.
 func (s *Service) nested(call Call) args.Call {
-	if op := s.byItsType(&call); op != nil {
+	if op := s.legacyOperation(&call); op != nil {
 		call.Name = op.name
 	}
 	if call.raw.Guessed {
@@ -123,7 +123,7 @@ func resolveCalls(s *Service, calls []Call) []Call {
 			calls, cloned = slices.Clone(calls), true
 		}
 		c := &calls[i]
-		if op := s.byItsType(c); op != nil {
+		if op := s.legacyOperation(c); op != nil {
 			c.Name, c.op = op.name, op
 		}
 		c.StaleMax, c.Read = max(c.StaleMax, c.Read), 0

@@ -41,7 +41,7 @@ func Write[C Command[R], R any](name, doc string) Operation {
 		if err != nil {
 			return Value{}, argsError(err)
 		}
-		if tx.replay != nil {
+		if tx.legacyReplay != nil {
 			binder.KeepZeros(c, args)
 		}
 		r, err := c.Operation.Apply(tx)
@@ -62,7 +62,7 @@ func Read[Q Query[R], R any](name, doc string) Operation {
 		if err != nil {
 			return Value{}, argsError(err)
 		}
-		if view.replay != nil {
+		if view.legacyReplay != nil {
 			binder.KeepZeros(q, args)
 		}
 		r, err := q.Operation.Read(view)

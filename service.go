@@ -272,7 +272,7 @@ func (s *Service) lookup(call *Call) (*Operation, bool) {
 	if op := call.op; op != nil && op.service == s && op.name == call.Name && op.database == call.raw.Database {
 		return op, true
 	}
-	if op := s.byItsType(call); op != nil {
+	if op := s.legacyOperation(call); op != nil {
 		call.Name, call.op = op.name, op
 	}
 	op := s.named(call.Name, call.raw.Database)

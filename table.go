@@ -313,7 +313,7 @@ func (v *View) checkListed(t *tableInfo) {
 	if t.version > 1 && v.service != nil && !v.service.listsTables() {
 		v.fail(Errorf(CodeInternal, "table %q has a version, so service %q must list its tables in quorate.Define", t.name, v.service.name))
 	}
-	if v.replay != nil {
+	if v.legacyReplay != nil {
 		v.noteReplayed(t)
 	}
 	v.lastTable = t

@@ -29,8 +29,8 @@ type View struct {
 	err error
 	// memory is nil until it is needed.
 	memory *memory
-	// replay is nil unless the operation is replayed from a log of release v0.1.0.
-	replay *replay
+	// legacyReplay is nil unless the operation is replayed from a log of release v0.1.0.
+	legacyReplay *replay
 	// migrates repeats that of the service, so that other services pay one comparison for migrations.
 	migrates bool
 

@@ -233,7 +233,7 @@ func (t *Tx) runNested(call args.Call) (Value, error) {
 // openNested returns the handle of a call inside the transaction.
 func (t *Tx) openNested(operation string) *Tx {
 	inner := &Tx{
-		View:        View{err: t.err, replay: t.replay},
+		View:        View{err: t.err, legacyReplay: t.legacyReplay},
 		resultBytes: t.resultBytes, writtenBytes: t.writtenBytes, squasher: squasher{at: t.writtenBytes}, depth: t.depth, rand: t.rand,
 	}
 	inner.open(&t.View, t.service, t.state, &t.at)

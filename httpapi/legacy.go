@@ -4,17 +4,17 @@ import "strconv"
 
 // This file has the JSON fields of the first release, v0.1.0, that later ones do not document.
 
-// appendIndex appends the field index of a reply.
+// appendLegacyIndex appends the field index of a reply.
 //
 // Deprecated: clients read revision, which has the same value.
-func appendIndex(dst []byte, revision uint64) []byte {
+func appendLegacyIndex(dst []byte, revision uint64) []byte {
 	return strconv.AppendUint(append(dst, `,"index":`...), revision, 10)
 }
 
-// appendLeader appends the field leader of an error, unless it is empty.
+// appendLegacyLeader appends the field leader of an error, unless it is empty.
 //
 // Deprecated: clients read leader_peer of GET /v1/status.
-func appendLeader(dst []byte, leader string) []byte {
+func appendLegacyLeader(dst []byte, leader string) []byte {
 	if leader == "" {
 		return dst
 	}

@@ -69,7 +69,7 @@ type failure struct {
 	// effect is true if the request could have had an effect. The response then has the
 	// outcome.
 	effect bool
-	// leader is for appendLeader.
+	// leader is for appendLegacyLeader.
 	leader string
 }
 
@@ -127,7 +127,7 @@ func (f *failure) append(dst []byte) []byte {
 			panic(fmt.Errorf("write an error as JSON: %w", err))
 		}
 	}
-	return append(appendLeader(dst, f.leader), "}\n"...)
+	return append(appendLegacyLeader(dst, f.leader), "}\n"...)
 }
 
 // appendString appends text as a JSON string.
@@ -154,7 +154,7 @@ const valueField = `{"value":`
 // appendRest appends what follows the value.
 func appendRest(dst []byte, reply quorate.Reply, aged bool) []byte {
 	dst = strconv.AppendUint(append(dst, `,"revision":`...), reply.Revision, 10)
-	dst = appendIndex(dst, reply.Revision)
+	dst = appendLegacyIndex(dst, reply.Revision)
 	if aged {
 		dst = appendString(append(dst, `,"age":`...), reply.Age.Round(ageUnit).String())
 	}

@@ -26,10 +26,10 @@ func (d *dialect) decide(to dialect) {
 	}
 }
 
-// oldFrame is what a frame of the first release needs to be answered.
+// legacyFrame is what a frame of the first release needs to be answered.
 //
 // Deprecated: clients of later releases send the current form.
-type oldFrame struct {
+type legacyFrame struct {
 	// invalid has the calls that have no current form. They are not among the calls of the frame.
 	invalid retry.Refused
 }
@@ -43,13 +43,13 @@ func (c *conn) translateFrame(f *frame) {
 	if c.dialect != firstRelease {
 		return
 	}
-	f.old = new(oldFrame)
+	f.legacy = new(legacyFrame)
 	valid := f.calls[:0]
 	for i, call := range f.calls {
 		if op, ok := bridge.Lookup(c.server.config.Service, &call); ok {
 			args, err := legacy.Args(op, bridge.Raw(&call).Args)
 			if err != nil {
-				f.old.invalid.Add(i, err)
+				f.legacy.invalid.Add(i, err)
 				continue
 			}
 			bridge.Raw(&call).Args = args
@@ -64,13 +64,13 @@ func (s *Server) translateResults(f *frame) {
 	for i := range f.replies {
 		f.replies[i].Value = legacy.Result(s.config.Service, &f.calls[i], f.replies[i].Value)
 	}
-	f.replies = f.old.invalid.Merge(f.replies)
+	f.replies = f.legacy.invalid.Merge(f.replies)
 }
 
-// appendOldReplies appends the replies of an old frame to dst. The addresses of the leader fit the 16 MiB that
+// appendLegacyReplies appends the replies of an old frame to dst. The addresses of the leader fit the 16 MiB that
 // clients accept beyond frameReplyBytesMax: each has less than 256 bytes.
-func (s *Server) appendOldReplies(dst []byte, f *frame) []byte {
-	return entry.AppendFirstReleaseReplies(dst, f.replies, func(reply quorate.Reply) string {
+func (s *Server) appendLegacyReplies(dst []byte, f *frame) []byte {
+	return entry.AppendLegacyReplies(dst, f.replies, func(reply quorate.Reply) string {
 		return legacy.Leader(s.member.Member, reply)
 	})
 }

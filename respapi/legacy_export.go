@@ -14,7 +14,7 @@ import (
 func (f *frame) refuseLegacyStreams() {
 	for i := 0; i+1 < len(f.calls); i++ {
 		get := bridge.Raw(&f.calls[i])
-		if get.Shapes != shape.Untold || f.old != nil {
+		if get.Shapes != shape.Untold || f.legacy != nil {
 			return
 		}
 		if f.calls[i].Name != "GET" || f.calls[i+1].Name != "TTL" || len(get.Args) == 0 || !isStream(f.replies[i]) {

@@ -31,8 +31,8 @@ type frame struct {
 	muted   bool
 	replies []quorate.Reply
 	budget  engine.ReplyBudget
-	// old is nil unless the client is of the first release.
-	old *oldFrame
+	// legacy is nil unless the client is of the first release.
+	legacy *legacyFrame
 }
 
 // compatible reports whether two frames may run as one Execute. A node takes the smallest age for
@@ -278,7 +278,7 @@ func (c *conn) replyFrame(f *frame) int {
 		c.appendReply(ErrorReply(f.refused))
 		return 0
 	}
-	if f.old != nil {
+	if f.legacy != nil {
 		c.server.translateResults(f)
 	}
 	f.refuseLegacyStreams()
@@ -300,8 +300,8 @@ func (c *conn) replyFrame(f *frame) int {
 
 	var small [128]byte // most replies fit, and need no allocation
 	body := f.body(small[:0], fits)
-	if f.old != nil {
-		body = c.server.appendOldReplies(body[:0], f)
+	if f.legacy != nil {
+		body = c.server.appendLegacyReplies(body[:0], f)
 	}
 	c.out.appendFrame(body)
 	if fits {

@@ -29,7 +29,7 @@ const RawPrefix = engine.RawPrefix
 // The operations of package kv have the same fields in the same order, and all other arguments have
 // the same bytes. A zero argument for a field with a default keeps its old meaning only with Replayed.
 func Args(op *quorate.Operation, list [][]byte) ([][]byte, error) {
-	converted, err := args.FromFirstRelease(bridge.Signature(op).Codec, list)
+	converted, err := args.FromLegacy(bridge.Signature(op).Codec, list)
 	return converted, bridge.ArgsError(err)
 }
 

@@ -7,14 +7,14 @@ import (
 	"github.com/quorate/quorate"
 )
 
-// AppendFirstReleaseReplies is AppendReplies for a client of release v0.1.0. There an error has the peer address
+// AppendLegacyReplies is AppendReplies for a client of release v0.1.0. There an error has the peer address
 // of the leader, as a length (uvarint) and bytes, between its message and its outcome, and the code too_stale is
 // too_old.
 //
 // Example: the error not_found with the message "no" at revision 17, without a leader and a value:
 //
 //	01 | 11 | 09 6e 6f 74 5f 66 6f 75 6e 64 | 02 6e 6f | 00 | 00 | 00
-func AppendFirstReleaseReplies(dst []byte, replies []quorate.Reply, leader func(quorate.Reply) string) []byte {
+func AppendLegacyReplies(dst []byte, replies []quorate.Reply, leader func(quorate.Reply) string) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(replies)))
 	for _, reply := range replies {
 		if reply.Err == nil {

@@ -30,7 +30,7 @@ func (s *survey) askLegacy(ctx context.Context, member transport.Member) (member
 	if err != nil || len(answer) != headroomBytes {
 		return m, errors.Join(errors.New("no headroom in the reply"), err)
 	}
-	m.old, m.Total, m.Reclaiming, m.Reserve = true, int64(binary.LittleEndian.Uint64(answer)), answer[8] == 1, int64(binary.LittleEndian.Uint64(answer[9:]))
+	m.legacy, m.Total, m.Reclaiming, m.Reserve = true, int64(binary.LittleEndian.Uint64(answer)), answer[8] == 1, int64(binary.LittleEndian.Uint64(answer[9:]))
 	m.State = unlimitedSpace // it is not known, and taken to be no smaller than the leader's
 	return m, nil
 }

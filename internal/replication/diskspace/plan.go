@@ -32,8 +32,8 @@ func resumeStep(reserve int64) int64 { return max(reserve/resumeShare, spaceStep
 type memberSpace struct {
 	transport.Member
 	spaceReport
-	// old is true for a member of release v0.2.0.
-	old bool
+	// legacy is true for a member of release v0.2.0.
+	legacy bool
 	// stalled is true for a voter that has reported its space, but does not help to commit entries.
 	stalled bool
 }
@@ -70,7 +70,7 @@ func planSpace(self memberSpace, members []raftgroup.Member, others []memberSpac
 	for _, m := range all {
 		margin := m.Reserve / 2
 		t := spaceTerms{
-			Needed: m.old || votes[m.ID] && storing(voters, m.ID) < majority, State: max(self.State, 1),
+			Needed: m.legacy || votes[m.ID] && storing(voters, m.ID) < majority, State: max(self.State, 1),
 			Floor: min(0, common.Total-margin), Resume: min(resumeStep(m.Reserve), common.Total-margin/2),
 		}
 		t.Aside = !t.Needed && (m.Total < t.Floor || m.Aside && m.Total <= t.Resume)

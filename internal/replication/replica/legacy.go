@@ -33,7 +33,7 @@ func (l *legacyLeader) is(leader leaderTerm) bool {
 func (r *router) sendLegacy(ctx context.Context, leader transport.Member, calls []quorate.Call, shapes *shape.Calls, sent sentCalls) []quorate.Reply {
 	left, err := appendTimeLeft(ctx)
 	if err == nil {
-		calls, err = r.readableByOlder(calls, shapes)
+		calls, err = r.readableByLegacy(calls, shapes)
 	}
 	if err != nil {
 		return refuse(len(calls), err)
@@ -44,9 +44,9 @@ func (r *router) sendLegacy(ctx context.Context, leader transport.Member, calls 
 	return r.readReplies(calls, answer, r.withSuspect(ctx, leader, began, err))
 }
 
-// readableByOlder returns the first calls that a leader which is told no shapes reads as they were meant. It is
+// readableByLegacy returns the first calls that a leader which is told no shapes reads as they were meant. It is
 // taken to have the recorded ones. If there are no such calls, it returns the error of the first.
-func (r *router) readableByOlder(calls []quorate.Call, sent *shape.Calls) ([]quorate.Call, error) {
+func (r *router) readableByLegacy(calls []quorate.Call, sent *shape.Calls) ([]quorate.Call, error) {
 	recorded := r.proposer.machine.RecordedCalls()
 	for i := range calls {
 		err := bridge.ShapeConflict(&calls[i], sent, shape.Untold, recorded)
@@ -70,9 +70,9 @@ func (s *server) serveReadIndex(_ context.Context, from transport.Member, _ []by
 	s.answerReadIndex(readindex.Witness{Member: string(from.ID)}, reply)
 }
 
-// askOlderToHandOver answers a call that cannot wait on a leader of release v0.2.0. That leader transfers its
+// askLegacyToHandOver answers a call that cannot wait on a leader of release v0.2.0. That leader transfers its
 // leadership to a node which forwards an unknown operation, and no operation has a space in its name.
-func (r *router) askOlderToHandOver(ctx context.Context, leader transport.Member, name string, changed <-chan struct{}) quorate.Reply {
+func (r *router) askLegacyToHandOver(ctx context.Context, leader transport.Member, name string, changed <-chan struct{}) quorate.Reply {
 	r.send(ctx, leader, []quorate.Call{{Name: "WAIT " + name}}, sentCalls{later: changed})
 	return quorate.Reply{Err: quorate.Errorf(quorate.CodeUnavailable, "the leader runs an older release, on which calls cannot wait")}
 }

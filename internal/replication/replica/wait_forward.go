@@ -67,7 +67,7 @@ func (r *router) forwardWaiting(ctx context.Context, leader transport.Member, ca
 		<-withdrawn
 	}
 	if err != nil && transport.IsNotServed(err, transport.Calls, transport.MethodWait) {
-		return r.askOlderToHandOver(ctx, leader, call.Name, changed)
+		return r.askLegacyToHandOver(ctx, leader, call.Name, changed)
 	}
 	reply := r.readReplies(calls, answer, r.withSuspect(ctx, leader, began, err))[0]
 	if err != nil && !errors.Is(err, transport.ErrUnsent) {

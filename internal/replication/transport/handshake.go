@@ -123,8 +123,8 @@ func (t *Transport) dial(ctx context.Context, to Member, class Class) (net.Conn,
 	if t.config.AlsoPlain && errors.Is(err, errNoTLS) {
 		conn, err = t.connect(ctx, to, class, false)
 	}
-	if (errors.Is(err, errHungUp) || errors.Is(err, errNoTLS)) && t.runsFirstRelease(ctx, to.Addr) {
-		err = fmt.Errorf("handshake with %s: %w", to.Addr, errFirstRelease)
+	if (errors.Is(err, errHungUp) || errors.Is(err, errNoTLS)) && t.runsLegacy(ctx, to.Addr) {
+		err = fmt.Errorf("handshake with %s: %w", to.Addr, errLegacy)
 	}
 	if err != nil {
 		t.counters.dialsFailed.Add(1)

@@ -9,11 +9,11 @@ import (
 // The handshake of release v0.1.0 has version 1 too, but no starts. Such a node finds no checksum where it
 // expects one, and closes the connection. So does a node that requires TLS, so the dialer has to ask again.
 
-// errFirstRelease is the error of a dial to a node of that release.
-var errFirstRelease = errors.New("it runs the older Quorate release v0.1.0, which cannot be in a cluster with this one; stop it, and convert its data directory with the command migrate")
+// errLegacy is the error of a dial to a node of that release.
+var errLegacy = errors.New("it runs the older Quorate release v0.1.0, which cannot be in a cluster with this one; stop it, and convert its data directory with the command migrate")
 
-// runsFirstRelease reports whether the node at an address answers a hello in the form of release v0.1.0.
-func (t *Transport) runsFirstRelease(ctx context.Context, addr string) bool {
+// runsLegacy reports whether the node at an address answers a hello in the form of release v0.1.0.
+func (t *Transport) runsLegacy(ctx context.Context, addr string) bool {
 	dialing, cancel := context.WithTimeout(ctx, t.config.DialTimeout)
 	defer cancel()
 	conn, err := t.config.Dial(dialing, addr)

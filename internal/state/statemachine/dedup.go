@@ -165,7 +165,7 @@ func (r *runner) cachedReply(call *quorate.Call, known []byte, fp fingerprint) q
 		return quorate.Reply{Err: r.unreadable(entry.ErrNewer)}
 	}
 	reply, err := entry.ReadReply(known[replyHeaderBytes:])
-	if first := fingerprint(known[1:replyHeaderBytes]); first != fp && !r.matchesOlderRelease(call, first, reply.Revision) {
+	if first := fingerprint(known[1:replyHeaderBytes]); first != fp && !r.matchesLegacy(call, first, reply.Revision) {
 		return r.refuse(quorate.Errorf(quorate.CodeIDReused, "this call id belongs to another call"))
 	}
 	if err != nil {

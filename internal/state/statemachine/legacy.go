@@ -9,9 +9,9 @@ import (
 // migratedBelow is above the revision of every reply of release v0.1.0. A migrated state continues above it.
 const migratedBelow = 1 << 40
 
-// matchesOlderRelease reports whether another release can have given a call this fingerprint. That release may have
+// matchesLegacy reports whether another release can have given a call this fingerprint. That release may have
 // known that an argument is not a map.
-func (r *runner) matchesOlderRelease(call *quorate.Call, known fingerprint, revision uint64) bool {
+func (r *runner) matchesLegacy(call *quorate.Call, known fingerprint, revision uint64) bool {
 	return r.fingerprintWith(call, bridge.Raw(call).Args) == known || r.matchesFirstRelease(call, known, revision)
 }
 
@@ -24,7 +24,7 @@ func (r *runner) matchesFirstRelease(call *quorate.Call, known fingerprint, revi
 		return false
 	}
 	for _, omitted := range []args.Omitted{args.LeftOut, args.AsZero, args.AsDefault} {
-		list, err := args.ToFirstRelease(bridge.Signature(op).Codec, bridge.Raw(call).Args, omitted)
+		list, err := args.ToLegacy(bridge.Signature(op).Codec, bridge.Raw(call).Args, omitted)
 		if err == nil && r.fingerprintWith(call, list) == known {
 			return true
 		}

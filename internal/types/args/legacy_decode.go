@@ -9,14 +9,14 @@ import (
 // The arguments of release v0.1.0 differ in two ways. The last field could be a slice, and took all
 // remaining arguments. A default replaced a missing argument, but not a zero one.
 
-// FromFirstRelease returns the arguments of a call of release v0.1.0 in today's form. It does not
+// FromLegacy returns the arguments of a call of release v0.1.0 in today's form. It does not
 // modify list.
-func FromFirstRelease(codec Codec, list [][]byte) ([][]byte, error) {
+func FromLegacy(codec Codec, list [][]byte) ([][]byte, error) {
 	switch c := codec.(type) {
 	case *StructCodec:
 		return c.packRest(list)
 	case TxnCodec:
-		return c.convertNested(list, FromFirstRelease)
+		return c.convertNested(list, FromLegacy)
 	}
 	return list, nil
 }

@@ -15,13 +15,13 @@ const (
 	AsDefault                // from a Go struct whose field is a pointer today
 )
 
-// ToFirstRelease is the reverse of FromFirstRelease. It does not modify list.
-func ToFirstRelease(codec Codec, list [][]byte, omitted Omitted) ([][]byte, error) {
+// ToLegacy is the reverse of FromLegacy. It does not modify list.
+func ToLegacy(codec Codec, list [][]byte, omitted Omitted) ([][]byte, error) {
 	switch c := codec.(type) {
 	case *StructCodec:
 		return c.unpackRest(list, omitted)
 	case TxnCodec:
-		return c.convertNested(list, func(codec Codec, list [][]byte) ([][]byte, error) { return ToFirstRelease(codec, list, omitted) })
+		return c.convertNested(list, func(codec Codec, list [][]byte) ([][]byte, error) { return ToLegacy(codec, list, omitted) })
 	}
 	return list, nil
 }
