@@ -55,3 +55,36 @@ func embedsValidator(t reflect.Type) bool {
 		return f.Anonymous && reflect.PointerTo(f.Type).Implements(reflect.TypeFor[validator]())
 	})
 }
+
+// FromStructWithZeros returns the arguments of a command or query. It does not omit a zero field
+// that has a default, so that Binder.KeepZeros finds it.
+func FromStructWithZeros(operation reflect.Value) ([][]byte, error) {
+	c, err := CodecOf(operation.Type())
+	if err != nil {
+		return nil, err
+	}
+	list, err := c.FromStruct(operation)
+	if err != nil {
+		return nil, err
+	}
+	list = append(list, make([][]byte, len(c.fields)-len(list))...)
+	for i := range c.fields {
+		f := &c.fields[i]
+		if v := operation.FieldByIndex(f.index); list[i] == nil && f.defaultArg != nil && v.Kind() != reflect.Pointer && f.checkKinds == nil {
+			list[i] = f.codec.format(v)
+		}
+	}
+	return trim(list), nil
+}
+
+// KeepZeros undoes the defaults with which Bind has replaced zero arguments.
+func (b *Binder[C]) KeepZeros(s *Scratch[C], list [][]byte) { b.codec.keepZeros(s.fields, list) }
+
+func (c *StructCodec) keepZeros(fields []fieldRef, list [][]byte) {
+	for i := range min(len(list), len(c.fields)) {
+		if f := &c.fields[i]; f.defaultArg != nil && list[i] != nil {
+			fields[i].SetZero()
+			_ = f.parse(fields[i], list[i], nil) // Bind has parsed the same bytes
+		}
+	}
+}
