@@ -64,8 +64,8 @@ type Dir struct {
 	saved    atomic.Pointer[Identity]
 	// updating is held while Update writes. It is a channel, because that takes time.
 	updating chan struct{}
-	// written has a *writtenFile for each name.
-	written sync.Map
+	// known has a *knownFile for each name.
+	known   sync.Map
 	Journal *integrity.Journal
 }
 

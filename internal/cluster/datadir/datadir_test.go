@@ -3,6 +3,7 @@ package datadir_test
 import (
 	"errors"
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
@@ -16,9 +17,13 @@ import (
 	"github.com/quorate/quorate/internal/sys/platform"
 )
 
+func dirOn(disk vfs.FS) *datadir.Dir {
+	return datadir.At("data", platform.Platform{FS: disk, SegmentBytes: 64 << 10}.WithDefaults(), slog.New(slog.DiscardHandler))
+}
+
 // start opens a directory as a node does, applies a change to its identity, and closes it.
 func start(disk vfs.FS, o datadir.Owner, change func(*datadir.Identity)) (*datadir.Identity, error) {
-	d := datadir.At("data", platform.Platform{FS: disk, SegmentBytes: 64 << 10}.WithDefaults(), slog.New(slog.DiscardHandler))
+	d := dirOn(disk)
 	if err := d.Open(); err != nil {
 		return nil, err
 	}
@@ -54,5 +59,26 @@ func TestDir_BelongsToOneNodeUntilItsRemoval(t *testing.T) {
 	}
 	if _, err := disk.Stat("data/removed-" + string(first.Node) + "/" + datadir.IdentityFile); err != nil {
 		t.Errorf("the old data was not set aside: %v", err)
+	}
+}
+
+func TestDir_VerifyFiles_CoversFilesOfAnEarlierStart(t *testing.T) {
+	for _, name := range []string{datadir.MembersFile, "logtime", "integrity.json"} {
+		disk := vfs.NewMem()
+		owner := datadir.Owner{Service: "bank", Advertise: "a:1"}
+		_, err := start(disk, owner, func(*datadir.Identity) {})
+		d, other := dirOn(disk), dirOn(disk)
+		if err := errors.Join(err, other.Write(name, []byte("sound")), d.Open(), d.Identify(owner), d.Begin()); err != nil {
+			t.Fatal(err)
+		}
+		_, err = d.Read(name, 100)
+		if err := errors.Join(err, other.Write(name, []byte("round"))); err != nil {
+			t.Fatal(err)
+		}
+		_, _ = d.Read(name, 100) // a later read must not make the damage the reference
+		rewritten, err := d.VerifyFiles()
+		if data, _ := other.Read(name, 100); err != nil || !slices.Equal(rewritten, []string{name}) || string(data) != "sound" {
+			t.Errorf("%s has %q; rewritten: %v, %v", name, data, rewritten, err)
+		}
 	}
 }

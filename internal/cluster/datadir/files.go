@@ -14,7 +14,7 @@ import (
 
 // Write replaces a file, durably and atomically.
 func (d *Dir) Write(name string, data []byte) error {
-	file := d.writtenFile(name)
+	file := d.knownFile(name, nil)
 	file.lock <- struct{}{}
 	defer func() { <-file.lock }()
 	file.data = nil
@@ -81,24 +81,28 @@ func (d *Dir) LoadTimeNote() logtime.Note {
 // saveTimeNote replaces the note of log time.
 func (d *Dir) saveTimeNote(note logtime.Note) error { return d.Write(timeFile, note.Append(nil)) }
 
-// Read returns a file up to a size.
+// Read returns a file up to a size. Until the file is written, VerifyFiles compares it with the first result.
 func (d *Dir) Read(name string, bytesMax int64) ([]byte, error) {
 	file, err := d.fs.Open(d.join(name))
 	if err != nil {
 		return nil, err
 	}
 	data, err := io.ReadAll(io.LimitReader(file, bytesMax))
+	if err == nil && int64(len(data)) < bytesMax {
+		d.knownFile(name, data)
+	}
 	return data, errors.Join(err, file.Close())
 }
 
-// writtenFile is a file of the directory, as this process has last written it.
-type writtenFile struct {
+// knownFile is a file of the directory, as this process has last written it, or else has first read it.
+type knownFile struct {
 	// lock is held while the file is written or reread, and guards data, which is nil while its content is not known.
 	lock chan struct{}
 	data []byte
 }
 
-func (d *Dir) writtenFile(name string) *writtenFile {
-	file, _ := d.written.LoadOrStore(name, &writtenFile{lock: make(chan struct{}, 1)})
-	return file.(*writtenFile)
+// knownFile returns the record of a file. A new record has the given data.
+func (d *Dir) knownFile(name string, data []byte) *knownFile {
+	file, _ := d.known.LoadOrStore(name, &knownFile{lock: make(chan struct{}, 1), data: data})
+	return file.(*knownFile)
 }

@@ -19,8 +19,8 @@ func (d *Dir) OpenJournal() {
 	d.Journal = integrity.OpenJournal(data, err, func(data []byte) error { return d.Write(journalFile, data) }, d.log)
 }
 
-// VerifyFiles rereads the files that this process has written, and writes those again that have changed. A directory that
-// was removed or replaced is left to Watch.
+// VerifyFiles rereads the files that this process has read or written, and writes those again that have changed. A directory
+// that was removed or replaced is left to Watch.
 func (d *Dir) VerifyFiles() (rewritten []string, err error) {
 	for _, name := range []string{IdentityFile, MembersFile, timeFile, journalFile} {
 		damaged, failure := d.verifyFile(name)
@@ -32,7 +32,7 @@ func (d *Dir) VerifyFiles() (rewritten []string, err error) {
 }
 
 func (d *Dir) verifyFile(name string) (damaged bool, err error) {
-	file := d.writtenFile(name)
+	file := d.knownFile(name, nil)
 	file.lock <- struct{}{}
 	defer func() { <-file.lock }()
 	if file.data == nil {
