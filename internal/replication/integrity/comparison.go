@@ -40,7 +40,7 @@ type Comparison struct {
 	Next        []byte             `json:"next,omitempty"`
 	// worked is how long the slowest members have worked for it, as far as this node has asked them.
 	worked time.Duration
-	// among has the members that this node asks; nil for all. Each slice would wait for a member that is behind.
+	// among has the members that this node asks; nil for all.
 	among []transport.NodeID
 	// support is, for each member, the number of members with its digest, summed over the slices that differ.
 	support map[transport.NodeID]int
@@ -60,6 +60,8 @@ type sliceResult struct {
 	digests map[transport.NodeID]digest
 	// settled is true if all members have answered, and those that differ have been told.
 	settled bool
+	// incomplete is true if a member was asked and has not answered.
+	incomplete bool
 }
 
 // isContested reports whether members differ in a table without a majority.
@@ -117,17 +119,18 @@ func (m *Monitor) compareAll(ctx context.Context, c Comparison, regular bool) (C
 	if regular {
 		size, pace = regularSliceBytes, pacer{bytesPerSecond: m.config.BytesPerSecond}
 	}
+	all := series{monitor: m, among: c.among}
 	for {
 		request := digestRequest{Slice: slice{c.Next, size}}
 		if regular {
 			request.Progress = new(c)
 		}
-		result := m.compareSlice(ctx, request, c.among)
+		result := all.compare(ctx, request)
 		for range sliceRetries { // one missed slice would leave a member out of the whole result
 			if len(result.digests) >= max(2, len(c.Members)) || !backoff.Sleep(ctx, m.parts.ElectionTimeout/4) {
 				break
 			}
-			result = m.compareSlice(ctx, request, c.among)
+			result = all.compareOnAll(ctx, request)
 		}
 		if len(result.digests) < 2 {
 			return c, errors.Join(ctx.Err(), errNoWitness)
@@ -153,7 +156,7 @@ func (m *Monitor) compareAll(ctx context.Context, c Comparison, regular bool) (C
 	return c, nil
 }
 
-// compareSlice compares one slice on the members that answer, and tells those that differ. among is Comparison.among.
+// compareSlice compares one slice on the members that answer, and tells those that differ. It asks all if among is nil.
 func (m *Monitor) compareSlice(ctx context.Context, request digestRequest, among []transport.NodeID) sliceResult {
 	members, timeout := m.parts.Group.Members(), m.parts.ElectionTimeout
 	asked := members
@@ -173,7 +176,7 @@ func (m *Monitor) compareSlice(ctx context.Context, request digestRequest, among
 	maps.DeleteFunc(digests, func(_ transport.NodeID, d digest) bool { return !d.follows(request.Slice.From) })
 
 	result := sliceResult{verdict: judge(votersOf(members), digests), index: request.Index, digests: digests}
-	result.settled = len(digests) == len(members)
+	result.settled, result.incomplete = len(digests) == len(members), len(digests) < len(asked)
 	if result.differs {
 		m.logDifference(result)
 	}

@@ -72,7 +72,7 @@ func (m *Monitor) addHint(h hint) {
 func (m *Monitor) followHint(known knownDamage) bool {
 	current := &hint{known.hint.slice, known.hint.attempts + 1}
 	m.replaceHint(known.hint, current)
-	result := m.examine(known.store, current.slice)
+	result := m.examine(known.store, &series{monitor: m}, current.slice)
 	ended := slices.Contains(result.odd, m.parts.Self) || result.settled || current.attempts == hintAttemptsMax
 	if ended {
 		m.replaceHint(current, nil)
@@ -90,12 +90,12 @@ func (m *Monitor) replaceHint(old, next *hint) {
 }
 
 // examine compares a slice, and condemns the store if a majority has other contents.
-func (m *Monitor) examine(store *storage.Store, s slice) sliceResult {
-	result := m.compareSlice(m.ctx, digestRequest{Slice: s}, nil)
+func (m *Monitor) examine(store *storage.Store, in *series, s slice) sliceResult {
+	result := in.compare(m.ctx, digestRequest{Slice: s})
 	if store != m.parts.Machine.Store() {
 		return sliceResult{}
 	}
-	if result.differs && len(result.agreeing) == 0 && !m.config.Journal.Record().Contested {
+	if result.isContested() && !m.config.Journal.Record().Contested {
 		m.config.Journal.update(0, func(r *Record) { r.Contested = true })
 	}
 	if slices.Contains(result.odd, m.parts.Self) {
@@ -150,9 +150,10 @@ func (m *Monitor) agreesWithMajority(known knownDamage) bool {
 		c, err := m.compareThoroughly() // it leaves a hint if this node differs
 		return err == nil && slices.Contains(c.Agreeing, m.parts.Self)
 	}
+	keys := &series{monitor: m}
 	for _, key := range known.suspicion.Keys {
 		record := slice{From: key, Bytes: 1}
-		result := m.examine(known.store, record)
+		result := m.examine(known.store, keys, record)
 		if !slices.Contains(result.agreeing, m.parts.Self) {
 			return false
 		}

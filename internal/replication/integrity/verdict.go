@@ -24,6 +24,9 @@ type verdict struct {
 	next []byte
 }
 
+// isContested reports whether the digests differ, and none has a majority.
+func (v verdict) isContested() bool { return v.differs && len(v.agreeing) == 0 }
+
 // judge compares the digests of the members that have answered. Silent voters count against each digest.
 func judge(voters []transport.NodeID, digests map[transport.NodeID]digest) (v verdict) {
 	members := slices.Sorted(maps.Keys(digests))
