@@ -22,7 +22,7 @@ var rewriteTables = flag.Bool("rewrite-tables", false, "write testdata/tables-v1
 
 // goldenTables is a file with the bytes that tables write. Each row has a name, a key of the state
 // and its value, quoted as in Go.
-const goldenTables = "testdata/tables-v1.txt"
+const goldenTables = "../../../testdata/tables-v1.txt"
 
 // goldenRow is a row whose bytes are pinned.
 type goldenRow struct {
