@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -51,9 +52,31 @@ func (g *Group) WaitApplied(ctx context.Context, index uint64) error {
 	return quorate.Errorf(quorate.CodeUnavailable, "the leader did not apply its committed entries in time")
 }
 
+// announceCommit tells the followers that an entry is committed, if this node leads the term of that entry. Their
+// clients would otherwise hear of it with the next entry, or after CommitTimeout. The entry must be durable here.
+//
+//	notice  u8 1 | term u64 | index u64
+func (t *raftTransport) announceCommit(commit Commit) {
+	if t.hasSteppedDown(commit.Term) {
+		return
+	}
+	notice := wire.Encode(16).U64(commit.Term).U64(commit.Index).Body
+	for p := range t.pipelines.Range {
+		t.config.RPC.transport.Notify(p.(*pipeline).to, transport.Log, transport.MethodCommit, notice)
+	}
+}
+
+// handleCommit receives the notice of announceCommit. It follows an append, so this node knows its term.
+func (r *RPC) handleCommit(from transport.Member, body []byte) {
+	d := wire.Decode(body)
+	commit := Commit{Term: d.U64(), Index: d.U64()}
+	if t := r.raft.Load(); t != nil && d.End() == nil && commit.Term == t.stable.term.Load() && t.checkLeader(commit.Term) == nil {
+		t.addCommitHint(&commitHint{from, commit})
+	}
+}
+
 // AdvanceCommit tells raft on a follower the commit index of the leader, as soon as the entries
-// have arrived. raft itself sends it with the next entries, or after CommitTimeout (replication.go:
-// replicate), and a reader would have to wait for that.
+// have arrived. A reader needs that if the leader has not announced the commit, as up to v0.3.0.
 func (g *Group) AdvanceCommit(leader transport.Member, commit Commit) {
 	if i := g.current.Load(); i != nil {
 		i.transport.addCommitHint(&commitHint{leader, commit})
@@ -92,10 +115,18 @@ func (t *raftTransport) applyCommitHint() {
 		RPCHeader: headerOf(hint.from), Term: hint.Term,
 		PrevLogEntry: hint.Index, PrevLogTerm: hint.Term, LeaderCommitIndex: hint.Index,
 	}
-	t.start(func() {
-		select {
-		case t.consumer <- raft.RPC{Command: req, RespChan: make(chan raft.RPCResponse, 1)}: // the response is ignored
-		case <-t.ctx.Done():
-		}
-	})
+	request := raft.RPC{Command: req, RespChan: make(chan raft.RPCResponse, 1)} // the response is ignored
+	select {
+	case t.consumer <- request:
+	default:
+		t.start(func() { t.inject(request) })
+	}
+}
+
+// inject passes a request of this node to raft's main goroutine.
+func (t *raftTransport) inject(request raft.RPC) {
+	select {
+	case t.consumer <- request:
+	case <-t.ctx.Done():
+	}
 }

@@ -215,8 +215,5 @@ func (t *raftTransport) campaign() {
 		Command:  &raft.TimeoutNowRequest{RPCHeader: headerOf(transport.Member{ID: t.config.Self})},
 		RespChan: make(chan raft.RPCResponse, 1),
 	}
-	select {
-	case t.consumer <- request:
-	case <-t.ctx.Done():
-	}
+	t.inject(request)
 }

@@ -65,9 +65,13 @@ func (f fsm) merge(entries []statemachine.Entry) ([]statemachine.Outcome, error)
 	if err := f.group.Err(); err != nil {
 		return nil, err
 	}
-	if err := f.waitDurable(entries[len(entries)-1].Index); err != nil {
+	last := entries[len(entries)-1]
+	if err := f.waitDurable(last.Index); err != nil {
 		f.group.fail(err)
 		return nil, err
+	}
+	if i := f.group.current.Load(); i != nil {
+		i.transport.announceCommit(Commit{Term: last.Term, Index: last.Index})
 	}
 	defer f.group.Stall.Merging.Begin().End()
 	machine := f.group.config.Machine

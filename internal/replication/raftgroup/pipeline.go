@@ -46,6 +46,7 @@ func (t *raftTransport) AppendEntriesPipeline(id raft.ServerID, _ raft.ServerAdd
 		sent: make(chan *appendFuture, pipelineMax), consumer: make(chan raft.AppendFuture, pipelineMax),
 	}
 	p.delivery.Go(p.deliver)
+	t.pipelines.Store(p, nil)
 	return p, nil
 }
 
@@ -165,6 +166,7 @@ func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.consumer }
 // goroutine that sends has ended early because the log cannot be read (logStore.exitOnFailure). A
 // last refusal ends the reader then.
 func (p *pipeline) Close() error {
+	p.transport.pipelines.Delete(p)
 	p.cancel()
 	p.delivery.Wait()
 	last := &appendFuture{req: new(raft.AppendEntriesRequest), resp: new(raft.AppendEntriesResponse), done: make(chan struct{})}

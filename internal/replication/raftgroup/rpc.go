@@ -32,6 +32,7 @@ type RPC struct {
 func NewRPC(t *transport.Transport) *RPC {
 	r := &RPC{transport: t}
 	t.Handle(transport.Log, transport.MethodAppend, r.handle(r.handleAppend))
+	t.HandleNotice(transport.Log, transport.MethodCommit, r.handleCommit)
 	t.Handle(transport.Control, transport.MethodHeartbeat, r.handle((*raftTransport).handleHeartbeat))
 	t.Handle(transport.Control, transport.MethodVote, r.handle((*raftTransport).handleVote))
 	t.Handle(transport.Control, transport.MethodPreVote, r.handle((*raftTransport).handlePreVote))

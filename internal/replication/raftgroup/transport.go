@@ -27,6 +27,8 @@ type raftTransport struct {
 	followers followers
 	election  *election
 	consumer  chan raft.RPC
+	// pipelines is the set of *pipeline that are not closed.
+	pipelines sync.Map
 
 	// heartbeatHandler handles heartbeats concurrently with raft's main goroutine. NewRaft sets it,
 	// before raft is set.
@@ -397,10 +399,7 @@ func (t *raftTransport) learnTerm(from transport.NodeID, term uint64) {
 		Command:  &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, Addr: []byte(wire.AddressOf(from))}, Term: term, LeadershipTransfer: true},
 		RespChan: make(chan raft.RPCResponse, 1),
 	}
-	select {
-	case t.consumer <- request:
-	case <-t.ctx.Done():
-	}
+	t.inject(request)
 }
 
 // accepted is called when a follower has accepted an append. It has the leader's log up to last,

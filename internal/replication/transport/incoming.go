@@ -293,6 +293,11 @@ func (in *incoming) call(f frame) (err error) {
 	if !ok || handler.class != in.class {
 		return in.answer(f.id, nil, notServed(f.method, in.class))
 	}
+	defer in.recoverPanic(f.method, &err)
+	if handler.notice != nil {
+		handler.notice(in.from, f.body)
+		return nil
+	}
 	select {
 	case in.unanswered <- struct{}{}:
 	case <-in.ctx.Done():
@@ -302,7 +307,6 @@ func (in *incoming) call(f frame) (err error) {
 		// The frame was read before the connection was replaced.
 		return context.Cause(in.ctx)
 	}
-	defer in.recoverPanic(f.method, &err)
 	handler.serve(in.ctx, in.from, f.body, in.replyTo(f.id))
 	return nil
 }

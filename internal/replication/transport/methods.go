@@ -26,6 +26,7 @@ const (
 	MethodDiscard    Method = 47
 	MethodSendState  Method = 48
 	MethodState      Method = 49
+	MethodCommit     Method = 55
 )
 
 // The methods of package replica.

@@ -138,7 +138,7 @@ func (o *outgoing) handle(f frame) error {
 }
 
 // queue gives a call to the writer. After an error, the call is never sent. Otherwise done is
-// called once, on the goroutine that reads the connection.
+// called once, on the goroutine that reads the connection. It is nil for a notice.
 func (o *outgoing) queue(call frame, done func([]byte, error)) (id uint64, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -153,7 +153,9 @@ func (o *outgoing) queue(call frame, done func([]byte, error)) (id uint64, err e
 		return 0, err
 	}
 	o.lastID = call.id
-	o.outstanding[o.lastID] = done
+	if done != nil {
+		o.outstanding[o.lastID] = done
+	}
 	o.used = time.Now()
 	return o.lastID, nil
 }

@@ -100,7 +100,9 @@ type handlers struct {
 
 type callHandler struct {
 	class Class
-	serve Handler
+	// One of these is set.
+	serve  Handler
+	notice NoticeHandler
 }
 
 // New returns a Transport that can make calls. It serves calls after Start.
