@@ -167,7 +167,7 @@ func Once(id CallID) Option { return func(c *Call) { c.ID = id } }
 
 // Stale lets any node answer a query from its own state, without asking the leader, if that state
 // is no older than age. If the state is older and the leader cannot be reached, the error has the
-// code CodeTooStale.
+// code CodeTooStale. While a node can serve, the query sees each write that this node has acknowledged.
 func Stale(age time.Duration) Option { return func(c *Call) { c.StaleMax = max(age, 0) } }
 
 // RevisionInto makes Do or Ask store the revision of the command, or of the state that the query has read. The

@@ -8,6 +8,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/base/watermark"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // Changes describes how consecutive transactions changed the keys. See Table.Changes.
@@ -140,9 +141,6 @@ func (inv *invalidator) await(revision uint64) bool {
 	}
 	ctx, cancel := context.WithTimeout(inv.server.base, inv.lagMax)
 	defer cancel()
-	if inv.revision(localStaleMax) < revision {
-		inv.revision(0) // a follower hears of the last commit only with the next append, or when it reads
-	}
 	return inv.passed.Wait(ctx, revision) == nil
 }
 
@@ -164,5 +162,6 @@ func (inv *invalidator) ask(query quorate.Call, age time.Duration) quorate.Reply
 	ctx, cancel := context.WithTimeout(inv.server.base, inv.lagMax)
 	defer cancel()
 	query.StaleMax = age
+	bridge.Raw(&query).AsIs = true
 	return inv.server.config.Executor.Execute(ctx, []quorate.Call{query})[0]
 }

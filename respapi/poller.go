@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // poller queries the state of this node after each change, for the server's pubsub and blockedKeys. Its
@@ -95,6 +96,7 @@ func (p *poller) await(revision uint64) uint64 {
 func (p *poller) queryLocal(calls []quorate.Call) []quorate.Reply {
 	for i := range calls {
 		calls[i].StaleMax = localStaleMax
+		bridge.Raw(&calls[i]).AsIs = true
 	}
 	return p.server.config.Executor.Execute(p.server.drained, calls)
 }

@@ -154,6 +154,8 @@ type Raw struct {
 	Once bool
 	// Polls means that the client repeats this query while it is blocked.
 	Polls bool
+	// AsIs lets a stale read skip the wait for the writes that its node has acknowledged. Servers follow the state with it.
+	AsIs bool
 	// Follows means that the call before it in a batch is of the same caller. The batcher sets it.
 	Follows bool
 	// Port is that of the client, 0 if unknown. It tells the connections of an Address apart.

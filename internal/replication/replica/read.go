@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/base/watermark"
 	"github.com/quorate/quorate/internal/replication/clocksync"
 	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
@@ -37,6 +38,8 @@ type reader struct {
 	leader   *readindex.Coalescer // used while this node leads; asks the voters
 	follower *readindex.Coalescer // used while it does not; asks the leader
 	age      stateAge
+	// acknowledged is the newest revision in a reply that the leader has sent through this node.
+	acknowledged watermark.Mark
 	// legacy is a leader that does not serve MethodReadIndexInTerm.
 	legacy legacyLeader
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/readindex"
 )
@@ -31,6 +32,9 @@ func (r *reader) readStale(ctx context.Context, calls []quorate.Call, tolerated 
 		return nil, err
 	}
 	began := time.Now()
+	if !bridge.Raw(&calls[0]).AsIs && !r.awaitAcknowledged(ctx) {
+		return nil, errBehind
+	}
 	refreshErr := r.refreshOlder(ctx, tolerated)
 	// Before the read: while it runs, a newer state may be confirmed, which the read has not seen.
 	complete := r.completeAt()
@@ -47,6 +51,19 @@ func (r *reader) readStale(ctx context.Context, calls []quorate.Call, tolerated 
 		replies[i].Age = age
 	}
 	return replies, nil
+}
+
+// awaitAcknowledged waits briefly for the writes that this node has acknowledged, and reports whether a stale read may
+// begin. A node that cannot serve may never get them, and answers by the age of its state alone.
+func (r *reader) awaitAcknowledged(ctx context.Context) bool {
+	revision := r.acknowledged.Index()
+	if r.machine.Meta().Revision >= revision || r.group.Health() != nil {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, catchUpMax)
+	defer cancel()
+	_, err := awaitRevision(ctx, r.machine, revision)
+	return err == nil
 }
 
 // completeAt returns a time before which nothing was acknowledged that the state lacks; zero if none is known.
@@ -105,6 +122,9 @@ func (r *reader) keepConfirmed(ctx context.Context) {
 func (r *reader) refreshFor(ctx context.Context, tolerated time.Duration) error {
 	if tolerated <= 0 || r.group.CheckState() != nil {
 		return r.refresh(ctx)
+	}
+	if !r.awaitAcknowledged(ctx) {
+		return errBehind
 	}
 	err := r.refreshOlder(ctx, tolerated)
 	if complete := r.completeAt(); complete.IsZero() || since(complete) > tolerated {

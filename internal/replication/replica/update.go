@@ -261,6 +261,7 @@ func (u *update) commit(ctx context.Context, transaction []byte) quorate.Reply {
 	if err == nil {
 		var reply quorate.Reply
 		if reply, err = entry.ReadReply(answer); err == nil {
+			u.router.reader.acknowledged.Advance(reply.Revision)
 			return reply
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/replication/inflight"
+	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -62,12 +63,16 @@ func (r *Replica) awaitFresh(ctx context.Context, age time.Duration) error {
 
 // AwaitRevision waits until the state of this node has reached a revision, and returns the one that it has.
 func (r *Replica) AwaitRevision(ctx context.Context, revision uint64) (uint64, error) {
+	return awaitRevision(ctx, r.data.Machine, revision)
+}
+
+func awaitRevision(ctx context.Context, machine *statemachine.Machine, revision uint64) (uint64, error) {
 	for {
-		state := r.data.Machine.Meta()
+		state := machine.Meta()
 		if state.Revision >= revision {
 			return state.Revision, nil
 		}
-		if err := r.data.Machine.Applied().Wait(ctx, state.Index+1); err != nil {
+		if err := machine.Applied().Wait(ctx, state.Index+1); err != nil {
 			return state.Revision, err
 		}
 	}
