@@ -102,10 +102,11 @@ func FuzzSegment(f *testing.F) {
 		}
 		s := &segment{sequence: 1, path: "fuzz", seed: seed}
 		p := replay{index: &index{}, complete: whole, anchor: s, offset: headerBytes}
-		p.last = firstBatch(data, seed, whole)
-		end, err := p.replaySegment(0, s, data)
+		file := &window{segment: s, size: int64(len(data)), held: data}
+		p.last = firstBatch(file, whole)
+		end, err := p.replayFrom(0, s, file, headerBytes)
 		if err == nil {
-			err = p.searchLaterBatches(s, data, end)
+			err = p.searchLaterBatches(s, file, end)
 		}
 		if err == nil && (p.offset > int64(len(data)) || end > int64(len(data))) {
 			t.Fatalf("replay stopped at %d and %d of %d", p.offset, end, len(data))

@@ -1,7 +1,6 @@
 package wal
 
 import (
-	"bytes"
 	"fmt"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -46,8 +45,6 @@ type replay struct {
 
 	// batch holds the records of the batch that is being read.
 	batch []recordAt
-	// buffer holds the segment that is being read.
-	buffer []byte
 }
 
 // tornTail is what is left of an incomplete batch.
@@ -65,27 +62,15 @@ type recordAt struct {
 // run replays the chain.
 func (p *replay) run(chain []*segment) error {
 	p.start, p.offset = headerBytes, headerBytes
+	var data window
 	for i, s := range chain {
-		data, err := p.load(s)
-		if err != nil {
-			return err
-		}
-		if i == 0 {
-			p.last = firstBatch(data, s.seed, s.sequence == 1)
-		}
-		end, err := p.replaySegment(i, s, data)
-		if err == nil && p.skipped != nil {
-			end, err = p.skipDamage(chain[:i+1], data, end)
+		data.open(s)
+		err := p.replaySegment(chain, i, &data)
+		if data.err != nil {
+			return fmt.Errorf("read %s: %w", s.path, data.err)
 		}
 		if err != nil {
 			return err
-		}
-		if err := p.searchLaterBatches(s, data, end); err != nil {
-			return err
-		}
-		s.sealed.Store(s.continues(data, s.durable.Load()))
-		if s.continues(data, end) && i+1 == len(chain) {
-			return damaged(s.path, end, "the next segment is missing")
 		}
 	}
 	// A segment is prepared only while the one before it is in use, so at most one may follow the
@@ -99,20 +84,27 @@ func (p *replay) run(chain []*segment) error {
 	return nil
 }
 
-// load reads the whole segment into the buffer.
-func (p *replay) load(s *segment) ([]byte, error) {
-	size, err := fileSize(s.file)
+// replaySegment applies the batches at the start of the i-th segment of the chain, and checks the rest of it.
+func (p *replay) replaySegment(chain []*segment, i int, data *window) error {
+	s := chain[i]
+	if i == 0 {
+		p.last = firstBatch(data, s.sequence == 1)
+	}
+	end, err := p.replayFrom(i, s, data, headerBytes)
+	if err == nil && p.skipped != nil {
+		end, err = p.skipDamage(chain[:i+1], data, end)
+	}
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", s.path, err)
+		return err
 	}
-	if int64(cap(p.buffer)) < size {
-		p.buffer = make([]byte, size)
+	if err := p.searchLaterBatches(s, data, end); err != nil {
+		return err
 	}
-	data := p.buffer[:size]
-	if err := readFull(s.file, data, 0); err != nil {
-		return nil, fmt.Errorf("read %s: %w", s.path, err)
+	s.sealed.Store(s.continues(data, s.durable.Load()))
+	if s.continues(data, end) && i+1 == len(chain) {
+		return damaged(s.path, end, "the next segment is missing")
 	}
-	return data, nil
+	return nil
 }
 
 func fileSize(f vfs.File) (int64, error) {
@@ -125,25 +117,20 @@ func fileSize(f vfs.File) (int64, error) {
 
 // firstBatch returns the number before that of the first batch of a chain: 0 at the start of a log,
 // otherwise as the first record says.
-func firstBatch(data []byte, seed uint32, beginning bool) uint64 {
-	r, ok := parseRecord(data[headerBytes:], seed)
+func firstBatch(data *window, beginning bool) uint64 {
+	r, ok := data.header(headerBytes)
 	if beginning || !ok {
 		return 0
 	}
 	return r.batch - 1
 }
 
-// replaySegment applies the batches at the start of the segment, the i-th of the chain, and returns
-// the offset at which the next one is missing.
-func (p *replay) replaySegment(i int, s *segment, data []byte) (int64, error) {
-	return p.replayFrom(i, s, data, headerBytes)
-}
-
-// replayFrom is replaySegment for the batches from an offset on.
-func (p *replay) replayFrom(i int, s *segment, data []byte, offset int64) (int64, error) {
+// replayFrom applies the batches from an offset of the i-th segment on, and returns the offset at which the next one is
+// missing.
+func (p *replay) replayFrom(i int, s *segment, data *window, offset int64) (int64, error) {
 	p.batch = p.batch[:0]
 	for {
-		r, _, ok := parseRecordAndPayload(data[offset:], s.seed)
+		r, ok := data.record(offset)
 		if !ok || !p.isNext(r) {
 			return offset, nil
 		}
@@ -175,11 +162,11 @@ func (p *replay) isNext(r record) bool {
 
 // searchLaterBatches searches the rest of the segment for records of later batches, and for what is
 // left of the missing one.
-func (p *replay) searchLaterBatches(s *segment, data []byte, end int64) error {
+func (p *replay) searchLaterBatches(s *segment, data *window, end int64) error {
 	if p.gapPath == "" {
 		p.gapPath, p.gapOffset = s.path, end
 	}
-	size := int64(len(data))
+	size := data.size
 	start, last := end, end
 	if len(p.batch) > 0 {
 		start = p.batch[0].offset
@@ -188,8 +175,8 @@ func (p *replay) searchLaterBatches(s *segment, data []byte, end int64) error {
 		// Without a record header, there is no other sign of its length.
 		last = end + min(recordBytes, size-end)
 	}
-	for offset, used := end, usedBytes(data); offset < used && offset+recordBytes <= size; offset += alignment {
-		r, ok := parseRecord(data[offset:], s.seed)
+	for offset, used := end, data.usedBytes(); offset < used && offset+recordBytes <= size; offset += alignment {
+		r, ok := data.header(offset)
 		if ok && r.batch > p.last+1 {
 			return damaged(p.gapPath, p.gapOffset, fmt.Sprintf(
 				"batch %d is damaged, although batch %d follows it in %s at offset %d",
@@ -205,32 +192,22 @@ func (p *replay) searchLaterBatches(s *segment, data []byte, end int64) error {
 	return nil
 }
 
-// usedBytes returns an offset from which a segment holds only zeros, so no record begins there. That is
-// most of the newest segment.
-func usedBytes(data []byte) int64 {
-	var zeros [512]byte
-	for bytes.HasSuffix(data, zeros[:]) {
-		data = data[:len(data)-len(zeros)]
-	}
-	return int64(len(data))
-}
-
 // mark returns the mark after the last batch of the segment, which ends at end. It is zero if the
 // segment has no marks.
-func (s *segment) mark(data []byte, end int64) (mark [markBytes]byte) {
-	if s.hasMarks && end+markBytes <= int64(len(data)) {
-		copy(mark[:], data[end:])
+func (s *segment) mark(data *window, end int64) (mark [markBytes]byte) {
+	if s.hasMarks && end+markBytes <= data.size {
+		copy(mark[:], data.from(end, markBytes))
 	}
 	return mark
 }
 
 // continues reports whether the stream continues in the next segment.
-func (s *segment) continues(data []byte, end int64) bool {
+func (s *segment) continues(data *window, end int64) bool {
 	return s.mark(data, end) == [markBytes]byte([]byte(continued))
 }
 
 // hasTornBatch reports whether there are traces of another batch.
-func (s *segment) hasTornBatch(data []byte, end int64) bool {
+func (s *segment) hasTornBatch(data *window, end int64) bool {
 	return s.mark(data, end) != [markBytes]byte{} && !s.continues(data, end)
 }
 

@@ -100,12 +100,12 @@ func (p *replay) losesOnlyCovered(covered, term uint64) bool {
 
 // skipDamage continues the replay after each damage in the last segment of chain, where the next batch is missing at
 // end. It returns the offset at which the replay ends in that segment.
-func (p *replay) skipDamage(chain []*segment, data []byte, end int64) (_ int64, err error) {
+func (p *replay) skipDamage(chain []*segment, data *window, end int64) (_ int64, err error) {
 	s := chain[len(chain)-1]
 	// boundary is the newest offset at which a batch is known to begin.
 	boundary := int64(headerBytes)
-	for offset, used := end, usedBytes(data); offset < used; {
-		r, ok := parseRecord(data[offset:], s.seed)
+	for offset, used := end, data.usedBytes(); offset < used; {
+		r, ok := data.header(offset)
 		if !ok || r.batch <= p.last {
 			offset += alignment
 			continue
@@ -135,9 +135,9 @@ func (p *replay) skipDamage(chain []*segment, data []byte, end int64) (_ int64, 
 
 // restOfBatch returns the offset after the intact records of a batch that begin at offset, and reports whether they
 // include its final record.
-func (s *segment) restOfBatch(data []byte, offset int64, batch uint64) (after int64, intact bool) {
+func (s *segment) restOfBatch(data *window, offset int64, batch uint64) (after int64, intact bool) {
 	for {
-		r, _, ok := parseRecordAndPayload(data[offset:], s.seed)
+		r, ok := data.record(offset)
 		if !ok || r.batch != batch {
 			return offset, false
 		}
@@ -150,8 +150,8 @@ func (s *segment) restOfBatch(data []byte, offset int64, batch uint64) (after in
 
 // isFollowed reports whether the stream continues directly after a batch that ends at end. That distinguishes the last
 // records of a damaged batch from those of a torn one, which stay in the file after another batch has taken its number.
-func (s *segment) isFollowed(data []byte, end int64, batch uint64) bool {
-	next, ok := parseRecord(data[end:], s.seed)
+func (s *segment) isFollowed(data *window, end int64, batch uint64) bool {
+	next, ok := data.header(end)
 	return ok && next.batch == batch+1 || s.continues(data, end)
 }
 
