@@ -6,11 +6,14 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/base/cadence"
 )
 
 const (
-	// healthInterval is how often the monitor asks whether the node can serve.
-	healthInterval = 100 * time.Millisecond
+	// healthInterval is how often the monitor asks whether a failing node can serve, and servingInterval
+	// how often it asks one that serves.
+	healthInterval  = 100 * time.Millisecond
+	servingInterval = 250 * time.Millisecond
 	// leaveAfter is how long a node must be unable to serve before it sends its clients to another one. No node
 	// can serve for a moment during an election. A node needs up to 2 s to notice that it is cut off, and libraries a
 	// second to move, so clients are without service for less than 5 s.
@@ -89,7 +92,7 @@ func (h *healthMonitor) leaving() *outage {
 
 // run checks the node until ctx ends.
 func (h *healthMonitor) run(ctx context.Context) {
-	for backoff.Sleep(ctx, healthInterval) {
+	for backoff.Sleep(ctx, cadence.Until(servingInterval)) {
 		if h.server.member.Health() != nil {
 			h.followFailure(ctx)
 		}
@@ -101,7 +104,7 @@ func (h *healthMonitor) followFailure(ctx context.Context) {
 	h.failing.Store(true)
 	defer h.failing.Store(false)
 	defer h.current.Store(nil)
-	began := time.Now()
+	began := time.Now().Add(-servingInterval / 2) // between the last two checks
 	// If no other node may serve, what waits is ended no sooner than a call that waits for a leader.
 	downAfter := max(leaveAfter, min(h.server.config.Timeout, timeoutDefault))
 	var found alternatives

@@ -21,6 +21,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/cadence"
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/node"
@@ -100,10 +101,9 @@ func New(config Config) *Dashboard {
 
 // Run watches the cluster until ctx ends. It keeps the last 15 minutes.
 func (d *Dashboard) Run(ctx context.Context) {
-	ticker := time.NewTicker(d.config.Interval)
-	defer ticker.Stop()
 	var m monitor.Monitor
 	for replaced := d.first; ; {
+		beat := cadence.After(d.config.Interval)
 		status := d.config.Status(ctx)
 		if ctx.Err() != nil {
 			return // the members were not asked to the end
@@ -116,7 +116,7 @@ func (d *Dashboard) Run(ctx context.Context) {
 		close(replaced)
 		replaced = next.replaced
 		select {
-		case <-ticker.C:
+		case <-beat:
 		case <-ctx.Done():
 			return
 		}

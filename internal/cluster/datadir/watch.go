@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/base/cadence"
 	"github.com/quorate/quorate/internal/replication/localdata"
 )
 
@@ -32,7 +33,7 @@ const (
 func (d *Dir) Watch(ctx context.Context, data *localdata.Data) error {
 	missing := ""
 	for {
-		wait := watchInterval
+		wait := cadence.Until(watchInterval)
 		if missing != "" {
 			wait = recheckDelay
 		}

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/cadence"
 	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -39,12 +40,11 @@ type discovery struct {
 // watchMembers keeps in touch with the other members while the node runs. It returns an error if there
 // will never be a leader for this node.
 func (d *discovery) watchMembers(ctx context.Context) error {
-	ticker := time.NewTicker(searchInterval)
-	defer ticker.Stop()
 	told := d.Own()
 	var found time.Time // when the last search ended that need not be repeated soon
 	led, nextReport := time.Now(), leaderlessMax
 	for round := 1; ; round++ {
+		beat := cadence.After(searchInterval)
 		if d.dir.Identity().RemovedIn(d.replica.Configuration()) {
 			d.removal.stop()
 			return nil
@@ -81,7 +81,7 @@ func (d *discovery) watchMembers(ctx context.Context) error {
 			}
 		}
 		select {
-		case <-ticker.C:
+		case <-beat:
 		case <-ctx.Done():
 			return nil
 		}

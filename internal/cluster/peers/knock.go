@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/base/cadence"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -100,7 +101,7 @@ func (k *knocker) takeDue() (due map[transport.Member]*knockTarget, pause time.D
 	leader, self := e.replica.Status().Leader.ID, e.dir.Identity().Node
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	due, pause = make(map[transport.Member]*knockTarget), searchInterval
+	due, pause = make(map[transport.Member]*knockTarget), cadence.Until(searchInterval)
 	for member, target := range k.targets {
 		interval := target.interval(e.config, leader != "" && leader != self && leader != member.ID)
 		wait := max(time.Until(target.absentAt), time.Until(target.knocked.Add(interval)))

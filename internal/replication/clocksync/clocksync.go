@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/cadence"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -79,7 +80,7 @@ func (c *Clock) KeepNote(ctx context.Context) {
 		case <-ctx.Done():
 			running = false
 		case <-c.NoteChanged():
-		case <-time.After(timeInterval):
+		case <-cadence.After(timeInterval):
 		}
 	}
 }

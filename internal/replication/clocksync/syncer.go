@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/base/cadence"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -121,7 +122,7 @@ func (c Syncer) collect(ctx context.Context, state logtime.State, others []trans
 func (c Syncer) Run(ctx context.Context, group *raftgroup.Group) {
 	for ctx.Err() == nil {
 		changed := group.Changed()
-		again := time.After(timeInterval)
+		again := cadence.After(timeInterval)
 		if _, err := group.LeaderTerm(); err == nil {
 			c.tellAll(ctx, group.OtherVoters())
 		} else if leader := group.Leader(); leader.ID != "" && c.Reading().Term == 0 {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/base/cadence"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/admission"
@@ -177,9 +178,7 @@ func (s *Monitor) Run(ctx context.Context) {
 		default:
 			s.update(ctx, headroom, written)
 		}
-		if !backoff.Sleep(ctx, spaceIntervalMin) {
-			return
-		}
+		earliest := time.Now().Add(spaceIntervalMin)
 		interval := spaceInterval
 		if plan := s.plan.Load(); s.full || plan != nil && plan.shortage {
 			interval = spaceIntervalFull
@@ -189,7 +188,10 @@ func (s *Monitor) Run(ctx context.Context) {
 			return
 		case <-s.woken:
 		case <-changed:
-		case <-time.After(interval):
+		case <-cadence.After(interval):
+		}
+		if !backoff.Sleep(ctx, time.Until(earliest)) {
+			return
 		}
 	}
 }

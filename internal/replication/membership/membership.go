@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/cadence"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -62,11 +63,9 @@ func New(group *raftgroup.Group, config Config) *Manager {
 
 // Run makes the changes that need nobody to ask for them, until ctx ends.
 func (m *Manager) Run(ctx context.Context) {
-	ticker := time.NewTicker(m.config.ElectionTimeout / 4)
-	defer ticker.Stop()
 	for {
 		select {
-		case <-ticker.C:
+		case <-cadence.After(m.config.ElectionTimeout / 4):
 		case <-ctx.Done():
 			return
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/base/cadence"
 	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -177,7 +178,7 @@ func (g *Group) keepContact() {
 		pause := pauses.After(failures)
 		switch {
 		case healthy:
-			pause = pauses.Max
+			pause = cadence.Until(pauses.Max)
 		case g.Health() == nil:
 			pause = pauses.Min // the leader does not know yet
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/base/cadence"
 	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 	"github.com/quorate/quorate/internal/storage/stall"
 )
@@ -49,11 +50,9 @@ type degradation struct {
 // run checks the disk, and the progress of a leader, until the group closes.
 func (m *leaderMonitor) run() {
 	g := m.group
-	ticker := time.NewTicker(g.config.tolerated())
-	defer ticker.Stop()
 	for {
 		select {
-		case due := <-ticker.C:
+		case due := <-cadence.After(g.config.tolerated()):
 			// A goroutine that yields waits for a processor as long as one that returns from a system call.
 			runtime.Gosched()
 			explained := schedulings * time.Since(due)

@@ -3,10 +3,10 @@ package raftgroup
 import (
 	"context"
 	"sync"
-	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/base/cadence"
 	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 )
 
@@ -21,7 +21,7 @@ func (g *Group) noOpLoop() {
 		}
 		select {
 		case <-changed:
-		case <-time.After(g.config.ElectionTimeout / 4):
+		case <-cadence.After(g.config.ElectionTimeout / 4):
 		case <-g.ctx.Done():
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/base/cadence"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -23,14 +24,12 @@ const (
 
 // snapshotLoop takes snapshots, so that the log does not grow forever, and repairs a damaged log.
 func (g *Group) snapshotLoop() {
-	ticker := time.NewTicker(snapshotInterval)
-	defer ticker.Stop()
 	var quiet quietLog
 	for {
 		select {
 		case <-g.ctx.Done():
 			return
-		case <-ticker.C:
+		case <-cadence.After(snapshotInterval):
 		}
 		i := g.current.Load()
 		if i == nil || g.Err() != nil || !g.maySnapshot() {

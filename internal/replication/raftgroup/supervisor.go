@@ -1,16 +1,13 @@
 package raftgroup
 
 import (
-	"time"
-
+	"github.com/quorate/quorate/internal/base/cadence"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 // supervise logs changes of leadership, restarts raft where that is necessary, and stops the node
 // if its log has failed.
 func (g *Group) supervise() {
-	ticker := time.NewTicker(g.config.ElectionTimeout / 4)
-	defer ticker.Stop()
 	var last leadership
 	for {
 		select {
@@ -25,7 +22,7 @@ func (g *Group) supervise() {
 				return
 			}
 		case <-g.observed:
-		case <-ticker.C:
+		case <-cadence.After(g.config.ElectionTimeout / 4):
 		}
 		last = g.logChange(last)
 	}

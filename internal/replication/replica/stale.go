@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/cadence"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/readindex"
@@ -104,11 +105,9 @@ const (
 // keepConfirmed keeps the age of the state known until ctx ends, so that stale reads go on, also on a node
 // that has served none, when the majority is lost.
 func (r *reader) keepConfirmed(ctx context.Context) {
-	ticker := time.NewTicker(confirmInterval)
-	defer ticker.Stop()
 	for {
 		select {
-		case <-ticker.C:
+		case <-cadence.After(confirmInterval):
 			if !r.age.isAtMost(confirmAge) {
 				_ = r.refresh(ctx) // it is tried again
 			}

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/cadence"
 	"github.com/quorate/quorate/internal/base/invariant"
 )
 
@@ -117,14 +118,14 @@ func signal(ch chan struct{}) {
 // write is the writer goroutine. It calls tick periodically. It ends with the connection, or with
 // the first error of a write or of tick.
 func (w *frameWriter) write(every time.Duration, tick func() error) {
-	ticker := time.NewTicker(every)
-	defer ticker.Stop()
+	beat := cadence.After(every)
 	for {
 		var err error
 		select {
 		case <-w.wake:
 			err = w.flush()
-		case <-ticker.C:
+		case <-beat:
+			beat = cadence.After(every)
 			err = tick()
 		case <-w.closed:
 			return

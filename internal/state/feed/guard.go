@@ -6,10 +6,11 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/cadence"
 )
 
 // healthInterval is how often the guard asks whether the node can serve.
-const healthInterval = 100 * time.Millisecond
+const healthInterval = 250 * time.Millisecond
 
 // guard ends the steps that wait for a change on a node that cannot serve: to a watcher, such a node would look
 // like a quiet table. One timer asks for all steps, and runs only while there are steps or the node cannot serve.
@@ -43,7 +44,7 @@ func (g *guard) enter() context.Context {
 	defer g.mu.Unlock()
 	g.steps++
 	if g.timer == nil && !g.closed {
-		g.timer = time.AfterFunc(healthInterval, g.check)
+		g.timer = time.AfterFunc(cadence.Until(healthInterval), g.check)
 	}
 	return g.serving
 }
@@ -73,7 +74,7 @@ func (g *guard) check() {
 		g.timer = nil
 		return
 	}
-	g.timer.Reset(healthInterval)
+	g.timer.Reset(cadence.Until(healthInterval))
 }
 
 func (g *guard) close() {
