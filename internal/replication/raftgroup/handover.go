@@ -127,6 +127,7 @@ func (h *handover) catchUp(ctx context.Context) bool {
 	case h.urgent:
 		return h.candidate().stored >= h.group.Committed()
 	}
+	h.instance.transport.wakePipelines() // hasStored needs a recent answer
 	last := h.instance.raft.LastIndex()
 	return h.await(ctx, last, func() bool { return h.hasStored(last) })
 }

@@ -21,7 +21,7 @@ const (
 	// a steady state fit twice.
 	appendBytesMax = 4 << 20
 	// appendEntriesMax bounds the entries of one append, each of which takes about 150 bytes of memory besides its data.
-	// An idle leader sends an append every 75 ms, so entries of 200 bytes reach 350 Mbit/s.
+	// Without new entries, raft sends one every 75 ms, so entries of 200 bytes reach 350 Mbit/s.
 	appendEntriesMax = 16 << 10
 )
 

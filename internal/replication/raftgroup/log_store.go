@@ -35,6 +35,8 @@ type logStore struct {
 	limitTruncate func(to uint64, logBytes int64) uint64
 	// appended is Config.Appended; may be nil.
 	appended func(first, last uint64)
+	// stored is called once they are in the log. May be nil.
+	stored func()
 	// appending is told when StoreLogs runs; may be nil.
 	appending *stall.Operations
 	// hidden is spaceTransport.hidden; may be nil.
@@ -124,6 +126,9 @@ func (l *logStore) StoreLogs(logs []*raft.Log) error {
 	}
 	if l.appended != nil {
 		l.appended(logs[0].Index, logs[len(logs)-1].Index)
+	}
+	if l.stored != nil {
+		defer l.stored()
 	}
 	entries, sums := make([]wal.Entry, len(logs)), make([]byte, 0, wire.EntrySumBytes*len(logs))
 	for i, e := range logs {

@@ -36,13 +36,17 @@ type pipeline struct {
 	// raft's sending goroutine uses them.
 	loaded      []*appendFuture
 	loadedBytes int
+	// sentCommit is the commit index in the newest append. It belongs to that goroutine too.
+	sentCommit uint64
+	// woken receives a value from wakePipelines.
+	woken chan struct{}
 }
 
 // AppendEntriesPipeline implements raft.Transport.
 func (t *raftTransport) AppendEntriesPipeline(id raft.ServerID, _ raft.ServerAddress) (raft.AppendPipeline, error) {
 	ctx, cancel := context.WithCancel(t.ctx)
 	p := &pipeline{
-		transport: t, to: t.config.member(id), ctx: ctx, cancel: cancel,
+		transport: t, to: t.config.member(id), ctx: ctx, cancel: cancel, woken: make(chan struct{}, 1),
 		sent: make(chan *appendFuture, pipelineMax), consumer: make(chan raft.AppendFuture, pipelineMax),
 	}
 	p.delivery.Go(p.deliver)
@@ -52,6 +56,9 @@ func (t *raftTransport) AppendEntriesPipeline(id raft.ServerID, _ raft.ServerAdd
 
 // AppendEntries implements raft.AppendPipeline.
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	if !p.holdIfIdle(req) {
+		return nil, nil // raft ignores the future (replication.go: pipelineSend)
+	}
 	if err := p.transport.stall.Err(); err != nil {
 		return nil, err
 	}
@@ -64,6 +71,7 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 	body := wire.EncodeAppend(req, p.transport.lastIndex())
 	f := &appendFuture{start: time.Now(), req: req, resp: resp, bytes: len(body), done: make(chan struct{})}
 	last, stored, hasEntries := lastEntry(req), storedCommit(req), len(req.Entries) > 0
+	p.sentCommit = stored
 	if hasEntries {
 		p.loaded = append(p.loaded, f)
 		p.loadedBytes += f.bytes
@@ -81,7 +89,9 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 			err = p.transport.readAppendResponse(body, f.resp)
 		}
 		if f.complete(err) {
-			p.transport.followers.update(p.to.ID, func(known *follower) { known.noteAppend(f.start, hasEntries) })
+			if hasEntries {
+				p.transport.followers.update(p.to.ID, func(known *follower) { known.noteAppend(f.start) })
+			}
 			p.transport.accepted(raft.ServerID(p.to.ID), req.Term, last, stored)
 		}
 	})

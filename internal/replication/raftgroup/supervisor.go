@@ -63,6 +63,7 @@ func (g *Group) logChange(last leadership) leadership {
 	case last.role == Leader && now.role != Leader:
 		g.config.Log.Info("this node is no longer the leader", "term", now.term)
 		g.dropSlowAppends()
+		i.transport.wakePipelines()
 	}
 	switch {
 	case now.role == Leader || now.leader == last.leader:

@@ -371,7 +371,7 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, re
 	switch {
 	case resp.Success && heartbeat:
 		t.members.noteContact(transport.NodeID(id), sent)
-		t.followers.update(transport.NodeID(id), func(f *follower) { f.heartbeat, f.roundTrip = sent, time.Since(sent) })
+		t.followers.update(transport.NodeID(id), func(f *follower) { f.noteHeartbeat(sent) })
 	case resp.Success:
 		t.accepted(id, req.Term, lastEntry(req), storedCommit(req))
 	case heartbeat && resp.Term > req.Term:

@@ -19,7 +19,7 @@ func (g *Group) Window() (entries int, spacing time.Duration) {
 	voters := g.OtherVoters()
 	if i := g.current.Load(); i != nil {
 		for _, f := range i.transport.followers.of(voters) {
-			if f.times.trips.count > 0 && time.Since(f.heartbeat) < g.config.ElectionTimeout {
+			if !f.accepted.IsZero() && time.Since(f.heartbeat) < g.config.ElectionTimeout {
 				answering = append(answering, f.times)
 			}
 		}
@@ -59,26 +59,24 @@ type linkTimes struct {
 	trips samples
 	// syncs holds how long appends with entries took, without the round trip and the wait for earlier appends.
 	syncs samples
-	// heartbeat is that of the newest trip. appended is when the follower last accepted entries.
-	heartbeat, appended time.Time
+	// appended is when the follower last accepted entries.
+	appended time.Time
 }
 
 // tripsRecent and syncsRecent are how many samples describe the present.
 const tripsRecent, syncsRecent = 4, 7
 
-// noteAppend is called when the follower has accepted an append of a pipeline. raft sends one at least as often as a
-// heartbeat.
-func (f *follower) noteAppend(sent time.Time, hasEntries bool) {
-	t := &f.times
-	if !f.heartbeat.Equal(t.heartbeat) {
-		t.heartbeat = f.heartbeat
-		t.trips.add(f.roundTrip)
-	}
-	if hasEntries {
-		now := time.Now()
-		t.syncs.add(max(min(now.Sub(sent)-f.roundTrip, now.Sub(t.appended)), 0))
-		t.appended = now
-	}
+// noteHeartbeat is called when the follower has accepted a heartbeat.
+func (f *follower) noteHeartbeat(sent time.Time) {
+	f.heartbeat, f.roundTrip = sent, time.Since(sent)
+	f.times.trips.add(f.roundTrip)
+}
+
+// noteAppend is called when the follower has accepted entries of a pipeline.
+func (f *follower) noteAppend(sent time.Time) {
+	t, now := &f.times, time.Now()
+	t.syncs.add(max(min(now.Sub(sent)-f.roundTrip, now.Sub(t.appended)), 0))
+	t.appended = now
 }
 
 // roundTrip returns the delay of the link. Busy processors delay heartbeats too, and more entries would make that
