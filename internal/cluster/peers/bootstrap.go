@@ -43,6 +43,9 @@ import (
 const (
 	// askInterval is how often the other nodes are asked.
 	askInterval = 200 * time.Millisecond
+	// askStep is by how much the pause of a new node grows in each round, up to askInterval. Nodes that start together
+	// need three rounds.
+	askStep = 10 * time.Millisecond
 	// joinTimeout bounds a request to join. The leader answers when a majority has stored it.
 	joinTimeout = 5 * time.Second
 	// warnRounds is after how many rounds without progress a log line says what is missing.
@@ -67,10 +70,9 @@ type bootstrap struct {
 // run returns nil once this node is in a cluster, and an error if it must not be in any.
 func (b *bootstrap) run(ctx context.Context) error {
 	b.addrs, b.nameSeen = b.others(nil), time.Now()
-	ticker := time.NewTicker(askInterval)
-	defer ticker.Stop()
 	defer b.presence.awaited.Store(nil)
 	for round := 1; ; round++ {
+		next := time.After(min(time.Duration(round)*askStep, askInterval))
 		infos, errs := b.askAll(ctx, b.addrs)
 		done, missing, err := b.try(ctx, infos, errs)
 		if _, duplicate := errors.AsType[duplicateError](err); duplicate {
@@ -89,7 +91,7 @@ func (b *bootstrap) run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-ticker.C:
+		case <-next:
 		}
 	}
 }

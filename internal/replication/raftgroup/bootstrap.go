@@ -1,12 +1,15 @@
 package raftgroup
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
+	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 // bootstrap forms a new cluster: it writes the configuration with the initial members as the first entry
@@ -42,4 +45,24 @@ func bootstrap(config *Config, stable *stableStore) error {
 		return fmt.Errorf("bootstrap: %w", err)
 	}
 	return nil
+}
+
+// electFirstLeader starts the first election of a new cluster as soon as all voters run raft. There is no leader yet to
+// wait for. Only the first of the initial members calls it, so the votes are not split.
+func (t *raftTransport) electFirstLeader(voters []transport.Member) {
+	ctx, cancel := context.WithTimeout(t.ctx, t.config.ElectionTimeout)
+	defer cancel()
+	for _, voter := range voters {
+		for !t.runsRaft(ctx, voter) {
+			if !backoff.Sleep(ctx, t.config.ElectionTimeout/100) {
+				return // raft's own timers take over
+			}
+		}
+	}
+	t.election.expireTimer()
+}
+
+func (t *raftTransport) runsRaft(ctx context.Context, member transport.Member) bool {
+	_, err := t.call(ctx, raft.ServerID(member.ID), transport.Control, transport.MethodCompare, wire.Encode(8).U64(1).Body)
+	return err == nil
 }

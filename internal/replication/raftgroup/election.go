@@ -116,8 +116,23 @@ func (e *election) restartTimer() {
 	c := r.ReloadableConfig()
 	distinct := (c.ElectionTimeout + 1) % time.Microsecond
 	c.ElectionTimeout = (e.config.ElectionTimeout + e.diskTime()).Truncate(time.Microsecond) + time.Microsecond + distinct
+	e.reload(c)
+}
+
+// expireTimer makes a follower check immediately whether it has heard from a leader, and ask for pre-votes if not (raft.go:
+// runFollower).
+func (e *election) expireTimer() {
+	e.reloading.Lock()
+	defer e.reloading.Unlock()
+	c := e.raft.Load().ReloadableConfig()
+	c.ElectionTimeout++ // it may not be below the heartbeat timeout
+	e.reload(c)
+}
+
+// reload gives raft a configuration, and wakes its main goroutine. The caller holds reloading.
+func (e *election) reload(c raft.ReloadableConfig) {
 	for _, c.HeartbeatTimeout = range []time.Duration{e.config.ElectionTimeout + 1, e.config.ElectionTimeout} {
-		err := r.ReloadConfig(c)
+		err := e.raft.Load().ReloadConfig(c)
 		invariant.Must(err == nil, "raft accepts a longer election timeout: %v", err)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -46,6 +47,8 @@ func (g *Group) startRaft() error {
 	g.config.RPC.raft.Store(t)
 	if isVoter(g.servers(), g.config.Self) && len(g.OtherVoters()) == 0 {
 		t.start(t.campaign) // there is no other node to wait for
+	} else if r.CurrentTerm() == 1 && slices.Index(g.config.InitialMembers, g.config.Self) == 0 {
+		t.start(func() { t.electFirstLeader(g.OtherVoters()) })
 	}
 	g.notifyChanged()
 	return nil
