@@ -35,9 +35,9 @@ func blockAll(r *Room, run Run) {
 
 func mustBeEmpty(t *testing.T, r *Room) {
 	t.Helper()
-	if r.count != 0 || r.memory.Used() != 0 || len(r.arrivals)+len(r.lines)+len(r.ready)+len(r.byID) != 0 || !r.index.isEmpty() {
+	if r.count != 0 || r.memory.Used() != 0 || len(r.arrivals)+len(r.lines)+len(r.ready)+len(r.byID) != 0 || !r.index.IsEmpty() {
 		t.Errorf("the room keeps %d waiters, %d bytes, %d arrivals, %d lines of which %d are ready, %d ids, and reads: %t",
-			r.count, r.memory.Used(), len(r.arrivals), len(r.lines), len(r.ready), len(r.byID), !r.index.isEmpty())
+			r.count, r.memory.Used(), len(r.arrivals), len(r.lines), len(r.ready), len(r.byID), !r.index.IsEmpty())
 	}
 }
 
@@ -72,7 +72,9 @@ func TestRoom_Limits(t *testing.T) {
 	}
 }
 
-func readsOf(bytes int) Run { return Run{Reads: []Range{{"a", strings.Repeat("z", bytes)}}} }
+func readsOf(bytes int) Run {
+	return Run{Reads: []Range{{Start: "a", End: strings.Repeat("z", bytes)}}}
+}
 
 func TestRoom_ReadsOverTheLimit(t *testing.T) {
 	r := NewRoom(nil)

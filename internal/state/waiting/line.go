@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/base/rangeindex"
 )
 
 // lineKey is equal for calls that are blocked on the same states.
@@ -22,7 +23,7 @@ type line struct {
 	// waiters is in the order of compareWaiters.
 	waiters []*Waiter
 	// reads and wakeAt are from the newest run of any waiter. They are empty while the line is ready.
-	reads  []*read
+	reads  []*rangeindex.Node[*line]
 	wakeAt logtime.Time
 	// charged is what the reads hold of the memory of the room, in the name of payer. That caller may have left.
 	payer   string

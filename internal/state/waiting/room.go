@@ -18,6 +18,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/base/rangeindex"
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/bridge"
 )
@@ -47,7 +48,7 @@ type Room struct {
 	// lines has the lines of blocked waiters. Each is either in ready, or asleep with its reads in index.
 	lines map[lineKey]*line
 	ready readyLines
-	index index
+	index rangeindex.Index[*line]
 	// byID has the waiters with a call id that Block has put into a line.
 	byID map[quorate.CallID][]*Waiter
 	// wakeAt is at most the earliest time that a sleeping line has named; 0 if none has.
@@ -142,12 +143,12 @@ func (r *Room) Begin(now logtime.Time, continues bool) {
 func (r *Room) Wake(written iter.Seq[[]byte]) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.index.isEmpty() {
+	if r.index.IsEmpty() {
 		return
 	}
 	var found []*line
 	for key := range written {
-		found = r.index.appendReaders(found[:0], key)
+		found = r.index.AppendMatches(found[:0], key)
 		for _, l := range found {
 			r.wake(l)
 		}
@@ -191,7 +192,7 @@ func (r *Room) wake(l *line) {
 
 func (r *Room) forgetReads(l *line) {
 	for _, read := range l.reads {
-		r.index.remove(read)
+		r.index.Remove(read)
 	}
 	l.reads = nil
 	l.wakeAt = 0
@@ -273,7 +274,7 @@ type Run struct {
 }
 
 // Range is the keys from Start up to, but not including, End.
-type Range struct{ Start, End string }
+type Range = rangeindex.Range
 
 // Block lets a waiter from Next sleep, together with the others of its line.
 func (r *Room) Block(w *Waiter, run Run) {
@@ -302,7 +303,7 @@ func (r *Room) Block(w *Waiter, run Run) {
 	r.forgetReads(l)
 	l.payer, l.charged = bridge.CallerOf(&w.Call), excess
 	for _, read := range run.Reads {
-		l.reads = append(l.reads, r.index.add(read, l))
+		l.reads = append(l.reads, r.index.Add(read, l))
 	}
 	l.wakeAt = run.WakeAt
 	r.wakeAt = earlier(r.wakeAt, run.WakeAt)

@@ -66,7 +66,7 @@ func (m *model) runEntry(r *Room) (answers []string, runs int) {
 		runs++
 		w := m.takers[slices.IndexFunc(m.takers, func(w *taker) bool { return w.Waiter == next })]
 		if !last && !m.canTake(w) {
-			run := Run{Reads: []Range{{string(keyOf(w.from)), string(keyOf(w.from + 1))}}}
+			run := Run{Reads: []Range{{Start: string(keyOf(w.from)), End: string(keyOf(w.from + 1))}}}
 			if m.now < w.notBefore {
 				run.WakeAt = w.notBefore
 			}

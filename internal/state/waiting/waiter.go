@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/base/rangeindex"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 )
@@ -108,7 +109,7 @@ func (w *Waiter) excessOf(run Run) int64 {
 	}
 	size := w.callBytes
 	for _, read := range run.Reads {
-		size += readBytes + len(read.Start) + len(read.End)
+		size += rangeindex.NodeBytes + len(read.Start) + len(read.End)
 	}
 	return max(int64(size)-w.charged(), 0)
 }

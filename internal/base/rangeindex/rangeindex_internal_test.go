@@ -1,4 +1,4 @@
-package waiting
+package rangeindex
 
 import (
 	"math/rand/v2"
@@ -22,25 +22,23 @@ func randomKey(random *rand.Rand) string {
 func TestIndex_Model(t *testing.T) {
 	for seed := range seeds.From(t, 20) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		var x index
-		var all []*read
+		var x Index[int]
+		var all []*Node[int]
 		shared := strings.Repeat("p", []int{0, prefixBytesMax - 2, prefixBytesMax + 2}[seed%3])
 		for step := range 400 {
 			if len(all) == 0 || random.IntN(400) >= step { // the index grows, and then shrinks
-				all = append(all, x.add(Range{shared + randomKey(random), shared + randomKey(random)}, &line{position: step}))
+				all = append(all, x.Add(Range{shared + randomKey(random), shared + randomKey(random)}, step))
 			} else {
 				at := random.IntN(len(all))
-				x.remove(all[at])
+				x.Remove(all[at])
 				all = slices.Delete(all, at, at+1)
 			}
 			key := shared + randomKey(random)
-			var got, want []int
-			for _, l := range x.appendReaders(nil, []byte(key)) {
-				got = append(got, l.position)
-			}
+			got := x.AppendMatches(nil, []byte(key))
+			var want []int
 			for _, one := range all {
 				if one.Start <= key && key < one.End {
-					want = append(want, one.line.position)
+					want = append(want, one.value)
 				}
 			}
 			slices.Sort(got)
@@ -49,9 +47,9 @@ func TestIndex_Model(t *testing.T) {
 			}
 		}
 		for _, one := range all {
-			x.remove(one)
+			x.Remove(one)
 		}
-		if !x.isEmpty() || slices.Max(x.prefixes[:]) > 0 {
+		if !x.IsEmpty() || slices.Max(x.prefixes[:]) > 0 {
 			t.Fatalf("seed %d: the empty index has %d trees and the prefixes %d", seed, len(x.trees), x.prefixes)
 		}
 	}

@@ -1,17 +1,18 @@
-package waiting
+// Package rangeindex finds who waits for a written key, in a time that does not grow with the waiters for other keys.
+package rangeindex
 
 import (
 	"hash/maphash"
 	"math/rand/v2"
 )
 
-// index finds the lines that have read a key. A key within a range has the common prefix of the range's bounds, so the
+// Index finds the ranges that contain a key. A key within a range has the common prefix of the range's bounds, so the
 // ranges are grouped by that prefix. Each group is an interval tree: a treap by the start of each range, in which a
 // node knows the greatest end below it. One tree for all ranges would cost each written key many cache misses. The zero
 // value is empty.
-type index struct {
+type Index[T any] struct {
 	// trees has the root of each group, by the hash of its prefix. Groups with the same hash share a tree.
-	trees map[uint64]*read
+	trees map[uint64]*Node[T]
 	// prefixes counts the ranges by the length of their prefix.
 	prefixes [prefixBytesMax + 1]int
 	added    uint64
@@ -22,26 +23,30 @@ const prefixBytesMax = 128
 
 var prefixSeed = maphash.MakeSeed()
 
-// read is a range that a line has read, and a node of the index.
-type read struct {
+// Range is the keys from Start up to, but without, End.
+type Range struct{ Start, End string }
+
+// Node is a range in an Index.
+type Node[T any] struct {
 	// The fields that a search reads come first, so that they are close in memory.
 	Range
-	left, right *read
+	left, right *Node[T]
 	// lastEnd is the greatest end of this node and all below it. reach leaves out the right side.
 	reach, lastEnd string
-	line           *line
-	// number orders reads with the same start. No node has a higher priority than its parent.
+	value          T
+	// number orders nodes with the same start. No node has a higher priority than its parent.
 	number, priority uint64
 }
 
-// readBytes is about the memory of a read without its keys.
-const readBytes = 128
+// NodeBytes is about the memory of a Node without its keys.
+const NodeBytes = 128
 
-func (x *index) add(keys Range, l *line) *read {
+// Add adds a range with a value, until Remove.
+func (x *Index[T]) Add(keys Range, value T) *Node[T] {
 	x.added++
-	n := &read{Range: keys, line: l, number: x.added, priority: rand.Uint64()}
+	n := &Node[T]{Range: keys, value: value, number: x.added, priority: rand.Uint64()}
 	if x.trees == nil {
-		x.trees = make(map[uint64]*read)
+		x.trees = make(map[uint64]*Node[T])
 	}
 	length, hash := keys.prefix()
 	x.prefixes[length]++
@@ -50,7 +55,8 @@ func (x *index) add(keys Range, l *line) *read {
 	return n
 }
 
-func (x *index) remove(n *read) {
+// Remove removes a result of Add.
+func (x *Index[T]) Remove(n *Node[T]) {
 	length, hash := n.prefix()
 	x.prefixes[length]--
 	if rest := x.trees[hash].without(n); rest != nil {
@@ -60,13 +66,14 @@ func (x *index) remove(n *read) {
 	}
 }
 
-func (x *index) isEmpty() bool { return len(x.trees) == 0 }
+// IsEmpty reports whether the index has no range.
+func (x *Index[T]) IsEmpty() bool { return len(x.trees) == 0 }
 
-// appendReaders appends the line of each range that contains a key.
-func (x *index) appendReaders(found []*line, key []byte) []*line {
+// AppendMatches appends the value of each range that contains a key.
+func (x *Index[T]) AppendMatches(found []T, key []byte) []T {
 	for length := range min(len(key), prefixBytesMax) + 1 {
 		if x.prefixes[length] > 0 {
-			found = x.trees[maphash.Bytes(prefixSeed, key[:length])].appendReaders(found, key)
+			found = x.trees[maphash.Bytes(prefixSeed, key[:length])].appendMatches(found, key)
 		}
 	}
 	return found
@@ -80,12 +87,12 @@ func (r Range) prefix() (length int, hash uint64) {
 	return length, maphash.String(prefixSeed, r.Start[:length])
 }
 
-func (n *read) isBefore(other *read) bool {
+func (n *Node[T]) isBefore(other *Node[T]) bool {
 	return n.Start < other.Start || n.Start == other.Start && n.number < other.number
 }
 
 // updated sets the bounds of a node from its children, and returns the node.
-func (n *read) updated() *read {
+func (n *Node[T]) updated() *Node[T] {
 	n.reach = n.End
 	if n.left != nil {
 		n.reach = max(n.reach, n.left.lastEnd)
@@ -98,7 +105,7 @@ func (n *read) updated() *read {
 }
 
 // split divides a tree into the nodes before and after one that is not in it.
-func split(tree, at *read) (before, after *read) {
+func split[T any](tree, at *Node[T]) (before, after *Node[T]) {
 	switch {
 	case tree == nil:
 		return nil, nil
@@ -111,7 +118,7 @@ func split(tree, at *read) (before, after *read) {
 }
 
 // join is the reverse of split.
-func join(before, after *read) *read {
+func join[T any](before, after *Node[T]) *Node[T] {
 	switch {
 	case before == nil:
 		return after
@@ -126,7 +133,7 @@ func join(before, after *read) *read {
 }
 
 // without returns a tree without one of its nodes.
-func (n *read) without(removed *read) *read {
+func (n *Node[T]) without(removed *Node[T]) *Node[T] {
 	switch {
 	case n == removed:
 		return join(n.left, n.right)
@@ -138,18 +145,18 @@ func (n *read) without(removed *read) *read {
 	return n.updated()
 }
 
-// appendReaders appends the line of each range in a tree that contains a key. It runs for each written key, so
+// appendMatches appends the value of each range in a tree that contains a key. It runs for each written key, so
 // it visits only one path of the tree if no range contains the key.
-func (n *read) appendReaders(found []*line, key []byte) []*line {
+func (n *Node[T]) appendMatches(found []T, key []byte) []T {
 	for n != nil {
 		if string(key) < n.Start {
 			n = n.left
 			continue
 		}
 		if string(key) < n.reach {
-			found = n.left.appendReaders(found, key)
+			found = n.left.appendMatches(found, key)
 			if string(key) < n.End {
-				found = append(found, n.line)
+				found = append(found, n.value)
 			}
 		}
 		n = n.right
