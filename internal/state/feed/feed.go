@@ -8,7 +8,7 @@
 //	log.go      finds a revision in the log, and decodes the entries after it into blocks
 //	cursor.go   collects the changes for one step, and completes values that were logged as patches
 //	waiters.go  one goroutine passes new blocks to the steps that wait
-//	pacer.go    slows many watchers down, so that writers keep their speed
+//	pacer.go    slows many busy watchers down, so that writers keep their speed
 //	listing.go  pages of all rows
 //	guard.go    ends the steps that wait on a node that cannot serve
 package feed
@@ -21,6 +21,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/rangeindex"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/engine"
@@ -44,23 +45,25 @@ var ErrGone = errors.New("the log does not have the changes")
 type Feed struct {
 	machine *statemachine.Machine
 	fresh   func(ctx context.Context, age time.Duration) error
-	// Eager steps have waiters and blocks of their own, so that no other watcher delays them.
-	paced, eager *waiters
-	listings     *listings
-	pacer        *pacer
-	guard        *guard
+	// Each class of steps has waiters and blocks of its own, so that no other class delays it.
+	paced, quiet, eager *waiters
+	listings            *listings
+	pacer               *pacer
+	guard               *guard
 }
 
 // New returns the feed of a state and its log. Fresh waits until the state is no older than an age; 0 for one
 // that reflects all acknowledged writes.
 func New(machine *statemachine.Machine, log Log, fresh func(ctx context.Context, age time.Duration) error) *Feed {
 	p := &pacer{machine: machine}
-	return &Feed{
+	f := &Feed{
 		machine: machine, fresh: fresh, pacer: p, listings: newListings(machine),
 		guard: newGuard(func() error { return nil }, freshMax),
-		paced: newWaiters(machine, newBlocks(machine, log), p.rest),
-		eager: newWaiters(machine, newBlocks(machine, log), func(int) time.Duration { return restMin }),
+		paced: newWaiters(machine, log), quiet: newWaiters(machine, log), eager: newWaiters(machine, log),
 	}
+	f.paced.rest = p.rest
+	f.quiet.byKey = new(rangeindex.Index[*waiter])
+	return f
 }
 
 // RequireHealth makes steps that wait for a change fail while health has been returning errors for two election
@@ -72,13 +75,14 @@ func (f *Feed) RequireHealth(health func() error, electionTimeout time.Duration)
 // Close releases the snapshots and ends the goroutine. Steps fail from then on.
 func (f *Feed) Close() {
 	f.paced.close()
+	f.quiet.close()
 	f.eager.close()
 	f.listings.close()
 	f.guard.close()
 }
 
 // Waiting returns the number of steps that wait for a change.
-func (f *Feed) Waiting() int { return f.paced.count() + f.eager.count() }
+func (f *Feed) Waiting() int { return f.paced.count() + f.quiet.count() + f.eager.count() }
 
 const (
 	// ageMax is how old the state may be when an eager step begins to wait: clients keep caches by these steps.
@@ -171,18 +175,23 @@ func (f *Feed) changes(ctx context.Context, step *engine.Step, keys acl.Ranges) 
 		defer f.guard.leave()
 		defer context.AfterFunc(serving, cancel)()
 	}
-	var unpaid int64
-	earliest := time.Now()
 	if step.Unpaid > 0 {
 		f.pacer.active.Add(1)
 		defer f.pacer.active.Add(-1)
-		unpaid = f.pacer.pay(waiting, step.Unpaid)
-		earliest = earliest.Add(f.pacer.linger())
 	}
+	hold, quiet := f.pacer.hold(step.Unpaid)
+	earliest := time.Now().Add(hold)
+	var unpaid int64
 	c, waiters := newCursor(step.After, keys, step.Eager), f.paced
-	if step.Eager {
+	switch {
+	case step.Eager:
 		waiters = f.eager
-	} else if f.pacer.limitsRows() {
+	case !quiet:
+		unpaid = f.pacer.pay(waiting, step.Unpaid)
+	case step.Wait > 0:
+		waiters = f.quiet
+	}
+	if !step.Eager && f.pacer.limitsRows() {
 		c.rowsMax = pacedRowsMax
 	}
 	switch {
@@ -204,7 +213,7 @@ func (f *Feed) changes(ctx context.Context, step *engine.Step, keys acl.Ranges) 
 	page := engine.Page{Revision: c.revision, Current: c.revision >= present, Changes: c.encode(), Unpaid: unpaid}
 	if cost := len(c.rows) + c.decoded; cost > 0 && !step.Eager {
 		page.Unpaid = int64(cost)
-		f.pacer.notePage()
+		f.pacer.notePage(quiet && hold > 0)
 	}
 	return page, ctx.Err()
 }

@@ -20,6 +20,11 @@ const (
 	busyRowInterval  = 200 * time.Microsecond
 	// pageBurst is how many pages are not delayed after a quiet time: a few changes for a thousand watchers.
 	pageBurst = 4000
+	// quietPageInterval is for the pages that quiet watchers get early: at most another 1.5 % of a node. Their hold for
+	// each row is rowHoldMin, and doubles with each doublingPages beyond that rate, up to doublingsMax times.
+	quietPageInterval           = 10 * time.Millisecond
+	rowHoldMin                  = 100 * time.Microsecond
+	doublingPages, doublingsMax = 256, 16
 	// lingerMax bounds how long news are held back to fill a page.
 	lingerMax = 4 * time.Second
 	// It takes about 1 µs to look for the keys of a waiter in a block. The rest after that is restMin, and restEach or
@@ -43,15 +48,19 @@ const (
 // Rows: while writers are busy, many watchers share a number of rows per second. Each waits for the rows of
 // its last page before it gets the next, so only those with much to read fall behind. They read on from
 // the log later.
+//
+// Quiet watchers are exempt from both. News is held back for a time for each row of the watcher's last page. If its rows
+// arrive less often than that, its pages shrink to one row, and the hold is over before the next row. Otherwise its
+// pages grow until the limits above apply. That time rises while there are too many early pages, so the busiest
+// watchers lose the exemption first.
 type pacer struct {
 	machine *statemachine.Machine
 	// active counts the steps of watchers whose last page had rows, and paying those of them that wait in pay.
 	active, paying atomic.Int64
 
 	// mu guards the fields below.
-	mu sync.Mutex
-	// refilled is when the bucket of pages is full again.
-	refilled time.Time
+	mu                sync.Mutex
+	pages, quietPages bucket
 	// sample describes the state at the time sampled, and busy the interval before.
 	sample  storage.Meta
 	sampled time.Time
@@ -60,13 +69,42 @@ type pacer struct {
 
 func perProcessor(d time.Duration) time.Duration { return d / time.Duration(runtime.GOMAXPROCS(0)) }
 
-// notePage counts a page.
-func (p *pacer) notePage() {
+// bucket counts the pages beyond a rate.
+type bucket struct{ refilled time.Time }
+
+func (b *bucket) take(interval time.Duration, owedMax int) {
+	owed := max(time.Until(b.refilled), 0) + interval
+	b.refilled = time.Now().Add(min(owed, time.Duration(owedMax)*interval))
+}
+
+func (b *bucket) owed(interval time.Duration) int {
+	return int(max(time.Until(b.refilled), 0) / interval)
+}
+
+// notePage counts a page. An early one has used the exemption of quiet watchers.
+func (p *pacer) notePage(early bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	interval := perProcessor(pageInterval)
-	owed := max(time.Until(p.refilled), 0) + interval
-	p.refilled = time.Now().Add(min(owed, 2*pageBurst*interval))
+	p.pages.take(perProcessor(pageInterval), 2*pageBurst)
+	if early {
+		p.quietPages.take(perProcessor(quietPageInterval), doublingPages*doublingsMax)
+	}
+}
+
+// hold returns how long a step holds back news after a page with some rows, and whether its watcher is quiet.
+func (p *pacer) hold(rows int64) (_ time.Duration, quiet bool) {
+	if rows <= 0 {
+		return 0, true
+	}
+	linger := p.linger()
+	if linger == 0 || rows >= pacedRowsMax {
+		return linger, rows < pacedRowsMax
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	doublings := p.quietPages.owed(perProcessor(quietPageInterval)) / doublingPages
+	hold := time.Duration(rows) * rowHoldMin << min(doublings, doublingsMax)
+	return min(hold, linger), hold < linger
 }
 
 // linger returns how long the step of an active watcher holds back news.
@@ -77,7 +115,7 @@ func (p *pacer) linger() time.Duration {
 	interval := perProcessor(pageInterval)
 	if busy {
 		interval = perProcessor(busyPageInterval)
-	} else if time.Until(p.refilled) <= pageBurst*interval {
+	} else if p.pages.owed(interval) <= pageBurst {
 		return 0
 	}
 	return min(time.Duration(p.active.Load())*interval, lingerMax)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/base/rangeindex"
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
 
@@ -19,7 +20,7 @@ const idleRoundsMax = 8
 type waiters struct {
 	machine *statemachine.Machine
 	blocks  *blocks
-	// rest returns how long the goroutine rests when it has passed on all entries to some waiters.
+	// rest returns how long the goroutine rests when it has passed on all entries to some waiters. May be nil.
 	rest    func(waiters int) time.Duration
 	ctx     context.Context // ends with close
 	cancel  context.CancelFunc
@@ -28,21 +29,24 @@ type waiters struct {
 	// mu guards the fields below, and the cursors of the waiters.
 	mu  sync.Mutex
 	all map[*waiter]struct{}
+	// byKey finds the waiters that a block concerns. It is nil where a block concerns most of them.
+	byKey *rangeindex.Index[*waiter]
 	// head is the revision up to which blocks were passed on; 0 while the goroutine does not run.
-	// Invariant: no waiter is before it.
+	// Invariant: each waiter has all its changes up to it. The revision of its cursor follows in remove.
 	head uint64
 }
 
 // waiter is a step that waits.
 type waiter struct {
 	cursor *cursor
+	ranges []*rangeindex.Node[*waiter]
 	// news is closed once the cursor has news, and removed when it gets no more blocks.
 	news, removed chan struct{}
 	notified      bool // news is closed
 }
 
-func newWaiters(machine *statemachine.Machine, blocks *blocks, rest func(int) time.Duration) *waiters {
-	ws := &waiters{machine: machine, blocks: blocks, rest: rest, all: make(map[*waiter]struct{})}
+func newWaiters(machine *statemachine.Machine, log Log) *waiters {
+	ws := &waiters{machine: machine, blocks: newBlocks(machine, log), all: make(map[*waiter]struct{})}
 	ws.ctx, ws.cancel = context.WithCancel(context.Background())
 	return ws
 }
@@ -97,6 +101,11 @@ func (ws *waiters) add(c *cursor) (w *waiter, head uint64, err error) {
 	}
 	w = &waiter{cursor: c, news: make(chan struct{}), removed: make(chan struct{})}
 	ws.all[w] = struct{}{}
+	if ws.byKey != nil {
+		for _, keys := range c.keys {
+			w.ranges = append(w.ranges, ws.byKey.Add(rangeindex.Range(keys), w))
+		}
+	}
 	w.notify()
 	return w, 0, nil
 }
@@ -114,7 +123,9 @@ func (ws *waiters) wait(ctx context.Context, w *waiter, earliest time.Time) bool
 	defer func() {
 		ws.mu.Lock()
 		defer ws.mu.Unlock()
-		delete(ws.all, w)
+		if _, waits := ws.all[w]; waits {
+			ws.remove(w)
+		}
 	}()
 	var lingered <-chan time.Time
 	for news := w.news; ; {
@@ -153,38 +164,61 @@ func (ws *waiters) run(head uint64) {
 		if count > 0 {
 			idle = 0
 		}
-		if head >= state.Revision {
+		if head >= state.Revision && ws.rest != nil {
 			backoff.Sleep(ws.ctx, ws.rest(count))
 		}
 	}
 }
 
-// pass adds a block to the cursors of all waiters, and returns how many there were.
+// pass adds a block to the cursors of the waiters, and returns how many waiters there were.
 func (ws *waiters) pass(b *block) int {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	ws.head = b.end.Revision
 	count := len(ws.all)
-	for w := range ws.all {
-		w.cursor.add(b, math.MaxUint64)
-		if w.notify(); w.cursor.isFull() {
-			ws.remove(w)
+	if ws.byKey == nil {
+		for w := range ws.all {
+			ws.passTo(w, b)
+		}
+		return count
+	}
+	var found []*waiter
+	for i := range b.changes {
+		found = ws.byKey.AppendMatches(found[:0], b.changes[i].Key)
+		for _, w := range found {
+			if w.cursor.revision < ws.head {
+				ws.passTo(w, b)
+			}
 		}
 	}
 	return count
+}
+
+func (ws *waiters) passTo(w *waiter, b *block) {
+	w.cursor.add(b, math.MaxUint64)
+	w.notify()
+	if w.cursor.isFull() {
+		ws.remove(w)
+	}
 }
 
 // stop removes all waiters when the goroutine ends.
 func (ws *waiters) stop() {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	ws.head = 0
 	for w := range ws.all {
 		ws.remove(w)
 	}
+	ws.head = 0
 }
 
 func (ws *waiters) remove(w *waiter) {
+	if !w.cursor.isFull() { // a full one may end within its last block
+		w.cursor.revision = max(w.cursor.revision, ws.head)
+	}
+	for _, keys := range w.ranges {
+		ws.byKey.Remove(keys)
+	}
 	delete(ws.all, w)
 	close(w.removed)
 }
