@@ -26,7 +26,8 @@ type Table struct {
 	Messages func(after []byte) quorate.Call
 	// Changes yields which keys were written after a revision, as quorate.Table.Watch does, until ctx ends. It
 	// yields as soon as the revision of the node has advanced, even if no key was written. Without it there is
-	// no CLIENT TRACKING. It needs Watch and Messages. The Docs of a command say which keys it reads.
+	// no CLIENT TRACKING, and each change costs a query for each key on which a client is blocked.
+	// It needs Watch and Messages. The Docs of a command say which keys it reads.
 	Changes func(ctx context.Context, on quorate.Executor, after uint64) iter.Seq2[Changes, error]
 	// Events returns the command that sets notify-keyspace-events, or for nil the query that returns it.
 	// Without it there are no keyspace notifications. It needs Changes.

@@ -3,6 +3,7 @@ package respapi
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -30,8 +31,8 @@ type Change struct {
 	Event, Classes string
 }
 
-// invalidator follows the changes of all keys, for client-side caches and keyspace notifications. Its goroutines
-// run only while a client uses either.
+// invalidator follows the changes of all keys, for client-side caches, keyspace notifications and blocked commands.
+// Its goroutines run only while a client uses one of them.
 type invalidator struct {
 	server *Server
 	// lagMax is how long a client waits for the invalidator. After that it drops its whole cache.
@@ -39,6 +40,8 @@ type invalidator struct {
 	// passed is the revision up to which all invalidations are queued.
 	passed watermark.Mark
 	caches *trackingTable
+	// wakesBlocked is true while no change of a blocked key was missed, so that the poller need not look at them.
+	wakesBlocked atomic.Bool
 
 	mu sync.Mutex // guards the fields below, and is held while changes are passed on
 	// users counts the clients that need the invalidator, and stop ends it.
@@ -80,6 +83,7 @@ func (inv *invalidator) release() {
 	defer inv.mu.Unlock()
 	if inv.users--; inv.users == 0 {
 		inv.stop()
+		inv.wakesBlocked.Store(false)
 	}
 }
 
@@ -103,8 +107,26 @@ func (inv *invalidator) follow(ctx context.Context) {
 			if inv.deliver(ctx, changes); changes.Reset {
 				break
 			}
+			inv.wakeBlocked(ctx, changes)
+		}
+		inv.wakesBlocked.Store(false)
+		if ctx.Err() == nil {
+			inv.server.wakeBlocked(inv.server.blocked.keys()) // the poller may be waiting for the next change
 		}
 	}
+}
+
+// wakeBlocked wakes the clients that wait for changed keys. After a gap, any key may have changed.
+func (inv *invalidator) wakeBlocked(ctx context.Context, changes Changes) {
+	s := inv.server
+	keys := s.blocked.keysAmong(changes.Keys)
+	if !inv.wakesBlocked.Load() {
+		keys = s.blocked.keys()
+	}
+	answered := s.wakeBlocked(keys)
+	inv.mu.Lock()
+	defer inv.mu.Unlock()
+	inv.wakesBlocked.Store(answered && ctx.Err() == nil)
 }
 
 // deliver queues the invalidations and notifications for changes.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
-	"slices"
 	"sync"
 	"time"
 
@@ -13,7 +12,8 @@ import (
 )
 
 // poller queries the state of this node after each change, for the server's pubsub and blockedKeys. Its
-// goroutine runs only while one of them has clients.
+// goroutine runs only while one of them has clients. It queries all blocked keys only while the invalidator does not
+// report which of them have changed.
 type poller struct {
 	server *Server
 
@@ -47,28 +47,48 @@ func (p *poller) stopIfIdle() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := p.server
-	idle := s.pubsub.empty() && s.blocked.empty() || s.drained.Err() != nil
+	idle := s.pubsub.empty() && s.blocked.count() == 0 || s.drained.Err() != nil
 	p.running = !idle
 	return idle
 }
 
-// run polls after each change.
+// run polls after each change. It outlasts the last client by up to two intervals, because a worker returns immediately.
 func (p *poller) run() {
+	s := p.server
 	var revision uint64
 	var position []byte
-	var loginsChecked time.Time
-	versions := make(map[string]quorate.Value)
-	for !p.stopIfIdle() {
+	follows := false
+	for checked := time.Now(); ; {
+		follows = p.follow(follows, follows || s.blocked.count() > 0)
 		revision = p.await(revision + 1)
 		began := time.Now()
 		position = p.deliver(position)
-		p.wakeBlocked(versions)
-		if began.Sub(loginsChecked) >= loginCheckInterval {
-			loginsChecked = began
-			p.endRevoked()
+		if !s.invalidator.wakesBlocked.Load() {
+			s.wakeBlocked(s.blocked.keys())
 		}
 		time.Sleep(pollBackoff * time.Since(began))
+		if began.Sub(checked) < loginCheckInterval && s.drained.Err() == nil {
+			continue
+		}
+		checked = began
+		if p.stopIfIdle() {
+			p.follow(follows, false)
+			return
+		}
+		follows = p.follow(follows, s.blocked.count() > 0)
+		p.endRevoked()
 	}
+}
+
+// follow acquires or releases the invalidator, and reports whether the poller holds it.
+func (p *poller) follow(held, wanted bool) bool {
+	wanted = wanted && p.server.config.Table.Changes != nil
+	if wanted && !held {
+		p.server.invalidator.acquire()
+	} else if held && !wanted {
+		p.server.invalidator.release()
+	}
+	return wanted
 }
 
 // endRevoked ends the blocked commands and subscriptions of clients whose login has ended.
@@ -124,27 +144,6 @@ func (p *poller) deliver(position []byte) []byte {
 				kind = toShard
 			}
 			s.pubsub.send(published{revision: binary.BigEndian.Uint64(position), kind: kind, channel: fields[1].Text(), text: fields[2].Text()})
-		}
-	}
-}
-
-// wakeBlocked wakes a client for each key that exists and has changed. versions holds the versions of the keys
-// at the previous poll.
-func (p *poller) wakeBlocked(versions map[string]quorate.Value) {
-	s := p.server
-	for keys := range slices.Chunk(s.blocked.keys(versions), batchSizeMax) {
-		calls := make([]quorate.Call, len(keys))
-		for i, key := range keys {
-			calls[i] = s.watchCall(key)
-		}
-		for i, reply := range p.queryLocal(calls) {
-			if reply.Err != nil || reply.Value.Equal(versions[keys[i]]) {
-				continue
-			}
-			versions[keys[i]] = reply.Value
-			if reply.Value.Uint() != 0 {
-				s.blocked.wake(keys[i])
-			}
 		}
 	}
 }
