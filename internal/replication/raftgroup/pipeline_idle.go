@@ -17,7 +17,7 @@ const idleAppendsPerTimeout = 2
 // holdIfIdle delays an append that has no news for the follower, and reports whether the append is still to be sent.
 func (p *pipeline) holdIfIdle(req *raft.AppendEntriesRequest) bool {
 	log := p.transport.config.WAL
-	if len(req.Entries) > 0 || p.sentCommit != log.LastIndex() {
+	if len(req.Entries) > 0 || p.sentCommit != log.LastIndex() || p.transport.hasSteppedDown(req.Term) {
 		return true
 	}
 	select {
