@@ -7,7 +7,7 @@ import (
 )
 
 // heapShare is the part of the memory of the container or machine that the Go heap may fill before
-// garbage is collected more often. The caches of the state are outside the heap. The variable
+// garbage is collected more often. The caches of the node follow this limit. The variable
 // GOMEMLIMIT overrides it.
 const heapShare = 0.6
 

@@ -161,17 +161,18 @@ func New(config Config) *Server {
 	if config.LocallyReady == nil {
 		config.LocallyReady = func() error { return nil }
 	}
+	member := nodeinfo.FindMember(config.Executor)
 	s := &Server{
 		config:  config,
 		guard:   usercode.Of(config.Executor),
-		member:  nodeinfo.FindMember(config.Executor),
+		member:  member,
 		catalog: sync.OnceValue(func() []byte { return newCatalog(config.Service) }),
 		openAPI: sync.OnceValue(func() []byte { return OpenAPI(config.Service) }),
 		buffers: sync.Pool{New: func() any { return new(bytes.Buffer) }},
-		memory:  share.NewPool(share.Memory()),
-		places:  share.NewPool(int64(share.Connections())),
+		memory:  share.NewPool(member.Memory.Calls()),
+		places:  share.NewPool(int64(member.Memory.Connections())),
 
-		upkeepMemory:  share.NewPool(share.UpkeepMemory()),
+		upkeepMemory:  share.NewPool(member.Memory.Upkeep()),
 		hashes:        make(slots, hashesMax),
 		verifications: make(slots, verificationsMax),
 		pages:         make(slots, pagesMax),

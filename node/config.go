@@ -12,6 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/peers"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -120,6 +121,10 @@ type Config struct {
 	// NoRepair keeps this node from replacing its damaged data by that of the other members. A node that cannot use its
 	// state then stops, unless the others need its vote.
 	NoRepair bool
+	// MemoryBytes is the budget from which the node and its API servers size their caches, memtables and limits on calls.
+	// It is at least 32 MiB. The garbage collector needs room beyond it. The default and the maximum are the memory limit of
+	// the process (GOMEMLIMIT) when the node starts. Without either, caches and memtables take up to about 220 MiB.
+	MemoryBytes int64
 
 	// platform is the disk and the clocks of the node.
 	platform platform.Platform
@@ -168,6 +173,7 @@ func (c Config) withDefaults() (Config, error) {
 	if c.Listen == nil {
 		c.Listen = platform.Listen
 	}
+	c.platform.Memory = share.BudgetOf(c.MemoryBytes)
 	c.platform = c.platform.WithDefaults()
 	if c.Advertise == "" {
 		c.Advertise = advertised(c.Peer)
@@ -235,6 +241,9 @@ func (c Config) check() error {
 	}
 	if c.VerifyBytesPerSecond < 0 {
 		return fmt.Errorf("a verification rate of %d bytes a second is negative", c.VerifyBytesPerSecond)
+	}
+	if c.MemoryBytes != 0 && c.MemoryBytes < share.BudgetMin {
+		return fmt.Errorf("a MemoryBytes of %d is below the minimum of %d (%d MiB)", c.MemoryBytes, share.BudgetMin, share.BudgetMin>>20)
 	}
 	if c.CallTimeout < 0 {
 		return fmt.Errorf("a call timeout of %v is negative", c.CallTimeout)

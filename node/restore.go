@@ -8,6 +8,7 @@ import (
 	"log/slog"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/cluster/backupfile"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/replication/leaderjob"
@@ -73,6 +74,7 @@ func inNewDirectory(service *quorate.Service, config Config, fn func(datadir.His
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
+	config.platform.Memory = share.BudgetOf(config.MemoryBytes)
 	config.platform = config.platform.WithDefaults()
 	dir, err := config.openDirectory(service.Name())
 	if err != nil {

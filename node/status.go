@@ -114,6 +114,9 @@ func (n *Node) Voters() int { return max(peers.Votes(n.replica.Members()), 1) }
 // CallTimeout returns Config.CallTimeout, or its default. The servers wait for a reply 4 s longer than that.
 func (n *Node) CallTimeout() time.Duration { return n.config.CallTimeout }
 
+// MemoryBytes returns Config.MemoryBytes. The servers of the node take their limits from it.
+func (n *Node) MemoryBytes() int64 { return n.config.MemoryBytes }
+
 // Member is one member of the cluster as seen from another.
 type Member struct {
 	ID   string `json:"id"`

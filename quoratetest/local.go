@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/retry"
@@ -45,7 +46,7 @@ func NewLocal(t testing.TB, service *quorate.Service) *Local {
 	c.machine = statemachine.New(statemachine.Config{
 		Service: service, Store: openStore(t), Limits: statemachine.DefaultLimits, Log: errorLog(t), Triggers: true,
 	})
-	c.feed = feed.New(c.machine, &c.log, func(context.Context, time.Duration) error { return nil })
+	c.feed = feed.New(c.machine, &c.log, share.BudgetOf(0), func(context.Context, time.Duration) error { return nil })
 	t.Cleanup(func() {
 		c.feed.Close()
 		c.lock <- struct{}{} // a call may still be running whose changes the test has already seen

@@ -60,7 +60,7 @@ const (
 )
 
 func newInvalidator(s *Server) *invalidator {
-	return &invalidator{server: s, lagMax: min(s.config.Timeout, timeoutDefault) / 5, caches: newTrackingTable(), listeners: make(map[*subscriber]struct{})}
+	return &invalidator{server: s, lagMax: min(s.config.Timeout, timeoutDefault) / 5, caches: newTrackingTable(s.member.Memory), listeners: make(map[*subscriber]struct{})}
 }
 
 // acquire lets the invalidator run until release. It misses no write that is made after acquire has returned.

@@ -55,7 +55,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
-	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/calls/nodeinfo"
 )
@@ -152,9 +151,10 @@ func (config Config) withDefaults() Config {
 	if config.MaxClients <= 0 {
 		config.MaxClients = clientsMax
 	}
-	config.MaxClients = min(config.MaxClients, share.Connections())
+	member := nodeinfo.FindMember(config.Executor)
+	config.MaxClients = min(config.MaxClients, member.Memory.Connections())
 	if config.Timeout <= 0 {
-		config.Timeout = nodeinfo.FindMember(config.Executor).ReplyWait
+		config.Timeout = member.ReplyWait
 	}
 	if config.Voters == nil {
 		config.Voters = func() int { return 1 }

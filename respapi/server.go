@@ -87,14 +87,15 @@ type counters struct {
 // could never be called; the message says what to write instead.
 func New(config Config) *Server {
 	config = config.withDefaults()
+	member := nodeinfo.FindMember(config.Executor)
 	s := &Server{
 		config:      config,
 		guard:       usercode.Of(config.Executor),
-		member:      nodeinfo.FindMember(config.Executor),
+		member:      member,
 		runID:       newRunID(),
 		started:     time.Now(),
 		places:      share.NewPool(int64(config.MaxClients)),
-		memory:      share.NewPool(share.Memory()),
+		memory:      share.NewPool(member.Memory.Calls()),
 		turns:       share.NewTurns(),
 		pubsub:      newPubsub(),
 		blocked:     newBlockedKeys(),

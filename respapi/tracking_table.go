@@ -45,9 +45,9 @@ const (
 	invalidationKeysMax = 256
 )
 
-func newTrackingTable() *trackingTable {
+func newTrackingTable(memory share.Budget) *trackingTable {
 	return &trackingTable{
-		memory: share.NewPool(share.Memory() / 4), seed: maphash.MakeSeed(),
+		memory: share.NewPool(memory.Calls() / 4), seed: maphash.MakeSeed(),
 		trackers: make(map[*tracker]struct{}), keys: make(map[string][]*tracker), prefixes: make(map[int]map[string][]*tracker),
 	}
 }

@@ -227,6 +227,11 @@ func (v *View) ContentHash() (uint64, error) { return v.ContentHashContext(conte
 
 // ContentHashContext is ContentHash, but gives up when ctx ends.
 func (v *View) ContentHashContext(ctx context.Context) (uint64, error) {
+	if err := v.acquire(); err != nil {
+		return 0, err
+	}
+	defer v.store.reserveCache(snapshotCacheBytes)()
+	v.release()
 	c := v.blocks()
 	for ctx.Err() == nil {
 		if raw, err := c.next(); err != nil || len(raw) == 0 {

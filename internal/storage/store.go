@@ -159,6 +159,8 @@ type Options struct {
 	Failed func(error)
 	// MemtableBytes is the size at which the memtable is flushed; 0 means 32 MiB.
 	MemtableBytes int
+	// CacheBytes is the size of the block cache; 0 means 64 MiB.
+	CacheBytes int64
 }
 
 // Options of Pebble.
@@ -166,11 +168,11 @@ const (
 	// pebbleMemtableBytes is small on purpose: a skiplist that does not fit the cache of the
 	// processor costs more than the flushes that it saves. Few writes see it, because Pebble
 	// flushes a batch of more than half this size directly, and nearly every full memtable of ours
-	// is such a batch.
+	// is such a batch. Pebble takes the memory from the block cache.
 	pebbleMemtableBytes = 4 << 20
 	// pebbleMemtablesMax is the maximum number of memtables that wait to be flushed.
 	pebbleMemtablesMax = 4
-	// cacheBytes is the size of the block cache.
+	// cacheBytes is the default of Options.CacheBytes.
 	cacheBytes = 64 << 20
 	// bloomBits is the number of filter bits for each key: 1 % of reads of absent keys go to the
 	// disk.
@@ -253,7 +255,7 @@ func Open(o Options) (*Store, error) {
 	s.closing, s.beginClose = context.WithCancel(context.Background())
 	s.released = make(chan struct{})
 	err := s.openPebble(func() (*pebble.DB, error) {
-		s.cache = pebble.NewCache(cacheBytes)
+		s.cache = pebble.NewCache(cmp.Or(o.CacheBytes, cacheBytes))
 		defer s.cache.Unref()
 		options := pebbleOptions(o, s)
 		scheduler := newDelayedScheduler()
@@ -306,7 +308,7 @@ func (s *Store) closeAfterOpen(returned chan struct{}) {
 // the store.
 func (s *Store) reserveCache(growth int64) (free func()) {
 	s.cache.Ref()
-	release := s.cache.Reserve(int(max(0, cacheBytes-s.cache.Size()-growth)))
+	release := s.cache.Reserve(int(max(0, s.cache.MaxSize()-s.cache.Size()-growth)))
 	return sync.OnceFunc(func() {
 		release()
 		s.cache.Unref()
@@ -336,7 +338,7 @@ func pebbleOptions(o Options, s *Store) *pebble.Options {
 	options := &pebble.Options{
 		FS:                          guardedFS{s.tracked, fail, s.urgent},
 		DisableWAL:                  true,
-		MemTableSize:                pebbleMemtableBytes,
+		MemTableSize:                uint64(min(pebbleMemtableBytes, s.cache.MaxSize()/4)),
 		MemTableStopWritesThreshold: pebbleMemtablesMax,
 		Cache:                       s.cache,
 		MaxManifestFileSize:         manifestBytes,

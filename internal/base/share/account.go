@@ -1,22 +1,9 @@
 package share
 
 import (
-	"runtime/debug"
 	"sync"
 	"unsafe"
 )
-
-// memoryMax bounds the memory for calls and replies of one API server where there is plenty.
-const memoryMax = 512 << 20
-
-// Memory returns how many bytes the calls and replies of one API server may take.
-func Memory() int64 { return memory(debug.SetMemoryLimit(-1)) }
-
-// UpkeepMemory returns how many bytes the requests for upkeep may take besides Memory.
-func UpkeepMemory() int64 { return max(Memory()/32, 1<<20) }
-
-// memory returns a quarter of the limit of the heap.
-func memory(limit int64) int64 { return min(memoryMax, limit/4) }
 
 const (
 	// accountFree is how much an account holds without taking it from the pool. So small calls are

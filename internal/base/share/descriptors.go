@@ -1,7 +1,5 @@
 package share
 
-import "runtime/debug"
-
 // The file descriptors of the process are shared between the state, the log and the clients. If clients
 // used up all of them, the log could not open its next file, and the node would stop.
 
@@ -29,7 +27,7 @@ func StateFiles() int { return stateFiles(descriptors()) }
 func LogFiles() int { return logFiles(descriptors()) }
 
 // Connections returns how many connections one API server may have.
-func Connections() int { return connections(descriptors(), debug.SetMemoryLimit(-1)) }
+func (b Budget) Connections() int { return connections(descriptors(), int64(b)) }
 
 func stateFiles(limit int) int { return min(stateMax, limit/4) }
 

@@ -21,7 +21,7 @@ func TestDescriptors(t *testing.T) {
 	if clients := connections(1<<20, 256<<20); clients != 2048 {
 		t.Errorf("with 256 MiB of memory each server gets %d connections", clients)
 	}
-	if StateFiles() < 16 || Connections() < 1 {
-		t.Errorf("here the state gets %d and each server %d", StateFiles(), Connections())
+	if StateFiles() < 16 || BudgetOf(0).Connections() < 1 {
+		t.Errorf("here the state gets %d and each server %d", StateFiles(), BudgetOf(0).Connections())
 	}
 }

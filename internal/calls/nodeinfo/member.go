@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/engine"
 )
 
@@ -35,6 +36,7 @@ type (
 	}
 	hasACL         interface{ ACL() *acl.List }
 	hasHealth      interface{ Health() error }
+	hasMemoryBytes interface{ MemoryBytes() int64 }
 	hasCallTimeout interface{ CallTimeout() time.Duration }
 )
 
@@ -51,11 +53,13 @@ type FoundMember struct {
 	ReplyWait time.Duration
 	// CallTimeout is the result of that method.
 	CallTimeout time.Duration
+	// Memory follows the method MemoryBytes.
+	Memory share.Budget
 }
 
 // FindMember returns the Member behind an Executor. Each method is taken from the Executor if it has the method,
 // otherwise from the first Executor in its chain of Unwrap that does, otherwise from standalone. FindMember calls
-// only the method CallTimeout.
+// only the methods CallTimeout and MemoryBytes.
 func FindMember(on quorate.Executor) FoundMember {
 	fallback := standalone{users: acl.Load(nil)}
 	db := find[quorate.DB](on, nil)
@@ -85,6 +89,7 @@ func FindMember(on quorate.Executor) FoundMember {
 	return FoundMember{
 		Member: member, Clustered: find[hasCluster](on, nil) != nil, DB: db, Descent: find[hasDescent](on, fallback).descent,
 		ReplyWait: engine.ReplyWait(callTimeout), CallTimeout: callTimeout,
+		Memory: share.BudgetOf(find[hasMemoryBytes](on, fallback).MemoryBytes()),
 	}
 }
 
@@ -118,6 +123,7 @@ func (s standalone) ACL() *acl.List    { return s.users }
 func (standalone) Health() error       { return nil }
 
 func (standalone) CallTimeout() time.Duration { return quorate.TxTimeMax }
+func (standalone) MemoryBytes() int64         { return 0 }
 
 // pollInterval is how often a server reads the state of an Executor that cannot report changes.
 const pollInterval = 20 * time.Millisecond

@@ -100,14 +100,14 @@ func (d *Data) Open() (err error) {
 	disk := d.Stall.Watch(d.Platform.FS)
 	d.WAL, err = d.openLog(wal.Options{
 		FS: disk, Dir: disk.PathJoin(c.Dir, LogDir), Group: c.Group, SegmentBytes: d.Platform.SegmentBytes, Log: c.Log,
-		Syncs: c.Syncs, OnDamage: d.noteLogDamage,
+		CacheBytes: d.Platform.Memory.LogCache(), Syncs: c.Syncs, OnDamage: d.noteLogDamage,
 	})
 	if err != nil {
 		return fmt.Errorf("open log: %w", err)
 	}
 	d.Snapshots, err = snapshots.Open(snapshots.Options{
 		FS: disk, Dir: c.Dir, Group: c.Group, Log: c.Log, Failed: d.stateFailed, MemtableBytes: d.Platform.MemtableBytes,
-		AcceptDamaged: c.HasOthers, AsideFolder: d.asideFolder,
+		CacheBytes: d.Platform.Memory.BlockCache(), AcceptDamaged: c.HasOthers, AsideFolder: d.asideFolder,
 	})
 	if err != nil {
 		return err

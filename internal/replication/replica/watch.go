@@ -16,7 +16,7 @@ import (
 
 // newFeed returns the feed of a replica that has joined its group.
 func (r *Replica) newFeed(group *raftgroup.Group, reader *reader) *feed.Feed {
-	f := feed.New(r.data.Machine, committedLog{r.data.WAL, group}, func(ctx context.Context, age time.Duration) error {
+	f := feed.New(r.data.Machine, committedLog{r.data.WAL, group}, r.data.Platform.Memory, func(ctx context.Context, age time.Duration) error {
 		if age > 0 && group.CheckState() == nil && reader.age.isAtMost(age) {
 			return nil
 		}

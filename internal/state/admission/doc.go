@@ -45,13 +45,13 @@
 //	backups            each node: node   all         one at a time                   this node is sending another
 //	                                                                                 backup
 //	connections        httpapi, respapi  address     fair share of                   too many connections are open;
-//	                                                 share.Connections               ERR max number of clients reached
-//	memory for calls   httpapi, respapi  address     fair share of share.Memory;     your address has its share of the
+//	                                                 Budget.Connections              ERR max number of clients reached
+//	memory for calls   httpapi, respapi  address     fair share of Budget.Calls;     your address has its share of the
 //	and replies                                      16 KiB a connection are free    memory
 //	subscriptions      respapi           address     fair share of 96 MiB            your address has its share of the
 //	                                                                                 subscriptions
 //	tracked keys       respapi           address     fair share of a quarter of      a cache is flushed; for prefixes,
-//	                                                 share.Memory                    … share of the tracked keys
+//	                                                 Budget.Calls                    … share of the tracked keys
 //	unread messages,   respapi           connection  8 MiB                           the connection is closed; its
 //	invalidations                                                                    cache is flushed
 //	dashboards         web               address     fair share of 128               too many dashboards are open

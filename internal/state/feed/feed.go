@@ -22,6 +22,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/rangeindex"
+	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/engine"
@@ -54,12 +55,12 @@ type Feed struct {
 
 // New returns the feed of a state and its log. Fresh waits until the state is no older than an age; 0 for one
 // that reflects all acknowledged writes.
-func New(machine *statemachine.Machine, log Log, fresh func(ctx context.Context, age time.Duration) error) *Feed {
+func New(machine *statemachine.Machine, log Log, memory share.Budget, fresh func(ctx context.Context, age time.Duration) error) *Feed {
 	p := &pacer{machine: machine}
 	f := &Feed{
 		machine: machine, fresh: fresh, pacer: p, listings: newListings(machine),
 		guard: newGuard(func() error { return nil }, freshMax),
-		paced: newWaiters(machine, log), quiet: newWaiters(machine, log), eager: newWaiters(machine, log),
+		paced: newWaiters(machine, log, memory), quiet: newWaiters(machine, log, memory), eager: newWaiters(machine, log, memory),
 	}
 	f.paced.rest = p.rest
 	f.quiet.byKey = new(rangeindex.Index[*waiter])

@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/state/feed"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -66,7 +67,7 @@ func (n *node) restart() {
 	if n.feed != nil {
 		n.feed.Close()
 	}
-	n.feed = feed.New(n.machine, n, func(context.Context, time.Duration) error { return nil })
+	n.feed = feed.New(n.machine, n, share.BudgetOf(0), func(context.Context, time.Duration) error { return nil })
 }
 
 func (n *node) elect() {

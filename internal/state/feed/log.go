@@ -22,8 +22,7 @@ const (
 	changeBytes = 80
 	// keysBytesUsual bounds the memory that is allocated for the keys of an entry in advance.
 	keysBytesUsual = 8 << 10
-	// cacheBytesMax and cacheBlocksMax bound the blocks that are kept for the watchers that come next.
-	cacheBytesMax  = 8 << 20
+	// cacheBlocksMax and blocks.bytesMax bound the blocks that are kept for the watchers that come next.
 	cacheBlocksMax = 256
 )
 
@@ -124,8 +123,9 @@ func (b *block) add(h *entry.Header, writes []byte) error {
 
 // blocks reads blocks from the log, and keeps the newest.
 type blocks struct {
-	machine *statemachine.Machine
-	log     Log
+	machine  *statemachine.Machine
+	log      Log
+	bytesMax int
 	// lock guards the fields below. It is held while the log is read, so that watchers at the same revision
 	// read it once, and all of them together with one processor.
 	lock   chan struct{}
@@ -133,8 +133,8 @@ type blocks struct {
 	bytes  int
 }
 
-func newBlocks(machine *statemachine.Machine, log Log) *blocks {
-	return &blocks{machine: machine, log: log, lock: make(chan struct{}, 1)}
+func newBlocks(machine *statemachine.Machine, log Log, bytesMax int) *blocks {
+	return &blocks{machine: machine, log: log, bytesMax: bytesMax, lock: make(chan struct{}, 1)}
 }
 
 // after returns a block with the first entry after a revision, which is less than that of the state. It
@@ -164,7 +164,7 @@ func (bs *blocks) after(ctx context.Context, revision uint64) (b *block, read bo
 		return nil, false, err
 	}
 	bs.cached, bs.bytes = append(bs.cached, b), bs.bytes+b.bytes
-	for len(bs.cached) > cacheBlocksMax || bs.bytes > cacheBytesMax {
+	for len(bs.cached) > cacheBlocksMax || bs.bytes > bs.bytesMax {
 		bs.bytes -= bs.cached[0].bytes
 		bs.cached = slices.Delete(bs.cached, 0, 1)
 	}

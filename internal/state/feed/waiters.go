@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/base/rangeindex"
+	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
 
@@ -45,8 +46,8 @@ type waiter struct {
 	notified      bool // news is closed
 }
 
-func newWaiters(machine *statemachine.Machine, log Log) *waiters {
-	ws := &waiters{machine: machine, blocks: newBlocks(machine, log), all: make(map[*waiter]struct{})}
+func newWaiters(machine *statemachine.Machine, log Log, memory share.Budget) *waiters {
+	ws := &waiters{machine: machine, blocks: newBlocks(machine, log, memory.FeedCache()), all: make(map[*waiter]struct{})}
 	ws.ctx, ws.cancel = context.WithCancel(context.Background())
 	return ws
 }

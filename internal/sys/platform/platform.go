@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/sys/boottime"
 )
 
@@ -33,9 +34,11 @@ type Platform struct {
 	// LogBytes is the size of the raft log at which a snapshot is taken. Default: 128 MiB, less on a
 	// small disk.
 	LogBytes int64
-	// MemtableBytes is the size at which the memtable of the state is flushed. Default: 32 MiB,
+	// MemtableBytes is the size at which the memtable of the state is flushed. Default: by Memory,
 	// less on a small disk.
 	MemtableBytes int
+	// Memory is the budget of the node. Default: the memory limit of the process.
+	Memory share.Budget
 	// Merged is called after each log entry with the revision and the log time since 1970, also
 	// when the log is replayed after a restart. Default: nothing.
 	Merged func(revision uint64, now time.Time)
@@ -74,7 +77,8 @@ func (p Platform) FitDisk(dir string) Platform {
 	}
 	p.SegmentBytes = cmp.Or(p.SegmentBytes, max(min(16<<20, disk/64), 64<<10))
 	p.LogBytes = cmp.Or(p.LogBytes, min(128<<20, disk/8))
-	p.MemtableBytes = cmp.Or(p.MemtableBytes, int(min(32<<20, disk/32)))
+	p.Memory = share.BudgetOf(int64(p.Memory))
+	p.MemtableBytes = cmp.Or(p.MemtableBytes, int(min(int64(p.Memory.Memtable()), disk/32)))
 	return p
 }
 
