@@ -353,9 +353,11 @@ func pebbleOptions(o Options, s *Store) *pebble.Options {
 			DataCorruption: func(info pebble.DataCorruptionInfo) { s.Distrust(corruptionError(info)) },
 		},
 	}
-	options.Levels[0].FilterPolicy = bloom.FilterPolicy(bloomBits)
-	for i := 1; i < len(options.Levels); i++ {
+	for i := range options.Levels {
 		options.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBits)
+		// Pebble begins with tables of 2 MiB, which keys in ascending order keep through all levels. A read is several times
+		// slower once the tables outnumber MaxOpenFiles.
+		options.TargetFileSizes[i] = max(2<<20<<i, int64(s.memtableBytes)/4)
 	}
 	return options
 }

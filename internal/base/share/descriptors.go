@@ -7,8 +7,9 @@ const (
 	// connectionsMax bounds the connections of one API server where descriptors are plenty. An idle one
 	// takes about 20 KiB with HTTP and 7 KiB with the Redis protocol.
 	connectionsMax = 10_000
-	// stateMax bounds the open files of the state where descriptors are plenty.
-	stateMax = 500
+	// The state keeps stateUsual files open, or one in stateShare descriptors if that is more, up to stateMax. That is
+	// at least 64 GiB of tables.
+	stateUsual, stateShare, stateMax = 500, 40, 8192
 	// logMax bounds the segments that the log keeps for watches: 16 GiB.
 	logMax = 1024
 	// reserve is for the rest of the log, the other nodes, standard streams and what a program opens besides.
@@ -29,7 +30,7 @@ func LogFiles() int { return logFiles(descriptors()) }
 // Connections returns how many connections one API server may have.
 func (b Budget) Connections() int { return connections(descriptors(), int64(b)) }
 
-func stateFiles(limit int) int { return min(stateMax, limit/4) }
+func stateFiles(limit int) int { return min(max(stateUsual, limit/stateShare), stateMax, limit/4) }
 
 func logFiles(limit int) int { return min(logMax, limit/16) }
 

@@ -11,8 +11,8 @@ func TestDescriptors(t *testing.T) {
 		{256, 64, 24},
 		{1024, 256, 288},
 		{4096, 500, 1606},
-		{1 << 20, 500, 10_000},
-		{math.MaxInt32, 500, 10_000},
+		{1 << 20, 8192, 10_000},
+		{math.MaxInt32, 8192, 10_000},
 	} {
 		if state, clients := stateFiles(tt.limit), connections(tt.limit, math.MaxInt64); state != tt.state || clients != tt.clients {
 			t.Errorf("of %d descriptors the state gets %d and each server %d, want %d and %d", tt.limit, state, clients, tt.state, tt.clients)
