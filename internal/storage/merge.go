@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"bytes"
 	"fmt"
 
 	"github.com/quorate/quorate/internal/calls/entry"
@@ -20,11 +21,13 @@ func (s *Store) MergeTolerating(data []byte, m Meta, tolerate func(key []byte) b
 	if w == nil {
 		w = newWriteSet()
 	}
+	sources := patchSources{store: s, writes: data}
+	defer sources.close()
 	decoder := entry.NewWriteDecoder(data, w.keys)
 	for one, ok := decoder.Next(); ok; one, ok = decoder.Next() {
-		merged, err := s.resolve(&one, (*entry.Patch).Apply)
+		merged, err := s.resolve(&one, &sources, (*entry.Patch).Apply)
 		if err == entry.ErrSource && tolerate(one.Key) {
-			if merged, err = s.resolve(&one, (*entry.Patch).ApplyUnchecked); err == entry.ErrSource {
+			if merged, err = s.resolve(&one, &sources, (*entry.Patch).ApplyUnchecked); err == entry.ErrSource {
 				continue
 			}
 		}
@@ -36,6 +39,7 @@ func (s *Store) MergeTolerating(data []byte, m Meta, tolerate func(key []byte) b
 	if err := decoder.Err(); err != nil {
 		return fmt.Errorf("read the writes of an entry: %w", err)
 	}
+	sources.close() // the commit may wait for a flush
 	if err := s.commit(w.all, m); err != nil {
 		return err
 	}
@@ -46,13 +50,9 @@ func (s *Store) MergeTolerating(data []byte, m Meta, tolerate func(key []byte) b
 }
 
 // resolve turns a write of an entry into one of the state: it applies the patch, if there is one.
-func (s *Store) resolve(one *entry.Write, apply func(*entry.Patch, []byte) ([]byte, error)) (write, error) {
+func (s *Store) resolve(one *entry.Write, sources *patchSources, apply func(*entry.Patch, []byte) ([]byte, error)) (write, error) {
 	if p := one.Patch; p != nil {
-		source := p.Source
-		if len(source) == 0 {
-			source = one.Key
-		}
-		old := s.latest(source)
+		old := sources.get(one)
 		if err := s.Err(); err != nil {
 			return write{}, err // the disk failed, so old may be wrong
 		}
@@ -93,10 +93,49 @@ func CheckEntry(data []byte) error {
 	return decoder.Err()
 }
 
-// latest returns the current value of a key with its space, nil if there is none.
-func (s *Store) latest(name []byte) []byte {
-	view := s.View()
-	defer view.Release()
-	value, _ := view.getFullKey(name)
+// patchSources reads the values that the patches of a write set change.
+type patchSources struct {
+	store  *Store
+	writes []byte
+	// view is nil until the first patch.
+	view    *View
+	fetched bool
+}
+
+// get returns the current value of the source of a patch, nil if there is none.
+func (p *patchSources) get(one *entry.Write) []byte {
+	if p.view == nil {
+		p.view = p.store.View()
+		p.view.ReadAhead()
+	}
+	if !p.fetched && p.view.ahead.Cold() != nil {
+		p.fetched = true
+		p.view.ahead.Fetch(p.keys())
+	}
+	value, _ := p.view.getFullKey(sourceOf(one))
 	return value
+}
+
+func (p *patchSources) keys() (keys [][]byte) {
+	decoder := entry.SkimWrites(p.writes)
+	for one, ok := decoder.Next(); ok; one, ok = decoder.Next() {
+		if one.Patch != nil {
+			keys = append(keys, bytes.Clone(sourceOf(&one)))
+		}
+	}
+	return keys
+}
+
+func (p *patchSources) close() {
+	if p.view != nil {
+		p.view.Release()
+	}
+}
+
+// sourceOf returns the key whose value a write with a patch changes.
+func sourceOf(one *entry.Write) []byte {
+	if len(one.Patch.Source) > 0 {
+		return one.Patch.Source
+	}
+	return one.Key
 }

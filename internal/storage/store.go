@@ -161,6 +161,8 @@ type Options struct {
 	MemtableBytes int
 	// CacheBytes is the size of the block cache; 0 means 64 MiB.
 	CacheBytes int64
+	// AlwaysCold makes a ReadAhead treat each lookup as cold. It is for simulated disks, whose reads take no time.
+	AlwaysCold bool
 }
 
 // Options of Pebble.
@@ -192,6 +194,7 @@ type Store struct {
 	fail          *failure
 	seed          memtable.Seed
 	memtableBytes int
+	alwaysCold    bool
 
 	// writeMu is held while the mutable memtable is written to or rotated.
 	writeMu chanmutex.Mutex
@@ -250,7 +253,7 @@ func (s *Store) acquire() error {
 // Open opens the state in a directory, or creates an empty one.
 func Open(o Options) (*Store, error) {
 	s := &Store{fs: o.FS, dir: o.Dir, fail: newFailure(o.Failed), seed: memtable.NewSeed(), writeMu: chanmutex.New(), memtableBytes: cmp.Or(o.MemtableBytes, memtableBytes)}
-	s.tracked = newTrackedFS(o.FS)
+	s.tracked, s.alwaysCold = newTrackedFS(o.FS), o.AlwaysCold
 	s.reclaimed.writes.Store(-1) // nothing is known of those before
 	s.closing, s.beginClose = context.WithCancel(context.Background())
 	s.released = make(chan struct{})

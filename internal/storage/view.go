@@ -27,6 +27,7 @@ type View struct {
 	// lookups counts the keys that were looked up in Pebble. idleSeeker is nil until needed, and while it is in use.
 	lookups    atomic.Int64
 	idleSeeker atomic.Pointer[seeker]
+	ahead      *ReadAhead // may be nil
 }
 
 // View returns a view of the current state.
@@ -122,6 +123,9 @@ func (v *View) getFullKey(name []byte) ([]byte, bool) {
 		return nil, false
 	}
 	defer v.release()
+	if v.ahead != nil {
+		return v.ahead.get(name)
+	}
 	return v.getFromPebble(name)
 }
 
@@ -287,18 +291,23 @@ func loadMeta(r pebble.Reader) (Meta, error) {
 	return m, errors.Join(err, closer.Close())
 }
 
-// get returns a copy of the value of a key.
+// get returns a copy of the value of a key. An error fails the store.
 func get(r pebble.Reader, fail *failure, key []byte) ([]byte, bool) {
+	value, found, err := lookUp(r, key)
+	fail.checkRead(err)
+	return value, found
+}
+
+func lookUp(r pebble.Reader, key []byte) (value []byte, found bool, err error) {
 	value, closer, err := r.Get(key)
+	if errors.Is(err, pebble.ErrNotFound) {
+		return nil, false, nil
+	}
 	if err != nil {
-		if !errors.Is(err, pebble.ErrNotFound) {
-			fail.checkRead(err)
-		}
-		return nil, false
+		return nil, false, err
 	}
 	value = slices.Clip(bytes.Clone(value))
-	fail.checkRead(closer.Close())
-	return value, true
+	return value, true, closer.Close()
 }
 
 // fullKey returns a key with its space.

@@ -107,7 +107,7 @@ func (d *Data) Open() (err error) {
 	}
 	d.Snapshots, err = snapshots.Open(snapshots.Options{
 		FS: disk, Dir: c.Dir, Group: c.Group, Log: c.Log, Failed: d.stateFailed, MemtableBytes: d.Platform.MemtableBytes,
-		CacheBytes: d.Platform.Memory.BlockCache(), AcceptDamaged: c.HasOthers, AsideFolder: d.asideFolder,
+		CacheBytes: d.Platform.Memory.BlockCache(), AlwaysCold: d.Platform.AlwaysCold, AcceptDamaged: c.HasOthers, AsideFolder: d.asideFolder,
 	})
 	if err != nil {
 		return err

@@ -47,6 +47,7 @@ type runner struct {
 	oldest     []byte // as in Machine
 	batch      *storage.Batch
 	guard      *guard
+	guesser    guesser
 	users      *acl.List
 	calls      []quorate.Call
 	// replies has one for each revision: those to the first taken calls, and then an empty one for each run of a waiter.
@@ -116,6 +117,7 @@ func (m *Machine) newRunner(view *storage.View, from start, stamp logtime.Stamp,
 	r.deleteExpired()
 	r.evictReplies(evictMin + 3*len(calls))
 	r.writeReceipt()
+	r.guesser.ReadAhead = view.ReadAhead()
 	return r
 }
 
@@ -134,6 +136,7 @@ func (r *runner) executeAll() {
 		if r.stop.Load() || r.isFull() {
 			return
 		}
+		r.guesser.after(r.calls, i)
 	}
 }
 

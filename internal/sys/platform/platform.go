@@ -39,6 +39,8 @@ type Platform struct {
 	MemtableBytes int
 	// Memory is the budget of the node. Default: the memory limit of the process.
 	Memory share.Budget
+	// AlwaysCold reads keys ahead however fast the disk is.
+	AlwaysCold bool
 	// Merged is called after each log entry with the revision and the log time since 1970, also
 	// when the log is replayed after a restart. Default: nothing.
 	Merged func(revision uint64, now time.Time)

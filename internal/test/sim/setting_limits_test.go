@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/server"
 )
@@ -43,12 +44,14 @@ var _ = register(feature{
 // createUser limits the programs to their own locks and sessions.
 var _ = register(feature{name: "lock-rights", class: classSetting})
 
-// The API servers derive their limits from the memory limit of the process when they are created, right after OnStart.
+// The node gets a budget, and its API servers derive limits below the least budget
+// from the memory limit of the process when they are created, right after OnStart.
 // The limit is lifted again because the process also holds the disks. The setting is in MiB.
 var _ = register(feature{
 	name: "memory-limit", class: classSetting,
 	draw: func(_ *plan, r *rand.Rand) any { return pick[int64](r, 8, 16, 64) },
 	configure: func(l *process, config *server.Config) {
+		config.Node.MemoryBytes = max(settingOf[int64](l.machine.sim.plan, "memory-limit")<<20, share.BudgetMin)
 		config.OnStart = func(*node.Node, map[string]string) {
 			debug.SetMemoryLimit(settingOf[int64](l.machine.sim.plan, "memory-limit") << 20)
 			time.AfterFunc(time.Nanosecond, func() { debug.SetMemoryLimit(math.MaxInt64) })

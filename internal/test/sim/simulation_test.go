@@ -280,6 +280,7 @@ func (w *simulation) config(p *machine, d *disk, h *memnet.Host) node.Config {
 	return platform.With(config, platform.Platform{
 		FS: d, Now: p.clock.now, SinceBoot: p.clock.sinceBoot, SegmentBytes: w.plan.SegmentBytes, MemtableBytes: w.plan.MemtableBytes,
 		LevelMax: p.levelMax(), Window: w.plan.Window, Spacing: min(windowSpacing, w.plan.Links.Delay/4), Followed: w.stats.countFollower,
+		AlwaysCold: pick(source(w.plan.Seed, "cold"), false, true),
 	})
 }
 

@@ -23,9 +23,10 @@ type Options struct {
 	Log   *slog.Logger
 	// Failed is called if the disk fails.
 	Failed func(error)
-	// MemtableBytes and CacheBytes are as in storage.Options.
+	// MemtableBytes, CacheBytes and AlwaysCold are as in storage.Options.
 	MemtableBytes int
 	CacheBytes    int64
+	AlwaysCold    bool
 	// AcceptDamaged opens a state that is too damaged to open as an unusable store, which another member can refill.
 	AcceptDamaged bool
 	// AsideFolder returns the name under which a damaged state stays in Dir when it is replaced. If it is nil or
@@ -46,7 +47,7 @@ func (d snapshotDir) statePath(generation uint64) string {
 }
 
 func (d snapshotDir) stateOptions(generation uint64) storage.Options {
-	return storage.Options{FS: d.FS, Dir: d.statePath(generation), Log: d.Log, Failed: d.Failed, MemtableBytes: d.MemtableBytes, CacheBytes: d.CacheBytes}
+	return storage.Options{FS: d.FS, Dir: d.statePath(generation), Log: d.Log, Failed: d.Failed, MemtableBytes: d.MemtableBytes, CacheBytes: d.CacheBytes, AlwaysCold: d.AlwaysCold}
 }
 
 // Newest returns index and term of the newest snapshot in a directory, 0 before the first, without opening the
