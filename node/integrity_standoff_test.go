@@ -56,7 +56,12 @@ func (c *cluster) forceLeader(wanted int) {
 			return
 		}
 		time.Sleep(time.Second) // a shorter log would lose each election
+		c.isolate(leader)       // a handover would choose the same successor each time
 		c.stop(leader)
+		for other := range c.nodes {
+			c.net.Break(host(leader), host(other))
+		}
+		c.heal()
 		c.start(leader)
 	}
 	c.t.Fatalf("node %d is not elected", wanted)
