@@ -74,8 +74,10 @@ const (
 	bodyStepBytes = 28 << 10
 
 	// readBufferBytes lets one read take many small frames. With eight other members, four classes
-	// and both directions it costs 64 x 32 KiB = 2 MiB.
-	readBufferBytes = 32 << 10
+	// and both directions it costs 64 x 4 KiB.
+	readBufferBytes = 4 << 10
+	// pieceBytes is the size of a bodyPiece.
+	pieceBytes = 32 << 10
 )
 
 // errMalformed is wrapped by the errors of bytes that are not a valid frame.
@@ -171,8 +173,8 @@ func readBody(source io.Reader, spare []byte, length int) ([]byte, error) {
 			sparePieces.Put((*bodyPiece)(piece[:cap(piece)]))
 		}
 	}()
-	for left := length - len(first); left > 0; left -= readBufferBytes {
-		piece, err := readInto(source, sparePieces.Get().(*bodyPiece)[:min(left, readBufferBytes)])
+	for left := length - len(first); left > 0; left -= pieceBytes {
+		piece, err := readInto(source, sparePieces.Get().(*bodyPiece)[:min(left, pieceBytes)])
 		if err != nil {
 			return nil, err
 		}
@@ -182,7 +184,7 @@ func readBody(source io.Reader, spare []byte, length int) ([]byte, error) {
 }
 
 // bodyPiece holds a part of a body until all has arrived. At this size, a read does not pass through the buffer.
-type bodyPiece [readBufferBytes]byte
+type bodyPiece [pieceBytes]byte
 
 var sparePieces = sync.Pool{New: func() any { return new(bodyPiece) }}
 
