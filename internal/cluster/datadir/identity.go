@@ -88,11 +88,15 @@ func (d *Dir) Load() (Identity, error) {
 	if err != nil {
 		return Identity{}, err
 	}
+	return d.parseIdentity(data)
+}
+
+func (d *Dir) parseIdentity(data []byte) (Identity, error) {
 	if err := checkMigrated(d.path, data); err != nil {
 		return Identity{}, err
 	}
 	var id Identity
-	err = json.Unmarshal(data, &id)
+	err := json.Unmarshal(data, &id)
 	if id.Version > d.LevelMax { // other fields may have other types then
 		return Identity{}, fatal.Permanent(level.Unsupported("the data", id.Version, d.LevelMax, id.RaisedBy))
 	}

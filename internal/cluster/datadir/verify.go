@@ -42,7 +42,7 @@ func (d *Dir) verifyFile(name string) (damaged bool, err error) {
 	if matches || errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
-	if err != nil || d.missingIdentity() != "" {
+	if err != nil || d.missingIdentity(new([]byte)) != "" {
 		return false, err
 	}
 	return true, d.replace(name, file.data)

@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -32,6 +33,7 @@ const (
 // nothing else.
 func (d *Dir) Watch(ctx context.Context, data *localdata.Data) error {
 	missing := ""
+	var identity []byte
 	for {
 		wait := cadence.Until(watchInterval)
 		if missing != "" {
@@ -41,7 +43,7 @@ func (d *Dir) Watch(ctx context.Context, data *localdata.Data) error {
 			return nil
 		}
 		checked := make(chan string, 1)
-		go func() { checked <- cmp.Or(d.missingIdentity(), data.Missing()) }()
+		go func() { checked <- cmp.Or(d.missingIdentity(&identity), data.Missing()) }()
 		select {
 		case now := <-checked:
 			if now != "" && missing != "" {
@@ -60,14 +62,24 @@ func (d *Dir) Watch(ctx context.Context, data *localdata.Data) error {
 }
 
 // missingIdentity returns the path of the file with the identity if it is missing or replaced; "" if it is not,
-// or if the disk does not tell.
-func (d *Dir) missingIdentity() string {
+// or if the disk does not tell. It keeps the bytes that it has last accepted, and does not parse those again.
+func (d *Dir) missingIdentity(accepted *[]byte) string {
 	own := d.Identity()
-	switch id, err := d.Load(); {
+	var id Identity
+	data, err := d.Read(IdentityFile, identityBytesMax)
+	if err == nil && bytes.Equal(data, *accepted) {
+		return ""
+	}
+	if err == nil {
+		id, err = d.parseIdentity(data)
+	}
+	switch {
 	case errors.Is(err, os.ErrNotExist), err != nil && !d.isDirectory():
 		return d.join(IdentityFile)
 	case err == nil && (id.Node != own.Node || len(id.Starts.Newest) == 0 || id.Starts.Newest[0] != own.Starts.Newest[0]):
 		return d.join(IdentityFile)
+	case err == nil:
+		*accepted = data
 	}
 	return ""
 }
