@@ -4,6 +4,7 @@ package inflight
 
 import (
 	"context"
+	"runtime"
 	"sync"
 
 	"github.com/quorate/quorate"
@@ -61,9 +62,19 @@ func (c *Calls) Run(serve func(ctx context.Context)) bool {
 	}
 	c.Goroutines.Go(func() {
 		defer c.Done()
+		growStack()
 		serve(c.Forced)
 	})
 	return true
+}
+
+// growStack gives a new goroutine the stack that a forwarded call needs. The runtime would otherwise copy the stack at its
+// deepest point, frame by frame, which is half the cost of such a call.
+//
+//go:noinline
+func growStack() {
+	var frame [5 << 10]byte
+	runtime.KeepAlive(&frame)
 }
 
 // RunUntilClosing is Run with a context that ends as soon as the replica begins to close.
