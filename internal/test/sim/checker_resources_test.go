@@ -36,8 +36,9 @@ var sentCheck = newCheck(check[bytesSent]{
 var readCheck = newCheck(check[bytesRead]{
 	name: "bytes-read", promise: 7, rule: "a leader reads about as much of its log as it sends, applies and serves",
 	holds: func(e bytesRead) bool {
-		oldest := e.Largest * e.During.Seconds() / 10 // raft reads the oldest entry every 10 s (log.go: emitLogStoreMetrics)
-		return e.Read <= 16+1.5*e.Sent+float64(1+e.Readers)*e.Work+oldest
+		oldest := e.Largest * e.During.Seconds() / 10     // raft reads the oldest entry every 10 s (log.go: emitLogStoreMetrics)
+		queued := max(16, float64(e.Followers)*e.Largest) // each follower's append is read before its link carries it
+		return e.Read <= queued+1.5*e.Sent+float64(1+e.Readers)*e.Work+oldest
 	},
 	sound: bytesRead{Work: 200, Sent: 286, Read: 300}, broken: bytesRead{Work: 200, Sent: 286, Read: 6100},
 })
