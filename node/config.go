@@ -94,7 +94,7 @@ type Config struct {
 	// Health comes first: a node that is slow does not lead, whatever its priority. It may be negative. Default 0.
 	LeaderPriority int
 	// SnapshotEntries is the number of log entries after which a snapshot is taken and the log is
-	// truncated. An entry holds the writes of up to 256 KiB of calls, or up to 2 MiB of calls if commits are slow.
+	// truncated. An entry holds the writes of up to 2 MiB of calls.
 	// Default 8,192.
 	SnapshotEntries uint64
 	// TrailingEntries is the number of entries before the snapshot that stay in the log, so that a

@@ -6,14 +6,17 @@ import (
 )
 
 const (
-	// BytesMax bounds the calls of one batch where a commit is quick, unless a single call is larger.
+	// BytesMax bounds the calls of one batch until measurements allow more, unless a single call is larger.
 	BytesMax = 256 << 10
-	// bytesCeiling bounds them where a commit is slow. It is half of what an entry takes.
+	// bytesCeiling bounds them then. It is half of what an entry takes.
 	bytesCeiling = 2 << 20
 	// longBytesMin is the least room for long proposals beside short ones.
 	longBytesMin = 16 << 10
 	// delayShare is the part of a commit by which long proposals may delay the short ones.
 	delayShare = 4
+	// bulkTime is how long a batch of long proposals may take however quick a commit is. The first short proposal
+	// waits for it. Each batch leaves the processors idle for a sync.
+	bulkTime = 15 * time.Millisecond
 	// growthMax is how many times larger than a measured batch the limit may become.
 	growthMax = 8
 )
@@ -28,6 +31,8 @@ type limits struct {
 	commit time.Duration
 	// affordable is how many bytes add commit/delayShare to that.
 	affordable atomic.Int64
+	// bulk is how many bytes are executed and replicated in bulkTime.
+	bulk atomic.Int64
 }
 
 // long returns the room for long proposals in a batch beside short ones.
@@ -36,8 +41,10 @@ func (l *limits) long() int { return max(int(l.affordable.Load()), longBytesMin)
 // proposal returns how many bytes of one caller's calls are proposed together.
 func (l *limits) proposal() int { return max(l.long(), BytesMax) }
 
-// batch returns the room for each class of proposals otherwise: the bytes may take as long as the commit.
-func (l *limits) batch() int { return min(max(delayShare*l.long(), BytesMax), bytesCeiling) }
+// batch returns the room for each class of proposals otherwise: the bytes may take as long as the commit, or bulkTime.
+func (l *limits) batch() int {
+	return min(max(delayShare*l.long(), int(l.bulk.Load()), BytesMax), bytesCeiling)
+}
 
 // observe takes the times of an entry that was merged. It has taken so many of the unanswered calls of a batch.
 func (l *limits) observe(batch []*proposal, taken int, executing, replicating time.Duration) {
@@ -61,6 +68,7 @@ func (l *limits) observe(batch []*proposal, taken int, executing, replicating ti
 	if bytes < longBytesMin/4 {
 		return // the time of so few bytes is lost in noise
 	}
+	l.bulk.Store(int64(bytes) * int64(bulkTime) / int64(max(executing+replicating, bulkTime/growthMax)))
 	added := max(executing+replicating-l.commit, 1)
 	affordable := float64(bytes) * float64(l.commit/delayShare) / float64(added)
 	l.affordable.Store(int64(min(affordable, float64(max(l.long(), growthMax*bytes)), bytesCeiling)))
