@@ -14,7 +14,7 @@ import (
 // one to Pebble as one batch, in the order of its keys, together with its Meta. So at any time the
 // content of Pebble is the effect of the log up to the index that is stored with it.
 
-// memtableBytes is the size at which a memtable is flushed. A larger one merges more writes of a
+// memtableBytes is the default size at which a memtable is flushed. A larger one merges more writes of a
 // key into one, and makes Pebble rewrite its data less often. A small write takes about 60 bytes,
 // so a full memtable holds half a million. There are at most two memtables, a copy of the full one
 // as a batch, and what one commit adds: about 100 MiB while writes never pause. In a state of 8 GiB or more, the

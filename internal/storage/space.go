@@ -26,7 +26,7 @@ const (
 	reserveShare = 6
 	reserveMax   = 256 << 20
 	// compactionBytesMax bounds what is reserved for compactions: the largest one that Pebble
-	// chooses merges level 0, of some 400 MiB, into the level below.
+	// chooses merges level 0, of 400 to 800 MiB, into the level below.
 	compactionBytesMax = 1 << 30
 	// repliesShare is the part of the disk that cached replies may fill, and sessions as much
 	// again. Deleting all keys does not remove them.

@@ -360,7 +360,7 @@ func pebbleOptions(o Options, s *Store) *pebble.Options {
 		options.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBits)
 		// Pebble begins with tables of 2 MiB, which keys in ascending order keep through all levels. A read is several times
 		// slower once the tables outnumber MaxOpenFiles.
-		options.TargetFileSizes[i] = max(2<<20<<i, int64(s.memtableBytes)/4)
+		options.TargetFileSizes[i] = max(2<<20<<i, int64(min(s.memtableBytes, memtableBytes))/4)
 	}
 	return options
 }

@@ -24,8 +24,9 @@ const (
 	memoryMax = 512 << 20
 	// blockCacheDefault is the block cache without a limit. The rest of the machine belongs to the embedding program.
 	blockCacheDefault = 64 << 20
-	// memtableMax is half a million small writes. The log is compacted at four times that, which flushes the memtable too.
-	memtableMax = 32 << 20
+	// memtableUsual is half a million small writes. A larger memtable gains little, so it needs eight times the room. The log
+	// is compacted at twice memtableMax, which flushes the memtable too.
+	memtableUsual, memtableMax = 32 << 20, 64 << 20
 	// logCacheMax holds two segments, and feedCacheMax 32 full blocks. Older entries are read from the disk.
 	logCacheMax, feedCacheMax = 32 << 20, 8 << 20
 )
@@ -50,8 +51,14 @@ func (b Budget) BlockCache() int64 {
 	return b.part(8, math.MaxInt/8)
 }
 
-// Memtable returns the size at which the newest writes of the state are flushed.
-func (b Budget) Memtable() int { return int(b.part(32, memtableMax)) }
+// Memtable returns the size at which the newest writes of the state are flushed to a disk of some bytes.
+func (b Budget) Memtable(disk int64) int {
+	room := min(max(int64(b), BudgetMin), disk) / 32
+	if b == unlimited || room/8 < memtableUsual {
+		return int(min(room, memtableUsual))
+	}
+	return int(min(room/8, memtableMax))
+}
 
 // LogCache returns the size of the newest log entries that stay in memory.
 func (b Budget) LogCache() int64 { return b.part(32, logCacheMax) }

@@ -80,7 +80,7 @@ func (p Platform) FitDisk(dir string) Platform {
 	p.SegmentBytes = cmp.Or(p.SegmentBytes, max(min(16<<20, disk/64), 64<<10))
 	p.LogBytes = cmp.Or(p.LogBytes, min(128<<20, disk/8))
 	p.Memory = share.BudgetOf(int64(p.Memory))
-	p.MemtableBytes = cmp.Or(p.MemtableBytes, int(min(int64(p.Memory.Memtable()), disk/32)))
+	p.MemtableBytes = cmp.Or(p.MemtableBytes, p.Memory.Memtable(disk))
 	return p
 }
 
