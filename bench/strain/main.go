@@ -1,8 +1,8 @@
 // Command strain finds the limits of Quorate: many keys, memory, snapshots, restarts, verification, overload,
-// waiters and leases. It runs three nodes on this machine, which sync every write to disk before they answer.
+// waiters and leases, and its footprint. It runs three nodes on this machine, which sync every write to disk before they answer.
 //
-//	go -C bench run ./strain            takes about 50 minutes
-//	go -C bench run ./strain -quick     takes about 15 minutes
+//	go -C bench run ./strain            takes about an hour
+//	go -C bench run ./strain -quick     takes about 20 minutes
 //
 // The scenarios with slow links and slow syncs are skipped without a network namespace:
 //
@@ -48,7 +48,7 @@ type config struct {
 }
 
 func parse(args []string) (config, error) {
-	flags := program.NewFlags("strain", "scenarios", "smaller scenarios, in about 15 minutes")
+	flags := program.NewFlags("strain", "scenarios", "smaller scenarios, in about 20 minutes")
 	binary := flags.String("binary", "", "path of the program quorate to measure (default: built from this tree)")
 	before := flags.String("before", "", "path of an earlier program quorate, for the scenario versions")
 	hold := flags.Duration("hold", 0, "keep ten times the saturating load for this long at the end of each overload scenario")

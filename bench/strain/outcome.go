@@ -40,6 +40,15 @@ func (o *outcome) show(what, unit string, values ...float64) {
 	}
 }
 
+// add adds the value of one round to a figure, which may be new.
+func (o *outcome) add(what, unit string, value float64) {
+	if i := slices.IndexFunc(o.Figures, func(f figure) bool { return f.What == what }); i >= 0 {
+		o.Figures[i].Values = append(o.Figures[i].Values, value)
+	} else {
+		o.show(what, unit, value)
+	}
+}
+
 // ratios returns first divided by second for each round.
 func ratios(first, second []float64) []float64 {
 	var all []float64

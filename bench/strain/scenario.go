@@ -22,7 +22,7 @@ type size struct {
 	// hold is the length of one more measurement under overload, or 0 for none.
 	hold time.Duration
 	// keysFew and keysMany are compared. The others are the number of keys in one scenario.
-	keysFew, keysMany, keysMemory, keysSnapshots, keysRestart int
+	keysFew, keysMany, keysMemory, keysSnapshots, keysRestart, keysLarge int
 	// verifiedMegabytes has the sizes of the state in the verification scenario, in rising order.
 	verifiedMegabytes []int
 	// callers are the numbers of callers to try, in rising order. Ten times the last one must fit the
@@ -38,7 +38,7 @@ type size struct {
 func full() size {
 	return size{
 		rounds: 3, warmup: time.Second, duration: 8 * time.Second,
-		keysFew: 100_000, keysMany: 10_000_000, keysMemory: 1_000_000, keysSnapshots: 1_000_000,
+		keysFew: 100_000, keysMany: 10_000_000, keysMemory: 1_000_000, keysSnapshots: 1_000_000, keysLarge: 2_000_000,
 		keysRestart: 1 << 20, // of 1 KiB: 1 GiB
 		callers:     []int{64, 128, 256, 600},
 		waiters:     10_000, pushes: 300, sessions: 10_000, ttl: 10 * time.Second,
@@ -50,7 +50,7 @@ func full() size {
 func quick() size {
 	return size{
 		rounds: 2, warmup: 300 * time.Millisecond, duration: 3 * time.Second,
-		keysFew: 100_000, keysMany: 1_000_000, keysMemory: 300_000, keysSnapshots: 200_000,
+		keysFew: 100_000, keysMany: 1_000_000, keysMemory: 300_000, keysSnapshots: 200_000, keysLarge: 200_000,
 		keysRestart: 1 << 17, // 128 MiB
 		callers:     []int{64, 256, 600},
 		waiters:     10_000, pushes: 100, sessions: 10_000, ttl: 10 * time.Second,
@@ -82,6 +82,10 @@ func scenarios() []scenario {
 		{"restart", "A cluster is filled with values of 1 KiB that do not compress. Before each restart, another twentieth is written, so that there is something " +
 			"to recover. A follower is stopped by SIGTERM, later by SIGKILL, and started again. The time is from the start of the program to its first " +
 			"linearizable GET with the right value. Finally, all nodes are killed and started, and the time is until the first write.", strainRestart},
+		{"footprint", footprintHow, strainFootprint},
+		{"large state", largeStateHow, strainLargeState},
+		{"blocked", blockedHow, strainBlocked},
+		{"quiet watch", quietWatchHow, strainQuietWatch},
 		{"verification", verificationHow, strainVerification},
 		{"shares", "A client makes one call at a time, while 50 connections of `redis-benchmark` send long ones without a pause: to the same node, to another cluster on " +
 			"this machine, and both to one redis-server. The ratio of the first two is what the greedy clients take from the other one within Quorate, and not " +

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -209,6 +211,30 @@ func TestRun_Verification(t *testing.T) {
 	for _, want := range []string{"| 10 MB, idle: CPU of verification for each node |", "| 10 MB, writes, with verification: peak memory |"} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("the report does not contain %q:\n%s", want, page)
+		}
+	}
+}
+
+// TestRun_FootprintAndWakeUps compares no value: it only shows that the scenarios run.
+func TestRun_FootprintAndWakeUps(t *testing.T) {
+	testkit.Long(t)
+	if _, err := exec.LookPath("redis-benchmark"); err != nil || runtime.GOOS != "linux" {
+		t.Skip("the scenarios need Linux and redis-benchmark")
+	}
+	w := config{
+		Options: program.Options{Out: t.TempDir(), Dir: t.TempDir(), Only: regexp.MustCompile("^(footprint|large state|blocked|quiet watch)$")},
+		size:    size{rounds: 1, duration: 400 * time.Millisecond, waiters: 20, keysLarge: 20_000},
+	}
+	if err := run(t.Context(), w); err != nil {
+		t.Fatal(err)
+	}
+	page, err := os.ReadFile(filepath.Join(w.Out, "strain.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for row, want := range map[string]int{"| idle, private memory: ": 4, ": cold : hot |": 2, "beside the others : alone |": 4} {
+		if strings.Count(string(page), row) != want {
+			t.Errorf("the report does not contain %q %d times:\n%s", row, want, page)
 		}
 	}
 }

@@ -43,8 +43,6 @@ var verifyModes = [2]struct {
 type verifications struct {
 	*runner
 	cluster *cluster.Cluster
-	// stored is the number of values in the cluster.
-	stored int
 }
 
 // strainVerification measures what the background verification of files and contents costs.
@@ -54,11 +52,14 @@ func strainVerification(ctx context.Context, l *runner) error {
 		return err
 	}
 	v := &verifications{runner: l, cluster: c}
+	stored := 0
 	for _, megabytes := range l.verifiedMegabytes {
 		name := report.Count(float64(megabytes)) + " MB"
-		if err := v.growTo(ctx, megabytes*1e6/restartValue); err != nil {
+		values := megabytes * 1e6 / restartValue
+		if err := l.fillAscending(ctx, c, stored, values); err != nil {
 			return err
 		}
+		stored = values
 		if err := v.compareIdle(ctx, name); err != nil {
 			return err
 		}
@@ -69,16 +70,16 @@ func strainVerification(ctx context.Context, l *runner) error {
 	return nil
 }
 
-// growTo stores values until the cluster has a number of them, and waits until it is idle.
-func (v *verifications) growTo(ctx context.Context, values int) error {
-	leader, err := v.cluster.Leader(ctx)
+// fillAscending stores the values from one number up to another, and waits until the cluster is idle.
+func (l *runner) fillAscending(ctx context.Context, c *cluster.Cluster, stored, values int) error {
+	leader, err := c.Leader(ctx)
 	if err != nil {
 		return err
 	}
 	began := time.Now()
 	part := fill.Load{KeyFormat: "k:%012d", Value: newNoise().value, KeysPerCall: keysPerCall}
-	for ; v.stored < values; v.stored += part.Keys {
-		part.First, part.Keys = v.stored, min(ascendingKeys, values-v.stored)
+	for ; stored < values; stored += part.Keys {
+		part.First, part.Keys = stored, min(ascendingKeys, values-stored)
 		if err := fill.RESP(ctx, leader.RESP, part); err != nil {
 			return err
 		}
@@ -87,9 +88,9 @@ func (v *verifications) growTo(ctx context.Context, values int) error {
 	if err != nil {
 		return err
 	}
-	v.notef("grew to %s values in %.1f s; the data directory of the leader has %s MiB",
+	l.notef("grew to %s values in %.1f s; the data directory of the leader has %s MiB",
 		report.Count(float64(values)), time.Since(began).Seconds(), report.Count(mebibytes(disk)))
-	return v.settle(ctx)
+	return l.settle(ctx)
 }
 
 // restart starts all nodes again in one of verifyModes, and returns the leader.

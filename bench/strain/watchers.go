@@ -68,34 +68,40 @@ func startWatchers(ctx context.Context, c *cluster.Cluster, prefix func(int) str
 	ctx, cancel := context.WithCancel(ctx)
 	var reading sync.WaitGroup
 	stop = func() { cancel(); reading.Wait() }
-	watch := func(node int, query string) (io.ReadCloser, error) {
-		r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+c.Nodes[node%len(c.Nodes)].HTTP+"/v1/WATCH?"+query, nil)
-		if err != nil {
-			return nil, err
-		}
-		response, err := http.DefaultClient.Do(r)
-		if err == nil && response.StatusCode != http.StatusOK {
-			err = fmt.Errorf("watch %s: %s", query, response.Status)
-		}
-		if err != nil {
-			return nil, err
-		}
-		return response.Body, nil // which ends with ctx
-	}
-	var present uint64
-	body, err := watch(0, "follow=false&prefix=none")
-	if err == nil {
-		_, err = fmt.Fscanf(body, `{"revision":%d`, &present)
-	}
+	present, err := presentRevision(ctx, c.Nodes[0])
 	for i := 0; i < watchers && err == nil; i++ {
+		var body io.Reader
 		if i < stuckWatchers {
-			_, err = watch(i, fmt.Sprint("after=", present))
-		} else if body, err = watch(i, fmt.Sprint("after=", present, "&prefix=", prefix(i))); err == nil {
-			body := body
+			_, err = openWatch(ctx, c.Nodes[i%len(c.Nodes)], fmt.Sprint("after=", present))
+		} else if body, err = openWatch(ctx, c.Nodes[i%len(c.Nodes)], fmt.Sprint("after=", present, "&prefix=", prefix(i))); err == nil {
 			reading.Go(func() { _, _ = io.Copy(rowCounter{rows}, body) }) // until stop
 		}
 	}
 	return stop, err
+}
+
+// openWatch starts a watch over HTTP.
+func openWatch(ctx context.Context, node *cluster.Node, query string) (io.Reader, error) {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+node.HTTP+"/v1/WATCH?"+query, nil)
+	if err != nil {
+		return nil, err
+	}
+	response, err := http.DefaultClient.Do(r)
+	if err == nil && response.StatusCode != http.StatusOK {
+		err = fmt.Errorf("watch %s: %s", query, response.Status)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return response.Body, nil // which ends with ctx
+}
+
+func presentRevision(ctx context.Context, node *cluster.Node) (present uint64, err error) {
+	body, err := openWatch(ctx, node, "follow=false&prefix=none")
+	if err == nil {
+		_, err = fmt.Fscanf(body, `{"revision":%d`, &present)
+	}
+	return present, err
 }
 
 // rowCounter counts the rows that are written to it. It misses one that two writes share.

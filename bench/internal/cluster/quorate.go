@@ -65,6 +65,26 @@ func (under Conditions) Quorate(ctx context.Context, dir, binary string, flags .
 			c.network.enter(i, n.Process)
 		}
 	}
+	return c.startQuorate(ctx)
+}
+
+// QuorateAlone starts one process of a program quorate as a cluster of its own.
+func QuorateAlone(ctx context.Context, dir, binary string) (*Cluster, error) {
+	addrs, err := FreeAddrs(3)
+	if err != nil {
+		return nil, err
+	}
+	c, err := newCluster(dir, 1)
+	if err != nil {
+		return nil, err
+	}
+	n := c.Nodes[0]
+	n.RESP, n.HTTP = addrs[0], addrs[1]
+	n.Process = c.newProcess(0, binary, procs.Serve{Dir: n.Dir, HTTP: n.HTTP, RESP: n.RESP, Peer: addrs[2], Join: addrs[2:]}.Args("--alone")...)
+	return c.startQuorate(ctx)
+}
+
+func (c *Cluster) startQuorate(ctx context.Context) (*Cluster, error) {
 	c.ready = func(ctx context.Context, n *Node) error { return procs.Ready(ctx, http.DefaultClient, n.HTTP) }
 	c.leads = func(ctx context.Context, n *Node) bool { return procs.Leads(ctx, http.DefaultClient, n.HTTP) }
 	return c.start(ctx)
