@@ -17,3 +17,13 @@ func TestLimits_Observe_CountsOnlyTheCallsOfTheEntry(t *testing.T) {
 		t.Errorf("the room is %d bytes, want %d", got, want)
 	}
 }
+
+func TestLimits_Batch_FollowsTheRate(t *testing.T) {
+	for took, want := range map[time.Duration]int{time.Second: BytesMax, bulkTime / 3: 3 * BytesMax, 0: bytesCeiling} {
+		var l limits
+		l.observe([]*proposal{{calls: make([]quorate.Call, 4), bytes: BytesMax}}, 4, 0, took)
+		if l.batch() != want || l.long() != longBytesMin {
+			t.Errorf("after %v: %d bytes, and %d beside short calls; want %d and %d", took, l.batch(), l.long(), want, longBytesMin)
+		}
+	}
+}
