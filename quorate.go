@@ -167,7 +167,10 @@ func Once(id CallID) Option { return func(c *Call) { c.ID = id } }
 
 // Stale lets any node answer a query from its own state, without asking the leader, if that state
 // is no older than age. If the state is older and the leader cannot be reached, the error has the
-// code CodeTooStale. While a node can serve, the query sees each write that this node has acknowledged.
+// code CodeTooStale.
+//
+// While a node can serve, the query sees each write that this node has acknowledged. If the node lacks such a write, the
+// query waits for it or goes to the leader. A node that is cut off at that moment answers after two election timeouts.
 func Stale(age time.Duration) Option { return func(c *Call) { c.StaleMax = max(age, 0) } }
 
 // RevisionInto makes Do or Ask store the revision of the command, or of the state that the query has read. The

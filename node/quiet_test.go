@@ -146,6 +146,17 @@ func TestStaleRead_SeesWhatItsNodeHasAcknowledged(t *testing.T) {
 	}
 }
 
+func TestStaleRead_DoesNotWaitForOtherNodesWrites(t *testing.T) {
+	withSlowFollower(t, 900*time.Millisecond, func(c *cluster, follower int) {
+		c.inc(c.leader(), "n")
+		c.read(follower, "n") // the leader answers it
+		began := time.Now()
+		if _, err := quorate.Ask(c.t.Context(), c.nodes[follower], kv.Get{Key: "n"}, quorate.Stale(time.Hour)); err != nil || time.Since(began) > 0 {
+			c.t.Errorf("the read took %v: %v", time.Since(began), err)
+		}
+	})
+}
+
 func TestStaleRead_CutOffAfterItsWrite_IsAnswered(t *testing.T) {
 	withSlowFollower(t, 400*time.Millisecond, func(c *cluster, follower int) {
 		for range 10 { // more than the leader sends ahead

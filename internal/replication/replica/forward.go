@@ -124,7 +124,9 @@ func (r *router) readReplies(calls []quorate.Call, answer []byte, err error) []q
 		return refuse(len(calls), r.unanswered(calls, true, err))
 	}
 	for i := range replies {
-		r.reader.acknowledged.Advance(replies[i].Revision)
+		if writes(r.service, &calls[i]) {
+			r.reader.acknowledged.Advance(replies[i].Revision)
+		}
 		if budget := bridge.Raw(&calls[i]).Budget; budget != nil {
 			budget.Take(replies[i].Value.Size())
 		}

@@ -38,7 +38,7 @@ type reader struct {
 	leader   *readindex.Coalescer // used while this node leads; asks the voters
 	follower *readindex.Coalescer // used while it does not; asks the leader
 	age      stateAge
-	// acknowledged is the newest revision in a reply that the leader has sent through this node.
+	// acknowledged is the newest revision of a write that the leader has answered through this node.
 	acknowledged watermark.Mark
 	// legacy is a leader that does not serve MethodReadIndexInTerm.
 	legacy legacyLeader

@@ -27,7 +27,7 @@ func staleMax(calls []quorate.Call) time.Duration {
 }
 
 // readStale executes queries on the state as it is, if it is not older than they tolerate. Only
-// otherwise it asks the leader.
+// otherwise it asks the leader. It returns errBehind if the state lacks a write that this node has acknowledged.
 func (r *reader) readStale(ctx context.Context, calls []quorate.Call, tolerated time.Duration) ([]quorate.Reply, error) {
 	if err := r.group.CheckState(); err != nil {
 		return nil, err
@@ -64,7 +64,7 @@ func (r *reader) awaitAcknowledged(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, catchUpMax)
 	defer cancel()
 	_, err := awaitRevision(ctx, r.machine, revision)
-	return err == nil
+	return err == nil || r.group.Health() != nil
 }
 
 // completeAt returns a time before which nothing was acknowledged that the state lacks; zero if none is known.
