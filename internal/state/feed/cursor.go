@@ -49,7 +49,7 @@ func (c *cursor) hasNews() bool { return len(c.rows) > 0 || c.eager && c.revisio
 
 func (c *cursor) isFull() bool { return c.bytes >= pageBytesMax || len(c.rows) >= c.rowsMax }
 
-// add adds the changes of a block up to a revision of the state. The block does not begin after the cursor.
+// add adds the changes of a block up to a revision of the state. The cursor has all its changes before the block.
 func (c *cursor) add(b *block, upTo uint64) {
 	c.found = b.find(c.found[:0], c.keys)
 	for _, i := range c.found {

@@ -164,7 +164,7 @@ func (bs *blocks) after(ctx context.Context, revision uint64) (b *block, read bo
 		return nil, false, err
 	}
 	bs.cached, bs.bytes = append(bs.cached, b), bs.bytes+b.bytes
-	for len(bs.cached) > cacheBlocksMax || bs.bytes > bs.bytesMax {
+	for len(bs.cached) > cacheBlocksMax || bs.bytes > bs.bytesMax && len(bs.cached) > 1 {
 		bs.bytes -= bs.cached[0].bytes
 		bs.cached = slices.Delete(bs.cached, 0, 1)
 	}

@@ -177,25 +177,36 @@ func (ws *waiters) pass(b *block) int {
 	defer ws.mu.Unlock()
 	ws.head = b.end.Revision
 	count := len(ws.all)
-	if ws.byKey == nil {
+	if ws.byKey == nil || !ws.passByKey(b) {
 		for w := range ws.all {
 			ws.passTo(w, b)
-		}
-		return count
-	}
-	var found []*waiter
-	for i := range b.changes {
-		found = ws.byKey.AppendMatches(found[:0], b.changes[i].Key)
-		for _, w := range found {
-			if w.cursor.revision < ws.head {
-				ws.passTo(w, b)
-			}
 		}
 	}
 	return count
 }
 
+// passByKey adds a block to the cursors of the waiters that it concerns. It returns false as soon as that has cost more
+// than to visit each waiter.
+func (ws *waiters) passByKey(b *block) bool {
+	var found []*waiter
+	visits := len(ws.all)
+	for i := range b.changes {
+		found = ws.byKey.AppendMatches(found[:0], b.changes[i].Key)
+		visits -= len(found)
+		if visits < 0 {
+			return false
+		}
+		for _, w := range found {
+			ws.passTo(w, b)
+		}
+	}
+	return true
+}
+
 func (ws *waiters) passTo(w *waiter, b *block) {
+	if w.cursor.revision >= b.end.Revision {
+		return
+	}
 	w.cursor.add(b, math.MaxUint64)
 	w.notify()
 	if w.cursor.isFull() {
