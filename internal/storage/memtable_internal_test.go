@@ -2,6 +2,7 @@ package storage
 
 import (
 	"encoding/binary"
+	"errors"
 	"io"
 	"log/slog"
 	"math/rand/v2"
@@ -177,5 +178,25 @@ func TestSnapshot_BlockCache(t *testing.T) {
 	}
 	if more := s.cache.Size() - before; more > snapshotCacheBytes+2<<20 {
 		t.Errorf("the block cache has grown by %d bytes", more)
+	}
+}
+
+func TestReserveCache_Twice_KeepsTheCache(t *testing.T) {
+	s, err := Open(Options{FS: vfs.NewMem(), Dir: "state", Log: slog.New(slog.DiscardHandler), CacheBytes: 1 << 30})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	if err := errors.Join(s.SetMeta(Meta{Index: 1}), s.Flush()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := loadMeta(s.db); err != nil {
+		t.Fatal(err)
+	}
+	before := s.cache.Size()
+	defer s.reserveCache(snapshotCacheBytes)()
+	defer s.reserveCache(snapshotCacheBytes)()
+	if after := s.cache.Size(); before == 0 || after < before {
+		t.Errorf("the cache had %d bytes, and has %d", before, after)
 	}
 }

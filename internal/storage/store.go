@@ -191,6 +191,7 @@ type Store struct {
 	dir           string
 	db            *pebble.DB
 	cache         *pebble.Cache // of db, which frees it
+	reservation   cacheReservation
 	fail          *failure
 	seed          memtable.Seed
 	memtableBytes int
@@ -308,14 +309,32 @@ func (s *Store) closeAfterOpen(returned chan struct{}) {
 }
 
 // reserveCache lets the block cache grow by at most some bytes until free is called. The caller has acquired
-// the store.
+// the store. Concurrent callers share the first reservation, because their sum would empty the cache.
 func (s *Store) reserveCache(growth int64) (free func()) {
+	r := &s.reservation
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	s.cache.Ref()
-	release := s.cache.Reserve(int(max(0, s.cache.MaxSize()-s.cache.Size()-growth)))
+	r.holders++
+	if r.holders == 1 {
+		r.release = s.cache.Reserve(int(max(0, s.cache.MaxSize()-s.cache.Size()-growth)))
+	}
 	return sync.OnceFunc(func() {
-		release()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.holders--
+		if r.holders == 0 {
+			r.release()
+		}
 		s.cache.Unref()
 	})
+}
+
+// cacheReservation is the part of the block cache that scans of the whole state must not fill.
+type cacheReservation struct {
+	mu      sync.Mutex // guards the fields below
+	holders int
+	release func()
 }
 
 // checkEmpty returns an error if there are keys without Meta. An interrupted Restore leaves such a
