@@ -148,6 +148,13 @@ func (b *blockedKeys) count() int {
 	return len(b.all)
 }
 
+// countKeys returns for how many keys clients wait.
+func (b *blockedKeys) countKeys() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.lines)
+}
+
 // keys returns the keys for which clients wait.
 func (b *blockedKeys) keys() []string {
 	b.mu.Lock()

@@ -19,6 +19,9 @@ import (
 	"github.com/quorate/quorate/respapi"
 )
 
+// popMany waits for more keys than a server polls.
+const popMany = "BLPOP a b c d e f g h i j k l m n o p q 5"
+
 func TestBlocked_WakingIgnoresIdleClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var queries atomic.Int64
@@ -36,7 +39,7 @@ func TestBlocked_WakingIgnoresIdleClients(t *testing.T) {
 		for i := range 50 {
 			r.dial("idle").send(fmt.Sprintf("BLPOP idle%d 0", i))
 		}
-		time.Sleep(time.Second)
+		time.Sleep(2 * time.Second)
 		queries.Store(0)
 		worker, writer := r.dial("worker"), r.dial("writer")
 		for _, commands := range [][]string{
@@ -65,7 +68,7 @@ func TestBlocked_WakingIgnoresIdleClients(t *testing.T) {
 func TestBlocked_IsWokenAfterAGapInTheChanges(t *testing.T) {
 	onLocal(t, func(r *rig, writer *talker) {
 		worker := r.dial("worker")
-		worker.send("BLPOP l 5")
+		worker.send(popMany)
 		time.Sleep(time.Second)
 		r.reset.Store(true)
 		writer.do("RPUSH l a")
@@ -90,7 +93,7 @@ func TestBlocked_IsWokenWithoutChanges(t *testing.T) {
 			t.Cleanup(func() { time.Sleep(2 * time.Second) }) // until the poller has ended
 			r := serveOn(t, quoratetest.NewLocal(t, redis.Service), table)
 			worker := r.dial("worker")
-			worker.send("BLPOP l 5")
+			worker.send(popMany)
 			time.Sleep(time.Second)
 			r.dial("writer").do("RPUSH l a")
 			if worker.read().IsNull() {

@@ -25,6 +25,8 @@ const (
 	// pollBackoff is the ratio of the pause after a poll to the duration of that poll, so that many waiting
 	// clients use a bounded part of a processor.
 	pollBackoff = 3
+	// polledKeysMax is the number of blocked keys up to which querying them costs less than decoding each write.
+	polledKeysMax = 16
 	// loginCheckInterval is how often the poller looks for waiting clients whose login has ended.
 	loginCheckInterval = time.Second
 	// localStaleMax lets the state of this node answer in any case.
@@ -52,14 +54,14 @@ func (p *poller) stopIfIdle() bool {
 	return idle
 }
 
-// run polls after each change. It outlasts the last client by up to two intervals, because a worker returns immediately.
+// run polls after each change. It releases the invalidator only at a check of the logins, because workers return quickly.
 func (p *poller) run() {
 	s := p.server
 	var revision uint64
 	var position []byte
 	follows := false
 	for checked := time.Now(); ; {
-		follows = p.follow(follows, follows || s.blocked.count() > 0)
+		follows = p.follow(follows, follows || s.blocked.countKeys() > polledKeysMax)
 		revision = p.await(revision + 1)
 		began := time.Now()
 		position = p.deliver(position)
@@ -75,7 +77,7 @@ func (p *poller) run() {
 			p.follow(follows, false)
 			return
 		}
-		follows = p.follow(follows, s.blocked.count() > 0)
+		follows = p.follow(follows, s.blocked.countKeys() > polledKeysMax)
 		p.endRevoked()
 	}
 }
