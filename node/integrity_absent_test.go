@@ -21,14 +21,16 @@ func withSlices(t *testing.T, f func(c *cluster)) {
 	})
 }
 
-// nextComparison waits for a regular comparison of node 0 that begins after now.
-func (c *cluster) nextComparison() (found *node.Comparison) {
-	now := time.Now()
-	c.await("a comparison", func() bool {
-		found = c.nodes[0].Integrity().Comparison
-		return found != nil && found.Began.After(now)
-	})
-	return found
+// nextComparison waits for a regular comparison of node 0 that begins after now. The comparison before a repair may
+// replace it soon, and takes no virtual time.
+func (c *cluster) nextComparison() *node.Comparison {
+	for now := time.Now(); time.Since(now) < time.Minute; time.Sleep(time.Millisecond) {
+		if found := c.nodes[0].Integrity().Comparison; found != nil && found.Began.After(now) && found.Ended.After(found.Began) {
+			return found
+		}
+	}
+	c.t.Fatal("no comparison within a minute")
+	return nil
 }
 
 func TestIntegrity_SilentMember_DelaysAComparisonOnce(t *testing.T) {
