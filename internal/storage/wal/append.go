@@ -20,11 +20,11 @@ type stream struct {
 	buffer []byte
 }
 
-// bufferReuseMax is the maximum size of a buffer that is reused: 16 entries of the usual maximum of
-// 256 KiB.
+// bufferReuseMax is the maximum size of a buffer that is reused: two entries of the usual maximum of
+// 2 MiB.
 const bufferReuseMax = 4 << 20
 
-// checkEntries returns an error for entries that only a bug can produce. payloadMax is 256 times
+// checkEntries returns an error for entries that only a bug can produce. payloadMax is 32 times
 // the usual maximum of an entry, and such a record can still be read in one piece.
 func checkEntries(entries []Entry) error {
 	for i, e := range entries {

@@ -53,7 +53,7 @@ var (
 )
 
 const (
-	// segmentBytesDefault is enough for about 60 entries of the usual maximum of 256 KiB. A slow
+	// segmentBytesDefault is enough for about 60 entries of 256 KiB. A slow
 	// disk of 100 MB/s fills it with zeros in a sixth of a second, in the background.
 	segmentBytesDefault = 16 << 20
 	// segmentBytesMin is one page: a header and a record must fit.
