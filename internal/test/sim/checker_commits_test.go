@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -37,6 +38,9 @@ var _ = register(feature{name: "commits", class: classChecker, verify: func(a *a
 			a.readOwnWrites(l)
 		}
 	}
+	if a.plan.has("redis") {
+		a.wakeBlockedClient()
+	}
 }})
 
 func (a *actor) readOwnWrites(l *process) {
@@ -57,5 +61,44 @@ func (a *actor) readOwnWrites(l *process) {
 	}
 	if p := a.plan; !p.has("bandwidth") && !p.has("unequal-disks") { // otherwise the entry itself may be late
 		commitDelayCheck.on(a.simulation, commitDelay{l.machine.index, slices.Min(delays), p.Links.Delay + p.Links.Jitter})
+	}
+}
+
+// wakeUp is the time from an acknowledged push until a blocked client has its reply, and whether that has the element.
+type wakeUp struct {
+	Keys   int
+	After  time.Duration
+	Served bool
+}
+
+var wakeUpCheck = newCheck(check[wakeUp]{
+	name: "wake-up", promise: 8, rule: "a blocked Redis client gets an element that is pushed through any node",
+	holds: func(e wakeUp) bool { return e.Served || e.After < 3*time.Second }, // the push itself may have been late
+	sound: wakeUp{Served: true}, broken: wakeUp{After: 4 * time.Second},
+})
+
+// wakeBlockedClient blocks a client on so few keys that its node polls them, or on so many that it follows the changes.
+func (a *actor) wakeBlockedClient() {
+	worker, pusher := &redisClient{actor: a}, &redisClient{actor: a}
+	defer worker.disconnect()
+	defer pusher.disconnect()
+	keys := make([]string, pick(a.random, 1, 20, 20))
+	for i := range keys {
+		keys[i] = fmt.Sprint("blocked/", i)
+	}
+	if worker.connect() != nil || pusher.connect() != nil {
+		return // a limit may refuse them
+	}
+	pushed := make(chan time.Duration, 1)
+	go func() {
+		defer close(pushed)
+		a.sleep(time.Second)
+		if _, err := pusher.call([]string{"RPUSH", keys[0], "element"}); err == nil {
+			pushed <- a.now()
+		}
+	}()
+	reply, err := worker.call(slices.Concat([]string{"BLPOP"}, keys, []string{"6"}))
+	if at, ok := <-pushed; ok && err == nil {
+		wakeUpCheck.on(a.simulation, wakeUp{len(keys), a.now() - at, !reply.IsNull()})
 	}
 }
