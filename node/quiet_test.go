@@ -72,6 +72,28 @@ func TestIdleCluster_SendsLittle(t *testing.T) {
 	})
 }
 
+// The timeouts differ while an operator changes them node by node.
+func TestIdleLeader_WithALongerTimeout_KeepsItsFollowers(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		defer c.close()
+		c.change = func(i int, config *node.Config) {
+			config.Name = host(i)
+			config.ElectionTimeout = []time.Duration{10 * time.Second, 300 * time.Millisecond, 300 * time.Millisecond}[i]
+		}
+		for i := range c.nodes {
+			c.start(i)
+		}
+		c.ready()
+		c.makeLeader(0)
+		term := c.nodes[0].Status(t.Context()).Term
+		time.Sleep(30 * time.Second)
+		if now := c.nodes[0].Status(t.Context()).Term; now != term {
+			t.Errorf("the term has risen from %d to %d", term, now)
+		}
+	})
+}
+
 // withSlowFollower runs a test with a follower whose syncs take a time, so that the leader's replies overtake its log.
 func withSlowFollower(t *testing.T, sync time.Duration, test func(c *cluster, follower int)) {
 	inBubble(t, func(t *testing.T) {

@@ -248,8 +248,8 @@ func (r *RPC) handleCheckIn(_ context.Context, from transport.Member, body []byt
 
 func (g *Group) noteCheckIn(from transport.NodeID, report checkIn) {
 	i := g.current.Load()
-	if i != nil && !report.healthy {
-		i.transport.wakePipelines() // the member may have restarted, and lack the commit index
+	if i != nil {
+		i.transport.wakePipelineTo(from)
 	}
 	if i == nil || i.raft.State() != raft.Leader || !isVoter(g.servers(), from) {
 		return

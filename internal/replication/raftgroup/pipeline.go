@@ -38,7 +38,7 @@ type pipeline struct {
 	loadedBytes int
 	// sentCommit is the commit index in the newest append. It belongs to that goroutine too.
 	sentCommit uint64
-	// woken receives a value from wakePipelines.
+	// woken receives a value from wake.
 	woken chan struct{}
 }
 

@@ -46,7 +46,7 @@ func TestRead_NotConfirmedByEarlierResponses(t *testing.T) {
 				c.net.CutOneWay(host(i), host(old))
 			}
 		}
-		time.Sleep(electionTimeout / 2) // the others respond, but no response arrives
+		time.Sleep(electionTimeout) // the others respond, but no response arrives
 		c.cut(old)
 		lead := c.leader(old)
 		sum := c.mustAdd(lead, 1)
